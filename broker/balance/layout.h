@@ -89,9 +89,9 @@ void kseats_init(struct kseats *s, const struct klayout *l, int32_t first_item, 
 void kseats_fini(struct kseats *s);
 
 // The three searches. `topic` is -1 for all topics.
-// level.c: moves single seats from full brokers to empty ones. It is fast and does most of the work.
+// level.c: moves single seats from full brokers to empty ones. It does most of the work.
 void klayout_level(struct klayout *l, int32_t topic);
-// cycles.c: finds the chains of moves that remain, until the layout is optimal or `work` is used up.
+// cycles.c: finds the chains of moves that remain, until the layout is optimal or `work` ends.
 void klayout_cancel_cycles(struct klayout *l, int32_t topic);
 // bytes.c: exchanges seats of different sizes, and keeps the counts as even as they are.
 void klayout_even_bytes(struct klayout *l, int32_t tolerance_percent, int64_t tolerance_bytes);

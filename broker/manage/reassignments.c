@@ -6,12 +6,12 @@
 
 #include <stdlib.h>
 
+#include "broker/base/names.h"
+
 static int by_partition(const void *x, const void *y)
 {
     const struct kmanage_reassignment *a = x, *b = y;
-    size_t n = a->topic.n < b->topic.n ? a->topic.n : b->topic.n;
-    int d = n ? memcmp(a->topic.p, b->topic.p, n) : 0;
-    d = d ? d : (a->topic.n > b->topic.n) - (a->topic.n < b->topic.n);
+    int d = kname_compare(a->topic, b->topic);
     return d ? d : (a->partition > b->partition) - (a->partition < b->partition);
 }
 
@@ -26,14 +26,6 @@ const struct kmanage_reassignment *kmanage_reassignment_find(const struct kmanag
                                                              struct slice topic, int32_t index)
 {
     return find(op, topic, index);
-}
-
-const struct kmanage_partition *kmanage_reassignments_partition(
-    const struct kmanage_reassignments *op, struct slice topic, int32_t index)
-{
-    const struct kmanage_topic *t =
-        op->topics.topics_n ? kmanage_topic_find(&op->topics, topic) : NULL;
-    return t ? kmanage_partition_find(t, index) : NULL;
 }
 
 // ---- obstacles
@@ -107,7 +99,7 @@ static void add_sizes(struct kmanage_reassignments *op, int32_t broker,
 
 static void examine(struct kmanage_reassignments *op, struct kmanage_reassignment *r)
 {
-    r->now = kmanage_reassignments_partition(op, r->topic, r->partition);
+    r->now = kmanage_partition_find(kmanage_topic_find(&op->topics, r->topic), r->partition);
     if (!r->now) {
         return;
     }

@@ -32,11 +32,9 @@ struct kmanage_reassignments {
 
 void kmanage_reassignments_begin(struct kmanage_reassignments *op);
 void kmanage_reassignments_json(struct json *j, const struct kmanage_reassignments *op);
-// These return NULL if there is none.
+// Returns NULL if there is none.
 const struct kmanage_reassignment *kmanage_reassignment_find(const struct kmanage_reassignments *op,
                                                              struct slice topic, int32_t index);
-const struct kmanage_partition *kmanage_reassignments_partition(
-    const struct kmanage_reassignments *op, struct slice topic, int32_t index);
 
 // Why a partition of op->topics cannot get the replicas `to` now, in the task's arena, or NULL. The
 // replicas that stay must be in sync: otherwise a move could end with fewer copies of the records.

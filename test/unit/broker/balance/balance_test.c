@@ -30,7 +30,8 @@ static int32_t below(struct world *w, int32_t n)
 
 static uint64_t seeds(uint64_t usual)
 {
-    return getenv("REEVE_SEEDS") ? strtoull(getenv("REEVE_SEEDS"), NULL, 10) : usual;
+    const char *text = getenv("REEVE_SEEDS");
+    return text ? strtoull(text, NULL, 10) : usual;
 }
 
 static bool has(const int32_t *v, int32_t n, int32_t x)

@@ -1,0 +1,273 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`reeve kafka balance`, `drain` and `topic replicas` on real clusters. The tests of the shared
+cluster run in their order: it grows to four brokers, and loses two of them."""
+import collections
+import contextlib
+import json
+import os
+import signal
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+import kafka_java
+import kwire
+import nodes
+import pytest
+from harness import free_port, poll_until
+from kshell import INTERRUPTED, NO, OK, USAGE, WAIT_S, Shell
+from stream import Stream
+
+LEADERS, FOLLOWERS = (f"{side}.replication.throttled.replicas" for side in ("leader", "follower"))
+RATE = "leader.replication.throttled.rate"
+CRAWL = ("--yes", "--throttle", "1k")  # a move of what fill() writes takes an hour
+LONG = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    settings = {"offsets.topic.num.partitions": 4, "offsets.topic.replication.factor": 2,
+                "group.initial.rebalance.delay.ms": 0, "replica.fetch.wait.max.ms": 100,
+                "broker.session.timeout.ms": 30000, "auto.leader.rebalance.enable": "false"}
+    roles = ("broker,controller", "broker", "broker")
+    with nodes.cluster(tmp_path_factory.mktemp("balance"), roles, settings) as made:
+        yield made.start()
+
+
+@pytest.fixture(scope="module")
+def shell(cluster):
+    return Shell(cluster.nodes[0].address)
+
+
+def kcat(shell, *args, **more):
+    return subprocess.check_output(["kcat", "-b", shell.env["REEVE_KAFKA_SERVER"], *args],
+                                   timeout=WAIT_S, **more)
+
+
+def layout(shell, topic=None):
+    """The leader and the replicas of each partition, as another client sees them."""
+    return [(p["leader"], [r["id"] for r in p["replicas"]])
+            for t in json.loads(kcat(shell, "-L", "-J"))["topics"] for p in t["partitions"]
+            if topic in (None, t["topic"])]
+
+
+def replicas(shell, topic=None):
+    return collections.Counter(b for _, ids in layout(shell, topic) for b in ids)
+
+
+def is_even(counts, brokers):
+    return len(counts) == brokers and max(counts.values()) - min(counts.values()) <= 1
+
+
+def create(shell, topic, *assignment):
+    shell.ok("topic", "create", topic, "--replica-assignment", ",".join(assignment))
+
+
+def fill(shell, topic):
+    for partition in range(len(layout(shell, topic))):
+        kcat(shell, "-P", "-t", topic, "-p", str(partition), "-X", "batch.size=100000",
+             input=(b"x" * 9999 + b"\n") * 800)
+
+
+def own_settings(shell, kind, name):
+    settings = shell.json("config", "get", f"--{kind}", name)["resources"][0]["settings"]
+    return {s["name"]: s["value"] for s in settings if s["own"] and "throttled" in s["name"]}
+
+
+def ongoing(shell):
+    return shell.json("balance", "--status")["reassignments"]
+
+
+def begin_slowly(shell, *command):
+    """Returns the process when it has begun to copy."""
+    process = shell.start(*command, *CRAWL)
+    poll_until(lambda: ongoing(shell) or process.poll() is not None, 60)
+    assert process.poll() is None, process.communicate()
+    return process
+
+
+def balance_and_drain(shell, folder, brokers, start_last, stop_second):
+    with Stream(folder, shell.env["REEVE_KAFKA_SERVER"]) as stream:
+        def under_load(*command):
+            process = shell.start(*command, "--yes", "--batch", 4)
+            poll_until(lambda: stream.send() and process.poll() is not None, WAIT_S)
+            out, err = process.communicate()
+            assert process.returncode == OK, err
+            return out.decode(), err.decode()
+
+        stream.flows()
+        start_last()
+        before = layout(shell)
+        plan = shell.json("balance", "--dry-run")
+        assert "--yes" in shell.fails(USAGE, "balance")
+        assert layout(shell) == before
+        _, progress = under_load("balance")
+        assert f"100%  {len(plan['moves'])} of {len(plan['moves'])} partitions" in progress
+        assert is_even(replicas(shell), brokers)
+        assert is_even(replicas(shell, "t"), brokers)
+        assert replicas(shell) == {b["id"]: b["after"]["replicas"] for b in plan["brokers"]}
+        poll_until(lambda: all(leader == ids[0] for leader, ids in layout(shell)), 30)
+        assert is_even(collections.Counter(leader for leader, _ in layout(shell)), brokers)
+        assert "nothing to move" in shell.ok("balance")
+        share = replicas(shell)[2]
+        assert shell.json("drain", 2, "--dry-run")["copies"] == share
+        assert "broker 2 has no replicas" in under_load("drain", 2)[0]
+        poll_until(lambda: 2 not in replicas(shell), 30)
+        stop_second()
+        stream.flows()
+    assert own_settings(shell, "topic", "t") == own_settings(shell, "broker", 1) == {}
+
+
+def interrupt_and_continue(shell):
+    create(shell, "big", "1", "1")
+    fill(shell, "big")
+    shell.ok("config", "set", "--topic", "big", f"{FOLLOWERS}=0:77")
+    shell.ok("config", "set", "--broker", 3, f"{RATE}=999999999")
+    command = ("topic", "replicas", "big", "--factor", 2, "--batch", 1)
+
+    process = begin_slowly(shell, *command)
+    process.send_signal(signal.SIGINT)
+    err = process.communicate(timeout=WAIT_S)[1].decode()
+    assert process.returncode == INTERRUPTED
+    assert "again to continue" in err
+    assert f"broker 3 has its own {RATE}=999999999" in err
+    [move] = ongoing(shell)
+    assert (move["from"], move["stuck"]) == ([1], None)
+    assert move["copied_bytes"] < 8000000 <= move["total_bytes"]
+    assert own_settings(shell, "topic", "big") == {
+        LEADERS: "00:1", FOLLOWERS: f"0:77,00:{move['adding'][0]}"}
+
+    def is_tidy():
+        return (own_settings(shell, "topic", "big") == {FOLLOWERS: "0:77"} and
+                own_settings(shell, "broker", 3) == {RATE: "999999999"} and
+                own_settings(shell, "broker", 1) == {})
+
+    assert "cancelled 1 move" in shell.ok("balance", "--cancel", "--yes")
+    poll_until(lambda: layout(shell, "big") == [(1, [1])] * 2 and is_tidy(), 30)
+
+    process = begin_slowly(shell, *command)
+    process.kill()
+    process.communicate()
+    plan, end = map(json.loads, shell.ok(*command, "--yes", "--json").splitlines())
+    assert [m["action"] for m in plan["moves"]] == ["continue", "copy"]
+    assert end == {"done": True}
+    poll_until(lambda: replicas(shell, "big").total() == 4 and is_tidy(), 30)
+    shell.ok("config", "unset", "--broker", 3, RATE)
+
+
+def test_a_cluster_grows_and_shrinks_under_a_producer(cluster, shell, tmp_path):
+    shell.ok("topic", "create", "t", "--partitions", 8, "--replication-factor", 3)
+    balance_and_drain(shell, tmp_path, 4, cluster.add("broker").start, cluster.nodes[1].stop)
+
+
+def test_what_is_impossible_is_refused(shell):
+    assert "needs 3 brokers, but only 2 can" in shell.fails(NO, "drain", 3, "--yes")
+    shell.ok("config", "set", "--broker", 3, "cordoned.log.dirs=*")
+    assert "broker 3, which is cordoned" in shell.fails(NO, "drain", 4, "--yes")
+    shell.ok("config", "unset", "--broker", 3, "cordoned.log.dirs")
+    assert "has no broker 9" in shell.fails(NO, "drain", 9, "--yes")
+    assert "topic nope does not exist" in shell.fails(NO, "balance", "nope")
+    assert "at least 1k" in shell.fails(USAGE, "balance", "--throttle", 50)
+    assert "--factor" in shell.fails(USAGE, "topic", "replicas", "t")
+    shell.ok("config", "set", "--topic", "t", "min.insync.replicas=2")
+    assert "min.insync.replicas=2" in shell.fails(NO, "topic", "replicas", "t", "--factor", 1)
+
+
+def test_fewer_replicas_in_a_terminal(shell):
+    leaders = [leader for leader, _ in layout(shell, "t")]
+    assert shell.in_terminal("topic", "replicas", "t", "--factor", 2, typed=b"n\n")[0] == NO
+    assert replicas(shell, "t").total() == 24
+    code, shown = shell.in_terminal("topic", "replicas", "t", "--factor", 2, typed=b"y\n")
+    assert code == OK, shown
+    assert b"8 partitions with fewer replicas" in shown
+    assert b"...] " in shown
+    assert is_even(replicas(shell, "t"), 3)
+    assert [leader for leader, _ in layout(shell, "t")] == leaders
+
+
+def test_a_run_is_interrupted_cancelled_and_continued(shell):
+    interrupt_and_continue(shell)
+
+
+def test_a_drain_also_moves_a_topic_that_arrives_meanwhile(shell):
+    create(shell, "slow", "4")
+    fill(shell, "slow")
+    process = begin_slowly(shell, "drain", 4)
+    create(shell, "late", "4:1")
+    for broker in (1, 3, 4):
+        shell.ok("config", "unset", "--broker", broker, RATE, RATE.replace("leader", "follower"))
+    err = process.communicate(timeout=WAIT_S)[1]
+    assert process.returncode == OK, err
+    assert b"new partitions have arrived" in err
+    assert 4 not in replicas(shell)
+
+
+def test_a_dead_broker_stops_moves_until_it_is_drained(cluster, shell):
+    create(shell, "short", "4:1")
+    create(shell, "stuck", "1")
+    fill(shell, "stuck")
+    command = ("topic", "replicas", "stuck", "--factor", 3)
+    process = begin_slowly(shell, *command)
+    cluster.nodes[3].stop()
+    poll_until(lambda: "broker 4 is down" in (ongoing(shell)[0]["stuck"] or ""), 60)
+    process.kill()
+    process.communicate()
+    err = shell.fails(NO, *command, *CRAWL, "--stall-timeout", "1ms")
+    assert "stuck-0 is stuck: broker 4 is down" in err
+    assert "broker 4, which is down" in shell.fails(NO, "balance")
+    assert "1 ongoing move to cancel" in shell.ok("drain", 4, "--yes")
+    assert replicas(shell, "short") == {1: 1, 3: 1}
+    assert layout(shell, "stuck") == [(1, [1])]
+    assert own_settings(shell, "topic", "stuck") == own_settings(shell, "broker", 1) == {}
+
+
+@LONG
+def test_a_run_ends_when_somebody_cancels_its_move(shell):
+    create(shell, "taken", "1", "1")
+    fill(shell, "taken")
+    process = begin_slowly(shell, "topic", "replicas", "taken", "--factor", 2, "--batch", 1)
+    shell.ok("balance", "--cancel", "--yes")
+    err = process.communicate(timeout=WAIT_S)[1]
+    assert process.returncode == NO
+    assert b"taken-0 is given up: somebody has cancelled" in err
+    assert layout(shell, "taken") == [(1, [1])] * 2
+
+
+def test_a_drain_fails_if_a_topic_is_hidden_from_its_user(tmp_path):
+    settings = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                "allow.everyone.if.no.acl.found": "true"}
+    with nodes.cluster(tmp_path, ("broker,controller",), settings) as alone:
+        shell = Shell(alone.start().nodes[0].address)
+        create(shell, "secret", "1")
+        with contextlib.closing(kwire.Conn(alone.nodes[0].port)) as conn:
+            conn.ask("create_acls", 1, {"creations": [  # only another user may read the topic
+                {"resource_type": 2, "resource_name": "secret", "resource_pattern_type": 3,
+                 "principal": "User:other", "host": "*", "operation": 3, "permission_type": 3}]})
+        poll_until(lambda: not layout(shell), 30)
+        assert "topic secret may still have replicas" in shell.fails(NO, "drain", 1, "--yes")
+
+
+@LONG
+def test_with_apache_kafka(tmp_path):
+    def make(node):
+        (tmp_path / str(node)).mkdir()
+        address = f"127.0.0.1:{free_port()}"
+        kafka = kafka_java.Kafka4(tmp_path / str(node), {
+            "node.id": node, "process.roles": "broker,controller" if node == 1 else "broker",
+            "listeners": f"PLAINTEXT://{address}" + f",CONTROLLER://{controller}" * (node == 1),
+            "controller.quorum.voters": f"1@{controller}", "offsets.topic.num.partitions": 4,
+            "offsets.topic.replication.factor": 2, "group.initial.rebalance.delay.ms": 0})
+        kafka.address = address
+        return kafka
+
+    controller = f"127.0.0.1:{free_port()}"
+    kafkas = [make(node) for node in (1, 2, 3)]
+    try:
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(kafka_java.Kafka4.start, kafkas[:2]))
+        shell = Shell(kafkas[0].address)
+        shell.ok("topic", "create", "t", "--partitions", 6, "--replication-factor", 2)
+        balance_and_drain(shell, tmp_path, 3, kafkas[2].start, kafkas[1].end)
+        interrupt_and_continue(shell)
+    finally:
+        for kafka in kafkas:
+            kafka.kill()
