@@ -173,7 +173,9 @@ static enum err read_login(struct ksettings *s, struct buf *warnings, struct buf
     }
     const struct kgiven *name = take(s, "sasl.username"), *password = take(s, "sasl.password");
     to->own.name = name ? text_of(name) : to->own.name;
-    to->own.password = password ? slice_str(password->value) : to->own.password;
+    if (password) { // Java and kcat drop the blanks at the end of a line
+        to->own.password = password->is_in_file ? text_of(password) : slice_str(password->value);
+    }
     if (to->own_mechanism == KSASL_GSSAPI && !name) {
         read_kerberos(s, &to->kerberos);
     } else if (to->own_mechanism == KSASL_GSSAPI) {

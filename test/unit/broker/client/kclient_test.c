@@ -340,6 +340,28 @@ static void test_fetches_hold_up_nothing(void **state)
     assert_int_equal(fake_net_conns(&r->f->net), 0);
 }
 
+static void test_thousands_of_calls_share_few_requests_and_connections(void **state)
+{
+    (void)state;
+    enum { N = 10000 };
+    start("1");
+    const char **names = arena_alloc(&t.mem, N * sizeof(*names));
+    struct kcall *group = NULL;
+    for (int i = 0; i < N; i++) {
+        names[i] = arena_fmt(&t.mem, "t%d", i);
+        group =
+            i % 10 ? group
+                   : ask(&t, kto_coordinator(KTO_GROUP, slice_str(names[i])), KAPI_describe_groups);
+    }
+    struct kcall *c = ktask_send_to_leaders(&t, KAPI_list_offsets, offsets_of(&t, names, N));
+    run();
+    assert_non_null(group->response);
+    assert_int_equal(offset_at(c, N - 1, 1)->offset, 20 * (N - 1) + 13);
+    assert_int_equal(kclient_rig_count(r, KAPI_metadata), 1);
+    assert_int_equal(kclient_rig_count(r, KAPI_list_offsets), 2);
+    assert_int_equal(fake_net_conns(&r->f->net), 3);
+}
+
 static void test_envelopes(void **state)
 {
     (void)state;
@@ -455,6 +477,7 @@ int main(void)
         TEST(test_advertised_ports_out_of_range),
         TEST(test_a_node_that_begins_to_hang_is_avoided),
         TEST(test_fetches_hold_up_nothing),
+        TEST(test_thousands_of_calls_share_few_requests_and_connections),
         TEST(test_envelopes),
         TEST(test_a_failure_cancels_the_rest),
         TEST(test_closing_fails_all_calls),
