@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct kshare_task: one operation of share_state.h for each share partition in a list. Its
-// group ids have about the same length. Only some are in flight at a time. If a coordinator stays unavailable, the rest of the
-// list fails, too.
+// group ids are the same or short. Only some are in flight at a time. If a coordinator stays
+// unavailable, the rest of the list fails, too.
 #pragma once
 
 #include "broker/coord/step.h"
