@@ -3,6 +3,7 @@
 import contextlib
 import json
 import re
+import socket
 import subprocess
 import urllib.error
 import urllib.parse
@@ -230,3 +231,13 @@ def test_nodes_without_a_majority_of_controllers(tmp_path):
         assert readiness(broker) == (200, "ok\n")
         await_ready(combined.start(), controller, broker)
         poll_until(lambda: leaderless() == 0, 30, c.logs)
+
+
+def test_idle_connections_keep_no_probe_from_a_controller(tmp_path):
+    with cluster(tmp_path, ["controller"]) as c, contextlib.ExitStack() as idle:
+        controller, = c.start().nodes
+        port = urllib.parse.urlsplit(controller.properties["metrics.listener"]).port
+        for _ in range(300):  # above HTTP_CONNS_MAX
+            idle.enter_context(socket.create_connection(("127.0.0.1", port)))
+        await_ready(controller)
+        c.stop()
