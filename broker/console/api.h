@@ -42,7 +42,7 @@
 //   POST  produce           topic= record=(JSON as in manage/record_json.h).  {"partition", "offset"}
 //   POST  reset-offsets     group= topic=(all of the group) to=earliest|latest|offset|time|shift
 //                           value=N execute=1.  manage/reset.h; without `execute` it is only a plan.
-//                           to=listed stores a plan, with target=TOPIC:PARTITION:OFFSET for each row.
+//                           to=listed stores a plan: target=TOPIC:PARTITION:OFFSET for each row.
 #pragma once
 
 #include "broker/console/web_request.h"

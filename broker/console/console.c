@@ -176,15 +176,15 @@ bool kconsole_on_event(struct kconsole *c, const struct env_event *ev)
     if (ev->type == ENV_JOB_DONE) {
         return kconsole_on_job(c, ev->job);
     }
+    if (ev->type == ENV_CLOSED) { // The id is used again, and must not get a late response.
+        kweb_queue_on_closed(c, ev->conn);
+        kconsole_logins_on_closed(c, ev->conn);
+    }
     bool of_conn = ev->type == ENV_DATA || ev->type == ENV_DRAINED || ev->type == ENV_CLOSED;
     if (ev->type == ENV_ACCEPT ? !http_listens(c->http, ev->accept.listener)
                                : !of_conn || !http_has(c->http, ev->conn)) {
         return c->client && (of_conn || ev->type == ENV_DIALED || ev->type == ENV_DIAL_FAILED) &&
                kclient_on_event(c->client, ev);
-    }
-    if (ev->type == ENV_CLOSED) {
-        kweb_queue_on_closed(c, ev->conn);
-        kconsole_logins_on_closed(c, ev->conn);
     }
     http_on_env(c->http, ev);
     run(c);

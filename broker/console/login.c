@@ -391,6 +391,11 @@ static bool must_wait(struct kconsole *c, const struct net_addr *peer)
 void kconsole_log_in(struct kconsole *c, const struct http_request *r)
 {
     struct buf user = {0}, password = {0}, token = {0};
+    if (r->body.n > KLIMIT_LOGIN_REQUEST_BYTES) {
+        kconsole_refuse(c, r->conn, 413, 0,
+                        "the login is too long (" KLIMIT_NAME(LOGIN_REQUEST_BYTES) ")");
+        return;
+    }
     bool has_token = http_param(r->body, "token", &token) && token.n;
     if (has_token ? !offers(c, KSASL_OAUTHBEARER) : !offers_passwords(c)) {
         kconsole_refuse(c, r->conn, 400, 0, "the console does not have this kind of login");

@@ -7,7 +7,13 @@
 #include "broker/limits.h"
 #include "broker/net/admission.h"
 
-enum { QUEUE_MS = 20000, REPEATS_MAX = 50000, SMALL_FORM = 4096 };
+enum {
+    QUEUE_MS = 20000,
+    PARAMETERS_MAX = 50000, // A reset has one for each partition.
+    SMALL_FORM = 4096,
+    // Surveys begin no faster than this, which is a fraction of what the loop could do.
+    SURVEYED_TOPICS_PER_MS = 100
+};
 
 static const int32_t running_max[KWEB_KINDS] = {
     [KWEB_LOCAL] = 16,  [KWEB_SURVEY] = 3,  [KWEB_READ] = 8,
@@ -50,12 +56,24 @@ static int status_of(const struct kfailure *f)
     }
 }
 
+// A partition has only an error code, which does not tell why its leader could not be asked.
+static const char *explain(struct ktask *t)
+{
+    static const char cause[] = "is Apache Kafka or an earlier release";
+    if (t->failure.code != KERR_UNSUPPORTED_VERSION || !t->caller ||
+        strstr(t->failure.text, cause)) {
+        return t->failure.text;
+    }
+    return arena_fmt(&t->mem,
+                     "%s. A broker that %s takes no requests in a user's name; use `reeve kafka`",
+                     t->failure.text, cause);
+}
+
 static void on_done(struct ktask *t)
 {
     struct kweb_request *x = (struct kweb_request *)t;
     if (t->failure.code) {
-        kconsole_refuse(x->console, x->conn, status_of(&t->failure), t->failure.code,
-                        t->failure.text);
+        kconsole_refuse(x->console, x->conn, status_of(&t->failure), t->failure.code, explain(t));
     } else if (json_is_full(&x->json)) {
         kconsole_refuse(x->console, x->conn, 413, 0,
                         "this is too large for the console; `reeve kafka` can show it");
@@ -68,27 +86,45 @@ static void on_done(struct ktask *t)
 static void log_change(const struct kweb_request *x)
 {
     char ip[KADDRESS_TEXT];
+    uint64_t subject = hash_bytes(hash_bytes(0, slice_str(x->route->name)), x->caller.name);
     kaddress_fmt(&x->caller.address, ip);
-    log_some(&x->console->env->log, LOG_INFO, LOG_MANY, hash_bytes(0, x->caller.name),
+    log_some(&x->console->env->log, LOG_INFO, LOG_MANY, subject,
              "console: user %.*s at %s asks for %s", SLICE_ARG(x->caller.name), ip, x->route->name);
 }
 
 static void begin(struct kweb_request *x)
 {
+    struct kconsole *c = x->console;
     x->is_running = true;
-    x->console->queue.running[x->kind]++;
+    c->queue.running[x->kind]++;
+    if (x->kind == KWEB_SURVEY) {
+        c->queue.next_survey =
+            mono_add_ms(c->env->now, (int64_t)c->meta->topics.table.n / SURVEYED_TOPICS_PER_MS);
+    }
     if (x->kind == KWEB_CHANGE) {
         log_change(x);
     }
-    kconsole_begin_task(x->console, &x->task, &x->caller);
+    kconsole_begin_task(c, &x->task, &x->caller);
     x->task.done = on_done;
     x->route->begin(x);
+}
+
+static bool has_too_many_parameters(struct slice form)
+{
+    for (int n = 0; form.n && n < PARAMETERS_MAX; n++) {
+        kauth_next_field(&form, '&');
+    }
+    return form.n > 0;
 }
 
 void kweb_queue_add(struct kconsole *c, const struct http_request *r,
                     const struct kconsole_route *route, struct slice user)
 {
     struct slice form = r->method == HTTP_POST ? r->body : r->query;
+    if (has_too_many_parameters(form)) {
+        kconsole_refuse(c, r->conn, 413, 0, "the request has too many parameters");
+        return;
+    }
     if (form.n > SMALL_FORM && c->queue.form_bytes > 4 * (size_t)KLIMIT_CONSOLE_REQUEST_BYTES) {
         kconsole_refuse(c, r->conn, 503, 0, "too many large requests wait; try again");
         return;
@@ -106,11 +142,17 @@ void kweb_queue_add(struct kconsole *c, const struct http_request *r,
     TAILQ_INSERT_TAIL(&c->queue.all, x, link);
 }
 
+static bool may_begin(const struct kconsole *c, enum kweb_kind kind)
+{
+    return c->queue.running[kind] < running_max[kind] &&
+           (kind != KWEB_SURVEY || c->env->now.ns >= c->queue.next_survey.ns);
+}
+
 void kweb_queue_run(struct kconsole *c)
 {
     for (struct kweb_request *x = TAILQ_FIRST(&c->queue.all), *next; x; x = next) {
         next = TAILQ_NEXT(x, link);
-        if (!x->is_running && c->queue.running[x->kind] < running_max[x->kind]) {
+        if (!x->is_running && may_begin(c, x->kind)) {
             begin(x);
         } else if (!x->is_running && mono_diff_ms(c->env->now, x->since) >= QUEUE_MS) {
             kconsole_refuse(c, x->conn, 503, 0, "the console is busy; try again");
@@ -192,10 +234,6 @@ struct slice *kweb_texts(struct kweb_request *x, const char *name, int32_t *n)
     struct buf v = {0};
     *n = 0;
     for (struct slice rest = x->form, value; (value = next_value(x, &rest, name)).p; ++*n) {
-        if (*n == REPEATS_MAX) {
-            ktask_fail(&x->task, KERR_INVALID_REQUEST, "%s is given too often", name);
-            break;
-        }
         buf_put(&v, &value, sizeof(value));
     }
     struct slice *all = memcpy(arena_alloc(&x->mem, v.n), buf_slice(&v).p, v.n);

@@ -53,6 +53,7 @@ struct kweb_queue {
     TAILQ_HEAD(, kweb_request) all; // oldest first
     int32_t running[KWEB_KINDS];
     size_t form_bytes;
+    struct mono next_survey; // none begins before
 };
 
 void kweb_queue_add(struct kconsole *c, const struct http_request *r,

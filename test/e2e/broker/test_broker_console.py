@@ -135,7 +135,8 @@ def test_groups_have_a_lag_and_can_be_reset(plain):
     for n in range(3):
         page.send("lagging", str(n))
     for group, offset in (("a<b>", 2), ("b", 0)):
-        page.post("reset-offsets", group=group, to="listed", target=f"lagging:0:{offset}", execute=1)
+        page.post("reset-offsets", group=group, to="listed", target=f"lagging:0:{offset}",
+                  execute=1)
     assert [(g["name"], g["lag"]) for g in page.get("groups")["groups"]] == [("a<b>", 1), ("b", 3)]
     assert page.names("groups", sort="lag", max=1) == ["b"]
     assert page.post("reset-offsets", group="b", to="latest")["executed"] is False
@@ -232,7 +233,8 @@ def test_a_user_sees_and_changes_what_her_acls_allow(secured):
     assert bob.names("topics") == bob.names("groups") == []
     allow(secured.conn, "bob", TOPIC, "open", READ, host="127.0.0.2")
     allow(secured.conn, "bob", GROUP, "open", DESCRIBE)
-    elsewhere = Browser(secured.console, source="127.0.0.2").log_in(user="bob", password="bob-secret")
+    elsewhere = Browser(secured.console, source="127.0.0.2")
+    elsewhere.log_in(user="bob", password="bob-secret")
     poll_until(lambda: elsewhere.status("GET", "records", topic="open") == 200)
     assert elsewhere.values("open", cut=0) == ["open" * 10000] * 2
     assert elsewhere.names("topics") == poll_until(lambda: elsewhere.names("groups")) == ["open"]
@@ -293,7 +295,8 @@ def test_a_session_ends_with_the_key_of_its_token(tmp_path):
 
 def test_certificates(make_broker, tmp_path):
     ca, port = Authority(tmp_path), free_port()
-    b = make_broker(listeners=f"SSL://127.0.0.1:{free_port()}", security_inter_broker_protocol="SSL",
+    b = make_broker(listeners=f"SSL://127.0.0.1:{free_port()}",
+                    security_inter_broker_protocol="SSL",
                     ssl_keystore_location=ca.issue("admin", hosts=["127.0.0.1"]),
                     ssl_truststore_location=ca.trust, ssl_client_auth="requested",
                     ssl_principal_mapping_rules="RULE:^CN=(admin|guest),O=.*?$/$1/",

@@ -148,6 +148,18 @@ static void test_a_browser_leaves_during_its_check(void **state)
     krig_free(&r);
 }
 
+static void test_endless_parameters(void **state)
+{
+    (void)state;
+    struct krig *r = open_console(SASL, USERS);
+    char *form = arena_zalloc(&r->mem, KLIMIT_LOGIN_REQUEST_BYTES + 2);
+    memset(form, '&', KLIMIT_LOGIN_REQUEST_BYTES + 1);
+    assert_has(ask(r, "api/login", OWN, form), " 413 ");
+    assert_has(ask(r, "api/traffic", log_in(r), form), " 413 ");
+    assert_has(ask(r, "api/traffic", log_in(r), "after=%1"), " 400 ");
+    krig_free(&r);
+}
+
 static void test_traffic(void **state)
 {
     (void)state;
@@ -233,6 +245,7 @@ int main(void)
         cmocka_unit_test(test_sessions_expire),
         cmocka_unit_test(test_guessing_is_slow),
         cmocka_unit_test(test_a_browser_leaves_during_its_check),
+        cmocka_unit_test(test_endless_parameters),
         cmocka_unit_test(test_traffic),
         cmocka_unit_test(test_settings),
     };
