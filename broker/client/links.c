@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A link is a connection to a station. It dials, logs in, asks for the versions, and then carries
-// one exchange at a time. Exchanges wait in the queue of their station and lane, or in the queue for
-// any node. One timer does all that can be done: it sends, opens links, and closes idle ones.
+// one exchange at a time. Exchanges wait in the queue of their station and lane, or in the queue
+// for any node. One timer does all that can be done: it sends, opens links, and closes idle ones.
 //
 // The end of an exchange only releases a task, so no other part runs inside this file.
 #include <stdio.h>
@@ -91,7 +91,8 @@ static void copy_failure(struct kexchange *to, const struct kexchange *from)
 
 static void fail_all(struct kexchanges *queue, const struct kexchange *like)
 {
-    for (struct kexchange *x; (x = TAILQ_FIRST(queue));) {
+    for (struct kexchange *x = TAILQ_FIRST(queue), *next; x; x = next) {
+        next = TAILQ_NEXT(x, in_queue);
         copy_failure(x, like);
         complete(x);
     }
@@ -206,8 +207,8 @@ static void say_silent(const struct kstation *s, int64_t ms, struct kexchange *f
 {
     char name[WHO_MAX];
     f->code = KERR_REQUEST_TIMED_OUT;
-    buf_fmt(&f->why, "%s has not answered within %.3g s", s ? who(s, name) : "the cluster",
-            (double)((ms + 50) / 100) / 10);
+    buf_fmt(&f->why, "%s has not answered within %g s", s ? who(s, name) : "the cluster",
+            (double)(ms - ms % 100) / 1000);
     if (s && !s->was_reached) {
         buf_fmt(&f->why, "; check that it runs, and that this is %s",
                 s->is_bootstrap || s->node < 0 ? "Kafka's port"
@@ -322,8 +323,10 @@ static void free_link(struct klink *l)
 static void send_from(struct klink *l, struct kexchanges *queue)
 {
     char name[WHO_MAX];
-    for (struct kexchange *x; kpeer_is_free(&l->peer) && (x = TAILQ_FIRST(queue));) {
+    struct kexchange *x = TAILQ_FIRST(queue);
+    for (struct kexchange *next; x && kpeer_is_free(&l->peer); x = next) {
         struct buf frame = {0};
+        next = TAILQ_NEXT(x, in_queue);
         x->call->node = l->station->node;
         if (!kexchange_encode(x, &l->versions, who(l->station, name), &frame)) {
             complete(x);

@@ -174,11 +174,13 @@ bool kmap_learn_coordinator(struct kclient *c, struct kto to, int32_t id, struct
 const struct kmap_node *kmap_find(const struct kclient *c, struct kto to)
 {
     const struct kmap *m = &c->map;
-    const int32_t *id = to.kind == KTO_NODE         ? &to.number
-                        : to.kind == KTO_CONTROLLER ? &m->controller
-                                                    : cell_of(m, to);
-    size_t i = id ? place_of(m, *id) : m->nodes_n;
-    return i < m->nodes_n && m->nodes[i].id == *id ? &m->nodes[i] : NULL;
+    int32_t id = to.kind == KTO_NODE ? to.number : m->controller;
+    if (to.kind == KTO_LEADER || to.kind == KTO_COORDINATOR) {
+        const int32_t *cell = cell_of(m, to);
+        id = cell ? *cell : -1;
+    }
+    size_t i = place_of(m, id);
+    return i < m->nodes_n && m->nodes[i].id == id ? &m->nodes[i] : NULL;
 }
 
 void kmap_forget(struct kclient *c, struct kto to)

@@ -11,7 +11,8 @@
 //       op->topics = r ? r->topics_n : 0;
 //   }
 //   void count_begin(struct count *op) {
-//       op->call = ktask_send(&op->task, kto_any(), KAPI_metadata, KTASK_NEW(&op->task, metadata_request));
+//       struct metadata_request *q = KTASK_NEW(&op->task, metadata_request);
+//       op->call = ktask_send(&op->task, kto_any(), KAPI_metadata, q);
 //       ktask_then(&op->task, on_metadata);
 //   }
 //
@@ -100,8 +101,8 @@ struct kcall {
     // Whether it is sent again if its response was lost. The default is false for requests whose
     // repetition does harm or misleads: Produce, CreateTopics, DeleteTopics and the like.
     bool is_repeatable;
-    // Optional. Runs before each attempt, and returns the request for c->version, which is encoded at
-    // once. Not for ktask_send_to_leaders().
+    // Optional. Runs before each attempt, and returns the request for c->version, which is encoded
+    // at once. Not for ktask_send_to_leaders().
     const void *(*adapt)(struct kcall *c);
     void *owner;
 
@@ -156,7 +157,8 @@ struct ktask {
 void ktask_init(struct ktask *t, struct kclient *client, const struct kcaller *caller);
 // The same for a part of `parent`, whose next stage waits for it. Its failure is not passed on.
 // ktask_fini() of the parent includes the child, so the child may lie in the parent's arena. A task
-// that runs for long does each round in a child and finishes that, so that its memory stays bounded.
+// that runs for long does each round in a child and finishes that, so that its memory stays
+// bounded.
 void ktask_init_child(struct ktask *t, struct ktask *parent);
 // Cancels what still runs, without a call of `done`, and frees the arena. It is allowed at any time
 // outside the task's own stages, also twice or for a zeroed struct.

@@ -2,8 +2,8 @@
 //
 // reeve kafka acl. The options are those of kafka-acls (Kafka: AclCommand).
 //
-// `delete` finds the ACLs as `list` does, shows them, and then deletes exactly those. So an ACL that
-// somebody creates while the question is open stays.
+// `delete` finds the ACLs as `list` does, shows them, and then deletes exactly those. So an ACL
+// that somebody creates while the question is open stays.
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -58,6 +58,8 @@ struct acls {
     struct kshell *k;
     struct kacl_target *targets; // of the options
     size_t targets_n, targets_cap;
+    bool has_resource; // otherwise one target stands for all
+    int8_t pattern;
     unsigned operations; // of --operation
     struct binding *v;
     size_t n, cap;
@@ -102,7 +104,7 @@ static bool is_spelling_of(struct slice word, const char *name)
 static const char *names_of(struct kshell *k, unsigned operations)
 {
     const char *text = "All";
-    for (int8_t op = KACL_READ; op < OPERATIONS; op++) {
+    for (int8_t op = KACL_READ; op < (int8_t)OPERATIONS; op++) {
         text =
             operations & 1U << op ? arena_fmt(&k->mem, "%s, %s", text, operation_name(op)) : text;
     }
@@ -137,7 +139,7 @@ static int read_targets(struct acls *a, int8_t pattern)
             return kshell_usage(k, "--resource-pattern-type is literal, prefixed, match or any");
         }
     }
-    for (int8_t type = KACL_TOPIC; type < KACL_RESOURCES; type++) {
+    for (int8_t type = KACL_TOPIC; type < (int8_t)KACL_RESOURCES; type++) {
         const char *option = types[type].option;
         for (size_t i = 0; type != KACL_CLUSTER && (text = kshell_option_at(k, option, i)); i++) {
             if (!*text) {
@@ -151,7 +153,9 @@ static int read_targets(struct acls *a, int8_t pattern)
         add_target(a, KACL_CLUSTER, pattern == KACL_PREFIXED ? KACL_LITERAL : pattern,
                    KACL_CLUSTER_NAME);
     }
-    if (!a->targets_n) {
+    a->pattern = pattern;
+    a->has_resource = a->targets_n > 0;
+    if (!a->has_resource) {
         add_target(a, KACL_ANY, kshell_has(k, "resource-pattern-type") ? pattern : KACL_ANY,
                    SLICE_NULL);
     }
@@ -206,8 +210,7 @@ static int read_options(struct acls *a, int8_t pattern)
     if (!code && kshell_has(k, "idempotent") && !kshell_has(k, "producer")) {
         return kshell_usage(k, "--idempotent needs --producer");
     }
-    if (!code && kshell_has(k, "idempotent") && !kshell_has(k, "cluster") &&
-        a->targets[0].type != KACL_ANY) {
+    if (!code && kshell_has(k, "idempotent") && !kshell_has(k, "cluster") && a->has_resource) {
         add_target(a, KACL_CLUSTER, KACL_LITERAL, KACL_CLUSTER_NAME);
     }
     return code;
@@ -442,7 +445,7 @@ int kcmd_acl_list(struct kshell *k)
 static void add_entries(struct acls *a, struct kacl_target target, int8_t operation)
 {
     const char *principal, *host;
-    for (int8_t p = KACL_DENY; p <= KACL_ALLOW; p++) {
+    for (int8_t p = KACL_DENY; p <= (int8_t)KACL_ALLOW; p++) {
         for (size_t i = 0; (principal = kshell_option_at(a->k, permissions[p].principal, i)); i++) {
             for (size_t j = 0; (host = kshell_option_at(a->k, permissions[p].host, j)) || !j; j++) {
                 add(a, target,
@@ -457,9 +460,9 @@ static int check_creation(const struct acls *a)
 {
     struct kshell *k = a->k;
     const char *wrong = NULL;
-    if (a->targets[0].type == KACL_ANY) {
+    if (!a->has_resource) {
         wrong = "name a resource, for example with --topic, --group or --cluster";
-    } else if (a->targets[0].pattern < KACL_LITERAL) {
+    } else if (a->pattern < KACL_LITERAL) {
         wrong = "the pattern type of a new ACL is literal or prefixed";
     } else if (!kshell_has(k, "allow-principal") && !kshell_has(k, "deny-principal")) {
         wrong = "name a user with --allow-principal or --deny-principal";
@@ -490,7 +493,7 @@ static int plan_creation(struct acls *a)
                      "--resource-pattern-type prefixed",
                      kshell_text(a->k, t->name));
         }
-        for (int8_t op = KACL_ALL; op < OPERATIONS; op++) {
+        for (int8_t op = KACL_ALL; op < (int8_t)OPERATIONS; op++) {
             if (wanted & 1U << op) {
                 add_entries(a, *t, op);
             }
@@ -578,7 +581,7 @@ int kcmd_acl_delete(struct kshell *k)
 {
     struct acls a = {.k = k};
     int code = read_options(&a, KACL_LITERAL);
-    if (!code && a.targets[0].type == KACL_ANY && !kshell_has(k, "principal") &&
+    if (!code && !a.has_resource && !kshell_has(k, "principal") &&
         !names_permission(k, KACL_ALLOW) && !names_permission(k, KACL_DENY)) {
         code = kshell_usage(k, "name a resource or a principal");
     }

@@ -83,7 +83,8 @@ static struct row *rows_of(struct kshell *k, const struct describe_client_quotas
     return rows;
 }
 
-// {"quotas": [{"entity": {"user": "alice", "client_id": null}, "limits": {"producer_byte_rate": 1024}}]}
+// {"quotas": [{"entity": {"user": "alice", "client_id": null},
+//              "limits": {"producer_byte_rate": 1024}}]}
 // The name null is the default.
 static void print_json(struct kshell *k, const struct row *rows, int32_t n)
 {

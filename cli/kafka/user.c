@@ -68,7 +68,8 @@ static int check_user(struct kshell *k, int16_t code, struct slice message, stru
                         name);
 }
 
-// {"users": [{"name": "alice", "credentials": [{"mechanism": "SCRAM-SHA-256", "iterations": 4096}]}]}
+// {"users": [{"name": "alice",
+//             "credentials": [{"mechanism": "SCRAM-SHA-256", "iterations": 4096}]}]}
 static void print_json(struct kshell *k, const struct describe_user_scram_credentials_response *r)
 {
     struct json *j = kshell_json(k);

@@ -13,7 +13,7 @@ static void fill_versions(const struct krig_node *n, struct api_versions_respons
                           struct arena *mem)
 {
     a->api_keys = MAKE(api_versions_response_api_key, KRIG_KEYS);
-    for (int16_t key = 0; key < KRIG_KEYS; key++) {
+    for (int16_t key = 0; key < (int16_t)KRIG_KEYS; key++) {
         const struct kapi *api = kapi_find(key);
         if (api && (!n->lacks || key != n->lacks)) {
             bool is_old = n->last_version && n->last_version < api->last;

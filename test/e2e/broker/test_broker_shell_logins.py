@@ -37,7 +37,8 @@ def site(tmp_path_factory):
             "inter.broker.listener.name": "OPEN", "ssl.truststore.location": ca.trust,
             "ssl.keystore.location": ca.issue("node", hosts=["127.0.0.1"]),
             "listener.name.tls.ssl.client.auth": "required",
-            "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER", "connection.failed.authentication.delay.ms": 0,
+            "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER",
+            "connection.failed.authentication.delay.ms": 0,
             "sasl.jaas.config": PLAIN + 'user_ann="secret";',
             "sasl.oauthbearer.jwks.endpoint.url": issuer.url + "/keys",
             "sasl.oauthbearer.expected.issuer": NAME,
@@ -62,15 +63,15 @@ def run(site, listener, text):
     ("TLS", TRUST + "ssl.keystore.type=PEM\nssl.keystore.location={pem}"),
     ("TLS", TRUST + "ssl.keystore.location={p12}\nssl.keystore.password=store"),
     ("TLS", TRUST + "ssl.keystore.key={text}\n\nssl.keystore.certificate.chain={text}"),
-    ("TLS", "security.protocol=ssl\nssl.ca.location={trust}\nssl.key.location={pem}\n"
-            "ssl.certificate.location={pem}"),
+    ("TLS", ("security.protocol=ssl\nssl.ca.location={trust}\nssl.key.location={pem}\n"
+             "ssl.certificate.location={pem}")),
     ("LOGIN", "\ufeff" + LOGIN + "PLAIN \r\nacks=all\r\nsasl.jaas.config=" + PLAIN +
      "\\\r\n  username='ann' \\\r\n  password='secret';\r\n"),
     ("LOGIN", LOGIN + "PLAIN\nconfig.providers=file\nconfig.providers.file.class=org.apache.kafka."
      "common.config.provider.FileConfigProvider\nsasl.username=ann\n"
      "sasl.password=${{file:{folder}/secrets:password}}"),
-    ("NAMED", "security.protocol=sasl_ssl\nssl.ca.location={trust}\nsasl.mechanisms=PLAIN\n"
-     "sasl.username=ann\nsasl.password=secret\nssl.endpoint.identification.algorithm=none"),
+    ("NAMED", ("security.protocol=sasl_ssl\nssl.ca.location={trust}\nsasl.mechanisms=PLAIN\n"
+     "sasl.username=ann\nsasl.password=secret\nssl.endpoint.identification.algorithm=none")),
     ("LOGIN", TOKEN + "file://{folder}/token"),
     ("LOGIN", TOKEN + "{issuer}/token\nsasl.jaas.config=" + OAUTH +
      'clientId="ann" clientSecret="ann-secret";'),
@@ -100,7 +101,7 @@ def test_settings_that_work(site, listener, text):
     ("TLS", TRUST + "enable.ssl.certificate.verification=false", USAGE, "always verified"),
     ("OPEN", "security.protocol=TLS", USAGE, "client.properties:1: security.protocol=TLS: must"),
     ("LOGIN", LOGIN + "PLAIN", USAGE, "needs a user and a password"),
-    ("LOGIN", LOGIN + "SCRAM-SHA-512\nsasl.jaas.config=" + PLAIN + 'username="a" password="secret";',
+    ("LOGIN", LOGIN + "SCRAM-SHA-512\nsasl.jaas.config=" + PLAIN + 'password="secret";',
      USAGE, "needs the login module ScramLoginModule")])
 def test_mistakes(site, listener, text, code, reason):
     done = run(site, listener, text)

@@ -428,7 +428,7 @@ static void test_random_faults(void **state)
     struct rng rng = {26};
     start("13");
     struct ktask tasks[TASKS] = {0};
-    struct mono began[TASKS];
+    struct mono began[TASKS] = {0};
     for (int i = 0; i < 4000; i++) {
         struct krig_node *n = &r->nodes[1 + rng_below(&rng, 3)];
         *n = (struct krig_node){.is_down = !rng_below(&rng, 5),
