@@ -57,7 +57,7 @@ export class Plot {
     const seen = this.samples.filter((s) => s[0] >= begin - this.gap_ms);
     const top = ceiling(Math.max(this.least, ...seen.flatMap((s) => this.series.map((x) => s[x.at]))));
     const view = {
-      x: (t) => (t - begin) / (end - begin) * width,
+      x: (t) => (t - begin) / (end - begin) * (width - 3),
       y: (v) => height - 3 - v / top * (height - 18),
     };
     const style = getComputedStyle(document.documentElement);
@@ -65,6 +65,10 @@ export class Plot {
     for (const v of [0, top / 2, top]) c.fillRect(0, Math.round(view.y(v)), width, 1);
     this.series.forEach((s, i) => this.line(c, view, seen, s.at, style.getPropertyValue(i ? "--b" : "--a")));
     this.scale(c, view, top, style);
+    if (view.x(seen[0][0]) > 260) { // says why the left part is empty
+      const since = `recorded since ${new Date(seen[0][0]).toLocaleTimeString()}`;
+      c.fillText(since, view.x(seen[0][0]) - c.measureText(since).width - 10, view.y(0) - 6);
+    }
     const chosen = this.mark(c, view, seen, height, style) ?? seen.at(-1);
     this.values.forEach((b, i) => { b.textContent = this.format(chosen[this.series[i].at]); });
     canvas.ariaLabel = `${this.title}: ${this.values.map((b, i) =>
@@ -97,6 +101,9 @@ export class Plot {
       c.fill();
       c.globalAlpha = 1;
     }
+    c.beginPath(); // a single sample makes no line
+    c.arc(view.x(seen.at(-1)[0]), view.y(seen.at(-1)[at]), 2.5, 0, 2 * Math.PI);
+    c.fill();
   }
 
   // The moment under the pointer. Returns its sample.

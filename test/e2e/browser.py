@@ -69,8 +69,10 @@ class Browser:
 
     def press(self, text, within="body"):
         """Clicks the visible button, link or label with this text, as soon as there is one."""
-        self.wait(f"""[...document.querySelectorAll({json.dumps(within)} + " :is(button, a, label)")]
-            .filter((e) => e.textContent === {json.dumps(text)} && e.checkVisibility() && !e.disabled)
+        selector = json.dumps(f"{within} :is(button, a, label)")
+        self.wait(f"""[...document.querySelectorAll({selector})]
+            .filter((e) => e.textContent === {json.dumps(text)})
+            .filter((e) => e.checkVisibility() && !e.disabled)
             .slice(0, 1).map((e) => e.click()).length""", f"something to press: {text}")
 
     def type(self, selector, keys):

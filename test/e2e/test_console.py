@@ -140,6 +140,9 @@ def test_long_names_and_times_keep_to_one_line(console, page):
     assert page.wait(f"{row}?.title") == name
     assert page.run(f"return {row}.offsetHeight") < 30
     assert page.run("return document.documentElement.scrollWidth <= window.innerWidth")
+    page.run("location.hash = '#/data/' + arguments[0]", name * 50)
+    page.wait("document.querySelector('#node .error')?.textContent.includes('too long')")
+    assert page.run("return document.querySelector('#node h2').textContent.length") < 100
 
 
 def test_many_children_and_much_data_are_shown_in_parts(console, page):

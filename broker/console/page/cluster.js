@@ -13,8 +13,9 @@ import { age, bytes, choice, count, el, label, safe, shorten, terms, update } fr
 const MOODS = { healthy: "good", up: "good", degraded: "warn", silent: "warn", failing: "bad", down: "bad" };
 
 function verdict(c) {
+  const isLimited = c.brokers.every((b) => b.state !== "up" || !b.disks.length); // an ACL hides the disks
   return el("div", { className: `panel member verdict ${MOODS[c.verdict]}` }, el("b", {}, `The cluster is ${c.verdict}`),
-    el("span", {}, safe(shorten(c.summary, 1000))));
+    el("span", {}, safe(shorten(c.summary, 1000)), isLimited && ", as far as your ACLs let you see"));
 }
 
 function facts(c) {

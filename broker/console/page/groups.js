@@ -3,7 +3,7 @@
 // The list of groups, a group with its members and its lag, and the reset of its offsets.
 
 import {
-  absent, amount, badge, change, checked, confirmChange, field, filter, get, heading, input, linkTo, list, listNotes, matches, meter,
+  absent, amount, badge, change, confirmChange, field, filter, get, heading, input, linkTo, list, listNotes, matches, meter,
   notice, panel, plural, poll, problem, remember, select, table, tabs, tag, timeText, topicLink, whole,
 } from "/console/kit.js";
 import { Plot } from "/console/plot.js";
@@ -32,11 +32,11 @@ export function groupList(route, topic = null, total = el("small")) {
     const groups = answer.items.filter((g) => topic === null || g.topics.includes(topic));
     most = largest(groups);
     update(total, whole(answer.total));
-    update(notes, listNotes(route, "groups", answer, view.again));
+    update(notes, listNotes(route, "groups", "lag", answer, view.again));
     rows.show(groups, route.query.filter ? "No group that you may see has this in its name."
       : `No group that you may see ${topic === null ? "exists" : "reads this topic"}. A group appears when a consumer with a group.id starts.`);
   };
-  const view = poll(route, 3000, () => list(route, "groups", { filter: route.query.filter }), show, notes, rows.element);
+  const view = poll(route, 3000, () => list(route, "groups", { filter: route.query.filter, sort: "lag" }), show, notes, rows.element);
   return panel(null, el("div", { className: "controls" }, filter(route, "Filter groups", rows, view.again)), view);
 }
 
@@ -50,6 +50,7 @@ export function groupsView(route) {
 function planOf(plan) {
   const moves = (p) => p.new_offset === null || p.offset === null ? 0 : p.new_offset - p.offset;
   const sum = (sign) => plan.partitions.reduce((n, p) => n + Math.max(0, sign * moves(p)), 0);
+  const effects = [sum(-1) && `read ${plural(sum(-1), "record")} again`, sum(1) && `skip ${plural(sum(1), "record")}`].filter(Boolean);
   const rows = new Table([
     { name: "Topic", kind: "left", cell: (p) => label(p.topic, 24) },
     { name: "Partition", cell: (p) => p.partition },
@@ -59,7 +60,7 @@ function planOf(plan) {
   ]);
   rows.show(plan.partitions, "The group has no offsets here, so there is nothing to reset.");
   return [plan.running ? notice("bad", "The group has members. Stop its consumers, and preview again.")
-    : !plan.executed && notice("warn", `The group will read ${plural(sum(-1), "record")} again, and skip ${whole(sum(1))}.`), rows.element];
+    : !plan.executed && notice("warn", effects.length ? `The group will ${effects.join(" and ")}.` : "No committed offset moves."), rows.element];
 }
 
 // The first step shows a plan. The second stores exactly that plan, even if the partitions have grown meanwhile.
@@ -81,7 +82,7 @@ function reset(g, done) {
   };
   const form = dialog(["Reset the offsets of ", label(g.name, 36)], [
     el("div", { className: "fields" },
-      field("Topic", select("topic", [["", "All topics of the group"], ...g.topics.map((t) => [t, visible(shorten(t, 40))])])), field("To", to)),
+      field("Topic", select("topic", [["", "All its topics"], ...g.topics.map((t) => [t, visible(shorten(t, 40))])])), field("To", to)),
     ...Object.values(values), preview,
   ], "Preview", async (f) => {
     if (!targets.length) {
@@ -169,10 +170,7 @@ export function groupView(route) {
     rows.show(all.filter((r) => matches(route, r.topic, r.member_id, r.client_id, r.host)), all.length ? "Nothing matches the filter."
       : ofMembers ? "The group has no members. Its consumers appear here while they run." : "The group has no offsets in a topic that you may see.");
   };
-  const load = async () => {
-    const [found] = (await get(route, "group", { group })).groups;
-    return found.state === null || found.state === "Dead" ? checked(found) : found;
-  };
+  const load = async () => (await get(route, "group", { group })).groups[0];
   const show = (answer) => {
     g = answer;
     tool.hidden = false;

@@ -13,6 +13,15 @@ import { Refusal, ask, button, bytes, count, el, label, safe, shorten, showTroub
 const QUERY_MAX = 1500; // longer parameters go into a body
 const TIMEOUT_MS = 60000;
 
+// The ACL that a request needs, for a user who lacks it.
+const RIGHTS = {
+  topic: "Describe on the topic", records: "Read on the topic", produce: "Write on the topic",
+  "create-topic": "Create on the topic or the cluster", group: "Describe on the group", lag: "Describe on the group",
+  "reset-offsets": "Read on the group and its topics", reassignments: "Describe on the cluster",
+  configs: "DescribeConfigs on the topic, or for a broker on the cluster",
+  "set-config": "AlterConfigs on the topic, or for a broker on the cluster",
+};
+
 // A number that JavaScript would round stays a text.
 function parse(text) {
   const exact = (key, value, context) => typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER
@@ -37,20 +46,14 @@ async function call(what, parameters, isChange, signal) {
       throw new Refusal(0, `The broker does not answer.${isChange ? " Whether the change took place is unknown." : ""}`);
     }
     if (e.status === 401 && what !== "login") document.dispatchEvent(new Event("logged-out"));
-    const text = e.message.startsWith("{") ? JSON.parse(e.message).error : e.message.trim();
+    const { error, code } = e.message.startsWith("{") ? JSON.parse(e.message) : { error: e.message.trim() };
+    const text = code?.endsWith("AUTHORIZATION_FAILED") && RIGHTS[what] ? `you need an ACL that allows ${RIGHTS[what]}` : error;
     throw new Refusal(e.status, sentence(text || `the broker answers with status ${e.status}`));
   }
 }
 
 export const get = (route, what, parameters = {}) => call(what, parameters, false, route?.signal);
 export const change = (what, parameters = {}) => call(what, parameters, true);
-
-// Throws the failure that an item of a response has.
-export function checked(item) {
-  if (!item.error) return item;
-  const { code, message } = item.error;
-  throw new Refusal(/AUTHORIZATION/.test(code) ? 403 : /UNKNOWN_TOPIC|NOT_FOUND/.test(code) ? 404 : 503, sentence(message));
-}
 
 // ---- addresses
 
@@ -220,7 +223,7 @@ export function option(route, name, text, changed) {
 
 const LISTED = 1000; // items in one response
 
-// The topics or groups: the first ones by name, or all if the address says so.
+// The topics or groups: the first thousand, or all if the address says so.
 export async function list(route, what, parameters) {
   const items = new Map();
   for (let skip = 0; ;) {
@@ -234,13 +237,13 @@ export async function list(route, what, parameters) {
 }
 
 // What a user must know about a result of list().
-export function listNotes(route, what, { items, total, isCut, incomplete }, again) {
+export function listNotes(route, what, order, { items, total, isCut, incomplete }, again) {
   const all = () => {
     remember(route, { all: "1" });
     again();
   };
   return [incomplete && notice("warn", `Some ${what} may be missing: `, safe(shorten(incomplete.message, 300))),
-    isCut && notice("", `These are the first ${whole(items.length)} of ${whole(total)} ${what} by name. The filter searches all. `,
+    isCut && notice("", `These are the first ${whole(items.length)} of ${whole(total)} ${what} by ${order}. The filter searches all. `,
       button("Load all", all))];
 }
 

@@ -105,7 +105,6 @@ async function start(why = null) {
       await pause(2000);
     }
   }
-  session.needs_login &&= session.user === null;
   update($("server"), el("b", {}, `Node ${session.node}`), ` · version ${session.version}`);
   update($("who"), session.user !== null && label(session.user, 30), secret && " · log out");
   $("who").hidden = session.user === null;

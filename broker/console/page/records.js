@@ -12,7 +12,9 @@ import { Refusal, button, dialog, el, label, safe, save, terms, update } from "/
 import { asText, hexCodes, viewer } from "/console/viewer.js";
 
 const CUT = 1024; // bytes of a key or value in the list
-const KEPT_MAX = 1000; // records in the list; the ones that were loaded first make room
+const KEPT_MAX = 1000; // records in a list that follows the topic
+const FOLLOWED_MAX = 200; // records in one response for such a list
+const BEHIND_MAX = 3; // responses in a row that may leave records behind, before the list jumps to the end
 const COUNTS = ["50", "200", "500"];
 
 // The bytes of the "key" or "value" of a record or header, or null.
@@ -112,9 +114,10 @@ function go(hash) {
 class RecordList {
   constructor(route, topic) {
     const q = route.query;
-    this.start = q.follow ? undefined : new Map([["oldest", { from: "oldest" }], ["offset", { offset: q.at }], ["time", { time_ms: q.at }]]).get(q.from);
+    const start = new Map([["oldest", { from: "oldest" }], ["offset", { offset: q.at }], ["time", { time_ms: q.at }]]).get(q.from);
+    this.start = q.before ? { before: q.before } : q.next ? { next: q.next } : start ?? { from: "newest" };
     this.max = Number(COUNTS.find((n) => n === q.max) ?? COUNTS[0]);
-    Object.assign(this, { route, topic, all: [], next: null, isFull: false, isLoading: true, skips: false, error: null });
+    Object.assign(this, { route, topic, ascends: Boolean(start), isLive: Boolean(q.follow), all: [], page: null, skips: false, error: null });
     this.rows = new Table([
       { name: "Time", kind: "left wide minor", cell: (r) => timeText(r.timestamp) },
       { name: "Partition", cell: (r) => r.partition },
@@ -142,59 +145,58 @@ class RecordList {
     if (which) this.opened.focus();
   }
 
+  empty() {
+    const { all, page, route } = this;
+    if (!page) return "Loading …";
+    if (all.length) return "None of the loaded records has this at the beginning of its key or value.";
+    if (route.query.follow) return "Waiting for records …";
+    if (page.has_previous || page.has_next) return `There are no records here. Try ${page.has_next ? "newer" : "older"} ones.`;
+    return ["There are no records yet. ", button("Send one", () => send(this.topic))];
+  }
+
   draw() {
-    const { route, all, start } = this, shown = all.filter((r) => matches(route, r.key ?? "", r.value));
-    const empty = all.length ? "None of the loaded records has this at the beginning of its key or value."
-      : this.isLoading ? "Loading …" : route.query.follow ? "Waiting for records …"
-      : start ? "There are no records from here on. Choose an earlier start."
-      : ["There are no records yet. ", button("Send one", () => send(this.topic))];
+    const { route, all, page, ascends } = this, shown = all.filter((r) => matches(route, r.key ?? "", r.value));
+    const step = (name, has, where) => Object.assign(
+      button(name, () => go(address(route.parts, { ...route.query, before: null, next: null, open: null, ...where }))), { name, disabled: !has });
     update(this.state, this.error && failure(this.error),
       this.skips && notice("", "Records have arrived faster than the list can show them, so it leaves some out."));
     this.rows.element.hidden = Boolean(this.error) && !all.length;
-    this.rows.show(start ? shown : shown.reverse(), empty);
+    this.rows.show(ascends ? shown : shown.reverse(), this.empty());
     update(this.footer, all.length > 0 && el("span", {}, shown.length < all.length && `${whole(shown.length)} of `,
-      `${plural(all.length, "record")} loaded, the ${start ? "oldest" : "newest"} first`),
-    start && this.isFull && button("Load later records", () => this.later()));
+      `${plural(all.length, "record")}, the ${ascends ? "oldest" : "newest"} first`),
+    !this.isLive && (page?.has_previous || page?.has_next) && [step("Older records", page.has_previous, { before: page.previous }),
+      step("Newer records", page.has_next, { next: page.next })]);
   }
 
-  // Returns the number of new records.
   async load(where) {
-    const { route, topic } = this, max = where.wait_ms ? Number(COUNTS[1]) : this.max;
-    let records = [];
+    const { route, topic } = this;
     try {
-      ({ records, next: this.next } = await get(route, "records", { topic, partition: route.query.partition, max, cut: CUT, ...where }));
+      this.page = await get(route, "records", { topic, partition: route.query.partition, max: this.max, cut: CUT, ...where });
+      const known = new Set(this.all.map(place));
+      this.all = this.all.concat(this.page.records.filter((r) => !known.has(place(r)))).slice(-KEPT_MAX);
       this.error = null;
     } catch (e) {
       this.error = e;
     }
-    const known = new Set(this.all.map(place));
-    this.all = this.all.concat(records.filter((r) => !known.has(place(r)))).slice(-KEPT_MAX);
-    // A response may end early because of its size, so only an empty one shows that no later record exists.
-    this.isFull = where.wait_ms ? records.length === max : records.length > 0;
-    this.isLoading = false;
     if (!route.signal.aborted) this.draw();
-    return records.length;
-  }
-
-  async later() {
-    if (this.isLoading) return;
-    this.isLoading = true;
-    const added = await this.load({ next: this.next });
-    if (added) this.rows.change("", Math.floor((this.all.length - added) / Number(COUNTS[0])));
   }
 
   async run() {
+    const follows = () => this.route.query.follow && !this.route.signal.aborted;
     this.draw();
-    await this.load(this.start ?? { from: "newest" });
-    this.isFull &&= Boolean(this.start);
-    while (this.route.query.follow && !this.route.signal.aborted) {
+    await this.load(this.start);
+    while (!this.page && !this.route.signal.aborted && ![400, 403].includes(this.error.status)) {
+      await pause(2000); // the topic may be new, or an election may go on
+      if (!document.hidden) await this.load(this.start);
+    }
+    for (let behind = 0; follows();) {
       await pause(this.error ? 2000 : 300);
-      if (document.hidden || this.route.signal.aborted) continue;
-      // A list that has fallen behind goes on at the end of the topic.
-      const jumps = this.next === null || this.isFull;
-      this.skips ||= this.isFull;
-      await this.load(jumps ? { from: "newest" } : { next: this.next, wait_ms: 5000 });
-      this.isFull &&= !jumps;
+      if (document.hidden || !follows()) continue;
+      behind = this.page?.has_next && !this.error ? behind + 1 : 0;
+      const jumps = behind > BEHIND_MAX;
+      this.skips ||= jumps;
+      if (jumps) behind = 0;
+      await this.load(jumps || !this.page ? { from: "newest" } : { next: this.page.next, max: FOLLOWED_MAX, wait_ms: 5000 });
     }
   }
 }
@@ -215,7 +217,7 @@ export function records(route, topic) {
   list.run();
   return el("div", { className: "records" },
     panel(null, el("div", { className: "controls" }, controls(route), follow,
-      filter(route, "Filter loaded records", list.rows, () => list.draw())), list.state, list.rows.element, list.footer),
+      filter(route, "Filter this list", list.rows, () => list.draw())), list.state, list.rows.element, list.footer),
     list.opened);
 }
 

@@ -2,7 +2,7 @@
 //
 // The settings of a topic or a broker, and their change.
 
-import { absent, change, checked, confirmChange, field, filter, get, input, matches, option, panel, poll, table } from "/console/kit.js";
+import { absent, change, confirmChange, field, filter, get, input, matches, option, panel, poll, table } from "/console/kit.js";
 import { age, button, bytes, dialog, el, label, safe, shorten } from "/console/ui.js";
 
 const SOURCES = { topic: "this topic", broker: "broker", "all-brokers": "all brokers", file: "server.properties" };
@@ -49,7 +49,7 @@ export function settings(route, resource) {
   ], "Set for");
   const draw = () => rows.show(all.filter((s) => matches(route, s.name, s.value) && !(route.query.set && s.source === "default")),
     "No setting matches. Clear the filter, or include the defaults.");
-  const load = async () => checked((await get(route, "configs", resource)).resources[0]).settings;
+  const load = async () => (await get(route, "configs", resource)).resources[0].settings;
   const view = poll(route, 3000, load, (answer) => {
     all = answer;
     draw();

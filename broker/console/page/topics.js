@@ -4,7 +4,7 @@
 
 import { groupList } from "/console/groups.js";
 import {
-  address, amount, change, checked, confirmChange, field, filter, get, heading, healthBadge, healthColumn, input, list, listNotes,
+  address, amount, change, confirmChange, field, filter, get, heading, healthBadge, healthColumn, input, list, listNotes,
   meter, option, pairs, panel, poll, replicasColumn, size, table, tabs, tag, topicLink, whole,
 } from "/console/kit.js";
 import { records, send } from "/console/records.js";
@@ -39,7 +39,7 @@ export function topicsView(route) {
   ], "Topic");
   const show = (answer) => {
     update(total, whole(answer.total));
-    update(notes, listNotes(route, "topics", answer, view.again));
+    update(notes, listNotes(route, "topics", "name", answer, view.again));
     rows.show(answer.items, route.query.filter ? "No topic that you may see has this in its name."
       : ["There is no topic that you may see. ", button("Create the first one", create)]);
   };
@@ -90,6 +90,6 @@ export function topicView(route) {
     part.show?.(t);
   };
   return [heading([["topics"], "Topics"], label(topic, 80), tool),
-    poll(route, 3000, async () => checked((await get(route, "topic", { topic })).topics[0]), show,
+    poll(route, 3000, async () => (await get(route, "topic", { topic })).topics[0], show,
       figures, tabs(["topics", topic], parts, chosen), part)];
 }

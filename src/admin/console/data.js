@@ -32,6 +32,7 @@ const errors = {
 
 function explain(e) {
   if (!(e instanceof Refusal)) return "The server does not answer.";
+  if (e.status === 414 || e.status === 431) return "This path is too long for the console. The shell reeve can use it.";
   if (e.status === 503) return "This server serves no clients now.";
   return errors[e.message] ?? e.message;
 }

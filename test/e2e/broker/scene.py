@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Fills a cluster with what the console's page shows. As a program, it makes the README's picture:
+
+    /usr/bin/python3 test/e2e/broker/scene.py docs/broker/console.png
+"""
+import contextlib
+import json
+import math
+import os
+import pathlib
+import struct
+import sys
+import tempfile
+import time
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+
+import browser
+import kwire
+import nodes
+from harness import free_port, poll_until
+
+
+class Scene:
+    """Sends each request to the nodes in turn, until the one that is responsible accepts it."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.conns = [kwire.Conn(n.port, client="<i>client</i>") for n in cluster.nodes]
+
+    def close(self):
+        for conn in self.conns:
+            conn.close()
+
+    def ask(self, name, version, values, part=lambda response: response):
+        refusals = {}
+
+        def accepted():
+            for conn in self.conns:
+                refusals[conn] = part(conn.ask(name, version, values))
+                if not refusals[conn]["error_code"]:
+                    return refusals[conn]
+            return None
+
+        return poll_until(accepted, 30, lambda: f"{name}: {list(refusals.values())}")
+
+    def create(self, names, partitions=1, replicas=1):
+        response = self.conns[0].ask("create_topics", 5, {"timeout_ms": 30000, "topics": [
+            {"name": name, "num_partitions": partitions, "replication_factor": replicas}
+            for name in names]})
+        assert {t["error_code"] for t in response["topics"]} == {0}
+
+    def write(self, topic, values, partition=0, **batch):
+        records = kwire.batch(values, **{"time": int(time.time() * 1000), **batch})
+        self.ask("produce", 9, {"acks": -1, "timeout_ms": 30000, "topic_data": [
+            {"name": topic, "partition_data": [{"index": partition, "records": records}]}]},
+            lambda r: r["responses"][0]["partition_responses"][0])
+
+    def commit(self, group, topic, offset):
+        self.ask("find_coordinator", 3, {"key": group})
+        partitions = [{"partition_index": 0, "committed_offset": offset}]
+        self.ask("offset_commit", 8, {"group_id": group, "generation_id_or_member_epoch": -1,
+                                      "topics": [{"name": topic, "partitions": partitions}]},
+                 lambda r: r["topics"][0]["partitions"][0])
+
+    def committed(self, group, topic):
+        response = self.ask("offset_fetch", 7, {
+            "group_id": group, "topics": [{"name": topic, "partition_indexes": [0]}]})
+        return response["topics"][0]["partitions"][0]["committed_offset"]
+
+    def join(self, group, topic):
+        """Makes the only member of a group, which has partition 0."""
+        name = struct.pack(">hih", 0, 1, len(topic)) + topic.encode()
+        joined = self.ask("join_group", 3, {
+            "group_id": group, "session_timeout_ms": 300000, "rebalance_timeout_ms": 30000,
+            "protocol_type": "consumer",
+            "protocols": [{"name": "range", "metadata": name + struct.pack(">i", -1)}]})
+        member = {"group_id": group, "member_id": joined["member_id"]}
+        mine = {"member_id": joined["member_id"],
+                "assignment": name + struct.pack(">iii", 1, 0, -1)}
+        self.ask("sync_group", 2,
+                 {**member, "generation_id": joined["generation_id"], "assignments": [mine]})
+        return member
+
+
+@contextlib.contextmanager
+def staged(page, directory, roles, properties=None, prepare=lambda cluster: None):
+    """A running cluster, whose first node has the console that the browser `page` shows."""
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(nodes.cluster(directory, roles, {
+            "console.listener": "off", "group.initial.rebalance.delay.ms": 0,
+            "offsets.topic.num.partitions": 1, "offsets.topic.replication.factor": 1,
+            **(properties or {})}))
+        url = cluster.nodes[0].properties["console.listener"] = f"http://127.0.0.1:{free_port()}"
+        prepare(cluster)
+        scene = stack.enter_context(contextlib.closing(Scene(cluster.start())))
+        scene.url = f"{url}/console"
+        page.open(scene.url)
+        yield scene
+
+
+def picture(page, directory):
+    """The overview of three nodes, after a minute of load."""
+    with staged(page, directory, ["broker,controller"] * 3) as scene:
+        page.resize(1100, 702)
+        scene.create(["orders", "payments", "shipments", "clicks"], 6, 3)
+        begin = time.monotonic()
+        while (now := time.monotonic() - begin) < 63:
+            n = int(40 + 20 * math.sin(now / 6) + 8 * math.sin(now))
+            for partition in range(6):
+                values = [json.dumps({"order": i, "item": "lamp"}).encode() for i in range(n)]
+                scene.write("orders", values, partition)
+            time.sleep(0.25)
+        page.run("document.documentElement.style.overflow = 'hidden'")
+        return page.screenshot()
+
+
+if __name__ == "__main__":
+    with (tempfile.TemporaryDirectory() as folder,
+          contextlib.closing(browser.Browser(os.path.join(folder, "profile"))) as chromium):
+        pathlib.Path(sys.argv[1]).write_bytes(picture(chromium, pathlib.Path(folder)))

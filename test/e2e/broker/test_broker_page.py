@@ -1,0 +1,390 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The console's page in Chromium. With REEVE_SCREENSHOTS=FOLDER the tests leave pictures there."""
+import contextlib
+import http.server
+import json
+import os
+import pathlib
+import threading
+
+import browser
+import harness
+import kwire
+import pytest
+from harness import free_port
+from scene import staged
+from test_broker_quorum_logins import ALLOW, AUTHORIZER, PLAIN
+
+EVIL = "<img src=x onerror=document.title='evil'>"
+ENTER, ESCAPE = "\ue007", "\ue00c"
+TOPIC, READ = 2, 3
+LOGINS = {
+    **AUTHORIZER, "super.users": "User:ANONYMOUS;User:admin", "sasl.enabled.mechanisms": "PLAIN",
+    "listener.security.protocol.map":
+        "PLAINTEXT:PLAINTEXT,LOGIN:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+    "listener.name.login.plain.sasl.jaas.config": PLAIN + 'user_admin="secret" user_ann="secret";'}
+long = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
+                          reason="make e2e-long ONLY=broker_page")
+
+
+def add_listener(cluster):
+    for node in cluster.nodes:
+        node.properties["listeners"] += f",LOGIN://127.0.0.1:{free_port()}"
+
+
+@pytest.fixture(scope="module")
+def page(tmp_path_factory):
+    if why := browser.missing():
+        harness.lacking(why)
+    with contextlib.closing(browser.Browser(tmp_path_factory.mktemp("profile"))) as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def shared(page, tmp_path_factory):
+    with staged(page, tmp_path_factory.mktemp("page"), ["broker,controller", "broker"], LOGINS,
+                add_listener) as made:
+        log_in(page, "admin")
+        yield made
+
+
+@pytest.fixture
+def scene(shared, page):
+    page.resize(1200, 800)
+    page.log()
+    page.open(shared.url)
+    see(page, "admin", "#who")
+    yield shared
+    # The browser also logs each refusal of the API.
+    assert [line for line in page.log() if "Failed to load resource" not in line] == []
+    assert page.run("return document.querySelector('img, body script')") is None
+
+
+def log_in(page, user):
+    page.wait("!!document.querySelector('.login')")
+    fill(page, user=user, password="secret")
+    page.press("Log in", "main")
+    see(page, f"{user} · log out", "#who")
+
+
+def fill(page, **fields):
+    for name, value in fields.items():
+        page.run("""
+            const e = [...document.querySelectorAll(`[name=${arguments[0]}]:enabled`)].at(-1);
+            e.value = arguments[1];
+            for (const k of ["input", "change"]) e.dispatchEvent(new Event(k, {bubbles: true}));
+            """, name, value)
+
+
+def text_of(page, within):
+    return page.run("return document.querySelector(arguments[0])?.innerText ?? ''", within)
+
+
+def see(page, text, within="main"):
+    harness.poll_until(lambda: text in text_of(page, within), 30,
+                       lambda: f"{text!r} in {within} of\n{text_of(page, 'body')[:3000]}")
+
+
+def go(page, address):
+    page.call("/execute/async", {"args": [address], "script": """
+        if (location.hash === arguments[0]) arguments[1]();
+        addEventListener("hashchange", () => arguments[1](), {once: true});
+        location.hash = arguments[0];"""})
+
+
+def column(page, n):
+    return page.run(f"return [...document.querySelectorAll('main td:nth-child({n})')]"
+                    ".map((e) => e.textContent)")
+
+
+def look(page, name):
+    """No view is wider than its window."""
+    if folder := os.environ.get("REEVE_SCREENSHOTS"):
+        pathlib.Path(folder, f"{name}.png").write_bytes(page.screenshot())
+    assert page.run("return document.documentElement.scrollWidth <= innerWidth"), name
+
+
+def test_the_cluster_at_a_glance(scene, page):
+    see(page, "The cluster is healthy")
+    see(page, "2 of 2")
+    see(page, "free", ".disk")
+    page.wait("document.querySelector('.plot canvas').ariaLabel")
+    look(page, "cluster")
+    page.press("Broker 2")
+    see(page, "Change")
+    page.type("#main", "/log.retention.hours")
+    page.wait("document.querySelectorAll('main tbody tr').length === 1")
+    page.type("#main", "4")
+    see(page, "No partition is moving.")
+    page.call("/back", {})
+    see(page, "log.retention.hours")
+    assert column(page, 1) == ["log.retention.hours"]
+    go(page, "#/%E0")
+    see(page, "no view with this address")
+
+
+def test_a_topic_is_created_changed_and_written(scene, page):
+    go(page, "#/topics")
+    page.press("Create topic")
+    fill(page, topic="made", partitions=3, replicas=9, settings="retention.ms=7200000")
+    page.press("Create", "dialog")
+    see(page, "9", "dialog .error")
+    look(page, "create")
+    fill(page, replicas=2)
+    page.press("Create", "dialog")
+    see(page, "There are no records yet.")
+    page.press("Send a record")
+    fill(page, key="00 ff", key_encoding="hex", value="a+b & é", partition=2, headers="h=1=2")
+    page.press("Send", "dialog")
+    see(page, "partition 2 at offset 0", "#done")
+    page.press("0", "tbody")
+    see(page, "1=2", ".record")
+    assert "000000  00 ff" in text_of(page, ".record") and "a+b & é" in text_of(page, ".record")
+    page.press("Partitions", ".tabs")
+    see(page, "End offset")
+    assert column(page, 6) == ["0", "0", "1"]
+    look(page, "partitions")
+    go(page, "#/topics/made/settings?filter=7200000")
+    see(page, "7200000 2 h")
+    page.press("Change")
+    fill(page, value="soon")
+    page.press("Save", "dialog")
+    see(page, "soon", "dialog .error")
+    fill(page, value="72000000")
+    page.press("Save", "dialog")
+    see(page, "72000000 20 h")
+    look(page, "settings")
+    page.press("Change")
+    page.press("Remove this value, so that the default applies")
+    page.press("Save", "dialog")
+    see(page, "No setting matches.")
+
+
+def test_records_are_found_by_offset_and_time_and_followed(scene, page):
+    scene.create(["log"])
+    scene.write("log", [b"line %d" % i for i in range(120)],
+                times=[1700000000000 + 1000 * i for i in range(120)])
+
+    def shows(offsets):
+        harness.poll_until(lambda: column(page, 3) == [str(n) for n in offsets], 15,
+                           lambda: text_of(page, "main"))
+
+    go(page, "#/topics/log")
+    shows(range(119, 69, -1))
+    page.press("Older records")
+    shows(range(69, 19, -1))
+    page.call("/back", {})
+    shows(range(119, 69, -1))
+    fill(page, **{"from": "offset"}, offset=30)
+    page.press("Load")
+    shows(range(30, 80))
+    page.press("Newer records")
+    shows(range(80, 120))
+    go(page, "#/topics/log/records?from=time&at=1700000100000")
+    shows(range(100, 120))
+    page.press("Load")  # the time has made its way through the form, in local time
+    shows(range(100, 120))
+    page.press("Follow live")
+    shows(range(119, 69, -1))
+    scene.write("log", [b"fresh"])
+    shows(range(120, 70, -1))
+    scene.write("log", [b"flood"] * 5000 + [b"last"], keys=[None] * 5001)
+    see(page, "last", "tbody")
+    see(page, "leaves some out")
+    assert int(text_of(page, ".records .panel > .pager span").split()[0].replace(",", "")) <= 1000
+    look(page, "follow")
+
+
+def test_hostile_and_large_records_stay_text(scene, page):
+    scene.create(["t" * 249])
+    exact = b'{"id":9007199254740993,"html":"</pre><script>"}'
+    data = (kwire.record(0, EVIL.encode() + b"\x1b[31m", "gpj.\u202eexe".encode(),
+                         headers=[(EVIL.encode(), b"\xff\xfe"), (b"k" * 32000, None)]) +
+            kwire.record(1, exact) + kwire.record(2, None, b""))
+    scene.write("t" * 249, [None] * 3, data=data)
+    scene.write("t" * 249, [b"some words \x1b" * 83000])
+    go(page, f"#/topics/{'t' * 249}/records?open=0:0")
+    see(page, f"{EVIL}U+001B[31m", ".record")
+    see(page, "gpj.U+202Eexe", ".record")
+    see(page, "ff fe", ".headers")
+    look(page, "hostile")
+    page.press("1", "tbody")
+    see(page, '"id": 9007199254740993,\n  "html": "</pre><script>"', ".record")
+    page.press("2", "tbody")
+    see(page, "Value: null", ".record")
+    page.press("3", "tbody")
+    see(page, "Value: 996 kB", ".record")
+    assert len(text_of(page, "main")) < 100000
+    page.press("Hex", ".record")
+    see(page, "000000  73 6f 6d 65", ".record")
+    page.press("◐")
+    look(page, "dark")
+    page.resize(400, 800)
+    look(page, "narrow-record")
+    page.press("◐")
+    page.type(".record", ESCAPE)
+    assert page.run("return document.activeElement.textContent") == "3"
+    go(page, f"#/topics/{'t' * 249}/records?open=0:9")
+    see(page, "no record at this offset", ".record")
+
+
+def test_a_lagging_group_is_found_and_reset(scene, page):
+    name = f"{EVIL}/?#%\u202e" + "g" * 30000
+    scene.create(["work"])
+    scene.write("work", [b"job"] * 100)
+    scene.commit("calm", "work", 100)
+    scene.commit(name, "work", 30)
+    member = scene.join(name, "work")
+    go(page, "#/groups")
+    see(page, "Stable")
+    assert column(page, 6)[:2] == ["70", "0"] and len(column(page, 1)[0]) < 100
+    look(page, "groups")
+    page.type("tbody a", ENTER)
+    see(page, "<i>client</i>", "tbody")
+    page.wait("document.querySelector('.plot canvas').ariaLabel?.endsWith(' 70')")
+    look(page, "group")
+    page.press("Members", ".tabs")
+    see(page, "work 0", "tbody")
+    page.resize(400, 800)
+    look(page, "narrow-group")
+    page.press("Reset offsets")
+    fill(page, to="latest")
+    page.press("Preview")
+    see(page, "Stop its consumers", "dialog")
+    scene.ask("leave_group", 1, member)
+    page.press("Preview")
+    see(page, "will skip 70 records.", "dialog")
+    look(page, "narrow-reset")
+    assert scene.committed(name, "work") == 30
+    scene.write("work", [b"not in the preview"])
+    page.press("Reset 1 offset")
+    see(page, "reset", "#done")
+    assert scene.committed(name, "work") == 100
+    go(page, "#/topics/work/groups")
+    see(page, "calm")
+
+
+def test_a_user_sees_what_her_acls_allow(scene, page):
+    scene.create(["anns", "secrets"])
+    scene.write("anns", [b"for ann"])
+    scene.commit("hidden", "secrets", 0)
+    scene.ask("create_acls", 1, {"creations": [
+        {"resource_type": TOPIC, "resource_name": "anns", "resource_pattern_type": 3, "host": "*",
+         "principal": "User:ann", "operation": READ, "permission_type": ALLOW}]},
+        lambda r: r["results"][0])
+    go(page, "#/topics")
+    see(page, "secrets")
+    page.press("admin · log out")
+    see(page, "Log in")
+    assert "secrets" not in page.run("return document.body.textContent")
+    fill(page, user="ann", password="wrong")
+    page.press("Log in", "main")
+    page.wait("!!document.querySelector('.login .notice.bad')")
+    look(page, "login")
+    log_in(page, "ann")
+    see(page, "anns")
+    assert column(page, 1) == ["anns"]
+    page.press("anns")
+    see(page, "for ann")
+    page.press("Send a record")
+    page.press("Send", "dialog")
+    see(page, "an ACL that allows Write on the topic", "dialog")
+    for address in ("topics/anns/settings", "topics/secrets", "groups/hidden", "reassignments"):
+        go(page, f"#/{address}")
+        see(page, "Not allowed.")
+        look(page, "denied-" + address.replace("/", "-"))
+    go(page, "#/")
+    see(page, "as far as your ACLs let you see")
+    look(page, "denied-cluster")
+    page.run("sessionStorage.session = 'ended'")
+    page.call("/refresh", {})
+    log_in(page, "admin")
+
+
+@long
+def test_a_reassignment_to_a_dead_broker_is_stuck(scene, page):
+    scene.ask("create_topics", 5, {"timeout_ms": 30000, "topics": [{
+        "name": "moving", "num_partitions": -1, "replication_factor": -1,
+        "assignments": [{"partition_index": 0, "broker_ids": [1]}]}]}, lambda r: r["topics"][0])
+    scene.write("moving", [b"x" * 1000])
+    scene.cluster.nodes[1].kill()
+    scene.conns.pop().close()
+    scene.ask("alter_partition_reassignments", 0, {"timeout_ms": 30000, "topics": [
+        {"name": "moving", "partitions": [{"partition_index": 0, "replicas": [2]}]}]},
+        lambda r: r["responses"][0]["partitions"][0])
+    go(page, "#/")
+    see(page, "1 of 2")
+    look(page, "degraded")
+    go(page, "#/reassignments")
+    see(page, "broker 2", "tbody")
+    look(page, "reassignments")
+    scene.cluster.nodes[1].start()
+    scene.conns.append(kwire.Conn(scene.cluster.nodes[1].port))
+    see(page, "No partition is moving.")
+
+
+class Foreign(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.send_header("Content-Type", "text/html")
+        self.end_headers()
+        self.wfile.write(b"<!doctype html><body>another site")
+
+    def log_message(self, *args):
+        pass
+
+
+FOREIGN_REQUESTS = """
+const [url, done] = arguments, api = `${url}/api`, body = new URLSearchParams({topic: "foreign"});
+const frame = Object.assign(document.createElement("iframe"), {src: url});
+Promise.allSettled([
+    fetch(`${api}/topics`).then((r) => r.text()),
+    fetch(`${api}/create-topic`, {method: "POST", body, headers: {"X-Reeve-Console": "1"}}),
+    fetch(`${api}/create-topic`, {method: "POST", body, mode: "no-cors"}),
+    import(`${url}/kit.js`),
+    new Promise((loaded) => { frame.onload = loaded; document.body.append(frame); }),
+]).then((results) => done(results.map((r) => r.status)));
+"""
+
+
+def test_without_logins_a_foreign_page_gets_nothing(page, tmp_path):
+    with (staged(page, tmp_path, ["broker,controller"]) as scene,
+          http.server.ThreadingHTTPServer(("127.0.0.1", 0), Foreign) as site):
+        threading.Thread(target=site.serve_forever, args=[0.05], daemon=True).start()
+        page.open(f"http://127.0.0.1:{site.server_port}/")
+        results = page.call("/execute/async", {"script": FOREIGN_REQUESTS, "args": [scene.url]})
+        site.shutdown()
+        assert results[:4] == ["rejected"] * 4
+        assert "frame-ancestors" in json.dumps(page.log())
+        page.open(f"{scene.url}#/topics")
+        see(page, "There is no topic that you may see.")
+        look(page, "empty")
+        go(page, "#/")
+        see(page, "The cluster is healthy")
+        scene.cluster.kill()
+        see(page, "The broker does not answer.", "#trouble")
+        assert "Broker 1" in text_of(page, "main")
+
+
+@long
+def test_ten_thousand_topics_fill_one_page(page, tmp_path):
+    with staged(page, tmp_path, ["broker,controller"]) as scene:
+        for first in range(0, 10000, 1000):
+            scene.create([f"topic-{first + i}" for i in range(1000)])
+        scene.create(["wide"], 2000)
+        scene.write("wide", [b"the only record"], 1999)
+        go(page, "#/topics")
+        see(page, "first 1,000 of 10,001")
+        page.press("Load all")
+        see(page, "1 to 50 of 10,001")
+        page.press("Partitions", "thead")
+        assert column(page, 1)[0] == "wide"
+        assert page.run("return document.querySelectorAll('*').length") < 1500
+        look(page, "many")
+        page.type("#main", "/c-9999")
+        page.wait("document.querySelectorAll('main tbody tr').length === 1")
+        go(page, "#/topics/wide")
+        see(page, "the only record")
+        page.press("Partitions", ".tabs")
+        page.press("Last")
+        see(page, "1,951 to 2,000 of 2,000")
