@@ -5,8 +5,8 @@
 // everything is an argument. A negative number and a single `-` are arguments.
 //
 // One string lists the options of a command, separated by spaces. A colon after a name means that
-// the option has a value: "s w v: add:". Names separated by | exclude each other: "n:|b:|N:|B:". A star
-// instead of the colon allows the option several times.
+// the option has a value: "s w v: add:". Names separated by | exclude each other: "n:|b:|N:|B:". A
+// star instead of the colon allows the option several times.
 #pragma once
 
 #include <stdbool.h>

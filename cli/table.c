@@ -9,6 +9,8 @@ enum { GAP = 2, SHRINKS_TO = 12, REST_INDENT = 4 };
 
 // In a file or pipe, a longer cell pushes its own row to the right, and does not widen its column.
 enum { ALIGNED_MAX = 256 };
+// A name that is longer than any address is shortened before other columns are left out for it.
+enum { EXCESSIVE = 80, EXCESSIVE_TO = 32 };
 
 struct table_cell {
     char *text;
@@ -124,22 +126,28 @@ static void measure(const struct table *t, const struct out *o, int width, struc
     string_fini(&room);
 }
 
+// Narrows the columns that are wider than `above`, as far as needed but not below `least`.
+static void shrink(const struct table *t, size_t most, size_t above, size_t least, struct layout *l)
+{
+    for (size_t k = 0; k < t->columns_n && total(t, l) > most; k++) {
+        size_t over = total(t, l) - most;
+        if (t->columns[k].shrinks && l->width[k] > above) {
+            l->width[k] = l->width[k] - least > over ? l->width[k] - over : least;
+            l->shrunk[k] = true;
+        }
+    }
+}
+
 static void fit(const struct table *t, int width, struct layout *l)
 {
     size_t most = (size_t)width;
+    shrink(t, most, EXCESSIVE, EXCESSIVE_TO, l);
     for (int rank = 100; rank > 0 && total(t, l) > most; rank--) {
         for (size_t k = 0; k < t->columns_n; k++) {
             l->shown[k] = l->shown[k] && t->columns[k].rank != rank;
         }
     }
-    for (size_t k = 0; k < t->columns_n && total(t, l) > most; k++) {
-        size_t over = total(t, l) - most;
-        if (t->columns[k].shrinks && l->width[k] > SHRINKS_TO) {
-            bool enough = l->width[k] - SHRINKS_TO > over;
-            l->width[k] = enough ? l->width[k] - over : SHRINKS_TO;
-            l->shrunk[k] = true;
-        }
-    }
+    shrink(t, most, SHRINKS_TO, SHRINKS_TO, l);
 }
 
 // ---- text ---------------------------------------------------------------------------------------

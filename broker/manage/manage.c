@@ -7,7 +7,7 @@
 
 enum { NAME_SHOWN_MAX = 255, MESSAGE_SHOWN_MAX = 2000, OPTIONAL_MS = 5000 };
 
-#define NO_ACL "is not allowed for this user; `reeve kafka acl list` shows who may do what"
+#define NO_ACL "needs a right that this user lacks; `reeve kafka acl list` shows who may do what"
 
 // What follows the subject. If `quotes` is set, the node's message says more than this text.
 static const struct {

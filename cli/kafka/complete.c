@@ -37,7 +37,7 @@ static void offer(struct choices *c, struct slice name)
 
 static void offer_rows(struct choices *c, const struct kshell_row *owner, enum kshell_row_kind kind)
 {
-    KROW_EACH (r, owner, kind) {
+    for (const struct kshell_row *r = NULL; (r = krow_next(owner, kind, r));) {
         offer(c, slice_str(r->name));
     }
 }

@@ -77,7 +77,8 @@ static int check_key(struct kshell *k, enum kmanage_config_kind kind,
                      const struct kmanage_config *c, const struct kmanage_edit *e)
 {
     bool is_typo, is_broker = kind == KMANAGE_CONFIG_BROKER;
-    if (kmanage_find(c->settings, c->settings_n, sizeof(*c->settings), e->name)) {
+    if (kmanage_find(c->settings, c->settings_n, sizeof(*c->settings), e->name) ||
+        (is_broker && slice_has_prefix(e->name, SLICE_LIT("listener.name.")))) {
         return CLI_OK;
     }
     const char *text = unknown_key(k, c, kshell_text(k, e->name), &is_typo);

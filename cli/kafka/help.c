@@ -64,14 +64,14 @@ static void print_options(struct kshell *k, const struct kshell_row *owner, cons
     if (krow_next(owner, KROW_OPTION, NULL)) {
         print_heading(k, heading);
     }
-    KROW_EACH (r, owner, KROW_OPTION) {
+    for (const struct kshell_row *r = NULL; (r = krow_next(owner, KROW_OPTION, r));) {
         print_item(k, head_of(k, r, "    "), r->text, SECOND_COLUMN);
     }
 }
 
 static void print_paragraphs(struct kshell *k, const struct kshell_row *owner)
 {
-    KROW_EACH (r, owner, KROW_TEXT) {
+    for (const struct kshell_row *r = NULL; (r = krow_next(owner, KROW_TEXT, r));) {
         out_printf(&k->out, "\n");
         print_text(k, r->text, 0);
     }
@@ -90,7 +90,7 @@ static void print_examples(struct kshell *k, const struct kshell_row *owner)
     if (krow_next(owner, KROW_EXAMPLE, NULL)) {
         print_heading(k, "Examples");
     }
-    KROW_EACH (r, owner, KROW_EXAMPLE) {
+    for (const struct kshell_row *r = NULL; (r = krow_next(owner, KROW_EXAMPLE, r));) {
         out_printf(&k->out, "  %s\n      %s", example_of(k, r), out_color(&k->out, OUT_DIM));
         print_text(k, r->text, 6);
         out_printf(&k->out, "%s", out_color_end(&k->out));
@@ -100,7 +100,7 @@ static void print_examples(struct kshell *k, const struct kshell_row *owner)
 static void print_verbs(struct kshell *k, const struct kshell_row *noun)
 {
     print_heading(k, "Commands");
-    KROW_EACH (r, noun, KROW_COMMAND) {
+    for (const struct kshell_row *r = NULL; (r = krow_next(noun, KROW_COMMAND, r));) {
         print_item(k, usage_of(k, r), r->text, SECOND_COLUMN);
     }
 }
@@ -147,7 +147,7 @@ static void print_program(struct kshell *k)
     out_printf(&k->out, "usage: %s\n\n", synopsis);
     print_text(k, intro, 0);
     print_heading(k, "Commands");
-    KROW_EACH (r, kshell_rows, KROW_NOUN) {
+    for (const struct kshell_row *r = NULL; (r = krow_next(kshell_rows, KROW_NOUN, r));) {
         print_item(k, r->name, r->text, 12);
     }
     print_options(k, kshell_rows, "Options of all commands");
@@ -181,14 +181,14 @@ static void manual_item(FILE *to, const char *head, const char *text)
 static void manual_details(struct kshell *k, const struct kshell_row *owner)
 {
     FILE *to = k->out.to;
-    KROW_EACH (r, owner, KROW_TEXT) {
+    for (const struct kshell_row *r = NULL; (r = krow_next(owner, KROW_TEXT, r));) {
         fputs(".PP\n", to);
         help_roff(to, r->text);
     }
-    KROW_EACH (r, owner, KROW_OPTION) {
+    for (const struct kshell_row *r = NULL; (r = krow_next(owner, KROW_OPTION, r));) {
         manual_item(to, head_of(k, r, ""), r->text);
     }
-    KROW_EACH (r, owner, KROW_EXAMPLE) {
+    for (const struct kshell_row *r = NULL; (r = krow_next(owner, KROW_EXAMPLE, r));) {
         fputs(".PP\n.EX\n", to);
         help_roff(to, arena_fmt(&k->mem, "$ %s", example_of(k, r)));
         fputs(".EE\n.RS\n", to);
@@ -201,7 +201,7 @@ static void manual_noun(struct kshell *k, const struct kshell_row *noun)
 {
     fprintf(k->out.to, ".SH COMMANDS: %s\n", noun->name);
     manual_details(k, noun);
-    KROW_EACH (r, noun, KROW_COMMAND) {
+    for (const struct kshell_row *r = NULL; (r = krow_next(noun, KROW_COMMAND, r));) {
         fputs(".SS\n", k->out.to);
         help_roff(k->out.to, usage_of(k, r));
         help_roff(k->out.to, r->text);
@@ -221,7 +221,7 @@ void kshell_manual(struct kshell *k)
     help_roff(to, intro);
     fputs(".SH OPTIONS\n", to);
     manual_details(k, kshell_rows);
-    KROW_EACH (r, kshell_rows, KROW_NOUN) {
+    for (const struct kshell_row *r = NULL; (r = krow_next(kshell_rows, KROW_NOUN, r));) {
         manual_noun(k, r);
     }
     fputs(".SH EXIT STATUS\n", to);

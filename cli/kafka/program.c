@@ -13,7 +13,8 @@
 static const char *list_names(struct kshell *k, const struct kshell_row *noun, struct spelling *s)
 {
     const char *list = "";
-    KROW_EACH (r, noun ? noun : kshell_rows, noun ? KROW_COMMAND : KROW_NOUN) {
+    for (const struct kshell_row *r = NULL;
+         (r = krow_next(noun ? noun : kshell_rows, noun ? KROW_COMMAND : KROW_NOUN, r));) {
         spelling_offer(s, r->name);
         list = arena_fmt(&k->mem, "%s%s%s", list, list[0] ? ", " : "", r->name);
     }

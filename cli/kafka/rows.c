@@ -16,13 +16,13 @@
 #undef TEXT
 #undef EXAMPLE
 
-#define NOUN(noun, others, summary) {KROW_NOUN, noun, others, .text = summary},
+#define NOUN(noun, others, summary) {KROW_NOUN, noun, others, .text = (summary)},
 #define COMMAND(verb, others, arguments, fewest, most, function, summary) \
     {KROW_COMMAND, verb, others, arguments, summary, 0, fewest, most, function},
 #define OPTION(option, initial, what, help) \
-    {KROW_OPTION, option, "", what, help, .letter = initial},
-#define TEXT(paragraph)     {KROW_TEXT, .text = paragraph},
-#define EXAMPLE(line, what) {KROW_EXAMPLE, line, .text = what},
+    {KROW_OPTION, option, "", what, help, .letter = (initial)},
+#define TEXT(paragraph)     {KROW_TEXT, .text = (paragraph)},
+#define EXAMPLE(line, what) {KROW_EXAMPLE, line, .text = (what)},
 const struct kshell_row kshell_rows[] = {
     {.kind = KROW_TOP},
 #include "cli/kafka/commands.def"
@@ -44,7 +44,7 @@ const struct kshell_row *krow_next(const struct kshell_row *owner, enum kshell_r
 const struct kshell_row *krow_find(const struct kshell_row *owner, enum kshell_row_kind kind,
                                    const char *name)
 {
-    KROW_EACH (r, owner, kind) {
+    for (const struct kshell_row *r = NULL; (r = krow_next(owner, kind, r));) {
         if (strcmp(r->name, name) == 0 || spelling_is_among(r->aliases, name)) {
             return r;
         }

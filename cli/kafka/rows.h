@@ -25,8 +25,6 @@ extern const struct kshell_row kshell_rows[];
 // The next row of this kind that belongs to `owner`, behind `after` (NULL: the first). Or NULL.
 const struct kshell_row *krow_next(const struct kshell_row *owner, enum kshell_row_kind kind,
                                    const struct kshell_row *after);
-#define KROW_EACH(r, owner, kind) \
-    for (const struct kshell_row *r = NULL; (r = krow_next(owner, kind, r));)
 
 // By its name or an alias. NULL: there is none.
 const struct kshell_row *krow_find(const struct kshell_row *owner, enum kshell_row_kind kind,

@@ -159,13 +159,18 @@ static const char *counted(struct kshell *k, int64_t n, const char *noun)
     return arena_fmt(&k->mem, "%" PRId64 " %s%s", n, noun, n == 1 ? "" : "s");
 }
 
-// Shows what would be lost. If a name is wrong, nothing is deleted.
-static int confirm_deletion(struct kshell *k, const struct kmanage_topics *op)
+// Chooses the topics that exist, and asks. If a name is wrong, nothing is deleted.
+static int confirm_deletion(struct kshell *k, const struct kmanage_topics *op,
+                            struct kmanage_topic_change *change)
 {
-    int64_t records = -1;
+    struct slice *names = arena_zalloc(&k->mem, (size_t)(op->topics_n + 1) * sizeof(*names));
+    int64_t records = 0;
+    bool is_counted = true;
     int32_t n = 0;
-    const struct kmanage_topic *last = NULL;
     for (const struct kmanage_topic *x = op->topics; x < op->topics + op->topics_n; x++) {
+        if (!kmanage_find(op->names, op->names_n, sizeof(*op->names), x->name)) {
+            continue; // only a faulty node names other topics
+        }
         if (x->failure.code == KERR_UNKNOWN_TOPIC_OR_PARTITION && kshell_has(k, "if-exists")) {
             continue;
         }
@@ -177,29 +182,31 @@ static int confirm_deletion(struct kshell *k, const struct kmanage_topics *op)
                                  kshell_text(k, x->name));
         }
         kmanage_add(&records, x->records);
-        last = x;
-        n++;
+        is_counted &= x->records >= 0;
+        names[n++] = arena_copy(&k->mem, x->name);
     }
-    if (last == NULL) {
+    change->names = names;
+    change->names_n = n;
+    if (n == 0) {
         return CLI_OK;
     }
     return kshell_confirm(k, "Delete %s%s with %s?", n > 1 ? "" : "topic ",
-                          n > 1 ? counted(k, n, "topic") : kshell_text(k, last->name),
-                          records < 0 ? "all records" : counted(k, records, "record"));
+                          n > 1 ? counted(k, n, "topic") : kshell_text(k, names[0]),
+                          is_counted ? counted(k, records, "record") : "all records");
 }
 
 int kcmd_topic_delete(struct kshell *k)
 {
     struct kmanage_topic_change op = {0};
-    op.names = kshell_names(k, 0, &op.names_n);
-    struct kmanage_topics topics = {.names = op.names,
-                                    .names_n = op.names_n,
-                                    .details = kshell_has(k, "yes") ? 0 : KMANAGE_WITH_OFFSETS};
+    struct kmanage_topics topics = {.details = kshell_has(k, "yes") ? 0 : KMANAGE_WITH_OFFSETS};
+    struct slice *names = kshell_names(k, 0, &topics.names_n);
+    kmanage_sort(names, topics.names_n, sizeof(*names));
+    topics.names = names;
     kmanage_topics_begin(kshell_task(k, &topics.task));
     int code = kshell_wait(k, &topics.task);
-    code = code == CLI_OK ? confirm_deletion(k, &topics) : code;
+    code = code == CLI_OK ? confirm_deletion(k, &topics, &op) : code;
     ktask_fini(&topics.task);
-    if (code == CLI_OK) {
+    if (code == CLI_OK && op.names_n > 0) {
         kmanage_delete_topics_begin(kshell_task(k, &op.task));
         code = kshell_wait(k, &op.task);
     }

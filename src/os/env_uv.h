@@ -76,9 +76,9 @@ struct env_uv_user {
 void env_uv_run(struct env *env, const struct env_uv_user *user);
 
 // Instead of env_uv_run(), for a program that has its own signals and input, and no threads: one
-// round that always ends with a turn. It waits at most timeout_ms (-1: no limit) for an event or for
-// one of the descriptors, whose `revents` it sets. Work that was begun since the last round has had
-// no turn, so it needs a timer. user->stopped is not used.
+// round that always ends with a turn. It waits at most timeout_ms (-1: no limit) for an event or
+// for one of the descriptors, whose `revents` it sets. Work that was begun since the last round has
+// had no turn, so it needs a timer. user->stopped is not used.
 enum { ENV_UV_ROUND_FDS_MAX = 3 };
 struct pollfd;
 void env_uv_round(struct env *env, const struct env_uv_user *user, struct pollfd *fds, size_t n,

@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""reeve kafka: status, topic, config, broker, quorum and feature. The tests with `shell` run against
-reeve-broker, and the long way also against Apache Kafka."""
+"""reeve kafka: status, topic, config, broker, quorum and feature. The tests with `shell` run
+against reeve-broker, and the long way also against Apache Kafka."""
+
+import contextlib
 import itertools
 import json
 import os
 
 import brokers
 import kshell
+import kwire
 import nodes
 import pytest
 from harness import poll_until
@@ -19,7 +22,9 @@ LONG = "REEVE_E2E_LONG" in os.environ
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
     with nodes.cluster(tmp_path_factory.mktemp("node"), ["broker,controller"]) as cluster:
-        yield cluster.start().nodes[0]
+        [started] = cluster.start().nodes
+        kshell.Shell(started.address).ok("status", "--wait", "1m")
+        yield started
 
 
 @pytest.fixture(params=["node", "kafka4"] if LONG else ["node"])
@@ -44,7 +49,10 @@ def described(shell, name):
 
 
 def settings(shell, *args):
-    return {s["name"]: s["value"] for s in shell.json("config", "get", *args)["resources"][0]["settings"]}
+    return {
+        s["name"]: s["value"]
+        for s in shell.json("config", "get", *args)["resources"][0]["settings"]
+    }
 
 
 def await_settings(shell, *args, are):
@@ -79,7 +87,12 @@ def test_status_of_a_healthy_cluster(shell, server, topic):
 def test_list_and_describe(shell, server, topic):
     brokers.kcat(server, "-P", "-t", topic, "-p", 1, stdin="a\nb\nc\n")
     [row] = shell.table("topic", "list", f"{topic[:-1]}*")
-    assert (row["TOPIC"], row["PARTITIONS"], row["RECORDS"], row["HEALTH"]) == (topic, "2", "3", "ok")
+    assert (row["TOPIC"], row["PARTITIONS"], row["RECORDS"], row["HEALTH"]) == (
+        topic,
+        "2",
+        "3",
+        "ok",
+    )
     assert topic in shell.ok("topic", "list", "-q").split()
     assert shell.json("topic", "list", "--troubled") == {"topics": []}
     partitions = described(shell, topic)["partitions"]
@@ -93,9 +106,21 @@ def test_list_and_describe(shell, server, topic):
 def test_create_reports_each_topic(shell, topic):
     new = f"{topic}2"
     assert "would create" in shell.ok("topic", "create", new, "--dry-run")
-    done = shell.run("topic", "create", topic, new, new, "a b", "--json", "-c", "retention.ms=2h",
-                     "--config=segment.bytes=16M")
-    codes = {r["name"]: r["error"] and r["error"]["code"] for r in json.loads(done.stdout)["results"]}
+    done = shell.run(
+        "topic",
+        "create",
+        topic,
+        new,
+        new,
+        "a b",
+        "--json",
+        "-c",
+        "retention.ms=2h",
+        "--config=segment.bytes=16M",
+    )
+    codes = {
+        r["name"]: r["error"] and r["error"]["code"] for r in json.loads(done.stdout)["results"]
+    }
     assert done.returncode == NO
     assert codes == {topic: "TOPIC_ALREADY_EXISTS", new: None, "a b": "INVALID_TOPIC"}
     assert own_settings(shell, new) == {"retention.ms": "7200000", "segment.bytes": str(16 << 20)}
@@ -108,7 +133,10 @@ def test_alter_changes_all_or_nothing(shell, topic):
     shell.fails(NO, "topic", "alter", topic, "-p", 3, "-c", "retention.ms=never")
     shell.ok("topic", "alter", topic, "-p", 3, "-c", "retention.ms=1d", "--dry-run")
     assert (described(shell, topic)["partition_count"], own_settings(shell, topic)) == (2, {})
-    assert shell.ok("topic", "alter", topic, "-p", 3, "-c", "retention.ms=1d") == f"changed topic {topic}\n"
+    assert (
+        shell.ok("topic", "alter", topic, "-p", 3, "-c", "retention.ms=1d")
+        == f"changed topic {topic}\n"
+    )
     assert described(shell, topic)["partition_count"] == 3
     assert own_settings(shell, topic) == {"retention.ms": "86400000"}
 
@@ -137,7 +165,9 @@ def test_trim(shell, server, topic):
     assert "would delete 5 records" in shell.ok("topic", "trim", topic, "--all", "--dry-run")
     assert "deleted 0 records" in shell.ok("topic", "trim", topic, "--before", "1h")
     assert "--yes" in shell.fails(USAGE, "topic", "trim", topic, "--all")
-    assert f"{topic}-2 does not exist" in shell.fails(NO, "topic", "trim", topic, "--all", "-y", "-p", "0-2")
+    assert f"{topic}-2 does not exist" in shell.fails(
+        NO, "topic", "trim", topic, "--all", "-y", "-p", "0-2"
+    )
     assert starts() == [0, 0]
     assert "deleted 2 records" in shell.ok("topic", "trim", topic, "-o", 2, "-p", 0, "-y")
     assert starts() == [2, 0]
@@ -153,11 +183,20 @@ def test_settings_of_a_topic(shell, topic, tmp_path):
     file = tmp_path / "settings"
     file.write_bytes("# from Notepad\r\nretention.bytes = 5\r\n".encode("utf-16"))
     shell.ok("config", "set", "-t", topic, "-f", file, "retention.ms=1h", "cleanup.policy+=compact")
-    await_settings(shell, "-t", topic, "retention.*", "cleanup.policy", are={
-        "cleanup.policy": "delete,compact", "retention.bytes": "5", "retention.ms": "3600000"})
+    await_settings(
+        shell,
+        "-t",
+        topic,
+        "retention.*",
+        "cleanup.policy",
+        are={"cleanup.policy": "delete,compact", "retention.bytes": "5", "retention.ms": "3600000"},
+    )
     assert "3600000 (1h)" in shell.ok("config", "get", "-t", topic)
     assert f"{topic} " in shell.ok("config", "get", "--all-topics")
-    assert "segment.ms" in settings(shell, "-t", topic, "--all").keys() - settings(shell, "-t", topic).keys()
+    assert (
+        "segment.ms"
+        in settings(shell, "-t", topic, "--all").keys() - settings(shell, "-t", topic).keys()
+    )
     for verb, key in ("get", "retention.sm"), ("set", "retention.sm=1"), ("unset", "retention.sm"):
         assert "is it retention.ms?" in shell.fails(NO, "config", verb, "-t", topic, key)
     shell.ok("config", "unset", "-t", topic, "retention.ms", "retention.bytes")
@@ -165,12 +204,17 @@ def test_settings_of_a_topic(shell, topic, tmp_path):
     assert "does not exist" in shell.fails(NO, "config", "get", "-t", "shell-missing")
 
 
-def test_settings_of_brokers_loggers_and_groups(shell):
+def test_settings_of_brokers_loggers_and_groups(shell, server):
     broker = shell.json("broker", "list")["brokers"][0]["id"]
-    for whose, key, value in ((["--broker", broker], "log.retention.bytes", "1000000000"),
-                              (["--all-brokers"], "log.retention.ms", "999999999"),
-                              (["--logger", broker], "kafka.request.logger", "ERROR"),
-                              (["--group", "shell-g"], "consumer.session.timeout.ms", "50000")):
+    for whose, key, value in (
+        (["--broker", broker], "log.retention.bytes", "1000000000"),
+        (["--all-brokers"], "log.retention.ms", "999999999"),
+        (["--logger", broker], "kafka.request.logger", "ERROR"),
+        (["--group", "shell-g"], "consumer.session.timeout.ms", "50000"),
+    ):
+        if whose[0] == "--logger" and not isinstance(server, nodes.Node):
+            continue  # The tests run Kafka without log4j, so it has no loggers.
+
         def own(whose=whose, key=key):
             found = shell.json("config", "get", *whose)["resources"][0]["settings"]
             return [s["value"] for s in found if s["name"] == key and s["own"]]
@@ -185,7 +229,9 @@ def test_settings_of_brokers_loggers_and_groups(shell):
 
 def test_features(shell):
     def level():
-        return {f["name"]: f["level"] for f in shell.json("feature", "list")["features"]}["group.version"]
+        return {f["name"]: f["level"] for f in shell.json("feature", "list")["features"]}[
+            "group.version"
+        ]
 
     assert "--downgrade" in shell.fails(NO, "feature", "set", "group.version=0")
     assert "is it group.version?" in shell.fails(NO, "feature", "set", "groups.version=1")
@@ -206,8 +252,50 @@ def test_completion_of_topics(shell, topic):
 
 def test_a_cluster_without_a_quorum(broker):
     shell = kshell.Shell(broker.address)
-    assert shell.json("status")["quorum"] is None
+    assert shell.json("status", "--wait", "1m")["quorum"] is None
     assert "process.roles" in shell.fails(NO, "quorum", "list")
+
+
+def test_a_user_with_few_rights_sees_the_rest(tmp_path):
+    properties = {
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "allow.everyone.if.no.acl.found": "true",
+    }
+    with nodes.cluster(tmp_path, ["broker,controller"], properties) as cluster:
+        [node] = cluster.start().nodes
+        shell = kshell.Shell(node.address)
+        shell.ok("topic", "create", "open", "secret")
+        only_admin = {
+            "resource_pattern_type": 3,
+            "principal": "User:admin",
+            "host": "*",
+            "operation": 2,
+            "permission_type": 3,
+        }
+        with contextlib.closing(kwire.Conn(node.port)) as conn:
+            conn.ask(
+                "create_acls",
+                1,
+                {
+                    "creations": [
+                        {"resource_type": 2, "resource_name": "secret", **only_admin},
+                        {"resource_type": 4, "resource_name": "kafka-cluster", **only_admin},
+                    ]
+                },
+            )
+        poll_until(lambda: shell.json("status")["quorum"] is None, 20, cluster.logs)
+        assert shell.ok("status", "-q") == "healthy: 1 broker, 1 topic, 1 partition\n"
+        assert [
+            (row["TOPIC"], row["RECORDS"], row["SIZE"]) for row in shell.table("topic", "list")
+        ] == [("open", "0", "-")]
+        assert "may not describe" in shell.ok("broker", "disks")
+        for line in (
+            "topic describe secret",
+            "topic delete secret -y",
+            "quorum list",
+            "config get --broker 1",
+        ):
+            assert "a right that this user lacks" in shell.fails(NO, *line.split())
 
 
 def test_a_node_joins_and_leaves_and_another_fails(tmp_path):
@@ -223,8 +311,11 @@ def test_a_node_joins_and_leaves_and_another_fails(tmp_path):
         shell = kshell.Shell(first.address)
         assert "does not follow" in shell.fails(NO, "quorum", "add", 3)
         third = cluster.add().start()
-        poll_until(lambda: shell.run("quorum", "add", 3, third.controller_address).returncode == OK, 30,
-                   cluster.logs)
+        poll_until(
+            lambda: shell.run("quorum", "add", 3, third.controller_address).returncode == OK,
+            30,
+            cluster.logs,
+        )
         assert {n["id"] for n in status()["quorum"]["nodes"] if n["role"] != "observer"} == {1, 3}
         assert shell.ok("quorum", "remove", 3) == "removed voter 3\n"
         third.stop()
@@ -232,19 +323,38 @@ def test_a_node_joins_and_leaves_and_another_fails(tmp_path):
         assert shell.ok("broker", "unregister", 3) == "unregistered broker 3\n"
 
         shell.ok("topic", "create", "alone", "--replica-assignment", 2)
-        shell.ok("topic", "create", "spare", "--replica-assignment", "2:1", "-c", "min.insync.replicas=1")
-        shell.ok("topic", "create", "strict", "--replica-assignment", "2:1", "-c", "min.insync.replicas=2")
+        shell.ok(
+            "topic", "create", "spare", "--replica-assignment", "2:1", "-c", "min.insync.replicas=1"
+        )
+        shell.ok(
+            "topic",
+            "create",
+            "strict",
+            "--replica-assignment",
+            "2:1",
+            "-c",
+            "min.insync.replicas=2",
+        )
         shell.ok("status", "--wait", "1m")
         second.stop()
-        await_problems("1 partition is offline", "1 partition is below min.insync.replicas",
-                       "broker 2 is down", "1 partition is short of replicas")
+        await_problems(
+            "1 partition is offline",
+            "1 partition is below min.insync.replicas",
+            "broker 2 is down",
+            "1 partition is short of replicas",
+        )
         assert [(t["topic"], t["health"]) for t in status()["troubled"]] == [
-            ("alone", "offline"), ("strict", "below_min_isr"), ("spare", "under_replicated")]
+            ("alone", "offline"),
+            ("strict", "below_min_isr"),
+            ("spare", "under_replicated"),
+        ]
         done = shell.run("status")
         assert done.returncode == NO and done.stdout.splitlines()[-1].startswith(b"failing: ")
         assert described(shell, "alone")["records"] is None
         assert "not in sync" in shell.fails(NO, "topic", "elect", "spare")
-        assert "no replica that runs" in shell.fails(NO, "topic", "elect", "alone", "--unclean", "-y")
+        assert "no replica that runs" in shell.fails(
+            NO, "topic", "elect", "alone", "--unclean", "-y"
+        )
 
         second.start()
         assert shell.ok("status", "-q", "--wait", "1m").startswith("healthy: 2 brokers, 3 topics")
@@ -257,8 +367,10 @@ def test_ten_thousand_topics(make_broker):
     shell = kshell.Shell(make_broker().address, "--timeout", "2m")
     names = [f"topic-{i:05}" for i in range(10000)]
     for i in range(0, len(names), 2500):
-        shell.ok("topic", "create", *names[i:i + 2500])
-    assert [(row["TOPIC"], row["RECORDS"]) for row in shell.table("topic", "list")] == [(n, "0") for n in names]
+        shell.ok("topic", "create", *names[i : i + 2500])
+    assert [(row["TOPIC"], row["RECORDS"]) for row in shell.table("topic", "list")] == [
+        (n, "0") for n in names
+    ]
     assert shell.ok("status", "-q") == "healthy: 1 broker, 10000 topics, 10000 partitions\n"
     assert len(shell.json("config", "get", "--all-topics")["resources"]) == len(names)
     assert shell.complete("topic", "describe", "topic-0999") == names[-10:]

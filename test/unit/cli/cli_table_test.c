@@ -117,9 +117,34 @@ static void the_width_comes_from_the_environment(void **state)
     }
 }
 
+static void a_very_long_name_costs_no_column(void **state)
+{
+    (void)state;
+    struct out o = {0};
+    struct table t = {.columns = columns, .columns_n = 5};
+    struct string name = {0}, narrow = {0}, wide = {0};
+    for (int i = 0; i < 1000; i++) {
+        string_add(&name, "\xc3\xa4");
+    }
+    table_row(&t);
+    table_cell(&t, OUT_PLAIN, "1");
+    table_cell(&t, OUT_PLAIN, "%s", name.s);
+    table_fmt(&t, &o, 60, &narrow);
+    table_fmt(&t, &o, TABLE_WIDE, &wide);
+    assert_non_null(strstr(narrow.s, "CONNS  WATCHES\n"));
+    assert_non_null(strstr(narrow.s, "\xc3\xa4..\n"));
+    assert_non_null(strstr(wide.s, "SERVER  MODE"));
+    assert_non_null(strstr(wide.s, name.s));
+    string_fini(&name);
+    string_fini(&narrow);
+    string_fini(&wide);
+    table_fini(&t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_very_long_name_costs_no_column),
         cmocka_unit_test(all_of_it_where_there_is_room),
         cmocka_unit_test(columns_go_by_their_rank),
         cmocka_unit_test(names_are_shortened_last),

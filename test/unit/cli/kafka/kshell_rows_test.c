@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// cli/kafka/commands.def: names are not ambiguous, and each example is a line that the parser takes.
+// cli/kafka/commands.def: names are not ambiguous, and the parser takes each example.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -24,9 +24,10 @@ static void check_options(const struct kshell_row *command)
 static void each_name_finds_its_row(void **state)
 {
     (void)state;
-    KROW_EACH (noun, kshell_rows, KROW_NOUN) {
+    for (const struct kshell_row *noun = NULL; (noun = krow_next(kshell_rows, KROW_NOUN, noun));) {
         assert_ptr_equal(krow_find(kshell_rows, KROW_NOUN, noun->name), noun);
-        KROW_EACH (command, noun, KROW_COMMAND) {
+        for (const struct kshell_row *command = NULL;
+             (command = krow_next(noun, KROW_COMMAND, command));) {
             assert_ptr_equal(krow_find(noun, KROW_COMMAND, command->name), command);
             assert_true(command->args_max < 0 || command->args_max >= command->args_min);
             check_options(command);
