@@ -6,9 +6,9 @@ import kwire
 
 NAME = b"\0\6tester"
 
-# Only nodes with process.roles serve these, or Kafka does not know them.
+# Only nodes with process.roles serve these, or they pass only between nodes.
 OF_QUORUM = ("describe_quorum", "add_raft_voter", "remove_raft_voter", "unregister_broker",
-             "unregister_controller", "hello", "peer_heartbeat")
+             "unregister_controller", "hello", "peer_heartbeat", "envelope")
 LAST_KEY_OF_3 = 67
 
 

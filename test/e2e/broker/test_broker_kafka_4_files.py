@@ -87,7 +87,7 @@ DERIVED = {"log.flush.interval.ms", "log.retention.ms", "log.roll.ms", "log.roll
 UNCOMPARED = {"listener.security.protocol.map", "config.providers"}
 OWN_KEYS = {"allow.everyone.if.no.acl.found", "broker.suspicion.timeout.ms", "controller.eligible",
             "console.allow.anonymous", "console.allowed.hosts", "console.listener",
-            "console.login.listener.name",
+            "console.login.listener.name", "metrics.group.lag.interval.ms",
             "coordinator.hash", "metrics.listener", "num.threads", "super.users"}
 
 
