@@ -11,38 +11,38 @@
 // name of the error or null}. 401 asks for a login, 403 is an ACL, 404 an unknown name, and after
 // 429 or 503 the page may try again.
 //
-//   GET   session     {"node": id, "version", "user": name or null, "needs_login": bool,
-//                      "logins": a list of "password", "token" and "certificate",
-//                      "closed": null, or why nobody can log in}. It needs no login.
-//   POST  login       user= password=, or token=.  {"session": S, "user"}
-//   POST  logout      {}
+// GET   session     {"node": id, "version", "user": name or null, "needs_login": bool,
+//                    "logins": a list of "password", "token" and "certificate",
+//                    "closed": null, or why nobody can log in}. It needs no login.
+// POST  login       user= password=, or token=.  {"session": S, "user"}
+// POST  logout      {}
 //
-//   GET   cluster     manage/cluster.h
-//   GET   traffic     after=N.  {"node", "next": N, "samples": [[time_ms, records_in, bytes_in,
-//                     bytes_out, requests, errors, produce_p99_us, fetch_p99_us], ...]}: the seconds
-//                     of this node alone, for up to ten minutes. They begin with the first request.
-//   GET   topics      filter= internal=1 skip=0 max=100.  {"total": how many match, "topics": [...]}
-//                     with the items of manage/topics.h, by name. The filter is a part of the name.
-//   GET   topic       topic=.  manage/topics.h
-//   GET   configs     topic=, or node=.  manage/configs.h
-//   GET   records     topic= partition=(all) max=50 cut=1024, and one of
-//                       from=oldest, offset=N, time_ms=N,
-//                       from=newest (the last `max`), perhaps with before=an earlier "previous",
-//                       next=what an earlier response has, with wait_ms=(at most 10000) to follow.
-//                     manage/page.h, with fields cut to `cut` bytes.
-//                     For one whole record: partition= offset= max=1 cut=0.
-//   GET   groups      filter= skip=0 max=100 sort=lag.  manage/groups.h, and "total"
-//   GET   group       group=.  manage/groups.h
-//   GET   lag         group=.  {"samples": [[time_ms, lag], ...]}: one every five seconds, for up to
-//                     an hour. They begin with the user's first request for this group.
-//   GET   reassignments     manage/reassignments.h
+// GET   cluster     manage/cluster.h
+// GET   traffic     after=N.  {"node", "next": N, "samples": [[time_ms, records_in, bytes_in,
+//                   bytes_out, requests, errors, produce_p99_us, fetch_p99_us], ...]}: the seconds
+//                   of this node alone, for up to ten minutes. They begin with the first request.
+// GET   topics      filter= internal=1 skip=0 max=100.  {"total": how many match, "topics": [...]}
+//                   with the items of manage/topics.h, by name. The filter is a part of the name.
+// GET   topic       topic=.  manage/topics.h
+// GET   configs     topic=, or node=.  manage/configs.h
+// GET   records     topic= partition=(all) max=50 cut=1024, and one of
+//                     from=oldest, offset=N, time_ms=N,
+//                     from=newest (the last `max`), perhaps with before=an earlier "previous",
+//                     next=what an earlier response has, with wait_ms=(at most 10000) to follow.
+//                   manage/page.h, with fields cut to `cut` bytes.
+//                   For one whole record: partition= offset= max=1 cut=0.
+// GET   groups      filter= skip=0 max=100 sort=lag.  manage/groups.h, and "total"
+// GET   group       group=.  manage/groups.h
+// GET   lag         group=.  {"samples": [[time_ms, lag], ...]}: one every five seconds, for up to
+//                   an hour. They begin with the user's first request for this group.
+// GET   reassignments     manage/reassignments.h
 //
-//   POST  create-topic      topic= partitions= replicas=, and config=KEY=VALUE for each setting
-//   POST  set-config        topic= or node=, key=, and value=; without a value the key is deleted
-//   POST  produce           topic= record=(JSON as in manage/record_json.h).  {"partition", "offset"}
-//   POST  reset-offsets     group= topic=(all of the group) to=earliest|latest|offset|time|shift
-//                           value=N execute=1.  manage/reset.h; without `execute` it is only a plan.
-//                           to=listed stores a plan: target=TOPIC:PARTITION:OFFSET for each row.
+// POST  create-topic      topic= partitions= replicas=, and config=KEY=VALUE for each setting
+// POST  set-config        topic= or node=, key=, and value=; without a value the key is deleted
+// POST  produce           topic= record=(JSON as in manage/record_json.h).  {"partition", "offset"}
+// POST  reset-offsets     group= topic=(all of the group) to=earliest|latest|offset|time|shift
+//                         value=N execute=1.  manage/reset.h; without `execute` it is only a plan.
+//                         to=listed stores a plan: target=TOPIC:PARTITION:OFFSET for each row.
 #pragma once
 
 #include "broker/console/web_request.h"
