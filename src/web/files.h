@@ -16,8 +16,8 @@
     "Referrer-Policy: no-referrer\r\nCross-Origin-Resource-Policy: same-origin\r\n"
 
 // Defines `symbol` and `symbol`_end around the bytes of the file at `path` in the repository.
-#define WEB_EMBED(symbol, path)                                                      \
-    __asm__(".section .rodata\n.global " #symbol "\n" #symbol ":\n.incbin \"" path   \
+#define WEB_EMBED(symbol, path)                                                     \
+    __asm__(".section .rodata\n.global " #symbol "\n" #symbol ":\n.incbin \"" path  \
             "\"\n.global " #symbol "_end\n" #symbol "_end:\n.byte 0\n.previous\n"); \
     extern const uint8_t symbol[], symbol##_end[]
 

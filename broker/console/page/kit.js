@@ -238,7 +238,8 @@ export async function list(route, what, parameters) {
 
 // What a user must know about a result of list().
 export function listNotes(route, what, order, { items, total, isCut, incomplete }, again) {
-  const all = () => {
+  const all = (event) => {
+    Object.assign(event.currentTarget, { textContent: "Loading …", disabled: true });
     remember(route, { all: "1" });
     again();
   };

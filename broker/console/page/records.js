@@ -185,8 +185,8 @@ class RecordList {
     const follows = () => this.route.query.follow && !this.route.signal.aborted;
     this.draw();
     await this.load(this.start);
-    while (!this.page && !this.route.signal.aborted && ![400, 403].includes(this.error.status)) {
-      await pause(2000); // the topic may be new, or an election may go on
+    while (!this.page && !this.route.signal.aborted && this.error.status !== 400) {
+      await pause(2000); // the topic or an ACL may be new, or an election may go on
       if (!document.hidden) await this.load(this.start);
     }
     for (let behind = 0; follows();) {

@@ -4,14 +4,15 @@
     /usr/bin/python3 test/e2e/broker/scene.py docs/broker/console.png
 """
 import contextlib
-import json
 import math
 import os
 import pathlib
 import struct
+import subprocess
 import sys
 import tempfile
 import time
+from subprocess import DEVNULL, PIPE
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
@@ -102,20 +103,25 @@ def staged(page, directory, roles, properties=None, prepare=lambda cluster: None
 def picture(page, directory):
     """The overview of three nodes, after a minute of load."""
     with staged(page, directory, ["broker,controller"] * 3) as scene:
-        page.resize(1100, 702)
+        page.resize(1100, 696)
         scene.create(["orders", "payments", "shipments", "clicks"], 6, 3)
-        begin = time.monotonic()
-        while (now := time.monotonic() - begin) < 63:
-            n = int(40 + 20 * math.sin(now / 6) + 8 * math.sin(now))
-            for partition in range(6):
-                values = [json.dumps({"order": i, "item": "lamp"}).encode() for i in range(n)]
-                scene.write("orders", values, partition)
-            time.sleep(0.25)
-        page.run("document.documentElement.style.overflow = 'hidden'")
-        return page.screenshot()
+        kcat = ["kcat", "-q", "-b", scene.cluster.nodes[0].address]
+        spread = ["-X", "sticky.partitioning.linger.ms=0"]
+        with (subprocess.Popen([*kcat, "-P", "-t", "orders", *spread], stdin=PIPE) as producer,
+              subprocess.Popen([*kcat, "-G", "billing", "orders"], stdout=DEVNULL) as consumer):
+            try:
+                begin = time.monotonic()
+                while (now := time.monotonic() - begin) < 66:
+                    n = int(1800 + 600 * math.sin(now / 6) + 200 * math.sin(now))
+                    producer.stdin.write(b'{"item": "lamp", "count": 2, "price": 12.5}\n' * n)
+                    time.sleep(0.1)
+                page.run("document.documentElement.style.overflow = 'hidden'")
+                return page.screenshot()
+            finally:
+                consumer.kill()
 
 
 if __name__ == "__main__":
-    with (tempfile.TemporaryDirectory() as folder,
+    with (tempfile.TemporaryDirectory(prefix="") as folder,
           contextlib.closing(browser.Browser(os.path.join(folder, "profile"))) as chromium):
         pathlib.Path(sys.argv[1]).write_bytes(picture(chromium, pathlib.Path(folder)))

@@ -17,7 +17,7 @@ from test_broker_quorum_logins import ALLOW, AUTHORIZER, PLAIN
 
 EVIL = "<img src=x onerror=document.title='evil'>"
 ENTER, ESCAPE = "\ue007", "\ue00c"
-TOPIC, READ = 2, 3
+TOPIC, BROKER, READ = 2, 4, 3
 LOGINS = {
     **AUTHORIZER, "super.users": "User:ANONYMOUS;User:admin", "sasl.enabled.mechanisms": "PLAIN",
     "listener.security.protocol.map":
@@ -296,22 +296,36 @@ def test_a_user_sees_what_her_acls_allow(scene, page):
     go(page, "#/")
     see(page, "as far as your ACLs let you see")
     look(page, "denied-cluster")
-    page.run("sessionStorage.session = 'ended'")
-    page.call("/refresh", {})
+    page.run("""fetch("/console/api/logout", {method: "POST", headers: {
+        "X-Reeve-Console": "1", Authorization: `Bearer ${sessionStorage.session}`}})""")
+    see(page, "Your session has ended.")
     log_in(page, "admin")
 
 
+def throttle(scene, kind, name, key, value):
+    scene.ask("incremental_alter_configs", 1, {"resources": [
+        {"resource_type": kind, "resource_name": name, "configs": [
+            {"name": f"leader.replication.throttled.{key}", "value": value}]}]},
+        lambda r: r["responses"][0])
+
+
 @long
-def test_a_reassignment_to_a_dead_broker_is_stuck(scene, page):
+def test_a_reassignment_shows_its_progress_and_what_stops_it(scene, page):
     scene.ask("create_topics", 5, {"timeout_ms": 30000, "topics": [{
         "name": "moving", "num_partitions": -1, "replication_factor": -1,
         "assignments": [{"partition_index": 0, "broker_ids": [1]}]}]}, lambda r: r["topics"][0])
-    scene.write("moving", [b"x" * 1000])
-    scene.cluster.nodes[1].kill()
-    scene.conns.pop().close()
+    for _ in range(20):
+        scene.write("moving", [b"x" * 200000])
+    throttle(scene, TOPIC, "moving", "replicas", "0:1")
+    throttle(scene, BROKER, "1", "rate", "100000")
     scene.ask("alter_partition_reassignments", 0, {"timeout_ms": 30000, "topics": [
         {"name": "moving", "partitions": [{"partition_index": 0, "replicas": [2]}]}]},
         lambda r: r["responses"][0]["partitions"][0])
+    go(page, "#/reassignments")
+    page.wait("/copying.*[1-9][0-9]? %/.test(document.querySelector('tbody')?.textContent)")
+    look(page, "moving")
+    scene.cluster.nodes[1].kill()
+    scene.conns.pop().close()
     go(page, "#/")
     see(page, "1 of 2")
     look(page, "degraded")
@@ -319,6 +333,7 @@ def test_a_reassignment_to_a_dead_broker_is_stuck(scene, page):
     see(page, "broker 2", "tbody")
     look(page, "reassignments")
     scene.cluster.nodes[1].start()
+    throttle(scene, BROKER, "1", "rate", "1000000000")
     scene.conns.append(kwire.Conn(scene.cluster.nodes[1].port))
     see(page, "No partition is moving.")
 
