@@ -27,7 +27,9 @@ void kmanage_header_put(struct buf *headers, struct kmanage_header h)
     kout_varlong(headers, (int64_t)h.key.n);
     buf_put_slice(headers, h.key);
     kout_varlong(headers, h.value.p ? (int64_t)h.value.n : -1);
-    buf_put_slice(headers, h.value);
+    if (h.value.p) {
+        buf_put_slice(headers, h.value);
+    }
 }
 
 // ---- writing

@@ -143,7 +143,7 @@ void kreader_fmt_position(struct buf *b, const struct kreader *r)
 }
 
 // Takes digits, and the character behind them unless the text ends. -1: it is malformed.
-static int64_t take_number(struct slice *text, char behind, int64_t max)
+static int64_t take_number(struct slice *text, uint8_t behind, int64_t max)
 {
     int64_t v = 0;
     size_t n = 0;

@@ -60,7 +60,7 @@ static void put_literal(struct buf *pattern, struct slice s)
 
 static bool read_format(struct kshell *k, struct ktext_format *f)
 {
-    struct slice separator = SLICE_NULL, delimiter = SLICE_LIT("\n");
+    struct slice separator = SLICE_LIT(""), delimiter = SLICE_LIT("\n");
     const char *null = kshell_option(k, "null");
     *f = (struct ktext_format){.null = slice_str(null ? null : "null"), .escapes = k->out.terminal};
     if (!kshell_at_most_one(k, "json format long key-separator") ||
@@ -71,7 +71,7 @@ static bool read_format(struct kshell *k, struct ktext_format *f)
     }
     if (!f->pattern.p) {
         struct buf b = {0};
-        buf_put_slice(&b, slice_str(separator.p ? "%k" : ""));
+        buf_put_slice(&b, slice_str(separator.n ? "%k" : ""));
         put_literal(&b, separator);
         buf_put_slice(&b, slice_str(kshell_has(k, "long") ? "%d\t%p@%o\t%k\t%v\t%h" : "%v"));
         put_literal(&b, delimiter);

@@ -147,10 +147,17 @@ static const char *parse_json(struct producer *p, struct slice text, struct kman
     return NULL;
 }
 
+static bool is_skipped(const struct producer *p, struct slice text)
+{
+    struct slice separator = p->key_separator;
+    return separator.p && slice_trim(text).n == 0 &&
+           !memmem(text.p, text.n, separator.p, separator.n);
+}
+
 static const char *queue_records(struct producer *p)
 {
     for (struct slice text; kinput_next(&p->input, &text); p->taken = p->input.number) {
-        if (text.n == 0 && p->key_separator.p) {
+        if (is_skipped(p, text)) {
             continue;
         }
         struct kmanage_record r;

@@ -11,7 +11,7 @@ static inline void batch_sums_mend(struct buf *b)
     enum { AT_SUM = 12, AT_MAGIC = 16 };
     struct slice in = buf_slice(b);
     struct kbatch m;
-    while (kbatch_next(&in, &m) == ERR_OK) {
+    while (b->p && kbatch_next(&in, &m) == ERR_OK) {
         uint8_t *p = b->p + (m.bytes.p - b->p);
         if (m.magic < KBATCH_MAGIC) {
             be32_put(p + AT_SUM, hash_crc32(HASH_CRC_INIT, slice_skip(m.bytes, AT_MAGIC)));

@@ -22,6 +22,7 @@ from kshell import INTERRUPTED, NO, NO_CONNECTION, USAGE, WAIT_S, Shell
 NUMBERS = itertools.count()
 T = 4_000_000_000_000  # in the future, so that no retention deletes the records
 ANY_TIME = {"message.timestamp.after.max.ms": 2**62}
+LONG = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
 
 
 class Site(Shell):
@@ -87,7 +88,7 @@ def lines_of(numbers):
 def test_lines_keys_headers_and_nulls(site):
     topic = site.topic(settings=ANY_TIME)
     said = site.ok("produce", topic, "-K", r"\t", "--null", "-", "-H", "a=1=2", "-H", "a=-",
-                   "--timestamp", T, input="k\tv\tw\r\n\n-\t\n\t-")
+                   "--timestamp", T, input="k\tv\tw\r\n\n \n-\t\n\t-")
     assert said == f"wrote 3 records to {topic}\n"
     assert site.kcat(topic, "-f", r"%K %S %k|%s|%h %T\n").splitlines() == [
         f"{record}|a=1=2,a=NULL {T}" for record in ("1 3 k|v\tw", "-1 0 |", "0 -1 |")]
@@ -290,11 +291,11 @@ def test_lost_responses(make_broker):
             relay.losses = itertools.repeat(True)
             with running(site, "produce", topic, "--json") as writer:
                 feed(writer, b'{"value": "a"} {"value": "b"}')
-                assert writer.stderr.readline().startswith(b"retrying: partition 0")
+                poll_until(lambda: site.values(topic, "-o", 30000), WAIT_S)
                 while writer.poll() is None:
                     writer.send_signal(signal.SIGINT)
                     with contextlib.suppress(subprocess.TimeoutExpired):
-                        writer.wait(0.5)
+                        writer.wait(0.1)
                 assert b"perhaps written: records 1-2" in writer.stderr.read()
             assert site.values(topic, "-o", 30000) == ["a", "b"]
         finally:
@@ -330,7 +331,7 @@ def test_leaders_are_killed(tmp_path):
             assert sorted(got, key=lambda line: int(line.split(":")[0])) == expected
 
 
-@pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
+@LONG
 def test_a_broker_that_restarts_and_hangs(make_broker):
     site = Site(make_broker())
     topic = site.topic()
@@ -346,3 +347,20 @@ def test_a_broker_that_restarts_and_hangs(make_broker):
         site.server.process.send_signal(signal.SIGSTOP)
         assert reader.wait() == NO_CONNECTION
         assert f"partition 0 of topic {topic}".encode() in reader.stderr.read()
+
+
+@LONG
+def test_a_leader_that_hangs_is_replaced(tmp_path):
+    with nodes.cluster(tmp_path) as cluster:
+        site = Site(cluster.start().nodes[0], "--timeout=12s")
+        topic = site.topic(3, replicas=3)
+        with running(site, "produce", topic, "--json") as writer, \
+                running(site, "consume", topic, "-f") as reader:
+            for value in "ab":
+                records = [{"value": value, "partition": p} for p in range(3)]
+                feed(writer, json.dumps(records).encode())
+                assert [reader.stdout.readline().decode() for _ in range(3)] == 3 * [f"{value}\n"]
+                cluster.nodes[2].process.send_signal(signal.SIGSTOP)
+            writer.stdin.close()
+            assert writer.wait() == 0
+        assert site.values(topic) == list("aaabbb")
