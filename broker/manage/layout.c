@@ -5,6 +5,7 @@
 
 enum {
     STALE_MS = 2000,
+    RENEWAL_MS = 1000, // the timeout of a renewal, because records wait for it
     // A node may not know a topic that has just been created. The pause doubles between these.
     PAUSE_MIN_MS = 25,
     PAUSE_MAX_MS = 100
@@ -38,6 +39,7 @@ static void ask(struct ktask *t)
     l->call = ktask_send(t, kto_any(), KAPI_metadata, q->request);
     if (l->partitions > 0) {
         l->call->retry_ms = 0;
+        l->call->timeout_ms = RENEWAL_MS;
     } else {
         ktask_then(t, on_answer);
     }

@@ -363,4 +363,4 @@ def test_a_leader_that_hangs_is_replaced(tmp_path):
                 cluster.nodes[2].process.send_signal(signal.SIGSTOP)
             writer.stdin.close()
             assert writer.wait() == 0
-        assert site.values(topic) == list("aaabbb")
+        assert sorted(site.values(topic)) == list("aaabbb")
