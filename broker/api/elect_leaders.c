@@ -16,6 +16,13 @@ static bool has_live_replica(const struct khandlers *h, const struct kcluster_pa
     return false;
 }
 
+// A failed broker stays in an ISR that would otherwise be too small, but is not made the leader.
+static bool is_healthy(const struct khandlers *h, int32_t id)
+{
+    const struct kcluster_broker *b = kbrokers_find(h->meta, id);
+    return b && b->health.verdict == KEVIDENCE_NONE && !b->health.is_deaf;
+}
+
 static void elect(const struct khandlers *h, struct kcluster_change *change, int8_t type,
                   struct slice topic, int32_t partition,
                   struct elect_leaders_response_replica_election_result_partition_result *to)
@@ -40,6 +47,9 @@ static void elect(const struct khandlers *h, struct kcluster_change *change, int
                (!kcluster_ids_have(p->isr, p->isr_n, preferred) || p->leader < 0)) {
         to->error_code = KERR_PREFERRED_LEADER_NOT_AVAILABLE;
         to->error_message = SLICE_LIT("its first replica is not in sync");
+    } else if (type == ELECT_PREFERRED && !is_healthy(h, preferred)) {
+        to->error_code = KERR_PREFERRED_LEADER_NOT_AVAILABLE;
+        to->error_message = SLICE_LIT("the broker of its first replica has failed");
     } else {
         kcluster_change_add_target(change, topic, partition);
     }

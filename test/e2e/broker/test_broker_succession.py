@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """A client that asks for the leaders just when a broker has died is not left with the dead one."""
+import contextlib
 import socket
 
 import kwire
 import nodes
 from brokers import kcat
+from harness import poll_until
 from test_broker_quorum import wait_in_sync
+
+PREFERRED_NOT_AVAILABLE = 80
 
 
 def test_a_client_gets_the_successors_or_is_disconnected(tmp_path):
@@ -23,3 +27,23 @@ def test_a_client_gets_the_successors_or_is_disconnected(tmp_path):
                 assert conn.socket.recv(1, socket.MSG_PEEK) == b""
             conn.close()
             dying.start()
+
+
+def test_the_election_of_a_failed_broker_is_refused_at_once(tmp_path):
+    """It is still registered, and stays in the ISR because of min.insync.replicas."""
+    with nodes.cluster(tmp_path, properties={"min.insync.replicas": 3}) as c:
+        live = c.start().leader()
+        dead, other = (n for n in c.nodes if n is not live)
+        with contextlib.closing(kwire.Conn(live.port)) as conn:
+            def partition():
+                return conn.ask("metadata", 9, {"topics": None})["topics"][0]["partitions"][0]
+
+            poll_until(lambda: len(live.metadata()["brokers"]) == 3, 20, c.logs)
+            conn.ask("create_topics", 5, {"timeout_ms": 20000, "topics": [{
+                "name": "t", "num_partitions": -1, "replication_factor": -1, "assignments": [
+                    {"partition_index": 0, "broker_ids": [dead.id, live.id, other.id]}]}]})
+            dead.kill()
+            poll_until(lambda: partition()["leader_id"] in (live.id, other.id), 30, c.logs)
+            response = conn.ask("elect_leaders", 2, {"topic_partitions": None, "timeout_ms": 2000})
+            (result,) = response["replica_election_results"][0]["partition_result"]
+            assert (response["error_code"], result["error_code"]) == (0, PREFERRED_NOT_AVAILABLE)
