@@ -177,8 +177,11 @@ void kexchange_decode(struct kexchange *x, struct slice body, const char *who)
     if (e && e->error_code) {
         x->code = e->error_code;
         x->is_final = true;
-        buf_fmt(&x->why, "%s refuses the %s request that this broker forwards for a user: %s", who,
-                kexchange_name(c->key, name), kerr_name(e->error_code));
+        buf_fmt(&x->why, "%s refuses the %s request that this broker forwards for a user: %s%s",
+                who, kexchange_name(c->key, name), kerr_name(e->error_code),
+                e->error_code == KERR_CLUSTER_AUTHORIZATION_FAILED
+                    ? "; the brokers' principal needs ClusterAction and Alter on the cluster"
+                    : "");
         return;
     }
     if (e) {

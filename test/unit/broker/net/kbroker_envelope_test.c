@@ -118,6 +118,10 @@ static void test_refusals(void **state)
     assert_int_equal(ask(r, c, good)->error_code, KERR_CLUSTER_AUTHORIZATION_FAILED);
     krig_tell_setting(r, "acls/literal/Cluster/kafka-cluster", "User:ANONYMOUS",
                       "Allow ClusterAction *");
+    assert_int_equal(ask(r, c, good)->error_code, KERR_CLUSTER_AUTHORIZATION_FAILED);
+    krig_tell_setting(r, "acls/literal/Cluster/kafka-cluster", "User:ANONYMOUS", "Allow Alter *");
+    assert_int_equal(ask(r, c, good)->error_code, KERR_CLUSTER_AUTHORIZATION_FAILED);
+    krig_tell_setting(r, "acls/literal/Cluster/kafka-cluster", "User:ANONYMOUS", "Allow All *");
     assert_int_equal(ask(r, other, good)->error_code, KERR_CLUSTER_AUTHORIZATION_FAILED);
     const struct {
         struct envelope_request q;
