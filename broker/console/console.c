@@ -109,7 +109,9 @@ static void serve_api(struct kconsole *c, const struct http_request *r, struct s
         make_client(c);
     }
     if (!guard_is_own_page(r) || !r->fields->console.p) {
-        kconsole_refuse(c, r->conn, 403, 0, "only the console's own page may ask this");
+        kconsole_refuse(c, r->conn, 403, 0,
+                        "only the console's own page may ask this; a proxy must pass the Host "
+                        "field on, with its port");
     } else if (r->more) {
         kconsole_refuse(c, r->conn, 413, 0,
                         "the request is too long (" KLIMIT_NAME(CONSOLE_REQUEST_BYTES) ")");

@@ -168,15 +168,21 @@ static bool is_same(const struct kcaller *a, const struct kcaller *b)
 static struct klag_history *lag_of(struct kconsole *c, const struct kcaller *who,
                                    struct slice group)
 {
-    struct klag_history *h, *stalest = NULL;
+    struct klag_history *h, *stalest = NULL, *own_stalest = NULL;
+    int32_t own = 0;
     LIST_FOREACH (h, &c->history.lags, link) {
         if (is_same(&h->caller, who) && slice_eq(h->group, group)) {
             return h;
         }
         stalest = !stalest || h->seen.ns < stalest->seen.ns ? h : stalest;
+        if (slice_eq(h->caller.name, who->name)) {
+            own++;
+            own_stalest = !own_stalest || h->seen.ns < own_stalest->seen.ns ? h : own_stalest;
+        }
     }
+    // A user who opens many groups displaces her own plots.
     if (stalest && c->history.lags_n == KLIMIT_CONSOLE_LAG_PLOTS) {
-        forget_lag(stalest);
+        forget_lag(own_stalest && own >= KLIMIT_CONSOLE_LAG_PLOTS / 4 ? own_stalest : stalest);
     }
     h = mem_zalloc(sizeof(*h));
     h->console = c;

@@ -4,7 +4,10 @@
 #include "broker/manage/page.h"
 #include "broker/manage/send.h"
 
-enum { WAIT_MAX_MS = 10000 }; // so long may a user go on reading after her session has ended
+enum {
+    WAIT_MAX_MS = 10000, // so long may a user go on reading after her session has ended
+    CROWDED_MS = 400     // The follower that takes the last place leaves it soon, so all get turns.
+};
 
 static void put_records(struct ktask *t)
 {
@@ -46,6 +49,9 @@ void kconsole_get_records(struct kweb_request *x)
     op->max = (int32_t)kweb_number(x, "max", 50, 1, KMANAGE_PAGE_MAX);
     op->cut = (size_t)kweb_number(x, "cut", 1024, 0, INT32_MAX);
     op->wait_ms = (int32_t)kweb_number(x, "wait_ms", 0, 0, WAIT_MAX_MS);
+    if (op->wait_ms > CROWDED_MS && kweb_queue_room(x->console, KWEB_FOLLOW) <= 0) {
+        op->wait_ms = CROWDED_MS;
+    }
     if (kweb_start(x, &op->task, put_records)) {
         kmanage_page_begin(op);
     }

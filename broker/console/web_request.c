@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/log_rate.h"
+#include "broker/base/budget.h"
 #include "broker/console/parts.h"
 #include "broker/limits.h"
 #include "broker/net/admission.h"
@@ -18,6 +19,25 @@ enum {
 static const int32_t running_max[KWEB_KINDS] = {
     [KWEB_LOCAL] = 16,  [KWEB_SURVEY] = 3,  [KWEB_READ] = 8,
     [KWEB_RECORDS] = 3, [KWEB_FOLLOW] = 16, [KWEB_CHANGE] = 4};
+
+int32_t kweb_pages_max(size_t memory_limit, int32_t brokers)
+{
+    // A page holds its JSON, one decompressed round, and a response of each leader.
+    enum { ALL_MB = 512, PAGE_MB = 20, LEADER_MB = 4 };
+    int32_t all_mb = (int32_t)(kbudget_share(memory_limit, (size_t)ALL_MB << 20) >> 20);
+    int32_t n = all_mb / (PAGE_MB + LEADER_MB * brokers);
+    return n > 1 ? n : 1;
+}
+
+int32_t kweb_queue_room(const struct kconsole *c, enum kweb_kind kind)
+{
+    int32_t max = running_max[kind];
+    if ((kind == KWEB_RECORDS || kind == KWEB_FOLLOW) && c->meta->brokers) {
+        int32_t pages = kweb_pages_max(c->set->memory_limit, c->meta->brokers->brokers_n);
+        max = pages < max ? pages : max;
+    }
+    return max - c->queue.running[kind];
+}
 
 // ---- life
 
@@ -144,7 +164,7 @@ void kweb_queue_add(struct kconsole *c, const struct http_request *r,
 
 static bool may_begin(const struct kconsole *c, enum kweb_kind kind)
 {
-    return c->queue.running[kind] < running_max[kind] &&
+    return kweb_queue_room(c, kind) > 0 &&
            (kind != KWEB_SURVEY || c->env->now.ns >= c->queue.next_survey.ns);
 }
 

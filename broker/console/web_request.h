@@ -61,6 +61,9 @@ void kweb_queue_add(struct kconsole *c, const struct http_request *r,
 void kweb_queue_run(struct kconsole *c); // begins those whose turn it is
 void kweb_queue_on_closed(struct kconsole *c, uint32_t conn);
 void kweb_queue_cancel(struct kconsole *c);
+int32_t kweb_queue_room(const struct kconsole *c, enum kweb_kind kind); // how many more may run
+// How many pages of records are read at a time. `memory_limit` is as for kbudget_share().
+int32_t kweb_pages_max(size_t memory_limit, int32_t brokers);
 
 // ---- for routes. A parameter that is wrong fails the task.
 

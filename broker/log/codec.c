@@ -20,6 +20,12 @@ enum {
 
 enum err plog_unpack(enum kbatch_codec codec, struct slice packed, struct buf *out)
 {
+    return plog_unpack_within(codec, packed, KLIMIT_BATCH_PLAIN_BYTES, out);
+}
+
+enum err plog_unpack_within(enum kbatch_codec codec, struct slice packed, size_t max,
+                            struct buf *out)
+{
     if (codec == KBATCH_PLAIN) {
         buf_put_slice(out, packed);
         return ERR_OK;
@@ -29,8 +35,8 @@ enum err plog_unpack(enum kbatch_codec codec, struct slice packed, struct buf *o
     plog_unpacker_begin(&u, codec, packed);
     enum err e = ERR_OK;
     while (!u.ended && !e) {
-        e = plog_unpacker_next(&u, KLIMIT_BATCH_PLAIN_BYTES, out);
-        if (!e && out->n - from > KLIMIT_BATCH_PLAIN_BYTES) {
+        e = plog_unpacker_next(&u, max, out);
+        if (!e && out->n - from > max) {
             e = ERR_LIMIT;
         }
     }

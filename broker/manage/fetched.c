@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "broker/limits.h"
 #include "broker/log/codec.h"
 #include "broker/log/old_format.h"
 
@@ -25,8 +26,11 @@ static int by_producer_and_offset(const void *left, const void *right)
 void kfetched_init(struct kfetched *f, const struct fetch_response_partition *p, int64_t next,
                    int64_t end, bool is_committed)
 {
-    *f = (struct kfetched){
-        .next = next, .end = end, .batches = p->records, .record.partition = p->partition_index};
+    *f = (struct kfetched){.next = next,
+                           .end = end,
+                           .plain_max = KLIMIT_BATCH_PLAIN_BYTES,
+                           .batches = p->records,
+                           .record.partition = p->partition_index};
     if (is_committed && p->aborted_transactions_n > 0) {
         f->aborts_n = (size_t)p->aborted_transactions_n;
         f->aborts = mem_zalloc(f->aborts_n * sizeof(*f->aborts));
@@ -81,9 +85,13 @@ static enum err unpack(struct kfetched *f, size_t *budget)
         e = plog_upgrade(&f->batch, &f->upgraded);
         e = e ? e : kbatch_peek(buf_slice(&f->upgraded), &f->batch);
     }
-    struct slice records = SLICE_NULL;
-    e = e ? e : plog_records_of(&f->batch, &f->plain, &records);
-    size_t used = f->upgraded.n + f->plain.n;
+    struct slice records = f->batch.records;
+    if (!e && kbatch_codec(&f->batch) != KBATCH_PLAIN) {
+        e = plog_unpack_within(kbatch_codec(&f->batch), records, f->plain_max, &f->plain);
+        records = buf_slice(&f->plain);
+    }
+    // A batch that fails may have cost any amount of work.
+    size_t used = e ? SIZE_MAX : f->upgraded.n + f->plain.n;
     *budget -= used < *budget ? used : *budget;
     f->records = kin_of(records);
     f->records_left = f->batch.count;

@@ -14,6 +14,7 @@ struct kfetched {
     struct kmanage_record record; // what kfetched_peek() has found; it has no topic
     // The batch at `next` cannot be read: ERR_CORRUPT (its checksum), ERR_MALFORMED, or ERR_LIMIT.
     enum err error;
+    size_t plain_max; // of one decompressed batch; the caller may lower it
 
     // Private.
     int64_t end;

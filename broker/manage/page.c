@@ -100,6 +100,7 @@ void kmanage_page_begin(struct kmanage_page *op)
                                   .from = op->from,
                                   .follows = op->wait_ms > 0,
                                   .is_committed = op->is_committed,
+                                  .shares_loop = true,
                                   .work_max = WORK_BYTES / 2,
                                   .on_record = on_record,
                                   .owner = op};

@@ -10,7 +10,6 @@
 #include <inttypes.h>
 
 #include "broker/client/client.h"
-#include "broker/limits.h"
 #include "broker/manage/fetched.h"
 #include "broker/manage/seek.h"
 
@@ -19,7 +18,10 @@ enum {
     PARTITION_BYTES = 1 << 20,
     LEADER_BYTES = 4 << 20,
     // A round begins no further batch after it has decompressed this much.
-    ROUND_PLAIN_BYTES = 16 << 20
+    ROUND_PLAIN_BYTES = 16 << 20,
+    // All clients of a broker wait while its console decompresses a round and its last batch.
+    SHARED_ROUND_PLAIN_BYTES = 4 << 20,
+    SHARED_BATCH_PLAIN_BYTES = 16 << 20
 };
 
 // A partition of the present round.
@@ -67,7 +69,8 @@ static void sift_down(struct source **heap, size_t n, size_t i)
 static void merge(struct kreader *r, struct ktask *t, struct source *sources, size_t sources_n)
 {
     struct source **heap = KMANAGE_ARRAY(t, struct source *, sources_n);
-    size_t n = 0, budget = ROUND_PLAIN_BYTES;
+    const size_t granted = r->shares_loop ? SHARED_ROUND_PLAIN_BYTES : ROUND_PLAIN_BYTES;
+    size_t n = 0, budget = granted;
     for (size_t i = 0; i < sources_n; i++) {
         sources[i].fetched.record.topic = r->topic;
         if (kfetched_peek(&sources[i].fetched, &budget)) {
@@ -88,18 +91,19 @@ static void merge(struct kreader *r, struct ktask *t, struct source *sources, si
         }
         sift_down(heap, n, 0);
     }
-    r->work += ROUND_PLAIN_BYTES - budget;
+    r->work += granted - budget;
 }
 
 // ---- a round
 
 static void fail_unreadable(struct kreader *r, struct ktask *t, const struct kfetched *f)
 {
-    const char *why = f->error == ERR_CORRUPT ? "has a wrong checksum"
-                      : f->error == ERR_LIMIT
-                          ? arena_fmt(&t->mem, "is larger than %d MB when it is decompressed",
-                                      KLIMIT_BATCH_PLAIN_BYTES >> 20)
-                          : "is malformed";
+    const char *why =
+        f->error == ERR_CORRUPT ? "has a wrong checksum"
+        : f->error == ERR_LIMIT
+            ? arena_fmt(&t->mem, "is larger than %zu MB when it is decompressed%s",
+                        f->plain_max >> 20, r->shares_loop ? "; try `reeve kafka consume`" : "")
+            : "is malformed";
     ktask_fail(t, KERR_CORRUPT_MESSAGE,
                "the batch at offset %" PRId64 " in partition %d of topic %.*s %s", f->next,
                f->record.partition, SLICE_ARG(r->topic), why);
@@ -141,6 +145,9 @@ static bool take_partition(struct kreader *r, struct ktask *t,
     p->latest = r->is_committed ? in->last_stable_offset : in->high_watermark;
     r->work += in->records.n;
     kfetched_init(&s->fetched, in, p->next, p->end, r->is_committed);
+    if (r->shares_loop) {
+        s->fetched.plain_max = SHARED_BATCH_PLAIN_BYTES;
+    }
     return true;
 }
 

@@ -44,6 +44,7 @@ struct kreader {
     int64_t until_ms;
     bool follows;      // There is no end, and new partitions are added.
     bool is_committed; // leaves out aborted and open transactions
+    bool shares_loop;  // It runs in a broker, so it decompresses less at a time.
     size_t work_max;   // If `work` exceeds it, KREAD_LAST settles for fewer records. 0: no limit.
     // The record is valid during the call. False: it is the last one of this round.
     bool (*on_record)(void *owner, const struct kmanage_record *r);

@@ -270,6 +270,8 @@ static void on_times(struct ktask *t)
         if (r->from.kind == KREAD_OFFSET || p->next < p->start) {
             jump(r, p);
         }
+        // The page before the end of a topic that was deleted and created again is its last one.
+        p->next = is_last && p->next > p->end ? p->end : p->next;
         p->end = r->follows ? INT64_MAX : is_last && p->next < p->end ? p->next : p->end;
     }
     if (is_last) {

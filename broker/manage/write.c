@@ -309,6 +309,9 @@ static void on_produced(struct ktask *t)
             struct slice message = r->record_errors_n > 0
                                        ? r->record_errors->batch_index_error_message
                                        : r->error_message;
+            if (r->error_code == KERR_INVALID_TOPIC && !message.n) { // The topic exists.
+                message = SLICE_LIT("the topic is internal, so only brokers write to it");
+            }
             on_refused(w, p,
                        klayout_failure(t, w->topic, r->index, r->error_code, message, w->call));
         }

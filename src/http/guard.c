@@ -73,7 +73,11 @@ bool guard_allows_host(struct slice host, struct slice names)
 bool guard_is_own_page(const struct http_request *r)
 {
     const struct http_fields *f = r->fields;
-    if (f->site.p && !slice_eq_str(f->site, "same-origin") && !slice_eq_str(f->site, "none")) {
+    // The browser's word also holds behind a proxy that changes Host, or only drops its port.
+    if (slice_eq_str(f->site, "same-origin")) {
+        return true;
+    }
+    if (f->site.p && !slice_eq_str(f->site, "none")) {
         return false;
     }
     if (!f->origin.p) {

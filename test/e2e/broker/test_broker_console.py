@@ -3,6 +3,7 @@
 import contextlib
 import http.client
 import json
+import select
 import signal
 import socket
 import ssl
@@ -11,7 +12,7 @@ import urllib.parse
 import kwire
 import nodes
 import pytest
-from brokers import Broker
+from brokers import Broker, kcat
 from certificates import Authority
 from harness import free_port, poll_until
 from issuer import Key, key_set
@@ -129,6 +130,33 @@ def test_records_are_sent_browsed_and_followed(plain):
     following.close()
 
 
+def test_a_position_of_an_earlier_topic_with_the_same_name(plain):
+    plain.browser.post("create-topic", topic="again", partitions=1)
+    plain.browser.send("again", "new")
+    assert plain.browser.values("again", before="0:1000000000") == ["new"]
+
+
+def test_a_batch_that_would_hold_up_the_broker(plain, tmp_path):
+    for topic, megabytes in (("packed", 15), ("too-packed", 17)):
+        plain.browser.post("create-topic", topic=topic, partitions=1)
+        (tmp_path / topic).write_bytes(bytes(megabytes << 20))
+        kcat(plain, "-P", "-t", topic, "-z", "zstd", "-X", "message.max.bytes=20000000",
+             tmp_path / topic)
+    assert plain.browser.get("records", topic="packed")["records"][0]["value_size"] == 15 << 20
+    status, body = plain.browser.ask("GET", "records", topic="too-packed")
+    assert status == 400 and "larger than 16 MB" in body["error"]
+
+
+def test_followers_take_turns(plain):
+    page = plain.browser
+    page.post("create-topic", topic="followed", partitions=1)
+    with contextlib.ExitStack() as stack:
+        waiting = [stack.enter_context(contextlib.closing(
+            page.begin("GET", "records", topic="followed", wait_ms=10000))).sock for _ in range(16)]
+        assert page.values("followed", wait_ms=1) == []
+        assert not select.select(waiting[:1], [], [], 0)[0]
+
+
 def test_groups_have_a_lag_and_can_be_reset(plain):
     page = plain.browser
     page.post("create-topic", topic="lagging", partitions=1)
@@ -143,6 +171,8 @@ def test_groups_have_a_lag_and_can_be_reset(plain):
     assert page.status("POST", "reset-offsets", group="b", to="listed", execute=1) == 400
     assert page.get("group", group="b")["groups"][0]["lag"] == 3
     assert page.status("GET", "group", group="none") == 404
+    assert "is internal" in page.ask("POST", "produce", topic="__consumer_offsets",
+                                     record='{"value": "v"}')[1]["error"]
     assert poll_until(lambda: page.get("lag", group="b")["samples"])[0][1] == 3
 
 
@@ -248,6 +278,15 @@ def test_a_user_sees_and_changes_what_her_acls_allow(secured):
             ("reset-offsets", {"group": "secret", "to": "latest", "execute": 1})]:
         assert elsewhere.status("POST", what, **parameters) == 403, what
     assert bob.get("lag", group="secret") == {"samples": []}
+    first = admin.get("lag", group="secret")["samples"][0]
+    for n in range(70):
+        admin.post("reset-offsets", group=f"many-{n}", to="listed", target="open:0:0", execute=1)
+    allow(secured.conn, "bob", GROUP, "*", DESCRIBE)
+    poll_until(lambda: len(bob.names("groups")) == 72)
+    for n in range(70):
+        bob.get("lag", group=f"many-{n}")
+    assert admin.get("lag", group="secret")["samples"][0] == first  # he displaces only his own
+    assert bob.get("group", group="secret")["groups"][0]["topics"] == []
     assert [b["disks"] for b in bob.get("cluster")["brokers"]] == [[], []]
 
 

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "broker/console/web_request.h"
 #include "broker/limits.h"
 #include "test/support/kbroker_rig.h"
 
@@ -86,6 +87,10 @@ static void test_other_sites(void **state)
     assert_has(ask(r, "api/traffic", "Host: localhost\r\n", NULL), " 403 ");
     assert_has(ask(r, "api/traffic", OWN "Origin: http://localhost:3000\r\n", ""), " 403 ");
     assert_has(ask(r, "api/traffic", OWN "Sec-Fetch-Site: same-site\r\n", NULL), " 403 ");
+    assert_has(ask(r, "api/traffic", OWN "Origin: https://proxy:8443\r\n", ""), "pass the Host");
+    assert_has(ask(r, "api/traffic",
+                   OWN "Origin: https://proxy:8443\r\nSec-Fetch-Site: same-origin\r\n", ""),
+               " 200 ");
     assert_has(ask(r, "api/create-topic?topic=t", OWN, NULL), " 405 ");
     krig_free(&r);
 }
@@ -181,6 +186,15 @@ static void test_traffic(void **state)
     krig_free(&r);
 }
 
+static void test_pages_of_records_fit_the_memory(void **state)
+{
+    (void)state;
+    assert_int_equal(kweb_pages_max(0, 3), 16);
+    assert_int_equal(kweb_pages_max(0, 30), 3);
+    assert_int_equal(kweb_pages_max(1024 << 20, 3), 4);
+    assert_int_equal(kweb_pages_max(128 << 20, 30), 1);
+}
+
 // ---- settings
 
 #define TLS "ssl.keystore.location=k\nssl.client.auth=required\n"
@@ -247,6 +261,7 @@ int main(void)
         cmocka_unit_test(test_a_browser_leaves_during_its_check),
         cmocka_unit_test(test_endless_parameters),
         cmocka_unit_test(test_traffic),
+        cmocka_unit_test(test_pages_of_records_fit_the_memory),
         cmocka_unit_test(test_settings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
