@@ -53,6 +53,12 @@ void kcall_init(struct kcall *c, struct ktask *t, struct kto to, int16_t key, co
     case KAPI_metadata:
         c->version_min = 4; // older ones create the topics that they name
         break;
+    case KAPI_describe_acls:
+    case KAPI_create_acls:
+    case KAPI_delete_acls:
+        c->version_min = 1; // older ones take a prefix for a whole name
+        c->is_repeatable = key != KAPI_delete_acls;
+        break;
     case KAPI_offset_commit:
     case KAPI_offset_fetch:
         c->version_max = 9;
@@ -68,7 +74,9 @@ void kcall_init(struct kcall *c, struct ktask *t, struct kto to, int16_t key, co
     case KAPI_delete_topics:
     case KAPI_create_partitions:
     case KAPI_delete_groups:
-    case KAPI_delete_acls:
+    case KAPI_delete_share_group_offsets:
+    case KAPI_write_txn_markers: // a second marker would end the producer's next transaction
+    case KAPI_unregister_broker:
     case KAPI_alter_user_scram_credentials:
     case KAPI_create_delegation_token:
     case KAPI_add_raft_voter:
@@ -298,8 +306,9 @@ static void take_metadata(struct route *r, const struct metadata_response *a)
         exchange(r, node->station);
     } else if (to.kind == KTO_LEADER) {
         int16_t code = a->topics_n > 0 ? a->topics[0].error_code : 0;
-        struct kfailure f = kmap_explain(r->task.client, to, code, &r->task.mem);
-        fail(r, f.code, slice_str(f.text), kcall_has_moved(KTO_LEADER, f.code));
+        struct kmap_miss miss = kmap_miss_of(r->task.client, to, code);
+        fail(r, miss.code, slice_str(kmap_miss_text(miss, to, &r->task.mem)),
+             kcall_has_moved(KTO_LEADER, miss.code));
     } else if (to.kind == KTO_CONTROLLER) {
         fail(r, KERR_NOT_CONTROLLER, SLICE_LIT("the cluster has no controller"), true);
     } else {

@@ -196,27 +196,33 @@ void kmap_forget(struct kclient *c, struct kto to)
     }
 }
 
-struct kfailure kmap_explain(const struct kclient *c, struct kto to, int16_t topic_code,
-                             struct arena *mem)
+struct kmap_miss kmap_miss_of(const struct kclient *c, struct kto to, int16_t topic_code)
+{
+    if (topic_code) {
+        return (struct kmap_miss){topic_code, KMISS_TOPIC};
+    }
+    bool is_unknown = knames_get(&c->map.topics, to.name) && !cell_of(&c->map, to);
+    return (struct kmap_miss){
+        is_unknown ? KERR_UNKNOWN_TOPIC_OR_PARTITION : KERR_LEADER_NOT_AVAILABLE, KMISS_PARTITION};
+}
+
+const char *kmap_miss_text(struct kmap_miss m, struct kto to, struct arena *mem)
 {
     const char *topic = arena_fmt(mem, "the topic %.*s", KCLIENT_SHOWN(to.name));
-    if (topic_code == KERR_UNKNOWN_TOPIC_OR_PARTITION) {
-        return (struct kfailure){topic_code, arena_fmt(mem, "%s does not exist", topic)};
+    bool is_unknown = m.code == KERR_UNKNOWN_TOPIC_OR_PARTITION;
+    if (m.of == KMISS_LEADER) {
+        return arena_fmt(mem, "the leader of partition %d of %s is not available (%s)", to.number,
+                         topic, kerr_name(m.code));
     }
-    if (topic_code == KERR_TOPIC_AUTHORIZATION_FAILED) {
-        return (struct kfailure){topic_code,
-                                 arena_fmt(mem, "no ACL allows this user to describe %s", topic)};
+    if (m.of == KMISS_PARTITION) {
+        return is_unknown ? arena_fmt(mem, "%s has no partition %d", topic, to.number)
+                          : arena_fmt(mem, "partition %d of %s has no leader", to.number, topic);
     }
-    if (topic_code) {
-        return (struct kfailure){topic_code,
-                                 arena_fmt(mem, "%s: %s", topic, kerr_name(topic_code))};
+    if (m.code == KERR_TOPIC_AUTHORIZATION_FAILED) {
+        return arena_fmt(mem, "no ACL allows this user to describe %s", topic);
     }
-    if (knames_get(&c->map.topics, to.name) && !cell_of(&c->map, to)) {
-        return (struct kfailure){KERR_UNKNOWN_TOPIC_OR_PARTITION,
-                                 arena_fmt(mem, "%s has no partition %d", topic, to.number)};
-    }
-    return (struct kfailure){KERR_LEADER_NOT_AVAILABLE,
-                             arena_fmt(mem, "partition %d of %s has no leader", to.number, topic)};
+    return is_unknown ? arena_fmt(mem, "%s does not exist", topic)
+                      : arena_fmt(mem, "%s: %s", topic, kerr_name(m.code));
 }
 
 // ---- life

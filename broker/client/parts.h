@@ -129,11 +129,19 @@ bool kmap_learn_coordinator(struct kclient *c, struct kto to, int32_t id, struct
                             int32_t port);
 const struct kmap_node *kmap_find(const struct kclient *c, struct kto to); // NULL: unknown
 void kmap_forget(struct kclient *c, struct kto to);
-// Why a partition has no known leader after a Metadata response that gave its topic this code.
-struct kfailure kmap_explain(const struct kclient *c, struct kto to, int16_t topic_code,
-                             struct arena *mem);
-bool kmap_is_unreachable(
-    const struct kclient *c); // all nodes have failed, and none has ever worked
+// Whether all nodes have failed, and none has ever worked.
+bool kmap_is_unreachable(const struct kclient *c);
+
+// Why a partition has no leader that serves it. A call may have a million of them, so the text is
+// made only for the one that is reported.
+struct kmap_miss {
+    int16_t code;
+    enum { KMISS_TOPIC, KMISS_PARTITION, KMISS_LEADER } of; // the last: the leader gave the code
+};
+
+// For a partition that the map lacks after a Metadata response that gave its topic this code.
+struct kmap_miss kmap_miss_of(const struct kclient *c, struct kto to, int16_t topic_code);
+const char *kmap_miss_text(struct kmap_miss m, struct kto to, struct arena *mem);
 
 // ---- call.c
 

@@ -122,7 +122,8 @@ struct slot {
     uint8_t *answer;              // in the joined response
     struct kcall *part;           // of this round; NULL: it is not sent, or has its answer
     int32_t node;
-    struct kfailure failure;
+    struct kfailure failure; // without a text, `miss` explains it
+    struct kmap_miss miss;
     bool is_open;
 };
 
@@ -178,6 +179,12 @@ static void fail_slot(struct slot *slot, struct kfailure f, bool stays_open)
     slot->part = NULL;
 }
 
+static void miss_slot(struct slot *slot, struct kmap_miss miss)
+{
+    slot->miss = miss;
+    fail_slot(slot, (struct kfailure){.code = miss.code}, kcall_has_moved(KTO_LEADER, miss.code));
+}
+
 static void finish(struct spread *s)
 {
     struct kcall *c = s->call;
@@ -189,7 +196,8 @@ static void finish(struct spread *s)
         }
         if (slot->failure.code && !c->failure.code) {
             c->failure.code = slot->failure.code;
-            c->failure.text = arena_fmt(c->mem, "%s", slot->failure.text);
+            c->failure.text = slot->failure.text ? arena_fmt(c->mem, "%s", slot->failure.text)
+                                                 : kmap_miss_text(slot->miss, slot->to, c->mem);
         }
     }
 }
@@ -204,13 +212,11 @@ static void take_partition(struct spread *s, const struct kcall *part, struct kt
             continue;
         }
         memcpy(slot->answer, answer, s->answered.partitions->type->size);
-        fail_slot(slot, (struct kfailure){0}, kcall_has_moved(KTO_LEADER, code));
-        if (slot->is_open) {
+        if (kcall_has_moved(KTO_LEADER, code)) {
             kmap_forget(s->task.client, to);
-            slot->failure.code = code;
-            slot->failure.text = arena_fmt(
-                &s->task.mem, "the leader of partition %d of the topic %.*s is not available (%s)",
-                to.number, KCLIENT_SHOWN(to.name), kerr_name(code));
+            miss_slot(slot, (struct kmap_miss){code, KMISS_LEADER});
+        } else {
+            fail_slot(slot, (struct kfailure){0}, false);
         }
     }
 }
@@ -320,8 +326,7 @@ static bool is_lost(const struct spread *s, const struct slot *slot)
 static void explain_slot(struct spread *s, struct slot *slot, int16_t topic_code)
 {
     if (is_lost(s, slot)) {
-        struct kfailure f = kmap_explain(s->task.client, slot->to, topic_code, &s->task.mem);
-        fail_slot(slot, f, kcall_has_moved(KTO_LEADER, f.code));
+        miss_slot(slot, kmap_miss_of(s->task.client, slot->to, topic_code));
     }
 }
 

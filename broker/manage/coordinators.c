@@ -11,18 +11,6 @@ const struct kfailure *kmanage_coordinators_silence(const struct kcalls *listing
     return listings->n > 0 ? &listings->v[0]->failure : &listings->like.failure;
 }
 
-struct kcall *kmanage_coordinators_send(struct ktask *t, struct slice topic)
-{
-    struct metadata_request *q = KTASK_NEW(t, metadata_request);
-    q->topics = KTASK_NEW(t, metadata_request_topic);
-    q->topics_n = 1;
-    q->topics->name = topic;
-    q->allow_auto_topic_creation = false;
-    struct kcall *c = ktask_send(t, kto_any(), KAPI_metadata, q);
-    c->version_min = 4;
-    return c;
-}
-
 struct kfailure kmanage_coordinators_gap(const struct kcall *c, const char *things)
 {
     const struct metadata_response *r = c->response;

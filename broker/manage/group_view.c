@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "broker/base/group_config.h"
+
 enum { ASSIGNED_TOPIC_BYTES_MIN = 6 }; // an empty name and a count
 
 // ---- members
@@ -22,7 +24,8 @@ static void decode_assignment(struct ktask *t, struct kmanage_member *m, struct 
     for (int32_t i = 0; i < n; i++) {
         v[i].topic = kin_str(&in);
         int32_t count = kin_i32(&in);
-        if (!v[i].topic.p || count < 0 || (size_t)count > kin_left(&in) / sizeof(int32_t)) {
+        if (!v[i].topic.p || v[i].topic.n > KGROUP_TOPIC_NAME_MAX || count < 0 ||
+            (size_t)count > kin_left(&in) / sizeof(int32_t)) {
             return;
         }
         v[i].partitions = KMANAGE_ARRAY(t, int32_t, count);
@@ -235,13 +238,6 @@ void kgroup_view_assigned(struct ktask *t, struct kmanage_group *g)
     g->positions_n = n;
 }
 
-static void add_lag(int64_t *sum, int64_t lag)
-{
-    if (__builtin_add_overflow(*sum < 0 ? 0 : *sum, lag, sum)) {
-        *sum = INT64_MAX;
-    }
-}
-
 // The end is read after the offset. So an offset beyond it is no race: the log was cut or created
 // again, and a lag of 0 would hide that.
 static void measure(struct ktask *t, struct kmanage_position *p)
@@ -270,9 +266,9 @@ void kgroup_view_lag(struct ktask *t, struct kmanage_group *g)
             g->is_lag_partial |= p->failure.code != KERR_NONE;
             continue;
         }
-        add_lag(&g->lag, p->lag);
+        kmanage_add(&g->lag, p->lag);
         if (p->member >= 0) {
-            add_lag(&g->members[p->member].lag, p->lag);
+            kmanage_add(&g->members[p->member].lag, p->lag);
         }
     }
 }

@@ -405,14 +405,7 @@ static void on_members(struct ktask *t)
 static void describe(struct kmanage_groups *op)
 {
     struct kmanage_groups_work *w = op->work;
-    kmanage_sort(op->groups, op->groups_n, sizeof(*op->groups));
-    int32_t n = 0;
-    for (int32_t i = 0; i < op->groups_n; i++) {
-        if (n == 0 || !slice_eq(op->groups[i].name, op->groups[n - 1].name)) {
-            op->groups[n++] = op->groups[i];
-        }
-    }
-    op->groups_n = n;
+    int32_t n = op->groups_n = kmanage_sort_unique(op->groups, op->groups_n, sizeof(*op->groups));
     w->awaited = KMANAGE_ARRAY(&op->task, const struct batch *, n);
     w->due = KMANAGE_ARRAY(&op->task, struct kmanage_group *, n + 1);
     for (struct kmanage_group *g = op->groups; g < op->groups + n; g++) {
@@ -486,7 +479,7 @@ static void list(struct kmanage_groups *op)
         return;
     }
     op->work->listings = ktask_send_to_all(t, KAPI_list_groups, q);
-    op->work->offsets_topic = kmanage_coordinators_send(t, SLICE_LIT("__consumer_offsets"));
+    op->work->offsets_topic = kmanage_ask_metadata(t, &SLICE_LIT("__consumer_offsets"), 1);
 }
 
 void kmanage_groups_begin(struct kmanage_groups *op)

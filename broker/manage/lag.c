@@ -7,6 +7,9 @@
 
 // An election takes less. A partition that stays without a leader must not hold up the others.
 enum { LEADER_WAIT_MS = 1000 };
+// Any member can assign itself a million partitions that do not exist. So only the first failures
+// of a lookup get a sentence of their own.
+enum { SENTENCES_MAX = 1000 };
 
 struct kmanage_lookup {
     struct kmanage_position **v;
@@ -14,6 +17,7 @@ struct kmanage_lookup {
         int32_t topic, partition; // indexes into the request and the response
     } * places;
     struct kcall *call;
+    int32_t sentences;
 };
 
 struct kmanage_position kmanage_position_of(struct slice topic, int32_t partition)
@@ -95,11 +99,14 @@ struct kmanage_lookup *kmanage_lookup_send(struct ktask *t, struct kmanage_posit
     return l;
 }
 
-int64_t kmanage_lookup_get(const struct kmanage_lookup *l, int32_t i)
+int64_t kmanage_lookup_get(struct kmanage_lookup *l, int32_t i)
 {
     const struct list_offsets_response *r = l->call->response;
     const struct list_offsets_response_partition *p =
         &r->topics[l->places[i].topic].partitions[l->places[i].partition];
+    if (p->error_code && !l->v[i]->failure.code && l->sentences++ >= SENTENCES_MAX) {
+        l->v[i]->failure = (struct kfailure){p->error_code, "no leader has given an offset"};
+    }
     kmanage_position_check(l->call->task, l->v[i], p->error_code,
                            SLICE_LIT("its leader has given no offset"));
     return p->error_code || p->offset < 0 ? -1 : p->offset;

@@ -30,4 +30,4 @@ enum { KMANAGE_LATEST = -1, KMANAGE_EARLIEST = -2 };
 struct kmanage_lookup *kmanage_lookup_send(struct ktask *t, struct kmanage_position **v, int32_t n,
                                            int64_t time_ms);
 // The offset for v[i]. -1: no record is that late, or v[i] has got a failure.
-int64_t kmanage_lookup_get(const struct kmanage_lookup *l, int32_t i);
+int64_t kmanage_lookup_get(struct kmanage_lookup *l, int32_t i);

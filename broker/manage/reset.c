@@ -324,14 +324,9 @@ static void describe_topics(struct kmanage_reset *op)
     for (int32_t i = 0; i < op->targets_n; i++) {
         names[i] = op->targets[i].topic;
     }
-    kmanage_sort(names, op->targets_n, sizeof(*names));
     struct kmanage_topics *topics = &op->work->topics;
     topics->names = names;
-    for (int32_t i = 0; i < op->targets_n; i++) {
-        if (i == 0 || !slice_eq(names[i], names[topics->names_n - 1])) {
-            names[topics->names_n++] = names[i];
-        }
-    }
+    topics->names_n = kmanage_sort_unique(names, op->targets_n, sizeof(*names));
     ktask_init_child(&topics->task, &op->task);
     kmanage_topics_begin(topics);
 }

@@ -76,7 +76,7 @@ static void fill_offsets(const struct kclient_rig *r, int32_t id,
             t->partitions[j].partition_index = p->partition_index;
             t->partitions[j].offset = id + p->timestamp;
             t->partitions[j].error_code =
-                r->leaders[p->partition_index] == id ? 0 : KERR_NOT_LEADER_OR_FOLLOWER;
+                r->leaders[p->partition_index & 1] == id ? 0 : KERR_NOT_LEADER_OR_FOLLOWER;
         }
     }
 }
@@ -144,6 +144,9 @@ static int16_t respond(struct kclient_rig *r, int32_t id, struct slice request, 
         open_envelope(r, id, q, a, &mem);
     }
     fill(r, id, h.key, q, a, &mem);
+    if (r->edit) {
+        r->edit(h.key, q, a, &mem);
+    }
     kapi_put_response_header(out, api, h.version, h.correlation);
     kmsg_encode(out, kapi_response_form(api, h.version), a);
     arena_fini(&mem);

@@ -38,6 +38,8 @@ struct kclient_rig {
     int loading; // so many more requests get COORDINATOR_LOAD_IN_PROGRESS
     bool holds_fetches;
     char principal[64]; // of the last Envelope: "User:alice@10.0.0.7"
+    // Optional. It may change each response before it is encoded.
+    void (*edit)(int16_t key, const void *request, void *response, struct arena *mem);
 };
 
 // The nodes of the bootstrap are digits, such as "13". Calls have 15 s.

@@ -260,9 +260,15 @@ static void test_a_lost_change_is_not_repeated(void **state)
 {
     (void)state;
     start("1");
-    r->nodes[1].closes_at = KAPI_create_topics;
-    refused(kto_controller(), KAPI_create_topics, KERR_NETWORK_EXCEPTION, "may or may not");
-    assert_int_equal(kclient_rig_count(r, KAPI_create_topics), 1);
+    static const int16_t keys[] = {KAPI_create_topics, KAPI_delete_acls, KAPI_write_txn_markers,
+                                   KAPI_unregister_broker, KAPI_delete_share_group_offsets};
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        r->nodes[1].closes_at = keys[i];
+        refused(kto_controller(), keys[i], KERR_NETWORK_EXCEPTION, "may or may not");
+        assert_int_equal(kclient_rig_count(r, keys[i]), 1);
+    }
+    assert_int_equal(ask(&t, kto_any(), KAPI_create_acls)->version_min, 1);
+    run();
     r->nodes[1].closes_at = KAPI_describe_cluster;
     struct kcall *c = ask(&t, kto_any(), KAPI_describe_cluster);
     run();
