@@ -4,6 +4,7 @@
 //
 // `delete` finds the ACLs as `list` does, shows them, and then deletes exactly those. So an ACL
 // that somebody creates while the question is open stays.
+#include <arpa/inet.h>
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -119,6 +120,20 @@ static struct slice principal_of(struct kshell *k, const char *text)
         n++;
     }
     return slice_str(n && text[n] == ':' ? text : arena_fmt(&k->mem, "User:%s", text));
+}
+
+// Brokers compare a client's address as text, and write IPv6 as Java does: 0:0:0:0:0:0:0:1.
+static struct slice host_of(struct kshell *k, const char *text)
+{
+    uint8_t ip[16];
+    if (inet_pton(AF_INET6, text, ip) != 1) {
+        return slice_str(text);
+    }
+    text = "";
+    for (size_t i = 0; i < sizeof(ip); i += 2) {
+        text = arena_fmt(&k->mem, "%s%s%x", text, i ? ":" : "", (unsigned)be16_get(ip + i));
+    }
+    return slice_str(text);
 }
 
 // ---- options
@@ -351,11 +366,12 @@ static int finish(struct acls *a, int code)
 // ---- list
 
 // An option that is not given matches everything.
-static bool is_named(struct kshell *k, const char *option, struct slice value, bool is_principal)
+static bool is_named(struct kshell *k, const char *option, struct slice value,
+                     struct slice (*complete)(struct kshell *k, const char *text))
 {
     const char *text;
     for (size_t i = 0; (text = kshell_option_at(k, option, i)); i++) {
-        if (slice_eq(is_principal ? principal_of(k, text) : slice_str(text), value)) {
+        if (slice_eq_str(value, text) || slice_eq(value, complete(k, text))) {
             return true;
         }
     }
@@ -378,12 +394,14 @@ static bool matches(const struct acls *a, int8_t type, const struct kacl *acl)
     }
     if (names_permission(k, KACL_ALLOW) || names_permission(k, KACL_DENY)) {
         if ((p != KACL_ALLOW && p != KACL_DENY) || !names_permission(k, p) ||
-            !is_named(k, permissions[p].principal, acl->principal, true) ||
-            !is_named(k, permissions[p].host, acl->host, false)) {
+            !is_named(k, permissions[p].principal, acl->principal, principal_of) ||
+            !is_named(k, permissions[p].host, acl->host, host_of)) {
             return false;
         }
+    } else if (has_role(k) && p != KACL_ALLOW) {
+        return false; // a role consists of rights, and to delete a denial would grant one
     }
-    return is_named(k, "principal", acl->principal, true);
+    return is_named(k, "principal", acl->principal, principal_of);
 }
 
 static int find_at(struct acls *a, const struct kacl_target *at)
@@ -411,6 +429,10 @@ static int find_at(struct acls *a, const struct kacl_target *at)
                     acl);
             }
         }
+    }
+    if (r->error_code == KERR_CLUSTER_AUTHORIZATION_FAILED) { // the usual advice is this command
+        return kshell_refuse(a->k, "this user is not allowed to list ACLs, which needs Describe on "
+                                   "the cluster");
     }
     const char *kind = r->error_code == KERR_SECURITY_DISABLED ? "the cluster" : "listing ACLs";
     return kshell_check(a->k, r->error_code, r->error_message, kind, SLICE_NULL);
@@ -449,11 +471,31 @@ static void add_entries(struct acls *a, struct kacl_target target, int8_t operat
         for (size_t i = 0; (principal = kshell_option_at(a->k, permissions[p].principal, i)); i++) {
             for (size_t j = 0; (host = kshell_option_at(a->k, permissions[p].host, j)) || !j; j++) {
                 add(a, target,
-                    (struct kacl){principal_of(a->k, principal), slice_str(host ? host : "*"),
+                    (struct kacl){principal_of(a->k, principal), host_of(a->k, host ? host : "*"),
                                   operation, p});
             }
         }
     }
+}
+
+// A broker stores any text as the host, so a denial could be without effect.
+static int check_hosts(struct kshell *k, const char *option)
+{
+    const char *host;
+    for (size_t i = 0; (host = kshell_option_at(k, option, i)); i++) {
+        uint8_t ip[16];
+        const char *address = arena_fmt(&k->mem, "%.*s", (int)strcspn(host, "/%"), host);
+        if (strcmp(host, "*") != 0 && inet_pton(AF_INET, address, ip) != 1 &&
+            inet_pton(AF_INET6, address, ip) != 1) {
+            return kshell_usage(k, "--%s is one IP address or '*'; brokers look up no names",
+                                option);
+        }
+        if (strchr(host, '/')) {
+            out_note(&k->out, "%s matches no client, except in Apache Kafka 4.4 or later",
+                     kshell_text(k, slice_str(host)));
+        }
+    }
+    return CLI_OK;
 }
 
 static int check_creation(const struct acls *a)
@@ -533,6 +575,8 @@ int kcmd_acl_create(struct kshell *k)
     struct acls a = {.k = k};
     int code = read_options(&a, KACL_LITERAL);
     code = code ? code : check_creation(&a);
+    code = code ? code : check_hosts(k, "allow-host");
+    code = code ? code : check_hosts(k, "deny-host");
     code = code ? code : plan_creation(&a);
     if (!code && kshell_has(k, "dry-run")) {
         print(&a, "would create");

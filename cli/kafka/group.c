@@ -77,16 +77,57 @@ static bool matches(struct kshell *k, const char *option, struct slice value)
     return !kshell_has(k, option);
 }
 
-// A group that may match is kept, so that a silent node hides nothing.
-static bool is_selected(struct kshell *k, const struct kmanage_group *g)
+// A mistyped word would look like a cluster without such groups.
+static bool check_words(struct kshell *k, const char *option, const char *words)
+{
+    const char *given = NULL;
+    for (size_t i = 0; (given = kshell_option_at(k, option, i)) != NULL; i++) {
+        const char *word = words;
+        size_t n = 0;
+        while ((n = strcspn(word, ",")) > 0 &&
+               (n != strlen(given) || strncasecmp(word, given, n) != 0)) {
+            word += n + strspn(word + n, ", ");
+        }
+        if (n == 0) {
+            kshell_usage(k, "--%s is one of %s", option, words);
+            return false;
+        }
+    }
+    return true;
+}
+
+enum selection { LEFT_OUT, PERHAPS, SELECTED };
+
+static enum selection selection_of(struct kshell *k, const struct kmanage_group *g)
 {
     const char *topic = kshell_option(k, "topic");
-    bool has_topic = !topic || g->failure.code;
+    bool has_topic = !topic;
     for (int32_t i = 0; i < g->positions_n && !has_topic; i++) {
         has_topic = slice_eq_str(g->positions[i].topic, topic);
     }
-    return has_topic && (!g->state.p || matches(k, "state", g->state)) &&
-           matches(k, "type", slice_str(kmanage_group_type_name(g->type)));
+    bool has_state = matches(k, "state", g->state);
+    if ((!has_topic && !g->failure.code) || (!has_state && g->state.p) ||
+        !matches(k, "type", slice_str(kmanage_group_type_name(g->type)))) {
+        return LEFT_OUT;
+    }
+    return has_topic && has_state ? SELECTED : PERHAPS;
+}
+
+// A group that may match is kept, so that a silent node hides nothing. But bare names cannot show
+// the doubt, and may go to `group delete`. Returns how many are left out for that reason.
+static int32_t select_groups(struct kshell *k, struct kmanage_groups *op, bool names_only)
+{
+    int32_t n = 0, doubted = 0;
+    for (int32_t i = 0; i < op->groups_n; i++) {
+        enum selection s = selection_of(k, &op->groups[i]);
+        if (s == PERHAPS && names_only) {
+            doubted++;
+        } else if (s != LEFT_OUT) {
+            op->groups[n++] = op->groups[i];
+        }
+    }
+    op->groups_n = n;
+    return doubted;
 }
 
 static int by_lag(const void *a, const void *b)
@@ -153,8 +194,14 @@ static void explain_list(struct kshell *k, const struct kmanage_groups *op)
 
 int kcmd_group_list(struct kshell *k)
 {
-    bool names_only = kshell_has(k, "names");
-    bool is_enough = names_only && !kshell_has(k, "topic") && !kshell_has(k, "state") &&
+    if (!check_words(k, "type", "classic, consumer, share, streams") ||
+        !check_words(k, "state",
+                     "Stable, Empty, PreparingRebalance, CompletingRebalance, "
+                     "Assigning, Reconciling, NotReady, Dead")) {
+        return CLI_USAGE;
+    }
+    bool names_only = kshell_has(k, "names") && !k->out.json;
+    bool is_enough = kshell_has(k, "names") && !kshell_has(k, "topic") && !kshell_has(k, "state") &&
                      !kshell_has(k, "by-lag");
     struct kmanage_groups op = {.details = is_enough ? 0 : KMANAGE_GROUP_LISTED};
     kmanage_groups_begin(kshell_task(k, &op.task));
@@ -162,13 +209,7 @@ int kcmd_group_list(struct kshell *k)
     if (code != CLI_OK) {
         goto out;
     }
-    int32_t n = 0;
-    for (int32_t i = 0; i < op.groups_n; i++) {
-        if (is_selected(k, &op.groups[i])) {
-            op.groups[n++] = op.groups[i];
-        }
-    }
-    op.groups_n = n;
+    int32_t doubted = select_groups(k, &op, names_only), n = op.groups_n;
     if (kshell_has(k, "by-lag")) {
         qsort(op.groups, (size_t)n, sizeof(*op.groups), by_lag);
     }
@@ -184,6 +225,10 @@ int kcmd_group_list(struct kshell *k)
         print_list(k, &op);
     }
     explain_list(k, &op);
+    if (doubted > 0) {
+        code = kshell_refuse(k, "groups that may match are left out (%d); run it without --names",
+                             doubted);
+    }
 out:
     ktask_fini(&op.task);
     return code;

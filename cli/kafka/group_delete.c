@@ -11,6 +11,7 @@ int kcmd_group_delete(struct kshell *k)
 {
     int32_t n = 0;
     struct slice *names = kshell_names(k, 0, &n);
+    n = kmanage_sort_unique(names, n, sizeof(*names));
     int code = n == 1 ? kshell_confirm(k, "Delete the group %s with its offsets?",
                                        kshell_text(k, names[0]))
                       : kshell_confirm(k, "Delete %d groups with their offsets?", n);

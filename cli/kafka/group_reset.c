@@ -164,7 +164,8 @@ static int report(struct kshell *k, const struct kmanage_reset *op)
         }
     }
     if (op->execute) {
-        out_note(&k->out, "Stored %d of %d offsets.", op->changes_n - failed, op->changes_n);
+        out_note(&k->out, "Stored %d of %d offsets%s.", op->changes_n - failed, op->changes_n,
+                 op->exists || failed == op->changes_n ? "" : " in a new group");
     } else if (!kshell_has(k, "export")) {
         out_note(&k->out, "Nothing has changed. %s",
                  op->is_running ? "Stop the members of the group, and add --execute to do this."

@@ -213,6 +213,14 @@ static int change(struct kshell *k, bool removes)
     if (!code && !x->entity_n) {
         return kshell_usage(k, "say whose quota it is, for example with --user or --user-defaults");
     }
+    for (int t = 0; t < TYPES && !code && !removes; t++) {
+        if (slice_eq_str(e.names[t], "<default>")) { // as the table shows it
+            return kshell_usage(k, "the default is named by --%s", types[t].defaults);
+        }
+        if (t != CLIENT && e.names[t].p && e.names[t].n == 0) {
+            return kshell_usage(k, "--%s needs a name", types[t].option);
+        }
+    }
     x->ops = KSHELL_ARRAY(k, alter_client_quotas_request_entry_op, k->args.n);
     for (; x->ops_n < k->args.n && !code; x->ops_n++) {
         const char *word = k->args.arg[x->ops_n];

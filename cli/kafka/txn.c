@@ -40,7 +40,7 @@ int ktransactions_list(struct kshell *k, struct ktransactions *x,
     struct ktask *t = kshell_task(k, &x->listing);
     struct kcalls *calls = ktask_send_to_all(t, KAPI_list_transactions, q);
     calls->like.version_min = q->duration_filter >= 0 ? 1 : 0;
-    const struct kcall *topic = kmanage_coordinators_send(t, SLICE_LIT("__transaction_state"));
+    const struct kcall *topic = kmanage_ask_metadata(t, &SLICE_LIT("__transaction_state"), 1);
     int code = kshell_wait(k, t);
     code = code == CLI_OK ? kshell_fail(k, kmanage_coordinators_silence(calls)) : code;
     if (code != CLI_OK) {
@@ -273,8 +273,13 @@ int kcmd_txn_terminate(struct kshell *k)
     struct ktransactions x = {0};
     int code = describe_one(k, &x);
     if (code == CLI_OK) {
-        code = kshell_confirm(k, "Abort the open transaction of %s, and fence its producer?",
-                              kshell_text(k, x.v->id));
+        struct slice state = x.v->details->transaction_state;
+        const char *id = kshell_text(k, x.v->id);
+        code =
+            slice_eq_str(state, "Ongoing")
+                ? kshell_confirm(k, "Abort the open transaction of %s, and fence its producer?", id)
+                : kshell_confirm(k, "%s has no transaction to abort (%s). Fence its producer?", id,
+                                 kshell_text(k, state));
     }
     code = code == CLI_OK ? fence(k, x.v) : code;
     if (code == CLI_OK) {

@@ -372,6 +372,11 @@ static int find_open(struct kshell *k, struct scan *s, int64_t start_offset)
 // If a coordinator commits the transaction later, its other partitions keep their records.
 static int refuse_if_owned(struct kshell *k, struct scan *s)
 {
+    if (kshell_has(k, "force")) {
+        return CLI_OK;
+    }
+    ktransactions_fini(&s->txns);
+    s->txns = (struct ktransactions){0};
     int code = ask_coordinators(k, s);
     if (code == CLI_OK && s->v->owner) {
         return kshell_refuse(k,
@@ -427,13 +432,15 @@ int kcmd_txn_abort(struct kshell *k)
     struct scan s = {0};
     int code = select_partitions(k, &s, false);
     code = code == CLI_OK ? find_open(k, &s, offset) : code;
-    code = code == CLI_OK && !kshell_has(k, "force") ? refuse_if_owned(k, &s) : code;
+    code = code == CLI_OK ? refuse_if_owned(k, &s) : code;
     if (code == CLI_OK) {
         code =
             kshell_confirm(k, "Abort the transaction of producer %" PRId64 " in %s-%d?",
                            s.v->is.producer_id, kshell_text(k, s.v->at.topic), s.v->at.partition);
     }
-    // The marker names no offset, so it would hit a transaction that has begun meanwhile.
+    // The question may have been open for long. A coordinator may have got the partition meanwhile,
+    // and the marker names no offset, so it would also hit a newer transaction.
+    code = code == CLI_OK && !kshell_has(k, "yes") ? refuse_if_owned(k, &s) : code;
     code = code == CLI_OK ? find_open(k, &s, offset) : code;
     code = code == CLI_OK ? write_abort(k, &s) : code;
     scan_fini(&s);

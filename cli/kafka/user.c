@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "broker/auth/scram.h"
+#include "cli/bytes.h"
 #include "cli/kafka/kshell.h"
 
 enum { SHA_256 = 1, SHA_512, MECHANISMS, BOTH = 1 << SHA_256 | 1 << SHA_512 }; // of the protocol
@@ -47,11 +48,8 @@ static const struct describe_user_scram_credentials_response *describe(struct ks
         KSHELL_NEW(k, describe_user_scram_credentials_request);
     // An empty list means all, as null does. Kafka 4.4 never answers null if it is not allowed.
     q->users = KSHELL_ARRAY(k, describe_user_scram_credentials_request_user, n);
-    q->users_n = 0;
-    for (int32_t i = 0; i < n; i++) {
-        if (i == 0 || !slice_eq(names[i], names[i - 1])) {
-            q->users[q->users_n++].name = names[i];
-        }
+    for (q->users_n = 0; q->users_n < n; q->users_n++) {
+        q->users[q->users_n].name = names[q->users_n];
     }
     const struct describe_user_scram_credentials_response *r =
         kshell_call(k, kto_any(), KAPI_describe_user_scram_credentials, q, code);
@@ -124,7 +122,7 @@ int kcmd_user_list(struct kshell *k)
     int32_t n;
     int code;
     struct slice *names = kshell_names(k, 0, &n);
-    kmanage_sort(names, n, sizeof(*names));
+    n = kmanage_sort_unique(names, n, sizeof(*names));
     const struct describe_user_scram_credentials_response *r = describe(k, names, n, &code);
     if (!r) {
         return code;
@@ -217,6 +215,10 @@ static int read_password(struct kshell *k, struct slice *password)
         code = ask_twice(k, &usual, password);
     } else {
         code = read_line(k, STDIN_FILENO, password);
+    }
+    // Java's clients hash the UTF-8 of a password, so none of them could log in with other bytes.
+    if (!code && !bytes_are_utf8(password->p, password->n)) {
+        return kshell_refuse(k, "the password is not in UTF-8");
     }
     return code || password->n ? code : kshell_usage(k, "the password is empty");
 }

@@ -61,6 +61,13 @@ def test_acls(shell):
     assert acls(shell, "--cluster", "--principal", "ann") == [
         "cluster kafka-cluster literal User:ann * IdempotentWrite Allow"]
 
+    shell.ok("acl", "create", "--deny-principal", "eve", "--operation", "write", "-t", "acl-e",
+             "--deny-host", "2001:0DB8::7")
+    becomes(lambda: acls(shell, "--deny-host", "2001:db8::7"),
+            ["topic acl-e literal User:eve 2001:db8:0:0:0:0:0:7 Write Deny"])
+    assert "no ACL matches" in shell.fails(NO, "acl", "delete", "-t", "acl-e", "--producer", "-y")
+    shell.ok("acl", "delete", "-t", "acl-e", "--producer", "--deny-principal", "eve", "-y")
+
     removal = ["acl", "delete", "--allow-principal", "ann", "--topic", "acl-a", "--producer"]
     assert "--yes" in shell.fails(USAGE, *removal)
     assert "would delete 3 ACLs" in shell.ok(*removal, "--dry-run")
@@ -89,10 +96,15 @@ def test_names_stay_text(shell):
     ("acl create -t t --allow-principal a --consumer", "needs --group"),
     ("acl create -g g --allow-principal a --operation write", "for --group are All, Read,"),
     ("acl create -t t --allow-principal a --operation reed", 'no operation "reed"'),
+    ("acl create -t t --deny-principal a --operation all --deny-host db1", "one IP address"),
     ("acl delete --yes", "name a resource or a principal"),
     ("user create a --mechanism plain", "SCRAM-SHA-256 or"),
     ("quota set producer_byte_rate=1", "whose quota"),
     ("quota set --user a producer_byte_rate=1,5", "a number above 0"),
+    ("quota set --user <default> producer_byte_rate=1", "--user-defaults"),
+    ("quota set --user= producer_byte_rate=1", "needs a name"),
+    ("group list --state stabel", "one of Stable, Empty"),
+    ("group list --type share --type classi", "one of classic,"),
     ("quota set --user a --ip ::1 producer_byte_rate=1", "cannot be combined")])
 def test_wrong_usage(words, reason):
     assert reason in Shell(f"127.0.0.1:{free_port()}").fails(USAGE, *words.split())
@@ -116,6 +128,7 @@ def test_users(node, shell, tmp_path):
     becomes(lambda: is_admitted(node, name, "second", 512), True)
     assert "cannot log in" in as_user(node, name, "pä ss").fails(NO_CONNECTION, "user", "list")
     assert "one line of UTF-8" in shell.fails(NO, "user", "alter", name, input="x".encode("utf-16"))
+    assert "not in UTF-8" in shell.fails(NO, "user", "alter", name, input="ä".encode("latin-1"))
     assert "empty" in shell.fails(USAGE, "user", "alter", name)
     assert b"differ" in shell.in_terminal("user", "alter", name, typed=b"a\nb\n")[1]
     assert shell.in_terminal("user", "alter", name, "--mechanism", "scram-sha-256",

@@ -204,7 +204,7 @@ def test_reset_and_delete(sh, p, tmp_path, kind):
     else:
         sh.ok("group", "delete-offsets", name, name, "-y")
         assert not describe(sh, name)["partitions"]
-    sh.ok("group", "delete", name, "-y")
+    sh.ok("group", "delete", name, name, "-y")
     assert name not in listed(sh)
     assert "does not exist" in sh.fails(1, "group", "delete", name, "-y")
 
@@ -311,7 +311,11 @@ def test_batches_old_versions_and_lost_requests(front):
     assert "ListTransactions" in sh.fails(1, "txn", "list")
     assert "DescribeProducers" in sh.fails(1, "txn", "hanging")
 
-    front.highest, front.dropped = {}, ["list_offsets"]
+    front.highest, front.dropped = {}, ["offset_fetch"]
+    done = sh.run("group", "list", "--names", "--topic", "other", "--timeout", "500ms")
+    assert (done.returncode, done.stdout) == (1, b"") and b"left out (600)" in done.stderr
+
+    front.dropped = ["list_offsets"]
     g = describe(sh, "t-5")
     assert (column(g, "offset"), g["lag"], g["lag_is_partial"]) == ([6], None, True)
 
@@ -420,10 +424,12 @@ def test_a_hanging_transaction_is_found_and_aborted(sh, p):
     abort = "txn", "abort", "g-txn", "-p", "0", "-y", "--start-offset"
     assert "txn terminate g-live" in sh.fails(1, *abort, "11")
     assert "no open transaction" in sh.fails(1, *abort, "9")
-    sh.ok(*abort, "10")
+    assert sh.in_terminal(*abort[:-2], "--start-offset", "10", typed=b"y\n")[0] == 0
     assert stable_offset(p, "g-txn") == 11 and starts("hanging") == []
 
     assert "does not exist" in sh.fails(1, "txn", "terminate", "g-typo", "-y")
+    assert b"Abort the open" in sh.in_terminal("txn", "terminate", "g-live", typed=b"n\n")[1]
+    assert b"no transaction" in sh.in_terminal("txn", "terminate", "g-lost", typed=b"n\n")[1]
     sh.ok("txn", "terminate", "g-live", "-y")
     assert stable_offset(p, "g-txn") == 14
     assert p.quiet("end_txn", 2, transactional_id="g-live", committed=1, **live)["error_code"] == 90
