@@ -72,6 +72,18 @@ static void set_outcome(struct kmanage_topic_change *op, struct slice name, int1
     kmanage_outcome_set(&op->task, &op->outcomes, code, message, "topic", name);
 }
 
+// Before version 4, a broker takes the request for a default as a negative number (KIP-464).
+static struct slice creation_message(const struct kmanage_topic_change *op,
+                                     const struct create_topics_response_topic *x)
+{
+    bool wants_default =
+        (x->error_code == KERR_INVALID_PARTITIONS && op->partitions == 0) ||
+        (x->error_code == KERR_INVALID_REPLICATION_FACTOR && op->replication_factor == 0);
+    return wants_default && op->call->version < 4
+               ? SLICE_LIT("Kafka before 2.4 needs both the partitions and the replication factor")
+               : x->error_message;
+}
+
 static void on_changed(struct ktask *t)
 {
     struct kmanage_topic_change *op = (struct kmanage_topic_change *)t;
@@ -82,7 +94,8 @@ static void on_changed(struct ktask *t)
     if (op->call->key == KAPI_create_topics) {
         const struct create_topics_response *r = response;
         for (int32_t i = 0; i < r->topics_n; i++) {
-            set_outcome(op, r->topics[i].name, r->topics[i].error_code, r->topics[i].error_message);
+            const struct create_topics_response_topic *x = &r->topics[i];
+            set_outcome(op, x->name, x->error_code, creation_message(op, x));
         }
     } else if (op->call->key == KAPI_create_partitions) {
         const struct create_partitions_response *r = response;

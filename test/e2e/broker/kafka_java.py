@@ -59,6 +59,8 @@ def tool(broker, name, *args, release=RELEASE):
 class Kafka:
     """Kafka's own server."""
 
+    release = RELEASE + "-server"
+
     def __init__(self, folder, logs, zookeeper, more):
         self.port = free_port()
         self.address = f"127.0.0.1:{self.port}"
@@ -80,7 +82,7 @@ class Kafka:
         argv = [*JAVA, f"-Dorg.slf4j.simpleLogger.defaultLogLevel={self.log_level}",
                 "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaServer=info",
                 *os.environ.get("KAFKA_OPTS", "").split(), "-cp",
-                class_path(RELEASE + "-server"), "kafka.Kafka", str(self.conf)]
+                class_path(self.release), "kafka.Kafka", str(self.conf)]
         with open(self.out, "wb") as out:
             self.process = subprocess.Popen(argv, stdout=out, stderr=out)
         poll_until(lambda: re.search(r"\[KafkaServer id=\d+\] started", self.log(0)) or
