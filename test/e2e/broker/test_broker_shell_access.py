@@ -118,8 +118,8 @@ def test_users(node, shell, tmp_path):
     name = "zoe,a=b"  # Kafka admits only names in ASCII
     assert shell.ok("user", "create", name, input="pä ss\n") == f"created user {name}\n"
     becomes(lambda: is_admitted(node, name, "pä ss", 512), True)
-    assert "not allowed" in as_user(node, name, "pä ss").fails(NO, "acl", "list")
-    assert "not allowed" in as_user(node, name, "pä ss").fails(NO, "user", "list")
+    assert "needs Describe" in as_user(node, name, "pä ss").fails(NO, "acl", "list")
+    assert "needs a right" in as_user(node, name, "pä ss").fails(NO, "user", "list")
     assert name in shell.ok("user", "list")
     assert "exists already" in shell.fails(NO, "user", "create", name, "--password", "x")
 

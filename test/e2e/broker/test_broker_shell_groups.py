@@ -341,7 +341,7 @@ def test_hidden_topics_leave_the_others_visible(make_broker):
     for args in (["describe", "secret"], ["delete", "secret", "-y"],
                  ["reset", "secret", "-t", "open", "--to", "latest", "--execute"],
                  ["reset", "open", "-t", "secret", "--to", "latest", "--execute"]):
-        assert "allow" in sh.fails(1, "group", *args)
+        assert "acl" in sh.fails(1, "group", *args).lower()
 
 
 def test_a_streams_group(kafka4):
