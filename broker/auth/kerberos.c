@@ -54,8 +54,8 @@ void kgssapi_accept(struct kauth *auth, struct kgssapi_step *step, size_t listen
     kerberos_step(&g->talks, &a);
 }
 
-// The principal of the other broker is SERVICE/host, in the realm of this broker. A client may be in
-// another realm, so krb5.conf decides for it.
+// The principal of the other broker is SERVICE/host, in the realm of this broker. A client may be
+// in another realm, so krb5.conf decides for it.
 void kgssapi_initiate(struct kauth *auth, struct kgssapi_step *step, struct slice host,
                       struct slice token)
 {
