@@ -8,6 +8,9 @@
 
 #include "broker/base/names.h"
 
+// The reserve of a disk is a twentieth of its size, but at most this.
+#define RESERVE_BYTES_MAX ((int64_t)1 << 30)
+
 static int by_partition(const void *x, const void *y)
 {
     const struct kmanage_reassignment *a = x, *b = y;
@@ -40,14 +43,36 @@ static bool is_up(const struct metadata_response *m, int32_t id)
     return false;
 }
 
-static bool is_silent(const struct kcalls *calls, int32_t id)
+static const struct kcall *log_dirs_of(const struct kmanage_reassignments *op, int32_t id)
 {
+    const struct kcalls *calls = op->topics.log_dirs;
     for (int32_t i = 0; calls && i < calls->n; i++) {
         if (calls->v[i]->to.number == id) {
-            return kmanage_is_unreachable(&calls->v[i]->failure);
+            return calls->v[i];
         }
     }
-    return false;
+    return NULL;
+}
+
+int64_t kmanage_disk_room(int64_t free_bytes, int64_t total_bytes)
+{
+    int64_t reserve = total_bytes > 0 ? total_bytes / 20 : 0;
+    reserve = reserve < RESERVE_BYTES_MAX ? reserve : RESERVE_BYTES_MAX;
+    return free_bytes < 0 ? -1 : free_bytes > reserve ? free_bytes - reserve : 0;
+}
+
+int64_t kmanage_reassignments_room(const struct kmanage_reassignments *op, int32_t broker)
+{
+    const struct kcall *call = log_dirs_of(op, broker);
+    const struct describe_log_dirs_response *r = call ? call->response : NULL;
+    int64_t room = -1;
+    for (int32_t i = 0; r && i < r->results_n; i++) {
+        const struct describe_log_dirs_response_result *dir = &r->results[i];
+        if (!dir->error_code && !dir->is_cordoned) {
+            kmanage_add(&room, kmanage_disk_room(dir->usable_bytes, dir->total_bytes));
+        }
+    }
+    return room;
 }
 
 const char *kmanage_reassignment_obstacle(struct kmanage_reassignments *op,
@@ -65,7 +90,8 @@ const char *kmanage_reassignment_obstacle(struct kmanage_reassignments *op,
         if (kmanage_has_id(p->isr, p->isr_n, to[i])) {
             continue;
         }
-        if (is_silent(op->topics.log_dirs, to[i])) {
+        const struct kcall *call = log_dirs_of(op, to[i]);
+        if (call && kmanage_is_unreachable(&call->failure)) {
             return arena_fmt(mem, "broker %d does not answer", to[i]);
         }
         if (kmanage_has_id(p->offline, p->offline_n, to[i])) {
@@ -74,6 +100,9 @@ const char *kmanage_reassignment_obstacle(struct kmanage_reassignments *op,
         }
         if (kmanage_has_id(from, from_n, to[i])) {
             return arena_fmt(mem, "its replica at broker %d is not in sync", to[i]);
+        }
+        if (kmanage_reassignments_room(op, to[i]) == 0) {
+            return arena_fmt(mem, "broker %d is short of disk space", to[i]);
         }
     }
     return NULL;
@@ -166,13 +195,9 @@ static void add(struct kmanage_reassignments *op, struct slice topic,
 
 static void describe(struct kmanage_reassignments *op, struct slice *names, int32_t n)
 {
-    kmanage_sort(names, n, sizeof(*names));
-    op->topics = (struct kmanage_topics){.names = names, .details = KMANAGE_WITH_SIZES};
-    for (int32_t i = 0; i < n; i++) {
-        if (!i || !slice_eq(names[i], names[op->topics.names_n - 1])) {
-            names[op->topics.names_n++] = names[i];
-        }
-    }
+    op->topics = (struct kmanage_topics){.names = names,
+                                         .names_n = kmanage_sort_unique(names, n, sizeof(*names)),
+                                         .details = KMANAGE_WITH_SIZES};
     ktask_init_child(&op->topics.task, &op->task);
     kmanage_topics_begin(&op->topics);
     ktask_then(&op->task, on_topics);

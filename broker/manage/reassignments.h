@@ -36,6 +36,12 @@ void kmanage_reassignments_json(struct json *j, const struct kmanage_reassignmen
 const struct kmanage_reassignment *kmanage_reassignment_find(const struct kmanage_reassignments *op,
                                                              struct slice topic, int32_t index);
 
+// How many bytes moves may add to a disk. They leave a reserve, because a full disk stops all its
+// replicas. -1: it is unknown.
+int64_t kmanage_disk_room(int64_t free_bytes, int64_t total_bytes);
+// The same for all disks of a broker that take replicas. op->topics must not be empty.
+int64_t kmanage_reassignments_room(const struct kmanage_reassignments *op, int32_t broker);
+
 // Why a partition of op->topics cannot get the replicas `to` now, in the task's arena, or NULL. The
 // replicas that stay must be in sync: otherwise a move could end with fewer copies of the records.
 const char *kmanage_reassignment_obstacle(struct kmanage_reassignments *op,

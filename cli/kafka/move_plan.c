@@ -71,9 +71,9 @@ static void read_brokers(struct draft *d)
         for (const struct kmanage_disk *disk = x->disks; disk < x->disks + x->disks_n; disk++) {
             bool is_open = !disk->is_cordoned && !disk->has_failed;
             v[b].is_cordoned &= !is_open;
-            int64_t sum = v[b].free_bytes < 0 ? 0 : v[b].free_bytes;
-            if (is_open && disk->free_bytes >= 0 && disk->free_bytes < INT64_MAX - sum) {
-                v[b].free_bytes = sum + disk->free_bytes;
+            if (is_open) {
+                kmanage_add(&v[b].free_bytes,
+                            kmanage_disk_room(disk->free_bytes, disk->total_bytes));
             }
         }
     }
@@ -241,7 +241,7 @@ static const char *explain(struct draft *d, const struct kbalance_plan *plan)
                          name);
     case KBALANCE_NO_ROOM:
         return arena_fmt(
-            mem, "broker %d would grow by %lld MiB, but has only %lld MiB free", b.id,
+            mem, "broker %d would grow by %lld MiB, but has room for only %lld MiB", b.id,
             (long long)((plan->after[plan->broker].bytes - plan->before[plan->broker].bytes) >> 20),
             (long long)(b.free_bytes >> 20));
     default:

@@ -3,12 +3,14 @@
 // Carries out a plan. Each round reads the state of a window of moves, and advances them:
 //
 //   WAITING --> RUNNING   the partition is as the plan saw it, the replicas that stay are in sync,
-//                         and fewer than --batch moves copy. The throttle is set before the request
+//                         the new ones have room, and fewer than --batch moves copy. The throttle
+//                         is set before the request
 //   RUNNING --> ELECTING  the partition has its new replicas
 //   ELECTING --> ENDED    its preferred leader leads
 //
 // Brokers learn of a change at different times, so a state that does not fit counts only after
-// GRACE_MS. If a move is refused, or somebody cancels it, no further ones begin.
+// GRACE_MS. If a move is refused, or somebody cancels it, no further ones begin. A round in which a
+// node does not answer is repeated, because a run may last for days.
 #include <math.h>
 
 #include "cli/kafka/moves.h"
@@ -43,6 +45,8 @@ struct round {
     struct kmanage_reassignments look;
     struct kmove **begin, **elect;
     struct slice *throttles; // topics whose throttled replicas change
+    int64_t *incoming;       // for each broker of the plan: bytes that moves have yet to bring
+    bool *needs_rate;        // for each of them
     int32_t begin_n, elect_n, throttles_n, copying;
     bool has_changed, has_doubt;
 };
@@ -212,15 +216,81 @@ static void step_electing(struct run *r, struct round *x, struct kmove *m,
     }
 }
 
+// Returns the index of a broker in the plan, or -1.
+static ptrdiff_t index_of(const struct run *r, int32_t id)
+{
+    const struct kmanage_broker *b = kmove_plan_broker(r->p, id);
+    return b ? b - r->p->cluster.brokers : -1;
+}
+
+// The same for the replica m->to[i]. -1: it is not a new one.
+static ptrdiff_t target_of(const struct run *r, const struct kmove *m, int32_t i)
+{
+    return kmanage_has_id(m->from, m->from_n, m->to[i]) ? -1 : index_of(r, m->to[i]);
+}
+
+static void expect_bytes(struct run *r, struct round *x, const struct kmove *m, int64_t bytes)
+{
+    for (int32_t i = 0; i < m->to_n; i++) {
+        if (target_of(r, m, i) >= 0) {
+            kmanage_add(&x->incoming[target_of(r, m, i)], bytes);
+        }
+    }
+}
+
+// The plan only knows that the result fits. Logs grow, and a broker may get its new replicas before
+// it loses the old ones.
+static const char *lack_of_room(struct run *r, struct round *x, const struct kmove *m,
+                                int64_t bytes)
+{
+    for (int32_t i = 0; i < m->to_n && bytes > 0; i++) {
+        ptrdiff_t b = target_of(r, m, i);
+        int64_t room = b < 0 ? -1 : kmanage_reassignments_room(&x->look, m->to[i]);
+        if (room >= 0 && bytes > room - x->incoming[b]) {
+            return arena_fmt(&x->look.task.mem, "broker %d has no room for it", m->to[i]);
+        }
+    }
+    return NULL;
+}
+
+static void begin(struct run *r, struct round *x, struct kmove *m,
+                  const struct kmanage_partition *p)
+{
+    for (int32_t i = -1; i < m->to_n && m->copies; i++) {
+        ptrdiff_t b = i < 0 ? index_of(r, p->leader) : target_of(r, m, i);
+        if (b >= 0) {
+            x->needs_rate[b] = true;
+        }
+    }
+    expect_bytes(r, x, m, p->bytes);
+    x->copying += m->copies > 0;
+    x->begin[x->begin_n++] = m;
+    enter(x, m, KMOVE_RUNNING);
+}
+
+// A waiting move is going on if the response to its request was lost, or another run has begun it.
+static void step_going(struct run *r, struct round *x, struct kmove *m,
+                       const struct kmanage_reassignment *going)
+{
+    if (m->state == KMOVE_WAITING && kmove_same(going->to, going->to_n, m->to, m->to_n)) {
+        enter(x, m, KMOVE_RUNNING);
+    }
+    if (m->state == KMOVE_RUNNING && going->total_bytes > 0) {
+        expect_bytes(r, x, m, (going->total_bytes - going->copied_bytes) / going->adding_n);
+    }
+    hold(r, m, going->stuck);
+}
+
 static void step_waiting(struct run *r, struct round *x, struct kmove *m,
                          const struct kmanage_partition *p)
 {
     if (kmove_same(p->replicas, p->replicas_n, m->from, m->from_n)) {
-        hold(r, m, kmanage_reassignment_obstacle(&x->look, p, m->from, m->from_n, m->to, m->to_n));
-        if (!m->obstacle && !x->has_doubt && (!m->copies || x->copying < r->o->batch)) {
-            x->copying += m->copies > 0;
-            x->begin[x->begin_n++] = m;
-            enter(x, m, KMOVE_RUNNING);
+        bool is_due = !x->has_doubt && (!m->copies || x->copying < r->o->batch);
+        const char *obstacle =
+            kmanage_reassignment_obstacle(&x->look, p, m->from, m->from_n, m->to, m->to_n);
+        hold(r, m, obstacle || !is_due ? obstacle : lack_of_room(r, x, m, p->bytes));
+        if (!m->obstacle && is_due) {
+            begin(r, x, m, p);
         }
     } else if (is_odd_for(r, m, GRACE_MS)) {
         fail(r, x, m, "its replicas have changed since the plan was made");
@@ -234,7 +304,6 @@ static void step(struct run *r, struct round *x, struct kmove *m)
     const struct kmanage_reassignment *going =
         kmanage_reassignment_find(&x->look, m->topic, m->partition);
     bool is_deleted = !p && t && t->failure.code == KERR_UNKNOWN_TOPIC_OR_PARTITION;
-    m->obstacle = NULL;
     if (is_deleted || (m->state == KMOVE_WAITING && r->is_stopping)) {
         r->failed += !is_deleted;
         enter(x, m, KMOVE_ENDED);
@@ -243,7 +312,7 @@ static void step(struct run *r, struct round *x, struct kmove *m)
     } else if (m->state == KMOVE_ELECTING) {
         step_electing(r, x, m, p);
     } else if (going) {
-        hold(r, m, going->stuck);
+        step_going(r, x, m, going);
     } else if (kmove_same(p->replicas, p->replicas_n, m->to, m->to_n)) {
         enter(x, m, KMOVE_ELECTING);
         step_electing(r, x, m, p);
@@ -342,6 +411,8 @@ static int advance(struct run *r, struct round *x)
     x->begin = KMANAGE_ARRAY(t, struct kmove *, r->window_n);
     x->elect = KMANAGE_ARRAY(t, struct kmove *, r->window_n);
     x->throttles = KMANAGE_ARRAY(t, struct slice, r->window_n);
+    x->incoming = KMANAGE_ARRAY(t, int64_t, r->p->cluster.brokers_n);
+    x->needs_rate = KMANAGE_ARRAY(t, bool, r->p->cluster.brokers_n);
     for (int32_t pass = 0; pass < 2; pass++) {
         for (int32_t i = 0; i < r->window_n; i++) {
             if ((r->window[i]->state == KMOVE_WAITING) == pass) {
@@ -353,8 +424,14 @@ static int advance(struct run *r, struct round *x)
     int code = r->o->rate ? kthrottles_update(r->k, x->throttles, x->throttles_n, r->window,
                                               r->window_n, &x->look)
                           : CLI_OK;
+    if (code == CLI_OK && x->begin_n && r->o->rate) {
+        code = kthrottles_renew_rate(r->k, &r->p->cluster, r->o->rate, x->needs_rate);
+    }
     if (code == CLI_OK && x->begin_n) {
         code = submit(r->k, x->begin, x->begin_n, r->o->goal != KBALANCE_FACTOR, &refused);
+    }
+    for (int32_t i = 0; i < x->begin_n && code != CLI_OK; i++) {
+        x->begin[i]->state = KMOVE_WAITING;
     }
     r->failed += refused;
     r->is_stopping |= refused > 0;
@@ -386,18 +463,26 @@ static int run_round(struct run *r, bool *has_changed)
     struct slice *names = KMANAGE_ARRAY(&x.look.task, struct slice, r->window_n);
     for (int32_t i = 0; i < r->window_n; i++) {
         names[i] = r->window[i]->topic;
+        r->window[i]->obstacle = NULL;
     }
     x.look.also = names;
     x.look.also_n = r->window_n;
     kmanage_reassignments_begin(&x.look);
     int code = kshell_wait(r->k, &x.look.task);
     code = code ? code : advance(r, &x);
+    *has_changed = x.has_changed && code == CLI_OK;
+    shift_window(r);
     if (code == CLI_OK) {
-        shift_window(r);
         measure(r, &x);
         code = check_stall(r);
+    } else if (code == CLI_NO_CONNECTION &&
+               mono_diff_ms(r->k->env->now, r->progress_at) < r->o->stall_ms) {
+        out_note(&r->k->out, "trying again");
+        for (int32_t i = 0; i < r->window_n; i++) {
+            r->window[i]->odd_since = (struct mono){0};
+        }
+        code = CLI_OK;
     }
-    *has_changed = x.has_changed;
     ktask_fini(&x.look.task);
     return code;
 }
@@ -433,6 +518,9 @@ int kmove_run(struct kshell *k, const struct kmove_options *o, struct kmove_plan
         return code;
     }
     code = kthrottles_remove(k, &p->cluster);
+    if (code != CLI_OK) {
+        out_note(&k->out, "a throttle may remain; run the command again to remove it");
+    }
     int32_t left = r.failed + p->moves_n - r.next;
     return code || !left ? code
                          : kshell_refuse(k,

@@ -98,7 +98,8 @@ static struct kcall *ask_rates(struct ktask *t, int32_t id)
     return ktask_send(t, kto_node(id), KAPI_describe_configs, q);
 }
 
-static int set_rates(struct kshell *k, struct ktask *t, const struct kcall *call, int64_t rate)
+static int set_rates(struct kshell *k, struct ktask *t, const struct kcall *call, int64_t rate,
+                     bool only_missing)
 {
     int32_t id = call->to.number;
     const struct describe_configs_response *r = call->response;
@@ -119,6 +120,9 @@ static int set_rates(struct kshell *k, struct ktask *t, const struct kcall *call
         new_resource(t, KMANAGE_CONFIG_BROKER, name);
     for (int side = 0; side < SIDES; side++) {
         struct slice now = own_rate(r, rate_keys[side]);
+        if (now.p && only_missing) {
+            continue;
+        }
         if (now.p && !is_ours(now) && rate) {
             out_note(&k->out, "broker %d has its own %s=%s, which applies instead of --throttle",
                      id, rate_keys[side], kshell_text(k, now));
@@ -129,20 +133,37 @@ static int set_rates(struct kshell *k, struct ktask *t, const struct kcall *call
     return edits.configs_n ? alter(k, kto_node(id), &edits, 1) : CLI_OK;
 }
 
-int kthrottles_set_rate(struct kshell *k, const struct kmanage_cluster *c, int64_t rate)
+// One broker's failure does not keep the rate at the others.
+static int set_all_rates(struct kshell *k, const struct kmanage_cluster *c, int64_t rate,
+                         const bool *is_needed)
 {
     struct ktask t;
     kshell_task(k, &t);
     struct kcall **calls = KMANAGE_ARRAY(&t, struct kcall *, c->brokers_n);
     for (int32_t b = 0; b < c->brokers_n; b++) {
-        calls[b] = c->brokers[b].state == KMANAGE_UP ? ask_rates(&t, c->brokers[b].id) : NULL;
+        if (c->brokers[b].state == KMANAGE_UP && (!is_needed || is_needed[b])) {
+            calls[b] = ask_rates(&t, c->brokers[b].id);
+        }
     }
     int code = kshell_wait(k, &t);
-    for (int32_t b = 0; b < c->brokers_n && code == CLI_OK; b++) {
-        code = calls[b] ? set_rates(k, &t, calls[b], rate) : CLI_OK;
+    for (int32_t b = 0; b < c->brokers_n && code != CLI_INTERRUPTED && (code == CLI_OK || !rate);
+         b++) {
+        int result = calls[b] ? set_rates(k, &t, calls[b], rate, is_needed != NULL) : CLI_OK;
+        code = result ? result : code;
     }
     ktask_fini(&t);
     return code;
+}
+
+int kthrottles_set_rate(struct kshell *k, const struct kmanage_cluster *c, int64_t rate)
+{
+    return set_all_rates(k, c, rate, NULL);
+}
+
+int kthrottles_renew_rate(struct kshell *k, const struct kmanage_cluster *c, int64_t rate,
+                          const bool *is_needed)
+{
+    return set_all_rates(k, c, rate, is_needed);
 }
 
 // ---- lists
@@ -269,13 +290,7 @@ int kthrottles_update(struct kshell *k, struct slice *topics, int32_t topics_n,
                       struct kmove *const *moves, int32_t moves_n,
                       const struct kmanage_reassignments *ongoing)
 {
-    int32_t n = 0;
-    kmanage_sort(topics, topics_n, sizeof(*topics));
-    for (int32_t i = 0; i < topics_n; i++) {
-        if (!n || !slice_eq(topics[i], topics[n - 1])) {
-            topics[n++] = topics[i];
-        }
-    }
+    int32_t n = kmanage_sort_unique(topics, topics_n, sizeof(*topics));
     struct lists l = {moves, moves_n, ongoing, .is_forced = true};
     return n ? update(k, &l, topics, n) : CLI_OK;
 }

@@ -82,6 +82,10 @@ int kmove_cancel(struct kshell *k, const struct kmanage_reassignment **v, int32_
 
 // Sets the rate at the brokers that run and have none of somebody else's. 0 removes it.
 int kthrottles_set_rate(struct kshell *k, const struct kmanage_cluster *c, int64_t rate);
+// Sets the rate again where it is missing, because another run removes it at its end. `is_needed`
+// has a flag for each broker of the cluster.
+int kthrottles_renew_rate(struct kshell *k, const struct kmanage_cluster *c, int64_t rate,
+                          const bool *is_needed);
 // Makes the throttled replicas of these topics those of the running moves and of `ongoing`.
 int kthrottles_update(struct kshell *k, struct slice *topics, int32_t topics_n,
                       struct kmove *const *moves, int32_t moves_n,

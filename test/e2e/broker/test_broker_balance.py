@@ -161,9 +161,12 @@ def test_a_cluster_grows_and_shrinks_under_a_producer(cluster, shell, tmp_path):
 
 def test_what_is_impossible_is_refused(shell):
     assert "needs 3 brokers, but only 2 can" in shell.fails(NO, "drain", 3, "--yes")
+    create(shell, "one", "3")
+    grow = ("topic", "replicas", "one", "--factor", 2, "--dry-run")
     shell.ok("config", "set", "--broker", 3, "cordoned.log.dirs=*")
-    assert "broker 3, which is cordoned" in shell.fails(NO, "drain", 4, "--yes")
+    poll_until(lambda: b"broker 3, which is cordoned" in shell.run(*grow).stderr, 30)
     shell.ok("config", "unset", "--broker", 3, "cordoned.log.dirs")
+    poll_until(lambda: shell.run(*grow).returncode == OK, 30)
     assert "has no broker 9" in shell.fails(NO, "drain", 9, "--yes")
     assert "topic nope does not exist" in shell.fails(NO, "balance", "nope")
     assert "at least 1k" in shell.fails(USAGE, "balance", "--throttle", 50)
