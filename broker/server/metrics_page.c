@@ -73,7 +73,9 @@ static void put_replicas(const struct kbroker *b, struct page *p)
             open += of->state == KREPLICA_OPEN;
             broken += of->state == KREPLICA_OFFLINE;
             leads += leader;
-            lacking += leader && n < t->image->partitions_n && is->isr_n < is->replicas_n;
+            // Kafka: Partition.isUnderReplicated(), which leaves out what a reassignment adds.
+            lacking +=
+                leader && n < t->image->partitions_n && is->isr_n < is->replicas_n - is->adding_n;
             too_few += leader && !kpart_has_enough(&of->core);
         }
         for (int32_t n = 0; n < t->image->partitions_n && !t->image->deleting; n++) {

@@ -5,11 +5,21 @@
 groups:
   - name: reeve-broker-nodes
     rules:
+      - alert: ReeveClusterDown
+        # The other rules need a broker that answers, or a target that is still listed.
+        expr: |
+          group by (job) (last_over_time(reeve_broker_ready[1d]))
+            unless on (job) reeve_broker_ready == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No broker of {{ $labels.job }} is ready
+          description: Start the controllers and the brokers. Their /readyz gives the reason.
       - alert: ReeveNodeDown
         # Every node has this metric, so it tells which jobs are clusters.
         expr: up == 0 and on (job) last_over_time(reeve_broker_failed_logins_total[1d])
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: Start the node, or take it out of the job if it has left the cluster.
@@ -72,7 +82,8 @@ groups:
   - name: reeve-broker-partitions
     rules:
       - alert: ReevePartitionsWithoutLeader
-        expr: max by (job) (reeve_broker_leaderless_partitions) > 0
+        # A broker that is cut off reaches no leader, but it is not ready either.
+        expr: max by (job) (reeve_broker_leaderless_partitions and reeve_broker_ready == 1) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -86,15 +97,19 @@ groups:
           summary: "{{ $value }} partitions of {{ $labels.job }} are below min.insync.replicas"
           description: They refuse acks=all. Bring back the brokers of the missing replicas.
       - alert: ReevePartitionsUnderReplicated
-        expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+        # During a rolling restart some replica is always missing. A restart resets the counters.
+        expr: |
+          sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+            unless on (job) resets(kafka_network_requestmetrics_requests_total[10m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} lack a replica in their ISR"
-          description: A broker is down or too slow, or a reassignment is still copying.
+          description: A broker is down or too slow.
       - alert: ReeveIsrKeepsShrinking
-        # A restart shrinks many ISRs, but only once.
-        expr: sum by (job) (increase(kafka_server_replicamanager_isrshrinks_total[5m])) > 0
+        expr: |
+          sum by (job) (increase(kafka_server_replicamanager_isrshrinks_total[5m])) > 0
+            unless on (job) resets(kafka_network_requestmetrics_requests_total[10m]) > 0
         for: 30m
         labels: {severity: warning}
         annotations:

@@ -3,6 +3,39 @@
 # For `promtool test rules`: each alert fires when it should, and is silent in a harmless case.
 rule_files: [../../../packaging/monitoring/reeve-broker-alerts.yml]
 tests:
+  - name: one broker vanishes from the targets, and then the other
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_ready{job="k",instance="a"}'
+        values: 1 stale
+      - series: 'reeve_broker_ready{job="k",instance="b"}'
+        values: 1x5 stale
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ReeveClusterDown}
+      - eval_time: 7m
+        alertname: ReeveClusterDown
+        exp_alerts:
+          - exp_labels: {job: k, severity: critical}
+            exp_annotations:
+              summary: No broker of k is ready
+              description: Start the controllers and the brokers. Their /readyz gives the reason.
+
+  - name: a rolling restart takes 40 minutes
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_underreplicatedpartitions{job="k",instance="a"}'
+        values: 5x40
+      - series: 'kafka_server_replicamanager_isrshrinks_total{job="k",instance="a"}'
+        values: 0+5x40
+      - series: 'kafka_network_requestmetrics_requests_total{job="k",instance="b",request="Fetch"}'
+        values: 9x7 1x32
+      - series: 'kafka_network_requestmetrics_requests_total{job="k",instance="c",request="Fetch"}'
+        values: 9x24 1x15
+    alert_rule_test:
+      - {eval_time: 20m, alertname: ReevePartitionsUnderReplicated}
+      - {eval_time: 40m, alertname: ReevePartitionsUnderReplicated}
+      - {eval_time: 40m, alertname: ReeveIsrKeepsShrinking}
+
   - name: a node stays down, another only restarts, and other jobs do not count
     interval: 1m
     input_series:
@@ -19,14 +52,14 @@ tests:
       - eval_time: 9m
         alertname: ReeveNodeDown
         exp_alerts:
-          - exp_labels: {job: k, instance: a, severity: critical}
+          - exp_labels: {job: k, instance: a, severity: warning}
             exp_annotations:
               summary: a does not answer
               description: Start the node, or take it out of the job if it has left the cluster.
       - eval_time: 90m
         alertname: ReeveNodeDown
         exp_alerts:
-          - exp_labels: {job: k, instance: a, severity: critical}
+          - exp_labels: {job: k, instance: a, severity: warning}
             exp_annotations:
               summary: a does not answer
               description: Start the node, or take it out of the job if it has left the cluster.
@@ -155,9 +188,17 @@ tests:
               description: Check its network and its log.
       - {eval_time: 8m, alertname: ReeveBrokerCutOff}
 
-  - name: a failover is fine, and brokers do not count a partition twice
+  - name: a failover is fine, a partition counts once, and a broker that is cut off has no say
     interval: 1m
     input_series:
+      - series: 'reeve_broker_ready{job="k",instance="a"}'
+        values: 1x9
+      - series: 'reeve_broker_ready{job="k",instance="b"}'
+        values: 1x9
+      - series: 'reeve_broker_ready{job="k",instance="c"}'
+        values: 0x9
+      - series: 'reeve_broker_leaderless_partitions{job="k",instance="c"}'
+        values: 50x9
       - series: 'reeve_broker_leaderless_partitions{job="k",instance="a"}'
         values: 0 9 0 0 2x5
       - series: 'reeve_broker_leaderless_partitions{job="k",instance="b"}'
@@ -202,7 +243,7 @@ tests:
           - exp_labels: {job: k, severity: warning}
             exp_annotations:
               summary: 4 partitions of k lack a replica in their ISR
-              description: A broker is down or too slow, or a reassignment is still copying.
+              description: A broker is down or too slow.
 
   - name: one large shrink is fine, but lasting small ones are not
     interval: 1m

@@ -17,6 +17,7 @@ from harness import free_port, poll_until
 from kazoo.client import KazooClient
 from machines import topic_of
 from prometheus_client.parser import text_string_to_metric_families
+from test_broker_alerts import await_ready, readiness
 
 WHY_NOT = netns.why_not()
 pytestmark = pytest.mark.skipif(WHY_NOT is not None, reason=str(WHY_NOT))
@@ -195,7 +196,9 @@ def test_a_broker_whose_disk_hangs_hands_over_and_sends_its_clients_away(make_tr
         outcome()
     t.others_take_over("unwell", "it says that its disk hangs")
     assert "log.dirs: a disk hangs" in t.victim.log(0)
+    assert readiness(t.victim) == (500, "a disk hangs\n")
     t.recovers()
+    await_ready(t.victim)
     assert "log.dirs: the disks respond again" in t.victim.log(0)
 
 

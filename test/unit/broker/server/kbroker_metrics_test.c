@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/rng.h"
 #include "broker/limits.h"
 #include "broker/server/metrics.h"
 #include "test/support/kbroker_rig.h"
@@ -216,6 +217,68 @@ static void tell_brokers(struct krig *r, int32_t first, enum kevidence verdict)
     krig_tell(r, n);
 }
 
+static void test_a_replica_that_is_being_added_is_not_missing(void **state)
+{
+    (void)state;
+    static const int32_t both[] = {7, 8};
+    struct kcluster_partition p = {.leader = 7,
+                                   .replicas = both,
+                                   .replicas_n = 2,
+                                   .isr = both,
+                                   .isr_n = 1,
+                                   .adding = both + 1,
+                                   .adding_n = 1};
+    struct krig *r = krig_new(LISTENER);
+    uint32_t prometheus = krig_connect_to(r, PORT);
+    tell_brokers(r, 7, KEVIDENCE_NONE);
+    tell_partitions(r, &p, 1);
+    krig_turn(r);
+    assert_has(get(r, prometheus, "/metrics"), "_leadercount 1.0\n");
+    assert_has(get(r, prometheus, "/metrics"), "_underreplicatedpartitions 0.0\n");
+    struct kcluster_partition later = p;
+    later.version++;
+    later.adding_n = 0;
+    tell_partitions(r, &later, 1);
+    krig_turn(r);
+    assert_has(get(r, prometheus, "/metrics"), "_underreplicatedpartitions 1.0\n");
+    krig_free(&r);
+}
+
+static void test_a_start_waits_for_the_coordinators(void **state)
+{
+    (void)state;
+    struct rng rng = {0};
+    struct krig *r = krig_new(LISTENER);
+    tell_brokers(r, 7, KEVIDENCE_NONE);
+    krig_tell_topic(
+        r, &(struct kcluster_topic){.name = SLICE_LIT("__consumer_offsets"), .partitions_n = 2});
+    bool has_waited = false;
+    for (int jobs = 0; jobs < 100 && kmetrics_why_not_ready(r->b); jobs++) {
+        has_waited |= strstr(kmetrics_why_not_ready(r->b), "loading groups") != NULL;
+        krig_end_round(r);
+        krig_run_random_job(r, &rng);
+    }
+    assert_true(has_waited);
+    assert_null(kmetrics_why_not_ready(r->b));
+    krig_free(&r);
+}
+
+static void test_a_start_waits_for_the_own_controller(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(LISTENER);
+    r->set.is_controller = true;
+    krig_crash(r, false); // a broker copies its settings when it starts
+    r->quorum.leader = -1;
+    tell_brokers(r, 7, KEVIDENCE_NONE);
+    assert_has(kmetrics_why_not_ready(r->b), "controller has not caught up");
+    r->quorum.leader = 8;
+    assert_null(kmetrics_why_not_ready(r->b));
+    r->quorum.leader = -1;
+    assert_null(kmetrics_why_not_ready(r->b));
+    krig_free(&r);
+}
+
 static void test_readiness(void **state)
 {
     (void)state;
@@ -343,15 +406,19 @@ static void test_the_largest_lags_are_shown(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_metrics),
-                                       cmocka_unit_test(test_a_full_disk),
-                                       cmocka_unit_test(test_waiting_on_purpose_is_no_latency),
-                                       cmocka_unit_test(test_a_rebalance_is_no_latency),
-                                       cmocka_unit_test(test_a_slow_disk_is_latency),
-                                       cmocka_unit_test(test_readiness),
-                                       cmocka_unit_test(test_lag),
-                                       cmocka_unit_test(test_the_largest_lags_are_shown),
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_metrics),
+        cmocka_unit_test(test_a_full_disk),
+        cmocka_unit_test(test_waiting_on_purpose_is_no_latency),
+        cmocka_unit_test(test_a_rebalance_is_no_latency),
+        cmocka_unit_test(test_a_slow_disk_is_latency),
+        cmocka_unit_test(test_a_replica_that_is_being_added_is_not_missing),
+        cmocka_unit_test(test_a_start_waits_for_the_coordinators),
+        cmocka_unit_test(test_a_start_waits_for_the_own_controller),
+        cmocka_unit_test(test_readiness),
+        cmocka_unit_test(test_lag),
+        cmocka_unit_test(test_the_largest_lags_are_shown),
 
-                                       cmocka_unit_test(test_what_alarms_are_set_on)};
+        cmocka_unit_test(test_what_alarms_are_set_on)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
