@@ -53,6 +53,14 @@ def hurry(shell):
         shell.ok("config", "set", "--broker", broker, *(f"{r}=0999999999" for r in RATES))
 
 
+@contextlib.contextmanager
+def paused(process):
+    """Otherwise a run could end, and remove its rates, before hurry() has set all of them."""
+    process.send_signal(signal.SIGSTOP)
+    yield
+    process.send_signal(signal.SIGCONT)
+
+
 def ends_well(shell, process, *topics):
     err = process.communicate(timeout=WAIT_S)[1].decode()
     assert process.returncode == OK, err
@@ -77,12 +85,11 @@ def test_a_run_outlasts_the_loss_of_a_node(cluster, shell, victim, frozen):
     fill(shell, "t")
     node = cluster.nodes[victim - 1]
     process = begin_slowly(shell, "drain", 1, "--batch", 1, "--timeout", "2s")
-    if node in cluster.controllers:  # it is missed only when the next move is to begin
-        process.send_signal(signal.SIGSTOP)
-        hurry(shell)
-        poll_until(lambda: not ongoing(shell), 30)
-    node.process.send_signal(signal.SIGSTOP if frozen else signal.SIGKILL)
-    process.send_signal(signal.SIGCONT)
+    with paused(process):
+        if node in cluster.controllers:  # it is missed only when the next move is to begin
+            hurry(shell)
+            poll_until(lambda: not ongoing(shell), 30)
+        node.process.send_signal(signal.SIGSTOP if frozen else signal.SIGKILL)
     await_note(process, "is stuck", "trying again")
     if frozen:
         node.process.send_signal(signal.SIGCONT)
@@ -90,7 +97,9 @@ def test_a_run_outlasts_the_loss_of_a_node(cluster, shell, victim, frozen):
         node.kill()
         node.start()
     poll_until(lambda: shell.run("status").returncode == OK, 60)
-    hurry(shell)
+    if node not in cluster.controllers:
+        with paused(process):
+            hurry(shell)
     ends_well(shell, process, "t")
     assert replicas(shell) == {2: 1, 3: 1}
 
@@ -100,7 +109,9 @@ def test_a_topic_is_deleted_during_its_move(shell):
     create(shell, "kept", "1")
     fill(shell, "doomed")
     process = begin_slowly(shell, "drain", 1, "--batch", 1)
-    shell.ok("topic", "delete", "doomed", "--yes")
+    with paused(process):
+        shell.ok("topic", "delete", "doomed", "--yes")
+        hurry(shell)  # the first fetch has used up the throttle for a long time
     ends_well(shell, process, "kept")
     assert 1 not in replicas(shell)
 
@@ -110,14 +121,14 @@ def test_a_rate_that_another_run_has_removed_is_set_again(shell):
         create(shell, topic, "1")
         fill(shell, topic)
     process = begin_slowly(shell, "topic", "replicas", "a", "b", "--factor", 3, "--batch", 1)
-    process.send_signal(signal.SIGSTOP)
-    hurry(shell)
-    shell.ok("topic", "replicas", "a", "--factor", 3, "--yes")
-    poll_until(lambda: not any(own_settings(shell, "broker", b) for b in (1, 2, 3)), 30)
-    process.send_signal(signal.SIGCONT)
+    with paused(process):
+        hurry(shell)
+        shell.ok("topic", "replicas", "a", "--factor", 3, "--yes")
+        poll_until(lambda: not any(own_settings(shell, "broker", b) for b in (1, 2, 3)), 30)
     poll_until(lambda: ongoing(shell) or process.poll() is not None, 30)
     assert [own_settings(shell, "broker", b).get(RATE) for b in (1, 2, 3)] == ["1024"] * 3
-    hurry(shell)
+    with paused(process):
+        hurry(shell)
     ends_well(shell, process, "a", "b")
 
 
