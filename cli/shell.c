@@ -82,6 +82,10 @@ static int run_row(struct cli *c, const struct cli_command *row, const struct ar
 int cli_run(struct cli *c, int words_n, char **words)
 {
     const struct cli_command *row = cli_command_find(words[0]);
+    if (row == NULL && spelling_is_among("topic topics produce consume group groups", words[0])) {
+        out_error(&c->out, "Command not found %s; is it `reeve kafka %s`?", words[0], words[0]);
+        return CLI_USAGE;
+    }
     if (row == NULL) {
         const struct cli_command *near = cli_command_near(words[0]);
         // Example: `reeve -s one:2181, two:2181 ls`

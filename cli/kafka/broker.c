@@ -3,6 +3,8 @@
 // broker list, disks and unregister.
 #include "cli/kafka/status.h"
 
+enum { POLL_MS = 200, ASK_AGAIN = -1 };
+
 static int with_cluster(struct kshell *k,
                         int (*use)(struct kshell *, const struct kmanage_cluster *))
 {
@@ -91,10 +93,7 @@ static int check_gone(struct kshell *k, const struct kmanage_broker *b)
                              b->id, b->replicas, b->id);
     }
     if (b->state != KMANAGE_DOWN) {
-        return kshell_refuse(k,
-                             "broker %d is still running, or its session has not ended; stop it "
-                             "first",
-                             b->id);
+        return kshell_refuse(k, "broker %d is still running; stop it first", b->id);
     }
     return CLI_OK;
 }
@@ -107,6 +106,9 @@ static int unregister(struct kshell *k, const struct kmanage_cluster *c)
     }
     const struct kmanage_broker *b = kmanage_broker_find(c, q.broker_id);
     struct kmanage_outcome done = {.name = slice_str(k->args.arg[0]), .partition = -1};
+    if (b && b->state == KMANAGE_SILENT && (b->replicas == 0 || kshell_has(k, "force"))) {
+        return ASK_AGAIN; // it may have just been stopped
+    }
     int code = b ? check_gone(k, b) : CLI_OK;
     // Without a quorum, a registration ends with the broker's session.
     if (code == CLI_OK && c->quorum.task.failure.code != KERR_UNSUPPORTED_VERSION) {
@@ -131,5 +133,20 @@ static int unregister(struct kshell *k, const struct kmanage_cluster *c)
 int kcmd_broker_unregister(struct kshell *k)
 {
     int32_t id;
-    return kshell_node_id(k, k->args.arg[0], &id) ? with_cluster(k, unregister) : CLI_USAGE;
+    if (!kshell_node_id(k, k->args.arg[0], &id)) {
+        return CLI_USAGE;
+    }
+    struct mono began = k->env->now;
+    do {
+        int code = with_cluster(k, unregister);
+        if (code != ASK_AGAIN) {
+            return code;
+        }
+        if (!kshell_sleep(k, POLL_MS)) {
+            return CLI_INTERRUPTED;
+        }
+    } while (mono_diff_ms(k->env->now, began) < k->timeout_ms);
+    return kshell_refuse(
+        k, "broker %d does not answer, but its session has not ended; if it is stopped, try again",
+        id);
 }

@@ -26,6 +26,9 @@ static const char *nearest_option(const struct kshell_row *command, const char *
 {
     struct spelling s = {.typed = word};
     const char *longer = NULL;
+    if (strlen(word) < 2) {
+        return NULL;
+    }
     for (const struct kshell_row *r = NULL; (r = krow_next_option(command, r));) {
         spelling_offer(&s, r->name);
         longer = !longer && strncmp(r->name, word, strlen(word)) == 0 ? r->name : longer;
@@ -40,8 +43,12 @@ static void refuse_option(struct kshell *k, const char *word)
     const char *near =
         nearest_option(k->command, arena_fmt(&k->mem, "%.*s", n - dashes, word + dashes));
     const struct kshell_row *option = krow_option(k->command, word + dashes, (size_t)(n - dashes));
+    const char *advice = kshell_advice(k->command ? krow_title(k->command, &k->mem) : "",
+                                       arena_fmt(&k->mem, "%.*s", n, word));
     if (option) {
         kshell_usage(k, "option --%s takes no value", option->name);
+    } else if (advice) {
+        kshell_refuse(k, "there is no option %.*s; %s", n, word, advice);
     } else if (near) {
         kshell_usage(k, "there is no option %.*s; is it --%s?", n, word, near);
     } else {

@@ -51,7 +51,11 @@ int kshell_fail(struct kshell *k, const struct kfailure *f)
     if (f->code == KERR_NONE) {
         return CLI_OK;
     }
-    kshell_refuse(k, "%s", f->text);
+    bool is_default_refused =
+        !kshell_has(k, "bootstrap-server") &&
+        strcmp(f->text, "cannot connect to localhost:9092: connection refused") == 0;
+    kshell_refuse(k, "%s%s", f->text,
+                  is_default_refused ? "; start a broker, or name one with -b HOST:PORT" : "");
     return kmanage_is_unreachable(f) ? CLI_NO_CONNECTION : CLI_NO;
 }
 

@@ -3,6 +3,7 @@
 // One run of `reeve kafka`: finds the command, checks its options, makes the client, and runs it.
 #include "cli/kafka/program.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -35,14 +36,39 @@ static const char *swapped(struct kshell *k, const struct kshell_line *l)
     return NULL;
 }
 
+// For those who write `topic --list`, as with Kafka's tools. NULL: no option is a verb.
+static const char *advise_on_dashes(struct kshell *k, const struct kshell_line *l)
+{
+    for (int i = 0; l->noun && i < l->words_n; i++) {
+        const char *word = l->words[i];
+        if (strncmp(word, "--", 2) != 0 || word[2] == '\0') {
+            continue;
+        }
+        const struct kshell_row *verb = krow_find(l->noun, KROW_COMMAND, word + 2);
+        if (verb) {
+            return arena_fmt(&k->mem, "use `reeve kafka %s`", krow_title(verb, &k->mem));
+        }
+        if (kshell_advice(l->noun->name, word + 2)) {
+            return kshell_advice(l->noun->name, word + 2);
+        }
+    }
+    return NULL;
+}
+
 static int refuse_command(struct kshell *k, const struct kshell_line *l)
 {
     struct spelling s = {.typed = l->unknown ? l->unknown : ""};
     const char *names = list_names(k, l->noun, &s), *near = swapped(k, l);
     const char *where = l->noun ? arena_fmt(&k->mem, "kafka %s", l->noun->name) : "kafka";
+    const char *dashed = advise_on_dashes(k, l);
+    const char *advice = kshell_advice(l->noun ? l->noun->name : "", s.typed);
     near = near ? near : s.best;
-    if (l->unknown == NULL) {
+    if (dashed) {
+        out_error(&k->out, "%s: a command has no dashes; %s", where, dashed);
+    } else if (l->unknown == NULL) {
         out_error(&k->out, "%s: a command is missing; there are %s", where, names);
+    } else if (advice) {
+        out_error(&k->out, "%s: there is no command %s; %s", where, l->unknown, advice);
     } else if (near) {
         out_error(&k->out, "%s: there is no command %s; is it %s?", where, l->unknown, near);
     } else {
@@ -55,10 +81,11 @@ static int run_command(struct kshell *k)
 {
     const struct kshell_row *c = k->command;
     if (k->args.n < c->args_min) {
-        return kshell_usage(k, "an argument is missing");
+        return kshell_usage(k, "an argument is missing; it takes %s", c->value);
     }
     if (c->args_max >= 0 && k->args.n > c->args_max) {
-        return kshell_usage(k, "there are too many arguments");
+        return kshell_usage(k, "there are too many arguments; it takes %s",
+                            c->args_max ? c->value : "none");
     }
     for (int i = 0; i < k->args.n; i++) {
         if (k->args.arg[i][0] == '\0') { // probably an unset variable of a script
@@ -110,8 +137,20 @@ static int check_output(struct kshell *k, int code)
     return k->signal ? CLI_INTERRUPTED : CLI_NO;
 }
 
+// The event loop would get the number of a closed descriptor. The substitute is open in the wrong
+// direction, so that reads and writes still fail.
+static void reserve_standard_descriptors(void)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+        if (fcntl(fd, F_GETFD) < 0) {
+            open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY);
+        }
+    }
+}
+
 int kshell_main(int words_n, char **words)
 {
+    reserve_standard_descriptors();
     struct kshell k = {.wake_fd = -1};
     out_init(&k.out, stdout, stderr, false, OUT_COLOR_AUTO);
     int code = run(&k, words_n, words);

@@ -54,6 +54,9 @@ void kshell_line_read(struct kshell_line *l, int words_n, char **words, struct a
 
 // options.c: sets k->args. False: it has printed the reason, unless it is quiet.
 bool kshell_parse(struct kshell *k, const struct kshell_line *l, bool is_quiet);
+// habits.c: what to do instead of an unknown command, option or "KEY=" of -X. `where` is the title
+// of the command or noun, or "". NULL: there is no advice.
+const char *kshell_advice(const char *where, const char *word);
 // wait.c
 int kshell_open(struct kshell *k, bool is_quiet); // makes the client; returns an exit code
 void kshell_close(struct kshell *k);

@@ -73,6 +73,9 @@ static void show_list(struct kshell *k, struct kmanage_topics *op)
         }
     } else {
         print_list(k, op);
+        if (n == 0 && k->out.terminal && k->args.n == 0 && !kshell_has(k, "troubled")) {
+            out_note(&k->out, "there is no topic yet; `reeve kafka topic create NAME` makes one");
+        }
     }
 }
 

@@ -80,6 +80,13 @@ int kcmd_topic_create(struct kshell *k)
             return kshell_usage(k, "a new topic has nothing for += or -= to change");
         }
     }
+    int64_t number;
+    if (k->args.n > 1 && op.partitions == 0 && op.placements_n == 0 &&
+        !parse_i64(k->args.arg[0], 0, INT32_MAX, &number) &&
+        parse_i64(k->args.arg[1], 1, INT32_MAX, &number)) {
+        return kshell_usage(k, "%s would be a second topic; is it --partitions %s?", k->args.arg[1],
+                            k->args.arg[1]);
+    }
     kmanage_create_topics_begin(kshell_task(k, &op.task));
     int code = kshell_wait(k, &op.task);
     if (code == CLI_OK && kshell_has(k, "if-not-exists")) {

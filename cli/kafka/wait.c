@@ -27,10 +27,21 @@ static bool read_options(struct kshell *k, struct kown_client_options *o)
         .file = option_or_variable(k, "command-config", "REEVE_KAFKA_CONFIG"),
         .settings = settings};
     while ((settings[o->settings_n] = kshell_option_at(k, "command-property", o->settings_n))) {
-        o->settings_n++;
+        const char *setting = settings[o->settings_n++];
+        int n = (int)strcspn(setting, "=");
+        const char *advice = kshell_advice("", arena_fmt(&k->mem, "%.*s=", n, setting));
+        if (advice) { // the client would ignore it, and perhaps change another cluster
+            kshell_refuse(k, "there is no setting %.*s; %s", n, setting, advice);
+            return false;
+        }
     }
     if (o->bootstrap && o->bootstrap[0] == '\0') {
         kshell_usage(k, "the list of servers is empty");
+        return false;
+    }
+    int64_t port;
+    if (o->bootstrap && parse_i64(o->bootstrap, 0, UINT16_MAX, &port)) {
+        kshell_usage(k, "a server is written as HOST:PORT; is it localhost:%d?", (int)port);
         return false;
     }
     if (k->timeout_ms == 0 && !kshell_duration(k, "timeout", &timeout_ms)) {

@@ -97,8 +97,20 @@ def scripted():
         ("topik list", "there is no command topik; is it topic?"),
         ("topic lsit", "is it list?"),
         ("create topic a", "is it topic create?"),
-        ("topic --list", "a command is missing; there are list, describe"),
-        ("topic create", "an argument is missing"),
+        ("topic", "a command is missing; there are list, describe"),
+        ("topics --create --topic a", "no dashes; use `reeve kafka topic create`"),
+        ("group --reset-offsets", "no dashes; use `reeve kafka group reset`"),
+        ("topic produce a", "use `reeve kafka produce`"),
+        ("cluster health", "use `reeve kafka status`"),
+        ("topic create --topic a", "the topic is an argument"),
+        ("topic alter a -r 2", "use `reeve kafka topic replicas`"),
+        ("topic list -r", "there is no option -r; see"),
+        ("consume a --from-beginning", "by default"),
+        ("status --brokers=a:1", "use -b HOST:PORT"),
+        ("status -X brokers=a:1", "there is no setting brokers; use -b"),
+        ("status -b 9092", "is it localhost:9092?"),
+        ("topic create a 6", "is it --partitions 6?"),
+        ("topic create", "an argument is missing; it takes NAME..."),
         ("status now", "too many arguments"),
         ("topic create a --partitons 3", "is it --partitions?"),
         ("topic create a --bootstrap=b", "no option --bootstrap; is it --bootstrap-server?"),
@@ -132,6 +144,19 @@ def test_an_empty_name_is_refused(shell):
     assert "empty" in shell.fails(USAGE, "topic", "elect", "")
     assert "empty" in shell.fails(USAGE, "config", "set", "--topic", "", "a=b")
     assert "empty" in shell.fails(USAGE, "status", "-b", "")
+
+
+def test_a_forgotten_kafka_is_suggested(shell):
+    done = subprocess.run([kshell.BIN, "-s", shell.env["REEVE_KAFKA_SERVER"], "topic", "list"],
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == USAGE and "is it `reeve kafka topic`?" in done.stderr
+
+
+@pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-"])
+def test_a_standard_descriptor_may_be_closed(shell, closed):
+    done = subprocess.run(["sh", "-c", f'exec "$@" {closed}', "sh", *shell.argv(["status"])],
+                          env=shell.env, capture_output=True, timeout=kshell.WAIT_S, check=False)
+    assert done.returncode == NO_CONNECTION
 
 
 def test_help_and_manual(shell):

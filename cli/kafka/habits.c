@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What users of Kafka's tools, rpk and kcat type out of habit, and what does the same here.
+//
+// These words get advice, and are not accepted as aliases. Many have a slightly different meaning
+// elsewhere, and scripts are easier to read with one spelling.
+#include "cli/kafka/rows.h"
+#include "cli/spelling.h"
+
+static const struct habit {
+    const char *where; // a command, or a noun with all its commands; "": anywhere
+    const char *words;
+    const char *advice;
+} habits[] = {
+    {"", "--brokers --broker-list --bootstrap-servers --server -server", "use -b HOST:PORT"},
+    {"", "--zookeeper --bootstrap-controller", "name a broker with -b HOST:PORT"},
+    {"", "--consumer.config --producer.config --consumer-config --producer-config", "use -F FILE"},
+    {"", "--consumer-property --producer-property", "use -X KEY=VALUE"},
+    {"", "--no-confirm", "use --yes"},
+    {"", "--version", "use `reeve --version`"},
+    {"", "--entity-type --entity-name", "use an option such as --topic NAME or --user NAME"},
+    {"", "cluster info metadata", "use `reeve kafka status`"},
+    {"", "reassign reassign-partitions rebalance", "use `reeve kafka balance`"},
+    {"", "consumer-groups consumer-group share-groups lag", "use `reeve kafka group list`"},
+    {"", "brokers= bootstrap.server=", "use -b HOST:PORT"},
+    {"", "user= pass=", "use sasl.username and sasl.password, with security.protocol"},
+    {"", "tls.enabled= tls.ca=", "use security.protocol=SSL and ssl.ca.location"},
+    {"topic", "produce", "use `reeve kafka produce`"},
+    {"topic", "consume", "use `reeve kafka consume`"},
+    {"topic", "add-partitions alter-config", "use `reeve kafka topic alter`"},
+    {"topic", "trim-prefix", "use `reeve kafka topic trim`"},
+    {"topic", "--topic -t", "the topic is an argument"},
+    {"topic create", "--replicas", "use --replication-factor"},
+    {"topic create", "--topic-config", "use --config"},
+    {"topic alter", "-r --replicas --replication-factor", "use `reeve kafka topic replicas`"},
+    {"topic replicas", "--replication-factor", "use --factor"},
+    {"produce", "--topic -t", "the topic is an argument"},
+    {"produce", "--property --reader-property", "--key-separator reads keys"},
+    {"consume", "--topic -t", "the topic is an argument"},
+    {"consume", "--from-beginning -e", "it reads from the start to the end by default"},
+    {"consume", "--max-messages --num -c", "use --count"},
+    {"consume", "--isolation-level --read-committed", "use --committed"},
+    {"consume", "--property --formatter-property", "--long prints keys, times and headers"},
+    {"consume", "--group -g -G", "it joins no group; `reeve kafka group reset` stores offsets"},
+    {"group", "--group -g", "the group is an argument"},
+    {"group", "reset-offsets", "use `reeve kafka group reset`"},
+    {"group reset", "--to-earliest --to-latest --to-current",
+     "use --to earliest, latest or current"},
+    {"group reset", "--to-datetime --by-duration", "use --to-time"},
+    {"group reset", "--shift-by", "use --shift"},
+    {"group reset", "--dry-run", "it changes nothing without --execute"},
+    {"config", "--add-config --delete-config", "the settings are arguments of set and unset"},
+    {"broker", "add create", "start the new broker, and then run `reeve kafka balance`"},
+    {"broker", "decommission drain", "use `reeve kafka drain`"},
+};
+
+const char *kshell_advice(const char *where, const char *word)
+{
+    for (const struct habit *h = habits; h < habits + sizeof(habits) / sizeof(habits[0]); h++) {
+        size_t n = strlen(h->where);
+        bool applies = n == 0 || (strncmp(where, h->where, n) == 0 && where[n] <= ' ');
+        if (applies && spelling_is_among(h->words, word)) {
+            return h->advice;
+        }
+    }
+    return NULL;
+}
