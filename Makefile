@@ -264,10 +264,13 @@ run: ## install what is missing, build, and serve on 127.0.0.1:2181 (PORT=, DATA
 run-ensemble: ## the same, but three servers that are one service (PORT= of the first, DATA=./data)
 	@exec $(PYTHON) tools/ensemble --reeved $(BUILD)/reeved --port $(PORT) --data $(DATA)/ensemble
 
+SHELL_HINT = echo 'For `reeve kafka` in another terminal: export PATH="$(abspath $(BUILD)):$$PATH"'
+
 run-broker: ## the same, but a Kafka of one broker on 127.0.0.1:9092, with a console (DATA=./data)
 	@exec $(BUILD)/reeve-broker --data-dir $(DATA)/kafka
 
 run-broker-cluster: ## the same, but a Kafka cluster of three processes, on 127.0.0.1:9092 to 9094
+	@$(SHELL_HINT)
 	@exec $(PYTHON) tools/ensemble --reeved $(BUILD)/reeved --port $(PORT) --servers 0 --brokers 3 \
 	    --data $(DATA)/cluster
 
