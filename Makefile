@@ -267,6 +267,7 @@ run-ensemble: ## the same, but three servers that are one service (PORT= of the 
 SHELL_HINT = echo 'For `reeve kafka` in another terminal: export PATH="$(abspath $(BUILD)):$$PATH"'
 
 run-broker: ## the same, but a Kafka of one broker on 127.0.0.1:9092, with a console (DATA=./data)
+	@$(SHELL_HINT)
 	@exec $(BUILD)/reeve-broker --data-dir $(DATA)/kafka
 
 run-broker-cluster: ## the same, but a Kafka cluster of three processes, on 127.0.0.1:9092 to 9094

@@ -163,7 +163,7 @@ static void check_replicas(struct kadmin *admin, int which, const struct kcluste
         log_warn(&admin->env->log, "%s has a replication factor of %d, and %s is %d; %s",
                  topics[which].name, fewest, topics[which].key, wanted,
                  adds ? "it gets more replicas when so many brokers run"
-                      : "add replicas with kafka-reassign-partitions");
+                      : "add replicas with `reeve kafka topic replicas`");
     }
 }
 

@@ -74,7 +74,7 @@ static void print_banner(const struct kbroker *b, struct slice console, const ch
     struct kcluster_broker self;
     kbroker_endpoints(b, &mem, &self);
     const struct kcluster_endpoint *at = &self.endpoints[0];
-    printf("reeve-broker serves Kafka clients on %.*s:%d. Next: kcat -b %.*s:%d -L\n",
+    printf("reeve-broker serves Kafka clients on %.*s:%d. Next: reeve kafka status -b %.*s:%d\n",
            SLICE_ARG(at->host), at->port, SLICE_ARG(at->host), at->port);
     if (console.n && closed) {
         printf("The console is closed: %s.\n", closed);

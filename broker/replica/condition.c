@@ -91,8 +91,8 @@ void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
     log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
              "%.*s-%d: the log is missing, cut short or an old copy, so this replica does not "
              "lead. If the partition has no leader, start all of its replicas. If one is lost for "
-             "good, run kafka-leader-election.sh --election-type unclean --topic %.*s "
-             "--partition %d, and accept the loss of what only that one had",
+             "good, run `reeve kafka topic elect %.*s --partition %d --unclean`, "
+             "and accept the loss of what only that one had",
              SLICE_ARG(topic), p->index, SLICE_ARG(topic), p->index);
 }
 
@@ -164,7 +164,7 @@ static void warn_of_wait(const struct kreplica *p, const struct kcluster_partiti
             log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
                      "%.*s-%d: this replica may have lost records that broker %d has, so the "
                      "partition waits for that broker. If it is lost for good, run "
-                     "kafka-leader-election.sh --election-type unclean --topic %.*s --partition %d",
+                     "`reeve kafka topic elect %.*s --partition %d --unclean`",
                      SLICE_ARG(topic), p->index, state->elr[i], SLICE_ARG(topic), p->index);
         }
     }

@@ -99,10 +99,11 @@ static void log_lowering(struct kzk *k, int32_t lacking, const struct kfeatures 
 {
     struct buf text = {0};
     kfeatures_fmt(&text, " ", stored, lowered);
-    log_warn(&k->log,
-             "broker %d lacks%.*s, so the cluster lowers these features. Clients that use them "
-             "can fail. Upgrade or remove that broker, and raise them with kafka-features",
-             lacking, SLICE_ARG(buf_slice(&text)));
+    log_warn(
+        &k->log,
+        "broker %d lacks%.*s, so the cluster lowers these features. Clients that use them "
+        "can fail. Upgrade or remove that broker, and raise them with `reeve kafka feature set`",
+        lacking, SLICE_ARG(buf_slice(&text)));
     buf_fini(&text);
 }
 
@@ -132,12 +133,11 @@ static void advise(struct kzk *k)
     struct kfeatures possible = k->self.supported;
     limit_to_brokers(k, &possible);
     struct buf options = {0};
-    kfeatures_fmt(&options, " --feature ", &possible, &s->in_force);
+    kfeatures_fmt(&options, " ", &possible, &s->in_force);
     if (options.n && !kfeatures_same_levels(&possible, &s->advised)) {
         log_info(&k->log,
                  "all running brokers have features that are not in force. When no broker is to "
-                 "go back to an earlier release, run: kafka-features.sh --bootstrap-server "
-                 "%.*s:%d upgrade%.*s",
+                 "go back to an earlier release, run: reeve kafka -b %.*s:%d feature set%.*s",
                  SLICE_ARG(k->self.endpoints[0].host), k->self.endpoints[0].port,
                  SLICE_ARG(buf_slice(&options)));
     }

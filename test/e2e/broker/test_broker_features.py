@@ -9,6 +9,7 @@ from contextlib import closing
 
 import brokers
 import features
+import kshell
 import kwire
 import nodes
 import pytest
@@ -41,9 +42,10 @@ def test_an_earlier_broker_lowers_the_levels_and_holds_them_down(make_server, ma
     assert "Broker 2 has a replica of t-0 and does not run" in features.update(first.port, {TXN: 2})
 
     del second.settings["inter_broker_protocol_version"]
-    second.start().wait_logged(f"--feature {TXN}=2")
+    second.start().wait_logged(" feature set ")
     assert features.in_force(second.port) == {}
-    assert features.update(second.port, highest) is None
+    advice = second.log(0).rpartition("run: reeve kafka ")[2].splitlines()[0]
+    kshell.Shell("").ok(*advice.split())
     assert features.in_force(second.port) == highest
     features.wait_for(first.port, highest)
 

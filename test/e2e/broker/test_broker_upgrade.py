@@ -252,7 +252,7 @@ def test_the_features_are_raised_after_an_upgrade_under_load(make_server, tmp_pa
                 assert "only supports" in features.update(first.port, highest)
                 replace(c, member, False, monkeypatch)
             assert features.in_force(first.port) == {}
-            first.program.wait_logged("kafka-features.sh --bootstrap-server")
+            first.program.wait_logged(" feature set ")
             assert features.update(first.port, highest) is None
             for member in c.members:
                 features.wait_for(member.port, highest)

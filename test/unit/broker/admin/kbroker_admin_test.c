@@ -417,7 +417,7 @@ static void test_internal_topic_gets_more_replicas(void **state)
     krig_topic(r, "__consumer_offsets", 5);
     run_brokers(r, 3);
     assert_int_equal(r->asks_n, 0);
-    assert_true(fake_env_logged(r->f, "add replicas with kafka-reassign-partitions"));
+    assert_true(fake_env_logged(r->f, "add replicas with `reeve kafka topic replicas`"));
     run_brokers(r, 1);
     krig_free(&r);
 }
