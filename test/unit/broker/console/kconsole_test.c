@@ -12,9 +12,9 @@
 #include "broker/limits.h"
 #include "test/support/kbroker_rig.h"
 
-enum { PORT = 9080, MINUTE_MS = 60 * 1000 };
+enum { PORT = 9180, MINUTE_MS = 60 * 1000 };
 
-#define OWN  "Host: localhost:9080\r\nX-Reeve-Console: 1\r\n"
+#define OWN  "Host: localhost:9180\r\nX-Reeve-Console: 1\r\n"
 #define OPEN "PLAINTEXT://127.0.0.1:9092"
 #define SASL OPEN ",SASL_PLAINTEXT://127.0.0.1:9093"
 #define USERS                                                                                \
@@ -26,7 +26,7 @@ static struct krig *open_console(const char *listeners, const char *properties)
     struct krig *r = krig_new_listening(listeners, properties);
     struct buf url = {0};
     kbroker_open_console(r->b, (const uint8_t[KBROKER_SECRET_BYTES]){1}, &url);
-    assert_true(slice_eq_str(buf_slice(&url), "http://localhost:9080/console/"));
+    assert_true(slice_eq_str(buf_slice(&url), "http://localhost:9180/console/"));
     buf_fini(&url);
     return r;
 }
@@ -81,7 +81,7 @@ static void test_other_sites(void **state)
     struct krig *r = open_console(OPEN, "console.allowed.hosts=kafka.example.com\n");
     assert_has(ask(r, "", "Host: localhost\r\n", NULL), "frame-ancestors 'none'");
     assert_has(ask(r, "", "Host: Kafka.Example.com:80\r\n", NULL), " 200 ");
-    assert_has(ask(r, "", "Host: [::1]:9080\r\n", NULL), " 200 ");
+    assert_has(ask(r, "", "Host: [::1]:9180\r\n", NULL), " 200 ");
     assert_has(ask(r, "", "Host: 127.0.0.1.example.com\r\n", NULL), " 421 ");
     assert_has(ask(r, "api/traffic", OWN, NULL), " 200 ");
     assert_has(ask(r, "api/traffic", "Host: localhost\r\n", NULL), " 403 ");
@@ -214,7 +214,7 @@ static void test_settings(void **state)
         {"console.listener=OFF", "none"},
         {"console.listener=", "none"},
         {"console.listener=HTTP://[::1]:1 ", "at ::1 without logins"},
-        {"console.listener=9080", "must be http://host:port"},
+        {"console.listener=9180", "must be http://host:port"},
         {"console.listener=http://:1", "console.allow.anonymous"},
         {"console.listener=http://0.0.0.0:1", "console.allow.anonymous"},
         {"console.listener=http://127.example.com:1", "console.allow.anonymous"},
