@@ -129,6 +129,26 @@ static void show_brokers(struct kshell *k, const struct kmove_plan *p)
     kshell_table(k, &t);
 }
 
+static int64_t bytes_to_copy(const struct kmove *m)
+{
+    return m->copies ? m->bytes : -1;
+}
+
+// The move that follows `last` (NULL: none) in the order of falling size.
+static const struct kmove *next_largest(const struct kmove_plan *p, const struct kmove *last)
+{
+    const struct kmove *best = NULL;
+    for (const struct kmove *m = p->moves; m < p->moves + p->moves_n; m++) {
+        int64_t bytes = bytes_to_copy(m);
+        bool follows =
+            !last || bytes < bytes_to_copy(last) || (bytes == bytes_to_copy(last) && m > last);
+        best = follows && (!best || bytes > bytes_to_copy(best)) ? m : best;
+    }
+    must(best);
+    return best;
+}
+
+// An excerpt has the largest moves, because the first ones are empty internal partitions.
 static void show_moves(struct kshell *k, const struct kmove_plan *p, int32_t n)
 {
     static const struct table_column columns[] = {
@@ -139,13 +159,15 @@ static void show_moves(struct kshell *k, const struct kmove_plan *p, int32_t n)
         {.title = "TO COPY", .rank = 2, .right = true},
     };
     struct table t = {.columns = columns, .columns_n = sizeof(columns) / sizeof(columns[0])};
-    for (const struct kmove *m = p->moves; m < p->moves + n; m++) {
+    const struct kmove *m = NULL;
+    for (int32_t i = 0; i < n; i++) {
+        m = n < p->moves_n ? next_largest(p, m) : &p->moves[i];
         table_row(&t);
         table_cell(&t, OUT_PLAIN, "%s", kshell_text(k, m->topic));
         table_cell(&t, OUT_PLAIN, "%d", m->partition);
         table_cell(&t, OUT_PLAIN, "%s", actions[action_of(m)].name);
         change_cell(&t, kshell_ids_text(k, m->from, m->from_n), kshell_ids_text(k, m->to, m->to_n));
-        table_cell(&t, OUT_PLAIN, "%s", kshell_bytes_text(k, m->copies ? m->bytes : -1));
+        table_cell(&t, OUT_PLAIN, "%s", kshell_bytes_text(k, bytes_to_copy(m)));
     }
     out_printf(&k->out, "\n");
     kshell_table(k, &t);

@@ -119,6 +119,7 @@ def walk(folder):
                 shown += lines
         assert "nothing is lost" in shown
         assert any("done with" in line for line in shown), "balance has moved nothing"
+        assert any(re.match(r"orders +\d +copy", line) for line in shown), "no plan names the topic"
         sent = len((folder / "data" / "sent").read_text().splitlines())
         assert sent > 0 and any(f"wrote {sent} records" in line for line in shown)
         terminal.run("reeve kafka status")
