@@ -23,7 +23,14 @@ enum { KTXN_VERSION_2 = 2 };
 struct kfeatures {
     int64_t epoch;             // grows with each change; 0: the cluster has never had levels
     int16_t levels[KFEATURES]; // 0: off
+    // Only under Kafka's controllers, else 0. The functions below ignore both.
+    int16_t metadata_version, kraft_version;
 };
+
+// What a broker registers at Kafka's controllers beside kfeatures_supported. The levels of
+// metadata.version are those of Kafka 3.9 to 4.4. Any other feature must be off.
+enum { KMETADATA_VERSION_MIN = 21, KMETADATA_VERSION_MAX = 33, KKRAFT_VERSION_MAX = 1 };
+#define KFEATURE_OF_REEVE "reeve.version" // marks the registration of a reeve-broker
 
 extern const struct kfeatures kfeatures_supported; // the highest levels of this release
 

@@ -63,6 +63,12 @@ int32_t *kcluster_ids_copy(struct arena *a, const int32_t *ids, int32_t n)
     return n > 0 ? memcpy(arena_alloc(a, size), ids, size) : NULL;
 }
 
+struct kcluster_dir *kcluster_dirs_copy(struct arena *a, const struct kcluster_dir *dirs, int32_t n)
+{
+    size_t size = (size_t)n * sizeof(*dirs);
+    return dirs && n > 0 ? memcpy(arena_alloc(a, size), dirs, size) : NULL;
+}
+
 bool kcluster_ids_have(const int32_t *ids, int32_t n, int32_t id)
 {
     for (int32_t i = 0; i < n; i++) {
@@ -86,6 +92,7 @@ struct kcluster_broker kcluster_broker_copy(struct arena *a, const struct kclust
     struct kcluster_broker to = *from;
     to.rack = arena_copy(a, from->rack);
     to.endpoints = all;
+    to.dirs = kcluster_dirs_copy(a, from->dirs, from->dirs_n);
     to.health.missed_by = kcluster_ids_copy(a, from->health.missed_by, from->health.missed_by_n);
     return to;
 }
@@ -105,6 +112,7 @@ struct kctl_item *kctl_items_copy(struct arena *a, const struct kctl_item *from,
         to->topic = same ? all[i - 1].topic : arena_copy(a, to->topic);
         to->offline = kcluster_ids_copy(a, to->offline, to->offline_n);
         to->state.replicas = kcluster_ids_copy(a, to->state.replicas, to->state.replicas_n);
+        to->state.dirs = kcluster_dirs_copy(a, to->state.dirs, to->state.replicas_n);
         to->state.isr = kcluster_ids_copy(a, to->state.isr, to->state.isr_n);
         to->state.elr = kcluster_ids_copy(a, to->state.elr, to->state.elr_n);
         to->state.adding = kcluster_ids_copy(a, to->state.adding, to->state.adding_n);

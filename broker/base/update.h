@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The contract between the broker and its source of metadata, which today is broker/zk.
+// The contract between the broker and its source of metadata: broker/zk, or broker/observer under
+// the controllers of Apache Kafka. "KRaft" marks what only the latter has.
 //
 //   broker --- struct kcluster_change, through struct kcluster_port ---> source
 //   broker <-- struct kcluster_update, as ENV_JOB_DONE of its env ------ source
@@ -18,7 +19,8 @@
 // - A source that is cut off from the cluster deletes nothing: the broker keeps its last metadata.
 //
 // The fields `epoch` and `born` of a broker, `created` and `written` are positions in one history
-// of the metadata, so they can be compared with each other. In ZooKeeper a position is a zxid.
+// of the metadata, so they can be compared with each other. In ZooKeeper a position is a zxid, and
+// in KRaft an offset of the metadata log.
 #pragma once
 
 #include "base/arena.h"
@@ -26,6 +28,12 @@
 #include "env.h"
 
 // ---- metadata
+
+// KRaft: the id of a log directory. Kafka reserves those below 100: 0 is unknown, 1 is unassigned
+// and 2 is lost.
+struct kcluster_dir {
+    uint8_t id[16];
+};
 
 // A partition's assignment, and its state: the leader, the leader epoch and the ISR.
 struct kcluster_partition {
@@ -35,6 +43,7 @@ struct kcluster_partition {
     int32_t replicas_n, isr_n;
     const int32_t *adding, *removing; // the subsets of `replicas` that a reassignment changes
     int32_t adding_n, removing_n;
+    const struct kcluster_dir *dirs; // KRaft: one for each of `replicas`; NULL: all are unknown
     // The position at which the state was written. A state without a leader keeps the position of
     // the previous state, because no leader has checked its ISR for crashes since then.
     int64_t written;
@@ -96,6 +105,8 @@ struct kcluster_target {
     int32_t partition;
     const int32_t *replicas; // only for a reassignment: the replicas that the partition is to have
     int32_t replicas_n;
+    uint8_t topic_id[16]; // this and `dir` only for KCLUSTER_ASSIGN_DIRS
+    struct kcluster_dir dir;
 };
 
 struct kcluster_endpoint {
@@ -146,7 +157,15 @@ struct kcluster_broker {
     // A random number that identifies its process in heartbeats; 0: it takes no part in them.
     int64_t process;
     struct kcluster_health health;
-    struct kfeatures supported; // the highest levels that it has; the epoch is not used
+    struct kfeatures supported;      // the highest levels that it has; the epoch is not used
+    bool is_stopping;                // KRaft: it is in a controlled shutdown, and may join no ISR
+    const struct kcluster_dir *dirs; // KRaft: its directories that have not failed
+    int32_t dirs_n;
+};
+
+// KRaft: the versions of a request that the controllers serve.
+struct kcluster_api {
+    int16_t key, first, last;
 };
 
 struct kcluster_broker kcluster_broker_copy(struct arena *a, const struct kcluster_broker *from);
@@ -180,6 +199,8 @@ struct kctl_item {
 // The copies are deep: they point only into the arena. The copy of no ids is NULL.
 struct kctl_item *kctl_items_copy(struct arena *a, const struct kctl_item *from, int32_t n);
 int32_t *kcluster_ids_copy(struct arena *a, const int32_t *ids, int32_t n);
+struct kcluster_dir *kcluster_dirs_copy(struct arena *a, const struct kcluster_dir *dirs,
+                                        int32_t n);
 bool kcluster_ids_have(const int32_t *ids, int32_t n, int32_t id);
 // Whether the replica is in the ISR or the ELR, and so may be elected without a look at its log.
 bool kcluster_relies_on(const struct kcluster_partition *p, int32_t id);
@@ -198,7 +219,9 @@ enum kcluster_session { KCLUSTER_CONNECTED, KCLUSTER_DISCONNECTED, KCLUSTER_EXPI
 
 // Each comment begins with the fields of struct kcluster_update that are set.
 enum kcluster_update_type {
-    KCLUSTER_BROKERS,       // brokers: all live ones; number: changes whenever a broker starts
+    // brokers: all live ones; number: changes whenever a broker starts; fenced (KRaft): the other
+    // registered ones, which include this broker until KCLUSTER_READY.
+    KCLUSTER_BROKERS,
     KCLUSTER_CONTROLLER,    // number: the id of the controller, or -1
     KCLUSTER_TOPIC,         // topic: it has changed, or is new and its leaders have been chosen
     KCLUSTER_TOPIC_DELETED, // topic: only its name
@@ -206,7 +229,11 @@ enum kcluster_update_type {
     // users/U, users/U/clients/C, clients/C, ips/A, brokers/N or groups/G. ACLs are the settings of
     // acls/literal/TYPE/NAME and acls/prefixed/TYPE/NAME, as in "User:ann" = "Allow Read *".
     KCLUSTER_ENTITY,
-    KCLUSTER_FEATURES,  // features: the levels that are in force
+    KCLUSTER_FEATURES, // features: the levels that are in force
+    KCLUSTER_VERSIONS, // KRaft. apis: of the leading controller; first before KCLUSTER_LOADED
+    // KRaft. Comes once, after the initial metadata, which include this broker's registration. The
+    // broker stays fenced, and KCLUSTER_READY waits, until it submits KCLUSTER_RECOVERED.
+    KCLUSTER_LOADED,
     KCLUSTER_READY,     // comes once, when the broker is registered and has the initial metadata
     KCLUSTER_RESULT,    // change, error, text; number or items if the type of the change has them
     KCLUSTER_TO_BROKER, // party, items: the broker sends them, and submits KCLUSTER_BROKER_RESPONSE
@@ -219,8 +246,11 @@ struct kcluster_update {
     struct env_job job; // must be first: env delivers the update as this job
     enum kcluster_update_type type;
     struct arena mem;
-    const struct kcluster_broker *brokers;
-    int32_t brokers_n;
+    const struct kcluster_broker *brokers, *fenced;
+    int32_t brokers_n, fenced_n;
+    const struct kcluster_api *apis;
+    int32_t apis_n;
+    struct slice response; // in the result of KCLUSTER_ASK: the body, without its header
     const struct kcluster_topic *topic;
     struct kfeatures features;
     uint64_t change; // the id of the change
@@ -240,6 +270,9 @@ void kcluster_update_free(struct kcluster_update **update);
 
 // Each comment begins with the fields of struct kcluster_change that are set. The types up to
 // KCLUSTER_DELETE change the metadata and have a result; broker/zk relies on this order.
+//
+// broker/observer takes ALTER_ISR, PRODUCER_IDS, PROBE, RESIGN, LEAVE and the types marked KRaft.
+// It drops the other types that have no result, and refuses the rest.
 enum kcluster_change_type {
     KCLUSTER_CREATE,    // topic: name, settings and replicas. The source chooses the id
     KCLUSTER_GROW,      // topic: name, id and all partitions. Existing ones keep their replicas
@@ -256,6 +289,9 @@ enum kcluster_change_type {
     KCLUSTER_UNCLEAN,  // targets: an unclean election, which only the controller's broker accepts
     // topic: name, version and one partition with the ISR that its leader proposes; partition;
     // brokers_version. The change fails if the topic or the partition has another version.
+    // KRaft: topic.id and isr_epochs take the place of topic.version and brokers_version. The source
+    // repeats the request until a controller answers. After a success the result has one item, with
+    // the new leader, leader_epoch, version and ISR.
     KCLUSTER_ALTER_ISR,
     KCLUSTER_DELETE,          // topic: its name. The result means that the deletion is requested
     KCLUSTER_LOGS_DELETED,    // topic: its name. This broker has deleted its logs. No result
@@ -267,8 +303,16 @@ enum kcluster_change_type {
     KCLUSTER_BROKER_RESPONSE, // party, error, targets: the party's offline replicas. No result
     KCLUSTER_ALTER_PARTITION, // party, items. The result has each item's new state or its error
     KCLUSTER_SHUTDOWN, // party: ControlledShutdown. The result has the items that it still leads
-    KCLUSTER_RESIGN,   // this broker deregisters, so that others take over. No result
-    KCLUSTER_LEAVE     // this broker stops. The source posts KCLUSTER_LEFT and ignores the rest
+    // This broker deregisters, so that others take over. Only in KRaft there is a result, which
+    // comes when the controller allows the shutdown.
+    KCLUSTER_RESIGN,
+    // KRaft. ask: a request for the leading controller. The source repeats it while it has no answer,
+    // or an Envelope gets NOT_CONTROLLER. The result has `response`, or KERR_REQUEST_TIMED_OUT.
+    KCLUSTER_ASK,
+    KCLUSTER_RECOVERED,   // KRaft. The logs are open, so the broker may be unfenced. No result
+    KCLUSTER_ASSIGN_DIRS, // KRaft. targets: where replicas are. Repeated until taken. No result
+    KCLUSTER_FAILED_DIRS, // KRaft. dirs: all that have failed since the start. No result
+    KCLUSTER_LEAVE        // this broker stops. The source posts KCLUSTER_LEFT and ignores the rest
 };
 
 enum { KCLUSTER_PRODUCER_BLOCK = 1000 };
@@ -282,6 +326,17 @@ struct kcluster_change {
     // The change fails unless this is still the number of KCLUSTER_BROKERS, because a replica that
     // joins the ISR may have restarted without its records. -1: no replica joins.
     int32_t brokers_version;
+    const int64_t *isr_epochs; // KRaft: the broker epoch of each member of the ISR; -1: unchecked
+    struct {
+        int16_t key, version;
+        struct slice request; // the body, without a header
+        int32_t timeout_ms;
+        // The result follows the updates for all that was committed when the response came, unless
+        // the time is up before.
+        bool awaits_metadata;
+    } ask;
+    const struct kcluster_dir *dirs;
+    int32_t dirs_n;
     bool removes_acls;
     struct kfeatures features;
     struct kcluster_condition *conditions;

@@ -14,6 +14,7 @@ struct kbroker_self {
     const char *cluster_id;
     const char *host_name; // advertised for a listener without a host
     int64_t process;       // as in struct kcluster_broker
+    bool under_kafka;      // the controllers are Apache Kafka's, in KRaft mode
 };
 
 struct kmetadata {

@@ -52,8 +52,9 @@ static void make_parts(struct kquorum *q, const char *host_name)
         (struct kloop){.env = q->env, .files.max = info.max_fds > 0 ? info.max_fds : INT32_MAX};
     ktimer_init(&q->log_timer, on_log_timer, q);
     kloop_after(&q->loop, &q->log_timer, LOG_TICK_MS);
-    kmetadata_init(&q->meta, &q->loop, q->set->quorum,
-                   (struct kbroker_self){q->id, q->cluster_id, host_name, 0});
+    kmetadata_init(
+        &q->meta, &q->loop, q->set->quorum,
+        (struct kbroker_self){.id = q->id, .cluster_id = q->cluster_id, .host_name = host_name});
     q->meta.ready = true;
 #define COMMON .env = q->env, .loop = &q->loop, .set = q->meta.set, .meta = &q->meta
     q->peers = (struct kpeers){COMMON, .auth = &q->auth};

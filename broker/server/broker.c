@@ -282,6 +282,11 @@ static void on_update(struct kbroker *b, struct kcluster_update *n)
     case KCLUSTER_TO_BROKER:
         kto_brokers_send(&b->admin, n);
         return;
+    case KCLUSTER_VERSIONS:
+        break;
+    case KCLUSTER_LOADED:
+        kchange_send(&b->admin, kcluster_change_new(KCLUSTER_RECOVERED, 0));
+        break;
     case KCLUSTER_RESULT:
         kchanges_on_result(&b->admin, n);
         break;
