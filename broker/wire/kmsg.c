@@ -517,7 +517,7 @@ static void write_field(const struct writer *w, const struct kmsg_field *f, cons
 // A null struct is written too, because Kafka reads a missing one as an empty struct.
 static void write_tags(const struct writer *w, const struct kmsg_struct *type, const void *msg)
 {
-    const struct kmsg_field *set[8];
+    const struct kmsg_field *set[16];
     size_t n = 0;
     for (const struct kmsg_field *f = type->fields(); f->name; f++) {
         if (f->tag >= 0 && kmsg_in_version(f, w->version) &&
