@@ -6,8 +6,10 @@ import java.io.InputStreamReader;
 import java.io.OutputStream;
 import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Method;
+import java.lang.reflect.Proxy;
 import java.util.Arrays;
-import org.apache.kafka.common.utils.internals.Exit;
+import java.util.function.Consumer;
 
 /**
  * Runs many of Kafka's tools in one JVM. Each line of stdin has a tool's input, its class and its
@@ -37,16 +39,33 @@ public class Tools {
         System.out.println("\nexit " + (code == null ? 0 : code));
     }
 
+    // Kafka's class Exit is in another package since 4.4.
+    static void hook(String setter, Consumer<Object[]> body) throws Exception {
+        Class<?> exit;
+        try {
+            exit = Class.forName("org.apache.kafka.common.utils.internals.Exit");
+        } catch (ClassNotFoundException e) {
+            exit = Class.forName("org.apache.kafka.common.utils.Exit");
+        }
+        Method set = Arrays.stream(exit.getMethods()).filter(m -> m.getName().equals(setter))
+                .findAny().get();
+        set.invoke(null, Proxy.newProxyInstance(exit.getClassLoader(), set.getParameterTypes(),
+                (self, method, given) -> {
+                    body.accept(given);
+                    return null;
+                }));
+    }
+
     public static void main(String[] args) throws Exception {
         BufferedReader lines = new BufferedReader(new InputStreamReader(System.in));
-        Exit.setExitProcedure((status, message) -> {
-            code = code == null ? status : code;
+        hook("setExitProcedure", given -> {
+            code = code == null ? (Integer) given[0] : code;
             // Some tools catch this error, and print it.
             System.setOut(new PrintStream(OutputStream.nullOutputStream()));
             System.setErr(System.out);
             throw new Exited();
         });
-        Exit.setShutdownHookAdder((name, hook) -> { });
+        hook("setShutdownHookAdder", given -> { });
         for (String line; (line = lines.readLine()) != null;) {
             run(line.split("\t"));
         }
