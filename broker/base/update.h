@@ -310,8 +310,8 @@ enum kcluster_change_type {
     // or an Envelope gets NOT_CONTROLLER. The result has `response`, or KERR_REQUEST_TIMED_OUT.
     KCLUSTER_ASK,
     KCLUSTER_RECOVERED,   // KRaft. The logs are open, so the broker may be unfenced. No result
-    KCLUSTER_ASSIGN_DIRS, // KRaft. targets: where replicas are. Repeated until taken. No result
-    KCLUSTER_FAILED_DIRS, // KRaft. dirs: all that have failed since the start. No result
+    KCLUSTER_ASSIGN_DIRS, // KRaft. targets: where replicas are. The result has the first error
+    KCLUSTER_DIRS,        // KRaft. failed, cordoned: all such directories of this broker. No result
     KCLUSTER_LEAVE        // this broker stops. The source posts KCLUSTER_LEFT and ignores the rest
 };
 
@@ -335,8 +335,8 @@ struct kcluster_change {
         // the time is up before.
         bool awaits_metadata;
     } ask;
-    const struct kcluster_dir *dirs;
-    int32_t dirs_n;
+    const struct kcluster_dir *failed, *cordoned;
+    int32_t failed_n, cordoned_n;
     bool removes_acls;
     struct kfeatures features;
     struct kcluster_condition *conditions;

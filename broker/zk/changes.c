@@ -376,7 +376,7 @@ static void serve(struct kzk *k, struct kcluster_change *c)
     case KCLUSTER_ASK:
     case KCLUSTER_RECOVERED:
     case KCLUSTER_ASSIGN_DIRS:
-    case KCLUSTER_FAILED_DIRS:
+    case KCLUSTER_DIRS:
         must(!"a change for Kafka's controllers");
     }
 }
