@@ -19,10 +19,14 @@ static enum err read_identity(struct reading *r, const char *dir, struct plog_id
 {
     struct kformat *f = r->format;
     enum err e = plog_identity_load(r->env, dir, id);
+    e = e || !*r->set->zookeeper_connect ? e : plog_owner_load(r->env, dir, &id->owner);
     if (e) {
         return e;
     }
     f->is_used |= id->is_used;
+    f->is_of_kafka |= id->is_of_kafka;
+    f->is_guarded |= id->is_guarded;
+    f->is_taken_over |= id->is_guarded || id->has_generation;
     if (id->owner.broker_id >= 0 && id->owner.broker_id != r->set->broker_id) {
         log_error(&r->env->log, "%s belongs to node %" PRId32 ", but node.id is %" PRId64, dir,
                   id->owner.broker_id, r->set->broker_id);
@@ -66,11 +70,13 @@ enum err kformat_read(struct env *env, const struct ksettings *s, struct arena *
         bool is_read = strcmp(s->dirs[i], s->metadata_dir) == 0;
         e = is_read ? ERR_OK : read_identity(&r, s->dirs[i], &other);
     }
+    f->has_kraft_log = metadata.has_kraft_log && (metadata.is_of_kafka || metadata.is_guarded);
+    memcpy(f->directory_id, metadata.directory_id, sizeof(f->directory_id));
     // meta.properties is written last. Without it, snapshots are what an interrupted format left.
-    if (e || !metadata.is_formatted) {
+    // The voters and users of a format are out of date once Kafka has run.
+    if (e || !metadata.is_formatted || f->is_of_kafka || f->is_guarded) {
         return e;
     }
-    memcpy(f->directory_id, metadata.directory_id, sizeof(f->directory_id));
     bool has_snapshot = false;
     e = read_snapshot(&r, KFORMAT_BOOTSTRAP_FILE, &has_snapshot);
     e = e ? e : read_snapshot(&r, PLOG_KRAFT_FOLDER "/" PLOG_KRAFT_FIRST_SNAPSHOT, &has_snapshot);

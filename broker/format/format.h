@@ -31,10 +31,16 @@ struct kformat {
     size_t users_n;
     struct kfeatures features; // epoch 0: the format has chosen no levels
     bool is_used;              // a broker has served from these log directories before
+    bool is_of_kafka;          // some directory has been used in KRaft mode, and is not guarded
+    bool is_guarded;           // some directory is (broker/takeover/guard.h)
+    bool has_kraft_log;        // metadata.log.dir has Kafka's metadata log
+    // Some directory has been used with this program's controllers, or with ZooKeeper. Its
+    // partitions may be newer than what Kafka's controllers know.
+    bool is_taken_over;
 };
 
 // Reads log.dirs and metadata.log.dir of a node with process.roles, before any loop runs. Changes
-// nothing, not even a lock file. Missing and empty directories are fine. Logs why it refuses: a
-// KRaft history, another node.id, differing cluster ids, or damage.
+// nothing, not even a lock file. Missing and empty directories are fine. Logs why it refuses:
+// another node.id, differing cluster ids, or damage.
 must_check enum err kformat_read(struct env *env, const struct ksettings *s, struct arena *mem,
                                  struct kformat *f);

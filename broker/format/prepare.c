@@ -33,7 +33,7 @@ static enum err find_data(struct env *env, const char *dir, bool *has_data)
     if (e) {
         return e;
     }
-    *has_data = id.is_formatted || id.is_used;
+    *has_data = id.is_formatted || id.is_used || id.has_kraft_log;
     plog_path(quorum, dir, PLOG_QUORUM_FOLDER, "/version-2");
     e = env->ops->list(env, quorum, on_file, has_data);
     return e == ERR_NOTFOUND ? ERR_OK : e;

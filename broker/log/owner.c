@@ -20,6 +20,8 @@ static enum err take(struct plog_identity *id, struct fields *f, struct slice ke
 {
     struct plog_owner *o = &id->owner;
     if (slice_eq_str(key, "version")) {
+        id->is_guarded = slice_eq_str(value, PLOG_GUARD);
+        value = id->is_guarded ? SLICE_LIT("1") : value;
         return plog_number(value, &f->version) && f->version <= 1 ? ERR_OK : ERR_UNSUPPORTED;
     }
     if (slice_eq_str(key, "broker.id") && !plog_number(value, &f->broker_id)) {
@@ -140,24 +142,33 @@ enum err plog_identity_load(struct env *env, const char *dir, struct plog_identi
         log_error(&env->log, "the path of a log directory is too long: %.80s...", dir);
         return ERR_INVALID;
     }
-    enum err e = load_file(env, dir, id);
-    // Version 0 has a KRaft log only as a remainder of a migration to KRaft that was taken back.
-    id->is_used = id->owner.broker_id >= 0 && !id->is_formatted;
-    if (e || id->is_used) {
-        return e;
-    }
     struct signs s = {0};
-    e = find_signs(env, dir, &s);
-    id->is_used = s.has_partitions || s.has_generation;
-    if (!e &&
-        (s.has_kraft_records || (id->is_formatted && s.has_partitions && !s.has_generation))) {
-        log_error(&env->log,
-                  "%s holds %s of a Kafka cluster in KRaft mode, which reeve-broker cannot take "
-                  "over. Nothing in it was changed. Use empty directories, and copy the topics "
-                  "with a tool such as MirrorMaker",
-                  dir, s.has_kraft_records ? "the metadata log" : "partitions");
-        return ERR_UNSUPPORTED;
+    enum err e = load_file(env, dir, id);
+    e = e ? e : find_signs(env, dir, &s);
+    bool is_claimed = id->owner.broker_id >= 0 && !id->is_formatted;
+    id->is_used = is_claimed || id->is_guarded || s.has_partitions || s.has_generation;
+    id->has_generation = s.has_generation;
+    id->has_kraft_log = s.has_kraft_records;
+    // A migration from ZooKeeper to KRaft leaves version 0, whether it was finished or taken back.
+    id->is_of_kafka =
+        !id->is_guarded && ((s.has_kraft_records && !(is_claimed && s.has_generation)) ||
+                            (id->is_formatted && s.has_partitions && !s.has_generation));
+    return e;
+}
+
+enum err plog_identity_store(struct env *env, const char *dir, const struct plog_identity *id)
+{
+    static const uint8_t none[sizeof(id->directory_id)];
+    struct buf text = {0};
+    buf_fmt(&text, "version=%s\ncluster.id=%s\nnode.id=%" PRId32 "\n",
+            id->is_guarded ? PLOG_GUARD : "1", id->owner.cluster_id, id->owner.broker_id);
+    if (memcmp(id->directory_id, none, sizeof(none)) != 0) {
+        char directory[KID_TEXT + 1];
+        kid_fmt(id->directory_id, directory);
+        buf_fmt(&text, "directory.id=%s\n", directory);
     }
+    enum err e = plog_small_replace(env, dir, PLOG_OWNER_FILE, buf_slice(&text));
+    buf_fini(&text);
     return e;
 }
 
@@ -166,6 +177,14 @@ enum err plog_owner_load(struct env *env, const char *dir, struct plog_owner *o)
     struct plog_identity id;
     enum err e = plog_identity_load(env, dir, &id);
     *o = id.owner;
+    if (!e && id.is_of_kafka && (id.is_formatted || o->broker_id < 0)) {
+        log_error(&env->log,
+                  "%s holds %s of a Kafka cluster in KRaft mode. Nothing in it was changed. To "
+                  "take it over, use Kafka's file, with process.roles and without "
+                  "zookeeper.connect",
+                  dir, id.has_kraft_log ? "the metadata log" : "partitions");
+        return ERR_UNSUPPORTED;
+    }
     return e;
 }
 

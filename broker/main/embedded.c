@@ -265,6 +265,10 @@ enum err embedded_start(const char *dir, struct embedded **to)
 static enum err open_quorum_dir(struct env *env, const struct kquorum_options *o)
 {
     const char *dir = o->set->quorum_dir;
+    if (o->format->is_of_kafka) {
+        log_error(&env->log, "the directories are those of a Kafka cluster in KRaft mode");
+        return ERR_UNSUPPORTED;
+    }
     enum err e = make_private_dir(env, "metadata.log.dir", dir);
     if (e || !o->set->is_controller) {
         return e;

@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "broker/log/duplicates.h"
 #include "broker/log/incomplete.h"
+#include "broker/log/owner.h"
 
 static enum err log_dir_failure(const struct kprogram *p, size_t i, enum err e)
 {
@@ -22,7 +23,9 @@ enum err kprogram_open(struct kprogram *p)
     p->dirs = mem_zalloc(s->dirs_n * sizeof(struct plog_dir *));
     p->was_clean = true;
     for (size_t i = 0; i < s->dirs_n; i++) {
-        enum err e = plog_dir_open(p->env, s->dirs[i], &p->dirs[i]);
+        struct plog_owner owner;
+        enum err e = s->quorum ? ERR_OK : plog_owner_load(p->env, s->dirs[i], &owner);
+        e = e ? e : plog_dir_open(p->env, s->dirs[i], &p->dirs[i]);
         if (e) {
             return log_dir_failure(p, i, e);
         }

@@ -141,24 +141,25 @@ static void test_verdicts(void **state)
     (void)state;
     static const struct {
         const char *path, *content, *refusal; // beside META in /m and /a
-        bool is_used;
+        bool is_used, is_of_kafka;
     } cases[] = {
-        {"/m/" PLOG_KRAFT_FOLDER "/" SEGMENT, "", NULL, false},
-        {"/m/" PLOG_KRAFT_FOLDER "/quorum-state", "{}", NULL, false},
-        {"/a/lost+found/x", "", NULL, false},
-        {"/a/reeve-generation-4", "", NULL, true},
-        {"/b/t-0/" SEGMENT, "x", NULL, true},
-        {"/b/meta.properties", "version=0\nbroker.id=1\n", NULL, true},
-        {"/m/" PLOG_KRAFT_FOLDER "/" SEGMENT, "x", "/m holds the metadata log", false},
-        {"/b/" PLOG_KRAFT_FOLDER "/" SEGMENT, "x", "/b holds the metadata log", false},
-        {"/m/" PLOG_KRAFT_FOLDER "/00000000000000000090.log", "", "metadata log", false},
-        {"/m/" PLOG_KRAFT_FOLDER "/00000000000000000090-0000000001.checkpoint", "", "KRaft", false},
-        {"/a/t-0/" SEGMENT, "", "/a holds partitions", false},
-        {"/b/meta.properties", META "node.id=2", "/b belongs to node 2", false},
-        {"/b/meta.properties", META "cluster.id=x", "/b belongs to cluster x, but /m", false},
-        {"/b/meta.properties", META "version=2", "neither 0 nor 1", false},
-        {"/b/meta.properties", "version=1\nnode.id=1", "no cluster.id", false},
-        {"/b/meta.properties", "version=1\nbroker.id=1", "no valid node.id", false},
+        {"/m/" PLOG_KRAFT_FOLDER "/" SEGMENT, "", NULL, false, false},
+        {"/m/" PLOG_KRAFT_FOLDER "/quorum-state", "{}", NULL, false, false},
+        {"/a/lost+found/x", "", NULL, false, false},
+        {"/a/reeve-generation-4", "", NULL, true, false},
+        {"/b/t-0/" SEGMENT, "x", NULL, true, false},
+        {"/b/meta.properties", "version=0\nbroker.id=1\n", NULL, true, false},
+        {"/b/meta.properties", META "version=" PLOG_GUARD, NULL, true, false},
+        {"/m/" PLOG_KRAFT_FOLDER "/" SEGMENT, "x", NULL, false, true},
+        {"/b/" PLOG_KRAFT_FOLDER "/" SEGMENT, "x", NULL, false, true},
+        {"/m/" PLOG_KRAFT_FOLDER "/00000000000000000090.log", "", NULL, false, true},
+        {"/m/" PLOG_KRAFT_FOLDER "/00000000000000000090-0000000001.checkpoint", "", NULL, 0, true},
+        {"/a/t-0/" SEGMENT, "", NULL, true, true},
+        {"/b/meta.properties", META "node.id=2", "/b belongs to node 2", false, false},
+        {"/b/meta.properties", META "cluster.id=x", "/b belongs to cluster x, but /m", 0, 0},
+        {"/b/meta.properties", META "version=2", "neither 0 nor 1", false, false},
+        {"/b/meta.properties", "version=1\nnode.id=1", "no cluster.id", false, false},
+        {"/b/meta.properties", "version=1\nbroker.id=1", "no valid node.id", false, false},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         struct rig r;
@@ -169,6 +170,7 @@ static void test_verdicts(void **state)
         enum err e = read_dirs(&r);
         assert_int_equal(e != ERR_OK, cases[i].refusal != NULL);
         assert_true(e ? fake_env_logged(r.f, cases[i].refusal) : r.got.is_used == cases[i].is_used);
+        assert_true(e || r.got.is_of_kafka == cases[i].is_of_kafka);
         end(&r);
     }
 }

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/takeover/guard.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "broker/log/owner.h"
+
+const char *ktakeover_dir(const struct ksettings *s, size_t i)
+{
+    const char *dir = s->metadata_dir;
+    for (size_t k = 0; i && k < s->dirs_n; k++) {
+        dir = s->dirs[k];
+        i -= strcmp(dir, s->metadata_dir) != 0;
+    }
+    return i ? NULL : dir;
+}
+
+// An earlier attempt may have renamed the file without making that durable.
+static enum err set_guard(struct env *env, const char *dir, bool is_guarded)
+{
+    struct plog_identity id;
+    enum err e = plog_identity_load(env, dir, &id);
+    if (e || id.owner.broker_id < 0) {
+        return e;
+    }
+    if (id.is_guarded == is_guarded) {
+        e = env->ops->sync_dir(env, dir);
+    } else {
+        id.is_guarded = is_guarded;
+        e = plog_identity_store(env, dir, &id);
+    }
+    if (e) {
+        log_error(&env->log, "cannot write %s/" PLOG_OWNER_FILE ": %s", dir, err_text(e));
+    }
+    return e;
+}
+
+static enum err set_guards(struct env *env, const struct ksettings *s, bool is_guarded)
+{
+    enum err e = ERR_OK;
+    for (size_t i = 0; !e && ktakeover_dir(s, i); i++) {
+        e = set_guard(env, ktakeover_dir(s, i), is_guarded);
+    }
+    return e;
+}
+
+enum err ktakeover_guard(struct env *env, const struct ksettings *s)
+{
+    return set_guards(env, s, true);
+}
+
+enum err ktakeover_unguard(struct env *env, const struct ksettings *s)
+{
+    return set_guards(env, s, false);
+}
+
+enum err ktakeover_retire_log(struct env *env, const struct ksettings *s,
+                              struct kraft_position origin)
+{
+    char name[PLOG_NAME_MAX], from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
+    snprintf(name, sizeof(name), "kraft-%" PRId32 "-%" PRId64, origin.epoch, origin.offset);
+    plog_path(from, s->metadata_dir, PLOG_KRAFT_FOLDER, "");
+    plog_path(to, s->quorum_dir, name, "");
+    enum err e = env->ops->rename(env, from, to);
+    e = e && e != ERR_NOTFOUND ? e : env->ops->sync_dir(env, s->quorum_dir);
+    e = e ? e : env->ops->sync_dir(env, s->metadata_dir);
+    if (e) {
+        log_error(&env->log, "cannot move %s to %s: %s", from, to, err_text(e));
+    }
+    return e;
+}

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The origin of a cluster that was taken over: what the znodes keep of the KRaft log beside its
+// metadata. A cluster without the first of these znodes was not taken over.
+//
+//   /cluster/kraft            the origin, as lines KEY=NUMBER: epoch, offset, and feature.NAME
+//   /cluster/kraft/N          the epoch that broker N had, if a clean stop with it can be trusted
+//   /config/client-metrics/S  a subscription, which has no effect here; S is encoded like a user
+#pragma once
+
+#include "broker/kraft/image.h"
+
+#define KTAKEOVER_ORIGIN         "/cluster/kraft"
+#define KTAKEOVER_CLIENT_METRICS "/config/client-metrics"
+
+struct ktakeover_level {
+    struct slice name;
+    int16_t level;
+};
+
+struct ktakeover_origin {
+    struct kraft_position end;      // of the log that was imported
+    struct ktakeover_level *levels; // all above 0, with metadata.version and kraft.version
+    size_t levels_n;
+};
+
+void ktakeover_origin_encode(struct buf *b, const struct kraft_image *m);
+// False: the text is malformed.
+bool ktakeover_origin_decode(struct slice text, struct arena *a, struct ktakeover_origin *o);
