@@ -115,6 +115,7 @@ struct kctl_item *kctl_items_copy(struct arena *a, const struct kctl_item *from,
         to->state.dirs = kcluster_dirs_copy(a, to->state.dirs, to->state.replicas_n);
         to->state.isr = kcluster_ids_copy(a, to->state.isr, to->state.isr_n);
         to->state.elr = kcluster_ids_copy(a, to->state.elr, to->state.elr_n);
+        to->state.last_elr = kcluster_ids_copy(a, to->state.last_elr, to->state.last_elr_n);
         to->state.adding = kcluster_ids_copy(a, to->state.adding, to->state.adding_n);
         to->state.removing = kcluster_ids_copy(a, to->state.removing, to->state.removing_n);
     }

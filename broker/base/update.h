@@ -52,6 +52,9 @@ struct kcluster_partition {
     const int32_t *elr;
     int32_t elr_n;
     int64_t elr_since;
+    // KRaft: the last known ELR. Its one member is elected if the ISR and the ELR are empty.
+    const int32_t *last_elr;
+    int32_t last_elr_n;
     bool before_start; // the partition had a state before this process registered
     bool before_crash; // the state is older than a crash in which this broker may have lost records
     // The state is older than that crash, and names this broker as the leader. The broker must not

@@ -376,11 +376,30 @@ static void free_dir(struct plog_dir **dp)
     mem_free(d);
 }
 
+// The file has {"version":0,"brokerEpoch":N}. Before Kafka 3.7 it was empty.
+static int64_t parse_clean_mark(struct slice text)
+{
+    static const struct slice key = SLICE_LIT("\"brokerEpoch\"");
+    while (text.n && !slice_has_prefix(text, key)) {
+        text = slice_skip(text, 1);
+    }
+    text = slice_trim(slice_skip(text, text.n ? key.n : 0));
+    size_t end = 0;
+    while (end < text.n && text.p[end] != ',' && text.p[end] != '}') {
+        end++;
+    }
+    int64_t epoch;
+    bool is_valid = end > 0 && end < text.n && text.p[0] == ':' &&
+                    plog_number(slice_trim(slice_of(text.p + 1, end - 1)), &epoch);
+    return is_valid ? epoch : -1;
+}
+
 // Reads and removes the clean shutdown file before any log is opened, so that a crash is detected.
 static enum err take_clean_mark(struct plog_dir *d)
 {
     struct buf b = {0};
     enum err e = plog_small_load(d->env, d->path, CLEAN_FILE, &b);
+    d->clean_epoch = parse_clean_mark(buf_slice(&b));
     buf_fini(&b);
     d->was_clean = e != ERR_NOTFOUND;
     if (e) {
@@ -411,6 +430,7 @@ enum err plog_dir_open(struct env *env, const char *path, struct plog_dir **out)
     d->path = mem_strdup(path);
     e = plog_identity_load(env, path, &id); // again, now that no other broker can change it
     d->owner = id.owner;
+    memcpy(d->id, id.directory_id, sizeof(d->id));
     d->lacks_generation = id.is_formatted && !id.is_used;
     e = e ? e : take_clean_mark(d);
     for (int kind = 0; kind < PLOG_CHECKPOINTS && !e; kind++) {
@@ -448,6 +468,20 @@ enum err plog_dir_claim(struct plog_dir *d, const struct plog_owner *owner)
 bool plog_dir_was_clean(const struct plog_dir *d)
 {
     return d->was_clean;
+}
+
+int64_t plog_dirs_clean_epoch(struct plog_dir *const *dirs, size_t n)
+{
+    int64_t epoch = n ? dirs[0]->clean_epoch : -1;
+    for (size_t i = 1; i < n; i++) {
+        epoch = dirs[i]->clean_epoch == epoch ? epoch : -1;
+    }
+    return epoch;
+}
+
+const uint8_t *plog_dir_id(const struct plog_dir *d)
+{
+    return d->id;
 }
 
 void plog_dir_refuse_appends(struct plog_dir *d, bool refuses)

@@ -46,7 +46,9 @@ struct plog_dir {
     char *path;
     struct plog_owner owner;
     bool lacks_generation; // without that file, its partitions would look like Kafka's (owner.h)
+    uint8_t id[16];
     bool was_clean;
+    int64_t clean_epoch;
     struct plog_file *journal; // NULL: there is none
     _Atomic bool refuses_appends;
     _Atomic uint64_t marks;      // that logs have made for it

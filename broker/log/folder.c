@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "broker/log/file.h"
 #include "broker/log/names.h"
@@ -128,15 +129,21 @@ static enum err move_all(struct env *env, const char *from, const char *to)
     return e ? e : sync_both(env, from, to);
 }
 
-enum err plog_set_aside(struct plog_dir *d, const struct plog_id *id)
+static void stray_path(const struct plog_dir *d, struct slice topic, int32_t partition,
+                       uint64_t high, uint64_t low, char path[PLOG_PATH_MAX])
 {
     enum { TOPIC_MAX = 200 }; // so that the name has 255 bytes at most
-    char name[256], from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
+    char name[256];
     snprintf(name, sizeof(name), "%.*s-%d.%016llx%016llx" PLOG_STRAY,
-             (int)(id->topic.n < TOPIC_MAX ? id->topic.n : TOPIC_MAX), id->topic.p, id->partition,
-             (unsigned long long)be64_get(id->topic_id),
-             (unsigned long long)be64_get(id->topic_id + 8));
-    plog_path(to, d->path, name, "");
+             (int)(topic.n < TOPIC_MAX ? topic.n : TOPIC_MAX), topic.p, partition,
+             (unsigned long long)high, (unsigned long long)low);
+    plog_path(path, d->path, name, "");
+}
+
+enum err plog_set_aside(struct plog_dir *d, const struct plog_id *id)
+{
+    char from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
+    stray_path(d, id->topic, id->partition, be64_get(id->topic_id), be64_get(id->topic_id + 8), to);
     plog_dir_path(d, plog_dir_entry(d, id->topic, id->partition, true), from);
     log_warn(&d->env->log,
              "%s holds records of a former topic of this name; they are moved to %s, which can be "
@@ -146,6 +153,32 @@ enum err plog_set_aside(struct plog_dir *d, const struct plog_id *id)
     e = e ? e : d->env->ops->sync_dir(d->env, d->path);
     e = e ? e : move_all(d->env, from, to);
     return e ? e : drop(d, from);
+}
+
+enum err plog_make_stray(struct plog_dir *d, struct slice topic, int32_t partition)
+{
+    struct plog_entry *entry = plog_dir_entry(d, topic, partition, false);
+    if (!entry || entry->is_open) {
+        return ERR_OK;
+    }
+    char from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
+    bool exists;
+    plog_dir_path(d, entry, from);
+    // The number differs from run to run, and among topics whose names are cut to the same one.
+    stray_path(d, topic, partition, hash_bytes(d->env->salt, topic), hash_bytes(0, topic), to);
+    enum err e = plog_folder_probe(d->env, from, &exists);
+    if (!e && exists) {
+        log_warn(&d->env->log,
+                 "%s is of a deleted topic, or its replica has moved to another broker; it is "
+                 "renamed to %s, which can be deleted",
+                 from, to);
+        e = d->env->ops->rename(d->env, from, to);
+        e = e ? e : d->env->ops->sync_dir(d->env, d->path);
+    }
+    if (!e) {
+        plog_dir_forget(d, entry);
+    }
+    return e;
 }
 
 // ---- the copy of a move

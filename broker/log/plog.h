@@ -49,6 +49,10 @@ const struct plog_owner *plog_dir_owner(const struct plog_dir *d); // [memory]
 must_check enum err plog_dir_claim(struct plog_dir *d, const struct plog_owner *owner);
 // True if the last broker that used it stopped cleanly. [memory]
 bool plog_dir_was_clean(const struct plog_dir *d);
+// The broker epoch with which the last broker stopped cleanly. -1: it has crashed or had none, or
+// the directories differ. [memory]
+int64_t plog_dirs_clean_epoch(struct plog_dir *const *dirs, size_t n);
+const uint8_t *plog_dir_id(const struct plog_dir *d); // the 16 bytes of directory.id, or zeros
 
 // Of the directory's file system, in bytes. -1: not known.
 struct plog_space {
@@ -60,7 +64,8 @@ struct plog_space plog_dir_space(const struct plog_dir *d);        // [cache]
 // Lets all appends fail as if the disk were full. From any thread. [memory]
 void plog_dir_refuse_appends(struct plog_dir *d, bool refuses);
 
-// Every log that has a folder here, and what else the checkpoint files name. [memory]
+// Every log that has a folder here, and what else the checkpoint files name. Only for the thread
+// that opens logs. [memory]
 void plog_dir_each(const struct plog_dir *d,
                    void (*each)(void *ctx, struct slice topic, int32_t partition), void *ctx);
 
@@ -116,6 +121,8 @@ must_check enum err plog_open(struct plog_dir *d, const struct plog_id *id,
 // After ERR_EXISTS: moves the files of the other topic into <topic>-<partition>.<id>-stray, a name
 // that Kafka knows. If that is cut short, plog_open() returns ERR_EXISTS again. [disk]
 must_check enum err plog_set_aside(struct plog_dir *d, const struct plog_id *id);
+// Gives the folder of a closed log such a name, because the log does not belong here. [disk]
+must_check enum err plog_make_stray(struct plog_dir *d, struct slice topic, int32_t partition);
 // New settings hold from the next call on. [memory]
 void plog_configure(struct plog *log, const struct plog_conf *conf);
 // clean: everything is synced and the next start trusts it. Frees *log in any case. [disk]
