@@ -211,7 +211,8 @@ static void answer_dial(struct crowd_server *s, struct crowd_server *other, stru
     uint32_t listener;
     d->open = false;
     if (!fake_net_listener(&other->rig->f->net, d->port, &listener)) {
-        deliver(s, (struct env_event){.type = ENV_DIAL_FAILED, .dialed = {d->dial, ERR_REFUSED}});
+        deliver(
+            s, (struct env_event){.type = ENV_DIAL_FAILED, .dialed = {d->dial, ERR_REFUSED, NULL}});
         return;
     }
     uint32_t conn = fake_net_conn(&s->rig->f->net);

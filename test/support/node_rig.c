@@ -196,7 +196,7 @@ uint32_t nrig_dialed(struct nrig *r, uint16_t port)
 void nrig_refuse(struct nrig *r, uint16_t port)
 {
     uint64_t dial = answered(r, port);
-    step(r, (struct env_event){.type = ENV_DIAL_FAILED, .dialed = {dial, ERR_REFUSED}});
+    step(r, (struct env_event){.type = ENV_DIAL_FAILED, .dialed = {dial, ERR_REFUSED, NULL}});
     nrig_go(r);
 }
 
