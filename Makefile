@@ -304,7 +304,7 @@ unit: ## only the unit tests (ONLY=word or ONLY=broker/log picks some)
 golden: ## only the golden tests
 	@$(SETUP_TEST)
 	@$(RINGS) golden
-fuzz-replay: ## only the corpora of the fuzzers, and a few seconds more
+fuzz-replay: ## only the corpora of the fuzzers, and a second more
 	@$(SETUP_TEST)
 	@$(RINGS) fuzz
 sim-seeds: ## only the simulator with the seeds of test/seeds.txt

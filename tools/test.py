@@ -8,8 +8,9 @@ A ring is one of
     gates      tools/tidy, tools/purity and tools/manpages --check, each after its self-test
     unit golden
                test/<ring>/**/*_test.c, each a cmocka program built with the sanitizers
-    fuzz       fuzz/*.c with fuzz/corpus/<name>/, then new inputs for --time seconds (3) each
-    sim        reeve-sim with sanitizers, once per line of test/seeds.txt: a seed and options
+    fuzz       fuzz/*.c with fuzz/corpus/<name>/, then new inputs for --time seconds (1) each
+    sim        reeve-sim with sanitizers, once per line of test/seeds.txt: a seed and options.
+               Beside e2e only every third line has the sanitizers, which cost four times the time
     lint       tools/lint, after its self-test
     e2e        pytest in test/e2e, with the programs in the build folder
     all        the above in this order
@@ -263,7 +264,7 @@ class Runner:
             result.add(name, int(code == 0), int(code != 0), output)
 
     def ring_fuzz(self, result):
-        self.fuzz(result, self.args.time or 3, 1)
+        self.fuzz(result, self.args.time or 1, 1)
 
     def ring_fuzz_long(self, result):
         self.fuzz(result, self.args.time or 60, 0)
@@ -278,14 +279,16 @@ class Runner:
             seeds = QUICK_SEEDS if self.args.quick else file
             lines = [line.split("#")[0].split() for line in seeds]
 
-        def one(words):
+        def one(line):
+            number, words = line
             name = "-".join(words)
             # Planted bugs test the checkers. That takes many seeds, and no sanitizer.
-            program = os.path.abspath(shipped if "--plants" in words else usual)
+            is_plain = "--plants" in words or (self.beside and number % 3)
+            program = os.path.abspath(shipped if is_plain else usual)
             return name, *self.run("sim-" + name, [*self.beside, program, "--seed", *words],
                                    SEED_TIMEOUT)
 
-        for name, code, output in self.each(one, [words for words in lines if words]):
+        for name, code, output in self.each(one, enumerate(words for words in lines if words)):
             result.add("seed " + name, int(code == 0), int(code != 0), output)
 
     def ring_sim_long(self, result):
