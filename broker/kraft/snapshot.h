@@ -8,8 +8,11 @@
 
 // Takes a snapshot in pieces of any size.
 struct kraft_loader {
-    struct kraft_image *image;
-    struct buf rest; // the beginning of a batch
+    enum err (*take)(void *ctx, const struct kraft_record *r, struct buf *why); // gets each record
+    void *ctx;
+    struct kraft_image *image; // NULL: the owner has set `take`, and zeroed the rest
+    struct buf rest;           // the beginning of a batch
+    int64_t records_n;
     bool has_begun, has_ended;
 };
 
@@ -26,7 +29,7 @@ must_check enum err kraft_snapshot_decode(struct kraft_image *m, struct kraft_po
 // Appends the snapshot of an image, in the record versions of m->level, with the epoch of m->end
 // and with m->timestamp_ms. Equal images give equal bytes. As in Kafka, a level that is too low for
 // directories, ELR or controllers leaves them out. ERR_UNSUPPORTED: it is too low for the image's
-// SCRAM credentials, tokens or ACLs. Without a level all is written, but Kafka cannot start on it.
+// SCRAM credentials or tokens. Without a level all is written, but Kafka cannot start on it.
 must_check enum err kraft_snapshot_encode(struct buf *b, const struct kraft_image *m,
                                           struct buf *why);
 
