@@ -284,6 +284,7 @@ void kraft_image_replace(struct kraft_image *m, struct kraft_image *newer)
             struct kraft_entry *e = (struct kraft_entry *)x, *next = find_successor(m, e);
             if (next) {
                 next->created = e->created;
+                next->is_published = e->is_published;
                 free_entry(e);
             } else {
                 retire(m, e, m->applied);

@@ -40,9 +40,10 @@ struct kraft_entry {
     enum kraft_kind kind;
     // The offsets of its first and its latest record. All of a snapshot has that one's last offset.
     int64_t created, written;
-    bool is_changed; // it is in the image's `changes`
-    bool is_removed; // it is only there
-    void *mem;       // what its record points to
+    bool is_changed;   // it is in the image's `changes`
+    bool is_removed;   // it is only there
+    bool is_published; // for publish.c
+    void *mem;         // what its record points to
 };
 
 struct kraft_feature {
@@ -77,6 +78,7 @@ struct kraft_topic {
     int32_t partitions_n;
     size_t partitions_cap;
     struct kname by_id;
+    int32_t settings_version; // for publish.c
 };
 
 enum kraft_resource_type {
