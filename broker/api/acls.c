@@ -190,7 +190,7 @@ struct creations {
     struct create_acls_response *response;
 };
 
-static const char *check(const struct create_acls_request_creation *q)
+static const char *check(const struct khandlers *h, const struct create_acls_request_creation *q)
 {
     bool typed = q->principal.n && memchr(q->principal.p, ':', q->principal.n);
     bool cluster = q->resource_type == KACL_CLUSTER;
@@ -211,7 +211,9 @@ static const char *check(const struct create_acls_request_creation *q)
     if (q->resource_pattern_type != KACL_LITERAL && q->resource_pattern_type != KACL_PREFIXED) {
         return "the pattern must be literal or prefixed";
     }
-    if (q->operation < KACL_ALL || q->operation >= KACL_OPERATIONS) {
+    // Brokers with AclAuthorizer cannot read a stored TwoPhaseCommit.
+    int end = kauthorizer_is_standard(h->auth) ? KACL_OPERATIONS : KACL_TWO_PHASE_COMMIT;
+    if (q->operation < KACL_ALL || q->operation >= end) {
         return "unknown operation";
     }
     if (q->permission_type != KACL_DENY && q->permission_type != KACL_ALLOW) {
@@ -264,7 +266,7 @@ void kserve_create_acls(struct khandlers *h, struct krequest *r)
         const struct create_acls_request_creation *x = &q->creations[i];
         const char *why = q->creations_n > KLIMIT_CHANGES
                               ? "too many ACLs in one request (" KLIMIT_NAME(CHANGES) ")"
-                              : check(x);
+                              : check(h, x);
         struct create_acls_response_result *to = &c->response->results[i];
         to->error_code = error_of(h, why, &to->error_message);
         if (!to->error_code) {

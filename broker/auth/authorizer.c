@@ -62,6 +62,11 @@ bool kauthorizer_is_on(const struct kauth *auth)
     return *auth->set->authorizer;
 }
 
+bool kauthorizer_is_standard(const struct kauth *auth)
+{
+    return slice_has_prefix(slice_str(auth->set->authorizer), SLICE_LIT("org.apache."));
+}
+
 bool kauthorizer_is_super(const struct kauth *auth, const char *user)
 {
     for (struct slice rest = slice_str(auth->set->super_users); rest.n;) {
@@ -86,8 +91,8 @@ static const struct kacl_case *verdict_of(struct kauthorizer *a, uint64_t conn,
     struct kverdict *v = &a->verdicts[place % KAUTHORIZER_VERDICTS];
     if (v->resource != e || v->conn != conn || v->changes != a->changes ||
         v->result.operation != c->operation) {
-        *v = (struct kverdict){
-            e, conn, a->changes, {.user = c->user, .host = c->host, .operation = c->operation}};
+        *v = (struct kverdict){e, conn, a->changes, *c};
+        v->result.allowed = v->result.denied = false;
         kacl_apply(&v->result, e->acls, e->acls_n);
     }
     return &v->result;
@@ -115,6 +120,29 @@ static void apply_acls(struct kauth *auth, struct kprincipal who, const struct k
     }
 }
 
+static void apply_prefixes(struct kauth *auth, struct kprincipal who, enum kacl_resource type,
+                           struct slice name, struct kacl_case *c)
+{
+    const struct kauthorizer *a = &auth->authorizer;
+    uint64_t hash = auth->env->seed;
+    for (size_t n = 1; n <= name.n && n <= a->prefix_max && !c->denied; n++) {
+        hash = extend_hash(hash, name.p[n - 1]);
+        if (*filter_at(a, hash)) {
+            struct kacl_target prefix = {(int8_t)type, KACL_PREFIXED, slice_head(name, n)};
+            apply_acls(auth, who, find(auth, prefix), c);
+        }
+    }
+}
+
+static struct kacl_case case_of(const struct kauth *auth, struct kprincipal who,
+                                enum kacl_operation operation)
+{
+    return (struct kacl_case){.user = slice_str(who.user),
+                              .host = slice_str(who.host),
+                              .operation = (int8_t)operation,
+                              .has_ranges = kauthorizer_is_standard(auth)};
+}
+
 bool kauthorize(struct kauth *auth, struct kprincipal who, enum kacl_resource type,
                 struct slice name, enum kacl_operation operation)
 {
@@ -122,8 +150,7 @@ bool kauthorize(struct kauth *auth, struct kprincipal who, enum kacl_resource ty
     if (kauthorizer_allows_all(auth, who)) {
         return true;
     }
-    struct kacl_case c = {
-        .user = slice_str(who.user), .host = slice_str(who.host), .operation = (int8_t)operation};
+    struct kacl_case c = case_of(auth, who, operation);
     if (auth->source.ctx) {
         must(type == KACL_CLUSTER);
         auth->source.apply_cluster_acls(auth->source.ctx, &c);
@@ -131,27 +158,36 @@ bool kauthorize(struct kauth *auth, struct kprincipal who, enum kacl_resource ty
     }
     apply_acls(auth, who, find(auth, (struct kacl_target){(int8_t)type, KACL_LITERAL, name}), &c);
     apply_acls(auth, who, a->wildcards[type], &c);
-    uint64_t hash = auth->env->seed;
-    for (size_t n = 1; n <= name.n && n <= a->prefix_max && !c.denied; n++) {
-        hash = extend_hash(hash, name.p[n - 1]);
-        if (*filter_at(a, hash)) {
-            struct kacl_target prefix = {(int8_t)type, KACL_PREFIXED, slice_head(name, n)};
-            apply_acls(auth, who, find(auth, prefix), &c);
-        }
-    }
+    apply_prefixes(auth, who, type, name, &c);
     return kacl_decide(&c, auth->set->everyone);
 }
 
+// Kafka: Authorizer.authorizeByResourceType(). With allow.everyone.if.no.acl.found, the result
+// depends on the ACLs of the name that it tries first.
 bool kauthorize_any_write(struct kauth *auth, struct kprincipal who)
 {
+    struct slice tried = slice_str(auth->meta->self.under_kafka ? "hardcode" : "*");
+    if (kauthorize(auth, who, KACL_TOPIC, tried, KACL_WRITE)) {
+        return true;
+    }
+    struct kacl_case of_all = case_of(auth, who, KACL_WRITE);
+    apply_acls(auth, who, auth->authorizer.wildcards[KACL_TOPIC], &of_all);
+    if (of_all.denied || of_all.allowed) {
+        return !of_all.denied;
+    }
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&auth->meta->entities.table, &i));) {
+        struct kacl_case c = of_all;
         struct kacl_target target;
-        if (((const struct kentity *)x)->acls_n && kacl_read_path(x->name, &target) &&
-            target.type == KACL_TOPIC &&
-            kauthorize(auth, who, KACL_TOPIC, target.name, KACL_WRITE)) {
+        if (kacl_read_path(x->name, &target) && target.type == KACL_TOPIC) {
+            apply_acls(auth, who, (const struct kentity *)x, &c);
+        }
+        if (c.allowed) {
+            apply_prefixes(auth, who, KACL_TOPIC, target.name, &c);
+        }
+        if (c.allowed && !c.denied) {
             return true;
         }
     }
-    return kauthorize(auth, who, KACL_TOPIC, SLICE_LIT("*"), KACL_WRITE);
+    return false;
 }

@@ -39,6 +39,7 @@ void kauthorizer_fini(struct kauthorizer *a);
 void kauthorizer_on_metadata(struct kauth *auth, const struct kmetadata_delta *d);
 
 bool kauthorizer_is_on(const struct kauth *auth);
+bool kauthorizer_is_standard(const struct kauth *auth); // the class is StandardAuthorizer
 bool kauthorizer_is_super(const struct kauth *auth, const char *user); // by super.users
 // Whether the principal is a super user, or authorization is off.
 bool kauthorizer_allows_all(const struct kauth *auth, struct kprincipal who);

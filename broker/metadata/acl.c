@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/metadata/acl.h"
 
+#include "base/ip.h"
+
 static const char *const resources[KACL_RESOURCES] = {
     [KACL_TOPIC] = "Topic",           [KACL_GROUP] = "Group",
     [KACL_CLUSTER] = "Cluster",       [KACL_TRANSACTIONAL_ID] = "TransactionalId",
@@ -21,6 +23,7 @@ static const char *const operations[KACL_OPERATIONS] = {
     [KACL_IDEMPOTENT_WRITE] = "IdempotentWrite",
     [KACL_CREATE_TOKENS] = "CreateTokens",
     [KACL_DESCRIBE_TOKENS] = "DescribeTokens",
+    [KACL_TWO_PHASE_COMMIT] = "TwoPhaseCommit",
 };
 
 const char *kacl_resource_name(int8_t type)
@@ -45,6 +48,14 @@ static bool implies(int8_t operation, int8_t wanted)
     return wanted == KACL_DESCRIBE_CONFIGS && operation == KACL_ALTER_CONFIGS;
 }
 
+// Kafka: CidrUtils.
+static bool is_in_range(struct slice range, struct slice host)
+{
+    struct ip_net net, ip;
+    return memchr(range.p, '/', range.n) && ip_parse_net(range, &net) && ip_parse(host, &ip) &&
+           ip_net_holds(&net, &ip);
+}
+
 static bool is_for(const struct kacl *a, const struct kacl_case *c)
 {
     static const struct slice type = SLICE_LIT("User:");
@@ -53,7 +64,8 @@ static bool is_for(const struct kacl *a, const struct kacl_case *c)
     }
     struct slice user = slice_skip(a->principal, type.n);
     return (slice_eq_str(user, "*") || slice_eq(user, c->user)) &&
-           (slice_eq_str(a->host, "*") || slice_eq(a->host, c->host));
+           (slice_eq_str(a->host, "*") || slice_eq(a->host, c->host) ||
+            (c->has_ranges && is_in_range(a->host, c->host)));
 }
 
 void kacl_apply(struct kacl_case *c, const struct kacl *rules, int32_t n)

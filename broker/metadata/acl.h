@@ -33,6 +33,7 @@ enum kacl_operation {
     KACL_IDEMPOTENT_WRITE,
     KACL_CREATE_TOKENS,
     KACL_DESCRIBE_TOKENS,
+    KACL_TWO_PHASE_COMMIT,
     KACL_OPERATIONS
 };
 enum { KACL_DENY = 2, KACL_ALLOW = 3 };
@@ -54,6 +55,7 @@ struct kacl {
 struct kacl_case {
     struct slice user, host; // "alice", "10.0.0.1"
     int8_t operation;
+    bool has_ranges; // the host of an ACL may be a range, such as 10.0.0.0/8
     bool any, allowed, denied;
 };
 

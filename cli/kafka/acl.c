@@ -15,8 +15,6 @@
 
 #define OP(name) (1U << KACL_##name)
 
-enum { KACL_TWO_PHASE_COMMIT = 15, OPERATIONS }; // only Apache Kafka has that one
-
 static const struct {
     const char *option;
     unsigned operations, of_producer, of_consumer;
@@ -80,9 +78,8 @@ static const char *pattern_name(int8_t pattern)
 
 static const char *operation_name(int8_t operation)
 {
-    return operation == KACL_TWO_PHASE_COMMIT                     ? "TwoPhaseCommit"
-           : operation >= KACL_ALL && operation < KACL_OPERATIONS ? kacl_operation_name(operation)
-                                                                  : "Unknown";
+    return operation >= KACL_ALL && operation < KACL_OPERATIONS ? kacl_operation_name(operation)
+                                                                : "Unknown";
 }
 
 static const char *permission_name(int8_t p)
@@ -105,7 +102,7 @@ static bool is_spelling_of(struct slice word, const char *name)
 static const char *names_of(struct kshell *k, unsigned operations)
 {
     const char *text = "All";
-    for (int8_t op = KACL_READ; op < (int8_t)OPERATIONS; op++) {
+    for (int8_t op = KACL_READ; op < (int8_t)KACL_OPERATIONS; op++) {
         text =
             operations & 1U << op ? arena_fmt(&k->mem, "%s, %s", text, operation_name(op)) : text;
     }
@@ -184,10 +181,10 @@ static int read_operations(struct acls *a)
         do {
             struct slice word = slice_trim(slice_of(text, strcspn(text, ",")));
             int8_t op = KACL_ALL;
-            while (op < OPERATIONS && !is_spelling_of(word, operation_name(op))) {
+            while (op < KACL_OPERATIONS && !is_spelling_of(word, operation_name(op))) {
                 op++;
             }
-            if (op == OPERATIONS) {
+            if (op == KACL_OPERATIONS) {
                 return kshell_usage(a->k, "there is no operation \"%.*s\"; there are %s",
                                     SLICE_ARG(word), names_of(a->k, ~0U));
             }
@@ -388,7 +385,7 @@ static bool matches(const struct acls *a, int8_t type, const struct kacl *acl)
     struct kshell *k = a->k;
     int8_t p = acl->permission;
     unsigned operation =
-        acl->operation >= 0 && acl->operation < OPERATIONS ? 1U << acl->operation : 0;
+        acl->operation >= 0 && acl->operation < KACL_OPERATIONS ? 1U << acl->operation : 0;
     if ((a->operations || has_role(k)) && !(operations_for(a, type) & operation)) {
         return false;
     }
@@ -535,7 +532,7 @@ static int plan_creation(struct acls *a)
                      "--resource-pattern-type prefixed",
                      kshell_text(a->k, t->name));
         }
-        for (int8_t op = KACL_ALL; op < (int8_t)OPERATIONS; op++) {
+        for (int8_t op = KACL_ALL; op < (int8_t)KACL_OPERATIONS; op++) {
             if (wanted & 1U << op) {
                 add_entries(a, *t, op);
             }

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "tree/ip.h"
+#include "base/ip.h"
 
 bool address_parse(struct slice text, struct net_addr *at)
 {

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "base/ip.h"
 #include "base/mem.h"
-#include "tree/ip.h"
 
 enum {
     SCAN_ENTRIES_MAX = 8,

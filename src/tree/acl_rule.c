@@ -3,9 +3,9 @@
 // The permission check, and which lists may be stored. acl.c has the table of lists.
 #include <stdlib.h>
 
+#include "base/ip.h"
 #include "limits.h"
 #include "tree/acl_index.h"
-#include "tree/ip.h"
 
 static bool ip_matches(struct slice entry, struct slice peer)
 {

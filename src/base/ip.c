@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tree/ip.h"
+#include "base/ip.h"
 
 enum { NUMBER_MAX = 100000 };
 
