@@ -106,6 +106,8 @@ enum {
     KLIMIT_QUORUM_REQUESTS = 32,
     // How long each of them waits. That outlasts an election, and a stop may have to wait so long.
     KLIMIT_QUORUM_WAIT_MS = 5000,
+    // How long a request waits for Kafka's controllers, even if it has a longer timeout.
+    KLIMIT_FORWARDED_MS = 60000,
 };
 
 enum {

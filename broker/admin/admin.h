@@ -19,6 +19,7 @@ struct kadmin {
     struct kpurgatory waits;  // for the metadata
     uint64_t checked_version; // of the metadata, when `waits` were last checked
     uint64_t placed;          // grows with each partition that this broker has placed
+    struct kforward_slot forwarded[KFORWARD_SLOTS];
     struct kauto_create auto_create;
     struct kinternal_check internal[KINTERNAL_TOPICS];
     struct {

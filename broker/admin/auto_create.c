@@ -6,16 +6,21 @@
 #include "broker/metadata/leaders.h"
 
 enum {
-    WAIT_MS = 1000,   // for the response; a new topic takes some milliseconds
-    DELETED_MS = 5000 // after a deletion, for clients that check its result
+    FORWARD_MS = 10000, // for Kafka's controllers
+    CREATE_VERSION = 5, // of CreateTopics, which all of them have
+    WAIT_MS = 1000,     // for the response; a new topic takes some milliseconds
+    DELETED_MS = 5000   // after a deletion, for clients that check its result
 };
 
 struct creation {
     struct kname name; // first
     struct kadmin *admin;
-    struct kchange change; // not open: the cluster has the topic; its logs are being opened
+    struct kchange change;
+    struct kforward forward; // in place of `change`, under Kafka's controllers
+    struct arena mem;        // of `forward`
+    bool is_created;         // the cluster has the topic; its logs are being opened
     struct slice topic;
-    int32_t partitions, replicas_here;
+    int32_t replicas_here;
     uint8_t text[]; // of `name`, and then of `topic`
 };
 
@@ -23,6 +28,7 @@ static void forget(struct kauto_create *a, struct creation *c)
 {
     a->replicas_here -= c->replicas_here;
     knames_del(&a->creations, &c->name);
+    arena_fini(&c->mem);
     mem_free(c);
 }
 
@@ -30,6 +36,7 @@ void kauto_create_fini(struct kauto_create *a)
 {
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&a->creations, &i));) {
+        arena_fini(&((struct creation *)x)->mem);
         mem_free(x);
     }
     knames_fini(&a->creations);
@@ -52,6 +59,13 @@ static struct ktopic_shape shape_of(const struct kadmin *admin, struct slice nam
     return s;
 }
 
+// How many replicas of a new topic a broker gets on average.
+static int64_t share_of(const struct kadmin *admin, struct ktopic_shape s)
+{
+    int64_t brokers = kplacement_replicas(admin, INT32_MAX);
+    return (s.partitions * s.replicas + brokers - 1) / brokers;
+}
+
 // Logs the reason if the topic cannot be created at present. The client retries.
 static bool is_possible(const struct kadmin *admin, struct slice name, struct ktopic_shape s)
 {
@@ -62,7 +76,7 @@ static bool is_possible(const struct kadmin *admin, struct slice name, struct kt
                  SLICE_ARG(name), (long long)s.replicas);
         return false;
     }
-    int64_t share = (s.partitions * s.replicas + brokers - 1) / brokers;
+    int64_t share = share_of(admin, s);
     int64_t most = ktopic_name_is_internal(name)
                        ? kopen_files_logs_max(files)
                        : kopen_files_partitions_max(files, admin->loop->files.connections);
@@ -86,22 +100,78 @@ int16_t kauto_create_error(const struct kadmin *admin, struct slice name)
     return collides(admin, name) ? KERR_INVALID_TOPIC : KERR_LEADER_NOT_AVAILABLE;
 }
 
-static void on_result(void *owner, const struct kcluster_update *n)
+static void end_creation(struct creation *c, int16_t error, struct slice text)
 {
-    struct creation *c = owner;
     struct kadmin *admin = c->admin;
     kadmin_recheck(admin);
-    if (n->error && n->error != KERR_TOPIC_ALREADY_EXISTS) {
+    c->is_created = !error;
+    if (error && error != KERR_TOPIC_ALREADY_EXISTS && !kloop_is_stopping(admin->loop)) {
         log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: %.*s",
-                 SLICE_ARG(c->topic), SLICE_ARG(n->text));
+                 SLICE_ARG(c->topic), SLICE_ARG(text.n ? text : slice_str(kerr_name(error))));
     }
-    if (n->error) {
+    if (error) {
         forget(&admin->auto_create, c);
     }
 }
 
-bool kauto_create_topic_with(struct kadmin *admin, struct slice name,
-                             const struct kcluster_setting *settings, int32_t settings_n)
+static void on_result(void *owner, const struct kcluster_update *n)
+{
+    end_creation(owner, n->error, n->text);
+}
+
+static void on_forwarded(void *owner)
+{
+    struct creation *c = owner;
+    const struct create_topics_response *a = c->forward.response;
+    if (!a) {
+        end_creation(c, c->forward.error, slice_str(c->forward.why));
+    } else if (a->topics_n != 1) {
+        end_creation(c, KERR_UNKNOWN_SERVER_ERROR, SLICE_NULL);
+    } else {
+        end_creation(c, a->topics->error_code, a->topics->error_message);
+    }
+}
+
+// The controller's own default counts for a key that this broker's file lacks (KIP-1211).
+static int64_t if_given(const struct kadmin *admin, struct slice name, const char *key, int64_t n)
+{
+    return ktopic_name_is_internal(name) || ksettings_is_given(admin->set, key) ? n : -1;
+}
+
+// Kafka: DefaultAutoTopicCreationManager.
+static void forward(struct creation *c, const struct kcluster_topic *t, struct ktopic_shape s,
+                    struct ksender by)
+{
+    struct arena *mem = &c->mem;
+    struct create_topics_request *q = kmsg_make(mem, &kmsg_create_topics_request, 1);
+    struct create_topics_request_topic *to = kmsg_make(mem, &kmsg_create_topics_request_topic, 1);
+    to->name = c->topic;
+    to->num_partitions = (int32_t)if_given(c->admin, c->topic, "num.partitions", s.partitions);
+    to->replication_factor =
+        (int16_t)if_given(c->admin, c->topic, "default.replication.factor", s.replicas);
+    to->configs = kmsg_make(mem, &kmsg_create_topics_request_config, t->settings_n);
+    for (int32_t i = 0; i < t->settings_n; i++) {
+        to->configs[to->configs_n++] = (struct create_topics_request_config){
+            arena_copy(mem, t->settings[i].key), arena_copy(mem, t->settings[i].value)};
+    }
+    *q = (struct create_topics_request){.topics = to, .topics_n = 1, .timeout_ms = FORWARD_MS};
+    by.user = by.user.p ? arena_copy(mem, by.user) : SLICE_NULL;
+    by.client_id = by.client_id.p ? arena_copy(mem, by.client_id) : SLICE_NULL;
+    c->forward = (struct kforward){.key = KAPI_create_topics,
+                                   .version = CREATE_VERSION,
+                                   .request = q,
+                                   .sender = by,
+                                   .timeout_ms = FORWARD_MS,
+                                   .mem = mem,
+                                   .done = on_forwarded,
+                                   .owner = c};
+    if (!kforward_begin(c->admin, &c->forward)) {
+        on_forwarded(c);
+    }
+}
+
+static bool create(struct kadmin *admin, struct slice name, const struct kcluster_setting *settings,
+                   int32_t settings_n, struct ksender by)
 {
     struct kauto_create *a = &admin->auto_create;
     struct ktopic_shape s = shape_of(admin, name);
@@ -119,22 +189,37 @@ bool kauto_create_topic_with(struct kadmin *admin, struct slice name,
     }
     struct creation *c = mem_zalloc(sizeof(*c) + 2 * name.n);
     c->admin = admin;
-    kchange_await(admin, &c->change, change, on_result, c);
-    c->partitions = (int32_t)s.partitions;
-    c->replicas_here = kbrokers_count_own(
-        admin->meta, kplacement_assign(admin, change, c->partitions, (int32_t)s.replicas),
-        c->partitions);
     c->name.name = ktopic_name_fold(name, c->text);
     c->topic = slice_of(memcpy(c->text + name.n, name.p, name.n), name.n);
-    a->replicas_here += c->replicas_here;
     knames_put(&a->creations, &c->name);
+    if (admin->meta->self.under_kafka) {
+        a->replicas_here += c->replicas_here = (int32_t)share_of(admin, s);
+        forward(c, &change->topic, s, by);
+        kcluster_change_free(&change);
+        return true;
+    }
+    int32_t n = (int32_t)s.partitions;
+    a->replicas_here += c->replicas_here = kbrokers_count_own(
+        admin->meta, kplacement_assign(admin, change, n, (int32_t)s.replicas), n);
+    kchange_await(admin, &c->change, change, on_result, c);
     kchange_send(admin, change);
     return true;
 }
 
 bool kauto_create_topic(struct kadmin *admin, struct slice name)
 {
-    return kauto_create_topic_with(admin, name, NULL, 0);
+    return create(admin, name, NULL, 0, (struct ksender){0});
+}
+
+bool kauto_create_topic_for(struct kadmin *admin, struct slice name, struct ksender client)
+{
+    return create(admin, name, NULL, 0, client);
+}
+
+bool kauto_create_topic_with(struct kadmin *admin, struct slice name,
+                             const struct kcluster_setting *settings, int32_t settings_n)
+{
+    return create(admin, name, settings, settings_n, (struct ksender){0});
 }
 
 // ---- requests that wait
@@ -170,7 +255,7 @@ static void end_wait(void *owner)
     for (int32_t i = 0; i < w->request->topics_n; i++) {
         struct creation *c = find(a, w->request->topics[i].name);
         a->is_slow |= c != NULL;
-        if (c && !c->change.is_open) { // it was created, and somebody has deleted it at once
+        if (c && c->is_created) { // it was created, and somebody has deleted it at once
             forget(a, c);
         }
     }
@@ -200,7 +285,7 @@ void kauto_create_check(struct kadmin *admin)
             a->replicas_here -= c->replicas_here;
             c->replicas_here = 0;
         }
-        if (!c->change.is_open && kleaders_are_ready(admin->meta, t, c->partitions)) {
+        if (c->is_created && t && kleaders_are_ready(admin->meta, t, t->image->partitions_n)) {
             a->is_slow = false;
             forget(a, c);
             i--; // a later entry may have moved into its slot

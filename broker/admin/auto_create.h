@@ -9,6 +9,7 @@
 // deletion: that client is probably checking that the topic no longer exists.
 #pragma once
 
+#include "broker/admin/forward.h"
 #include "broker/admin/internal_topics.h"
 #include "broker/base/purgatory.h"
 #include "broker/wire/api.h"
@@ -24,6 +25,8 @@ void kauto_create_fini(struct kauto_create *a);
 // Creates a topic with a valid name and the default settings. False: its creation is already in
 // progress, the name collides with another, or there are too few brokers or open files.
 bool kauto_create_topic(struct kadmin *admin, struct slice name);
+// The same for a client. Kafka's controllers then apply her ACLs and quotas, not the broker's.
+bool kauto_create_topic_for(struct kadmin *admin, struct slice name, struct ksender client);
 // The same with settings, whose texts must be constants.
 bool kauto_create_topic_with(struct kadmin *admin, struct slice name,
                              const struct kcluster_setting *settings, int32_t settings_n);

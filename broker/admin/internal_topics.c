@@ -30,13 +30,19 @@ static struct ktopic_shape wanted_shape(const struct ksettings *set, int which)
     return shapes[which];
 }
 
+// Whether the number of replicas follows the number of brokers.
+static bool adapts(const struct kadmin *admin, int which)
+{
+    return !ksettings_is_given(admin->set, topics[which].key) && !admin->meta->self.under_kafka;
+}
+
 // ---- creation
 
 struct ktopic_shape kinternal_topic_shape(const struct kadmin *admin, struct slice name)
 {
     int which = index_of(name);
     struct ktopic_shape shape = wanted_shape(admin->set, which);
-    if (!ksettings_is_given(admin->set, topics[which].key)) { // but not fewer than other topics get
+    if (adapts(admin, which)) { // but not fewer than other topics get
         int64_t running = kplacement_replicas(admin, INT32_MAX);
         int64_t most =
             running > admin->set->replication_factor ? running : admin->set->replication_factor;
@@ -154,7 +160,7 @@ static void check_replicas(struct kadmin *admin, int which, const struct kcluste
     if (fewest == wanted || fewest >= brokers) {
         return;
     }
-    bool adds = !ksettings_is_given(admin->set, topics[which].key) && are_all_ours(admin);
+    bool adds = adapts(admin, which) && are_all_ours(admin);
     if (adds && brokers >= wanted) {
         log_info(&admin->env->log, "%s has a replication factor of %d; raising it to %d",
                  topics[which].name, fewest, wanted);

@@ -2,8 +2,12 @@
 //
 // AlterConfigs and IncrementalAlterConfigs, for topics, groups and brokers. The first replaces all
 // settings, and the second changes some. One invalid setting refuses all changes of its resource.
+//
+// Kafka's controllers check all settings but those of brokers. So under them this broker checks
+// only these, sets its loggers, and forwards what remains. Kafka: ConfigAdminManager.
 #include "base/mem.h"
 #include "broker/admin/change.h"
+#include "broker/api/forwarded.h"
 #include "broker/api/loggers.h"
 #include "broker/auth/certificates.h"
 #include "broker/metadata/group_config.h"
@@ -15,7 +19,8 @@ struct changes {
     int8_t type;
     struct kconfig_change *v;
     int32_t n;
-    bool keep;                    // settings that the request does not name keep their values
+    bool keep; // settings that the request does not name keep their values
+    bool is_forwarded;
     struct krenewal certificates; // of a broker
 };
 
@@ -250,8 +255,9 @@ static void change_group(struct khandlers *h, struct kpending *op, struct kpendi
 // ---- the requests
 
 static void change_resource(struct khandlers *h, struct kpending *op, struct kpending_item *i,
-                            const struct changes *c, bool validate_only)
+                            struct changes *c, bool validate_only)
 {
+    bool forwards = h->meta->self.under_kafka;
     if (i->is_duplicate) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "the request names it twice");
     } else if (c->n > KLIMIT_CHANGES) {
@@ -259,6 +265,9 @@ static void change_resource(struct khandlers *h, struct kpending *op, struct kpe
                         KLIMIT_CHANGES);
     } else if (names_twice(h, c)) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "the request names a key twice");
+    } else if (forwards && (c->type == KCONFIG_OF_TOPIC || c->type == KCONFIG_OF_GROUP ||
+                            c->type == KCONFIG_OF_CLIENT_METRICS)) {
+        c->is_forwarded = i->done = true;
     } else if (c->type == KCONFIG_OF_TOPIC) {
         change_topic(h, op, i, c, validate_only);
     } else if (c->type == KCONFIG_OF_GROUP) {
@@ -273,7 +282,8 @@ static void change_resource(struct khandlers *h, struct kpending *op, struct kpe
     } else if (c->certificates.refusal) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "%s", c->certificates.refusal);
     } else {
-        change_broker(h, op, i, c, validate_only);
+        change_broker(h, op, i, c, validate_only || forwards);
+        c->is_forwarded = forwards && !i->error;
     }
 }
 
@@ -282,15 +292,50 @@ static void change_resource(struct khandlers *h, struct kpending *op, struct kpe
 _Static_assert(SAME_SIZE(alter_configs_response) && SAME_SIZE(alter_configs_response_result),
                "the responses differ");
 
+// Adds the results of the resources that were not forwarded.
+static void add_results(void *owner, void *response)
+{
+    const struct kpending *op = owner;
+    const struct changes *all = op->context;
+    struct alter_configs_response *to = response;
+    const struct alter_configs_response_result *present = to->responses;
+    to->responses = krequest_make(op->owner, &kmsg_alter_configs_response_result,
+                                  to->responses_n + op->items_n);
+    for (int32_t i = 0; i < to->responses_n; i++) {
+        to->responses[i] = present[i];
+    }
+    for (int32_t i = 0; i < op->items_n; i++) {
+        if (!all[i].is_forwarded) {
+            to->responses[to->responses_n++] = (struct alter_configs_response_result){
+                op->items[i].error, op->items[i].text, all[i].type, all[i].name};
+        }
+    }
+}
+
+// Leaves only the resources to forward in the request. False: there is none.
+static bool keep_forwarded(struct krequest *r, const struct changes *all)
+{
+    const struct kmsg_field *f = kmsg_field(r->api->request, "resources");
+    struct kmsg_array *list = kmsg_array(r->msg, f);
+    uint8_t *items = list->v;
+    size_t kept = 0, size = f->type->size;
+    for (size_t i = 0; i < (size_t)list->n; i++) {
+        if (all[i].is_forwarded) {
+            memmove(items + kept++ * size, items + i * size, size);
+        }
+    }
+    list->n = kept ? (int32_t)kept : list->n;
+    return kept > 0;
+}
+
 static void finish(struct kpending *op)
 {
-    const struct changes *all = op->context;
-    struct alter_configs_response to = {0};
-    KLIST_MAKE(op->owner, to.responses, alter_configs_response_result, op->items_n);
-    for (int32_t i = 0; i < op->items_n; i++) {
-        to.responses[i] = (struct alter_configs_response_result){
-            op->items[i].error, op->items[i].text, all[i].type, all[i].name};
+    if (keep_forwarded(op->owner, op->context)) {
+        krequest_forward(op->owner, add_results, op);
+        return;
     }
+    struct alter_configs_response to = {0};
+    add_results(op, &to);
     krequest_respond(op->owner, &to);
 }
 

@@ -18,27 +18,38 @@ static bool is_name(struct slice s)
 }
 
 // Kafka: ApiVersionsResponse.maybeFilterSupportedFeatureKeys. Clients that ask in version 3 fail
-// on a range that begins at level 0, and all ranges here do.
+// on a range that begins at level 0.
+static void put_feature(const struct krequest *r, struct api_versions_response *out,
+                        struct api_versions_response_supported_feature has, int16_t level)
+{
+    if (has.max_version && (has.min_version || r->head.version >= 4)) {
+        out->supported_features[out->supported_features_n++] = has;
+    }
+    if (level) {
+        out->finalized_features[out->finalized_features_n++] =
+            (struct api_versions_response_finalized_feature){has.name, level, level};
+    }
+}
+
 static void put_features(const struct khandlers *h, struct krequest *r,
                          struct api_versions_response *out)
 {
+    static const struct api_versions_response_supported_feature of_kraft[] = {
+        {SLICE_LIT("metadata.version"), KMETADATA_VERSION_MIN, KMETADATA_VERSION_MAX},
+        {SLICE_LIT("kraft.version"), 0, KKRAFT_VERSION_MAX}};
+    enum { ROOM = KFEATURES + sizeof(of_kraft) / sizeof(*of_kraft) };
     const struct kfeatures *in_force = &h->meta->features;
-    out->supported_features =
-        krequest_make(r, &kmsg_api_versions_response_supported_feature, KFEATURES);
-    out->finalized_features =
-        krequest_make(r, &kmsg_api_versions_response_finalized_feature, KFEATURES);
+    out->supported_features = krequest_make(r, &kmsg_api_versions_response_supported_feature, ROOM);
+    out->finalized_features = krequest_make(r, &kmsg_api_versions_response_finalized_feature, ROOM);
     out->finalized_features_epoch = in_force->epoch ? in_force->epoch : -1;
     for (enum kfeature i = 0; i < KFEATURES; i++) {
-        struct slice name = slice_str(kfeature_name(i));
-        int16_t most = kfeatures_supported.levels[i], level = in_force->levels[i];
-        if (most && r->head.version >= 4) {
-            out->supported_features[out->supported_features_n++] =
-                (struct api_versions_response_supported_feature){name, 0, most};
-        }
-        if (level) {
-            out->finalized_features[out->finalized_features_n++] =
-                (struct api_versions_response_finalized_feature){name, level, level};
-        }
+        struct api_versions_response_supported_feature has = {slice_str(kfeature_name(i)), 0,
+                                                              kfeatures_supported.levels[i]};
+        put_feature(r, out, has, in_force->levels[i]);
+    }
+    if (h->meta->self.under_kafka) {
+        put_feature(r, out, of_kraft[0], in_force->metadata_version);
+        put_feature(r, out, of_kraft[1], in_force->kraft_version);
     }
 }
 
@@ -81,6 +92,22 @@ static bool is_listed(const struct krequest *r, int16_t key)
                                 : key != KAPI_peer_heartbeat;
 }
 
+// Leaves only the versions that Kafka's controllers have too. False: there is none.
+static bool narrow(const struct khandlers *h, const struct kroute *route,
+                   struct api_versions_response_api_key *k)
+{
+    bool is_forwarded = route->kind == KROUTE_FORWARD || route->kind == KROUTE_CHECK_AND_FORWARD;
+    if (!is_forwarded || !h->meta->self.under_kafka) {
+        return true;
+    }
+    const struct kcluster_api *has = kmetadata_controller_api(h->meta, route->key);
+    if (has) {
+        k->min_version = has->first > k->min_version ? has->first : k->min_version;
+        k->max_version = has->last < k->max_version ? has->last : k->max_version;
+    }
+    return has && k->min_version <= k->max_version;
+}
+
 void kserve_api_versions(struct khandlers *h, struct krequest *r)
 {
     struct api_versions_response *out = krequest_make(r, &kmsg_api_versions_response, 1);
@@ -100,11 +127,10 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
     bool have_topic_ids = khandlers_have_topic_ids(h);
     for (size_t i = 0; i < h->net->routes_n; i++) {
         const struct kroute *route = &h->net->routes[i];
-        if (is_listed(r, route->key)) {
-            out->api_keys[out->api_keys_n++] = (struct api_versions_response_api_key){
-                .api_key = route->key,
-                .min_version = route->first,
-                .max_version = last_version(route, have_topic_ids)};
+        struct api_versions_response_api_key k = {route->key, route->first,
+                                                  last_version(route, have_topic_ids)};
+        if (is_listed(r, route->key) && narrow(h, route, &k)) {
+            out->api_keys[out->api_keys_n++] = k;
         }
     }
     put_features(h, r, out);

@@ -46,15 +46,19 @@ static void respond_brokers(struct krequest *r, const struct quorum_answer *regi
         kquery_respond_error(r, registered);
         return;
     }
-    int32_t n = h->meta->brokers->brokers_n;
+    const struct describe_cluster_request *q = r->msg;
+    const struct kcluster_update *all = h->meta->brokers;
+    int32_t n = all->brokers_n + (q->include_fenced_brokers ? all->fenced_n : 0);
     struct describe_cluster_response *out = make_response(r, n + registered->endpoints_n);
-    out->controller_id = h->meta->controller;
+    out->controller_id = kbrokers_named_controller(h->meta);
     for (int32_t i = 0; i < n; i++) {
-        const struct kcluster_broker *of = &h->meta->brokers->brokers[i];
+        bool is_fenced = i >= all->brokers_n;
+        const struct kcluster_broker *of =
+            is_fenced ? &all->fenced[i - all->brokers_n] : &all->brokers[i];
         const struct kcluster_endpoint *e = krequest_endpoint(r, of);
         if (e) {
             out->brokers[out->brokers_n++] = (struct describe_cluster_response_broker){
-                .broker_id = of->id, .host = e->host, .port = e->port, .rack = of->rack};
+                of->id, e->host, e->port, of->rack, is_fenced};
         }
     }
     for (int32_t i = 0; i < registered->endpoints_n; i++) {

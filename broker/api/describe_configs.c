@@ -160,6 +160,38 @@ static void describe_group(const struct khandlers *h, struct krequest *r,
     }
 }
 
+// ---- subscriptions to the metrics of clients
+
+static void describe_subscription(const struct khandlers *h, struct krequest *r,
+                                  const struct describe_configs_request_resource *q,
+                                  struct describe_configs_response_result *to)
+{
+    static const struct ksetting rows[] = {{.key = "interval.ms", .type = KSETTING_INT},
+                                           {.key = "match", .type = KSETTING_LIST},
+                                           {.key = "metrics", .type = KSETTING_LIST}};
+    static const char *const defaults[] = {"300000", "", ""};
+    enum { KEYS = sizeof(rows) / sizeof(*rows) };
+    if (!q->resource_name.n) {
+        to->error_code = KERR_INVALID_REQUEST;
+        to->error_message = SLICE_LIT("the name of a subscription cannot be empty");
+        return;
+    }
+    struct slice name = kentity_encode(q->resource_name, &r->mem);
+    const char *path = arena_fmt(&r->mem, KCLIENT_METRICS_FOLDER "%.*s", SLICE_ARG(name));
+    const struct kentity *stored = kentities_get(&h->meta->entities, slice_str(path));
+    to->configs = krequest_make(r, &kmsg_describe_configs_response_config, KEYS);
+    for (size_t i = 0; i < KEYS; i++) {
+        struct slice own = kentity_value(stored, rows[i].key);
+        struct kconfig_entry e = {.name.name = slice_str(rows[i].key),
+                                  .row = &rows[i],
+                                  .value = own.p ? own : slice_str(defaults[i]),
+                                  .source = own.p ? KCONFIG_CLIENT_METRICS : KCONFIG_DEFAULT};
+        if (is_wanted(q, rows[i].key)) {
+            put_entry(r, &e, to);
+        }
+    }
+}
+
 // ---- brokers
 
 // The entries that the request names, each once, sorted by key.
@@ -221,6 +253,8 @@ void kserve_describe_configs(struct khandlers *h, struct krequest *r)
             describe_broker(h, r, from, to);
         } else if (from->resource_type == KCONFIG_OF_LOGGERS) {
             kloggers_describe(h, r, from, to);
+        } else if (from->resource_type == KCONFIG_OF_CLIENT_METRICS && h->meta->self.under_kafka) {
+            describe_subscription(h, r, from, to);
         } else {
             to->error_code = KERR_INVALID_REQUEST;
             to->error_message = slice_str("only topics, groups, brokers and loggers have settings");

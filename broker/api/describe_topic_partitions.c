@@ -31,13 +31,18 @@ static struct slice *list_names(struct krequest *r, int32_t *n)
 }
 
 // The last known ELR has the replicas that are eligible in the stored state, but have crashed.
+// Kafka's controllers keep that list themselves.
 static void put_eligible(struct krequest *r, const struct kcluster_partition *state,
                          struct describe_topic_partitions_response_partition *to)
 {
     const struct kmetadata *meta = r->handlers->meta;
     int32_t n = meta->features.levels[KFEATURE_ELR] ? state->elr_n : 0;
-    to->eligible_leader_replicas = arena_alloc(&r->mem, (2 * (size_t)n + 1) * sizeof(int32_t));
+    size_t room = 2 * (size_t)n + (size_t)state->last_elr_n + 1;
+    to->eligible_leader_replicas = arena_alloc(&r->mem, room * sizeof(int32_t));
     to->last_known_elr = to->eligible_leader_replicas + n;
+    for (int32_t i = 0; i < state->last_elr_n; i++) {
+        to->last_known_elr[to->last_known_elr_n++] = state->last_elr[i];
+    }
     for (int32_t i = 0; i < n; i++) {
         const struct kcluster_broker *b = kbrokers_find(meta, state->elr[i]);
         if (b && b->crashed && (b->born ? b->born : b->epoch) > state->elr_since) {

@@ -81,6 +81,7 @@ void kcoordinator_serve(struct kcoordinator *c, struct kcoordinator_call *call)
 bool khandlers_have_topic_ids(const struct khandlers *h)
 {
     const struct ktopics *all = &h->meta->topics;
-    return all->ids.n == all->table.n &&
-           ksetting_version(slice_str(h->set->protocol_version)) >= KPROTOCOL_TOPIC_IDS;
+    return h->meta->self.under_kafka ||
+           (all->ids.n == all->table.n &&
+            ksetting_version(slice_str(h->set->protocol_version)) >= KPROTOCOL_TOPIC_IDS);
 }

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // ListConfigResources: the names for which DescribeConfigs has settings. Version 0 lists only
-// subscriptions to the metrics of clients, of which there are none.
+// subscriptions to the metrics of clients, which only Kafka's controllers store.
 #include "broker/api/handlers.h"
 #include "broker/metadata/group_config.h"
 
 // Each type is one bit.
 enum {
-    OF_CLIENT_METRICS = 16,
-    ALL_TYPES = KCONFIG_OF_TOPIC | KCONFIG_OF_BROKER | KCONFIG_OF_LOGGERS | OF_CLIENT_METRICS |
-                KCONFIG_OF_GROUP
+    ALL_TYPES = KCONFIG_OF_TOPIC | KCONFIG_OF_BROKER | KCONFIG_OF_LOGGERS |
+                KCONFIG_OF_CLIENT_METRICS | KCONFIG_OF_GROUP
 };
 
 // Returns -1 if the request has an unknown type.
@@ -21,7 +20,7 @@ static int wanted_types(const struct krequest *r)
         int type = (uint8_t)q->resource_types[i];
         wanted |= type & ALL_TYPES && !(type & (type - 1)) ? type : -1;
     }
-    return r->head.version == 0 ? OF_CLIENT_METRICS : wanted ? wanted : ALL_TYPES;
+    return r->head.version == 0 ? KCONFIG_OF_CLIENT_METRICS : wanted ? wanted : ALL_TYPES;
 }
 
 static void add(struct list_config_resources_response *out, int8_t type, struct slice name)
@@ -30,16 +29,15 @@ static void add(struct list_config_resources_response *out, int8_t type, struct 
         (struct list_config_resources_response_config_resource){name, type};
 }
 
-static void add_groups(const struct kmetadata *meta, struct arena *mem,
-                       struct list_config_resources_response *out)
+static void add_entities(const struct kmetadata *meta, int8_t type, struct slice folder,
+                         struct arena *mem, struct list_config_resources_response *out)
 {
-    static const struct slice folder = SLICE_LIT(KGROUP_CONFIG_FOLDER);
     size_t at = 0;
     for (struct kname *x; (x = knames_next(&meta->entities.table, &at));) {
         if (slice_has_prefix(x->name, folder) && ((struct kentity *)x)->image->settings_n) {
             struct slice name = kentity_decode(slice_skip(x->name, folder.n), mem);
             if (name.p) {
-                add(out, KCONFIG_OF_GROUP, name);
+                add(out, type, name);
             }
         }
     }
@@ -49,11 +47,15 @@ static void add_all(struct krequest *r, int wanted, struct list_config_resources
 {
     const struct kmetadata *meta = r->handlers->meta;
     size_t at = 0, topics_n = wanted & KCONFIG_OF_TOPIC ? meta->topics.table.n : 0;
-    size_t most = topics_n + meta->entities.groups_n + 2 * (size_t)meta->brokers->brokers_n;
+    size_t most = topics_n + meta->entities.table.n + 2 * (size_t)meta->brokers->brokers_n;
     out->config_resources =
         krequest_make(r, &kmsg_list_config_resources_response_config_resource, (int32_t)most);
     if (wanted & KCONFIG_OF_GROUP) {
-        add_groups(meta, &r->mem, out);
+        add_entities(meta, KCONFIG_OF_GROUP, SLICE_LIT(KGROUP_CONFIG_FOLDER), &r->mem, out);
+    }
+    if (wanted & KCONFIG_OF_CLIENT_METRICS && meta->self.under_kafka) {
+        add_entities(meta, KCONFIG_OF_CLIENT_METRICS, SLICE_LIT(KCLIENT_METRICS_FOLDER), &r->mem,
+                     out);
     }
     for (int32_t i = 0; i < meta->brokers->brokers_n; i++) {
         struct slice id = slice_str(arena_fmt(&r->mem, "%d", meta->brokers->brokers[i].id));

@@ -4,6 +4,7 @@
 #include "broker/api/metadata.h"
 
 #include "broker/admin/auto_create.h"
+#include "broker/api/forwarded.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
 #include "broker/net/quota.h"
@@ -239,7 +240,7 @@ static void respond(void *owner)
     struct metadata_response *out = krequest_make(r, &kmsg_metadata_response, 1);
     put_brokers(h, r, out);
     out->cluster_id = slice_str(h->meta->self.cluster_id);
-    out->controller_id = h->meta->controller;
+    out->controller_id = kbrokers_named_controller(h->meta);
     out->cluster_authorized_operations =
         q->include_cluster_authorized_operations
             ? krequest_operations(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KOPERATIONS_OF_CLUSTER)
@@ -265,7 +266,7 @@ void kserve_metadata(struct khandlers *h, struct krequest *r)
         struct slice name = q->topics[i].name;
         if (!ktopics_get(&h->meta->topics, name) && ktopic_name_is_valid(name) &&
             may_create(h, r, all, name) && krequest_may(r, KACL_TOPIC, name, KACL_DESCRIBE) &&
-            kquotas_may_mutate(r) && kauto_create_topic(h->admin, name)) {
+            kquotas_may_mutate(r) && kauto_create_topic_for(h->admin, name, krequest_sender(r))) {
             kquotas_on_mutations(r, h->set->partitions);
             creating = true;
         }

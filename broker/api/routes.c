@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Turns the rows of routes.def into the table that broker/net uses.
-#include "broker/api/handlers.h"
+#include "broker/api/forwarded.h"
 
 // Each rule ends with a comma, so that a row can list several of them in one argument.
 #define RULE(kind, resource, operation, q, a) {KRULE_##kind, resource, operation, #q, #a},
@@ -13,6 +13,10 @@
 #define ALL(on, op, q, a)                     RULE(ALL, KACL_##on, KACL_##op, q, a)
 #define CONFIGS(op, q, a)                     RULE(CONFIGS, 0, KACL_##op, q, a)
 #define SPLIT(q, a)                           .split_request_list = #q, .split_response_list = #a
+#define NEEDS_ROLES                           .needs_roles = true
+#define FORWARD                               .kind = KROUTE_FORWARD
+#define CHECK_AND_FORWARD                     .kind = KROUTE_CHECK_AND_FORWARD
+#define OF_ZNODES                             .kind = KROUTE_OF_ZNODES
 
 #define RULES(...) ((const struct kaccess_rule[]){__VA_ARGS__{KRULE_END, 0, 0, "", ""}})
 
@@ -30,19 +34,24 @@ const struct kroute kroutes[] = {
 
 const size_t kroutes_n = sizeof(kroutes) / sizeof(*kroutes);
 
-static bool needs_roles(int16_t key)
+static enum kaccess leave_to_controller(struct krequest *r)
 {
-    return key == KAPI_describe_quorum || key == KAPI_add_raft_voter ||
-           key == KAPI_remove_raft_voter || key == KAPI_unregister_broker ||
-           key == KAPI_unregister_controller;
+    (void)r;
+    return KACCESS_GRANTED;
 }
 
-size_t kroutes_select(bool has_roles, struct kroute *to)
+size_t kroutes_select(bool has_roles, bool under_kafka, struct kroute *to)
 {
     size_t n = 0;
-    for (const struct kroute *r = kroutes; r < kroutes + kroutes_n; r++) {
-        if (has_roles || !needs_roles(r->key)) {
-            to[n++] = *r;
+    for (size_t i = 0; i < kroutes_n; i++) {
+        struct kroute r = kroutes[i];
+        if (under_kafka && r.kind == KROUTE_FORWARD) {
+            r.serve = kserve_forwarded;
+            r.precheck = leave_to_controller;
+            r.filter = NULL;
+        }
+        if (under_kafka ? r.kind != KROUTE_OF_ZNODES : has_roles || !r.needs_roles) {
+            to[n++] = r;
         }
     }
     return n;

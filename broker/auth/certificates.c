@@ -11,6 +11,7 @@ struct job {
     struct kcertificates *all;
     const struct ksettings *file;
     struct krenewal *check;       // NULL: the job puts `after` in force
+    bool stores_in_clear;         // as Kafka's brokers expect it in KRaft
     struct kconfig before, after; // the stored settings
     char nonce[DIGEST_NONCE];
     struct arena mem;
@@ -216,7 +217,7 @@ static void seal(struct job *j, struct kconfig_change *c)
 static void run(struct env_job *job)
 {
     struct job *j = (struct job *)job;
-    bool encrypts = j->check && *j->file->encoder_secret;
+    bool encrypts = j->check && *j->file->encoder_secret && !j->stores_in_clear;
     for (const struct ksettings *s = j->file; s; s = s->quorum) {
         for (size_t i = 0; i < s->listeners_n; i++) {
             struct port p = {&s->listeners[i], s->is_quorum ? j->all->quorum_env : job->env,
@@ -245,7 +246,8 @@ static struct job *job_new(struct kauth *auth, struct krenewal *r)
     *j = (struct job){.job = {.run = run, .owner = &auth->certificates},
                       .all = &auth->certificates,
                       .file = meta->config.file,
-                      .check = r};
+                      .check = r,
+                      .stores_in_clear = meta->self.under_kafka};
     struct kconfig stored = kbroker_config_stored(meta, slice_str(meta->config.own_path));
     j->before = j->after = kconfig_after(stored, NULL, 0, &j->mem);
     return j;
@@ -266,9 +268,10 @@ static bool has_private_metadata(const struct ksettings *s)
 }
 
 // Returns why a value cannot be set, or NULL.
-static const char *check_key(const struct ksettings *file, const struct kconfig_change *c,
+static const char *check_key(const struct kmetadata *meta, const struct kconfig_change *c,
                              bool is_for_all)
 {
+    const struct ksettings *file = meta->config.file;
     struct store_key k = store_key_of(c->key);
     if (k.key == KTLS_STORE_KEYS || c->operation == KCONFIG_DELETE) {
         return NULL;
@@ -285,7 +288,8 @@ static const char *check_key(const struct ksettings *file, const struct kconfig_
         return is_same ? NULL : "it can only be set for one broker (--entity-name)";
     }
     bool is_secret = k.is_hidden && k.key != KTLS_CHAIN && k.key != KTLS_ISSUERS && c->value.n;
-    if (!is_secret || *file->encoder_secret || has_private_metadata(file)) {
+    if (!is_secret || meta->self.under_kafka || *file->encoder_secret ||
+        has_private_metadata(file)) {
         return NULL;
     }
     return file->quorum && !*file->zookeeper_connect
@@ -306,7 +310,7 @@ bool kcertificates_check(struct kauth *auth, struct krenewal *r, struct slice pa
         // Tools write back all stored settings, also those of a listener that is gone.
         bool is_stored = c->operation == KCONFIG_SET && c->value.n &&
                          slice_eq(c->value, kconfig_own(stored, c->key));
-        const char *why = is_stored ? NULL : check_key(config->file, c, is_for_all);
+        const char *why = is_stored ? NULL : check_key(auth->meta, c, is_for_all);
         if (why) {
             r->refusal = arena_fmt(r->mem, "%.*s cannot be changed: %s", SLICE_ARG(c->key), why);
             return false;

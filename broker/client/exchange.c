@@ -6,6 +6,7 @@
 #include "broker/client/parts.h"
 #include "broker/metadata/brokers.h"
 #include "broker/peer/pool.h"
+#include "broker/wire/message.h"
 
 enum { DECODED_MAX = 256 * 1024 * 1024, VERSIONS_MAX = 1 << 20 }; // bytes of arrays
 
@@ -21,34 +22,18 @@ const char *kexchange_name(int16_t key, char name[64])
     return name;
 }
 
-static void put_request(const struct kclient *c, int16_t key, int16_t version, const void *msg,
-                        struct buf *b)
+static struct kapi_header header_of(const struct kclient *c, int16_t key, int16_t version)
 {
-    kapi_put_header(b, &(struct kapi_header){key, version, 0, slice_str(c->id)});
-    kmsg_encode(b, kapi_request_form(kapi_find(key), version), msg);
+    return (struct kapi_header){key, version, 0, slice_str(c->id)};
 }
 
 static void put_frame(const struct kclient *c, int16_t key, int16_t version, const void *msg,
                       struct buf *frame)
 {
+    const struct kapi_header head = header_of(c, key, version);
     buf_put_i32(frame, 0);
-    put_request(c, key, version, msg, frame);
+    kmessage_put_request(frame, &head, msg);
     be32_put(frame->p, (uint32_t)(frame->n - 4));
-}
-
-// Takes the tagged fields of the header and the message. NULL: they are malformed.
-static void *get_response(struct kin *in, int16_t key, int16_t version, size_t memory_max,
-                          struct arena *mem)
-{
-    struct kmsg_form form = kapi_response_form(kapi_find(key), version);
-    bool has_tags = form.flexible && key != KAPI_api_versions;
-    for (uint64_t n = has_tags ? kin_varuint(in, UINT32_MAX) : 0; n && !in->err; n--) {
-        kin_varuint(in, UINT32_MAX);
-        kin_take(in, kin_varuint(in, UINT32_MAX));
-    }
-    void *msg = kmsg_make(mem, form.type, 1);
-    kmsg_decode(in, form, memory_max, mem, msg);
-    return in->err ? NULL : msg;
 }
 
 // ---- versions
@@ -73,7 +58,8 @@ bool kversions_take(struct kversions *v, struct slice body)
 {
     struct arena mem = {0};
     struct kin in = kin_of(body);
-    struct api_versions_response *r = get_response(&in, KAPI_api_versions, 0, VERSIONS_MAX, &mem);
+    struct api_versions_response *r =
+        kmessage_get_response(&in, KAPI_api_versions, 0, VERSIONS_MAX, &mem);
     bool ok = r && !r->error_code && r->api_keys_n > 0;
     size_t cap = 0;
     for (int32_t i = 0; ok && i < r->api_keys_n; i++) {
@@ -117,22 +103,17 @@ static bool choose_version(struct kexchange *x, const struct kversions *v, const
 
 // ---- requests
 
-// Kafka: ForwardingManager and DefaultKafkaPrincipalBuilder.serialize().
 static void put_envelope(const struct kexchange *x, const void *msg, struct buf *frame)
 {
     const struct kcaller *as = x->waiter->caller;
-    struct buf request = {0}, principal = {0};
-    put_request(x->client, x->call->key, x->call->version, msg, &request);
-    kout_i16(&principal, 0);
-    kmsg_encode(&principal, (struct kmsg_form){&kmsg_default_principal_data, 0, true},
-                &(struct default_principal_data){.type = as->type, .name = as->name});
-    struct envelope_request q = {.request_data = buf_slice(&request),
-                                 .request_principal = buf_slice(&principal),
-                                 .client_host_address =
-                                     slice_of(as->address.ip, as->address.family == 6 ? 16 : 4)};
-    put_frame(x->client, KAPI_envelope, 0, &q, frame);
-    buf_fini(&request);
-    buf_fini(&principal);
+    const struct kapi_header outer = header_of(x->client, KAPI_envelope, 0),
+                             inner = header_of(x->client, x->call->key, x->call->version);
+    buf_put_i32(frame, 0);
+    kapi_put_header(frame, &outer);
+    kmessage_put_envelope(frame, &inner, msg,
+                          &(struct default_principal_data){.type = as->type, .name = as->name},
+                          slice_of(as->address.ip, as->address.family == 6 ? 16 : 4));
+    be32_put(frame->p, (uint32_t)(frame->n - 4));
 }
 
 // The brokers of Kafka 3 list Envelope, and close the connection when they get one.
@@ -173,7 +154,7 @@ void kexchange_decode(struct kexchange *x, struct slice body, const char *who)
     struct kin in = kin_of(arena_copy(c->mem, body));
     char name[64];
     const struct envelope_response *e =
-        x->waiter->caller ? get_response(&in, KAPI_envelope, 0, 0, c->mem) : NULL;
+        x->waiter->caller ? kmessage_get_response(&in, KAPI_envelope, 0, 0, c->mem) : NULL;
     if (e && e->error_code) {
         x->code = e->error_code;
         x->is_final = true;
@@ -188,7 +169,7 @@ void kexchange_decode(struct kexchange *x, struct slice body, const char *who)
         in = kin_of(e->response_data);
         kin_i32(&in);
     }
-    c->response = get_response(&in, c->key, c->version, DECODED_MAX, c->mem);
+    c->response = kmessage_get_response(&in, c->key, c->version, DECODED_MAX, c->mem);
     if (!c->response) {
         x->code = KERR_NETWORK_EXCEPTION;
         x->is_final = true;

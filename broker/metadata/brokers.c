@@ -25,6 +25,18 @@ bool kbrokers_have_kafka_controller(const struct kmetadata *meta)
     return c && !c->is_reeve && c->id != meta->self.id;
 }
 
+// Kafka's brokers name a random live one. If a client stays here, it reads what it has written.
+int32_t kbrokers_named_controller(const struct kmetadata *meta)
+{
+    if (!meta->self.under_kafka) {
+        return meta->controller;
+    }
+    if (kbrokers_find(meta, meta->self.id)) {
+        return meta->self.id;
+    }
+    return meta->brokers->brokers_n ? meta->brokers->brokers[0].id : -1;
+}
+
 const struct kcluster_endpoint *kbrokers_endpoint(const struct kmetadata *meta,
                                                   const struct kcluster_broker *of, size_t listener)
 {

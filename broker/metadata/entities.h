@@ -7,6 +7,8 @@
 #include "broker/base/names.h"
 #include "broker/base/update.h"
 
+#define KCLIENT_METRICS_FOLDER "client-metrics/" // Only Kafka's brokers use these subscriptions.
+
 struct kmetadata;
 struct kmetadata_delta;
 

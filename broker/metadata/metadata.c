@@ -15,6 +15,7 @@ void kmetadata_fini(struct kmetadata *meta)
     ktopics_fini(&meta->topics);
     kentities_fini(&meta->entities);
     kcluster_update_free(&meta->brokers);
+    kcluster_update_free(&meta->versions);
     kbroker_config_fini(meta);
 }
 
@@ -26,6 +27,9 @@ struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_u
         d.spent = meta->brokers;
         d.brokers = true;
         meta->brokers = n;
+    } else if (n->type == KCLUSTER_VERSIONS) {
+        d.spent = meta->versions;
+        meta->versions = n;
     } else if (n->type == KCLUSTER_CONTROLLER) {
         d.controller = true;
         meta->controller = (int32_t)n->number;
@@ -53,4 +57,14 @@ void kmetadata_delta_fini(struct kmetadata_delta *d)
     ktopic_free(&d->removed_topic);
     kentity_free(&d->removed_entity);
     kcluster_update_free(&d->spent);
+}
+
+const struct kcluster_api *kmetadata_controller_api(const struct kmetadata *meta, int16_t key)
+{
+    for (int32_t i = 0; meta->versions && i < meta->versions->apis_n; i++) {
+        if (meta->versions->apis[i].key == key) {
+            return &meta->versions->apis[i];
+        }
+    }
+    return NULL;
 }

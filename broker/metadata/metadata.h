@@ -25,10 +25,11 @@ struct kmetadata {
     struct ktopics topics;
     struct kentities entities;
     struct kfeatures features;
-    struct kcluster_update *brokers; // the latest; NULL: none yet
-    int32_t controller;              // -1: none
-    bool ready;                      // the metadata are complete, so requests are served
-    uint64_t version;                // grows with each change
+    struct kcluster_update *brokers;  // the latest; NULL: none yet
+    struct kcluster_update *versions; // the same, of Kafka's controllers
+    int32_t controller;               // -1: none
+    bool ready;                       // the metadata are complete, so requests are served
+    uint64_t version;                 // grows with each change
 };
 
 // What is removed is no longer in the tables, and stays valid until kmetadata_delta_fini().
@@ -49,3 +50,6 @@ void kmetadata_fini(struct kmetadata *meta);
 // Takes ownership of the update.
 struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_update *n);
 void kmetadata_delta_fini(struct kmetadata_delta *d);
+
+// The versions of a request at Kafka's controllers. NULL: they do not serve it.
+const struct kcluster_api *kmetadata_controller_api(const struct kmetadata *meta, int16_t key);

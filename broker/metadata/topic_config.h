@@ -13,6 +13,7 @@ enum {
     KCONFIG_OF_TOPIC = 2,
     KCONFIG_OF_BROKER = 4,
     KCONFIG_OF_LOGGERS = 8,
+    KCONFIG_OF_CLIENT_METRICS = 16,
     KCONFIG_OF_GROUP = 32
 }; // types of resources, on the wire
 
@@ -23,6 +24,7 @@ enum kconfig_source { // on the wire
     KCONFIG_BROKER = 4,      // server.properties
     KCONFIG_DEFAULT = 5,
     KCONFIG_LOGGER = 6,
+    KCONFIG_CLIENT_METRICS = 7,
     KCONFIG_GROUP = 8
 };
 

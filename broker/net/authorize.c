@@ -221,7 +221,7 @@ static int16_t error_of(int8_t resource)
                                                : KERR_CLUSTER_AUTHORIZATION_FAILED;
 }
 
-static void refuse_all(struct krequest *r, const struct kaccess_rule *rule, int16_t error)
+void *krequest_make_refusal(struct krequest *r, const struct kaccess_rule *rule, int16_t error)
 {
     struct kmsg_form form = kapi_response_form(r->api, r->head.version);
     void *response = krequest_make(r, form.type, 1);
@@ -239,7 +239,12 @@ static void refuse_all(struct krequest *r, const struct kaccess_rule *rule, int1
             add_errors(r, &d, response);
         }
     }
-    krequest_respond(r, response);
+    return response;
+}
+
+static void refuse_all(struct krequest *r, const struct kaccess_rule *rule, int16_t error)
+{
+    krequest_respond(r, krequest_make_refusal(r, rule, error));
 }
 
 static bool may_item(const struct krequest *r, const struct kaccess_rule *rule,

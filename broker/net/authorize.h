@@ -10,11 +10,14 @@
 #include "broker/auth/authorizer.h"
 #include "broker/metadata/acl.h"
 
+struct kaccess_rule;
 struct krequest;
 
 // Returns false if the request is denied as a whole. It has its response then.
 bool kauthorize_request(struct krequest *r);
 void kauthorize_response(struct krequest *r, void *response);
+// A response with an error for the whole request, or for each item of the lists of such rules.
+void *krequest_make_refusal(struct krequest *r, const struct kaccess_rule *rule, int16_t error);
 
 // A bit for each of Kafka's operations that exist for a topic or the cluster.
 enum {

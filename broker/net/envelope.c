@@ -77,6 +77,7 @@ int16_t kenvelope_open(struct krequest *r)
     r->envelope = arena_alloc(&r->mem, sizeof(*r->envelope));
     r->envelope->user = arena_fmt(&r->mem, "%.*s", SLICE_ARG(user));
     r->envelope->correlation = r->head.correlation;
+    r->envelope->address = from;
     kaddress_fmt(&from, r->envelope->ip);
     r->head = head;
     r->route = route;

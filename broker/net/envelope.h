@@ -9,6 +9,7 @@
 
 struct kenvelope {
     const char *user;
+    struct net_addr address;
     char ip[KADDRESS_TEXT];
     int32_t correlation; // of the Envelope
 };

@@ -205,6 +205,8 @@ int32_t kquotas_on_response(struct krequest *r)
     int32_t mutations_ms = r->exceeds_mutations ? mutations_wait_ms(r) : 0;
     ms = ms > work_ms ? ms : work_ms;
     ms = ms > mutations_ms ? ms : mutations_ms;
+    ms = ms > r->throttle_ms ? ms : r->throttle_ms;
+    ms = ms < THROTTLE_MAX_MS ? ms : THROTTLE_MAX_MS;
     if (ms && r->conn) {
         kquotas_hold(r->conn, ms);
     }

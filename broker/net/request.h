@@ -46,6 +46,7 @@ struct krequest {
     bool is_unsupported;    // ApiVersions in an unknown version; msg is NULL then
     bool holds_next;        // Produce: the connection's next request must not begin yet
     bool exceeds_mutations; // the response is throttled by controller_mutation_rate
+    int32_t throttle_ms;    // the least for the response, as Kafka's controller demands
     struct kdenied *denied; // the unauthorized elements, which the handler does not see
     // Set by a handler that waits. `cancel` is called if the connection closes first.
     void (*cancel)(struct krequest *r);
@@ -73,6 +74,9 @@ struct kaccess_rule {
 
 enum kaccess { KACCESS_BY_RULES, KACCESS_GRANTED, KACCESS_DENIED };
 
+// In which clusters a request is served, and by whom: see routes.def.
+enum kroute_kind { KROUTE_LOCAL, KROUTE_OF_ZNODES, KROUTE_FORWARD, KROUTE_CHECK_AND_FORWARD };
+
 // A kind of request that is served, and its versions: a row of routes.def.
 struct kroute {
     int16_t key, first, last;
@@ -86,6 +90,8 @@ struct kroute {
     enum kaccess (*precheck)(struct krequest *r);
     // Optional. Removes from a response what the client is not authorized to see.
     void (*filter)(struct krequest *r, void *response);
+    enum kroute_kind kind;
+    bool needs_roles;
 };
 
 const struct kroute *krequest_find_route(const struct knet *net, int16_t key); // NULL: none

@@ -52,7 +52,8 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     b->peers = (struct kpeers){COMMON, .auth = &b->auth};
     b->net = (struct knet){COMMON, .auth = &b->auth, .store = &b->store, .handlers = &b->handlers};
     b->routes = mem_alloc(kroutes_n * sizeof(*b->routes));
-    knet_init(&b->net, b->routes, kroutes_select(parts->quorum != NULL, b->routes));
+    knet_init(&b->net, b->routes,
+              kroutes_select(parts->quorum != NULL, parts->self.under_kafka, b->routes));
     b->admin = (struct kadmin){COMMON, .peers = &b->peers, .cluster = parts->cluster};
     kadmin_init(&b->admin);
     b->replicas =
@@ -276,14 +277,13 @@ static void on_update(struct kbroker *b, struct kcluster_update *n)
     case KCLUSTER_TOPIC_DELETED:
     case KCLUSTER_ENTITY:
     case KCLUSTER_FEATURES:
+    case KCLUSTER_VERSIONS:
     case KCLUSTER_READY:
         on_metadata(b, n);
         return;
     case KCLUSTER_TO_BROKER:
         kto_brokers_send(&b->admin, n);
         return;
-    case KCLUSTER_VERSIONS:
-        break;
     case KCLUSTER_LOADED:
         kchange_send(&b->admin, kcluster_change_new(KCLUSTER_RECOVERED, 0));
         break;

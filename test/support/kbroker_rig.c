@@ -101,7 +101,7 @@ static void tell_self(struct krig *r)
     n->brokers = self;
     n->brokers_n = 1;
     krig_tell(r, n);
-    n = kcluster_update_new(KCLUSTER_CONTROLLER);
+    n = kcluster_update_new(r->under_kafka ? KCLUSTER_LOADED : KCLUSTER_CONTROLLER);
     n->number = BROKER;
     krig_tell(r, n);
     krig_tell(r, kcluster_update_new(KCLUSTER_READY));
@@ -113,9 +113,12 @@ static void start(struct krig *r)
     r->quorum.env = &r->f->env;
     struct kbroker_parts parts = {
         .set = &r->set,
-        .self = {.id = r->id, .cluster_id = "cluster", .host_name = "host"},
+        .self = {.id = r->id,
+                 .cluster_id = "cluster",
+                 .host_name = "host",
+                 .under_kafka = r->under_kafka},
         .cluster = {on_ask, r},
-        .quorum = &r->quorum,
+        .quorum = r->under_kafka ? NULL : &r->quorum,
         .dirs = r->dirs,
         .dirs_n = r->dirs_n = r->set.dirs_n,
     };
@@ -129,10 +132,12 @@ static void start(struct krig *r)
     krig_turn(r);
 }
 
-static struct krig *new_rig(int32_t id, const char *listeners, const char *properties)
+static struct krig *new_rig(int32_t id, const char *listeners, const char *properties,
+                            bool under_kafka)
 {
     struct krig *r = mem_zalloc(sizeof(*r));
     r->id = id;
+    r->under_kafka = under_kafka;
     struct buf warnings = {0}, why = {0};
     r->f = fake_env_new(1);
     ksettings_init(&r->set);
@@ -148,19 +153,24 @@ static struct krig *new_rig(int32_t id, const char *listeners, const char *prope
 
 struct krig *krig_new(const char *properties)
 {
-    return new_rig(BROKER, "PLAINTEXT://127.0.0.1:9092", properties);
+    return new_rig(BROKER, "PLAINTEXT://127.0.0.1:9092", properties, false);
+}
+
+struct krig *krig_new_under_kafka(const char *properties)
+{
+    return new_rig(BROKER, "PLAINTEXT://127.0.0.1:9092", properties, true);
 }
 
 struct krig *krig_new_listening(const char *listeners, const char *properties)
 {
-    return new_rig(BROKER, listeners, properties);
+    return new_rig(BROKER, listeners, properties, false);
 }
 
 struct krig *krig_new_member(int32_t id, const char *properties)
 {
     char listeners[64];
     snprintf(listeners, sizeof(listeners), "PLAINTEXT://127.0.0.1:%d", PORT + id);
-    return new_rig(id, listeners, properties);
+    return new_rig(id, listeners, properties, false);
 }
 
 static void stop(struct krig *r)

@@ -23,11 +23,13 @@ struct krig {
     struct arena mem;     // of what krig_answer() gave
     int32_t leader_epoch; // of all partitions; each start has a new one
     int32_t id;
+    bool under_kafka;
 };
 
 // properties: lines of server.properties; "" is fine. The broker is number 7, listens on port 9092,
 // and serves: the cluster has told it of itself and of no topic.
 struct krig *krig_new(const char *properties);
+struct krig *krig_new_under_kafka(const char *properties); // The controllers are Kafka's.
 // The same with another number, beside others on port 9092 + id of the same cluster.
 struct krig *krig_new_member(int32_t id, const char *properties);
 // The same with other listeners, on 127.0.0.1.
