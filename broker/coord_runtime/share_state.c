@@ -19,7 +19,8 @@ enum {
     // Of the calls that one round takes, and of those in one request.
     ROUND_BYTES = 1 << 20,
     REQUEST_BYTES = 1 << 20,
-    REQUEST_CALLS = 1024
+    REQUEST_CALLS = 1024,
+    METADATA_VERSION_4_2 = 29
 };
 
 struct kshare_state_call {
@@ -168,7 +169,30 @@ static const struct kapi *api_of(const struct kshare_state_call *call)
     return kapi_find(kshare_state_api_key(call->request.verb));
 }
 
-// Share groups are on only if all brokers are ours, which respond in the order of the request.
+// Kafka 4.1 has only the first version of each request.
+static int16_t version_of(const struct kcoordinators *rt, const struct kapi *api)
+{
+    bool is_old =
+        rt->meta->self.under_kafka && rt->meta->features.metadata_version < METADATA_VERSION_4_2;
+    return is_old ? api->first : api->last;
+}
+
+// Moves the result for this key to the front. Kafka does not keep the order of the request.
+static bool find_result(struct kshare_state_item *items, int32_t n,
+                        const struct share_state_key *key)
+{
+    for (int32_t i = 0; i < n; i++) {
+        struct kshare_state_item x = items[i];
+        if (x.key.partition == key->partition &&
+            memcmp(&x.key.topic_id, &key->topic_id, sizeof(key->topic_id)) == 0) {
+            memmove(items + 1, items, (size_t)i * sizeof(*items));
+            items[0] = x;
+            return true;
+        }
+    }
+    return false;
+}
+
 static void on_response(struct kpeers_call *request, const void *response)
 {
     struct lane *lane = (struct lane *)request;
@@ -182,11 +206,9 @@ static void on_response(struct kpeers_call *request, const void *response)
     } else {
         TAILQ_CONCAT(&lane->sent, &lane->peer->queued, link);
     }
-    for (struct kshare_state_call *call; (call = take_first(&lane->sent)); i++) {
-        const struct share_state_key *key = &call->request.key;
-        if (i < n && items[i].key.partition == key->partition &&
-            memcmp(&items[i].key.topic_id, &key->topic_id, sizeof(key->topic_id)) == 0) {
-            end_attempt(call, items[i].is);
+    for (struct kshare_state_call *call; (call = take_first(&lane->sent));) {
+        if (i < n && find_result(items + i, n - i, &call->request.key)) {
+            end_attempt(call, items[i++].is);
         } else {
             fail_attempt(call);
         }
@@ -218,7 +240,7 @@ static void send_request(struct kshare_state_peer *peer, struct lane *lane)
     const struct kmsg_struct *type = kapi_request_form(api, api->last).type;
     lane->request = (struct kpeers_call){
         .use = (enum kpeers_use)(KPEERS_SHARE_STATE + (lane - peer->lanes)), .done = on_response};
-    kpeers_request(peer->rt->peers, peer->id, api->key, api->last,
+    kpeers_request(peer->rt->peers, peer->id, api->key, version_of(peer->rt, api),
                    kshare_state_pack(&mem, type, items, (int32_t)n), &lane->request);
     mem_free(items);
     arena_fini(&mem);
