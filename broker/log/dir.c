@@ -152,6 +152,14 @@ void plog_dir_each(const struct plog_dir *d,
     }
 }
 
+void plog_dir_each_locked(struct plog_dir *d,
+                          void (*each)(void *ctx, struct slice topic, int32_t partition), void *ctx)
+{
+    lock(d);
+    plog_dir_each(d, each, ctx);
+    unlock(d, ERR_OK);
+}
+
 // ---- checkpoint files
 
 static enum err parse(struct plog_dir *d, enum plog_checkpoint kind, struct slice text)

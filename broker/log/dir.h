@@ -50,6 +50,7 @@ struct plog_dir {
     bool was_clean;
     int64_t clean_epoch;
     struct plog_file *journal; // NULL: there is none
+    bool guards_journal;
     _Atomic bool refuses_appends;
     _Atomic uint64_t marks;      // that logs have made for it
     struct plog_future *futures; // only at startup

@@ -272,6 +272,9 @@ static enum err take(struct plog_dir *d, const char *name)
     if (strcmp(name, PLOG_QUORUM_FOLDER) == 0 || strcmp(name, PLOG_KRAFT_FOLDER) == 0) {
         return ERR_OK;
     }
+    if (strcmp(name, PLOG_JOURNAL_GUARD) == 0) { // the journal has been applied
+        return drop(d, path);
+    }
     if (is_marked(slice_str(name), SLICE_LIT(PLOG_DELETE))) {
         // A power cut must not give a part of it the name of the partition back.
         enum err e = d->env->ops->sync_dir(d->env, d->path);

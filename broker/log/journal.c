@@ -23,6 +23,22 @@ struct entry {
 
 // ---- the file
 
+void plog_journal_guard(struct plog_dir *d)
+{
+    d->guards_journal = true;
+}
+
+static enum err set_guard(struct plog_dir *d, bool exists)
+{
+    char path[PLOG_PATH_MAX];
+    plog_path(path, d->path, PLOG_JOURNAL_GUARD, "");
+    const struct env_ops *ops = d->env->ops;
+    enum err e = !d->guards_journal ? ERR_OK
+                 : exists           ? ops->make_dir(d->env, path)
+                                    : ops->remove_dir(d->env, path);
+    return e == ERR_NOTFOUND && !exists ? ERR_OK : e;
+}
+
 enum err plog_journal_create(struct plog_dir *d, uint64_t bytes)
 {
     char path[PLOG_PATH_MAX];
@@ -33,7 +49,8 @@ enum err plog_journal_create(struct plog_dir *d, uint64_t bytes)
     if (!ops->free_space(d->env, d->path, &free_bytes) && free_bytes < 2 * bytes) {
         return ERR_NOSPACE; // the records need that space more
     }
-    enum err e = plog_file_open(d->env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &d->journal);
+    enum err e = set_guard(d, true);
+    e = e ? e : plog_file_open(d->env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &d->journal);
     uint8_t *zeros = mem_zalloc(ZEROS);
     for (uint64_t at = 0; at < bytes && !e; at += ZEROS) {
         e = ops->file_write(d->env, d->journal->fd, at, zeros,
@@ -58,6 +75,7 @@ enum err plog_journal_remove(struct plog_dir *d)
 {
     plog_file_drop(&d->journal);
     enum err e = plog_small_remove(d->env, d->path, JOURNAL_FILE);
+    e = e ? e : set_guard(d, false);
     return e ? e : d->env->ops->sync_dir(d->env, d->path);
 }
 

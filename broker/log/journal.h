@@ -45,3 +45,7 @@ void plog_journal_on_synced(struct plog *log, struct plog_covered synced);
 must_check enum err plog_journal_unmark(struct plog *log);   // the caller syncs before and after
 must_check enum err plog_journal_replay(struct plog_dir *d); // and removes the file
 must_check enum err plog_journal_remove(struct plog_dir *d);
+
+// Keeps Kafka from starting on the directory while it has a journal, which Kafka would ignore.
+// Call it before any log is open. [memory]
+void plog_journal_guard(struct plog_dir *d);

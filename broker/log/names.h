@@ -12,6 +12,8 @@ enum { PLOG_NAME_MAX = 256 };
 // Two folders are no partitions: the controllers' data, and the place of KRaft's metadata log.
 #define PLOG_QUORUM_FOLDER "reeve-quorum"
 #define PLOG_KRAFT_FOLDER  "__cluster_metadata-0"
+// An empty folder beside the journal. Kafka refuses to start with it, and logs its name.
+#define PLOG_JOURNAL_GUARD "start-and-stop-reeve-broker-to-apply-its-journal"
 // An empty file has the generation in its name, so that a full disk can take the next one.
 #define PLOG_GENERATION_PREFIX "reeve-generation-"
 

@@ -64,10 +64,15 @@ struct plog_space plog_dir_space(const struct plog_dir *d);        // [cache]
 // Lets all appends fail as if the disk were full. From any thread. [memory]
 void plog_dir_refuse_appends(struct plog_dir *d, bool refuses);
 
-// Every log that has a folder here, and what else the checkpoint files name. Only for the thread
-// that opens logs. [memory]
+// Every log that has a folder here, and what else the checkpoint files name. [memory]
 void plog_dir_each(const struct plog_dir *d,
                    void (*each)(void *ctx, struct slice topic, int32_t partition), void *ctx);
+
+// The same while other threads use the directory. `each` must not. It waits for a checkpoint that
+// is being written. [cache]
+void plog_dir_each_locked(struct plog_dir *d,
+                          void (*each)(void *ctx, struct slice topic, int32_t partition),
+                          void *ctx);
 
 // Writes recovery points, log starts and high watermarks of all logs, each kind into a file with a
 // sync if it has changed. Kafka does so every 5 s. [disk]

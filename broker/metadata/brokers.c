@@ -16,13 +16,16 @@ const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_
 int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id)
 {
     const struct kcluster_broker *b = kbrokers_find(meta, id);
+    for (int32_t i = 0; !b && meta->brokers && i < meta->brokers->fenced_n; i++) {
+        b = meta->brokers->fenced[i].id == id ? &meta->brokers->fenced[i] : NULL;
+    }
     return b ? b->epoch : -1;
 }
 
 bool kbrokers_have_kafka_controller(const struct kmetadata *meta)
 {
     const struct kcluster_broker *c = kbrokers_find(meta, meta->controller);
-    return c && !c->is_reeve && c->id != meta->self.id;
+    return c && !c->is_reeve && c->id != meta->self.id && !meta->self.under_kafka;
 }
 
 // Kafka's brokers name a random live one. If a client stays here, it reads what it has written.

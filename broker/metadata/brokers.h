@@ -10,7 +10,7 @@ struct kmetadata;
 // The registration of a broker. NULL: it has none.
 const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_t id);
 int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id); // -1: it is not registered
-// Whether the controller is a broker of Apache Kafka.
+// Whether the controller is a broker of Apache Kafka in ZooKeeper mode.
 bool kbrokers_have_kafka_controller(const struct kmetadata *meta);
 // The broker that clients are told is the controller, and to which they send administration.
 int32_t kbrokers_named_controller(const struct kmetadata *meta); // -1: none

@@ -133,6 +133,14 @@ static void on_missed(struct kpart *p, const struct kpart_event *ev, struct kpar
     }
 }
 
+static void forget_outsider(struct kpart_replica *r)
+{
+    if (r && !r->in_sync && !r->proposed) {
+        r->end = -1;
+        r->was_caught_up = false;
+    }
+}
+
 static void on_isr_result(struct kpart *p, const struct kpart_event *ev)
 {
     if (ev->isr_result.epoch != p->epoch) {
@@ -142,12 +150,16 @@ static void on_isr_result(struct kpart *p, const struct kpart_event *ev)
     p->proposes = false;
     for (int32_t i = 0; i < p->replicas_n; i++) {
         struct kpart_replica *r = &p->replicas[i];
+        bool was_wanted = r->proposed;
         if (ev->isr_result.isr) {
             r->in_sync = r->proposed = is_in(ev->isr_result.isr, ev->isr_result.isr_n, r->id);
         } else if (ev->isr_result.accepted) {
             r->in_sync = r->proposed;
         } else {
             r->proposed = r->in_sync;
+        }
+        if (was_wanted) { // if the controller has removed or refused it, nothing waits for it
+            forget_outsider(r);
         }
     }
     if (ev->isr_result.accepted) {
@@ -197,15 +209,6 @@ void kpart_before_logged(struct kpart *p, struct mono now)
         if (r->in_sync && r->end == p->log.end) {
             r->caught_up = r->fetched = now;
         }
-    }
-}
-
-static void on_broker_gone(struct kpart *p, int32_t broker)
-{
-    struct kpart_replica *r = find(p, broker);
-    if (r && !r->in_sync && !r->proposed) {
-        r->end = -1;
-        r->was_caught_up = false;
     }
 }
 
@@ -267,7 +270,7 @@ void kpart_leader_step(struct kpart *p, const struct kpart_event *ev, struct kpa
         on_fetch(p, ev, out);
         return;
     case KPART_GONE:
-        on_broker_gone(p, ev->broker);
+        forget_outsider(find(p, ev->broker));
         break;
     case KPART_ISR_RESULT:
         on_isr_result(p, ev);

@@ -26,10 +26,15 @@ static bool is_in_isr(const struct kreplicas *rm, const struct kcluster_partitio
     return state && kcluster_ids_have(state->isr, state->isr_n, rm->self);
 }
 
-// In the ISR or the ELR.
+static bool is_last_leader(const struct kreplicas *rm, const struct kcluster_partition *state)
+{
+    return state->leader < 0 && kcluster_ids_have(state->last_elr, state->last_elr_n, rm->self);
+}
+
+// Whether the controller may elect the replica without an unclean election.
 static bool is_electable(const struct kreplicas *rm, const struct kcluster_partition *state)
 {
-    return state && kcluster_relies_on(state, rm->self);
+    return state && (kcluster_relies_on(state, rm->self) || is_last_leader(rm, state));
 }
 
 // ---- small tasks for the log
@@ -70,7 +75,7 @@ static void drop_salvage(struct kstore *s, struct kstore_task *task)
 bool kcondition_is_relied_on(const struct kreplica *p)
 {
     bool had_log = (p->log.state.segments && !p->removed) ||
-                   p->topic->image->partitions[p->index].before_start;
+                   p->topic->image->partitions[p->index].before_start || p->is_initial;
     return had_log && is_electable(p->rm, latest_state(p));
 }
 
@@ -79,12 +84,26 @@ static bool is_only_replica(const struct kreplicas *rm, const struct kcluster_pa
     return state->isr_n == 1 && state->replicas_n == 1 && state->replicas[0] == rm->self;
 }
 
+// Kafka's controllers cannot compare logs. If they have no other candidate, an incomplete replica
+// leads as it would in Kafka, unless it is empty and so would make the others drop all records.
+static bool is_last_resort(const struct kreplica *p, const struct kcluster_partition *state)
+{
+    const struct kreplicas *rm = p->rm;
+    bool is_last = (is_in_isr(rm, state) && state->isr_n == 1) || is_last_leader(rm, state);
+    bool is_alone = state->elr_n == kcluster_ids_have(state->elr, state->elr_n, rm->self);
+    return rm->meta->self.under_kafka && (state->leader < 0 || state->leader == rm->self) &&
+           (state->replicas_n == 1 || p->topic->conf.unclean_election ||
+            (is_last && is_alone && p->log.state.end > 0));
+}
+
 void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
 {
     const struct kcluster_partition *state = latest_state(p);
     p->condition.is_incomplete = state && is_incomplete;
+    p->condition.has_followed = false;
     p->condition.incomplete_in = state ? state->leader_epoch : -1;
-    if (!is_incomplete || !is_electable(p->rm, state) || is_only_replica(p->rm, state)) {
+    if (!is_incomplete || !is_electable(p->rm, state) || is_only_replica(p->rm, state) ||
+        is_last_resort(p, state)) {
         return;
     }
     struct slice topic = p->topic->image->name;
@@ -103,14 +122,18 @@ static bool has_to_lead(const struct kreplica *p, const struct kcluster_partitio
     bool is_unclean = state->isr_n == 1 && p->topic->conf.unclean_election &&
                       kbrokers_have_kafka_controller(p->rm->meta);
     return state->leader == p->rm->self &&
-           (is_forced || is_unclean || is_only_replica(p->rm, state));
+           (is_forced || is_unclean || is_only_replica(p->rm, state) || is_last_resort(p, state));
 }
 
 void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state)
 {
     struct kcondition *c = &p->condition;
-    if (c->is_incomplete && (!is_electable(p->rm, state) || has_to_lead(p, state))) {
-        if (state->leader == p->rm->self) {
+    bool leads = state->leader == p->rm->self, is_in_sync = is_in_isr(p->rm, state);
+    bool has_caught_up = c->has_followed && is_in_sync && (!leads || state->isr_n > 1);
+    c->has_followed |= p->rm->meta->self.under_kafka && !is_in_sync && state->leader >= 0;
+    if (c->is_incomplete &&
+        (!is_electable(p->rm, state) || has_caught_up || has_to_lead(p, state))) {
+        if (leads && !has_caught_up) {
             log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
                      "%.*s-%d: this replica may have lost records, and leads because no other "
                      "has more; its log ends at offset %lld",
@@ -119,7 +142,7 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
         c->is_incomplete = false;
         begin_task(p, unmark);
     }
-    if (c->drops_salvage && is_in_isr(p->rm, state)) {
+    if (c->drops_salvage && is_in_sync) {
         log_info(&p->rm->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->image->name),
                  p->index);
         c->drops_salvage = c->was_repaired = false;
@@ -130,7 +153,8 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
 int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partition *state)
 {
     bool is_paused = p->rm->store->dirs_full[p->log.dir] && !is_in_isr(p->rm, state);
-    return p->condition.is_incomplete || is_paused ? -1 : state->leader;
+    bool may_follow = p->rm->meta->self.under_kafka && !is_in_isr(p->rm, state);
+    return (p->condition.is_incomplete && !may_follow) || is_paused ? -1 : state->leader;
 }
 
 // ---- damaged replicas
@@ -206,9 +230,23 @@ static enum kflaw flaw_of(const struct kreplica *p)
     return p->log.state.segments && p->rm->store->dirs_full[p->log.dir] ? KFLAW_FULL : KFLAW_NONE;
 }
 
+// The leader epoch stays when a follower leaves the ISR, so a damaged one joins it again without a
+// repair. It stays offline outside of the ISR, too, or it would leave and join without end.
+static bool is_offline_in_kraft(const struct kreplica *p, const struct kcluster_partition *state)
+{
+    enum kflaw flaw = flaw_of(p);
+    if (flaw == KFLAW_INCOMPLETE) {
+        return !is_last_resort(p, state);
+    }
+    return flaw != KFLAW_NONE && state->isr_n > is_in_isr(p->rm, state);
+}
+
 bool kcondition_is_offline(const struct kreplica *p)
 {
     const struct kcluster_partition *state = latest_state(p);
+    if (p->rm->meta->self.under_kafka) {
+        return state && is_offline_in_kraft(p, state);
+    }
     enum kflaw flaw = is_in_isr(p->rm, state) && kbrokers_have_kafka_controller(p->rm->meta)
                           ? flaw_of(p)
                           : KFLAW_NONE;
@@ -240,6 +278,7 @@ void kcondition_review(struct kreplica *p)
     bool is_offline = kcondition_is_offline(p);
     p->rm->conditions.offline_changed |= is_offline != c->is_offline;
     c->is_offline = is_offline;
+    kdirectories_review(p);
 }
 
 // Copies the reports to `to`, unless it is NULL, and returns their number.
@@ -293,6 +332,9 @@ static void report_offline(struct kreplicas *rm)
 void kconditions_run(struct kreplicas *rm)
 {
     struct kconditions *all = &rm->conditions;
+    if (rm->meta->self.under_kafka) {
+        return;
+    }
     if (all->changed && !all->pause.place && !kloop_is_stopping(rm->loop)) {
         all->changed = false;
         report_conditions(rm);

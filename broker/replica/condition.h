@@ -10,6 +10,10 @@
 //   incomplete   neither leads nor follows             follows, and is no longer incomplete
 //
 // A damaged or incomplete replica in the ELR acts as in the ISR while it is listed.
+//
+// Kafka's controllers take no reports. A flawed replica that must not be elected is offline to
+// them (directories.h). They list it in the ELR until it has caught up, so an incomplete one follows
+// from there.
 #pragma once
 
 #include "broker/base/timers.h"
@@ -21,6 +25,7 @@ struct kreplicas;
 struct kcondition {
     bool is_incomplete;
     int32_t incomplete_in; // the leader epoch in which that was found
+    bool has_followed;     // in KRaft: it was outside of the ISR and had a leader since then
     bool is_damaged;
     int64_t damaged_at;
     struct mono damaged_since;

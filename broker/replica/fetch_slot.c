@@ -82,14 +82,28 @@ bool kslot_is_throttled(const struct kslot *x)
 
 // ---- followers
 
-// Whether the follower is not registered or is a suspect, or the fetch is one of a former
-// registration (KIP-903).
-static bool is_gone(const struct kreplicas *rm, const struct kslot *x)
+// Returns the follower's broker epoch (KIP-903), or -1 if the fetch has none.
+static int64_t epoch_of(const struct kslot *x)
 {
     const struct fetch_request *q = x->session->fetch->request;
+    return q->replica_state.replica_id >= 0 ? q->replica_state.replica_epoch : -1;
+}
+
+// Kafka's controllers keep the leader epoch when a follower restarts. So only the broker epoch
+// shows that a fetch is of a former process, whose records the follower may have lost.
+static bool is_of_former_process(const struct kreplicas *rm, const struct kslot *x)
+{
+    return rm->meta->self.under_kafka && epoch_of(x) >= 0 &&
+           epoch_of(x) < kbrokers_epoch_of(rm->meta, x->session->replica_id);
+}
+
+// Whether the follower is not registered, is fenced, stops or is a suspect, or the fetch is one of
+// another registration.
+static bool is_gone(const struct kreplicas *rm, const struct kslot *x)
+{
     const struct kcluster_broker *at = kbrokers_find(rm->meta, x->session->replica_id);
-    int64_t epoch = q->replica_state.replica_id >= 0 ? q->replica_state.replica_epoch : -1;
-    return !at || at->health.verdict || (epoch >= 0 && epoch != at->epoch);
+    int64_t epoch = epoch_of(x);
+    return !at || at->health.verdict || at->is_stopping || (epoch >= 0 && epoch != at->epoch);
 }
 
 // Messages of formats 0 and 1 have no epochs. If a returning follower has only those, it shares
@@ -118,6 +132,10 @@ static void examine_for_follower(struct kreplicas *rm, struct kslot *x)
     if (replica == rm->self || !kpart_replica(&p->core, replica)) {
         x->found.error =
             q->current_leader_epoch >= 0 ? KERR_UNKNOWN_LEADER_EPOCH : KERR_NOT_LEADER_OR_FOLLOWER;
+        return;
+    }
+    if (is_of_former_process(rm, x)) {
+        x->found.error = KERR_NOT_LEADER_OR_FOLLOWER;
         return;
     }
     if (x->session->fetch->has_waited || q->fetch_offset < p->core.log.start) {

@@ -328,7 +328,8 @@ static bool due_have_ids(const struct kfetcher *f)
 }
 
 // With topic names, a follower that has missed a topic's deletion would acknowledge records of the
-// next topic of that name, and put them into the old log. Kafka accepts ids only from 3.1 on.
+// next topic of that name, and put them into the old log. Kafka accepts ids only from 3.1 on,
+// but each metadata.version that this broker has allows FETCH_VERSION_IDS.
 static void choose_naming(struct kfetcher *f)
 {
     if (f->session_is_stale || (f->by_id && !due_have_ids(f))) {
@@ -336,7 +337,8 @@ static void choose_naming(struct kfetcher *f)
     }
     if (!f->session_epoch) {
         const struct kcluster_broker *to = kbrokers_find(f->rm->meta, f->peer.id);
-        f->by_id = (to ? to->is_reeve : f->by_id) && due_have_ids(f);
+        bool takes_ids = f->rm->meta->self.under_kafka || (to ? to->is_reeve : f->by_id);
+        f->by_id = takes_ids && due_have_ids(f);
     }
 }
 
@@ -351,7 +353,7 @@ static void send_fetch(struct kfetcher *f)
     if (has(f, KFOLLOW_DELAYED) && mono_diff_ms(f->retry.at, f->rm->env->now) < wait_ms) {
         wait_ms = mono_diff_ms(f->retry.at, f->rm->env->now) + 1;
     }
-    const struct kcluster_broker *self = kbrokers_find(f->rm->meta, f->rm->self);
+    int64_t epoch = kbrokers_epoch_of(f->rm->meta, f->rm->self);
     struct fetch_request q = {.replica_id = f->rm->self,
                               .max_wait_ms = wait_ms > 0 ? (int32_t)wait_ms : 1,
                               .min_bytes = 1,
@@ -362,7 +364,7 @@ static void send_fetch(struct kfetcher *f)
                               .replica_state = {-1, -1}};
     if (f->by_id) {
         q.replica_state.replica_id = f->rm->self;
-        q.replica_state.replica_epoch = self ? self->epoch : 0;
+        q.replica_state.replica_epoch = epoch >= 0 ? epoch : 0; // -1 would not be checked
     }
     put_due(f, &q);
     put_forgotten(f, &q);

@@ -12,7 +12,7 @@ int16_t kfrom_controller_check_sender(struct kreplicas *rm, int32_t controller, 
 {
     const struct kcluster_broker *self = kbrokers_find(rm->meta, rm->self);
     const struct kcluster_broker *from = kbrokers_find(rm->meta, controller);
-    if (!from || from->is_reeve || from == self) {
+    if (!from || from->is_reeve || from == self || rm->meta->self.under_kafka) {
         return KERR_CLUSTER_AUTHORIZATION_FAILED;
     }
     if (self && broker_epoch >= 0 && broker_epoch < self->epoch) {

@@ -23,11 +23,25 @@ void kisr_forget(struct kreplica *p)
     set_list(p, NULL);
 }
 
+void kisr_withdraw(struct kreplica *p)
+{
+    kisr_forget(p);
+    kreplica_step(
+        p, (struct kpart_event){.type = KPART_ISR_RESULT, .isr_result.epoch = p->core.epoch});
+}
+
 // After a success, a metadata update brings the new state of the partition, or has brought it.
+// Kafka's controller compares the versions first, so if it refuses a replica, no earlier attempt
+// has taken effect. Kafka: Partition.handleAlterPartitionError
 static void on_result(void *owner, const struct kcluster_update *result)
 {
     struct kreplica *p = owner;
     struct kreplicas *rm = p->rm;
+    if (rm->meta->self.under_kafka && (result->error == KERR_INELIGIBLE_REPLICA ||
+                                       result->error == KERR_OPERATION_NOT_ATTEMPTED)) {
+        kisr_withdraw(p);
+        return;
+    }
     set_list(p, result->error ? &rm->isr.failed : NULL);
     if (result->error && !rm->isr.retry.place) {
         kloop_after(rm->loop, &rm->isr.retry, RETRY_MS);
@@ -76,16 +90,44 @@ void kisr_put_state(const struct kreplica *p, bool proposed, struct kcluster_cha
     change->partition = p->index;
 }
 
-void kisr_propose(struct kreplica *p)
+// A broker that restarts leaves each ISR, which changes the version of the partition. So only the
+// epoch of a replica that joins has to be checked (KIP-903).
+static void put_epochs(const struct kreplica *p, struct kcluster_change *change)
+{
+    const struct kcluster_partition *state = change->topic.partitions;
+    int64_t *epochs = arena_alloc(&change->mem, (size_t)state->isr_n * sizeof(*epochs));
+    for (int32_t i = 0; i < state->isr_n; i++) {
+        epochs[i] = kpart_replica(&p->core, state->isr[i])->in_sync ? -1 : p->proposal.joiner_epoch;
+    }
+    change->isr_epochs = epochs;
+    memcpy(change->topic.id, p->topic->image->id, sizeof(change->topic.id));
+}
+
+static void send_proposal(struct kreplica *p)
 {
     struct kcluster_change *change =
         kchange_message(p->rm->admin, KCLUSTER_ALTER_ISR, p->topic->image->name);
     kisr_put_state(p, true, change);
     kchange_await(p->rm->admin, &p->proposal.change, change, on_result, p);
     set_list(p, &p->rm->isr.in_flight);
-    if (!kto_controller_alter(p, change)) {
+    if (p->rm->meta->self.under_kafka) {
+        put_epochs(p, change);
+        kchange_send(p->rm->admin, change);
+    } else if (!kto_controller_alter(p, change)) {
         kchange_send(p->rm->admin, change);
     }
+}
+
+// A replica is proposed during its fetch, whose broker epoch is the registered one.
+void kisr_propose(struct kreplica *p)
+{
+    for (int32_t i = 0; i < p->core.replicas_n; i++) {
+        const struct kpart_replica *r = &p->core.replicas[i];
+        if (r->proposed && !r->in_sync) {
+            p->proposal.joiner_epoch = kbrokers_epoch_of(p->rm->meta, r->id);
+        }
+    }
+    send_proposal(p);
 }
 
 // Any newer version ends a proposal, because a change of the old version cannot succeed.
@@ -97,7 +139,7 @@ void kisr_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition 
                                               .isr_result = {.epoch = state->leader_epoch,
                                                              .accepted = true,
                                                              .version = state->version,
-                                                             .has_elr = state->elr_n > 0,
+                                                             .has_elr = kreplica_has_elr(p, state),
                                                              .isr = state->isr,
                                                              .isr_n = state->isr_n}});
     }
@@ -107,13 +149,13 @@ static void on_retry_timer(void *owner)
 {
     struct kreplicas *rm = owner;
     for (struct kreplica *p; (p = TAILQ_FIRST(&rm->isr.failed));) {
-        kisr_propose(p);
+        send_proposal(p);
     }
 }
 
 static bool is_healthy(const struct kcluster_broker *b)
 {
-    return b && !b->health.verdict;
+    return b && !b->health.verdict && !b->is_stopping;
 }
 
 // Whether the healthy brokers are this one and one other. Then neither can outvote the other.

@@ -17,7 +17,8 @@ void kisr_init(struct kreplicas *rm);
 void kisr_propose(struct kreplica *p); // sends the ISR that the core proposes
 // Puts the proposed ISR, or the present one, into a change of the type KCLUSTER_ALTER_ISR.
 void kisr_put_state(const struct kreplica *p, bool proposed, struct kcluster_change *change);
-void kisr_forget(struct kreplica *p); // drops the open proposal, if there is one
+void kisr_forget(struct kreplica *p);   // drops the open proposal, if there is one
+void kisr_withdraw(struct kreplica *p); // the controller has refused the open proposal
 // Takes over the latest ISR of a partition that this broker leads.
 void kisr_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state);
 // Looks for followers that have fallen behind or have left the cluster.

@@ -66,7 +66,9 @@ static bool is_new(const struct kreplica *p)
 {
     const struct kcluster_partition *state = kleaders_latest(p->topic, p->index);
     const struct kcluster_broker *self = kbrokers_find(p->rm->meta, p->rm->self);
-    bool is_young = state->version == 0 && self && state->written > self->epoch;
+    bool is_young = p->rm->meta->self.under_kafka
+                        ? !p->is_initial
+                        : state->version == 0 && self && state->written > self->epoch;
     bool was_open = p->log.state.segments && !p->removed;
     return !was_open && (is_young || !kcluster_relies_on(state, p->rm->self));
 }
@@ -75,7 +77,7 @@ static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch
 {
     struct log_task *t = mem_zalloc(sizeof(*t));
     t->task = (struct kstore_task){.op = op, .work = &t->work, .work_n = 1, .done = on_task};
-    t->work = (struct kwork){.log = &p->log, .epoch = epoch};
+    t->work = (struct kwork){.log = &p->log, .epoch = epoch, .open.id.topic.p = t->name};
     if (p->topic && op != KSTORE_CLOSE) {
         struct slice name = p->topic->image->name;
         memcpy(t->name, name.p, name.n);
@@ -175,18 +177,27 @@ static void leave(struct kreplica *p, enum kstore_task_op op, int32_t epoch)
     begin_task(p, op, epoch);
 }
 
+// Returns what happens to the log of a replica that this broker is not to have open. Kafka's
+// controllers remove a topic at once, while ours wait until the brokers have deleted its logs.
+static enum kstore_task_op choose_end(const struct kreplica *p)
+{
+    bool deletes =
+        p->topic ? kleaders_in_force(p->topic, p->index) || kleaders_deletes(p->topic, p->index)
+                 : p->rm->meta->self.under_kafka;
+    return deletes && !kloop_is_closing(p->rm->loop) ? KSTORE_DELETE : KSTORE_CLOSE;
+}
+
 static void update_open(struct kreplica *p, const struct kcluster_partition *state)
 {
     int32_t leader = choose_leader(p, state);
     bool leads = leader == p->rm->self;
     if (!state) {
-        bool deletes =
-            p->topic && !kloop_is_closing(p->rm->loop) &&
-            (kleaders_in_force(p->topic, p->index) || kleaders_deletes(p->topic, p->index));
-        leave(p, deletes ? KSTORE_DELETE : KSTORE_CLOSE, -1);
+        leave(p, choose_end(p), -1);
     } else if (must_go_offline(p, state)) {
         leave(p, KSTORE_CLOSE, -1);
     } else if (leads && p->core.role == KPART_LEADER) {
+        // Kafka's controller may have made the ELR of this state for a minimum that is new here.
+        kreplica_set_minimum(p);
         kisr_on_leader_and_isr(p, state);
         if (state->leader_epoch > p->core.epoch || p->needs_configure) {
             kreplica_assign(p, state);
@@ -305,7 +316,7 @@ void kreplicas_abandon(struct ktopic *t)
         } else if (p->state == KREPLICA_OPENING) {
             // The log must be closed before the next topic of this name opens the same folder.
             set_state(p, KREPLICA_CLOSING);
-            begin_task(p, KSTORE_CLOSE, -1);
+            begin_task(p, choose_end(p), -1);
         } else {
             kreplica_update(p);
         }

@@ -16,6 +16,7 @@ static void update_topic(struct kreplicas *rm, struct ktopic *t)
     for (; t->replicas_n < n; t->replicas_n++) {
         struct kreplica *p = t->replicas[t->replicas_n] = mem_alloc(sizeof(*p));
         *p = (struct kreplica){.rm = rm, .topic = t, .index = t->replicas_n, .listener = listener};
+        p->is_initial = rm->meta->self.under_kafka && rm->directories.phase == KDIRECTORIES_LOADING;
         kpart_init(&p->core, rm->self, rm->set->replica_lag_ms);
         TAILQ_INIT(&p->slots);
     }
@@ -47,6 +48,7 @@ void kreplicas_on_metadata(struct kreplicas *rm, const struct kmetadata_delta *d
         update_topic(rm, d->topic);
     }
     if (d->settings) {
+        rm->directories.is_report_due = true;
         kfetchers_configure(rm);
         kreplicas_update(rm);
     }
@@ -67,6 +69,7 @@ void kreplicas_init(struct kreplicas *rm)
     kisr_init(rm);
     kfetchers_configure(rm);
     kto_controller_init(rm);
+    kdirectories_init(rm);
 }
 
 void kreplicas_run(struct kreplicas *rm)
@@ -91,6 +94,7 @@ void kreplicas_end_round(struct kreplicas *rm)
     kfetchers_run(rm);
     kspace_run(rm->store, rm->meta->brokers && rm->meta->brokers->brokers_n > 1);
     kconditions_run(rm);
+    kdirectories_run(rm);
     kto_controller_run(rm);
 }
 
@@ -98,6 +102,7 @@ void kreplicas_fini(struct kreplicas *rm)
 {
     kfetchers_fini(rm);
     kto_controller_fini(rm);
+    kdirectories_fini(rm);
     kpart_out_fini(&rm->part_out);
     size_t at = 0;
     for (struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {

@@ -28,6 +28,7 @@ struct kreplicas {
     struct kfetchers fetchers;
     struct kisr isr;
     struct kconditions conditions;
+    struct kdirectories directories;
     int32_t controller_epoch; // the highest in any request of a controller
     struct kto_controller to_controller;
     struct kpurgatory waits; // requests that wait for replicas to stop or to delete records

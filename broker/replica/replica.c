@@ -96,6 +96,17 @@ static struct kpart_log log_of(const struct plog_state *s)
         .start = s->start, .end = s->end, .unsynced = s->unsynced, .open_txn = s->open_txn};
 }
 
+void kreplica_set_minimum(struct kreplica *p)
+{
+    kreplica_step(p, (struct kpart_event){.type = KPART_CONFIGURED,
+                                          .min_insync = p->topic->conf.min_insync_replicas});
+}
+
+bool kreplica_has_elr(const struct kreplica *p, const struct kcluster_partition *state)
+{
+    return state->elr_n > 0 && !p->rm->meta->self.under_kafka;
+}
+
 void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state)
 {
     int32_t *replicas =
@@ -113,8 +124,7 @@ void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state)
     if (!kcluster_ids_have(replicas, n, p->rm->self)) { // a removed leader waits for the ISR
         replicas[n++] = p->rm->self;
     }
-    kreplica_step(p, (struct kpart_event){.type = KPART_CONFIGURED,
-                                          .min_insync = p->topic->conf.min_insync_replicas});
+    kreplica_set_minimum(p);
     struct kpart_event ev = {.type = KPART_ASSIGNED,
                              .assigned = {.leader = kcondition_leader(p, state),
                                           .epoch = state->leader_epoch,
@@ -123,7 +133,7 @@ void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state)
                                           .replicas_n = n,
                                           .isr = state->isr,
                                           .isr_n = state->isr_n,
-                                          .has_elr = state->elr_n > 0,
+                                          .has_elr = kreplica_has_elr(p, state),
                                           .log = log_of(&p->log.state),
                                           .high_watermark = p->log.state.high_watermark}};
     kreplica_step(p, ev);

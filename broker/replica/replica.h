@@ -8,6 +8,7 @@
 #include "broker/metadata/topics.h"
 #include "broker/partition/kpart.h"
 #include "broker/replica/condition.h"
+#include "broker/replica/directories.h"
 #include "broker/replica/txn_guard.h"
 #include "broker/store/store.h"
 
@@ -49,6 +50,7 @@ struct kproposal {
     uint64_t sent;           // the change that was last sent to the controller
     int32_t brokers_version; // of the list of brokers when the open proposal was made
 
+    int64_t joiner_epoch; // the broker epoch with which the joining replica has caught up
     struct kchange change;
     struct kproposals *list; // NULL: none is open
     TAILQ_ENTRY(kreplica) link;
@@ -83,6 +85,7 @@ struct kreplica {
     enum kreplica_state state;
     struct kpart core;    // who leads, what is committed, who waits for it
     bool no_space;        // the log could not be opened for lack of space
+    bool is_initial;      // in KRaft: its partition was in the first metadata of this process
     bool removed;         // its log was deleted
     bool needs_configure; // the topic has changed since its settings were given to the log
     const struct kstore_task
@@ -98,6 +101,7 @@ struct kreplica {
     bool throttles_leader, throttles_follower; // its topic lists it as throttled
     struct kpart_epoch_end diverging;          // the result of the last KPART_FETCHED
     struct kproposal proposal;
+    struct kassignment assignment;
 };
 
 static inline struct kreplica *kreplica_of(const struct kwork *w)
@@ -115,6 +119,10 @@ void kreplica_step(struct kreplica *p, struct kpart_event ev);
 // Calls w->done when the high watermark passes `offset` or the leadership ends. Unlike the `done`
 // of an operation, it may run inside this call.
 void kreplica_await_commit(struct kreplica *p, int64_t offset, struct kcommit_wait *w);
+void kreplica_set_minimum(struct kreplica *p); // gives min.insync.replicas to the core
+// Whether the state lists an ELR that forbids commits. Kafka's controller makes that list for the
+// same minimum that the leader has, so the minimum alone protects it.
+bool kreplica_has_elr(const struct kreplica *p, const struct kcluster_partition *state);
 // Begins to lead or follow. The log must be open, and a leader must begin the epoch in it.
 void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state);
 void kreplica_stop(struct kreplica *p); // ends the role, and all that waits for the replica

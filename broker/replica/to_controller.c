@@ -49,6 +49,7 @@ void kto_controller_fini(struct kreplicas *rm)
     drop(&rm->to_controller.sent);
     drop(&rm->to_controller.barred);
     kloop_cancel(rm->loop, &rm->to_controller.retry);
+    kchange_cancel(rm->admin, &rm->to_controller.resignation);
 }
 
 // ---- proposals
@@ -113,25 +114,31 @@ bool kto_controller_alter(struct kreplica *p, struct kcluster_change *change)
     return true;
 }
 
+static void on_resigned(void *owner, const struct kcluster_update *result)
+{
+    (void)result;
+    ((struct kreplicas *)owner)->to_controller.may_leave = true;
+}
+
 void kto_controller_leave(struct kreplicas *rm)
 {
-    rm->to_controller.leaves = true;
+    if (!rm->meta->self.under_kafka) {
+        rm->to_controller.leaves = true;
+        return;
+    }
+    struct kcluster_change *change = kchange_message(rm->admin, KCLUSTER_RESIGN, SLICE_NULL);
+    kchange_await(rm->admin, &rm->to_controller.resignation, change, on_resigned, rm);
+    kchange_send(rm->admin, change);
 }
 
 bool kto_controller_has_left(const struct kreplicas *rm)
 {
     return rm->to_controller.may_leave ||
-           (!rm->to_controller.leaves && !kleaders_include_self(rm->meta));
+           (!rm->meta->self.under_kafka && !rm->to_controller.leaves &&
+            !kleaders_include_self(rm->meta));
 }
 
 // ---- responses
-
-static void refuse(struct kreplica *p)
-{
-    kisr_forget(p);
-    kreplica_step(
-        p, (struct kpart_event){.type = KPART_ISR_RESULT, .isr_result.epoch = p->core.epoch});
-}
 
 // Whether the replica still waits for the result of the change with this id.
 static bool waits(const struct kreplica *p, uint64_t id)
@@ -163,7 +170,7 @@ static void take_partition(struct kreplicas *rm, struct slice topic,
     } else if (p && from->error_code == KERR_OPERATION_NOT_ATTEMPTED &&
                waits(p, p->proposal.sent)) {
         p->proposal.untried = p->core.version;
-        refuse(p); // a proposed replica is not running
+        kisr_withdraw(p); // a proposed replica is not running
     }
 }
 
@@ -186,7 +193,7 @@ static void refuse_barred(struct kreplicas *rm)
     TAILQ_FOREACH (c, &rm->to_controller.barred, link) {
         struct kreplica *p = find_waiting(rm, c->change);
         if (p) {
-            refuse(p);
+            kisr_withdraw(p);
         }
     }
     drop(&rm->to_controller.barred);

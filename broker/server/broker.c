@@ -199,10 +199,11 @@ static void stop(void *owner)
 }
 
 // In a cluster, other brokers first take over the partitions that are led here, so that clients do
-// not have to wait. A second signal stops at once.
+// not have to wait. Kafka's controllers are always told, or they would name this broker until its
+// session ends. A second signal stops at once.
 static void resign(struct kbroker *b)
 {
-    bool others = b->meta.ready && b->meta.brokers->brokers_n > 1;
+    bool others = b->meta.ready && (b->meta.brokers->brokers_n > 1 || b->meta.self.under_kafka);
     if (b->loop.phase != KPHASE_RUNNING || !others) {
         stop(b);
         return;
@@ -285,7 +286,7 @@ static void on_update(struct kbroker *b, struct kcluster_update *n)
         kto_brokers_send(&b->admin, n);
         return;
     case KCLUSTER_LOADED:
-        kchange_send(&b->admin, kcluster_change_new(KCLUSTER_RECOVERED, 0));
+        kdirectories_on_loaded(&b->replicas);
         break;
     case KCLUSTER_RESULT:
         kchanges_on_result(&b->admin, n);

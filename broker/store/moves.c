@@ -368,6 +368,7 @@ static void on_finished(struct kstore_task *t, struct kwork *w)
     kjournal_set_lap(q, 0);
     q->next_lap = q->journal_write = 0;
     w->log->dir = m->to;
+    s->logs_have_moved = true;
     s->opener.dirs_used[from]--;
     s->opener.dirs_used[m->to]++;
     s->dirs_changed |=

@@ -120,7 +120,7 @@ static void do_close(struct kstore *s, struct kwork *w, bool delete)
         s->opener.room++;
         w->open.is_durable = !delete &&!plog_state(l->plog).failed && !plog_journal_leave(l->plog);
         w->error = error_of(delete ? plog_delete(&l->plog) : plog_close(&l->plog, true));
-    } else if (delete) {
+    } else if (delete &&w->open.id.topic.n) {
         delete_unopened(s, w);
     }
 }
@@ -228,6 +228,11 @@ void kopener_put(struct kstore *s, struct kstore_task *t)
         kmoves_on_closing(s, t->work);
     }
     TAILQ_INSERT_TAIL(&s->opener.next, t, link);
+}
+
+bool kopener_is_idle(const struct kstore *s)
+{
+    return TAILQ_EMPTY(&s->opener.next) && TAILQ_EMPTY(&s->opener.running);
 }
 
 // A log that is being opened has no index in kstore.logs yet, so it is closed by a later job.

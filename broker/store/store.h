@@ -28,8 +28,9 @@ struct kstore {
     size_t dirs_n;
     _Atomic bool *dirs_failed, *dirs_full, *dirs_cordoned; // for each one; jobs read them, too
     // For broker/replica, which clears them.
-    bool dirs_changed;  // a directory has failed, is full, or has space again
-    bool may_open_more; // logs for which there was no space should be retried
+    bool dirs_changed;    // a directory has failed, is full, or has space again
+    bool may_open_more;   // logs for which there was no space should be retried
+    bool logs_have_moved; // to another directory
 
     struct kstore_log **logs; // that are open
     size_t logs_n, logs_cap;
@@ -68,6 +69,11 @@ void kstore_turn(struct kstore *s);
 // Completes the job's works. Returns false if the job is not the store's.
 bool kstore_on_job(struct kstore *s, struct env_job *job);
 void kstore_sync(struct kstore *s); // begins to sync all logs in the background
+
+// Renames to -stray the folder of each log that `belongs` denies. Call it once, at the start.
+typedef bool kstrays_filter(void *owner, struct slice topic, int32_t partition);
+void kstrays_set_aside(struct kstore *s, kstrays_filter *belongs, void *owner);
+bool kopener_is_idle(const struct kstore *s); // no log is being opened, closed or deleted
 
 // Frees a range that a task has read. Closing a deleted file is slow, so the read lane does that.
 void kreads_close(struct kreads *r, struct plog_range *range);

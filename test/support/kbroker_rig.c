@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "broker/log/duplicates.h"
+#include "broker/log/owner.h"
 #include "broker/server/parts.h"
 #include "broker/wire/batch.h"
 
@@ -124,11 +125,18 @@ static void start(struct krig *r)
     };
     for (size_t i = 0; i < r->dirs_n; i++) {
         const char *path = r->dirs_n > 1 ? r->set.dirs[i] : "/kafka";
+        if (r->under_kafka) { // each byte of a directory's id is its place in log.dirs, from 1 on
+            struct plog_identity id = {.owner = {r->id, "cluster"}, .is_formatted = true};
+            memset(id.directory_id, (int)i + 1, sizeof(id.directory_id));
+            assert_int_equal(plog_identity_store(&r->f->env, path, &id), ERR_OK);
+        }
         assert_int_equal(plog_dir_open(&r->f->env, path, &r->dirs[i]), ERR_OK);
     }
     assert_int_equal(plog_resolve_duplicates(r->dirs, r->dirs_n), ERR_OK);
     assert_int_equal(kbroker_new(&r->f->env, &parts, &r->b), ERR_OK);
-    tell_self(r);
+    if (!r->starts_untold) {
+        tell_self(r);
+    }
     krig_turn(r);
 }
 

@@ -145,9 +145,11 @@ static void test_a_removed_replica_holds_nothing_back(void **state)
 {
     (void)state;
     struct rig r;
-    lead(&r, 2, 1);
-    fetched(&r, THIRD, 0);
-    step(&r, (struct kpart_event){.type = KPART_ISR_RESULT, .isr_result = {.epoch = 5}});
+    lead(&r, 1, 1);
+    fetched(&r, SECOND, 0);
+    fetched(&r, THIRD, 0); // it has caught up, but one proposal is open already
+    step(&r, (struct kpart_event){.type = KPART_ISR_RESULT,
+                                  .isr_result = {.epoch = 5, .accepted = true}});
     append(&r, 10, 100, -1);
     fetched(&r, SECOND, 7);
     assert_int_equal(r.p.high_watermark, 0);
