@@ -162,10 +162,10 @@ enum err ksettings_refuse_value(const struct kgiven *g, const struct ksetting *k
     return ERR_INVALID;
 }
 
-static enum err refuse_unsafe(const struct ksettings *s, struct buf *why)
+enum err ksettings_next_unsafe(const struct ksettings *s, size_t *i, struct buf *why)
 {
-    for (size_t i = 0; i < s->given_n; i++) {
-        const struct kgiven *g = s->given[i];
+    while (*i < s->given_n) {
+        const struct kgiven *g = s->given[(*i)++];
         struct slice listener;
         const struct ksetting *k = g->later ? NULL : ksetting_find_any(g->name.name, &listener);
         bool is_idle = !s->zk_tls && slice_has_prefix(g->name.name, SLICE_LIT("zookeeper.ssl."));
@@ -301,7 +301,8 @@ static void finish_quorum(const struct ksettings *s, struct ksettings *q)
 enum err ksettings_finish(struct ksettings *s, struct buf *warnings, struct buf *why)
 {
     enum err e = apply(s, why);
-    e = e ? e : refuse_unsafe(s, why);
+    e = e || (s->is_only_checked && *s->roles_text) ? e
+                                                    : ksettings_next_unsafe(s, &(size_t){0}, why);
     e = e ? e : split_dirs(s, why);
     e = e ? e : kroles_read(s, warnings, why);
     e = e ? e : klisteners_read(s, warnings, why);

@@ -113,6 +113,7 @@ struct ksettings {
     const char *jaas_file; // the JAAS file and its text, if ksettings_set_jaas() was called
     struct slice jaas_text;
     size_t memory_limit;      // of the control group, in bytes; 0: none. Set it before the finish.
+    bool is_only_checked;     // with process.roles, the finish leaves out ksettings_next_unsafe()
     struct klistener metrics; // name NULL: none
     struct kconsole_settings console;
     char **dirs; // of log.dirs
@@ -150,6 +151,8 @@ must_check enum err ksettings_parse(struct ksettings *s, const char *name, struc
 void ksettings_set(struct ksettings *s, struct slice key, struct slice value);
 void ksettings_set_jaas(struct ksettings *s, const char *file, struct slice text);
 must_check enum err ksettings_finish(struct ksettings *s, struct buf *warnings, struct buf *why);
+// Refuses the next key that would be unsafe to ignore; *i begins at 0. ERR_OK: there is no more.
+must_check enum err ksettings_next_unsafe(const struct ksettings *s, size_t *i, struct buf *why);
 // Every key that has an effect and whose value is not the default, as lines of server.properties.
 void ksettings_fmt_changed(const struct ksettings *s, struct buf *b);
 // Every key that has an effect, with its default and help.

@@ -40,7 +40,10 @@ enum err kraft_level_check(int16_t level, struct buf *why)
     int16_t limit = is_new ? KRAFT_LEVEL_MAX : KRAFT_LEVEL_MIN;
     buf_fmt(why, "The cluster's metadata.version is %d, but the %s that this release knows is %d",
             level, is_new ? "highest" : "lowest", limit);
-    buf_fmt(why, " (%s)", kraft_level_name(limit));
+    buf_fmt(why, " (%s). %s", kraft_level_name(limit),
+            is_new ? "Install a newer reeve-broker"
+                   : "Upgrade Kafka to 3.9, and run `kafka-features.sh --bootstrap-server "
+                     "HOST:PORT upgrade --metadata 3.9`");
     return ERR_UNSUPPORTED;
 }
 

@@ -12,6 +12,7 @@
 #include "broker/config/listeners.h"
 #include "broker/format/format.h"
 #include "broker/log/owner.h"
+#include "broker/main/check_kraft.h"
 #include "broker/main/program.h"
 #include "broker/main/service.h"
 #include "broker/os/listeners_tls.h"
@@ -196,13 +197,31 @@ static enum err check_quorum(struct env *env, const struct ksettings *s)
     return e || !*s->zookeeper_connect ? e : check_service(env, s);
 }
 
+static enum err check_unsafe_keys(struct env *env, const struct ksettings *s)
+{
+    enum err e = ERR_OK;
+    struct buf why = {0};
+    for (size_t i = 0; ksettings_next_unsafe(s, &i, &why); buf_clear(&why)) {
+        log_error(&env->log, "%.*s", SLICE_ARG(buf_slice(&why)));
+        e = ERR_UNSUPPORTED;
+    }
+    buf_fini(&why);
+    return e;
+}
+
 enum err check_start(struct env *env, const struct options *o)
 {
     const struct ksettings *s = &o->settings;
-    enum err e = check_listeners(env, s);
+    enum err e = check_unsafe_keys(env, s);
+    e = e ? e : check_listeners(env, s);
     e = e || !s->is_broker ? e : check_log_dirs(env, s);
-    if (e || s->quorum) {
-        return e ? e : check_quorum(env, s);
+    if (s->quorum) {
+        e = e ? e : check_quorum(env, s);
+        enum err of_cluster = check_kraft(env, s, e == ERR_OK);
+        return e ? e : of_cluster;
+    }
+    if (e) {
+        return e;
     }
     return o->embedded ? check_dir(env, "coordination service", o->coordination)
                        : check_service(env, s);

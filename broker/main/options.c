@@ -26,7 +26,8 @@ static const char usage[] =
     "  --set KEY=VALUE     any key of server.properties; may be given many times\n"
     "  --override KEY=VALUE  the same, as kafka-server-start takes it\n"
     "  --check-config      try the configuration without starting: say what is wrong or has no\n"
-    "                      effect, and print the values that are not Kafka's defaults\n"
+    "                      effect, and print the values that are not Kafka's defaults; for\n"
+    "                      a node of Kafka, also say whether and how it can be taken over\n"
     "  --version\n"
     "  --help              this; --help=keys: every key of server.properties with its default\n"
     "\n"
@@ -142,6 +143,7 @@ static enum err finish(struct options *o, const struct pair *sets, size_t sets_n
     read_jaas(o, warnings);
     size_t memory = cgroup_memory("");
     o->settings.memory_limit = memory == SIZE_MAX ? 0 : memory;
+    o->settings.is_only_checked = o->only_check;
     e = e ? e : providers_resolve(&o->settings, warnings, why);
     e = e ? e : ksettings_finish(&o->settings, warnings, why);
     if (e == ERR_OK && o->settings.quorum) {

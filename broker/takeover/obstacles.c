@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #include "broker/config/tls.h"
-#include "broker/metadata/acl.h"
 #include "broker/metadata/group_config.h"
 
 enum {
@@ -102,25 +101,8 @@ static const struct remedy none;
 
 // ---- the cluster
 
-static void examine_level(struct search *x)
+static void examine_migration(struct search *x)
 {
-    int16_t level = x->m->level;
-    if (level > KRAFT_LEVEL_MAX) {
-        report(x, ALL_WAYS, none,
-               "metadata.version is at level %d, and this release reads up to %s; install a newer "
-               "reeve-broker",
-               level, kraft_level_name(KRAFT_LEVEL_MAX));
-    } else if (level && level < KRAFT_LEVEL_MIN) {
-        report(x, ALL_WAYS, (struct remedy){"features", "upgrade --metadata 3.9"},
-               "metadata.version is at level %d, which is older than %s; upgrade Kafka to 3.9, and "
-               "run",
-               level, kraft_level_name(KRAFT_LEVEL_MIN));
-    }
-    if (x->m->kraft_version > 1) {
-        report(x, ALL_WAYS, none,
-               "kraft.version is %d, and this release reads up to 1; install a newer reeve-broker",
-               x->m->kraft_version);
-    }
     if (x->m->zk_migration == KRAFT_ZK_MIGRATION || x->m->zk_migration == KRAFT_ZK_PRE_MIGRATION) {
         report(x, ALL_WAYS, none,
                "a migration from ZooKeeper is under way; finish it: when all brokers have "
@@ -279,41 +261,6 @@ static void examine_resource(struct search *x, const void *entry)
     }
 }
 
-// ---- ACLs
-
-static void examine_acl(struct search *x, const void *entry)
-{
-    static const char *const options[KACL_RESOURCES] = {[KACL_TOPIC] = "topic",
-                                                        [KACL_GROUP] = "group",
-                                                        [KACL_CLUSTER] = "cluster",
-                                                        [KACL_TRANSACTIONAL_ID] =
-                                                            "transactional-id",
-                                                        [KACL_TOKEN] = "delegation-token",
-                                                        [KACL_USER] = "user-principal"};
-    const struct acl_record *a = &((const struct kraft_acl *)entry)->r;
-    if (a->operation < KACL_ALL || a->operation >= KACL_OPERATIONS ||
-        !kacl_resource_name(a->resource_type)) {
-        report(x, WARNING, none,
-               "an ACL of %.*s for %.*s will have no effect: reeve-broker lacks its operation",
-               SLICE_ARG(a->principal), SLICE_ARG(a->resource_name));
-        return;
-    }
-    if (x->m->level < KRAFT_LEVEL_CIDR || !a->host.n || !memchr(a->host.p, '/', a->host.n)) {
-        return;
-    }
-    const char *kind = a->permission_type == KACL_DENY ? "deny" : "allow";
-    const char *remove =
-        arena_fmt(&x->mem, "--remove --%s-principal %s --%s-host %s --operation %s --%s %s%s", kind,
-                  quote(x, a->principal), kind, quote(x, a->host),
-                  kacl_operation_name(a->operation), options[a->resource_type],
-                  a->resource_type == KACL_CLUSTER ? "" : quote(x, a->resource_name),
-                  a->pattern_type == KACL_PREFIXED ? " --resource-pattern-type prefixed" : "");
-    report(x, ALL_WAYS, (struct remedy){"acls", remove},
-           "an ACL has the range %.*s, and reeve-broker knows only single addresses; add ACLs for "
-           "those, and run",
-           SLICE_ARG(a->host));
-}
-
 // ---- the search
 
 static unsigned search(const struct logger *log, const struct kraft_image *m,
@@ -325,11 +272,10 @@ static unsigned search(const struct logger *log, const struct kraft_image *m,
         const char *name;
     } tables[] = {{KRAFT_FEATURES, examine_feature, "features"},
                   {KRAFT_RESOURCES, examine_resource, "settings"},
-                  {KRAFT_TOKENS, examine_token, "delegation tokens"},
-                  {KRAFT_ACLS, examine_acl, "ACLs"}};
+                  {KRAFT_TOKENS, examine_token, "delegation tokens"}};
     struct search x = {.log = log, .m = m, .s = s, .ways = ways};
     x.server = find_server(&x);
-    examine_level(&x);
+    examine_migration(&x);
     for (size_t t = 0; t < sizeof(tables) / sizeof(*tables); t++) {
         const void **all = kraft_image_sorted(m, tables[t].kind, &x.mem);
         x.found = 0;

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/main/check_kraft.h"
+
+#include <time.h>
+
+#include "broker/kraft/dir.h"
+#include "broker/takeover/obstacles.h"
+
+// A running Kafka may delete or truncate a file between two reads, so a failure is tried again.
+static enum err load(struct env *env, const char *folder, struct kraft_image *m, struct buf *why)
+{
+    enum { ATTEMPTS = 3 };
+    for (int attempt = 1;; attempt++) {
+        struct kraft_dir dir;
+        enum err e = kraft_dir_load(env, folder, m, why, &dir);
+        if (e == ERR_OK || attempt == ATTEMPTS) {
+            return e || dir.end.offset > 0 ? e : ERR_NOTFOUND;
+        }
+        buf_clear(why);
+        kraft_image_fini(m);
+        kraft_image_init(m, env->seed);
+    }
+}
+
+static void describe(const struct logger *log, const struct kraft_image *m,
+                     const struct ksettings *s)
+{
+    char when[32] = "";
+    time_t seconds = (time_t)(m->timestamp_ms / 1000);
+    struct tm parts;
+    if (gmtime_r(&seconds, &parts)) {
+        strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S UTC", &parts);
+    }
+    const char *level = kraft_level_name(m->level);
+    log_warn(log, "Node %d has the metadata of Kafka as of %s, with metadata.version %s.",
+             (int)s->broker_id, when, level ? level : "unset");
+}
+
+static const char *verdict(unsigned open, enum kway way)
+{
+    return open & way ? "yes" : "no, see above";
+}
+
+static enum err judge(const struct logger *log, const struct kraft_image *m,
+                      const struct ksettings *s, bool is_file_good)
+{
+    unsigned open = s->is_controller ? KWAY_STOPPED : KWAY_STOPPED | KWAY_BESIDE;
+    kobstacles_warn(log, m, s);
+    open &= ~kobstacles_find(log, m, s, open);
+    open = is_file_good ? open : 0;
+    describe(log, m, s);
+    log_warn(log, "Can reeve-broker replace it while the other nodes run Kafka? %s",
+             s->is_controller ? "no, it has the role controller" : verdict(open, KWAY_BESIDE));
+    log_warn(log, "Can reeve-broker replace all nodes after a stop of the cluster? %s",
+             verdict(open, KWAY_STOPPED));
+    return open ? ERR_OK : ERR_UNSUPPORTED;
+}
+
+enum err check_kraft(struct env *env, const struct ksettings *s, bool is_file_good)
+{
+    struct arena mem = {0};
+    struct buf why = {0};
+    struct kraft_image m;
+    kraft_image_init(&m, env->seed);
+    const char *folder = arena_fmt(&mem, "%s/" KRAFT_LOG_FOLDER, s->metadata_dir);
+    enum err e = load(env, folder, &m, &why);
+    if (e == ERR_OK) {
+        e = judge(&env->log, &m, s, is_file_good);
+    } else if (e != ERR_NOTFOUND) {
+        log_error(&env->log, "obstacle: %.*s", SLICE_ARG(buf_slice(&why)));
+    }
+    kraft_image_fini(&m);
+    buf_fini(&why);
+    arena_fini(&mem);
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
