@@ -15,11 +15,13 @@ import os
 import pathlib
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import brokers
 import kafka_java
 import kwire
 import nodes
+import pytest
 from certificates import Authority
 from harness import free_port, poll_until
 from kafka_env import LAUNCHER, cache_dir
@@ -45,6 +47,7 @@ SCRIPTS = {"kafka-storage.sh": "kafka.tools.StorageTool",
                "share-groups": "consumer.group.ShareGroupCommand", "topics": "TopicCommand",
                "transactions": "TransactionsCommand"}.items()}}
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required "
+only_long = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
 
 
 class Tools:
@@ -246,6 +249,12 @@ class Cluster(nodes.Cluster):
     def kill(self):
         super().kill()
         self.tools.close()
+
+    def run_everywhere(self, *args):
+        """Runs Node.command() on all nodes at the same time. It must succeed."""
+        with ThreadPoolExecutor(len(self.nodes)) as pool:
+            results = list(pool.map(lambda node: node.command(*args), self.nodes))
+        assert not any(r.returncode for r in results), "\n".join(r.stderr for r in results)
 
     def tool(self, script, *args):
         """The tools are those of RELEASE_4."""

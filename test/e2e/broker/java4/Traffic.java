@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Properties;
+import java.util.Scanner;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.KafkaShareConsumer;
+import org.apache.kafka.clients.consumer.NoOffsetForPartitionException;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.serialization.IntegerDeserializer;
+import org.apache.kafka.common.serialization.IntegerSerializer;
+
+/**
+ * Clients of all kinds, which check each other. Any error that reaches one of them ends the program.
+ *
+ * An idempotent producer writes 0, 1, 2, ... to each partition of "plain". Transactions do the same
+ * in "ledger", with aborted ones in between. A reader of each protocol that the arguments name
+ * (classic, consumer, share) has a group of that name and reads both topics. The system properties
+ * are the settings of all clients.
+ *
+ * For each line of stdin, it waits until every client has got further at every partition, and
+ * prints the longest pause of each since the last line. At the end of stdin it stops the
+ * producers, waits until all is read, and prints how many numbers each topic has.
+ */
+public class Traffic {
+    static final int PARTITIONS = 3, ABORTED = -1;
+    static final List<String> TOPICS = List.of("plain", "ledger");
+    static final List<Client> clients = new ArrayList<>();
+    static volatile boolean produces = true, consumes = true;
+
+    interface Work {
+        void run(Client self) throws Exception;
+    }
+
+    /** It knows for each partition the first number that it has not written or read. */
+    static class Client extends Thread {
+        final Work work;
+        final Map<String, Integer> next = new TreeMap<>();
+        final Map<String, Long> lastAt = new HashMap<>();
+        long pauseMs;
+
+        Client(String name, List<String> topics, Work work) {
+            super(name);
+            this.work = work;
+            for (int p = 0; p < PARTITIONS; p++) {
+                for (String topic : topics) {
+                    next.put(topic + "-" + p, 0);
+                }
+            }
+            clients.add(this);
+        }
+
+        public void run() {
+            try {
+                work.run(this);
+            } catch (Throwable e) {
+                fail(getName(), e);
+            }
+        }
+
+        synchronized int next(String partition) {
+            return next.get(partition);
+        }
+
+        synchronized Map<String, Integer> progress() {
+            return new TreeMap<>(next);
+        }
+
+        synchronized void advance(String partition, int n) {
+            require(n == next(partition), partition + " has " + n + " for " + next(partition));
+            next.put(partition, n + 1);
+            long now = System.nanoTime() / 1000000;
+            pauseMs = Math.max(pauseMs, now - lastAt.getOrDefault(partition, now));
+            lastAt.put(partition, now);
+        }
+
+        synchronized long takePause() {
+            long ms = pauseMs;
+            pauseMs = 0;
+            return ms;
+        }
+    }
+
+    static void fail(String who, Throwable why) {
+        System.err.println(who + " has failed:");
+        why.printStackTrace();
+        Runtime.getRuntime().halt(1);
+    }
+
+    static void require(boolean holds, String otherwise) {
+        if (!holds) {
+            fail(Thread.currentThread().getName(), new AssertionError(otherwise));
+        }
+    }
+
+    static Properties settings(String... more) {
+        Properties all = (Properties) System.getProperties().clone();
+        all.put("request.timeout.ms", "5000");
+        for (String key : List.of("max.block.ms", "delivery.timeout.ms", "transaction.timeout.ms",
+                "default.api.timeout.ms")) {
+            all.put(key, "600000");
+        }
+        for (int i = 0; i < more.length; i += 2) {
+            all.put(more[i], more[i + 1]);
+        }
+        return all;
+    }
+
+    static KafkaProducer<Integer, Integer> producer(String... more) {
+        return new KafkaProducer<>(settings(more), new IntegerSerializer(), new IntegerSerializer());
+    }
+
+    // Several batches are in flight. The offsets show that nothing is stored twice.
+    static void produce(Client self) throws Exception {
+        try (var producer = producer("compression.type", "gzip")) {
+            for (int n = 0; produces; n++, Thread.sleep(20)) {
+                for (int p = 0; p < PARTITIONS; p++) {
+                    int number = n;
+                    producer.send(new ProducerRecord<>("plain", p, null, n), (at, error) -> {
+                        if (error != null) {
+                            fail("the producer", error);
+                        }
+                        require(at.offset() == number || !at.hasOffset(), number + " is at " + at);
+                        self.advance("plain-" + at.partition(), number);
+                    });
+                }
+            }
+        }
+    }
+
+    // The ids have consecutive hashes, and so different coordinators.
+    static void transact(Client self) throws Exception {
+        List<KafkaProducer<Integer, Integer>> all = new ArrayList<>();
+        for (int i = 0; i < PARTITIONS; i++) {
+            all.add(producer("transactional.id", "ledger" + i));
+            all.get(i).initTransactions();
+        }
+        for (int turn = 0, n = 0; produces; turn++, Thread.sleep(30)) {
+            var producer = all.get(turn % all.size());
+            boolean aborts = turn % 5 == 4;
+            producer.beginTransaction();
+            for (int p = 0; p < PARTITIONS; p++) {
+                producer.send(new ProducerRecord<>("ledger", p, null, aborts ? ABORTED : n));
+            }
+            producer.flush();
+            Thread.sleep(30); // so that a stop often meets an open transaction
+            if (aborts) {
+                producer.abortTransaction();
+                continue;
+            }
+            producer.commitTransaction();
+            for (int p = 0; p < PARTITIONS; p++) {
+                self.advance("ledger-" + p, n);
+            }
+            n++;
+        }
+        all.forEach(KafkaProducer::close);
+    }
+
+    // After a rebalance it reads again from the committed offset. So it skips offsets that it has
+    // seen, but not a number that comes again at a new offset. A lost commit is an error.
+    static void consume(Client self) {
+        Properties settings = settings("group.id", self.getName(), "group.protocol", self.getName(),
+                "isolation.level", "read_committed", "auto.offset.reset", "none",
+                "auto.commit.interval.ms", "200");
+        Map<String, Long> seen = new HashMap<>();
+        try (var consumer = new KafkaConsumer<>(settings, new IntegerDeserializer(),
+                new IntegerDeserializer())) {
+            consumer.subscribe(TOPICS);
+            while (consumes) {
+                for (var r : poll(consumer, seen.isEmpty())) {
+                    String partition = r.topic() + "-" + r.partition();
+                    if (r.offset() > seen.getOrDefault(partition, -1L)) {
+                        seen.put(partition, r.offset());
+                        self.advance(partition, r.value());
+                    }
+                }
+            }
+        }
+    }
+
+    static ConsumerRecords<Integer, Integer> poll(KafkaConsumer<Integer, Integer> consumer,
+            boolean isNew) {
+        try {
+            return consumer.poll(Duration.ofMillis(100));
+        } catch (NoOffsetForPartitionException e) {
+            require(isNew, e.getMessage());
+            e.partitions().forEach(p -> consumer.seek(p, 0));
+            return ConsumerRecords.empty();
+        }
+    }
+
+    // Records come in any order, and again unless their acknowledgement was confirmed.
+    static void share(Client self) {
+        Set<String> delivered = ConcurrentHashMap.newKeySet();
+        Set<String> confirmed = ConcurrentHashMap.newKeySet();
+        try (var consumer = new KafkaShareConsumer<>(settings("group.id", "share"),
+                new IntegerDeserializer(), new IntegerDeserializer())) {
+            consumer.setAcknowledgementCommitCallback((offsets, error) -> offsets.forEach(
+                    (p, all) -> all.stream().filter(offset -> error == null)
+                            .forEach(offset -> confirmed.add(p.topicPartition() + "@" + offset))));
+            consumer.subscribe(TOPICS);
+            while (consumes) {
+                for (ConsumerRecord<Integer, Integer> r : consumer.poll(Duration.ofMillis(100))) {
+                    String partition = r.topic() + "-" + r.partition();
+                    require(r.value() != ABORTED, partition + " shows an aborted record");
+                    require(!confirmed.contains(partition + "@" + r.offset()), r + " comes again");
+                    delivered.add(partition + "=" + r.value());
+                    while (delivered.contains(partition + "=" + self.next(partition))) {
+                        self.advance(partition, self.next(partition));
+                    }
+                }
+            }
+        }
+    }
+
+    static void awaitAll(Map<String, Integer> wanted) throws Exception {
+        for (Client client : clients) {
+            for (String partition : client.progress().keySet()) {
+                for (int i = 1; client.next(partition) < wanted.get(partition); i++) {
+                    Thread.sleep(20);
+                    if (i % 500 == 0) {
+                        System.err.println(client.getName() + " lags: " + client.progress());
+                    }
+                }
+            }
+        }
+    }
+
+    static Map<String, Integer> written(int more) {
+        Map<String, Integer> all = new HashMap<>();
+        clients.subList(0, 2).forEach(c -> c.progress().forEach((p, n) -> all.put(p, n + more)));
+        return all;
+    }
+
+    public static void main(String[] args) throws Exception {
+        new Client("idempotent", List.of("plain"), Traffic::produce);
+        new Client("transactional", List.of("ledger"), Traffic::transact);
+        for (String protocol : args) {
+            new Client(protocol, TOPICS, protocol.equals("share") ? Traffic::share : Traffic::consume);
+        }
+        clients.forEach(Thread::start);
+        for (Scanner input = new Scanner(System.in); input.hasNextLine(); input.nextLine()) {
+            awaitAll(written(2 * PARTITIONS));
+            System.out.println("pauses" + String.join("", clients.stream()
+                    .map(c -> " " + c.getName() + "=" + c.takePause()).toList()));
+        }
+        produces = false;
+        clients.get(0).join();
+        clients.get(1).join();
+        Map<String, Integer> written = written(0);
+        awaitAll(written);
+        consumes = false;
+        for (Client client : clients) {
+            client.join();
+            require(written.entrySet().containsAll(client.progress().entrySet()), "more was read");
+        }
+        System.out.println("written " + written.get("plain-0") + " " + written.get("ledger-0"));
+    }
+}

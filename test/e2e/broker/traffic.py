@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+"""java4/Traffic.java on a cluster of kraft.py, for a `with` statement."""
+import os
+import subprocess
+
+import kafka_java
+import kraft
+from kafka_java import RELEASE_4
+
+GROUP = 32
+SHARE = {"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
+
+
+class Traffic:
+    def __init__(self, cluster):
+        self.cluster, self.readers = cluster, ["classic"]
+        self.out, self.err = cluster.directory / "traffic.out", cluster.directory / "traffic.err"
+        self.process = None
+
+    def __enter__(self):
+        c = self.cluster
+        c.settle()
+        ids = [n.id for n in c.live()]
+        for topic in ("plain", "ledger"):
+            c.create(topic, [(ids * 3)[i:i + min(3, len(ids))] for i in range(3)])
+        if c.release == RELEASE_4:
+            self.readers += ["consumer", "share"]
+            (answer,) = c.live()[0].ask("incremental_alter_configs", 1, resources=[{
+                "resource_type": GROUP, "resource_name": "share",
+                "configs": [{"name": k, "value": v} for k, v in SHARE.items()]}])["responses"]
+            assert answer["error_code"] == 0, answer
+        argv = [*kraft.JAVA, "-Dorg.slf4j.simpleLogger.showDateTime=true",
+                "-Dbootstrap.servers=" + ",".join(n.address for n in c.brokers),
+                "-cp", kafka_java.class_path(RELEASE_4),
+                os.path.join(kafka_java.HERE, "java4", "Traffic.java"), *self.readers]
+        with open(self.out, "wb") as out, open(self.err, "wb") as err:
+            self.process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=out, stderr=err)
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.communicate()
+
+    def complaints(self):
+        return self.err.read_text()[-4000:]
+
+    def lines(self):
+        return self.out.read_text().split("\n")[:-1]
+
+    def goes_on(self, after):
+        """Waits until each client has got further at each partition. Prints how long they have
+        paused since the last call, in ms."""
+        before = len(self.lines())
+        assert self.process.poll() is None, self.complaints()
+        self.process.stdin.write(b"\n")
+        self.process.stdin.flush()
+        self.cluster.wait(lambda: len(self.lines()) > before or self.process.poll() is not None,
+                          lambda: f"after {after}: {self.complaints()}")
+        assert self.process.poll() is None, f"after {after}: {self.complaints()}"
+        print(f"{after}: {self.lines()[-1]}")
+
+    def finish(self):
+        """Ends the clients. Each reader has got exactly what was acknowledged, and in order."""
+        self.cluster.settle()
+        self.process.stdin.close()
+        self.process.stdin = None
+        self.cluster.wait(lambda: self.process.poll() is not None, self.complaints)
+        assert self.process.returncode == 0, self.complaints()
+        print(self.lines()[-1])
+        self.cluster.check_replicas()
