@@ -274,7 +274,7 @@ void kcluster_update_free(struct kcluster_update **update);
 // Each comment begins with the fields of struct kcluster_change that are set. The types up to
 // KCLUSTER_DELETE change the metadata and have a result; broker/zk relies on this order.
 //
-// broker/observer takes ALTER_ISR, PRODUCER_IDS, PROBE, RESIGN, LEAVE and the types marked KRaft.
+// broker/observer takes ALTER_ISR, PRODUCER_IDS, RESIGN, LEAVE and the types marked KRaft.
 // It drops the other types that have no result, and refuses the rest.
 enum kcluster_change_type {
     KCLUSTER_CREATE,    // topic: name, settings and replicas. The source chooses the id

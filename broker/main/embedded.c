@@ -21,7 +21,8 @@
 
 struct embedded {
     struct env *env;
-    struct kquorum *quorum; // or else:
+    struct kobserver *observer; // only one of these three is set
+    struct kquorum *quorum;
     struct node *node;
     struct config config;
     pthread_t thread;
@@ -79,6 +80,11 @@ struct kquorum_port *embedded_port(struct embedded *e)
     return kquorum_port(e->quorum);
 }
 
+struct kobserver *embedded_observer(struct embedded *e)
+{
+    return e->observer;
+}
+
 void embedded_admit(struct embedded *e, struct reeve *zk)
 {
     client_use_connector(zk, connect_inside, e);
@@ -130,7 +136,9 @@ unsigned embedded_wait(struct embedded *e, unsigned news, int64_t most_ms)
 
 static void deliver(struct embedded *e, const struct env_event *ev)
 {
-    if (e->quorum) {
+    if (e->observer) {
+        kobserver_step(e->observer, ev);
+    } else if (e->quorum) {
         kquorum_step(e->quorum, ev);
     } else {
         node_step(e->node, ev);
@@ -156,6 +164,13 @@ static void step(void *ctx, const struct env_event *ev)
 static void turn(void *ctx)
 {
     struct embedded *e = ctx;
+    if (e->observer) {
+        kobserver_turn(e->observer);
+        if (kobserver_finding(e->observer)) {
+            tell(e, EMBEDDED_FOUND);
+        }
+        return;
+    }
     if (!e->quorum) {
         node_turn(e->node);
         return;
@@ -174,7 +189,9 @@ static bool stopped(void *ctx)
 {
     const struct embedded *e = ctx;
     bool failed;
-    return e->quorum ? kquorum_has_stopped(e->quorum) : node_stopped(e->node, &failed);
+    return e->observer ? kobserver_has_stopped(e->observer)
+           : e->quorum ? kquorum_has_stopped(e->quorum)
+                       : node_stopped(e->node, &failed);
 }
 
 static void *run(void *ctx)
@@ -299,6 +316,14 @@ enum err embedded_start_quorum(const struct kquorum_options *o, struct embedded 
     return finish_start(err, to);
 }
 
+enum err embedded_start_observer(const struct kobserver_options *o, struct embedded **to)
+{
+    enum err err = begin(to);
+    struct embedded *e = *to;
+    err = err ? err : secure_listeners(e->env, o->set->quorum);
+    return finish_start(err ? err : kobserver_new(e->env, o, &e->observer), to);
+}
+
 void embedded_stop(struct embedded **ep)
 {
     struct embedded *e = *ep;
@@ -311,6 +336,9 @@ void embedded_stop(struct embedded **ep)
     }
     if (e->has_thread) {
         pthread_join(e->thread, NULL);
+    }
+    if (e->observer) {
+        kobserver_free(&e->observer);
     }
     if (e->quorum) {
         kquorum_free(&e->quorum);

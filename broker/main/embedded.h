@@ -4,22 +4,27 @@
 // either a standalone Reeve server without a port (--embedded), or the node's part of the quorum
 // (process.roles). Its znodes hold credentials and ACLs, so its folder is closed to other users.
 // The broker's client reaches it through pairs of sockets.
+//
+// The observer of Kafka's controllers takes its place, and runs in the same way.
 #pragma once
 
+#include "broker/observer/observer.h"
 #include "broker/quorum/quorum.h"
 
 struct embedded;
 struct reeve;
 
-// Starts a standalone server with its data in `dir`. Both log the reason of a failure.
+// Starts a standalone server with its data in `dir`. All log the reason of a failure.
 must_check enum err embedded_start(const char *dir, struct embedded **e);
 must_check enum err embedded_start_quorum(const struct kquorum_options *o, struct embedded **e);
+must_check enum err embedded_start_observer(const struct kobserver_options *o, struct embedded **e);
+struct kobserver *embedded_observer(struct embedded *e);
 struct kquorum_port *embedded_port(struct embedded *e); // of a quorum
 // Directs a new client to the service. The client must be closed before embedded_stop().
 void embedded_admit(struct embedded *e, struct reeve *zk);
 
 enum embedded_news {
-    EMBEDDED_FOUND = 1,     // see kquorum_is_found()
+    EMBEDDED_FOUND = 1,     // see kquorum_is_found() and kobserver_finding()
     EMBEDDED_SIGNALLED = 2, // the process has been asked to stop
     EMBEDDED_FAILED = 4     // a failed quorum also sends SIGTERM to the process
 };

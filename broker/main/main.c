@@ -157,14 +157,36 @@ static enum err wait_for_sides(struct program *p)
     return e;
 }
 
+// Kafka's controllers keep the observer as the source of metadata. Ours have no use for it.
+static enum err identify_controllers(struct program *p)
+{
+    struct kobserver_options o = {&p->options->settings, &p->format};
+    enum err e = embedded_start_observer(&o, &p->run.embedded);
+    e = e ? e : wait_for_quorum(p);
+    if (e) {
+        return e;
+    }
+    struct kobserver *observer = embedded_observer(p->run.embedded);
+    enum kfinding finding = kobserver_finding(observer);
+    if (finding == KFINDING_KAFKA) {
+        p->run.observer = observer;
+        return ERR_OK;
+    }
+    embedded_stop(&p->run.embedded);
+    return finding == KFINDING_REEVE ? ERR_OK : ERR_INVALID;
+}
+
 static enum err start_broker(struct program *p)
 {
     const struct ksettings *s = &p->options->settings;
     size_t threads = (size_t)s->threads;
     enum err e = env_uv_use_threads(p->env, threads ? threads : cores_usable());
     e = e ? e : secure_listeners(p->env, s);
+    if (e == ERR_OK && s->quorum && !s->is_controller && !*s->zookeeper_connect) {
+        e = identify_controllers(p);
+    }
     e = e ? e : kprogram_open(&p->run);
-    if (e == ERR_OK && s->quorum) {
+    if (e == ERR_OK && s->quorum && !p->run.observer) {
         e = start_quorum(p);
         e = e ? e : *s->zookeeper_connect ? wait_for_sides(p) : wait_for_quorum(p);
     } else if (e == ERR_OK && p->options->embedded) {

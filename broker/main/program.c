@@ -22,6 +22,7 @@ enum err kprogram_open(struct kprogram *p)
     const struct ksettings *s = p->set;
     p->dirs = mem_zalloc(s->dirs_n * sizeof(struct plog_dir *));
     p->was_clean = true;
+    p->clean_epoch = -1;
     for (size_t i = 0; i < s->dirs_n; i++) {
         struct plog_owner owner;
         enum err e = s->quorum ? ERR_OK : plog_owner_load(p->env, s->dirs[i], &owner);
@@ -32,8 +33,11 @@ enum err kprogram_open(struct kprogram *p)
         p->dirs_n++;
         p->was_clean &= plog_dir_was_clean(p->dirs[i]);
     }
+    p->clean_epoch = p->observer ? plog_dirs_clean_epoch(p->dirs, p->dirs_n) : -1;
     return plog_resolve_duplicates(p->dirs, p->dirs_n);
 }
+
+// ---- with znodes
 
 static enum err claim_dirs(struct kprogram *p)
 {
@@ -145,7 +149,7 @@ static enum err find_self(struct kprogram *p)
     return id < 0 ? kzk_new_broker_id(p->kzk, &p->self.id) : ERR_OK;
 }
 
-enum err kprogram_join(struct kprogram *p)
+static enum err join_znodes(struct kprogram *p)
 {
     int64_t generation = 0;
     enum err e = connect_cluster(p);
@@ -177,9 +181,82 @@ enum err kprogram_join(struct kprogram *p)
     return e;
 }
 
+// ---- under Kafka's controllers
+
+static void note_log(void *has_logs, struct slice topic, int32_t partition)
+{
+    (void)topic, (void)partition;
+    *(bool *)has_logs = true;
+}
+
+static enum err find_dir_ids(const struct kprogram *p, struct kcluster_dir *ids)
+{
+    for (size_t i = 0; i < p->dirs_n; i++) {
+        memcpy(ids[i].id, plog_dir_id(p->dirs[i]), sizeof(ids[i].id));
+        const char *fault = NULL;
+        for (size_t k = 0; k < i; k++) {
+            if (memcmp(&ids[i], &ids[k], sizeof(*ids)) == 0) {
+                fault = "has the directory.id of another one. If it is a copy, remove it";
+            }
+        }
+        if (memcmp(&ids[i], &(struct kcluster_dir){0}, sizeof(*ids)) == 0) {
+            fault = "has no directory.id, which Kafka's controllers need. Run `reeve-broker format "
+                    "--ignore-formatted` if it is new, or else start Kafka 3.9 or later on it once";
+        }
+        if (fault) {
+            log_error(&p->env->log, "log.dirs: %s %s", p->set->dirs[i], fault);
+            return ERR_INVALID;
+        }
+    }
+    return ERR_OK;
+}
+
+// The directories get no generation, so they stay Kafka's.
+static enum err join_kafka(struct kprogram *p)
+{
+    struct arena mem = {0};
+    struct kcluster_dir *ids = arena_alloc(&mem, p->dirs_n * sizeof(*ids));
+    p->self = (struct kbroker_self){.id = (int32_t)p->set->broker_id,
+                                    .cluster_id = cluster_of_dirs(p),
+                                    .host_name = p->host_name,
+                                    .under_kafka = true};
+    struct kbroker_parts parts = {.set = p->set,
+                                  .self = p->self,
+                                  .cluster = kobserver_port(p->observer),
+                                  .observer_env = kobserver_env(p->observer),
+                                  .dirs = p->dirs,
+                                  .dirs_n = p->dirs_n};
+    enum err e = find_dir_ids(p, ids);
+    e = e ? e : kbroker_new(p->env, &parts, &p->broker);
+    if (e == ERR_OK) {
+        struct kapplication a = {.env = p->env, .previous_epoch = p->clean_epoch};
+        kbroker_endpoints(p->broker, &mem, &a.self);
+        a.self.dirs = ids;
+        a.self.dirs_n = (int32_t)p->dirs_n;
+        for (size_t i = 0; i < p->dirs_n; i++) {
+            plog_dir_each(p->dirs[i], note_log, &a.has_logs);
+        }
+        kobserver_join(p->observer, &a);
+    }
+    arena_fini(&mem);
+    return e;
+}
+
+// ---- both
+
+enum err kprogram_join(struct kprogram *p)
+{
+    return p->observer ? join_kafka(p) : join_znodes(p);
+}
+
 enum err kprogram_end(struct kprogram *p, bool clean)
 {
     enum err first = ERR_OK;
+    int64_t epoch = p->observer ? kobserver_epoch(p->observer) : -1;
+    if (p->observer && epoch < 0) { // no log was opened, so the mark of the last stop still holds
+        clean = p->was_clean;
+        epoch = p->clean_epoch;
+    }
     if (p->broker) {
         bool has_joined = kbroker_has_joined(p->broker);
         clean &= p->was_clean || has_joined; // the controller must learn of an earlier crash
@@ -192,7 +269,7 @@ enum err kprogram_end(struct kprogram *p, bool clean)
         }
     }
     for (size_t i = 0; i < p->dirs_n; i++) {
-        enum err e = log_dir_failure(p, i, plog_dir_close(&p->dirs[i], clean, -1));
+        enum err e = log_dir_failure(p, i, plog_dir_close(&p->dirs[i], clean, epoch));
         first = first ? first : e;
     }
     mem_free(p->dirs);

@@ -4,6 +4,7 @@
 // uses only its env and libreeve, so the simulator starts a broker with the same code as main.c.
 #pragma once
 
+#include "broker/observer/observer.h"
 #include "broker/server/broker.h"
 #include "broker/zk/source.h"
 
@@ -18,11 +19,13 @@ struct kprogram {
     struct embedded *embedded;
     struct sides *sides;         // with both process.roles and zookeeper.connect; else NULL
     struct kquorum_port *quorum; // NULL: the broker does not serve requests about controllers
+    struct kobserver *observer;  // it has found Kafka's controllers; NULL: the metadata are znodes
 
     struct plog_dir **dirs;
     size_t dirs_n; // the number of open directories
     bool was_clean;
-    int64_t generation; // a counter that reveals old copies of the directories; 0: not used
+    int64_t clean_epoch; // the broker epoch of that stop, under Kafka's controllers; else -1
+    int64_t generation;  // a counter that reveals old copies of the directories; 0: not used
     _Atomic bool uses_controllers; // at present; `sides` changes it
     struct kbroker_self self;
     struct kzk *kzk;
@@ -31,7 +34,7 @@ struct kprogram {
 
 // Opens and locks the log directories. This comes first, so that no other broker uses them.
 must_check enum err kprogram_open(struct kprogram *p);
-// Waits for the coordination service, creates the broker, and begins its registration. Logs the
+// Waits for the coordination service if it has one, creates the broker, and begins its registration. Logs the
 // reason of a failure.
 must_check enum err kprogram_join(struct kprogram *p);
 // Stops the parts that have started. clean: the logs need no recovery at the next start.

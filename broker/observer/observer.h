@@ -11,20 +11,21 @@
 #pragma once
 
 #include "broker/base/update.h"
-#include "broker/config/settings.h"
+#include "broker/format/format.h"
 
 struct kobserver;
 
-// `set` is of the whole node. It and the texts must outlive the observer.
+// Both must outlive the observer.
 struct kobserver_options {
-    const struct ksettings *set;
-    const char *cluster_id; // of the directories; NULL: they have none
+    const struct ksettings *set; // of the whole node
+    const struct kformat *format;
 };
 
 enum kfinding {
     KFINDING_NONE,  // not yet
     KFINDING_REEVE, // the controllers are reeve-brokers
     KFINDING_KAFKA,
+    KFINDING_FOREIGN // Kafka's, but the directories do not belong to them; the log says why
 };
 
 // What a broker registers.
@@ -32,7 +33,7 @@ struct kapplication {
     struct env *env;             // gets the updates
     struct kcluster_broker self; // id, rack, endpoints and dirs
     int64_t previous_epoch;      // of the last clean stop; -1: there was none
-    int64_t reached;             // the metadata log is known to have had this offset; -1: none
+    bool has_logs;               // the directories have partitions
 };
 
 // Logs the reason of a failure.
@@ -50,4 +51,5 @@ enum kfinding kobserver_finding(const struct kobserver *ob);
 // application is copied.
 void kobserver_join(struct kobserver *ob, const struct kapplication *a);
 struct kcluster_port kobserver_port(struct kobserver *ob);
+struct env *kobserver_env(const struct kobserver *ob);
 int64_t kobserver_epoch(const struct kobserver *ob); // of the registration; -1: there is none

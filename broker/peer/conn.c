@@ -129,7 +129,8 @@ static bool take_response(struct kpeer *p, struct slice frame)
     struct arena mem = {0};
     void *msg = arena_zalloc(&mem, form.type->size);
     struct kin in = kin_of(frame);
-    bool ok = kin_i32(&in) == p->correlation && (!form.flexible || kin_i8(&in) == 0);
+    bool has_tags = form.flexible && key != KAPI_api_versions;
+    bool ok = kin_i32(&in) == p->correlation && (!has_tags || kin_i8(&in) == 0);
     if (ok) {
         kmsg_decode(&in, form, RESPONSE_MAX, &mem, msg);
     }

@@ -97,7 +97,7 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     b->set = b->meta.set;
     make_parts(b, parts);
     enum err e = kauth_init(&b->auth, &b->loop, &b->meta);
-    b->auth.certificates.quorum_env = parts->quorum ? parts->quorum->env : NULL;
+    b->auth.certificates.quorum_env = parts->quorum ? parts->quorum->env : parts->observer_env;
     e = e ? e : knet_listen(&b->net, &b->listening);
     knet_hold_tls(&b->net, &b->listening, true);
     kmetrics_open(b);

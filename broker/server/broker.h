@@ -21,6 +21,7 @@ struct kbroker_parts {
     struct kbroker_self self;
     struct kcluster_port cluster;
     struct kquorum_port *quorum; // NULL: the node has no process.roles
+    struct env *observer_env;    // instead of that, under Kafka's controllers
     struct plog_dir **dirs;      // open; the caller closes them after kbroker_free()
     size_t dirs_n;
 };
