@@ -12,8 +12,8 @@
 // A damaged or incomplete replica in the ELR acts as in the ISR while it is listed.
 //
 // Kafka's controllers take no reports. A flawed replica that must not be elected is offline to
-// them (directories.h). They list it in the ELR until it has caught up, so an incomplete one follows
-// from there.
+// them (directories.h). They list it in the ELR until it has caught up, so an incomplete one
+// follows from there.
 #pragma once
 
 #include "broker/base/timers.h"

@@ -162,11 +162,16 @@ void kdirectories_init(struct kreplicas *rm)
 static bool has_replica(void *owner, struct slice topic, int32_t partition)
 {
     const struct kreplica *p = kreplica_get(owner, topic, partition);
-    return p && p->state != KREPLICA_ELSEWHERE;
+    const struct kcluster_partition *state = p ? kleaders_latest(p->topic, p->index) : NULL;
+    return state && (kcluster_ids_have(state->replicas, state->replicas_n, p->rm->self) ||
+                     p->state != KREPLICA_ELSEWHERE);
 }
 
 void kdirectories_on_loaded(struct kreplicas *rm)
 {
+    if (kloop_is_stopping(rm->loop)) {
+        return;
+    }
     rm->directories.phase = KDIRECTORIES_OPENING;
     rm->directories.is_report_due = true;
     kstrays_set_aside(rm->store, has_replica, rm);

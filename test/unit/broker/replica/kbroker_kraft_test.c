@@ -254,6 +254,16 @@ static void test_the_minimum_alone_protects_the_elr(void **state)
     assert_null(asked(KCLUSTER_ALTER_ISR));
 }
 
+// Kafka's controller stores the minimum of the cluster when it begins to keep ELRs.
+static void test_the_minimum_of_the_cluster_beats_that_of_the_file(void **state)
+{
+    (void)state;
+    krig_tell_setting(w.r, "brokers/<default>", "min.insync.replicas", "2");
+    produce();
+    decide(SELF, ME, IT);
+    assert_int_equal(core()->high_watermark, 0);
+}
+
 static void test_only_a_running_follower_with_its_epoch_joins(void **state)
 {
     (void)state;
@@ -353,6 +363,18 @@ static void test_a_stray_folder_is_renamed_only_after_catching_up(void **state)
     at += strlen("renamed to ");
     snprintf(path, sizeof(path), "%.*s" SEGMENT, (int)strcspn(at, ","), at);
     assert_true(fake_env_peek(w.r->f, path).n > 0);
+}
+
+static void test_a_stop_during_the_start_makes_no_folder_stray(void **state)
+{
+    (void)state;
+    produce();
+    crash();
+    krig_step(w.r, (struct env_event){.type = ENV_STOP});
+    krig_turn(w.r);
+    decide(-1, NONE, ME);
+    tell(KCLUSTER_LOADED);
+    assert_true(exists("/kafka/t-0" SEGMENT));
 }
 
 // The broker was the last leader. It starts without its log, or with one record of two.
@@ -498,12 +520,15 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_nothing_waits_for_a_follower_that_the_controller_removes),
         TEST(test_the_minimum_alone_protects_the_elr),
+        TEST_WITH(test_the_minimum_of_the_cluster_beats_that_of_the_file,
+                  "min.insync.replicas=1\n"),
         TEST(test_only_a_running_follower_with_its_epoch_joins),
         TEST(test_a_retry_keeps_the_epoch_and_a_refusal_ends_the_proposal),
         TEST(test_a_fetch_of_a_former_process_acknowledges_nothing),
         TEST(test_a_follower_sends_the_topic_id_and_its_epoch),
         TEST(test_a_removed_topic_is_deleted),
         TEST(test_a_stray_folder_is_renamed_only_after_catching_up),
+        TEST(test_a_stop_during_the_start_makes_no_folder_stray),
         TEST(test_an_empty_replica_is_lost_until_it_has_caught_up),
         TEST(test_an_empty_replica_leads_only_by_an_unclean_election),
         TEST(test_a_short_replica_leads_when_no_other_is_eligible),
