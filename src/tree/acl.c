@@ -209,6 +209,10 @@ void acl_table_ref(struct acl_table *t, int32_t id)
     uint32_t h = id > 0 ? find_id(t, id) : 0;
     if (h) {
         at(t, h)->refs++;
+    } else if (id > t->id_last) {
+        // A fuzzy snapshot lacks this list. A new list with its id would count for the node, too,
+        // and would lose a reference when the log gives the node its list.
+        t->id_last = id;
     }
 }
 

@@ -320,6 +320,38 @@ static void a_snapshots_digest_is_awaited(void **state)
     kit_fini(&k);
 }
 
+// Apache writes the lists before the nodes, so nodes can name lists that the snapshot lacks.
+static void new_lists_get_no_ids_that_a_fuzzy_snapshot_names(void **state)
+{
+    static const char *const paths[] = {"/a", "/b", "/c"};
+    struct kit k;
+    struct data_node d = plain();
+    (void)state;
+    kit_init(&k);
+    kit_ready(&k);
+    tree_load_begin(k.t);
+    d.acl = ACL_ID_OPEN;
+    assert_int_equal(tree_load_node(k.t, SLICE_LIT(""), &d), ERR_OK);
+    for (int32_t i = 0; i < 3; i++) {
+        d.acl = 1 + i;
+        assert_int_equal(tree_load_node(k.t, slice_str(paths[i]), &d), ERR_OK);
+    }
+    assert_int_equal(tree_load_end(k.t, 9), ERR_OK);
+    for (int32_t i = 0; i < 2; i++) {
+        struct acl x = {1 + i, {SLICE_LIT("world"), SLICE_LIT("anyone")}};
+        struct txn t = {.hdr = {1, 1, 10 + i, 1, OP_CREATE}, .body = {.type = OP_CREATE}};
+        t.body.create = (struct create_txn){.path = slice_str(paths[i]), .acl = {&x, 1}};
+        apply_txn(k.t, &t, &k.arena, &k.out);
+    }
+    tree_replay_end(k.t);
+    for (int32_t i = 0; i < 3; i++) {
+        int32_t id = tree_node_acl(k.t, tree_find(k.t, slice_str(paths[i])));
+        const struct stored_acl *acl = acl_table_stored(tree_acls(k.t), id);
+        assert_int_equal(acl ? acl->anyone : -1, i < 2 ? 1 + i : -1);
+    }
+    kit_fini(&k);
+}
+
 static void fuzzy_acl_ids_are_repaired_by_the_log(void **state)
 {
     struct kit k;
@@ -361,6 +393,7 @@ int main(void)
         cmocka_unit_test(a_load_takes_any_order_with_parents_first),
         cmocka_unit_test(a_load_brings_back_what_follows_from_the_nodes),
         cmocka_unit_test(a_snapshots_digest_is_awaited),
+        cmocka_unit_test(new_lists_get_no_ids_that_a_fuzzy_snapshot_names),
         cmocka_unit_test(fuzzy_acl_ids_are_repaired_by_the_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
