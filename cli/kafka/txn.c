@@ -184,7 +184,9 @@ static int describe_one(struct kshell *k, struct ktransactions *x)
     x->v->id = slice_str(k->args.arg[0]);
     x->n = 1;
     int code = ktransactions_describe(k, x);
-    return code == CLI_OK ? kshell_fail(k, &x->v->failure) : code;
+    code = code == CLI_OK ? kshell_fail(k, &x->v->failure) : code;
+    must(code != CLI_OK || x->v->details);
+    return code;
 }
 
 static void print_details_json(struct kshell *k, const struct ktransaction *txn)
