@@ -10,7 +10,7 @@ class Stream:
     """Sends numbers with acks=all, and reads them in a group. At the end of the `with` statement
     the producer must have had no failure, and the topic must have each number once."""
 
-    def __init__(self, folder, addresses, topic="t"):
+    def __init__(self, folder, addresses, topic="t", batch_bytes=1000000):
         self.out, self.err = folder / "consumed", folder / "kcat.err"
         self.topic, self.sent = topic, 0
         self.kcat = ["kcat", "-b", addresses, "-E", "-m", "60",
@@ -18,7 +18,8 @@ class Stream:
         with open(self.err, "ab") as err:
             self.producer = subprocess.Popen(
                 [*LAUNCHER, *self.kcat, "-P", "-t", topic, "-X", "enable.idempotence=true",
-                 "-X", "sticky.partitioning.linger.ms=0"], stdin=subprocess.PIPE, stderr=err)
+                 "-X", "sticky.partitioning.linger.ms=0", "-X", f"batch.size={batch_bytes}"],
+                stdin=subprocess.PIPE, stderr=err)
         self.consumer = spawn(
             [*self.kcat, "-G", "stream", "-u", "-X", "auto.offset.reset=earliest",
              "-X", "allow.auto.create.topics=true", "-X", "topic.metadata.refresh.interval.ms=1000",

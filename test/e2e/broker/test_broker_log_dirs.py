@@ -43,7 +43,7 @@ def test_a_move_goes_on_after_a_kill(make_broker, tmp_path):
     broker = make_broker(log_dirs=f"{one},{two}", num_partitions=2, log_segment_bytes=2000,
                          offsets_topic_num_partitions=1, group_initial_rebalance_delay_ms=0,
                          **{RATE: 1})
-    with Stream(tmp_path, broker.address) as stream:
+    with Stream(tmp_path, broker.address, batch_bytes=1500) as stream:  # a batch fits a segment
         stream.flows()
         assert move(broker, two, (0, 1))
         poll_until(lambda: any(n.endswith("-future") for n in folders(two)), 20, broker.log)
