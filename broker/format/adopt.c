@@ -168,7 +168,7 @@ static enum err unmark(struct adoption *a)
 
 enum err kformat_adopt(struct env *env, const struct ksettings *s, const struct kformat *f)
 {
-    if (!s->is_controller || !f->is_used) {
+    if (!s->is_controller || !f->is_used || f->is_guarded) {
         return ERR_OK;
     }
     struct adoption a = {.env = env, .quorum_dir = s->quorum_dir};

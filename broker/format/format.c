@@ -24,7 +24,8 @@ static enum err read_identity(struct reading *r, const char *dir, struct plog_id
         return e;
     }
     f->is_used |= id->is_used;
-    f->is_of_kafka |= id->is_of_kafka;
+    // With zookeeper.connect, that is what remains of a migration that was taken back.
+    f->is_of_kafka |= id->is_of_kafka && !*r->set->zookeeper_connect;
     f->is_guarded |= id->is_guarded;
     f->is_taken_over |= id->is_guarded || id->has_generation;
     if (id->owner.broker_id >= 0 && id->owner.broker_id != r->set->broker_id) {
@@ -70,7 +71,7 @@ enum err kformat_read(struct env *env, const struct ksettings *s, struct arena *
         bool is_read = strcmp(s->dirs[i], s->metadata_dir) == 0;
         e = is_read ? ERR_OK : read_identity(&r, s->dirs[i], &other);
     }
-    f->has_kraft_log = metadata.has_kraft_log && (metadata.is_of_kafka || metadata.is_guarded);
+    f->has_kraft_log = metadata.has_kraft_log && (f->is_of_kafka || metadata.is_guarded);
     memcpy(f->directory_id, metadata.directory_id, sizeof(f->directory_id));
     // meta.properties is written last. Without it, snapshots are what an interrupted format left.
     // The voters and users of a format are out of date once Kafka has run.

@@ -429,14 +429,17 @@ enum err plog_dir_open(struct env *env, const char *path, struct plog_dir **out)
     char lock[PLOG_PATH_MAX];
     plog_path(lock, path, PLOG_LOCK_FILE, "");
     e = env->ops->lock(env, lock);
-    if (e) {
-        return e;
-    }
+    return e ? e : plog_dir_open_locked(env, path, out);
+}
+
+enum err plog_dir_open_locked(struct env *env, const char *path, struct plog_dir **out)
+{
+    struct plog_identity id;
     struct plog_dir *d = mem_zalloc(sizeof(*d));
     d->env = env;
     pthread_mutex_init(&d->mutex, NULL);
     d->path = mem_strdup(path);
-    e = plog_identity_load(env, path, &id); // again, now that no other broker can change it
+    enum err e = plog_identity_load(env, path, &id); // now no other broker can change it
     d->owner = id.owner;
     memcpy(d->id, id.directory_id, sizeof(d->id));
     d->lacks_generation = id.is_formatted && !id.is_used;

@@ -36,6 +36,8 @@ struct plog_dir;
 // Makes the folder if it is missing, locks it, reads its files, and removes the mark of a clean
 // stop. ERR_BUSY: another broker has it, reeve-broker or Kafka's server. [disk]
 must_check enum err plog_dir_open(struct env *env, const char *path, struct plog_dir **d);
+// The same for a folder that this env has locked already. [disk]
+must_check enum err plog_dir_open_locked(struct env *env, const char *path, struct plog_dir **d);
 
 // The owner in meta.properties. broker_id -1 and an empty cluster_id: no owner yet.
 struct plog_owner {

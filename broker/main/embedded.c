@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "broker/format/adopt.h"
 #include "broker/os/listeners_tls.h"
+#include "broker/takeover/takeover.h"
 #include "client/connector.h"
 #include "config/config.h"
 #include "disk/names.h"
@@ -279,15 +280,11 @@ enum err embedded_start(const char *dir, struct embedded **to)
 }
 
 // The lock also keeps a restore away from a controller that still waits for its cluster.
-static enum err open_quorum_dir(struct env *env, const struct kquorum_options *o)
+static enum err open_quorum_dir(struct env *env, const struct ksettings *s)
 {
-    const char *dir = o->set->quorum_dir;
-    if (o->format->is_of_kafka) {
-        log_error(&env->log, "the directories are those of a Kafka cluster in KRaft mode");
-        return ERR_UNSUPPORTED;
-    }
+    const char *dir = s->quorum_dir;
     enum err e = make_private_dir(env, "metadata.log.dir", dir);
-    if (e || !o->set->is_controller) {
+    if (e || !s->is_controller) {
         return e;
     }
     char *lock = disk_path(dir, DISK_LOCK);
@@ -297,6 +294,19 @@ static enum err open_quorum_dir(struct env *env, const struct kquorum_options *o
         log_error(&env->log, "metadata.log.dir: %s: %s", dir,
                   e == ERR_BUSY ? "another process uses it" : err_text(e));
     }
+    return e;
+}
+
+static enum err prepare_quorum_dir(struct env *env, const struct kquorum_options *o)
+{
+    if (o->takeover) {
+        return o->takeover->is_guarded ? open_quorum_dir(env, o->set) : ERR_OK;
+    }
+    if (o->format->is_of_kafka) {
+        log_error(&env->log, "the directories are those of a Kafka cluster in KRaft mode");
+        return ERR_UNSUPPORTED;
+    }
+    enum err e = open_quorum_dir(env, o->set);
     return e ? e : kformat_adopt(env, o->set, o->format);
 }
 
@@ -304,9 +314,11 @@ enum err embedded_start_quorum(const struct kquorum_options *o, struct embedded 
 {
     enum err err = begin(to);
     struct embedded *e = *to;
-    err = err || !o->set->quorum_dir ? err : open_quorum_dir(e->env, o);
+    err = err || !o->set->quorum_dir ? err : prepare_quorum_dir(e->env, o);
     err = err ? err : secure_listeners(e->env, o->set->quorum);
-    err = err ? err : kquorum_new(e->env, o, &e->quorum);
+    struct kquorum_options all = *o;
+    all.open_dir = open_quorum_dir;
+    err = err ? err : kquorum_new(e->env, &all, &e->quorum);
     struct arena mem = {0};
     const char *subject = err ? NULL : secure_subject(o->set->quorum, &mem);
     if (subject) {

@@ -18,6 +18,7 @@
 #include "broker/main/service.h"
 #include "broker/main/sides.h"
 #include "broker/os/listeners_tls.h"
+#include "broker/takeover/takeover.h"
 #include "os/cores.h"
 #include "os/env_uv.h"
 #include "os/process.h"
@@ -30,6 +31,7 @@ struct program {
     struct kprogram run;
     struct arena mem;
     struct kformat format;
+    struct ktakeover takeover;
     char host_name[256];
     bool failed;
 };
@@ -110,8 +112,15 @@ static void find_host_name(const struct ksettings *s, char *name, size_t size)
 
 static enum err start_quorum(struct program *p)
 {
-    struct kquorum_options o = {&p->options->settings, &p->format, p->host_name};
-    enum err e = embedded_start_quorum(&o, &p->run.embedded);
+    const struct ksettings *s = &p->options->settings;
+    struct kquorum_options o = {.set = s, .format = &p->format, .host_name = p->host_name};
+    enum err e = ERR_OK;
+    if (ktakeover_is_due(&p->format)) {
+        o.takeover = &p->takeover;
+        e = ktakeover_init(&p->takeover, p->env, s, &p->format);
+        p->run.has_locks = !e;
+    }
+    e = e ? e : embedded_start_quorum(&o, &p->run.embedded);
     p->run.quorum = e ? NULL : embedded_port(p->run.embedded);
     return e;
 }
@@ -122,9 +131,10 @@ static enum err wait_for_quorum(struct program *p)
 {
     const struct ksettings *s = &p->options->settings;
     unsigned any = EMBEDDED_FOUND | EMBEDDED_SIGNALLED;
+    bool is_patient = s->is_controller || ktakeover_is_due(&p->format);
     unsigned news =
-        embedded_wait(p->run.embedded, any, s->is_controller ? NOTIFY_AFTER_MS : s->connect_ms);
-    if (!news && s->is_controller) {
+        embedded_wait(p->run.embedded, any, is_patient ? NOTIFY_AFTER_MS : s->connect_ms);
+    if (!news && is_patient) {
         process_notify_ready();
         news = embedded_wait(p->run.embedded, any, -1);
     }
@@ -185,10 +195,13 @@ static enum err start_broker(struct program *p)
     if (e == ERR_OK && s->quorum && !s->is_controller && !*s->zookeeper_connect) {
         e = identify_controllers(p);
     }
-    e = e ? e : kprogram_open(&p->run);
+    // Until a takeover begins, Kafka can go on, so its directories must stay as they are.
+    bool takes_over = !p->run.observer && ktakeover_is_due(&p->format);
+    e = e || takes_over ? e : kprogram_open(&p->run);
     if (e == ERR_OK && s->quorum && !p->run.observer) {
         e = start_quorum(p);
         e = e ? e : *s->zookeeper_connect ? wait_for_sides(p) : wait_for_quorum(p);
+        e = e || !takes_over ? e : kprogram_open(&p->run);
     } else if (e == ERR_OK && p->options->embedded) {
         e = embedded_start(p->options->coordination, &p->run.embedded);
     }
@@ -252,6 +265,7 @@ static int serve(const struct options *o, const struct buf *warnings)
     }
     p.failed |= p.run.embedded && embedded_wait(p.run.embedded, 0, 0) & EMBEDDED_FAILED;
     embedded_stop(&p.run.embedded);
+    ktakeover_fini(&p.takeover);
     env_uv_free(&p.env);
     arena_fini(&p.mem);
     return p.failed;

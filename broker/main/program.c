@@ -26,7 +26,9 @@ enum err kprogram_open(struct kprogram *p)
     for (size_t i = 0; i < s->dirs_n; i++) {
         struct plog_owner owner;
         enum err e = s->quorum ? ERR_OK : plog_owner_load(p->env, s->dirs[i], &owner);
-        e = e ? e : plog_dir_open(p->env, s->dirs[i], &p->dirs[i]);
+        e = e ? e
+              : (p->has_locks ? plog_dir_open_locked : plog_dir_open)(p->env, s->dirs[i],
+                                                                      &p->dirs[i]);
         if (e) {
             return log_dir_failure(p, i, e);
         }
@@ -82,12 +84,28 @@ static enum err check_generation(struct kprogram *p, size_t i, int64_t expected,
     return plog_mark_all(p->dirs[i]);
 }
 
+// Kafka can stop cleanly after a crash that its controllers have not heard of. The mark of that stop
+// then lacks the epoch of the broker's registration.
+static enum err check_stop_of_kafka(struct kprogram *p)
+{
+    bool doubts;
+    int64_t epoch = plog_dirs_clean_epoch(p->dirs, p->dirs_n);
+    enum err e = kzk_doubts_kraft_epoch(p->kzk, p->self.id, epoch, &doubts);
+    if (!e && doubts && p->was_clean) {
+        log_info(&p->env->log, "this broker counts as crashed, because its last stop does not show "
+                               "that it has all records that Kafka's controllers relied on");
+        p->was_clean = false;
+    }
+    return e;
+}
+
 static enum err find_old_dirs(struct kprogram *p, int64_t *generation)
 {
     int64_t expected;
     bool is_restored;
     enum err e = kzk_read_generation(p->kzk, p->self.id, &expected, &is_restored);
     p->generation = expected;
+    e = e || expected || !p->set->quorum ? e : check_stop_of_kafka(p);
     for (size_t i = 0; i < p->dirs_n && e == ERR_OK; i++) {
         e = log_dir_failure(p, i, check_generation(p, i, expected, is_restored));
     }

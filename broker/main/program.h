@@ -20,6 +20,7 @@ struct kprogram {
     struct sides *sides;         // with both process.roles and zookeeper.connect; else NULL
     struct kquorum_port *quorum; // NULL: the broker does not serve requests about controllers
     struct kobserver *observer;  // it has found Kafka's controllers; NULL: the metadata are znodes
+    bool has_locks;              // a takeover has locked the directories
 
     struct plog_dir **dirs;
     size_t dirs_n; // the number of open directories

@@ -9,8 +9,6 @@
 #include "wire/jute.h"
 #include "wire/ops.h"
 
-#define COPIES "/cluster/brokers"
-
 enum { COPY_AGAIN_MS = 200 };
 
 static const char *running_path(const struct kquorum *q, struct arena *mem)
@@ -55,11 +53,11 @@ static bool propose_copies(struct kquorum *q)
     size_t n;
     const int32_t *ids = ktree_running_brokers(q, &mem, &n);
     bool are_there = true;
-    if (n && !ktree_data(q, COPIES).p) {
-        ktree_write(q, COPIES, SLICE_NULL);
+    if (n && !ktree_data(q, KZK_BROKER_COPIES).p) {
+        ktree_write(q, KZK_BROKER_COPIES, SLICE_NULL);
     }
     for (size_t i = 0; i < n; i++) {
-        const char *copy = arena_fmt(&mem, COPIES "/%d", ids[i]);
+        const char *copy = arena_fmt(&mem, KZK_BROKER_COPIES "/%d", ids[i]);
         struct slice data = registration_of(q, ids[i], &mem);
         if (data.n && !slice_eq(data, ktree_data(q, copy))) {
             ktree_write(q, copy, data);
@@ -93,10 +91,10 @@ void ktree_copy_brokers(struct kquorum *q)
 bool ktree_describe_brokers(struct kinquiry *i, struct quorum_answer *a, struct arena *mem)
 {
     size_t n, endpoints_n = 0;
-    const int32_t *ids = ids_below(i->q, COPIES, mem, &n);
+    const int32_t *ids = ids_below(i->q, KZK_BROKER_COPIES, mem, &n);
     struct kcluster_broker *all = arena_zalloc(mem, (n + 1) * sizeof(*all));
     for (size_t k = 0; k < n; k++) {
-        struct slice data = ktree_data(i->q, arena_fmt(mem, COPIES "/%d", ids[k]));
+        struct slice data = ktree_data(i->q, arena_fmt(mem, KZK_BROKER_COPIES "/%d", ids[k]));
         all[k].endpoints_n = kznode_get_broker(data, mem, &all[k]) ? all[k].endpoints_n : 0;
         endpoints_n += (size_t)all[k].endpoints_n;
     }
@@ -123,7 +121,7 @@ static void propose_removal(struct kquorum *q, const char *path)
 bool ktree_unregister_broker(struct kinquiry *i, struct quorum_answer *a, struct arena *mem)
 {
     int32_t id = i->question->node_id;
-    const char *copy = arena_fmt(mem, COPIES "/%d", id);
+    const char *copy = arena_fmt(mem, KZK_BROKER_COPIES "/%d", id);
     if (registration_of(i->q, id, mem).p) {
         kanswer_set_error(a, KERR_INVALID_REQUEST,
                           arena_fmt(mem,

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "broker/log/file.h"
 #include "broker/quorum/parts.h"
+#include "broker/takeover/guard.h"
 #include "disk/names.h"
 #include "wire/members.h"
 
@@ -164,14 +165,21 @@ static enum err write_membership(struct env *env, const struct kquorum *q)
     return e;
 }
 
+// Kafka's log is retired before the member starts. Otherwise controllers that have lost this
+// directory would import it again.
 static void run(struct env_job *job)
 {
     struct kquorum *q = job->owner;
     struct kfiles *f = &q->files;
-    f->err = plog_small_replace(job->env, q->set->quorum_dir, NODES_FILE, buf_slice(&f->text));
-    if (!f->err && f->founding.step != KFOUNDING_WAIT) {
-        f->err = write_membership(job->env, q);
+    enum kfounding_step step = f->founding.step;
+    bool takes_over = q->taking.takeover && step != KFOUNDING_WAIT;
+    enum err e = takes_over ? ktaking_prepare(q, job->env, step) : ERR_OK;
+    e = e ? e : plog_small_replace(job->env, q->set->quorum_dir, NODES_FILE, buf_slice(&f->text));
+    if (!e && step != KFOUNDING_WAIT && step != KFOUNDING_GUARD) {
+        e = q->set->is_controller ? write_membership(job->env, q) : ERR_OK;
+        e = e || !takes_over ? e : ktakeover_retire_log(job->env, q->set, f->founding.origin);
     }
+    f->err = e;
 }
 
 static void begin(struct kquorum *q)
@@ -191,6 +199,8 @@ void kfiles_found(struct kquorum *q, const struct kfounding *f)
     q->files.founding = *f;
     if (f->step == KFOUNDING_RESUME && !f->voters.version) {
         q->files.founding.voters.version = q->files.data_zxid ? q->files.data_zxid : 1;
+    } else if (f->step == KFOUNDING_IMPORT) {
+        q->files.founding.voters.version = q->taking.takeover->import.zxid;
     }
     begin(q);
 }
@@ -209,7 +219,7 @@ static bool awaits_move(const struct kquorum *q)
 void kfiles_run(struct kquorum *q)
 {
     struct kfiles *f = &q->files;
-    if (!q->set->quorum_dir || f->runs || q->env->now.ns < f->retry_at.ns) {
+    if (!q->set->quorum_dir || q->taking.takeover || f->runs || q->env->now.ns < f->retry_at.ns) {
         return;
     }
     if (q->nodes.has_changed) {
@@ -219,6 +229,24 @@ void kfiles_run(struct kquorum *q)
         f->runs = f->looks = true;
         f->job = (struct env_job){.run = look, .owner = q};
         q->env->ops->job(q->env, ENV_LANE_READ, &f->job);
+    }
+}
+
+static void on_step(struct kquorum *q, enum kfounding_step step)
+{
+    static const char *const news[] = {
+        [KFOUNDING_BEGIN] = "founding a new cluster",
+        [KFOUNDING_RESUME] = "the cluster goes on with the metadata of this node",
+        [KFOUNDING_IMPORT] = "the cluster goes on with the metadata of this node",
+        [KFOUNDING_JOIN] =
+            "joining the cluster; this node has no vote until it has fetched the metadata"};
+    if (q->taking.takeover) {
+        ktaking_on_step(q, step);
+    }
+    if (step != KFOUNDING_GUARD && q->set->is_controller) {
+        log_info(&q->log, "%s", news[step]);
+        q->has_failed |= kmember_start(q) != ERR_OK;
+        ksearch_restart(q);
     }
 }
 
@@ -236,13 +264,9 @@ void kfiles_on_job(struct kquorum *q)
                  err_text(f->err));
         q->nodes.has_changed = true;
         f->retry_at = mono_add_ms(q->env->now, RETRY_MS);
+        // The membership may be written, and only the next start would know.
+        q->has_failed |= q->taking.takeover != NULL;
     } else if (step != KFOUNDING_WAIT && !kloop_is_stopping(&q->loop)) {
-        log_info(&q->log, "%s",
-                 step == KFOUNDING_BEGIN    ? "founding a new cluster"
-                 : step == KFOUNDING_RESUME ? "the cluster goes on with the metadata of this node"
-                                            : "joining the cluster; this node has no vote until it "
-                                              "has fetched the metadata");
-        q->has_failed |= kmember_start(q) != ERR_OK;
-        ksearch_restart(q);
+        on_step(q, step);
     }
 }

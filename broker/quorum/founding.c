@@ -71,9 +71,19 @@ static struct kfounding wait_for(const struct kreport *obstacle)
     return (struct kfounding){.step = KFOUNDING_WAIT, .obstacle = obstacle};
 }
 
+static bool is_before_takeover(const struct kreport *r)
+{
+    return r->standing == KSTANDING_KAFKA || r->standing == KSTANDING_GUARDED;
+}
+
 static struct kfounding found(const struct kreport *own, const struct kvoters *first,
                               const struct kreport *reports, size_t n)
 {
+    for (const struct kreport *r = reports; r < reports + n; r++) {
+        if (is_before_takeover(r)) {
+            return wait_for(r);
+        }
+    }
     struct kvoters holders = {0};
     const struct kreport *lost = NULL;
     for (size_t i = 0; i < first->n; i++) {
@@ -107,4 +117,99 @@ struct kfounding kfounding_decide(int32_t self, const struct kvoters *first,
         return (struct kfounding){.step = step, .voters = member->voters};
     }
     return kvoters_have(first, self) ? found(own, first, reports, n) : wait_for(NULL);
+}
+
+// ---- a takeover
+
+static struct kfounding wait_because(enum kreason reason, const struct kreport *obstacle)
+{
+    return (struct kfounding){.step = KFOUNDING_WAIT, .obstacle = obstacle, .reason = reason};
+}
+
+static bool has_log(const struct kreport *r)
+{
+    return is_before_takeover(r) && r->kraft_end.offset > 0;
+}
+
+// Of the nodes that are voters by their own log. Logs with the same end are equal.
+static const struct kreport *newest_voter(const struct kreport *reports, size_t n)
+{
+    const struct kreport *newest = NULL;
+    for (const struct kreport *r = reports; r < reports + n; r++) {
+        if (has_log(r) && kvoters_have(&r->voters, r->id)) {
+            int order = newest ? kraft_position_compare(r->kraft_end, newest->kraft_end) : 1;
+            newest = order > 0 || (order == 0 && r->id < newest->id) ? r : newest;
+        }
+    }
+    return newest;
+}
+
+static const struct kreport *find_silent(const struct kreport *reports, size_t n)
+{
+    for (const struct kreport *r = reports; r < reports + n; r++) {
+        if (r->is_awaited && r->standing == KSTANDING_UNKNOWN) {
+            return r;
+        }
+    }
+    return NULL;
+}
+
+// Kafka has committed a record when a majority of the voters had it. So the newest log of any
+// majority has it, as in an election of Raft.
+static struct kfounding lead_takeover(const struct kreport *own, const struct kreport *reports,
+                                      size_t n)
+{
+    const struct kreport *unguarded = NULL;
+    size_t logs = 0;
+    for (const struct kreport *r = reports; r < reports + n; r++) {
+        if (r->standing != KSTANDING_UNKNOWN &&
+            kraft_position_compare(r->kraft_end, own->kraft_end) > 0) {
+            return wait_because(KREASON_AHEAD, r);
+        }
+        if (!kvoters_have(&own->voters, r->id)) {
+            continue;
+        }
+        if (r->standing == KSTANDING_BROKER || r->standing == KSTANDING_HOLDER ||
+            r->standing == KSTANDING_FOUNDER) {
+            return wait_because(KREASON_OTHER, r);
+        }
+        logs += has_log(r);
+        unguarded = r->standing == KSTANDING_KAFKA ? r : unguarded;
+    }
+    if (2 * logs <= own->voters.n) {
+        return wait_because(KREASON_MINORITY, NULL);
+    }
+    if (own->standing == KSTANDING_KAFKA) {
+        return (struct kfounding){.step = KFOUNDING_GUARD};
+    }
+    return unguarded ? wait_because(KREASON_OTHER, unguarded)
+                     : (struct kfounding){.step = KFOUNDING_IMPORT,
+                                          .voters = {.ids = {own->id}, .n = 1},
+                                          .origin = own->kraft_end};
+}
+
+struct kfounding kfounding_take_over(int32_t self, const struct kreport *reports, size_t n)
+{
+    const struct kreport *own = report_of(reports, n, self), *member = newest_member(reports, n);
+    if (member) {
+        bool is_complete = member->kraft_end.offset > 0 &&
+                           kraft_position_compare(member->kraft_end, own->kraft_end) >= 0;
+        return (struct kfounding){.step = is_complete ? KFOUNDING_JOIN : KFOUNDING_REFUSE,
+                                  .voters = member->voters,
+                                  .obstacle = member,
+                                  .origin = member->kraft_end};
+    }
+    const struct kreport *newest = newest_voter(reports, n), *silent = find_silent(reports, n);
+    if (own->standing == KSTANDING_BROKER) {
+        return wait_because(KREASON_NONE, NULL);
+    }
+    if (newest && newest->standing == KSTANDING_GUARDED && own->standing == KSTANDING_KAFKA) {
+        return (struct kfounding){.step = KFOUNDING_GUARD};
+    }
+    // An older log may name brokers that have left the cluster since.
+    if (silent && (newest == own || kvoters_have(&own->voters, silent->id))) {
+        return wait_because(KREASON_SILENT, silent);
+    }
+    return newest == own ? lead_takeover(own, reports, n)
+                         : wait_because(newest ? KREASON_NEWER : KREASON_NONE, newest);
 }

@@ -6,11 +6,16 @@
 //
 // That is safe because whatever was committed is on a majority. If a node has lost such data, then
 // another first voter reports a history, unless all copies are lost.
+//
+// On the directories of Kafka, the voter with the newest metadata log founds the quorum alone and
+// then adds the others. It waits until the logs of the other voters cannot change any more.
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+
+#include "broker/kraft/image.h"
 
 enum { KVOTERS_MAX = 64 };
 
@@ -33,13 +38,19 @@ enum kstanding {
     KSTANDING_LOST,    // it has no data, but belongs to a cluster that has had some
     KSTANDING_HOLDER,  // it has data and no membership, as after a restore
     KSTANDING_FOUNDER, // it is a member of a quorum that has no history yet
-    KSTANDING_MEMBER
+    KSTANDING_MEMBER,
+    KSTANDING_KAFKA,  // it has Kafka's directories, on which Kafka can still start
+    KSTANDING_GUARDED // it has Kafka's directories, and has guarded them
 };
 
 struct kreport {
     int32_t id;
     enum kstanding standing;
-    struct kvoters voters; // of a founder or member
+    struct kvoters voters; // of a founder or member; before a takeover, those of Kafka
+    // The end of Kafka's metadata log: the node's own before a takeover, and then the one that was
+    // imported. Offset 0: there is none.
+    struct kraft_position kraft_end;
+    bool is_awaited; // a takeover waits until it runs reeve-broker
 };
 
 enum kfounding_step {
@@ -47,16 +58,33 @@ enum kfounding_step {
     KFOUNDING_BEGIN,  // be a voter with an empty tree
     KFOUNDING_RESUME, // be a voter with the node's own data
     KFOUNDING_JOIN,   // have no vote until a leader has sent all data
-    KFOUNDING_REFUSE  // the node's data would be replaced by those of a running quorum
+    KFOUNDING_REFUSE, // the node's data would be replaced by those of a running quorum
+    KFOUNDING_GUARD,  // keep Kafka from starting, and decide again
+    KFOUNDING_IMPORT  // be the only voter, with the metadata of the node's KRaft log
+};
+
+// Why a takeover waits.
+enum kreason {
+    KREASON_NONE,    // this node is no voter with a log, and none has answered
+    KREASON_SILENT,  // the obstacle has not answered
+    KREASON_OTHER,   // the obstacle is a voter, and its standing is the reason
+    KREASON_NEWER,   // the obstacle has a newer log, so it decides
+    KREASON_AHEAD,   // the obstacle has a newer log, but is no voter
+    KREASON_MINORITY // too few voters have a log
 };
 
 struct kfounding {
     enum kfounding_step step;
     struct kvoters voters;
     const struct kreport *obstacle; // WAIT: the node that is the reason; NULL: none in particular
+    enum kreason reason;
+    struct kraft_position origin; // JOIN and IMPORT of a takeover: the end of the imported log
 };
 
 // `reports` has this node, and all others that it has asked. `first` has the first voters, each of
 // which has a report. It is empty as long as they are not known.
 struct kfounding kfounding_decide(int32_t self, const struct kvoters *first,
                                   const struct kreport *reports, size_t n);
+// The same for a node on Kafka's directories. Each of its voters has a report. A broker only waits,
+// joins or refuses. The obstacle of REFUSE is the member whose metadata are not the right ones.
+struct kfounding kfounding_take_over(int32_t self, const struct kreport *reports, size_t n);

@@ -12,20 +12,25 @@ struct hello_status khello_status(struct kquorum *q, struct arena *mem)
     struct kmember *m = &q->member;
     bool asks_for_vote =
         q->set->is_controller && (q->set->auto_join || knodes_get(&q->nodes, q->id)->wants_vote);
-    struct hello_status s = {
-        .node_id = q->id,
-        .cluster_id = slice_str(q->cluster_id),
-        .founding_id = slice_str(q->nodes.founding_id),
-        .standing = (int8_t)kquorum_standing(q),
-        .wants_vote = asks_for_vote && !m->was_voter,
-        .leader_id = kmember_offers(m, KCHANNEL_SESSION) ? (int32_t)m->view.leader : -1,
-        .epoch = (int32_t)m->view.epoch,
-        .voters_version = m->voters.version,
-        .voters = m->voters.ids,
-        .voters_n = (int32_t)m->voters.n,
-        .addresses = arena_alloc(mem, (m->voters.n + 1) * sizeof(*s.addresses))};
+    const struct kreport *own = q->taking.takeover ? &q->taking.reports[0] : NULL;
+    const struct kvoters *voters = own ? &own->voters : &m->voters;
+    struct kraft_position kraft_end = own ? own->kraft_end : q->nodes.origin;
+    struct hello_status s = {.node_id = q->id,
+                             .cluster_id = slice_str(q->cluster_id),
+                             .founding_id = slice_str(q->nodes.founding_id),
+                             .standing = (int8_t)kquorum_standing(q),
+                             .wants_vote = asks_for_vote && !m->was_voter,
+                             .leader_id =
+                                 kmember_offers(m, KCHANNEL_SESSION) ? (int32_t)m->view.leader : -1,
+                             .epoch = (int32_t)m->view.epoch,
+                             .voters_version = m->voters.version,
+                             .voters = (int32_t *)voters->ids,
+                             .voters_n = (int32_t)voters->n,
+                             .kraft_offset = kraft_end.offset,
+                             .kraft_epoch = kraft_end.epoch,
+                             .addresses = arena_alloc(mem, (voters->n + 1) * sizeof(*s.addresses))};
     for (const struct knode *n = q->nodes.v; n < q->nodes.v + q->nodes.n; n++) {
-        if (n->port && (n->report.id == q->id || kvoters_have(&m->voters, n->report.id))) {
+        if (n->port && (n->report.id == q->id || kvoters_have(voters, n->report.id))) {
             s.addresses[s.addresses_n++] = knode_address(n);
         }
     }

@@ -100,6 +100,10 @@ void knodes_fmt(const struct knodes *all, struct buf *text)
 {
     buf_fmt(text, "founding.id=%s\nwas.voter=%s\n", all->founding_id,
             all->was_voter ? "true" : "false");
+    if (all->origin.offset) {
+        buf_fmt(text, "kraft.origin=%" PRId32 " %" PRId64 "\nkraft.voter=%s\n", all->origin.epoch,
+                all->origin.offset, all->was_kraft_voter ? "true" : "false");
+    }
     for (const struct knode *n = all->v; n < all->v + all->n; n++) {
         char directory[KID_TEXT + 1];
         kid_fmt(n->directory_id.bytes, directory);
@@ -127,6 +131,16 @@ static bool parse_node(struct knodes *all, struct slice id_text, struct slice re
     return knodes_find(all, a.node_id) != NULL;
 }
 
+static bool parse_origin(struct knodes *all, struct slice rest)
+{
+    int64_t epoch;
+    if (!plog_number(ksetting_next_word(&rest, ' '), &epoch) || epoch > INT32_MAX) {
+        return false;
+    }
+    all->origin.epoch = (int32_t)epoch;
+    return plog_number(rest, &all->origin.offset);
+}
+
 enum err knodes_parse(struct knodes *all, struct slice text)
 {
     static const struct slice prefix = SLICE_LIT("node.");
@@ -141,6 +155,10 @@ enum err knodes_parse(struct knodes *all, struct slice text)
             is_valid = has_id = slice_eq_str(value, all->founding_id);
         } else if (slice_eq_str(key, "was.voter")) {
             all->was_voter = slice_eq_str(value, "true");
+        } else if (slice_eq_str(key, "kraft.origin")) {
+            is_valid = parse_origin(all, value);
+        } else if (slice_eq_str(key, "kraft.voter")) {
+            all->was_kraft_voter = slice_eq_str(value, "true");
         } else if (slice_has_prefix(key, prefix)) {
             is_valid = parse_node(all, slice_skip(key, prefix.n), value);
         }

@@ -5,6 +5,8 @@
 //
 //   founding.id=ID
 //   was.voter=true
+//   kraft.origin=EPOCH OFFSET      only in a cluster that was taken over from Kafka
+//   kraft.voter=true
 //   node.7=STARTED_MS DIRECTORY_ID PORT HOST
 #pragma once
 
@@ -32,6 +34,8 @@ struct knodes {
     size_t n;
     char founding_id[KID_TEXT + 1]; // empty: unknown
     bool was_voter;                 // this node, since it has had its present data
+    struct kraft_position origin;   // the end of the log that was imported; offset 0: none
+    bool was_kraft_voter;           // this node was one of Kafka's voters
     bool has_changed;               // since it was written
 };
 

@@ -9,6 +9,7 @@
 //   call.c        one connection to a controller: dial, login, Hello
 //   search.c      asks the controllers for their status, and founds or joins the quorum
 //   files.c       the quorum's directory
+//   takeover.c    a node on Kafka's directories, until it founds or joins the quorum
 //   member.c      the Reeve server, whose ports and dials are channels
 //   member_env.c  the rest of that server's env
 //   tree.c        what the quorum reads from the server's tree, and what its leader writes
@@ -30,6 +31,7 @@
 #include "broker/peer/pool.h"
 #include "broker/quorum/nodes.h"
 #include "broker/quorum/quorum.h"
+#include "broker/takeover/takeover.h"
 #include "node/node.h"
 #include "wire/zkerr.h"
 
@@ -129,6 +131,7 @@ struct ksearch {
 
 void ksearch_init(struct kquorum *q);
 void ksearch_restart(struct kquorum *q); // a new wait for a leader begins
+void ksearch_hurry(struct kquorum *q);   // the same, and the others are asked at once
 void ksearch_run(struct kquorum *q);
 // The controllers that this node knows, one after the other. Port 0: skip this one.
 size_t ksearch_count(const struct kquorum *q);
@@ -157,6 +160,26 @@ void kfiles_found(struct kquorum *q, const struct kfounding *f); // then starts 
 void kfiles_run(struct kquorum *q);
 void kfiles_on_job(struct kquorum *q);
 void kvoters_fmt(const struct kvoters *v, struct buf *lines); // as the member's server.N lines
+
+// ---- takeover.c
+
+struct ktaking {
+    struct ktakeover *takeover; // NULL: no takeover is pending
+    bool is_guarded;
+    bool has_dir;            // the quorum's directory is open; this belongs to the job
+    struct kreport *reports; // of controllers and brokers; the first is that of this node
+    struct mono *heard;      // for each report
+    size_t n, cap;
+};
+
+// After kfiles_read(). Logs why it refuses.
+must_check enum err ktaking_init(struct kquorum *q, struct ktakeover *t);
+void ktaking_fini(struct ktaking *p);
+void ktaking_take(struct kquorum *q, const struct kreport *report);
+void ktaking_decide(struct kquorum *q, bool explains);
+// In the job, before the membership is written: the guard, the directory and the snapshot.
+must_check enum err ktaking_prepare(struct kquorum *q, struct env *env, enum kfounding_step step);
+void ktaking_on_step(struct kquorum *q, enum kfounding_step step); // it is durable
 
 // ---- member.c
 
@@ -298,6 +321,7 @@ struct kquorum {
     struct ktimer log_timer;
     const struct ksettings *set; // of the whole node; meta.set has those of the listener
     const struct kformat *format;
+    enum err (*open_dir)(struct env *env, const struct ksettings *set);
     int32_t id;
     char cluster_id[128]; // empty: unknown
     bool is_found, has_failed, is_seeded;
@@ -320,6 +344,7 @@ struct kquorum {
     size_t relay_cursor;
     struct ksearch search;
     struct kfiles files;
+    struct ktaking taking;
     struct kmember member;
 
     const char *subject;        // of this node's certificate; NULL: it has none

@@ -102,6 +102,7 @@ enum err kquorum_new(struct env *env, const struct kquorum_options *o, struct kq
     q->env = env;
     q->set = o->set;
     q->format = o->format;
+    q->open_dir = o->open_dir;
     q->id = (int32_t)o->set->broker_id;
     q->port = (struct kquorum_port){.env = env, .leader = -1, .keys_fetched_ns = INT64_MAX};
     q->relay_cursor = env->seed % KNODES_MAX;
@@ -116,6 +117,7 @@ enum err kquorum_new(struct env *env, const struct kquorum_options *o, struct kq
     enum err e = kauth_init(&q->auth, &q->loop, &q->meta);
     q->auth.source = (struct kauth_source){kadmit_credential, ktree_apply_cluster_acls, q};
     e = e ? e : kfiles_read(q);
+    e = e || !o->takeover ? e : ktaking_init(q, o->takeover);
     ksearch_init(q);
     e = e || !q->set->is_controller ? e : start_controller(q);
     if (e) {
@@ -141,6 +143,7 @@ void kquorum_free(struct kquorum **qp)
     kmetadata_fini(&q->meta);
     ktimers_fini(&q->loop.timers);
     buf_fini(&q->files.text);
+    ktaking_fini(&q->taking);
     arena_fini(&q->mem);
     mem_free(q->search.seeds);
     mem_free(q->openings);
@@ -224,6 +227,9 @@ enum kstanding kquorum_standing(const struct kquorum *q)
     if (m->node) {
         bool has_history = m->view.accepted_epoch > 0 || m->voters.version > 0 || m->view.is_blank;
         return has_history ? KSTANDING_MEMBER : KSTANDING_FOUNDER;
+    }
+    if (q->taking.takeover) {
+        return q->taking.is_guarded ? KSTANDING_GUARDED : KSTANDING_KAFKA;
     }
     if (q->files.data_zxid >= 0) {
         return KSTANDING_HOLDER;

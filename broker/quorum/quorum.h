@@ -15,6 +15,7 @@
 
 struct kquorum;
 struct kquorum_port;
+struct ktakeover;
 struct node;
 
 // All of it must outlive the quorum.
@@ -22,6 +23,10 @@ struct kquorum_options {
     const struct ksettings *set; // of the whole node
     const struct kformat *format;
     const char *host_name; // advertised if nothing else names this node
+    // NULL unless a takeover is due. While it is not guarded, the quorum's directory does not exist
+    // yet, and a job makes it with open_dir(), which logs its failure.
+    struct ktakeover *takeover;
+    enum err (*open_dir)(struct env *env, const struct ksettings *set);
 };
 
 // Reads the quorum's directory, which must exist, and listens. Logs the reason of a failure.

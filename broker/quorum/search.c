@@ -11,6 +11,7 @@
 enum {
     AGAIN_MIN_MS = 10,
     AGAIN_MAX_MS = 2000,
+    TAKEOVER_MS = 500, // clients wait for the end of a takeover
     SETTLED_MS = 10000,
     FIRST_WARNING_MS = 3000,
     WARNING_MS = 30000
@@ -25,6 +26,12 @@ static const struct kcontroller *named_voters(const struct kquorum *q, size_t *n
     return q->set->voters_n ? q->set->voters : q->format->voters;
 }
 
+static void learn(struct kquorum *q, const struct kcontroller *v)
+{
+    struct hello_address a = {.node_id = v->id, .host = slice_str(v->host), .port = v->port};
+    knodes_learn(&q->nodes, &a, false);
+}
+
 static void ask_all(void *quorum);
 
 void ksearch_restart(struct kquorum *q)
@@ -33,18 +40,26 @@ void ksearch_restart(struct kquorum *q)
     q->search.say_at = mono_add_ms(q->env->now, FIRST_WARNING_MS);
 }
 
+void ksearch_hurry(struct kquorum *q)
+{
+    ksearch_restart(q);
+    kloop_after(&q->loop, &q->search.timer, 0);
+}
+
 void ksearch_init(struct kquorum *q)
 {
     struct ksearch *s = &q->search;
     size_t n;
     const struct kcontroller *voters = named_voters(q, &n);
     for (const struct kcontroller *v = voters; v < voters + n; v++) {
-        struct hello_address a = {.node_id = v->id, .host = slice_str(v->host), .port = v->port};
-        knodes_learn(&q->nodes, &a, false);
+        learn(q, v);
         struct knode *node = knodes_get(&q->nodes, v->id);
         if (node) {
             node->pinned = q->set->voters_n ? v : NULL;
         }
+    }
+    for (size_t i = 0; q->taking.takeover && i < q->taking.takeover->voters_n; i++) {
+        learn(q, &q->taking.takeover->voters[i]);
     }
     if (!q->files.has_membership || q->files.data_zxid < 0) {
         knodes_set_was_voter(&q->nodes, false);
@@ -53,9 +68,8 @@ void ksearch_init(struct kquorum *q)
     for (; s->seeds_n < q->set->bootstrap_n; s->seeds_n++) {
         s->seeds[s->seeds_n] = (struct kseed){.at = &q->set->bootstrap[s->seeds_n], .id = -1};
     }
-    ksearch_restart(q);
     ktimer_init(&s->timer, ask_all, q);
-    kloop_after(&q->loop, &s->timer, 0);
+    ksearch_hurry(q);
 }
 
 size_t ksearch_count(const struct kquorum *q)
@@ -168,10 +182,8 @@ static void ask_all(void *quorum)
         ask(q, i);
     }
     int64_t ms = AGAIN_MIN_MS + mono_diff_ms(q->env->now, s->since) / 4;
-    kloop_after(&q->loop, &s->timer,
-                s->is_settled       ? SETTLED_MS
-                : ms < AGAIN_MAX_MS ? ms
-                                    : AGAIN_MAX_MS);
+    int64_t most_ms = q->taking.takeover ? TAKEOVER_MS : AGAIN_MAX_MS;
+    kloop_after(&q->loop, &s->timer, s->is_settled ? SETTLED_MS : ms < most_ms ? ms : most_ms);
 }
 
 // ---- founding
@@ -250,6 +262,9 @@ static void explain(struct kquorum *q, const struct kseed *seed, const struct kr
                  "no cluster is founded, because node %d has belonged to one, whose metadata no "
                  "controller has; see \"When controllers have lost their data\" in the manual",
                  obstacle->id);
+    } else if (n && obstacle->standing >= KSTANDING_KAFKA) {
+        log_warn(&q->log, "waiting for the takeover of Kafka's metadata; see the log of node %d",
+                 obstacle->id);
     } else if (n) {
         log_warn(&q->log, "no cluster is founded, because node %d %s", obstacle->id,
                  obstacle->standing == KSTANDING_BROKER ? "lacks the role controller"
@@ -306,7 +321,7 @@ static bool is_first_voter(const struct kquorum *q)
     const struct ksearch *s = &q->search;
     size_t n;
     const struct kcontroller *voters = named_voters(q, &n);
-    bool is = false, are_seeds = !n && !q->format->only_joins && s->seeds_n > 1;
+    bool is = q->nodes.was_kraft_voter, are_seeds = !n && !q->format->only_joins && s->seeds_n > 1;
     for (size_t i = 0; i < n; i++) {
         is |= voters[i].id == q->id;
     }
@@ -353,13 +368,13 @@ void ksearch_run(struct kquorum *q)
         return;
     }
     const struct kseed *open = find_open_seed(s);
-    bool decides = q->set->is_controller && !q->member.node;
+    bool decides = (q->set->is_controller && !q->member.node) || q->taking.takeover;
     if (open && (decides || open->is_twin)) {
         if (explains) {
             explain(q, open, NULL);
         }
     } else if (decides && !q->files.runs && now.ns >= q->files.retry_at.ns) {
-        decide(q, explains);
+        (q->taking.takeover ? ktaking_decide : decide)(q, explains);
     } else if (!decides && explains) {
         explain_no_leader(q);
     }

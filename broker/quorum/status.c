@@ -12,10 +12,11 @@ static bool differs(struct slice theirs, const char *ours)
 
 static const char *check(const struct kquorum *q, const struct hello_status *s, struct arena *mem)
 {
-    if (s->node_id < 0 || s->standing <= KSTANDING_UNKNOWN || s->standing > KSTANDING_MEMBER ||
-        s->voters_n > KVOTERS_MAX || s->voters_version < 0 ||
-        s->cluster_id.n >= sizeof(q->cluster_id) ||
-        (s->standing >= KSTANDING_FOUNDER && s->voters_n == 0)) {
+    if (s->node_id < 0 || s->standing <= KSTANDING_UNKNOWN || s->standing > KSTANDING_GUARDED ||
+        s->kraft_offset < 0 || s->kraft_epoch < 0 || s->voters_n > KVOTERS_MAX ||
+        s->voters_version < 0 || s->cluster_id.n >= sizeof(q->cluster_id) ||
+        ((s->standing == KSTANDING_FOUNDER || s->standing == KSTANDING_MEMBER) &&
+         s->voters_n == 0)) {
         return "its status is not valid";
     }
     for (int32_t i = 0; i < s->voters_n; i++) {
@@ -42,8 +43,10 @@ const char *khello_take(struct kquorum *q, const struct hello_status *s, struct 
     if (why || s->node_id == q->id) {
         return why;
     }
-    struct kreport report = {
-        s->node_id, (enum kstanding)s->standing, {.version = s->voters_version}};
+    struct kreport report = {.id = s->node_id,
+                             .standing = (enum kstanding)s->standing,
+                             .voters.version = s->voters_version,
+                             .kraft_end = {s->kraft_offset, s->kraft_epoch}};
     for (int32_t i = 0; i < s->voters_n; i++) {
         kvoters_add(&report.voters, s->voters[i]);
     }
@@ -65,6 +68,14 @@ const char *khello_take(struct kquorum *q, const struct hello_status *s, struct 
         n->report = report;
         n->wants_vote = s->wants_vote;
         snprintf(n->cluster_id, sizeof(n->cluster_id), "%.*s", SLICE_ARG(s->cluster_id));
+    }
+    if (q->taking.takeover) { // it is not yet known whether that cluster is the right one
+        ktaking_take(q, &report);
+        return NULL;
+    }
+    if (s->standing == KSTANDING_MEMBER && s->kraft_offset && !q->nodes.origin.offset) {
+        q->nodes.origin = report.kraft_end;
+        q->nodes.has_changed = true;
     }
     if (s->leader_id >= 0) {
         knodes_set_founding_id(&q->nodes, s->founding_id);

@@ -9,8 +9,9 @@
 #pragma once
 
 #include "broker/kraft/image.h"
+#include "broker/zk/znodes.h"
 
-#define KTAKEOVER_ORIGIN         "/cluster/kraft"
+#define KTAKEOVER_ORIGIN         KZK_KRAFT
 #define KTAKEOVER_CLIENT_METRICS "/config/client-metrics"
 
 struct ktakeover_level {

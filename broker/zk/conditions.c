@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "broker/zk/source_internal.h"
+#include "broker/zk/znodes.h"
 
 enum { NODE_BYTES = KZK_NODE_MAX / 2, NUMBERS = 6 };
 

@@ -170,6 +170,18 @@ enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation,
     return e;
 }
 
+enum err kzk_doubts_kraft_epoch(struct kzk *k, int32_t broker, int64_t epoch, bool *doubts)
+{
+    struct arena a = {0};
+    struct reeve_result r;
+    enum err e = read_optional(k, kzk_path(k, &a, KZK_KRAFT "/%d", broker), &r);
+    *doubts = !r.error &&
+              !slice_eq_str(slice_of(r.data, r.data_len), arena_fmt(&a, "%lld", (long long)epoch));
+    reeve_result_fini(&r);
+    arena_fini(&a);
+    return e;
+}
+
 // A lost write leaves a lower number, which is safe: no directory is mistaken for an old one.
 void kzk_store_generation(struct kzk *k, int64_t generation)
 {

@@ -50,6 +50,10 @@ must_check enum err kzk_new_broker_id(struct kzk *k, int32_t *id);
 // `is_restored`: it is from a backup, and the broker has not registered since the restore.
 must_check enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation,
                                         bool *is_restored);
+// Whether the cluster was taken over from KRaft, and the broker had another epoch there than this
+// one, or is not to be trusted for another reason. Blocks.
+must_check enum err kzk_doubts_kraft_epoch(struct kzk *k, int32_t broker, int64_t epoch,
+                                           bool *doubts);
 // Stores the generation of this broker, which must be registered. Does not block.
 void kzk_store_generation(struct kzk *k, int64_t generation);
 

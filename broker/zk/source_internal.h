@@ -18,7 +18,6 @@
 #include "reeve/cache.h"
 
 enum { KZK_RETRY_MS = 500 };         // the delay before a failed operation is retried
-enum { KZK_NODE_MAX = 1000 * 1000 }; // bytes of a znode, a little below jute.maxbuffer
 
 #define KZK_REPORTS     "/admin/reeve_reports"
 #define KZK_GENERATIONS "/admin/reeve_generations"

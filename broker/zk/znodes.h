@@ -9,6 +9,12 @@
 #include "base/buf.h"
 #include "broker/base/update.h"
 
+enum { KZK_NODE_MAX = 1000 * 1000 }; // bytes of a znode, a little below jute.maxbuffer
+
+// Below it the controllers keep the last registration of each broker.
+#define KZK_BROKER_COPIES "/cluster/brokers"
+#define KZK_KRAFT         "/cluster/kraft" // see broker/takeover/origin.h
+
 // /brokers/topics/T: the replicas of each partition, its reassignment, and the topic's id.
 bool kznode_get_topic(struct slice text, struct arena *a, struct kcluster_topic *t);
 void kznode_put_topic(struct buf *b, const struct kcluster_topic *t);

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Directories that Kafka 4 has formatted, and one in which it has run."""
+"""Directories that Kafka 4 has formatted."""
 import os
-import pathlib
 import subprocess
 
 import features
@@ -10,8 +9,6 @@ import kafka_java
 import nodes
 import pytest
 from brokers import kcat
-from harness import poll_until
-from kafka_env import spawn, tail
 
 CLUSTER_ID = "SurWGDQZREKoD2cnhL6DJQ"
 DIRECTORY_IDS = ["JEXY6aqzQY-32P5TStzaFg", "MvDxzVmcRsaTz33bUuRU6A", "07R5amHmR32VDA6jHkGbTA"]
@@ -62,29 +59,3 @@ def test_the_format_gives_the_id_the_users_the_features_and_the_first_voters(jav
         kcat(broker, *login, "-P", "-t", "t", stdin="kept")
         assert kcat(broker, *login, "-C", "-t", "t", "-e", "-q") == "kept\n"
         c.stop()
-
-
-@pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="make e2e-long ONLY=kafka_storage")
-def test_a_history_of_kraft_is_refused_and_untouched(java, tmp_path):
-    def contents():
-        return {path: (path.stat().st_mtime_ns, path.is_file() and path.read_bytes())
-                for path in [data, *data.rglob("*")]}
-
-    with nodes.cluster(tmp_path, ["controller"]) as c:
-        node = c.nodes[0]
-        data = pathlib.Path(node.data)
-        c.name_bootstrap_servers([node])
-        kafka_storage(java, node, "--standalone")
-        kafka = spawn([*java, "kafka.Kafka", node.file], tmp_path / "out", tmp_path / "err")
-        try:
-            poll_until(lambda: any(p.stat().st_size for p in data.glob("*/*.log")), 120,
-                       lambda: tail(tmp_path / "err"))
-        finally:
-            kafka.kill()
-            kafka.wait()
-        before = contents()
-        for roles in ("controller", "broker,controller"):
-            node.properties.update(nodes.Node(node.directory, 1, roles).properties)
-            assert node.launch().process.wait(30) == 1
-            assert "holds the metadata log of a Kafka cluster in KRaft mode" in node.log()
-            assert contents() == before

@@ -9,11 +9,12 @@
 
 #include <cmocka.h>
 
+#include "base/rng.h"
 #include "broker/quorum/founding.h"
 
 enum { NODES_MAX = 5 };
 
-static const char letters[] = "?BELHFM"; // by enum kstanding
+static const char letters[] = "?BELHFMKG"; // by enum kstanding
 static const struct kvoters three = {.ids = {0, 1, 2}, .n = 3};
 static const struct kvoters running = {.version = 7, .ids = {0, 1, 2}, .n = 3};
 
@@ -133,6 +134,117 @@ static void the_newest_membership_counts(void **state)
     assert_int_equal(decide(0).step, KFOUNDING_REFUSE);
 }
 
+// ---- a takeover
+
+// Node i has the standing of letter i, and a log that ends at offset i of `ends`, or has none. The
+// takeover waits for all nodes but `lost`.
+static struct kfounding take_over(int32_t self, const char *standings, const char *ends, int lost)
+{
+    report(standings);
+    for (size_t i = 0; i < reports_n; i++) {
+        reports[i].kraft_end = (struct kraft_position){ends[i] - '0', ends[i] != '0'};
+        reports[i].is_awaited = (int)i != lost;
+    }
+    return kfounding_take_over(self, reports, reports_n);
+}
+
+static void node_0_takes_over_by_the_reports(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *standings, *ends;
+        int lost;
+        enum kfounding_step step;
+        enum kreason reason;
+    } cases[] = {
+        {"KKK", "555", -1, KFOUNDING_GUARD, KREASON_NONE},
+        {"GKG", "555", -1, KFOUNDING_WAIT, KREASON_OTHER},
+        {"GGG", "545", -1, KFOUNDING_IMPORT, KREASON_NONE},
+        {"KKK", "556", -1, KFOUNDING_WAIT, KREASON_NEWER},
+        {"KKG", "556", -1, KFOUNDING_GUARD, KREASON_NONE},
+        {"GGG", "556", -1, KFOUNDING_WAIT, KREASON_NEWER},
+        {"KK?", "550", -1, KFOUNDING_WAIT, KREASON_SILENT},
+        {"GG?", "550", 2, KFOUNDING_IMPORT, KREASON_NONE},
+        {"GGG", "556", 2, KFOUNDING_WAIT, KREASON_NEWER},
+        {"GGE", "550", -1, KFOUNDING_IMPORT, KREASON_NONE},
+        {"KE?", "500", 2, KFOUNDING_WAIT, KREASON_MINORITY},
+        {"KKL", "500", -1, KFOUNDING_WAIT, KREASON_MINORITY},
+        {"KKH", "550", -1, KFOUNDING_WAIT, KREASON_OTHER},
+        {"KKB", "550", -1, KFOUNDING_WAIT, KREASON_OTHER},
+        {"KKK?", "5550", -1, KFOUNDING_WAIT, KREASON_SILENT},
+        {"KKK?", "5550", 3, KFOUNDING_GUARD, KREASON_NONE},
+        {"KKKB", "5555", -1, KFOUNDING_GUARD, KREASON_NONE},
+        {"KKKB", "5556", -1, KFOUNDING_WAIT, KREASON_AHEAD},
+        {"KKKK", "5556", -1, KFOUNDING_WAIT, KREASON_AHEAD},
+        {"KM?", "550", -1, KFOUNDING_JOIN, KREASON_NONE},
+        {"KM?", "650", -1, KFOUNDING_REFUSE, KREASON_NONE},
+        {"KM?", "000", -1, KFOUNDING_REFUSE, KREASON_NONE},
+        {"BGG", "555", -1, KFOUNDING_WAIT, KREASON_NONE},
+        {"BMG", "455", -1, KFOUNDING_JOIN, KREASON_NONE},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        struct kfounding f = take_over(0, cases[i].standings, cases[i].ends, cases[i].lost);
+        if (f.step != cases[i].step || f.reason != cases[i].reason) {
+            fail_msg("%s %s: step %d, reason %d", cases[i].standings, cases[i].ends, f.step,
+                     f.reason);
+        }
+    }
+}
+
+static void a_later_epoch_beats_a_longer_log(void **state)
+{
+    (void)state;
+    assert_int_equal(take_over(0, "GGG", "955", -1).step, KFOUNDING_IMPORT);
+    reports[2].kraft_end.epoch++;
+    assert_int_equal(kfounding_take_over(0, reports, 3).step, KFOUNDING_WAIT);
+    assert_int_equal(kfounding_take_over(2, reports, 3).origin.offset, 5);
+}
+
+static void an_empty_voter_founds_nothing_beside_kafkas_directories(void **state)
+{
+    (void)state;
+    report("EK");
+    assert_int_equal(kfounding_decide(0, &(struct kvoters){.n = 1}, reports, 2).step,
+                     KFOUNDING_WAIT);
+}
+
+// Nodes hear of each other late and in any order, and restart. An unguarded one may go back to
+// Kafka, where its log grows. Whoever imports must have the newest log that will ever exist.
+static void stale_reports_never_let_an_old_log_be_imported(void **state)
+{
+    (void)state;
+    int imports = 0;
+    for (uint64_t seed = 0; seed < 2000; seed++) {
+        struct rng rng = {.state = seed};
+        struct kreport known[3][3] = {0};
+        take_over(0, "KKK", "111", -1);
+        for (int step = 0, importer = -1; step < 80; step++) {
+            int32_t i = (int32_t)(rng_next(&rng) % 3), k = (int32_t)(rng_next(&rng) % 3);
+            uint64_t event = rng_next(&rng) % 8;
+            if (step < 3 || event == 0) {
+                i = step < 3 ? step : i;
+                for (k = 0; k < 3; k++) {
+                    known[i][k] = (struct kreport){.id = k, .is_awaited = true};
+                }
+                continue;
+            }
+            reports[i].kraft_end.offset += event == 1 && reports[i].standing == KSTANDING_KAFKA;
+            known[i][k] = reports[k];
+            known[i][i] = reports[i];
+            enum kfounding_step next = kfounding_take_over(i, known[i], 3).step;
+            reports[i].standing = next == KFOUNDING_GUARD ? KSTANDING_GUARDED : reports[i].standing;
+            for (k = 0; next == KFOUNDING_IMPORT && k < 3; k++) {
+                assert_int_equal(reports[k].standing, KSTANDING_GUARDED);
+                assert_true(reports[k].kraft_end.offset <= reports[i].kraft_end.offset);
+                assert_true(importer < 0 || importer == i);
+                imports += importer < 0;
+                importer = i;
+            }
+        }
+    }
+    assert_true(imports > 1000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -142,6 +254,10 @@ int main(void)
         cmocka_unit_test(founders_must_agree_on_the_first_voters),
         cmocka_unit_test(only_a_known_first_voter_founds),
         cmocka_unit_test(the_newest_membership_counts),
+        cmocka_unit_test(node_0_takes_over_by_the_reports),
+        cmocka_unit_test(a_later_epoch_beats_a_longer_log),
+        cmocka_unit_test(an_empty_voter_founds_nothing_beside_kafkas_directories),
+        cmocka_unit_test(stale_reports_never_let_an_old_log_be_imported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

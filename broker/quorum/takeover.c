@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A node on Kafka's directories: it collects the reports of the other nodes, follows the decision
+// of founding.h, and says what it waits for. files.c runs the steps.
+//
+//   KAFKA --guard--> GUARDED --snapshot (on one node), membership, retire the log--> MEMBER
+//
+// Before the guard nothing is written, because Kafka does not start beside an unknown folder.
+#include <inttypes.h>
+
+#include "base/mem.h"
+#include "broker/log/names.h"
+#include "broker/quorum/parts.h"
+#include "broker/takeover/guard.h"
+
+// A waiting node says Hello twice a second. After a silence Kafka may run there again.
+enum { REPORT_MS = 5000 };
+
+#define MANUAL "see \"A stopped KRaft cluster\" in the manual"
+
+// ---- reports
+
+// Adds the node if it is unknown. NULL: there is no room.
+static struct kreport *report_of(struct ktaking *p, int32_t id)
+{
+    for (size_t i = 0; i < p->n; i++) {
+        if (p->reports[i].id == id) {
+            return &p->reports[i];
+        }
+    }
+    if (p->n == p->cap) {
+        return NULL;
+    }
+    p->reports[p->n] = (struct kreport){.id = id};
+    return &p->reports[p->n++];
+}
+
+static void list_nodes(struct kquorum *q, const struct ktakeover *t)
+{
+    struct ktaking *p = &q->taking;
+    p->cap = 1 + t->voters_n + t->brokers_n + t->lost_n + KNODES_MAX;
+    p->reports = mem_alloc(p->cap * sizeof(*p->reports));
+    p->heard = mem_zalloc(p->cap * sizeof(*p->heard));
+    struct kreport *own = report_of(p, q->id);
+    own->kraft_end = t->end;
+    for (size_t i = 0; i < t->voters_n; i++) {
+        kvoters_add(&own->voters, t->voters[i].id);
+        report_of(p, t->voters[i].id)->is_awaited = true;
+    }
+    for (size_t i = 0; i < t->brokers_n; i++) {
+        report_of(p, t->brokers[i])->is_awaited = true;
+    }
+    for (size_t i = 0; i < t->lost_n; i++) {
+        report_of(p, t->lost[i])->is_awaited = false;
+    }
+}
+
+void ktaking_take(struct kquorum *q, const struct kreport *report)
+{
+    struct ktaking *p = &q->taking;
+    struct kreport *r = report_of(p, report->id);
+    if (r) {
+        bool is_awaited = r->is_awaited;
+        *r = *report;
+        r->is_awaited = is_awaited;
+        p->heard[r - p->reports] = q->env->now;
+    }
+}
+
+// ---- the start
+
+// The log is retired after the membership is written, so a crash may leave both.
+enum err ktaking_init(struct kquorum *q, struct ktakeover *t)
+{
+    const struct kfiles *f = &q->files;
+    bool has_begun = t->is_guarded && (f->has_membership ? q->nodes.origin.offset > 0
+                                                         : f->data_zxid <= t->import.zxid);
+    if (q->set->is_controller && (f->has_membership || f->data_zxid >= 0) && !has_begun) {
+        log_error(&q->log,
+                  "%s has metadata, but Kafka has used the directories, too. Move the outdated "
+                  "one of " PLOG_QUORUM_FOLDER " and " PLOG_KRAFT_FOLDER " out of %s",
+                  q->set->quorum_dir, q->set->metadata_dir);
+        return ERR_INVALID;
+    }
+    if (f->has_membership) {
+        buf_fini(&t->import.snapshot);
+        return ktakeover_retire_log(q->env, q->set, q->nodes.origin);
+    }
+    q->taking.takeover = t;
+    q->taking.is_guarded = q->taking.has_dir = t->is_guarded;
+    list_nodes(q, t);
+    return ERR_OK;
+}
+
+void ktaking_fini(struct ktaking *p)
+{
+    if (p->takeover) {
+        buf_fini(&p->takeover->import.snapshot);
+    }
+    mem_free(p->reports);
+    mem_free(p->heard);
+    *p = (struct ktaking){0};
+}
+
+// ---- deciding
+
+static void explain_silence(struct kquorum *q, int32_t id)
+{
+    log_warn(&q->log,
+             "the takeover waits for node %d: stop Kafka there, and start reeve-broker. If that "
+             "node is lost for good, " MANUAL,
+             id);
+}
+
+static void explain(struct kquorum *q, const struct kfounding *f)
+{
+    int32_t id = f->obstacle ? f->obstacle->id : -1;
+    switch (f->reason) {
+    case KREASON_SILENT:
+        explain_silence(q, id);
+        break;
+    case KREASON_OTHER:
+        log_warn(&q->log, "the takeover waits for node %d, which %s", id,
+                 f->obstacle->standing == KSTANDING_BROKER ? "lacks the role controller"
+                 : f->obstacle->standing == KSTANDING_KAFKA
+                     ? "has not yet guarded its directories"
+                     : "has the metadata of other controllers in " PLOG_QUORUM_FOLDER);
+        break;
+    case KREASON_NEWER:
+        log_warn(&q->log, "the takeover waits for node %d, which has the newest metadata", id);
+        break;
+    case KREASON_AHEAD:
+        log_error(&q->log,
+                  "the takeover waits, because node %d has seen newer metadata than any voter "
+                  "has; " MANUAL,
+                  id);
+        break;
+    case KREASON_MINORITY:
+        log_error(&q->log, "the takeover waits, because at most half of Kafka's voters have its "
+                           "metadata log, and so the latest changes may be missing; " MANUAL);
+        break;
+    case KREASON_NONE:
+        log_warn(&q->log, "waiting for the controllers, which take over Kafka's metadata when all "
+                          "nodes run reeve-broker");
+        break;
+    }
+}
+
+static void refuse(struct kquorum *q, const struct kreport *member)
+{
+    log_error(&q->log,
+              "the directories are those of a Kafka cluster, but controller %d has %s. This node "
+              "does not join; " MANUAL,
+              member->id,
+              member->kraft_end.offset ? "taken over older metadata than this node has"
+                                       : "metadata that were not taken over from Kafka");
+    q->has_failed = true;
+}
+
+void ktaking_decide(struct kquorum *q, bool explains)
+{
+    struct ktaking *p = &q->taking;
+    for (size_t i = 1; i < p->n; i++) {
+        if (mono_diff_ms(q->env->now, p->heard[i]) > REPORT_MS) {
+            p->reports[i].standing = KSTANDING_UNKNOWN;
+        }
+    }
+    struct kreport *own = &p->reports[0];
+    own->standing = kquorum_standing(q);
+    struct kfounding f = kfounding_take_over(q->id, p->reports, p->n);
+    if (f.step == KFOUNDING_REFUSE) {
+        refuse(q, f.obstacle);
+    } else if (f.step == KFOUNDING_WAIT && explains) {
+        explain(q, &f);
+    } else if (f.step != KFOUNDING_WAIT) {
+        if (f.step != KFOUNDING_GUARD) {
+            q->nodes.origin = f.origin;
+            q->nodes.was_kraft_voter = kvoters_have(&own->voters, q->id);
+        }
+        kfiles_found(q, &f);
+    }
+}
+
+// ---- in the job of files.c
+
+enum err ktaking_prepare(struct kquorum *q, struct env *env, enum kfounding_step step)
+{
+    struct ktaking *p = &q->taking;
+    enum err e = ktakeover_guard(env, q->set);
+    if (!e && !p->has_dir) {
+        e = q->open_dir(env, q->set);
+        p->has_dir = !e;
+    }
+    if (e || step == KFOUNDING_GUARD || !q->set->is_controller) {
+        return e;
+    }
+    // This node may have begun an import, and was then taken for lost.
+    return (step == KFOUNDING_IMPORT ? ktakeover_write_snapshot
+                                     : ktakeover_remove_snapshot)(p->takeover, env, q->set);
+}
+
+// ---- after it
+
+void ktaking_on_step(struct kquorum *q, enum kfounding_step step)
+{
+    struct ktaking *p = &q->taking;
+    const struct ktakeover *t = p->takeover;
+    if (!p->is_guarded) {
+        log_info(&q->log, "the takeover has begun; Kafka cannot start on these directories");
+    }
+    p->is_guarded = true;
+    if (step == KFOUNDING_IMPORT) {
+        log_info(&q->log,
+                 "imported Kafka's metadata up to offset %" PRId64 " of epoch %d: %zu topics with "
+                 "%" PRId64 " partitions",
+                 t->end.offset, t->end.epoch, t->topics_n, t->partitions_n);
+    }
+    if (step != KFOUNDING_GUARD) {
+        q->files.data_zxid = step == KFOUNDING_IMPORT ? t->import.zxid : -1;
+        ktaking_fini(p);
+    }
+    ksearch_hurry(q);
+}

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Turns the image of a KRaft log into the znodes that broker/zk reads, as a snapshot file of the
+// controllers' tree. docs/decisions/0033 has the reasons for what is not a plain copy.
+#pragma once
+
+#include "broker/kraft/image.h"
+
+struct kimport {
+    struct buf snapshot;
+    int64_t zxid; // of the snapshot; it depends only on the end of the log
+};
+
+// The image is published for that (broker/kraft/publish.h), and keeps its state.
+// ERR_UNSUPPORTED: something has no form as a znode, and the log names each such thing.
+must_check enum err kimport_make(const struct env *env, struct kraft_image *m,
+                                 const char *cluster_id, struct kimport *to);

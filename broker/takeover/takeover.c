@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/takeover/takeover.h"
+
+#include "broker/kraft/dir.h"
+#include "broker/kraft/entities.h"
+#include "broker/log/checkpoint.h"
+#include "broker/log/owner.h"
+#include "broker/takeover/guard.h"
+#include "broker/takeover/obstacles.h"
+#include "disk/names.h"
+
+bool ktakeover_is_due(const struct kformat *f)
+{
+    return f->is_of_kafka || f->has_kraft_log;
+}
+
+// Kafka holds the same locks while it runs.
+static enum err lock_dirs(struct env *env, const struct ksettings *s)
+{
+    enum err e = ERR_OK;
+    const char *dir;
+    for (size_t i = 0; !e && (dir = ktakeover_dir(s, i)) && (i == 0 || s->is_broker); i++) {
+        char path[PLOG_PATH_MAX];
+        plog_path(path, dir, PLOG_LOCK_FILE, "");
+        e = env->ops->make_dir(env, dir);
+        e = e ? e : env->ops->lock(env, path);
+        if (e) {
+            log_error(&env->log, "%s: %s", dir,
+                      e == ERR_BUSY ? "another process uses it; stop Kafka, and wait until its "
+                                      "process has ended"
+                                    : err_text(e));
+        }
+    }
+    return e;
+}
+
+static enum err read_lost(struct ktakeover *t, struct env *env, const struct ksettings *s)
+{
+    struct slice rest = slice_str(s->lost_nodes);
+    t->lost = arena_alloc(&t->mem, (rest.n + 1) * sizeof(*t->lost));
+    while (rest.n) {
+        int64_t id;
+        if (!plog_number(slice_trim(ksetting_next_word(&rest, ',')), &id) || id > INT32_MAX) {
+            log_error(&env->log, "takeover.lost.nodes must be ids of nodes, separated by commas");
+            return ERR_INVALID;
+        }
+        t->lost[t->lost_n++] = (int32_t)id;
+    }
+    return ERR_OK;
+}
+
+// ---- from the image
+
+// At kraft.version 1 Kafka ignores controller.quorum.voters. A voter's first endpoint is that of
+// its first controller listener.
+static void take_voters(struct ktakeover *t, const struct kraft_image *m, struct kformat *f)
+{
+    const struct voters_record *r = &m->voters;
+    f->voters = arena_alloc(&t->mem, ((size_t)r->voters_n + 1) * sizeof(*f->voters));
+    for (int32_t i = 0; i < r->voters_n; i++) {
+        const struct kraft_voter *v = &r->voters[i];
+        struct slice host = v->endpoints_n ? v->endpoints[0].host : SLICE_LIT("");
+        f->voters[f->voters_n++] =
+            (struct kcontroller){v->id, arena_fmt(&t->mem, "%.*s", SLICE_ARG(host)),
+                                 v->endpoints_n ? (uint16_t)v->endpoints[0].port : 0};
+    }
+    if (f->voters_n) {
+        t->voters = f->voters;
+        t->voters_n = f->voters_n;
+    }
+}
+
+static void take_users(struct ktakeover *t, const struct kraft_image *m, struct kformat *f)
+{
+    f->users = arena_alloc(&t->mem, (m->tables[KRAFT_SCRAMS].n + 1) * sizeof(*f->users));
+    const struct kraft_scram *scram;
+    for (size_t i = 0; (scram = kraft_image_next(m, KRAFT_SCRAMS, &i));) {
+        f->users[f->users_n++] = (struct kformat_user){
+            arena_fmt(&t->mem, "%.*s", SLICE_ARG(scram->r.name)),
+            kraft_scram_mechanism(scram->r.mechanism), kraft_scram_fmt(&scram->r, &t->mem)};
+    }
+}
+
+static bool has_replicas(const struct kraft_image *m, int32_t broker)
+{
+    const struct kraft_topic *topic;
+    for (size_t i = 0; (topic = kraft_image_next(m, KRAFT_TOPICS, &i));) {
+        for (int32_t k = 0; k < topic->partitions_n; k++) {
+            const struct partition_record *r = &topic->partitions[k]->r;
+            if (kcluster_ids_have(r->replicas, r->replicas_n, broker)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+// A fenced broker without replicas is often one that has left without being unregistered.
+static void take_brokers(struct ktakeover *t, const struct kraft_image *m)
+{
+    size_t n = m->tables[KRAFT_BROKERS].n;
+    const void **all = kraft_image_sorted(m, KRAFT_BROKERS, &t->mem);
+    t->brokers = arena_alloc(&t->mem, (n + 1) * sizeof(*t->brokers));
+    for (size_t i = 0; i < n; i++) {
+        const struct kraft_broker *b = all[i];
+        if (!b->r.fenced || has_replicas(m, b->r.broker_id)) {
+            t->brokers[t->brokers_n++] = b->r.broker_id;
+        }
+    }
+}
+
+static enum err take_image(struct ktakeover *t, struct env *env, const struct ksettings *s,
+                           struct kraft_image *m, struct kformat *f)
+{
+    if (kobstacles_find(&env->log, m, s, KWAY_STOPPED) ||
+        kimport_make(env, m, f->cluster_id, &t->import)) {
+        log_error(&env->log, "the cluster is not taken over, and nothing was changed; start Kafka "
+                             "on all nodes to remove the obstacles");
+        return ERR_UNSUPPORTED;
+    }
+    kobstacles_warn(&env->log, m, s);
+    take_voters(t, m, f);
+    take_users(t, m, f);
+    take_brokers(t, m);
+    t->topics_n = m->tables[KRAFT_TOPICS].n;
+    t->partitions_n = m->partitions_n;
+    if (!t->voters_n) {
+        log_error(&env->log, "Kafka's metadata log names no voters; set controller.quorum.voters "
+                             "as Kafka had it");
+        return ERR_INVALID;
+    }
+    return ERR_OK;
+}
+
+// ---- the log
+
+// A broker's copy only shows whether the controllers are behind, so it may be unreadable.
+static enum err read_log(struct ktakeover *t, struct env *env, const struct ksettings *s,
+                         struct kformat *f)
+{
+    char folder[PLOG_PATH_MAX];
+    struct kraft_image image;
+    struct kraft_dir dir;
+    struct buf why = {0};
+    plog_path(folder, s->metadata_dir, PLOG_KRAFT_FOLDER, "");
+    kraft_image_init(&image, env->seed);
+    enum err e = s->is_controller ? kraft_dir_load(env, folder, &image, &why, &dir)
+                                  : kraft_dir_inspect(env, folder, &why, &dir);
+    if (e) {
+        log_fmt(&env->log, s->is_controller ? LOG_ERROR : LOG_WARN, "%s cannot be read: %.*s",
+                folder, SLICE_ARG(why.n ? buf_slice(&why) : slice_str(err_text(e))));
+    } else {
+        t->end = dir.end;
+    }
+    e = !s->is_controller ? ERR_OK : e ? e : take_image(t, env, s, &image, f);
+    kraft_image_fini(&image);
+    buf_fini(&why);
+    return e;
+}
+
+enum err ktakeover_init(struct ktakeover *t, struct env *env, const struct ksettings *s,
+                        struct kformat *f)
+{
+    *t = (struct ktakeover){.voters = s->voters, .voters_n = s->voters_n};
+    struct plog_identity id;
+    enum err e = read_lost(t, env, s);
+    e = e ? e : lock_dirs(env, s);
+    e = e ? e : plog_identity_load(env, s->metadata_dir, &id);
+    if (!e && f->has_kraft_log && id.owner.broker_id < 0) {
+        log_error(&env->log, "%s has Kafka's metadata log, but no " PLOG_OWNER_FILE,
+                  s->metadata_dir);
+        e = ERR_CORRUPT;
+    }
+    e = e || !f->has_kraft_log ? e : read_log(t, env, s, f);
+    t->is_guarded = !e && id.is_guarded;
+    return t->is_guarded ? ktakeover_guard(env, s) : e;
+}
+
+void ktakeover_fini(struct ktakeover *t)
+{
+    buf_fini(&t->import.snapshot);
+    arena_fini(&t->mem);
+}
+
+// ---- the snapshot
+
+// A server takes a folder without a lock file for one that Apache's server has left.
+enum err ktakeover_write_snapshot(const struct ktakeover *t, struct env *env,
+                                  const struct ksettings *s)
+{
+    char dir[PLOG_PATH_MAX], name[DISK_NAME_MAX];
+    disk_name_snapshot(name, t->import.zxid, DISK_PLAIN);
+    plog_path(dir, s->quorum_dir, "version-2", "");
+    enum err e = env->ops->make_dir(env, dir);
+    e = e ? e : plog_small_replace(env, dir, DISK_LOCK, SLICE_LIT(""));
+    e = e ? e : plog_small_replace(env, dir, name, buf_slice(&t->import.snapshot));
+    return e ? e : env->ops->sync_dir(env, s->quorum_dir);
+}
+
+enum err ktakeover_remove_snapshot(const struct ktakeover *t, struct env *env,
+                                   const struct ksettings *s)
+{
+    char dir[PLOG_PATH_MAX], name[DISK_NAME_MAX];
+    disk_name_snapshot(name, t->import.zxid, DISK_PLAIN);
+    plog_path(dir, s->quorum_dir, "version-2", "");
+    enum err e = plog_small_remove(env, dir, name);
+    e = e ? e : env->ops->sync_dir(env, dir);
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct ktakeover: what a node finds in the directories that Kafka has left, before any loop runs.
+// broker/quorum decides with the other nodes what becomes of it (docs/decisions/0033).
+#pragma once
+
+#include "broker/format/format.h"
+#include "broker/takeover/import.h"
+
+struct ktakeover {
+    bool is_guarded;           // an earlier start has got that far
+    struct kraft_position end; // of the node's metadata log; offset 0: it has none
+
+    // The rest is for a controller. Each one prepares the import, and so finds all obstacles.
+    const struct kcontroller *voters; // as Kafka last had them
+    size_t voters_n;
+    int32_t *brokers; // those that have replicas, or were not fenced
+    size_t brokers_n;
+    int32_t *lost; // of takeover.lost.nodes
+    size_t lost_n;
+    size_t topics_n;
+    int64_t partitions_n;
+    struct kimport import;
+    struct arena mem;
+};
+
+// Whether the directories need a takeover, or the rest of one.
+bool ktakeover_is_due(const struct kformat *f);
+// Locks all directories, so Kafka neither runs nor starts. It changes nothing else, unless it
+// completes a guard. *f gets the voters and the users of the log, with which the nodes find each
+// other and log in; they live in *t. Logs why it refuses.
+must_check enum err ktakeover_init(struct ktakeover *t, struct env *env, const struct ksettings *s,
+                                   struct kformat *f);
+void ktakeover_fini(struct ktakeover *t);
+
+// These two block, and change the quorum's directory, which must have no membership yet.
+must_check enum err ktakeover_write_snapshot(const struct ktakeover *t, struct env *env,
+                                             const struct ksettings *s);
+must_check enum err ktakeover_remove_snapshot(const struct ktakeover *t, struct env *env,
+                                              const struct ksettings *s);
