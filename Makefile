@@ -184,7 +184,7 @@ ALL_SAN  := $(call archives,san,$(SUPPORT) $(FOLDERS))
 
 # Clang takes half a second for each object, so layers that no fuzzer uses are left out.
 FUZZED   := $(SUPPORT) $(addprefix broker/,format auth metadata config group assign coord log) \
-            broker/share_state broker/wire broker/base \
+            broker/kraft broker/share_state broker/wire broker/base \
             $(filter-out broker/% offline recipes src/node src/fle src/os $(LIB_TLS) \
             $(LIB_GSS),$(LAYERS))
 ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk \

@@ -79,7 +79,7 @@ enum err kformat_read(struct env *env, const struct ksettings *s, struct arena *
         return e;
     }
     bool has_snapshot = false;
-    e = read_snapshot(&r, KFORMAT_BOOTSTRAP_FILE, &has_snapshot);
+    e = read_snapshot(&r, KRAFT_BOOTSTRAP_FILE, &has_snapshot);
     e = e ? e : read_snapshot(&r, PLOG_KRAFT_FOLDER "/" PLOG_KRAFT_FIRST_SNAPSHOT, &has_snapshot);
     f->only_joins = s->is_controller && has_snapshot && !f->voters_n && !s->voters_n;
     return e;

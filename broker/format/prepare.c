@@ -120,7 +120,7 @@ static enum err write_snapshot(const struct preparing *p, const char *dir)
     struct buf bytes = {0};
     plog_path(folder, dir, PLOG_KRAFT_FOLDER, "");
     kformat_snapshot_encode(&bytes, &p->order->format, p->set->quorum->listeners[0].name);
-    enum err e = plog_small_remove(env, dir, KFORMAT_BOOTSTRAP_FILE); // of an interrupted format
+    enum err e = plog_small_remove(env, dir, KRAFT_BOOTSTRAP_FILE); // of an interrupted format
     e = e ? e : env->ops->make_dir(env, folder);
     e = e ? e : write_private(env, folder, PLOG_KRAFT_FIRST_SNAPSHOT, buf_slice(&bytes));
     buf_fini(&bytes);

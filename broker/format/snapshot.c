@@ -1,292 +1,149 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Kafka: RecordsSnapshotWriter, VotersRecord.json, UserScramCredentialRecord.json,
-// FeatureLevelRecord.json.
+// A format needs the records and not their image: a feature at level 0 still says that levels were
+// chosen, and metadata.version may be any.
 #include "broker/format/snapshot.h"
 
 #include "base/base64.h"
 #include "broker/auth/scram.h"
-#include "broker/wire/batch.h"
+#include "broker/kraft/entities.h"
+#include "broker/kraft/snapshot.h"
 
-enum control_type { NO_CONTROL, HEADER = 3, FOOTER = 4, VOTERS = 6 };
-enum { FRAME_VERSION = 1, SCRAM_RECORD = 11, FEATURE_RECORD = 12 };
-
-static const char *const mechanisms[] = {NULL, "SCRAM-SHA-256", "SCRAM-SHA-512"};
+// ---- decoding
 
 struct decoding {
     struct arena *mem;
     struct kformat *format;
     struct buf users; // of struct kformat_user
-    bool has_ended;
 };
 
-// ---- the flexible encoding
-
-static size_t get_count(struct kin *in)
+// NULL: the text has a zero byte.
+static const char *copy_text(struct slice s, struct arena *mem)
 {
-    uint64_t n = kin_varuint(in, kin_left(in));
-    if (n == 0) { // null
-        kin_fail(in, ERR_MALFORMED);
-    }
-    return n ? (size_t)n - 1 : 0;
+    return memchr(s.p, '\0', s.n) ? NULL : arena_fmt(mem, "%.*s", SLICE_ARG(s));
 }
-
-static struct slice get_bytes(struct kin *in)
-{
-    struct slice s = kin_bytes_of(in, (int64_t)get_count(in));
-    return s.p ? s : SLICE_LIT("");
-}
-
-static const char *get_text(struct kin *in, struct arena *mem)
-{
-    struct slice s = get_bytes(in);
-    if (memchr(s.p, '\0', s.n)) {
-        kin_fail(in, ERR_MALFORMED);
-    }
-    return arena_fmt(mem, "%.*s", SLICE_ARG(s));
-}
-
-static const char *get_base64(struct kin *in, struct arena *mem)
-{
-    struct slice s = get_bytes(in);
-    char *text = arena_zalloc(mem, base64_len(s.n) + 1);
-    base64_encode(text, s);
-    return text;
-}
-
-static void skip_tags(struct kin *in)
-{
-    for (uint64_t n = kin_varuint(in, UINT32_MAX); n && !in->err; n--) {
-        kin_varuint(in, UINT32_MAX);
-        kin_take(in, (size_t)kin_varuint(in, UINT32_MAX));
-    }
-}
-
-// ---- records
 
 // A voter's first endpoint is that of the first controller listener, which the nodes use.
-static struct kcontroller get_voter(struct kin *in, struct arena *mem)
-{
-    struct kcontroller voter = {.id = kin_i32(in)};
-    kin_take(in, 16); // the directory id
-    for (size_t n = get_count(in); n && !in->err; n--) {
-        get_bytes(in); // the listener's name
-        const char *host = get_text(in, mem);
-        uint16_t port = (uint16_t)kin_i16(in);
-        skip_tags(in);
-        if (!voter.host) {
-            voter.host = host;
-            voter.port = port;
-        }
-    }
-    kin_i32(in); // the range of kraft.version
-    skip_tags(in);
-    skip_tags(in);
-    if (voter.id < 0 || !voter.host) {
-        kin_fail(in, ERR_MALFORMED);
-    }
-    return voter;
-}
-
-static void get_voters(struct decoding *d, struct kin *in)
+static enum err take_voters(struct decoding *d, const struct voters_record *r)
 {
     struct kformat *f = d->format;
-    if (kin_i16(in) != 0) {
-        kin_fail(in, ERR_UNSUPPORTED);
-    }
-    f->voters_n = get_count(in);
+    f->voters_n = (size_t)r->voters_n;
     f->voters = arena_zalloc(d->mem, (f->voters_n + 1) * sizeof(*f->voters));
-    for (size_t i = 0; i < f->voters_n && !in->err; i++) {
-        f->voters[i] = get_voter(in, d->mem);
+    for (size_t i = 0; i < f->voters_n; i++) {
+        const struct kraft_voter *v = &r->voters[i];
+        const char *host = v->endpoints_n ? copy_text(v->endpoints->host, d->mem) : NULL;
+        if (v->id < 0 || !host) {
+            return ERR_CORRUPT;
+        }
+        f->voters[i] =
+            (struct kcontroller){.id = v->id, .host = host, .port = (uint16_t)v->endpoints->port};
     }
+    return ERR_OK;
 }
 
-static void get_user(struct decoding *d, struct kin *in)
+static enum err take_user(struct decoding *d, const struct scram_record *r)
 {
-    if (kin_varuint(in, UINT32_MAX) != 0) {
-        kin_fail(in, ERR_UNSUPPORTED);
+    if (r->mechanism != 1 && r->mechanism != 2) {
+        return ERR_UNSUPPORTED;
     }
-    struct kformat_user user = {.name = get_text(in, d->mem)};
-    int8_t mechanism = kin_i8(in);
-    if (mechanism != 1 && mechanism != 2) {
-        kin_fail(in, ERR_UNSUPPORTED);
-        return;
-    }
-    user.mechanism = mechanisms[mechanism];
-    const char *salt = get_base64(in, d->mem);
-    const char *stored_key = get_base64(in, d->mem);
-    const char *server_key = get_base64(in, d->mem);
-    user.credential = arena_fmt(d->mem, "salt=%s,stored_key=%s,server_key=%s,iterations=%d", salt,
-                                stored_key, server_key, kin_i32(in));
+    struct kformat_user user = {copy_text(r->name, d->mem), kraft_scram_mechanism(r->mechanism),
+                                kraft_scram_fmt(r, d->mem)};
     buf_put(&d->users, &user, sizeof(user));
+    return user.name ? ERR_OK : ERR_CORRUPT;
 }
 
 // Kafka always writes metadata.version, and leaves out the features that are off.
-static void get_feature(struct decoding *d, struct kin *in)
+static void take_feature(struct kfeatures *features, const struct feature_record *r)
 {
-    if (kin_varuint(in, UINT32_MAX) != 0) {
-        kin_fail(in, ERR_UNSUPPORTED);
-    }
-    enum kfeature f = kfeature_find(get_bytes(in));
-    int16_t level = kin_i16(in);
-    d->format->features.epoch = 1;
-    if (f < KFEATURES && level > 0) {
-        d->format->features.levels[f] = level;
+    enum kfeature f = kfeature_find(r->name);
+    features->epoch = 1;
+    if (f < KFEATURES && r->level > 0) {
+        features->levels[f] = r->level;
     }
 }
 
-static void get_metadata(struct decoding *d, struct kin *in)
+static enum err take_record(void *ctx, const struct kraft_record *r, struct buf *why)
 {
-    uint64_t type = kin_varuint(in, UINT32_MAX);
-    if (type == SCRAM_RECORD) {
-        get_user(d, in);
-    } else if (type == FEATURE_RECORD) {
-        get_feature(d, in);
+    (void)why;
+    struct decoding *d = ctx;
+    if (r->type == KRAFT_FEATURE_RECORD) {
+        take_feature(&d->format->features, &r->feature);
     }
-}
-
-static enum err take_record(struct decoding *d, const struct krecord *r, bool is_control)
-{
-    struct kin key = kin_of(r->key), value = kin_of(r->value);
-    if (is_control) {
-        kin_i16(&key); // its version
-        int16_t type = kin_i16(&key);
-        d->has_ended = type == FOOTER;
-        if (type == VOTERS) {
-            get_voters(d, &value);
-        }
-    } else if (kin_varuint(&value, UINT32_MAX) != FRAME_VERSION) {
-        kin_fail(&value, ERR_UNSUPPORTED);
-    } else {
-        get_metadata(d, &value);
-    }
-    return key.err ? key.err : value.err;
-}
-
-static enum err take_batch(struct decoding *d, struct slice *rest)
-{
-    struct kbatch b;
-    if (d->has_ended || kbatch_next(rest, &b) || b.magic != KBATCH_MAGIC ||
-        !kbatch_crc_is_valid(&b)) {
-        return ERR_CORRUPT;
-    }
-    enum err e = kbatch_codec(&b) == KBATCH_PLAIN ? ERR_OK : ERR_UNSUPPORTED;
-    struct kin in = kin_of(b.records);
-    for (int32_t i = 0; i < b.count && !e; i++) {
-        struct krecord r;
-        krecord_next(&in, &r);
-        e = in.err ? in.err : take_record(d, &r, b.attributes & KBATCH_CONTROL);
-    }
-    return e;
+    return r->type == KRAFT_VOTERS_RECORD  ? take_voters(d, &r->voters)
+           : r->type == KRAFT_SCRAM_RECORD ? take_user(d, &r->scram)
+                                           : ERR_OK;
 }
 
 enum err kformat_snapshot_decode(struct slice bytes, struct arena *mem, struct kformat *f)
 {
     struct decoding d = {.mem = mem, .format = f};
-    enum err e = ERR_OK;
-    while (!e && (bytes.n || !d.has_ended)) {
-        e = take_batch(&d, &bytes);
-    }
+    struct kraft_loader loader = {.take = take_record, .ctx = &d};
+    struct buf why = {0};
+    enum err e = kraft_loader_put(&loader, bytes, &why);
+    e = e ? e : kraft_loader_finish(&loader, &why);
     if (d.users.n) {
         f->users = memcpy(arena_alloc(mem, d.users.n), d.users.p, d.users.n);
         f->users_n = d.users.n / sizeof(*f->users);
     }
+    kraft_loader_fini(&loader);
     buf_fini(&d.users);
-    return e && e != ERR_UNSUPPORTED ? ERR_CORRUPT : e;
+    buf_fini(&why);
+    return e;
 }
 
 // ---- encoding
 
-static void put_bytes(struct buf *b, struct slice s)
+static struct kraft_record voters_of(const struct kformat *f, const char *listener, struct arena *a)
 {
-    kout_varuint(b, s.n + 1);
-    buf_put_slice(b, s);
-}
-
-static void put_zeros(struct buf *b, size_t n)
-{
-    memset(buf_reserve(b, n), 0, n);
-}
-
-static void put_voters(struct buf *b, const struct kformat *f, const char *listener)
-{
-    kout_i16(b, 0); // the version
-    kout_varuint(b, f->voters_n + 1);
+    struct kraft_record r = kraft_record_of(KRAFT_VOTERS_RECORD);
+    r.voters.voters_n = (int32_t)f->voters_n;
+    r.voters.voters = kmsg_make(a, &kmsg_kraft_voter, r.voters.voters_n);
     for (size_t i = 0; i < f->voters_n; i++) {
-        buf_put_i32(b, f->voters[i].id);
-        put_zeros(b, 16);       // the directory id
-        kout_varuint(b, 1 + 1); // one endpoint
-        put_bytes(b, slice_str(listener));
-        put_bytes(b, slice_str(f->voters[i].host));
-        kout_i16(b, (int16_t)f->voters[i].port);
-        put_zeros(b, 1);   // no tags
-        buf_put_i32(b, 1); // kraft.version from 0 to 1
-        put_zeros(b, 2);   // no tags
+        struct kraft_voter_endpoint *at = arena_alloc(a, sizeof(*at));
+        *at = (struct kraft_voter_endpoint){slice_str(listener), slice_str(f->voters[i].host),
+                                            (int16_t)f->voters[i].port};
+        r.voters.voters[i] = (struct kraft_voter){
+            .id = f->voters[i].id, .endpoints = at, .endpoints_n = 1, .kraft_version = {0, 1}};
     }
-    put_zeros(b, 1);
+    return r;
 }
 
-static void put_user(struct buf *b, const struct kformat_user *user)
+static struct kraft_record user_of(const struct kformat_user *user, struct arena *a)
 {
-    uint8_t mechanism = strcmp(user->mechanism, mechanisms[1]) == 0 ? 1 : 2;
-    size_t key_n = mechanism == 1 ? 32 : 64;
-    struct scram_keys keys;
-    struct buf salt = {0};
-    bool is_valid = scram_keys_read(&keys, mechanism == 1 ? SCRAM_SHA_256 : SCRAM_SHA_512,
-                                    slice_str(user->credential));
-    buf_grow(&salt, keys.salt.n + 3);
-    is_valid = is_valid && base64_decode(salt.p, &salt.n, keys.salt);
+    bool is_256 = strcmp(user->mechanism, kraft_scram_mechanism(1)) == 0;
+    struct scram_keys *keys = arena_zalloc(a, sizeof(*keys));
+    bool is_valid =
+        scram_keys_read(keys, is_256 ? SCRAM_SHA_256 : SCRAM_SHA_512, slice_str(user->credential));
+    uint8_t *salt = arena_alloc(a, keys->salt.n + 3);
+    size_t salt_n = 0, key_n = is_256 ? 32 : 64;
+    is_valid = is_valid && base64_decode(salt, &salt_n, keys->salt);
     must(is_valid);
-    buf_put(b, (const uint8_t[]){FRAME_VERSION, SCRAM_RECORD, 0}, 3);
-    put_bytes(b, slice_str(user->name));
-    buf_put_u8(b, mechanism);
-    put_bytes(b, buf_slice(&salt));
-    put_bytes(b, slice_of(keys.stored, key_n));
-    put_bytes(b, slice_of(keys.server, key_n));
-    buf_put_i32(b, keys.iterations);
-    put_zeros(b, 1);
-    buf_fini(&salt);
+    return (struct kraft_record){.type = KRAFT_SCRAM_RECORD,
+                                 .scram = {slice_str(user->name), is_256 ? 1 : 2,
+                                           slice_of(salt, salt_n), slice_of(keys->stored, key_n),
+                                           slice_of(keys->server, key_n), keys->iterations}};
 }
 
-static void put_feature(struct buf *b, enum kfeature f, int16_t level)
+static void put(struct buf *b, int64_t *offset, struct kraft_record r)
 {
-    buf_put(b, (const uint8_t[]){FRAME_VERSION, FEATURE_RECORD, 0}, 3);
-    put_bytes(b, slice_str(kfeature_name(f)));
-    kout_i16(b, level);
-    put_zeros(b, 1);
-}
-
-// Appends a batch with one record, and empties *value.
-static void put_batch(struct buf *b, int64_t *offset, enum control_type type, struct buf *value)
-{
-    const uint8_t key[4] = {0, 0, 0, (uint8_t)type};
-    struct kbatch_builder m;
-    kbatch_begin(&m, b, type ? KBATCH_CONTROL : 0, 0);
-    kbatch_put(&m, type ? slice_of(key, sizeof(key)) : SLICE_NULL, buf_slice(value), 0);
-    kbatch_end(&m);
-    kbatch_assign_offset(b->p + m.at, (*offset)++, 0);
-    buf_clear(value);
+    kraft_batch_encode(b, (*offset)++, 0, 0, &r, 1);
 }
 
 void kformat_snapshot_encode(struct buf *b, const struct kformat *f, const char *listener)
 {
-    struct buf value = {0};
+    struct arena a = {0};
     int64_t offset = 0;
-    put_zeros(&value, 2 + 8 + 1); // version, timestamp, tags
-    put_batch(b, &offset, HEADER, &value);
+    put(b, &offset, kraft_record_of(KRAFT_HEADER_RECORD));
     if (f->voters_n) {
-        put_voters(&value, f, listener);
-        put_batch(b, &offset, VOTERS, &value);
+        put(b, &offset, voters_of(f, listener, &a));
     }
     for (size_t i = 0; i < f->users_n; i++) {
-        put_user(&value, &f->users[i]);
-        put_batch(b, &offset, NO_CONTROL, &value);
+        put(b, &offset, user_of(&f->users[i], &a));
     }
     for (enum kfeature i = 0; i < KFEATURES && f->features.epoch; i++) {
-        put_feature(&value, i, f->features.levels[i]);
-        put_batch(b, &offset, NO_CONTROL, &value);
+        struct feature_record level = {slice_str(kfeature_name(i)), f->features.levels[i]};
+        put(b, &offset, (struct kraft_record){.type = KRAFT_FEATURE_RECORD, .feature = level});
     }
-    put_zeros(&value, 2 + 1);
-    put_batch(b, &offset, FOOTER, &value);
-    buf_fini(&value);
+    put(b, &offset, kraft_record_of(KRAFT_FOOTER_RECORD));
+    arena_fini(&a);
 }

@@ -5,8 +5,7 @@
 #pragma once
 
 #include "broker/format/format.h"
-
-#define KFORMAT_BOOTSTRAP_FILE "bootstrap.checkpoint"
+#include "broker/kraft/dir.h"
 
 // Sets the voters, the users and the features of *f, each if the snapshot has any. ERR_CORRUPT,
 // ERR_UNSUPPORTED.

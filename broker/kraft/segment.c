@@ -59,9 +59,9 @@ static bool is_sound(const struct kbatch *b)
 // Whether `rest` has a sound batch after all, so that only the length of its first one is wrong.
 static bool hides_batch(struct slice rest, int64_t offset)
 {
-    struct kbatch b;
-    if (!kbatch_peek(rest, &b)) {
-        b.bytes = rest;
+    struct kbatch b = {.magic = KBATCH_MAGIC, .bytes = rest};
+    if (rest.n >= KBATCH_HEADER) {
+        b.crc = be32_get(rest.p + KBATCH_SUMMED_AT - 4);
         if (is_sound(&b)) {
             return true;
         }

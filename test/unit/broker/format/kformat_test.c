@@ -107,7 +107,7 @@ static void test_kafkas_formats(void **state)
         begin(&r, 1);
         plant_golden(&r, release, PLOG_OWNER_FILE);
         if (is_old) { // so far the files of --no-initial-controllers
-            plant_golden(&r, release, KFORMAT_BOOTSTRAP_FILE);
+            plant_golden(&r, release, KRAFT_BOOTSTRAP_FILE);
             assert_int_equal(read_dirs(&r), ERR_OK);
             assert_true(r.got.only_joins);
         }
