@@ -71,7 +71,7 @@ void kfetch_forget_records(struct kfetch *f)
 // Returns whether the partition has anything that the client does not know yet.
 static bool put_partition(struct kfetch *f, struct kslot *x, struct fetch_response_partition *to)
 {
-    const struct kfinding *found = &x->found;
+    const struct kfetch_finding *found = &x->found;
     int16_t error = found->error;
     if (!error && found->read) {
         error = found->read->error;

@@ -27,7 +27,7 @@ struct kfetch_offsets {
 #define KFETCH_NO_OFFSETS ((struct kfetch_offsets){-1, -1, -1})
 
 // What the present fetch has found for a slot.
-struct kfinding {
+struct kfetch_finding {
     bool is_valid;
     bool has_records;
     int16_t error;
@@ -42,7 +42,7 @@ struct kslot {
     struct slice topic; // its name, or its id
     struct fetch_request_partition request;
     struct kfetch_offsets sent; // in the last response; KFETCH_NO_OFFSETS: none, or an error
-    struct kfinding found;
+    struct kfetch_finding found;
     struct kreplica *replica; // NULL: not attached
     // The state of the partition when the slot last looked at it.
     int32_t epoch;

@@ -223,8 +223,8 @@ static int16_t check(const struct kslot *x)
 void kslot_examine(struct kreplicas *rm, struct kslot *x)
 {
     const struct fetch_request *q = x->session->fetch->request;
-    struct kfinding *found = &x->found;
-    *found = (struct kfinding){.is_valid = true, .preferred = -1, .diverging = {-1, -1}};
+    struct kfetch_finding *found = &x->found;
+    *found = (struct kfetch_finding){.is_valid = true, .preferred = -1, .diverging = {-1, -1}};
     if (!x->replica) {
         found->error = attach(rm, x);
     }
