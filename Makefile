@@ -61,7 +61,8 @@ prog_bench  := reeve-bench
 prog_sim    := reeve-sim
 prog_broker/main := reeve-broker
 # More files of a program. These replace a part of libreeve, so no test may link them.
-more_sim := $(wildcard sim/broker/*.c sim/backup/*.c sim/quorum/*.c) broker/main/program.c
+more_sim := $(wildcard sim/broker/*.c sim/backup/*.c sim/quorum/*.c sim/kafka/*.c) \
+            broker/main/program.c
 PROGRAMS := $(foreach d,$(PROGDIRS),$(if $(wildcard $(d)/main.c),$(prog_$(d))))
 
 sources   = $(filter-out %/main.c,$(wildcard $(1)/*.c))
@@ -378,6 +379,7 @@ SEEDED := $(call test_bin,san,kbroker_crash_test) $(call test_bin,san,kctl_net_t
           $(call test_bin,san,plog_move_crash_test)
 sim-broker: ## simulate Kafka clusters, then one broker and the controller: SEEDS=1000 of each
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --brokers sim-long
+	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --kraft sim-long
 	@$(MAKE) --no-print-directory $(SEEDED)
 	@for t in $(SEEDED); do REEVE_SEEDS=$(or $(SEEDS),1000) $$t || exit 1; done
 bench: all ## measure Reeve beside Apache's server and a bare one; see bench/

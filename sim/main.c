@@ -27,6 +27,7 @@ static const char usage[] =
     "  --servers N    voters (1..5; 0: by chance)   --observers N (0..2)\n"
     "  --brokers N    a Kafka cluster instead of clients (1..5; 0: by chance)\n"
     "  --roles N      its nodes have process.roles (1) or zookeeper.connect (0)\n"
+    "  --kraft        such a cluster under a model of Kafka's controllers\n"
     "  --quorum       only the controllers of such nodes, with a simple writer\n"
     "  --readers N    threads that answer reads early (0, 1, 2: several; by chance)\n"
     "  --clients N    how many clients (1..12) --no-faults   only load\n"
@@ -136,12 +137,17 @@ static const struct scenario *scenario_of(int plant)
                                          : &ensemble_scenario;
 }
 
+static bool needs_kraft(int plant)
+{
+    return plant >= PLANTS_OF_KRAFT && plant < PLANTS_OF_QUORUMS;
+}
+
 static int run_plants(struct options *o, uint64_t from)
 {
     int missed = 0;
     o->silent = true;
     for (int p = PLANT_NONE + 1; p < PLANTS_COUNT; p++) {
-        if (scenario_of(p) != o->scenario) {
+        if (scenario_of(p) != o->scenario || needs_kraft(p) != o->kraft) {
             continue;
         }
         struct total t = {0};
@@ -170,6 +176,7 @@ static bool parse_plant(struct options *o, const char *name)
             o->guests = plant_guests(o->plant);
             o->parts = plant_parts(o->plant);
             o->scenario = p >= PLANTS_OF_CLUSTERS ? scenario_of(p) : o->scenario;
+            o->kraft |= needs_kraft(p);
             return true;
         }
     }
@@ -272,6 +279,9 @@ static bool parse(struct command *c, int argc, char **argv)
             c->backups = true;
         } else if (strcmp(argv[i], "--quorum") == 0) {
             c->o.scenario = &quorum_scenario;
+        } else if (strcmp(argv[i], "--kraft") == 0) {
+            c->o.scenario = &cluster_scenario;
+            c->o.kraft = true;
         } else if (strcmp(argv[i], "--no-faults") == 0) {
             c->o.faults = 0;
         } else if (strcmp(argv[i], "--quiet-node") == 0) {

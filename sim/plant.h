@@ -67,6 +67,10 @@
     PLANT(UNWRITTEN_ACKS, 0, "unwritten-acks", "an acceptance is confirmed and not stored")      \
     PLANT(SKIPPED_RECORDS, 0, "skipped", "a share group passes records that nobody has got")     \
     PLANT(NO_LETTERS, 0, "no-letters", "a record is archived without its dead letter")           \
+    PLANT(LOST_RESULT, 0, "lost-result", "a source of metadata gives no result for a change")    \
+    /* under Kafka's controllers: */                                                             \
+    PLANT(EARLY_METADATA, 0, "early-metadata", "brokers apply metadata before it is committed")  \
+    PLANT(HIDDEN_CRASH, 0, "hidden-crash", "a broker that has crashed stays eligible")           \
     /* of quorums: */                                                                            \
     PLANT(HASTY_FOUNDING, 0, "hasty-founding", "a majority of empty nodes founds a quorum")      \
     PLANT(BLANK_VOTE, 0, "blank-vote", "a node that joins without data has a vote")              \
@@ -79,6 +83,7 @@ enum plant {
 #undef PLANT
         PLANTS_COUNT,
     PLANTS_OF_CLUSTERS = PLANT_EARLY_ACK, // the first of them
+    PLANTS_OF_KRAFT = PLANT_EARLY_METADATA,
     PLANTS_OF_QUORUMS = PLANT_HASTY_FOUNDING
 };
 

@@ -63,6 +63,7 @@ struct options {
     int readers;       // threads that answer reads between steps: 0, 1 or several; -1: random
     int observers;     // -1: random
     int roles;         // of a cluster: whether its nodes have process.roles; -1: by the seed
+    bool kraft;        // of a cluster: its brokers are under Kafka's controllers
     uint64_t faults;   // the kinds that may happen, as fault_bit()
     bool verbose_node; // the history includes the servers' own log lines
 };
@@ -77,6 +78,7 @@ struct figures {
 
 struct client;
 struct cluster;
+struct controllers;
 struct ledger;
 struct quorum_run;
 struct guest_common;
@@ -98,7 +100,8 @@ struct world {
     struct guest_common *guests;
     struct thing things[THINGS];
     struct cluster *cluster;
-    struct ledger *ledger; // of nodes with process.roles
+    struct ledger *ledger;     // of nodes with process.roles
+    struct controllers *kafka; // with --kraft
     struct quorum_run *quorum_run;
     struct faults faults;
     enum phase phase;

@@ -500,6 +500,8 @@ def main():
     parser.add_argument("--seeds", type=int, help="how many seeds sim-long tries")
     parser.add_argument("--brokers", action="store_const", dest="world", const=["--brokers", "0"],
                         default=[], help="sim-long runs Kafka clusters")
+    parser.add_argument("--kraft", action="store_const", dest="world", const=["--kraft"],
+                        help="sim-long runs brokers under a model of Kafka's controllers")
     parser.add_argument("--backups", action="store_const", dest="world", const=["--backups"],
                         help="sim-long runs backups and restores")
     parser.add_argument("rings", nargs="+", choices=RINGS + LONG_RINGS + ["all"], metavar="RING")

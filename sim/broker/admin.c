@@ -21,6 +21,18 @@ static void create(struct user *u, int topic, int32_t partitions)
     user_ask(u, u->controller, KAPI_create_topics, 5, &q);
 }
 
+// The minimum stays what it is, but Kafka's controller forgets the eligible replicas.
+static void configure(struct user *u, struct slice name)
+{
+    enum { OF_TOPIC = 2, SET = 0, DELETE = 1 };
+    struct incremental_alter_configs_request_config c = {
+        SLICE_LIT("min.insync.replicas"), world_chance(u->w, 1, 2) ? SET : DELETE,
+        slice_str(arena_fmt(&u->mem, "%d", u->cluster->min_insync))};
+    struct incremental_alter_configs_request_resource r = {OF_TOPIC, name, &c, 1};
+    user_ask(u, u->controller, KAPI_incremental_alter_configs, 1,
+             &(struct incremental_alter_configs_request){&r, 1, false});
+}
+
 static void change_scratch(struct user *u, const struct topic *t)
 {
     struct slice name = slice_str(t->name);
@@ -34,6 +46,8 @@ static void change_scratch(struct user *u, const struct topic *t)
         struct create_partitions_request q = {
             .topics = &more, .topics_n = 1, .timeout_ms = BROKER_TIMEOUT_MS};
         user_ask(u, u->controller, KAPI_create_partitions, 2, &q);
+    } else if (what == 2 && u->w->kafka) {
+        configure(u, name);
     } else {
         struct delete_records_request_partition p = {0, t->partitions[0].end -
                                                             (int64_t)world_below(u->w, 4)};

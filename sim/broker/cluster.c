@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "sim/broker/user.h"
+#include "sim/kafka/controllers.h"
 
 enum {
     LOOK_MS = 250,
@@ -63,13 +64,18 @@ static void begin(struct world *w)
     struct cluster *c = mem_zalloc(sizeof(*c));
     w->cluster = c;
     c->w = c->truth.w = w;
-    c->trial.kind = trial_kind_of(&w->opt);
-    add_service(c);
-    c->first_broker = w->hosts_n;
+    c->trial.kind = w->opt.kraft ? FAULTS : trial_kind_of(&w->opt);
+    if (!w->opt.kraft) {
+        add_service(c);
+    }
+    c->first_broker = w->opt.kraft ? KAFKA_VOTERS : w->hosts_n;
     c->brokers_n = w->opt.brokers ? w->opt.brokers : 3 + (int32_t)world_below(w, BROKERS_MAX - 2);
     c->away_ns = world_chance(w, 1, 4) ? (120 + (int64_t)world_below(w, 120)) * SIM_S : 0;
     c->away_ns = c->first_broker ? c->away_ns : 0; // the service would take brokers with it
     cluster_draw_settings(c);
+    if (w->opt.kraft) {
+        cluster_add_kafka(c);
+    }
     for (uint32_t i = 0; c->has_roles && i < c->first_broker; i++) {
         broker_draw_settings(c, &c->controllers[i]);
     }
@@ -101,6 +107,7 @@ static void end(struct world *w)
         free_broker(&c->controllers[i]);
     }
     ledger_free(&w->ledger);
+    controllers_free(&w->kafka);
     for (size_t i = 0; i < c->users_n; i++) {
         user_free(&c->users[i]);
     }

@@ -3,12 +3,14 @@
 // struct cluster: a world with a Kafka cluster. Its first hosts run Reeve, the next ones
 // reeve-broker, and the last ones Kafka clients, which are called users here. All of them have the
 // network, the disks and the faults of sim/. With process.roles the first hosts are controllers
-// instead, and usually brokers at the same time.
+// instead, and usually brokers at the same time. With --kraft they model Kafka's controllers.
 //
 //   cluster.c    who is there, and the stages of a run      faults.c   faults that only it has
 //   process.c    a broker on its host                       session.c  its libreeve client
 //   settings.c   its server.properties                      plants.c   bugs planted on purpose
 //   quorum_loop.h  the second loop of a node with process.roles; ledger.h has its checks
+//   kraft.c      a cluster under Kafka's controllers; observer_loop.h is its brokers' second loop
+//   contract.h   what a broker may expect of either source of metadata
 //   mishaps.c    what happens to a broker's files while it is down
 //   failures.h   failures that brokers find by heartbeats, and their deadlines
 //   truth.h      what is committed, and all checks of safety
@@ -18,8 +20,10 @@
 #pragma once
 
 #include "broker/main/program.h"
+#include "sim/broker/contract.h"
 #include "sim/broker/failures.h"
 #include "sim/broker/ledger.h"
+#include "sim/broker/observer_loop.h"
 #include "sim/broker/queue.h"
 #include "sim/broker/quorum_loop.h"
 #include "sim/broker/session.h"
@@ -66,6 +70,7 @@ struct broker {
     struct ksettings settings;
     struct kprogram run;
     struct session session;
+    struct contract contract;
     bool lost_power;     // the next start decides whether that has cost unsynced data
     bool loses_unsynced; // it does, if any other replica has the records
     enum mishap mishap;
@@ -81,6 +86,10 @@ struct broker {
     struct quorum_loop loop;
     struct arena format_mem;
     bool waits_for_quorum, has_failed;
+
+    // Under Kafka's controllers.
+    struct observer_loop observing;
+    int64_t clean_epoch; // the last one in which it has stopped cleanly
 };
 
 struct cluster {
@@ -134,6 +143,10 @@ void broker_stay_away(struct broker *b);              // when it starts
 void broker_strike_successor(const struct broker *b); // after each round
 void broker_cut_move(struct broker *b);               // after each round
 void broker_delay_proposal(struct broker *b);         // before its client sends
+
+// kraft.c
+void cluster_add_kafka(struct cluster *c); // after the settings are drawn
+void broker_format(struct broker *b);      // before it starts
 
 // features.c
 void broker_check_features(struct broker *b);

@@ -19,7 +19,8 @@ void broker_check_features(struct broker *b)
     }
     if (!f->epoch || f->epoch < b->features_epoch) {
         report_fail(report, "the epoch of the features has fallen at broker %d", b->id);
-    } else if (!c->features.epoch && !kfeatures_same_levels(f, &kfeatures_supported)) {
+    } else if (!c->features.epoch && !c->w->kafka &&
+               !kfeatures_same_levels(f, &kfeatures_supported)) {
         report_fail(report, "the new cluster lacks features");
     } else if (f->epoch == c->features.epoch && !kfeatures_same_levels(f, &c->features)) {
         report_fail(report, "broker %d has other features than another in the same epoch", b->id);

@@ -14,11 +14,12 @@ static bool broker_is_healthy(const struct cluster *c, const struct broker *b, s
         buf_fmt(why, "broker %d is not registered", b->id);
     } else if (!b->run.broker->meta.ready) {
         buf_fmt(why, "broker %d does not serve", b->id);
-    } else if (c->truth.controller < 0 || b->run.broker->meta.controller != c->truth.controller) {
+    } else if (!c->w->kafka &&
+               (c->truth.controller < 0 || b->run.broker->meta.controller != c->truth.controller)) {
         buf_fmt(why, "broker %d knows controller %d, and it is %d", b->id,
                 b->run.broker->meta.controller, c->truth.controller);
     }
-    return why->n == 0;
+    return why->n == 0 && !contract_is_overdue(&b->contract, why);
 }
 
 static bool partition_is_healthy(const struct partition *p, struct buf *why)

@@ -10,12 +10,13 @@
 bool plant_drops_event(struct broker *b, const struct env_event *ev)
 {
     struct world *w = b->host->w;
-    if (w->opt.plant != PLANT_DEAF_BROKER || ev->type != ENV_JOB_DONE ||
-        w->cluster->stage == STAGE_BEGIN) {
+    if (!w->opt.plant || ev->type != ENV_JOB_DONE || w->cluster->stage == STAGE_BEGIN || b->id) {
         return false;
     }
     const struct kcluster_update *n = kcluster_update_of(ev->job);
-    return n && b->id == 0 && n->type == KCLUSTER_TOPIC;
+    return n && ((w->opt.plant == PLANT_DEAF_BROKER && n->type == KCLUSTER_TOPIC) ||
+                 (w->opt.plant == PLANT_LOST_RESULT && n->type == KCLUSTER_RESULT &&
+                  w->cluster->stage == STAGE_CALM));
 }
 
 static void plant_in_partition(struct broker *b, struct kreplica *p)

@@ -17,6 +17,9 @@ static void join(struct broker *b, enum err e)
     struct host *h = b->host;
     session_init(&b->session, h);
     b->started = e == ERR_OK && kprogram_join(&b->run) == ERR_OK;
+    if (b->run.broker) {
+        contract_init(&b->contract, &h->w->cluster->truth, b->id, &b->run.broker->admin.cluster);
+    }
     b->has_run_since_copy |= b->started;
     if (b->started && h->stopping) { // the signal came during the start
         host_post(h, (struct inbox_item){.kind = INBOX_STOP});
@@ -29,8 +32,10 @@ static enum err open_dirs(struct broker *b)
 {
     struct host *h = b->host;
     struct truth *truth = &h->w->cluster->truth;
-    b->run = (struct kprogram){.env = &h->env, .set = &b->settings, .host_name = "unused"};
-    truth->born[b->id] = 0;
+    b->run = (struct kprogram){.env = &h->env,
+                               .set = &b->settings,
+                               .host_name = "unused",
+                               .observer = b->observing.observer};
     enum err e = kprogram_open(&b->run);
     if (!b->run.was_clean) {
         truth_on_crash(truth, b->id, false);
@@ -43,16 +48,27 @@ static enum err start(struct host *h)
     struct broker *b = cluster_broker(h);
     const struct ksettings *s = b->loop.set = &b->settings;
     h->process = b;
+    if (s->is_broker) {
+        h->w->cluster->truth.born[b->id] = 0;
+    }
     h->env.salt = rng_next(&(struct rng){h->env.seed});
     b->started = b->has_failed = false;
     host_use_threads(h, (uint32_t)s->threads);
     broker_meet_mishaps(b);
+    if (h->w->kafka) {
+        broker_format(b);
+    }
     broker_stay_away(b);
     b->session = (struct session){.host = h};
     arena_fini(&b->format_mem);
     enum err e = s->quorum ? kformat_read(&h->env, s, &b->format_mem, &b->loop.format) : ERR_OK;
-    e = e || !s->is_broker ? e : open_dirs(b);
-    e = e || !s->quorum ? e : quorum_loop_start(&b->loop, h);
+    if (h->w->kafka) { // the directories are opened when the controllers are known to be Kafka's
+        struct kobserver_options o = {s, &b->loop.format};
+        e = e ? e : observer_loop_start(&b->observing, h, &o);
+    } else {
+        e = e || !s->is_broker ? e : open_dirs(b);
+        e = e || !s->quorum ? e : quorum_loop_start(&b->loop, h);
+    }
     b->waits_for_quorum = s->quorum && !e;
     if (!b->waits_for_quorum) {
         join(b, e);
@@ -73,7 +89,7 @@ static void check_cores(const struct broker *b)
     kgroup_check_owners(core->coordinators.groups.core);
     ktxn_check(core->coordinators.txns.core);
     kshare_coord_check(core->coordinators.shares.core);
-    if (b->run.kzk->controller) {
+    if (b->run.kzk && b->run.kzk->controller) {
         kctl_check(b->run.kzk->controller);
     }
 }
@@ -82,7 +98,8 @@ static void check(struct broker *b)
 {
     if (!b->host->dropping) {
         struct truth *truth = &b->host->w->cluster->truth;
-        truth->born[b->id] = b->run.kzk->born;
+        int64_t born = b->run.kzk ? b->run.kzk->born : kobserver_epoch(b->run.observer);
+        truth->born[b->id] = born < 0 ? 0 : born;
         truth_check_broker(truth, b->id, b->run.broker);
         broker_check_features(b);
     }
@@ -91,10 +108,16 @@ static void check(struct broker *b)
 static void step(struct host *h, const struct env_event *ev)
 {
     struct broker *b = h->process;
-    if (quorum_loop_on_event(&b->loop, ev) || session_on_event(&b->session, ev)) {
+    if (quorum_loop_on_event(&b->loop, ev) || observer_loop_on_event(&b->observing, ev) ||
+        session_on_event(&b->session, ev)) {
         return;
     }
     if (b->run.broker && !plant_drops_event(b, ev)) {
+        const struct kcluster_update *u =
+            ev->type == ENV_JOB_DONE ? kcluster_update_of(ev->job) : NULL;
+        if (u) {
+            contract_on_update(&b->contract, u);
+        }
         kbroker_step(b->run.broker, ev);
         check(b);
     } else if (ev->type == ENV_JOB_DONE) {
@@ -107,6 +130,7 @@ static void turn(struct host *h)
 {
     struct broker *b = h->process;
     quorum_loop_turn(&b->loop);
+    observer_loop_turn(&b->observing);
     if (b->loop.quorum && kquorum_node(b->loop.quorum) && !h->dropping) {
         truth_read_znodes(&h->w->cluster->truth, kquorum_node(b->loop.quorum));
     }
@@ -134,19 +158,29 @@ static void end(struct broker *b, bool clean)
     if (b->run.env) {
         truth_on_exit(&b->host->w->cluster->truth, b->id);
         b->started = false;
+        if (clean && b->run.observer && kobserver_epoch(b->run.observer) >= 0) {
+            b->clean_epoch = kobserver_epoch(b->run.observer);
+        }
         (void)!kprogram_end(&b->run, clean);
+        contract_fini(&b->contract);
         b->run.env = NULL;
     }
 }
 
-// The calls that block are made here, outside the turn. The quorum's loop stops after the broker.
+static bool has_found_controllers(const struct broker *b)
+{
+    const struct kobserver *ob = b->observing.observer;
+    return ob ? kobserver_finding(ob) == KFINDING_KAFKA : kquorum_is_found(b->loop.quorum);
+}
+
+// The calls that block are made here, outside the turn. The second loop stops after the broker.
 static bool exits(struct host *h, bool *failed)
 {
     struct broker *b = h->process;
     if (b->waits_for_quorum && !h->stopping) {
-        if (b->settings.is_broker && kquorum_is_found(b->loop.quorum)) {
+        if (b->settings.is_broker && has_found_controllers(b)) {
             b->waits_for_quorum = false;
-            join(b, ERR_OK);
+            join(b, h->w->kafka ? open_dirs(b) : ERR_OK);
             host_turn_soon(h);
         }
         return false;
@@ -157,7 +191,7 @@ static bool exits(struct host *h, bool *failed)
     b->has_failed |= *failed;
     end(b, b->started ? !*failed : b->run.was_clean);
     *failed = b->has_failed;
-    return quorum_loop_stop(&b->loop);
+    return quorum_loop_stop(&b->loop) && observer_loop_stop(&b->observing);
 }
 
 // A broker frees its memory only by stopping. So one that is killed stops, and nothing of that
@@ -183,6 +217,7 @@ static void drop(struct host *h, bool power)
     }
     end(b, false);
     quorum_loop_drop(&b->loop);
+    observer_loop_drop(&b->observing);
     host_finish_jobs(h);
 }
 

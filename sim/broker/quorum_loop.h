@@ -8,23 +8,17 @@
 #pragma once
 
 #include "broker/quorum/parts.h"
-#include "sim/host.h"
+#include "sim/broker/loop.h"
 
 enum { PORT_CONTROLLER = 9093 };
 
 struct quorum_loop {
-    struct second_env second; // first
-    struct env_ops ops;
+    struct loop loop; // first
     const struct ksettings *set;
     struct kformat format;
     struct kquorum *quorum; // NULL: it does not run
     uint32_t pairs;         // the listener for socket pairs
-    bool listens[LISTENERS_MAX];
-    bool owns[CONNS_MAX];
-    struct mono timer_at;
-    bool has_timer, is_stopping;
-    int64_t wake_ns; // when the host gets a turn for the timer
-    size_t jobs;     // in flight
+    bool is_stopping;
 };
 
 // l->set and l->format must be filled.

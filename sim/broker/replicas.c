@@ -154,7 +154,7 @@ bool truth_leads(const struct partition *p, int32_t id)
     return p->leader == id && is && is->core.epoch == p->epoch;
 }
 
-void truth_on_short_leader(struct truth *truth, struct partition *p, int32_t id, int64_t end)
+static bool is_loss_wrong(const struct partition *p, int32_t id, int64_t end)
 {
     const struct replica *r = &p->replicas[id];
     bool is_silent = r->damaged && !r->is_incomplete; // it cannot know what it has lost
@@ -166,7 +166,12 @@ void truth_on_short_leader(struct truth *truth, struct partition *p, int32_t id,
         is_wrong |=
             p->assigned & 1U << other && o->intact_to > end && (!is_silent || known & 1U << other);
     }
-    if (is_wrong) {
+    return is_wrong;
+}
+
+void truth_on_short_leader(struct truth *truth, struct partition *p, int32_t id, int64_t end)
+{
+    if (truth->w->kafka ? !truth_kafka_allows_loss(truth, p, id) : is_loss_wrong(p, id, end)) {
         report_fail(&truth->w->report,
                     "broker %d leads %s in epoch %d without the committed records from %" PRId64
                     " on",
@@ -251,7 +256,7 @@ void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b
 {
     for (struct topic *t = truth->topics; t; t = t->older) {
         const struct ktopic *has = ktopics_get(&b->meta.topics, slice_str(t->name));
-        int32_t n = has && has->image->created == t->created ? has->replicas_n : 0;
+        int32_t n = has && truth_topic_of(truth, has->image) == t ? has->replicas_n : 0;
         for (int32_t i = 0; i < t->partitions_n; i++) {
             const struct kreplica *is = i < n ? has->replicas[i] : NULL;
             if (is && is->state == KREPLICA_OPEN && is->log.plog) {

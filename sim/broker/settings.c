@@ -56,7 +56,11 @@ static void put_roles(struct buf *text, const struct cluster *c, const struct br
         buf_fmt(text, "h%u:%d", i, PORT_CONTROLLER);
     }
     buf_fmt(text, "\nbroker.session.timeout.ms=%d\n", c->session_ms);
-    buf_fmt(text, "initial.broker.registration.timeout.ms=3000\n");
+    // Kafka's controllers refuse a new process until the session of the former one has ended.
+    buf_fmt(text, "initial.broker.registration.timeout.ms=%d\n", c->w->kafka ? 600000 : 3000);
+    if (c->w->kafka) {
+        buf_fmt(text, "broker.heartbeat.interval.ms=%d\n", c->session_ms / 4);
+    }
 }
 
 static void put_service(struct buf *text, const struct cluster *c, const struct broker *b)
@@ -123,7 +127,7 @@ static void put_own(struct buf *text, const struct cluster *c, const struct brok
     buf_fmt(text, "broker.suspicion.timeout.ms=%d\n",
             w->opt.plant == PLANT_NO_HEARTBEATS ? 0 : c->suspicion_ms * halves / 2);
     // A leader may have another minimum than the controller, as it has while that is being changed.
-    bool differs = w->opt.seed % 5 == 3 && b->id % 2 && c->trial.kind == FAULTS;
+    bool differs = w->opt.seed % 5 == 3 && b->id % 2 && c->trial.kind == FAULTS && !w->kafka;
     buf_fmt(text, "min.insync.replicas=%d\n", differs ? 3 - c->min_insync : c->min_insync);
     if (c->racks) {
         buf_fmt(text,
@@ -136,7 +140,7 @@ static void put_own(struct buf *text, const struct cluster *c, const struct brok
 void broker_draw_settings(struct cluster *c, struct broker *b)
 {
     struct buf text = {0}, why = {0};
-    (c->has_roles ? put_roles : put_service)(&text, c, b);
+    (c->has_roles || c->w->kafka ? put_roles : put_service)(&text, c, b);
     put_cluster(&text, c);
     put_own(&text, c, b);
     ksettings_init(&b->settings);

@@ -2,7 +2,8 @@
 //
 // struct truth: what is true in the cluster, whatever a broker or a user believes.
 //
-//   the tree of the coordination service --> znodes.c   --> leader and in-sync replicas
+//   the tree of the coordination service --> znodes.c   --+
+//   or the log of Kafka's controllers    --> kraft.c    --+-> states.c --> leaders and ISRs
 //   high watermarks and log files        --> replicas.c --> the committed batches of each partition
 //   what users have sent and were told   --> records.c  --> each once, in order, transactions whole
 //
@@ -15,6 +16,7 @@
 // - no intact replica has those records any more;
 // - the leader has lost them in a power cut, and no replica that has them was eligible, was
 //   replaced by an eligible one, or was there to be compared.
+// Under Kafka's controllers the rules of kraft.c take the place of these three.
 // From then on the cluster only has to recover, and its replicas have to become equal.
 #pragma once
 
@@ -60,10 +62,12 @@ struct partition {
     int32_t index;
     char name[TOPIC_NAME_MAX + 16];
     // As the coordination service has it. Sets of brokers are bits.
-    int32_t leader, epoch;
+    int32_t leader, epoch, version;
     int64_t written; // the zxid of its last change
     unsigned assigned, in_sync, eligible;
     bool moving;
+    bool
+        is_unclean; // Kafka's controller has elected the leader from outside of the ISR and the ELR
     bool had_intact; // an in-sync replica had not crashed when the epoch began
     // Before that: the ISR, the ELR, and the replicas that had reported where their logs end.
     unsigned was_in_sync, was_eligible, compared;
@@ -84,10 +88,17 @@ struct topic {
     struct topic *older;
     char name[TOPIC_NAME_MAX];
     int64_t created; // czxid of its znode
+    uint8_t id[16];  // only under Kafka's controllers
     bool internal;
     bool exists, deleted; // deleted: its deletion has begun or ended
     struct partition partitions[PARTITIONS_MAX];
     int32_t partitions_n;
+    // What each broker's process has got from its source (contract.h).
+    struct given {
+        bool is;
+        int64_t created;
+        int32_t states[PARTITIONS_MAX]; // one more than the last version
+    } given[BROKERS_MAX];
 };
 
 // A batch that a user has made. Its records begin with its index in truth.sent.
@@ -124,11 +135,19 @@ struct truth {
 struct kbroker;
 struct node;
 
-// znodes.c
+// states.c
 void truth_fini(struct truth *truth);
-void truth_read_znodes(struct truth *truth, const struct node *server);
 struct topic *truth_topic(const struct truth *truth, const char *name); // the newest; NULL: none
-struct topic *truth_topic_of(const struct truth *truth, int64_t created);
+struct topic *truth_topic_of(const struct truth *truth, const struct kcluster_topic *is);
+struct topic *truth_add_topic(struct truth *truth, struct slice name, int64_t created);
+void truth_take_state(struct truth *truth, struct partition *p,
+                      const struct kcluster_partition *is);
+
+// znodes.c
+void truth_read_znodes(struct truth *truth, const struct node *server);
+
+// kraft.c
+bool truth_kafka_allows_loss(const struct truth *truth, const struct partition *p, int32_t leader);
 
 // replicas.c
 void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b);
