@@ -4,7 +4,6 @@
 // (broker/server) until a signal stops it.
 //
 // Exit: 0 after a requested stop, 1 after a failure (the log has the reason), 2 for wrong usage.
-#include <netdb.h>
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -19,6 +18,7 @@
 #include "broker/main/sides.h"
 #include "broker/os/listeners_tls.h"
 #include "broker/takeover/takeover.h"
+#include "broker/takeover/back.h"
 #include "os/cores.h"
 #include "os/env_uv.h"
 #include "os/process.h"
@@ -85,29 +85,6 @@ static void print_banner(const struct kbroker *b, struct slice console, const ch
     }
     fflush(stdout);
     arena_fini(&mem);
-}
-
-// The name that `hostname -f` prints, which other machines can resolve. The resolver may be slow,
-// so it is called only if a listener needs the name.
-static void find_host_name(const struct ksettings *s, char *name, size_t size)
-{
-    if (gethostname(name, size - 1)) {
-        snprintf(name, size, "localhost");
-    }
-    bool is_needed = s->is_controller && !s->voters_n && !*s->quorum->listeners[0].advertised_host;
-    for (size_t i = 0; i < s->listeners_n; i++) {
-        is_needed |= !*s->listeners[i].advertised_host;
-    }
-    struct addrinfo *found;
-    if (is_needed &&
-        !getaddrinfo(name, NULL, &(struct addrinfo){.ai_flags = AI_CANONNAME}, &found)) {
-        // /etc/hosts may list the name as an alias of localhost.
-        const char *full = found->ai_canonname;
-        if (full && strchr(full, '.') && strncmp(full, "localhost.", strlen("localhost.")) != 0) {
-            snprintf(name, size, "%s", full);
-        }
-        freeaddrinfo(found);
-    }
 }
 
 static enum err start_quorum(struct program *p)
@@ -253,10 +230,10 @@ static int serve(const struct options *o, const struct buf *warnings)
     }
     log_lines(&p.env->log, buf_slice(warnings));
     const struct ksettings *s = &o->settings;
-    find_host_name(s, p.host_name, sizeof(p.host_name));
+    options_find_host_name(s, p.host_name, sizeof(p.host_name));
     p.run = (struct kprogram){
         .env = p.env, .set = s, .host_name = p.host_name, .secure = service_secure};
-    if (s->quorum && kformat_read(p.env, s, &p.mem, &p.format)) {
+    if (s->quorum && (kback_check_start(p.env, s) || kformat_read(p.env, s, &p.mem, &p.format))) {
         p.failed = true;
     } else if (s->is_broker) {
         run_broker(&p);

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "broker/main/back.h"
 #include "broker/main/check.h"
 #include "broker/main/embedded.h"
 #include "broker/main/options.h"
@@ -31,7 +32,9 @@ static const char usage[] =
     "\n"
     "  in      from the service at zookeeper.connect to the controllers\n"
     "  out     from the controllers to zookeeper.connect, through the new file SNAPSHOT\n"
-    "  cancel  takes back an unfinished move\n";
+    "  cancel  takes back an unfinished move\n"
+    "\n"
+    "`reeve-broker move back --help` describes the way back to Kafka in KRaft mode.\n";
 
 static const char *const side_names[SERVICE_SIDES] = {
     [SERVICE_OUTSIDE] = "zookeeper.connect", [SERVICE_INSIDE] = "the controllers"};
@@ -571,6 +574,9 @@ int move_main(int argc, char **argv)
     const char *verb = argc > 1 ? argv[1] : "";
     bool is_out = strcmp(verb, "out") == 0;
     int skipped = 1 + is_out; // the last of these words stands for the program's name
+    if (strcmp(verb, "back") == 0) {
+        return back_main(argc - 1, argv + 1);
+    }
     if (strcmp(verb, "--help") == 0 || strcmp(verb, "-h") == 0) {
         return fputs(usage, stdout) < 0;
     }

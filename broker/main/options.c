@@ -2,9 +2,11 @@
 #include "broker/main/options.h"
 
 #include <getopt.h>
+#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "broker/os/java_options.h"
 #include "broker/os/providers.h"
@@ -231,4 +233,25 @@ int options_read(int argc, char **argv, struct options *o, struct buf *warnings)
 void options_fini(struct options *o)
 {
     ksettings_fini(&o->settings);
+}
+
+void options_find_host_name(const struct ksettings *s, char *name, size_t size)
+{
+    if (gethostname(name, size - 1)) {
+        snprintf(name, size, "localhost");
+    }
+    bool is_needed = s->is_controller && !s->voters_n && !*s->quorum->listeners[0].advertised_host;
+    for (size_t i = 0; i < s->listeners_n; i++) {
+        is_needed |= !*s->listeners[i].advertised_host;
+    }
+    struct addrinfo *found;
+    if (is_needed &&
+        !getaddrinfo(name, NULL, &(struct addrinfo){.ai_flags = AI_CANONNAME}, &found)) {
+        // /etc/hosts may list the name as an alias of localhost.
+        const char *full = found->ai_canonname;
+        if (full && strchr(full, '.') && strncmp(full, "localhost.", strlen("localhost.")) != 0) {
+            snprintf(name, size, "%s", full);
+        }
+        freeaddrinfo(found);
+    }
 }

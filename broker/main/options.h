@@ -16,3 +16,6 @@ struct options {
 // Returns -1 to go on, or the exit code: everything has been said then. `warnings` are for the log.
 int options_read(int argc, char **argv, struct options *o, struct buf *warnings);
 void options_fini(struct options *o);
+// The name that `hostname -f` prints, which other machines can resolve. The resolver may be slow,
+// so it is called only if a listener needs the name.
+void options_find_host_name(const struct ksettings *s, char *name, size_t size);

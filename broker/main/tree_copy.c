@@ -206,6 +206,9 @@ static void begin(void *copying)
     for (size_t i = 0; i < sizeof(tops) / sizeof(*tops); i++) {
         ask(c, REEVE_OP_GET, arena_fmt(&mem, "%s/%s", c->order->root, tops[i]), on_data);
     }
+    if (c->order->other_top) {
+        ask(c, REEVE_OP_GET, arena_fmt(&mem, "/%s", c->order->other_top), on_data);
+    }
     arena_fini(&mem);
     end_request(c);
 }
@@ -223,7 +226,7 @@ bool tree_copy_has_top(const char *root, const char *name)
     return false;
 }
 
-enum err tree_copy_write(struct tree_copy *order, FILE *to)
+enum err tree_copy_read(struct tree_copy *order, struct tree **tree)
 {
     struct tree_config config = {.extended_types = false, .digest_enabled = true, .seed = 1};
     struct copying c = {.order = order, .tree = tree_new(&config, order->log)};
@@ -241,11 +244,24 @@ enum err tree_copy_write(struct tree_copy *order, FILE *to)
     if (re) {
         fail(&c, "the metadata", re);
     }
-    enum err e = c.has_failed ? ERR_IO : tree_load_end(c.tree, order->zxid);
-    e = e ? e : snap_stream_write(c.tree, to);
     reeve_gate_free(&c.done);
-    tree_free(&c.tree);
     buf_fini(&c.id);
     arena_fini(&mem);
+    enum err e = c.has_failed ? ERR_IO : tree_load_end(c.tree, order->zxid);
+    if (e) {
+        tree_free(&c.tree);
+    }
+    *tree = c.tree;
+    return e;
+}
+
+enum err tree_copy_write(struct tree_copy *order, FILE *to)
+{
+    struct tree *tree;
+    enum err e = tree_copy_read(order, &tree);
+    if (!e) {
+        e = snap_stream_write(tree, to);
+        tree_free(&tree);
+    }
     return e;
 }

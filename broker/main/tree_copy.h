@@ -11,11 +11,14 @@
 #include "base/log.h"
 #include "reeve/reeve.h"
 
+struct tree;
+
 struct tree_copy {
     struct reeve *zk;
     const struct logger *log;
     const char *root;       // the path in zookeeper.connect, which the copy keeps; "": none
     const char *cluster_id; // for /cluster/id of the copy
+    const char *other_top;  // without a root: another child of "/" to copy; NULL: none
     int32_t session_ms;     // for the owners of ephemeral znodes
     bool is_for_controllers;
     const struct reeve_acl *owners; // who may change the znodes, as with zookeeper.set.acl
@@ -28,5 +31,6 @@ struct tree_copy {
 
 // Nobody may change the znodes meanwhile. Logs the reason of a failure.
 must_check enum err tree_copy_write(struct tree_copy *c, FILE *to);
+must_check enum err tree_copy_read(struct tree_copy *c, struct tree **tree); // into memory
 // Whether a copy can have this child of "/".
 bool tree_copy_has_top(const char *root, const char *name);

@@ -6,11 +6,14 @@
 //
 // A snapshot for an external service has a fence, too: "moved:NODE@ZXID:ID", with the zxid of the
 // source's fence. So the file of a cancelled move is harmless if somebody restores it.
+//
+// A cluster that has gone back to Kafka in KRaft mode has "moved:kafka-SNAPSHOT:ID".
 #pragma once
 
 #include "base/slice.h"
 
 #define KFENCE_PREFIX "moved:"
+#define KFENCE_BACK KFENCE_PREFIX "kafka-"
 
 static inline bool kfence_is_up(struct slice id)
 {

@@ -22,6 +22,11 @@ enum { LOG_INTERVAL_MS = 60000 };
 
 void kzk_log_foreign(const struct kzk *k, const char *expected, struct slice found)
 {
+    if (slice_has_prefix(found, SLICE_LIT(KFENCE_BACK))) {
+        log_error(&k->log, "this cluster has gone back to Kafka; run `reeve-broker move back` on "
+                           "this node, too");
+        return;
+    }
     if (kfence_is_up(found)) {
         log_error(&k->log,
                   "`reeve-broker move` has taken the metadata away from %s; give this node "
