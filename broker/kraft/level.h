@@ -20,7 +20,6 @@ enum kraft_level {
     KRAFT_LEVEL_3_9 = 21,
     KRAFT_LEVEL_ELR = 23,
     KRAFT_LEVEL_CORDONS = 30,
-    KRAFT_LEVEL_CIDR = 32,
     KRAFT_LEVEL_CONTROLLER_REMOVAL = 33,
     KRAFT_LEVEL_MAX = KMETADATA_VERSION_MAX // 4.4-IV2, the highest that was tested
 };

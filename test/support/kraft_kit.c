@@ -119,7 +119,7 @@ static void take_update(void *ctx, struct kcluster_update *u)
                                                        : SLICE_LIT("(brokers)");
     struct subject *old = (struct subject *)knames_get(subjects, name);
     must(old || u->type != KCLUSTER_TOPIC_DELETED);
-    if (old && u->type == KCLUSTER_TOPIC) {
+    if (old && u->topic && u->type == KCLUSTER_TOPIC) {
         check_succession(old->update->topic, u->topic);
     }
     if (old) {

@@ -88,21 +88,21 @@ static void test_unknown_records_are_named_and_nothing_of_their_batch_applies(vo
 {
     (void)state;
     const struct {
-        int16_t attributes;
         struct slice value;
+        int16_t attributes;
         enum err e;
         const char *why;
     } cases[] = {
-        {0, S("\1\36\0\0"), ERR_UNSUPPORTED, "metadata record has the type 30"},
-        {0, S("\1\106\0\0"), ERR_UNSUPPORTED, "metadata record has the type 70"},
-        {0, S("\1\3\3\0"), ERR_UNSUPPORTED,
+        {S("\1\36\0\0"), 0, ERR_UNSUPPORTED, "metadata record has the type 30"},
+        {S("\1\106\0\0"), 0, ERR_UNSUPPORTED, "metadata record has the type 70"},
+        {S("\1\3\3\0"), 0, ERR_UNSUPPORTED,
          "PartitionRecord has version 3, but Kafka 4.4 ends at 2"},
-        {0, S("\2\24\0\0"), ERR_UNSUPPORTED, "frame version 2"},
-        {0, S("\1\14\0\21metadata.version\0\42\0"), ERR_UNSUPPORTED, "34, but the highest"},
-        {0, S("\1\24\0\0\0"), ERR_CORRUPT, "NoOpRecord is malformed (in the batch at offset 0)"},
-        {0, SLICE_NULL, ERR_CORRUPT, "has no type"},
-        {KBATCH_GZIP, S("\1\24\0\0"), ERR_UNSUPPORTED, "compressed"},
-        {KBATCH_CONTROL, S("\0\0\0"), ERR_UNSUPPORTED, "control record has the type 7"}};
+        {S("\2\24\0\0"), 0, ERR_UNSUPPORTED, "frame version 2"},
+        {S("\1\14\0\21metadata.version\0\42\0"), 0, ERR_UNSUPPORTED, "34, but the highest"},
+        {S("\1\24\0\0\0"), 0, ERR_CORRUPT, "NoOpRecord is malformed (in the batch at offset 0)"},
+        {SLICE_NULL, 0, ERR_CORRUPT, "has no type"},
+        {S("\1\24\0\0"), KBATCH_GZIP, ERR_UNSUPPORTED, "compressed"},
+        {S("\0\0\0"), KBATCH_CONTROL, ERR_UNSUPPORTED, "control record has the type 7"}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         struct rig r;
         struct kbatch_builder b;
@@ -125,20 +125,22 @@ static void test_contradictions_are_refused(void **state)
     const struct {
         struct kraft_record record;
         const char *why;
-    } cases[] = {{TOPIC("t", 2), "is in use"},
-                 {TOPIC("u", 1), "is in use"},
-                 {TOPIC("../u", 2), "does not allow"},
-                 {partition(2, 0), "unknown topic id AgAAAAAAAAAAAAAAAAAAAA"},
-                 {partition(1, 2), "t-1 is missing"},
-                 {partition(1, INT32_MAX), "impossible number"},
-                 {RECORD(PARTITION, .partition = {0, {{1}}}), "has no replicas"},
-                 {RECORD(PARTITION_CHANGE, .partition_change = {1, {{1}}}), "does not exist"},
-                 {RECORD(FENCE_BROKER, .fence = {1, 5}), "not registered with the epoch 5"},
-                 {RECORD(CONFIG, .config = {64, S(""), S("k"), S("v")}), "resource type 64"},
-                 {RECORD(ACL, .acl = {.resource_type = 2, .pattern_type = 3, .operation = 16}),
-                  "operation 16"},
-                 {RECORD(VERSION, .kraft_version = {0, 2}), "kraft.version 2"},
-                 {MARK(END), "none is open"}};
+    } cases[] = {
+        {TOPIC("t", 2), "is in use"},
+        {TOPIC("u", 1), "is in use"},
+        {TOPIC("../u", 2), "does not allow"},
+        {partition(2, 0), "unknown topic id AgAAAAAAAAAAAAAAAAAAAA"},
+        {partition(1, 2), "t-1 is missing"},
+        {partition(1, INT32_MAX), "impossible number"},
+        {RECORD(PARTITION, .partition = {.partition_id = 0, .topic_id = {{1}}}), "has no replicas"},
+        {RECORD(PARTITION_CHANGE, .partition_change = {.partition_id = 1, .topic_id = {{1}}}),
+         "does not exist"},
+        {RECORD(FENCE_BROKER, .fence = {1, 5}), "not registered with the epoch 5"},
+        {RECORD(CONFIG, .config = {64, S(""), S("k"), S("v")}), "resource type 64"},
+        {RECORD(ACL, .acl = {.resource_type = 2, .pattern_type = 3, .operation = 16}),
+         "operation 16"},
+        {RECORD(VERSION, .kraft_version = {0, 2}), "kraft.version 2"},
+        {MARK(END), "none is open"}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         struct rig r;
         begin(&r);
