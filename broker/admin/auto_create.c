@@ -8,17 +8,17 @@
 enum {
     FORWARD_MS = 10000, // for Kafka's controllers
     CREATE_VERSION = 5, // of CreateTopics, which all of them have
-    WAIT_MS = 1000,     // for the response; a new topic takes some milliseconds
-    DELETED_MS = 5000   // after a deletion, for clients that check its result
+    BATCH_TOPICS = 100,
+    BATCH_PARTITIONS = 2000, // They refuse a request for more than 10,000 as a whole.
+    WAIT_MS = 1000,          // for the response; a new topic takes some milliseconds
+    DELETED_MS = 5000        // after a deletion, for clients that check its result
 };
 
 struct creation {
     struct kname name; // first
     struct kadmin *admin;
     struct kchange change;
-    struct kforward forward; // in place of `change`, under Kafka's controllers
-    struct arena mem;        // of `forward`
-    bool is_created;         // the cluster has the topic; its logs are being opened
+    bool is_created; // the cluster has the topic; its logs are being opened
     struct slice topic;
     int32_t replicas_here;
     uint8_t text[]; // of `name`, and then of `topic`
@@ -28,7 +28,6 @@ static void forget(struct kauto_create *a, struct creation *c)
 {
     a->replicas_here -= c->replicas_here;
     knames_del(&a->creations, &c->name);
-    arena_fini(&c->mem);
     mem_free(c);
 }
 
@@ -36,7 +35,6 @@ void kauto_create_fini(struct kauto_create *a)
 {
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&a->creations, &i));) {
-        arena_fini(&((struct creation *)x)->mem);
         mem_free(x);
     }
     knames_fini(&a->creations);
@@ -119,17 +117,64 @@ static void on_result(void *owner, const struct kcluster_update *n)
     end_creation(owner, n->error, n->text);
 }
 
+// ---- under Kafka's controllers. Kafka: DefaultAutoTopicCreationManager
+
+// A request takes a controller some ten milliseconds, however many topics it has. So the topics of
+// one sender join the latest request until that is sent.
+struct kcreation_batch {
+    struct kadmin *admin;
+    struct kforward forward;
+    struct arena mem;
+    struct create_topics_request request;
+    int64_t partitions;
+};
+
 static void on_forwarded(void *owner)
 {
-    struct creation *c = owner;
-    const struct create_topics_response *a = c->forward.response;
-    if (!a) {
-        end_creation(c, c->forward.error, slice_str(c->forward.why));
-    } else if (a->topics_n != 1) {
-        end_creation(c, KERR_UNKNOWN_SERVER_ERROR, SLICE_NULL);
-    } else {
-        end_creation(c, a->topics->error_code, a->topics->error_message);
+    struct kcreation_batch *b = owner;
+    struct kauto_create *a = &b->admin->auto_create;
+    const struct create_topics_response *all = b->forward.response;
+    for (int32_t i = 0; i < b->request.topics_n; i++) {
+        struct slice name = b->request.topics[i].name;
+        struct create_topics_response_topic result = {.error_code = all ? KERR_UNKNOWN_SERVER_ERROR
+                                                                        : b->forward.error,
+                                                      .error_message = slice_str(b->forward.why)};
+        for (int32_t k = 0; all && k < all->topics_n; k++) {
+            result = slice_eq(all->topics[k].name, name) ? all->topics[k] : result;
+        }
+        end_creation(find(a, name), result.error_code, result.error_message);
     }
+    a->batch = a->batch == b ? NULL : a->batch;
+    arena_fini(&b->mem);
+    mem_free(b);
+}
+
+static struct kcreation_batch *batch_new(struct kadmin *admin, struct ksender by)
+{
+    struct kcreation_batch *b = mem_zalloc(sizeof(*b));
+    b->admin = admin;
+    b->request.topics = kmsg_make(&b->mem, &kmsg_create_topics_request_topic, BATCH_TOPICS);
+    b->request.timeout_ms = FORWARD_MS;
+    b->forward = (struct kforward){
+        .key = KAPI_create_topics,
+        .version = CREATE_VERSION,
+        .request = &b->request,
+        .sender = {arena_copy(&b->mem, by.user), arena_copy(&b->mem, by.client_id), by.address},
+        .timeout_ms = FORWARD_MS,
+        .mem = &b->mem,
+        .done = on_forwarded,
+        .owner = b};
+    return b;
+}
+
+static bool may_join(const struct kcreation_batch *b, const struct ksender *by, int64_t partitions)
+{
+    const struct ksender *of = &b->forward.sender;
+    return !b->forward.slot && b->request.topics_n < BATCH_TOPICS &&
+           b->partitions + partitions <= BATCH_PARTITIONS && !of->user.p == !by->user.p &&
+           slice_eq(of->user, by->user) && slice_eq(of->client_id, by->client_id) &&
+           of->address.family == by->address.family &&
+           memcmp(of->address.ip, by->address.ip, sizeof(of->address.ip)) == 0;
 }
 
 // The controller's own default counts for a key that this broker's file lacks (KIP-1211).
@@ -138,37 +183,29 @@ static int64_t if_given(const struct kadmin *admin, struct slice name, const cha
     return ktopic_name_is_internal(name) || ksettings_is_given(admin->set, key) ? n : -1;
 }
 
-// Kafka: DefaultAutoTopicCreationManager.
-static void forward(struct creation *c, const struct kcluster_topic *t, struct ktopic_shape s,
+static void forward(struct kadmin *admin, const struct kcluster_topic *t, struct ktopic_shape s,
                     struct ksender by)
 {
-    struct arena *mem = &c->mem;
-    struct create_topics_request *q = kmsg_make(mem, &kmsg_create_topics_request, 1);
-    struct create_topics_request_topic *to = kmsg_make(mem, &kmsg_create_topics_request_topic, 1);
-    to->name = c->topic;
-    to->num_partitions = (int32_t)if_given(c->admin, c->topic, "num.partitions", s.partitions);
+    struct kauto_create *a = &admin->auto_create;
+    bool joins = a->batch && may_join(a->batch, &by, s.partitions);
+    struct kcreation_batch *b = a->batch = joins ? a->batch : batch_new(admin, by);
+    struct create_topics_request_topic *to = &b->request.topics[b->request.topics_n++];
+    b->partitions += s.partitions;
+    to->name = arena_copy(&b->mem, t->name);
+    to->num_partitions = (int32_t)if_given(admin, t->name, "num.partitions", s.partitions);
     to->replication_factor =
-        (int16_t)if_given(c->admin, c->topic, "default.replication.factor", s.replicas);
-    to->configs = kmsg_make(mem, &kmsg_create_topics_request_config, t->settings_n);
+        (int16_t)if_given(admin, t->name, "default.replication.factor", s.replicas);
+    to->configs = kmsg_make(&b->mem, &kmsg_create_topics_request_config, t->settings_n);
     for (int32_t i = 0; i < t->settings_n; i++) {
         to->configs[to->configs_n++] = (struct create_topics_request_config){
-            arena_copy(mem, t->settings[i].key), arena_copy(mem, t->settings[i].value)};
+            arena_copy(&b->mem, t->settings[i].key), arena_copy(&b->mem, t->settings[i].value)};
     }
-    *q = (struct create_topics_request){.topics = to, .topics_n = 1, .timeout_ms = FORWARD_MS};
-    by.user = by.user.p ? arena_copy(mem, by.user) : SLICE_NULL;
-    by.client_id = by.client_id.p ? arena_copy(mem, by.client_id) : SLICE_NULL;
-    c->forward = (struct kforward){.key = KAPI_create_topics,
-                                   .version = CREATE_VERSION,
-                                   .request = q,
-                                   .sender = by,
-                                   .timeout_ms = FORWARD_MS,
-                                   .mem = mem,
-                                   .done = on_forwarded,
-                                   .owner = c};
-    if (!kforward_begin(c->admin, &c->forward)) {
-        on_forwarded(c);
+    if (!joins && !kforward_begin(admin, &b->forward)) {
+        on_forwarded(b);
     }
 }
+
+// ---- creation
 
 static bool create(struct kadmin *admin, struct slice name, const struct kcluster_setting *settings,
                    int32_t settings_n, struct ksender by)
@@ -194,7 +231,7 @@ static bool create(struct kadmin *admin, struct slice name, const struct kcluste
     knames_put(&a->creations, &c->name);
     if (admin->meta->self.under_kafka) {
         a->replicas_here += c->replicas_here = (int32_t)share_of(admin, s);
-        forward(c, &change->topic, s, by);
+        forward(admin, &change->topic, s, by);
         kcluster_change_free(&change);
         return true;
     }

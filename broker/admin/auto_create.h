@@ -15,10 +15,11 @@
 #include "broker/wire/api.h"
 
 struct kauto_create {
-    struct knames creations;   // in progress, by the folded names of their topics
-    int64_t replicas_here;     // of those topics, on this broker
-    bool is_slow;              // the last response had to be sent before its topic existed
-    struct mono deleted_until; // a while after topics have been deleted
+    struct knames creations;       // in progress, by the folded names of their topics
+    int64_t replicas_here;         // of those topics, on this broker
+    bool is_slow;                  // the last response had to be sent before its topic existed
+    struct kcreation_batch *batch; // the latest request for Kafka's controllers, or NULL
+    struct mono deleted_until;     // a while after topics have been deleted
 };
 
 void kauto_create_fini(struct kauto_create *a);

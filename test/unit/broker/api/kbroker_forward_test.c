@@ -352,6 +352,32 @@ static void test_a_topic_made_by_use_is_the_clients(void **state)
     krig_free(&r);
 }
 
+static void test_topics_of_one_client_share_a_request(void **state)
+{
+    (void)state;
+    enum { N = KFORWARD_SLOTS + 30 };
+    struct krig *r = rig("");
+    struct metadata_request_topic t[N + 1] = {0};
+    for (int i = 0; i <= N; i++) {
+        t[i].name = slice_str(arena_fmt(&r->mem, "t%d", i));
+    }
+    krig_ask(r, krig_connect(r), KAPI_metadata, 9, 1,
+             &(struct metadata_request){t, N, .allow_auto_topic_creation = true});
+    krig_ask(r, krig_connect_from(r, (struct net_addr){4, {10, 1, 2, 3}, 5000}, 9092),
+             KAPI_metadata, 9, 1,
+             &(struct metadata_request){t + N, 1, .allow_auto_topic_creation = true});
+    for (int i = 0; i < KFORWARD_SLOTS + 2; i++) {
+        const struct create_topics_request *q = oldest(r).msg;
+        assert_int_equal(q->topics_n, i == KFORWARD_SLOTS ? 30 : 1);
+        struct create_topics_response_topic last = {.name = q->topics[q->topics_n - 1].name};
+        answer_inside(r, &(struct create_topics_response){0, &last, 1});
+        krig_turn(r);
+    }
+    assert_int_equal(r->asks_n, 0);
+    assert_int_equal(r->b->admin.auto_create.creations.n, KFORWARD_SLOTS + 2); // the successes
+    krig_free(&r);
+}
+
 static void find_coordinator(struct krig *r)
 {
     krig_ask(r, krig_connect(r), KAPI_find_coordinator, 1, 1,
@@ -507,6 +533,7 @@ int main(void)
         cmocka_unit_test(test_few_are_in_flight_and_cancelled_ones_are_not_sent),
         cmocka_unit_test(test_settings_of_brokers_are_checked_here),
         cmocka_unit_test(test_a_topic_made_by_use_is_the_clients),
+        cmocka_unit_test(test_topics_of_one_client_share_a_request),
         cmocka_unit_test(test_an_internal_topic_is_the_brokers),
         cmocka_unit_test(test_api_versions),
         cmocka_unit_test(test_a_fenced_broker_names_another),
