@@ -201,7 +201,7 @@ class Cluster(nodes.Cluster):
     def secure(self):
         """Nodes use SASL_SSL with PLAIN among themselves, and have an authorizer. The plaintext
         listener stays, and may do everything. Call it before format()."""
-        ca = Authority(self.directory / "ca")
+        ca = self.authority = Authority(self.directory / "ca")
         login = PLAIN + 'username="node" password="secret" user_node="secret";'
         self.set({
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
