@@ -91,6 +91,21 @@ static enum err find_cut(const struct plog_segment *s, int64_t offset, uint64_t 
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }
 
+// After a crash, this broker takes the newest epochs from the batches, but Kafka trusts the file.
+// So an epoch whose records are cut off leaves the file at once, unless a sync may be writing it.
+// The epochs stay dirty, so the next sync makes up for a failure.
+static void cut_epochs(struct plog *log)
+{
+    int32_t latest = plog_epochs_latest(&log->epochs);
+    plog_epochs_cut(&log->epochs, log->start, log->end);
+    if (plog_epochs_latest(&log->epochs) != latest && !log->sync) {
+        struct buf text = {0};
+        plog_epochs_fmt(&log->epochs, &text);
+        (void)!plog_small_replace(log->env, log->path, PLOG_EPOCHS_FILE, buf_slice(&text));
+        buf_fini(&text);
+    }
+}
+
 // Cuts the last segment before the first batch that reaches `offset`, and makes it active again.
 static enum err cut_last(struct plog *log, int64_t offset)
 {
@@ -124,7 +139,7 @@ static enum err cut_last(struct plog *log, int64_t offset)
     if (loses) {
         plog_note_damage(log, end, offset);
     }
-    plog_epochs_cut(&log->epochs, log->start, end);
+    cut_epochs(log);
     uint64_t good;
     int64_t next;
     return plog_rebuild(log, s, INT64_MAX, &good, &next);
