@@ -34,8 +34,8 @@ enum err kprogram_open(struct kprogram *p)
         }
         p->dirs_n++;
         p->was_clean &= plog_dir_was_clean(p->dirs[i]);
+        p->clean_epoch = p->observer ? plog_dirs_clean_epoch(p->dirs, p->dirs_n) : -1;
     }
-    p->clean_epoch = p->observer ? plog_dirs_clean_epoch(p->dirs, p->dirs_n) : -1;
     return plog_resolve_duplicates(p->dirs, p->dirs_n);
 }
 

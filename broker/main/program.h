@@ -35,8 +35,8 @@ struct kprogram {
 
 // Opens and locks the log directories. This comes first, so that no other broker uses them.
 must_check enum err kprogram_open(struct kprogram *p);
-// Waits for the coordination service if it has one, creates the broker, and begins its registration. Logs the
-// reason of a failure.
+// Waits for the coordination service if there is one, creates the broker, and begins its
+// registration. Logs the reason of a failure.
 must_check enum err kprogram_join(struct kprogram *p);
 // Stops the parts that have started. clean: the logs need no recovery at the next start.
 must_check enum err kprogram_end(struct kprogram *p, bool clean);

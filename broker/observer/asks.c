@@ -87,7 +87,8 @@ static bool on_bytes(struct klink *l, struct slice frame)
 {
     struct kasks *a = &l->ob->asks;
     struct kerrand *e = TAILQ_FIRST(&a->sent);
-    struct kmsg_form form = kapi_response_form(kapi_find(e->change->ask.key), e->change->ask.version);
+    struct kmsg_form form =
+        kapi_response_form(kapi_find(e->change->ask.key), e->change->ask.version);
     if (form.flexible && (!frame.n || frame.p[0])) { // the header has no tagged fields
         return false;
     }

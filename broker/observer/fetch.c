@@ -241,12 +241,12 @@ static void fetch_piece(struct kobserver *ob)
         .current_leader_epoch = ob->scout.epoch,
         .snapshot_id = {f->next->end.offset, f->next->end.epoch},
         .position = f->position};
-    struct fetch_snapshot_request q = {
-        .replica_id = -1,
-        .max_bytes = PIECE_BYTES,
-        .topics = &(struct fetch_snapshot_request_topic){LOG_NAME, &p, 1},
-        .topics_n = 1,
-        .cluster_id = slice_str(ob->format->cluster_id)};
+    struct fetch_snapshot_request q = {.replica_id = -1,
+                                       .max_bytes = PIECE_BYTES,
+                                       .topics =
+                                           &(struct fetch_snapshot_request_topic){LOG_NAME, &p, 1},
+                                       .topics_n = 1,
+                                       .cluster_id = slice_str(ob->format->cluster_id)};
     klink_send(&f->link, KAPI_fetch_snapshot, SNAPSHOT_VERSION, &q, ob->scout.timeout_ms);
 }
 
@@ -317,7 +317,8 @@ static bool on_fetched(struct kobserver *ob, const struct fetch_response *a)
         if (p->diverging_epoch.epoch >= 0 || p->diverging_epoch.end_offset >= 0) {
             fail_diverged(ob);
         } else if (p->snapshot_id.end_offset >= 0) {
-            begin_snapshot(ob, (struct kraft_position){p->snapshot_id.end_offset, p->snapshot_id.epoch});
+            begin_snapshot(
+                ob, (struct kraft_position){p->snapshot_id.end_offset, p->snapshot_id.epoch});
         } else {
             take_records(ob, p);
         }

@@ -34,8 +34,8 @@ struct klink {
     int32_t apis_n;
     int64_t timeout_ms;
     struct ktimer silence, pause;
-    // `response` is a struct of kmsg.h, or a slice with the body after klink_send_bytes(). False: it
-    // is invalid, and the link is lost.
+    // `response` is a struct of kmsg.h, or after klink_send_bytes() a slice with what follows the
+    // correlation id. False: it is invalid, and the link is lost.
     bool (*on_response)(struct klink *l, int16_t key, const void *response);
     // The link is closed, and a request in flight gets no response.
     void (*on_lost)(struct klink *l, bool was_silent);
@@ -74,7 +74,7 @@ struct kfetcher {
 void kfetcher_init(struct kobserver *ob);
 void kfetcher_fini(struct kobserver *ob);
 void kfetcher_run(struct kobserver *ob);
-// Sends a Fetch that does not wait, and finds the high watermark in its response; -1: there is none.
+// Sends a Fetch that does not wait, and finds the high watermark in its response, or -1.
 void kfetcher_ask_end(struct kobserver *ob, struct klink *l);
 int64_t kfetcher_end_of(const struct fetch_response *a);
 

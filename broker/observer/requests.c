@@ -100,7 +100,8 @@ static void send_proposals(struct kobserver *ob, struct arena *mem)
     struct krequests *r = &ob->requests;
     struct alter_partition_request_partition *p = arena_alloc(mem, ALTER_MAX * sizeof(*p));
     struct alter_partition_request_topic *t = arena_zalloc(mem, ALTER_MAX * sizeof(*t));
-    struct alter_partition_request q = {.broker_id = ob->id, .broker_epoch = ob->epoch, .topics = t};
+    struct alter_partition_request q = {
+        .broker_id = ob->id, .broker_epoch = ob->epoch, .topics = t};
     struct kerrand *e;
     for (size_t n = 0; n < ALTER_MAX && (e = TAILQ_FIRST(&r->queued)) &&
                        e->change->type == KCLUSTER_ALTER_ISR && !is_sent(r, e->change);

@@ -7,7 +7,7 @@
 //
 // During a takeover both kinds of controller may answer. The kind that the directories expect wins
 // at once, and the other kind only after a whole round. Kafka's must have a leader to win at once.
-// Ours win a round without any answer if they are expected, since broker/quorum knows more addresses.
+// Ours win a round without any answer if they are expected, for broker/quorum has more addresses.
 #pragma once
 
 #include "broker/observer/observer.h"

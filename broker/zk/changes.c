@@ -373,10 +373,7 @@ static void serve(struct kzk *k, struct kcluster_change *c)
     case KCLUSTER_LEAVE:
         leave(k, c);
         break;
-    case KCLUSTER_ASK:
-    case KCLUSTER_RECOVERED:
-    case KCLUSTER_ASSIGN_DIRS:
-    case KCLUSTER_DIRS:
+    default:
         must(!"a change for Kafka's controllers");
     }
 }
