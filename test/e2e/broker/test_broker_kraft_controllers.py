@@ -1,0 +1,199 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A reeve-broker under Kafka's controllers: how it finds, follows, outlives and refuses them."""
+import contextlib
+import os
+import pathlib
+import re
+import shutil
+import signal
+
+import kraft
+import kwire
+import nodes
+import pytest
+from brokers import kcat
+from harness import poll_until
+from kafka_java import RELEASE_4
+from kraft import REEVE
+
+pytestmark = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
+
+NO_STREAMS = ("--feature", "streams.version=0")
+SNAPSHOTS = {"metadata.log.max.record.bytes.between.snapshots": 2000}
+
+
+def ask(controller, name, version, **values):
+    with contextlib.closing(kwire.Conn(controller.controller_port)) as conn:
+        return conn.ask(name, version, values)
+
+
+def followed(c, broker):
+    port = re.findall(r"following Apache Kafka's controller at .*:(\d+),", broker.log(0))[-1]
+    return next(n for n in c.controllers if n.controller_port == int(port))
+
+
+def stored(node):
+    return {f: f.read_bytes() for f in pathlib.Path(node.data).rglob("*")
+            if f.is_file() and f.name != ".lock"}
+
+
+def refusal(node):
+    before = stored(node)
+    assert node.launch(REEVE).process.wait(60) == 1, node.log()
+    assert stored(node) == before
+    return node.log(0)
+
+
+def produce(broker, topic, text):
+    kcat(broker, "-P", "-t", topic, "-X", "enable.idempotence=true", stdin=text)
+
+
+def has_snapshot(controller):
+    return any(int(f.name[:20]) for f in pathlib.Path(controller.data).glob("*/*-*.checkpoint"))
+
+
+@pytest.mark.parametrize("dynamic", [False, True])
+def test_it_follows_three_controllers_that_freeze_and_die(tmp_path, dynamic):
+    roles = ["controller"] * 3 + ["broker"]
+    with kraft.cluster(tmp_path, roles, {"broker.session.timeout.ms": None}, dynamic=dynamic) as c:
+        (broker,) = c.brokers
+        if dynamic:  # The login goes with the case in which addresses have to be learned.
+            c.secure()
+            broker.properties["controller.quorum.bootstrap.servers"] = c.nodes[0].controller_address
+        c.format(*NO_STREAMS)
+        broker.launch(REEVE)
+        c.start(c.controllers)
+        broker.wait_ready()
+        c.create("first", [[4]])
+
+        frozen = followed(c, broker)
+        frozen.process.send_signal(signal.SIGSTOP)
+        c.create("frozen", [[4]])
+        assert followed(c, broker) is not frozen
+        frozen.process.send_signal(signal.SIGCONT)
+
+        followed(c, broker).kill()
+        c.create("killed", [[4]])
+        assert "have fenced it" not in broker.log(0)
+
+        for node in c.controllers:
+            node.kill()
+        broker.wait_logged("goes on with the metadata that it has", 30)
+        produce(broker, "first", "alone\n")
+        c.start(c.controllers[1:])
+        c.create("back", [[4]])
+        assert kcat(broker, "-C", "-t", "first", "-e", "-q") == "alone\n"
+        broker.stop()
+
+
+@pytest.mark.parametrize("release", [RELEASE_4, kraft.RELEASE_3])
+def test_it_is_fenced_replaced_and_refuses_a_history_that_is_not_its_own(tmp_path, release):
+    with kraft.cluster(tmp_path, ["controller", "broker"], SNAPSHOTS, release) as c:
+        controller, broker = c.nodes
+        c.format(*NO_STREAMS if release == RELEASE_4 else ())
+        shutil.copytree(controller.data, tmp_path / "formatted")
+        controller.start()
+        broker.start(REEVE)
+        c.create("t", [[2]] * 40)
+        produce(broker, "t", "kept\n")
+
+        broker.process.send_signal(signal.SIGSTOP)
+        c.wait(lambda: ask(controller, "create_topics", 7, validate_only=True, timeout_ms=5000,
+                           topics=[{"name": "x", "num_partitions": 1, "replication_factor": 1}]
+                           )["topics"][0]["error_code"], "the broker is fenced")
+        broker.process.send_signal(signal.SIGCONT)
+        broker.wait_logged("have fenced it")
+        c.settle()
+
+        c.wait(lambda: has_snapshot(controller), "a snapshot")
+        broker.replace(REEVE, kill=True)
+        assert kcat(broker, "-C", "-t", "t", "-e", "-q") == "kept\n"
+        assert ask(controller, "unregister_broker", 0, broker_id=2)["error_code"] == 0
+        assert broker.process.wait(60) == 1
+        assert "no longer have the registration of this process" in broker.log()
+        broker.start(REEVE)
+
+        controller.kill()
+        shutil.rmtree(controller.data)
+        shutil.copytree(tmp_path / "formatted", controller.data)
+        controller.start()
+        assert broker.process.wait(60) == 1
+        assert re.search("have lost their data|no longer have the registration", broker.log())
+        assert "know nothing of broker 2" in refusal(broker)
+        assert len(list(pathlib.Path(broker.data).glob("t-*/*.log"))) == 40
+
+
+def test_it_refuses_controllers_that_do_not_fit_its_directories(tmp_path):
+    with nodes.cluster(tmp_path / "ours", ["controller", "broker"]) as ours:
+        for node in ours.nodes:
+            node.launch()
+        ours.nodes[1].wait_ready().stop()
+    with kraft.cluster(tmp_path, ["controller", "broker"]) as c:
+        controller, broker = c.nodes
+        c.format()
+        controller.start()
+        assert "disable --feature streams.version" in refusal(broker)
+
+        meta = pathlib.Path(broker.data, "meta.properties")
+        meta.write_text(meta.read_text().replace(kraft.CLUSTER_ID, "A" * 22))
+        assert f"is not of cluster {'A' * 22}" in refusal(broker)
+
+        shutil.rmtree(broker.data)
+        assert "must be formatted with their cluster id" in refusal(broker)
+        assert not os.path.exists(broker.data)
+        assert broker.command("format", "-t", kraft.CLUSTER_ID, "-c").returncode == 0
+        c.tools.check("kafka-features.sh", "--bootstrap-controller", controller.controller_address,
+                      "disable", "--feature", "streams.version")
+        broker.start(REEVE)
+        code, out = c.tools.run("kafka-features.sh", "--bootstrap-server", broker.address,
+                                "upgrade", "--feature", "streams.version=1")
+        assert code and "Broker 2" in out, out
+        broker.stop()
+
+        shutil.rmtree(broker.data)
+        shutil.copytree(ours.nodes[1].data, broker.data)
+        assert "have been used with other metadata" in refusal(broker)
+
+
+def test_a_large_snapshot_replaces_the_metadata_of_a_running_broker(tmp_path):
+    """The controller deletes old segments once a minute."""
+    settings = {"metadata.log.max.record.bytes.between.snapshots": 1 << 20,
+                "metadata.log.segment.ms": 1000, "metadata.max.retention.bytes": 1,
+                "broker.session.timeout.ms": 600000}
+    with kraft.cluster(tmp_path, ["controller", "broker"], settings) as c:
+        controller, broker = c.nodes
+        c.format(*NO_STREAMS)
+        controller.start()
+        broker.start(REEVE)
+        for topic in ("kept", "gone"):
+            c.create(topic, [[2]])
+            produce(broker, topic, topic + "\n")
+        features = ask(controller, "api_versions", 4, client_software_name="test",
+                       client_software_version="1")["supported_features"]
+        other = ask(controller, "broker_registration", 4, broker_id=9, cluster_id=kraft.CLUSTER_ID,
+                    incarnation_id=b"9" * 16, log_dirs=[b"d" * 16], rack=None, features=[
+                        {"name": f["name"], "min_supported_version": f["min_version"],
+                         "max_supported_version": f["max_version"]} for f in features])
+        assert other["error_code"] == 0
+        ask(controller, "broker_heartbeat", 1, broker_id=9, broker_epoch=other["broker_epoch"],
+            current_metadata_offset=1 << 40)
+
+        broker.process.send_signal(signal.SIGSTOP)
+        for i in range(100):
+            (made,) = ask(controller, "create_topics", 7, timeout_ms=60000, topics=[{
+                "name": f"t{i}", "num_partitions": -1, "replication_factor": -1, "assignments": [
+                    {"partition_index": p, "broker_ids": [9]} for p in range(1000)]}])["topics"]
+            assert made["error_code"] == 0, made
+        ask(controller, "delete_topics", 5, topic_names=["gone"], timeout_ms=60000)
+        first = pathlib.Path(controller.data, "__cluster_metadata-0", "0" * 20 + ".log")
+        poll_until(lambda: not first.exists(), 150, c.logs, every_s=0.5)
+        broker.process.send_signal(signal.SIGCONT)
+
+        def errors():
+            topics = [{"name": name} for name in ("kept", "gone", "t99")]
+            return [t["error_code"] for t in broker.ask(
+                "metadata", 9, topics=topics, allow_auto_topic_creation=False)["topics"]]
+        c.wait(lambda: errors() == [0, 3, 0], errors)
+        assert kcat(broker, "-C", "-t", "kept", "-e", "-q") == "kept\n"
+        c.wait(lambda: not os.path.exists(os.path.join(broker.data, "gone-0")), "no folder")
+        broker.stop()
