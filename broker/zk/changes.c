@@ -373,8 +373,8 @@ static void serve(struct kzk *k, struct kcluster_change *c)
     case KCLUSTER_LEAVE:
         leave(k, c);
         break;
-    default:
-        must(!"a change for Kafka's controllers");
+    default: // for Kafka's controllers
+        must(false);
     }
 }
 
