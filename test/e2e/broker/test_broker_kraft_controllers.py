@@ -74,7 +74,7 @@ def test_it_follows_three_controllers_that_freeze_and_die(tmp_path, dynamic):
 
         followed(c, broker).kill()
         c.create("killed", [[4]])
-        assert "have fenced it" not in broker.log(0)
+        assert broker.partitions()["first", 0]["leader_epoch"] == 0  # it was never fenced
 
         for node in c.controllers:
             node.kill()
@@ -102,7 +102,7 @@ def test_it_is_fenced_replaced_and_refuses_a_history_that_is_not_its_own(tmp_pat
                            topics=[{"name": "x", "num_partitions": 1, "replication_factor": 1}]
                            )["topics"][0]["error_code"], "the broker is fenced")
         broker.process.send_signal(signal.SIGCONT)
-        broker.wait_logged("have fenced it")
+        c.wait(lambda: broker.partitions()["t", 0]["leader_epoch"], "it has seen the change")
         c.settle()
 
         c.wait(lambda: has_snapshot(controller), "a snapshot")

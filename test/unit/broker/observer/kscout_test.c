@@ -47,7 +47,7 @@ static void test_whose_controllers_they_are(void **state)
     static const char letters[] = "-sRFkL"; // by enum kscout_outcome
     static const struct {
         enum kfinding expected;
-        const char *answers; // the finding comes with the last one
+        char answers[12]; // the finding comes with the last one
         enum kfinding finding;
     } cases[] = {
         {KFINDING_NONE, "R", KFINDING_REEVE},       {KFINDING_NONE, "-------R", KFINDING_REEVE},
