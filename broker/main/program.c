@@ -84,8 +84,8 @@ static enum err check_generation(struct kprogram *p, size_t i, int64_t expected,
     return plog_mark_all(p->dirs[i]);
 }
 
-// Kafka can stop cleanly after a crash that its controllers have not heard of. The mark of that stop
-// then lacks the epoch of the broker's registration.
+// Kafka can stop cleanly after a crash that its controllers have not heard of. The mark of that
+// stop then lacks the epoch of the broker's registration.
 static enum err check_stop_of_kafka(struct kprogram *p)
 {
     bool doubts;
