@@ -174,6 +174,9 @@ static void run(struct env_job *job)
     enum kfounding_step step = f->founding.step;
     bool takes_over = q->taking.takeover && step != KFOUNDING_WAIT;
     enum err e = takes_over ? ktaking_prepare(q, job->env, step) : ERR_OK;
+    if (!takes_over && step == KFOUNDING_JOIN && f->founding.origin.offset) {
+        e = ktakeover_guard(job->env, q->set); // or Kafka could start here as an empty controller
+    }
     e = e ? e : plog_small_replace(job->env, q->set->quorum_dir, NODES_FILE, buf_slice(&f->text));
     if (!e && step != KFOUNDING_WAIT && step != KFOUNDING_GUARD) {
         e = q->set->is_controller ? write_membership(job->env, q) : ERR_OK;
@@ -240,12 +243,15 @@ static void on_step(struct kquorum *q, enum kfounding_step step)
         [KFOUNDING_IMPORT] = "the cluster goes on with the metadata of this node",
         [KFOUNDING_JOIN] =
             "joining the cluster; this node has no vote until it has fetched the metadata"};
-    if (q->taking.takeover) {
+    bool takes_over = q->taking.takeover;
+    if (takes_over) {
         ktaking_on_step(q, step);
     }
     if (step != KFOUNDING_GUARD && q->set->is_controller) {
         log_info(&q->log, "%s", news[step]);
+        q->hides_warnings = takes_over; // of a single voter, and of a snapshot without a log
         q->has_failed |= kmember_start(q) != ERR_OK;
+        q->hides_warnings = false;
         ksearch_restart(q);
     }
 }

@@ -114,7 +114,8 @@ struct kfounding kfounding_decide(int32_t self, const struct kvoters *first,
         enum kfounding_step step = own->standing != KSTANDING_HOLDER     ? KFOUNDING_JOIN
                                    : kvoters_have(&member->voters, self) ? KFOUNDING_RESUME
                                                                          : KFOUNDING_REFUSE;
-        return (struct kfounding){.step = step, .voters = member->voters};
+        return (struct kfounding){
+            .step = step, .voters = member->voters, .origin = member->kraft_end};
     }
     return kvoters_have(first, self) ? found(own, first, reports, n) : wait_for(NULL);
 }

@@ -78,7 +78,7 @@ struct kfounding {
     struct kvoters voters;
     const struct kreport *obstacle; // WAIT: the node that is the reason; NULL: none in particular
     enum kreason reason;
-    struct kraft_position origin; // JOIN and IMPORT of a takeover: the end of the imported log
+    struct kraft_position origin; // JOIN and IMPORT: the end of the imported log, if there is one
 };
 
 // `reports` has this node, and all others that it has asked. `first` has the first voters, each of

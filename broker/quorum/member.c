@@ -122,7 +122,10 @@ static void set_timer(struct env *env, struct mono at)
 
 static void write_log(void *quorum, enum log_level level, const char *line)
 {
-    log_fmt(&((struct kquorum *)quorum)->env->log, level, "controller: %s", line);
+    struct kquorum *q = quorum;
+    if (level != LOG_WARN || !q->hides_warnings) {
+        log_fmt(&q->env->log, level, "controller: %s", line);
+    }
 }
 
 static void look(struct kmember *m)

@@ -325,6 +325,7 @@ struct kquorum {
     int32_t id;
     char cluster_id[128]; // empty: unknown
     bool is_found, has_failed, is_seeded;
+    bool hides_warnings;    // of the member
     struct mono propose_at; // the leader proposes nothing before that
 
     struct kloop loop;

@@ -104,20 +104,15 @@ void ktaking_fini(struct ktaking *p)
 
 // ---- deciding
 
-static void explain_silence(struct kquorum *q, int32_t id)
-{
-    log_warn(&q->log,
-             "the takeover waits for node %d: stop Kafka there, and start reeve-broker. If that "
-             "node is lost for good, " MANUAL,
-             id);
-}
-
 static void explain(struct kquorum *q, const struct kfounding *f)
 {
     int32_t id = f->obstacle ? f->obstacle->id : -1;
     switch (f->reason) {
     case KREASON_SILENT:
-        explain_silence(q, id);
+        log_warn(&q->log,
+                 "the takeover waits for node %d: stop Kafka there, and start or restart "
+                 "reeve-broker. If that node is lost for good, " MANUAL,
+                 id);
         break;
     case KREASON_OTHER:
         log_warn(&q->log, "the takeover waits for node %d, which %s", id,
@@ -211,8 +206,8 @@ void ktaking_on_step(struct kquorum *q, enum kfounding_step step)
     p->is_guarded = true;
     if (step == KFOUNDING_IMPORT) {
         log_info(&q->log,
-                 "imported Kafka's metadata up to offset %" PRId64 " of epoch %d: %zu topics with "
-                 "%" PRId64 " partitions",
+                 "imported Kafka's metadata up to offset %" PRId64 " of epoch %d: topics %zu, "
+                 "partitions %" PRId64,
                  t->end.offset, t->end.epoch, t->topics_n, t->partitions_n);
     }
     if (step != KFOUNDING_GUARD) {

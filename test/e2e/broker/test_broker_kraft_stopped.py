@@ -12,6 +12,7 @@ import kraft
 import kwire
 import pytest
 from brokers import kcat
+from harness import freeze
 from kraft import KAFKA, REEVE, RELEASE_3, RELEASE_4
 
 only_long = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
@@ -200,7 +201,9 @@ def test_the_newest_log_counts_and_a_lost_node_can_be_left_out(tmp_path):
         assert list(pathlib.Path(behind.data).glob("again-0.*-stray/*.log"))
 
         third.wipe()
+        c.format(only=[third])
         third.start(REEVE)
+        assert GUARD in pathlib.Path(third.data, "meta.properties").read_text(encoding="utf-8")
         c.settle()
         c.wait(lambda: second.quorum()[2] == [1, 2, 3], "all vote")
         c.check_replicas()
@@ -208,18 +211,15 @@ def test_the_newest_log_counts_and_a_lost_node_can_be_left_out(tmp_path):
 
 @only_long
 def test_a_replica_that_has_lost_records_does_not_lead(tmp_path):
-    with kraft.cluster(tmp_path, ["controller", "broker", "broker"]) as c:
+    with kraft.cluster(tmp_path, ["controller", "broker", "broker"],
+                       {"broker.session.timeout.ms": 600000}) as c:
         _, leader, follower = c.nodes
         begin(c)
         c.create("t", [[2, 3]])
         c.create("moving", [[2]])
         kcat(leader, "-P", "-t", "t", stdin="a\nb")
-        kcat(leader, "-P", "-t", "moving", stdin="x" * 500000)
-        c.tool("kafka-configs.sh", "--alter", "--entity-type", "brokers", "--entity-name", 2,
-               "--add-config", "leader.replication.throttled.rate=1")
-        c.tool("kafka-configs.sh", "--alter", "--topic", "moving",
-               "--add-config", "leader.replication.throttled.replicas=*")
-        kraft.kafka_java.harness.freeze(follower.process.pid)
+        kcat(leader, "-P", "-t", "moving", stdin="x")
+        freeze(follower.process.pid)
         leader.ask("alter_partition_reassignments", 0, timeout_ms=9000, topics=[
             {"name": "moving", "partitions": [{"partition_index": 0, "replicas": [3]}]}])
         c.kill()
@@ -232,13 +232,10 @@ def test_a_replica_that_has_lost_records_does_not_lead(tmp_path):
         (data / ".kafka_cleanshutdown").write_text('{"version":0,"brokerEpoch":-1}')
         c.start(program=REEVE)
         assert "counts as crashed" in leader.log(0)
-        leader.ask("incremental_alter_configs", 1, resources=[{
-            "resource_type": 4, "resource_name": "2",
-            "configs": [{"name": "leader.replication.throttled.rate", "config_operation": 1}]}])
         c.wait(lambda: leader.partitions()["moving", 0]["replica_nodes"] == [3], "the move ends")
         c.settle()
         assert read(leader, "t") == ["a", "b"]
-        assert read(leader, "moving") == ["x" * 500000]
+        assert read(leader, "moving") == ["x"]
 
 
 @only_long
@@ -256,6 +253,7 @@ def test_a_broker_refuses_controllers_without_kafkas_metadata(tmp_path):
         untouched = contents(broker)
 
         controller.wipe()
+        c.format(only=[controller])
         controller.start(REEVE)
         assert broker.launch(REEVE).process.wait(kraft.WAIT_S) == 1
         assert "metadata that were not taken over from Kafka" in broker.log(0)
@@ -266,3 +264,30 @@ def test_a_broker_refuses_controllers_without_kafkas_metadata(tmp_path):
         wait_logged(c, controller.launch(), "node 2 has seen newer metadata than any voter")
         assert contents(broker) == untouched
         assert (pathlib.Path(controller.data) / KRAFT_LOG).exists()
+
+
+@only_long
+def test_a_partition_with_an_empty_isr_gets_an_eligible_leader(tmp_path):
+    with kraft.cluster(tmp_path, ["controller", "broker", "broker"],
+                       {"min.insync.replicas": 2}) as c:
+        _, first, last = c.nodes
+        last.properties["log.dirs"] = f"{last.data}/a,{last.data}/b"
+        begin(c)
+        c.create("t", [[2, 3]])
+        kcat(first, "-P", "-t", "t", stdin="committed")
+        first.stop()
+        c.settle()
+        kcat(last, "-P", "-t", "t", "-X", "acks=1", stdin="only-here")
+        c.stop()
+
+        (folder,) = pathlib.Path(last.data).glob("*/t-0")
+        other = folder.parent.with_name("b" if folder.parent.name == "a" else "a")
+        shutil.copytree(folder, other / f"t-0.{1:032}-future")
+        stray = shutil.copytree(folder, other / f"t-0.{2:032}-stray")
+        c.set({"takeover.lost.nodes": "2"})
+        c.start([c.nodes[0], last], REEVE).settle()
+        first.start(REEVE)
+        c.settle()
+        c.wait(lambda: read(last, "t") == ["committed", "only-here"], "both records")
+        c.wait(lambda: (other / "t-0").exists() and not folder.exists(), "the move ends")
+        assert list(stray.glob("*.log"))

@@ -205,8 +205,8 @@ static void test_a_broker_uses_a_formatted_directory(void **state)
 
     plant(&r, "/b/meta.properties", META);
     plant(&r, "/b/t-0/" SEGMENT, "");
-    assert_int_equal(plog_dir_open(&r.f->env, "/b", &d), ERR_UNSUPPORTED);
-    assert_int_equal(r.f->locks_n, 0);
+    assert_int_equal(plog_owner_load(&r.f->env, "/b", &(struct plog_owner){0}), ERR_UNSUPPORTED);
+    assert_true(fake_env_logged(r.f, "/b holds partitions of a Kafka cluster in KRaft mode"));
     end(&r);
 }
 
