@@ -166,9 +166,14 @@ static bool find_obstacle(struct agreement *a)
                                                 : " node",
                                 missing.ids[i]);
     }
-    if (!missing.n && running.children_n) {
-        v->obstacle =
-            arena_fmt(&v->mem, "broker %s to stop, or for its session to end", running.children[0]);
+    // The session of a broker can outlast its stop. A command that has its locks proves that stop.
+    for (size_t i = 0; i < running.children_n && !v->obstacle; i++) {
+        const struct kroll_node *n =
+            kroll_find(&v->roll, (int32_t)strtol(running.children[i], NULL, 10));
+        if (!n || !n->is_broker) {
+            v->obstacle = arena_fmt(&v->mem, "broker %s to stop, or for its session to end",
+                                    running.children[i]);
+        }
     }
     reeve_result_fini(&known);
     reeve_result_fini(&running);

@@ -3,7 +3,7 @@
 // How the commands of all nodes agree on one snapshot for Kafka. It is a two-phase commit whose
 // decision is a write of the quorum:
 //
-//   report (takeover/roll.h) -> all nodes are there, and no broker is registered
+//   report (takeover/roll.h) -> all nodes are there, and no other broker is registered
 //     -> read the tree, stage the snapshot, report its id
 //     -> all have the same id: any node raises the fence (zk/fence.h) -> each commits its files
 //

@@ -16,6 +16,7 @@
 #include "broker/main/program.h"
 #include "broker/main/service.h"
 #include "broker/os/listeners_tls.h"
+#include "broker/takeover/back.h"
 #include "os/env_uv.h"
 #include "reeve/reeve.h"
 
@@ -192,6 +193,7 @@ static enum err check_quorum(struct env *env, const struct ksettings *s)
     e = e ? e : check_dir(env, "metadata.log.dir", s->quorum_dir);
     struct arena mem = {0};
     struct kformat format;
+    e = e ? e : kback_check_start(env, s);
     e = e ? e : kformat_read(env, s, &mem, &format);
     arena_fini(&mem);
     return e || !*s->zookeeper_connect ? e : check_service(env, s);

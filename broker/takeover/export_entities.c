@@ -180,7 +180,8 @@ static void put_credential(struct kexport *x, uint32_t node, enum scram_digest d
     struct slice user = name_of(x, node);
     size_t key_n = digest == SCRAM_SHA_256 ? SCRAM_KEY_MAX / 2 : SCRAM_KEY_MAX, salt_n;
     uint8_t *salt = arena_alloc(&x->mem, text.n + 2);
-    if (!user.p || !scram_keys_read(&keys, digest, text) || !base64_decode(salt, &salt_n, keys.salt)) {
+    if (!user.p || !scram_keys_read(&keys, digest, text) ||
+        !base64_decode(salt, &salt_n, keys.salt)) {
         note(x, node, SLICE_LIT("a SCRAM credential"), "is left out, because it is malformed");
         return;
     }
@@ -260,11 +261,13 @@ static void put_acls(struct kexport *x, uint32_t node, const struct kacl_target 
         struct kacl acl;
         good = kacl_read(t.settings[i].key, t.settings[i].value, &acl);
         if (good) {
-            const char *name = arena_fmt(&x->mem, "%s\n%.*s\n%.*s\n%d", path_of(x, node),
-                                         SLICE_ARG(acl.principal), SLICE_ARG(t.settings[i].value), i);
+            const char *name =
+                arena_fmt(&x->mem, "%s\n%.*s\n%.*s\n%d", path_of(x, node), SLICE_ARG(acl.principal),
+                          SLICE_ARG(t.settings[i].value), i);
             struct kraft_record r = kraft_record_of(KRAFT_ACL_RECORD);
-            r.acl = (struct acl_record){kexport_id(name), target->type, target->name, target->pattern,
-                                        acl.principal,    acl.host,     acl.operation, acl.permission};
+            r.acl =
+                (struct acl_record){kexport_id(name), target->type, target->name,  target->pattern,
+                                    acl.principal,    acl.host,     acl.operation, acl.permission};
             kexport_put(x, &r);
         }
     }
@@ -279,7 +282,8 @@ static void put_names(struct kexport *x, uint32_t parent, const char *prefix,
                       struct kacl_target target)
 {
     for (uint32_t node = kexport_first(x, parent); node; node = tree_next_sibling(x->tree, node)) {
-        const char *name = arena_fmt(&x->mem, "%s%.*s", prefix, SLICE_ARG(tree_node_name(x->tree, node)));
+        const char *name =
+            arena_fmt(&x->mem, "%s%.*s", prefix, SLICE_ARG(tree_node_name(x->tree, node)));
         target.name = slice_str(name);
         put_acls(x, node, &target);
         put_names(x, node, arena_fmt(&x->mem, "%s/", name), target);
@@ -290,7 +294,8 @@ static void put_patterns(struct kexport *x, const char *folder, enum kacl_patter
 {
     for (int type = KACL_TOPIC; type < KACL_RESOURCES; type++) {
         uint32_t all = kexport_find(x, "%s/%s", folder, kacl_resource_name((int8_t)type));
-        put_names(x, all, "", (struct kacl_target){.type = (int8_t)type, .pattern = (int8_t)pattern});
+        put_names(x, all, "",
+                  (struct kacl_target){.type = (int8_t)type, .pattern = (int8_t)pattern});
     }
 }
 

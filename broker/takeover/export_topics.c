@@ -74,7 +74,8 @@ static void put_partition(struct exporting *e, int32_t index, struct kmsg_uuid t
     struct kexport *x = e->x;
     struct slice name = e->topic.name;
     struct kcluster_partition p = e->topic.partitions[index];
-    uint32_t node = kexport_find(x, "/brokers/topics/%.*s/partitions/%d/state", SLICE_ARG(name), index);
+    uint32_t node =
+        kexport_find(x, "/brokers/topics/%.*s/partitions/%d/state", SLICE_ARG(name), index);
     struct node_stat stat = {0};
     if (!node) { // it has never had a leader
         p.isr = p.replicas;
@@ -121,7 +122,8 @@ static void check_hash(struct exporting *e, bool created_at_once)
     bool is_former = false;
     for (size_t i = 0; i < e->x->roll->n; i++) {
         const struct kroll_node *n = &e->x->roll->v[i];
-        is_former |= n->is_broker && (n->has_former_hash || (created_at_once && !n->has_kafkas_hash));
+        is_former |=
+            n->is_broker && (n->has_former_hash || (created_at_once && !n->has_kafkas_hash));
     }
     if (is_former &&
         (slice_eq_str(name, "__consumer_offsets") || slice_eq_str(name, "__transaction_state"))) {
@@ -159,7 +161,8 @@ static void put_topic(struct exporting *e, uint32_t node)
     struct slice name = tree_node_name(x->tree, node);
     e->topic = (struct kcluster_topic){.name = name};
     if (is_deleted(e)) {
-        buf_fmt(&x->notes, "topic %.*s was being deleted; Kafka renames what is left of it to -stray\n",
+        buf_fmt(&x->notes,
+                "topic %.*s was being deleted; Kafka renames what is left of it to -stray\n",
                 SLICE_ARG(name));
         return;
     }
@@ -198,7 +201,8 @@ static void check_reassignments(struct exporting *e)
     for (int32_t i = 0; i < n; i++) {
         const struct kcluster_target *w = &all[i];
         const struct kraft_topic *t = kraft_image_topic(&x->image, w->topic);
-        if (!t || w->partition < 0 || w->partition >= t->partitions_n || !t->partitions[w->partition]) {
+        if (!t || w->partition < 0 || w->partition >= t->partitions_n ||
+            !t->partitions[w->partition]) {
             continue;
         }
         const struct partition_record *p = &t->partitions[w->partition]->r;

@@ -32,8 +32,9 @@ bool kroll_decode(struct slice text, struct arena *a, struct kroll_node *n)
     bool good = true;
     text = arena_copy(a, text);
     *n = (struct kroll_node){.id = (int32_t)next_number(&text, INT32_MAX, &good)};
-    bool *flags[] = {&n->is_broker,       &n->is_controller,   &n->is_clean,    &n->has_fixed_voters,
-                     &n->has_former_hash, &n->has_kafkas_hash, &n->keeps_topics};
+    bool *flags[] = {&n->is_broker,        &n->is_controller,   &n->is_clean,
+                     &n->has_fixed_voters, &n->has_former_hash, &n->has_kafkas_hash,
+                     &n->keeps_topics};
     for (size_t i = 0; i < sizeof(flags) / sizeof(*flags); i++) {
         *flags[i] = next_number(&text, 1, &good);
     }

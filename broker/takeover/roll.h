@@ -21,8 +21,8 @@ enum kroll_state {
 struct kroll_node {
     int32_t id;
     bool is_broker, is_controller;
-    bool is_clean;         // its broker has stopped cleanly, so its logs are whole
-    bool has_fixed_voters; // controller.quorum.voters
+    bool is_clean;                         // its broker has stopped cleanly, so its logs are whole
+    bool has_fixed_voters;                 // controller.quorum.voters
     bool has_former_hash, has_kafkas_hash; // coordinator.hash
     bool keeps_topics;                     // delete.topic.enable=false
     int32_t min_insync;

@@ -13,7 +13,7 @@
 #include "base/slice.h"
 
 #define KFENCE_PREFIX "moved:"
-#define KFENCE_BACK KFENCE_PREFIX "kafka-"
+#define KFENCE_BACK   KFENCE_PREFIX "kafka-"
 
 static inline bool kfence_is_up(struct slice id)
 {

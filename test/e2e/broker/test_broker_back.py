@@ -68,7 +68,8 @@ def test_all_controllers_get_one_snapshot_or_none(tmp_path):
         # The node is put back to where it had staged the snapshot, but missed the decision.
         (retired,) = pathlib.Path(behind.data).glob("*-stray")
         quorum = retired.rename(retired.with_name("reeve-quorum"))
-        assert "on its way back" in behind.command().stderr + behind.command().stdout
+        start = behind.command()
+        assert "on its way back" in start.stdout + start.stderr
         (quorum / "back-placed").rename(quorum / f"back-{snapshot_id}.plan")
         shutil.move(quorum.with_name("__cluster_metadata-0"), quorum / f"back-{snapshot_id}")
         assert "has not taken part" in go_back([behind], "--finish", "0" * 16, code=1)[0]
@@ -120,8 +121,9 @@ def change(c, name):
 def state(c, names):
     """What must not depend on the program, as sets of words and lines."""
     node = c.live()[0]
-    shown = {kind: c.tool(CONFIGS, "--describe", "--entity-type", kind) for kind in ("users", "ips")}
-    shown["both"] = c.tool(CONFIGS, "--describe", "--entity-type", "users", "--entity-type", "clients")
+    describe = (CONFIGS, "--describe", "--entity-type")
+    shown = {kind: c.tool(*describe, kind) for kind in ("users", "ips")}
+    shown["both"] = c.tool(*describe, "users", "--entity-type", "clients")
     shown["acls"] = c.tool("kafka-acls.sh", "--list")
     for name in names:
         shown[name] = c.tool(CONFIGS, "--describe", "--topic", name)
@@ -134,10 +136,12 @@ def state(c, names):
     shown["broker"] = c.tool(CONFIGS, "--describe", "--broker", c.brokers[0].id)
     topics = node.ask("metadata", 12, topics=None)["topics"]
     features = node.ask("api_versions", 3, client_software_name="a", client_software_version="1")
-    return {**{key: set(re.split(r"[\s,]+", re.sub("synonyms={.*}", "", text))) for key, text in shown.items()},
+    return {**{key: set(re.split(r"[\s,]+", re.sub("synonyms={.*}", "", text)))
+               for key, text in shown.items()},
             "ids": {t["name"]: t["topic_id"] for t in topics},
             "replicas": {key: p["replica_nodes"] for key, p in node.partitions().items()},
-            "features": {f["name"]: f["max_version_level"] for f in features.get("finalized_features", [])
+            "features": {f["name"]: f["max_version_level"]
+                         for f in features.get("finalized_features", [])
                          if f["name"] not in ("metadata.version", "kraft.version")}}
 
 
@@ -165,7 +169,8 @@ def hand_over(c, names, program, *options, kill=False):
     pytest.param(RELEASE_4, [COMBINED], True, True, id="4.4-one-dynamic-killed"),
     pytest.param(RELEASE_4, [COMBINED] * 3, False, False, id="4.4-three"),
     pytest.param(RELEASE_3, [COMBINED], False, False, id="3.9-one"),
-    pytest.param(RELEASE_3, ["controller", "broker", "broker"], True, True, id="3.9-apart-dynamic-killed")])
+    pytest.param(RELEASE_3, ["controller", "broker", "broker"], True, True,
+                 id="3.9-apart-dynamic-killed")])
 def test_there_and_back_and_there_again(tmp_path, release, roles, dynamic, kill):
     with kraft.cluster(tmp_path, roles, AUTHORIZER, release, dynamic) as c:
         c.format(*["--feature", "streams.version=0"] * (release == RELEASE_4)).start()
@@ -209,5 +214,5 @@ def test_a_cluster_that_began_here_goes_to_kafka_with_a_reassignment(tmp_path):
         before["brokers"] |= {"min.insync.replicas=2"}
         c.wait(lambda: state(c, ["first"]) == before, lambda: (before, state(c, ["first"])))
         assert kcat(c.nodes[0], "-C", "-t", "moving", "-e", "-q") == records
-        voters = c.tool("kafka-metadata-quorum.sh", "describe", "--status").split("CurrentVoters")[1]
-        assert all(n.controller_address in voters for n in c.nodes)
+        status = c.tool("kafka-metadata-quorum.sh", "describe", "--status")
+        assert all(n.controller_address in status.split("CurrentVoters")[1] for n in c.nodes)
