@@ -3,6 +3,7 @@
 // The faults that only a cluster has. All others are those of sim/fault.c.
 #include "broker/server/parts.h"
 #include "sim/broker/user.h"
+#include "sim/kafka/controllers.h"
 
 void cluster_draw_faults(struct cluster *c)
 {
@@ -11,9 +12,9 @@ void cluster_draw_faults(struct cluster *c)
     faults_init(w, w->hosts_n);
     weight[FAULT_ROT] = weight[FAULT_LOSS] = weight[FAULT_STALL] = 0;
     for (int k = FAULT_AWAY; k < FAULT_WIPE; k++) {
-        unsigned most = k == FAULT_EXPIRY || k == FAULT_OUTAGE ? 7
-                        : fault_is_failure((enum fault_kind)k) ? 1
-                                                               : 2;
+        unsigned most = k == FAULT_EXPIRY || k == FAULT_OUTAGE || (k == FAULT_MUTE && w->kafka) ? 7
+                        : fault_is_failure((enum fault_kind)k)                                  ? 1
+                                                                                                : 2;
         bool only = w->opt.faults == fault_bit(k);
         weight[k] = w->opt.faults & fault_bit(k) ? only + (unsigned)world_below(w, most + 1) : 0;
     }
@@ -217,6 +218,13 @@ void broker_cut_move(struct broker *b)
     }
 }
 
+// Kafka's leader still reaches the brokers, and cannot commit what it writes for one that stops.
+static void depose_controller(struct world *w, struct broker *b, int64_t for_ns)
+{
+    cut_off(w->kafka->nodes[w->kafka->leader].host, for_ns);
+    host_stop(b->host);
+}
+
 void cluster_strike(struct world *w, enum fault_kind k)
 {
     struct cluster *c = w->cluster;
@@ -229,6 +237,8 @@ void cluster_strike(struct world *w, enum fault_kind k)
     }
     if (k == c->trial.kind) {
         trial_strike(c);
+    } else if (k == FAULT_MUTE && w->kafka) {
+        depose_controller(w, b, for_ns);
     } else if (fault_is_failure(k)) {
         struct failure f = failure_draw(c, k);
         f.begin_ns = w->now_ns;

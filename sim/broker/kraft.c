@@ -8,6 +8,7 @@
 // - It has lost unsynced data as the last in-sync replica, in a cluster that may be without ELR.
 #include <inttypes.h>
 
+#include "broker/replica/replica.h"
 #include "broker/wire/kid.h"
 #include "sim/broker/cluster.h"
 #include "sim/kafka/controllers.h"
@@ -17,6 +18,17 @@ bool truth_kafka_allows_loss(const struct truth *truth, const struct partition *
     const struct replica *r = &p->replicas[leader];
     return p->is_unclean ||
            (r->damaged && (r->is_incomplete || truth->w->cluster->feature_plan != FEATURES_STAY));
+}
+
+// A former leader that does not know of its successor goes on committing.
+static bool has_rival(const struct partition *p, int32_t leader)
+{
+    bool has = false;
+    for (int32_t id = 0; id < BROKERS_MAX; id++) {
+        const struct kreplica *is = p->replicas[id].open;
+        has |= id != leader && is && is->core.role == KPART_LEADER;
+    }
+    return has;
 }
 
 static void read_partition(struct truth *truth, struct partition *p,
@@ -37,7 +49,8 @@ static void read_partition(struct truth *truth, struct partition *p,
             truth_on_damage(p, id, true);
         }
     }
-    if (is_new_leader && p->is_unclean && !truth->lost && p->replicas[r->leader].end < p->end) {
+    if (is_new_leader && p->is_unclean &&
+        (p->replicas[r->leader].end < p->end || has_rival(p, r->leader))) {
         truth_on_loss(truth, p);
     }
     p->written = from->written;

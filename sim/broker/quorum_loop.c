@@ -51,8 +51,9 @@ enum err quorum_loop_start(struct quorum_loop *l, struct host *h)
     loop_init(&l->loop, h);
     l->loop.ops.rename = env_rename;
     must(env->ops->listen(env, &pairs, ENV_PLAIN, 0, &l->pairs, &pairs) == ERR_OK);
-    enum err e =
-        kquorum_new(env, &(struct kquorum_options){.set = l->set, .format = &l->format, .host_name = "unused"}, &l->quorum);
+    enum err e = kquorum_new(
+        env, &(struct kquorum_options){.set = l->set, .format = &l->format, .host_name = "unused"},
+        &l->quorum);
     if (e) {
         host_net_reset(h);
     }

@@ -63,6 +63,7 @@ static void renew(struct controllers *k, int32_t id)
 
 static void change(struct controllers *k, int32_t id, struct broker_change_record r)
 {
+    k->unsettled_ns = k->w->now_ns;
     r.broker_id = id;
     r.broker_epoch = kafka_broker(k, id)->broker_epoch;
     kafka_write(k, (struct kraft_record){.type = KRAFT_BROKER_CHANGE_RECORD, .broker_change = r});
@@ -77,6 +78,7 @@ static void fence(struct controllers *k, int32_t id)
 
 void kafka_begin_sessions(struct controllers *k)
 {
+    k->unsettled_ns = k->w->now_ns;
     for (int32_t id = 0; id < BROKERS_MAX; id++) {
         const struct register_broker_record *b = kafka_broker(k, id);
         k->sessions[id] = (struct kafka_session){.offset = -1, .shutdown_offset = -1};

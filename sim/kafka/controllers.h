@@ -92,6 +92,7 @@ struct controllers {
     size_t records_n, records_cap;
     struct kafka_session sessions[BROKERS_MAX];
     int64_t written_ns, chores_ns;
+    int64_t unsettled_ns; // when a broker or the leader last changed
 };
 
 // Adds the hosts, which must be the first of the world. Sets w->kafka.

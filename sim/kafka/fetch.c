@@ -2,6 +2,8 @@
 //
 // Kafka: KafkaRaftClient.handleFetchRequest and handleFetchSnapshotRequest. A Fetch also returns
 // records above the high watermark, and its last batch may be cut off.
+#include <inttypes.h>
+
 #include "sim/kafka/controllers.h"
 
 #define METADATA_TOPIC "__cluster_metadata"
@@ -63,12 +65,13 @@ static bool fetch_at(struct controllers *k, const struct controller *n,
 {
     struct kraft_position snapshot = k->snapshots[0].id;
     size_t count = batches_of(k, n), i = count;
-    if (snapshot.offset && (q->fetch_offset == 0 || q->fetch_offset < k->start)) {
-        bool has_it = kafka_leads(k, n) || snapshot.offset <= n->high_watermark;
-        if (has_it) {
-            a->snapshot_id = (struct fetch_response_snapshot_id){snapshot.offset, snapshot.epoch};
-            return true;
-        }
+    bool has_snapshot =
+        snapshot.offset && (kafka_leads(k, n) || snapshot.offset <= n->high_watermark);
+    if (has_snapshot && (q->fetch_offset == 0 || q->fetch_offset < k->start)) {
+        report_line(&k->w->report, "metadata: a Fetch at %" PRId64 " gets a snapshot",
+                    q->fetch_offset);
+        a->snapshot_id = (struct fetch_response_snapshot_id){snapshot.offset, snapshot.epoch};
+        return true;
     }
     while (i && k->batches[i - 1].epoch > q->last_fetched_epoch) {
         i--;

@@ -171,6 +171,8 @@ static void take_lead(struct controllers *k, struct controller *n)
 {
     size_t kept = k->committed_n + world_below(k->w, k->batches_n - k->committed_n + 1);
     while (k->batches_n > kept) {
+        report_line(&k->w->report, "metadata: the batch at %" PRId64 " is dropped",
+                    k->batches[k->batches_n - 1].base);
         buf_fini(&k->batches[--k->batches_n].bytes);
     }
     n->epoch = k->epoch += 1 + (int32_t)world_below(k->w, 2); // an election may have failed

@@ -51,16 +51,21 @@ bool kafka_has_elr(const struct controllers *k)
     return kraft_image_feature(&k->head, slice_str(kfeature_name(KFEATURE_ELR))) > 0;
 }
 
+static struct slice setting_of(const struct controllers *k, const struct kraft_topic *t,
+                               struct slice key)
+{
+    return kraft_resource_get(kraft_image_resource(&k->head, KRAFT_OF_TOPIC, t->name), key);
+}
+
 bool kafka_allows_unclean(const struct controllers *k, const struct kraft_topic *t)
 {
-    return k->o.unclean ||
-           kraft_resource_get(kraft_image_resource(&k->head, KRAFT_OF_TOPIC, t->name), UNCLEAN).n;
+    struct slice own = setting_of(k, t, UNCLEAN);
+    return own.n ? slice_eq_str(own, "true") : k->o.unclean;
 }
 
 static int32_t min_isr(const struct controllers *k, const struct kraft_topic *t)
 {
-    struct slice own = kraft_resource_get(kraft_image_resource(&k->head, KRAFT_OF_TOPIC, t->name),
-                                          SLICE_LIT("min.insync.replicas"));
+    struct slice own = setting_of(k, t, SLICE_LIT("min.insync.replicas"));
     int32_t min = own.n ? own.p[0] - '0' : k->o.min_insync, most = t->partitions[0]->r.replicas_n;
     return min < most ? min : most;
 }
@@ -91,7 +96,8 @@ static void complete_reassignment(struct decision *d)
 {
     struct ids replicas = ids_without(d->replicas, d->removing);
     struct ids isr = ids_without(d->isr, d->removing);
-    if ((d->adding.n || d->removing.n) && isr.n && !ids_without(replicas, isr).n) {
+    struct ids needed = d->adding.n < d->removing.n ? ids_joined(d->adding, replicas) : d->adding;
+    if ((d->adding.n || d->removing.n) && isr.n && !ids_without(needed, isr).n) {
         d->replicas = replicas;
         d->isr = isr;
         d->adding = d->removing = (struct ids){0};
@@ -296,12 +302,13 @@ void kafka_elect_missing(struct controllers *k)
     }
 }
 
-// After the storm an operator does what the manual says for a partition without a leader: an
-// unclean election, and if that finds no replica, the topic's setting for such elections.
+// When the brokers have been steady for some time, an operator does what the manual says for a
+// partition without a leader: an unclean election, and if that finds no replica, the topic's
+// setting for such elections.
 static void rescue(struct controllers *k, struct decision *d)
 {
     struct world *w = k->w;
-    bool is_due = w->phase == PHASE_CALM && w->now_ns - w->faults.healed_ns > OPERATOR_S * SIM_S;
+    bool is_due = w->now_ns - k->unsettled_ns > OPERATOR_S * SIM_S;
     for (int32_t i = 0; i < d->replicas.n; i++) {
         is_due &= kafka_is_active(k, d->replicas.v[i]);
     }
