@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "broker/kraft/dir.h"
+#include "broker/takeover/import.h"
 #include "broker/takeover/obstacles.h"
 
 // A running Kafka may delete or truncate a file between two reads, so a failure is tried again.
@@ -41,12 +42,23 @@ static const char *verdict(unsigned open, enum kway way)
     return open & way ? "yes" : "no, see above";
 }
 
-static enum err judge(const struct logger *log, const struct kraft_image *m,
-                      const struct ksettings *s, bool is_file_good)
+// The cluster's id plays no part in that.
+static bool can_import(const struct env *env, struct kraft_image *m)
 {
+    struct kimport made = {0};
+    enum err e = kimport_make(env, m, "", &made);
+    buf_fini(&made.snapshot);
+    return e == ERR_OK;
+}
+
+static enum err judge(const struct env *env, struct kraft_image *m, const struct ksettings *s,
+                      bool is_file_good)
+{
+    const struct logger *log = &env->log;
     unsigned open = s->is_controller ? KWAY_STOPPED : KWAY_STOPPED | KWAY_BESIDE;
     kobstacles_warn(log, m, s);
     open &= ~kobstacles_find(log, m, s, open);
+    open &= can_import(env, m) ? ~0U : ~(unsigned)KWAY_STOPPED;
     open = is_file_good ? open : 0;
     describe(log, m, s);
     log_warn(log, "Can reeve-broker replace it while the other nodes run Kafka? %s",
@@ -65,7 +77,7 @@ enum err check_kraft(struct env *env, const struct ksettings *s, bool is_file_go
     const char *folder = arena_fmt(&mem, "%s/" KRAFT_LOG_FOLDER, s->metadata_dir);
     enum err e = load(env, folder, &m, &why);
     if (e == ERR_OK) {
-        e = judge(&env->log, &m, s, is_file_good);
+        e = judge(env, &m, s, is_file_good);
     } else if (e != ERR_NOTFOUND) {
         log_error(&env->log, "obstacle: %.*s", SLICE_ARG(buf_slice(&why)));
     }

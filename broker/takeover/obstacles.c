@@ -101,8 +101,13 @@ static const struct remedy none;
 
 // ---- the cluster
 
-static void examine_migration(struct search *x)
+static void examine_cluster(struct search *x)
 {
+    if (x->m->level && x->m->level < KMETADATA_VERSION_MIN) {
+        report(x, KWAY_BESIDE, (struct remedy){"features", "upgrade --metadata 3.9"},
+               "metadata.version is below 3.9, which a broker under Kafka's controllers needs; "
+               "when all nodes have Kafka 3.9 or later, run");
+    }
     if (x->m->zk_migration == KRAFT_ZK_MIGRATION || x->m->zk_migration == KRAFT_ZK_PRE_MIGRATION) {
         report(x, ALL_WAYS, none,
                "a migration from ZooKeeper is under way; finish it: when all brokers have "
@@ -275,7 +280,7 @@ static unsigned search(const struct logger *log, const struct kraft_image *m,
                   {KRAFT_TOKENS, examine_token, "delegation tokens"}};
     struct search x = {.log = log, .m = m, .s = s, .ways = ways};
     x.server = find_server(&x);
-    examine_migration(&x);
+    examine_cluster(&x);
     for (size_t t = 0; t < sizeof(tables) / sizeof(*tables); t++) {
         const void **all = kraft_image_sorted(m, tables[t].kind, &x.mem);
         x.found = 0;

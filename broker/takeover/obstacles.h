@@ -4,8 +4,8 @@
 // the import and the start under Kafka's controllers all ask here, so they agree.
 //
 // An obstacle is something in the cluster's metadata that would lose records, open access or break
-// clients if it were ignored. Other differences are only warnings. A metadata.version that is
-// too old or too new is refused earlier, by the reader of the log.
+// clients if it were ignored. Other differences are only warnings. A metadata.version whose
+// records are unknown is refused earlier, by the reader of the log.
 #pragma once
 
 #include "base/log.h"

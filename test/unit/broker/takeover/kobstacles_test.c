@@ -124,6 +124,9 @@ static void features(void **state)
 static void the_cluster(void **state)
 {
     struct rig *r = *state;
+    set_level(r, KRAFT_LEVEL_FEATURE, KRAFT_LEVEL_3_9 - 1);
+    expect(r, KWAY_BESIDE, " upgrade --metadata 3.9\n");
+    set_level(r, KRAFT_LEVEL_FEATURE, KRAFT_LEVEL_3_9);
     r->m.zk_migration = KRAFT_ZK_POST_MIGRATION;
     expect(r, 0, NULL);
     r->m.zk_migration = KRAFT_ZK_MIGRATION;
@@ -139,7 +142,7 @@ static void the_cluster(void **state)
 static void settings(void **state)
 {
     static const struct {
-        int8_t type;
+        long type;
         const char *name, *key, *value;
         unsigned blocked;
         const char *says;
@@ -173,9 +176,9 @@ static void settings(void **state)
     };
     struct rig *r = *state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
-        store(r, cases[i].type, cases[i].name, cases[i].key, cases[i].value);
+        store(r, (int8_t)cases[i].type, cases[i].name, cases[i].key, cases[i].value);
         expect(r, cases[i].blocked, cases[i].says);
-        store(r, cases[i].type, cases[i].name, cases[i].key, NULL);
+        store(r, (int8_t)cases[i].type, cases[i].name, cases[i].key, NULL);
     }
 }
 
