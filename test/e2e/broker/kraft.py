@@ -284,8 +284,8 @@ class Cluster(nodes.Cluster):
         except (kwire.Closed, ConnectionError) as why:
             return [why]
         wrong = [(key, p) for view in views for key, p in view.items()
-                 if set(p["replica_nodes"]) & ids and
-                 (p["leader_id"] not in ids or set(p["isr_nodes"]) != set(p["replica_nodes"]) & ids)]
+                 if (running := set(p["replica_nodes"]) & ids) and
+                 (p["leader_id"] not in ids or set(p["isr_nodes"]) != running)]
         leaders = [{key: p["leader_id"] for key, p in view.items()} for view in views]
         return wrong or [x for x in leaders if x != leaders[0]] or [x for x in listed if x != ids]
 

@@ -199,7 +199,7 @@ def test_a_failed_directory(make_cluster, kinds):
     c.check_replicas()
 
 
-# ---- docs/broker/migrate.md
+# ---- docs/broker/migrate-zookeeper.md
 
 @long_test
 def test_migration_in_place(make_cluster):

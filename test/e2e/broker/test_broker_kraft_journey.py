@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: Apache-2.0
+"""From Kafka in KRaft mode to reeve-broker and back, while the clients of traffic.py run.
+
+`pytest -s` shows how long each client has paused at each step.
+"""
+import kraft
+import pytest
+from kraft import KAFKA, REEVE, RELEASE_3, RELEASE_4, only_long
+from traffic import Traffic
+
+
+def begin(c):
+    return c.format(*["--feature", "streams.version=0"] * (c.release == RELEASE_4)).start()
+
+
+def replace(t, node, program, kill=False):
+    step = f"{'kill' if kill else 'stop'} of {node.program} {node.id}"
+    if kill:
+        node.kill()
+        t.goes_on(step)
+    else:
+        node.stop()
+    node.start(program)
+    t.cluster.settle()
+    t.cluster.prefer_leaders()
+    t.goes_on(f"{step}, start of {program}")
+
+
+def kill_the_leading_controller(t):
+    c = t.cluster
+    if c.controllers[0].program == REEVE:
+        leader = c.leader()
+    else:
+        status = c.tool("kafka-metadata-quorum.sh", "describe", "--status").split()
+        leader = c.nodes[int(status[status.index("LeaderId:") + 1]) - 1]
+    leader.kill()
+    t.goes_on(f"kill of controller {leader.id}")
+    leader.start()
+
+
+def take_over(t, kill=False):
+    c = t.cluster
+    if kill:
+        c.kill()
+    else:
+        c.stop()
+    c.start(program=REEVE).settle()
+    t.goes_on(f"{'kill' if kill else 'stop'} of the cluster, start of {REEVE}")
+
+
+def go_back(t):
+    t.cluster.stop()
+    t.cluster.run_everywhere("move", "back")
+    t.cluster.start(program=KAFKA).settle()
+    t.goes_on("the way back")
+
+
+def test_short(tmp_path):
+    with kraft.cluster(tmp_path, ["broker,controller", "broker"]) as c, Traffic(begin(c)) as t:
+        t.goes_on("the start")
+        replace(t, c.nodes[1], REEVE)
+        take_over(t)
+        go_back(t)
+        t.finish()
+
+
+@only_long
+@pytest.mark.parametrize(("release", "is_secured"), [(RELEASE_4, True), (RELEASE_3, False)])
+def test_one_by_one(tmp_path, release, is_secured):
+    roles = ["controller"] * 3 + ["broker"] * 3
+    with (kraft.cluster(tmp_path, roles, release=release, dynamic=is_secured) as c,
+          Traffic(begin(c.secure() if is_secured else c)) as t):
+        t.goes_on("the start")
+        first, second, third = c.brokers
+        replace(t, first, REEVE)
+        kill_the_leading_controller(t)
+        replace(t, second, REEVE, kill=True)
+        replace(t, first, REEVE, kill=True)
+        replace(t, third, REEVE)
+        kill_the_leading_controller(t)
+        replace(t, first, KAFKA)
+        replace(t, second, KAFKA, kill=True)
+        replace(t, third, KAFKA)
+        for node in c.brokers:
+            replace(t, node, REEVE)
+        take_over(t)
+        kill_the_leading_controller(t)
+        replace(t, third, REEVE, kill=True)
+        go_back(t)
+        replace(t, first, REEVE)
+        t.finish()
+
+
+@only_long
+@pytest.mark.parametrize(("release", "kill"), [(RELEASE_4, False), (RELEASE_3, True)])
+def test_combined_nodes(tmp_path, release, kill):
+    with kraft.cluster(tmp_path, release=release, dynamic=kill) as c, Traffic(begin(c)) as t:
+        t.goes_on("the start")
+        take_over(t, kill)
+        replace(t, c.leader(), REEVE, kill=True)
+        go_back(t)
+        take_over(t, not kill)
+        t.finish()
