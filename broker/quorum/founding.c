@@ -79,11 +79,12 @@ static bool is_before_takeover(const struct kreport *r)
 static struct kfounding found(const struct kreport *own, const struct kvoters *first,
                               const struct kreport *reports, size_t n)
 {
-    for (const struct kreport *r = reports; r < reports + n; r++) {
-        if (is_before_takeover(r)) {
-            return wait_for(r);
+    for (size_t i = 0; i < n; i++) {
+        if (is_before_takeover(&reports[i])) {
+            return wait_for(&reports[i]);
         }
     }
+    must(own);
     struct kvoters holders = {0};
     const struct kreport *lost = NULL;
     for (size_t i = 0; i < first->n; i++) {

@@ -17,7 +17,7 @@
 #include "broker/zk/source.h"
 #include "reeve/cache.h"
 
-enum { KZK_RETRY_MS = 500 };         // the delay before a failed operation is retried
+enum { KZK_RETRY_MS = 500 }; // the delay before a failed operation is retried
 
 #define KZK_REPORTS     "/admin/reeve_reports"
 #define KZK_GENERATIONS "/admin/reeve_generations"

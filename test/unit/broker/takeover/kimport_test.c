@@ -109,8 +109,8 @@ static void expect(const char *path, const char *part)
 static void register_broker(int32_t id)
 {
     struct kraft_endpoint at = {S("A"), S("h"), (int16_t)40000, 3};
-    APPLY(REGISTER_BROKER, broker, .broker_id = id, .broker_epoch = 70 + id,
-          .endpoints = &at, .endpoints_n = 1, .fenced = true);
+    APPLY(REGISTER_BROKER, broker, .broker_id = id, .broker_epoch = 70 + id, .endpoints = &at,
+          .endpoints_n = 1, .fenced = true);
 }
 
 static void partitions_keep_their_epochs_and_their_safe_replicas(void **state)
