@@ -55,6 +55,7 @@ enum err kfiles_read(struct kquorum *q)
     enum err e = dir ? plog_small_load(q->env, dir, NODES_FILE, &text) : ERR_NOTFOUND;
     e = e == ERR_NOTFOUND ? ERR_OK : e ? e : knodes_parse(&q->nodes, buf_slice(&text));
     buf_fini(&text);
+    e = e || !q->nodes.origin.offset ? e : ktakeover_sync(q->env, q->set);
     if (log_failure(q, NODES_FILE, e) || !q->set->is_controller) {
         return e;
     }

@@ -107,6 +107,7 @@ void ktaking_fini(struct ktaking *p)
 static void explain(struct kquorum *q, const struct kfounding *f)
 {
     int32_t id = f->obstacle ? f->obstacle->id : -1;
+    enum kstanding standing = f->obstacle ? f->obstacle->standing : KSTANDING_UNKNOWN;
     switch (f->reason) {
     case KREASON_SILENT:
         log_warn(&q->log,
@@ -116,8 +117,8 @@ static void explain(struct kquorum *q, const struct kfounding *f)
         break;
     case KREASON_OTHER:
         log_warn(&q->log, "the takeover waits for node %d, which %s", id,
-                 f->obstacle->standing == KSTANDING_BROKER ? "lacks the role controller"
-                 : f->obstacle->standing == KSTANDING_KAFKA
+                 standing == KSTANDING_BROKER ? "lacks the role controller"
+                 : standing == KSTANDING_KAFKA
                      ? "has not yet guarded its directories"
                      : "has the metadata of other controllers in " PLOG_QUORUM_FOLDER);
         break;

@@ -55,6 +55,12 @@ enum err ktakeover_unguard(struct env *env, const struct ksettings *s)
     return set_guards(env, s, false);
 }
 
+enum err ktakeover_sync(struct env *env, const struct ksettings *s)
+{
+    enum err e = env->ops->sync_dir(env, s->quorum_dir);
+    return e ? e : env->ops->sync_dir(env, s->metadata_dir);
+}
+
 enum err ktakeover_retire_log(struct env *env, const struct ksettings *s,
                               struct kraft_position origin)
 {
@@ -62,9 +68,9 @@ enum err ktakeover_retire_log(struct env *env, const struct ksettings *s,
     snprintf(name, sizeof(name), "kraft-%" PRId32 "-%" PRId64, origin.epoch, origin.offset);
     plog_path(from, s->metadata_dir, PLOG_KRAFT_FOLDER, "");
     plog_path(to, s->quorum_dir, name, "");
-    enum err e = env->ops->rename(env, from, to);
-    e = e && e != ERR_NOTFOUND ? e : env->ops->sync_dir(env, s->quorum_dir);
-    e = e ? e : env->ops->sync_dir(env, s->metadata_dir);
+    enum err e = ktakeover_sync(env, s); // what replaces the log must be durable first
+    e = e ? e : env->ops->rename(env, from, to);
+    e = e && e != ERR_NOTFOUND ? e : ktakeover_sync(env, s);
     if (e) {
         log_error(&env->log, "cannot move %s to %s: %s", from, to, err_text(e));
     }

@@ -28,3 +28,5 @@ must_check enum err ktakeover_unguard(struct env *env, const struct ksettings *s
 // Moves __cluster_metadata-0, if there is one, into the quorum's directory, which must exist.
 must_check enum err ktakeover_retire_log(struct env *env, const struct ksettings *s,
                                          struct kraft_position origin);
+// A process may have ended between that move and its sync. This call does not log.
+must_check enum err ktakeover_sync(struct env *env, const struct ksettings *s);

@@ -382,7 +382,8 @@ static void a_crash_at_any_file_call_is_survived(void **state)
             for (bool is_reached = true; is_reached; call++) {
                 plant_kafka(seed * 1000 + call);
                 is_reached = crash_at(call, part, seed % 2);
-                crash_at(1 + rng_next(&f->rng) % 150, part, true);
+                // With seed 0, the second run is complete, and then loses what was not synced.
+                crash_at(seed ? 1 + rng_next(&f->rng) % 200 : 1000, part, true);
                 if (!run_node(part)) {
                     fail_msg("part %d, seed %d, call %d:\n%.*s", part, (int)seed, (int)call,
                              SLICE_ARG(buf_slice(&f->log)));
