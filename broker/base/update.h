@@ -292,9 +292,9 @@ enum kcluster_change_type {
     KCLUSTER_UNCLEAN,  // targets: an unclean election, which only the controller's broker accepts
     // topic: name, version and one partition with the ISR that its leader proposes; partition;
     // brokers_version. The change fails if the topic or the partition has another version.
-    // KRaft: topic.id and isr_epochs take the place of topic.version and brokers_version. The source
-    // repeats the request until a controller answers. After a success the result has one item, with
-    // the new leader, leader_epoch, version and ISR.
+    // KRaft: topic.id and isr_epochs take the place of topic.version and brokers_version. The
+    // source repeats the request until a controller answers. After a success the result has one
+    // item, with the new leader, leader_epoch, version and ISR.
     KCLUSTER_ALTER_ISR,
     KCLUSTER_DELETE,          // topic: its name. The result means that the deletion is requested
     KCLUSTER_LOGS_DELETED,    // topic: its name. This broker has deleted its logs. No result
@@ -309,8 +309,9 @@ enum kcluster_change_type {
     // This broker deregisters, so that others take over. Only in KRaft there is a result, which
     // comes when the controller allows the shutdown.
     KCLUSTER_RESIGN,
-    // KRaft. ask: a request for the leading controller. The source repeats it while it has no answer,
-    // or an Envelope gets NOT_CONTROLLER. The result has `response`, or KERR_REQUEST_TIMED_OUT.
+    // KRaft. ask: a request for the leading controller. The source repeats it while it has no
+    // answer, or an Envelope gets NOT_CONTROLLER. The result has `response`, or
+    // KERR_REQUEST_TIMED_OUT.
     KCLUSTER_ASK,
     KCLUSTER_RECOVERED,   // KRaft. The logs are open, so the broker may be unfenced. No result
     KCLUSTER_ASSIGN_DIRS, // KRaft. targets: where replicas are. The result has the first error

@@ -166,8 +166,8 @@ static enum err refuse_gap(struct reading *r, int64_t end, int64_t next)
     return ERR_CORRUPT;
 }
 
-// A follower that has fetched a snapshot drops its log, but may have been killed before that. Such a
-// log ends before the snapshot, and is ignored.
+// A follower that has fetched a snapshot drops its log, but may have been killed before that. Such
+// a log ends before the snapshot, and is ignored.
 static enum err find_end(struct reading *r)
 {
     struct kraft_dir *dir = r->dir;

@@ -46,7 +46,7 @@ static void warn(const struct kpeer *p, const char *before, const char *after, s
 }
 
 // Returns false if the owner does not keep the reason. The first reason counts.
-static bool note_loss(const struct kpeer *p, int kind, struct slice detail)
+static bool note_loss(const struct kpeer *p, enum kpeer_loss_kind kind, struct slice detail)
 {
     if (p->loss && p->loss->kind == KPEER_CLOSED) {
         p->loss->kind = kind;

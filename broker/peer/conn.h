@@ -12,9 +12,11 @@
 #include "broker/auth/sasl_client.h"
 #include "broker/wire/api.h"
 
+enum kpeer_loss_kind { KPEER_CLOSED, KPEER_UNREACHED, KPEER_LOGIN_FAILED, KPEER_CONFUSED };
+
 // Why a connection has ended.
 struct kpeer_loss {
-    enum { KPEER_CLOSED, KPEER_UNREACHED, KPEER_LOGIN_FAILED, KPEER_CONFUSED } kind;
+    enum kpeer_loss_kind kind;
     struct buf detail; // of KPEER_CONFUSED: a sentence without its subject
 };
 
