@@ -194,6 +194,7 @@ static const char *check(const struct khandlers *h, const struct create_acls_req
 {
     bool typed = q->principal.n && memchr(q->principal.p, ':', q->principal.n);
     bool cluster = q->resource_type == KACL_CLUSTER;
+    bool is_standard = kauthorizer_is_standard(h->auth);
     if (!kacl_resource_name(q->resource_type) || !q->resource_name.n) {
         return "the resource has no name, or an unknown type";
     }
@@ -212,12 +213,15 @@ static const char *check(const struct khandlers *h, const struct create_acls_req
         return "the pattern must be literal or prefixed";
     }
     // Brokers with AclAuthorizer cannot read a stored TwoPhaseCommit.
-    int end = kauthorizer_is_standard(h->auth) ? KACL_OPERATIONS : KACL_TWO_PHASE_COMMIT;
+    int end = is_standard ? KACL_OPERATIONS : KACL_TWO_PHASE_COMMIT;
     if (q->operation < KACL_ALL || q->operation >= end) {
         return "unknown operation";
     }
     if (q->permission_type != KACL_DENY && q->permission_type != KACL_ALLOW) {
         return "the permission must be allow or deny";
+    }
+    if (is_standard && q->host.n && memchr(q->host.p, '/', q->host.n) && !kacl_is_range(q->host)) {
+        return "a range of hosts must be like 10.0.0.0/8 or fd00::/64";
     }
     return !typed       ? "the principal must be like User:alice"
            : !q->host.n ? "the host is empty"

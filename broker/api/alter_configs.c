@@ -3,8 +3,8 @@
 // AlterConfigs and IncrementalAlterConfigs, for topics, groups and brokers. The first replaces all
 // settings, and the second changes some. One invalid setting refuses all changes of its resource.
 //
-// Kafka's controllers check all settings but those of brokers. So under them this broker checks
-// only these, sets its loggers, and forwards what remains. Kafka: ConfigAdminManager.
+// Kafka's controllers check the values of all settings but those of brokers. So under them this
+// broker checks only these, sets its loggers, and forwards the rest. Kafka: ConfigAdminManager.
 #include "base/mem.h"
 #include "broker/admin/change.h"
 #include "broker/api/forwarded.h"
@@ -254,6 +254,18 @@ static void change_group(struct khandlers *h, struct kpending *op, struct kpendi
 
 // ---- the requests
 
+// Kafka's controller relies on this check. It takes a null value for a deletion, and throws an
+// exception if it is to append one.
+static void leave_to_controller(struct kpending *op, struct kpending_item *i, struct changes *c)
+{
+    for (int32_t k = 0; k < c->n; k++) {
+        if (!check_operation(op, i, &c->v[k], true)) {
+            return;
+        }
+    }
+    c->is_forwarded = i->done = true;
+}
+
 static void change_resource(struct khandlers *h, struct kpending *op, struct kpending_item *i,
                             struct changes *c, bool validate_only)
 {
@@ -267,7 +279,7 @@ static void change_resource(struct khandlers *h, struct kpending *op, struct kpe
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "the request names a key twice");
     } else if (forwards && (c->type == KCONFIG_OF_TOPIC || c->type == KCONFIG_OF_GROUP ||
                             c->type == KCONFIG_OF_CLIENT_METRICS)) {
-        c->is_forwarded = i->done = true;
+        leave_to_controller(op, i, c);
     } else if (c->type == KCONFIG_OF_TOPIC) {
         change_topic(h, op, i, c, validate_only);
     } else if (c->type == KCONFIG_OF_GROUP) {

@@ -48,12 +48,22 @@ static bool implies(int8_t operation, int8_t wanted)
     return wanted == KACL_DESCRIBE_CONFIGS && operation == KACL_ALTER_CONFIGS;
 }
 
-// Kafka: CidrUtils.
+static bool read_range(struct slice text, struct ip_net *to)
+{
+    return text.n && memchr(text.p, '/', text.n) && ip_parse_net(text, to);
+}
+
+bool kacl_is_range(struct slice host)
+{
+    struct ip_net net;
+    return read_range(host, &net);
+}
+
+// Kafka: CidrUtils. Only the creation of such an ACL depends on metadata.version.
 static bool is_in_range(struct slice range, struct slice host)
 {
     struct ip_net net, ip;
-    return memchr(range.p, '/', range.n) && ip_parse_net(range, &net) && ip_parse(host, &ip) &&
-           ip_net_holds(&net, &ip);
+    return read_range(range, &net) && ip_parse(host, &ip) && ip_net_holds(&net, &ip);
 }
 
 static bool is_for(const struct kacl *a, const struct kacl_case *c)

@@ -59,6 +59,7 @@ struct kacl_case {
     bool any, allowed, denied;
 };
 
+bool kacl_is_range(struct slice host);
 void kacl_apply(struct kacl_case *c, const struct kacl *rules, int32_t n);
 // `everyone` is the result for a resource without ACLs.
 bool kacl_decide(const struct kacl_case *c, bool everyone);

@@ -328,6 +328,30 @@ static void test_settings_of_brokers_are_checked_here(void **state)
     krig_free(&r);
 }
 
+static void test_a_null_value_does_not_reach_the_controller(void **state)
+{
+    (void)state;
+    struct krig *r = rig("");
+    uint32_t c = krig_connect(r);
+    struct incremental_alter_configs_request_config key = {.name = SLICE_LIT("cleanup.policy")};
+    struct incremental_alter_configs_request_resource t = {KCONFIG_OF_TOPIC, SLICE_LIT("t"), &key,
+                                                           1};
+    const struct incremental_alter_configs_request q = {&t, 1, false};
+    const int8_t refused[] = {KCONFIG_SET, KCONFIG_APPEND, KCONFIG_SUBTRACT, KCONFIG_SUBTRACT + 1};
+    for (size_t i = 0; i < sizeof(refused); i++) {
+        key.config_operation = refused[i];
+        krig_ask(r, c, KAPI_incremental_alter_configs, 1, 1, &q);
+        assert_int_equal(r->asks_n, 0);
+        const struct incremental_alter_configs_response *a =
+            krig_answer(r, c, KAPI_incremental_alter_configs, 1, 1);
+        assert_int_equal(a->responses->error_code, KERR_INVALID_REQUEST);
+    }
+    key.config_operation = KCONFIG_DELETE;
+    krig_ask(r, c, KAPI_incremental_alter_configs, 1, 1, &q);
+    assert_int_equal(r->asks_n, 1);
+    krig_free(&r);
+}
+
 // ---- topics made by use
 
 static void test_a_topic_made_by_use_is_the_clients(void **state)
@@ -500,6 +524,27 @@ static void test_ranges_of_hosts(void **state)
     krig_free(&r);
 }
 
+static void test_a_malformed_range_is_refused(void **state)
+{
+    (void)state;
+    static const char *const hosts[] = {"10.0.0.0/8", "10.0.0.0/33", "10.0.0/24", "fd00::/", "/"};
+    struct krig *r = krig_new(STANDARD "super.users=User:ANONYMOUS\n");
+    for (size_t i = 0; i < sizeof(hosts) / sizeof(*hosts); i++) {
+        struct create_acls_request_creation denial = {
+            KACL_TOPIC,          SLICE_LIT("t"), KACL_LITERAL, SLICE_LIT("User:a"),
+            slice_str(hosts[i]), KACL_READ,      KACL_DENY};
+        size_t before = r->asks_n;
+        uint32_t c = krig_connect(r);
+        krig_ask(r, c, KAPI_create_acls, 2, 1, &(struct create_acls_request){&denial, 1});
+        assert_int_equal(r->asks_n - before, i == 0);
+        if (i > 0) {
+            const struct create_acls_response *a = krig_answer(r, c, KAPI_create_acls, 2, 1);
+            assert_int_equal(a->results->error_code, KERR_INVALID_REQUEST);
+        }
+    }
+    krig_free(&r);
+}
+
 static void test_who_may_write_to_some_topic(void **state)
 {
     (void)state;
@@ -532,12 +577,14 @@ int main(void)
         cmocka_unit_test(test_each_forwarded_request_can_time_out),
         cmocka_unit_test(test_few_are_in_flight_and_cancelled_ones_are_not_sent),
         cmocka_unit_test(test_settings_of_brokers_are_checked_here),
+        cmocka_unit_test(test_a_null_value_does_not_reach_the_controller),
         cmocka_unit_test(test_a_topic_made_by_use_is_the_clients),
         cmocka_unit_test(test_topics_of_one_client_share_a_request),
         cmocka_unit_test(test_an_internal_topic_is_the_brokers),
         cmocka_unit_test(test_api_versions),
         cmocka_unit_test(test_a_fenced_broker_names_another),
         cmocka_unit_test(test_ranges_of_hosts),
+        cmocka_unit_test(test_a_malformed_range_is_refused),
         cmocka_unit_test(test_who_may_write_to_some_topic),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
