@@ -252,6 +252,23 @@ static void put_entities(struct kexport *x, const char *folder, const char *type
 
 // ---- ACLs
 
+// An older Kafka ignores a range of hosts, and cannot list an unknown operation. Such an ACL is
+// never left out, because a resource without ACLs may be open to everyone.
+static void check_release(struct kexport *x, uint32_t node, const struct kacl *acl)
+{
+    bool is_ignored = x->level < KEXPORT_LEVEL_4_4 && kacl_is_range(acl->host);
+    bool is_unknown = x->level < KEXPORT_LEVEL_4_1 && acl->operation == KACL_TWO_PHASE_COMMIT;
+    if (is_unknown || (is_ignored && acl->permission == KACL_DENY)) {
+        kexport_refuse(x,
+                       "%s: the ACL \"%.*s\" for %.*s needs Kafka %s. Name the release of Kafka "
+                       "with --release, or start the cluster and delete the ACL",
+                       path_of(x, node), SLICE_ARG(kacl_fmt(acl, &x->mem)),
+                       SLICE_ARG(acl->principal), is_ignored ? "4.4" : "4.1");
+    } else if (is_ignored) {
+        note(x, node, acl->host, "matches no client before Kafka 4.4");
+    }
+}
+
 static void put_acls(struct kexport *x, uint32_t node, const struct kacl_target *target)
 {
     struct kcluster_topic t = {0};
@@ -261,6 +278,7 @@ static void put_acls(struct kexport *x, uint32_t node, const struct kacl_target 
         struct kacl acl;
         good = kacl_read(t.settings[i].key, t.settings[i].value, &acl);
         if (good) {
+            check_release(x, node, &acl);
             const char *name =
                 arena_fmt(&x->mem, "%s\n%.*s\n%.*s\n%d", path_of(x, node), SLICE_ARG(acl.principal),
                           SLICE_ARG(t.settings[i].value), i);

@@ -8,12 +8,14 @@
 #include <stdio.h>
 
 #include "broker/config/tls.h"
+#include "broker/metadata/acl.h"
 #include "broker/metadata/group_config.h"
 
 enum {
     ALL_WAYS = KWAY_BESIDE | KWAY_STOPPED,
-    WARNING = 1 << 2, // stands in place of ways, for what blocks none
-    SHOWN_MAX = 20,   // findings in one table of the image; the others are counted
+    WARNING = 1 << 2,  // stands in place of ways, for what blocks none
+    SHOWN_MAX = 20,    // findings in one table of the image; the others are counted
+    RANGES_LEVEL = 32, // the metadata.version from which Kafka 4.4 stores ranges of hosts
     TEXT_BYTES = 1024
 };
 
@@ -148,6 +150,19 @@ static void examine_token(struct search *x, const void *entry)
            SLICE_ARG(t->owner), SLICE_ARG(t->token_id));
 }
 
+// An older Kafka stores any text as a host, and matches it only with the same text.
+static void examine_acl(struct search *x, const void *entry)
+{
+    const struct acl_record *a = &((const struct kraft_acl *)entry)->r;
+    if (x->m->level < RANGES_LEVEL && kacl_is_range(a->host)) {
+        report(x, WARNING, none,
+               "the ACL for %.*s on %s %.*s will apply to the hosts %.*s, while Kafka before 4.4 "
+               "ignores it",
+               SLICE_ARG(a->principal), kacl_resource_name(a->resource_type),
+               SLICE_ARG(a->resource_name), SLICE_ARG(a->host));
+    }
+}
+
 // ---- settings
 
 static struct remedy delete_key(struct search *x, const char *entity, struct slice key)
@@ -277,6 +292,7 @@ static unsigned search(const struct logger *log, const struct kraft_image *m,
         const char *name;
     } tables[] = {{KRAFT_FEATURES, examine_feature, "features"},
                   {KRAFT_RESOURCES, examine_resource, "settings"},
+                  {KRAFT_ACLS, examine_acl, "ACLs"},
                   {KRAFT_TOKENS, examine_token, "delegation tokens"}};
     struct search x = {.log = log, .m = m, .s = s, .ways = ways};
     x.server = find_server(&x);
@@ -290,7 +306,9 @@ static unsigned search(const struct logger *log, const struct kraft_image *m,
         if (x.found > SHOWN_MAX) {
             log_fmt(log, ways == WARNING ? LOG_WARN : LOG_ERROR, "%zu more %s %s",
                     x.found - SHOWN_MAX, tables[t].name,
-                    ways == WARNING ? "will have no effect" : "are obstacles");
+                    ways != WARNING                ? "are obstacles"
+                    : tables[t].kind == KRAFT_ACLS ? "will apply"
+                                                   : "will have no effect");
         }
     }
     arena_fini(&x.mem);

@@ -3,6 +3,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -237,6 +238,34 @@ static void test_what_kafka_cannot_take_is_refused(void **state)
     }
 }
 
+static void put_acl(struct rig *r, const char *permission, const char *operation, const char *host)
+{
+    char json[200];
+    snprintf(json, sizeof(json),
+             "{\"version\":1,\"acls\":[{\"principal\":\"User:a\",\"permissionType\":\"%s\","
+             "\"operation\":\"%s\",\"host\":\"%s\"}]}",
+             permission, operation, host);
+    put(r, "/kafka-acl/Topic/t", json);
+}
+
+static void test_no_denial_is_lost_on_an_older_kafka(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 1);
+    put(&r, "/admin/reeve_features", "{\"epoch\":5000,\"levels\":{}}");
+    put_acl(&r, "Deny", "Read", "10.0.0.0/8");
+    expect_refusal(&r, KEXPORT_LEVEL_4_1, "\"Deny Read 10.0.0.0/8\" for User:a needs Kafka 4.4");
+    assert_int_equal(run_export(&r, KEXPORT_LEVEL_4_4), ERR_OK);
+    put_acl(&r, "Allow", "TwoPhaseCommit", "*");
+    expect_refusal(&r, KRAFT_LEVEL_3_9, "needs Kafka 4.1");
+    put_acl(&r, "Allow", "Read", "10.0.0.0/8");
+    assert_int_equal(run_export(&r, KRAFT_LEVEL_3_9), ERR_OK);
+    buf_put_u8(&r.x.notes, 0);
+    assert_non_null(strstr((const char *)r.x.notes.p, "10.0.0.0/8 matches no client"));
+    end(&r);
+}
+
 static void test_folders_that_kafka_cannot_take_are_refused(void **state)
 {
     (void)state;
@@ -354,6 +383,7 @@ int main(void)
         cmocka_unit_test(test_kafka_gets_the_replicas_that_are_whole),
         cmocka_unit_test(test_settings_fit_the_release),
         cmocka_unit_test(test_what_kafka_cannot_take_is_refused),
+        cmocka_unit_test(test_no_denial_is_lost_on_an_older_kafka),
         cmocka_unit_test(test_folders_that_kafka_cannot_take_are_refused),
         cmocka_unit_test(test_a_crash_at_every_file_call),
         cmocka_unit_test(test_a_report_is_read_as_it_was_written),

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "broker/metadata/acl.h"
 #include "broker/takeover/obstacles.h"
 
 enum { BOTH = KWAY_BESIDE | KWAY_STOPPED };
@@ -182,6 +183,19 @@ static void settings(void **state)
     }
 }
 
+static void a_range_of_hosts_that_kafka_ignores(void **state)
+{
+    struct rig *r = *state;
+    struct kraft_record record = kraft_record_of(KRAFT_ACL_RECORD);
+    record.acl = (struct acl_record){{{1}},        KACL_TOPIC,          SLICE_LIT("t"),
+                                     KACL_LITERAL, SLICE_LIT("User:a"), SLICE_LIT("10.0.0.0/8"),
+                                     KACL_READ,    KACL_ALLOW};
+    apply(r, &record);
+    expect(r, 0, NULL);
+    set_level(r, KRAFT_LEVEL_FEATURE, KRAFT_LEVEL_3_9);
+    expect(r, 0, "WARN the ACL for User:a on Topic t will apply to the hosts 10.0.0.0/8");
+}
+
 static void many_warnings_hide_no_obstacle(void **state)
 {
     struct rig *r = *state;
@@ -201,6 +215,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(features, begin, end),
         cmocka_unit_test_setup_teardown(the_cluster, begin, end),
         cmocka_unit_test_setup_teardown(settings, begin, end),
+        cmocka_unit_test_setup_teardown(a_range_of_hosts_that_kafka_ignores, begin, end),
         cmocka_unit_test_setup_teardown(many_warnings_hide_no_obstacle, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
