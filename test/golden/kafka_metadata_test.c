@@ -27,7 +27,7 @@ struct history {
 static void for_each_history(void (*test)(struct history *h))
 {
     int found = 0;
-    for (int16_t level = KRAFT_LEVEL_MIN; level <= KRAFT_LEVEL_MAX; level++) {
+    for (int16_t level = KRAFT_LEVEL_MIN; level <= (int16_t)KRAFT_LEVEL_MAX; level++) {
         struct history h = {.level = level};
         dkit_read_file(arena_fmt(&h.mem, "%s/%d.log", folder, level), &h.log);
         dkit_read_file(arena_fmt(&h.mem, "%s/%d.checkpoint", folder, level), &h.snapshot);
