@@ -155,7 +155,8 @@ static int16_t cancel(const struct controllers *k, struct decision *d)
     return KERR_NONE;
 }
 
-// Kafka: PartitionReassignmentReplicas. An empty set does not replace that of an earlier move.
+// Kafka: PartitionReassignmentReplicas. An empty set does not replace that of an earlier move. If a
+// replica is then both added and removed, Kafka never ends the move. The model only removes it.
 static int16_t move(const struct controllers *k, struct decision *d, struct ids to)
 {
     struct ids adding = ids_without(to, d->replicas), removing = ids_without(d->replicas, to);
@@ -166,7 +167,7 @@ static int16_t move(const struct controllers *k, struct decision *d, struct ids 
     }
     d->election = ELECT_ONLINE;
     d->replicas = ids_joined(to, removing);
-    d->adding = adding.n ? adding : d->adding;
+    d->adding = adding.n ? adding : ids_without(d->adding, removing);
     d->removing = removing.n ? removing : d->removing;
     return KERR_NONE;
 }
