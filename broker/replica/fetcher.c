@@ -99,6 +99,7 @@ void kfetcher_set_state(struct kreplica *p, enum kfollow_state to)
         TAILQ_REMOVE(&f->partitions[p->follow.state], p, follow.link);
     }
     p->follow.state = to;
+    p->follow.was_delayed |= to == KFOLLOW_DELAYED;
     if (to != KFOLLOW_NONE) {
         TAILQ_INSERT_TAIL(&f->partitions[to], p, follow.link);
     }
@@ -293,7 +294,9 @@ static void put_due(struct kfetcher *f, struct fetch_request *q)
     }
 }
 
-// Lists the partitions that have left the session, unless they have come back.
+// Lists the partitions that have left the session, unless they have come back. In KRaft a replica
+// can stop and follow again within one leader epoch. It may have missed a response meanwhile, and
+// the leader repeats that high watermark only in a new session.
 static void put_forgotten(struct kfetcher *f, struct fetch_request *q)
 {
     q->forgotten_topics_data = f->forgotten;
@@ -301,9 +304,11 @@ static void put_forgotten(struct kfetcher *f, struct fetch_request *q)
         struct fetch_request_forgotten_topic x = f->forgotten[i];
         const struct ktopic *t = f->by_id ? ktopics_get_id(&f->rm->meta->topics, &x.topic_id)
                                           : ktopics_get(&f->rm->meta->topics, x.topic);
-        if (!kfetcher_find(f, t, x.partitions[0], KFOLLOW_REQUESTED)) {
+        const struct kreplica *p = kfetcher_find(f, t, x.partitions[0], KFOLLOW_REQUESTED);
+        if (!p) {
             q->forgotten_topics_data[q->forgotten_topics_data_n++] = x;
         }
+        f->session_is_stale |= p && !p->follow.was_delayed && f->rm->meta->self.under_kafka;
     }
     f->forgotten_n = 0;
 }

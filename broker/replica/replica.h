@@ -41,6 +41,7 @@ struct kfollow {
     bool in_session;          // the leader's fetch session has it
     int64_t leader_start;     // of the leader's log
     TAILQ_ENTRY(kreplica) link;
+    bool was_delayed; // at any time since it began to follow
 };
 
 // A proposed change of the ISR: see isr.h.
