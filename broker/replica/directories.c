@@ -52,6 +52,7 @@ static struct kcluster_dir find_actual(const struct kreplica *p)
 
 // The controller looks for a leader with the directories that it knew before a request. So a
 // replica that was lost becomes the leader only by a second request, which changes nothing else.
+// And a lost one that its last fetch has brought into the ISR again leaves only by a second one.
 static bool is_due(const struct kreplica *p)
 {
     const struct kcluster_partition *state = kleaders_latest(p->topic, p->index);
@@ -63,8 +64,10 @@ static bool is_due(const struct kreplica *p)
     if (!is_same(actual, sent)) { // the last request may still take effect
         return differs || !is_same(sent, unknown);
     }
+    bool has_rejoined =
+        state->isr_n > 1 && kcluster_ids_have(state->isr, state->isr_n, p->rm->self);
     return state->version != p->assignment.version &&
-           (differs || (state->leader < 0 && !is_same(actual, lost)));
+           (differs || (is_same(actual, lost) ? has_rejoined : state->leader < 0));
 }
 
 void kdirectories_review(struct kreplica *p)
