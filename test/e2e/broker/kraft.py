@@ -126,6 +126,11 @@ class Node(nodes.Node):
     def start(self, program=None):
         return self.launch(program).wait_ready()
 
+    def knows_leader(self):
+        folder = self.properties.get("metadata.log.dir") or self.properties["log.dirs"]
+        state = pathlib.Path(str(folder).split(",")[0], "__cluster_metadata-0", "quorum-state")
+        return state.exists() and '"leaderId":-1' not in state.read_text()
+
     def wait_stopped(self):
         code = self.process.wait(4 * WAIT_S)
         assert code == (0 if self.program == REEVE else 128 + signal.SIGTERM), self.log()
@@ -232,7 +237,13 @@ class Cluster(nodes.Cluster):
         return self
 
     def start(self, nodes=None, program=None):
-        for node in [n.launch(program) for n in nodes or self.nodes]:
+        """A broker of Kafka may never find a dynamic quorum that it asks before the first
+        election, so a whole cluster of Kafka begins with its controllers."""
+        if self.dynamic and not nodes and (program or self.nodes[0].program) == KAFKA:
+            self.start(self.controllers, KAFKA)
+            self.wait(lambda: any(n.knows_leader() for n in self.controllers), "an election")
+            nodes = [n for n in self.nodes if n not in self.controllers]
+        for node in [n.launch(program) for n in (self.nodes if nodes is None else nodes)]:
             node.wait_ready()
         return self
 

@@ -67,4 +67,12 @@ class Traffic:
         self.cluster.wait(lambda: self.process.poll() is not None, self.complaints)
         assert self.process.returncode == 0, self.complaints()
         print(self.lines()[-1])
+        self.check_refused_commits()
         self.cluster.check_replicas()
+
+    def check_refused_commits(self):
+        """A deposed coordinator of Kafka 4.4 that does not know it yet refuses the commit of a
+        transaction that has begun at its successor. No other commit may be refused."""
+        of_kafka = sum(log.read_text(errors="replace").count("marker result to send: COMMIT")
+                       for log in self.cluster.directory.glob("node*/stderr*"))
+        assert self.err.read_text().count("a commit is refused") <= of_kafka, self.complaints()

@@ -17,6 +17,7 @@ import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.consumer.NoOffsetForPartitionException;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.errors.InvalidTxnStateException;
 import org.apache.kafka.common.serialization.IntegerDeserializer;
 import org.apache.kafka.common.serialization.IntegerSerializer;
 
@@ -139,11 +140,16 @@ public class Traffic {
     }
 
     // The ids have consecutive hashes, and so different coordinators.
+    static KafkaProducer<Integer, Integer> transactional(int i) {
+        var producer = producer("transactional.id", "ledger" + i);
+        producer.initTransactions();
+        return producer;
+    }
+
     static void transact(Client self) throws Exception {
         List<KafkaProducer<Integer, Integer>> all = new ArrayList<>();
         for (int i = 0; i < PARTITIONS; i++) {
-            all.add(producer("transactional.id", "ledger" + i));
-            all.get(i).initTransactions();
+            all.add(transactional(i));
         }
         for (int turn = 0, n = 0; produces; turn++, Thread.sleep(30)) {
             var producer = all.get(turn % all.size());
@@ -158,7 +164,14 @@ public class Traffic {
                 producer.abortTransaction();
                 continue;
             }
-            producer.commitTransaction();
+            try {
+                producer.commitTransaction();
+            } catch (InvalidTxnStateException e) { // traffic.py finds out whose fault it is
+                System.err.println("a commit is refused");
+                producer.close(Duration.ZERO);
+                all.set(turn % all.size(), transactional(turn % all.size()));
+                continue;
+            }
             for (int p = 0; p < PARTITIONS; p++) {
                 self.advance("ledger-" + p, n);
             }
