@@ -5,6 +5,7 @@
 #include "broker/txn/coord.h"
 
 enum { VERSION_NEW_EPOCH = 5 };
+enum { REFUSED = -1 }; // as a waiter's producer_id
 
 static enum ktxn_state prepared(const struct end_txn_request *q)
 {
@@ -97,7 +98,11 @@ static int16_t prepare(struct ktxn_coord *c, struct ktxn *x, struct kwaiter *t,
     const struct end_txn_request *q = t->request->msg;
     bool is_open = x->meta.state == KTXN_ONGOING;
     if (!is_open && q->committed) {
-        return KERR_INVALID_TXN_STATE;
+        // The error is fatal, and the leaders may have begun the transaction at a successor of
+        // this coordinator. So it is sent only if the state can still be written here.
+        t->producer_id = REFUSED;
+        *w = ktxn_store(c, x, &x->meta, x->partitions);
+        return KERR_NONE;
     }
     struct ktxn_metadata next = ktxn_next(c, x, prepared(q));
     if (ktxn_is_last_epoch(next.epoch) && !ktxn_take_id(c, &next.next_producer)) {
@@ -138,7 +143,9 @@ static void respond(struct kframe *f, const struct kwaiter *t)
 {
     struct end_txn_response *a = kframe_make(f, &kmsg_end_txn_response, 1);
     a->error_code = ktxn_error_for(t->request, t->errors[0]);
-    if (!a->error_code) {
+    if (!a->error_code && t->producer_id == REFUSED) {
+        a->error_code = KERR_INVALID_TXN_STATE;
+    } else if (!a->error_code) {
         a->producer_id = t->producer_id;
         a->producer_epoch = t->producer_epoch;
     }

@@ -542,6 +542,21 @@ static void test_each_end_raises_the_epoch(void **state)
     }
 }
 
+static void test_a_deposed_coordinator_refuses_no_commit(void **state)
+{
+    (void)state;
+    struct ktxn_rig r;
+    struct producer p = open_at(&r, 2, 7);
+    struct end_txn_request q = {SLICE_LIT(ID), p.id, p.epoch, true};
+    r.hold_writes = true;
+    const struct ktxn_ask *ask = ktxn_rig_ask(&r, ID, KAPI_end_txn, 5, &q);
+    assert_null(ask->answer);
+    ktxn_rig_written(&r, 0, KERR_NOT_LEADER_OR_FOLLOWER);
+    const struct end_txn_response *a = ask->answer;
+    assert_int_equal(a->error_code, KERR_NOT_COORDINATOR);
+    ktxn_rig_close(&r);
+}
+
 static void test_leaders_share_a_write(void **state)
 {
     (void)state;
@@ -720,6 +735,7 @@ int main(void)
         cmocka_unit_test(test_memory_is_bounded),
         cmocka_unit_test(test_a_repeated_failure_is_logged_once),
         cmocka_unit_test(test_each_end_raises_the_epoch),
+        cmocka_unit_test(test_a_deposed_coordinator_refuses_no_commit),
         cmocka_unit_test(test_leaders_share_a_write),
         cmocka_unit_test(test_the_last_end_gives_a_new_id),
         cmocka_unit_test(test_a_producer_recovers_from_a_timeout),
