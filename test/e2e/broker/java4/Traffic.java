@@ -22,7 +22,7 @@ import org.apache.kafka.common.serialization.IntegerDeserializer;
 import org.apache.kafka.common.serialization.IntegerSerializer;
 
 /**
- * Clients of all kinds, which check each other. Any error that reaches one of them ends the program.
+ * Clients of all kinds, which check each other. An error that reaches one ends the program.
  *
  * An idempotent producer writes 0, 1, 2, ... to each partition of "plain". Transactions do the same
  * in "ledger", with aborted ones in between. A reader of each protocol that the arguments name
@@ -118,7 +118,8 @@ public class Traffic {
     }
 
     static KafkaProducer<Integer, Integer> producer(String... more) {
-        return new KafkaProducer<>(settings(more), new IntegerSerializer(), new IntegerSerializer());
+        return new KafkaProducer<>(settings(more), new IntegerSerializer(),
+                new IntegerSerializer());
     }
 
     // Several batches are in flight. The offsets show that nothing is stored twice.
@@ -260,7 +261,8 @@ public class Traffic {
         new Client("idempotent", List.of("plain"), Traffic::produce);
         new Client("transactional", List.of("ledger"), Traffic::transact);
         for (String protocol : args) {
-            new Client(protocol, TOPICS, protocol.equals("share") ? Traffic::share : Traffic::consume);
+            new Client(protocol, TOPICS,
+                    protocol.equals("share") ? Traffic::share : Traffic::consume);
         }
         clients.forEach(Thread::start);
         for (Scanner input = new Scanner(System.in); input.hasNextLine(); input.nextLine()) {
