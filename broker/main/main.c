@@ -204,8 +204,11 @@ static void run_broker(struct program *p)
     if (e == ERR_OK) {
         env_uv_run(p->env, &(struct env_uv_user){p, step, turn, stopped});
     }
+    // A broker that gives up on Kafka's controllers has closed its logs. The next start needs the
+    // epoch in the mark to refuse older metadata, and Kafka cannot start while a journal is left.
+    bool is_clean = e ? p->run.was_clean : !p->failed || p->run.observer;
     p->failed |= e && e != ERR_CLOSED;
-    p->failed |= kprogram_end(&p->run, e ? p->run.was_clean : !p->failed) != ERR_OK;
+    p->failed |= kprogram_end(&p->run, is_clean) != ERR_OK;
     sides_free(&p->run.sides);
 }
 

@@ -52,6 +52,19 @@ static void explain(struct kobserver *ob)
     }
 }
 
+static void explain_epoch(struct kobserver *ob, struct fetch_response_current_leader named)
+{
+    const struct kfetcher *f = &ob->fetcher;
+    if (named.leader_id >= 0 && named.leader_epoch < f->image.end.epoch && !f->is_connected &&
+        mono_diff_ms(ob->env->now, f->since) >= FIRST_WARNING_MS) {
+        log_some(&ob->log, LOG_WARN, LOG_ONE, 0,
+                 "the controller at %s:%u is in epoch %d, but the metadata have reached epoch %d. "
+                 "If the controllers have lost their data, or were restored from a backup, this "
+                 "broker cannot follow them before a restart",
+                 f->link.to.host, f->link.to.port, named.leader_epoch, f->image.end.epoch);
+    }
+}
+
 static void drop_snapshot(struct kfetcher *f)
 {
     if (f->next) {
@@ -291,6 +304,7 @@ static void redirect(struct kobserver *ob, const struct fetch_response *a,
         }
     }
     kobserver_complain(&ob->fetcher.link, "Fetch", p->error_code);
+    explain_epoch(ob, p->current_leader);
     move_on(ob, ev);
 }
 

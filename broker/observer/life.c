@@ -46,10 +46,12 @@ static void judge_cluster(struct klife *l, const struct klife_event *ev, struct 
     if (!ev->view.is_current) {
         return;
     }
-    if (l->previous_epoch >= ev->view.end) { // an epoch is an offset of the log
-        fail(l, KLIFE_BEHIND, out);
-    } else if (l->has_logs && !ev->view.is_known) {
+    // An epoch is an offset of the log. The end alone shows little, because an idle log grows.
+    int64_t newest = ev->view.is_registered ? ev->view.epoch : ev->view.end - 1;
+    if (l->has_logs && !ev->view.is_known) {
         fail(l, KLIFE_STRANGER, out);
+    } else if (l->previous_epoch > newest) {
+        fail(l, KLIFE_BEHIND, out);
     } else if (!ev->view.is_usable) {
         fail(l, KLIFE_UNUSABLE, out);
     } else {

@@ -33,9 +33,11 @@ struct klife_view {
     bool is_current; // it ends at the leader's high watermark, and has a metadata.version
     bool is_own;     // the broker's registration is that of this process
     bool is_fenced;
-    // These two matter only before the registration.
-    bool is_usable; // it has no obstacle
-    bool is_known;  // a registration or a partition names the broker
+    // These matter only before the registration.
+    bool is_usable;     // it has no obstacle
+    bool is_known;      // a registration or a partition names the broker
+    bool is_registered; // a registration does, and has this epoch
+    int64_t epoch;
 };
 
 enum klife_event_type {
@@ -70,7 +72,7 @@ struct klife_event {
 enum klife_failure {
     KLIFE_FINE,
     KLIFE_UNUSABLE,  // the cluster has an obstacle
-    KLIFE_BEHIND,    // the log ends before the broker's last registration
+    KLIFE_BEHIND,    // the log lacks the registration of the broker's last clean stop
     KLIFE_STRANGER,  // the broker has logs, of which the metadata know nothing
     KLIFE_REFUSED,   // the registration has got `error`
     KLIFE_TIMED_OUT, // the start; `error` is that of the last registration

@@ -153,11 +153,12 @@ static void fail(struct kobserver *ob, enum klife_failure failure)
         break;
     case KLIFE_BEHIND:
         kobserver_fail(ob,
-                       "the metadata log of Kafka's controllers ends at offset %" PRId64
-                       ", but this broker was registered at offset %" PRId64
-                       ". The controllers have lost their data, or were restored from a backup. "
-                       "No partition was changed",
-                       ob->fetcher.image.end.offset, l->previous_epoch);
+                       "this broker was last registered with the epoch %" PRId64
+                       ", but Kafka's controllers have older metadata. They have lost their data, "
+                       "or were restored from a backup. No partition was changed. To go on with "
+                       "these metadata, remove .kafka_cleanshutdown from log.dirs; partitions "
+                       "that they lack are then renamed to -stray",
+                       l->previous_epoch);
         break;
     case KLIFE_STRANGER:
         kobserver_fail(
@@ -216,6 +217,8 @@ void kmembership_on_read(struct kobserver *ob, bool is_current)
                            .is_own = self && !memcmp(&self->r.incarnation_id, own, sizeof(*own)),
                            .is_fenced = !self || self->r.fenced};
     if (is_current && ob->membership.life.state == KLIFE_READING) {
+        v.is_registered = self != NULL;
+        v.epoch = self ? self->r.broker_epoch : -1;
         v.is_known = self || has_replica(image, ob->id);
         v.is_usable = !kobstacles_find(&ob->log, image, ob->set, KWAY_BESIDE);
     }

@@ -94,16 +94,16 @@ static struct kscout_address locate(const struct kscout *s, const struct kscout_
     return *leader;
 }
 
-// Two controllers that name each other in one epoch must not end the walk.
+// Two controllers that name each other in one epoch must not end the walk. An epoch without a
+// leader may be that of a candidate that is cut off, and the leader would refuse a Fetch with it.
 static bool follow(struct kscout *s, const struct kscout_event *ev)
 {
     bool is_newer = ev->epoch > s->epoch;
-    if (ev->epoch < s->epoch) {
+    if (ev->epoch < s->epoch || ev->leader.id < 0) {
         return false;
     }
     s->epoch = ev->epoch;
-    struct kscout_address to =
-        ev->leader.id < 0 ? (struct kscout_address){0} : locate(s, &ev->leader);
+    struct kscout_address to = locate(s, &ev->leader);
     if (!to.port || (!is_newer && (s->follows_hint || is_avoided(s, &to, ev->now)))) {
         return false;
     }
@@ -126,6 +126,9 @@ void kscout_step(struct kscout *s, const struct kscout_event *ev)
         return;
     case KSCOUT_KAFKA:
         s->has_met_own = true;
+        if (ev->epoch >= 0 && ev->epoch < s->epoch && kscout_is_same(&s->at, &s->leader)) {
+            s->leader = (struct kscout_address){0}; // it must not keep this broker unfenced
+        }
         if (s->expected == KFINDING_REEVE) {
             s->other = KFINDING_KAFKA;
         } else if (follow(s, ev)) {

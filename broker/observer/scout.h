@@ -46,7 +46,7 @@ struct kscout {
     size_t n, configured, cursor;
     struct kscout_address at;     // whom to ask
     struct kscout_address leader; // the last one that has answered as the leader; port 0: none
-    int32_t epoch;                // the highest that was heard of
+    int32_t epoch;                // the highest that is known to have had a leader
     struct kscout_address silent;
     struct mono silent_until;
     int64_t timeout_ms, patience_ms; // the latter applies to the next connection

@@ -189,7 +189,7 @@ static bool exits(struct host *h, bool *failed)
         return false;
     }
     b->has_failed |= *failed;
-    end(b, b->started ? !*failed : b->run.was_clean);
+    end(b, b->started ? !*failed || b->run.observer : b->run.was_clean);
     *failed = b->has_failed;
     return quorum_loop_stop(&b->loop) && observer_loop_stop(&b->observing);
 }

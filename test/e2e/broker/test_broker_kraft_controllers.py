@@ -197,3 +197,53 @@ def test_a_large_snapshot_replaces_the_metadata_of_a_running_broker(tmp_path):
         assert kcat(broker, "-C", "-t", "kept", "-e", "-q") == "kept\n"
         c.wait(lambda: not os.path.exists(os.path.join(broker.data, "gone-0")), "no folder")
         broker.stop()
+
+
+def test_it_serves_at_each_metadata_version(tmp_path):
+    with kraft.cluster(tmp_path, ["controller", "broker", "broker"]) as c:
+        controller, first, second = c.nodes
+        c.format("--release-version", "3.9")
+        controller.start()
+        c.start(c.brokers, REEVE)
+        c.create("t", [[2, 3], [3, 2]])
+        for level in range(22, 34):
+            answer = ask(controller, "update_features", 1, timeout_ms=30000, feature_updates=[
+                {"feature": "metadata.version", "max_version_level": level, "upgrade_type": 1}])
+            assert not any(x["error_code"] for x in [answer, *answer["results"]]), answer
+            (first, second)[level % 2].replace(REEVE)
+            c.settle()
+            c.create(f"t{level}", [[2, 3]])
+            produce(first, "t", f"{level}\n")
+        read = kcat(first, "-C", "-t", "t", "-e", "-q").split()
+        assert sorted(map(int, read)) == [*range(22, 34)]
+        c.check_replicas()
+
+
+def test_it_refuses_a_backup_that_lacks_its_last_registration(tmp_path):
+    with kraft.cluster(tmp_path, ["controller", "broker"]) as c:
+        controller, broker = c.nodes
+        c.format(*NO_STREAMS)
+        controller.start()
+        broker.start(REEVE)
+        c.create("old", [[2]])
+        broker.stop()
+        shutil.copytree(controller.data, tmp_path / "backup")
+        broker.start(REEVE)
+        c.create("new", [[2]])
+        produce(broker, "new", "kept\n")
+        epoch = int(re.findall(r"with broker epoch (\d+)", broker.log())[-1])
+
+        controller.kill()
+        shutil.rmtree(controller.data)
+        shutil.copytree(tmp_path / "backup", controller.data)
+        controller.start()
+        assert broker.process.wait(60) == 1
+        topics = [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]
+        c.wait(lambda: ask(controller, "describe_quorum", 0, topics=topics)["topics"][0][
+            "partitions"][0]["high_watermark"] > epoch, "the idle log has passed that epoch")
+        assert "have older metadata" in refusal(broker)
+
+        os.remove(pathlib.Path(broker.data, ".kafka_cleanshutdown"))
+        broker.start(REEVE)
+        (stray,) = pathlib.Path(broker.data).glob("new-0.*-stray/*.log")
+        assert b"kept" in stray.read_bytes()

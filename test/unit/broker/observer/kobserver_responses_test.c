@@ -144,9 +144,8 @@ static void submit(struct kcluster_change *change)
     pass(0);
 }
 
-static int setup(void **state)
+static void join(int64_t previous_epoch)
 {
-    (void)state;
     static const struct kformat format = {.cluster_id = "cluster"};
     static const struct env_ops ops = {.post = take_update};
     struct buf text = {0};
@@ -163,7 +162,13 @@ static int setup(void **state)
     buf_fini(&text);
     must(!kobserver_new(&f->env, &(struct kobserver_options){&set, &format}, &ob));
     commit(SLICE_NULL);
-    kobserver_join(ob, &(struct kapplication){.env = &broker, .previous_epoch = -1});
+    kobserver_join(ob, &(struct kapplication){.env = &broker, .previous_epoch = previous_epoch});
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    join(-1);
     commit(append_level(KRAFT_LEVEL_FEATURE, KMETADATA_VERSION_MAX));
     respond(&ob->membership.link, KAPI_broker_registration,
             &(struct broker_registration_response){.broker_epoch = log_end});
@@ -250,6 +255,42 @@ static void test_an_older_snapshot_stops_it(void **state)
     assert_failed("lacks metadata that were committed");
 }
 
+static void test_controllers_in_an_earlier_epoch_get_no_requests(void **state)
+{
+    (void)state;
+    struct fetch_response_partition *p = MAKE(fetch_response_partition);
+    p->error_code = KERR_FENCED_LEADER_EPOCH;
+    p->current_leader = (struct fetch_response_current_leader){1, EPOCH};
+    respond_fetch(&ob->fetcher.link, p);
+    respond(&ob->membership.link, KAPI_broker_heartbeat, MAKE(broker_heartbeat_response));
+    p->error_code = KERR_UNKNOWN_LEADER_EPOCH;
+    p->current_leader.leader_epoch = EPOCH - 1;
+    for (int i = 0; i < 5; i++) {
+        pass(ASK_MS);
+        respond_fetch(&ob->fetcher.link, p);
+        assert_false(ob->membership.link.is_open);
+    }
+    assert_true(fake_env_logged(f, "is in epoch 0, but the metadata have reached epoch 1"));
+}
+
+// An idle log grows, so it soon passes the epoch of the broker's last stop.
+static void test_a_log_with_an_earlier_registration_is_refused(void **state)
+{
+    (void)state;
+    struct buf b = {0};
+    struct kraft_record r = kraft_record_of(KRAFT_REGISTER_BROKER_RECORD);
+    r.broker.broker_id = ID;
+    r.broker.broker_epoch = 1;
+    join(2);
+    buf_put_slice(&b, append_level(KRAFT_LEVEL_FEATURE, KMETADATA_VERSION_MAX));
+    buf_put_slice(&b, append(r));
+    buf_put_slice(&b, append_level("group.version", 1));
+    commit(buf_slice(&b));
+    buf_fini(&b);
+    assert_non_null(posted(KCLUSTER_FAILED));
+    assert_int_equal(ob->membership.life.state, KLIFE_ENDED);
+}
+
 // ---- requests
 
 static void ask(uint64_t id)
@@ -327,6 +368,8 @@ int main(void)
         TEST(test_an_unknown_record_stops_it),
         TEST(test_a_diverging_log_stops_it),
         TEST(test_an_older_snapshot_stops_it),
+        TEST(test_controllers_in_an_earlier_epoch_get_no_requests),
+        cmocka_unit_test_teardown(test_a_log_with_an_earlier_registration_is_refused, teardown),
         TEST(test_a_result_follows_its_metadata),
         TEST(test_a_late_response_goes_to_nobody_else),
         TEST(test_a_short_block_of_producer_ids_is_not_used),

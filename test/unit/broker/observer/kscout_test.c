@@ -105,6 +105,29 @@ static void test_a_frozen_leader_is_avoided_for_a_while(void **state)
     assert_int_equal(meet(KSCOUT_SILENT), 1);
 }
 
+// Before Kafka 4.0, a voter that reaches no other one raises its epoch with each election.
+static void test_the_epoch_of_a_lone_candidate_is_not_used(void **state)
+{
+    (void)state;
+    begin(KFINDING_KAFKA, 3, true);
+    assert_int_equal(hear(50, -1, 0), 2);
+    assert_int_equal(hear(5, 3, 3), 3);
+    assert_int_equal(s.epoch, 5);
+}
+
+static void test_a_controller_that_has_fallen_back_gets_no_heartbeats(void **state)
+{
+    (void)state;
+    begin(KFINDING_KAFKA, 2, true);
+    hear(5, 1, 1);
+    meet(KSCOUT_LEADS);
+    assert_int_equal(meet(KSCOUT_KAFKA), 2); // an error without an epoch
+    assert_int_equal(hear(3, 1, 1), 1);
+    assert_int_equal(s.leader.port, 1);
+    hear(3, 1, 1);
+    assert_int_equal(s.leader.port, 0);
+}
+
 static void test_wrong_hints_end_neither_the_walk_nor_the_pauses(void **state)
 {
     (void)state;
@@ -126,6 +149,8 @@ int main(void)
         cmocka_unit_test(test_whose_controllers_they_are),
         cmocka_unit_test(test_a_named_leader_is_asked_next),
         cmocka_unit_test(test_a_frozen_leader_is_avoided_for_a_while),
+        cmocka_unit_test(test_the_epoch_of_a_lone_candidate_is_not_used),
+        cmocka_unit_test(test_a_controller_that_has_fallen_back_gets_no_heartbeats),
         cmocka_unit_test(test_wrong_hints_end_neither_the_walk_nor_the_pauses),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
