@@ -193,7 +193,7 @@ static void stand_alone(struct command *c, const struct ksettings *s)
     f->voters[f->voters_n++] =
         (struct kcontroller){.id = (int32_t)s->broker_id,
                              .host = *l->advertised_host ? l->advertised_host : "localhost",
-                             .port = l->advertised_port};
+                             .port = l->advertised_port ? l->advertised_port : l->port};
 }
 
 static int choose_voters(struct command *c, const struct ksettings *s)
