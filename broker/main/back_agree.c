@@ -24,6 +24,7 @@ struct view {
     const char *root, *stored_id, *cluster_id;
     int32_t id_version, brokers_version; // the latter is that of /brokers/ids; -1: it is missing
     struct kroll roll;
+    size_t voters_n;              // of the membership, with those that have not reported
     struct reeve_request *checks; // that each report is unchanged; two more fit
     bool has_own_report;
     uint64_t round;
@@ -135,6 +136,7 @@ static bool expect_voters(struct agreement *a, struct kvoters *missing)
         int64_t id;
         if (slice_has_prefix(key, prefix) && plog_number(slice_skip(key, prefix.n), &id)) {
             expect(a, id, missing);
+            a->view.voters_n++;
             for (size_t i = 0; i < roll->n; i++) {
                 roll->v[i].is_voter |= roll->v[i].id == id;
             }
@@ -258,12 +260,13 @@ static struct kroll_node describe_self(struct agreement *a, const char *host_nam
 
 // ---- the two phases
 
-// Returns NULL, or why this set of nodes cannot go back. Kafka's empty voters could elect a leader.
+// Returns NULL, or why this set of nodes cannot go back. A voter that is left out gets no snapshot,
+// and Kafka's empty voters could elect a leader. It may still run, and so be a part of the quorum.
 static const char *judge_roll(const struct agreement *a)
 {
     const struct kroll *roll = &a->view.roll;
     const struct ksettings *s = a->b->set;
-    size_t absent = 0;
+    size_t absent = 0, voters = 0;
     for (size_t i = 0; i < s->voters_n; i++) {
         absent += !kroll_find(roll, s->voters[i].id);
     }
@@ -271,6 +274,10 @@ static const char *judge_roll(const struct agreement *a)
         if (!slice_eq(roll->v[i].options, a->self.options)) {
             return "--release and --without must be the same on all nodes\n";
         }
+        voters += roll->v[i].is_voter && roll->v[i].is_controller;
+    }
+    if (2 * voters <= a->view.voters_n) {
+        return "most voters must take part; stop the controllers, and run the command there, too\n";
     }
     return absent && 2 * absent >= s->voters_n
                ? "most nodes of controller.quorum.voters must take part\n"

@@ -92,6 +92,15 @@ def test_a_lost_node_is_left_out_unless_it_has_the_only_replica(tmp_path):
         go_back([kept], *options)
 
 
+def test_the_controllers_cannot_be_left_out(tmp_path):
+    with kraft.cluster(tmp_path, ["controller", "broker"], QUICK, dynamic=True) as c:
+        running, broker = c.start(program=REEVE).nodes
+        broker.stop()
+        (out,) = go_back([broker], "--release", "4.4", "--without", running.id, code=1)
+        assert "most voters must take part" in out
+        broker.start()
+
+
 # ---- with Kafka
 
 def change(c, name):
