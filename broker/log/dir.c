@@ -402,13 +402,19 @@ static int64_t parse_clean_mark(struct slice text)
     return is_valid ? epoch : -1;
 }
 
+enum err plog_read_clean_epoch(struct env *env, const char *dir, int64_t *epoch)
+{
+    struct buf b = {0};
+    enum err e = plog_small_load(env, dir, CLEAN_FILE, &b);
+    *epoch = parse_clean_mark(buf_slice(&b));
+    buf_fini(&b);
+    return e;
+}
+
 // Reads and removes the clean shutdown file before any log is opened, so that a crash is detected.
 static enum err take_clean_mark(struct plog_dir *d)
 {
-    struct buf b = {0};
-    enum err e = plog_small_load(d->env, d->path, CLEAN_FILE, &b);
-    d->clean_epoch = parse_clean_mark(buf_slice(&b));
-    buf_fini(&b);
+    enum err e = plog_read_clean_epoch(d->env, d->path, &d->clean_epoch);
     d->was_clean = e != ERR_NOTFOUND;
     if (e) {
         return d->was_clean ? e : ERR_OK;

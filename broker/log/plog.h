@@ -54,6 +54,8 @@ bool plog_dir_was_clean(const struct plog_dir *d);
 // The broker epoch with which the last broker stopped cleanly. -1: it has crashed or had none, or
 // the directories differ. [memory]
 int64_t plog_dirs_clean_epoch(struct plog_dir *const *dirs, size_t n);
+// The same for one directory that is not open. ERR_NOTFOUND: it has no mark of a clean stop.
+must_check enum err plog_read_clean_epoch(struct env *env, const char *dir, int64_t *epoch);
 const uint8_t *plog_dir_id(const struct plog_dir *d); // the 16 bytes of directory.id, or zeros
 
 // Of the directory's file system, in bytes. -1: not known.

@@ -266,6 +266,8 @@ void kfiles_on_job(struct kquorum *q)
     if (f->looks) {
         f->looks = false;
         f->data_zxid = log_failure(q, "version-2", f->err) ? -1 : f->found_zxid;
+    } else if (f->err == ERR_BUSY && q->taking.takeover) { // the job has logged the reason
+        q->has_failed = true;
     } else if (f->err) {
         log_some(&q->log, LOG_ERROR, LOG_ONE, 0, "cannot write to %s: %s", q->set->quorum_dir,
                  err_text(f->err));

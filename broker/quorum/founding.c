@@ -133,6 +133,12 @@ static bool has_log(const struct kreport *r)
     return is_before_takeover(r) && r->kraft_end.offset > 0;
 }
 
+static bool is_ahead(const struct kreport *r, struct kraft_position of)
+{
+    return r->kraft_end.epoch ? kraft_position_compare(r->kraft_end, of) > 0
+                              : r->kraft_end.offset > of.offset;
+}
+
 // Of the nodes that are voters by their own log. Logs with the same end are equal.
 static const struct kreport *newest_voter(const struct kreport *reports, size_t n)
 {
@@ -164,8 +170,7 @@ static struct kfounding lead_takeover(const struct kreport *own, const struct kr
     const struct kreport *unguarded = NULL;
     size_t logs = 0;
     for (const struct kreport *r = reports; r < reports + n; r++) {
-        if (r->standing != KSTANDING_UNKNOWN &&
-            kraft_position_compare(r->kraft_end, own->kraft_end) > 0) {
+        if (r->standing != KSTANDING_UNKNOWN && is_ahead(r, own->kraft_end)) {
             return wait_because(KREASON_AHEAD, r);
         }
         if (!kvoters_have(&own->voters, r->id)) {
@@ -194,8 +199,7 @@ struct kfounding kfounding_take_over(int32_t self, const struct kreport *reports
 {
     const struct kreport *own = report_of(reports, n, self), *member = newest_member(reports, n);
     if (member) {
-        bool is_complete = member->kraft_end.offset > 0 &&
-                           kraft_position_compare(member->kraft_end, own->kraft_end) >= 0;
+        bool is_complete = member->kraft_end.offset > 0 && !is_ahead(own, member->kraft_end);
         return (struct kfounding){.step = is_complete ? KFOUNDING_JOIN : KFOUNDING_REFUSE,
                                   .voters = member->voters,
                                   .obstacle = member,

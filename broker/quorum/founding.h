@@ -48,7 +48,7 @@ struct kreport {
     enum kstanding standing;
     struct kvoters voters; // of a founder or member; before a takeover, those of Kafka
     // The end of Kafka's metadata log: the node's own before a takeover, and then the one that was
-    // imported. Offset 0: there is none.
+    // imported. Offset 0: there is none. Epoch 0: a broker only knows a committed offset.
     struct kraft_position kraft_end;
     bool is_awaited; // a takeover waits until it runs reeve-broker
 };

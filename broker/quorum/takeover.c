@@ -183,6 +183,7 @@ enum err ktaking_prepare(struct kquorum *q, struct env *env, enum kfounding_step
 {
     struct ktaking *p = &q->taking;
     enum err e = ktakeover_guard(env, q->set);
+    e = e || step == KFOUNDING_JOIN ? e : ktakeover_check_log(p->takeover, env, q->set);
     if (!e && !p->has_dir) {
         e = q->open_dir(env, q->set);
         p->has_dir = !e;

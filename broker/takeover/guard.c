@@ -36,23 +36,22 @@ static enum err set_guard(struct env *env, const char *dir, bool is_guarded)
     return e;
 }
 
-static enum err set_guards(struct env *env, const struct ksettings *s, bool is_guarded)
+enum err ktakeover_guard(struct env *env, const struct ksettings *s)
 {
     enum err e = ERR_OK;
     for (size_t i = 0; !e && ktakeover_dir(s, i); i++) {
-        e = set_guard(env, ktakeover_dir(s, i), is_guarded);
+        e = set_guard(env, ktakeover_dir(s, i), true);
     }
     return e;
 }
 
-enum err ktakeover_guard(struct env *env, const struct ksettings *s)
-{
-    return set_guards(env, s, true);
-}
-
 enum err ktakeover_unguard(struct env *env, const struct ksettings *s)
 {
-    return set_guards(env, s, false);
+    enum err e = ERR_OK;
+    for (size_t i = 1; !e && ktakeover_dir(s, i); i++) {
+        e = set_guard(env, ktakeover_dir(s, i), false);
+    }
+    return e ? e : set_guard(env, s->metadata_dir, false);
 }
 
 enum err ktakeover_sync(struct env *env, const struct ksettings *s)

@@ -21,7 +21,8 @@
 // metadata.log.dir and log.dirs, each once and in this order. NULL: the end.
 const char *ktakeover_dir(const struct ksettings *s, size_t i);
 
-// Both begin with metadata.log.dir, and skip the directories without a meta.properties.
+// Only the guard of metadata.log.dir stops Kafka, so it is set first and lifted last. Directories
+// without a meta.properties are skipped.
 must_check enum err ktakeover_guard(struct env *env, const struct ksettings *s);
 must_check enum err ktakeover_unguard(struct env *env, const struct ksettings *s); // to version 1
 

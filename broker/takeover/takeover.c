@@ -14,7 +14,7 @@ bool ktakeover_is_due(const struct kformat *f)
     return f->is_of_kafka || f->has_kraft_log;
 }
 
-// Kafka holds the same locks while it runs.
+// Kafka holds the same locks while it runs, but see ktakeover_check_log().
 static enum err lock_dirs(struct env *env, const struct ksettings *s)
 {
     enum err e = ERR_OK;
@@ -34,7 +34,9 @@ static enum err lock_dirs(struct env *env, const struct ksettings *s)
     return e;
 }
 
-static enum err read_lost(struct ktakeover *t, struct env *env, const struct ksettings *s)
+// The others do not wait for a lost controller, so it might import at the same time as one of them.
+static enum err read_lost(struct ktakeover *t, struct env *env, const struct ksettings *s,
+                          bool could_import)
 {
     struct slice rest = slice_str(s->lost_nodes);
     t->lost = arena_alloc(&t->mem, (rest.n + 1) * sizeof(*t->lost));
@@ -42,6 +44,13 @@ static enum err read_lost(struct ktakeover *t, struct env *env, const struct kse
         int64_t id;
         if (!plog_number(slice_trim(ksetting_next_word(&rest, ',')), &id) || id > INT32_MAX) {
             log_error(&env->log, "takeover.lost.nodes must be ids of nodes, separated by commas");
+            return ERR_INVALID;
+        }
+        if (could_import && id == s->broker_id) {
+            log_error(&env->log,
+                      "takeover.lost.nodes names this controller. If the cluster was taken over "
+                      "without it, empty its directories; if not, remove it from that key on all "
+                      "controllers");
             return ERR_INVALID;
         }
         t->lost[t->lost_n++] = (int32_t)id;
@@ -158,12 +167,24 @@ static enum err read_log(struct ktakeover *t, struct env *env, const struct kset
     return e;
 }
 
+// reeve-broker keeps no copy of the log under Kafka's controllers, and the way back leaves none.
+// But the broker epoch of a clean stop is an offset that Kafka has committed.
+static void note_clean_stop(struct ktakeover *t, struct env *env, const struct ksettings *s)
+{
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        int64_t offset;
+        if (!plog_read_clean_epoch(env, s->dirs[i], &offset) && offset > t->end.offset) {
+            t->end = (struct kraft_position){offset, 0};
+        }
+    }
+}
+
 enum err ktakeover_init(struct ktakeover *t, struct env *env, const struct ksettings *s,
                         struct kformat *f)
 {
     *t = (struct ktakeover){.voters = s->voters, .voters_n = s->voters_n};
     struct plog_identity id;
-    enum err e = read_lost(t, env, s);
+    enum err e = read_lost(t, env, s, s->is_controller && f->has_kraft_log);
     e = e ? e : lock_dirs(env, s);
     e = e ? e : plog_identity_load(env, s->metadata_dir, &id);
     if (!e && f->has_kraft_log && id.owner.broker_id < 0) {
@@ -171,9 +192,38 @@ enum err ktakeover_init(struct ktakeover *t, struct env *env, const struct ksett
                   s->metadata_dir);
         e = ERR_CORRUPT;
     }
+    if (!e && s->is_controller && !f->has_kraft_log) {
+        log_warn(&env->log,
+                 "Kafka has used log.dirs, but %s has no metadata log. Check metadata.log.dir and "
+                 "its volume; without the log this node can only join other controllers",
+                 s->metadata_dir);
+    }
     e = e || !f->has_kraft_log ? e : read_log(t, env, s, f);
+    if (!e && !s->is_controller) {
+        note_clean_stop(t, env, s);
+    }
     t->is_guarded = !e && id.is_guarded;
     return t->is_guarded ? ktakeover_guard(env, s) : e;
+}
+
+enum err ktakeover_check_log(const struct ktakeover *t, struct env *env, const struct ksettings *s)
+{
+    char folder[PLOG_PATH_MAX];
+    struct kraft_dir dir;
+    struct buf why = {0};
+    plog_path(folder, s->metadata_dir, PLOG_KRAFT_FOLDER, "");
+    enum err e = t->end.offset ? kraft_dir_inspect(env, folder, &why, &dir) : ERR_OK;
+    if (e) {
+        log_error(&env->log, "%.*s", SLICE_ARG(buf_slice(&why)));
+    } else if (t->end.offset && kraft_position_compare(dir.end, t->end)) {
+        log_error(&env->log,
+                  "Kafka has written to %s after this node had read it. Make sure that Kafka has "
+                  "ended and is not restarted, and start this node again",
+                  folder);
+        e = ERR_BUSY;
+    }
+    buf_fini(&why);
+    return e;
 }
 
 void ktakeover_fini(struct ktakeover *t)

@@ -9,7 +9,7 @@
 
 struct ktakeover {
     bool is_guarded;           // an earlier start has got that far
-    struct kraft_position end; // of the node's metadata log; offset 0: it has none
+    struct kraft_position end; // as kraft_end in broker/quorum/founding.h
 
     // The rest is for a controller. Each one prepares the import, and so finds all obstacles.
     const struct kcontroller *voters; // as Kafka last had them
@@ -26,11 +26,15 @@ struct ktakeover {
 
 // Whether the directories need a takeover, or the rest of one.
 bool ktakeover_is_due(const struct kformat *f);
-// Locks all directories, so Kafka neither runs nor starts. It changes nothing else, unless it
+// Locks all directories, so no broker of Kafka runs or starts. It changes nothing else, unless it
 // completes a guard. *f gets the voters and the users of the log, with which the nodes find each
 // other and log in; they live in *t. Logs why it refuses.
 must_check enum err ktakeover_init(struct ktakeover *t, struct env *env, const struct ksettings *s,
                                    struct kformat *f);
+// On a combined node only Kafka's broker takes the locks. Its controller starts earlier and ends
+// later, so the log can change until there is a guard. ERR_BUSY: it has. Blocks, and logs why.
+must_check enum err ktakeover_check_log(const struct ktakeover *t, struct env *env,
+                                        const struct ksettings *s);
 void ktakeover_fini(struct ktakeover *t);
 
 // These two block, and change the quorum's directory, which must have no membership yet.

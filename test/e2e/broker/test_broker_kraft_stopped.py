@@ -267,6 +267,33 @@ def test_a_broker_refuses_controllers_without_kafkas_metadata(tmp_path):
 
 
 @only_long
+def test_a_broker_without_a_copy_of_the_log_notices_an_old_controller(tmp_path):
+    with kraft.cluster(tmp_path, ["controller", "broker"]) as c:
+        controller, broker = c.secure().format("--feature", "streams.version=0").nodes
+        data, other = pathlib.Path(controller.data), tmp_path / "other"
+        controller.start().stop()
+        shutil.copytree(data, other)
+        controller.start()
+        broker.start(REEVE)
+        c.create("t", [[2]])
+        kcat(broker, "-P", "-t", "t", stdin="kept")
+        broker.stop()
+        broker.start().stop()
+        controller.stop()
+
+        newest = data.rename(tmp_path / "newest")
+        other.rename(data)
+        wait_logged(c, controller.launch(REEVE), "imported Kafka's metadata")
+        assert broker.launch().process.wait(kraft.WAIT_S) == 1
+        assert "has taken over older metadata" in broker.log(0)
+        controller.stop()
+        data.rename(other)
+        newest.rename(data)
+        c.start(program=REEVE).settle()
+        assert read(broker, "t") == ["kept"]
+
+
+@only_long
 def test_a_partition_with_an_empty_isr_gets_an_eligible_leader(tmp_path):
     with kraft.cluster(tmp_path, ["controller", "broker", "broker"],
                        {"min.insync.replicas": 2}) as c:

@@ -200,6 +200,20 @@ static void a_later_epoch_beats_a_longer_log(void **state)
     assert_int_equal(kfounding_take_over(2, reports, 3).origin.offset, 5);
 }
 
+static void a_committed_offset_beats_a_shorter_log_of_any_epoch(void **state)
+{
+    (void)state;
+    for (int64_t offset = 5; offset <= 6; offset++) {
+        take_over(0, "KKKB", "5550", -1);
+        reports[3].kraft_end.offset = offset;
+        assert_int_equal(kfounding_take_over(0, reports, 4).reason,
+                         offset > 5 ? KREASON_AHEAD : KREASON_NONE);
+        reports[0].standing = KSTANDING_MEMBER;
+        assert_int_equal(kfounding_take_over(3, reports, 4).step,
+                         offset > 5 ? KFOUNDING_REFUSE : KFOUNDING_JOIN);
+    }
+}
+
 static void an_empty_voter_founds_nothing_beside_kafkas_directories(void **state)
 {
     (void)state;
@@ -256,6 +270,7 @@ int main(void)
         cmocka_unit_test(the_newest_membership_counts),
         cmocka_unit_test(node_0_takes_over_by_the_reports),
         cmocka_unit_test(a_later_epoch_beats_a_longer_log),
+        cmocka_unit_test(a_committed_offset_beats_a_shorter_log_of_any_epoch),
         cmocka_unit_test(an_empty_voter_founds_nothing_beside_kafkas_directories),
         cmocka_unit_test(stale_reports_never_let_an_old_log_be_imported),
     };

@@ -302,11 +302,10 @@ static bool file_has(struct rig *r, const char *path, const char *text)
     return strstr(arena_fmt(&r->mem, "%.*s", SLICE_ARG(fake_env_peek(r->f, path))), text);
 }
 
+// Kafka would take another directory with a guard for a failed one.
 static bool kafka_can_start(struct rig *r)
 {
-    return file_has(r, "/m/meta.properties", "version=1\n") &&
-           file_has(r, "/a/meta.properties", "version=1\n") &&
-           file_has(r, "/b/meta.properties", "version=1\n");
+    return file_has(r, "/m/meta.properties", "version=1\n");
 }
 
 static void expect_ready_for_kafka(struct rig *r)
@@ -315,6 +314,8 @@ static void expect_ready_for_kafka(struct rig *r)
     assert_int_equal(kraft_snapshot_encode(&snapshot, &r->x.image, &snapshot), ERR_OK);
     assert_true(slice_eq(fake_env_peek(r->f, SNAPSHOT), buf_slice(&snapshot)));
     buf_fini(&snapshot);
+    assert_true(file_has(r, "/a/meta.properties", "version=1\n"));
+    assert_true(file_has(r, "/b/meta.properties", "version=1\n"));
     assert_null(fake_env_peek(r->f, OLD_LOG).p);
     assert_null(fake_env_peek(r->f, "/b/reeve-generation-4").p);
     assert_true(file_has(r, "/b/meta.properties", "directory.id="));

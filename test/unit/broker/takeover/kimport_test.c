@@ -217,7 +217,7 @@ static void plant_kafka(uint64_t seed)
     buf_fini(&bytes);
 }
 
-static void configure(struct ksettings *s, enum part part)
+static void configure(struct ksettings *s, enum part part, const char *more)
 {
     static const char *const own[] = {
         [IMPORTS] = "process.roles=broker,controller\nlisteners=PLAINTEXT://:1,CONTROLLER://:2\n"
@@ -228,8 +228,8 @@ static void configure(struct ksettings *s, enum part part)
     struct buf text = {0}, why = {0};
     buf_fmt(&text,
             "%snode.id=1\ncontroller.listener.names=CONTROLLER\nlog.dirs=/a,/b\n"
-            "metadata.log.dir=/m\n",
-            own[part]);
+            "metadata.log.dir=/m\n%s",
+            own[part], more);
     ksettings_init(s);
     assert_int_equal(ksettings_parse(s, "f", buf_slice(&text), &why), ERR_OK);
     assert_int_equal(ksettings_finish(s, &why, &why), ERR_OK);
@@ -300,19 +300,22 @@ static bool run_quorum(struct kquorum *q, enum part part)
 }
 
 // As main.c. Returns whether the node has come so far that its broker would start.
-static bool run_node(enum part part)
+static bool run_node_with(enum part part, const char *settings, void (*meanwhile)(void))
 {
     struct ksettings set;
     struct arena mem = {0};
     struct kformat format;
     struct ktakeover takeover = {0};
     struct kquorum *q = NULL;
-    configure(&set, part);
+    configure(&set, part, settings);
     struct kquorum_options o = {&set, &format, "localhost", NULL, open_dir};
     enum err e = kformat_read(&f->env, &set, &mem, &format);
     if (!e && ktakeover_is_due(&format)) {
         o.takeover = &takeover;
         e = ktakeover_init(&takeover, &f->env, &set, &format);
+    }
+    if (meanwhile) {
+        meanwhile();
     }
     bool is_done = !e && !kquorum_new(&f->env, &o, &q) && run_quorum(q, part);
     if (q) {
@@ -323,6 +326,11 @@ static bool run_node(enum part part)
     ksettings_fini(&set);
     arena_fini(&mem);
     return is_done;
+}
+
+static bool run_node(enum part part)
+{
+    return run_node_with(part, "", NULL);
 }
 
 static bool is_guarded(const char *dir)
@@ -426,6 +434,50 @@ static void metadata_of_both_kinds_are_refused(void **state)
     assert_false(is_guarded("/m"));
 }
 
+static void let_kafka_write(void)
+{
+    fake_env_plant(f, "/m/__cluster_metadata-0/00000000000000000095-0000000007.checkpoint", S("x"));
+}
+
+static void a_log_that_has_grown_since_it_was_read_is_not_imported(void **state)
+{
+    (void)state;
+    plant_kafka(1);
+    assert_false(run_node_with(IMPORTS, "", let_kafka_write));
+    assert_true(fake_env_logged(f, "Kafka has written to"));
+    assert_non_null(fake_env_peek(f, KRAFT_LOG).p);
+}
+
+static void a_controller_that_is_named_as_lost_does_not_import(void **state)
+{
+    (void)state;
+    plant_kafka(1);
+    assert_false(run_node_with(IMPORTS, "takeover.lost.nodes=3,1\n", NULL));
+    assert_true(fake_env_logged(f, "takeover.lost.nodes names this controller"));
+    assert_false(is_guarded("/m"));
+}
+
+static void a_controller_without_its_log_says_so(void **state)
+{
+    (void)state;
+    plant_kafka(1);
+    crashdisk_lose(f->disk, "/m/__cluster_metadata-0");
+    assert_false(run_node(IMPORTS));
+    assert_true(fake_env_logged(f, "/m has no metadata log"));
+    assert_false(is_guarded("/a"));
+}
+
+static void a_broker_refuses_metadata_that_end_before_its_registration(void **state)
+{
+    (void)state;
+    plant_kafka(1);
+    crashdisk_lose(f->disk, "/m/__cluster_metadata-0");
+    fake_env_plant(f, "/b/.kafka_cleanshutdown", S("{\"version\":0,\"brokerEpoch\":91}"));
+    assert_false(run_node(IS_BROKER));
+    assert_true(fake_env_logged(f, "taken over older metadata"));
+    assert_false(is_guarded("/m"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -439,6 +491,10 @@ int main(void)
         TEST(a_controller_that_loses_its_data_does_not_import_again),
         TEST(a_node_that_was_taken_for_lost_drops_its_own_import),
         TEST(metadata_of_both_kinds_are_refused),
+        TEST(a_log_that_has_grown_since_it_was_read_is_not_imported),
+        TEST(a_controller_that_is_named_as_lost_does_not_import),
+        TEST(a_controller_without_its_log_says_so),
+        TEST(a_broker_refuses_metadata_that_end_before_its_registration),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
