@@ -175,7 +175,8 @@ struct ktaking {
 // After kfiles_read(). Logs why it refuses.
 must_check enum err ktaking_init(struct kquorum *q, struct ktakeover *t);
 void ktaking_fini(struct ktaking *p);
-void ktaking_take(struct kquorum *q, const struct kreport *report);
+// In status.c. Adds the node if it is unknown. NULL: there is no room.
+struct kreport *ktaking_report_of(struct ktaking *p, int32_t id);
 void ktaking_decide(struct kquorum *q, bool explains);
 // In the job, before the membership is written: the guard, the directory and the snapshot.
 must_check enum err ktaking_prepare(struct kquorum *q, struct env *env, enum kfounding_step step);

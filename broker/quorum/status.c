@@ -37,6 +37,32 @@ static const char *check(const struct kquorum *q, const struct hello_status *s, 
     return NULL;
 }
 
+struct kreport *ktaking_report_of(struct ktaking *p, int32_t id)
+{
+    for (size_t i = 0; i < p->n; i++) {
+        if (p->reports[i].id == id) {
+            return &p->reports[i];
+        }
+    }
+    if (p->n == p->cap) {
+        return NULL;
+    }
+    p->reports[p->n] = (struct kreport){.id = id};
+    return &p->reports[p->n++];
+}
+
+static void note_for_takeover(struct kquorum *q, const struct kreport *report)
+{
+    struct ktaking *p = &q->taking;
+    struct kreport *r = ktaking_report_of(p, report->id);
+    if (r) {
+        bool is_awaited = r->is_awaited;
+        *r = *report;
+        r->is_awaited = is_awaited;
+        p->heard[r - p->reports] = q->env->now;
+    }
+}
+
 const char *khello_take(struct kquorum *q, const struct hello_status *s, struct arena *mem)
 {
     const char *why = check(q, s, mem);
@@ -70,7 +96,7 @@ const char *khello_take(struct kquorum *q, const struct hello_status *s, struct 
         snprintf(n->cluster_id, sizeof(n->cluster_id), "%.*s", SLICE_ARG(s->cluster_id));
     }
     if (q->taking.takeover) { // it is not yet known whether that cluster is the right one
-        ktaking_take(q, &report);
+        note_for_takeover(q, &report);
         return NULL;
     }
     if (s->standing == KSTANDING_MEMBER && s->kraft_offset && !q->nodes.origin.offset) {

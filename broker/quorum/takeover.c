@@ -20,50 +20,23 @@ enum { REPORT_MS = 5000 };
 
 // ---- reports
 
-// Adds the node if it is unknown. NULL: there is no room.
-static struct kreport *report_of(struct ktaking *p, int32_t id)
-{
-    for (size_t i = 0; i < p->n; i++) {
-        if (p->reports[i].id == id) {
-            return &p->reports[i];
-        }
-    }
-    if (p->n == p->cap) {
-        return NULL;
-    }
-    p->reports[p->n] = (struct kreport){.id = id};
-    return &p->reports[p->n++];
-}
-
 static void list_nodes(struct kquorum *q, const struct ktakeover *t)
 {
     struct ktaking *p = &q->taking;
     p->cap = 1 + t->voters_n + t->brokers_n + t->lost_n + KNODES_MAX;
     p->reports = mem_alloc(p->cap * sizeof(*p->reports));
     p->heard = mem_zalloc(p->cap * sizeof(*p->heard));
-    struct kreport *own = report_of(p, q->id);
+    struct kreport *own = ktaking_report_of(p, q->id);
     own->kraft_end = t->end;
     for (size_t i = 0; i < t->voters_n; i++) {
         kvoters_add(&own->voters, t->voters[i].id);
-        report_of(p, t->voters[i].id)->is_awaited = true;
+        ktaking_report_of(p, t->voters[i].id)->is_awaited = true;
     }
     for (size_t i = 0; i < t->brokers_n; i++) {
-        report_of(p, t->brokers[i])->is_awaited = true;
+        ktaking_report_of(p, t->brokers[i])->is_awaited = true;
     }
     for (size_t i = 0; i < t->lost_n; i++) {
-        report_of(p, t->lost[i])->is_awaited = false;
-    }
-}
-
-void ktaking_take(struct kquorum *q, const struct kreport *report)
-{
-    struct ktaking *p = &q->taking;
-    struct kreport *r = report_of(p, report->id);
-    if (r) {
-        bool is_awaited = r->is_awaited;
-        *r = *report;
-        r->is_awaited = is_awaited;
-        p->heard[r - p->reports] = q->env->now;
+        ktaking_report_of(p, t->lost[i])->is_awaited = false;
     }
 }
 
