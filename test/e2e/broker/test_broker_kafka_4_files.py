@@ -88,7 +88,8 @@ UNCOMPARED = {"listener.security.protocol.map", "config.providers"}
 OWN_KEYS = {"allow.everyone.if.no.acl.found", "broker.suspicion.timeout.ms", "controller.eligible",
             "console.allow.anonymous", "console.allowed.hosts", "console.listener",
             "console.login.listener.name", "metrics.group.lag.interval.ms",
-            "coordinator.hash", "metrics.listener", "num.threads", "super.users"}
+            "coordinator.hash", "metrics.listener", "num.threads", "super.users",
+            "takeover.lost.nodes"}
 
 
 def describe(conn, kind, name):
