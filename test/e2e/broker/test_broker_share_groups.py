@@ -60,6 +60,7 @@ def alter(cluster, starts):
 
 def fill(cluster):
     with player(cluster.nodes[0].port) as p:
+        p.until(lambda a: len(a["brokers"]) == len(cluster.nodes), "metadata", 12, topics=[])
         p.quiet("create_topics", 4, timeout_ms=30000, topics=[
             {"name": "t", "num_partitions": PARTITIONS, "replication_factor": len(cluster.nodes)}])
         found = p.until(lambda a: [x["leader_id"] > 0 for x in a["topics"][0]["partitions"]] ==
