@@ -249,12 +249,19 @@ class Cluster(nodes.Cluster):
 
     def stop(self):
         """Brokers go first, because they ask a controller before they stop. The last of three
-        combined nodes would wait minutes for that, so all of them get the signal together."""
+        combined nodes would wait minutes for that, so all of them get the signal together. One of
+        Kafka that is still too late is killed, as the manual advises."""
         for has_role in (False, True):
             running = [n for n in self.nodes if n.alive() and (n in self.controllers) == has_role]
             for node in running:
                 node.process.terminate()
             for node in running:
+                if has_role and len(running) > 1 and node.program == KAFKA:
+                    try:
+                        node.process.wait(WAIT_S / 2)
+                    except subprocess.TimeoutExpired:
+                        node.kill()
+                        continue
                 node.wait_stopped()
 
     def kill(self):
