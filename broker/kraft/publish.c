@@ -12,7 +12,8 @@
 static void post_features(const struct kraft_publisher *p, const struct kraft_image *m)
 {
     struct kcluster_update *u = kcluster_update_new(KCLUSTER_FEATURES);
-    u->features.epoch = m->features_written > 0 ? m->features_written : 1;
+    // As in Kafka. The offset of the last change is not known after a snapshot.
+    u->features.epoch = m->applied > 0 ? m->applied : 1;
     u->features.metadata_version = m->level;
     u->features.kraft_version = m->kraft_version;
     for (enum kfeature f = 0; f < KFEATURES; f++) {

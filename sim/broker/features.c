@@ -2,8 +2,7 @@
 //
 // The features: the administrator's requests, and the checks. A new cluster has the highest levels.
 // A broker that serves clients has levels, all brokers have the same ones in the same epoch, and a
-// broker's epoch never falls, also over a restart. In KRaft it may fall then, because a snapshot
-// gives the same levels a later epoch than the log does.
+// broker's epoch never falls, also over a restart.
 #include "broker/server/parts.h"
 #include "sim/broker/user.h"
 
@@ -16,7 +15,6 @@ void broker_check_features(struct broker *b)
     const struct kmetadata *meta = &b->run.broker->meta;
     const struct kfeatures *f = &meta->features;
     if (!f->epoch && !meta->ready) {
-        b->features_epoch = c->w->kafka ? 0 : b->features_epoch;
         return;
     }
     if (!f->epoch || f->epoch < b->features_epoch) {
