@@ -100,6 +100,14 @@ static enum err read_bootstrap(struct ksettings *s, struct buf *why)
 
 // ---- the node
 
+static bool has_port(const struct kcontroller *all, size_t n)
+{
+    while (n && !all[n - 1].port) {
+        n--;
+    }
+    return n > 0;
+}
+
 static enum err check_node(const struct ksettings *s, struct buf *why)
 {
     const char *missing = s->broker_id < 0 || s->broker_id > INT32_MAX
@@ -124,6 +132,11 @@ static enum err check_node(const struct ksettings *s, struct buf *why)
                                  : "must not name node %d, which lacks the role controller",
                 (int)s->broker_id);
         return ERR_INVALID;
+    }
+    if (!s->is_controller && !has_port(s->voters, s->voters_n) &&
+        !has_port(s->bootstrap, s->bootstrap_n)) {
+        return refuse(s, s->voters_n ? voters_key : bootstrap_key,
+                      "must name a controller whose port is not 0", why);
     }
     return ERR_OK;
 }
