@@ -255,6 +255,9 @@ struct kcluster_update {
     int32_t apis_n;
     struct slice response; // in the result of KCLUSTER_ASK: the body, without its header
     const struct kcluster_topic *topic;
+    // KRaft: the source has skipped a part of the history, and cannot tell a deletion from a backup
+    // that was restored. The broker renames the logs that this update takes from it to -stray.
+    bool is_after_gap;
     struct kfeatures features;
     uint64_t change; // the id of the change
     int16_t error;   // enum kerr. After KERR_REQUEST_TIMED_OUT the change may have taken effect

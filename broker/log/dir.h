@@ -53,6 +53,7 @@ struct plog_dir {
     bool guards_journal;
     _Atomic bool refuses_appends;
     _Atomic uint64_t marks;      // that logs have made for it
+    uint64_t strays;             // folders that were renamed so
     struct plog_future *futures; // only at startup
     size_t futures_n, futures_cap;
     pthread_mutex_t mutex;       // guards the fields below, and the entries

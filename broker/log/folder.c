@@ -164,8 +164,8 @@ enum err plog_make_stray(struct plog_dir *d, struct slice topic, int32_t partiti
     char from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
     bool exists;
     plog_dir_path(d, entry, from);
-    // The number differs from run to run, and among topics whose names are cut to the same one.
-    stray_path(d, topic, partition, hash_bytes(d->env->salt, topic), hash_bytes(0, topic), to);
+    // The name differs from run to run, and from call to call.
+    stray_path(d, topic, partition, hash_bytes(d->env->salt, topic), ++d->strays, to);
     enum err e = plog_folder_probe(d->env, from, &exists);
     if (!e && exists) {
         log_warn(&d->env->log,

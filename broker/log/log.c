@@ -256,6 +256,14 @@ enum err plog_close(struct plog **lp, bool clean)
     return e;
 }
 
+enum err plog_close_as_stray(struct plog **lp)
+{
+    struct plog_dir *d = (*lp)->dir;
+    const struct plog_entry *entry = (*lp)->entry;
+    enum err e = plog_close(lp, true);
+    return e ? e : plog_make_stray(d, slice_str(entry->topic), entry->partition);
+}
+
 enum err plog_delete(struct plog **lp)
 {
     struct plog *log = *lp;

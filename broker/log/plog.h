@@ -136,6 +136,7 @@ must_check enum err plog_make_stray(struct plog_dir *d, struct slice topic, int3
 void plog_configure(struct plog *log, const struct plog_conf *conf);
 // clean: everything is synced and the next start trusts it. Frees *log in any case. [disk]
 enum err plog_close(struct plog **log, bool clean);
+enum err plog_close_as_stray(struct plog **log); // and then plog_make_stray() [disk]
 // Removes a log with its folder. Ranges that are being read stay readable. Frees *log. [disk]
 enum err plog_delete(struct plog **log);
 

@@ -47,6 +47,7 @@ struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_u
             ktopics_configure(meta);
         }
     } else {
+        d.is_after_gap = n->is_after_gap;
         ktopics_apply(meta, n, &d);
     }
     return d;

@@ -37,6 +37,7 @@ struct kmetadata_delta {
     struct ktopic *removed_topic, *topic;    // the latter is new or changed
     struct kentity *removed_entity, *entity; // a changed one is removed and added
     bool brokers, controller, features, became_ready;
+    bool is_after_gap;             // as in the update
     bool ends_transactions_2;      // transaction.version has fallen below 2
     bool settings;                 // of this broker, and so perhaps of all topics
     struct kcluster_update *spent; // an update that is no longer needed

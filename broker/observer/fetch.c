@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "broker/kraft/replay.h"
+#include "broker/observer/history.h"
 #include "broker/observer/parts.h"
 
 enum {
@@ -82,6 +83,7 @@ static void move_on(struct kobserver *ob, struct kscout_event ev)
     ev.now = ob->env->now;
     kscout_step(&ob->scout, &ev);
     drop_snapshot(f); // another controller may have other bytes under the same id
+    f->checks_history = f->ends_with_batch;
     disconnect(ob);
     if (ev.outcome != KSCOUT_KAFKA || !kscout_is_same(&f->link.to, &ob->scout.at)) {
         klink_close(&f->link);
@@ -195,8 +197,15 @@ static void fail_diverged(struct kobserver *ob)
 static void begin_snapshot(struct kobserver *ob, struct kraft_position id)
 {
     struct kfetcher *f = &ob->fetcher;
-    if (id.offset < f->image.end.offset || kraft_position_compare(id, f->image.end) <= 0) {
-        fail_diverged(ob);
+    bool is_ahead =
+        id.offset >= f->image.end.offset && kraft_position_compare(id, f->image.end) > 0;
+    bool was_checking = f->checks_history;
+    f->has_gap = true;
+    f->checks_history = false;
+    if (!is_ahead) {
+        if (!was_checking) { // else the leader's log may begin just behind the last batch
+            fail_diverged(ob);
+        }
         return;
     }
     f->next = mem_alloc(sizeof(*f->next));
@@ -221,7 +230,12 @@ static bool take_piece(struct kobserver *ob, const struct fetch_snapshot_respons
         fail_reading(ob, &why);
         return true;
     }
+    if (is_last && khistory_of_snapshot(&f->image, f->next) == KHISTORY_OTHER) {
+        fail_diverged(ob);
+        return true;
+    }
     if (is_last) {
+        f->ends_with_batch = false;
         kraft_loader_fini(&f->loader);
         kraft_image_replace(&f->image, f->next);
         mem_free(f->next);
@@ -265,6 +279,20 @@ static void fetch_piece(struct kobserver *ob)
 
 // ---- the log
 
+// Returns true if the records may be applied.
+static bool check_history(struct kobserver *ob, struct slice records)
+{
+    struct kfetcher *f = &ob->fetcher;
+    enum khistory h = f->checks_history ? khistory_of_log(&f->image, records) : KHISTORY_SAME;
+    f->checks_history = h != KHISTORY_SAME;
+    if (h == KHISTORY_OTHER) {
+        fail_diverged(ob);
+    } else if (h == KHISTORY_UNKNOWN) {
+        klink_pause(&f->link, KOBSERVER_RETRY_MS);
+    }
+    return h == KHISTORY_SAME;
+}
+
 // The leader answers at once while it has records beyond the offset, even if none is committed.
 static void take_records(struct kobserver *ob, const struct fetch_response_partition *p)
 {
@@ -277,6 +305,7 @@ static void take_records(struct kobserver *ob, const struct fetch_response_parti
         return;
     }
     bool has_moved = f->image.end.offset > before;
+    f->ends_with_batch |= has_moved;
     f->commit_wait_ms = has_moved || !rest.n                     ? 0
                         : f->commit_wait_ms < COMMIT_WAIT_MAX_MS ? f->commit_wait_ms * 3 / 2 + 1
                                                                  : f->commit_wait_ms;
@@ -333,7 +362,7 @@ static bool on_fetched(struct kobserver *ob, const struct fetch_response *a)
         } else if (p->snapshot_id.end_offset >= 0) {
             begin_snapshot(
                 ob, (struct kraft_position){p->snapshot_id.end_offset, p->snapshot_id.epoch});
-        } else {
+        } else if (check_history(ob, p->records)) {
             take_records(ob, p);
         }
     }
@@ -347,9 +376,10 @@ static bool on_response(struct klink *l, int16_t key, const void *response)
 
 static void fetch(struct kobserver *ob, struct klink *l, int32_t as, int32_t wait_ms, int32_t bytes)
 {
+    const struct kfetcher *f = &ob->fetcher;
     struct fetch_request_partition p = {.current_leader_epoch = ob->scout.epoch,
-                                        .fetch_offset = ob->fetcher.image.end.offset,
-                                        .last_fetched_epoch = ob->fetcher.image.end.epoch,
+                                        .fetch_offset = f->image.end.offset - f->checks_history,
+                                        .last_fetched_epoch = f->image.end.epoch,
                                         .log_start_offset = -1,
                                         .partition_max_bytes = bytes};
     if (as >= 0) {
@@ -415,7 +445,9 @@ void kfetcher_run(struct kobserver *ob)
     if (f->next) {
         fetch_piece(ob);
     } else {
-        fetch(ob, &f->link, f->may_name_self ? ob->id : -1, f->is_connected ? WAIT_MS : 0,
+        // Kafka warns of a named replica whose offset falls.
+        bool names_self = f->may_name_self && !f->checks_history;
+        fetch(ob, &f->link, names_self ? ob->id : -1, f->is_connected ? WAIT_MS : 0,
               ob->has_joined ? PIECE_BYTES : 1);
     }
 }

@@ -190,7 +190,9 @@ static void fail(struct kobserver *ob, enum klife_failure failure)
 
 static void post(void *observer, struct kcluster_update *update)
 {
-    kobserver_post(observer, update);
+    struct kobserver *ob = observer;
+    update->is_after_gap = ob->fetcher.has_gap;
+    kobserver_post(ob, update);
 }
 
 static bool has_replica(const struct kraft_image *image, int32_t id)
@@ -234,6 +236,7 @@ void kmembership_step(struct kobserver *ob, struct klife_event ev)
     fail(ob, out.failure);
     if (out.publishes) {
         kraft_publish(&m->publisher, &ob->fetcher.image);
+        ob->fetcher.has_gap = false;
         m->shown = ob->fetcher.image.end.offset;
     }
     if (out.is_loaded) {

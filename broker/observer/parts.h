@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The parts of struct kobserver, for the files of this folder. life.h and scout.h decide.
+// The parts of struct kobserver, for the files of this folder. life.h, scout.h and history.h
+// decide.
 //
 //   observer.c    makes the parts, delivers events and changes, stops
 //   link.c        one connection to a controller: dial, login, versions, timeouts
@@ -66,6 +67,9 @@ struct kfetcher {
     struct kraft_loader loader;
     int64_t position;          // in that snapshot
     int64_t commit_wait_ms;    // while the leader has records that are not committed
+    bool ends_with_batch;      // the image does, and not with a snapshot
+    bool checks_history;       // the next Fetch asks for that batch again
+    bool has_gap;              // since the last updates, the history may have changed
     bool may_name_self;        // no controller has this broker's id
     bool is_connected;         // to a leader
     struct mono since, say_at; // it is not connected

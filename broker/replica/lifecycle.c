@@ -91,6 +91,7 @@ static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch
         t->work.open.flush_messages = p->topic->conf.flush_messages;
         p->needs_configure = false;
     }
+    t->work.open.keeps_log = p->keeps_log;
     p->last_task = &t->task;
     kstore_put(p->rm->store, &t->task);
 }
@@ -213,6 +214,7 @@ static void update_open(struct kreplica *p, const struct kcluster_partition *sta
 void kreplica_update(struct kreplica *p)
 {
     const struct kcluster_partition *state = state_in_force(p);
+    p->keeps_log &= !state;
     if (p->state == KREPLICA_OPEN) {
         update_open(p, state);
     } else if (p->state == KREPLICA_ELSEWHERE && must_delete(p)) {
@@ -247,6 +249,18 @@ void kreplicas_report_deleted(struct kreplicas *rm, struct ktopic *t)
     }
 }
 
+// Kafka's controllers know nothing of the logs, so only a broker can notice this.
+static void check_epoch(const struct kreplica *p, int32_t of_log)
+{
+    int32_t known = kleaders_latest(p->topic, p->index)->leader_epoch;
+    if (of_log > known) {
+        log_some(&p->rm->env->log, LOG_ERROR, LOG_MANY, 0,
+                 "%.*s-%d has reached leader epoch %d, but the controllers are at %d. If they were "
+                 "restored from a backup, see docs/broker/replication.md",
+                 SLICE_ARG(p->topic->image->name), p->index, of_log, known);
+    }
+}
+
 static void on_opened(struct kreplica *p, const struct kwork *w)
 {
     p->rm->conditions.offline_changed |= w->error || p->no_space;
@@ -255,6 +269,9 @@ static void on_opened(struct kreplica *p, const struct kwork *w)
     if (w->error) {
         set_state(p, KREPLICA_OFFLINE);
     } else {
+        if (p->is_initial) {
+            check_epoch(p, w->state.leader_epoch);
+        }
         kcondition_on_opened(p, w->open.is_incomplete);
         enter(p, w->open.is_incomplete ? -1 : w->epoch);
     }

@@ -35,11 +35,22 @@ void kreplicas_update(struct kreplicas *rm)
     }
 }
 
+static void keep_logs(struct ktopic *t)
+{
+    for (int32_t i = 0; t && i < t->replicas_n; i++) {
+        t->replicas[i]->keeps_log = true;
+    }
+}
+
 void kreplicas_on_metadata(struct kreplicas *rm, const struct kmetadata_delta *d)
 {
     rm->waits_are_due = true;
     if (d->removed_topic || (d->topic && d->topic->image->deleting)) {
         rm->conditions.offline_changed |= rm->conditions.offline_n > 0;
+    }
+    if (d->is_after_gap) {
+        keep_logs(d->removed_topic);
+        keep_logs(d->topic);
     }
     if (d->removed_topic) {
         kreplicas_abandon(d->removed_topic);

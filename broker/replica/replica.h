@@ -87,6 +87,7 @@ struct kreplica {
     struct kpart core;    // who leads, what is committed, who waits for it
     bool no_space;        // the log could not be opened for lack of space
     bool is_initial;      // in KRaft: its partition was in the first metadata of this process
+    bool keeps_log;       // it was taken away after a gap in the metadata, so it becomes a stray
     bool removed;         // its log was deleted
     bool needs_configure; // the topic has changed since its settings were given to the log
     const struct kstore_task

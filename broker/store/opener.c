@@ -119,7 +119,10 @@ static void do_close(struct kstore *s, struct kwork *w, bool delete)
         s->opener.dirs_used[l->dir]--;
         s->opener.room++;
         w->open.is_durable = !delete &&!plog_state(l->plog).failed && !plog_journal_leave(l->plog);
-        w->error = error_of(delete ? plog_delete(&l->plog) : plog_close(&l->plog, true));
+        enum err e = !delete             ? plog_close(&l->plog, true)
+                     : w->open.keeps_log ? plog_close_as_stray(&l->plog)
+                                         : plog_delete(&l->plog);
+        w->error = error_of(e);
     } else if (delete &&w->open.id.topic.n) {
         delete_unopened(s, w);
     }

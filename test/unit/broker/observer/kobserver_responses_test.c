@@ -255,6 +255,119 @@ static void test_an_older_snapshot_stops_it(void **state)
     assert_failed("lacks metadata that were committed");
 }
 
+// Another controller leads from now on.
+static void change_leader(void)
+{
+    klink_lose(&ob->fetcher.link);
+    forget_updates();
+    pass(ASK_MS);
+    give(&ob->fetcher.link, SLICE_NULL, log_end);
+    forget_updates();
+}
+
+static void test_a_new_leader_must_have_the_last_batch(void **state)
+{
+    (void)state;
+    struct buf b = {0};
+    buf_put_slice(&b, append_level("group.version", 1));
+    commit(buf_slice(&b));
+    change_leader();
+    buf_put_slice(&b, append_level("share.version", 1));
+    commit(buf_slice(&b));
+    assert_int_equal(posted(KCLUSTER_FEATURES)->features.levels[KFEATURE_SHARE], 1);
+
+    change_leader(); // a restored one, which has written another batch at that offset
+    struct kraft_record r = kraft_record_of(KRAFT_NO_OP_RECORD);
+    b.n = 0;
+    kraft_batch_encode(&b, log_end - 1, EPOCH, 1, &r, 1);
+    buf_put_slice(&b, append_level("share.version", 0));
+    commit(buf_slice(&b));
+    buf_fini(&b);
+    assert_failed("restored from a backup");
+}
+
+static const struct kmsg_uuid topic_id = {.bytes = {9}};
+
+static struct kraft_record topic_record(void)
+{
+    struct kraft_record r = kraft_record_of(KRAFT_TOPIC_RECORD);
+    r.topic = (struct topic_record){SLICE_LIT("t"), topic_id};
+    return r;
+}
+
+static struct kraft_record partition_record(int32_t leader_epoch)
+{
+    static int32_t ids[] = {ID};
+    struct kraft_record r = kraft_record_of(KRAFT_PARTITION_RECORD);
+    r.partition = (struct partition_record){.topic_id = topic_id,
+                                            .replicas = ids,
+                                            .replicas_n = 1,
+                                            .isr = ids,
+                                            .isr_n = 1,
+                                            .leader = ID,
+                                            .leader_epoch = leader_epoch};
+    return r;
+}
+
+// The snapshot has the topic with this leader epoch; -1: it lacks the topic.
+static void give_later_snapshot(int32_t leader_epoch)
+{
+    struct kraft_image m;
+    struct buf b = {0}, why = {0};
+    kraft_image_init(&m, 1);
+    must(!kraft_snapshot_encode(&b, &ob->fetcher.image, &why));
+    must(!kraft_snapshot_decode(&m, ob->fetcher.image.end, buf_slice(&b), &why));
+    struct kraft_record all[] = {kraft_record_of(KRAFT_REMOVE_TOPIC_RECORD), topic_record(),
+                                 partition_record(leader_epoch)};
+    all[0].remove_topic.id = topic_id;
+    for (size_t i = 0; i < (leader_epoch < 0 ? 1 : 3); i++) {
+        must(!kraft_image_apply(&m, &all[i], log_end++, &why));
+    }
+    b.n = 0;
+    must(!kraft_snapshot_encode(&b, &m, &why));
+    struct fetch_response_partition *p = MAKE(fetch_response_partition);
+    p->snapshot_id = (struct fetch_response_snapshot_id){log_end, EPOCH};
+    respond_fetch(&ob->fetcher.link, p);
+    struct fetch_snapshot_response_partition piece = {
+        .snapshot_id = {log_end, EPOCH}, .size = (int64_t)b.n, .unaligned_records = buf_slice(&b)};
+    struct fetch_snapshot_response_topic topic = {.partitions = &piece, .partitions_n = 1};
+    respond(&ob->fetcher.link, KAPI_fetch_snapshot,
+            &(struct fetch_snapshot_response){.topics = &topic, .topics_n = 1});
+    kraft_image_fini(&m);
+    buf_fini(&b);
+}
+
+static void create_topic(void)
+{
+    commit(append(topic_record()));
+    commit(append(partition_record(5)));
+    assert_false(posted(KCLUSTER_TOPIC)->is_after_gap);
+    forget_updates();
+}
+
+static void test_what_a_later_snapshot_lacks_is_not_known_to_be_deleted(void **state)
+{
+    (void)state;
+    create_topic();
+    give_later_snapshot(-1);
+    commit(SLICE_NULL);
+    assert_true(posted(KCLUSTER_TOPIC_DELETED)->is_after_gap);
+    forget_updates();
+    create_topic();
+}
+
+static void test_a_later_snapshot_with_an_earlier_leader_epoch_stops_it(void **state)
+{
+    (void)state;
+    create_topic();
+    give_later_snapshot(5);
+    commit(SLICE_NULL);
+    assert_non_null(posted(KCLUSTER_TOPIC));
+    forget_updates();
+    give_later_snapshot(4);
+    assert_failed("restored from a backup");
+}
+
 static void test_controllers_in_an_earlier_epoch_get_no_requests(void **state)
 {
     (void)state;
@@ -368,6 +481,9 @@ int main(void)
         TEST(test_an_unknown_record_stops_it),
         TEST(test_a_diverging_log_stops_it),
         TEST(test_an_older_snapshot_stops_it),
+        TEST(test_a_new_leader_must_have_the_last_batch),
+        TEST(test_what_a_later_snapshot_lacks_is_not_known_to_be_deleted),
+        TEST(test_a_later_snapshot_with_an_earlier_leader_epoch_stops_it),
         TEST(test_controllers_in_an_earlier_epoch_get_no_requests),
         cmocka_unit_test_teardown(test_a_log_with_an_earlier_registration_is_refused, teardown),
         TEST(test_a_result_follows_its_metadata),

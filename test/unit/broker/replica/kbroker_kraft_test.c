@@ -26,12 +26,12 @@ static const struct kcluster_dir unassigned = {.id[15] = 1}, lost = {.id[15] = 2
 static struct {
     struct krig *r;
     uint32_t client;
-    int32_t leader, epoch, version, isr, elr, last_elr;
+    int32_t leader, epoch, version, replicas, isr, elr, last_elr;
     struct kcluster_dir dir;
     uint8_t topic_id;
     struct kcluster_setting setting;
     int64_t other_epoch;
-    bool other_is_fenced, other_stops;
+    bool other_is_fenced, other_stops, is_after_gap;
 } w;
 
 // ---- metadata
@@ -72,7 +72,7 @@ static void tell_topic(void)
         .leader_epoch = w.epoch,
         .version = ++w.version,
         .dirs = kcluster_dirs_copy(&n->mem, (struct kcluster_dir[]){w.dir, unassigned}, 2)};
-    p->replicas = ids_of(BOTH, &p->replicas_n);
+    p->replicas = ids_of(w.replicas == IT ? IT : BOTH, &p->replicas_n);
     p->isr = ids_of(w.isr, &p->isr_n);
     p->elr = ids_of(w.elr, &p->elr_n);
     p->last_elr = ids_of(w.last_elr, &p->last_elr_n);
@@ -86,6 +86,7 @@ static void tell_topic(void)
                                  .settings = setting,
                                  .settings_n = setting->key.n > 0};
     n->topic = t;
+    n->is_after_gap = w.is_after_gap;
     krig_tell(w.r, n);
     krig_pass_ms(w.r, 50);
 }
@@ -347,6 +348,44 @@ static void test_a_removed_topic_is_deleted(void **state)
     assert_false(fake_env_logged(w.r->f, PLOG_STRAY));
 }
 
+// Returns the size of the segment in the folder that the log names as renamed, and clears the log.
+static size_t stray_bytes(void)
+{
+    buf_put_u8(&w.r->f->log, 0);
+    const char *at = strstr((const char *)w.r->f->log.p, "renamed to ");
+    char path[PLOG_PATH_MAX];
+    assert_non_null(at);
+    at += strlen("renamed to ");
+    snprintf(path, sizeof(path), "%.*s" SEGMENT, (int)strcspn(at, ","), at);
+    w.r->f->log.n = 0;
+    return fake_env_peek(w.r->f, path).n;
+}
+
+static void test_a_log_that_is_taken_away_after_a_gap_is_kept(void **state)
+{
+    (void)state;
+    w.is_after_gap = true;
+    for (int i = 0; i < 2; i++) { // by a new topic of the same name
+        produce();
+        w.topic_id++;
+        tell_topic();
+        assert_int_equal(core()->log.end, 0);
+        assert_true(stray_bytes() > 0);
+    }
+    produce();
+    w.replicas = IT;
+    decide(OTHER, IT, NONE);
+    assert_false(exists("/kafka/t-0" SEGMENT));
+    assert_true(stray_bytes() > 0);
+    w.replicas = BOTH;
+    tell_topic();
+    tell_topic();
+    krig_tell_gone(w.r, "t"); // by a record
+    krig_turn(w.r);
+    assert_false(exists("/kafka/t-0" SEGMENT));
+    assert_false(fake_env_logged(w.r->f, PLOG_STRAY));
+}
+
 static void test_a_stray_folder_is_renamed_only_after_catching_up(void **state)
 {
     (void)state;
@@ -356,13 +395,7 @@ static void test_a_stray_folder_is_renamed_only_after_catching_up(void **state)
     assert_true(exists("/kafka/t-0" SEGMENT));
     tell(KCLUSTER_LOADED);
     assert_false(exists("/kafka/t-0" SEGMENT));
-    buf_put_u8(&w.r->f->log, 0);
-    const char *at = strstr((const char *)w.r->f->log.p, "renamed to ");
-    char path[PLOG_PATH_MAX];
-    assert_non_null(at);
-    at += strlen("renamed to ");
-    snprintf(path, sizeof(path), "%.*s" SEGMENT, (int)strcspn(at, ","), at);
-    assert_true(fake_env_peek(w.r->f, path).n > 0);
+    assert_true(stray_bytes() > 0);
 }
 
 static void test_a_stop_during_the_start_makes_no_folder_stray(void **state)
@@ -527,6 +560,7 @@ int main(void)
         TEST(test_a_fetch_of_a_former_process_acknowledges_nothing),
         TEST(test_a_follower_sends_the_topic_id_and_its_epoch),
         TEST(test_a_removed_topic_is_deleted),
+        TEST(test_a_log_that_is_taken_away_after_a_gap_is_kept),
         TEST(test_a_stray_folder_is_renamed_only_after_catching_up),
         TEST(test_a_stop_during_the_start_makes_no_folder_stray),
         TEST(test_an_empty_replica_is_lost_until_it_has_caught_up),
