@@ -7,10 +7,34 @@
 #include "broker/api/forwarded.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
+#include "broker/net/conn.h"
 #include "broker/net/quota.h"
+#include "broker/share_fetch/shares.h"
 
 enum { VERSION_BY_ID = 12 };
 
+static bool leads_any(const struct metadata_response *out, int32_t id)
+{
+    for (int32_t i = 0; i < out->topics_n; i++) {
+        for (int32_t k = 0; k < out->topics[i].partitions_n; k++) {
+            if (out->topics[i].partitions[k].leader_id == id) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+// Java's share consumer 4.4 stays with a former leader that does not respond, as long as that
+// broker is listed. So it would wait until the session of a failed broker has ended.
+static bool hides(struct khandlers *h, const struct krequest *r, const struct kcluster_broker *of,
+                  const struct metadata_response *out)
+{
+    return of->health.verdict && of->id != h->meta->self.id &&
+           kshares_have_session(h->shares, r->conn->serial) && !leads_any(out, of->id);
+}
+
+// The response already has its topics.
 static void put_brokers(struct khandlers *h, struct krequest *r, struct metadata_response *out)
 {
     int32_t n = h->meta->brokers->brokers_n;
@@ -18,7 +42,7 @@ static void put_brokers(struct khandlers *h, struct krequest *r, struct metadata
     for (int32_t i = 0; i < n; i++) {
         const struct kcluster_broker *of = &h->meta->brokers->brokers[i];
         const struct kcluster_endpoint *e = krequest_endpoint(r, of);
-        if (e) {
+        if (e && !hides(h, r, of, out)) {
             out->brokers[out->brokers_n++] = (struct metadata_response_broker){
                 .node_id = of->id, .host = e->host, .port = e->port, .rack = of->rack};
         }
@@ -238,7 +262,6 @@ static void respond(void *owner)
     struct khandlers *h = r->handlers;
     const struct metadata_request *q = r->msg;
     struct metadata_response *out = krequest_make(r, &kmsg_metadata_response, 1);
-    put_brokers(h, r, out);
     out->cluster_id = slice_str(h->meta->self.cluster_id);
     out->controller_id = kbrokers_named_controller(h->meta);
     out->cluster_authorized_operations =
@@ -251,6 +274,7 @@ static void respond(void *owner)
     } else {
         put_named_topics(h, r, out);
     }
+    put_brokers(h, r, out);
     krequest_respond(r, out);
 }
 

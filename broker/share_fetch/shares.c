@@ -74,6 +74,15 @@ void kshares_on_closed(struct kshares *rt, uint64_t connection)
     }
 }
 
+bool kshares_have_session(struct kshares *rt, uint64_t connection)
+{
+    const struct kshare_session *s = LIST_FIRST(kshares_bucket(rt, connection));
+    while (s && s->connection != connection) {
+        s = LIST_NEXT(s, link);
+    }
+    return s != NULL;
+}
+
 static bool is_group(const struct kentity *e)
 {
     return e && slice_has_prefix(e->name.name, SLICE_LIT(KGROUP_CONFIG_FOLDER));

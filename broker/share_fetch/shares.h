@@ -45,6 +45,7 @@ void kshares_run(struct kshares *rt);  // in each round
 void kshares_on_metadata(struct kshares *rt, const struct kmetadata_delta *d);
 // Ends the sessions that a connection has opened, and releases their records.
 void kshares_on_closed(struct kshares *rt, uint64_t connection);
+bool kshares_have_session(struct kshares *rt, uint64_t connection);
 
 // Returns the list that has the sessions of a connection, among others.
 static inline struct kshare_sessions *kshares_bucket(struct kshares *rt, uint64_t connection)

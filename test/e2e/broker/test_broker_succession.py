@@ -47,3 +47,26 @@ def test_the_election_of_a_failed_broker_is_refused_at_once(tmp_path):
             response = conn.ask("elect_leaders", 2, {"topic_partitions": None, "timeout_ms": 2000})
             (result,) = response["replica_election_results"][0]["partition_result"]
             assert (response["error_code"], result["error_code"]) == (0, PREFERRED_NOT_AVAILABLE)
+
+
+def test_a_share_consumer_is_told_that_a_failed_broker_has_gone(tmp_path):
+    """Other clients see the broker until its session ends. So does this one, if it needs it."""
+    with nodes.cluster(tmp_path, properties={"broker.session.timeout.ms": 600000}) as c:
+        live = c.start().leader()
+        dead = next(n for n in c.nodes if n is not live)
+        poll_until(lambda: len(live.metadata()["brokers"]) == 3, 20, c.logs)
+        with contextlib.closing(kwire.Conn(live.port)) as conn:
+            def lists_dead(topic):
+                answer = conn.ask("metadata", 9, {"topics": [{"name": topic}]})
+                return dead.id in [b["node_id"] for b in answer["brokers"]]
+
+            conn.ask("create_topics", 5, {"timeout_ms": 20000, "topics": [{
+                "name": name, "num_partitions": -1, "replication_factor": -1,
+                "assignments": [{"partition_index": 0, "broker_ids": ids}]}
+                for name, ids in (("two", [dead.id, live.id]), ("one", [dead.id]))]})
+            dead.kill()
+            poll_until(lambda: f"broker {dead.id} gives up" in live.log(0), 30, c.logs)
+            assert not conn.ask("share_fetch", 1, {"group_id": "g", "member_id": "m"})["error_code"]
+            poll_until(lambda: not lists_dead("two"), 30, c.logs)
+            assert lists_dead("one")
+            assert len(live.metadata()["brokers"]) == 3

@@ -269,6 +269,24 @@ static void test_locks_stay_while_the_coordinator_is_away(void **state)
     assert_string_equal(receive(&a), "[0] 1-1:2");
 }
 
+// Kafka acquires at once, and a member that gives up the request then waits for those locks.
+static void test_a_fetch_locks_nothing_while_its_acknowledgement_waits(void **state)
+{
+    (void)state;
+    begin("", 0);
+    produce(0, 1, 1);
+    struct member old = join("a"), anew = join("a");
+    assert_string_equal(fetch(&old), "[0] 0-0:1");
+    produce(0, 1, 1);
+    tell_leader(STATE_TOPIC, 1, 8, 1);
+    send_fetch(&old, 0, 0, KSHARE_ACCEPT);
+    krig_pass_ms(r, 5000);
+    assert_string_equal(fetch(&anew), "");
+    tell_leader(STATE_TOPIC, 1, r->id, 2);
+    krig_pass_ms(r, 1000);
+    assert_string_equal(fetch(&anew), "[0] 1-1:1");
+}
+
 static void test_a_failed_acknowledgement_can_be_retried(void **state)
 {
     (void)state;
@@ -782,6 +800,7 @@ int main(void)
         TEST(test_acknowledgements_wait_for_one_common_write),
         TEST(test_a_crash_keeps_confirmed_states_and_the_chosen_start),
         TEST(test_locks_stay_while_the_coordinator_is_away),
+        TEST(test_a_fetch_locks_nothing_while_its_acknowledgement_waits),
         TEST(test_a_failed_acknowledgement_can_be_retried),
         TEST(test_new_records_at_lost_offsets_are_delivered),
         TEST(test_records_of_a_later_epoch_of_the_same_leader_stay_done),
