@@ -10,12 +10,15 @@
 #include "broker/config/tls.h"
 #include "broker/metadata/acl.h"
 #include "broker/metadata/group_config.h"
+#include "broker/metadata/topics.h"
+#include "broker/takeover/export.h"
 
 enum {
     ALL_WAYS = KWAY_BESIDE | KWAY_STOPPED,
-    WARNING = 1 << 2,  // stands in place of ways, for what blocks none
-    SHOWN_MAX = 20,    // findings in one table of the image; the others are counted
-    RANGES_LEVEL = 32, // the metadata.version from which Kafka 4.4 stores ranges of hosts
+    WARNING = 1 << 2,         // stands in place of ways, for what blocks none
+    SHOWN_MAX = 20,           // findings in one table of the image; the others are counted
+    RANGES_LEVEL = 32,        // the metadata.version from which Kafka 4.4 stores ranges of hosts
+    SHARE_KEY_LEVEL_MAX = 29, // Kafka 4.3 has dropped group.share.enable
     TEXT_BYTES = 1024
 };
 
@@ -115,6 +118,38 @@ static void examine_cluster(struct search *x)
                "a migration from ZooKeeper is under way; finish it: when all brokers have "
                "process.roles, restart each controller without "
                "zookeeper.metadata.migration.enable");
+    }
+}
+
+static bool has_feature(const struct search *x, enum kfeature f)
+{
+    return kraft_image_feature(x->m, slice_str(kfeature_name(f))) > 0;
+}
+
+// Before a protocol of groups had its feature, a key of the file turned it on.
+static void examine_previews(struct search *x)
+{
+    if (x->m->level < KEXPORT_LEVEL_4_0 && x->s->has_consumer_protocol &&
+        ksettings_is_given(x->s, "group.coordinator.rebalance.protocols")) {
+        report(x, ALL_WAYS, none,
+               "group.coordinator.rebalance.protocols turns on the consumer protocol in Kafka 3.9, "
+               "but reeve-broker needs the feature group.version for it; if a consumer has "
+               "group.protocol=consumer, change that to classic; then take the line out");
+    }
+    if (has_feature(x, KFEATURE_SHARE) || !kraft_image_topic(x->m, SLICE_LIT(KSHARES_TOPIC))) {
+        return;
+    }
+    const struct kgiven *g = ksettings_given(x->s, SLICE_LIT("group.share.enable"));
+    if (x->m->level < KEXPORT_LEVEL_4_1) {
+        report(x, ALL_WAYS, (struct remedy){"topics", "--delete --topic " KSHARES_TOPIC},
+               "share groups have been used, and no later release reads their records of Kafka "
+               "4.0; stop their consumers, and delete the groups with kafka-consumer-groups.sh; "
+               "this command then DELETES their offsets");
+    } else if (x->m->level <= SHARE_KEY_LEVEL_MAX && g &&
+               ksetting_same_word(slice_str(g->value), SLICE_LIT("true"))) {
+        report(x, ALL_WAYS, (struct remedy){"features", "upgrade --feature share.version=1"},
+               "group.share.enable turns on share groups in Kafka, but reeve-broker needs the "
+               "feature share.version for them; run");
     }
 }
 
@@ -297,6 +332,7 @@ static unsigned search(const struct logger *log, const struct kraft_image *m,
     struct search x = {.log = log, .m = m, .s = s, .ways = ways};
     x.server = find_server(&x);
     examine_cluster(&x);
+    examine_previews(&x);
     for (size_t t = 0; t < sizeof(tables) / sizeof(*tables); t++) {
         const void **all = kraft_image_sorted(m, tables[t].kind, &x.mem);
         x.found = 0;

@@ -68,7 +68,9 @@ static void add_broker(struct rig *r, int32_t id, const char *host, int16_t prot
 static int begin(void **state)
 {
     static struct rig r;
-    r = (struct rig){.set.broker_id = 1, .log = {on_line, &r, LOG_INFO, NULL}};
+    r = (struct rig){.log = {on_line, &r, LOG_INFO, NULL}};
+    ksettings_init(&r.set);
+    r.set.broker_id = 1;
     kraft_image_init(&r.m, 1);
     set_level(&r, KRAFT_LEVEL_FEATURE, KRAFT_LEVEL_MAX);
     add_broker(&r, 1, "one", 0, true);
@@ -81,6 +83,7 @@ static int end(void **state)
 {
     struct rig *r = *state;
     kraft_image_fini(&r->m);
+    ksettings_fini(&r->set);
     buf_fini(&r->text);
     return 0;
 }
@@ -196,6 +199,35 @@ static void a_range_of_hosts_that_kafka_ignores(void **state)
     expect(r, 0, "WARN the ACL for User:a on Topic t will apply to the hosts 10.0.0.0/8");
 }
 
+static void groups_that_a_key_has_turned_on(void **state)
+{
+    enum { LEVEL_4_0 = 25, LEVEL_4_2 = 29 };
+    struct rig *r = *state;
+    r->set.has_consumer_protocol = true;
+    set_level(r, KRAFT_LEVEL_FEATURE, KRAFT_LEVEL_3_9);
+    expect(r, 0, NULL);
+    ksettings_set(&r->set, SLICE_LIT("group.coordinator.rebalance.protocols"),
+                  SLICE_LIT("classic,consumer"));
+    expect(r, BOTH, "the consumer protocol in Kafka 3.9");
+    set_level(r, KRAFT_LEVEL_FEATURE, LEVEL_4_0);
+    expect(r, 0, NULL);
+
+    struct kraft_record record = kraft_record_of(KRAFT_TOPIC_RECORD);
+    record.topic.name = SLICE_LIT("__share_group_state");
+    record.topic.topic_id.bytes[0] = 1;
+    apply(r, &record);
+    expect(r, BOTH, "topics.sh --bootstrap-server two:39092 --delete --topic __share_group_state");
+    set_level(r, KRAFT_LEVEL_FEATURE, LEVEL_4_2);
+    expect(r, 0, NULL);
+    ksettings_set(&r->set, SLICE_LIT("group.share.enable"), SLICE_LIT("True"));
+    expect(r, BOTH, " upgrade --feature share.version=1\n");
+    set_level(r, "share.version", 1);
+    expect(r, 0, NULL);
+    set_level(r, "share.version", 0);
+    set_level(r, KRAFT_LEVEL_FEATURE, LEVEL_4_2 + 1);
+    expect(r, 0, NULL);
+}
+
 static void many_warnings_hide_no_obstacle(void **state)
 {
     struct rig *r = *state;
@@ -216,6 +248,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_cluster, begin, end),
         cmocka_unit_test_setup_teardown(settings, begin, end),
         cmocka_unit_test_setup_teardown(a_range_of_hosts_that_kafka_ignores, begin, end),
+        cmocka_unit_test_setup_teardown(groups_that_a_key_has_turned_on, begin, end),
         cmocka_unit_test_setup_teardown(many_warnings_hide_no_obstacle, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
