@@ -11,6 +11,7 @@ from harness import free_port, poll_until
 
 RELEASE = "3.9.1"
 RELEASE_4 = "4.4.0"  # as a release of the functions below, it has the server, too
+RELEASES_BETWEEN = ("4.0.2", "4.1.2", "4.2.2", "4.3.2")  # only their servers
 HERE = os.path.dirname(os.path.abspath(__file__))
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-Xmx256m",
         "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
@@ -28,7 +29,10 @@ def class_path(release=RELEASE):
                           check=False)
     if done.returncode:
         harness.lacking(done.stderr.strip())
-    return done.stdout.strip()
+    jars = [done.stdout.strip()]
+    if release in RELEASES_BETWEEN:
+        jars += [jar for jar in class_path(RELEASE_4).split(":") if RELEASE_4 + ".jar" not in jar]
+    return ":".join(jars)
 
 
 @functools.cache

@@ -179,7 +179,7 @@ class Cluster(nodes.Cluster):
                  release=RELEASE_4, dynamic=False):
         self.release, self.dynamic, self.tools = release, dynamic, Tools(RELEASE_4)
         replicas = max(1, min(3, sum("broker" in role for role in roles)))
-        internal = INTERNAL if release == RELEASE_4 else INTERNAL[:2]
+        internal = INTERNAL[:2] if release == RELEASE_3 else INTERNAL
         super().__init__(pathlib.Path(directory), roles, {
             **{f"{topic}.num.partitions": 3 for topic in internal},
             **{f"{topic}.replication.factor": replicas for topic in internal},

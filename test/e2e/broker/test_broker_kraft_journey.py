@@ -10,7 +10,9 @@ from traffic import Traffic
 
 
 def begin(c):
-    return c.format(*["--feature", "streams.version=0"] * (c.release == RELEASE_4)).start()
+    """Share groups are a preview in 4.1, and streams groups are on from 4.2."""
+    return c.format(*["--feature", "share.version=1"] * c.release.startswith("4.1."),
+                    *["--feature", "streams.version=0"] * (c.release >= "4.2")).start()
 
 
 def replace(t, node, program, kill=False):

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """java4/Traffic.java on a cluster of kraft.py, for a `with` statement."""
 import os
+import re
 import subprocess
+from collections import Counter
 
 import kafka_java
 import kraft
@@ -23,8 +25,9 @@ class Traffic:
         ids = [n.id for n in c.live()]
         for topic in ("plain", "ledger"):
             c.create(topic, [(ids * 3)[i:i + min(3, len(ids))] for i in range(3)])
-        if c.release == RELEASE_4:
-            self.readers += ["consumer", "share"]
+        self.readers += ["consumer"] * (c.release >= "4.0")
+        if c.release >= "4.1":
+            self.readers += ["share"]
             (answer,) = c.live()[0].ask("incremental_alter_configs", 1, resources=[{
                 "resource_type": GROUP, "resource_name": "share",
                 "configs": [{"name": k, "value": v} for k, v in SHARE.items()]}])["responses"]
@@ -71,8 +74,11 @@ class Traffic:
         self.cluster.check_replicas()
 
     def check_refused_commits(self):
-        """A deposed coordinator of Kafka 4.4 that does not know it yet refuses the commit of a
+        """A deposed coordinator of Kafka 4 that does not know it yet refuses the commit of a
         transaction that has begun at its successor. No other commit may be refused."""
-        of_kafka = sum(log.read_text(errors="replace").count("marker result to send: COMMIT")
+        logs = "".join(log.read_text(errors="replace")
                        for log in self.cluster.directory.glob("node*/stderr*"))
-        assert self.err.read_text().count("a commit is refused") <= of_kafka, self.complaints()
+        of_kafka = re.findall(r"TransactionalId: (\w+)'s state is (?i:complete\w+|empty), but "
+                              r"received transaction marker result to send: COMMIT", logs)
+        refused = re.findall(r"refused commit of (\w+)", self.err.read_text())
+        assert Counter(refused) <= Counter(of_kafka), self.complaints()

@@ -10,6 +10,8 @@ import java.util.Scanner;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.TransactionState;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -147,6 +149,22 @@ public class Traffic {
         return producer;
     }
 
+    // Only a deposed coordinator may refuse a commit. Then its successor has the whole transaction.
+    // traffic.py checks that the deposed one was Kafka.
+    static void reportRefusal(String id) throws Exception {
+        try (Admin admin = Admin.create(settings())) {
+            for (int i = 0;; i++, Thread.sleep(100)) {
+                var found = admin.describeTransactions(List.of(id)).description(id).get();
+                if (found.state() == TransactionState.ONGOING
+                        && found.topicPartitions().size() == PARTITIONS) {
+                    break;
+                }
+                require(i < 300, "a commit is refused, and its coordinator has " + found);
+            }
+        }
+        System.err.println("refused commit of " + id);
+    }
+
     static void transact(Client self) throws Exception {
         List<KafkaProducer<Integer, Integer>> all = new ArrayList<>();
         for (int i = 0; i < PARTITIONS; i++) {
@@ -167,8 +185,8 @@ public class Traffic {
             }
             try {
                 producer.commitTransaction();
-            } catch (InvalidTxnStateException e) { // traffic.py finds out whose fault it is
-                System.err.println("a commit is refused");
+            } catch (InvalidTxnStateException e) {
+                reportRefusal("ledger" + turn % all.size());
                 producer.close(Duration.ZERO);
                 all.set(turn % all.size(), transactional(turn % all.size()));
                 continue;

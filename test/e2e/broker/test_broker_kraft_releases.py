@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What depends on the release of Kafka: the versions of requests between brokers, the records of
+groups, the keys of previews, and its own faults. `make e2e-long ONLY=kraft_releases` runs this."""
+import contextlib
+import signal
+
+import kraft
+import pytest
+from cases_records import TRANSACTIONAL
+from harness import freeze
+from kafka_java import RELEASES_BETWEEN
+from kraft import KAFKA, REEVE, only_long
+from kwire import Conn, batch
+from test_broker_kraft_check import remove_obstacles
+from test_broker_kraft_journey import begin, go_back, replace, take_over
+from test_broker_kraft_replicas import GROUP, NOW, TRANSACTION, key_at, succeed
+from traffic import Traffic
+
+pytestmark = only_long
+SHARE_STATE = 2  # a type of coordinator
+NOT_COORDINATOR, INVALID_TXN_STATE = 16, 48
+TOPICS = ["plain", "ledger"]  # of Traffic
+
+
+def join_and_leave(c, node, kind, group, **subscription):
+    member = {"group_id": group, "member_id": "m", "member_epoch": 0, **subscription}
+
+    def is_assigned():
+        answer = succeed(c, lambda: node.ask(f"{kind}_group_heartbeat", 1, **member))
+        member["member_epoch"] = answer["member_epoch"]
+        topics = (answer["assignment"] or {}).get("topic_partitions", [])
+        return sum(len(t["partitions"]) for t in topics) == 3 * len(TOPICS)
+
+    c.wait(is_assigned, f"{group} has its partitions")
+    member["member_epoch"] = -1
+    assert not node.ask(f"{kind}_group_heartbeat", 1, **member)["error_code"]
+
+
+def move_share_offsets(c, node, group):
+    """The state of the six partitions is nearly always at both brokers."""
+    def starts():
+        (found,) = node.ask("describe_share_group_offsets", 0,
+                            groups=[{"group_id": group, "topics": None}])["groups"]
+        return [p["start_offset"] for t in found["topics"] for p in t["partitions"]]
+
+    succeed(c, lambda: node.ask("alter_share_group_offsets", 0, group_id=group, topics=[
+        {"topic_name": name, "partitions": [{"partition_index": i, "start_offset": 2}
+                                            for i in range(3)]} for name in TOPICS]))
+    is_ignored = c.release.startswith("4.1.") and node.program == KAFKA  # also without us
+    c.wait(lambda: starts() == [-1 if is_ignored else 2] * 6, starts)
+
+
+def make_groups(t, prefix):
+    """Each broker makes two groups of each new type, and deletes one. Returns the others."""
+    c, kept = t.cluster, {}
+    for node in c.nodes:
+        for kind in t.readers[1:]:
+            names = [key_at(c, node, GROUP, f"{prefix}-{kind}-{x}") for x in ("kept", "deleted")]
+            for name in names:
+                if kind == "share":
+                    join_and_leave(c, node, kind, name, subscribed_topic_names=TOPICS)
+                    move_share_offsets(c, node, name)
+                else:
+                    join_and_leave(c, node, kind, name, subscribed_topic_regex="|".join(TOPICS),
+                                   rebalance_timeout_ms=60000, topic_partitions=[])
+            delete_group(c, node, names[1])
+            kept[names[0]] = kind
+    return kept
+
+
+def delete_group(c, node, name):
+    succeed(c, lambda: node.ask("delete_groups", 2, groups_names=[name])["results"][0])
+
+
+def coordinator(c, key, key_type=GROUP):
+    found = succeed(c, lambda: c.nodes[-1].ask("find_coordinator", 3, key=key, key_type=key_type))
+    return c.nodes[found["node_id"] - 1]
+
+
+def check_groups(t, expected):
+    def listed():
+        return {g["group_id"]: g["group_type"].lower() for node in t.cluster.nodes
+                for g in node.ask("list_groups", 5)["groups"]}
+
+    t.cluster.wait(lambda: listed() == {**expected, **{r: r for r in t.readers}}, listed)
+
+
+@pytest.mark.parametrize("release", RELEASES_BETWEEN)
+def test_beside_it_and_after_it(tmp_path, release):
+    """The journeys have the first and the last release."""
+    quick = {f"group.{kind}.{key}": 200 for kind in ("consumer", "share")
+             for key in ("heartbeat.interval.ms", "min.heartbeat.interval.ms")}
+    with (kraft.cluster(tmp_path, ["broker,controller", "broker"], quick, release) as c,
+          Traffic(begin(c)) as t):
+        t.goes_on("the start")
+        replace(t, c.nodes[1], REEVE)
+        groups = make_groups(t, "mixed")
+        replace(t, c.nodes[1], KAFKA, kill=True)
+        check_groups(t, groups)
+        take_over(t, kill=True)
+        check_groups(t, groups)
+        for name in groups:
+            delete_group(c, coordinator(c, name), name)
+        groups = make_groups(t, "ours")
+        go_back(t)
+        check_groups(t, groups)
+        take_over(t)
+        t.finish()
+
+
+@pytest.mark.parametrize("release", RELEASES_BETWEEN[:2])
+def test_share_groups_without_their_feature(tmp_path, release):
+    keys = {"group.share.enable": "true", "unstable.api.versions.enable": "true"}
+    with kraft.cluster(tmp_path, ["broker,controller"], keys, release) as c:
+        (node,) = c.format().start().nodes
+        assert node.command("--check-config").returncode == 0
+        node.ask("find_coordinator", 6, key_type=SHARE_STATE,  # creates the topic of the states
+                 coordinator_keys=[f"g:{kraft.CLUSTER_ID}:0"])
+        remove_obstacles(c, node, 1)
+
+
+def test_a_deposed_coordinator_refuses_a_commit_only_if_it_is_kafka(tmp_path):
+    """This is the error that traffic.py tolerates. In the first round all nodes run Kafka."""
+    with kraft.cluster(tmp_path, ["controller", "broker", "broker"]) as c:
+        controller, deposed, successor = begin(c).nodes
+        c.create("t", [[successor.id]])
+        for program, error in (KAFKA, INVALID_TXN_STATE), (REEVE, NOT_COORDINATOR):
+            if program != deposed.program:
+                deposed.replace(program)
+            name = key_at(c, deposed, TRANSACTION, program)
+            made = succeed(c, lambda name=name: deposed.ask(
+                "init_producer_id", 4, transactional_id=name, transaction_timeout_ms=600000))
+            commit = {"transactional_id": name, "committed": True,
+                      **{k: made[k] for k in ("producer_id", "producer_epoch")}}
+            freeze(deposed.process.pid)
+            begin_transaction(c, successor, commit)
+            freeze(controller.process.pid)
+            deposed.process.send_signal(signal.SIGCONT)
+            with contextlib.closing(Conn(deposed.port, timeout_s=kraft.WAIT_S)) as conn:
+                conn.send(conn.frame("end_txn", 5, commit))
+                if program == REEVE:  # it responds when it knows more
+                    known = deposed.ask("describe_transactions", 0, transactional_ids=[name])
+                    assert known["transaction_states"][0]["transaction_state"] == "Empty"
+                    controller.process.send_signal(signal.SIGCONT)
+                assert conn.answer("end_txn", 5)["error_code"] == error
+            controller.process.send_signal(signal.SIGCONT)
+            succeed(c, lambda commit=commit: successor.ask("end_txn", 5, **commit))
+
+
+def begin_transaction(c, leader, ids):
+    """With version 2 the leader tells the coordinator, and the producer does not learn which."""
+    name = ids["transactional_id"]
+    c.wait(lambda: coordinator(c, name, TRANSACTION) is leader, "the coordinator moves")
+    records = batch([b"x"], time=NOW, attributes=TRANSACTIONAL, producer=ids["producer_id"],
+                    producer_epoch=ids["producer_epoch"], sequence=0)
+    data = [{"name": "t", "partition_data": [{"index": 0, "records": records}]}]
+    succeed(c, lambda: leader.ask("produce", 12, transactional_id=name, acks=-1, timeout_ms=20000,
+                                  topic_data=data)["responses"][0]["partition_responses"][0])
