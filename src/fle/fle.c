@@ -3,7 +3,7 @@
 // The steps of an election. A notification is first answered if an answer is due (Java's
 // WorkerReceiver) and then, while LOOKING, counted (lookForLeader). The own vote is
 // counted like any other, at the end of each step. The messages are Java's; the behaviour
-// differs in five points:
+// differs in six points:
 //
 // - The interval between sends starts again when the election makes progress (a new round, or the
 //   first vote of a voter). A server that has waited for minutes then reacts without delay.
@@ -13,6 +13,7 @@
 // - Finalizing ends at once when every voter agrees or is known to be down, because no
 //   better vote can come.
 // - A server that joins a single voter votes for it, even if its own log is longer.
+// - A server that joins and has no candidate yet goes back to the round of the others.
 #include "fle/fle.h"
 
 #include "base/must.h"
@@ -322,12 +323,14 @@ static void take_early(struct fle *f, struct mono now)
 }
 
 // A single voter that adds a second one has all that is committed, and needs that server's vote.
-// The second one is no candidate yet, so a longer log of its own would block every election.
+// The second one is no candidate yet, so a longer log of its own would block every election. It may
+// not have got the proposal.
 static bool joins_single_voter(const struct fle *f)
 {
     const struct members *c = f->committed, *next = f->last_seen;
-    return next && c->voters_n == 1 && next->voters_n == 2 && !next->hierarchical &&
-           members_is_voter(next, c->voters[0]) && c->voters[0] != f->settings.sid;
+    return c->voters_n == 1 && c->voters[0] != f->settings.sid &&
+           (!next ||
+            (next->voters_n == 2 && !next->hierarchical && members_is_voter(next, c->voters[0])));
 }
 
 // A server without a vote says so in its notifications. Java's getInitId,
@@ -389,6 +392,16 @@ static void report_looking(struct fle *f, int64_t sid)
     }
 }
 
+// The others ignore a notification without a candidate, so they would never reach its round. If
+// they have restarted and need this server's vote, no election could end.
+static bool goes_back(const struct fle *f, const struct note *n)
+{
+    return n->state == NOTE_LOOKING && n->election_epoch < f->clock && n->zxid != -1 &&
+           f->proposal.leader == MEMBERS_NOBODY &&
+           !members_is_observer(f->committed, f->settings.sid) &&
+           quorum_has_voter(&f->quorum, n->leader);
+}
+
 // FastLeaderElection.tla's receive actions; Java's WorkerReceiver.run.
 static void on_note(struct fle *f, const struct fle_event *ev)
 {
@@ -414,7 +427,11 @@ static void on_note(struct fle *f, const struct fle_event *ev)
         v.election_epoch = f->clock;
         answer(f, sid, &v);
     } else if (f->state == NOTE_LOOKING) {
-        if (n->state == NOTE_LOOKING && n->election_epoch < f->clock) {
+        if (goes_back(f, n)) {
+            f->clock = n->election_epoch;
+            f->recvset.n = 0;
+            propose(f, &f->initial);
+        } else if (n->state == NOTE_LOOKING && n->election_epoch < f->clock) {
             send_proposal(f, sid);
         }
         consider(f, sid, n, ev->now);

@@ -378,6 +378,22 @@ static void who_joins_a_single_voter_elects_it_despite_a_longer_log(void **state
     fle_rig_close(&s);
 }
 
+// It has not got the proposal, its log is longer, and its round is higher.
+static void who_joins_elects_a_voter_that_has_restarted(void **state)
+{
+    (void)state;
+    static const char one[] = "server.1=a:1:2";
+    struct fle_rig s;
+    fle_rig_open(&s, 2, one);
+    fle_rig_start(&s, 9, 0);
+    fle_rig_start(&s, 9, 0);
+    assert_int_equal(fle_round(s.fle), 2);
+    fle_rig_hear(&s, 1, NOTE_LOOKING, 1, 8, 1, 0);
+    fle_rig_check_sent(&s, 1, NOTE_LOOKING, 1, 8, 1, 0);
+    fle_rig_check_elected(&s, NOTE_FOLLOWING, 1);
+    fle_rig_close(&s);
+}
+
 static const char newer[] = "server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\nversion=9";
 static const char other[] = "server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:9\nversion=a";
 
@@ -489,6 +505,7 @@ int main(void)
         cmocka_unit_test(groups_and_weights_decide),
         cmocka_unit_test(both_memberships_must_agree),
         cmocka_unit_test(who_joins_a_single_voter_elects_it_despite_a_longer_log),
+        cmocka_unit_test(who_joins_elects_a_voter_that_has_restarted),
         cmocka_unit_test(a_newer_membership_is_news_only_while_looking),
         cmocka_unit_test(a_designated_leader_needs_no_election),
         cmocka_unit_test(a_leader_hears_that_its_voter_looks_again),
