@@ -189,7 +189,7 @@ FUZZED   := $(SUPPORT) $(addprefix broker/,format auth metadata config group ass
             $(filter-out broker/% offline recipes src/node src/fle src/os $(LIB_TLS) \
             $(LIB_GSS),$(LAYERS))
 ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk \
-            $(addprefix broker/quorum/,founding nodes status) \
+            $(addprefix broker/quorum/,founding nodes status) broker/takeover/folders \
             $(addprefix broker/manage/,fetched record_json)) \
             $(call archives,fuzz,$(FUZZED))
 
@@ -376,7 +376,7 @@ sim-backup: ## simulate backup, --keep and restore: SEEDS=1000 new seeds, or for
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --backups sim-long
 
 SEEDED := $(call test_bin,san,kbroker_crash_test) $(call test_bin,san,kctl_net_test) \
-          $(call test_bin,san,plog_move_crash_test)
+          $(call test_bin,san,plog_move_crash_test) $(call test_bin,san,ktakeover_crash_test)
 sim-broker: ## simulate Kafka clusters, then one broker and the controller: SEEDS=1000 of each
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --brokers sim-long
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --kraft sim-long

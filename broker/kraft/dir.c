@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Only files named OFFSET.log and OFFSET-EPOCH.checkpoint count. Kafka gives a snapshot its name
-// when it is complete and synced, so a damaged one is refused, and not replaced by an older one.
+// when it is complete and synced. If the newest one is damaged, an older one will do only if the
+// log goes on from there to the same end.
 // Kafka: KafkaMetadataLog, FileQuorumStateStore.
 #include "broker/kraft/dir.h"
 
@@ -15,6 +16,8 @@
 
 enum { OFFSET_DIGITS = 20, EPOCH_DIGITS = 10, PIECE_BYTES = 1024 * 1024 };
 
+static const struct kraft_quorum_state no_quorum_state = {.leader_id = -1, .voted_id = -1};
+
 struct reading {
     struct env *env;
     const char *folder;
@@ -24,6 +27,14 @@ struct reading {
     struct arena mem;
     int64_t *bases; // of the segments, sorted
     size_t bases_n, bases_cap;
+    struct buf snapshots;       // of struct kraft_position, the newest first
+    struct kraft_position from; // the snapshot that is loaded
+    bool has_snapshot;          // false: the log is read from its start instead
+    struct {
+        int64_t offset;
+        int32_t epoch_before; // 0: unknown
+        bool changes_leader;
+    } last;           // the last batch that was replayed
     struct buf fault; // what is wrong with the file that is being read
 };
 
@@ -84,9 +95,8 @@ static void note_file(void *ctx, const char *name, uint64_t size)
         r->bases[r->bases_n++] = offset;
     } else if (offset >= 0 && *name++ == '-') {
         struct kraft_position id = {offset, (int32_t)take_number(&name, EPOCH_DIGITS, INT32_MAX)};
-        if (strcmp(name, ".checkpoint") == 0 && kraft_position_compare(id, r->dir->snapshot) >= 0) {
-            r->dir->snapshot = id;
-            r->dir->has_snapshot = true;
+        if (id.epoch >= 0 && strcmp(name, ".checkpoint") == 0) {
+            buf_put(&r->snapshots, &id, sizeof(id));
         }
     }
 }
@@ -97,11 +107,22 @@ static int compare_offsets(const void *x, const void *y)
     return (a > b) - (a < b);
 }
 
+static int compare_snapshots(const void *x, const void *y)
+{
+    return kraft_position_compare(*(const struct kraft_position *)y,
+                                  *(const struct kraft_position *)x);
+}
+
 static enum err list_files(struct reading *r)
 {
     enum err e = r->env->ops->list(r->env, r->folder, note_file, r);
     if (r->bases_n) {
         qsort(r->bases, r->bases_n, sizeof(*r->bases), compare_offsets);
+    }
+    if (r->snapshots.n) {
+        size_t size = sizeof(r->dir->snapshot);
+        qsort(r->snapshots.p, r->snapshots.n / size, size, compare_snapshots);
+        memcpy(&r->dir->snapshot, r->snapshots.p, size);
     }
     return explain(r, r->folder, e);
 }
@@ -137,14 +158,14 @@ static bool parse_quorum_state(struct slice text, struct kraft_quorum_state *q)
     return is_valid;
 }
 
+// It only confirms what the log says, and a power failure can leave it empty.
 static enum err read_quorum_state(struct reading *r)
 {
     const char *path = arena_fmt(&r->mem, "%s/quorum-state", r->folder);
     struct buf text = {0};
     enum err e = read_file(r, path, take_text, &text);
     if (!e && !parse_quorum_state(buf_slice(&text), &r->dir->quorum)) {
-        buf_fmt(&r->fault, "It is not the JSON that Kafka writes");
-        e = ERR_CORRUPT;
+        r->dir->quorum = no_quorum_state;
     }
     buf_fini(&text);
     return explain(r, path, e == ERR_NOTFOUND ? ERR_OK : e);
@@ -189,13 +210,32 @@ static enum err find_end(struct reading *r)
     return ERR_OK;
 }
 
+static bool changes_leader(const struct kbatch *b)
+{
+    struct kin in = kin_of(b->records);
+    struct krecord first;
+    krecord_next(&in, &first);
+    return b->attributes & KBATCH_CONTROL && !in.err && first.key.n >= 4 &&
+           be16_get(first.key.p + 2) + KRAFT_CONTROL == KRAFT_LEADER_CHANGE_RECORD;
+}
+
+static bool contradicts(const struct kbatch *b, struct kraft_position snapshot)
+{
+    return kbatch_last_offset(b) + 1 == snapshot.offset && b->leader_epoch != snapshot.epoch;
+}
+
 static enum err take_batch(void *ctx, const struct kbatch *b, struct buf *why)
 {
     struct reading *r = ctx;
-    struct kraft_position snapshot = r->dir->snapshot;
-    if (kbatch_last_offset(b) + 1 == snapshot.offset && b->leader_epoch != snapshot.epoch) {
-        buf_fmt(why, "It has another epoch than the snapshot at offset %" PRId64, snapshot.offset);
+    if (contradicts(b, r->from) || contradicts(b, r->dir->snapshot)) {
+        buf_fmt(why, "It has another epoch than the snapshot at offset %" PRId64,
+                kbatch_last_offset(b) + 1);
         return ERR_CORRUPT;
+    }
+    if (b->base_offset == r->image->end.offset) {
+        r->last.offset = b->base_offset;
+        r->last.epoch_before = r->image->end.epoch;
+        r->last.changes_leader = changes_leader(b);
     }
     struct slice bytes = b->bytes;
     return kraft_replay(r->image, &bytes, INT64_MAX, why);
@@ -223,6 +263,50 @@ static enum err replay_log(struct reading *r)
         return ERR_CORRUPT;
     }
     return ERR_OK;
+}
+
+// ---- the last epoch
+
+// *epoch: the one that begins at this offset by leader-epoch-checkpoint, or -1. After the version
+// and the count, that file has an epoch and its first offset in each line.
+static enum err find_noted_epoch(struct reading *r, int64_t offset, int64_t *epoch)
+{
+    const char *path = arena_fmt(&r->mem, "%s/leader-epoch-checkpoint", r->folder);
+    struct buf text = {0};
+    enum err e = read_file(r, path, take_text, &text);
+    buf_put_u8(&text, 0);
+    *epoch = -1;
+    for (char *at = (char *)text.p, *next; !e; at = next) {
+        int64_t first = strtoll(at, &next, 10);
+        if (next == at) {
+            break;
+        }
+        bool is_entry = at != (char *)text.p;
+        *epoch = strtoll(next, &next, 10) == offset && is_entry ? first : *epoch;
+    }
+    buf_fini(&text);
+    return explain(r, path, e == ERR_NOTFOUND || e == ERR_LIMIT ? ERR_OK : e);
+}
+
+// The last epoch decides which log is the newest, and no checksum covers it. It rises exactly with
+// a change of the leader. So the batch before confirms it, or else the two other files must.
+static enum err check_last_epoch(struct reading *r)
+{
+    int32_t epoch = r->dir->end.epoch, known = r->dir->quorum.epoch;
+    int64_t noted = -1;
+    if (!r->last.epoch_before) {
+        return ERR_OK;
+    }
+    enum err e = r->last.changes_leader ? find_noted_epoch(r, r->last.offset, &noted) : ERR_OK;
+    bool is_confirmed =
+        epoch == noted || epoch == known || (noted < 0 && (!known || epoch < known));
+    if (!e && (r->last.changes_leader ? epoch == r->last.epoch_before || !is_confirmed
+                                      : epoch != r->last.epoch_before)) {
+        buf_fmt(r->why, "The last batch in %s, at offset %" PRId64 ", has a damaged epoch",
+                r->folder, r->last.offset);
+        return ERR_CORRUPT;
+    }
+    return e;
 }
 
 // ---- snapshots
@@ -253,7 +337,7 @@ static enum err read_snapshot(struct reading *r, const char *path, struct kraft_
 static const char *snapshot_path(struct reading *r)
 {
     char name[KRAFT_SNAPSHOT_NAME_MAX];
-    kraft_snapshot_name(r->dir->snapshot, name);
+    kraft_snapshot_name(r->from, name);
     return arena_fmt(&r->mem, "%s/%s", r->folder, name);
 }
 
@@ -262,17 +346,17 @@ static const char *snapshot_path(struct reading *r)
 static enum err load_snapshot(struct reading *r)
 {
     struct kraft_loader l;
-    kraft_loader_init(&l, r->image, r->dir->snapshot);
-    l.take = r->dir->snapshot.offset ? l.take : take_control;
+    kraft_loader_init(&l, r->image, r->from);
+    l.take = r->from.offset ? l.take : take_control;
     const char *path = snapshot_path(r);
-    return r->dir->has_snapshot ? explain(r, path, read_snapshot(r, path, l)) : ERR_OK;
+    return r->has_snapshot ? explain(r, path, read_snapshot(r, path, l)) : ERR_OK;
 }
 
 static enum err load_format(struct reading *r)
 {
     struct kraft_loader l = {.take = take_metadata, .ctx = r->image, .image = r->image};
     const char *path = snapshot_path(r);
-    enum err e = r->dir->has_snapshot ? read_snapshot(r, path, l) : ERR_OK;
+    enum err e = r->has_snapshot ? read_snapshot(r, path, l) : ERR_OK;
     if (!e && !r->image->level) {
         struct slice parent = slice_str(r->folder);
         while (parent.n && parent.p[parent.n - 1] != '/') {
@@ -284,11 +368,40 @@ static enum err load_format(struct reading *r)
     return explain(r, path, e == ERR_NOTFOUND ? ERR_OK : e);
 }
 
+// Only the fault of the newest snapshot is reported.
+static enum err load_older(struct reading *r)
+{
+    const struct kraft_position *all = (void *)r->snapshots.p;
+    size_t n = r->snapshots.n / sizeof(*all), why_n = r->why->n;
+    enum err e = ERR_CORRUPT;
+    for (size_t i = 1; e == ERR_CORRUPT && i < n + (all[n - 1].offset > 0); i++) {
+        struct kraft_image former = *r->image;
+        kraft_image_init(r->image, former.topic_ids.seed);
+        r->image->tracks_changes = former.tracks_changes;
+        kraft_image_fini(&former);
+        buf_clear(&r->fault);
+        r->has_snapshot = i < n;
+        r->from = i < n ? all[i] : (struct kraft_position){0, 0};
+        e = load_snapshot(r);
+        e = e ? e : replay_log(r);
+        r->why->n = why_n;
+    }
+    if (!e) {
+        log_warn(&r->env->log, "%.*s. The log from offset %" PRId64 " on has the same metadata",
+                 SLICE_ARG(buf_slice(r->why)), r->from.offset);
+        buf_clear(r->why);
+    }
+    return e;
+}
+
 static enum err load(struct reading *r)
 {
     const struct kraft_image *m = r->image;
+    r->from = r->dir->snapshot;
+    r->has_snapshot = r->snapshots.n > 0;
     enum err e = load_snapshot(r);
-    e = e ? e : replay_log(r);
+    e = e == ERR_CORRUPT ? load_older(r) : e ? e : replay_log(r);
+    e = e ? e : check_last_epoch(r);
     if (!e && !m->level && (r->dir->snapshot.offset || m->tables[KRAFT_TOPICS].n)) {
         buf_fmt(r->why, "The metadata in %s have no metadata.version, as before Kafka 3.3",
                 r->folder);
@@ -301,13 +414,14 @@ static enum err load(struct reading *r)
 static enum err read_folder(struct env *env, const char *folder, struct kraft_image *m,
                             struct buf *why, struct kraft_dir *dir)
 {
-    *dir = (struct kraft_dir){.quorum = {.leader_id = -1, .voted_id = -1}};
+    *dir = (struct kraft_dir){.quorum = no_quorum_state};
     struct reading r = {.env = env, .folder = folder, .why = why, .dir = dir, .image = m};
     enum err e = list_files(&r);
     e = e ? e : read_quorum_state(&r);
     e = e ? e : find_end(&r);
     e = e || !m ? e : load(&r);
     mem_free(r.bases);
+    buf_fini(&r.snapshots);
     buf_fini(&r.fault);
     arena_fini(&r.mem);
     return e;

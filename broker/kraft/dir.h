@@ -15,7 +15,7 @@
 
 enum { KRAFT_VOTERS_MAX = 64 };
 
-// The file quorum-state. Without it, the epoch is 0 and the ids are -1.
+// The file quorum-state. If it is missing or damaged, the epoch is 0 and the ids are -1.
 struct kraft_quorum_state {
     int32_t epoch; // the highest that the node has heard of; its log may end with a lower one
     int32_t leader_id, voted_id;
@@ -25,8 +25,7 @@ struct kraft_quorum_state {
 
 struct kraft_dir {
     struct kraft_position end; // of the log and the snapshot together; offset 0: only formatted
-    bool has_snapshot;
-    struct kraft_position snapshot; // the newest one
+    struct kraft_position snapshot; // the newest one; offset 0: none, or that of a format
     uint64_t torn_bytes;            // of a last write that was not completed, which is ignored
     struct kraft_quorum_state quorum;
 };
@@ -38,5 +37,7 @@ must_check enum err kraft_dir_inspect(struct env *env, const char *folder, struc
 // The same, and fills a new image from the newest snapshot and the log behind it. An open
 // transaction has no effect. While the log has no metadata.version, the records of
 // KRAFT_BOOTSTRAP_FILE beside the folder count, as in Kafka; without them m->level stays 0.
+// A warning is logged if a damaged snapshot is replaced by an older one and the log. *why must be
+// empty.
 must_check enum err kraft_dir_load(struct env *env, const char *folder, struct kraft_image *m,
                                    struct buf *why, struct kraft_dir *dir);

@@ -46,7 +46,7 @@ static const char *verdict(unsigned open, enum kway way)
 static bool can_import(const struct env *env, struct kraft_image *m)
 {
     struct kimport made = {0};
-    enum err e = kimport_make(env, m, "", &made);
+    enum err e = kimport_make(env, m, &(struct kimport_cluster){.id = ""}, &made);
     buf_fini(&made.snapshot);
     return e == ERR_OK;
 }

@@ -135,8 +135,21 @@ static bool has_log(const struct kreport *r)
 
 static bool is_ahead(const struct kreport *r, struct kraft_position of)
 {
-    return r->kraft_end.epoch ? kraft_position_compare(r->kraft_end, of) > 0
-                              : r->kraft_end.offset > of.offset;
+    return kraft_position_compare(r->kraft_end, of) > 0 || r->kraft_committed > of.offset;
+}
+
+// An import that is not served may be one that the others have given up. Only voters can help it.
+static const struct kreport *member_to_join(const struct kreport *own,
+                                            const struct kreport *reports, size_t n)
+{
+    const struct kreport *best = NULL;
+    for (const struct kreport *r = reports; r < reports + n; r++) {
+        if (r->standing == KSTANDING_MEMBER && r->serves &&
+            (!best || r->voters.version > best->voters.version)) {
+            best = r;
+        }
+    }
+    return best || own->standing == KSTANDING_BROKER ? best : newest_member(reports, n);
 }
 
 // Of the nodes that are voters by their own log. Logs with the same end are equal.
@@ -170,7 +183,8 @@ static struct kfounding lead_takeover(const struct kreport *own, const struct kr
     const struct kreport *unguarded = NULL;
     size_t logs = 0;
     for (const struct kreport *r = reports; r < reports + n; r++) {
-        if (r->standing != KSTANDING_UNKNOWN && is_ahead(r, own->kraft_end)) {
+        if (r->standing != KSTANDING_UNKNOWN &&
+            (is_ahead(r, own->kraft_end) || r->has_newer_folders)) {
             return wait_because(KREASON_AHEAD, r);
         }
         if (!kvoters_have(&own->voters, r->id)) {
@@ -197,9 +211,11 @@ static struct kfounding lead_takeover(const struct kreport *own, const struct kr
 
 struct kfounding kfounding_take_over(int32_t self, const struct kreport *reports, size_t n)
 {
-    const struct kreport *own = report_of(reports, n, self), *member = newest_member(reports, n);
+    const struct kreport *own = report_of(reports, n, self),
+                         *member = member_to_join(own, reports, n);
     if (member) {
-        bool is_complete = member->kraft_end.offset > 0 && !is_ahead(own, member->kraft_end);
+        bool is_complete =
+            member->kraft_end.offset > 0 && !is_ahead(own, member->kraft_end) && !member->disowns;
         return (struct kfounding){.step = is_complete ? KFOUNDING_JOIN : KFOUNDING_REFUSE,
                                   .voters = member->voters,
                                   .obstacle = member,

@@ -8,7 +8,9 @@
 // another first voter reports a history, unless all copies are lost.
 //
 // On the directories of Kafka, the voter with the newest metadata log founds the quorum alone and
-// then adds the others. It waits until the logs of the other voters cannot change any more.
+// then adds the others. It waits until the logs of the other voters cannot change any more. A voter
+// that the others take for lost may do the same, so an import is served only when most of Kafka's
+// voters have joined it (takeover.c).
 #pragma once
 
 #include <stdbool.h>
@@ -48,9 +50,13 @@ struct kreport {
     enum kstanding standing;
     struct kvoters voters; // of a founder or member; before a takeover, those of Kafka
     // The end of Kafka's metadata log: the node's own before a takeover, and then the one that was
-    // imported. Offset 0: there is none. Epoch 0: a broker only knows a committed offset.
+    // imported. Offset 0: there is none.
     struct kraft_position kraft_end;
-    bool is_awaited; // a takeover waits until it runs reeve-broker
+    int64_t kraft_committed; // an offset that its broker knows to be committed
+    bool has_newer_folders;  // than the log of the node that has this report
+    bool serves;             // a member that takes the sessions of brokers
+    bool disowns;            // such a member, whose import does not expect this node's partitions
+    bool is_awaited;         // a takeover waits until it runs reeve-broker
 };
 
 enum kfounding_step {
@@ -69,7 +75,7 @@ enum kreason {
     KREASON_SILENT,  // the obstacle has not answered
     KREASON_OTHER,   // the obstacle is a voter, and its standing is the reason
     KREASON_NEWER,   // the obstacle has a newer log, so it decides
-    KREASON_AHEAD,   // the obstacle has a newer log, but is no voter
+    KREASON_AHEAD,   // the obstacle is no voter with a newer log, but has seen newer metadata
     KREASON_MINORITY // too few voters have a log
 };
 

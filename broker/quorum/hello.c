@@ -29,6 +29,10 @@ struct hello_status khello_status(struct kquorum *q, struct arena *mem)
                              .kraft_offset = kraft_end.offset,
                              .kraft_epoch = kraft_end.epoch,
                              .addresses = arena_alloc(mem, (voters->n + 1) * sizeof(*s.addresses))};
+    if (own) {
+        s.kraft_committed = own->kraft_committed;
+        s.kraft_folders = buf_slice(&q->taking.takeover->folders);
+    }
     for (const struct knode *n = q->nodes.v; n < q->nodes.v + q->nodes.n; n++) {
         if (n->port && (n->report.id == q->id || kvoters_have(voters, n->report.id))) {
             s.addresses[s.addresses_n++] = knode_address(n);
@@ -90,6 +94,7 @@ void khello_serve(struct khandlers *h, struct krequest *r)
     bool is_offered = !channel || kmember_offers(&q->member, channel);
     out->error_code = is_offered ? KERR_NONE : KERR_BROKER_NOT_AVAILABLE;
     out->status = khello_status(q, &r->mem);
+    out->status.kraft_disowns = ktaking_disowns(q, &hello->status);
     if (channel && is_offered) {
         mem_grow((void **)&q->openings, &q->openings_cap, q->openings_n + 1, sizeof(*q->openings));
         q->openings[q->openings_n++] = (struct kopening){r->conn->id, r->conn->serial, channel};

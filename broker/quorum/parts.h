@@ -168,7 +168,10 @@ struct ktaking {
     bool is_guarded;
     bool has_dir;            // the quorum's directory is open; this belongs to the job
     struct kreport *reports; // of controllers and brokers; the first is that of this node
-    struct mono *heard;      // for each report
+    struct ktaking_note {
+        struct mono heard;
+        struct buf proof; // of has_newer_folders
+    } * notes;            // for each report
     size_t n, cap;
 };
 
@@ -177,10 +180,17 @@ must_check enum err ktaking_init(struct kquorum *q, struct ktakeover *t);
 void ktaking_fini(struct ktaking *p);
 // In status.c. Adds the node if it is unknown. NULL: there is no room.
 struct kreport *ktaking_report_of(struct ktaking *p, int32_t id);
+// In status.c. Compares the folders of a broker with this node's log.
+void ktaking_judge(struct ktaking *p, struct kreport *r, struct slice folders);
 void ktaking_decide(struct kquorum *q, bool explains);
 // In the job, before the membership is written: the guard, the directory and the snapshot.
 must_check enum err ktaking_prepare(struct kquorum *q, struct env *env, enum kfounding_step step);
 void ktaking_on_step(struct kquorum *q, enum kfounding_step step); // it is durable
+// On a member that serves and has no founding id. Whether it has an import that too few of Kafka's
+// voters have joined. Those are asked to vote, and the node fails if another import is served.
+bool ktaking_awaits_voters(struct kquorum *q);
+// Whether a broker with these folders must not join the import of this member.
+bool ktaking_disowns(const struct kquorum *q, const struct hello_status *broker);
 
 // ---- member.c
 
@@ -327,6 +337,7 @@ struct kquorum {
     char cluster_id[128]; // empty: unknown
     bool is_found, has_failed, is_seeded;
     bool hides_warnings;    // of the member
+    bool awaits_voters;     // see ktaking_awaits_voters()
     struct mono propose_at; // the leader proposes nothing before that
 
     struct kloop loop;

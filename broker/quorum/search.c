@@ -303,6 +303,11 @@ static void explain_no_leader(struct kquorum *q)
 {
     const struct kmember *m = &q->member;
     long long seconds = mono_diff_ms(q->env->now, q->search.since) / 1000;
+    if (m->view.serving) {
+        log_warn(&q->log, "no broker is served until most of Kafka's voters have fetched the "
+                          "imported metadata; start reeve-broker on them");
+        return;
+    }
     if (!m->node) {
         log_warn(&q->log, "no controller has been ready for %lld s; check %s", seconds,
                  q->set->voters_n ? "controller.quorum.voters"
@@ -353,7 +358,8 @@ void ksearch_run(struct kquorum *q)
 {
     struct ksearch *s = &q->search;
     struct mono now = q->env->now;
-    bool is_settled = q->set->is_controller ? q->member.view.serving : q->is_found;
+    bool is_settled =
+        q->set->is_controller ? q->member.view.serving && !q->awaits_voters : q->is_found;
     if (s->is_settled && !is_settled) {
         ksearch_restart(q);
         kloop_after(&q->loop, &s->timer, q->set->quorum_timeout_ms / 4); // an election needs less

@@ -51,7 +51,17 @@ struct kreport *ktaking_report_of(struct ktaking *p, int32_t id)
     return &p->reports[p->n++];
 }
 
-static void note_for_takeover(struct kquorum *q, const struct kreport *report)
+void ktaking_judge(struct ktaking *p, struct kreport *r, struct slice folders)
+{
+    struct buf *proof = &p->notes[r - p->reports].proof;
+    buf_clear(proof);
+    if (p->takeover->import.zxid) { // it has a log
+        kfolders_compare(&p->takeover->judge, r->id, folders, proof);
+    }
+    r->has_newer_folders = proof->n > 0;
+}
+
+static void note_for_takeover(struct kquorum *q, const struct kreport *report, struct slice folders)
 {
     struct ktaking *p = &q->taking;
     struct kreport *r = ktaking_report_of(p, report->id);
@@ -59,7 +69,8 @@ static void note_for_takeover(struct kquorum *q, const struct kreport *report)
         bool is_awaited = r->is_awaited;
         *r = *report;
         r->is_awaited = is_awaited;
-        p->heard[r - p->reports] = q->env->now;
+        p->notes[r - p->reports].heard = q->env->now;
+        ktaking_judge(p, r, folders);
     }
 }
 
@@ -72,7 +83,10 @@ const char *khello_take(struct kquorum *q, const struct hello_status *s, struct 
     struct kreport report = {.id = s->node_id,
                              .standing = (enum kstanding)s->standing,
                              .voters.version = s->voters_version,
-                             .kraft_end = {s->kraft_offset, s->kraft_epoch}};
+                             .kraft_end = {s->kraft_offset, s->kraft_epoch},
+                             .kraft_committed = s->kraft_committed,
+                             .serves = s->leader_id >= 0,
+                             .disowns = s->kraft_disowns};
     for (int32_t i = 0; i < s->voters_n; i++) {
         kvoters_add(&report.voters, s->voters[i]);
     }
@@ -96,7 +110,7 @@ const char *khello_take(struct kquorum *q, const struct hello_status *s, struct 
         snprintf(n->cluster_id, sizeof(n->cluster_id), "%.*s", SLICE_ARG(s->cluster_id));
     }
     if (q->taking.takeover) { // it is not yet known whether that cluster is the right one
-        note_for_takeover(q, &report);
+        note_for_takeover(q, &report, s->kraft_folders);
         return NULL;
     }
     if (s->standing == KSTANDING_MEMBER && s->kraft_offset && !q->nodes.origin.offset) {

@@ -6,12 +6,18 @@
 //   KAFKA --guard--> GUARDED --snapshot (on one node), membership, retire the log--> MEMBER
 //
 // Before the guard nothing is written, because Kafka does not start beside an unknown folder.
+//
+// An import is served once most of Kafka's voters are its voters. Each of them has given up its log
+// for that, so no second import can be served.
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/mem.h"
+#include "broker/log/checkpoint.h"
 #include "broker/log/names.h"
 #include "broker/quorum/parts.h"
 #include "broker/takeover/guard.h"
+#include "broker/takeover/origin.h"
 
 // A waiting node says Hello twice a second. After a silence Kafka may run there again.
 enum { REPORT_MS = 5000 };
@@ -25,9 +31,11 @@ static void list_nodes(struct kquorum *q, const struct ktakeover *t)
     struct ktaking *p = &q->taking;
     p->cap = 1 + t->voters_n + t->brokers_n + t->lost_n + KNODES_MAX;
     p->reports = mem_alloc(p->cap * sizeof(*p->reports));
-    p->heard = mem_zalloc(p->cap * sizeof(*p->heard));
+    p->notes = mem_zalloc(p->cap * sizeof(*p->notes));
     struct kreport *own = ktaking_report_of(p, q->id);
     own->kraft_end = t->end;
+    own->kraft_committed = t->committed;
+    ktaking_judge(p, own, buf_slice(&t->folders));
     for (size_t i = 0; i < t->voters_n; i++) {
         kvoters_add(&own->voters, t->voters[i].id);
         ktaking_report_of(p, t->voters[i].id)->is_awaited = true;
@@ -56,7 +64,7 @@ enum err ktaking_init(struct kquorum *q, struct ktakeover *t)
         return ERR_INVALID;
     }
     if (f->has_membership) {
-        buf_fini(&t->import.snapshot);
+        ktakeover_shrink(t);
         return ktakeover_retire_log(q->env, q->set, q->nodes.origin);
     }
     q->taking.takeover = t;
@@ -68,14 +76,26 @@ enum err ktaking_init(struct kquorum *q, struct ktakeover *t)
 void ktaking_fini(struct ktaking *p)
 {
     if (p->takeover) {
-        buf_fini(&p->takeover->import.snapshot);
+        ktakeover_shrink(p->takeover);
+    }
+    for (size_t i = 0; i < p->n; i++) {
+        buf_fini(&p->notes[i].proof);
     }
     mem_free(p->reports);
-    mem_free(p->heard);
+    mem_free(p->notes);
     *p = (struct ktaking){0};
 }
 
 // ---- deciding
+
+static void explain_ahead(struct kquorum *q, const struct kreport *r)
+{
+    struct slice proof = buf_slice(&q->taking.notes[r - q->taking.reports].proof);
+    log_error(&q->log,
+              "the takeover waits, because node %d has seen newer metadata than any voter "
+              "has%s%.*s; " MANUAL,
+              r->id, proof.n ? ". Of its partition folders, " : "", SLICE_ARG(proof));
+}
 
 static void explain(struct kquorum *q, const struct kfounding *f)
 {
@@ -99,10 +119,7 @@ static void explain(struct kquorum *q, const struct kfounding *f)
         log_warn(&q->log, "the takeover waits for node %d, which has the newest metadata", id);
         break;
     case KREASON_AHEAD:
-        log_error(&q->log,
-                  "the takeover waits, because node %d has seen newer metadata than any voter "
-                  "has; " MANUAL,
-                  id);
+        explain_ahead(q, f->obstacle);
         break;
     case KREASON_MINORITY:
         log_error(&q->log, "the takeover waits, because at most half of Kafka's voters have its "
@@ -118,11 +135,13 @@ static void explain(struct kquorum *q, const struct kfounding *f)
 static void refuse(struct kquorum *q, const struct kreport *member)
 {
     log_error(&q->log,
-              "the directories are those of a Kafka cluster, but controller %d has %s. This node "
+              "this node has the directories of a Kafka cluster, but controller %d has %s. It "
               "does not join; " MANUAL,
               member->id,
-              member->kraft_end.offset ? "taken over older metadata than this node has"
-                                       : "metadata that were not taken over from Kafka");
+              !member->kraft_end.offset ? "metadata that were not taken over from Kafka"
+              : member->disowns
+                  ? "taken over metadata that give it no replica, although it has partitions"
+                  : "taken over older metadata than this node has");
     q->has_failed = true;
 }
 
@@ -130,7 +149,7 @@ void ktaking_decide(struct kquorum *q, bool explains)
 {
     struct ktaking *p = &q->taking;
     for (size_t i = 1; i < p->n; i++) {
-        if (mono_diff_ms(q->env->now, p->heard[i]) > REPORT_MS) {
+        if (mono_diff_ms(q->env->now, p->notes[i].heard) > REPORT_MS) {
             p->reports[i].standing = KSTANDING_UNKNOWN;
         }
     }
@@ -190,4 +209,52 @@ void ktaking_on_step(struct kquorum *q, enum kfounding_step step)
         ktaking_fini(p);
     }
     ksearch_hurry(q);
+}
+
+// ---- on a member
+
+static const struct kreport *find_rival(const struct kquorum *q)
+{
+    for (const struct knode *n = q->nodes.v; n < q->nodes.v + q->nodes.n; n++) {
+        if (n->report.serves && !kvoters_have(&n->report.voters, q->id)) {
+            return &n->report;
+        }
+    }
+    return NULL;
+}
+
+// A voter asks for its vote only if its own log names it, and that may be behind.
+bool ktaking_awaits_voters(struct kquorum *q)
+{
+    size_t all = 0, joined = 0;
+    int64_t id;
+    for (struct slice rest = ktree_data(q, KTAKEOVER_VOTERS);
+         rest.n && plog_number(ksetting_next_word(&rest, ','), &id); all++) {
+        struct knode *n = knodes_find(&q->nodes, (int32_t)id);
+        if (kvoters_have(&q->member.voters, (int32_t)id)) {
+            joined++;
+        } else if (n) {
+            n->wants_vote = true;
+        }
+    }
+    bool awaits = all && 2 * joined <= all;
+    const struct kreport *rival =
+        awaits && kvoters_have(&q->member.voters, q->id) ? find_rival(q) : NULL;
+    if (rival) {
+        log_error(&q->log,
+                  "the cluster was taken over without this node, as controller %d shows. No broker "
+                  "has used this node's import; move %s away to let it join",
+                  rival->id, q->set->quorum_dir);
+        q->has_failed = true;
+    }
+    return awaits;
+}
+
+// The import has not waited for such a broker, so nobody has compared its folders.
+bool ktaking_disowns(const struct kquorum *q, const struct hello_status *broker)
+{
+    char path[sizeof(KZK_KRAFT) + 16];
+    snprintf(path, sizeof(path), KZK_KRAFT "/%" PRId32, broker->node_id);
+    return broker->standing == KSTANDING_BROKER && broker->kraft_folders.n && q->is_seeded &&
+           !ktree_data(q, path).p;
 }

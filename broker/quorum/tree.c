@@ -10,6 +10,7 @@
 
 #include "base/rng.h"
 #include "broker/quorum/parts.h"
+#include "broker/takeover/origin.h"
 #include "broker/zk/znodes.h"
 #include "tree/tree.h"
 #include "wire/jute.h"
@@ -174,6 +175,11 @@ static void seed(struct kquorum *q)
     }
     const char *known = q->nodes.founding_id;
     put_create(q, &multi, FOUNDING_ID, slice_str(*known ? known : random_id(&rng, &mem)));
+    if (ktree_data(q, KTAKEOVER_VOTERS).p) { // or a copy of the tree would wait for them again
+        jute_put_record(&multi, &record_multi_header, &(struct multi_header){OP_DELETE, false, -1});
+        jute_put_record(&multi, &record_delete_request,
+                        &(struct delete_request){SLICE_LIT(KTAKEOVER_VOTERS), -1});
+    }
     jute_put_record(&multi, &record_multi_header, &(struct multi_header){-1, true, -1});
     node_submit(q->member.node, OP_MULTI, buf_slice(&multi));
     buf_fini(&multi);
@@ -233,6 +239,7 @@ void ktree_run(struct kquorum *q)
     if (!q->is_seeded && !q->has_failed) {
         read_ids(q);
     }
+    q->awaits_voters = !q->is_seeded && !q->has_failed && ktaking_awaits_voters(q);
     if (q->member.view.leading && q->is_seeded) {
         kprogress_update(q);
         ktree_copy_brokers(q);
@@ -240,7 +247,7 @@ void ktree_run(struct kquorum *q)
     if (!q->member.view.leading || q->has_failed || q->env->now.ns < q->propose_at.ns) {
         return;
     }
-    if (!q->is_seeded) {
+    if (!q->is_seeded && !q->awaits_voters) {
         seed(q);
         q->propose_at = mono_add_ms(q->env->now, PROPOSE_AGAIN_MS);
     } else {

@@ -167,6 +167,9 @@ static enum err store(struct kback *b, const struct kexport *x, const char *id,
         kraft_snapshot_name(x->image.end, name);
         e = env->ops->make_dir(env, folder);
         e = e ? e : plog_small_replace(env, folder, name, snapshot);
+        if (e) { // the cluster may have to start again on this disk
+            (void)!plog_small_remove(env, folder, arena_fmt(&b->mem, "%s.tmp", name));
+        }
         e = e ? e : env->ops->sync_dir(env, dir);
     }
     const char *plan =

@@ -222,6 +222,11 @@ enum err kback_logs_check(struct kback *b, struct kexport *x)
             e = check_topic(b, x, t, names);
         }
     }
+    // An interrupted command may have written topic ids, and none is written after the commit.
+    for (size_t i = 0; i < b->set->dirs_n && !e && !x->refusals; i++) {
+        const char *dir = b->set->dirs[i];
+        e = log_failure(b, dir, b->env->ops->sync_disk(b->env, dir, NULL, 0));
+    }
     return e ? e : x->refusals ? ERR_INVALID : ERR_OK;
 }
 
@@ -252,7 +257,8 @@ static enum err release_dir(struct kback *b, const char *dir, int64_t broker_epo
     }
     buf_fini(&folders);
     buf_fini(&files);
-    return log_failure(b, dir, e ? e : env->ops->sync_dir(env, dir));
+    // Also for the files that an interrupted command has removed.
+    return log_failure(b, dir, e ? e : env->ops->sync_disk(env, dir, NULL, 0));
 }
 
 enum err kback_logs_release(struct kback *b, int64_t broker_epoch)

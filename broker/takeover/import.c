@@ -297,15 +297,62 @@ static void put_registration(struct importing *x, const struct register_broker_r
     }
 }
 
+// `ids` is sorted.
+static void add_id(struct buf *ids, int32_t id)
+{
+    size_t low = 0, n = ids->n / sizeof(id);
+    int32_t *v = (void *)ids->p;
+    for (size_t high = n; low < high;) {
+        size_t middle = (low + high) / 2;
+        low = v[middle] < id ? middle + 1 : low;
+        high = v[middle] < id ? high : middle;
+    }
+    if (low == n || v[low] != id) {
+        buf_reserve(ids, sizeof(id));
+        v = (void *)ids->p;
+        memmove(v + low + 1, v + low, (n - low) * sizeof(id));
+        v[low] = id;
+    }
+}
+
+const int32_t *kimport_brokers(const struct kraft_image *m, struct arena *mem, int32_t *n)
+{
+    struct buf ids = {0};
+    size_t at = 0;
+    for (const struct kraft_broker *b; (b = kraft_image_next(m, KRAFT_BROKERS, &at));) {
+        if (!b->r.fenced) {
+            add_id(&ids, b->r.broker_id);
+        }
+    }
+    at = 0;
+    for (const struct kraft_topic *t; (t = kraft_image_next(m, KRAFT_TOPICS, &at));) {
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            for (int32_t k = 0; k < t->partitions[i]->r.replicas_n; k++) {
+                add_id(&ids, t->partitions[i]->r.replicas[k]);
+            }
+        }
+    }
+    *n = (int32_t)(ids.n / sizeof(int32_t));
+    const int32_t *all = *n ? kcluster_ids_copy(mem, (void *)ids.p, *n) : NULL;
+    buf_fini(&ids);
+    return all;
+}
+
 // After the topics, which may have made the znode of an epoch already.
 static void put_brokers(struct importing *x)
 {
     const void **brokers = kraft_image_sorted(x->image, KRAFT_BROKERS, &x->mem);
     for (size_t i = 0; i < x->image->tables[KRAFT_BROKERS].n; i++) {
-        const struct kraft_broker *b = brokers[i];
-        put_registration(x, &b->r);
-        buf_fmt(&x->data, "%" PRId64, b->r.broker_epoch);
-        put(x, epoch_path(b->r.broker_id, &x->mem));
+        put_registration(x, &((const struct kraft_broker *)brokers[i])->r);
+    }
+    int32_t n;
+    const int32_t *ids = kimport_brokers(x->image, &x->mem, &n);
+    for (int32_t i = 0; i < n; i++) {
+        const struct kraft_broker *b = kraft_image_broker(x->image, ids[i]);
+        if (b) {
+            buf_fmt(&x->data, "%" PRId64, b->r.broker_epoch);
+        }
+        put(x, epoch_path(ids[i], &x->mem));
     }
 }
 
@@ -320,14 +367,18 @@ static void put_features(struct importing *x)
     put(x, KZK_FEATURES);
 }
 
-static void put_cluster(struct importing *x, const char *id)
+static void put_cluster(struct importing *x, const struct kimport_cluster *c)
 {
     put(x, "/zookeeper/quota");
     put(x, "/brokers/ids");
-    kznode_put_cluster_id(&x->data, id);
+    kznode_put_cluster_id(&x->data, c->id);
     put(x, "/cluster/id");
     ktakeover_origin_encode(&x->data, x->image);
     put(x, KTAKEOVER_ORIGIN);
+    for (size_t i = 0; i < c->voters_n; i++) {
+        buf_fmt(&x->data, "%s%" PRId32, i ? "," : "", c->voters[i]);
+    }
+    put(x, KTAKEOVER_VOTERS);
     if (x->image->next_producer_id > 0) {
         kznode_put_producer_ids(&x->data, 0, x->image->next_producer_id - KCLUSTER_PRODUCER_BLOCK);
     }
@@ -353,8 +404,8 @@ static void encode(struct tree *t, struct buf *to)
     snapfile_put_seal(to, hash_adler32(HASH_ADLER_INIT, buf_slice(to)));
 }
 
-enum err kimport_make(const struct env *env, struct kraft_image *m, const char *cluster_id,
-                      struct kimport *to)
+enum err kimport_make(const struct env *env, struct kraft_image *m,
+                      const struct kimport_cluster *cluster, struct kimport *to)
 {
     // The controllers' epochs go on above Kafka's.
     int64_t epoch = m->end.epoch > 0 && m->end.epoch < EPOCH_MAX ? m->end.epoch : 1;
@@ -364,7 +415,7 @@ enum err kimport_make(const struct env *env, struct kraft_image *m, const char *
     *to = (struct kimport){.zxid = x.zxid};
     knames_init(&x.made, env->seed);
     tree_load_begin(x.tree);
-    put_cluster(&x, cluster_id);
+    put_cluster(&x, cluster);
     put_topics(&x);
     put_brokers(&x);
     put_entities(&x);

@@ -4,7 +4,9 @@
 // metadata. A cluster without the first of these znodes was not taken over.
 //
 //   /cluster/kraft            the origin, as lines KEY=NUMBER: epoch, offset, and feature.NAME
-//   /cluster/kraft/N          the epoch that broker N had, if a clean stop with it can be trusted
+//   /cluster/kraft/voters     the ids of Kafka's voters, with commas; until most have joined
+//   /cluster/kraft/N          broker N had replicas or was not fenced. The znode has its epoch, if
+//                             a clean stop with that can be trusted
 //   /config/client-metrics/S  a subscription, which has no effect here; S is encoded like a user
 #pragma once
 
@@ -12,6 +14,7 @@
 #include "broker/zk/znodes.h"
 
 #define KTAKEOVER_ORIGIN         KZK_KRAFT
+#define KTAKEOVER_VOTERS         KZK_KRAFT "/voters"
 #define KTAKEOVER_CLIENT_METRICS "/config/client-metrics"
 
 struct ktakeover_level {

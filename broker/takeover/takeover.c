@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/takeover/takeover.h"
 
+#include <inttypes.h>
+
 #include "broker/kraft/dir.h"
 #include "broker/kraft/entities.h"
 #include "broker/log/checkpoint.h"
@@ -8,6 +10,9 @@
 #include "broker/takeover/guard.h"
 #include "broker/takeover/obstacles.h"
 #include "disk/names.h"
+
+// Beside the import, for the transaction log and the small files.
+enum { SPARE_BYTES = 2 << 20 };
 
 bool ktakeover_is_due(const struct kformat *f)
 {
@@ -90,55 +95,82 @@ static void take_users(struct ktakeover *t, const struct kraft_image *m, struct 
     }
 }
 
-static bool has_replicas(const struct kraft_image *m, int32_t broker)
-{
-    const struct kraft_topic *topic;
-    for (size_t i = 0; (topic = kraft_image_next(m, KRAFT_TOPICS, &i));) {
-        for (int32_t k = 0; k < topic->partitions_n; k++) {
-            const struct partition_record *r = &topic->partitions[k]->r;
-            if (kcluster_ids_have(r->replicas, r->replicas_n, broker)) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-// A fenced broker without replicas is often one that has left without being unregistered.
 static void take_brokers(struct ktakeover *t, const struct kraft_image *m)
 {
-    size_t n = m->tables[KRAFT_BROKERS].n;
-    const void **all = kraft_image_sorted(m, KRAFT_BROKERS, &t->mem);
-    t->brokers = arena_alloc(&t->mem, (n + 1) * sizeof(*t->brokers));
-    for (size_t i = 0; i < n; i++) {
-        const struct kraft_broker *b = all[i];
-        if (!b->r.fenced || has_replicas(m, b->r.broker_id)) {
-            t->brokers[t->brokers_n++] = b->r.broker_id;
+    int32_t n;
+    const int32_t *needed = kimport_brokers(m, &t->mem, &n);
+    t->brokers = arena_alloc(&t->mem, ((size_t)n + 1) * sizeof(*t->brokers));
+    for (int32_t i = 0; i < n; i++) {
+        if (kraft_image_broker(m, needed[i])) {
+            t->brokers[t->brokers_n++] = needed[i];
         }
     }
+}
+
+// At kraft.version 0 only the file names the voters, and a shorter list would lower the majority.
+static enum err check_voters(struct ktakeover *t, struct env *env,
+                             const struct kraft_quorum_state *last)
+{
+    const char *ids = "";
+    bool are_same = (size_t)last->voters_n == t->voters_n;
+    for (int32_t i = 0; i < last->voters_n; i++) {
+        ids = arena_fmt(&t->mem, "%s%s%d", ids, i ? "," : "", last->voters[i]);
+        are_same = are_same && kcluster_ids_have(last->voters, last->voters_n, t->voters[i].id);
+    }
+    if (last->voters_n && !are_same) {
+        log_error(&env->log,
+                  "Kafka had the voters %s; set controller.quorum.voters as Kafka had it. If one "
+                  "of them is lost, name it in takeover.lost.nodes",
+                  ids);
+    } else if (!t->voters_n) {
+        log_error(&env->log, "Kafka's metadata log names no voters; set controller.quorum.voters "
+                             "as Kafka had it");
+    }
+    return t->voters_n && (are_same || !last->voters_n) ? ERR_OK : ERR_INVALID;
+}
+
+// After the guard, a full disk would keep both programs from starting.
+static enum err check_room(const struct ktakeover *t, struct env *env, const struct ksettings *s)
+{
+    uint64_t free_bytes, needed = t->import.snapshot.n + SPARE_BYTES;
+    enum err e = env->ops->free_space(env, s->metadata_dir, &free_bytes);
+    if (e) {
+        log_error(&env->log, "%s: %s", s->metadata_dir, err_text(e));
+    } else if (free_bytes < needed) {
+        log_error(&env->log,
+                  "the takeover needs %" PRIu64 " MB of free space in %s; nothing was changed",
+                  needed / 1000000 + 1, s->metadata_dir);
+        e = ERR_NOSPACE;
+    }
+    return e;
 }
 
 static enum err take_image(struct ktakeover *t, struct env *env, const struct ksettings *s,
-                           struct kraft_image *m, struct kformat *f)
+                           struct kraft_image *m, const struct kraft_dir *dir, struct kformat *f)
 {
+    take_voters(t, m, f);
+    enum err e = f->voters_n ? ERR_OK : check_voters(t, env, &dir->quorum);
+    if (e) {
+        return e;
+    }
+    int32_t *voters = arena_alloc(&t->mem, t->voters_n * sizeof(*voters));
+    for (size_t i = 0; i < t->voters_n; i++) {
+        voters[i] = t->voters[i].id;
+    }
+    kfolders_judge_init(&t->judge, m);
     if (kobstacles_find(&env->log, m, s, KWAY_STOPPED) ||
-        kimport_make(env, m, f->cluster_id, &t->import)) {
+        kimport_make(env, m, &(struct kimport_cluster){f->cluster_id, voters, t->voters_n},
+                     &t->import)) {
         log_error(&env->log, "the cluster is not taken over, and nothing was changed; start Kafka "
                              "on all nodes to remove the obstacles");
         return ERR_UNSUPPORTED;
     }
     kobstacles_warn(&env->log, m, s);
-    take_voters(t, m, f);
     take_users(t, m, f);
     take_brokers(t, m);
     t->topics_n = m->tables[KRAFT_TOPICS].n;
     t->partitions_n = m->partitions_n;
-    if (!t->voters_n) {
-        log_error(&env->log, "Kafka's metadata log names no voters; set controller.quorum.voters "
-                             "as Kafka had it");
-        return ERR_INVALID;
-    }
-    return ERR_OK;
+    return t->is_guarded ? ERR_OK : check_room(t, env, s);
 }
 
 // ---- the log
@@ -153,15 +185,22 @@ static enum err read_log(struct ktakeover *t, struct env *env, const struct kset
     struct buf why = {0};
     plog_path(folder, s->metadata_dir, PLOG_KRAFT_FOLDER, "");
     kraft_image_init(&image, env->seed);
+    image.tracks_changes = true;
     enum err e = s->is_controller ? kraft_dir_load(env, folder, &image, &why, &dir)
                                   : kraft_dir_inspect(env, folder, &why, &dir);
     if (e) {
-        log_fmt(&env->log, s->is_controller ? LOG_ERROR : LOG_WARN, "%s cannot be read: %.*s",
-                folder, SLICE_ARG(why.n ? buf_slice(&why) : slice_str(err_text(e))));
+        log_fmt(&env->log, s->is_controller ? LOG_ERROR : LOG_WARN, "%.*s",
+                SLICE_ARG(buf_slice(&why)));
     } else {
         t->end = dir.end;
     }
-    e = !s->is_controller ? ERR_OK : e ? e : take_image(t, env, s, &image, f);
+    if (s->is_controller && (e == ERR_CORRUPT || e == ERR_IO)) {
+        log_error(&env->log,
+                  "if more than half of the voters have an intact log, move %s away on this node, "
+                  "and start it again. Otherwise see \"A stopped KRaft cluster\" in the manual",
+                  folder);
+    }
+    e = !s->is_controller ? ERR_OK : e ? e : take_image(t, env, s, &image, &dir, f);
     kraft_image_fini(&image);
     buf_fini(&why);
     return e;
@@ -173,8 +212,8 @@ static void note_clean_stop(struct ktakeover *t, struct env *env, const struct k
 {
     for (size_t i = 0; i < s->dirs_n; i++) {
         int64_t offset;
-        if (!plog_read_clean_epoch(env, s->dirs[i], &offset) && offset > t->end.offset) {
-            t->end = (struct kraft_position){offset, 0};
+        if (!plog_read_clean_epoch(env, s->dirs[i], &offset) && offset > t->committed) {
+            t->committed = offset;
         }
     }
 }
@@ -198,12 +237,13 @@ enum err ktakeover_init(struct ktakeover *t, struct env *env, const struct ksett
                  "its volume; without the log this node can only join other controllers",
                  s->metadata_dir);
     }
-    e = e || !f->has_kraft_log ? e : read_log(t, env, s, f);
-    if (!e && !s->is_controller) {
-        note_clean_stop(t, env, s);
-    }
     t->is_guarded = !e && id.is_guarded;
-    return t->is_guarded ? ktakeover_guard(env, s) : e;
+    e = e || !f->has_kraft_log ? e : read_log(t, env, s, f);
+    if (!e && s->is_broker) {
+        note_clean_stop(t, env, s);
+        e = kfolders_read(env, s, &t->folders);
+    }
+    return !e && t->is_guarded ? ktakeover_guard(env, s) : e;
 }
 
 enum err ktakeover_check_log(const struct ktakeover *t, struct env *env, const struct ksettings *s)
@@ -226,9 +266,17 @@ enum err ktakeover_check_log(const struct ktakeover *t, struct env *env, const s
     return e;
 }
 
-void ktakeover_fini(struct ktakeover *t)
+void ktakeover_shrink(struct ktakeover *t)
 {
     buf_fini(&t->import.snapshot);
+    buf_fini(&t->folders);
+    kfolders_judge_fini(&t->judge);
+    t->judge = (struct kfolders_judge){0};
+}
+
+void ktakeover_fini(struct ktakeover *t)
+{
+    ktakeover_shrink(t);
     arena_fini(&t->mem);
 }
 

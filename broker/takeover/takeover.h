@@ -5,11 +5,14 @@
 #pragma once
 
 #include "broker/format/format.h"
+#include "broker/takeover/folders.h"
 #include "broker/takeover/import.h"
 
 struct ktakeover {
     bool is_guarded;           // an earlier start has got that far
-    struct kraft_position end; // as kraft_end in broker/quorum/founding.h
+    struct kraft_position end; // of its metadata log; offset 0: it has none
+    int64_t committed;         // an offset that Kafka has committed; 0: none is known
+    struct buf folders;        // of its partitions (folders.h)
 
     // The rest is for a controller. Each one prepares the import, and so finds all obstacles.
     const struct kcontroller *voters; // as Kafka last had them
@@ -20,6 +23,7 @@ struct ktakeover {
     size_t lost_n;
     size_t topics_n;
     int64_t partitions_n;
+    struct kfolders_judge judge; // only with a log
     struct kimport import;
     struct arena mem;
 };
@@ -35,6 +39,7 @@ must_check enum err ktakeover_init(struct ktakeover *t, struct env *env, const s
 // later, so the log can change until there is a guard. ERR_BUSY: it has. Blocks, and logs why.
 must_check enum err ktakeover_check_log(const struct ktakeover *t, struct env *env,
                                         const struct ksettings *s);
+void ktakeover_shrink(struct ktakeover *t); // frees what is large; the decision has been made
 void ktakeover_fini(struct ktakeover *t);
 
 // These two block, and change the quorum's directory, which must have no membership yet.

@@ -179,6 +179,72 @@ static void test_gaps_are_refused(void **state)
     assert_refused(r, "02.checkpoint cannot be read: The snapshot ends before its footer");
 }
 
+static void test_the_log_replaces_a_damaged_snapshot_only_if_it_is_complete(void **state)
+{
+    struct rig *r = *state;
+    plant_snapshot(r, 3, 1, "");
+    plant(r, "00000000000000000005-0000000001.checkpoint", SLICE_LIT(""));
+    plant(r, "00000000000000000007-0000000001.checkpoint", SLICE_LIT("x"));
+    assert_refused(r, "07-0000000001.checkpoint cannot be read");
+    plant_segment(r, 2, 6, 1);
+    assert_refused(r, "07-0000000001.checkpoint cannot be read");
+    plant_segment(r, 2, 9, 2);
+    assert_refused(r, "07-0000000001.checkpoint cannot be read");
+    plant_segment(r, 2, 9, 1);
+    assert_ends(r, 9, 1);
+    assert_true(fake_env_logged(r->f, "The log from offset 3 on has the same metadata"));
+    plant(r, "00000000000000000003-0000000001.checkpoint", SLICE_LIT("x"));
+    assert_refused(r, "07-0000000001.checkpoint cannot be read");
+    plant_segment(r, 0, 2, 1);
+    assert_ends(r, 9, 1);
+}
+
+static void plant_leader_change(struct rig *r, int64_t offset, int32_t epoch)
+{
+    struct kraft_record change = kraft_record_of(KRAFT_LEADER_CHANGE_RECORD);
+    buf_clear(&r->bytes);
+    kraft_batch_encode(&r->bytes, offset, epoch, 0, &change, 1);
+    plant_bytes(r, offset);
+}
+
+// The true epoch is 5, and the one before it is 3.
+static void test_the_epoch_of_a_last_leader_change_needs_the_other_files(void **state)
+{
+    struct rig *r = *state;
+    static const struct {
+        int32_t epoch, in_quorum_state;
+        bool is_noted, is_taken;
+    } cases[] = {{5, 0, false, true}, {5, 9, false, true},  {5, 4, true, true},
+                 {5, 9, true, true},  {7, 5, false, false}, {7, 9, true, false},
+                 {4, 5, true, false}, {7, 0, true, false},  {3, 0, false, false}};
+    plant_segment(r, 0, 2, 3);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        plant_leader_change(r, 2, cases[i].epoch);
+        plant(r, "leader-epoch-checkpoint",
+              slice_str(cases[i].is_noted ? "0\n2\n3 0\n5 2\n" : "0\n2\n2 0\n3 1\n"));
+        plant(r, "quorum-state",
+              slice_str(arena_fmt(&r->mem, "{\"leaderId\":1,\"leaderEpoch\":%d,\"votedId\":1}",
+                                  cases[i].in_quorum_state)));
+        assert_int_equal(load(r), cases[i].is_taken ? ERR_OK : ERR_CORRUPT);
+    }
+}
+
+static void test_an_aborted_or_open_transaction_has_no_effect(void **state)
+{
+    struct rig *r = *state;
+    struct kraft_record records[] = {kraft_record_of(KRAFT_BEGIN_RECORD), record_at(77),
+                                     kraft_record_of(KRAFT_ABORT_RECORD),
+                                     kraft_record_of(KRAFT_BEGIN_RECORD), record_at(88)};
+    plant_segment(r, 0, 2, 1);
+    for (int32_t i = 0; i < 5; i++) {
+        kraft_batch_encode(&r->bytes, 2 + i, 1, 0, &records[i], 1);
+        plant_bytes(r, 0);
+        assert_int_equal(load(r), ERR_OK);
+        assert_int_equal(r->m.end.offset, 3 + i);
+        assert_int_equal(r->m.next_producer_id, 1);
+    }
+}
+
 static void test_an_interrupted_write_is_dropped(void **state)
 {
     struct rig *r = *state;
@@ -199,8 +265,7 @@ static void test_an_interrupted_write_is_dropped(void **state)
     assert_true(r->dir.torn_bytes > KBATCH_HEADER);
 }
 
-// A change of an epoch can pass, because it has no checksum.
-static void test_a_changed_byte_never_shortens_the_log(void **state)
+static void test_a_changed_byte_never_changes_the_end(void **state)
 {
     struct rig *r = *state;
     plant_segment(r, 0, 3, 1);
@@ -209,7 +274,7 @@ static void test_a_changed_byte_never_shortens_the_log(void **state)
             r->bytes.p[i] ^= (uint8_t)bit;
             plant_bytes(r, 0);
             enum err e = load(r);
-            if (e ? e != ERR_CORRUPT : r->m.end.offset != 3) {
+            if (e ? e != ERR_CORRUPT : r->m.end.offset != 3 || r->m.end.epoch != 1) {
                 fail_msg("byte %zu: %s", i, r->why.p);
             }
             r->bytes.p[i] ^= (uint8_t)bit;
@@ -263,7 +328,9 @@ static void test_quorum_state_is_read(void **state)
     assert_int_equal(r->dir.quorum.voters_n, 2);
     assert_int_equal(r->dir.quorum.voters[1], 3);
     plant(r, "quorum-state", SLICE_LIT("{\"leaderId\":3"));
-    assert_refused(r, "quorum-state cannot be read");
+    assert_ends(r, 0, 0);
+    assert_int_equal(r->dir.quorum.leader_id, -1);
+    assert_int_equal(r->dir.quorum.voters_n, 0);
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
@@ -275,7 +342,10 @@ int main(void)
         TEST(test_a_log_that_a_fetched_snapshot_replaces_is_ignored),
         TEST(test_gaps_are_refused),
         TEST(test_an_interrupted_write_is_dropped),
-        TEST(test_a_changed_byte_never_shortens_the_log),
+        TEST(test_a_changed_byte_never_changes_the_end),
+        TEST(test_the_log_replaces_a_damaged_snapshot_only_if_it_is_complete),
+        TEST(test_the_epoch_of_a_last_leader_change_needs_the_other_files),
+        TEST(test_an_aborted_or_open_transaction_has_no_effect),
         TEST(test_a_segment_is_read_in_pieces),
         TEST(test_a_format_counts_until_the_log_has_a_level),
         TEST(test_quorum_state_is_read),

@@ -29,6 +29,7 @@ static void report(const char *standings)
         reports[reports_n] = (struct kreport){.id = (int32_t)reports_n, .standing = s};
         if (s >= KSTANDING_FOUNDER) {
             reports[reports_n].voters = s == KSTANDING_MEMBER ? running : three;
+            reports[reports_n].serves = s == KSTANDING_MEMBER;
         }
     }
 }
@@ -205,10 +206,12 @@ static void a_committed_offset_beats_a_shorter_log_of_any_epoch(void **state)
     (void)state;
     for (int64_t offset = 5; offset <= 6; offset++) {
         take_over(0, "KKKB", "5550", -1);
-        reports[3].kraft_end.offset = offset;
+        reports[3].kraft_committed = offset;
         assert_int_equal(kfounding_take_over(0, reports, 4).reason,
                          offset > 5 ? KREASON_AHEAD : KREASON_NONE);
         reports[0].standing = KSTANDING_MEMBER;
+        assert_int_equal(kfounding_take_over(3, reports, 4).step, KFOUNDING_WAIT);
+        reports[0].serves = true;
         assert_int_equal(kfounding_take_over(3, reports, 4).step,
                          offset > 5 ? KFOUNDING_REFUSE : KFOUNDING_JOIN);
     }

@@ -57,13 +57,20 @@ static void plant(struct rig *r, const char *path, const char *content)
     fake_env_plant(r->f, path, slice_str(content));
 }
 
-static void begin(struct rig *r, uint64_t seed)
+enum role { COMBINED, CRASHED, CONTROLLER, BROKER, ROLES }; // a crashed node is a combined one
+
+static void begin_as(struct rig *r, uint64_t seed, enum role role)
 {
-    static const char settings[] =
-        "process.roles=broker,controller\nnode.id=1\ncontroller.listener.names=CONTROLLER\n"
-        "listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093\nlog.dirs=/a,/b\n"
-        "metadata.log.dir=/m\ncontroller.quorum.voters=1@localhost:9093\n"
-        "password.encoder.secret=key\n";
+    char settings[512];
+    snprintf(
+        settings, sizeof(settings),
+        "node.id=1\ncontroller.listener.names=CONTROLLER\nlog.dirs=/a,/b\nmetadata.log.dir=/m\n"
+        "password.encoder.secret=key\ncontroller.quorum.voters=%d@localhost:2\n%s\n",
+        role == BROKER ? 2 : 1,
+        role == BROKER ? "process.roles=broker"
+        : role == CONTROLLER
+            ? "process.roles=controller\nlisteners=CONTROLLER://:2"
+            : "process.roles=broker,controller\nlisteners=PLAINTEXT://:1,CONTROLLER://:2");
     struct buf text = {0};
     *r = (struct rig){.f = fake_env_new(seed), .roll = {r->nodes, 3}};
     r->b = (struct kback){.env = &r->f->env, .set = &r->set};
@@ -97,6 +104,14 @@ static void begin(struct rig *r, uint64_t seed)
     plant(r, "/a" CLEAN, "");
     plant(r, "/b" CLEAN, "");
     plant(r, "/b/t-0/00000000000000000000.log", "");
+    if (role == CRASHED) {
+        crashdisk_lose(r->f->disk, "/b" CLEAN);
+    }
+}
+
+static void begin(struct rig *r, uint64_t seed)
+{
+    begin_as(r, seed, COMBINED);
 }
 
 static void end(struct rig *r)
@@ -308,51 +323,85 @@ static bool kafka_can_start(struct rig *r)
     return file_has(r, "/m/meta.properties", "version=1\n");
 }
 
-static void expect_ready_for_kafka(struct rig *r)
+static void expect_ready_for_kafka(struct rig *r, enum role role)
 {
     struct buf snapshot = {0};
     assert_int_equal(kraft_snapshot_encode(&snapshot, &r->x.image, &snapshot), ERR_OK);
-    assert_true(slice_eq(fake_env_peek(r->f, SNAPSHOT), buf_slice(&snapshot)));
+    assert_int_equal(slice_eq(fake_env_peek(r->f, SNAPSHOT), buf_slice(&snapshot)), role != BROKER);
     buf_fini(&snapshot);
     assert_true(file_has(r, "/a/meta.properties", "version=1\n"));
     assert_true(file_has(r, "/b/meta.properties", "version=1\n"));
-    assert_null(fake_env_peek(r->f, OLD_LOG).p);
-    assert_null(fake_env_peek(r->f, "/b/reeve-generation-4").p);
     assert_true(file_has(r, "/b/meta.properties", "directory.id="));
+    assert_null(fake_env_peek(r->f, OLD_LOG).p);
+    if (role == CONTROLLER) {
+        return;
+    }
+    assert_null(fake_env_peek(r->f, "/b/reeve-generation-4").p);
     assert_int_equal(kraft_image_broker(&r->x.image, 1)->r.broker_epoch, 1004999);
-    assert_true(file_has(r, "/a" CLEAN, ":1004999}") && file_has(r, "/b" CLEAN, ":1004999}"));
+    assert_int_equal(file_has(r, "/a" CLEAN, ":1004999}"), role != CRASHED);
+    assert_int_equal(file_has(r, "/b" CLEAN, ":1004999}"), role != CRASHED);
     char id[KID_TEXT + 1];
     kid_fmt(kraft_image_topic(&r->x.image, SLICE_LIT("t"))->id.bytes, id);
     assert_true(file_has(r, "/b/t-0/partition.metadata", id));
 }
 
-// The topic has no id. After each crash either program is kept out, or finds all that it needs.
-static void test_a_crash_at_every_file_call(void **state)
+enum fault { KILL, POWER, IO_ERROR, NO_SPACE, FAULTS };
+
+// Afterwards either program is kept out, or finds all that it needs. Returns whether the command
+// has reached that file call.
+static bool go_back_with(struct rig *r, enum role role, enum fault fault, uint64_t call)
+{
+    uint64_t at = r->f->calls + call;
+    if (fault <= POWER) {
+        crashdisk_crash_after(r->f->disk, call);
+    } else {
+        fake_env_fail(r->f, call, fault == IO_ERROR ? ERR_IO : ERR_NOSPACE);
+    }
+    bool is_done = go_back(r) == ERR_OK, is_reached = r->f->calls >= at;
+    assert_true(is_done || (is_reached && r->f->log.n));
+    fake_env_reboot(r->f, fault == POWER);
+    if (is_done || kafka_can_start(r)) {
+        assert_true(kafka_can_start(r));
+        expect_ready_for_kafka(r, role);
+    } else if (!kback_check_start(&r->f->env, &r->set)) {
+        assert_non_null(fake_env_peek(r->f, "/b/reeve-generation-4").p);
+        assert_null(fake_env_peek(r->f, SNAPSHOT).p);
+    }
+    return is_reached;
+}
+
+// The topic has no id. The second attempt has a power failure at a random call, or after its end.
+static void test_a_fault_at_every_file_call(void **state)
 {
     (void)state;
-    bool is_done = false;
-    for (uint64_t step = 4; !is_done; step++) {
-        struct rig r;
-        begin(&r, step);
-        put(&r, "/brokers/topics/t", "{\"partitions\":{\"0\":[1,2,3]}}");
-        assert_int_equal(run_export(&r, 0), ERR_OK);
-        crashdisk_crash_after(r.f->disk, step / 4);
-        is_done = go_back(&r) == ERR_OK;
-        crashdisk_crash_after(r.f->disk, 0);
-        fake_env_reboot(r.f, step % 4 != 0);
-        if (is_done || kafka_can_start(&r)) {
-            expect_ready_for_kafka(&r);
-        } else if (!kback_check_start(&r.f->env, &r.set)) {
-            assert_non_null(fake_env_peek(r.f, "/b/reeve-generation-4").p);
-            assert_null(fake_env_peek(r.f, SNAPSHOT).p);
+    for (int kind = 0; kind < ROLES * FAULTS; kind++) {
+        enum role role = (enum role)(kind / FAULTS);
+        bool is_reached = true;
+        for (uint64_t call = 1; is_reached; call++) {
+            struct rig r;
+            begin_as(&r, call * 100 + (uint64_t)kind, role);
+            put(&r, "/brokers/topics/t", "{\"partitions\":{\"0\":[1,2,3]}}");
+            assert_int_equal(run_export(&r, 0), ERR_OK);
+            is_reached = go_back_with(&r, role, (enum fault)(kind % FAULTS), call);
+            go_back_with(&r, role, POWER, 1 + rng_next(&r.f->rng) % 150);
+            assert_false(go_back_with(&r, role, POWER, 1000));
+            assert_null(fake_env_peek(r.f, "/m/" PLOG_QUORUM_FOLDER "/nodes").p);
+            end(&r);
         }
-        assert_int_equal(go_back(&r), ERR_OK);
-        fake_env_reboot(r.f, true);
-        assert_true(kafka_can_start(&r));
-        expect_ready_for_kafka(&r);
-        assert_null(fake_env_peek(r.f, "/m/" PLOG_QUORUM_FOLDER "/nodes").p);
-        end(&r);
     }
+}
+
+static void test_a_snapshot_that_does_not_fit_takes_no_space(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin_as(&r, 1, CONTROLLER);
+    assert_int_equal(run_export(&r, 0), ERR_OK);
+    uint64_t used = crashdisk_used(r.f->disk);
+    r.f->next_write = ERR_NOSPACE;
+    assert_int_equal(go_back(&r), ERR_NOSPACE);
+    assert_int_equal(crashdisk_used(r.f->disk), used);
+    end(&r);
 }
 
 static void test_a_report_is_read_as_it_was_written(void **state)
@@ -386,7 +435,8 @@ int main(void)
         cmocka_unit_test(test_what_kafka_cannot_take_is_refused),
         cmocka_unit_test(test_no_denial_is_lost_on_an_older_kafka),
         cmocka_unit_test(test_folders_that_kafka_cannot_take_are_refused),
-        cmocka_unit_test(test_a_crash_at_every_file_call),
+        cmocka_unit_test(test_a_fault_at_every_file_call),
+        cmocka_unit_test(test_a_snapshot_that_does_not_fit_takes_no_space),
         cmocka_unit_test(test_a_report_is_read_as_it_was_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
