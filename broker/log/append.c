@@ -434,6 +434,7 @@ void plog_append_as_follower(struct plog *log, struct slice batches, struct wall
             e = ERR_MALFORMED;
             break;
         }
+        plog_correct_epochs(log, b.leader_epoch);
         r->base_offset = r->base_offset < 0 ? b.base_offset : r->base_offset;
         r->last_offset = kbatch_last_offset(&b);
         next = r->last_offset + 1;

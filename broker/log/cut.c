@@ -91,18 +91,27 @@ static enum err find_cut(const struct plog_segment *s, int64_t offset, uint64_t 
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }
 
-// After a crash, this broker takes the newest epochs from the batches, but Kafka trusts the file.
-// So an epoch whose records are cut off leaves the file at once, unless a sync may be writing it.
-// The epochs stay dirty, so the next sync makes up for a failure.
 static void cut_epochs(struct plog *log)
 {
     int32_t latest = plog_epochs_latest(&log->epochs);
     plog_epochs_cut(&log->epochs, log->start, log->end);
-    if (plog_epochs_latest(&log->epochs) != latest && !log->sync) {
+    if (plog_epochs_latest(&log->epochs) != latest && latest > log->cut_epoch) {
+        log->cut_epoch = latest;
+    }
+}
+
+// After a crash, this broker takes the newest epochs from the batches, but Kafka trusts the file,
+// and would count records of an earlier epoch to the one that was cut off. The epochs stay dirty,
+// so the next sync makes up for a failure. While a sync may be writing the file, the next batch
+// tries again.
+void plog_correct_epochs(struct plog *log, int32_t next)
+{
+    if (log->cut_epoch && next < log->cut_epoch && !log->sync) {
         struct buf text = {0};
         plog_epochs_fmt(&log->epochs, &text);
         (void)!plog_small_replace(log->env, log->path, PLOG_EPOCHS_FILE, buf_slice(&text));
         buf_fini(&text);
+        log->cut_epoch = 0;
     }
 }
 
@@ -140,6 +149,7 @@ static enum err cut_last(struct plog *log, int64_t offset)
         plog_note_damage(log, end, offset);
     }
     cut_epochs(log);
+    plog_correct_epochs(log, -1);
     uint64_t good;
     int64_t next;
     return plog_rebuild(log, s, INT64_MAX, &good, &next);
@@ -152,7 +162,7 @@ enum err plog_truncate(struct plog *log, int64_t offset)
     }
     if (offset >= log->end) { // an epoch may have begun there, without a record
         plog_forget_damage(log, log->end);
-        plog_epochs_cut(&log->epochs, log->start, log->end);
+        cut_epochs(log); // idle partitions come here at each change, so the file can wait
         return ERR_OK;
     }
     if (offset < plog_first_base(log)) {

@@ -76,6 +76,7 @@ struct plog {
     int64_t start, end, high_watermark, recovery_point;
     int64_t damaged_from, damaged_to; // all missing records are in between; equal: none are missing
     struct plog_epochs epochs;
+    int32_t cut_epoch; // the greatest one that was cut off, and that their file may still have
     struct plog_producers producers;
     struct plog_gathered gathered;
     struct plog_covered covered;
@@ -168,6 +169,9 @@ must_check enum err plog_roll(struct plog *log);
 // the first ones from the front, the last ones from the back. Below the log start offset of the
 // checkpoint file a gap does no harm, and one sync serves for all.
 must_check enum err plog_remove_segments(struct plog *log, size_t from, size_t to);
+
+// Before a follower appends a batch of that epoch.
+void plog_correct_epochs(struct plog *log, int32_t next);
 
 // After a truncation: keeps a sync in progress from raising the recovery point above `end`.
 void plog_sync_limit(struct plog *log, int64_t end);

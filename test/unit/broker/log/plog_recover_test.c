@@ -469,6 +469,35 @@ static void test_a_partition_in_two_directories_is_refused(void **state)
     }
 }
 
+// This broker has led in epoch 5 without a record. The next leader has more of epoch 4.
+static void test_kafka_finds_no_stale_epoch_after_a_crash(void **state)
+{
+    (void)state;
+    struct pkit k;
+    struct buf b = {0};
+    struct plog_appended r;
+    pkit_init(&k, 1);
+    pkit_must_open(&k);
+    plog_begin_epoch(k.log, 0);
+    pkit_put(&k, "a", 1);
+    plog_begin_epoch(k.log, 5);
+    struct plog_sync *sync = plog_sync_begin(k.log);
+    plog_sync_run(sync);
+    assert_int_equal(plog_sync_end(&sync), ERR_OK);
+    assert_int_equal(plog_truncate(k.log, 1), ERR_OK);
+    assert_true(
+        slice_eq_str(fake_env_peek(k.f, PKIT_LOG "/leader-epoch-checkpoint"), "0\n2\n0 0\n5 1\n"));
+    pkit_make(&b, &(struct pkit_batch){.tag = "a", .n = 1, .ms = 1, .producer = -1});
+    be64_put(b.p, 1);
+    be32_put(b.p + 12, 4); // its leader epoch
+    plog_append_as_follower(k.log, buf_slice(&b), k.now, &r);
+    assert_int_equal(r.error, KERR_NONE);
+    assert_true(
+        slice_eq_str(fake_env_peek(k.f, PKIT_LOG "/leader-epoch-checkpoint"), "0\n1\n0 0\n"));
+    buf_fini(&b);
+    pkit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -489,6 +518,7 @@ int main(void)
         cmocka_unit_test(test_what_an_interrupted_compaction_has_left),
         cmocka_unit_test(test_a_directory_gets_the_id_of_its_cluster),
         cmocka_unit_test(test_a_partition_in_two_directories_is_refused),
+        cmocka_unit_test(test_kafka_finds_no_stale_epoch_after_a_crash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
