@@ -49,19 +49,33 @@ static void put_brokers(struct khandlers *h, struct krequest *r, struct metadata
     }
 }
 
-// A replica is offline if its broker is down, or if it is this broker's and its disk has failed.
-static void put_offline(const struct khandlers *h, struct krequest *r,
-                        const struct ktopic_partition *of, struct metadata_response_partition *p)
+// A replica is offline if its broker is down, or if its disk has failed. Only Kafka's controllers
+// tell that of other brokers.
+static bool is_offline(const struct khandlers *h, const struct ktopic_partition *of,
+                       const struct kcluster_partition *state, int32_t i)
 {
-    if (p->isr_nodes_n == p->replica_nodes_n && !p->error_code) {
+    const struct kcluster_broker *at = kbrokers_find(h->meta, state->replicas[i]);
+    if (at && state->dirs && !kbrokers_has_online_dir(at, state->dirs[i])) {
+        return true;
+    }
+    return state->replicas[i] == h->meta->self.id ? of->state == KREPLICA_OFFLINE : !at;
+}
+
+static void put_offline(struct krequest *r, const struct ktopic_partition *of,
+                        const struct kcluster_partition *state,
+                        struct metadata_response_partition *p)
+{
+    if (state->isr_n == state->replicas_n && !p->error_code && !state->dirs) {
         return;
     }
-    p->offline_replicas = kcluster_ids_copy(&r->mem, p->replica_nodes, p->replica_nodes_n);
-    for (int32_t i = 0; i < p->replica_nodes_n; i++) {
-        int32_t id = p->replica_nodes[i];
-        if (id == h->meta->self.id ? of->state == KREPLICA_OFFLINE : !kbrokers_find(h->meta, id)) {
-            p->offline_replicas[p->offline_replicas_n++] = id;
+    for (int32_t i = 0; i < state->replicas_n; i++) {
+        if (!is_offline(r->handlers, of, state, i)) {
+            continue;
         }
+        if (!p->offline_replicas_n) {
+            p->offline_replicas = kcluster_ids_copy(&r->mem, state->replicas, state->replicas_n);
+        }
+        p->offline_replicas[p->offline_replicas_n++] = state->replicas[i];
     }
 }
 
@@ -96,7 +110,7 @@ void kdescribe_partition(struct krequest *r, const struct ktopic *t, int32_t ind
     p->replica_nodes_n = state->replicas_n;
     p->isr_nodes = (int32_t *)(uintptr_t)state->isr;
     p->isr_nodes_n = state->isr_n;
-    put_offline(h, r, &t->partitions[index], p);
+    put_offline(r, &t->partitions[index], state, p);
 }
 
 static void put_partitions(const struct khandlers *h, struct krequest *r, const struct ktopic *t,

@@ -297,7 +297,8 @@ enum kcluster_change_type {
     // brokers_version. The change fails if the topic or the partition has another version.
     // KRaft: topic.id and isr_epochs take the place of topic.version and brokers_version. The
     // source repeats the request until a controller answers. After a success the result has one
-    // item, with the new leader, leader_epoch, version and ISR.
+    // item, with the new leader, leader_epoch, version and ISR. The result's number is 1 if the
+    // request was repeated, because an earlier copy may then reach the controller later.
     KCLUSTER_ALTER_ISR,
     KCLUSTER_DELETE,          // topic: its name. The result means that the deletion is requested
     KCLUSTER_LOGS_DELETED,    // topic: its name. This broker has deleted its logs. No result

@@ -22,6 +22,20 @@ int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id)
     return b ? b->epoch : -1;
 }
 
+bool kbrokers_has_online_dir(const struct kcluster_broker *b, struct kcluster_dir dir)
+{
+    static const uint8_t zeros[sizeof(dir.id) - 1];
+    enum { LOST = 2 };
+    if (memcmp(dir.id, zeros, sizeof(zeros)) == 0 && dir.id[sizeof(zeros)] <= LOST) {
+        return dir.id[sizeof(zeros)] != LOST;
+    }
+    bool has = b->dirs_n == 0;
+    for (int32_t i = 0; i < b->dirs_n; i++) {
+        has |= memcmp(b->dirs[i].id, dir.id, sizeof(dir.id)) == 0;
+    }
+    return has;
+}
+
 bool kbrokers_have_kafka_controller(const struct kmetadata *meta)
 {
     const struct kcluster_broker *c = kbrokers_find(meta, meta->controller);

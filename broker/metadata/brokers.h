@@ -10,6 +10,8 @@ struct kmetadata;
 // The registration of a broker. NULL: it has none.
 const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_t id);
 int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id); // -1: it is not registered
+// Whether Kafka's controllers count a replica in that directory as online. Kafka: hasOnlineDir
+bool kbrokers_has_online_dir(const struct kcluster_broker *b, struct kcluster_dir dir);
 // Whether the controller is a broker of Apache Kafka in ZooKeeper mode.
 bool kbrokers_have_kafka_controller(const struct kmetadata *meta);
 // The broker that clients are told is the controller, and to which they send administration.

@@ -31,6 +31,7 @@ struct klink {
     struct kobserver *ob;
     struct kscout_address to;
     bool is_open;              // from the dial to the loss
+    bool was_dropped;          // the controller has closed the last connection during a request
     struct kcluster_api *apis; // NULL: it has not answered ApiVersions yet
     int32_t apis_n;
     int64_t timeout_ms;
@@ -108,6 +109,7 @@ struct kerrand {
     struct env_job job; // first
     TAILQ_ENTRY(kerrand) link;
     struct kcluster_change *change;
+    bool is_repeated; // only in requests.c
     // Only for KCLUSTER_ASK.
     struct kobserver *ob;
     struct kerrands *list;

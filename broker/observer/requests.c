@@ -15,6 +15,9 @@ static void finish(struct kobserver *ob, struct kcluster_update *result)
 {
     struct kerrand *e = TAILQ_FIRST(&ob->requests.sent);
     TAILQ_REMOVE(&ob->requests.sent, e, link);
+    if (e->change->type == KCLUSTER_ALTER_ISR) {
+        result->number = e->is_repeated;
+    }
     kobserver_post(ob, result);
     kerrand_free(&e);
 }
@@ -23,6 +26,10 @@ static void on_lost(struct klink *l, bool was_silent)
 {
     (void)was_silent;
     struct krequests *r = &l->ob->requests;
+    struct kerrand *e;
+    TAILQ_FOREACH (e, &r->sent, link) {
+        e->is_repeated = true;
+    }
     TAILQ_CONCAT(&r->sent, &r->queued, link);
     TAILQ_CONCAT(&r->queued, &r->sent, link);
 }

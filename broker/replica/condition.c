@@ -142,6 +142,14 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
         c->is_incomplete = false;
         begin_task(p, unmark);
     }
+    if (p->rm->meta->self.under_kafka && c->is_damaged && c->is_offline && is_in_sync && !leads &&
+        !c->has_advised) {
+        c->has_advised = true;
+        log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
+                 "%.*s-%d is damaged, and does not lead while another replica is in sync. To "
+                 "repair it, restart this broker while min.insync.replicas others are in sync",
+                 SLICE_ARG(p->topic->image->name), p->index);
+    }
     if (c->drops_salvage && is_in_sync) {
         log_info(&p->rm->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->image->name),
                  p->index);

@@ -32,6 +32,7 @@ struct kcondition {
     bool repairs;           // the log is truncated at the damage before the first fetch
     int32_t unfetched_from; // the first leader epoch in which the replica has not fetched
     bool was_repaired;
+    bool has_advised;    // in KRaft: the log has said how the replica can be repaired
     int64_t repaired_at; // where the damage was
     // The files that the repair has set aside are deleted when the replica is in the ISR again.
     bool drops_salvage;

@@ -11,7 +11,7 @@ enum {
     RETRY_MS = 500
 };
 
-static const struct kcluster_dir unknown, lost = {.id[15] = 2};
+static const struct kcluster_dir unknown, unassigned = {.id[15] = 1}, lost = {.id[15] = 2};
 
 static bool is_same(struct kcluster_dir a, struct kcluster_dir b)
 {
@@ -39,6 +39,8 @@ static struct kcluster_dir find_assigned(const struct kreplica *p)
     return unknown;
 }
 
+// What the controller is to be told. A leader has no other request than this one that gives its
+// partition a new version without another ISR. The next assignment then names the directory again.
 static struct kcluster_dir find_actual(const struct kreplica *p)
 {
     const struct kcluster_partition *state = kleaders_latest(p->topic, p->index);
@@ -46,13 +48,17 @@ static struct kcluster_dir find_actual(const struct kreplica *p)
         (p->state != KREPLICA_OPEN && p->state != KREPLICA_OFFLINE)) {
         return unknown;
     }
-    bool is_lost = p->state == KREPLICA_OFFLINE || p->condition.is_offline;
-    return is_lost ? lost : id_of(p->rm->store, p->log.dir);
+    if (p->state == KREPLICA_OFFLINE || p->condition.is_offline) {
+        return lost;
+    }
+    bool pretends = p->proposal.needs_version && !is_same(find_assigned(p), unassigned);
+    return pretends ? unassigned : id_of(p->rm->store, p->log.dir);
 }
 
 // The controller looks for a leader with the directories that it knew before a request. So a
 // replica that was lost becomes the leader only by a second request, which changes nothing else.
 // And a lost one that its last fetch has brought into the ISR again leaves only by a second one.
+// One that goes on fetching stays there, or it would leave and join without end.
 static bool is_due(const struct kreplica *p)
 {
     const struct kcluster_partition *state = kleaders_latest(p->topic, p->index);
@@ -64,8 +70,9 @@ static bool is_due(const struct kreplica *p)
     if (!is_same(actual, sent)) { // the last request may still take effect
         return differs || !is_same(sent, unknown);
     }
-    bool has_rejoined =
-        state->isr_n > 1 && kcluster_ids_have(state->isr, state->isr_n, p->rm->self);
+    bool has_rejoined = (p->state == KREPLICA_OFFLINE || p->rm->store->dirs_full[p->log.dir]) &&
+                        state->isr_n > 1 &&
+                        kcluster_ids_have(state->isr, state->isr_n, p->rm->self);
     return state->version != p->assignment.version &&
            (differs || (is_same(actual, lost) ? has_rejoined : state->leader < 0));
 }

@@ -84,17 +84,27 @@ static void salvage(struct kstore *s, struct kstore_task *t)
     t->work->error = e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
+// Kafka's controllers let the last leader return with less than it had. A follower's high watermark
+// may not show that loss, because it lags, and falls back to a checkpoint in a crash. But the
+// partition was without a leader for one epoch, which an ordinary change of the leader lacks.
+static bool may_be_committed(const struct kreplica *p, int64_t offset)
+{
+    return p->rm->meta->self.under_kafka && offset < p->core.log.end &&
+           p->core.log.start < p->core.log.end && p->core.epoch - 1 > p->log.state.leader_epoch;
+}
+
 void kfetchers_truncate(struct kreplica *p, int64_t offset)
 {
     bool is_committed =
         offset < p->core.high_watermark && p->core.log.start < p->core.high_watermark;
-    bool keeps = is_committed && !p->topic->conf.unclean_election;
-    if (is_committed) {
-        log_some(&p->rm->env->log, keeps ? LOG_ERROR : LOG_WARN, LOG_MANY, 0,
-                 "%.*s-%d: committed records from offset %lld to %lld are %s, because the leader, "
-                 "broker %d, lacks them",
-                 SLICE_ARG(p->topic->image->name), p->index, (long long)offset,
-                 (long long)p->core.high_watermark - 1,
+    bool keeps = (is_committed || may_be_committed(p, offset)) && !p->topic->conf.unclean_election;
+    if (is_committed || keeps) {
+        log_some(&p->rm->env->log, is_committed && keeps ? LOG_ERROR : LOG_WARN, LOG_MANY, 0,
+                 "%.*s-%d: %scommitted records from offset %lld to %lld are %s, because the "
+                 "leader, broker %d, lacks them",
+                 SLICE_ARG(p->topic->image->name), p->index, is_committed ? "" : "possibly ",
+                 (long long)offset,
+                 (long long)(is_committed ? p->core.high_watermark : p->core.log.end) - 1,
                  keeps ? "moved to files *.aside in its folder" : "removed", p->core.leader);
     }
     struct change *c = new_change(p, keeps ? KSTORE_RUN : KSTORE_TRUNCATE);

@@ -21,6 +21,7 @@ void kisr_forget(struct kreplica *p)
 {
     kchange_cancel(p->rm->admin, &p->proposal.change);
     set_list(p, NULL);
+    p->proposal.is_in_doubt = p->proposal.needs_version = false;
 }
 
 void kisr_withdraw(struct kreplica *p)
@@ -33,14 +34,23 @@ void kisr_withdraw(struct kreplica *p)
 // After a success, a metadata update brings the new state of the partition, or has brought it.
 // Kafka's controller compares the versions first, so if it refuses a replica, no earlier attempt
 // has taken effect. Kafka: Partition.handleAlterPartitionError
+//
+// But an attempt without a response may arrive later, when the replica is unfenced again. Kafka's
+// leader ignores that. This one counts the replica until directories.c has caused a new version.
 static void on_result(void *owner, const struct kcluster_update *result)
 {
     struct kreplica *p = owner;
     struct kreplicas *rm = p->rm;
-    if (rm->meta->self.under_kafka && (result->error == KERR_INELIGIBLE_REPLICA ||
-                                       result->error == KERR_OPERATION_NOT_ATTEMPTED)) {
+    bool is_refused = rm->meta->self.under_kafka && (result->error == KERR_INELIGIBLE_REPLICA ||
+                                                     result->error == KERR_OPERATION_NOT_ATTEMPTED);
+    p->proposal.is_in_doubt |= result->number || result->error == KERR_REQUEST_TIMED_OUT;
+    if (is_refused && !p->proposal.is_in_doubt) {
         kisr_withdraw(p);
         return;
+    }
+    if (is_refused) {
+        p->proposal.needs_version = true;
+        kdirectories_review(p);
     }
     set_list(p, result->error ? &rm->isr.failed : NULL);
     if (result->error && !rm->isr.retry.place) {

@@ -52,6 +52,9 @@ struct kproposal {
     int32_t brokers_version; // of the list of brokers when the open proposal was made
 
     int64_t joiner_epoch; // the broker epoch with which the joining replica has caught up
+    // In KRaft: an attempt has got no response, and so may still reach the controller. If a later
+    // one is refused, only a new version of the partition ends the proposal.
+    bool is_in_doubt, needs_version;
     struct kchange change;
     struct kproposals *list; // NULL: none is open
     TAILQ_ENTRY(kreplica) link;

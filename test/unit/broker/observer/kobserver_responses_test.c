@@ -472,6 +472,26 @@ static void test_a_short_block_of_producer_ids_is_not_used(void **state)
     assert_int_equal(posted(KCLUSTER_RESULT)->number, 7000);
 }
 
+static void test_a_repeated_proposal_says_so(void **state)
+{
+    (void)state;
+    static const struct kcluster_partition proposed = {0};
+    struct alter_partition_response_partition p = {.error_code = KERR_INELIGIBLE_REPLICA};
+    struct alter_partition_response_topic t = {.partitions = &p, .partitions_n = 1};
+    for (int is_lost = 0; is_lost < 2; is_lost++) {
+        struct kcluster_change *c = kcluster_change_new(KCLUSTER_ALTER_ISR, 1);
+        c->topic.partitions = &proposed;
+        submit(c);
+        if (is_lost) {
+            deliver((struct env_event){.type = ENV_CLOSED, .conn = ob->requests.link.peer.conn});
+        }
+        respond(&ob->requests.link, KAPI_alter_partition,
+                &(struct alter_partition_response){.topics = &t, .topics_n = 1});
+        assert_int_equal(posted(KCLUSTER_RESULT)->number, is_lost);
+        forget_updates();
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -489,6 +509,7 @@ int main(void)
         TEST(test_a_result_follows_its_metadata),
         TEST(test_a_late_response_goes_to_nobody_else),
         TEST(test_a_short_block_of_producer_ids_is_not_used),
+        TEST(test_a_repeated_proposal_says_so),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "broker/log/log.h"
 #include "broker/log/names.h"
 #include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
@@ -19,7 +20,7 @@
 
 enum { SELF = 7, OTHER = 2, SELF_EPOCH = 70, OTHER_PORT = 9094 };
 enum { NONE = 0, ME = 1, IT = 2, BOTH = 3 }; // sets of the two brokers
-enum { LOST = -1 };                          // directories are 1 and 2
+enum { LOST = -1, UNASSIGNED };              // directories are 1 and 2
 
 static const struct kcluster_dir unassigned = {.id[15] = 1}, lost = {.id[15] = 2};
 
@@ -129,8 +130,8 @@ static const struct kcluster_change *asked(enum kcluster_change_type type)
 
 static void expect_assignment(int dir)
 {
-    struct kcluster_dir wanted = lost;
-    if (dir != LOST) {
+    struct kcluster_dir wanted = dir == LOST ? lost : unassigned;
+    if (dir > 0) {
         memset(wanted.id, dir, sizeof(wanted.id));
     }
     const struct kcluster_change *c = asked(KCLUSTER_ASSIGN_DIRS);
@@ -190,6 +191,65 @@ static int16_t fetch(int64_t offset, int64_t broker_epoch)
     krig_ask(w.r, w.client, KAPI_fetch, 17, 1, &q);
     const struct fetch_response *a = krig_answer(w.r, w.client, KAPI_fetch, 17, 1);
     return a->responses->partitions->error_code;
+}
+
+// Returns the follower's next Fetch.
+static const struct fetch_request *take_fetch(uint32_t conn, int32_t *correlation)
+{
+    struct buf *sent = &w.r->f->net.conns[conn].sent;
+    struct kin in = kin_of(slice_skip(arena_copy(&w.r->mem, buf_slice(sent)), 4));
+    struct kapi_header h;
+    struct fetch_request *q = arena_zalloc(&w.r->mem, sizeof(*q));
+    kapi_get_header(&in, &h);
+    kmsg_decode(&in, kapi_request_form(kapi_find(KAPI_fetch), h.version), 1 << 20, &w.r->mem, q);
+    assert_int_equal(in.err, ERR_OK);
+    buf_clear(sent);
+    *correlation = h.correlation;
+    return q;
+}
+
+// Answers that Fetch in a session, and returns its epoch in the session.
+static int32_t answer_fetch(uint32_t conn, struct fetch_response_diverging_epoch diverging)
+{
+    int32_t correlation, epoch = take_fetch(conn, &correlation)->session_epoch;
+    struct fetch_response_partition p = {.diverging_epoch = diverging};
+    struct fetch_response_topic t = {
+        .topic_id = {{w.topic_id}}, .partitions = &p, .partitions_n = 1};
+    struct buf b = {0};
+    buf_put_i32(&b, 0);
+    kapi_put_response_header(&b, kapi_find(KAPI_fetch), 15, correlation);
+    kmsg_encode(&b, kapi_response_form(kapi_find(KAPI_fetch), 15),
+                &(struct fetch_response){.session_id = 1, .responses = &t, .responses_n = 1});
+    be32_put(b.p, (uint32_t)(b.n - 4));
+    krig_bytes(w.r, conn, buf_slice(&b));
+    krig_turn(w.r);
+    buf_fini(&b);
+    return epoch;
+}
+
+static uint32_t follow(void)
+{
+    decide(OTHER, BOTH, NONE);
+    uint32_t conn = krig_dialed(w.r, OTHER_PORT);
+    krig_turn(w.r);
+    return conn;
+}
+
+static void set_full(bool is_full)
+{
+    struct crashdisk *disk = w.r->f->disk;
+    crashdisk_set_capacity(disk, is_full ? crashdisk_used(disk) : UINT64_MAX);
+    krig_pass_ms(w.r, 600);
+    krig_pass_ms(w.r, 600);
+}
+
+static int32_t count_offline(void)
+{
+    struct metadata_request q = {.topics = &(struct metadata_request_topic){.name = SLICE_LIT("t")},
+                                 .topics_n = 1};
+    krig_ask(w.r, w.client, KAPI_metadata, 9, 1, &q);
+    const struct metadata_response *a = krig_answer(w.r, w.client, KAPI_metadata, 9, 1);
+    return a->topics->partitions->offline_replicas_n;
 }
 
 static bool exists(const char *path)
@@ -285,23 +345,41 @@ static void test_only_a_running_follower_with_its_epoch_joins(void **state)
     expect_joining(20);
 }
 
-static void test_a_retry_keeps_the_epoch_and_a_refusal_ends_the_proposal(void **state)
+static void test_a_refusal_ends_the_proposal(void **state)
 {
     (void)state;
     decide(SELF, ME, NONE);
     assert_int_equal(fetch(0, 20), 0);
     produce();
     expect_joining(20);
-    krig_answer_ask(w.r, KERR_REQUEST_TIMED_OUT, 0);
-    w.other_epoch = 30;
-    tell_brokers();
-    krig_pass_ms(w.r, 600);
-    expect_joining(20);
     assert_int_equal(core()->high_watermark, 0);
     krig_answer_ask(w.r, KERR_INELIGIBLE_REPLICA, 0);
     assert_int_equal(core()->high_watermark, 1);
-    assert_int_equal(fetch(1, 30), 0);
-    expect_joining(30);
+    assert_null(asked(KCLUSTER_ASSIGN_DIRS));
+}
+
+// First the controller answers with a timeout, and then the source has repeated the request.
+static void test_a_proposal_that_may_arrive_late_ends_only_with_its_version(void **state)
+{
+    (void)state;
+    decide(SELF, ME, NONE);
+    for (int64_t i = 0; i < 2; i++) {
+        int64_t epoch = w.other_epoch;
+        assert_int_equal(fetch(i, epoch), 0);
+        produce();
+        expect_joining(epoch);
+        krig_answer_ask(w.r, i ? KERR_UNKNOWN_SERVER_ERROR : KERR_REQUEST_TIMED_OUT, i);
+        w.other_epoch += 10;
+        tell_brokers();
+        krig_pass_ms(w.r, 600);
+        expect_joining(epoch);
+        krig_answer_ask(w.r, KERR_INELIGIBLE_REPLICA, 0);
+        assert_int_equal(core()->high_watermark, i);
+        take_assignment(UNASSIGNED);
+        assert_int_equal(core()->high_watermark, i + 1);
+        take_assignment(1);
+        assert_null(asked(KCLUSTER_ASSIGN_DIRS));
+    }
 }
 
 static void test_a_fetch_of_a_former_process_acknowledges_nothing(void **state)
@@ -315,9 +393,7 @@ static void test_a_fetch_of_a_former_process_acknowledges_nothing(void **state)
 static void test_a_follower_sends_the_topic_id_and_its_epoch(void **state)
 {
     (void)state;
-    decide(OTHER, BOTH, NONE);
-    uint32_t conn = krig_dialed(w.r, OTHER_PORT);
-    krig_turn(w.r);
+    uint32_t conn = follow();
     struct slice sent = buf_slice(&w.r->f->net.conns[conn].sent);
     struct krig *leader = krig_new_member(OTHER, "");
     uint32_t in = krig_connect(leader);
@@ -480,6 +556,77 @@ static void test_a_short_replica_leads_when_no_other_is_eligible(void **state)
     assert_int_equal(core()->log.end, 1);
 }
 
+static void test_a_full_replica_that_rejoins_is_taken_out_again(void **state)
+{
+    (void)state;
+    follow();
+    assert_int_equal(count_offline(), 0);
+    set_full(true);
+    w.isr = IT;
+    take_assignment(LOST);
+    assert_int_equal(count_offline(), 1);
+    assert_null(asked(KCLUSTER_ASSIGN_DIRS));
+    decide(OTHER, BOTH, NONE);
+    expect_assignment(LOST);
+    set_full(false);
+}
+
+static void test_a_damaged_replica_that_rejoins_stays(void **state)
+{
+    (void)state;
+    produce();
+    produce();
+    follow();
+    struct kreplica *p = kreplica_get(&w.r->b->replicas, SLICE_LIT("t"), 0);
+    plog_note_damage(p->log.plog, 0, 1);
+    tell_topic();
+    w.isr = IT;
+    take_assignment(LOST);
+    decide(OTHER, BOTH, NONE);
+    assert_null(asked(KCLUSTER_ASSIGN_DIRS));
+    assert_int_equal(count_offline(), 1);
+    assert_true(fake_env_logged(w.r->f, "To repair it, restart this broker"));
+}
+
+// The response that it has missed may have had the last high watermark.
+static void test_a_replica_that_follows_again_in_an_epoch_begins_a_new_session(void **state)
+{
+    (void)state;
+    const struct fetch_response_diverging_epoch none = {-1, -1};
+    uint32_t conn = follow();
+    assert_int_equal(answer_fetch(conn, none), 0);
+    set_full(true);
+    decide(OTHER, IT, NONE);
+    assert_int_equal(answer_fetch(conn, none), 1);
+    set_full(false);
+    assert_int_equal(answer_fetch(conn, none), 2);
+    assert_int_equal(answer_fetch(conn, none), 0);
+}
+
+static void truncate_uncommitted(bool was_leaderless)
+{
+    int32_t epoch = w.epoch;
+    produce();
+    if (was_leaderless) {
+        decide(-1, NONE, NONE);
+    }
+    answer_fetch(follow(), (struct fetch_response_diverging_epoch){epoch, 0});
+    assert_int_equal(core()->log.end, 0);
+    assert_int_equal(exists("/kafka/t-0" SEGMENT ".aside"), was_leaderless);
+}
+
+static void test_a_change_of_the_leader_keeps_nothing_aside(void **state)
+{
+    (void)state;
+    truncate_uncommitted(false);
+}
+
+static void test_what_a_returning_leader_lacks_is_kept_aside(void **state)
+{
+    (void)state;
+    truncate_uncommitted(true);
+}
+
 static void test_a_failed_directory_is_reported(void **state)
 {
     (void)state;
@@ -556,7 +703,8 @@ int main(void)
         TEST_WITH(test_the_minimum_of_the_cluster_beats_that_of_the_file,
                   "min.insync.replicas=1\n"),
         TEST(test_only_a_running_follower_with_its_epoch_joins),
-        TEST(test_a_retry_keeps_the_epoch_and_a_refusal_ends_the_proposal),
+        TEST(test_a_refusal_ends_the_proposal),
+        TEST(test_a_proposal_that_may_arrive_late_ends_only_with_its_version),
         TEST(test_a_fetch_of_a_former_process_acknowledges_nothing),
         TEST(test_a_follower_sends_the_topic_id_and_its_epoch),
         TEST(test_a_removed_topic_is_deleted),
@@ -566,6 +714,11 @@ int main(void)
         TEST(test_an_empty_replica_is_lost_until_it_has_caught_up),
         TEST(test_an_empty_replica_leads_only_by_an_unclean_election),
         TEST(test_a_short_replica_leads_when_no_other_is_eligible),
+        TEST(test_a_full_replica_that_rejoins_is_taken_out_again),
+        TEST(test_a_damaged_replica_that_rejoins_stays),
+        TEST(test_a_replica_that_follows_again_in_an_epoch_begins_a_new_session),
+        TEST(test_a_change_of_the_leader_keeps_nothing_aside),
+        TEST(test_what_a_returning_leader_lacks_is_kept_aside),
         TEST_WITH(test_a_failed_directory_is_reported, "log.dirs=/a,/b\ncordoned.log.dirs=/b\n"),
         TEST_WITH(test_a_move_is_reported, "log.dirs=/a,/b\n"),
         TEST(test_a_stop_waits_for_the_controller),
