@@ -48,6 +48,9 @@ static void explain(struct kobserver *ob)
                  mono_diff_ms(ob->env->now, f->since) / 1000,
                  ob->membership.life.state == KLIFE_SERVING
                      ? "this broker goes on with the metadata that it has"
+                 : f->link.was_dropped
+                     ? "one closes the connection, so compare listener.security.protocol.map on "
+                       "both nodes"
                  : ob->set->voters_n ? "check controller.quorum.voters"
                                      : "check controller.quorum.bootstrap.servers");
     }

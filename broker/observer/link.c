@@ -82,6 +82,9 @@ bool klink_on_event(struct klink *l, const struct env_event *ev)
     if (ev->type == ENV_DATA && ev->conn == l->peer.conn && l->silence.place) {
         expect(l, l->timeout_ms); // a long response may take long
     }
+    if (ev->type == ENV_CLOSED && ev->conn == l->peer.conn) {
+        l->was_dropped = !l->peer.closing && l->silence.place;
+    }
     return kpeer_on_event(&l->peer, ev);
 }
 
@@ -117,6 +120,7 @@ bool klink_reach(struct klink *l, const struct kscout_address *to)
     }
     if (!l->is_open && !l->peer.conn) {
         l->is_open = true;
+        l->was_dropped = false;
         l->to = *to;
         l->peer.to = (struct env_target){.host = slice_str(l->to.host), .port = to->port};
         expect(l, l->ob->scout.patience_ms);

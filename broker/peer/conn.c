@@ -252,11 +252,16 @@ void kpeer_keep_response(struct kpeer *p, struct buf *to)
     p->in = spare;
 }
 
+static bool is_tls(const uint8_t *start)
+{
+    enum { TLS_ALERT = 21, TLS_HANDSHAKE = 22, TLS_MAJOR = 3 };
+    return (start[0] == TLS_ALERT || start[0] == TLS_HANDSHAKE) && start[1] == TLS_MAJOR;
+}
+
 // What the first four bytes of something that is no response say about the other side.
 static const char *confusion_of(const uint8_t *start)
 {
-    enum { TLS_ALERT = 21, TLS_HANDSHAKE = 22, TLS_MAJOR = 3 };
-    if ((start[0] == TLS_ALERT || start[0] == TLS_HANDSHAKE) && start[1] == TLS_MAJOR) {
+    if (is_tls(start)) {
         return "speaks TLS; set security.protocol=SSL or SASL_SSL";
     }
     return memcmp(start, "HTTP", 4) == 0 ? "speaks HTTP; use the port of a Kafka listener"
@@ -284,6 +289,12 @@ static void on_data(struct kpeer *p, struct slice data)
         return;
     }
     const char *confusion = p->loss ? confusion_of(p->in.p) : "";
+    if (got != n && !p->loss) {
+        warn(p, "",
+             is_tls(p->in.p) ? "speaks TLS; compare listener.security.protocol.map on both nodes"
+                             : "does not answer in Kafka's protocol",
+             SLICE_LIT(""));
+    }
     if (got != n || !take_frame(p, slice_of(p->in.p + 4, n))) {
         note_loss(p, KPEER_CONFUSED, slice_str(confusion));
         kpeer_close(p);
