@@ -130,7 +130,6 @@ static void check_modern(const struct kgroup *g)
     must(g->state == KGROUP_EMPTY);
     must(!g->generation);
     must(!g->has_record);
-    must(!g->leftovers.n);
     must(!s->is_replaced);
     must(!g->pending_members.n);
     if (s->share) {

@@ -8,6 +8,7 @@
 //   modern_*.c          what consumer groups and share groups have in common (modern.h)
 //   consumer_*.c        the consumer protocol, and classic members in a consumer group
 //   share_*.c           share groups (share.h)
+//   streams.c           the records that Kafka's streams groups have left
 //   subscription.c      the topics whose offsets are in use
 //   catalog.c           the topics of the cluster
 //   offsets.c           the offsets of a group; commit.c: OffsetCommit; fetch.c: OffsetFetch
@@ -154,10 +155,11 @@ struct kgroup {
         int32_t delay_ms; // of the timer
         int32_t left_ms;
     } initial;
-    struct slice record; // while loading: the latest one of the group
-    bool lacks_leader;   // that record has members but no leader, which asks for a rebalance
-    // The keys of a consumer group or share group that an earlier release has replaced with this
-    // classic one. Their records are still in the log.
+    struct slice record;   // while loading: the latest one of the group
+    bool lacks_leader;     // that record has members but no leader, which asks for a rebalance
+    struct knames streams; // while loading: for streams.c
+    // The keys of a former group with this id, whose records are still in the log: a streams group,
+    // or a consumer group or share group that an earlier release has replaced with a classic one.
     struct buf leftovers;
     size_t touched; // its position in kgroup_coord.touched, from 1; 0 if it is not listed
 };
@@ -260,6 +262,9 @@ void kgroup_log(struct kgroup_coord *c, const struct kgroup *g, enum log_level l
 int16_t kgroup_status(const struct kgroup_coord *c, struct slice group_id, bool may_be_empty);
 struct kgroup *kgroup_find(const struct kgroup_coord *c, struct slice group_id);
 void kgroup_table_put(struct kgroup_coord *c, struct knames *t, struct kname *x);
+
+// Appends to a list of keys, such as kgroup.leftovers.
+void kgroup_list_key(struct buf *keys, struct slice key);
 
 // A table gets its memory with its first entry.
 static inline void *kgroup_table_get(const struct knames *t, struct slice name)
@@ -393,6 +398,14 @@ int16_t kmemory_admit_join(const struct kgroup *g, const struct kcoord_request *
 int16_t kmemory_admit_offsets(const struct kgroup *g, size_t bytes, size_t txn_offsets_bytes);
 // The list of a share group's partitions counts like offsets.
 int16_t kmemory_admit_share_topics(const struct kgroup *g, size_t bytes);
+
+// ---- streams.c
+
+// Notes a loaded record if it is of a streams group. `key` is what follows its number.
+void kstreams_take(struct kgroup_coord *c, int32_t partition, int16_t number, struct kin key,
+                   bool has_value);
+void kstreams_retire(struct kgroup *g); // after the load: adds the keys to g->leftovers
+void kstreams_drop(struct kgroup *g);
 
 // ---- subscription.c
 

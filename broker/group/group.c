@@ -90,6 +90,12 @@ void kgroup_table_put(struct kgroup_coord *c, struct knames *t, struct kname *x)
     knames_put(t, x);
 }
 
+void kgroup_list_key(struct buf *keys, struct slice key)
+{
+    buf_put_i32(keys, (int32_t)key.n);
+    buf_put_slice(keys, key);
+}
+
 struct kgroup *kgroup_make(struct kgroup_coord *c, struct slice id)
 {
     struct kgroup *g = mem_zalloc(sizeof(*g));
@@ -125,6 +131,7 @@ void kgroup_drop(struct kgroup_coord *c, struct kgroup *g)
     knames_fini(&g->offsets);
     ktext_drop(&g->id.name);
     ktext_drop(&g->record);
+    kstreams_drop(g);
     buf_fini(&g->leftovers);
     mem_free(g);
 }

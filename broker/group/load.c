@@ -73,6 +73,7 @@ static bool take_record(struct kgroup_coord *c, int32_t partition, struct slice 
         return take_offset(c, partition, &in, version, value, at);
     }
     if (version > KEY_GROUP) {
+        kstreams_take(c, partition, version, in, value.p != NULL);
         return kmodern_replay(c, partition, version, &in, value);
     }
     struct group_metadata_key k;
@@ -188,7 +189,8 @@ static void start(struct kgroup_coord *c, struct kgroup *g)
         kgroup_rebalance(c, g, "it was a consumer group until its last record");
     } else if (g->modern) {
         kmodern_start(g);
-    } else if (g->leftovers.n && !g->has_record && kmodern_can_write(c, g->part)) {
+    } else if (g->leftovers.n && !g->has_record && !g->offsets.n && kmodern_can_write(c, g->part)) {
+        // With offsets it has to wait, because Kafka serves none of a group that it has removed.
         kclassic_put_record(g, NULL);
     }
     kgroup_touch(c, g); // there may be only tombstones of it
@@ -237,6 +239,7 @@ void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
         if (g->modern && g->modern->is_replaced) {
             kmodern_retire(g);
         }
+        kstreams_retire(g);
         if (!error && !c->frame.parts[partition].failure && g->record.p && !restore(c, g)) {
             kframe_skip(&c->frame, partition, -1); // it keeps its offsets, and its members rejoin
         }

@@ -296,9 +296,7 @@ void kmodern_put_current(struct kgroup *g, struct slice id, const struct kmodern
 static void list_key(struct kgroup *g, enum kmodern_record record, struct slice name,
                      struct buf *keys)
 {
-    struct slice key = encode_key(g, g->modern->type, record, name);
-    buf_put_i32(keys, (int32_t)key.n);
-    buf_put_slice(keys, key);
+    kgroup_list_key(keys, encode_key(g, g->modern->type, record, name));
 }
 
 // Kafka's loader refuses any other order, and it needs the tombstone of the assignment epoch even
@@ -340,6 +338,7 @@ void kmodern_put_tombstones(struct kgroup *g)
     struct buf keys = list_keys(g);
     put_tombstones_of(g, &keys);
     must(!g->modern);
+    kmodern_bury(g); // a streams group may have left records before those of this group
 }
 
 // Only the classic record hides these records from a load. But Kafka's loader refuses their

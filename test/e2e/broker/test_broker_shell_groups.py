@@ -345,27 +345,16 @@ def test_hidden_topics_leave_the_others_visible(make_broker):
 
 
 def test_a_streams_group(kafka4):
-    def heartbeat(epoch):  # StreamsGroupHeartbeat 0, which our tables do not have
-        def text(s):
-            return bytes([len(s) + 1]) + s.encode()
-
-        topology = b"\1\0\0\0\0\2" + text("0") + b"\2" + text(name) + b"\1" * 5 + bytes(2)
-        p.conn().send(struct.pack(">hhihb", 88, 0, 0, -1, 0) + text(name) + text("m") +
-                      struct.pack(">iibbi", epoch, 0, 0, 0, 30000) +
-                      (topology + b"\1\1\1" if epoch == 0 else b"\xff" + bytes(3)) +
-                      text("p") + b"\xff" + bytes(5))
-        assert p.conn().receive()[9:11] == bytes(2)
-
     sh, name = Shell(kafka4.address), "g-streams"
     reset = "group", "reset", name, "-t", name, "--to-offset", "3", "--execute"
     with player(kafka4.port) as p:
         fill(p, name)
         commit(p, name, name, [1, 2])
-        heartbeat(0)
+        assert p.conn().streams_heartbeat(name, name, 0) == 0
         for g in describe(sh, name), listed(sh)[name]:
             assert (g["type"], g["member_count"], g["lag"]) == ("streams", None, 17)
         assert "has members" in sh.fails(1, *reset)
-        heartbeat(-1)
+        assert p.conn().streams_heartbeat(name, name, -1) == 0
     sh.ok(*reset)
     assert describe(sh, name)["lag"] == 14
 
