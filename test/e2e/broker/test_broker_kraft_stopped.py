@@ -285,7 +285,7 @@ def test_a_broker_without_a_copy_of_the_log_notices_an_old_controller(tmp_path):
         other.rename(data)
         wait_logged(c, controller.launch(REEVE), "imported Kafka's metadata")
         assert broker.launch().process.wait(kraft.WAIT_S) == 1
-        assert "has taken over older metadata" in broker.log(0)
+        assert "metadata that give it no replica" in broker.log(0)
         controller.stop()
         data.rename(other)
         newest.rename(data)
