@@ -166,6 +166,7 @@ void kvoters_fmt(const struct kvoters *v, struct buf *lines); // as the member's
 struct ktaking {
     struct ktakeover *takeover; // NULL: no takeover is pending
     bool is_guarded;
+    bool guards_first;       // until this node's guard, Kafka can start on all nodes
     bool has_dir;            // the quorum's directory is open; this belongs to the job
     struct kreport *reports; // of controllers and brokers; the first is that of this node
     struct ktaking_note {

@@ -119,6 +119,7 @@ static void explain(struct kquorum *q, const struct kfounding *f)
         log_warn(&q->log, "the takeover waits for node %d, which has the newest metadata", id);
         break;
     case KREASON_AHEAD:
+        must(f->obstacle);
         explain_ahead(q, f->obstacle);
         break;
     case KREASON_MINORITY:
@@ -145,6 +146,15 @@ static void refuse(struct kquorum *q, const struct kreport *member)
     q->has_failed = true;
 }
 
+static bool is_any_guarded(const struct ktaking *p)
+{
+    bool is = false;
+    for (size_t i = 0; i < p->n; i++) {
+        is |= p->reports[i].standing == KSTANDING_GUARDED;
+    }
+    return is;
+}
+
 void ktaking_decide(struct kquorum *q, bool explains)
 {
     struct ktaking *p = &q->taking;
@@ -165,16 +175,19 @@ void ktaking_decide(struct kquorum *q, bool explains)
             q->nodes.origin = f.origin;
             q->nodes.was_kraft_voter = kvoters_have(&own->voters, q->id);
         }
+        p->guards_first = f.step == KFOUNDING_GUARD && !is_any_guarded(p);
         kfiles_found(q, &f);
     }
 }
 
 // ---- in the job of files.c
 
+// The disk may have filled up while this node waited for the others.
 enum err ktaking_prepare(struct kquorum *q, struct env *env, enum kfounding_step step)
 {
     struct ktaking *p = &q->taking;
-    enum err e = ktakeover_guard(env, q->set);
+    enum err e = p->guards_first ? ktakeover_check_room(p->takeover, env, q->set) : ERR_OK;
+    e = e ? e : ktakeover_guard(env, q->set);
     e = e || step == KFOUNDING_JOIN ? e : ktakeover_check_log(p->takeover, env, q->set);
     if (!e && !p->has_dir) {
         e = q->open_dir(env, q->set);

@@ -129,8 +129,7 @@ static enum err check_voters(struct ktakeover *t, struct env *env,
     return t->voters_n && (are_same || !last->voters_n) ? ERR_OK : ERR_INVALID;
 }
 
-// After the guard, a full disk would keep both programs from starting.
-static enum err check_room(const struct ktakeover *t, struct env *env, const struct ksettings *s)
+enum err ktakeover_check_room(const struct ktakeover *t, struct env *env, const struct ksettings *s)
 {
     uint64_t free_bytes, needed = t->import.snapshot.n + SPARE_BYTES;
     enum err e = env->ops->free_space(env, s->metadata_dir, &free_bytes);
@@ -170,7 +169,7 @@ static enum err take_image(struct ktakeover *t, struct env *env, const struct ks
     take_brokers(t, m);
     t->topics_n = m->tables[KRAFT_TOPICS].n;
     t->partitions_n = m->partitions_n;
-    return t->is_guarded ? ERR_OK : check_room(t, env, s);
+    return t->is_guarded ? ERR_OK : ktakeover_check_room(t, env, s);
 }
 
 // ---- the log

@@ -39,6 +39,10 @@ must_check enum err ktakeover_init(struct ktakeover *t, struct env *env, const s
 // later, so the log can change until there is a guard. ERR_BUSY: it has. Blocks, and logs why.
 must_check enum err ktakeover_check_log(const struct ktakeover *t, struct env *env,
                                         const struct ksettings *s);
+// Whether the import fits on the disk. After the guard, a full disk would keep both programs from
+// starting. Blocks, and logs why not.
+must_check enum err ktakeover_check_room(const struct ktakeover *t, struct env *env,
+                                         const struct ksettings *s);
 void ktakeover_shrink(struct ktakeover *t); // frees what is large; the decision has been made
 void ktakeover_fini(struct ktakeover *t);
 

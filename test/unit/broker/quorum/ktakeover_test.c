@@ -136,6 +136,18 @@ static void a_disk_without_room_is_found_before_the_guard(void **state)
     expect_takeover();
 }
 
+static void a_disk_that_fills_up_during_the_wait_is_found_before_the_guard(void **state)
+{
+    (void)state;
+    ktrig_init(&r, "xcc", 1);
+    ktrig_start(&node[1]);
+    run_until_logged(1, "the takeover waits for node");
+    crashdisk_set_capacity(node[1].f->disk, crashdisk_used(node[1].f->disk) + 100000);
+    expect_refusal(1, "free space");
+    crashdisk_set_capacity(node[1].f->disk, UINT64_MAX);
+    expect_takeover();
+}
+
 // ---- lost controllers
 
 static void name_as_lost(void)
@@ -335,6 +347,7 @@ int main(void)
         TEST(a_controller_that_is_named_as_lost_does_not_import),
         TEST(a_controller_without_its_log_says_so),
         TEST(a_disk_without_room_is_found_before_the_guard),
+        TEST(a_disk_that_fills_up_during_the_wait_is_found_before_the_guard),
         TEST(a_node_that_was_taken_for_lost_drops_its_own_import),
         TEST(a_file_that_leaves_out_voters_is_refused),
         TEST(the_folders_of_a_broker_show_that_metadata_are_behind),
