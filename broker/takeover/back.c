@@ -17,6 +17,9 @@
 // Kafka stops at an unknown folder in a log directory, but passes over those of its metadata log.
 #define RETIRED_PREFIX PLOG_KRAFT_FOLDER ".reeve"
 
+// For the small files that are written after the commit.
+enum { SPARE_BYTES = 1 << 20 };
+
 struct plan {
     const char *id, *cluster_id;
     int64_t offset;
@@ -156,6 +159,23 @@ static enum err format_guarded(struct kback *b, const char *cluster_id)
 
 // ---- staging
 
+// After the commit, a full disk would keep both programs from starting.
+static enum err check_room(struct kback *b, struct kexport *x, size_t snapshot_bytes)
+{
+    enum err e = ERR_OK;
+    for (size_t i = 0; !e && ktakeover_dir(b->set, i); i++) {
+        const char *dir = ktakeover_dir(b->set, i);
+        uint64_t free_bytes, needed = SPARE_BYTES + (i == 0 ? snapshot_bytes : 0);
+        e = log_failure(b, dir, b->env->ops->free_space(b->env, dir, &free_bytes));
+        if (!e && free_bytes < needed) {
+            kexport_refuse(x, "the way back needs %" PRIu64 " MB of free space in %s",
+                           needed / 1000000 + 1, dir);
+            e = ERR_INVALID;
+        }
+    }
+    return e;
+}
+
 static enum err store(struct kback *b, const struct kexport *x, const char *id,
                       struct slice snapshot)
 {
@@ -187,6 +207,7 @@ enum err kback_stage(struct kback *b, struct kexport *x, char id[KROLL_ID_TEXT +
         buf_fmt(&x->why, "; name a later release with --release\n");
         e = ERR_INVALID;
     }
+    e = e ? e : check_room(b, x, b->set->is_controller ? snapshot.n : 0);
     e = e || !b->set->is_broker ? e : kback_logs_check(b, x);
     uint64_t seed = hash_bytes((uint64_t)x->image.end.offset, slice_str(x->cluster_id));
     snprintf(id, KROLL_ID_TEXT + 1, "%016" PRIx64, hash_bytes(seed, buf_slice(&snapshot)));

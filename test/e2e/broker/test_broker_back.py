@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`reeve-broker move back`: how the commands agree, and what a real Kafka makes of the result."""
+import contextlib
 import os
 import pathlib
 import re
@@ -11,6 +12,7 @@ import pytest
 from brokers import BIN, kcat
 from harness import poll_until
 from kraft import KAFKA, REEVE, RELEASE_3, RELEASE_4
+from smalldisk import SmallDisk
 from test_broker_quorum import QUICK
 from test_broker_quorum_backup import new_producer_id
 
@@ -25,8 +27,9 @@ def launch(node, *options):
     """The command takes the place of the node's process, so it ends with the cluster."""
     node.write_file()
     with open(node.stderr, "wb") as log:
-        node.process = subprocess.Popen([BIN, "move", "back", *map(str, options), node.file],
-                                        stdout=log, stderr=log)
+        node.process = subprocess.Popen(
+            [*node.launcher, BIN, "move", "back", *map(str, options), node.file],
+            stdout=log, stderr=log)
 
 
 def outputs(group, code=0):
@@ -99,6 +102,20 @@ def test_the_controllers_cannot_be_left_out(tmp_path):
         (out,) = go_back([broker], "--release", "4.4", "--without", running.id, code=1)
         assert "most voters must take part" in out
         broker.start()
+
+
+def test_a_full_disk_is_found_while_the_cluster_can_still_start(tmp_path):
+    with contextlib.closing(SmallDisk(tmp_path / "disk", 8 * 1024)) as disk, \
+            kraft.cluster(tmp_path, ["controller", "broker"], QUICK) as c:
+        (broker,) = c.brokers
+        broker.properties["log.dirs"], broker.launcher = disk.path, disk.launcher
+        c.start(program=REEVE).stop()
+        disk.fill(leave=4096)  # enough for the files before the commit
+        for out in go_back(c.nodes, "--release", "4.4", code=1):
+            assert f"node 2: the way back needs 2 MB of free space in {disk.path}" in out
+        c.start().stop()
+        disk.free()
+        go_back(c.nodes, "--release", "4.4")
 
 
 # ---- with Kafka

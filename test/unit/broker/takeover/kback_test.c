@@ -404,6 +404,20 @@ static void test_a_snapshot_that_does_not_fit_takes_no_space(void **state)
     end(&r);
 }
 
+static void test_a_disk_without_room_is_found_before_the_commit(void **state)
+{
+    (void)state;
+    for (enum role role = 0; role < ROLES; role++) {
+        struct rig r;
+        begin_as(&r, 1, role);
+        uint64_t used = crashdisk_used(r.f->disk);
+        crashdisk_set_capacity(r.f->disk, used + 10000);
+        expect_refusal(&r, 0, "2 MB of free space in /m");
+        assert_int_equal(crashdisk_used(r.f->disk), used);
+        end(&r);
+    }
+}
+
 static void test_a_report_is_read_as_it_was_written(void **state)
 {
     (void)state;
@@ -437,6 +451,7 @@ int main(void)
         cmocka_unit_test(test_folders_that_kafka_cannot_take_are_refused),
         cmocka_unit_test(test_a_fault_at_every_file_call),
         cmocka_unit_test(test_a_snapshot_that_does_not_fit_takes_no_space),
+        cmocka_unit_test(test_a_disk_without_room_is_found_before_the_commit),
         cmocka_unit_test(test_a_report_is_read_as_it_was_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
