@@ -148,6 +148,17 @@ static bool expect_voters(struct agreement *a, struct kvoters *missing)
     return good;
 }
 
+// A command that ends after the quorum cannot close its session, so its report stays for a while.
+// That report has the options of the earlier attempt, and the node's next command replaces it.
+static void expect_successors(const struct kroll *roll, struct kvoters *missing)
+{
+    for (const struct kroll_node *n = roll->v; n < roll->v + roll->n; n++) {
+        if (n->state >= KROLL_REFUSES) {
+            (void)kvoters_add(missing, n->id);
+        }
+    }
+}
+
 // The nodes to wait for are the voters, and all brokers that are not unregistered.
 static bool find_obstacle(struct agreement *a)
 {
@@ -160,6 +171,7 @@ static bool find_obstacle(struct agreement *a)
     for (size_t i = 0; i < known.children_n; i++) {
         expect(a, strtol(known.children[i], NULL, 10), &missing);
     }
+    expect_successors(&v->roll, &missing);
     v->brokers_version = running.error ? -1 : running.stat.version;
     for (size_t i = 0; i < missing.n; i++) {
         v->obstacle = arena_fmt(&v->mem, "%s%s %d", i ? v->obstacle : "the command on",
