@@ -16,7 +16,7 @@ void ktrig_apply(struct ktrig *r, struct kraft_record record)
     record.version = kraft_record_of(record.type).version;
     if (kraft_image_apply(&r->image, &record, 1, &why)) {
         fprintf(stderr, "%.*s\n", SLICE_ARG(buf_slice(&why)));
-        must(!"the record is refused");
+        must_fail("the record is refused", __FILE__, __LINE__);
     }
 }
 
@@ -137,7 +137,8 @@ static bool is_reachable(const struct ktrig_node *n)
 static void answer_dial(struct ktrig_node *n, struct fake_dial *d)
 {
     struct ktrig_node *to = &rig_of(n)->nodes[d->port - PORT];
-    struct env_event dialed = {.type = ENV_DIAL_FAILED, .dialed = {d->dial, ERR_REFUSED}};
+    struct env_event dialed = {.type = ENV_DIAL_FAILED,
+                               .dialed = {.dial = d->dial, .why = ERR_REFUSED}};
     uint32_t listener;
     d->open = false;
     if (is_reachable(n) && is_reachable(to) && fake_net_listener(&to->f->net, d->port, &listener)) {
@@ -147,9 +148,10 @@ static void answer_dial(struct ktrig_node *n, struct fake_dial *d)
         dialed.conn = fake_net_conn(&n->f->net);
         n->links[dialed.conn] = (struct ktrig_link){to, theirs};
         to->links[theirs] = (struct ktrig_link){n, dialed.conn};
-        deliver(to, (struct env_event){.type = ENV_ACCEPT,
-                                       .conn = theirs,
-                                       .accept = {listener, loopback, loopback}});
+        deliver(to, (struct env_event){
+                        .type = ENV_ACCEPT,
+                        .conn = theirs,
+                        .accept = {.listener = listener, .peer = loopback, .local = loopback}});
     }
     deliver(n, dialed);
 }
@@ -318,7 +320,7 @@ static void check_history(struct ktrig *r, const struct ktrig_node *n)
     }
     if (strcmp(r->history, n->q->nodes.founding_id) != 0) {
         ktrig_print_logs(r);
-        must(!"two histories have served");
+        must_fail("two histories have served", __FILE__, __LINE__);
     }
     must(ktree_data(n->q, "/brokers/topics/t/partitions/0/state").p);
 }
