@@ -8,6 +8,7 @@
 #include "broker/log/duplicates.h"
 #include "broker/log/incomplete.h"
 #include "broker/log/owner.h"
+#include "broker/log/retries.h"
 
 static enum err log_dir_failure(const struct kprogram *p, size_t i, enum err e)
 {
@@ -95,6 +96,10 @@ static enum err check_stop_of_kafka(struct kprogram *p)
         log_info(&p->env->log, "this broker counts as crashed, because its last stop does not show "
                                "that it has all records that Kafka's controllers relied on");
         p->was_clean = false;
+    }
+    for (size_t i = 0; i < p->dirs_n && !e; i++) {
+        e = plog_expose_retries(p->env, p->set->dirs[i]);
+        e = log_dir_failure(p, i, e == ERR_NOSPACE ? ERR_OK : e);
     }
     return e;
 }

@@ -8,6 +8,7 @@
 #include "broker/log/duplicates.h"
 #include "broker/log/incomplete.h"
 #include "broker/log/owner.h"
+#include "broker/log/retries.h"
 #include "broker/log/topicid.h"
 #include "broker/takeover/back.h"
 #include "disk/names.h"
@@ -222,10 +223,11 @@ enum err kback_logs_check(struct kback *b, struct kexport *x)
             e = check_topic(b, x, t, names);
         }
     }
-    // An interrupted command may have written topic ids, and none is written after the commit.
+    // The sync also covers topic ids of an interrupted command. None is written after the commit.
     for (size_t i = 0; i < b->set->dirs_n && !e && !x->refusals; i++) {
         const char *dir = b->set->dirs[i];
-        e = log_failure(b, dir, b->env->ops->sync_disk(b->env, dir, NULL, 0));
+        e = plog_expose_retries(b->env, dir);
+        e = log_failure(b, dir, e ? e : b->env->ops->sync_disk(b->env, dir, NULL, 0));
     }
     return e ? e : x->refusals ? ERR_INVALID : ERR_OK;
 }

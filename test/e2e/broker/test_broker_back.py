@@ -6,8 +6,10 @@ import pathlib
 import re
 import shutil
 import subprocess
+import time
 
 import kraft
+import kwire
 import pytest
 from brokers import BIN, kcat
 from harness import poll_until
@@ -210,6 +212,37 @@ def test_there_and_back_and_there_again(tmp_path, release, roles, dynamic, kill)
         change(c, "and-third")
         c.check_replicas()
         hand_over(c, ["first", "second", "and-third"], REEVE)
+
+
+@LONG
+@pytest.mark.parametrize("first", [KAFKA, REEVE], ids=["from-kafka", "to-kafka"])
+def test_batches_in_flight_are_not_stored_twice(tmp_path, first):
+    with kraft.cluster(tmp_path, [COMBINED]) as c:
+        (node,) = c.format("--feature", "streams.version=0").start().nodes
+        c.create("t", [[1]])
+        c.stop()
+
+        def send(sequence):
+            records = kwire.batch([b"x"], producer=7, producer_epoch=0, sequence=sequence,
+                                  time=int(time.time() * 1000))
+            answer = node.ask("produce", 9, transactional_id=None, acks=-1, timeout_ms=30000,
+                              topic_data=[{"name": "t", "partition_data": [
+                                  {"index": 0, "records": records}]}])
+            (p,) = answer["responses"][0]["partition_responses"]
+            return p["error_code"], p["base_offset"]
+
+        def send_all(program):
+            c.start(program=program).settle()
+            c.wait(lambda: send(0)[0] != 6, "the leader")
+            assert [send(i) for i in range(5)] == [(0, i) for i in range(5)]
+            c.stop()
+
+        send_all(first)
+        marks = pathlib.Path(node.data, "replication-offset-checkpoint")
+        marks.write_text(marks.read_text().replace("t 0 5", "t 0 0"))  # as if a follower had lagged
+        if first == REEVE:
+            c.run_everywhere("move", "back")
+        send_all(KAFKA if first == REEVE else REEVE)
 
 
 @LONG

@@ -418,6 +418,25 @@ static void test_a_disk_without_room_is_found_before_the_commit(void **state)
     }
 }
 
+static void test_kafka_must_read_the_batches_that_were_in_flight(void **state)
+{
+    (void)state;
+    for (int high_watermark = 4; high_watermark <= 5; high_watermark++) {
+        struct rig r;
+        begin(&r, 1);
+        plant(&r, "/b/replication-offset-checkpoint",
+              arena_fmt(&r.mem, "0\n2\ngone 0 0\nt 0 %d\n", high_watermark));
+        plant(&r, "/b/t-0/00000000000000000005.snapshot", "with a producer");
+        assert_int_equal(run_export(&r, 0), ERR_OK);
+        assert_int_equal(go_back(&r), ERR_OK);
+        bool is_kept = fake_env_peek(r.f, "/b/t-0/00000000000000000005.snapshot").n > 0;
+        assert_int_equal(is_kept, high_watermark == 5);
+        assert_int_equal(fake_env_peek(r.f, "/b/t-0/00000000000000000000.snapshot").n > 0,
+                         !is_kept);
+        end(&r);
+    }
+}
+
 static void test_a_report_is_read_as_it_was_written(void **state)
 {
     (void)state;
@@ -452,6 +471,7 @@ int main(void)
         cmocka_unit_test(test_a_fault_at_every_file_call),
         cmocka_unit_test(test_a_snapshot_that_does_not_fit_takes_no_space),
         cmocka_unit_test(test_a_disk_without_room_is_found_before_the_commit),
+        cmocka_unit_test(test_kafka_must_read_the_batches_that_were_in_flight),
         cmocka_unit_test(test_a_report_is_read_as_it_was_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
