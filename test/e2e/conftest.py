@@ -16,6 +16,8 @@ Run them against Debian's Apache ZooKeeper 3.8 to prove that a test describes Ap
 
     REEVE_E2E_SERVER=apache /usr/bin/python3 -m pytest test/e2e
 
+Tests with the mark `long` are skipped unless REEVE_E2E_LONG gives the seconds of a storm of faults.
+
 More settings: REEVE_E2E_PORTS=16000-32000 (ports of the servers), REEVE_E2E_SEEDS=0-2 (for
 test_differential.py), REEVE_E2E_SANITIZED=1 (REEVE_BIN is an ASan build, which needs wider memory
 limits), REEVE_JAVA_DIR=/usr/share/java (where Debian installs the jars), REEVE_E2E_APACHE=3.7.2
@@ -56,6 +58,7 @@ def pytest_configure(config):
         if signal.getsignal(number) == signal.SIG_IGN:
             signal.signal(number, signal.SIG_DFL)
     config.addinivalue_line("markers", "reeve_only(reason): Apache is known to do worse here")
+    config.addinivalue_line("markers", "long: runs in `make test-all` and `make e2e-long` only")
 
 
 @pytest.hookimpl(optionalhook=True)
@@ -67,6 +70,8 @@ def pytest_collection_modifyitems(config, items):
     if hasattr(config, "workerinput"):
         items.sort(key=lambda item: units.rank(item.nodeid))
     for item in items:
+        if item.get_closest_marker("long") and not harness.LONG_S:
+            item.add_marker(pytest.mark.skip(reason="long"))
         mark = item.get_closest_marker("reeve_only")
         if mark and harness.KIND == "apache":
             item.add_marker(pytest.mark.skip(reason="Apache differs: " + mark.args[0]))

@@ -51,6 +51,9 @@ DEFAULTS = {
     "admin.enableServer": "false",
 }
 
+# In a run with the long tests, the seconds that a storm of faults lasts. Otherwise 0.
+LONG_S = float(os.environ.get("REEVE_E2E_LONG") or 0)
+
 START_TIMEOUT_S = 30
 # A sanitizer delays the reuse of freed memory and is slower, so limits of memory are multiplied by
 # this.
@@ -64,6 +67,11 @@ PATIENCE = 4
 # These ports are below the range from which the kernel takes source ports. Otherwise a client that
 # keeps trying to connect to a stopped server could occupy the server's own port.
 PORTS = range(*map(int, os.environ.get("REEVE_E2E_PORTS", "16000-32000").split("-")))
+
+
+def long(*values):
+    """Values of a parameter whose cases have the mark `long`."""
+    return [pytest.param(value, marks=pytest.mark.long) for value in values]
 
 
 class Ports:

@@ -14,8 +14,6 @@ import cases
 import ensemble
 import harness
 
-LONG = bool(os.environ.get("REEVE_E2E_LONG"))
-
 
 def snap_over_old_data(e, x):
     """Makes x receive a snapshot although it has data. With snapshotSizeFactor < 0 leaders send
@@ -43,7 +41,7 @@ def swap(e, kind):
 
 
 @pytest.mark.reeve_only("it is about what Reeve leaves behind")
-@pytest.mark.parametrize("first", ["reeve", "apache"] if LONG else ["reeve"])
+@pytest.mark.parametrize("first", ["reeve", *harness.long("apache")])
 def test_the_other_program_goes_on(make_ensemble, first):
     apache = "apache:3.9.6"
     other = apache if first == "reeve" else "reeve"

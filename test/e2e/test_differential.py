@@ -14,6 +14,7 @@ import random
 
 import pytest
 
+import harness
 import zk
 
 STEPS = 1000
@@ -36,7 +37,7 @@ ACLS = [
 
 
 def seeds():
-    usual = "0-9" if "REEVE_E2E_LONG" in os.environ else "0"
+    usual = "0-9" if harness.LONG_S else "0"
     text = os.environ.get("REEVE_E2E_SEEDS", usual)
     first, _, last = text.partition("-")
     return range(int(first), int(last or first) + 1)

@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Other projects' clients use an ensemble whose members are killed, paused and restarted: kazoo,
-Apache's C and Java clients and its shell, Curator, Kafka. Without REEVE_E2E_LONG this runs only on
+Apache's C and Java clients and its shell, Curator, Kafka. In `make test` this runs only on
 Reeve's servers. With it, it also runs on mixed ensembles, and longer."""
 import collections
 import itertools
-import os
 import random
 import subprocess
 import threading
@@ -23,10 +22,8 @@ from test_java import command         # noqa: F401  (a fixture)
 from test_kafka import assert_all_there, numbered
 from test_shell import Shell
 
-LONG_S = float(os.environ.get("REEVE_E2E_LONG", "0"))
-TROUBLE_S = LONG_S or 6.0
-COMPOSITIONS = pytest.mark.parametrize("members", ["RRR", *(["ARR", "AAR", "RRA"] if LONG_S
-                                                            else [])])
+TROUBLE_S = harness.LONG_S or 6.0
+COMPOSITIONS = pytest.mark.parametrize("members", ["RRR", *harness.long("ARR", "AAR", "RRA")])
 
 
 def hosts(e):
@@ -201,7 +198,7 @@ def test_kazoo_recipes(make_ensemble, members):
 def test_c_client_at_each_member(make_ensemble, program, members):    # noqa: F811
     e = make_ensemble(members, config={"znode.container.checkIntervalMs": 200}).start(leader=3)
     scenarios = ["crud", "types", "watches", "multi", "acl", "session", "pipeline"]
-    for m, scenario in (itertools.product(e, scenarios) if LONG_S
+    for m, scenario in (itertools.product(e, scenarios) if harness.LONG_S
                         else zip(itertools.cycle(e), scenarios)):
         root = f"/c-{m.sid}-{scenario}"
         with ensemble.connect(m) as c:
@@ -232,7 +229,7 @@ def test_a_session_moves_on_when_its_server_is_killed(make_ensemble, request, me
     argv = ([request.getfixturevalue("program")] if client == "c"
             else request.getfixturevalue("command"))
     e = make_ensemble(members).start(leader=3)
-    for n in range(3 if LONG_S or client == "c" else 1):
+    for n in range(3 if harness.LONG_S or client == "c" else 1):
         root = f"/r{n}"
         with ensemble.connect(e.wait_leader()) as c:
             c.create(root)
@@ -300,7 +297,7 @@ def test_curator_recipes(make_ensemble, tmp_path):
     """Runs scenarios with clients of all three servers. If a scenario requests a restart, the
     leader is killed."""
     e = make_ensemble(config={"znode.container.checkIntervalMs": 200}).start(leader=3)
-    names = [n for n in test_curator.NAMES if LONG_S or any(r in n for r in RECIPES)]
+    names = [n for n in test_curator.NAMES if harness.LONG_S or any(r in n for r in RECIPES)]
     assert len(names) > 5
     class_path = test_curator.compile_scenarios(tmp_path / "classes")
     log = tmp_path / "scenarios.log"

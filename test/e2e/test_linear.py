@@ -15,9 +15,8 @@ import pytest
 import harness
 import history
 
-LONG_S = float(os.environ.get("REEVE_E2E_LONG", "0"))
-STORM_S = LONG_S or 8.0
-SEED = random.randrange(1 << 30) if LONG_S else 1
+STORM_S = harness.LONG_S or 8.0
+SEED = random.randrange(1 << 30) if harness.LONG_S else 1
 
 
 # ---- the checker must find planted errors
@@ -209,9 +208,9 @@ def test_storm(make_ensemble, faults):
     storm(e, faults, SEED)
 
 
-@pytest.mark.parametrize("faults", [["kill", "isolate"], *(
-    [["pause", "term"], ["one_way", "slow"]] if LONG_S else [])], ids="-".join)
-@pytest.mark.parametrize("members", ["ARR", "AAR", *(["RRA", "RAR"] if LONG_S else [])])
+@pytest.mark.parametrize("faults", [["kill", "isolate"], *harness.long(
+    ["pause", "term"], ["one_way", "slow"])], ids="-".join)
+@pytest.mark.parametrize("members", ["ARR", "AAR", *harness.long("RRA", "RAR")])
 def test_storm_mixed(make_ensemble, members, faults):
     e = make_ensemble(members, relays=True).start(leader=3)
     storm(e, faults, SEED)
@@ -223,14 +222,15 @@ def test_full_disk(make_ensemble):
     space again."""
     e = make_ensemble("RRR", config={"preAllocSize": 64})
     m = e[3]
-    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={4 + int(LONG_S)}m", "tmpfs", m.data_dir],
+    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={4 + int(harness.LONG_S)}m", "tmpfs",
+                    m.data_dir],
                    check=True)
     try:
         e.start(leader=3)
         h = history.History(e, workers=4, keys=3, seed=SEED, op_timeout_s=2.0).start()
         try:
             harness.poll_until(lambda: h.done() > 200, 20, "some load")
-            end = time.monotonic() + LONG_S
+            end = time.monotonic() + harness.LONG_S
             while True:
                 full_and_free(e, m, h)
                 if time.monotonic() > end:

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Members with networks of their own (netns.py): lost packets, lost machines, changed addresses."""
-import os
 import time
 
 import pytest
@@ -13,7 +12,6 @@ import mover
 import netns
 import zk
 
-LONG = bool(os.environ.get("REEVE_E2E_LONG"))
 WHY_NOT = netns.why_not()
 pytestmark = pytest.mark.skipif(WHY_NOT is not None, reason=str(WHY_NOT))
 # tickTime 500, syncLimit 8 (ensemble.CONFIG): a server that hears nothing for this time gives up.
@@ -24,7 +22,7 @@ SLACK_S = 4.0
 
 
 def compositions(*short, more=()):
-    return pytest.mark.parametrize("members", [*short, *(more if LONG else ())])
+    return pytest.mark.parametrize("members", [*short, *harness.long(*more)])
 
 
 @pytest.fixture
@@ -138,7 +136,7 @@ def test_a_cut_off_leader_is_replaced_early_and_keeps_no_promise_too_long(make):
 # -- others
 
 @compositions("RRR", more=["RAR", "ARA"])
-@pytest.mark.parametrize("way", ["both", *(["to", "from"] if LONG else [])])
+@pytest.mark.parametrize("way", ["both", *harness.long("to", "from")])
 def test_a_follower_without_its_leader(make, members, way):
     """A follower that cannot reach the leader knows who leads, because the two followers can still
     hear each other."""

@@ -3,8 +3,6 @@
 
 In every shape a quorum serves clients, fewer members do not, and no answered write is lost.
 """
-import os
-
 import pytest
 
 import cases
@@ -13,11 +11,9 @@ import harness
 import reconfig
 import zk
 
-LONG = bool(os.environ.get("REEVE_E2E_LONG"))
-
 
 def compositions(*short, more=()):
-    return pytest.mark.parametrize("members", [*short, *(more if LONG else ())])
+    return pytest.mark.parametrize("members", [*short, *harness.long(*more)])
 
 
 def wait_unserved(e, members):

@@ -17,11 +17,9 @@ import reconfig
 import zk
 from ensemble import kind_of
 
-LONG = bool(os.environ.get("REEVE_E2E_LONG"))
-
 
 def compositions(*short, more=()):
-    return pytest.mark.parametrize("members", [*short, *(more if LONG else ())])
+    return pytest.mark.parametrize("members", [*short, *harness.long(*more)])
 
 
 @pytest.fixture
@@ -442,7 +440,7 @@ def test_changes_under_load(make, members):
     for load in loads:
         load.start()
     try:
-        for n in range(3 if not LONG else 8):
+        for n in range(3 if not harness.LONG_S else 8):
             new = reconfig.join(e, kind_of("R"), "observer")
             reconfig.apply(e, e[1], joining=reconfig.line(e, new))
             reconfig.wait_mode(e, new, "observer")

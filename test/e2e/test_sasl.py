@@ -14,7 +14,6 @@ from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl
 
 WAIT_S = 15
-LONG = "REEVE_E2E_LONG" in os.environ
 DIGEST_CLASS = "org.apache.zookeeper.server.auth.DigestLoginModule"
 JAAS = f"""
 // The users of the tests.
@@ -325,7 +324,7 @@ def reconfigure(e, member, config):
     e.wait_serving()
 
 
-@pytest.mark.parametrize("members", ["RRR"] + (["RAR", "ARA"] if LONG else []))
+@pytest.mark.parametrize("members", ["RRR"] + harness.long("RAR", "ARA"))
 def test_turned_on_in_a_running_ensemble(make_ensemble, tmp_path, members):
     """Step by step, one server at a time, without a moment in which there is no quorum."""
     path = jaas_file(tmp_path, QUORUM_JAAS)

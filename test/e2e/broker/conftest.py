@@ -36,8 +36,6 @@ def make_broker(tmp_path):
 def kafka4(tmp_path_factory):
     """One node of Apache Kafka 4 for all long tests of a run, so each uses names of its own.
     `address` is plaintext and may do everything. `login_address` has SCRAM-SHA-256 and -512."""
-    if "REEVE_E2E_LONG" not in os.environ:
-        pytest.skip("only in make e2e-long")
     kafka = kafka_java.Kafka4.alone(tmp_path_factory.mktemp("kafka4"))
     try:
         yield kafka.start()

@@ -18,10 +18,10 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import brokers
+import harness
 import kafka_java
 import kwire
 import nodes
-import pytest
 from certificates import Authority
 from harness import free_port, poll_until
 from kafka_env import LAUNCHER, cache_dir
@@ -47,7 +47,6 @@ SCRIPTS = {"kafka-storage.sh": "kafka.tools.StorageTool",
                "share-groups": "consumer.group.ShareGroupCommand", "topics": "TopicCommand",
                "transactions": "TransactionsCommand"}.items()}}
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required "
-only_long = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
 
 
 class Tools:
@@ -93,7 +92,7 @@ class Node(nodes.Node):
         archive = cache_dir() / f"kafka-{self.release}.jsa"
         if archive.exists():
             return [f"-XX:SharedArchiveFile={archive}"]
-        if "REEVE_E2E_LONG" not in os.environ or "broker" not in self.roles:
+        if not harness.LONG_S or "broker" not in self.roles:
             return []
         self.new_archive = archive
         return [f"-XX:ArchiveClassesAtExit={archive}.{self.port}"]

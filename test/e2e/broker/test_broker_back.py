@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`reeve-broker move back`: how the commands agree, and what a real Kafka makes of the result."""
 import contextlib
-import os
 import pathlib
 import re
 import shutil
@@ -18,7 +17,6 @@ from smalldisk import SmallDisk
 from test_broker_quorum import QUICK
 from test_broker_quorum_backup import new_producer_id
 
-LONG = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
 COMBINED = "broker,controller"
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
               "super.users": "User:ANONYMOUS"}
@@ -192,7 +190,7 @@ def hand_over(c, names, program, *options, kill=False):
     assert new_producer_id(c.live()[0]) > producer_id
 
 
-@LONG
+@pytest.mark.long
 @pytest.mark.parametrize(("release", "roles", "dynamic", "kill"), [
     pytest.param(RELEASE_4, [COMBINED], True, True, id="4.4-one-dynamic-killed"),
     pytest.param(RELEASE_4, [COMBINED] * 3, False, False, id="4.4-three"),
@@ -214,7 +212,7 @@ def test_there_and_back_and_there_again(tmp_path, release, roles, dynamic, kill)
         hand_over(c, ["first", "second", "and-third"], REEVE)
 
 
-@LONG
+@pytest.mark.long
 @pytest.mark.parametrize("first", [KAFKA, REEVE], ids=["from-kafka", "to-kafka"])
 def test_batches_in_flight_are_not_stored_twice(tmp_path, first):
     with kraft.cluster(tmp_path, [COMBINED]) as c:
@@ -245,7 +243,7 @@ def test_batches_in_flight_are_not_stored_twice(tmp_path, first):
         send_all(KAFKA if first == REEVE else REEVE)
 
 
-@LONG
+@pytest.mark.long
 def test_a_cluster_that_began_here_goes_to_kafka_with_a_reassignment(tmp_path):
     with kraft.cluster(tmp_path, [COMBINED] * 3, AUTHORIZER, dynamic=True) as c:
         for node in c.nodes:

@@ -4,7 +4,6 @@ cluster run in their order: it grows to four brokers, and loses two of them."""
 import collections
 import contextlib
 import json
-import os
 import re
 import signal
 import subprocess
@@ -21,7 +20,6 @@ from stream import Stream
 LEADERS, FOLLOWERS = (f"{side}.replication.throttled.replicas" for side in ("leader", "follower"))
 RATE = "leader.replication.throttled.rate"
 CRAWL = ("--yes", "--throttle", "1k")  # a move of what fill() writes takes an hour
-LONG = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
 
 
 @pytest.fixture(scope="module")
@@ -226,7 +224,7 @@ def test_a_dead_broker_stops_moves_until_it_is_drained(cluster, shell):
     assert own_settings(shell, "topic", "stuck") == own_settings(shell, "broker", 1) == {}
 
 
-@LONG
+@pytest.mark.long
 def test_a_run_ends_when_somebody_cancels_its_move(shell):
     create(shell, "taken", "1", "1")
     fill(shell, "taken")
@@ -252,7 +250,7 @@ def test_a_drain_fails_if_a_topic_is_hidden_from_its_user(tmp_path):
         assert "topic secret may still have replicas" in shell.fails(NO, "drain", 1, "--yes")
 
 
-@LONG
+@pytest.mark.long
 def test_with_apache_kafka(tmp_path):
     def make(node):
         (tmp_path / str(node)).mkdir()

@@ -11,7 +11,6 @@ from harness import poll_until
 from kshell import NO, OK, WAIT_S, Shell
 from smalldisk import SmallDisk
 from test_broker_balance import (
-    LONG,
     RATE,
     begin_slowly,
     create,
@@ -23,7 +22,7 @@ from test_broker_balance import (
     replicas,
 )
 
-pytestmark = LONG
+pytestmark = pytest.mark.long
 RATES = (RATE, RATE.replace("leader", "follower"))
 
 

@@ -280,7 +280,7 @@ def test_secrets_need_a_closed_controller_listener(tmp_path, ca):
         c.stop()
 
 
-@pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
+@pytest.mark.long
 def test_kafka_configs(tmp_path, ca):
     second = renewed(ca, "second", kind="p12", password="store-secret")
     with serving(tmp_path, ca) as b:

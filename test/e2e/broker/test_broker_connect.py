@@ -2,7 +2,6 @@
 """Kafka Connect and MirrorMaker 2 of Kafka 4. `make e2e-long ONLY=broker_connect` runs this."""
 import contextlib
 import json
-import os
 import subprocess
 import urllib.request
 
@@ -13,8 +12,7 @@ from brokers import kcat
 from harness import free_port, poll_until
 from test_broker_share_consumers import ask
 
-pytestmark = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
-                                reason="make e2e-long ONLY=broker_connect")
+pytestmark = pytest.mark.long
 SETTINGS = {"offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3,
             "group.initial.rebalance.delay.ms": 0}
 WORKER = {"plugin.discovery": "service_load", "offset.storage.partitions": 1,

@@ -22,8 +22,6 @@ from cases_consumers import Classic, Member
 from harness import lacking, poll_until
 from test_broker_old_files import plant_znodes
 
-long = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
-                          reason="make e2e-long ONLY=broker_consumers")
 CONFLUENT_KAFKA = "2.16.2"
 OFFSETS = "__consumer_offsets"
 SETTINGS = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
@@ -52,7 +50,8 @@ def kill_coordinator(cluster, group):
 
 
 @pytest.mark.parametrize(("brokers", "is_secured"), [
-    (1, False), pytest.param(3, False, marks=long), pytest.param(3, True, marks=long)])
+    (1, False), pytest.param(3, False, marks=pytest.mark.long),
+    pytest.param(3, True, marks=pytest.mark.long)])
 def test_java_members_change_their_protocol(tmp_path, brokers, is_secured):
     with nodes.cluster(tmp_path, ("broker,controller",) * brokers, SETTINGS) as c:
         argv = [*kafka_java.JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
@@ -127,7 +126,7 @@ def client(monkeypatch):
     return importlib.import_module("confluent_kafka")
 
 
-@long
+@pytest.mark.long
 def test_librdkafka_members_change_their_protocol(tmp_path, client):
     classic = {"partition.assignment.strategy": "cooperative-sticky", "heartbeat.interval.ms": 200}
     consumer = {"group.protocol": "consumer"}
@@ -229,7 +228,7 @@ def batches_of(folder):
         data = data[size:]
 
 
-@long
+@pytest.mark.long
 def test_coordinators_load_the_records_of_each_other(tmp_path, make_server, make_broker):
     settings = {**answers.SETTINGS_4, **SETTINGS, "group.consumer.session.timeout.ms": 600000,
                 "group.consumer.max.session.timeout.ms": 600000}

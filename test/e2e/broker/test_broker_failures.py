@@ -4,9 +4,9 @@ else can explain that a test ends. `make e2e-long ONLY=broker_failures` runs eac
 kinds of cluster, for the controller and for another broker, with the default suspicion timeout."""
 import contextlib
 import itertools
-import os
 import urllib.request
 
+import harness
 import kwire
 import loopdisk
 import machines
@@ -21,7 +21,6 @@ from test_broker_alerts import await_ready, readiness
 
 WHY_NOT = netns.why_not()
 pytestmark = pytest.mark.skipif(WHY_NOT is not None, reason=str(WHY_NOT))
-IS_LONG = "REEVE_E2E_LONG" in os.environ
 HOUR_MS = 3600000
 NOT_LEADER_OR_FOLLOWER = 6
 WHO = {"combined-controller": (True, True), "combined-broker": (True, False),
@@ -29,7 +28,7 @@ WHO = {"combined-controller": (True, True), "combined-broker": (True, False),
 
 
 def failing(short):
-    return pytest.mark.parametrize("who", list(WHO) if IS_LONG else [short])
+    return pytest.mark.parametrize("who", [short, *harness.long(*sorted(set(WHO) - {short}))])
 
 
 class Trial:
@@ -116,7 +115,7 @@ def metric(node, name, **labels):
 
 @pytest.fixture
 def make_trial(tmp_path, who):
-    def make(session_ms=HOUR_MS, suspicion_ms=None if IS_LONG else 500, disks=False):
+    def make(session_ms=HOUR_MS, suspicion_ms=None if harness.LONG_S else 500, disks=False):
         combined, is_controller = WHO[who]
         session = "broker.session.timeout.ms" if combined else "zookeeper.session.timeout.ms"
         cluster = stack.enter_context(machines.Machines(tmp_path, {
@@ -147,7 +146,7 @@ def test_a_frozen_broker(make_trial):
     assert f"broker {t.victim.id} is no longer suspected" in t.witness.log(0)
 
 
-@pytest.mark.parametrize("one_way", [False, True] if IS_LONG else [False])
+@pytest.mark.parametrize("one_way", [False, *harness.long(True)])
 @failing("combined-broker")
 def test_a_leader_without_its_followers_is_replaced_and_may_then_die(make_trial, one_way):
     t = make_trial()
@@ -171,9 +170,9 @@ def is_registered(t):
         zk.close()
 
 
-@pytest.mark.parametrize("who", ["reeved-broker", "reeved-controller"][:1 + IS_LONG])
+@pytest.mark.parametrize("who", ["reeved-broker", *harness.long("reeved-controller")])
 def test_a_broker_keeps_its_partitions_beyond_its_session(make_trial):
-    t = make_trial(session_ms=18000 if IS_LONG else 3000)
+    t = make_trial(session_ms=18000 if harness.LONG_S else 3000)
     t.cluster.cut_from_coordination(t.victim)
     t.wait(lambda: t.write_to_all() or not is_registered(t))
     t.cluster.create({"later": [[n.id for n in t.others]]}, t.witness)  # so the end is known

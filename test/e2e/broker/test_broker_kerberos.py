@@ -198,7 +198,7 @@ def check_repeated_logins(realm, first, second, life_ms):
     assert "refuses the login" not in first.log(0)
 
 
-@pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="make e2e-long ONLY=broker_kerberos")
+@pytest.mark.long
 def test_brokers_log_in_again(realm, start, make_server):
     zk = make_server()
     first, second = (start(zookeeper=zk.hosts, broker_id=i, connections_max_reauth_ms=4000, **PAIR)
@@ -207,7 +207,7 @@ def test_brokers_log_in_again(realm, start, make_server):
     assert "authenticated again" not in first.log(0) + second.log(0)
 
 
-@pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="make e2e-long ONLY=broker_kerberos")
+@pytest.mark.long
 def test_beside_kafka(realm, start, make_server, tmp_path, monkeypatch):
     jaas = realm.write("mixed.conf", f"KafkaServer {{ {realm.module(SERVICE)} }};")
     monkeypatch.setenv("KAFKA_OPTS", f"-Djava.security.auth.login.config={jaas} "

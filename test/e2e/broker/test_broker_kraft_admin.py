@@ -2,7 +2,6 @@
 """Administration through a reeve-broker under Kafka's controller, beside one of Kafka's brokers."""
 import contextlib
 import itertools
-import os
 import re
 import ssl
 
@@ -14,7 +13,7 @@ from harness import free_port, poll_until
 from kshell import NO, Shell
 from test_broker_console import Browser
 
-pytestmark = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
+pytestmark = pytest.mark.long
 
 TOPIC, TRANSACTIONAL_ID = 2, 5
 BROKER, LOGGERS, CLIENT_METRICS, GROUP = 4, 8, 16, 32

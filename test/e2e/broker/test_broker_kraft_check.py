@@ -6,7 +6,7 @@ import shlex
 import zlib
 
 import kraft
-from kraft import only_long
+import pytest
 
 CONFIGS = "kafka-configs.sh"
 
@@ -27,7 +27,7 @@ def remove_obstacles(c, node, expected):
     c.wait(lambda: not obstacles(node), lambda: obstacles(node))
 
 
-@only_long
+@pytest.mark.long
 def test_the_commands_remove_the_obstacles(tmp_path):
     with kraft.cluster(tmp_path, ["controller", "broker"]) as c:
         controller, broker = c.format().start().nodes
@@ -65,7 +65,7 @@ def test_the_commands_remove_the_obstacles(tmp_path):
         assert done.stderr.count("? no") == 2
 
 
-@only_long
+@pytest.mark.long
 def test_tiered_topics_and_tokens(tmp_path):
     """Only the controller has tiered storage on, because a broker would need a class for it."""
     with kraft.cluster(tmp_path, ["controller", "broker"],

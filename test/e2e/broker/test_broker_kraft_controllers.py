@@ -16,7 +16,7 @@ from harness import poll_until
 from kafka_java import RELEASE_4
 from kraft import REEVE
 
-pytestmark = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
+pytestmark = pytest.mark.long
 
 NO_STREAMS = ("--feature", "streams.version=0")
 SNAPSHOTS = {"metadata.log.max.record.bytes.between.snapshots": 2000}

@@ -26,7 +26,7 @@ from smalldisk import SmallDisk
 from test_broker_kraft_controllers import NO_STREAMS, ask
 from test_broker_kraft_replicas import UNCLEAN, folders, succeed
 
-pytestmark = kraft.only_long
+pytestmark = pytest.mark.long
 
 ALTER_PARTITION, INVALID_UPDATE_VERSION = 56, 95
 

@@ -8,12 +8,13 @@ from concurrent.futures import ThreadPoolExecutor
 
 import kraft
 import kwire
+import pytest
 from brokers import kcat
 from harness import freeze
 from kraft import REEVE
 from test_broker_kraft_controllers import NO_STREAMS, followed, produce
 
-pytestmark = kraft.only_long
+pytestmark = pytest.mark.long
 
 LIMIT_MB = 512
 # The broker reads its limit in a mount namespace of its own. Nothing enforces it.

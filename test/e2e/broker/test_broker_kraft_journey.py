@@ -5,7 +5,7 @@
 """
 import kraft
 import pytest
-from kraft import KAFKA, REEVE, RELEASE_3, RELEASE_4, only_long
+from kraft import KAFKA, REEVE, RELEASE_3, RELEASE_4
 from traffic import Traffic
 
 
@@ -66,7 +66,7 @@ def test_short(tmp_path):
         t.finish()
 
 
-@only_long
+@pytest.mark.long
 @pytest.mark.parametrize(("release", "is_secured"), [(RELEASE_4, True), (RELEASE_3, False)])
 def test_one_by_one(tmp_path, release, is_secured):
     roles = ["controller"] * 3 + ["broker"] * 3
@@ -93,7 +93,7 @@ def test_one_by_one(tmp_path, release, is_secured):
         t.finish()
 
 
-@only_long
+@pytest.mark.long
 @pytest.mark.parametrize(("release", "kill"), [(RELEASE_4, False), (RELEASE_3, True)])
 def test_combined_nodes(tmp_path, release, kill):
     with kraft.cluster(tmp_path, release=release, dynamic=kill) as c, Traffic(begin(c)) as t:

@@ -13,7 +13,7 @@ from kraft import REEVE
 from test_broker_oauth import MODULE, PACKAGE
 from test_broker_quorum_logins import SCRAM
 
-pytestmark = kraft.only_long
+pytestmark = pytest.mark.long
 
 SESSION_MS = 2000
 MECHANISMS = {"PLAIN": "PLAIN", "SCRAM": "SCRAM-SHA-512", "TOKEN": "OAUTHBEARER",

@@ -14,7 +14,8 @@ import subprocess
 import brokers
 import harness
 import kraft
-from kraft import KAFKA, REEVE, only_long
+import pytest
+from kraft import KAFKA, REEVE
 from traffic import Traffic
 
 PAGE = pathlib.Path(harness.REPO, "docs/broker/migrate.md")
@@ -101,7 +102,7 @@ def replace_all(operator, c):
     operator.run(title, 2, c.nodes[:1])
 
 
-@only_long
+@pytest.mark.long
 def test_the_page(tmp_path):
     with kraft.cluster(tmp_path, properties=DEFAULTS) as c, Traffic(c.format().start()) as t:
         operator = Operator(c)

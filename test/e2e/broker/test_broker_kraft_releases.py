@@ -9,14 +9,14 @@ import pytest
 from cases_records import TRANSACTIONAL
 from harness import freeze
 from kafka_java import RELEASES_BETWEEN
-from kraft import KAFKA, REEVE, only_long
+from kraft import KAFKA, REEVE
 from kwire import Conn, batch
 from test_broker_kraft_check import remove_obstacles
 from test_broker_kraft_journey import begin, go_back, replace, take_over
 from test_broker_kraft_replicas import GROUP, NOW, TRANSACTION, key_at, succeed
 from traffic import Traffic
 
-pytestmark = only_long
+pytestmark = pytest.mark.long
 SHARE_STATE = 2  # a type of coordinator
 NOT_COORDINATOR, INVALID_TXN_STATE = 16, 48
 TOPICS = ["plain", "ledger"]  # of Traffic

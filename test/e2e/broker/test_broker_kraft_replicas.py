@@ -2,7 +2,6 @@
 """Replicas and coordinators under Kafka's controller. Node 1 is Kafka 4, with both roles. Nodes 2
 and 3 are reeve-brokers with two directories each. `make e2e-long ONLY=kraft_replicas` runs this."""
 import itertools
-import os
 import pathlib
 import re
 import shutil
@@ -16,8 +15,7 @@ from harness import freeze
 from kraft import KAFKA, REEVE
 from kwire import Conn, batch
 
-pytestmark = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
-                                reason="make e2e-long ONLY=kraft_replicas")
+pytestmark = pytest.mark.long
 GROUP, TRANSACTION, ACCEPT, UNCLEAN = 0, 1, 1, 1
 GUARD = "start-and-stop-reeve-broker-to-apply-its-journal"
 NOW = int(time.time() * 1000)  # older records would have segments of their own

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Kafka's controllers are restored from a backup, and no reeve-broker deletes a record."""
-import os
 import pathlib
 import shutil
 import signal
@@ -12,7 +11,7 @@ from harness import poll_until
 from kraft import REEVE
 from test_broker_kraft_controllers import NO_STREAMS, SNAPSHOTS, ask, produce
 
-pytestmark = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
+pytestmark = pytest.mark.long
 
 LONG_SESSIONS = {"broker.session.timeout.ms": 600_000}
 

@@ -2,7 +2,6 @@
 """reeve-broker on the directories of a stopped KRaft cluster: whose metadata count, what the
 cluster waits for, and that Kafka stays away. test_broker_kraft_journey.py adds running clients."""
 import contextlib
-import os
 import pathlib
 import shutil
 import time
@@ -15,7 +14,6 @@ from brokers import kcat
 from harness import freeze
 from kraft import KAFKA, REEVE, RELEASE_3, RELEASE_4
 
-only_long = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
               "super.users": "User:ANONYMOUS"}
 GUARD = "taken-over-by-reeve-broker"
@@ -113,7 +111,7 @@ def check_kafka_stays_away(c, node):
     assert contents(node) == before
 
 
-@pytest.mark.parametrize("release", [RELEASE_4, pytest.param(RELEASE_3, marks=only_long)])
+@pytest.mark.parametrize("release", [RELEASE_4, pytest.param(RELEASE_3, marks=pytest.mark.long)])
 def test_one_killed_node_keeps_everything(tmp_path, release):
     with kraft.cluster(tmp_path, ["broker,controller"], AUTHORIZER, release) as c:
         (node,) = c.nodes
@@ -139,7 +137,7 @@ def test_one_killed_node_keeps_everything(tmp_path, release):
         c.wait(lambda: read(node, "t") == ["first", "open"], "the transaction is visible")
 
 
-@only_long
+@pytest.mark.long
 @pytest.mark.parametrize("release", [RELEASE_4, RELEASE_3])
 def test_kafka_starts_on_no_node(tmp_path, release):
     with kraft.cluster(tmp_path, ["controller", "broker"], release=release, dynamic=True) as c:
@@ -166,7 +164,7 @@ def test_kafka_starts_on_no_node(tmp_path, release):
         c.start(program=REEVE).settle()
 
 
-@only_long
+@pytest.mark.long
 def test_the_newest_log_counts_and_a_lost_node_can_be_left_out(tmp_path):
     with kraft.cluster(tmp_path, dynamic=True) as c:
         behind, second, third = c.nodes
@@ -209,7 +207,7 @@ def test_the_newest_log_counts_and_a_lost_node_can_be_left_out(tmp_path):
         c.check_replicas()
 
 
-@only_long
+@pytest.mark.long
 def test_a_replica_that_has_lost_records_does_not_lead(tmp_path):
     with kraft.cluster(tmp_path, ["controller", "broker", "broker"],
                        {"broker.session.timeout.ms": 600000}) as c:
@@ -238,7 +236,7 @@ def test_a_replica_that_has_lost_records_does_not_lead(tmp_path):
         assert read(leader, "moving") == ["x"]
 
 
-@only_long
+@pytest.mark.long
 def test_a_broker_refuses_controllers_without_kafkas_metadata(tmp_path):
     with kraft.cluster(tmp_path, ["controller", "broker"]) as c:
         controller, broker = c.nodes
@@ -266,7 +264,7 @@ def test_a_broker_refuses_controllers_without_kafkas_metadata(tmp_path):
         assert (pathlib.Path(controller.data) / KRAFT_LOG).exists()
 
 
-@only_long
+@pytest.mark.long
 def test_a_broker_without_a_copy_of_the_log_notices_an_old_controller(tmp_path):
     with kraft.cluster(tmp_path, ["controller", "broker"]) as c:
         controller, broker = c.secure().format("--feature", "streams.version=0").nodes
@@ -293,7 +291,7 @@ def test_a_broker_without_a_copy_of_the_log_notices_an_old_controller(tmp_path):
         assert read(broker, "t") == ["kept"]
 
 
-@only_long
+@pytest.mark.long
 def test_a_partition_with_an_empty_isr_gets_an_eligible_leader(tmp_path):
     with kraft.cluster(tmp_path, ["controller", "broker", "broker"],
                        {"min.insync.replicas": 2}) as c:

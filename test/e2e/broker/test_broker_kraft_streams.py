@@ -5,12 +5,12 @@ import contextlib
 
 import kraft
 import pytest
-from kraft import KAFKA, REEVE, only_long
+from kraft import KAFKA, REEVE
 from kwire import Conn
 from test_broker_kraft_releases import coordinator, delete_group
 from test_broker_kraft_replicas import succeed
 
-pytestmark = only_long
+pytestmark = pytest.mark.long
 OFFSETS = "__consumer_offsets"
 # Each group is named after its fate. This is the type that Kafka reports in the end.
 TYPES = {"untouched": "streams", "classic": "classic", "consumer": "consumer", "share": "share"}

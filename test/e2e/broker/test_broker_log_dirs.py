@@ -7,6 +7,7 @@ import random
 import subprocess
 import time
 
+import harness
 import kwire
 import nodes
 import pytest
@@ -16,7 +17,6 @@ from kafka_java import RELEASE_4, Kafka, tool
 from smalldisk import SmallDisk
 from stream import Stream
 
-LONG_S = float(os.environ.get("REEVE_E2E_LONG", "0"))
 RATE = "replica.alter.log.dirs.io.max.bytes.per.second"
 
 
@@ -101,7 +101,7 @@ def test_a_mount_point_outlives_its_topic(mounted):
     assert "ERROR" not in mounted.log(0)
 
 
-@pytest.mark.skipif(not LONG_S, reason="make e2e-long ONLY=broker_log_dirs")
+@pytest.mark.long
 def test_kafkas_tools_and_kills(tmp_path):
     def reassign(*args):
         return tool(first, "reassign.ReassignPartitionsCommand", "--reassignment-json-file", plan,
@@ -147,7 +147,7 @@ def test_kafkas_tools_and_kills(tmp_path):
             assert "kafka.request.logger=DEBUG" in configs("--describe")
             first.wait_logged("DEBUG request describe_configs")
 
-            end = time.monotonic() + LONG_S
+            end = time.monotonic() + harness.LONG_S
             while time.monotonic() < end:
                 node = random.choice(cluster.nodes)
                 stream.send()
@@ -162,7 +162,7 @@ def test_kafkas_tools_and_kills(tmp_path):
         cluster.stop()
 
 
-@pytest.mark.skipif(not LONG_S, reason="make e2e-long ONLY=broker_log_dirs")
+@pytest.mark.long
 def test_each_program_finishes_the_move_of_the_other(make_server, tmp_path):
     def begin_move(broker, folder):
         poll_until(lambda: move(broker, folder, [0]), 60, broker.log)

@@ -7,12 +7,11 @@ import random
 import signal
 import time
 
+import harness
 import pytest
 from brokers import kcat
 from kmixed import EVERYBODY, SERVICE, Cluster, Load
 
-LONG_S = float(os.environ.get("REEVE_E2E_LONG", "0"))
-long_test = pytest.mark.skipif(not LONG_S, reason="make e2e-long ONLY=broker_mixed")
 NOT_CONTROLLER = 41
 
 
@@ -59,7 +58,7 @@ def life_of_a_topic(c):
     c.delete("brief")
 
 
-@pytest.mark.parametrize("protocol", ["3.9", "2.8", "2.7"] if LONG_S else ["3.9"])
+@pytest.mark.parametrize("protocol", ["3.9", *harness.long("2.8", "2.7")])
 def test_each_kind_in_each_role(make_cluster, protocol):
     c = make_cluster("RK", 2, protocol)
     ours, kafka = c.members
@@ -89,7 +88,7 @@ def test_each_kind_in_each_role(make_cluster, protocol):
 
 def test_a_cluster_that_is_too_old(make_cluster):
     c = make_cluster("--", 2, "2.6")
-    if LONG_S:
+    if harness.LONG_S:
         c.start(c.members[0], "K")
     else:
         old = {"version": 4, "endpoints": [f"PLAINTEXT://{c.members[0].address}"]}
@@ -142,7 +141,7 @@ def lose_session(c, _load, m):
     c.relay.set(m.id, SERVICE, "open")
 
 
-@long_test
+@pytest.mark.long
 @pytest.mark.parametrize(("kinds", "protocol"), [("KRR", "3.9"), ("RKK", "3.9"), ("RKR", "2.7")])
 def test_storm(make_cluster, kinds, protocol):
     """Each fault hits each kind under a controller of each kind, as far as the time reaches."""
@@ -154,7 +153,7 @@ def test_storm(make_cluster, kinds, protocol):
     plan = [(fault, victim, controller) for victim in "RK" for controller in "RK"
             for fault in (crash, bounce, restart, pause, cut_connections, lose_session)]
     rng.shuffle(plan)
-    end = time.monotonic() + LONG_S
+    end = time.monotonic() + harness.LONG_S
     while plan and time.monotonic() < end:
         fault, *roles = plan.pop()
         victim, controller = (rng.choice([m for m in c.members if m.kind == k]) for k in roles)
@@ -169,7 +168,7 @@ def test_storm(make_cluster, kinds, protocol):
     load.finish()
 
 
-@pytest.mark.parametrize("kinds", ["RR", "RK", "KR"] if LONG_S else ["RR"])
+@pytest.mark.parametrize("kinds", ["RR", *harness.long("RK", "KR")])
 def test_a_failed_directory(make_cluster, kinds):
     """The second member loses one of two directories, and goes on leading in the other one."""
     c = make_cluster(kinds[0] + "-", 2)
@@ -201,7 +200,7 @@ def test_a_failed_directory(make_cluster, kinds):
 
 # ---- docs/broker/migrate-zookeeper.md
 
-@long_test
+@pytest.mark.long
 def test_migration_in_place(make_cluster):
     c = make_cluster("KKK", 3)
     load = Load(c)
@@ -238,7 +237,7 @@ def reassign_all(c, to, throttle):
     return took
 
 
-@long_test
+@pytest.mark.long
 def test_migration_to_other_brokers(make_cluster):
     megabytes = 30
     c = make_cluster("KK--", 2)

@@ -2,7 +2,6 @@
 """A cluster that is secured throughout: the coordination service, its znodes, and the requests
 between brokers."""
 import contextlib
-import os
 import signal
 
 import kwire
@@ -123,7 +122,7 @@ def changes_arrive(source, other, tag):
     poll_until(is_known, 20, other.log, every_s=0.2)
 
 
-@pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="make e2e-long ONLY=broker_mixed")
+@pytest.mark.long
 def test_beside_kafka(service, make_broker, tmp_path):
     """The brokers' user is no super user. It has only the right that Kafka asks of brokers."""
     def settings(number, port):

@@ -21,8 +21,6 @@ from test_broker_mixed_secure import check_znodes, service  # noqa: F401
 REEVE = os.path.join(os.path.dirname(BIN), "reeve")
 TOPICS = {"default.replication.factor": 3, "min.insync.replicas": 2, "num.partitions": 3,
           "offsets.topic.num.partitions": 2, "group.initial.rebalance.delay.ms": 0}
-long_test = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
-                               reason="make e2e-long ONLY=broker_move")
 
 
 def restore(server, snapshot):
@@ -144,8 +142,9 @@ def there_and_back(m, snapshot):
 
 
 @pytest.mark.parametrize("kind, path", [
-    ("reeve", "/kafka/one"), pytest.param("reeve", "", marks=long_test),
-    pytest.param("apache", "/kafka", marks=long_test), pytest.param("apache", "", marks=long_test)])
+    ("reeve", "/kafka/one"), pytest.param("reeve", "", marks=pytest.mark.long),
+    pytest.param("apache", "/kafka", marks=pytest.mark.long),
+    pytest.param("apache", "", marks=pytest.mark.long)])
 def test_in_and_back(tmp_path, kind, path):
     server = harness.Server(kind, tmp_path / "service")
     try:
@@ -155,7 +154,7 @@ def test_in_and_back(tmp_path, kind, path):
         server.kill()
 
 
-@long_test
+@pytest.mark.long
 def test_a_secured_service(service, tmp_path):  # noqa: F811
     keys = {"zookeeper.connect": f"{service.tls}/kafka", "zookeeper.set.acl": "true",
             "zookeeper.ssl.client.enable": "true",
@@ -220,7 +219,7 @@ def test_interrupted_moves(make_server, tmp_path):
         interrupt(m, tmp_path)
 
 
-@long_test
+@pytest.mark.long
 def test_the_node_of_a_move_loses_its_disk(make_server, tmp_path):
     with moving(tmp_path, make_server()) as m:
         one, two, three = m.nodes
@@ -267,7 +266,7 @@ def killer(call, count):
             "-e", f"inject=/^{call}:signal=KILL:when={count}"]
 
 
-@long_test
+@pytest.mark.long
 @pytest.mark.parametrize("call, count", [
     *(("sendto", n) for n in range(1, 32, 2)), ("fsync", 1), ("fsync", 2), ("fsync", 3),
     ("rename", 1)])

@@ -3,7 +3,6 @@
 import contextlib
 import hmac
 import json
-import os
 import subprocess
 import time
 import urllib.request
@@ -24,7 +23,6 @@ MODULE = PACKAGE + "OAuthBearerLoginModule required "
 OWN = "listener.name.token.oauthbearer."
 INVALID = '{"status":"invalid_token"}'
 FAILED = 58
-long = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
 
 
 @pytest.fixture(autouse=True)
@@ -240,7 +238,7 @@ def test_verdicts(with_file):
         assert "libcurl" not in maps.read()
 
 
-@long
+@pytest.mark.long
 def test_verdicts_of_kafka(tmp_path, keys_file, monkeypatch):
     url, port = f"file://{keys_file}", free_port()
     monkeypatch.setenv("KAFKA_OPTS", f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={url}")
@@ -299,7 +297,7 @@ def test_keys_change_and_the_issuer_fails(tmp_path, ca):
     assert "Operation" not in b.log(0), "the stop has waited for the timeout"
 
 
-@long
+@pytest.mark.long
 def test_an_issuer_that_does_not_respond(tmp_path):
     with Issuer([P256]) as issuer:
         issuer.may_respond.clear()
@@ -332,7 +330,7 @@ def test_librdkafka_gets_no_access_with_an_unsigned_token(with_file):
     assert done.returncode == 1 and "broker 0" not in done.stdout, done.stderr
 
 
-@long
+@pytest.mark.long
 def test_java(tmp_path, monkeypatch):
     """The tokens live so shortly that the client has to log in again on its open connections."""
     with Issuer([RSA]) as issuer, serving(tmp_path, issuer.url + "/keys") as b:
@@ -423,7 +421,7 @@ def test_metrics_count_the_controller_listener(tmp_path):
                    1 <= metric("oauth_keys_age_seconds") < 600, 10, c.logs)
 
 
-@long
+@pytest.mark.long
 def test_nodes_are_killed_while_the_keys_change(tmp_path):
     """Node 3 has its token in a file."""
     with Issuer([P256]) as issuer, nodes.cluster(tmp_path) as c:

@@ -2,8 +2,6 @@
 """The consumers of Kafka 0.8 and 0.9. They find the brokers in the coordination service, divide the
 partitions among themselves there, and fetch records in the oldest format.
 The long way adds Java's clients of 0.10."""
-import os
-
 import kafka_env
 import kafka_java
 import pytest
@@ -66,7 +64,7 @@ def test_they_share_partitions_and_rebalance(old, make_broker):
     assert deliver("inherited") == [0, 200]
 
 
-@pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="make e2e-long ONLY=old_consumers")
+@pytest.mark.long
 @pytest.mark.parametrize("release", ["0.10.0.1", "0.10.2.2"])
 def test_java_0_10_goes_on_at_the_offsets_of_its_group(make_broker, tmp_path, release):
     def run(tag):

@@ -6,6 +6,7 @@ import os
 import signal
 import time
 
+import harness
 import pytest
 from brokers import kcat
 from harness import free_port, poll_until
@@ -13,7 +14,7 @@ from kazoo.client import KazooClient
 from stream import Stream
 from test_broker_cluster import everything, put, wait_for
 
-AWAY_S = float(os.environ.get("REEVE_E2E_LONG", "6"))
+AWAY_S = harness.LONG_S or 6
 ALL = [1, 2, 3]
 pytestmark = pytest.mark.timeout(AWAY_S + 300)
 

@@ -23,8 +23,6 @@ LOGINS = {
     "listener.security.protocol.map":
         "PLAINTEXT:PLAINTEXT,LOGIN:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
     "listener.name.login.plain.sasl.jaas.config": PLAIN + 'user_admin="secret" user_ann="secret";'}
-long = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
-                          reason="make e2e-long ONLY=broker_page")
 
 
 def add_listener(cluster):
@@ -309,7 +307,7 @@ def throttle(scene, kind, name, key, value):
         lambda r: r["responses"][0])
 
 
-@long
+@pytest.mark.long
 def test_a_reassignment_shows_its_progress_and_what_stops_it(scene, page):
     scene.ask("create_topics", 5, {"timeout_ms": 30000, "topics": [{
         "name": "moving", "num_partitions": -1, "replication_factor": -1,
@@ -381,7 +379,7 @@ def test_without_logins_a_foreign_page_gets_nothing(page, tmp_path):
         assert "Broker 1" in text_of(page, "main")
 
 
-@long
+@pytest.mark.long
 def test_ten_thousand_topics_fill_one_page(page, tmp_path):
     with staged(page, tmp_path, ["broker,controller"]) as scene:
         for first in range(0, 10000, 1000):

@@ -125,7 +125,7 @@ def walk(folder):
         terminal.run("reeve kafka status")
 
 
-@pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="make e2e-long ONLY=broker_readme")
+@pytest.mark.long
 def test_a_new_user_follows_the_readme(tmp_path):
     if why := browser.missing():
         harness.lacking(why)

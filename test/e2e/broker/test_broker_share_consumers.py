@@ -9,6 +9,7 @@ import re
 import subprocess
 import time
 
+import harness
 import kafka_java
 import kwire
 import nodes
@@ -17,8 +18,6 @@ import secured
 from harness import poll_until
 from kafka_java import RELEASE_4
 
-LONG_S = float(os.environ.get("REEVE_E2E_LONG", "0"))
-long_test = pytest.mark.skipif(not LONG_S, reason="make e2e-long ONLY=share_consumers")
 NAME, LETTERS, GROUP = "jobs", "dlq.jobs", 32
 
 
@@ -108,12 +107,12 @@ def test_each_record_is_confirmed_once_or_gets_a_letter(tmp_path):
         poll_until(lambda: lag_of(c.nodes[0]) == 0, 60, c.logs)
 
 
-@long_test
+@pytest.mark.long
 @pytest.mark.parametrize("is_secured", [False, True])
 def test_no_record_is_lost_while_brokers_are_killed(tmp_path, is_secured):
     with queue(tmp_path, 3, is_secured) as (c, options), Workers(c, options, tmp_path) as workers:
         workers.advance()
-        end, kills = time.monotonic() + LONG_S, 0
+        end, kills = time.monotonic() + harness.LONG_S, 0
         while kills < 3 or time.monotonic() < end:
             victim = c.nodes[kills] if kills < 3 else random.choice(c.nodes)
             victim.kill()
@@ -129,7 +128,7 @@ def test_no_record_is_lost_while_brokers_are_killed(tmp_path, is_secured):
         assert not got["twice"], got
 
 
-@long_test
+@pytest.mark.long
 def test_the_console_and_performance_tools(tmp_path):
     def run(name, *args):
         return kafka_java.tool(c.nodes[0], name, "--topic", NAME, *args, release=RELEASE_4)

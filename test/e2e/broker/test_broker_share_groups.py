@@ -2,11 +2,11 @@
 """The coordinators of share groups on three brokers, with Kafka's tool, and beside Kafka's own."""
 import base64
 import json
-import os
 import pathlib
 import struct
 
 import answers
+import harness
 import kafka_java
 import nodes
 import pytest
@@ -17,8 +17,6 @@ from kwire import batch
 from test_broker_consumers import player
 from test_broker_old_files import plant_znodes
 
-long = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
-                          reason="make e2e-long ONLY=broker_share_groups")
 SETTINGS = {"offsets.topic.num.partitions": 1, "share.coordinator.state.topic.num.partitions": 5,
             "group.share.assignment.interval.ms": 0}
 PARTITIONS, RECORDS = 6, 20
@@ -77,7 +75,7 @@ def test_offsets_outlast_each_broker(tmp_path):
         fill(c.start())
         starts = list(range(PARTITIONS))
         assert alter(c, starts) == {0}
-        victims = c.nodes if "REEVE_E2E_LONG" in os.environ else [coordinator(c, "g")]
+        victims = c.nodes if harness.LONG_S else [coordinator(c, "g")]
         for node in victims:
             node.kill()
             poll_until(lambda at=starts: offsets(c) == [(s, RECORDS - s) for s in at], 60, c.logs)
@@ -96,7 +94,7 @@ def test_offsets_outlast_each_broker(tmp_path):
         c.stop()
 
 
-@long
+@pytest.mark.long
 def test_kafka_share_groups(tmp_path):
     def tool(*args):
         out = kafka_java.tool(c.nodes[0], "consumer.group.ShareGroupCommand", *args,
@@ -175,7 +173,7 @@ def produce(p, topic, records):
         records = records[size:]
 
 
-@long
+@pytest.mark.long
 def test_coordinators_load_the_records_of_each_other(tmp_path, make_server, make_broker):
     settings = {**SETTINGS, **answers.SETTINGS_4, "group.share.session.timeout.ms": 600000,
                 "group.share.max.session.timeout.ms": 600000,

@@ -5,9 +5,9 @@ against reeve-broker, and the long way also against Apache Kafka."""
 import contextlib
 import itertools
 import json
-import os
 
 import brokers
+import harness
 import kshell
 import kwire
 import nodes
@@ -16,7 +16,6 @@ from harness import poll_until
 from kshell import NO, OK, USAGE
 
 NUMBERS = itertools.count()
-LONG = "REEVE_E2E_LONG" in os.environ
 
 
 @pytest.fixture(scope="module")
@@ -27,7 +26,7 @@ def node(tmp_path_factory):
         yield started
 
 
-@pytest.fixture(params=["node", "kafka4"] if LONG else ["node"])
+@pytest.fixture(params=["node", *harness.long("kafka4")])
 def server(request):
     return request.getfixturevalue(request.param)
 
@@ -362,7 +361,7 @@ def test_a_node_joins_and_leaves_and_another_fails(tmp_path):
         poll_until(lambda: [b["leaders"] for b in status()["brokers"]] == [0, 3], 30, cluster.logs)
 
 
-@pytest.mark.skipif(not LONG, reason="only in make e2e-long")
+@pytest.mark.long
 def test_ten_thousand_topics(make_broker):
     shell = kshell.Shell(make_broker().address, "--timeout", "2m")
     names = [f"topic-{i:05}" for i in range(10000)]

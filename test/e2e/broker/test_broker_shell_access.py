@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """reeve kafka acl, user and quota. The long way runs the same tests against Apache Kafka."""
 import brokers
+import harness
 import pytest
 from harness import free_port, poll_until
 from kshell import NO, NO_CONNECTION, OK, USAGE, Shell
 
 
-@pytest.fixture(scope="module", params=["reeve", "kafka4"])
+@pytest.fixture(scope="module", params=["reeve", *harness.long("kafka4")])
 def node(request, tmp_path_factory):
     if request.param == "kafka4":
         yield request.getfixturevalue("kafka4")

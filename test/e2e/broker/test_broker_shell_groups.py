@@ -3,13 +3,13 @@
 import collections
 import contextlib
 import json
-import os
 import socketserver
 import struct
 import threading
 import time
 
 import brokers
+import harness
 import kwire
 import nodes
 import pytest
@@ -27,7 +27,7 @@ NOW = int(time.time()) * 1000
 HOSTILE = "<b>\x1b[2J\n\u202e"
 
 
-@pytest.fixture(scope="module", params=["reeve", "kafka4"])
+@pytest.fixture(scope="module", params=["reeve", *harness.long("kafka4")])
 def server(request, tmp_path_factory):
     if request.param == "kafka4":
         yield request.getfixturevalue("kafka4")
@@ -241,7 +241,7 @@ def lags(sh, *args):
     return {name: g["lag"] for name, g in listed(sh, *args).items()}
 
 
-@pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
+@pytest.mark.long
 def test_ten_thousand_groups(sh, p):
     expected = plant(p, "g-many", 10000)
     assert lags(sh, "-t", "g-many") == expected
@@ -344,6 +344,7 @@ def test_hidden_topics_leave_the_others_visible(make_broker):
         assert "acl" in sh.fails(1, "group", *args).lower()
 
 
+@pytest.mark.long
 def test_a_streams_group(kafka4):
     sh, name = Shell(kafka4.address), "g-streams"
     reset = "group", "reset", name, "-t", name, "--to-offset", "3", "--execute"

@@ -1,13 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """`reeve kafka` with old releases of Apache Kafka, which use reeved as their ZooKeeper."""
-import os
-
 import harness
 import kafka_java
 import pytest
 from kshell import NO, Shell
 
-pytestmark = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
+pytestmark = pytest.mark.long
 
 AUTHORIZERS = {"2.0.1": "kafka.security.auth.SimpleAclAuthorizer",
                kafka_java.Kafka.release: "kafka.security.authorizer.AclAuthorizer"}

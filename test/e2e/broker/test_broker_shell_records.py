@@ -4,7 +4,6 @@ import base64
 import contextlib
 import itertools
 import json
-import os
 import signal
 import socket
 import socketserver
@@ -12,6 +11,7 @@ import struct
 import subprocess
 import threading
 
+import harness
 import kwire
 import nodes
 import pytest
@@ -22,7 +22,6 @@ from kshell import INTERRUPTED, NO, NO_CONNECTION, USAGE, WAIT_S, Shell
 NUMBERS = itertools.count()
 T = 4_000_000_000_000  # in the future, so that no retention deletes the records
 ANY_TIME = {"message.timestamp.after.max.ms": 2**62}
-LONG = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ, reason="only in make e2e-long")
 
 
 class Site(Shell):
@@ -59,7 +58,7 @@ class Site(Shell):
         return self.ok("consume", topic, *options).split()
 
 
-@pytest.fixture(params=["broker", "kafka4"])
+@pytest.fixture(params=["broker", *harness.long("kafka4")])
 def site(request):
     return Site(request.getfixturevalue(request.param))
 
@@ -331,7 +330,7 @@ def test_leaders_are_killed(tmp_path):
             assert sorted(got, key=lambda line: int(line.split(":")[0])) == expected
 
 
-@LONG
+@pytest.mark.long
 def test_a_broker_that_restarts_and_hangs(make_broker):
     site = Site(make_broker())
     topic = site.topic()
@@ -349,7 +348,7 @@ def test_a_broker_that_restarts_and_hangs(make_broker):
         assert f"partition 0 of topic {topic}".encode() in reader.stderr.read()
 
 
-@LONG
+@pytest.mark.long
 def test_a_leader_that_hangs_is_replaced(tmp_path):
     with nodes.cluster(tmp_path) as cluster:
         site = Site(cluster.start().nodes[0], "--timeout=12s")

@@ -1,17 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Three brokers that are killed, stopped and suspended while producers send, and the coordination
 service with them. `make e2e-long ONLY=broker_storm TIME=60` runs it longer."""
-import os
 import random
 import signal
 import subprocess
 import time
 
+import harness
 from brokers import kcat
 from harness import poll_until
 from test_broker_cluster import everything, put, wait_for
 
-STORM_S = float(os.environ.get("REEVE_E2E_LONG", "8"))
+STORM_S = harness.LONG_S or 8
 LINES = 1500
 
 

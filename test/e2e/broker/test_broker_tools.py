@@ -16,8 +16,7 @@ import pytest
 from brokers import kcat
 from harness import poll_until
 
-pytestmark = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
-                                reason="make e2e-long ONLY=broker_tools")
+pytestmark = pytest.mark.long
 CLASSES = {
     "acls": "AclCommand", "broker-api-versions": "BrokerApiVersionsCommand",
     "client-metrics": "ClientMetricsCommand", "cluster": "ClusterTool", "configs": "ConfigCommand",

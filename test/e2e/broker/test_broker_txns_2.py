@@ -2,7 +2,6 @@
 """Transactions of version 2 with Kafka 4's Java clients, and with its server on the same files."""
 import concurrent.futures
 import contextlib
-import os
 import pathlib
 import re
 import shutil
@@ -20,8 +19,6 @@ from brokers import kcat
 from harness import poll_until
 from kafka_java import RELEASE_4, Kafka4, java, tool
 
-long_test = pytest.mark.skipif("REEVE_E2E_LONG" not in os.environ,
-                               reason="make e2e-long ONLY=txns_2")
 LAST_EPOCH = 32766  # that a producer can have
 UPGRADE, SAFE_DOWNGRADE = 1, 2
 
@@ -109,7 +106,7 @@ def test_the_level_changes_under_a_running_producer(make_broker, classes):
     assert committed(broker, "t") == (list(range(1, 9)), 8)
 
 
-@long_test
+@pytest.mark.long
 def test_java_passes_the_last_epoch(make_broker, classes):
     broker = make_broker()
     with player(broker) as p:
@@ -128,7 +125,7 @@ def test_java_passes_the_last_epoch(make_broker, classes):
     assert re.search(rf"t\s+\S+\s+{producer_id}\s+CompleteCommit", text), text
 
 
-@long_test
+@pytest.mark.long
 @pytest.mark.parametrize(("protocol", "is_secured"), [("classic", False), ("consumer", True)])
 def test_exactly_once_while_brokers_are_killed(tmp_path, classes, protocol, is_secured):
     """Each part of the records is copied while one node is killed, so all roles move."""
@@ -199,7 +196,7 @@ def assert_repeats(broker, request, response):
         assert conn.ask("end_txn", 5, request) == response
 
 
-@long_test
+@pytest.mark.long
 def test_a_producer_goes_from_kafka_4_to_reeve_and_back(tmp_path, classes):
     """Both have the same address in turn, and each ends a transaction that the other has begun."""
     topics = ["t", "last", "__consumer_offsets", "__transaction_state"]

@@ -16,6 +16,7 @@ import pathlib
 
 import brokers
 import features
+import harness
 import kmixed
 import kwire
 import pytest
@@ -28,7 +29,6 @@ from stream import Stream
 
 FORMER = os.environ.get("REEVE_FORMER_BROKER")
 EARLIER = os.environ.get("REEVE_EARLIER_BROKER")
-IS_LONG = "REEVE_E2E_LONG" in os.environ
 OFFSETS, TXNS, PARTITIONS = "__consumer_offsets", "__transaction_state", 3
 # Each has a negative hash, which Kafka puts into partition 2 and the former release into 0.
 GROUP, COMMITS, ABANDONS = "group0", "group3", "group6"
@@ -239,7 +239,7 @@ def test_the_features_are_raised_after_an_upgrade_under_load(make_server, tmp_pa
         for member in c.members:
             replace(c, member, True, monkeypatch)
         c.create("t", [[1, 2, 3], [2, 3, 1], [3, 1, 2]])
-        load = kmixed.Load(c, RELEASE_4) if IS_LONG else None
+        load = kmixed.Load(c, RELEASE_4) if harness.LONG_S else None
         with Stream(folder, ",".join(m.address for m in c.members)) as stream:
             flows()
             for is_earlier in (False, True):  # going back is possible
