@@ -4,6 +4,7 @@
 #include "broker/admin/admin.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
+#include "broker/metadata/rules.h"
 
 enum {
     FORWARD_MS = 10000, // for Kafka's controllers
@@ -229,7 +230,7 @@ static bool create(struct kadmin *admin, struct slice name, const struct kcluste
     c->name.name = ktopic_name_fold(name, c->text);
     c->topic = slice_of(memcpy(c->text + name.n, name.p, name.n), name.n);
     knames_put(&a->creations, &c->name);
-    if (admin->meta->self.under_kafka) {
+    if (krules_of(admin->meta)->forwards_admin) {
         a->replicas_here += c->replicas_here = (int32_t)share_of(admin, s);
         forward(admin, &change->topic, s, by);
         kcluster_change_free(&change);

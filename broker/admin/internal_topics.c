@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/admin/admin.h"
+#include "broker/metadata/rules.h"
 
 enum { OFFSETS, TRANSACTIONS, SHARES };
 
@@ -33,7 +34,8 @@ static struct ktopic_shape wanted_shape(const struct ksettings *set, int which)
 // Whether the number of replicas follows the number of brokers.
 static bool adapts(const struct kadmin *admin, int which)
 {
-    return !ksettings_is_given(admin->set, topics[which].key) && !admin->meta->self.under_kafka;
+    return !ksettings_is_given(admin->set, topics[which].key) &&
+           krules_of(admin->meta)->adapts_internal_topics;
 }
 
 // ---- creation

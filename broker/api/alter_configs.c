@@ -11,6 +11,7 @@
 #include "broker/api/loggers.h"
 #include "broker/auth/certificates.h"
 #include "broker/metadata/group_config.h"
+#include "broker/metadata/rules.h"
 #include "broker/metadata/stored_settings.h"
 
 // The changes for one resource.
@@ -269,7 +270,7 @@ static void leave_to_controller(struct kpending *op, struct kpending_item *i, st
 static void change_resource(struct khandlers *h, struct kpending *op, struct kpending_item *i,
                             struct changes *c, bool validate_only)
 {
-    bool forwards = h->meta->self.under_kafka;
+    bool forwards = krules_of(h->meta)->forwards_admin;
     if (i->is_duplicate) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "the request names it twice");
     } else if (c->n > KLIMIT_CHANGES) {

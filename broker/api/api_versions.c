@@ -2,6 +2,7 @@
 //
 // ApiVersions: the first request of almost every client.
 #include "broker/api/handlers.h"
+#include "broker/metadata/rules.h"
 #include "broker/net/net.h"
 
 // Kafka requires letters, digits, '-' and '.', with a letter or digit at both ends.
@@ -47,7 +48,7 @@ static void put_features(const struct khandlers *h, struct krequest *r,
                                                               kfeatures_supported.levels[i]};
         put_feature(r, out, has, in_force->levels[i]);
     }
-    if (h->meta->self.under_kafka) {
+    if (krules_of(h->meta)->has_metadata_version) {
         put_feature(r, out, of_kraft[0], in_force->metadata_version);
         put_feature(r, out, of_kraft[1], in_force->kraft_version);
     }
@@ -97,7 +98,7 @@ static bool narrow(const struct khandlers *h, const struct kroute *route,
                    struct api_versions_response_api_key *k)
 {
     bool is_forwarded = route->kind == KROUTE_FORWARD || route->kind == KROUTE_CHECK_AND_FORWARD;
-    if (!is_forwarded || !h->meta->self.under_kafka) {
+    if (!is_forwarded || !krules_of(h->meta)->forwards_admin) {
         return true;
     }
     const struct kcluster_api *has = kmetadata_controller_api(h->meta, route->key);

@@ -4,6 +4,7 @@
 // brokers.
 #include "broker/api/loggers.h"
 #include "broker/metadata/group_config.h"
+#include "broker/metadata/rules.h"
 
 static int8_t wire_type(const struct ksetting *k)
 {
@@ -253,7 +254,8 @@ void kserve_describe_configs(struct khandlers *h, struct krequest *r)
             describe_broker(h, r, from, to);
         } else if (from->resource_type == KCONFIG_OF_LOGGERS) {
             kloggers_describe(h, r, from, to);
-        } else if (from->resource_type == KCONFIG_OF_CLIENT_METRICS && h->meta->self.under_kafka) {
+        } else if (from->resource_type == KCONFIG_OF_CLIENT_METRICS &&
+                   krules_of(h->meta)->has_client_metrics) {
             describe_subscription(h, r, from, to);
         } else {
             to->error_code = KERR_INVALID_REQUEST;

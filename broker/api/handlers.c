@@ -2,6 +2,7 @@
 #include "broker/api/handlers.h"
 #include "broker/coord_runtime/runtime.h"
 #include "broker/metadata/brokers.h"
+#include "broker/metadata/rules.h"
 #include "broker/net/conn.h"
 #include "broker/share_fetch/shares.h"
 
@@ -81,7 +82,7 @@ void kcoordinator_serve(struct kcoordinator *c, struct kcoordinator_call *call)
 bool khandlers_have_topic_ids(const struct khandlers *h)
 {
     const struct ktopics *all = &h->meta->topics;
-    return h->meta->self.under_kafka ||
+    return krules_of(h->meta)->always_has_topic_ids ||
            (all->ids.n == all->table.n &&
             ksetting_version(slice_str(h->set->protocol_version)) >= KPROTOCOL_TOPIC_IDS);
 }

@@ -34,7 +34,7 @@ struct khandlers {
 extern const struct kroute kroutes[];
 extern const size_t kroutes_n;
 // Copies the routes that a broker serves in its kind of cluster, and returns their number.
-size_t kroutes_select(bool has_roles, bool under_kafka, struct kroute *to);
+size_t kroutes_select(bool has_roles, bool forwards_admin, struct kroute *to);
 
 // A request has a precheck or a filter only if its row names one.
 #define ROUTE(name, ...)                                         \

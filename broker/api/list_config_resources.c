@@ -4,6 +4,7 @@
 // subscriptions to the metrics of clients, which only Kafka's controllers store.
 #include "broker/api/handlers.h"
 #include "broker/metadata/group_config.h"
+#include "broker/metadata/rules.h"
 
 // Each type is one bit.
 enum {
@@ -53,7 +54,7 @@ static void add_all(struct krequest *r, int wanted, struct list_config_resources
     if (wanted & KCONFIG_OF_GROUP) {
         add_entities(meta, KCONFIG_OF_GROUP, SLICE_LIT(KGROUP_CONFIG_FOLDER), &r->mem, out);
     }
-    if (wanted & KCONFIG_OF_CLIENT_METRICS && meta->self.under_kafka) {
+    if (wanted & KCONFIG_OF_CLIENT_METRICS && krules_of(meta)->has_client_metrics) {
         add_entities(meta, KCONFIG_OF_CLIENT_METRICS, SLICE_LIT(KCLIENT_METRICS_FOLDER), &r->mem,
                      out);
     }

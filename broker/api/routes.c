@@ -40,17 +40,17 @@ static enum kaccess leave_to_controller(struct krequest *r)
     return KACCESS_GRANTED;
 }
 
-size_t kroutes_select(bool has_roles, bool under_kafka, struct kroute *to)
+size_t kroutes_select(bool has_roles, bool forwards_admin, struct kroute *to)
 {
     size_t n = 0;
     for (size_t i = 0; i < kroutes_n; i++) {
         struct kroute r = kroutes[i];
-        if (under_kafka && r.kind == KROUTE_FORWARD) {
+        if (forwards_admin && r.kind == KROUTE_FORWARD) {
             r.serve = kserve_forwarded;
             r.precheck = leave_to_controller;
             r.filter = NULL;
         }
-        if (under_kafka ? r.kind != KROUTE_OF_ZNODES : has_roles || !r.needs_roles) {
+        if (forwards_admin ? r.kind != KROUTE_OF_ZNODES : has_roles || !r.needs_roles) {
             to[n++] = r;
         }
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/api/targets.h"
-#include "broker/metadata/brokers.h"
+
+#include "broker/metadata/rules.h"
 
 struct progress {
     const void *response;
@@ -78,7 +79,7 @@ void ktargets_serve(struct khandlers *h, struct krequest *r, struct kcluster_cha
     struct kpending *op = kpending_of(r, 1, finish);
     op->context = x;
     op->is_shown = is_shown;
-    if (kbrokers_have_kafka_controller(h->meta)) {
+    if (krules_of(h->meta)->moves_only_at_controller) {
         kcluster_change_free(&change);
         kpending_refuse(op, &op->items[0], KERR_NOT_CONTROLLER, "the controller is broker %d",
                         h->meta->controller);

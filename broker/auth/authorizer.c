@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "broker/auth/auth.h"
+#include "broker/metadata/rules.h"
 
 enum { FEW_ACLS = 8 }; // Up to so many ACLs of a resource cost less to read than to cache.
 
@@ -166,7 +167,8 @@ bool kauthorize(struct kauth *auth, struct kprincipal who, enum kacl_resource ty
 // depends on the ACLs of the name that it tries first.
 bool kauthorize_any_write(struct kauth *auth, struct kprincipal who)
 {
-    struct slice tried = slice_str(auth->meta->self.under_kafka ? "hardcode" : "*");
+    struct slice tried =
+        slice_str(krules_of(auth->meta)->has_standard_authorizer ? "hardcode" : "*");
     if (kauthorize(auth, who, KACL_TOPIC, tried, KACL_WRITE)) {
         return true;
     }

@@ -5,6 +5,7 @@
 #include "broker/auth/auth.h"
 #include "broker/auth/sealed.h"
 #include "broker/config/tls.h"
+#include "broker/metadata/rules.h"
 
 struct job {
     struct env_job job; // first; its owner is the struct kcertificates
@@ -247,7 +248,7 @@ static struct job *job_new(struct kauth *auth, struct krenewal *r)
                       .all = &auth->certificates,
                       .file = meta->config.file,
                       .check = r,
-                      .stores_in_clear = meta->self.under_kafka};
+                      .stores_in_clear = krules_of(meta)->stores_in_clear};
     struct kconfig stored = kbroker_config_stored(meta, slice_str(meta->config.own_path));
     j->before = j->after = kconfig_after(stored, NULL, 0, &j->mem);
     return j;
@@ -288,7 +289,7 @@ static const char *check_key(const struct kmetadata *meta, const struct kconfig_
         return is_same ? NULL : "it can only be set for one broker (--entity-name)";
     }
     bool is_secret = k.is_hidden && k.key != KTLS_CHAIN && k.key != KTLS_ISSUERS && c->value.n;
-    if (!is_secret || meta->self.under_kafka || *file->encoder_secret ||
+    if (!is_secret || krules_of(meta)->stores_in_clear || *file->encoder_secret ||
         has_private_metadata(file)) {
         return NULL;
     }

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "broker/coord_runtime/coordinators.h"
 #include "broker/metadata/metadata.h"
+#include "broker/metadata/rules.h"
 #include "broker/peer/pool.h"
 #include "broker/share_state/wire.h"
 
@@ -172,8 +173,8 @@ static const struct kapi *api_of(const struct kshare_state_call *call)
 // Kafka 4.1 has only the first version of each request.
 static int16_t version_of(const struct kcoordinators *rt, const struct kapi *api)
 {
-    bool is_old =
-        rt->meta->self.under_kafka && rt->meta->features.metadata_version < METADATA_VERSION_4_2;
+    bool is_old = krules_of(rt->meta)->has_metadata_version &&
+                  rt->meta->features.metadata_version < METADATA_VERSION_4_2;
     return is_old ? api->first : api->last;
 }
 

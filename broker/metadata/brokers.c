@@ -2,6 +2,7 @@
 #include "broker/metadata/brokers.h"
 
 #include "broker/metadata/metadata.h"
+#include "broker/metadata/rules.h"
 
 const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_t id)
 {
@@ -45,7 +46,7 @@ bool kbrokers_have_kafka_controller(const struct kmetadata *meta)
 // Kafka's brokers name a random live one. If a client stays here, it reads what it has written.
 int32_t kbrokers_named_controller(const struct kmetadata *meta)
 {
-    if (!meta->self.under_kafka) {
+    if (!krules_of(meta)->forwards_admin) {
         return meta->controller;
     }
     if (kbrokers_find(meta, meta->self.id)) {

@@ -2,7 +2,7 @@
 #include "broker/net/request.h"
 
 #include "base/mem.h"
-#include "broker/metadata/brokers.h"
+#include "broker/metadata/rules.h"
 #include "broker/net/authorize.h"
 #include "broker/net/envelope.h"
 #include "broker/net/net.h"
@@ -100,7 +100,7 @@ static bool is_from_controller(const struct krequest *r)
     int16_t key = r->head.key;
     return (key == KAPI_leader_and_isr || key == KAPI_update_metadata ||
             key == KAPI_stop_replica) &&
-           kbrokers_have_kafka_controller(r->net->meta) &&
+           krules_of(r->net->meta)->sends_requests &&
            krequest_may(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION);
 }
 

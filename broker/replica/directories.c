@@ -3,6 +3,7 @@
 
 #include "broker/log/journal.h"
 #include "broker/metadata/leaders.h"
+#include "broker/metadata/rules.h"
 #include "broker/replica/manager.h"
 
 enum {
@@ -80,7 +81,7 @@ static bool is_due(const struct kreplica *p)
 void kdirectories_review(struct kreplica *p)
 {
     struct kdirectories *d = &p->rm->directories;
-    if (p->rm->meta->self.under_kafka) {
+    if (krules_of(p->rm->meta)->assigns_directories) {
         d->are_assignments_due |= p->topic && is_due(p);
         d->is_report_due |= kreplica_is_closed(p) && p->rm->store->dirs_failed[p->log.dir];
     }
@@ -161,10 +162,9 @@ static void send_report(struct kreplicas *rm)
 
 // ---- the start
 
-// Kafka may take this broker's place at any time, even after a power cut.
 void kdirectories_init(struct kreplicas *rm)
 {
-    for (size_t i = 0; rm->meta->self.under_kafka && i < rm->store->dirs_n; i++) {
+    for (size_t i = 0; krules_of(rm->meta)->shares_directories && i < rm->store->dirs_n; i++) {
         plog_journal_guard(rm->store->dirs[i]);
     }
 }

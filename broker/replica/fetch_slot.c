@@ -4,6 +4,7 @@
 // or at a follower in its rack (KIP-392). A follower reads up to the end of the leader's log, and
 // its fetch offset acknowledges all records below.
 #include "broker/metadata/brokers.h"
+#include "broker/metadata/rules.h"
 #include "broker/replica/manager.h"
 
 enum { KREPLICA_DEBUGGING = -2 }; // the replica id of tools that read from any replica
@@ -93,7 +94,7 @@ static int64_t epoch_of(const struct kslot *x)
 // shows that a fetch is of a former process, whose records the follower may have lost.
 static bool is_of_former_process(const struct kreplicas *rm, const struct kslot *x)
 {
-    return rm->meta->self.under_kafka && epoch_of(x) >= 0 &&
+    return krules_of(rm->meta)->keeps_leader_epoch && epoch_of(x) >= 0 &&
            epoch_of(x) < kbrokers_epoch_of(rm->meta, x->session->replica_id);
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
+#include "broker/metadata/rules.h"
 #include "broker/replica/manager.h"
 
 enum {
@@ -308,7 +309,8 @@ static void put_forgotten(struct kfetcher *f, struct fetch_request *q)
         if (!p) {
             q->forgotten_topics_data[q->forgotten_topics_data_n++] = x;
         }
-        f->session_is_stale |= p && !p->follow.was_delayed && f->rm->meta->self.under_kafka;
+        f->session_is_stale |=
+            p && !p->follow.was_delayed && krules_of(f->rm->meta)->keeps_leader_epoch;
     }
     f->forgotten_n = 0;
 }
@@ -342,7 +344,8 @@ static void choose_naming(struct kfetcher *f)
     }
     if (!f->session_epoch) {
         const struct kcluster_broker *to = kbrokers_find(f->rm->meta, f->peer.id);
-        bool takes_ids = f->rm->meta->self.under_kafka || (to ? to->is_reeve : f->by_id);
+        bool takes_ids =
+            krules_of(f->rm->meta)->always_has_topic_ids || (to ? to->is_reeve : f->by_id);
         f->by_id = takes_ids && due_have_ids(f);
     }
 }

@@ -5,6 +5,7 @@
 // its role ends meanwhile, the next role begins after the change.
 #include "base/mem.h"
 #include "broker/log/salvage.h"
+#include "broker/metadata/rules.h"
 #include "broker/replica/manager.h"
 #include "broker/wire/batch.h"
 
@@ -89,7 +90,7 @@ static void salvage(struct kstore *s, struct kstore_task *t)
 // partition was without a leader for one epoch, which an ordinary change of the leader lacks.
 static bool may_be_committed(const struct kreplica *p, int64_t offset)
 {
-    return p->rm->meta->self.under_kafka && offset < p->core.log.end &&
+    return krules_of(p->rm->meta)->elects_last_leader && offset < p->core.log.end &&
            p->core.log.start < p->core.log.end && p->core.epoch - 1 > p->log.state.leader_epoch;
 }
 

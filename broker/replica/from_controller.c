@@ -3,6 +3,7 @@
 
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
+#include "broker/metadata/rules.h"
 #include "broker/replica/manager.h"
 
 // Kafka: KafkaApis, isBrokerEpochStale; ReplicaManager, controllerEpoch. A request may be meant for
@@ -12,7 +13,7 @@ int16_t kfrom_controller_check_sender(struct kreplicas *rm, int32_t controller, 
 {
     const struct kcluster_broker *self = kbrokers_find(rm->meta, rm->self);
     const struct kcluster_broker *from = kbrokers_find(rm->meta, controller);
-    if (!from || from->is_reeve || from == self || rm->meta->self.under_kafka) {
+    if (!from || from->is_reeve || from == self || !krules_of(rm->meta)->is_a_broker) {
         return KERR_CLUSTER_AUTHORIZATION_FAILED;
     }
     if (self && broker_epoch >= 0 && broker_epoch < self->epoch) {
@@ -91,7 +92,7 @@ bool kfrom_controller_has_stopped(const struct kreplicas *rm,
 // by LeaderAndIsr. If a reeve-broker becomes the controller in between, that request never comes.
 void kfrom_controller_on_change(struct kreplicas *rm)
 {
-    bool restarts = rm->meta->controller >= 0 && !kbrokers_have_kafka_controller(rm->meta) &&
+    bool restarts = rm->meta->controller >= 0 && !krules_of(rm->meta)->sends_requests &&
                     rm->loop->phase == KPHASE_RUNNING;
     size_t at = 0;
     for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {

@@ -2,6 +2,7 @@
 #include "broker/replica/isr.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
+#include "broker/metadata/rules.h"
 #include "broker/replica/manager.h"
 
 enum { RETRY_MS = 500 };
@@ -41,8 +42,9 @@ static void on_result(void *owner, const struct kcluster_update *result)
 {
     struct kreplica *p = owner;
     struct kreplicas *rm = p->rm;
-    bool is_refused = rm->meta->self.under_kafka && (result->error == KERR_INELIGIBLE_REPLICA ||
-                                                     result->error == KERR_OPERATION_NOT_ATTEMPTED);
+    bool is_refused =
+        krules_of(rm->meta)->refuses_joiners &&
+        (result->error == KERR_INELIGIBLE_REPLICA || result->error == KERR_OPERATION_NOT_ATTEMPTED);
     p->proposal.is_in_doubt |= result->number || result->error == KERR_REQUEST_TIMED_OUT;
     if (is_refused && !p->proposal.is_in_doubt) {
         kisr_withdraw(p);

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
+#include "broker/metadata/rules.h"
 #include "broker/replica/manager.h"
 
 struct log_task {
@@ -66,7 +67,7 @@ static bool is_new(const struct kreplica *p)
 {
     const struct kcluster_partition *state = kleaders_latest(p->topic, p->index);
     const struct kcluster_broker *self = kbrokers_find(p->rm->meta, p->rm->self);
-    bool is_young = p->rm->meta->self.under_kafka
+    bool is_young = krules_of(p->rm->meta)->marks_initial_metadata
                         ? !p->is_initial
                         : state->version == 0 && self && state->written > self->epoch;
     bool was_open = p->log.state.segments && !p->removed;
@@ -184,7 +185,7 @@ static enum kstore_task_op choose_end(const struct kreplica *p)
 {
     bool deletes =
         p->topic ? kleaders_in_force(p->topic, p->index) || kleaders_deletes(p->topic, p->index)
-                 : p->rm->meta->self.under_kafka;
+                 : krules_of(p->rm->meta)->deletes_at_once;
     return deletes && !kloop_is_closing(p->rm->loop) ? KSTORE_DELETE : KSTORE_CLOSE;
 }
 

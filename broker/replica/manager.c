@@ -2,6 +2,7 @@
 #include "broker/replica/manager.h"
 
 #include "base/mem.h"
+#include "broker/metadata/rules.h"
 
 static void update_topic(struct kreplicas *rm, struct ktopic *t)
 {
@@ -16,7 +17,8 @@ static void update_topic(struct kreplicas *rm, struct ktopic *t)
     for (; t->replicas_n < n; t->replicas_n++) {
         struct kreplica *p = t->replicas[t->replicas_n] = mem_alloc(sizeof(*p));
         *p = (struct kreplica){.rm = rm, .topic = t, .index = t->replicas_n, .listener = listener};
-        p->is_initial = rm->meta->self.under_kafka && rm->directories.phase == KDIRECTORIES_LOADING;
+        p->is_initial = krules_of(rm->meta)->marks_initial_metadata &&
+                        rm->directories.phase == KDIRECTORIES_LOADING;
         kpart_init(&p->core, rm->self, rm->set->replica_lag_ms);
         TAILQ_INIT(&p->slots);
     }

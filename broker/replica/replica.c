@@ -4,6 +4,7 @@
 #include "broker/replica/replica.h"
 
 #include "base/mem.h"
+#include "broker/metadata/rules.h"
 #include "broker/replica/manager.h"
 
 static void act(struct kreplica *p, const struct kpart_action *a)
@@ -104,7 +105,7 @@ void kreplica_set_minimum(struct kreplica *p)
 
 bool kreplica_has_elr(const struct kreplica *p, const struct kcluster_partition *state)
 {
-    return state->elr_n > 0 && !p->rm->meta->self.under_kafka;
+    return state->elr_n > 0 && krules_of(p->rm->meta)->elr_forbids_commits;
 }
 
 void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state)

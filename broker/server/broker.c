@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/admin/to_brokers.h"
 #include "broker/api/query.h"
+#include "broker/metadata/rules.h"
 #include "broker/server/parts.h"
 
 enum {
@@ -52,8 +53,9 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     b->peers = (struct kpeers){COMMON, .auth = &b->auth};
     b->net = (struct knet){COMMON, .auth = &b->auth, .store = &b->store, .handlers = &b->handlers};
     b->routes = mem_alloc(kroutes_n * sizeof(*b->routes));
-    knet_init(&b->net, b->routes,
-              kroutes_select(parts->quorum != NULL, parts->self.under_kafka, b->routes));
+    knet_init(
+        &b->net, b->routes,
+        kroutes_select(parts->quorum != NULL, krules_of(&b->meta)->forwards_admin, b->routes));
     b->admin = (struct kadmin){COMMON, .peers = &b->peers, .cluster = parts->cluster};
     kadmin_init(&b->admin);
     b->replicas =
@@ -199,11 +201,11 @@ static void stop(void *owner)
 }
 
 // In a cluster, other brokers first take over the partitions that are led here, so that clients do
-// not have to wait. Kafka's controllers are always told, or they would name this broker until its
-// session ends. A second signal stops at once.
+// not have to wait. A second signal stops at once.
 static void resign(struct kbroker *b)
 {
-    bool others = b->meta.ready && (b->meta.brokers->brokers_n > 1 || b->meta.self.under_kafka);
+    bool others =
+        b->meta.ready && (b->meta.brokers->brokers_n > 1 || krules_of(&b->meta)->always_resigns);
     if (b->loop.phase != KPHASE_RUNNING || !others) {
         stop(b);
         return;

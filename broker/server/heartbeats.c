@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/health/detector.h"
 #include "broker/metadata/brokers.h"
+#include "broker/metadata/rules.h"
 #include "broker/peer/conn.h"
 #include "broker/server/parts.h"
 
@@ -351,7 +352,7 @@ static void update_watch(struct kbroker *b, const struct kcluster_broker *of)
 void kheartbeats_on_brokers(struct kbroker *b)
 {
     bool watches = b->meta.ready && b->meta.self.process && !kloop_is_stopping(&b->loop) &&
-                   !kbrokers_have_kafka_controller(&b->meta);
+                   krules_of(&b->meta)->watches_brokers;
     struct kwatch *w;
     LIST_FOREACH (w, &b->heartbeats.watches, link) {
         const struct kcluster_broker *of = kbrokers_find(&b->meta, w->peer.id);
