@@ -6,6 +6,8 @@
 #include "broker/log/salvage.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
+#include "broker/metadata/rules.h"
+#include "broker/partition/fitness.h"
 #include "broker/replica/manager.h"
 
 enum {
@@ -26,15 +28,33 @@ static bool is_in_isr(const struct kreplicas *rm, const struct kcluster_partitio
     return state && kcluster_ids_have(state->isr, state->isr_n, rm->self);
 }
 
-static bool is_last_leader(const struct kreplicas *rm, const struct kcluster_partition *state)
+static enum kflaw flaw_of(const struct kreplica *p)
 {
-    return state->leader < 0 && kcluster_ids_have(state->last_elr, state->last_elr_n, rm->self);
+    if (p->condition.is_incomplete) {
+        return KFLAW_INCOMPLETE;
+    }
+    if (p->condition.is_damaged) {
+        return KFLAW_DAMAGED;
+    }
+    return p->log.state.segments && p->rm->store->dirs_full[p->log.dir] ? KFLAW_FULL : KFLAW_NONE;
 }
 
-// Whether the controller may elect the replica without an unclean election.
-static bool is_electable(const struct kreplicas *rm, const struct kcluster_partition *state)
+// Without a state, the replica may do nothing, and nobody relies on it.
+static struct kfitness judge(const struct kreplica *p, const struct kcluster_partition *state)
 {
-    return state && (kcluster_relies_on(state, rm->self) || is_last_leader(rm, state));
+    if (!state) {
+        return (struct kfitness){0};
+    }
+    struct kfitness_case c = {.controller = krules_of(p->rm->meta)->kind,
+                              .self = p->rm->self,
+                              .state = state,
+                              .allows_unclean = p->topic->conf.unclean_election,
+                              .flaw = flaw_of(p),
+                              .is_full = p->rm->store->dirs_full[p->log.dir],
+                              .has_records = p->log.state.end > 0,
+                              .incomplete_in = p->condition.incomplete_in,
+                              .has_followed = p->condition.has_followed};
+    return kfitness_judge(&c);
 }
 
 // ---- small tasks for the log
@@ -76,24 +96,7 @@ bool kcondition_is_relied_on(const struct kreplica *p)
 {
     bool had_log = (p->log.state.segments && !p->removed) ||
                    p->topic->image->partitions[p->index].before_start || p->is_initial;
-    return had_log && is_electable(p->rm, latest_state(p));
-}
-
-static bool is_only_replica(const struct kreplicas *rm, const struct kcluster_partition *state)
-{
-    return state->isr_n == 1 && state->replicas_n == 1 && state->replicas[0] == rm->self;
-}
-
-// Kafka's controllers cannot compare logs. If they have no other candidate, an incomplete replica
-// leads as it would in Kafka, unless it is empty and so would make the others drop all records.
-static bool is_last_resort(const struct kreplica *p, const struct kcluster_partition *state)
-{
-    const struct kreplicas *rm = p->rm;
-    bool is_last = (is_in_isr(rm, state) && state->isr_n == 1) || is_last_leader(rm, state);
-    bool is_alone = state->elr_n == kcluster_ids_have(state->elr, state->elr_n, rm->self);
-    return rm->meta->self.under_kafka && (state->leader < 0 || state->leader == rm->self) &&
-           (state->replicas_n == 1 || p->topic->conf.unclean_election ||
-            (is_last && is_alone && p->log.state.end > 0));
+    return had_log && judge(p, latest_state(p)).is_electable;
 }
 
 void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
@@ -102,8 +105,8 @@ void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
     p->condition.is_incomplete = state && is_incomplete;
     p->condition.has_followed = false;
     p->condition.incomplete_in = state ? state->leader_epoch : -1;
-    if (!is_incomplete || !is_electable(p->rm, state) || is_only_replica(p->rm, state) ||
-        is_last_resort(p, state)) {
+    struct kfitness fitness = judge(p, state);
+    if (!is_incomplete || !fitness.is_electable || fitness.is_last_resort) {
         return;
     }
     struct slice topic = p->topic->image->name;
@@ -115,25 +118,13 @@ void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
              SLICE_ARG(topic), p->index, SLICE_ARG(topic), p->index);
 }
 
-// Whether an incomplete replica has to lead anyway. A controller of Kafka never sets `forced`.
-static bool has_to_lead(const struct kreplica *p, const struct kcluster_partition *state)
-{
-    bool is_forced = state->forced && state->leader_epoch > p->condition.incomplete_in;
-    bool is_unclean = state->isr_n == 1 && p->topic->conf.unclean_election &&
-                      kbrokers_have_kafka_controller(p->rm->meta);
-    return state->leader == p->rm->self &&
-           (is_forced || is_unclean || is_only_replica(p->rm, state) || is_last_resort(p, state));
-}
-
 void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state)
 {
     struct kcondition *c = &p->condition;
-    bool leads = state->leader == p->rm->self, is_in_sync = is_in_isr(p->rm, state);
-    bool has_caught_up = c->has_followed && is_in_sync && (!leads || state->isr_n > 1);
-    c->has_followed |= p->rm->meta->self.under_kafka && !is_in_sync && state->leader >= 0;
-    if (c->is_incomplete &&
-        (!is_electable(p->rm, state) || has_caught_up || has_to_lead(p, state))) {
-        if (leads && !has_caught_up) {
+    struct kfitness fitness = judge(p, state);
+    c->has_followed |= fitness.catches_up;
+    if (fitness.cure) {
+        if (fitness.cure == KCURE_LEADS_ANYWAY) {
             log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
                      "%.*s-%d: this replica may have lost records, and leads because no other "
                      "has more; its log ends at offset %lld",
@@ -142,15 +133,14 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
         c->is_incomplete = false;
         begin_task(p, unmark);
     }
-    if (p->rm->meta->self.under_kafka && c->is_damaged && c->is_offline && is_in_sync && !leads &&
-        !c->has_advised) {
+    if (fitness.needs_restart && c->is_damaged && c->is_offline && !c->has_advised) {
         c->has_advised = true;
         log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
                  "%.*s-%d is damaged, and does not lead while another replica is in sync. To "
                  "repair it, restart this broker while min.insync.replicas others are in sync",
                  SLICE_ARG(p->topic->image->name), p->index);
     }
-    if (c->drops_salvage && is_in_sync) {
+    if (c->drops_salvage && is_in_isr(p->rm, state)) {
         log_info(&p->rm->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->image->name),
                  p->index);
         c->drops_salvage = c->was_repaired = false;
@@ -160,9 +150,7 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
 
 int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partition *state)
 {
-    bool is_paused = p->rm->store->dirs_full[p->log.dir] && !is_in_isr(p->rm, state);
-    bool may_follow = p->rm->meta->self.under_kafka && !is_in_isr(p->rm, state);
-    return (p->condition.is_incomplete && !may_follow) || is_paused ? -1 : state->leader;
+    return judge(p, state).takes_role ? state->leader : -1;
 }
 
 // ---- damaged replicas
@@ -208,7 +196,7 @@ void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *sta
 {
     struct kcondition *c = &p->condition;
     bool has_fetched = !c->repairs && state->leader_epoch < c->unfetched_from;
-    c->repairs = c->is_damaged && !has_fetched && !is_electable(p->rm, state);
+    c->repairs = c->is_damaged && !has_fetched && !judge(p, state).is_electable;
     if (kcondition_leader(p, state) >= 0) {
         c->unfetched_from = state->leader_epoch + 1;
     }
@@ -227,52 +215,21 @@ bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p)
 
 // ---- reports
 
-static enum kflaw flaw_of(const struct kreplica *p)
-{
-    if (p->condition.is_incomplete) {
-        return KFLAW_INCOMPLETE;
-    }
-    if (p->condition.is_damaged) {
-        return KFLAW_DAMAGED;
-    }
-    return p->log.state.segments && p->rm->store->dirs_full[p->log.dir] ? KFLAW_FULL : KFLAW_NONE;
-}
-
-// The leader epoch stays when a follower leaves the ISR, so a damaged one joins it again without a
-// repair. It stays offline outside of the ISR, too, or it would leave and join without end.
-static bool is_offline_in_kraft(const struct kreplica *p, const struct kcluster_partition *state)
-{
-    enum kflaw flaw = flaw_of(p);
-    if (flaw == KFLAW_INCOMPLETE) {
-        return !is_last_resort(p, state);
-    }
-    return flaw != KFLAW_NONE && state->isr_n > is_in_isr(p->rm, state);
-}
-
 bool kcondition_is_offline(const struct kreplica *p)
 {
-    const struct kcluster_partition *state = latest_state(p);
-    if (p->rm->meta->self.under_kafka) {
-        return state && is_offline_in_kraft(p, state);
-    }
-    enum kflaw flaw = is_in_isr(p->rm, state) && kbrokers_have_kafka_controller(p->rm->meta)
-                          ? flaw_of(p)
-                          : KFLAW_NONE;
-    if (flaw == KFLAW_INCOMPLETE) {
-        return !has_to_lead(p, state);
-    }
-    return flaw != KFLAW_NONE && state->isr_n > 1;
+    return judge(p, latest_state(p)).is_offline;
 }
 
 void kcondition_review(struct kreplica *p)
 {
     struct kcondition *c = &p->condition;
     const struct kcluster_partition *state = latest_state(p);
+    struct kfitness fitness = judge(p, state);
     bool reports_end = state && state->leader < 0 && state->version >= 0 &&
                        p->state == KREPLICA_OPEN && p->core.epoch == state->leader_epoch;
     struct kcluster_condition now = {.partition = p->index,
-                                     .flaw = reports_end || is_electable(p->rm, state) ? flaw_of(p)
-                                                                                       : KFLAW_NONE,
+                                     .flaw = reports_end || fitness.is_electable ? flaw_of(p)
+                                                                                 : KFLAW_NONE,
                                      .leader_epoch = state ? state->leader_epoch : -1,
                                      .log_epoch = reports_end ? p->log.state.leader_epoch : -1,
                                      .end = reports_end ? p->log.state.end : -1,
@@ -283,9 +240,8 @@ void kcondition_review(struct kreplica *p)
     p->rm->conditions.changed |= is_reported != c->is_reported || (is_reported && differs);
     c->is_reported = is_reported;
     c->report = now;
-    bool is_offline = kcondition_is_offline(p);
-    p->rm->conditions.offline_changed |= is_offline != c->is_offline;
-    c->is_offline = is_offline;
+    p->rm->conditions.offline_changed |= fitness.is_offline != c->is_offline;
+    c->is_offline = fitness.is_offline;
     kdirectories_review(p);
 }
 

@@ -1,19 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The flaws of this broker's replicas, and how the replicas react to them. The controller gets a
-// report, and takes flawed replicas out of the ISR while it has better ones.
-// docs/decisions/0015-flawed-replicas-give-way.md has the rules, and why they are safe.
-//
-//   flaw         while it is in the ISR                outside of the ISR
-//   full         leads or follows as well as it can    fetches nothing until there is space
-//   damaged      the same                              fetches the damaged part again
-//   incomplete   neither leads nor follows             follows, and is no longer incomplete
-//
-// A damaged or incomplete replica in the ELR acts as in the ISR while it is listed.
-//
-// Kafka's controllers take no reports. A flawed replica that must not be elected is offline to
-// them (directories.h). They list it in the ELR until it has caught up, so an incomplete one
-// follows from there.
+// Keeps track of the flaws of this broker's replicas, carries out what partition/fitness.h decides
+// about them, and makes the reports for the znodes.
 #pragma once
 
 #include "broker/base/timers.h"
