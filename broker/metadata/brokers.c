@@ -37,12 +37,6 @@ bool kbrokers_has_online_dir(const struct kcluster_broker *b, struct kcluster_di
     return has;
 }
 
-bool kbrokers_have_kafka_controller(const struct kmetadata *meta)
-{
-    const struct kcluster_broker *c = kbrokers_find(meta, meta->controller);
-    return c && !c->is_reeve && c->id != meta->self.id && !meta->self.under_kafka;
-}
-
 // Kafka's brokers name a random live one. If a client stays here, it reads what it has written.
 int32_t kbrokers_named_controller(const struct kmetadata *meta)
 {

@@ -12,8 +12,6 @@ const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_
 int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id); // -1: it is not registered
 // Whether Kafka's controllers count a replica in that directory as online. Kafka: hasOnlineDir
 bool kbrokers_has_online_dir(const struct kcluster_broker *b, struct kcluster_dir dir);
-// Whether the controller is a broker of Apache Kafka in ZooKeeper mode.
-bool kbrokers_have_kafka_controller(const struct kmetadata *meta);
 // The broker that clients are told is the controller, and to which they send administration.
 int32_t kbrokers_named_controller(const struct kmetadata *meta); // -1: none
 // The endpoint of a broker for the listener with this index in the settings. NULL: it has none.

@@ -296,9 +296,6 @@ static void report_offline(struct kreplicas *rm)
 void kconditions_run(struct kreplicas *rm)
 {
     struct kconditions *all = &rm->conditions;
-    if (rm->meta->self.under_kafka) {
-        return;
-    }
     if (all->changed && !all->pause.place && !kloop_is_stopping(rm->loop)) {
         all->changed = false;
         report_conditions(rm);

@@ -102,19 +102,6 @@ void kisr_put_state(const struct kreplica *p, bool proposed, struct kcluster_cha
     change->partition = p->index;
 }
 
-// A broker that restarts leaves each ISR, which changes the version of the partition. So only the
-// epoch of a replica that joins has to be checked (KIP-903).
-static void put_epochs(const struct kreplica *p, struct kcluster_change *change)
-{
-    const struct kcluster_partition *state = change->topic.partitions;
-    int64_t *epochs = arena_alloc(&change->mem, (size_t)state->isr_n * sizeof(*epochs));
-    for (int32_t i = 0; i < state->isr_n; i++) {
-        epochs[i] = kpart_replica(&p->core, state->isr[i])->in_sync ? -1 : p->proposal.joiner_epoch;
-    }
-    change->isr_epochs = epochs;
-    memcpy(change->topic.id, p->topic->image->id, sizeof(change->topic.id));
-}
-
 static void send_proposal(struct kreplica *p)
 {
     struct kcluster_change *change =
@@ -122,12 +109,7 @@ static void send_proposal(struct kreplica *p)
     kisr_put_state(p, true, change);
     kchange_await(p->rm->admin, &p->proposal.change, change, on_result, p);
     set_list(p, &p->rm->isr.in_flight);
-    if (p->rm->meta->self.under_kafka) {
-        put_epochs(p, change);
-        kchange_send(p->rm->admin, change);
-    } else if (!kto_controller_alter(p, change)) {
-        kchange_send(p->rm->admin, change);
-    }
+    kto_controller_propose_isr(p, change);
 }
 
 // A replica is proposed during its fetch, whose broker epoch is the registered one.

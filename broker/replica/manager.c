@@ -106,8 +106,6 @@ void kreplicas_end_round(struct kreplicas *rm)
 {
     kfetchers_run(rm);
     kspace_run(rm->store, rm->meta->brokers && rm->meta->brokers->brokers_n > 1);
-    kconditions_run(rm);
-    kdirectories_run(rm);
     kto_controller_run(rm);
 }
 

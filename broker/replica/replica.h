@@ -46,7 +46,7 @@ struct kfollow {
 
 // A proposed change of the ISR: see isr.h.
 struct kproposal {
-    // These three are for to_controller.c.
+    // These three are for metadata in znodes (to_znodes.h).
     int32_t untried;         // the first version of the partition for which nothing was proposed
     uint64_t sent;           // the change that was last sent to the controller
     int32_t brokers_version; // of the list of brokers when the open proposal was made

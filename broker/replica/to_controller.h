@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Sends AlterPartition and ControlledShutdown to a controller of Apache Kafka in ZooKeeper mode. A
-// controller that is a reeve-broker reads both from the znodes instead. If the controller cannot be
-// reached, the ISR is changed in the znodes as well.
+// Tells the controller of proposed ISRs, of flawed replicas and of the broker's stop. Each kind of
+// controller has a file with its operations. They keep no state of their own, because the kind can
+// change while proposals are in flight.
 #pragma once
 
 #include "broker/peer/pool.h"
@@ -17,12 +17,20 @@ struct kto_controller {
     struct kchange resignation; // takes the place of that request in KRaft
 };
 
+struct kcontroller_ops {
+    void (*propose_isr)(struct kreplica *p, struct kcluster_change *change);
+    void (*leave)(struct kreplicas *rm);
+    bool (*has_left)(const struct kreplicas *rm);
+    void (*run)(struct kreplicas *rm);
+};
+
+extern const struct kcontroller_ops kto_own, kto_kafka_zk, kto_kafka_kraft;
+
 void kto_controller_init(struct kreplicas *rm);
 void kto_controller_fini(struct kreplicas *rm);
-// Takes over a change of the type KCLUSTER_ALTER_ISR. Returns false if the caller has to write it
-// to the znodes instead.
-bool kto_controller_alter(struct kreplica *p, struct kcluster_change *change);
-// Requests that the controller, of any kind, moves the leaderships away from this broker.
+// Takes over a change of the type KCLUSTER_ALTER_ISR.
+void kto_controller_propose_isr(struct kreplica *p, struct kcluster_change *change);
+// Requests that the controller moves the leaderships away from this broker.
 void kto_controller_leave(struct kreplicas *rm);
 bool kto_controller_has_left(const struct kreplicas *rm);
 void kto_controller_run(struct kreplicas *rm); // ends a round: sends what is due
