@@ -55,6 +55,9 @@ struct kcluster_partition {
     // KRaft: the last known ELR. Its one member is elected if the ISR and the ELR are empty.
     const int32_t *last_elr;
     int32_t last_elr_n;
+    // The latest leader epoch whose leader may have lacked committed records; 0: none. Another
+    // replica's records of earlier epochs may have been acknowledged even if the leader lacks them.
+    int32_t lossy_epoch;
     bool before_start; // the partition had a state before this process registered
     bool before_crash; // the state is older than a crash in which this broker may have lost records
     // The state is older than that crash, and names this broker as the leader. The broker must not
@@ -71,7 +74,9 @@ enum kflaw {
     KFLAW_INCOMPLETE // it may have lost records that it has acknowledged
 };
 
-// A broker's report to the controller on a replica that has a flaw or has no leader.
+enum { KCLUSTER_TAIL_EPOCHS = 4 };
+
+// A broker's report to the controller on a replica that has a flaw, a claim or no leader.
 struct kcluster_condition {
     struct slice topic;
     int32_t partition;
@@ -80,6 +85,15 @@ struct kcluster_condition {
     // The log's last epoch and its offsets if leader_epoch has no leader, otherwise -1.
     int32_t log_epoch;
     int64_t end, high_watermark;
+    // Only with `end`: the last epochs of which the log has records, the latest first.
+    struct kcluster_epoch_end {
+        int32_t epoch;
+        int64_t end;
+    } tail[KCLUSTER_TAIL_EPOCHS];
+    int32_t tail_n;
+    bool is_blank; // the log stands in for one that was missing, and has had no leader since
+    bool claims;   // the last leader's log ended at `claim`, and this log continues it
+    int64_t claim;
 };
 
 struct kcluster_setting {
@@ -154,6 +168,7 @@ struct kcluster_broker {
     const struct kcluster_endpoint *endpoints;
     int32_t endpoints_n;
     bool reports; // the broker reports the conditions of its replicas
+    bool answers; // the broker answers roll calls (docs/decisions/0039)
     bool crashed; // a reeve-broker that may have lost records before its start
     int64_t born; // only if `crashed`: the first epoch of its process; 0: the same as `epoch`
     bool too_old; // its inter.broker.protocol.version is below 2.7

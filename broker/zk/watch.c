@@ -92,7 +92,7 @@ static void parse_state(const struct kzk *k, struct kzk_topic *t, int32_t i,
     struct arena a = {0};
     struct kcluster_partition p = t->parsed.partitions[i];
     p.leader = p.leader_epoch = -1;
-    p.isr_n = p.elr_n = 0;
+    p.isr_n = p.elr_n = p.lossy_epoch = 0;
     p.forced = false;
     p.before_start = node && node->stat.czxid < k->born;
     p.version = node ? node->stat.version : -1;

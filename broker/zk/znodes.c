@@ -255,7 +255,8 @@ static bool get_usual_state(struct slice text, struct arena *a, struct kcluster_
     while (good && n < ISR_MAX && take_number(&text, ",", &isr[n])) {
         n++;
     }
-    if (!good || !slice_eq_str(text, "]}")) {
+    bool is_lossy = good && take_number(&text, "],\"reeve_lossy_epoch\":", &p->lossy_epoch);
+    if (!good || !slice_eq_str(text, is_lossy ? "}" : "]}")) {
         return false;
     }
     p->isr = kcluster_ids_copy(a, isr, n);
@@ -265,7 +266,7 @@ static bool get_usual_state(struct slice text, struct arena *a, struct kcluster_
 
 bool kznode_get_state(struct slice text, struct arena *a, struct kcluster_partition *p)
 {
-    p->elr_n = 0;
+    p->elr_n = p->lossy_epoch = 0;
     if (get_usual_state(text, a, p)) {
         return true;
     }
@@ -274,6 +275,7 @@ bool kznode_get_state(struct slice text, struct arena *a, struct kcluster_partit
     p->leader_epoch = (int32_t)number_of(json_object_get(j, "leader_epoch"), -1);
     p->written = number_of(json_object_get(j, "reeve_isr_zxid"), p->written);
     p->forced = json_is_true(json_object_get(j, "reeve_forced"));
+    p->lossy_epoch = (int32_t)number_of(json_object_get(j, "reeve_lossy_epoch"), 0);
     p->elr_since = number_of(json_object_get(j, "reeve_elr_zxid"), 0);
     (void)ids_of(json_object_get(j, "reeve_elr"), a, &p->elr, &p->elr_n);
     bool good = ids_of(json_object_get(j, "isr"), a, &p->isr, &p->isr_n) && p->leader_epoch >= 0;
@@ -291,6 +293,9 @@ void kznode_put_state(struct buf *b, const struct kcluster_partition *p, int32_t
     buf_fmt(b, "{\"controller_epoch\":%d,\"leader\":%d,\"version\":1,\"leader_epoch\":%d,\"isr\":",
             controller_epoch, p->leader, p->leader_epoch);
     put_ids(b, p->isr, p->isr_n);
+    if (p->lossy_epoch) {
+        buf_fmt(b, ",\"reeve_lossy_epoch\":%d", p->lossy_epoch);
+    }
     if (p->leader < 0 && p->written > 0) {
         buf_fmt(b, ",\"reeve_isr_zxid\":%lld", (long long)p->written);
     }
@@ -504,6 +509,7 @@ bool kznode_get_broker(struct slice text, struct arena *a, struct kcluster_broke
     to->rack = text_of(json_object_get(j, "rack"), a);
     to->is_reeve = json_is_true(json_object_get(j, "reeve"));
     to->reports = json_is_true(json_object_get(j, "reeve_reports"));
+    to->answers = json_is_true(json_object_get(j, "reeve_answers"));
     to->crashed = json_is_true(json_object_get(j, "reeve_crashed"));
     to->born = number_of(json_object_get(j, "reeve_born"), 0);
     to->process = number_of(json_object_get(j, "reeve_process"), 0);
@@ -529,6 +535,9 @@ void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t 
                 SLICE_ARG(e->host), ip6 ? "]" : "", e->port);
     }
     buf_fmt(b, "],");
+    if (of->answers) {
+        buf_fmt(b, "\"reeve_answers\":true,");
+    }
     if (of->reports) {
         buf_fmt(b, "\"reeve_reports\":true,");
     }
