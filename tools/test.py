@@ -2,33 +2,36 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds and runs the tests in rings, the cheapest first, and counts the results.
 
-    tools/test.py [--build DIR] [--only WORD] [--quick] RING...
+    tools/test.py [--build DIR] [--only WORD] [--quick] [--strict] RING...
 
 A ring is one of
     gates      tools/tidy, tools/purity and tools/manpages --check, each after its self-test
+    model      test/model/run, which checks the rules of elections with spin
     unit golden
                test/<ring>/**/*_test.c, each a cmocka program built with the sanitizers
-    fuzz       fuzz/*.c with fuzz/corpus/<name>/, then new inputs for --time seconds (1) each
-    sim        reeve-sim with sanitizers, once per line of test/seeds.txt: a seed and options.
-               Beside e2e only every third line has the sanitizers, which cost four times the time
+    fuzz       fuzz/*.c with fuzz/corpus/<name>/, then new inputs for --time seconds (3) each
+    sim        reeve-sim with sanitizers, once per line of test/seeds.txt: a seed and options
     lint       tools/lint, after its self-test
     e2e        pytest in test/e2e, with the programs in the build folder
     all        the above in this order
 or a long run, which `all` does not include:
+    e2e-long   e2e with the long tests, whose storms last --time seconds (60); --tests names some
     fuzz-long  every fuzzer for --time seconds (60)
     sim-long   reeve-sim with --seeds new seeds (100), or for --time seconds
 
 --quick leaves out the unit tests that run many random histories, and gives the simulator only a few
-seeds, without sanitizers.
+seeds, without sanitizers. With --strict a skipped end-to-end test fails, unless its reason begins
+with "does not apply".
 
 A ring continues after a failure. It prints each failed test with the end of its output, and
 <build>/test-logs has the whole output. A ring without files has no tests. A program that cannot be
 built, crashes, times out or runs no test counts as one failed test. The last line is
-`N passed, N failed`, and the exit code is 0 only if nothing has failed. Above it each skipped test
-is named with its reason; a cmocka test prints its reason before it calls skip().
+`N passed, N failed, N skipped`, and the exit code is 0 only if nothing has failed. Above it each
+skipped test is named with its reason, except that long tests are only counted. A cmocka test prints
+its reason before it calls skip().
 
-If up to three end-to-end tests fail, they run once more, alone. Those that pass then are printed as
-unsteady at the end of the run and do not fail it.
+If up to three end-to-end tests run into a timeout, they run once more, alone. Those that pass then
+are printed as unsteady at the end of the run and do not fail it. Any other failure is final.
 
 Test programs run in the top folder of the repository. REEVE_BUILD is the build folder. For e2e,
 REEVE_BIN is the server and REEVE_CACHE a folder for downloads.
@@ -51,8 +54,8 @@ import xml.etree.ElementTree
 
 TOP = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 PYTHON = "/usr/bin/python3"
-RINGS = ["gates", "unit", "golden", "fuzz", "sim", "lint", "e2e"]
-LONG_RINGS = ["fuzz-long", "sim-long"]
+RINGS = ["gates", "model", "unit", "golden", "fuzz", "sim", "lint", "e2e"]
+LONG_RINGS = ["e2e-long", "fuzz-long", "sim-long"]
 
 # The simulator only computes, and the end-to-end tests mostly wait. So if both run, they run at the
 # same time, and the simulator gets what the tests leave. Linux can give each session the same share
@@ -63,9 +66,12 @@ BESIDE = ["sh", "-c", "echo 10 2>/dev/null >/proc/self/autogroup; exec nice -n 1
 BUILD_TIMEOUT = 900
 PROGRAM_TIMEOUT = 300
 SEED_TIMEOUT = 600
-E2E_TIMEOUT = 1500
+E2E_TIMEOUT = 1800
+E2E_LONG_TIMEOUT = 7200
+TEST_TIMEOUT = 500
+LONG_TEST_TIMEOUT = 1800
 TAIL_LINES = 40
-# So many end-to-end tests may fail by chance in one run.
+# So many end-to-end tests may run into a timeout by chance in one run.
 CHANCE_MOST = 3
 # The number of seeds for each process of the simulator, and a phrase of its summary.
 SIM_BLOCK = 20
@@ -211,6 +217,12 @@ class Runner:
         for name, code, output in self.each(one, gates):
             result.add(name, int(code == 0), int(code != 0), output)
 
+    def ring_model(self, result):
+        code, output = self.run("model", ["test/model/run"], BUILD_TIMEOUT)
+        totals = re.findall(r"^(\d+) passed, (\d+) failed", output, re.M) or [(0, 1)]
+        passed, failed = map(int, totals[-1])
+        result.add("test/model/run", passed, failed or int(code != 0 or not passed), output)
+
     def ring_lint(self, result):
         for words in (["lint", "--self-test"], ["lint"]):
             argv = [*self.beside, PYTHON, "tools/lint", *words[1:]]
@@ -264,7 +276,7 @@ class Runner:
             result.add(name, int(code == 0), int(code != 0), output)
 
     def ring_fuzz(self, result):
-        self.fuzz(result, self.args.time or 1, 1)
+        self.fuzz(result, self.args.time or 3, 1)
 
     def ring_fuzz_long(self, result):
         self.fuzz(result, self.args.time or 60, 0)
@@ -279,16 +291,14 @@ class Runner:
             seeds = QUICK_SEEDS if self.args.quick else file
             lines = [line.split("#")[0].split() for line in seeds]
 
-        def one(line):
-            number, words = line
+        def one(words):
             name = "-".join(words)
             # Planted bugs test the checkers. That takes many seeds, and no sanitizer.
-            is_plain = "--plants" in words or (self.beside and number % 3)
-            program = os.path.abspath(shipped if is_plain else usual)
+            program = os.path.abspath(shipped if "--plants" in words else usual)
             return name, *self.run("sim-" + name, [*self.beside, program, "--seed", *words],
                                    SEED_TIMEOUT)
 
-        for name, code, output in self.each(one, enumerate(words for words in lines if words)):
+        for name, code, output in self.each(one, [words for words in lines if words]):
             result.add("seed " + name, int(code == 0), int(code != 0), output)
 
     def ring_sim_long(self, result):
@@ -346,50 +356,67 @@ class Runner:
         if code != 0:
             result.add("build of the programs", 0, 1, errors_of(output))
             return
-        # The tests wait for most of their time.
-        words = (["-n", str(self.jobs), "-k", self.args.only] if self.args.only else
-                 ["-n", str(3 * self.jobs)])
-        code, output, failures = self.pytest("e2e", [*words, "test/e2e"])
-        passed, failed, skipped = count_junit(os.path.join(self.logs, "e2e.xml"))
-        if code == 1 and 0 < len({cause for cause, _ in failures.values()}) <= CHANCE_MOST:
-            still = self.again(result, failures)
-            result.add("pytest", passed + len(failures) - len(still), 0, "", skipped)
+        # The short tests wait for most of their time.
+        is_busy = self.args.only or result.ring == "e2e-long"
+        words = ["-n", str(self.jobs * (1 if is_busy else 3)), "-k", self.args.only or ""]
+        code, output, failures = self.pytest(result.ring, [*words, *self.args.tests])
+        passed, failed, skipped = count_junit(os.path.join(self.logs, result.ring + ".xml"))
+        if code == 1 and failures:
+            result.add("pytest", passed, 0, "", skipped)
+            self.judge(result, failures)
         else:
             result.add("pytest", passed, failed or int(code not in (0, 5)), output, skipped)
-        self.skips += [line for line in output.splitlines() if line.startswith("SKIPPED")]
+        for line in re.findall(r"^SKIPPED.*(?<!: long)$", output, re.M):
+            self.skips.append(line)
+            if self.args.strict and ": does not apply" not in line:
+                result.add("a test cannot run here", 0, 1, line)
+        if long := sum(map(int, re.findall(r"^SKIPPED \[(\d+)\].*: long$", output, re.M))):
+            self.skips.append(f"SKIPPED [{long}] long tests: `make test-all` runs them")
+
+    ring_e2e_long = ring_e2e
 
     def pytest(self, name, words):
-        """Returns (exit code, output, {test: (cause, text)} of the failed tests)."""
+        """Returns (exit code, output, {test: failure}). test/e2e/conftest.py makes a failure."""
+        is_long = name.startswith("e2e-long")
         report = os.path.join(self.logs, name + ".xml")
         failed = os.path.join(self.logs, name + ".failed")
         for path in (report, failed):
             if os.path.exists(path):
                 os.unlink(path)
-        argv = [PYTHON, "-m", "pytest", "-q", "-ra", "-p", "no:cacheprovider", "-o", "timeout=500",
+        argv = [PYTHON, "-m", "pytest", "-q", "-ra", "-p", "no:cacheprovider", "--rootdir=.",
+                "-o", f"timeout={LONG_TEST_TIMEOUT if is_long else TEST_TIMEOUT}",
                 "--durations=30", f"--junitxml={report}", *words]
         env = {"REEVE_BIN": os.path.join(self.build, "reeved"),
-               "REEVE_CACHE": os.path.join(self.build, "cache"),
+               "REEVE_CACHE": os.environ.get("REEVE_CACHE") or os.path.join(self.build, "cache"),
                "REEVE_E2E_FAILURES": failed,
                "PYTHONDONTWRITEBYTECODE": "1"}
-        code, output = self.run(name, argv, E2E_TIMEOUT, env)
+        if is_long:
+            env["REEVE_E2E_LONG"] = str(self.args.time or 60)
+        code, output = self.run(name, argv, E2E_LONG_TIMEOUT if is_long else E2E_TIMEOUT, env)
         failures = {}
         if os.path.exists(failed):
             with open(failed, encoding="utf-8") as file:
                 for failure in map(json.loads, file):
-                    failures.setdefault(failure["test"], (failure["cause"], failure["text"]))
+                    first = failures.setdefault(failure["test"], failure)
+                    if first is not failure:  # the teardown has failed, too
+                        first["is_timeout"] &= failure["is_timeout"]
+                        first["text"] += "\n" + failure["text"]
         return code, output, failures
 
-    def again(self, result, failures):
-        """Runs failed tests once more, alone. Returns those that fail again."""
-        code, output, second = self.pytest("e2e-again", list(failures))
-        # Without a report of each test, nothing says that one has passed.
-        still = second if code in (0, 1) else dict.fromkeys(failures, ("", output))
-        for test, (_, text) in still.items():
-            result.add(test, 0, 1, text)
-        for test, (cause, text) in failures.items():
-            if test not in still:
-                self.unsteady.setdefault(cause, ([], text))[0].append(test)
-        return still
+    def judge(self, result, failures):
+        """Counts the failed tests. Those with a timeout first run once more, alone."""
+        late = {test: f for test, f in failures.items() if f["is_timeout"]}
+        if 0 < len({f["cause"] for f in late.values()}) <= CHANCE_MOST:
+            code, _, second = self.pytest(result.ring + "-again", list(late))
+            # Without a report of each test, nothing says that one has passed.
+            if code == 0 or (code == 1 and second):
+                failures = {t: f for t, f in failures.items() if t not in late} | second
+        for test, f in late.items():
+            if test not in failures:
+                result.passed += 1
+                self.unsteady.setdefault(f["cause"], ([], f["text"]))[0].append(test)
+        for test, f in failures.items():
+            result.add(test, 0, 1, f["text"])
 
     def rings(self, names):
         if not {"sim", "e2e"} <= set(names):
@@ -496,12 +523,16 @@ def main():
     parser.add_argument("--clang", default="clang")
     parser.add_argument("--only", help="only tests whose path contains this word")
     parser.add_argument("--quick", action="store_true", help="leave out the long tests")
-    parser.add_argument("--time", type=int, help="seconds for each fuzzer, or for sim-long")
+    parser.add_argument("--strict", action="store_true", help="a test that cannot run fails")
+    parser.add_argument("--tests", nargs="+", default=["test/e2e"], help="files or tests for e2e")
+    parser.add_argument("--time", type=int, help="seconds for each fuzzer, storm or sim-long")
     parser.add_argument("--seeds", type=int, help="how many seeds sim-long tries")
     parser.add_argument("--brokers", action="store_const", dest="world", const=["--brokers", "0"],
                         default=[], help="sim-long runs Kafka clusters")
     parser.add_argument("--kraft", action="store_const", dest="world", const=["--kraft"],
                         help="sim-long runs brokers under a model of Kafka's controllers")
+    parser.add_argument("--quorum", action="store_const", dest="world", const=["--quorum"],
+                        help="sim-long runs the controllers of process.roles alone")
     parser.add_argument("--backups", action="store_const", dest="world", const=["--backups"],
                         help="sim-long runs backups and restores")
     parser.add_argument("rings", nargs="+", choices=RINGS + LONG_RINGS + ["all"], metavar="RING")
@@ -515,11 +546,10 @@ def main():
     passed = sum(r.passed for r in results)
     failed = sum(r.failed for r in results)
     for tests, text in runner.unsteady.values():
-        show_end("--- UNSTEADY: failed, and passed when run once more, alone: " + " ".join(tests),
-                 text)
+        show_end("--- UNSTEADY: timed out, and passed when run alone: " + " ".join(tests), text)
     for line in runner.skips:
         print(line)
-    print(f"{passed} passed, {failed} failed")
+    print(f"{passed} passed, {failed} failed, {sum(r.skipped for r in results)} skipped")
     sys.exit(1 if failed else 0)
 
 

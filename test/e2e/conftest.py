@@ -48,6 +48,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import ensemble  # noqa: E402
 import harness  # noqa: E402
 import peer  # noqa: E402
+import timeouts  # noqa: E402
 import units  # noqa: E402
 import zk  # noqa: E402
 
@@ -90,7 +91,8 @@ def pytest_runtest_logreport(report):
         text = "\n".join([report.longreprtext,
                           *(f"--- {name}\n{part}" for name, part in report.sections)])
         with open(os.environ["REEVE_E2E_FAILURES"], "a", encoding="utf-8") as file:
-            json.dump({"test": report.nodeid, "cause": cause, "text": text}, file)
+            json.dump({"test": report.nodeid, "cause": cause, "text": text,
+                       "is_timeout": getattr(report, "is_timeout", False)}, file)
             file.write("\n")
 
 
@@ -105,6 +107,8 @@ def pytest_runtest_makereport(item, call):
     """Adds the last log lines of every server that a failed test used to its report."""
     outcome = yield
     report = outcome.get_result()
+    if report.failed and call.excinfo:
+        report.is_timeout = timeouts.deserves_second_try(call.excinfo.value)
     if report.when == "call" and report.failed:
         for value in item.funcargs.values():
             for srv in getattr(value, "servers", None) or [value]:

@@ -20,6 +20,7 @@ import subprocess
 import time
 
 import pytest
+import timeouts
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 REPO = os.path.dirname(os.path.dirname(HERE))
@@ -141,19 +142,21 @@ def poll_until(check, timeout_s=10.0, what="condition", every_s=0.02):
             return value
         if time.monotonic() > deadline:
             text = what() if callable(what) else what
-            raise AssertionError(f"not within {timeout_s * PATIENCE} s: {text}")
+            raise timeouts.Timeout(f"not within {timeout_s * PATIENCE} s: {text}")
         time.sleep(every_s)
 
 
 def best_of_three(test):
     """For tests that measure times. Another process can delay each single attempt, so the test may
-    fail twice. An attempt must not depend on what an earlier one has left."""
+    time out twice. An attempt must not depend on what an earlier one has left."""
     @functools.wraps(test)
     def attempts(*args, **more):
         for _ in range(2):
             try:
                 return test(*args, **more)
             except AssertionError as why:
+                if not timeouts.deserves_second_try(why):
+                    raise
                 print(f"too slow? {why}")
         return test(*args, **more)
     return attempts

@@ -25,6 +25,7 @@ import time
 
 import ensemble
 import harness
+import timeouts
 import zk
 
 LOOKING, FOLLOWING, LEADING, OBSERVING = range(4)
@@ -172,7 +173,8 @@ def connect(port):
         try:
             return socket.create_connection(("127.0.0.1", port), TIMEOUT_S)
         except ConnectionRefusedError:
-            assert time.monotonic() < deadline, f"port {port} did not open"
+            with timeouts.limit():
+                assert time.monotonic() < deadline, f"port {port} did not open"
             time.sleep(0.01)
 
 
@@ -476,7 +478,8 @@ class Ghost:
         link = self.election = self.link(server)
         deadline = time.monotonic() + TIMEOUT_S
         while not (got := until()):
-            assert time.monotonic() < deadline, "no election\n" + server.stderr_tail()
+            with timeouts.limit():
+                assert time.monotonic() < deadline, "no election\n" + server.stderr_tail()
             if not link.ready(0.01):
                 continue
             try:

@@ -10,6 +10,7 @@ import time
 
 import harness
 import pytest
+import timeouts
 import zk
 
 APACHE = "apache:3.9.6"
@@ -249,7 +250,8 @@ def test_bad_requests(shared_admin, data, status):
     began = time.monotonic()
     answer = raw(shared_admin.port, data)
     assert answer.startswith(b"HTTP/1.1 %d " % status), answer[:100]
-    assert time.monotonic() - began < 5
+    with timeouts.limit():
+        assert time.monotonic() - began < 5
 
 
 @pytest.fixture(scope="module")

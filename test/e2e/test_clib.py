@@ -17,6 +17,7 @@ import pytest
 import ensemble
 import harness
 import recipes
+import timeouts
 import zk
 from recipes import LIB, PAIR
 
@@ -307,9 +308,11 @@ def test_server_stands_still(program, make_server, kind):
         begin = time.monotonic()
         harness.freeze(server.pid)
         read, write = a.say("get /e"), a.say("set /e 1")
-        assert a.state("SUSPENDED")[0] - begin < 4
+        with timeouts.limit():
+            assert a.state("SUSPENDED")[0] - begin < 4
         when = a.state("LOST")[0]
-        assert 1.5 < when - begin < 4.3, when - begin
+        with timeouts.limit():
+            assert 1.5 < when - begin < 4.3, when - begin
         assert a.answer(read).startswith("SESSIONEXPIRED")
         assert a.answer(write).split()[0] in ("CONNECTIONLOSS", "SESSIONEXPIRED")
         assert a.event() == ["ENDED", "/e", "1", "SESSIONEXPIRED"]

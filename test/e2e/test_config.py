@@ -9,6 +9,7 @@ import subprocess
 import pytest
 
 import harness
+import timeouts
 import zk
 
 pytestmark = pytest.mark.reeve_only("the command line is reeved's own")
@@ -351,7 +352,8 @@ def test_starts_fast_and_says_so(make_server):
     server = make_server(start=False)
     begin = time.monotonic()
     server.start()
-    assert time.monotonic() - begin < 2.0
+    with timeouts.limit():
+        assert time.monotonic() - begin < 2.0
     assert str(server.port) in server.stderr_text()
     assert server.data_dir in server.stderr_text()
 

@@ -9,6 +9,7 @@ import time
 import pytest
 
 import harness
+import timeouts
 import zk
 from writer import CONFIG, Writer, assert_same_state, state_of
 
@@ -216,7 +217,8 @@ def test_snapshot_does_not_stop_the_service(make_server):
             reader.exists("/p")
             worst_ms = max(worst_ms, (time.monotonic() - begin) * 1000)
     harness.poll_until(lambda: len(server.snapshot_files()) >= 2, 20, "a snapshot")
-    assert worst_ms < 1000
+    with timeouts.limit():
+        assert worst_ms < 1000
     conn.drop()
     reader.drop()
     server.restart(kill=True)

@@ -10,6 +10,7 @@ import harness
 import history
 import mover
 import netns
+import timeouts
 import zk
 
 WHY_NOT = netns.why_not()
@@ -75,7 +76,8 @@ def test_an_isolated_leader(make, members):
     lonely.send(zk.SET_DATA, zk.ustr("/lonely") + zk.buf(b"lost") + zk.i32(-1))
     new = e.wait_leader(e.others(old))
     took = gave_up_s(e, old, begin)
-    assert took < SYNC_LIMIT_S + SLACK_S, f"it led for {took:.1f} s alone"
+    with timeouts.limit():
+        assert took < SYNC_LIMIT_S + SLACK_S, f"it led for {took:.1f} s alone"
     with pytest.raises((zk.Closed, ConnectionError)):
         lonely.recv_frame()
     with ensemble.connect(new) as c:
@@ -101,7 +103,8 @@ def test_a_leader_that_only_hears_or_only_speaks(make, members, way):
         e.drop(*((old, other) if way == "mute" else (other, old)), one_way=True)
     begin = time.monotonic()
     took = gave_up_s(e, old, begin)
-    assert took < SYNC_LIMIT_S + SLACK_S, f"it led for {took:.1f} s alone"
+    with timeouts.limit():
+        assert took < SYNC_LIMIT_S + SLACK_S, f"it led for {took:.1f} s alone"
     e.wait_leader(e.others(old))
     n = h.done()
     harness.poll_until(lambda: h.done() > n + 200, 20, "the others go on")
@@ -150,7 +153,8 @@ def test_a_follower_without_its_leader(make, members, way):
     else:
         e.drop(*((leader, follower) if way == "to" else (follower, leader)), one_way=True)
     took = gave_up_s(e, follower, time.monotonic())
-    assert took < SYNC_LIMIT_S + SLACK_S
+    with timeouts.limit():
+        assert took < SYNC_LIMIT_S + SLACK_S
     assert e.wait_leader() is leader
     n = len(load.answered)
     harness.poll_until(lambda: len(load.answered) > n + 50, 20, "load goes on")
@@ -179,7 +183,8 @@ def test_a_black_hole_delays_no_election(make):
     harness.poll_until(lambda: hole.mode() is None, 20, "the hole is out")
     for _ in range(3):
         old, took = elected_s(e)
-        assert took < 4.0, f"{took:.1f} s to elect a leader\n" + e.words()
+        with timeouts.limit():
+            assert took < 4.0, f"{took:.1f} s to elect a leader\n" + e.words()
         cases.write_everywhere([m for m in e if m.mode() in ("leader", "follower")],
                                f"hole-{old.sid}-{took}")
         old.start()
@@ -203,7 +208,8 @@ def test_a_machine_that_never_was_there(make, members):
         e.wait_serving(two)
         took = time.monotonic() - begin
         if not any(m.is_apache for m in two):
-            assert took < 4.0, f"{took:.1f} s to start\n" + e.words()
+            with timeouts.limit():
+                assert took < 4.0, f"{took:.1f} s to start\n" + e.words()
         cases.write_everywhere(two, f"dark-{n}")
         for m in two:
             m.kill()
@@ -222,7 +228,9 @@ def test_a_cable_is_pulled(make):
     time.sleep(SYNC_LIMIT_S + 1.5)          # long enough for everybody to notice
     failures = cases.stop_loads(loads)
     assert not failures, failures
-    assert max(x.longest_gap_s for x in loads) < SYNC_LIMIT_S - 1, [x.longest_gap_s for x in loads]
+    with timeouts.limit():
+        assert max(x.longest_gap_s for x in loads) < SYNC_LIMIT_S - 1, [
+            x.longest_gap_s for x in loads]
     assert [x.mover.connects for x in loads] == [1, 1]
     netns.ip("link", "set", e[1].device + "o", "up")
     e.wait_serving()

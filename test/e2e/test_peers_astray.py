@@ -10,6 +10,7 @@ import pytest
 
 import harness
 import peer
+import timeouts
 from peer import ACK, COMMIT, DIFF, PROPOSAL, SNAP, TRUNC, zx
 
 pytestmark = pytest.mark.skipif(harness.KIND == "apache", reason="about Reeve's own bounds, too")
@@ -116,5 +117,6 @@ def test_leader_whose_only_follower_leaves_before_it_serves(world):
     t = time.monotonic()
     q.close()
     m.wait_said("leading ends")
-    assert time.monotonic() - t < 10, "it waited for initLimit, which is 20 s"
+    with timeouts.limit():
+        assert time.monotonic() - t < 10, "it waited for initLimit, which is 20 s"
     world.ghost(1).follow(m)

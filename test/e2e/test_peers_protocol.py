@@ -11,6 +11,7 @@ import pytest
 
 import harness
 import peer
+import timeouts
 import zk
 from peer import (ACK, COMMIT, DIFF, FOLLOWERINFO, FOLLOWING, INFORM, LEADING, LOOKING,
                   NEWLEADER, OBSERVERINFO, OBSERVING, PING, PROPOSAL, REQUEST, REVALIDATE, SNAP,
@@ -83,7 +84,8 @@ def test_silent_leader(hasty):
     looked = m.stderr_text().count("looking for a leader")
     t = time.monotonic()
     looks_again(m, looked)
-    assert 1.3 < time.monotonic() - t < 2.6
+    with timeouts.limit():
+        assert 1.3 < time.monotonic() - t < 2.6
 
 
 def test_ping_is_answered_with_touches(world):
@@ -556,7 +558,8 @@ def test_proposal_without_ack(hasty):
                 x.send(PING, k.zxid, b"")
         raise AssertionError("not dropped")
     except peer.Gone:
-        assert 1.3 < time.monotonic() - t < 3
+        with timeouts.limit():
+            assert 1.3 < time.monotonic() - t < 3
 
 
 def test_leader_without_learners_gives_up(world):
@@ -567,7 +570,8 @@ def test_leader_without_learners_gives_up(world):
     t = time.monotonic()
     q.close()
     looks_again(m, looked)
-    assert time.monotonic() - t < 5, "it waited for syncLimit, which is 10 s"
+    with timeouts.limit():
+        assert time.monotonic() - t < 5, "it waited for syncLimit, which is 10 s"
 
 
 def test_observers_and_strangers_count_for_nothing(world):

@@ -15,6 +15,7 @@ import time
 import pytest
 
 import harness
+import timeouts
 import zk
 
 SHELL = os.environ.get("REEVE_SHELL", os.path.join(os.path.dirname(harness.REEVE_BIN), "reeve"))
@@ -161,7 +162,8 @@ def test_status_with_a_dead_member(group):
     dead = next(line for line in answer.lines if line.startswith("2 "))
     assert re.fullmatch(rf"2 +{group[2].hosts} +down: Connection refused", dead)
     assert answer.lines[-1] == "in service, 3 of 4 servers serve, 3 voters"
-    assert answer.took_s < 2
+    with timeouts.limit():
+        assert answer.took_s < 2
     one = by_id(reeve(group[1].hosts, "--json", "status"))[2]
     assert (one["serving"], one["answers"], one["cause"]) == (False, False, "Connection refused")
 
@@ -175,7 +177,8 @@ def test_status_with_a_silent_member(group):
     assert answer.code == NO
     silent = next(line for line in answer.lines if line.startswith("4 "))
     assert silent.endswith("down: it does not answer")
-    assert 0.6 < answer.took_s < 4
+    with timeouts.limit():
+        assert 0.6 < answer.took_s < 4
 
 
 def test_status_without_a_quorum(group):
@@ -291,8 +294,9 @@ def test_top_shows_rates(group):
         whole = reeve(group[2].hosts, "top", "--json", "-d", "0.5").json()
         text = reeve(group[2].hosts, "top", "--once", "-d", "0.3", "-n", "1")
     servers = {s["id"]: s for s in whole["servers"]}
-    assert servers[1]["received_s"] > servers[4]["received_s"]
-    assert servers[1]["received_s"] > servers[1]["txns_s"] > 0
+    with timeouts.limit():
+        assert servers[1]["received_s"] > servers[4]["received_s"]
+        assert servers[1]["received_s"] > servers[1]["txns_s"] > 0
     busiest = whole["clients"][0]
     assert busiest["at"] == 1 and busiest["received_s"] > 0
     assert busiest["last_op"] in ("SETD", "GETD")
@@ -331,7 +335,8 @@ class Terminal:
     def read_until(self, pattern):
         deadline = time.monotonic() + WAIT_S
         while not re.search(pattern, self.seen, re.S):
-            assert time.monotonic() < deadline, f"{pattern} does not come: {self.seen[-2000:]}"
+            with timeouts.limit():
+                assert time.monotonic() < deadline, f"{pattern} does not come: {self.seen[-2000:]}"
             ready, _, _ = select.select([self.fd], [], [], 0.2)
             if ready:
                 try:
@@ -408,7 +413,8 @@ def test_top_ends_by_ctrl_c(group):
     begun = time.monotonic()
     t.send("\x03")
     t.wait()
-    assert time.monotonic() - begun < 50
+    with timeouts.limit():
+        assert time.monotonic() - begun < 50
 
 
 # ---- bench --------------------------------------------------------------------------------------

@@ -5,6 +5,7 @@ import time
 import pytest
 
 import harness
+import timeouts
 import zk
 
 
@@ -74,7 +75,8 @@ def test_expiry_time(make_server):
         event = watcher.next_event(timeout_s=10)
         waited_ms = (time.monotonic() - silent_since) * 1000
         assert (event.type, event.path) == (zk.DELETED, "/e")
-        assert 780 <= waited_ms <= 800 + 400 + 300
+        with timeouts.limit():
+            assert 780 <= waited_ms <= 800 + 400 + 300
         assert watcher.exists("/e") is None
     refused(server.port, owner.session)
 
@@ -126,7 +128,8 @@ def test_renewal_timeout_is_used(make_server):
     assert again.timeout_ms == 400
     start = time.monotonic()
     again.expect_close()
-    assert time.monotonic() - start < 3.5
+    with timeouts.limit():
+        assert time.monotonic() - start < 3.5
 
 
 @pytest.mark.reeve_only("it closes the live connection before it looks at the password")

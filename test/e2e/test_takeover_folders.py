@@ -43,7 +43,7 @@ def test_a_lost_disk_has_no_vote(make_ensemble, members):
     """Server 1 is behind, and server 2 has an answered write. Server 3 also had it, but has lost
     its disk. So 1 and 3 must not elect a leader without 2."""
     if harness.release_of("apache") < (3, 6, 0) and "A" in members:
-        pytest.skip("Apache's server has this since 3.6")
+        pytest.skip("does not apply: Apache's server has this since 3.6")
     e = make_ensemble(members, config={"db.autocreate": "false"})
     for m in e:
         mean_empty(m)

@@ -12,6 +12,7 @@ import ensemble
 import harness
 import netns
 import pytest
+import timeouts
 import zk
 
 pytestmark = pytest.mark.reeve_only("these are promises of reeved's own")
@@ -242,7 +243,8 @@ def test_a_firewall_forgets_idle_connections(machines):
     begin = time.monotonic()
     e.wait_leader([e[1], e[2]])
     e.wait_serving([e[1], e[2]])
-    assert time.monotonic() - begin < 15.0, e.words()
+    with timeouts.limit():
+        assert time.monotonic() - begin < 15.0, e.words()
     e[3].start()
     e.wait_serving()
 
@@ -273,7 +275,8 @@ def test_names_that_nobody_answers_for(machines):
             asked = time.monotonic()
             assert harness.four_letter(m.port, "ruok", host=m.host) == "imok"
             slowest = max(slowest, time.monotonic() - asked)
-        assert time.monotonic() - begin < 30.0, e.words()
+        with timeouts.limit():
+            assert time.monotonic() - begin < 30.0, e.words()
     # A server that waits for the resolver answers nothing for 2 s.
     assert slowest < 1.8, f"a server answered nothing for {slowest:.1f} s"
     e[3].start()        # it cannot resolve its own name and keeps trying, while the others continue

@@ -11,6 +11,7 @@ import time
 import harness
 import peer
 import pytest
+import timeouts
 import zk
 from certificates import Authority, name_of
 from kazoo.client import KazooClient
@@ -134,7 +135,8 @@ def test_refused_clients(secure, keys):
         began = time.monotonic()
         with pytest.raises(OSError):
             ask(server.secure_port, context(keys, cert))
-        assert time.monotonic() - began < 3
+        with timeouts.limit():
+            assert time.monotonic() - began < 3
         wait_for_log(server, why)
     assert harness.four_letter(server.secure_port, "ruok") == ""
     wait_for_log(server, "it speaks plaintext, and this port is for TLS")
@@ -204,7 +206,8 @@ def test_half_handshakes(secure, keys):
             s.sendall(hello)
         began = time.monotonic()
         assert ask(server.secure_port, context(keys)) == "imok"
-        assert time.monotonic() - began < 1
+        with timeouts.limit():
+            assert time.monotonic() - began < 1
         for s in silent:
             s.settimeout(10)
             assert harness.read_to_eof(s) == b""

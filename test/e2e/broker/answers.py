@@ -21,6 +21,7 @@ import time
 from typing import NamedTuple
 
 import kwire
+import timeouts
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 GOLDEN = os.path.join(HERE, "..", "..", "golden", "kafka")
@@ -187,7 +188,8 @@ class Player:
         """Repeats a request until done(answer), for what a broker does in the background."""
         deadline = time.monotonic() + 30
         while not done(answer := self.quiet(api, version, **values)):
-            assert time.monotonic() < deadline, f"{self.case}: {api} still answers {answer}"
+            with timeouts.limit():
+                assert time.monotonic() < deadline, f"{self.case}: {api} still answers {answer}"
             time.sleep(0.02)
         return answer
 

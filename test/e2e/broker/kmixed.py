@@ -6,6 +6,7 @@ import signal
 import subprocess
 
 import kwire
+import timeouts
 from brokers import Broker, kcat
 from harness import free_port, poll_until
 from kafka_java import JAVA, RELEASE, Kafka, class_path, classes, tool
@@ -196,6 +197,7 @@ class Cluster:
     def tool(self, name, *args):
         return tool(self.live()[0], name, *args, release=RELEASE + "-server")
 
+    @timeouts.verdict()
     def check_replicas(self):
         """All replicas of each partition have the same bytes, and no other member has any."""
         def different():
@@ -265,6 +267,7 @@ class Load:
                     "-f", "%p %o %s\n")
         return {(int(p), int(o), value) for p, o, value in map(str.split, text.splitlines())}
 
+    @timeouts.verdict()
     def check_plain(self):
         self.producer.terminate()
         self.producer.wait(WAIT_S)
@@ -284,6 +287,7 @@ class Load:
         return [p["committed_offset"]
                 for a in answers for t in a["topics"] for p in t["partitions"]]
 
+    @timeouts.verdict()
     def check_ledger(self):
         self.ledger.communicate(b"\n", WAIT_S)
         assert self.ledger.returncode == 0, self.complaints()

@@ -22,6 +22,7 @@ import harness
 import kafka_java
 import kwire
 import nodes
+import timeouts
 from certificates import Authority
 from harness import free_port, poll_until
 from kafka_env import LAUNCHER, cache_dir
@@ -316,6 +317,7 @@ class Cluster(nodes.Cluster):
                        for n in self.live() for p in n.partitions().values())
         self.wait(is_done, "the first replicas lead")
 
+    @timeouts.verdict()
     def check_replicas(self):
         """All replicas of each partition have the same bytes."""
         def different():

@@ -19,6 +19,7 @@ import browser
 import harness
 import kshell
 import pytest
+import timeouts
 from harness import poll_until
 from test_run_ensemble import Tool
 
@@ -53,7 +54,8 @@ class Terminal:
     def read(self):
         text = ""
         while not (prompt := re.search(r"<exit (\d+)>", text)):
-            assert select.select([self.fd], [], [], kshell.WAIT_S)[0], text
+            with timeouts.limit():
+                assert select.select([self.fd], [], [], kshell.WAIT_S)[0], text
             text += os.read(self.fd, 65536).decode()
             if text.endswith("[y/N] "):
                 os.write(self.fd, b"y\n")

@@ -7,6 +7,7 @@ from collections import Counter
 
 import kafka_java
 import kraft
+import timeouts
 from kafka_java import RELEASE_4
 
 GROUP = 32
@@ -62,6 +63,7 @@ class Traffic:
         assert self.process.poll() is None, f"after {after}: {self.complaints()}"
         print(f"{after}: {self.lines()[-1]}")
 
+    @timeouts.verdict()
     def finish(self):
         """Ends the clients. Each reader has got exactly what was acknowledged, and in order."""
         self.cluster.settle()

@@ -7,6 +7,7 @@ import time
 
 import harness
 import pytest
+import timeouts
 import zk
 from reeve_shell import (
     INTERRUPTED,
@@ -80,7 +81,8 @@ def test_watch_ends_by_itself(service, top):
     begun = time.monotonic()
     assert ok(service, "watch", "--timeout", "0.3", top).out == ""
     assert run(service, "watch", "--timeout", "0.3", "--count", "1", top).code == NO
-    assert time.monotonic() - begun < 10
+    with timeouts.limit():
+        assert time.monotonic() - begun < 10
 
 
 @pytest.fixture

@@ -9,6 +9,7 @@ import time
 
 import harness
 import pytest
+import timeouts
 from reeve_shell import NO, NO_CONNECTION, OK, SHELL, WAIT_S, environment, ok, run
 
 kazoo_client = pytest.importorskip("kazoo.client")
@@ -159,7 +160,8 @@ def test_a_lost_session(service, way, top, running, how, deaf):
     begun = time.monotonic()
     way.cut()
     answer = r.end()
-    assert time.monotonic() - begun < 10
+    with timeouts.limit():
+        assert time.monotonic() - begun < 10
     assert answer.code == NO_CONNECTION, answer
     assert f"{how}: {top}/l: lost while sh was running" in answer.err
     assert answer.lines[1:] == ([] if deaf else ["term"])

@@ -7,6 +7,7 @@ import time
 
 import harness
 import pytest
+import timeouts
 from reeve_shell import (
     NO_CONNECTION,
     OK,
@@ -79,7 +80,8 @@ def test_no_connection():
     port = harness.free_port()
     begun = time.monotonic()
     answer = program("-s", f"127.0.0.1:{port}", "--connect-timeout", "400", "ls", "/")
-    assert time.monotonic() - begun < 5
+    with timeouts.limit():
+        assert time.monotonic() - begun < 5
     assert answer.code == NO_CONNECTION
     assert re.match(rf"reeve: ls: no connection to 127\.0\.0\.1:{port} within 0\.4 seconds: "
                     ".*refused", answer.err), answer
@@ -97,7 +99,8 @@ def test_a_command_with_its_own_limit_waits_no_longer_for_a_connection():
                  ["elect", "/e", "--", "true"]):
         begun = time.monotonic()
         answer = program("-s", hosts, args[0], "--timeout", "1.1", *args[1:])
-        assert time.monotonic() - begun < 5
+        with timeouts.limit():
+            assert time.monotonic() - begun < 5
         assert answer.code == NO_CONNECTION
         assert "within 1.1 seconds: " in answer.err, answer
 
@@ -120,14 +123,16 @@ def test_nobody_listens_there():
     one, two = (f"127.0.0.1:{harness.free_port()}" for _ in range(2))
     begun = time.monotonic()
     answer = program("-s", f"{one},{two}", "ls", "/")
-    assert time.monotonic() - begun < 6
+    with timeouts.limit():
+        assert time.monotonic() - begun < 6
     assert answer.code == NO_CONNECTION
     assert f"{one}: Connection refused" in answer.err and f"{two}: Connection refused" in answer.err
     begun = time.monotonic()
     lines = b"ls /\n" * 4
     answer = Answer(subprocess.run([SHELL, "-s", one, "--keep-going"], input=lines, timeout=WAIT_S,
                                    env=environment(), capture_output=True, check=False))
-    assert time.monotonic() - begun < 12
+    with timeouts.limit():
+        assert time.monotonic() - begun < 12
     assert answer.code == NO_CONNECTION and answer.err.count("Connection refused") == 4
 
 

@@ -4,6 +4,7 @@ import json
 import time
 
 import pytest
+import timeouts
 import zk
 from reeve_shell import NO, NO_CONNECTION, OK, USAGE, jsons, ok, plant, run
 
@@ -211,6 +212,7 @@ def test_a_command_waits_no_longer_than_it_was_told(service, way, top, running, 
     begun = time.monotonic()
     answer = running(way.hosts, "tree", top,
                      options=["--timeout", "60000", "--connect-timeout", "1200"]).end()
-    assert time.monotonic() - begun < 20
+    with timeouts.limit():
+        assert time.monotonic() - begun < 20
     assert answer.code == NO_CONNECTION, answer
     assert "within 1.2 seconds" in answer.err and "Connection refused" in answer.err

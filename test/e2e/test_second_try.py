@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+"""tools/test.py with planted tests that fail only the first time."""
+import os
+import shutil
+import subprocess
+import sys
+
+import harness
+import pytest
+
+PLANT = """
+import contextlib, os, pathlib, subprocess, sys, harness, pytest, timeouts
+
+def never():
+    harness.poll_until(lambda: False, 0)
+
+def test_it(request):
+    if not (tried := pathlib.Path("tried")).exists():
+        tried.touch()
+        with contextlib.ExitStack() as stack:
+            {}
+"""
+FAILS = "0 passed, 1 failed, 0 skipped"
+CASES = {
+    "timeout": ("never()", "1 passed, 0 failed, 0 skipped"),
+    "wrong result": ("assert 662 == 663", FAILS),
+    "wrong final state": ("timeouts.verdict()(never)()", FAILS),
+    "timeout in the cleanup": ("stack.callback(never); assert 662 == 663", FAILS),
+    "error in the teardown": ("request.addfinalizer(lambda: 1 / 0); never()", FAILS),
+    "crash": ("p = subprocess.Popen('kill -ABRT $$', shell=True); p.wait(); never()", FAILS),
+    "missing tool": ("pytest.skip('no java')", "0 passed, 1 failed, 1 skipped"),
+}
+
+
+@pytest.mark.parametrize("case", [*list(CASES)[:2], *harness.long(*list(CASES)[2:])])
+def test_only_a_timeout_gets_a_second_try(tmp_path, case):
+    statement, totals = CASES[case]
+    for folder in "tools", "build", "test/e2e":
+        (tmp_path / folder).mkdir(parents=True)
+    for name in "tools/test.py", "test/e2e/conftest.py":
+        shutil.copy(os.path.join(harness.REPO, name), tmp_path / name)
+    (tmp_path / "Makefile").write_text("all:\n")
+    (tmp_path / "build/reeved").symlink_to(harness.REEVE_BIN)
+    (tmp_path / "test/e2e/test_plant.py").write_text(PLANT.format(statement))
+    done = subprocess.run(
+        [sys.executable, tmp_path / "tools/test.py", "--strict", "--only", "plant", "e2e"],
+        env={"PATH": os.environ["PATH"], "PYTHONPATH": harness.HERE}, capture_output=True,
+        text=True, check=False)
+    assert done.stdout.splitlines()[-1:] == [totals], done
+    assert (done.returncode == 0) == ("UNSTEADY" in done.stdout) == (case == "timeout")

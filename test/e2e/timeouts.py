@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tells timeouts from wrong results. A busy machine explains only a timeout, so no other failure
+gets a second try."""
+import contextlib
+import gc
+import queue
+import signal
+import subprocess
+
+import pytest
+
+CRASHES = {-signal.SIGABRT, -signal.SIGBUS, -signal.SIGFPE, -signal.SIGILL, -signal.SIGSEGV}
+
+
+class Timeout(AssertionError):
+    """Something has not happened in time."""
+
+
+class WrongResult(AssertionError):
+    """A wait for the final state has ended with another state."""
+
+
+@contextlib.contextmanager
+def limit():
+    """For an assertion about a measured time or rate."""
+    try:
+        yield
+    except AssertionError as why:
+        raise Timeout(str(why)) from why
+
+
+@contextlib.contextmanager
+def verdict():
+    """For waits until stored data are right, after all faults and loads. It is also a decorator."""
+    try:
+        yield
+    except Timeout as why:
+        raise WrongResult(str(why)) from why
+
+
+def is_timeout(error):
+    if isinstance(error, WrongResult):
+        return False
+    earlier = error.__context__
+    if error.__suppress_context__ and not isinstance(error, Timeout):  # it only adds a message
+        return is_timeout(error.__cause__ or earlier) if error.__cause__ or earlier else False
+    if isinstance(earlier, AssertionError) and not error.__cause__ and not is_timeout(earlier):
+        return False  # the cleanup after a wrong result
+    return (isinstance(error, (Timeout, TimeoutError, subprocess.TimeoutExpired, queue.Empty)) or
+            type(error).__name__ == "KazooTimeoutError" or
+            (isinstance(error, pytest.fail.Exception) and str(error).startswith("Timeout >")))
+
+
+def deserves_second_try(error):
+    """A wait for a program that has crashed does not."""
+    children = (x for x in gc.get_objects() if type(x) is subprocess.Popen)
+    return is_timeout(error) and not any(x.pid and x.poll() in CRASHES for x in children)
