@@ -237,7 +237,7 @@ endif
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
         search-requests search-histories kafka-histories kafka-suites kafka-answers kafka-configs \
         run-broker-cluster sim-backup lint search-server tls-verdicts fuzz-replay races runnable \
-        bench-failures false-alarms
+        bench-failures false-alarms test-all model
 
 all: $(call programs,) $(BUILD)/kbench lib ## build build/reeved and its company
 
@@ -284,11 +284,15 @@ pure-archives: $(call archives,rel,$(filter-out src/os offline,$(LAYERS)))
 # tools/test.py builds and runs the kinds of tests and counts them. ONLY=word selects tests by name.
 RINGS = $(PYTHON) tools/test.py --build $(BUILD) --cc '$(CC)' --clang '$(CLANG)' \
         $(if $(ONLY),--only '$(ONLY)') $(if $(TIME),--time $(TIME)) $(if $(SEEDS),--seeds $(SEEDS))
-SETUP_TEST = tools/setup.sh test || { echo '0 passed, 1 failed'; exit 1; }
+SETUP_TEST = tools/setup.sh test || { echo '0 passed, 1 failed, 0 skipped'; exit 1; }
 
-test: ## install what the tests need and run every ring of them
+test: ## install what the tests need and run all but the long ones
 	@$(SETUP_TEST)
 	@$(RINGS) all
+
+test-all: runnable ## all tests, for hours; resumes where it stopped (PARTS='broker_kraft* unit')
+	@$(SETUP_TEST)
+	@set -f; tools/test-all --build $(BUILD) --cc '$(CC)' --clang '$(CLANG)' $(PARTS)
 
 check: ## before a commit: the gates, the quick unit and golden tests, a few simulator seeds
 	@$(SETUP_TEST)
@@ -296,6 +300,9 @@ check: ## before a commit: the gates, the quick unit and golden tests, a few sim
 
 gates: ## only the tidy and purity gates, as `make test` runs them
 	@$(RINGS) gates
+model: ## only the model of elections, with spin
+	@$(SETUP_TEST)
+	@$(RINGS) model
 lint: ## only clang-tidy, ruff, mypy and shellcheck
 	@$(SETUP_TEST)
 	@$(RINGS) lint
@@ -305,7 +312,7 @@ unit: ## only the unit tests (ONLY=word or ONLY=broker/log picks some)
 golden: ## only the golden tests
 	@$(SETUP_TEST)
 	@$(RINGS) golden
-fuzz-replay: ## only the corpora of the fuzzers, and a second more
+fuzz-replay: ## only the corpora of the fuzzers, and three seconds more
 	@$(SETUP_TEST)
 	@$(RINGS) fuzz
 sim-seeds: ## only the simulator with the seeds of test/seeds.txt

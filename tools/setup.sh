@@ -25,11 +25,13 @@ test='python3 libcmocka-dev clang libclang-rt-14-dev lld clang-format python3-py
     python3-prometheus-client python3-cryptography openssl zookeeper libzookeeper-java
     libzookeeper-mt-dev
     libzookeeper-mt2 libcurator-client-java libcurator-framework-java libcurator-recipes-java
-    libcurator-discovery-java kcat openjdk-17-jdk-headless chromium chromium-driver cmake'
+    libcurator-discovery-java kcat openjdk-17-jdk-headless chromium chromium-driver cmake spin
+    libfaketime'
 # If the command exists, its package is not needed, because the program may come from elsewhere (a
 # newer compiler, node's own npm). The form is command:package.
 build_commands='cc:gcc cc:libc6-dev ar:binutils'
-test_commands='npm:npm mvn:maven prometheus:prometheus promtool:prometheus'
+test_commands='git:git ip:iproute2 mkfs.ext4:e2fsprogs strace:strace npm:npm mvn:maven
+    prometheus:prometheus promtool:prometheus'
 
 check=no
 if [ "${1:-}" = --check ]; then
