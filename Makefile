@@ -274,7 +274,7 @@ run-broker: ## the same, but a Kafka of one broker on 127.0.0.1:9092, with a con
 run-broker-cluster: ## the same, but a Kafka cluster of three processes, on 127.0.0.1:9092 to 9094
 	@$(SHELL_HINT)
 	@exec $(PYTHON) tools/ensemble --reeved $(BUILD)/reeved --port $(PORT) --servers 0 --brokers 3 \
-	    --data $(DATA)/cluster
+	    --data $(DATA)/cluster $(if $(BROKER_PORT),--broker-port $(BROKER_PORT))
 
 san: $(call programs,san/) ## the programs with AddressSanitizer and UBSan, in build/san
 test-bins: $(TEST_BINS)

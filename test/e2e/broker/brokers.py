@@ -17,10 +17,11 @@ class Broker:
     It runs the coordination service inside, unless `zookeeper` names another one (host:port/path).
     """
 
-    def __init__(self, directory, zookeeper=None, **settings):
+    def __init__(self, directory, zookeeper=None, binary=None, **settings):
         self.directory, self.zookeeper = str(directory), zookeeper
         self.port = free_port()
         self.settings = settings
+        self.binary = binary  # of an earlier release
         self.stderr = os.path.join(self.directory, "stderr")
         self.process = None
         self.launcher = []  # what starts it, for example in a mount namespace
@@ -35,7 +36,8 @@ class Broker:
         if self.zookeeper:
             settings["zookeeper.connect"] = self.zookeeper
         settings.update((k.replace("_", "."), v) for k, v in self.settings.items())
-        argv = [*self.launcher, BIN, "--data-dir", os.path.join(self.directory, "data")]
+        argv = [*self.launcher, self.binary or BIN,
+                "--data-dir", os.path.join(self.directory, "data")]
         for key, value in settings.items():
             argv += ["--set", f"{key}={value}"]
         with open(self.stderr, "ab") as err:

@@ -48,8 +48,8 @@ class Node(brokers.Broker):
         """Starts the process with an empty log, and does not wait."""
         self.write_file()
         with open(self.stderr, "wb") as log:
-            self.process = subprocess.Popen([*self.launcher, brokers.BIN, self.file], stdout=log,
-                                            stderr=log)
+            self.process = subprocess.Popen([*self.launcher, self.binary or brokers.BIN, self.file],
+                                            stdout=log, stderr=log)
         return self
 
     def wait_ready(self):
