@@ -13,6 +13,7 @@
 #include "broker/format/format.h"
 #include "broker/log/owner.h"
 #include "broker/main/check_kraft.h"
+#include "broker/main/embedded.h"
 #include "broker/main/program.h"
 #include "broker/main/service.h"
 #include "broker/os/listeners_tls.h"
@@ -191,6 +192,7 @@ static enum err check_quorum(struct env *env, const struct ksettings *s)
     e = check_listeners(own, s->quorum);
     env_uv_free(&own);
     e = e ? e : check_dir(env, "metadata.log.dir", s->quorum_dir);
+    e = e ? e : embedded_check_quorum_dir(&env->log, s);
     struct arena mem = {0};
     struct kformat format;
     e = e ? e : kback_check_start(env, s);

@@ -12,6 +12,7 @@
 
 #include "base/mem.h"
 #include "broker/format/adopt.h"
+#include "broker/log/names.h"
 #include "broker/os/listeners_tls.h"
 #include "broker/takeover/takeover.h"
 #include "client/connector.h"
@@ -297,6 +298,43 @@ static enum err open_quorum_dir(struct env *env, const struct ksettings *s)
     return e;
 }
 
+static bool find_metadata(const char *dir, struct stat *st)
+{
+    char *path = disk_path(dir, PLOG_QUORUM_FOLDER "/version-2");
+    bool exists = stat(path, st) == 0;
+    mem_free(path);
+    return exists;
+}
+
+enum err embedded_check_quorum_dir(const struct logger *log, const struct ksettings *s)
+{
+    struct stat own, other; // two paths can name one folder
+    bool has_own = find_metadata(s->metadata_dir, &own);
+    for (size_t i = 0; i < s->dirs_n && s->is_controller; i++) {
+        const char *dir = s->dirs[i];
+        if (!find_metadata(dir, &other) ||
+            (has_own && own.st_dev == other.st_dev && own.st_ino == other.st_ino)) {
+            continue;
+        }
+        if (has_own) {
+            log_error(log,
+                      "both %s and %s/" PLOG_QUORUM_FOLDER
+                      " have metadata. Set metadata.log.dir to "
+                      "the directory whose folder has the newest files in version-2, and move the "
+                      "other folder out of its directory",
+                      s->quorum_dir, dir);
+        } else {
+            log_error(log,
+                      "the metadata of this node are in %s/" PLOG_QUORUM_FOLDER ", but "
+                      "metadata.log.dir, by default the first of log.dirs, is %s. Set "
+                      "metadata.log.dir=%s, or move that folder",
+                      dir, s->metadata_dir, dir);
+        }
+        return ERR_INVALID;
+    }
+    return ERR_OK;
+}
+
 static enum err prepare_quorum_dir(struct env *env, const struct kquorum_options *o)
 {
     if (o->takeover) {
@@ -306,7 +344,8 @@ static enum err prepare_quorum_dir(struct env *env, const struct kquorum_options
         log_error(&env->log, "the directories are those of a Kafka cluster in KRaft mode");
         return ERR_UNSUPPORTED;
     }
-    enum err e = open_quorum_dir(env, o->set);
+    enum err e = embedded_check_quorum_dir(&env->log, o->set);
+    e = e ? e : open_quorum_dir(env, o->set);
     return e ? e : kformat_adopt(env, o->set, o->format);
 }
 

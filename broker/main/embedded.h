@@ -33,3 +33,6 @@ enum embedded_news {
 unsigned embedded_wait(struct embedded *e, unsigned news, int64_t most_ms);
 // Stops the service cleanly and waits for its thread. *e may be NULL.
 void embedded_stop(struct embedded **e);
+
+// Refuses a controller that has metadata in another directory of log.dirs, and logs the way out.
+must_check enum err embedded_check_quorum_dir(const struct logger *log, const struct ksettings *s);
