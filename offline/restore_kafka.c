@@ -183,7 +183,9 @@ void restore_kafka_prepare(struct tree *t, int64_t zxid)
     end_sessions(&e);
     uint32_t generations = find(&e, "/admin/reeve_generations");
     if (generations) {
-        set_text(&e, generations, "restored");
+        int64_t era = strtoll(text_of(&e, generations), NULL, 10);
+        era = era > 0 && era < INT32_MAX ? era : 0;
+        set_text(&e, generations, arena_fmt(&e.mem, "%" PRId64, era + e.skipped));
     }
     raise_leader_epochs(&e);
     skip_producer_ids(&e);

@@ -4,7 +4,7 @@
 // and in-sync replicas may be wrong by now, and its counters have been used beyond their values.
 //
 //   sessions               end, so that each running broker examines the metadata again
-//   generations            get a mark: a running broker stops, and a starting one lets the logs of
+//   generations            get an era: a running broker stops, and a starting one lets the logs of
 //                          all replicas be compared (broker/zk/identity.c)
 //   leader epochs          rise above those that clients and logs have seen
 //   producer ids           skip those that have been given out

@@ -256,6 +256,7 @@ enum kcluster_update_type {
     KCLUSTER_RESULT,    // change, error, text; number or items if the type of the change has them
     KCLUSTER_TO_BROKER, // party, items: the broker sends them, and submits KCLUSTER_BROKER_RESPONSE
     KCLUSTER_SESSION,   // number: enum kcluster_session, the source's connection to the cluster
+    KCLUSTER_STAMP,     // number: the count of a stamp, for the log directories (log/stamp.h)
     KCLUSTER_FAILED,    // text: why this broker cannot be a member of the cluster
     KCLUSTER_LEFT       // follows KCLUSTER_LEAVE, and is the last update
 };
@@ -295,8 +296,11 @@ void kcluster_update_free(struct kcluster_update **update);
 // broker/observer takes ALTER_ISR, PRODUCER_IDS, RESIGN, LEAVE and the types marked KRaft.
 // It drops the other types that have no result, and refuses the rest.
 enum kcluster_change_type {
-    KCLUSTER_CREATE,    // topic: name, settings and replicas. The source chooses the id
-    KCLUSTER_GROW,      // topic: name, id and all partitions. Existing ones keep their replicas
+    KCLUSTER_CREATE, // topic: name, settings and replicas. The source chooses the id
+    KCLUSTER_GROW,   // topic: name, id and all partitions. Existing ones keep their replicas
+    // topic: name, id and, if it is new, settings; items: partitions in ascending order, each with
+    // its replicas and the last leader epoch of its logs. The first replica becomes the leader.
+    KCLUSTER_ADOPT,
     KCLUSTER_CONFIGURE, // topic: name and all settings. The result's number is settings_version
     // topic: the name of an entity and the settings to change; a null value removes a setting.
     // ACLs are added, or removed if removes_acls is set. The result's number is settings_version,
@@ -325,6 +329,8 @@ enum kcluster_change_type {
     KCLUSTER_BROKER_RESPONSE, // party, error, targets: the party's offline replicas. No result
     KCLUSTER_ALTER_PARTITION, // party, items. The result has each item's new state or its error
     KCLUSTER_SHUTDOWN, // party: ControlledShutdown. The result has the items that it still leads
+    // targets: all topics of which this broker has folders that restored metadata lack. No result
+    KCLUSTER_UNCLAIMED,
     // This broker deregisters, so that others take over. Only in KRaft there is a result, which
     // comes when the controller allows the shutdown.
     KCLUSTER_RESIGN,

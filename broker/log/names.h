@@ -16,6 +16,7 @@ enum { PLOG_NAME_MAX = 256 };
 #define PLOG_JOURNAL_GUARD "start-and-stop-reeve-broker-to-apply-its-journal"
 // An empty file has the generation in its name, so that a full disk can take the next one.
 #define PLOG_GENERATION_PREFIX "reeve-generation-"
+#define PLOG_STAMP_PREFIX      "reeve-stamp-" // the same for the stamp (stamp.h)
 
 // Kafka's names for other folders of a partition: <topic>-<partition>.<id> and one of these.
 #define PLOG_FUTURE "-future" // the copy of a move

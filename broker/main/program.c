@@ -9,6 +9,8 @@
 #include "broker/log/incomplete.h"
 #include "broker/log/owner.h"
 #include "broker/log/retries.h"
+#include "broker/log/stamp.h"
+#include "disk/names.h"
 
 static enum err log_dir_failure(const struct kprogram *p, size_t i, enum err e)
 {
@@ -104,17 +106,61 @@ static enum err check_stop_of_kafka(struct kprogram *p)
     return e;
 }
 
-static enum err find_old_dirs(struct kprogram *p, int64_t *generation)
+static enum err find_old_dirs(struct kprogram *p, const struct kzk_past *past, int64_t *generation)
 {
-    int64_t expected;
-    bool is_restored;
-    enum err e = kzk_read_generation(p->kzk, p->self.id, &expected, &is_restored);
-    p->generation = expected;
-    e = e || expected || !p->set->quorum ? e : check_stop_of_kafka(p);
+    p->generation = past->generation;
+    enum err e = past->generation || !p->set->quorum ? ERR_OK : check_stop_of_kafka(p);
     for (size_t i = 0; i < p->dirs_n && e == ERR_OK; i++) {
-        e = log_dir_failure(p, i, check_generation(p, i, expected, is_restored));
+        e = log_dir_failure(p, i, check_generation(p, i, past->generation, past->is_restored));
     }
     return e ? e : advance_generation(p, generation);
+}
+
+static enum err read_stamps(const struct kprogram *p, struct plog_stamp *latest, bool *accepts)
+{
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < p->dirs_n && !e; i++) {
+        struct plog_stamp stamp;
+        bool has_order = false;
+        e = plog_stamp_get(p->env, p->set->dirs[i], &stamp);
+        e = e ? e : disk_file_exists(p->env, p->set->dirs[i], PLOG_ACCEPT_FILE, &has_order);
+        *latest = plog_stamp_is_before(*latest, stamp) ? stamp : *latest;
+        *accepts |= has_order;
+        log_dir_failure(p, i, e);
+    }
+    return e;
+}
+
+static enum err refuse_old_metadata(const struct kprogram *p)
+{
+    log_error(&p->env->log,
+              "the metadata are older than the logs of this broker: %s from an old copy. Nothing "
+              "was deleted. If the present data still exist, put them back",
+              p->set->quorum ? "the controllers run" : "the coordination service runs");
+    log_error(&p->env->log,
+              "to go on with the old metadata, run `touch %s/" PLOG_ACCEPT_FILE
+              "`, and the like on "
+              "each broker. Then start all nodes, and run `reeve kafka adopt` for newer topics",
+              p->set->dirs[0]);
+    return ERR_INVALID;
+}
+
+static enum err find_old_metadata(struct kprogram *p, struct kzk_past *past)
+{
+    struct plog_stamp own = {0};
+    bool accepts = false;
+    enum err e = read_stamps(p, &own, &accepts);
+    e = e ? e : kzk_read_past(p->kzk, p->self.id, past);
+    if (!e && plog_stamp_is_before((struct plog_stamp){past->era, past->count}, own)) {
+        e = accepts ? kzk_accept_old(p->kzk, own.era) : refuse_old_metadata(p);
+        e = e ? e : kzk_read_past(p->kzk, p->self.id, past);
+    }
+    past->is_restored |= own.count && own.era < past->era; // the broker may be newer than a backup
+    for (size_t i = 0; i < p->dirs_n && accepts && !e; i++) {
+        e = plog_small_remove(p->env, p->set->dirs[i], PLOG_ACCEPT_FILE);
+        e = log_dir_failure(p, i, e ? e : p->env->ops->sync_dir(p->env, p->set->dirs[i]));
+    }
+    return e;
 }
 
 static const char *cluster_of_dirs(const struct kprogram *p)
@@ -175,6 +221,7 @@ static enum err find_self(struct kprogram *p)
 static enum err join_znodes(struct kprogram *p)
 {
     int64_t generation = 0;
+    struct kzk_past past = {0};
     enum err e = connect_cluster(p);
     if (e == ERR_OK) {
         e = find_self(p);
@@ -182,14 +229,21 @@ static enum err join_znodes(struct kprogram *p)
     if (e == ERR_OK) {
         e = claim_dirs(p);
     }
+    if (e == ERR_OK) {
+        e = find_old_metadata(p, &past);
+    }
+    for (size_t i = 0; i < p->dirs_n && !e && is_alone(p) && past.is_restored; i++) {
+        e = log_dir_failure(p, i, plog_mark_all(p->dirs[i]));
+    }
     if (e == ERR_OK && !is_alone(p)) { // a single broker has no replicas to fetch from
-        e = find_old_dirs(p, &generation);
+        e = find_old_dirs(p, &past, &generation);
     }
     if (e == ERR_OK) {
         struct kbroker_parts parts = {.set = p->set,
                                       .self = p->self,
                                       .cluster = kzk_port(p->kzk),
                                       .quorum = p->quorum,
+                                      .era = past.era,
                                       .dirs = p->dirs,
                                       .dirs_n = p->dirs_n};
         e = kbroker_new(p->env, &parts, &p->broker);

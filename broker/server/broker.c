@@ -50,6 +50,7 @@ static void measure(void *owner, int64_t figures[KCONSOLE_FIGURES])
 static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
 {
     kstore_init(&b->store, &b->loop, b->set, parts->dirs, parts->dirs_n);
+    b->store.stamps.latest.era = parts->era;
     b->peers = (struct kpeers){COMMON, .auth = &b->auth};
     b->net = (struct knet){COMMON, .auth = &b->auth, .store = &b->store, .handlers = &b->handlers};
     b->routes = mem_alloc(kroutes_n * sizeof(*b->routes));
@@ -296,6 +297,9 @@ static void on_update(struct kbroker *b, struct kcluster_update *n)
     case KCLUSTER_SESSION:
         kmetrics_on_session(b, (enum kcluster_session)n->number);
         kheartbeats_on_session(b, (enum kcluster_session)n->number);
+        break;
+    case KCLUSTER_STAMP:
+        kstamps_put(&b->store, n->number);
         break;
     case KCLUSTER_FAILED:
         log_error(&b->env->log, "%.*s", SLICE_ARG(n->text));

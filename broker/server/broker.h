@@ -24,6 +24,7 @@ struct kbroker_parts {
     struct env *observer_env;    // instead of that, under Kafka's controllers
     struct plog_dir **dirs;      // open; the caller closes them after kbroker_free()
     size_t dirs_n;
+    int64_t era; // of the metadata; 0: they were never restored
 };
 
 // Listens. On failure a line has been logged that says what to do. The parts must outlive it.

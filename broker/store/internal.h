@@ -3,6 +3,7 @@
 // The parts of struct kstore, and the calls between the files of this folder.
 #pragma once
 
+#include "broker/log/stamp.h"
 #include "broker/store/task.h"
 
 enum { KWORK_WEIGHT = 2048 }; // of one work, beside its bytes: see env_job.weight
@@ -286,6 +287,15 @@ struct kcleaner {
 void kcleaner_init(struct kstore *s);
 void kcleaner_configure(struct kstore *s);
 void kcleaner_on_synced(struct kstore *s);
+
+// ---- stamps.c
+
+struct kstamps {
+    struct kstore_job job; // first
+    bool runs;
+    struct plog_stamp latest, running; // the era stays while the broker runs
+    struct plog_stamp *stored;         // in each directory; only for the job
+};
 
 // ---- space.c
 

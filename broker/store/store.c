@@ -35,6 +35,7 @@ void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *s
                          .dirs_cordoned = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_cordoned)),
                          .space.dirs = mem_zalloc((dirs_n + 1) * sizeof(struct kspace_dir)),
                          .retention.tour.visit = {.op = KSTORE_RUN, .run = apply_retention}};
+    s->stamps.stored = mem_zalloc((dirs_n + 1) * sizeof(*s->stamps.stored));
     TAILQ_INIT(&s->appends);
     kqueues_init(&s->queues);
     kopener_init(s);
@@ -66,6 +67,7 @@ void kstore_fini(struct kstore *s)
     kchecks_trim(&s->checks);
     kqueues_fini(&s->queues);
     mem_free(s->space.dirs);
+    mem_free(s->stamps.stored);
     mem_free((void *)s->opener.dirs_used);
     mem_free((void *)s->dirs_cordoned);
     mem_free((void *)s->dirs_failed);

@@ -45,6 +45,7 @@ struct kstore {
     struct kjournals journals;
     struct kcleaner cleaner;
     struct kspace space;
+    struct kstamps stamps;
     struct kmoves moves;
     struct {
         struct ktimer timer;
@@ -68,7 +69,8 @@ bool kstore_is_held(const struct kstore_log *l);
 void kstore_turn(struct kstore *s);
 // Completes the job's works. Returns false if the job is not the store's.
 bool kstore_on_job(struct kstore *s, struct env_job *job);
-void kstore_sync(struct kstore *s); // begins to sync all logs in the background
+void kstore_sync(struct kstore *s);                // begins to sync all logs in the background
+void kstamps_put(struct kstore *s, int64_t count); // begins to stamp the directories
 
 // Renames to -stray the folder of each log that `belongs` denies. Call it once, at the start.
 typedef bool kstrays_filter(void *owner, struct slice topic, int32_t partition);

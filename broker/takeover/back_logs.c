@@ -249,6 +249,7 @@ static enum err release_dir(struct kback *b, const char *dir, int64_t broker_epo
     at = 0;
     for (const char *name; !e && (name = next_name(&files, &at));) {
         if (slice_has_prefix(slice_str(name), SLICE_LIT(PLOG_GENERATION_PREFIX)) ||
+            slice_has_prefix(slice_str(name), SLICE_LIT(PLOG_STAMP_PREFIX)) ||
             strcmp(name, RESERVE_FILE) == 0) {
             e = plog_small_remove(env, dir, name);
         } else if (strcmp(name, CLEAN_FILE) == 0) {

@@ -7,11 +7,10 @@
 //
 // The generation of a broker's directories is stored here as well: see broker/log/incomplete.h.
 //
-// A restore of the controllers writes to the parent of those znodes (offline/restore_kafka.h). The
-// metadata are then older than the logs of each broker that has not stored a generation since. Such
-// a broker stops if it runs, and has its logs compared with those of the others when it starts.
-#include <stdlib.h>
-
+// A restore writes a new era to the parent of those znodes (offline/restore_kafka.h, accept.c). The
+// metadata are then older than the logs. A broker stops if it runs, and has its logs compared with
+// those of the others when it starts. It also stops if the metadata lack its last stamp (stamps.c).
+// An old copy of the servers can have the broker's session, so each connection checks both.
 #include "broker/zk/fence.h"
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
@@ -85,40 +84,56 @@ static bool goes_on(struct kzk *k, const struct reeve_result *r)
     return is_due && !has_failed;
 }
 
-static void on_own_generation(void *ctx, const struct reeve_result *r)
+static void refuse_history(struct kzk *k, bool is_restored)
+{
+    k->is_foreign = true;
+    if (is_restored) {
+        kzk_fail(k, "the metadata were restored from a backup; start this broker again");
+    } else {
+        kzk_fail(k,
+                 "the metadata of %s are older than those that this broker has seen. Nothing was "
+                 "deleted; start this broker again, and it names the ways out",
+                 kzk_service(k));
+    }
+}
+
+static void on_stamp(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
     if (!goes_on(k, r)) {
         return;
     }
-    if (r->error || r->stat.mzxid < k->restored_zxid) {
-        k->is_foreign = true;
-        kzk_fail(k, "the metadata were restored from a backup; start this broker again");
+    if (kzk_number_of(r) < k->stamp.count) {
+        refuse_history(k, false);
     } else {
         on_verified(k);
     }
-}
-
-static int64_t restored_zxid(const struct reeve_result *generations)
-{
-    return generations->data_len ? generations->stat.mzxid : 0;
 }
 
 static void on_generations(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
-    if (!goes_on(k, r)) {
-        return;
+    if (!r->error && kzk_era_of(r) != k->stamp.era) { // even if an earlier check has just ended
+        k->is_verified = false;
+        refuse_history(k, kzk_era_of(r) > k->stamp.era);
+    } else if (goes_on(k, r)) {
+        kzk_get_stamp(k, on_stamp);
     }
+}
+
+static void read_history(struct kzk *k)
+{
     struct arena a = {0};
-    k->restored_zxid = restored_zxid(r);
-    if (k->restored_zxid) {
-        reeve_get_async(k->zk, kzk_path(k, &a, KZK_GENERATIONS "/%d", k->self.id), NULL,
-                        on_own_generation, k);
-    } else {
-        on_verified(k);
-    }
+    reeve_get_async(k->zk, kzk_path(k, &a, KZK_GENERATIONS), NULL, on_generations, k);
     arena_fini(&a);
+}
+
+void kzk_verify_history(struct kzk *k)
+{
+    if (k->is_verified) {
+        k->is_verified = false;
+        read_history(k);
+    }
 }
 
 static void on_cluster_id(void *ctx, const struct reeve_result *r)
@@ -132,10 +147,8 @@ static void on_cluster_id(void *ctx, const struct reeve_result *r)
     if (r->error || !slice_eq_str(found, k->cluster_id)) {
         on_foreign(k, found);
         kzk_retry_later(k, kzk_verify);
-    } else if (k->born && k->options.uses_controllers) {
-        reeve_get_async(k->zk, kzk_path(k, &a, KZK_GENERATIONS), NULL, on_generations, k);
     } else {
-        on_verified(k);
+        read_history(k);
     }
     arena_fini(&a);
 }
@@ -146,6 +159,7 @@ void kzk_verify(void *kzk)
     struct arena a = {0};
     k->is_verified = false;
     reeve_cancel(k->zk, kzk_verify, k);
+    reeve_sync_async(k->zk, "/", NULL, NULL); // a server that lags is no old copy
     reeve_get_async(k->zk, kzk_path(k, &a, "/cluster/id"), NULL, on_cluster_id, k);
     arena_fini(&a);
 }
@@ -158,19 +172,21 @@ static enum err read_optional(struct kzk *k, const char *path, struct reeve_resu
     return e && e != REEVE_NO_NODE ? kzk_log_failure(k, r) : ERR_OK;
 }
 
-enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation, bool *is_restored)
+enum err kzk_read_past(struct kzk *k, int32_t broker, struct kzk_past *past)
 {
     struct arena a = {0};
-    struct reeve_result own, all = {0};
+    struct reeve_result own, all = {0}, stamp = {0};
+    reeve_sync_async(k->zk, "/", NULL, NULL);
     enum err e = read_optional(k, kzk_path(k, &a, KZK_GENERATIONS "/%d", broker), &own);
-    if (!own.error && k->options.uses_controllers) {
-        e = read_optional(k, kzk_path(k, &a, KZK_GENERATIONS), &all);
-    }
-    *generation = !own.error && own.data ? strtoll(own.data, NULL, 10) : 0;
-    *generation = *generation > 0 && *generation < INT64_MAX / 2 ? *generation : 0;
-    *is_restored = !own.error && own.stat.mzxid < restored_zxid(&all);
+    e = e ? e : read_optional(k, kzk_path(k, &a, KZK_GENERATIONS), &all);
+    e = e ? e : read_optional(k, kzk_path(k, &a, KZK_STAMPS "/%d", broker), &stamp);
+    past->generation = kzk_number_of(&own);
+    past->era = k->stamp.era = kzk_era_of(&all);
+    past->count = k->stamp.count = kzk_number_of(&stamp);
+    past->is_restored = !own.error && past->era && own.stat.mzxid < all.stat.mzxid;
     reeve_result_fini(&own);
     reeve_result_fini(&all);
+    reeve_result_fini(&stamp);
     arena_fini(&a);
     return e;
 }

@@ -325,6 +325,7 @@ static void reconcile(void *ctx)
     }
     if (k->born) {
         kzk_register(k);
+        kzk_stamp(k);
     }
     if (!reeve_cache_in_sync(k->caches[KZK_BROKERS])) {
         return; // the cache mixes old and new znodes

@@ -428,6 +428,8 @@ void kzk_on_session(void *ctx, const struct reeve_session *s)
         kzk_end_term(k);
         kzk_verify(k);
         k->wait_until_ms = reeve_now_ms(k->zk) + k->options.session_ms + 2000;
+    } else if (k->connected) {
+        kzk_verify_history(k);
     }
     if (k->connected && k->resigned) {
         kzk_resign(k);

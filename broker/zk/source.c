@@ -27,6 +27,7 @@ static const char *const base_paths[] = {
     "/admin/delete_topics",
     KZK_REPORTS,
     KZK_GENERATIONS,
+    KZK_STAMPS,
     "/kafka-acl",
     "/kafka-acl-extended/prefixed",
     "/isr_change_notification",

@@ -46,10 +46,18 @@ const char *kzk_cluster_id(const struct kzk *k);
 // Generates an id from 1001 up for a broker without broker.id, as Kafka does. Blocks.
 must_check enum err kzk_new_broker_id(struct kzk *k, int32_t *id);
 
-// Reads the lowest generation that the broker's log directories may have; 0: none. Blocks.
-// `is_restored`: it is from a backup, and the broker has not registered since the restore.
-must_check enum err kzk_read_generation(struct kzk *k, int32_t broker, int64_t *generation,
-                                        bool *is_restored);
+// What the metadata know of a broker's past.
+struct kzk_past {
+    int64_t generation; // the lowest that its log directories may have; 0: none
+    int64_t era, count; // its stamp (broker/log/stamp.h)
+    bool is_restored;   // the broker has registered before a restore, and not since
+};
+
+// Blocks. The source goes on from this stamp.
+must_check enum err kzk_read_past(struct kzk *k, int32_t broker, struct kzk_past *past);
+// Makes old metadata fit for newer logs, as `reeve restore` does, and gives them an era above
+// `era_of_logs`. Blocks.
+must_check enum err kzk_accept_old(struct kzk *k, int64_t era_of_logs);
 // Whether the cluster was taken over from KRaft, and the broker had another epoch there than this
 // one, or is not to be trusted for another reason. Blocks.
 must_check enum err kzk_doubts_kraft_epoch(struct kzk *k, int32_t broker, int64_t epoch,

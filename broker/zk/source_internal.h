@@ -21,6 +21,7 @@ enum { KZK_RETRY_MS = 500 }; // the delay before a failed operation is retried
 
 #define KZK_REPORTS     "/admin/reeve_reports"
 #define KZK_GENERATIONS "/admin/reeve_generations"
+#define KZK_STAMPS      "/cluster/stamps" // outside of the caches, so a write wakes no other broker
 
 struct kzk_topic {
     struct kname name;     // first
@@ -53,6 +54,7 @@ enum kzk_cache {
     KZK_PREFIXED_ACLS,
     KZK_ISR_CHANGES,
     KZK_DIR_EVENTS,
+    KZK_PRODUCER_IDS,
     KZK_CACHES
 };
 
@@ -92,8 +94,14 @@ struct kzk {
     // identity.c
     bool is_verified, is_foreign; // this session has read the right id; the last id was wrong
     int64_t foreign_logged_ms;
-    int64_t restored_zxid;        // of the last restore from a backup; 0: there was none
     struct buf deferred_entities; // paths that changed before the verification, each with its NUL
+
+    // stamps.c
+    struct {
+        int64_t era, count; // the metadata have had these
+        int64_t written;    // the count of the write in flight
+        bool is_due, is_busy;
+    } stamp;
 
     // controller.c, broker_requests.c
     struct kctl *controller;    // NULL: no term has begun
@@ -175,7 +183,15 @@ enum err kzk_log_failure(const struct kzk *k, const struct reeve_result *r); // 
 
 // identity.c: the cluster id, and the generation of the log directories
 void kzk_verify(void *kzk);
+void kzk_verify_history(struct kzk *k); // within a session, whose cluster id is known
 void kzk_log_foreign(const struct kzk *k, const char *expected, struct slice found);
+
+// stamps.c: the stamps that reveal old metadata
+int64_t kzk_number_of(const struct reeve_result *r); // 0: the znode has none
+int64_t kzk_era_of(const struct reeve_result *generations);
+void kzk_get_stamp(struct kzk *k, reeve_done_fn *done);
+void kzk_note_history(struct kzk *k, const struct reeve_cache_event *ev); // a znode has changed
+void kzk_stamp(struct kzk *k);                                            // if one is due
 
 // register.c: the session, the registration, and the election of the controller
 void kzk_on_session(void *ctx, const struct reeve_session *s);

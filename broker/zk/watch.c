@@ -17,6 +17,7 @@ static const char *const cached[KZK_CACHES] = {
     [KZK_PREFIXED_ACLS] = "/kafka-acl-extended",
     [KZK_ISR_CHANGES] = "/isr_change_notification",
     [KZK_DIR_EVENTS] = "/log_dir_event_notification",
+    [KZK_PRODUCER_IDS] = "/latest_producer_id_block",
 };
 
 bool kzk_node(const struct kzk *k, enum kzk_cache cache, const char *path, struct arena *a,
@@ -195,6 +196,7 @@ static void on_cache(void *ctx, const struct reeve_cache_event *ev)
     case REEVE_CACHE_CREATED:
     case REEVE_CACHE_CHANGED:
     case REEVE_CACHE_DELETED:
+        kzk_note_history(k, ev);
         on_node(k, ev);
         break;
     case REEVE_CACHE_READY:
@@ -221,7 +223,7 @@ enum err kzk_watch_start(struct kzk *k)
     for (int i = 0; i < KZK_CACHES && !e; i++) {
         struct reeve_cache_options o = {.event = on_cache,
                                         .ctx = k,
-                                        .one_node = i == KZK_CONTROLLER,
+                                        .one_node = i == KZK_CONTROLLER || i == KZK_PRODUCER_IDS,
                                         .reads_max = i == KZK_BROKERS ? READS_MAX : 0,
                                         .nodes_max = 16 * 1024 * 1024,
                                         .bytes_max = (uint64_t)4 << 30};
