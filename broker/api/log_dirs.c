@@ -3,7 +3,7 @@
 // DescribeLogDirs reports the size of each partition in each directory of log.dirs.
 // AlterReplicaLogDirs begins or cancels its move to another one.
 #include "broker/config/log_dirs.h"
-#include "broker/api/handlers.h"
+#include "broker/api/findings.h"
 #include "broker/replica/manager.h"
 
 enum { VERSION_SPACE = 4 }; // DescribeLogDirs has the total and usable bytes
@@ -47,7 +47,8 @@ static bool put_topic(struct krequest *r, size_t dir, const struct ktopic *t,
 }
 
 // `space` has an element for each directory. It is NULL for versions without those fields.
-static void describe(struct khandlers *h, struct krequest *r, const struct plog_space *space)
+static struct describe_log_dirs_response *describe(struct khandlers *h, struct krequest *r,
+                                                   const struct plog_space *space)
 {
     const struct describe_log_dirs_request *q = r->msg;
     struct ktopic **all = q->topics ? NULL : ktopics_sorted(&h->meta->topics, &r->mem);
@@ -73,38 +74,53 @@ static void describe(struct khandlers *h, struct krequest *r, const struct plog_
             to->topics_n += t && put_topic(r, dir, t, wanted, &to->topics[to->topics_n]);
         }
     }
-    krequest_respond(r, out);
+    return out;
 }
 
 struct measurement {
-    struct kstore_task task; // first
+    struct kstore_task task;    // first
+    struct kfindings *findings; // NULL: the client has not asked for them
     struct plog_space space[];
 };
 
 static void measure(struct kstore *s, struct kstore_task *t) // in a job
 {
+    struct measurement *m = (struct measurement *)t;
     for (size_t i = 0; i < s->dirs_n; i++) {
         if (!s->dirs_failed[i]) {
-            ((struct measurement *)t)->space[i] = plog_dir_space(s->dirs[i]);
+            m->space[i] = plog_dir_space(s->dirs[i]);
         }
+    }
+    if (m->findings) {
+        kfindings_of_disks(s, m->findings);
     }
 }
 
 static void on_measured(struct kstore_task *t)
 {
-    struct khandlers *h = krequest_of(t->owner)->handlers;
-    describe(h, t->owner, ((struct measurement *)t)->space);
+    struct measurement *m = (struct measurement *)t;
+    struct krequest *r = t->owner;
+    struct describe_log_dirs_response *out = describe(r->handlers, r, m->space);
+    if (m->findings) {
+        kfindings_put(r, m->findings, out);
+    }
+    krequest_respond(r, out);
 }
 
 void kserve_describe_log_dirs(struct khandlers *h, struct krequest *r)
 {
     if (r->head.version < VERSION_SPACE) {
-        describe(h, r, NULL);
+        krequest_respond(r, describe(h, r, NULL));
         return;
     }
-    struct measurement *m = arena_alloc(&r->mem, sizeof(*m) + h->store->dirs_n * sizeof(*m->space));
+    struct measurement *m =
+        arena_zalloc(&r->mem, sizeof(*m) + h->store->dirs_n * sizeof(*m->space));
     m->task =
         (struct kstore_task){.op = KSTORE_RUN, .owner = r, .run = measure, .done = on_measured};
+    if (((const struct describe_log_dirs_request *)r->msg)->include_findings) {
+        m->findings = arena_zalloc(&r->mem, sizeof(*m->findings));
+        m->findings->self = h->meta->self.id;
+    }
     kstore_put(h->store, &m->task);
 }
 

@@ -127,6 +127,9 @@ static void take_disks(struct kmanage_cluster *op, const struct kcall *c)
         b->state = KMANAGE_SILENT;
         b->failure = c->failure;
     }
+    if (r) {
+        kmanage_findings_take(op, b->id, r);
+    }
     b->disks_n = r ? r->results_n : 0;
     b->disks = KMANAGE_ARRAY(&op->task, struct kmanage_disk, b->disks_n + 1);
     for (int32_t i = 0; i < b->disks_n; i++) {
@@ -178,7 +181,7 @@ static void on_reached(struct ktask *t)
     if (ktask_response(t, op->first) == NULL) {
         return;
     }
-    op->topics.details = KMANAGE_WITH_SIZES | KMANAGE_WITH_HEALTH;
+    op->topics.details = KMANAGE_WITH_SIZES | KMANAGE_WITH_HEALTH | KMANAGE_WITH_FINDINGS;
     ktask_init_child(&op->topics.task, t);
     kmanage_topics_begin(&op->topics);
 
@@ -293,5 +296,6 @@ void kmanage_cluster_json(struct json *j, const struct kmanage_cluster *op)
         json_int(j, kmanage_health_name(h), op->counts[h]);
     }
     put_troubled(j, op);
+    kmanage_findings_json(j, "findings", op);
     json_object_end(j);
 }

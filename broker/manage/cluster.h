@@ -66,6 +66,15 @@ enum kmanage_verdict {
 };
 
 enum { KMANAGE_TROUBLED_MAX = 1000 }; // partitions that the JSON lists
+enum { KMANAGE_FINDINGS_MAX = 200 };
+
+// What a broker has found. A notice has the verdict KMANAGE_WELL.
+struct kmanage_finding {
+    const char *kind, *text;
+    enum kmanage_verdict verdict;
+    int32_t broker; // the first that has reported it
+    bool is_in_summary;
+};
 
 // {"verdict": "degraded", "summary": "broker 3 is down; 12 partitions are short of replicas",
 //  "problems": ["broker 3 is down", ...], "cluster_id": "...", "controller": 1,
@@ -76,7 +85,9 @@ enum { KMANAGE_TROUBLED_MAX = 1000 }; // partitions that the JSON lists
 //  "quorum": as above, or null,
 //  "topics": 7, "partitions": 40, "under_replicated": 12, "below_min_isr": 0, "offline": 0,
 //  "troubled": [{"topic": "orders", "partition": 0, "health": "under_replicated", "leader": 1,
-//    "replicas": [1, 3], "isr": [1]}]}                               the worst come first
+//    "replicas": [1, 3], "isr": [1]}],                               the worst come first
+//  "findings": [{"kind": "files_aside", "severity": "notice" or "degraded" or "failing",
+//    "broker": 1, "text": "..."}]}
 struct kmanage_cluster {
     struct ktask task;
 
@@ -87,6 +98,8 @@ struct kmanage_cluster {
     struct kmanage_quorum quorum; // only if it has no failure
     struct kmanage_topics topics; // with sizes and health
     int32_t partitions, counts[KMANAGE_HEALTHS];
+    struct kmanage_finding *findings; // the worst first
+    int32_t findings_n;
     enum kmanage_verdict verdict;
     const char **problems;
     int32_t problems_n;
@@ -101,6 +114,10 @@ void kmanage_cluster_judge(struct kmanage_cluster *op);
 void kmanage_cluster_json(struct json *j, const struct kmanage_cluster *op);
 void kmanage_brokers_json(struct json *j, const char *key, const struct kmanage_cluster *op);
 struct kmanage_broker *kmanage_broker_find(const struct kmanage_cluster *op, int32_t id); // or NULL
+
+void kmanage_findings_take(struct kmanage_cluster *op, int32_t broker,
+                           const struct describe_log_dirs_response *r);
+void kmanage_findings_json(struct json *j, const char *key, const struct kmanage_cluster *op);
 
 // Iterates over the partitions that are not healthy, the worst first. It begins zeroed.
 struct kmanage_trouble {

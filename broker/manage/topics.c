@@ -206,6 +206,7 @@ static void ask_sizes(struct kmanage_topics *op)
         q->topics[i] =
             (struct describe_log_dirs_request_topic){topic->name, indexes, topic->partitions_n};
     }
+    q->include_findings = (op->details & KMANAGE_WITH_FINDINGS) != 0;
     op->log_dirs = ktask_send_to_all(t, KAPI_describe_log_dirs, q);
     optional(&op->log_dirs->like, t);
 }

@@ -49,6 +49,7 @@ enum kmanage_topic_detail {
     KMANAGE_WITH_HEALTH = 4,    // min.insync.replicas and reassignments
     KMANAGE_WITH_SETTINGS = 8,  // all settings, not only the topic's own
     KMANAGE_WITH_ELIGIBLE = 16, // only together with names
+    KMANAGE_WITH_FINDINGS = 32, // in `log_dirs`, so only with the sizes
 };
 
 struct kmanage_topics {

@@ -105,21 +105,50 @@ static void judge_nodes(struct kmanage_cluster *op)
     add_culprits(op, &full, "broker", "has a nearly full disk", "have nearly full disks");
 }
 
+static bool is_first_of_kind(const struct kmanage_cluster *op, const struct kmanage_finding *f)
+{
+    const struct kmanage_finding *first = op->findings;
+    while (strcmp(first->kind, f->kind) != 0) {
+        first++;
+    }
+    return first == f;
+}
+
+// A notice is no problem, so it only follows the summary.
+static void judge_findings(struct kmanage_cluster *op, enum kmanage_verdict verdict)
+{
+    for (int32_t i = 0; i < op->findings_n; i++) {
+        struct kmanage_finding *f = &op->findings[i];
+        if (f->verdict != verdict || !is_first_of_kind(op, f)) {
+            continue;
+        }
+        f->is_in_summary = true;
+        if (verdict == KMANAGE_WELL) {
+            op->summary = arena_fmt(&op->task.mem, "%s; %s", op->summary, f->text);
+        } else {
+            add(op, verdict, f->text);
+        }
+    }
+}
+
 void kmanage_cluster_judge(struct kmanage_cluster *op)
 {
     struct arena *mem = &op->task.mem;
-    op->problems = KMANAGE_ARRAY(&op->task, const char *, PROBLEMS_MAX);
+    op->problems = KMANAGE_ARRAY(&op->task, const char *, PROBLEMS_MAX + op->findings_n);
     op->problems_n = 0;
     op->verdict = KMANAGE_WELL;
     judge_control(op);
     judge_partitions(op, KMANAGE_OFFLINE, "offline");
     judge_partitions(op, KMANAGE_BELOW_MIN_ISR, "below min.insync.replicas");
+    judge_findings(op, KMANAGE_FAILING);
     judge_nodes(op);
     judge_partitions(op, KMANAGE_UNDER_REPLICATED, "short of replicas");
+    judge_findings(op, KMANAGE_DEGRADED);
     op->summary = arena_fmt(mem, "%s, %s, %s", counted(op, op->brokers_n, "broker"),
                             counted(op, op->topics.topics_n, "topic"),
                             counted(op, op->partitions, "partition"));
     for (int32_t i = 0; i < op->problems_n; i++) {
         op->summary = i ? arena_fmt(mem, "%s; %s", op->summary, op->problems[i]) : op->problems[0];
     }
+    judge_findings(op, KMANAGE_WELL);
 }

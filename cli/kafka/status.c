@@ -146,6 +146,11 @@ static void print_details(struct kshell *k, const struct kmanage_cluster *c)
         print_troubled(k, c);
     }
     out_printf(&k->out, "\n");
+    for (int32_t i = 0; i < c->findings_n; i++) {
+        if (!c->findings[i].is_in_summary) {
+            out_printf(&k->out, "%s\n", c->findings[i].text);
+        }
+    }
 }
 
 static int print_status(struct kshell *k, const struct kmanage_cluster *c)

@@ -326,8 +326,8 @@ int kcmd_topic_elect(struct kshell *k)
     if (!kshell_ids(k, "partition", &partitions, &op.partitions_n)) {
         return CLI_USAGE;
     }
-    if (op.names_n == 0 && (op.is_unclean || partitions)) {
-        return kshell_usage(k, "--unclean and --partition need the name of a topic");
+    if (op.names_n == 0 && partitions) {
+        return kshell_usage(k, "--partition needs the name of a topic");
     }
     op.partitions = partitions;
     int code = CLI_OK;

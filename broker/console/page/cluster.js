@@ -18,6 +18,12 @@ function verdict(c) {
     el("span", {}, safe(shorten(c.summary, 1000)), isLimited && ", as far as your ACLs let you see"));
 }
 
+// The findings of the brokers for which the verdict has no room.
+function findings(c) {
+  return c.findings.filter((f) => !shorten(c.summary, 1000).includes(f.text)).map((f) =>
+    el("div", { className: `panel member verdict ${MOODS[f.severity] ?? "good"}` }, el("span", {}, safe(f.text))));
+}
+
 function facts(c) {
   const trouble = (n, mood) => el("span", { className: n ? mood : "" }, whole(n));
   const sized = c.brokers.filter((b) => b.bytes !== null);
@@ -88,7 +94,7 @@ export function clusterView(route) {
   const quorum = panel(["Quorum of controllers ", epoch], voters.element);
   const trouble = panel("Partitions that need attention", troubled.element);
   const show = (c) => {
-    update(top, verdict(c), el("dl", { className: "facts" }, facts(c)),
+    update(top, verdict(c), ...findings(c), el("dl", { className: "facts" }, facts(c)),
       el("div", { className: "members", role: "list", "aria-label": "Brokers" }, c.brokers.map((b) => broker(b, c))));
     trouble.hidden = !c.troubled.length;
     troubled.show(c.troubled);

@@ -349,6 +349,9 @@ def test_a_node_joins_and_leaves_and_another_fails(tmp_path):
         ]
         done = shell.run("status")
         assert done.returncode == NO and done.stdout.splitlines()[-1].startswith(b"failing: ")
+        assert done.stdout.count(b"1 partition waits for broker 2, because no replica runs") == 1
+        assert "no_replica_runs" in [f["kind"] for f in status()["findings"]]
+        assert "alone-0" in shell.fails(NO, "topic", "elect", "--unclean", "-y")
         assert described(shell, "alone")["records"] is None
         assert "not in sync" in shell.fails(NO, "topic", "elect", "spare")
         assert "no replica that runs" in shell.fails(

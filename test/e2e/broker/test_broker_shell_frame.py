@@ -126,7 +126,7 @@ def scripted():
         ("topic trim a --before 2026-02-30", "wants a time"),
         ("topic trim a --all -p 3-1", "such as 0,2,5-7"),
         ("topic trim a --all -p 0-2000000000", "such as 0,2,5-7"),
-        ("topic elect --unclean", "need the name of a topic"),
+        ("topic elect --partition 1", "needs the name of a topic"),
         ("config get", "say whose settings"),
         ("config get --topic a --broker 1", "exclude each other"),
         ("config get --broker one", "is not the id of a node"),

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "broker/base/findings.h"
 #include "broker/manage/cluster.h"
 
 static enum kmanage_health health_of(struct kmanage_partition p, int32_t min_isr)
@@ -95,6 +96,36 @@ static void many_brokers_stay_one_line(void **state)
            "2 partitions are offline; brokers 0, 1, 2, 3, 4, 5, 6, 7 and 92 more are down");
 }
 
+static void report(struct kmanage_cluster *c, const char *kind, int8_t severity, const char *text)
+{
+    struct describe_log_dirs_response_finding f = {slice_str(kind), severity, slice_str(text)};
+    kmanage_findings_take(c, 1,
+                          &(struct describe_log_dirs_response){.findings = &f, .findings_n = 1});
+}
+
+static void a_notice_is_shown_once_and_is_no_problem(void **state)
+{
+    (void)state;
+    struct kmanage_cluster c = {0};
+    report(&c, "a", KFINDING_NOTICE, "look\033[2J\n");
+    report(&c, "a", KFINDING_NOTICE, "look\033[2J\n");
+    expect(&c, KMANAGE_WELL, "0 brokers, 0 topics, 0 partitions; look?[2J?");
+    assert_int_equal(c.findings_n, 1);
+    assert_int_equal(c.problems_n, 0);
+}
+
+static void many_findings_hide_no_worse_one(void **state)
+{
+    (void)state;
+    struct kmanage_cluster c = {0};
+    for (int i = 0; i < 2 * KMANAGE_FINDINGS_MAX; i++) {
+        report(&c, "a", KFINDING_DEGRADED, arena_fmt(&c.task.mem, "mild %d", i));
+    }
+    report(&c, "b", KFINDING_FAILING + 1, "grave");
+    expect(&c, KMANAGE_FAILING, "grave; mild 0");
+    assert_int_equal(c.findings_n, KMANAGE_FINDINGS_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -102,6 +133,8 @@ int main(void)
         cmocka_unit_test(disks),
         cmocka_unit_test(control),
         cmocka_unit_test(many_brokers_stay_one_line),
+        cmocka_unit_test(a_notice_is_shown_once_and_is_no_problem),
+        cmocka_unit_test(many_findings_hide_no_worse_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
