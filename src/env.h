@@ -86,7 +86,7 @@ enum env_renewal {
     ENV_RENEW_MUTUAL = 8        // servers with the former and with the new stores admit each other
 };
 
-// A request over HTTP or HTTPS. Redirections are not followed.
+// A request over HTTP or HTTPS. Only a GET follows redirections, and only with the same scheme.
 struct env_fetch {
     const char *url;
     const char *authorization; // the value of that header; NULL: none
@@ -207,6 +207,15 @@ struct env_reader {
                    struct env_answered *a);
 };
 
+// Lets a server count and refuse the connections of a TLS listener before their handshakes. env
+// calls it on the core thread, between two steps. It must not call env, except to log.
+struct env_gate {
+    void *ctx;
+    bool (*enter)(void *ctx, const struct net_addr *peer); // false: env closes the connection
+    // The handshake has failed, or ENV_ACCEPT follows at once. No call comes after unlisten().
+    void (*leave)(void *ctx, const struct net_addr *peer);
+};
+
 struct env_event {
     enum env_event_type type;
     struct mono now;
@@ -281,6 +290,8 @@ struct env_ops {
     // While a listener is held, new connections wait in the system's queue, and no handshake of TLS
     // begins. NULL in an env without renew_tls().
     void (*hold_listener)(struct env *e, uint32_t listener, bool is_held);
+    // Before the listener's first connection. NULL in an env whose handshakes take no time.
+    void (*gate_listener)(struct env *e, uint32_t listener, struct env_gate gate);
     // Connects to the first target that answers. All are tried at the same time, and names are
     // resolved now, so a target that is down or does not resolve delays no other. If a name does
     // not resolve, its last known addresses are used. `dial` is an id chosen by the caller that is

@@ -20,6 +20,7 @@ struct krequest;
 // What the quorum's loop shares with the broker's.
 struct kquorum_port {
     struct env *env;
+    _Atomic int64_t broker_files, controller_files; // see struct kadmission
     // For metrics. A node that is only a broker has them from the last controller that it asked.
     _Atomic int32_t leader; // -1: none
     _Atomic int32_t epoch, voters;

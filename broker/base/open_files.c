@@ -27,8 +27,15 @@ int64_t kopen_files_partitions_max(int64_t files_max, size_t conns)
     return conns > KLIMIT_CONNS_MIN && left < most ? left : most;
 }
 
-int64_t kopen_files_conns_max(int64_t files_max, int64_t partitions)
+int64_t kopen_files_conns_max(int64_t files_max, int64_t used)
 {
-    int64_t left = files_max - own_files(files_max) - partitions;
+    int64_t left = files_max - own_files(files_max) - used;
     return left > KLIMIT_CONNS_MIN ? left : KLIMIT_CONNS_MIN;
+}
+
+// The share is small, so that a flood at the controller leaves room for clients and partitions.
+int64_t kopen_files_strangers_max(int64_t files_max, int64_t used)
+{
+    int64_t left = kopen_files_conns_max(files_max, used), share = KLIMIT_CONNS_MIN + files_max / 8;
+    return left < share ? left : share;
 }

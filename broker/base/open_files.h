@@ -25,5 +25,7 @@ int64_t kopen_files_logs_max(int64_t files_max);
 // Up to how many partitions a broker creates for clients while it has `conns` connections. That is
 // fewer than the logs, to leave room for the internal topics and for topics from other brokers.
 int64_t kopen_files_partitions_max(int64_t files_max, size_t conns);
-// How many connections a broker with this number of partitions accepts.
-int64_t kopen_files_conns_max(int64_t files_max, int64_t partitions);
+// How many connections a broker accepts while its partitions and its controller use so many files.
+int64_t kopen_files_conns_max(int64_t files_max, int64_t used);
+// The same for the connections of a controller that are not those of nodes.
+int64_t kopen_files_strangers_max(int64_t files_max, int64_t used);

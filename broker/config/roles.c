@@ -141,15 +141,13 @@ static enum err check_node(const struct ksettings *s, struct buf *why)
     return ERR_OK;
 }
 
-// The limits on connections are meant for clients. They must not keep the cluster's nodes apart.
 static void create_quorum(struct ksettings *s)
 {
     struct ksettings *q = arena_alloc(&s->mem, sizeof(*q));
     *q = *s;
     q->mem = (struct arena){0};
     q->is_quorum = true;
-    q->connections_max = q->connections_per_ip_max = q->connection_rate_max = INT32_MAX;
-    q->connections_per_ip_overrides = q->metrics_text = arena_fmt(&q->mem, "%s", "");
+    q->metrics_text = arena_fmt(&q->mem, "%s", "");
     s->quorum = q;
 }
 

@@ -168,9 +168,40 @@ void kadmission_fini(struct kadmission *a)
     mem_free(a->overrides);
 }
 
-static bool is_protected(const struct knet *net, const struct kconn *c)
+static bool is_protected(const struct knet *net, size_t listener)
 {
-    return net->set->listeners_n > 1 && c->listener == net->set->inter;
+    return !net->set->is_quorum && net->set->listeners_n > 1 && listener == net->set->inter;
+}
+
+void kadmission_tell_files(struct knet *net)
+{
+    struct kadmission *a = &net->admission;
+    if (a->own_files) {
+        *a->own_files = a->count + net->meta->topics.replicas_here;
+    }
+}
+
+// A limit on the connections of all listeners, with the setting that causes it.
+struct total {
+    int64_t max;
+    const char *key;
+    int64_t value;
+};
+
+static struct total total_of_setting(const struct knet *net)
+{
+    return (struct total){net->set->connections_max, "max.connections", net->set->connections_max};
+}
+
+static struct total lowest_total(const struct knet *net)
+{
+    const struct kadmission *a = &net->admission;
+    int64_t files = net->loop->files.max;
+    int64_t used = net->meta->topics.replicas_here + (a->other_files ? *a->other_files : 0);
+    struct total share = {net->set->is_quorum ? kopen_files_strangers_max(files, used)
+                                              : kopen_files_conns_max(files, used),
+                          "the connections' share of the limit of open files, ulimit -n", files};
+    return share.max <= net->set->connections_max ? share : total_of_setting(net);
 }
 
 static int compare_last_read(const void *x, const void *y)
@@ -182,27 +213,33 @@ static int compare_last_read(const void *x, const void *y)
     return (c->serial > d->serial) - (c->serial < d->serial);
 }
 
-// Closes the least recently used connections until max.connections holds again.
+// Closes the least recently used connections until the limit holds again.
 static void close_excess(struct knet *net)
 {
-    int64_t excess = (int64_t)net->loop->files.connections - net->set->connections_max;
-    if (excess <= 0) {
+    // A broker's clients are not closed for a handshake, or for the files of new partitions.
+    const struct kadmission *a = &net->admission;
+    struct total limit = net->set->is_quorum ? lowest_total(net) : total_of_setting(net);
+    int64_t excess = a->count - (net->set->is_quorum ? 0 : a->handshakes) - limit.max;
+    if (excess <= 0 || !net->loop->files.connections) {
         return;
     }
     struct kconn **all = mem_alloc(net->loop->files.connections * sizeof(struct kconn *));
     size_t n = 0;
     for (size_t i = 0; i < net->at_cap; i++) {
         struct kconn *c = net->at[i];
-        if (c && c->closing) {
+        if (!c || !c->address) {
+            continue;
+        }
+        if (c->closing) {
             excess--;
-        } else if (c && !is_protected(net, c)) {
+        } else if (!is_protected(net, c->listener)) {
             all[n++] = c;
         }
     }
     qsort((void *)all, n, sizeof(struct kconn *), compare_last_read);
     for (size_t i = 0; i < n && (int64_t)i < excess; i++) {
-        kconn_refuse(all[i], "it is the least recently used one above max.connections=%lld",
-                     (long long)net->set->connections_max);
+        kconn_refuse(all[i], "it is the least recently used one above %s=%lld", limit.key,
+                     (long long)limit.value);
     }
     mem_free((void *)all);
 }
@@ -228,40 +265,58 @@ void kadmission_on_looked_up(struct knet *net, const struct env_event *ev)
 
 // ---- connections
 
-static bool refuse(struct knet *net, const struct kconn *c, const char *key, double value)
+static struct kaddress *count(struct knet *net, size_t listener, const char ip[KADDRESS_TEXT])
+{
+    struct kadmission *a = &net->admission;
+    forget_unused(a, net->env->now);
+    a->listeners[listener].count++;
+    a->count++;
+    kadmission_tell_files(net);
+    return use_address(a, ip);
+}
+
+static void uncount(struct knet *net, size_t listener, struct kaddress *from)
+{
+    struct kadmission *a = &net->admission;
+    a->listeners[listener].count--;
+    a->count--;
+    kadmission_tell_files(net);
+    if (--from->count == 0) {
+        from->unused_since = net->env->now;
+        TAILQ_INSERT_TAIL(&a->unused, from, unused_link);
+    }
+}
+
+static bool refuse(struct knet *net, size_t listener, const char *ip, const char *key, double value)
 {
     log_some(&net->env->log, LOG_WARN, LOG_ONE, hash_bytes(0, slice_str(key)),
-             "closed a new connection of %s on listener %s: it would exceed %s=%.0f", c->ip,
-             net->set->listeners[c->listener].name, key, value);
+             "closed a new connection of %s on listener %s: it would exceed %s=%.0f", ip,
+             net->set->listeners[listener].name, key, value);
     return false;
 }
 
-static bool check_counts(struct knet *net, const struct kconn *c)
+static bool check_counts(struct knet *net, size_t listener, const struct kaddress *from)
 {
     const struct kadmission *a = &net->admission;
     const char *key = "max.connections.per.ip";
     int64_t max = net->set->connections_per_ip_max;
     for (size_t i = 0; i < a->overrides_n; i++) {
-        if (strcmp(a->overrides[i].ip, c->ip) == 0) {
+        if (strcmp(a->overrides[i].ip, from->text) == 0) {
             key = "its entry of max.connections.per.ip.overrides";
             max = a->overrides[i].count_max;
         }
     }
-    if (c->address->count > max) {
-        return refuse(net, c, key, (double)max);
+    if (from->count > max) {
+        return refuse(net, listener, from->text, key, (double)max);
     }
-    max = net->set->listeners[c->listener].connections_max;
-    if (a->listeners[c->listener].count > max) {
-        return refuse(net, c, "the listener's max.connections", (double)max);
+    max = net->set->listeners[listener].connections_max;
+    if (a->listeners[listener].count > max) {
+        return refuse(net, listener, from->text, "the listener's max.connections", (double)max);
     }
-    max = kopen_files_conns_max(net->loop->files.max, net->meta->topics.replicas_here);
-    if ((int64_t)net->loop->files.connections > max && !is_protected(net, c)) {
-        return refuse(net, c, "the connections' share of the limit of open files, ulimit -n",
-                      (double)net->loop->files.max);
-    }
-    max = net->set->connections_max;
-    return (int64_t)net->loop->files.connections <= max || is_protected(net, c) ||
-           refuse(net, c, "max.connections", (double)max);
+    struct total limit = lowest_total(net);
+    int64_t staying = net->set->is_quorum ? a->handshakes : a->count; // the rest can be displaced
+    return staying <= limit.max || is_protected(net, listener) ||
+           refuse(net, listener, from->text, limit.key, (double)limit.value);
 }
 
 // How long a rate, which may be NULL, would throttle one more connection.
@@ -275,23 +330,32 @@ static int32_t throttle_ms(const struct kaccount *rate, struct mono now)
     return kaccount_wait_ms(&then, now, WINDOW_MS, THROTTLE_MAX_MS);
 }
 
+static bool check_arrival(struct knet *net, size_t listener, struct kaddress *from)
+{
+    if (!check_counts(net, listener, from)) {
+        return false;
+    }
+    from->rate.rate = rate_of(net, from->text);
+    if (throttle_ms(&from->rate, net->env->now)) {
+        return refuse(net, listener, from->text, "the quota connection_creation_rate",
+                      from->rate.rate);
+    }
+    kaccount_owe(&from->rate, net->env->now, 1);
+    return true;
+}
+
 static bool check_rates(struct knet *net, struct kconn *c)
 {
     struct kadmission *a = &net->admission;
     struct mono now = net->env->now;
-    struct kaccount *own = &c->address->rate, *listener = &a->listeners[c->listener].rate;
-    struct kaccount *broker = is_protected(net, c) ? NULL : &a->rate;
-    own->rate = rate_of(net, c->ip);
-    if (throttle_ms(own, now)) {
-        return refuse(net, c, "the quota connection_creation_rate", own->rate);
-    }
+    struct kaccount *listener = &a->listeners[c->listener].rate;
+    struct kaccount *broker = is_protected(net, c->listener) ? NULL : &a->rate;
     const struct kaccount *slower =
         throttle_ms(broker, now) > throttle_ms(listener, now) ? broker : listener;
     int32_t ms = throttle_ms(slower, now);
     if (ms == THROTTLE_MAX_MS) {
-        return refuse(net, c, "max.connection.creation.rate", slower->rate);
+        return refuse(net, c->listener, c->ip, "max.connection.creation.rate", slower->rate);
     }
-    kaccount_owe(own, now, 1);
     kaccount_owe(listener, now, 1);
     kaccount_owe(broker, now, 1);
     if (ms) {
@@ -304,11 +368,9 @@ static bool check_rates(struct knet *net, struct kconn *c)
 
 bool kadmission_admit(struct knet *net, struct kconn *c)
 {
-    struct kadmission *a = &net->admission;
-    forget_unused(a, net->env->now);
-    c->address = use_address(a, c->ip);
-    a->listeners[c->listener].count++;
-    if (!check_counts(net, c) || !check_rates(net, c)) {
+    c->address = count(net, c->listener, c->ip);
+    bool has_passed_gate = net->admission.listeners[c->listener].is_gated;
+    if (!(has_passed_gate || check_arrival(net, c->listener, c->address)) || !check_rates(net, c)) {
         return false;
     }
     close_excess(net);
@@ -317,13 +379,55 @@ bool kadmission_admit(struct knet *net, struct kconn *c)
 
 void kadmission_on_closed(struct kconn *c)
 {
+    if (c->address) {
+        uncount(c->net, c->listener, c->address);
+        c->address = NULL;
+    }
+}
+
+void kadmission_exempt(struct kconn *c)
+{
     struct kadmission *a = &c->net->admission;
-    if (!c->address) {
-        return;
+    if (c->address) {
+        kaccount_owe(&a->rate, c->net->env->now, -1);
+        kaccount_owe(&a->listeners[c->listener].rate, c->net->env->now, -1);
+        kaccount_owe(&c->address->rate, c->net->env->now, -1);
+        kadmission_on_closed(c);
     }
-    a->listeners[c->listener].count--;
-    if (--c->address->count == 0) {
-        c->address->unused_since = c->net->env->now;
-        TAILQ_INSERT_TAIL(&a->unused, c->address, unused_link);
+}
+
+// ---- TLS handshakes
+
+static void leave(void *entrance, const struct net_addr *peer)
+{
+    struct kentrance *e = entrance;
+    struct kadmission *a = &e->net->admission;
+    char ip[KADDRESS_TEXT];
+    kaddress_fmt(peer, ip);
+    a->handshakes--;
+    uncount(e->net, (size_t)(e - a->listeners),
+            (struct kaddress *)knames_get(&a->addresses, slice_str(ip)));
+}
+
+static bool enter(void *entrance, const struct net_addr *peer)
+{
+    struct kentrance *e = entrance;
+    struct kadmission *a = &e->net->admission;
+    size_t listener = (size_t)(e - a->listeners);
+    char ip[KADDRESS_TEXT] = "";
+    kaddress_fmt(peer, ip);
+    a->handshakes++;
+    bool is_admitted = check_arrival(e->net, listener, count(e->net, listener, ip));
+    if (!is_admitted) {
+        leave(e, peer);
     }
+    return is_admitted;
+}
+
+struct env_gate kadmission_gate(struct knet *net, size_t listener)
+{
+    struct kentrance *e = &net->admission.listeners[listener];
+    e->net = net;
+    e->is_gated = net->set->listeners[listener].tls.is_on;
+    return (struct env_gate){e, enter, leave};
 }

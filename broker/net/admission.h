@@ -7,6 +7,10 @@
 // listener is throttled, and one above the rate of its address is closed. If there are several
 // listeners, the broker's limits do not apply to the inter-broker listener: its connections
 // displace the least recently used ones of the others.
+//
+// A connection counts from its accept, so also during its TLS handshake. On a controller listener
+// any new connection may be that of a node. So it displaces the least recently used one, and stops
+// counting when it is admitted as a node.
 #pragma once
 
 #include "broker/base/rate.h"
@@ -18,7 +22,14 @@ enum { KADDRESS_TEXT = 40 };
 
 struct kadmission {
     struct kaccount rate;
-    struct {
+    int64_t count, handshakes; // the first includes the second
+    // The broker and the controller of a node share the limit of open files. Each tells the other
+    // how many its connections and partitions use. NULL: there is no other.
+    _Atomic int64_t *own_files;
+    const _Atomic int64_t *other_files;
+    struct kentrance {
+        struct knet *net;
+        bool is_gated;
         int64_t count;
         struct kaccount rate;
     } listeners[KLISTENERS_MAX];
@@ -36,10 +47,14 @@ void kadmission_fini(struct kadmission *a);
 void kadmission_configure(struct knet *net);
 void kadmission_on_looked_up(struct knet *net, const struct env_event *ev);
 
+void kadmission_tell_files(struct knet *net);
+struct env_gate kadmission_gate(struct knet *net, size_t listener);
+
 // Counts a new connection. If it returns false, it has logged why, and the caller closes the
 // connection.
 bool kadmission_admit(struct knet *net, struct kconn *c);
 void kadmission_on_closed(struct kconn *c);
+void kadmission_exempt(struct kconn *c); // it no longer counts, also for the rates
 
 // An IP address as Java prints it.
 void kaddress_fmt(const struct net_addr *a, char text[KADDRESS_TEXT]);

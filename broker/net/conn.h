@@ -31,7 +31,7 @@ struct kconn {
     uint64_t serial;   // unlike `id`, it is never used again
     struct net_addr peer;
     char ip[KADDRESS_TEXT];   // `peer` as text
-    struct kaddress *address; // NULL if the connection came during a stop
+    struct kaddress *address; // NULL: it does not count for the limits
     struct klogin login;
     struct kquota_client throttle;
     struct kincoming in;

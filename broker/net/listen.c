@@ -44,6 +44,9 @@ enum err knet_listen(struct knet *net, struct klistening *ports)
     enum err e = ERR_OK;
     for (size_t i = 0; i < net->set->listeners_n && e == ERR_OK; i++) {
         e = listen_at(net->env, &net->set->listeners[i], ports);
+        if (e == ERR_OK && net->env->ops->gate_listener) {
+            net->env->ops->gate_listener(net->env, ports->v[i].listener, kadmission_gate(net, i));
+        }
     }
     return e;
 }

@@ -139,6 +139,7 @@ void knet_run(struct knet *net)
         }
     }
     kmemory_check(net);
+    kadmission_tell_files(net);
     if (net->meta->ready && next_due(net)) {
         pause_waiting(&net->due);
         pause_waiting(&net->greedy);

@@ -86,6 +86,7 @@ void khello_serve(struct khandlers *h, struct krequest *r)
         krequest_respond(r, out);
         return;
     }
+    kadmission_exempt(r->conn);
     if (hello->question.kind) {
         kquery_begin(r, hello->question, respond_with_answer);
         return;

@@ -60,6 +60,8 @@ static void make_parts(struct kquorum *q, const char *host_name)
     q->peers = (struct kpeers){COMMON, .auth = &q->auth};
     q->net = (struct knet){COMMON, .auth = &q->auth, .handlers = &q->handlers};
     q->handlers = (struct khandlers){COMMON, .auth = &q->auth, .net = &q->net, .quorum = &q->port};
+    q->net.admission.own_files = &q->port.controller_files;
+    q->net.admission.other_files = &q->port.broker_files;
     knet_init(&q->net, routes, sizeof(routes) / sizeof(*routes));
 }
 

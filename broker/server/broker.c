@@ -57,6 +57,10 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     knet_init(
         &b->net, b->routes,
         kroutes_select(parts->quorum != NULL, krules_of(&b->meta)->forwards_admin, b->routes));
+    if (parts->quorum) {
+        b->net.admission.own_files = &parts->quorum->broker_files;
+        b->net.admission.other_files = &parts->quorum->controller_files;
+    }
     b->admin = (struct kadmin){COMMON, .peers = &b->peers, .cluster = parts->cluster};
     kadmin_init(&b->admin);
     b->replicas =

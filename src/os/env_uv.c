@@ -217,6 +217,7 @@ static const struct env_ops ops = {
     .listen = listener_open,
     .unlisten = listener_close,
     .hold_listener = listener_hold,
+    .gate_listener = listener_gate,
     .dial = dial_begin,
     .undial = dial_forget,
     .resolve = names_resolve,

@@ -33,6 +33,7 @@ struct listener {
     struct listener *twin; // the other socket of the same listener, or NULL
     bool any;              // bound to every address, so the local one differs per connection
     bool is_held;
+    struct env_gate gate;
     enum env_security security;
     struct net_addr bound;
 };
@@ -118,16 +119,25 @@ static void take(struct env_uv *e, const struct listener *l, int fd,
     }
     if (l->security == ENV_PLAIN) {
         accepted(e, &p);
-    } else {
+        return;
+    }
+    env_uv_refresh_clock(e);
+    if (!l->gate.enter || l->gate.enter(l->gate.ctx, &p.addr)) {
         secure_begin(e, &p);
+    } else {
+        close(fd);
     }
 }
 
 void listener_on_secured(struct env_uv *e, struct peer *p)
 {
+    const struct listener *l = e->listeners[p->listener]; // NULL: it was closed in the meantime
+    if (l && l->gate.leave) {
+        l->gate.leave(l->gate.ctx, &p->addr);
+    }
     if (p->fd < 0) {
         secure_say_failed(e, p);
-    } else if (e->listeners[p->listener]) { // otherwise it was closed in the meantime
+    } else if (l) {
         accepted(e, p);
         p->fd = -1;
         p->tls = NULL;
@@ -326,6 +336,15 @@ void listener_hold(struct env *env, uint32_t listener, bool is_held)
     for (struct listener *l = e->listeners[listener]; l; l = l->twin) {
         l->is_held = is_held;
         must(poller_watch(&e->poller, &l->poll, is_held ? 0 : EPOLLIN));
+    }
+}
+
+void listener_gate(struct env *env, uint32_t listener, struct env_gate gate)
+{
+    struct env_uv *e = env_uv_of(env);
+    must(listener < e->listeners_n);
+    for (struct listener *l = e->listeners[listener]; l; l = l->twin) {
+        l->gate = gate;
     }
 }
 

@@ -215,6 +215,7 @@ void listener_free(struct env_uv *e); // after listener_fini() and that run
 enum err listener_open(struct env *env, const struct net_addr *at, enum env_security security,
                        int backlog, uint32_t *listener, struct net_addr *bound);
 void listener_hold(struct env *env, uint32_t listener, bool is_held);
+void listener_gate(struct env *env, uint32_t listener, struct env_gate gate);
 void listener_close(struct env *env, uint32_t listener);
 // Connections may not use descriptors from this one on, so that the log can open its next file
 // however many clients connect.

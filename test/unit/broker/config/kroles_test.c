@@ -74,7 +74,7 @@ static void a_combined_node_has_two_sets_of_listeners(void **state)
     assert_string_equal(q->listeners[0].advertised_host, "c"); // as a voter
     assert_string_equal(q->listeners[1].protocol, "PLAINTEXT");
     assert_int_equal(q->listeners[1].advertised_port, 2);
-    assert_int_equal(q->connections_max, INT32_MAX);
+    assert_int_equal(q->connections_max, 5);
     assert_null(q->metrics.name);
     assert_true(ksettings_is_given(q, "broker.id"));
     assert_int_equal(s->voters_n, 3);
