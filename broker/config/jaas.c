@@ -8,6 +8,7 @@
 
 #include "broker/config/listeners.h"
 #include "broker/config/oauth.h"
+#include "broker/limits.h"
 #include "sasl/jaas.h"
 #include "sasl/principal.h"
 
@@ -62,14 +63,17 @@ static void read_plain_users(struct ksettings *s, struct ksasl *to, const struct
 {
     static const struct slice prefix = SLICE_LIT("user_");
     struct ksasl_user *all = arena_alloc(&s->mem, (to->users_n + m->n + 1) * sizeof(*all));
-    memcpy(all, to->users ? to->users : all, to->users_n * sizeof(*all));
+    size_t n = 0;
     for (size_t i = 0; i < m->n; i++) {
         if (slice_has_prefix(m->options[i].key, prefix)) {
-            all[to->users_n++] =
+            all[n++] =
                 (struct ksasl_user){arena_copy(&s->mem, slice_skip(m->options[i].key, prefix.n)),
                                     arena_copy(&s->mem, m->options[i].value)};
         }
     }
+    // The password of an earlier module wins. Kafka: JaasContext.configEntryOption().
+    memcpy(all + n, to->users ? to->users : all, to->users_n * sizeof(*all));
+    to->users_n += n;
     to->users = all;
 }
 
@@ -210,6 +214,37 @@ static enum err read_kerberos(struct ksettings *s, struct klistener *l, struct b
     return e;
 }
 
+// Reads listener.name.NAME.PREFIXKEY. An invalid value stays unused, and so gets a warning.
+static void read_number(struct ksettings *s, const struct klistener *l, struct slice prefix,
+                        const char *key, int64_t *to)
+{
+    struct ksetting row = *ksetting_find(slice_str(key));
+    struct kgiven *g =
+        ksettings_own_of_listener(s, l->name, arena_fmt(&s->mem, "%.*s%s", SLICE_ARG(prefix), key));
+    row.at = 0;
+    if (g) {
+        g->is_used = ksetting_read(&row, slice_str(g->value), to, NULL);
+    }
+}
+
+// Kafka: SaslChannelBuilder.createConnectionsMaxReauthMsMap().
+static void read_limits(struct ksettings *s, struct klistener *l)
+{
+    static const char reauth_key[] = "connections.max.reauth.ms";
+    int64_t reauth_ms = s->reauth_ms, bytes = s->login_bytes_max;
+    read_number(s, l, SLICE_LIT(""), reauth_key, &reauth_ms);
+    read_number(s, l, SLICE_LIT(""), "sasl.server.max.receive.size", &bytes);
+    l->sasl.login_bytes_max =
+        bytes > 0 && bytes < KLIMIT_LOGIN_REQUEST_BYTES ? bytes : KLIMIT_LOGIN_REQUEST_BYTES;
+    for (enum ksasl_mechanism m = 0; m < KSASL_MECHANISMS; m++) {
+        struct slice prefix = slice_of(mechanisms[m].key, strlen(mechanisms[m].name) + 1);
+        l->sasl.reauth_ms[m] = reauth_ms;
+        if (l->sasl.mechanisms & 1U << m) {
+            read_number(s, l, prefix, reauth_key, &l->sasl.reauth_ms[m]);
+        }
+    }
+}
+
 static const char *own_mechanism_of(const struct ksettings *s)
 {
     return s->is_quorum ? s->sasl_controller : s->sasl_inter;
@@ -252,6 +287,7 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, const st
     } else {
         e = read_mechanisms(s, l, why);
     }
+    read_limits(s, l);
     l->sasl.oauth = l->sasl.mechanisms & 1U << KSASL_OAUTHBEARER ? koauth_settings_new(s) : NULL;
     for (enum ksasl_mechanism m = 0; m < KSASL_MECHANISMS && e == ERR_OK; m++) {
         bool any = true;

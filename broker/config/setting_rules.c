@@ -166,9 +166,8 @@ enum err ksettings_check_rules(const struct ksettings *s, struct buf *warnings, 
 void ksettings_bound_times(struct ksettings *s)
 {
     const int64_t century_s = INT64_C(100) * 365 * 86400, century_ms = century_s * 1000;
-    int64_t *const intervals_ms[] = {
-        &s->retention_check_ms, &s->offsets_check_ms, &s->cleaner_backoff_ms,
-        &s->replica_lag_ms,     &s->idle_ms,          &s->reauth_ms};
+    int64_t *const intervals_ms[] = {&s->retention_check_ms, &s->offsets_check_ms,
+                                     &s->cleaner_backoff_ms, &s->replica_lag_ms, &s->idle_ms};
     for (size_t i = 0; i < sizeof(intervals_ms) / sizeof(*intervals_ms); i++) {
         *intervals_ms[i] = *intervals_ms[i] < century_ms ? *intervals_ms[i] : century_ms;
     }

@@ -58,8 +58,11 @@ struct ksasl {
     const struct ksasl_user *users; // of PLAIN
     size_t users_n;
     struct ksasl_kerberos kerberos;
-    struct koauth_settings *oauth; // NULL: the listener has no OAUTHBEARER
-    // How this broker authenticates to other brokers. Only the inter-broker listener has these.
+    struct koauth_settings *oauth;       // NULL: the listener has no OAUTHBEARER
+    int64_t reauth_ms[KSASL_MECHANISMS]; // connections.max.reauth.ms
+    int64_t login_bytes_max;             // sasl.server.max.receive.size
+    // How this node authenticates to others. Only the inter-broker listener and the controller
+    // listeners have these.
     enum ksasl_mechanism own_mechanism;
     struct ksasl_user own;
 };

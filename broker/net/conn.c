@@ -55,9 +55,10 @@ void kconn_set_paused(struct kconn *c, bool pause)
 
 void kconn_update_pause(struct kconn *c)
 {
-    kconn_set_paused(
-        c, !c->net->meta->ready || lacks_memory(c) || c->queued >= KLIMIT_CONN_REQUESTS ||
-               c->unsent > KLIMIT_CONN_UNSENT_BYTES || c->in.waits || c->throttle.timer.place);
+    kconn_set_paused(c, !c->net->meta->ready || lacks_memory(c) ||
+                            c->queued >= KLIMIT_CONN_REQUESTS ||
+                            c->unsent > KLIMIT_CONN_UNSENT_BYTES || c->in.waits ||
+                            c->throttle.timer.place || c->login.delay.place);
 }
 
 // ---- opening and closing
@@ -352,7 +353,7 @@ struct mono kconn_run(struct kconn *c, struct mono now)
         }
     }
     send_out(c, &c->out);
-    if (c->login.state == KLOGIN_FAILED && !c->begun) {
+    if (c->login.state == KLOGIN_FAILED && !c->begun && !c->login.checking) {
         kconn_close(c); // The response with the error has been sent.
     }
     now = c->net->env->ops->clock(c->net->env);

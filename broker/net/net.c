@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 
-enum { IDLE_CHECK_MS = 10000 };
+enum { IDLE_CHECK_MIN_MS = 100, IDLE_CHECK_MAX_MS = 10000 };
 
 void knet_for_each_conn(struct knet *net, void (*visit)(struct kconn *c))
 {
@@ -22,18 +22,24 @@ static void close_if_idle(struct kconn *c)
     }
 }
 
+static int64_t idle_check_ms(const struct knet *net)
+{
+    int64_t ms = IDLE_CHECK_MIN_MS + net->set->idle_ms / 8;
+    return net->set->idle_ms >= 0 && ms < IDLE_CHECK_MAX_MS ? ms : IDLE_CHECK_MAX_MS;
+}
+
 static void on_idle_timer(void *owner)
 {
     struct knet *net = owner;
     knet_for_each_conn(net, close_if_idle);
     kreceiver_trim(&net->receiver);
-    kloop_after(net->loop, &net->idle_timer, IDLE_CHECK_MS);
+    kloop_after(net->loop, &net->idle_timer, idle_check_ms(net));
 }
 
 void knet_init(struct knet *net, const struct kroute *routes, size_t routes_n)
 {
     ktimer_init(&net->idle_timer, on_idle_timer, net);
-    kloop_after(net->loop, &net->idle_timer, IDLE_CHECK_MS);
+    kloop_after(net->loop, &net->idle_timer, idle_check_ms(net));
     net->routes = routes;
     net->routes_n = routes_n;
     net->metrics = mem_zalloc(routes_n * sizeof(struct krequest_metrics *));

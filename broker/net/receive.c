@@ -222,12 +222,14 @@ static bool begin_frame(struct kconn *c)
     int64_t len = (int32_t)be32_get(c->in.head);
     bool is_authenticated = klogin_is_complete(c);
     const char *what = foreign_protocol(c->in.head);
-    bool exceeds_login = !is_authenticated && len > KLIMIT_LOGIN_REQUEST_BYTES;
+    int64_t login_max = net->set->listeners[c->listener].sasl.login_bytes_max;
+    bool exceeds_login = !is_authenticated && len > login_max;
     if (what && (exceeds_login || len > net->set->request_max)) {
         kconn_refuse(c, "%s", what);
     } else if (exceeds_login) {
         kconn_refuse(c, "it sends a large request before it has authenticated (%s)",
-                     KLIMIT_NAME(LOGIN_REQUEST_BYTES));
+                     login_max < KLIMIT_LOGIN_REQUEST_BYTES ? "sasl.server.max.receive.size"
+                                                            : KLIMIT_NAME(LOGIN_REQUEST_BYTES));
     } else if (len < 0 || len > net->set->request_max) {
         kconn_refuse(c, "a request of %lld bytes; socket.request.max.bytes is %lld", (long long)len,
                      (long long)net->set->request_max);

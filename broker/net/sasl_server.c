@@ -29,6 +29,7 @@ void klogin_on_closed(struct kconn *c)
         kgssapi_on_closed(c->net->auth, c->id);
     }
     kissuer_cancel(&a->issuer);
+    kloop_cancel(c->net->loop, &a->delay);
     if (a->waiting) {
         krequest_free(&a->waiting);
     }
@@ -184,7 +185,8 @@ void klogin_refuse(struct kconn *c, const char *why)
 static int64_t session_ms(const struct kconn *c)
 {
     const int64_t century_ms = INT64_C(36500) * 86400 * 1000; // Clients count in nanoseconds, too.
-    int64_t most_ms = c->net->set->reauth_ms, token_ms = c->login.token_ms;
+    int64_t most_ms = listener_of(c)->sasl.reauth_ms[c->login.mechanism],
+            token_ms = c->login.token_ms;
     int64_t ms = token_ms && (!most_ms || token_ms < most_ms) ? token_ms : most_ms;
     return ms < century_ms ? ms : century_ms;
 }
@@ -217,8 +219,14 @@ static void respond_raw(struct kconn *c, enum result result, struct slice token)
     }
 }
 
-static void respond(struct krequest *r, enum result result, struct slice token)
+static void respond(struct kconn *c, enum result result, struct slice token)
 {
+    struct krequest *r = c->login.waiting;
+    c->login.waiting = NULL;
+    if (!r) {
+        respond_raw(c, result, token);
+        return;
+    }
     struct sasl_authenticate_response *a = krequest_make(r, &kmsg_sasl_authenticate_response, 1);
     if (result == REFUSED) {
         a->error_code = KERR_SASL_AUTHENTICATION_FAILED;
@@ -230,12 +238,18 @@ static void respond(struct krequest *r, enum result result, struct slice token)
     krequest_respond(r, a);
 }
 
+static void on_delay(void *conn)
+{
+    struct kconn *c = conn;
+    c->login.checking = false;
+    respond(c, REFUSED, SLICE_NULL);
+    kconn_on_waited(c);
+}
+
 // Applies the mechanism's result for a token, and responds to the client.
 static void conclude(struct kconn *c, enum result result, const char *why, struct slice token)
 {
     struct klogin *a = &c->login;
-    struct krequest *r = a->waiting;
-    a->waiting = NULL;
     if (result == PROVED && a->user && !slice_eq_str(a->claimed_user, a->user)) {
         why = "it has authenticated again as another user";
         result = REFUSED;
@@ -253,10 +267,12 @@ static void conclude(struct kconn *c, enum result result, const char *why, struc
         a->claimed_user = SLICE_NULL;
         arena_reset(&a->mem);
     }
-    if (r) {
-        respond(r, result, token);
+    if (result == REFUSED && c->net->set->refusal_delay_ms) {
+        a->checking = true;
+        ktimer_init(&a->delay, on_delay, c);
+        kloop_after(c->net->loop, &a->delay, c->net->set->refusal_delay_ms);
     } else {
-        respond_raw(c, result, token);
+        respond(c, result, token);
     }
 }
 

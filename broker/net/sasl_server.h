@@ -27,7 +27,8 @@ struct klogin {
     struct slice claimed_user; // in `mem`
     struct arena mem;
     struct scram_server scram;
-    bool checking; // the last token waits for a job
+    bool checking;       // the last token waits for a job, or for `delay`
+    struct ktimer delay; // of a refusal
     struct kgssapi_step kerberos;
     struct kissuer_wait issuer; // OAUTHBEARER: for keys with which to check `bearer`
     struct jwt_message bearer;  // in `mem`
