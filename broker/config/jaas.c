@@ -274,6 +274,18 @@ static enum err check_own_login(const struct ksettings *s, const struct klistene
     return ERR_OK;
 }
 
+// A further controller listener may become the first one, and nodes that have made that change
+// already log in there as its own user. That of a token is unknown without a request to the issuer.
+static enum ksasl_mechanism future_mechanism(const struct ksettings *s, const struct klistener *l)
+{
+    unsigned usable = l->sasl.mechanisms & ~(1U << KSASL_OAUTHBEARER);
+    enum ksasl_mechanism named = ksasl_find(slice_str(own_mechanism_of(s))), first = 0;
+    while (first < KSASL_MECHANISMS && !(usable & 1U << first)) {
+        first++;
+    }
+    return usable & 1U << named ? named : first;
+}
+
 static enum err read_listener(struct ksettings *s, struct klistener *l, const struct jaas *file,
                               struct buf *warnings, struct buf *why)
 {
@@ -286,6 +298,9 @@ static enum err read_listener(struct ksettings *s, struct klistener *l, const st
         l->sasl.mechanisms = 1U << l->sasl.own_mechanism;
     } else {
         e = read_mechanisms(s, l, why);
+    }
+    if (s->is_quorum && !is_inter) {
+        l->sasl.own_mechanism = future_mechanism(s, l);
     }
     read_limits(s, l);
     l->sasl.oauth = l->sasl.mechanisms & 1U << KSASL_OAUTHBEARER ? koauth_settings_new(s) : NULL;

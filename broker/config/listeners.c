@@ -48,6 +48,11 @@ struct klisteners_use klisteners_use(const struct ksettings *s)
     return use;
 }
 
+bool klistener_has_login(const struct klistener *l)
+{
+    return l->sasl.is_on || l->tls.asks_certificates;
+}
+
 bool klisteners_are_outgoing(const struct ksettings *s)
 {
     return s->is_client || (s->is_quorum && !s->is_controller);

@@ -22,3 +22,5 @@ bool klistener_has_limit(const struct ksetting *k);
 // Sets a connection limit of the listener. False: the value is invalid.
 bool klistener_set_limit(struct klistener *l, const struct ksetting *k, struct slice value);
 const char *klisteners_prefix(const struct ksettings *s); // of a message about a listener
+// Whether the clients of a listener log in, with SASL or with a certificate.
+bool klistener_has_login(const struct klistener *l);

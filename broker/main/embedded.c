@@ -359,9 +359,11 @@ enum err embedded_start_quorum(const struct kquorum_options *o, struct embedded 
     all.open_dir = open_quorum_dir;
     err = err ? err : kquorum_new(e->env, &all, &e->quorum);
     struct arena mem = {0};
-    const char *subject = err ? NULL : secure_subject(o->set->quorum, &mem);
-    if (subject) {
-        kquorum_set_subject(e->quorum, subject);
+    for (size_t i = 0; !err && i < o->set->quorum->listeners_n; i++) {
+        const char *subject = secure_subject(&o->set->quorum->listeners[i], &mem);
+        if (subject) {
+            kquorum_set_subject(e->quorum, i, subject);
+        }
     }
     arena_fini(&mem);
     return finish_start(err, to);

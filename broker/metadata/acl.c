@@ -74,7 +74,7 @@ static bool is_for(const struct kacl *a, const struct kacl_case *c)
     }
     struct slice user = slice_skip(a->principal, type.n);
     return (slice_eq_str(user, "*") || slice_eq(user, c->user)) &&
-           (slice_eq_str(a->host, "*") || slice_eq(a->host, c->host) ||
+           (!c->host.p || slice_eq_str(a->host, "*") || slice_eq(a->host, c->host) ||
             (c->has_ranges && is_in_range(a->host, c->host)));
 }
 

@@ -53,7 +53,7 @@ struct kacl {
 
 // An operation to authorize, and what the ACLs of its resource have yielded so far.
 struct kacl_case {
-    struct slice user, host; // "alice", "10.0.0.1"
+    struct slice user, host; // "alice", "10.0.0.1"; a null host matches that of every ACL
     int8_t operation;
     bool has_ranges; // the host of an ACL may be a range, such as 10.0.0.0/8
     bool any, allowed, denied;

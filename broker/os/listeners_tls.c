@@ -47,9 +47,8 @@ static struct tls_settings settings_of(const struct ktls *t)
     return s;
 }
 
-const char *secure_subject(const struct ksettings *s, struct arena *mem)
+const char *secure_subject(const struct klistener *l, struct arena *mem)
 {
-    const struct klistener *l = &s->listeners[s->inter];
     if (!l->tls.is_on || l->sasl.is_on) {
         return NULL;
     }

@@ -11,6 +11,6 @@
 must_check enum err secure_listeners(struct env *env, const struct ksettings *s);
 // The subject of the certificate with which the node logs in at others. NULL: it has none that can
 // be read, or logs in with SASL.
-const char *secure_subject(const struct ksettings *s, struct arena *mem);
+const char *secure_subject(const struct klistener *l, struct arena *mem);
 // Without a configured trust store, the one that KAFKA_OPTS names replaces the system's.
 void secure_default_trust(const char **file, const char **password);

@@ -45,7 +45,8 @@ struct hello_status khello_status(struct kquorum *q, struct arena *mem)
 static const char *examine(struct kquorum *q, struct krequest *r, int16_t *error)
 {
     const struct hello_request *hello = r->msg;
-    const char *why = kadmit_node(q, r);
+    struct kapplicant who = kapplicant_of(r->conn, hello->status.node_id);
+    const char *why = kadmit_node(q, &who, &r->mem);
     *error = why ? KERR_CLUSTER_AUTHORIZATION_FAILED : KERR_INVALID_REQUEST;
     if (why) {
         return why;
@@ -87,6 +88,7 @@ void khello_serve(struct khandlers *h, struct krequest *r)
         return;
     }
     kadmission_exempt(r->conn);
+    kchannels_on_hello(q, r->conn, hello->status.node_id);
     if (hello->question.kind) {
         kquery_begin(r, hello->question, respond_with_answer);
         return;
@@ -98,7 +100,8 @@ void khello_serve(struct khandlers *h, struct krequest *r)
     out->status.kraft_disowns = ktaking_disowns(q, &hello->status);
     if (channel && is_offered) {
         mem_grow((void **)&q->openings, &q->openings_cap, q->openings_n + 1, sizeof(*q->openings));
-        q->openings[q->openings_n++] = (struct kopening){r->conn->id, r->conn->serial, channel};
+        q->openings[q->openings_n++] =
+            (struct kopening){r->conn->id, r->conn->serial, channel, hello->status.node_id};
     }
     krequest_respond(r, out);
 }
@@ -111,6 +114,7 @@ void khello_open_channels(struct kquorum *q)
             continue;
         }
         struct net_addr peer = c->peer;
+        kchannels_on_accepted(q, c, o->node_id);
         if (kconn_release(c)) {
             kmember_accept(&q->member, o->channel, o->conn, peer);
         }

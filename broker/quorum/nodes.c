@@ -104,6 +104,11 @@ void knodes_fmt(const struct knodes *all, struct buf *text)
         buf_fmt(text, "kraft.origin=%" PRId32 " %" PRId64 "\nkraft.voter=%s\n", all->origin.epoch,
                 all->origin.offset, all->was_kraft_voter ? "true" : "false");
     }
+    if (*all->open_listener) {
+        buf_fmt(text, "open.listener=%s\n", all->open_listener);
+    }
+    buf_fmt(text, "%s%s", all->acls_decide_anonymous ? "acls.decide.anonymous=true\n" : "",
+            all->acls_decide_own_user ? "acls.decide.own.user=true\n" : "");
     for (const struct knode *n = all->v; n < all->v + all->n; n++) {
         char directory[KID_TEXT + 1];
         kid_fmt(n->directory_id.bytes, directory);
@@ -159,6 +164,12 @@ enum err knodes_parse(struct knodes *all, struct slice text)
             is_valid = parse_origin(all, value);
         } else if (slice_eq_str(key, "kraft.voter")) {
             all->was_kraft_voter = slice_eq_str(value, "true");
+        } else if (slice_eq_str(key, "open.listener")) {
+            snprintf(all->open_listener, sizeof(all->open_listener), "%.*s", SLICE_ARG(value));
+        } else if (slice_eq_str(key, "acls.decide.anonymous")) {
+            all->acls_decide_anonymous = slice_eq_str(value, "true");
+        } else if (slice_eq_str(key, "acls.decide.own.user")) {
+            all->acls_decide_own_user = slice_eq_str(value, "true");
         } else if (slice_has_prefix(key, prefix)) {
             is_valid = parse_node(all, slice_skip(key, prefix.n), value);
         }

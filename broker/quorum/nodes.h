@@ -7,6 +7,9 @@
 //   was.voter=true
 //   kraft.origin=EPOCH OFFSET      only in a cluster that was taken over from Kafka
 //   kraft.voter=true
+//   open.listener=NAME             these three only if they are set; see admit.c
+//   acls.decide.anonymous=true
+//   acls.decide.own.user=true
 //   node.7=STARTED_MS DIRECTORY_ID PORT HOST
 #pragma once
 
@@ -36,7 +39,9 @@ struct knodes {
     bool was_voter;                 // this node, since it has had its present data
     struct kraft_position origin;   // the end of the log that was imported; offset 0: none
     bool was_kraft_voter;           // this node was one of Kafka's voters
-    bool has_changed;               // since it was written
+    char open_listener[256];        // without a login; this node has used it to reach the others
+    bool acls_decide_anonymous, acls_decide_own_user;
+    bool has_changed; // since it was written
 };
 
 struct knode *knodes_find(struct knodes *all, int32_t id); // NULL: unknown

@@ -6,6 +6,7 @@
 //   hello.c       the request Hello, and the opening of channels
 //   status.c      takes note of what another node says in Hello
 //   admit.c       who counts as a node of the cluster
+//   channels.c    closes the channels of those who no longer count, and renews this node's logins
 //   call.c        one connection to a controller: dial, login, Hello
 //   search.c      asks the controllers for their status, and founds or joins the quorum
 //   files.c       the quorum's directory
@@ -91,6 +92,7 @@ struct kopening { // a channel whose response is on its way
     uint32_t conn;
     uint64_t serial;
     enum kchannel channel;
+    int32_t node_id;
 };
 
 void khello_serve(struct khandlers *h, struct krequest *r);
@@ -104,11 +106,39 @@ const char *khello_take(struct kquorum *q, const struct hello_status *s, struct 
 
 // ---- admit.c
 
-// Returns NULL if the client of the request is a node of this cluster, or else why it is not.
-const char *kadmit_node(struct kquorum *q, struct krequest *r);
+// The sender of a Hello.
+struct kapplicant {
+    const char *user; // NULL: it has not logged in
+    char ip[KADDRESS_TEXT];
+    uint32_t listener;
+    enum ksasl_mechanism mechanism;
+    int32_t node_id; // as it claims
+};
+
+struct kapplicant kapplicant_of(const struct kconn *c, int32_t node_id); // borrows the user
+void kadmit_init(struct kquorum *q); // on a controller, after kfiles_read()
+void kadmit_on_metadata(struct kquorum *q);
+// Returns NULL if it is a node of this cluster, or else why it is not.
+const char *kadmit_node(struct kquorum *q, const struct kapplicant *who, struct arena *mem);
 // Finds the SCRAM credential with which the listener checks a user. See struct kauth_source.
 struct slice kadmit_credential(void *quorum, struct slice user, const char *mechanism,
                                struct arena *mem);
+
+// ---- channels.c
+
+struct kchannels {
+    LIST_HEAD(, kgrant) grants;     // of the channels that other nodes have opened
+    LIST_HEAD(, krelogin) renewals; // of those that this node has opened with a login that expires
+    int64_t zxid;                   // of the metadata with which the grants were last checked
+    struct ktimer pause;
+};
+
+void kchannels_on_accepted(struct kquorum *q, const struct kconn *c, int32_t node_id);
+void kchannels_on_hello(struct kquorum *q, const struct kconn *c, int32_t node_id); // of a node
+void kchannels_on_dialed(struct kquorum *q, const struct kpeer *p, int32_t node_id);
+void kchannels_on_closed(struct kquorum *q, uint32_t conn);
+void kchannels_run(struct kquorum *q);
+void kchannels_fini(struct kquorum *q);
 
 // ---- search.c
 
@@ -337,9 +367,10 @@ struct kquorum {
     int32_t id;
     char cluster_id[128]; // empty: unknown
     bool is_found, has_failed, is_seeded;
-    bool hides_warnings;    // of the member
-    bool awaits_voters;     // see ktaking_awaits_voters()
-    struct mono propose_at; // the leader proposes nothing before that
+    bool hides_warnings;     // of the member
+    bool has_warned_of_acls; // see admit.c
+    bool awaits_voters;      // see ktaking_awaits_voters()
+    struct mono propose_at;  // the leader proposes nothing before that
 
     struct kloop loop;
     struct kmetadata meta;
@@ -351,6 +382,7 @@ struct kquorum {
     size_t owners_cap;
     struct kopening *openings;
     size_t openings_n, openings_cap;
+    struct kchannels channels;
 
     struct knodes nodes;
     LIST_HEAD(, kcall) calls;
@@ -361,9 +393,11 @@ struct kquorum {
     struct ktaking taking;
     struct kmember member;
 
-    const char *subject;        // of this node's certificate; NULL: it has none
-    const char *own_credential; // of this node's own SCRAM user, once it was needed
-    struct arena mem;           // holds these two
+    // For each controller listener.
+    const char *subjects[KLISTENERS_MAX]; // of this node's certificate; NULL: it has none
+    const char
+        *own_credentials[KLISTENERS_MAX]; // of this node's own SCRAM user, once it was needed
+    struct arena mem;                     // holds these two
     struct kquorum_port port;
     LIST_HEAD(, kinquiry) inquiries;
     struct kprogress progress;

@@ -91,6 +91,7 @@ static enum err start_controller(struct kquorum *q)
     enum err e = knet_listen(&q->net, &q->listening);
     if (!e) {
         announce(q);
+        kadmit_init(q);
     }
     if (!e && !q->set->is_broker) {
         kquorum_metrics_open(q);
@@ -128,9 +129,9 @@ enum err kquorum_new(struct env *env, const struct kquorum_options *o, struct kq
     return e;
 }
 
-void kquorum_set_subject(struct kquorum *q, const char *subject)
+void kquorum_set_subject(struct kquorum *q, size_t listener, const char *subject)
 {
-    q->subject = arena_fmt(&q->mem, "%s", subject);
+    q->subjects[listener] = arena_fmt(&q->mem, "%s", subject);
 }
 
 void kquorum_free(struct kquorum **qp)
@@ -139,6 +140,7 @@ void kquorum_free(struct kquorum **qp)
     *qp = NULL;
     q->env->log.rate = NULL;
     kmonitor_fini(&q->metrics.monitor);
+    kchannels_fini(q);
     kmember_fini(&q->member);
     knet_fini(&q->net);
     kauth_fini(&q->auth);
@@ -256,6 +258,7 @@ static void on_conn(struct kquorum *q, const struct env_event *ev)
     enum kconn_owner owner = (enum kconn_owner)q->owners[ev->conn];
     if (ev->type == ENV_CLOSED) {
         q->owners[ev->conn] = KOWNER_NOBODY;
+        kchannels_on_closed(q, ev->conn);
     }
     if (owner == KOWNER_MEMBER) {
         kmember_step(&q->member, ev);
@@ -362,6 +365,7 @@ void kquorum_turn(struct kquorum *q)
     kinquiries_run(q);
     krelays_run(q);
     kmember_turn(&q->member); // for what the other parts have given it
+    kchannels_run(q);
     kcalls_run(q);
     if (q->set->is_controller) {
         publish(q);

@@ -33,8 +33,8 @@ struct kquorum_options {
 must_check enum err kquorum_new(struct env *env, const struct kquorum_options *o,
                                 struct kquorum **q);
 void kquorum_free(struct kquorum **q);
-// Before the loop runs: the node logs in with a certificate that has this subject. It is copied.
-void kquorum_set_subject(struct kquorum *q, const char *subject);
+// Before the loop runs: the certificate of a controller listener has this subject. It is copied.
+void kquorum_set_subject(struct kquorum *q, size_t listener, const char *subject);
 
 void kquorum_step(struct kquorum *q, const struct env_event *ev);
 void kquorum_turn(struct kquorum *q);
