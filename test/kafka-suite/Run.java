@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+package suite;
+
+import java.util.*;
+import java.util.concurrent.*;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** What belongs to one variant of a test: its nodes, their ports, and what has gone wrong. */
+class Run {
+    static final InheritableThreadLocal<Run> CURRENT = new InheritableThreadLocal<>();
+    // The JVM has a network of its own, and the kernel's ephemeral ports lie above these.
+    static final int FIRST_PORT = 12000, PORTS = 20000;
+    static final AtomicInteger portsTaken = new AtomicInteger();
+
+    final String test;
+    final long began = System.currentTimeMillis();
+    final Thread thread = Thread.currentThread();
+    final List<Node> nodes = new CopyOnWriteArrayList<>();
+    final Map<String, Integer> ports = new ConcurrentHashMap<>();
+    volatile String internal, refused, died;
+    volatile Throwable tolerated;
+
+    Run(String test) {
+        this.test = test;
+    }
+
+    static Run current() {
+        return CURRENT.get();
+    }
+
+    int port(int node, String listener) {
+        return ports.computeIfAbsent(node + listener.toUpperCase(),
+                                     key -> FIRST_PORT + portsTaken.getAndIncrement() % PORTS);
+    }
+
+    Optional<Node> anyBroker() {
+        return nodes.stream().filter(n -> n.settings.isBroker() && n.runs()).findFirst();
+    }
+
+    /** The error for a test that asks what only a server in Java could tell. */
+    Error needs(String what) {
+        if (internal == null) {
+            internal = what;
+        }
+        return new Error("needs Kafka's internals: " + what);
+    }
+
+    void end() {
+        nodes.forEach(Node::discard);
+    }
+}
