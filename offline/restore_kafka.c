@@ -141,9 +141,9 @@ static void skip_producer_ids(struct editing *e)
     }
 }
 
-static void cancel_deletions(struct editing *e)
+static void delete_children(struct editing *e, const char *path)
 {
-    for (uint32_t node = first_child(e, find(e, "/admin/delete_topics")), next; node; node = next) {
+    for (uint32_t node = first_child(e, find(e, path)), next; node; node = next) {
         next = tree_next_sibling(e->tree, node);
         if (!first_child(e, node)) {
             apply(e, 0, (struct txn_body){.type = OP_DELETE, .del = {path_of(e, node)}});
@@ -189,6 +189,7 @@ void restore_kafka_prepare(struct tree *t, int64_t zxid)
     }
     raise_leader_epochs(&e);
     skip_producer_ids(&e);
-    cancel_deletions(&e);
+    delete_children(&e, "/admin/delete_topics");
+    delete_children(&e, "/admin/reeve_removals"); // a replica may have moved back since the backup
     arena_fini(&e.mem);
 }

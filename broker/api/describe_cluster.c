@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // DescribeCluster: the cluster's id, and its brokers or, on a controller listener, its controllers.
-// A broker counts as fenced if it is registered and has no session. That needs process.roles.
+// A broker counts as fenced if it is a member and has no session.
 #include "broker/api/handlers.h"
 #include "broker/api/query.h"
 #include "broker/metadata/brokers.h"
-#include "broker/net/conn.h"
 
 enum { ENDPOINTS_BROKERS = 1, ENDPOINTS_CONTROLLERS = 2 }; // endpoint_type
 
@@ -39,17 +38,13 @@ static void respond_controllers(struct krequest *r, const struct quorum_answer *
     krequest_respond(r, out);
 }
 
-static void respond_brokers(struct krequest *r, const struct quorum_answer *registered)
+static void respond_brokers(struct krequest *r)
 {
     const struct khandlers *h = r->handlers;
-    if (registered->error_code || !r->conn) {
-        kquery_respond_error(r, registered);
-        return;
-    }
     const struct describe_cluster_request *q = r->msg;
     const struct kcluster_update *all = h->meta->brokers;
     int32_t n = all->brokers_n + (q->include_fenced_brokers ? all->fenced_n : 0);
-    struct describe_cluster_response *out = make_response(r, n + registered->endpoints_n);
+    struct describe_cluster_response *out = make_response(r, n);
     out->controller_id = kbrokers_named_controller(h->meta);
     for (int32_t i = 0; i < n; i++) {
         bool is_fenced = i >= all->brokers_n;
@@ -59,14 +54,6 @@ static void respond_brokers(struct krequest *r, const struct quorum_answer *regi
         if (e) {
             out->brokers[out->brokers_n++] = (struct describe_cluster_response_broker){
                 of->id, e->host, e->port, of->rack, is_fenced};
-        }
-    }
-    for (int32_t i = 0; i < registered->endpoints_n; i++) {
-        const struct quorum_endpoint *e = &registered->endpoints[i];
-        if (!kbrokers_find(h->meta, e->node_id) &&
-            slice_eq_str(e->listener, h->set->listeners[r->conn->listener].name)) {
-            out->brokers[out->brokers_n++] = (struct describe_cluster_response_broker){
-                e->node_id, e->host, e->port, e->rack, .is_fenced = true};
         }
     }
     krequest_respond(r, out);
@@ -96,9 +83,7 @@ void kserve_describe_cluster(struct khandlers *h, struct krequest *r)
     } else if (own_type == ENDPOINTS_CONTROLLERS) {
         kquery_begin(r, (struct quorum_question){.kind = KQUESTION_CONTROLLERS},
                      respond_controllers);
-    } else if (q->include_fenced_brokers && h->quorum) {
-        kquery_begin(r, (struct quorum_question){.kind = KQUESTION_BROKERS}, respond_brokers);
     } else {
-        respond_brokers(r, &(struct quorum_answer){0});
+        respond_brokers(r);
     }
 }

@@ -126,6 +126,16 @@ struct kcluster_target {
     struct kcluster_dir dir;
 };
 
+// Replicas that a user has deleted or moved away, and whose folders a broker may still have.
+struct kcluster_removal {
+    int32_t broker;
+    struct slice topic;
+    uint8_t topic_id[16];
+    int32_t version; // the first version of the topic without them; -1: the topic is deleted
+    const int32_t *partitions;
+    int32_t partitions_n;
+};
+
 struct kcluster_endpoint {
     struct slice listener, host;
     int32_t port;
@@ -179,6 +189,9 @@ struct kcluster_broker {
     bool is_stopping;                // KRaft: it is in a controlled shutdown, and may join no ISR
     const struct kcluster_dir *dirs; // KRaft: its directories that have not failed
     int32_t dirs_n;
+    bool cleans_up;     // it carries out the removals that it has missed (docs/decisions/0036)
+    int32_t log_dirs_n; // in its log.dirs; 0: unknown
+    bool is_cordoned;   // its file cordons all of them
 };
 
 // KRaft: the versions of a request that the controllers serve.
@@ -237,12 +250,16 @@ enum kcluster_session { KCLUSTER_CONNECTED, KCLUSTER_DISCONNECTED, KCLUSTER_EXPI
 
 // Each comment begins with the fields of struct kcluster_update that are set.
 enum kcluster_update_type {
-    // brokers: all live ones; number: changes whenever a broker starts; fenced (KRaft): the other
-    // registered ones, which include this broker until KCLUSTER_READY.
+    // brokers: all live ones; number: changes whenever a broker starts; fenced: the other members,
+    // which in KRaft include this broker until KCLUSTER_READY. Elsewhere their epoch is -1, and
+    // there are none while a broker of Apache Kafka runs.
     KCLUSTER_BROKERS,
     KCLUSTER_CONTROLLER,    // number: the id of the controller, or -1
     KCLUSTER_TOPIC,         // topic: it has changed, or is new and its leaders have been chosen
     KCLUSTER_TOPIC_DELETED, // topic: only its name
+    // removals: of this broker, to which the earlier updates do not give these replicas. It deletes
+    // their folders, and submits KCLUSTER_REMOVED.
+    KCLUSTER_REMOVALS,
     // topic: the name and all settings of an entity; a deleted entity has no settings. The name is
     // users/U, users/U/clients/C, clients/C, ips/A, brokers/N or groups/G. ACLs are the settings of
     // acls/literal/TYPE/NAME and acls/prefixed/TYPE/NAME, as in "User:ann" = "Allow Read *".
@@ -267,6 +284,8 @@ struct kcluster_update {
     struct arena mem;
     const struct kcluster_broker *brokers, *fenced;
     int32_t brokers_n, fenced_n;
+    const struct kcluster_removal *removals;
+    int32_t removals_n;
     const struct kcluster_api *apis;
     int32_t apis_n;
     struct slice response; // in the result of KCLUSTER_ASK: the body, without its header
@@ -308,19 +327,21 @@ enum kcluster_change_type {
     KCLUSTER_CONFIGURE_ENTITY,
     // features: the new levels, and -1 for those that stay. The result's number is the new epoch.
     KCLUSTER_SET_FEATURES,
+    KCLUSTER_UNREGISTER, // party.id: a broker that is down ceases to be a member
     // For the next three, success means that the request was accepted, not that it is complete.
     KCLUSTER_REASSIGN, // targets: with their new replicas
     KCLUSTER_PREFER,   // targets: a preferred leader election
     KCLUSTER_UNCLEAN,  // targets: an unclean election, which only the controller's broker accepts
-    // topic: name, version and one partition with the ISR that its leader proposes; partition;
+    // topic: name, id, version and one partition with the ISR that its leader proposes; partition;
     // brokers_version. The change fails if the topic or the partition has another version.
-    // KRaft: topic.id and isr_epochs take the place of topic.version and brokers_version. The
+    // KRaft: isr_epochs takes the place of topic.version and brokers_version. The
     // source repeats the request until a controller answers. After a success the result has one
     // item, with the new leader, leader_epoch, version and ISR. The result's number is 1 if the
     // request was repeated, because an earlier copy may then reach the controller later.
     KCLUSTER_ALTER_ISR,
     KCLUSTER_DELETE,          // topic: its name. The result means that the deletion is requested
     KCLUSTER_LOGS_DELETED,    // topic: its name. This broker has deleted its logs. No result
+    KCLUSTER_REMOVED,         // topic: the id and version of a removal that is done. No result
     KCLUSTER_PRODUCER_IDS,    // the result's number is the first of KCLUSTER_PRODUCER_BLOCK new ids
     KCLUSTER_OFFLINE,         // targets: all offline replicas of this broker. No result
     KCLUSTER_CONDITIONS,      // conditions: all of this broker, replacing earlier ones. No result

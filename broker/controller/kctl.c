@@ -25,6 +25,8 @@ void kctl_free(struct kctl **cp)
     }
     knames_fini(&c->topics);
     kctl_free_brokers(c);
+    klist_free(&c->members);
+    klist_free(&c->cleaning);
     mem_free(c);
 }
 
@@ -176,6 +178,9 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
     case KCTL_BROKERS:
         c->has_elr = ev->has_elr;
         kctl_on_brokers(c, ev->brokers, ev->brokers_n, out);
+        break;
+    case KCTL_MEMBERS:
+        kctl_on_members(c, ev);
         break;
     case KCTL_TOPIC:
         kctl_on_topic(c, ev);

@@ -60,6 +60,9 @@ struct kctl_write {
     struct slice topic;
     struct kcluster_partition state;         // STATE
     const struct kcluster_topic *assignment; // ASSIGNMENT
+    const struct kcluster_removal *removals; // ASSIGNMENT, REMOVE: stored in the same transaction
+    int32_t removals_n;
+    bool skips_brokers; // REMOVE: a broker may still act on the topic
 };
 
 enum kctl_outcome {
@@ -70,6 +73,7 @@ enum kctl_outcome {
 
 enum kctl_event_type {
     KCTL_BROKERS,       // brokers: all that are registered; has_elr
+    KCTL_MEMBERS,       // members: also those that are down; none: the rules of Kafka apply
     KCTL_TOPIC,         // topic: the content of its znodes
     KCTL_TOPIC_DELETED, // name: a topic whose znode does not exist
     KCTL_REASSIGN,      // targets, has_znode: /admin/reassign_partitions
@@ -105,6 +109,10 @@ struct kctl_event {
             const int32_t *left_out; // brokers that get no leaderships back yet
             int32_t left_out_n;
         };
+        struct {
+            const struct kcluster_broker *all;
+            int32_t n;
+        } members;
         struct slice name;
         struct {
             const struct kcluster_target *targets;

@@ -42,7 +42,8 @@ static bool can_be_target(const struct kctl *c, const struct kctl_partition *p,
                 return false;
             }
         }
-        if (!kctl_find_broker(c, w->replicas[i]) && !klist_has(p->replicas, w->replicas[i])) {
+        int32_t id = w->replicas[i];
+        if (!kctl_find_broker(c, id) && !klist_has(c->members, id) && !klist_has(p->replicas, id)) {
             return false;
         }
     }
@@ -222,5 +223,6 @@ void kctl_reconcile_assignment(struct kctl *c, struct kctl_topic *t, struct kctl
         struct kctl_write *w = kctl_write(c, t, KCTL_ASSIGNMENT, out);
         w->version = t->version;
         w->assignment = topic;
+        kctl_add_removals(c, w, &out->mem);
     }
 }

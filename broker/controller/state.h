@@ -121,6 +121,8 @@ struct kctl {
     uint64_t brokers_changed; // the value of `changes` at the last BROKERS event
     int64_t writes;           // in flight
     struct kctl_topics deleting, deleted;
+    struct klist *members;  // NULL: the rules of Kafka apply
+    struct klist *cleaning; // the members that carry out removals
     struct kctl_admin_znode {
         bool has_znode;
         bool writing; // the deletion of the znode is in flight
@@ -200,7 +202,9 @@ bool kctl_can_finish(const struct kctl *c, const struct kctl_partition *p);
 void kctl_reconcile_assignment(struct kctl *c, struct kctl_topic *t, struct kctl_out *out);
 void kctl_reconcile_admin_znodes(struct kctl *c, struct kctl_out *out);
 
-// remove.c: the deletion of topics
+// remove.c: the deletion of topics, and of replicas that have moved
+void kctl_on_members(struct kctl *c, const struct kctl_event *ev);
+void kctl_add_removals(const struct kctl *c, struct kctl_write *w, struct arena *mem);
 void kctl_reconcile_deletion(struct kctl *c, struct kctl_topic *t, struct kctl_out *out);
 void kctl_sweep(struct kctl *c); // frees the deleted topics that all brokers have acknowledged
 

@@ -159,14 +159,25 @@ static void expect_successors(const struct kroll *roll, struct kvoters *missing)
     }
 }
 
+// Earlier releases keep the members at the top, also in a cluster that has a root.
+static bool list_members(struct agreement *a, struct reeve_result *r)
+{
+    const char *path = arena_fmt(&a->view.mem, "%s" KZK_BROKER_COPIES, a->view.root);
+    bool good = ask(a, REEVE_OP_CHILDREN, path, r);
+    if (!good || r->children_n) {
+        return good;
+    }
+    reeve_result_fini(r);
+    return ask(a, REEVE_OP_CHILDREN, KZK_BROKER_COPIES, r);
+}
+
 // The nodes to wait for are the voters, and all brokers that are not unregistered.
 static bool find_obstacle(struct agreement *a)
 {
     struct view *v = &a->view;
     struct kvoters missing = {0};
     struct reeve_result known = {0}, running = {0};
-    bool good = expect_voters(a, &missing) &&
-                ask(a, REEVE_OP_CHILDREN, KZK_BROKER_COPIES, &known) &&
+    bool good = expect_voters(a, &missing) && list_members(a, &known) &&
                 ask(a, REEVE_OP_CHILDREN, arena_fmt(&v->mem, "%s/brokers/ids", v->root), &running);
     for (size_t i = 0; i < known.children_n; i++) {
         expect(a, strtol(known.children[i], NULL, 10), &missing);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// In Kafka 4 a broker stays registered until it is unregistered, and is fenced while it does not
-// run. A registration in /brokers/ids ends with the session. So the leader keeps a copy of each.
+// The controllers' answers about the members of the cluster, which broker/zk/members.c keeps.
 #include "broker/log/checkpoint.h"
 #include "broker/quorum/parts.h"
 #include "broker/zk/znodes.h"
@@ -9,7 +8,10 @@
 #include "wire/jute.h"
 #include "wire/ops.h"
 
-enum { COPY_AGAIN_MS = 200 };
+static const char *members_path(const struct kquorum *q, struct arena *mem)
+{
+    return arena_fmt(mem, "%s" KZK_BROKER_COPIES, ktree_root(q, mem));
+}
 
 static const char *running_path(const struct kquorum *q, struct arena *mem)
 {
@@ -46,55 +48,15 @@ const int32_t *ktree_running_brokers(const struct kquorum *q, struct arena *mem,
     return ids_below(q, running_path(q, mem), mem, n);
 }
 
-// Returns whether all copies exist already.
-static bool propose_copies(struct kquorum *q)
-{
-    struct arena mem = {0};
-    size_t n;
-    const int32_t *ids = ktree_running_brokers(q, &mem, &n);
-    bool are_there = true;
-    if (n && !ktree_data(q, KZK_BROKER_COPIES).p) {
-        ktree_write(q, KZK_BROKER_COPIES, SLICE_NULL);
-    }
-    for (size_t i = 0; i < n; i++) {
-        const char *copy = arena_fmt(&mem, KZK_BROKER_COPIES "/%d", ids[i]);
-        struct slice data = registration_of(q, ids[i], &mem);
-        if (data.n && !slice_eq(data, ktree_data(q, copy))) {
-            ktree_write(q, copy, data);
-            are_there = false;
-        }
-    }
-    arena_fini(&mem);
-    return are_there;
-}
-
-// A proposal may be dropped, so the copies are compared again after a pause.
-void ktree_copy_brokers(struct kquorum *q)
-{
-    struct kbroker_copies *c = &q->copies;
-    const struct tree *t = node_tree(q->member.node);
-    struct arena mem = {0};
-    uint32_t running = tree_find(t, slice_str(running_path(q, &mem)));
-    arena_fini(&mem);
-    struct node_stat stat = {0};
-    if (running) {
-        tree_node_stat(t, running, &stat);
-    }
-    if (stat.pzxid == c->zxid && (c->are_there || c->pause.place)) {
-        return;
-    }
-    c->zxid = stat.pzxid;
-    c->are_there = propose_copies(q);
-    kloop_after(&q->loop, &c->pause, COPY_AGAIN_MS);
-}
-
+// Only brokers of earlier releases ask for this.
 bool ktree_describe_brokers(struct kinquiry *i, struct quorum_answer *a, struct arena *mem)
 {
     size_t n, endpoints_n = 0;
-    const int32_t *ids = ids_below(i->q, KZK_BROKER_COPIES, mem, &n);
+    const char *members = members_path(i->q, mem);
+    const int32_t *ids = ids_below(i->q, members, mem, &n);
     struct kcluster_broker *all = arena_zalloc(mem, (n + 1) * sizeof(*all));
     for (size_t k = 0; k < n; k++) {
-        struct slice data = ktree_data(i->q, arena_fmt(mem, KZK_BROKER_COPIES "/%d", ids[k]));
+        struct slice data = ktree_data(i->q, arena_fmt(mem, "%s/%d", members, ids[k]));
         all[k].endpoints_n = kznode_get_broker(data, mem, &all[k]) ? all[k].endpoints_n : 0;
         endpoints_n += (size_t)all[k].endpoints_n;
     }
@@ -121,7 +83,7 @@ static void propose_removal(struct kquorum *q, const char *path)
 bool ktree_unregister_broker(struct kinquiry *i, struct quorum_answer *a, struct arena *mem)
 {
     int32_t id = i->question->node_id;
-    const char *copy = arena_fmt(mem, KZK_BROKER_COPIES "/%d", id);
+    const char *copy = arena_fmt(mem, "%s/%d", members_path(i->q, mem), id);
     if (registration_of(i->q, id, mem).p) {
         kanswer_set_error(a, KERR_INVALID_REQUEST,
                           arena_fmt(mem,

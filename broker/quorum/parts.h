@@ -323,13 +323,6 @@ kanswer_fn kvoters_change, kvoters_unregister;
 
 // ---- brokers.c
 
-struct kbroker_copies {
-    int64_t zxid;   // of the last change of the registrations that the leader has seen
-    bool are_there; // all copies
-    struct ktimer pause;
-};
-
-void ktree_copy_brokers(struct kquorum *q); // on the leader
 // Returns the ids of the brokers that have a session.
 const int32_t *ktree_running_brokers(const struct kquorum *q, struct arena *mem, size_t *n);
 kanswer_fn ktree_describe_brokers, ktree_unregister_broker;
@@ -401,7 +394,6 @@ struct kquorum {
     struct kquorum_port port;
     LIST_HEAD(, kinquiry) inquiries;
     struct kprogress progress;
-    struct kbroker_copies copies;
     struct kquorum_metrics metrics;
 };
 

@@ -242,7 +242,6 @@ void ktree_run(struct kquorum *q)
     q->awaits_voters = !q->is_seeded && !q->has_failed && ktaking_awaits_voters(q);
     if (q->member.view.leading && q->is_seeded) {
         kprogress_update(q);
-        ktree_copy_brokers(q);
     }
     if (!q->member.view.leading || q->has_failed || q->env->now.ns < q->propose_at.ns) {
         return;

@@ -100,6 +100,7 @@ void kisr_put_state(const struct kreplica *p, bool proposed, struct kcluster_cha
     change->topic.partitions = state;
     change->topic.partitions_n = 1;
     change->partition = p->index;
+    memcpy(change->topic.id, p->topic->image->id, sizeof(change->topic.id));
 }
 
 static void send_proposal(struct kreplica *p)

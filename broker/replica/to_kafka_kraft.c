@@ -14,7 +14,6 @@ static void put_epochs(const struct kreplica *p, struct kcluster_change *change)
         epochs[i] = kpart_replica(&p->core, state->isr[i])->in_sync ? -1 : p->proposal.joiner_epoch;
     }
     change->isr_epochs = epochs;
-    memcpy(change->topic.id, p->topic->image->id, sizeof(change->topic.id));
 }
 
 static void propose_isr(struct kreplica *p, struct kcluster_change *change)

@@ -5,7 +5,9 @@
 #include "base/mem.h"
 #include "broker/admin/to_brokers.h"
 #include "broker/api/query.h"
+#include "broker/config/log_dirs.h"
 #include "broker/metadata/rules.h"
+#include "broker/replica/removals.h"
 #include "broker/server/parts.h"
 
 enum {
@@ -170,7 +172,12 @@ void kbroker_endpoints(const struct kbroker *b, struct arena *mem, struct kclust
                                    .rack = *b->set->rack ? slice_str(b->set->rack) : SLICE_NULL,
                                    .process = b->meta.self.process,
                                    .endpoints = e,
-                                   .endpoints_n = (int32_t)b->listening.n};
+                                   .endpoints_n = (int32_t)b->listening.n,
+                                   .log_dirs_n = (int32_t)b->set->dirs_n,
+                                   .is_cordoned = true};
+    for (size_t i = 0; i < b->set->dirs_n; i++) {
+        to->is_cordoned &= klog_dirs_is_cordoned(b->set, i);
+    }
 }
 
 bool kbroker_has_joined(const struct kbroker *b)
@@ -291,6 +298,9 @@ static void on_update(struct kbroker *b, struct kcluster_update *n)
         return;
     case KCLUSTER_TO_BROKER:
         kto_brokers_send(&b->admin, n);
+        return;
+    case KCLUSTER_REMOVALS:
+        kremovals_begin(&b->replicas, n);
         return;
     case KCLUSTER_LOADED:
         kdirectories_on_loaded(&b->replicas);

@@ -271,6 +271,14 @@ void kmoves_on_closing(struct kstore *s, const struct kwork *w)
     }
 }
 
+void kmoves_on_purge(struct kstore *s, const struct plog_id *id)
+{
+    struct kmove *m = find(s, id);
+    if (m && !m->log && m->has_folder) {
+        end(m);
+    }
+}
+
 // ---- a step has run
 
 static const char *explain(enum err e)

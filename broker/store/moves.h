@@ -48,4 +48,5 @@ bool kmoves_are_idle(const struct kstore *s);
 void kmoves_turn(struct kstore *s);
 size_t kmoves_wanted_dir(const struct kstore *s, const struct plog_id *id); // SIZE_MAX: none
 void kmoves_on_opened(struct kstore *s, const struct kwork *w);
-void kmoves_on_closing(struct kstore *s, const struct kwork *w); // of a CLOSE or a DELETE
+void kmoves_on_purge(struct kstore *s, const struct plog_id *id); // of a log that is not open
+void kmoves_on_closing(struct kstore *s, const struct kwork *w);  // of a CLOSE or a DELETE

@@ -155,6 +155,8 @@ static void run(struct env_job *job)
         }
         if (t->op == KSTORE_OPEN) {
             do_open(s, t->work);
+        } else if (t->run) {
+            t->run(s, t->work->task);
         } else {
             do_close(s, t->work, t->op == KSTORE_DELETE);
         }

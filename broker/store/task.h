@@ -136,8 +136,9 @@ struct kstore_task {
     void (*on_unsynced)(struct kstore_task *task, struct kwork *w);
     // All works have completed. If there are several, their logs may be closed by now.
     void (*done)(struct kstore_task *task);
-    void (*run)(struct kstore *s, struct kstore_task *task); // RUN: in a job
-    bool is_short;                                           // RUN: it does not wait for the disk
+    // RUN: in a job. A DELETE without an open log may have it, too, and then does nothing else.
+    void (*run)(struct kstore *s, struct kstore_task *task);
+    bool is_short; // RUN: it does not wait for the disk
 
     // The store's.
     bool excludes_syncs; // RUN: it waits until no sync of its log runs

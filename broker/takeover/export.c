@@ -186,8 +186,10 @@ static void set_endpoints(struct kexport *x, struct register_broker_record *r)
 {
     static const char *const protocols[] = {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"};
     const char *path = arena_fmt(&x->mem, KZK_BROKER_COPIES "/%d", r->broker_id);
+    uint32_t copy = kexport_find(x, "%s", path);
+    copy = copy ? copy : tree_find(x->tree, slice_str(path)); // earlier releases ignore the root
     struct kcluster_broker b = {0};
-    if (!kznode_get_broker(data_of(x, tree_find(x->tree, slice_str(path))), &x->mem, &b)) {
+    if (!kznode_get_broker(data_of(x, copy), &x->mem, &b)) {
         return;
     }
     r->rack = b.rack;

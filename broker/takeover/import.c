@@ -277,13 +277,14 @@ static void put_entities(struct importing *x)
 
 // ---- the cluster
 
-// A broker stays registered until it is unregistered (broker/quorum/brokers.c).
+// A broker stays registered until it is unregistered (broker/zk/members.c).
 static void put_registration(struct importing *x, const struct register_broker_record *r)
 {
     static const char *const protocols[] = {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"};
     struct kcluster_endpoint *all =
         arena_alloc(&x->mem, ((size_t)r->endpoints_n + 1) * sizeof(*all));
-    struct kcluster_broker b = {.id = r->broker_id, .rack = r->rack, .endpoints = all};
+    struct kcluster_broker b = {
+        .id = r->broker_id, .rack = r->rack, .endpoints = all, .cleans_up = true};
     for (int32_t i = 0; i < r->endpoints_n; i++) {
         const struct kraft_endpoint *e = &r->endpoints[i];
         if ((size_t)e->security_protocol < sizeof(protocols) / sizeof(*protocols)) {

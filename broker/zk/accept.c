@@ -185,6 +185,7 @@ static void run(struct attempt *a, int64_t era_of_logs)
         add(a, kzk_versioned(REEVE_OP_CHECK, path, present.stat.version));
         choose_era(a, era_of_logs);
         visit_children(a, kzk_path(k, &a->mem, "/admin/delete_topics"), drop);
+        visit_children(a, kzk_path(k, &a->mem, KZK_REMOVALS), drop);
         visit_children(a, kzk_path(k, &a->mem, "/brokers/topics"), raise_epochs);
         commit(a);
         skip_producer_ids(a, a->era - kzk_era_of(&present));

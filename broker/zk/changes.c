@@ -139,11 +139,24 @@ static void configure_topic(struct kzk *k, struct kcluster_change *c)
     buf_fini(&settings);
 }
 
+// Whether the cached topic of this name has the same id.
+static bool is_current(const struct kzk *k, const struct kcluster_topic *topic, struct arena *a)
+{
+    struct kzk_topic *t = (struct kzk_topic *)knames_get(&k->topics, topic->name);
+    return t && (t->parsed.partitions || kzk_parse_topic(k, t, a)) &&
+           memcmp(t->parsed.topic.id, topic->id, sizeof(topic->id)) == 0;
+}
+
 // The leader writes the state itself, as in Kafka before inter.broker.protocol.version 2.7, and the
 // controller sees it in its cache. If the topic's version has changed, a member of the new ISR may
 // have deleted its log. If that of /brokers/ids has, an added member may have lost its records.
+// If that of /brokers/topics has, another topic may have taken the name and the same versions.
 static void alter_isr(struct kzk *k, struct kcluster_change *c)
 {
+    if (!is_current(k, &c->topic, &c->mem)) {
+        kzk_complete(k, c, KERR_UNKNOWN_TOPIC_OR_PARTITION, NULL, 0);
+        return;
+    }
     struct buf json = {0};
     struct slice old;
     const struct kcluster_partition *state = c->topic.partitions;
@@ -153,11 +166,13 @@ static void alter_isr(struct kzk *k, struct kcluster_change *c)
     kznode_put_state(&json, state, kznode_get_controller_epoch(old));
     const char *topic = kzk_path(k, &c->mem, "/brokers/topics/%.*s", SLICE_ARG(c->topic.name));
     const char *brokers = kzk_path(k, &c->mem, "/brokers/ids");
+    const char *topics = kzk_path(k, &c->mem, "/brokers/topics");
     int32_t version = c->brokers_version < 0 ? REEVE_ANY_VERSION : c->brokers_version;
     struct reeve_request parts[] = {kzk_versioned(REEVE_OP_CHECK, topic, c->topic.version),
                                     kzk_versioned(REEVE_OP_CHECK, brokers, version),
+                                    kzk_versioned(REEVE_OP_CHECK, topics, k->topics_version),
                                     reeve_request_set(path, json.p, json.n, state->version)};
-    submit(c, kzk_multi(parts, 3));
+    submit(c, kzk_multi(parts, 4));
     buf_fini(&json);
 }
 
@@ -306,7 +321,7 @@ static bool changes_znodes(enum kcluster_change_type type)
     return type <= KCLUSTER_DELETE || type == KCLUSTER_PRODUCER_IDS;
 }
 
-static void serve(struct kzk *k, struct kcluster_change *c)
+static void change_znodes(struct kzk *k, struct kcluster_change *c)
 {
     switch (c->type) {
     case KCLUSTER_CREATE:
@@ -324,6 +339,9 @@ static void serve(struct kzk *k, struct kcluster_change *c)
     case KCLUSTER_SET_FEATURES:
         kzk_set_features(k, c);
         break;
+    case KCLUSTER_UNREGISTER:
+        kzk_unregister(k, c);
+        break;
     case KCLUSTER_REASSIGN:
         add_targets(c);
         break;
@@ -333,20 +351,31 @@ static void serve(struct kzk *k, struct kcluster_change *c)
     case KCLUSTER_DELETE:
         delete_topic(k, c);
         break;
-    case KCLUSTER_LOGS_DELETED:
-        kzk_on_removed(k, c->topic.name);
-        kcluster_change_free(&c);
-        break;
     case KCLUSTER_PRODUCER_IDS:
         allocate_producer_ids(c);
-        break;
-    case KCLUSTER_RESIGN:
-        kzk_resign(k);
-        kcluster_change_free(&c);
         break;
     case KCLUSTER_PREFER:
     case KCLUSTER_UNCLEAN:
         elect(k, c);
+        break;
+    default:
+        must(false);
+    }
+}
+
+static void serve(struct kzk *k, struct kcluster_change *c)
+{
+    switch (c->type) {
+    case KCLUSTER_LOGS_DELETED:
+        kzk_on_removed(k, c->topic.name);
+        kcluster_change_free(&c);
+        break;
+    case KCLUSTER_REMOVED:
+        kzk_end_removal(k, c);
+        break;
+    case KCLUSTER_RESIGN:
+        kzk_resign(k);
+        kcluster_change_free(&c);
         break;
     case KCLUSTER_OFFLINE:
         kzk_on_offline(k, c);
@@ -390,6 +419,8 @@ static void on_change(void *ctx)
                          ? "the controllers have lost the metadata of this cluster"
                          : "the coordination service has lost the znodes of this cluster",
                      0);
+    } else if (changes_znodes(c->type)) {
+        change_znodes(k, c);
     } else {
         serve(k, c);
     }

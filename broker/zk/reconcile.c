@@ -83,6 +83,7 @@ static void publish_brokers(struct kzk *k)
             on_too_old(k, k->brokers[i].id);
         }
     }
+    kzk_read_members(k, update);
     update->number = k->brokers_version;
     kzk_publish(k, update);
 }
@@ -271,13 +272,21 @@ static void reconcile_topic(struct kzk *k, struct kzk_topic *t)
     kzk_publish(k, update);
 }
 
+// At a start the removals come first, so that a new topic finds no folder of a deleted one.
 static void reconcile_topics(struct kzk *k)
 {
+    struct arena a = {0};
+    struct reeve_stat stat;
+    (void)kzk_node(k, KZK_BROKERS, kzk_path(k, &a, "/brokers/topics"), NULL, NULL, &stat);
+    arena_fini(&a);
+    k->topics_version = stat.version;
+    kzk_reconcile_removals(k);
     for (struct kzk_topic *t; (t = TAILQ_FIRST(&k->dirty));) {
         TAILQ_REMOVE(&k->dirty, t, link);
         t->dirty = false;
         reconcile_topic(k, t);
     }
+    kzk_reconcile_removals(k);
 }
 
 // An unpublished topic may have been waiting for a controller.
@@ -336,8 +345,9 @@ static void reconcile(void *ctx)
     }
     if (k->brokers_dirty) {
         k->brokers_dirty = false;
-        k->offline_dirty = k->conditions_dirty = k->features.is_dirty = true;
+        k->offline_dirty = k->conditions_dirty = k->features.is_dirty = k->removals_dirty = true;
         publish_brokers(k);
+        kzk_feed_members(k);
         kzk_feed_brokers(k);
     }
     kzk_check_registration(k);
@@ -383,6 +393,7 @@ static void reconcile(void *ctx)
     } else if (!k->ready && is_settled(k)) {
         k->ready = true;
         kzk_publish(k, kcluster_update_new(KCLUSTER_READY));
+        kzk_reconcile_removals(k);
     }
 }
 

@@ -12,7 +12,7 @@
 #include "broker/zk/znodes.h"
 
 // The znodes that Kafka creates at its start and that tools expect, and the parents of those of
-// reports.c and identity.c.
+// this program.
 static const char *const base_paths[] = {
     "/consumers",
     "/brokers/ids",
@@ -28,6 +28,8 @@ static const char *const base_paths[] = {
     KZK_REPORTS,
     KZK_GENERATIONS,
     KZK_STAMPS,
+    KZK_REMOVALS,
+    KZK_BROKER_COPIES,
     "/kafka-acl",
     "/kafka-acl-extended/prefixed",
     "/isr_change_notification",
@@ -323,6 +325,7 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
     LIST_INIT(&k->sends);
     LIST_INIT(&k->removed);
     knames_init(&k->topics, o->env->seed);
+    knames_init(&k->removals, o->env->seed);
     knames_init(&k->entity_changes, o->env->seed);
     enum err e = start_client(k, o);
     e = e || !o->finds_root ? e : find_root(k);
@@ -371,6 +374,7 @@ enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool crashe
     k->generation = generation;
     k->self.crashed = crashed;
     k->self.reports = true;
+    k->self.cleans_up = !k->options.no_topic_ids;
     // The protocols of the features identify topics by their ids.
     k->self.supported = k->options.no_topic_ids ? (struct kfeatures){0} : kfeatures_supported;
     bool good = !reeve_post(k->zk, start_watch, k) && !reeve_listen(k->zk, kzk_on_session, k);
@@ -389,6 +393,7 @@ void kzk_free(struct kzk **kp)
         kzk_free_topic((struct kzk_topic *)x);
     }
     knames_fini(&k->topics);
+    kzk_removals_fini(k);
     knames_fini(&k->entity_changes);
     k->left = true;
     kzk_end_term(k);

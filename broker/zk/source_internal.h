@@ -29,6 +29,7 @@ struct kzk_topic {
     int64_t deleting;      // the topic's czxid if the broker must delete its logs, otherwise 0
     bool removed;          // the broker has deleted its logs
     bool changed;          // since the last update
+    int32_t published_n;   // the partitions in the last update
     struct kparsed parsed; // empty: the topic must be parsed from the cache
     TAILQ_ENTRY(kzk_topic) link;
     LIST_ENTRY(kzk_topic) removed_link;
@@ -55,6 +56,7 @@ enum kzk_cache {
     KZK_ISR_CHANGES,
     KZK_DIR_EVENTS,
     KZK_PRODUCER_IDS,
+    KZK_MEMBERS,
     KZK_CACHES
 };
 
@@ -150,6 +152,16 @@ struct kzk {
     bool ready;              // KCLUSTER_READY has been posted
     bool has_kafka_brokers;  // a broker of Apache Kafka is registered
 
+    // members.c
+    const struct kcluster_broker *members; // in brokers_mem, whether they run or not
+    int32_t members_n;
+    int32_t copying; // writes in flight
+
+    // removals.c
+    struct knames removals; // the paths of those that the broker has been given
+    bool removals_dirty;
+    int32_t topics_version; // of /brokers/topics, when the topics were last reconciled
+
     struct kzk_features features; // features.c
     struct knames entity_changes; // configs.c: the changes in progress, by znode
 
@@ -218,6 +230,20 @@ bool kzk_parse_topic(const struct kzk *k, struct kzk_topic *t, struct arena *a);
 // reconcile.c: the updates for the broker, and the order of all work
 void kzk_reconcile_soon(struct kzk *k);
 const struct kcluster_broker *kzk_broker(const struct kzk *k, int32_t id); // NULL: not registered
+
+// members.c: the brokers that belong to the cluster, whether they run or not
+// Sets k->members and the fenced brokers of the update. k->brokers is up to date.
+void kzk_read_members(struct kzk *k, struct kcluster_update *update);
+const struct kcluster_broker *kzk_member(const struct kzk *k, int32_t id); // NULL: it is none
+void kzk_feed_members(struct kzk *k);
+void kzk_unregister(struct kzk *k, struct kcluster_change *change); // takes ownership
+
+// removals.c: the deletions and moves that brokers have yet to carry out
+const char *kzk_removal_path(const struct kzk *k, struct arena *a,
+                             const struct kcluster_removal *r);
+void kzk_reconcile_removals(struct kzk *k);
+void kzk_end_removal(struct kzk *k, struct kcluster_change *change); // takes ownership
+void kzk_removals_fini(struct kzk *k);
 
 // features.c: the levels of the features
 void kzk_reconcile_features(struct kzk *k);

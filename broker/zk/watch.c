@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Keeps caches of the znodes, and marks what each change of a znode makes dirty.
+#include <stdlib.h>
+
 #include "base/mem.h"
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
@@ -18,6 +20,7 @@ static const char *const cached[KZK_CACHES] = {
     [KZK_ISR_CHANGES] = "/isr_change_notification",
     [KZK_DIR_EVENTS] = "/log_dir_event_notification",
     [KZK_PRODUCER_IDS] = "/latest_producer_id_block",
+    [KZK_MEMBERS] = KZK_BROKER_COPIES,
 };
 
 bool kzk_node(const struct kzk *k, enum kzk_cache cache, const char *path, struct arena *a,
@@ -171,6 +174,12 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
     k->controller_dirty |= controller;
     k->features.is_dirty |= strcmp(path, KZK_FEATURES) == 0;
     k->brokers_dirty |= registration || strcmp(path, "/brokers/ids") == 0;
+    k->brokers_dirty |= name_after(path, KZK_BROKER_COPIES "/").n > 0;
+    struct slice removal = name_after(path, KZK_REMOVALS "/");
+    if (removal.n && ev->node) {
+        int32_t broker = (int32_t)strtol((const char *)removal.p, NULL, 10);
+        k->removals_dirty |= broker == k->self.id || !kzk_member(k, broker);
+    }
     k->admin_dirty |= strcmp(path, "/admin/reassign_partitions") == 0 ||
                       strcmp(path, "/admin/preferred_replica_election") == 0;
     struct slice report = name_after(path, KZK_REPORTS "/");

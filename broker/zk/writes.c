@@ -145,7 +145,18 @@ static void delete_below(struct kzk_batch **bp, enum kzk_cache cache, const char
     arena_fini(&a);
 }
 
-static void add_removal(struct kzk_batch **bp, const struct kctl_write *w)
+// The removals belong to the entry of the write, so they take effect with it or not at all.
+static void add_removals(struct kzk_batch *b, const struct kctl_write *w)
+{
+    for (int32_t i = 0; i < w->removals_n; i++) {
+        struct buf json = {0};
+        kznode_put_removal(&json, &w->removals[i]);
+        set_or_create(b, kzk_removal_path(b->k, &b->mem, &w->removals[i]), &json, -1);
+        buf_fini(&json);
+    }
+}
+
+static void add_deletion(struct kzk_batch **bp, const struct kctl_write *w)
 {
     struct kzk *k = (*bp)->k;
     struct arena a = {0};
@@ -162,6 +173,11 @@ static void add_removal(struct kzk_batch **bp, const struct kctl_write *w)
     if (kzk_node(k, KZK_ADMIN, request, NULL, NULL, NULL)) {
         add_delete(*bp, request, REEVE_ANY_VERSION);
     }
+    add_removals(*bp, w);
+    if (w->skips_brokers) { // see alter_isr() in changes.c
+        const char *topics = kzk_path(k, &(*bp)->mem, "/brokers/topics");
+        add_part(*bp, reeve_request_set(topics, NULL, 0, REEVE_ANY_VERSION));
+    }
     arena_fini(&a);
 }
 
@@ -172,6 +188,7 @@ static void add_assignment(struct kzk_batch **bp, const struct kctl_write *w)
     kznode_put_topic(&json, w->assignment);
     set_or_create(*bp, kzk_path((*bp)->k, &(*bp)->mem, "/brokers/topics/%.*s", SLICE_ARG(w->topic)),
                   &json, w->version);
+    add_removals(*bp, w);
     buf_fini(&json);
 }
 
@@ -202,7 +219,7 @@ void kzk_batch_add(struct kzk_batch **bp, const struct kctl_write *w)
         add_assignment(bp, w);
         break;
     case KCTL_REMOVE:
-        add_removal(bp, w);
+        add_deletion(bp, w);
         break;
     case KCTL_REASSIGNED:
         add_admin_delete(bp, w, "/admin/reassign_partitions", (*bp)->k->reassign_version);

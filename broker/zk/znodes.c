@@ -216,6 +216,30 @@ void kznode_put_targets(struct buf *b, const struct kcluster_target *w, int32_t 
     buf_fmt(b, "]}");
 }
 
+bool kznode_get_removal(struct slice text, struct arena *a, struct kcluster_removal *r)
+{
+    json_t *j = parse(text);
+    r->broker = (int32_t)number_of(json_object_get(j, "broker"), -1);
+    r->topic = text_of(json_object_get(j, "topic"), a);
+    r->version = (int32_t)number_of(json_object_get(j, "topic_version"), INT32_MIN);
+    bool good = r->broker >= 0 && r->topic.n && r->version >= -1 &&
+                kid_parse(text_of(json_object_get(j, "topic_id"), a), r->topic_id) &&
+                ids_of(json_object_get(j, "partitions"), a, &r->partitions, &r->partitions_n);
+    json_decref(j);
+    return good;
+}
+
+void kznode_put_removal(struct buf *b, const struct kcluster_removal *r)
+{
+    char id[KID_TEXT + 1];
+    kid_fmt(r->topic_id, id);
+    buf_fmt(b, "{\"version\":1,\"broker\":%d,\"topic\":", r->broker);
+    put_text(b, r->topic);
+    buf_fmt(b, ",\"topic_id\":\"%s\",\"topic_version\":%d,\"partitions\":", id, r->version);
+    put_ids(b, r->partitions, r->partitions_n);
+    buf_put_u8(b, '}');
+}
+
 // Consumes the literal and the digits after it from the front of the text.
 static bool take_number(struct slice *text, const char *literal, int32_t *v)
 {
@@ -510,6 +534,9 @@ bool kznode_get_broker(struct slice text, struct arena *a, struct kcluster_broke
     to->is_reeve = json_is_true(json_object_get(j, "reeve"));
     to->reports = json_is_true(json_object_get(j, "reeve_reports"));
     to->answers = json_is_true(json_object_get(j, "reeve_answers"));
+    to->cleans_up = json_is_true(json_object_get(j, "reeve_cleans_up"));
+    to->log_dirs_n = (int32_t)number_of(json_object_get(j, "reeve_log_dirs"), 0);
+    to->is_cordoned = json_is_true(json_object_get(j, "reeve_cordoned"));
     to->crashed = json_is_true(json_object_get(j, "reeve_crashed"));
     to->born = number_of(json_object_get(j, "reeve_born"), 0);
     to->process = number_of(json_object_get(j, "reeve_process"), 0);
@@ -540,6 +567,13 @@ void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t 
     }
     if (of->reports) {
         buf_fmt(b, "\"reeve_reports\":true,");
+    }
+    if (of->cleans_up) {
+        buf_fmt(b, "\"reeve_cleans_up\":true,");
+    }
+    if (of->log_dirs_n) {
+        buf_fmt(b, "\"reeve_log_dirs\":%d,%s", of->log_dirs_n,
+                of->is_cordoned ? "\"reeve_cordoned\":true," : "");
     }
     // The member `features` stays empty, or Kafka's controller would finalize them in /feature.
     if (!kfeatures_same_levels(&of->supported, &(struct kfeatures){0})) {

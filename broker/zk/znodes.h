@@ -11,7 +11,7 @@
 
 enum { KZK_NODE_MAX = 1000 * 1000 }; // bytes of a znode, a little below jute.maxbuffer
 
-// Below it the controllers keep the last registration of each broker.
+// Below it is the last registration of each member of the cluster (members.c).
 #define KZK_BROKER_COPIES "/cluster/brokers"
 #define KZK_KRAFT         "/cluster/kraft" // see broker/takeover/origin.h
 
@@ -34,6 +34,11 @@ void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t 
 #define KZK_FEATURES "/admin/reeve_features"
 bool kznode_get_features(struct slice text, struct kfeatures *f);
 void kznode_put_features(struct buf *b, const struct kfeatures *f);
+
+// The children of this znode have the names BROKER-TOPICID-VERSION (removals.c).
+#define KZK_REMOVALS "/admin/reeve_removals"
+bool kznode_get_removal(struct slice text, struct arena *a, struct kcluster_removal *r);
+void kznode_put_removal(struct buf *b, const struct kcluster_removal *r);
 
 // /controller
 bool kznode_get_controller(struct slice text, int32_t *id);

@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Deletes the folders of replicas that were deleted or moved while this broker was away
+// (docs/decisions/0036). That happens in order with the opening and closing of logs.
+#pragma once
+
+#include "broker/base/update.h"
+
+struct kreplicas;
+
+void kremovals_begin(struct kreplicas *rm, struct kcluster_update *update); // takes ownership
