@@ -61,17 +61,18 @@ static struct ktopic_shape shape_of(const struct kadmin *admin, struct slice nam
 // How many replicas of a new topic a broker gets on average.
 static int64_t share_of(const struct kadmin *admin, struct ktopic_shape s)
 {
-    int64_t brokers = kplacement_replicas(admin, INT32_MAX);
+    int64_t brokers = kplacement_count(admin).members;
     return (s.partitions * s.replicas + brokers - 1) / brokers;
 }
 
 // Logs the reason if the topic cannot be created at present. The client retries.
 static bool is_possible(const struct kadmin *admin, struct slice name, struct ktopic_shape s)
 {
-    int64_t brokers = kplacement_replicas(admin, INT32_MAX), files = admin->loop->files.max;
+    int64_t brokers = kplacement_count(admin).members, files = admin->loop->files.max;
     if (brokers < s.replicas) {
         log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0,
-                 "cannot create topic %.*s: its replication factor is %lld, and fewer brokers run",
+                 "cannot create topic %.*s: its replication factor is %lld, and the cluster has "
+                 "fewer brokers",
                  SLICE_ARG(name), (long long)s.replicas);
         return false;
     }

@@ -40,14 +40,24 @@ static bool adapts(const struct kadmin *admin, int which)
 
 // ---- creation
 
+// Members that are down count, unless the topic could then take no records until they return.
+static int32_t usable_brokers(const struct kadmin *admin, int which)
+{
+    const int64_t min_insync[KINTERNAL_TOPICS] = {[OFFSETS] = admin->set->topic.min_insync_replicas,
+                                                  [TRANSACTIONS] = admin->set->txn_min_insync,
+                                                  [SHARES] = admin->set->share_state_min_insync};
+    int32_t running = admin->meta->brokers->brokers_n;
+    return running < min_insync[which] ? running : kplacement_count(admin).members;
+}
+
 struct ktopic_shape kinternal_topic_shape(const struct kadmin *admin, struct slice name)
 {
     int which = index_of(name);
     struct ktopic_shape shape = wanted_shape(admin->set, which);
     if (adapts(admin, which)) { // but not fewer than other topics get
-        int64_t running = kplacement_replicas(admin, INT32_MAX);
+        int64_t brokers = usable_brokers(admin, which);
         int64_t most =
-            running > admin->set->replication_factor ? running : admin->set->replication_factor;
+            brokers > admin->set->replication_factor ? brokers : admin->set->replication_factor;
         shape.replicas = shape.replicas < most ? shape.replicas : most;
     }
     return shape;

@@ -3,7 +3,7 @@
 // The topics of the coordinators: their settings at creation, and how they get their replicas.
 //
 // A single broker must work with the default replication factor of 3. So unless that setting is
-// given, such a topic is created with fewer replicas if fewer brokers run. When enough brokers have
+// given, such a topic is created with fewer replicas in a smaller cluster. When enough brokers have
 // joined, the leader of its first partition requests a reassignment that adds the missing replicas.
 // Under Kafka's controllers the topic waits for enough brokers, as it does at Kafka's brokers.
 #pragma once

@@ -33,13 +33,13 @@ static bool check_new_assignments(const struct khandlers *h, struct kpending *op
     bool good = !q->assignments || q->assignments_n == more;
     for (int32_t k = 0; good && q->assignments && k < q->assignments_n; k++) {
         good = q->assignments[k].broker_ids_n == replicas &&
-               kplacement_is_valid(h->admin, q->assignments[k].broker_ids, replicas);
+               kplacement_can_begin(h->admin, q->assignments[k].broker_ids, replicas);
     }
     if (!good) {
         kpending_refuse(
             op, i, KERR_INVALID_REPLICA_ASSIGNMENT,
-            "each of the %d new partitions needs a list of %d different brokers that run and are "
-            "not cordoned",
+            "each of the %d new partitions needs a list of %d different brokers that are "
+            "registered, not cordoned, and not all down",
             more, replicas);
     }
     return good;

@@ -76,10 +76,11 @@ static bool check_assignments(struct khandlers *h, struct kpending *op, struct k
         const struct create_topics_request_assignment *x = &q->assignments[k];
         if (x->partition_index < 0 || x->partition_index >= q->assignments_n ||
             seen[x->partition_index] || x->broker_ids_n != q->assignments[0].broker_ids_n ||
-            !kplacement_is_valid(h->admin, x->broker_ids, x->broker_ids_n)) {
+            !kplacement_can_begin(h->admin, x->broker_ids, x->broker_ids_n)) {
             kpending_refuse(op, i, KERR_INVALID_REPLICA_ASSIGNMENT,
                             "partitions must be numbered from 0, and have the same number of "
-                            "replicas, on different brokers that run and are not cordoned");
+                            "replicas, on different brokers that are registered, not cordoned, and "
+                            "not all down");
             return false;
         }
         seen[x->partition_index] = true;

@@ -7,17 +7,20 @@
 bool kcreation_check_replicas(struct kpending_item *i, int32_t n)
 {
     const struct khandlers *h = krequest_of(i->of->owner)->handlers;
+    struct kplacement_counts brokers = kplacement_count(h->admin);
     if (n < 1) {
         kpending_refuse(i->of, i, KERR_INVALID_REPLICATION_FACTOR,
                         "a partition has at least 1 replica");
-    } else if (kplacement_replicas(h->admin, n) < n) {
+    } else if (brokers.members < n) {
         kpending_refuse(i->of, i, KERR_INVALID_REPLICATION_FACTOR,
                         "Replication factor: %d larger than available brokers: %d.", n,
-                        h->meta->brokers->brokers_n);
-    } else if (kplacement_uncordoned(h->admin) < n) {
+                        brokers.members);
+    } else if (brokers.open < n) {
         kpending_refuse(i->of, i, KERR_INVALID_REPLICATION_FACTOR,
-                        "only %d brokers take new replicas; the others have cordoned.log.dirs=*",
-                        kplacement_uncordoned(h->admin));
+                        "only %d brokers take new replicas; the others are cordoned", brokers.open);
+    } else if (!brokers.up && brokers.open < brokers.members) {
+        kpending_refuse(i->of, i, KERR_INVALID_REPLICATION_FACTOR,
+                        "all brokers are down or cordoned");
     }
     return !i->done;
 }

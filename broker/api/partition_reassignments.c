@@ -2,6 +2,7 @@
 //
 // AlterPartitionReassignments and ListPartitionReassignments.
 #include "broker/api/targets.h"
+#include "broker/metadata/brokers.h"
 
 static bool is_reassigning(const struct kcluster_partition *p)
 {
@@ -20,6 +21,19 @@ static void cancel(struct kcluster_change *change, struct slice topic, int32_t p
         }
     }
     target->replicas = ids;
+}
+
+// The controller of an earlier release drops a request that adds a broker without a session.
+static bool would_be_ignored(const struct kmetadata *meta, const struct kcluster_partition *p,
+                             const int32_t *ids, int32_t n)
+{
+    const struct kcluster_broker *controller = kbrokers_find(meta, meta->controller);
+    bool adds = false;
+    for (int32_t i = 0; i < n; i++) {
+        adds |=
+            !kbrokers_find(meta, ids[i]) && !kcluster_ids_have(p->replicas, p->replicas_n, ids[i]);
+    }
+    return adds && controller && !controller->cleans_up;
 }
 
 static void reassign(const struct khandlers *h, struct kcluster_change *change, struct slice topic,
@@ -41,7 +55,11 @@ static void reassign(const struct khandlers *h, struct kcluster_change *change, 
     } else if (!kplacement_is_valid(h->admin, q->replicas, q->replicas_n)) {
         to->error_code = KERR_INVALID_REPLICA_ASSIGNMENT;
         to->error_message =
-            SLICE_LIT("replicas are different brokers that run and are not cordoned");
+            SLICE_LIT("replicas are different brokers that are registered and not cordoned");
+    } else if (would_be_ignored(h->meta, p, q->replicas, q->replicas_n)) {
+        to->error_code = KERR_INVALID_REPLICA_ASSIGNMENT;
+        to->error_message =
+            SLICE_LIT("until the controller is upgraded, new replicas need brokers that run");
     } else if (keeps_factor && q->replicas_n != p->replicas_n - p->removing_n) {
         to->error_code = KERR_INVALID_REPLICATION_FACTOR;
         to->error_message = SLICE_LIT("this would change the replication factor");

@@ -45,3 +45,17 @@ bool klog_dirs_has_cordoned(const struct ksettings *s)
 {
     return cordons_all(s) || !names(s, s->dirs_n);
 }
+
+bool klog_dirs_covers(struct slice list, int32_t dirs_n)
+{
+    int32_t distinct = 0;
+    for (struct slice rest = list; rest.n;) {
+        struct slice path = without_last_slashes(ksetting_next_word(&rest, ','));
+        bool counts = path.n > 0;
+        for (struct slice later = rest; counts && later.n;) {
+            counts = !slice_eq(path, without_last_slashes(ksetting_next_word(&later, ',')));
+        }
+        distinct += counts;
+    }
+    return slice_eq_str(slice_trim(list), "*") || (dirs_n && distinct == dirs_n);
+}

@@ -9,3 +9,5 @@
 size_t klog_dirs_find(const struct ksettings *s, struct slice path);
 bool klog_dirs_is_cordoned(const struct ksettings *s, size_t dir);
 bool klog_dirs_has_cordoned(const struct ksettings *s); // every folder that the setting names
+// Whether a valid cordoned.log.dirs names all folders of a broker that has `dirs_n`; 0: unknown.
+bool klog_dirs_covers(struct slice list, int32_t dirs_n);

@@ -14,12 +14,24 @@ const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_
     return NULL;
 }
 
-int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id)
+const struct kcluster_broker *kbrokers_member(const struct kmetadata *meta, int32_t id)
 {
     const struct kcluster_broker *b = kbrokers_find(meta, id);
     for (int32_t i = 0; !b && meta->brokers && i < meta->brokers->fenced_n; i++) {
         b = meta->brokers->fenced[i].id == id ? &meta->brokers->fenced[i] : NULL;
     }
+    return b;
+}
+
+bool kbrokers_is_up(const struct kmetadata *meta, int32_t id)
+{
+    const struct kcluster_broker *b = kbrokers_find(meta, id);
+    return b && !b->health.verdict && !b->health.is_deaf;
+}
+
+int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id)
+{
+    const struct kcluster_broker *b = kbrokers_member(meta, id);
     return b ? b->epoch : -1;
 }
 

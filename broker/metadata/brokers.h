@@ -9,6 +9,10 @@ struct kmetadata;
 
 // The registration of a broker. NULL: it has none.
 const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_t id);
+// The same for any member of the cluster, also a fenced one.
+const struct kcluster_broker *kbrokers_member(const struct kmetadata *meta, int32_t id);
+// Whether the broker has a session, and is not known to have failed.
+bool kbrokers_is_up(const struct kmetadata *meta, int32_t id);
 int64_t kbrokers_epoch_of(const struct kmetadata *meta, int32_t id); // -1: it is not registered
 // Whether Kafka's controllers count a replica in that directory as online. Kafka: hasOnlineDir
 bool kbrokers_has_online_dir(const struct kcluster_broker *b, struct kcluster_dir dir);

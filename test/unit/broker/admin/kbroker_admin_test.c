@@ -96,7 +96,7 @@ static void test_create_refused(void **state)
           .assignments_n = 1},
          KERR_INVALID_REPLICA_ASSIGNMENT,
          "partitions must be numbered from 0, and have the same number of replicas, on different "
-         "brokers that run and are not cordoned"},
+         "brokers that are registered, not cordoned, and not all down"},
         {{.name = SLICE_LIT("t"),
           .num_partitions = 1,
           .replication_factor = 1,
@@ -150,7 +150,7 @@ static void test_too_few_brokers(void **state)
     assert_int_equal(use(r, c, "t"), KERR_LEADER_NOT_AVAILABLE);
     assert_int_equal(use(r, c, "__consumer_offsets"), KERR_LEADER_NOT_AVAILABLE);
     assert_int_equal(r->asks_n, asks);
-    assert_true(fake_env_logged(r->f, "its replication factor is 2, and fewer brokers run"));
+    assert_true(fake_env_logged(r->f, "its replication factor is 2, and the cluster has fewer"));
     krig_free(&r);
     r = krig_new("offsets.topic.replication.factor=3\n");
     c = krig_connect(r);
@@ -449,6 +449,102 @@ static void test_small_topics_are_spread_evenly(void **state)
     krig_free(&r);
 }
 
+// Brokers 7 and up are members, in the racks that the letters name. A capital one is down.
+static void set_members(struct krig *r, const char *racks)
+{
+    struct kcluster_update *news = kcluster_update_new(KCLUSTER_BROKERS);
+    struct kcluster_broker *up = arena_alloc(&news->mem, strlen(racks) * sizeof(*up));
+    struct kcluster_broker *down = arena_alloc(&news->mem, strlen(racks) * sizeof(*down));
+    for (int32_t i = 0; racks[i]; i++) {
+        *(racks[i] >= 'a' ? &up[news->brokers_n++] : &down[news->fenced_n++]) =
+            (struct kcluster_broker){.id = 7 + i,
+                                     .rack =
+                                         slice_str(arena_fmt(&news->mem, "%c", racks[i] | 0x20)),
+                                     .is_reeve = true,
+                                     .log_dirs_n = 2,
+                                     .is_cordoned = racks[i] == 'x'};
+    }
+    news->brokers = up;
+    news->fenced = down;
+    krig_tell(r, news);
+}
+
+static void test_placement(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *racks;
+        int32_t partitions, factor, replicas[6];
+    } cases[] = {
+        {"abbacc", 6, 3, {3, 3, 3, 3, 3, 3}},
+        {"abbacc", 18, 3, {9, 9, 9, 9, 9, 9}},
+        {"aabb", 8, 3, {6, 6, 6, 6}},
+        {"aaaaa", 5, 2, {2, 2, 2, 2, 2}},
+        {"aaA", 4, 3, {4, 4, 4}},
+        {"aaaA", 3, 3, {3, 3, 3, 0}},
+        {"aAA", 4, 2, {4, 2, 2}},
+        {"abC", 4, 2, {4, 4, 0}},
+        {"aabbCC", 4, 3, {2, 2, 2, 2, 2, 2}},
+        {"axA", 2, 2, {2, 0, 2}},
+    };
+    struct krig *r = krig_new("");
+    for (size_t c = 0; c < sizeof(cases) / sizeof(*cases); c++) {
+        set_members(r, cases[c].racks);
+        for (uint64_t turn = 0; turn < 30; turn++) {
+            int32_t replicas[6] = {0};
+            r->b->admin.placed = turn;
+            struct kcluster_change *ask =
+                kchange_message(&r->b->admin, KCLUSTER_CREATE, SLICE_LIT("t"));
+            const struct kcluster_partition *p =
+                kplacement_assign(&r->b->admin, ask, cases[c].partitions, cases[c].factor);
+            for (int32_t i = 0; i < cases[c].partitions; i++) {
+                assert_true(kplacement_can_begin(&r->b->admin, p[i].replicas, 1));
+                assert_true(kplacement_is_valid(&r->b->admin, p[i].replicas, cases[c].factor));
+                for (int32_t k = 0; k < cases[c].factor; k++) {
+                    replicas[p[i].replicas[k] - 7]++;
+                }
+            }
+            assert_memory_equal(replicas, cases[c].replicas, sizeof(replicas));
+            kcluster_change_free(&ask);
+        }
+    }
+    assert_false(kplacement_can_begin(&r->b->admin, (int32_t[]){9}, 1));
+    assert_false(kplacement_is_valid(&r->b->admin, (int32_t[]){7, 10}, 2));
+    run_brokers(r, 1);
+    krig_free(&r);
+}
+
+static void test_a_stored_cordon_overrides_the_file(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *value;
+        int32_t open;
+    } cases[] = {{"", 2}, {"/a", 2}, {"/a,/a/", 2}, {"/a, /b", 1}, {"*", 1}};
+    struct krig *r = krig_new("");
+    set_members(r, "ax");
+    assert_int_equal(kplacement_count(&r->b->admin).open, 1);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        krig_tell_setting(r, "brokers/8", "cordoned.log.dirs", cases[i].value);
+        assert_int_equal(kplacement_count(&r->b->admin).open, cases[i].open);
+    }
+    run_brokers(r, 1);
+    krig_free(&r);
+}
+
+static void test_internal_topics_count_members_that_are_down(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    set_members(r, "aaA");
+    assert_int_equal(kinternal_topic_shape(&r->b->admin, SLICE_LIT(KTXNS_TOPIC)).replicas, 3);
+    set_members(r, "aAA");
+    assert_int_equal(kinternal_topic_shape(&r->b->admin, SLICE_LIT(KGROUPS_TOPIC)).replicas, 3);
+    // With more replicas it would need two in sync.
+    assert_int_equal(kinternal_topic_shape(&r->b->admin, SLICE_LIT(KTXNS_TOPIC)).replicas, 1);
+    krig_free(&r);
+}
+
 static void test_producer_ids(void **state)
 {
     (void)state;
@@ -565,6 +661,9 @@ int main(void)
         cmocka_unit_test(test_create),
         cmocka_unit_test(test_create_refused),
         cmocka_unit_test(test_delete),
+        cmocka_unit_test(test_placement),
+        cmocka_unit_test(test_a_stored_cordon_overrides_the_file),
+        cmocka_unit_test(test_internal_topics_count_members_that_are_down),
         cmocka_unit_test(test_producer_ids),
         cmocka_unit_test(test_log_dirs),
         cmocka_unit_test(test_lists),
