@@ -697,6 +697,14 @@ void crashdisk_each(struct crashdisk *d, const char *dir,
     }
 }
 
+void crashdisk_walk(struct crashdisk *d,
+                    void (*each)(void *ctx, const char *path, struct slice content), void *ctx)
+{
+    for (size_t i = 0; i < d->seen.n; i++) {
+        each(ctx, d->seen.v[i].path, buf_slice(&d->seen.v[i].file->seen));
+    }
+}
+
 enum err crashdisk_list(struct crashdisk *d, const char *dir,
                         void (*each)(void *ctx, const char *name, uint64_t size), void *ctx)
 {

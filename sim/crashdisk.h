@@ -74,6 +74,8 @@ void crashdisk_fetch(const struct crashdisk *d, int fd, uint64_t off, void *p, s
 struct slice crashdisk_peek(struct crashdisk *d, const char *path);
 void crashdisk_each(struct crashdisk *d, const char *dir,
                     void (*each)(void *ctx, const char *name, uint64_t size), void *ctx);
+void crashdisk_walk(struct crashdisk *d,
+                    void (*each)(void *ctx, const char *path, struct slice content), void *ctx);
 void crashdisk_poke(struct crashdisk *d, const char *path, uint64_t off, uint8_t byte, size_t n);
 // Gives a file this content, durably. It may be a part of the old content.
 void crashdisk_place(struct crashdisk *d, const char *path, struct slice content);

@@ -57,7 +57,16 @@
     FAULT(BLACKOUT, "blackout")        \
     FAULT(LEADER, "leader-down")       \
     FAULT(VOTERS, "voter-change")      \
-    FAULT(MOVE, "new-address")
+    FAULT(MOVE, "new-address")         \
+    /* drills of Kafka clusters: */    \
+    FAULT(TOTAL_CRASH, "total-crash")  \
+    FAULT(LOST_NODE, "lost-node")      \
+    FAULT(NODE_DOWN, "node-down")      \
+    FAULT(MOVED, "moved-nodes")        \
+    FAULT(OLD_BROKERS, "old-brokers")  \
+    FAULT(OLD_TREE, "old-metadata")    \
+    FAULT(EMPTY, "empty-disks")        \
+    FAULT(UNMOUNTED, "unmounted")
 
 enum fault_kind {
 #define FAULT(id, name) FAULT_##id,

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sim/host.h"
 
+#include <stdio.h>
+
 #include "node/node.h"
 #include "sim/tamper.h"
 #include "sim/world.h"
@@ -10,6 +12,10 @@ enum { STOP_MAX_S = 25, LONG_PAUSE_MS = 1000 };
 static void log_line(void *ctx, enum log_level level, const char *line)
 {
     struct host *h = ctx;
+    if (level == LOG_ERROR && !h->dropping) {
+        size_t n = strlen(h->errors);
+        snprintf(h->errors + n, sizeof(h->errors) - n, "%s\n", line);
+    }
     if (h->w->opt.verbose_node && !h->dropping) {
         report_line(&h->w->report, "host %u %s %s", h->index, log_level_name(level), line);
     }
@@ -381,6 +387,7 @@ void host_boot(struct host *h)
         h->kill_only = world_chance(w, 1, 2);
     }
     h->boots++;
+    h->errors[0] = '\0';
     tamper_boot(h);
     h->clock.mono_offset_ns = (int64_t)world_below(w, 1000) * SIM_S;
     h->paused_until_ns = 0;

@@ -157,6 +157,7 @@ struct host {
     struct reading readings[CONNS_MAX]; // of this turn
     size_t readings_n;
     uint64_t turns, boots;
+    char errors[2048]; // the first lines that its last process has logged as errors
 };
 
 // The env of another loop of a host's process. Its operations are a copy of host_env_ops.

@@ -85,7 +85,8 @@ static void print_total(const struct options *o, const struct total *t)
     }
     printf("faults:");
     for (int k = 0; k < FAULTS; k++) {
-        if (k < FAULT_AWAY || (k < FAULT_WIPE ? cluster : o->scenario == &quorum_scenario)) {
+        bool is_of_clusters = k < FAULT_WIPE || k >= FAULT_TOTAL_CRASH;
+        if (k < FAULT_AWAY || (is_of_clusters ? cluster : o->scenario == &quorum_scenario)) {
             printf(" %s %" PRIu64, fault_name((enum fault_kind)k), t->fig.faults[k]);
         }
     }

@@ -2,6 +2,7 @@
 #include "sim/broker/cluster.h"
 
 #include "base/mem.h"
+#include "sim/broker/ledger.h"
 #include "sim/broker/user.h"
 #include "sim/kafka/controllers.h"
 
@@ -13,8 +14,8 @@ enum {
     AWAY_PATIENCE_S = 30 // between two successes of a user while the service is away
 };
 
-static const char *const stage_names[] = {"begin", "storm", "calm", "away",
-                                          "back",  "drain", "stop", "again"};
+static const char *const stage_names[] = {"begin", "storm", "calm",  "away", "back",
+                                          "drain", "stop",  "again", "drill"};
 
 struct broker *cluster_broker(const struct host *h)
 {
@@ -33,6 +34,7 @@ static void add_service(struct cluster *c)
 {
     struct world *w = c->w;
     bool by_seed = (w->opt.seed % 7 == 2 || w->opt.seed % 7 == 4) && !w->opt.plant;
+    by_seed = drill_kind_of(&w->opt) == FAULTS ? by_seed : w->opt.seed % 7 > 1;
     uint32_t n = world_chance(w, 1, 2) ? 1 : 3;
     c->has_roles = w->opt.roles < 0 ? by_seed : w->opt.roles;
     if (!c->has_roles) {
@@ -64,6 +66,7 @@ static void begin(struct world *w)
     struct cluster *c = mem_zalloc(sizeof(*c));
     w->cluster = c;
     c->w = c->truth.w = w;
+    c->receipts.cluster = c;
     c->trial.kind = w->opt.kraft ? FAULTS : trial_kind_of(&w->opt);
     if (!w->opt.kraft) {
         add_service(c);
@@ -84,7 +87,7 @@ static void begin(struct world *w)
         broker_draw_settings(c, &c->brokers[i]);
     }
     cluster_draw_faults(c);
-    for (; c->users_n < USERS_MAX; c->users_n++) {
+    for (; c->users_n < USERS_MAX && drill_kind_of(&w->opt) == FAULTS; c->users_n++) {
         c->users[c->users_n] = user_new(c, roles[c->users_n]);
     }
     look_later(w);
@@ -93,6 +96,7 @@ static void begin(struct world *w)
 static void free_broker(struct broker *b)
 {
     ksettings_fini(&b->settings);
+    buf_fini(&b->drawn);
     buf_fini(&b->copy);
     arena_fini(&b->format_mem);
 }
@@ -111,6 +115,7 @@ static void end(struct world *w)
     for (size_t i = 0; i < c->users_n; i++) {
         user_free(&c->users[i]);
     }
+    receipts_fini(&c->receipts);
     queue_fini(&c->queue);
     truth_fini(&c->truth);
     mem_free(c);
@@ -154,7 +159,7 @@ static bool is_reached(const struct cluster *c, struct buf *why)
     int64_t for_ns = w->now_ns - c->stage_ns;
     switch (c->stage) {
     case STAGE_BEGIN: // some storms hit a cluster that is still forming
-        return (w->opt.seed % 8 == 0 && c->trial.kind == FAULTS) ||
+        return (w->opt.seed % 8 == 0 && c->users_n && c->trial.kind == FAULTS) ||
                (cluster_is_healthy(c, why) && users_got_on(c, 1, why));
     case STAGE_STORM:
         return for_ns >= w->opt.storm_s * SIM_S;
@@ -182,7 +187,12 @@ static bool is_reached(const struct cluster *c, struct buf *why)
 static void next_stage(struct cluster *c)
 {
     struct world *w = c->w;
-    if (c->stage == STAGE_AGAIN) {
+    if (c->stage == STAGE_AGAIN || !c->users_n) {
+        if (!c->users_n) {
+            enter(c, STAGE_DRILL);
+            w->phase = PHASE_STOP; // the operator decides which nodes start
+            drill_run(c);
+        }
         w->phase = PHASE_OVER;
         return;
     }

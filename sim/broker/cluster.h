@@ -17,15 +17,16 @@
 //   queue.h      the same for the records of a share group
 //   health.c     whether the cluster has recovered
 //   user.h       producers, consumers, members of a group, an administrator
+//   drills.c     what happens to whole clusters; operator.h and receipts.h have their checks
 #pragma once
 
 #include "broker/main/program.h"
 #include "sim/broker/contract.h"
 #include "sim/broker/failures.h"
-#include "sim/broker/ledger.h"
 #include "sim/broker/observer_loop.h"
 #include "sim/broker/queue.h"
 #include "sim/broker/quorum_loop.h"
+#include "sim/broker/receipts.h"
 #include "sim/broker/session.h"
 #include "sim/broker/truth.h"
 #include "sim/world.h"
@@ -42,7 +43,8 @@ enum stage {
     STAGE_BACK,  // as CALM
     STAGE_DRAIN, // no more writes: transactions end, and all replicas become equal
     STAGE_STOP,  // the brokers stop cleanly and then lose their power
-    STAGE_AGAIN  // they start, and the consumers read everything again
+    STAGE_AGAIN, // they start, and the consumers read everything again
+    STAGE_DRILL  // an operator takes the place of the users, and the truth is not followed
 };
 
 // What happens to the files of a broker before its next start.
@@ -67,6 +69,8 @@ enum feature_plan {
 struct broker {
     struct host *host;
     int32_t id; // its index in cluster.brokers
+    uint16_t port;
+    struct buf drawn; // the lines of its server.properties that never change
     struct ksettings settings;
     struct kprogram run;
     struct session session;
@@ -102,6 +106,8 @@ struct cluster {
     struct user *users[USERS_MAX];
     size_t users_n;
     struct truth truth;
+    struct receipts receipts;
+    struct shell *shell; // of the operator
     struct queue queue;
     struct trial trial;
     enum stage stage;
@@ -131,6 +137,11 @@ struct broker *cluster_broker(const struct host *h); // of a host with broker_pr
 // settings.c
 void cluster_draw_settings(struct cluster *c);
 void broker_draw_settings(struct cluster *c, struct broker *b);
+void broker_read_settings(struct cluster *c, struct broker *b); // after a change of its port
+
+// drills.c
+enum fault_kind drill_kind_of(const struct options *o); // that replaces the storm; FAULTS: none
+void drill_run(struct cluster *c);                      // runs the world until it is done
 
 // faults.c
 void cluster_draw_faults(struct cluster *c);

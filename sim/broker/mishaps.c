@@ -6,6 +6,8 @@
 #include <stdlib.h>
 
 #include "broker/log/file.h"
+#include "sim/broker/image.h"
+#include "sim/broker/ledger.h"
 #include "sim/broker/user.h"
 
 enum { NAME_BYTES = 256, SEGMENTS_MAX = 64 };
@@ -13,52 +15,6 @@ enum { NAME_BYTES = 256, SEGMENTS_MAX = 64 };
 static void folder_of(char path[PLOG_PATH_MAX], const char *dir, const struct partition *p)
 {
     snprintf(path, PLOG_PATH_MAX, "%s/%s", dir, p->name);
-}
-
-// ---- copies: for each file its path with a NUL, its size and its content
-
-struct copying {
-    struct broker *broker;
-    const char *folder;
-};
-
-static void copy_file(void *ctx, const char *name, uint64_t size)
-{
-    const struct copying *c = ctx;
-    char path[PLOG_PATH_MAX];
-    plog_path(path, c->folder, name, "");
-    buf_put(&c->broker->copy, path, strlen(path) + 1);
-    buf_put_i32(&c->broker->copy, (int32_t)size);
-    buf_put_slice(&c->broker->copy, crashdisk_peek(c->broker->host->disk, path));
-}
-
-static void make_copy(struct broker *b)
-{
-    const struct truth *truth = &b->host->w->cluster->truth;
-    buf_clear(&b->copy);
-    for (size_t i = 0; i < b->settings.dirs_n; i++) {
-        const char *dir = b->settings.dirs[i];
-        crashdisk_each(b->host->disk, dir, copy_file, &(struct copying){b, dir});
-        for (const struct topic *t = truth->topics; t; t = t->older) {
-            for (int32_t k = 0; t->exists && k < t->partitions_n; k++) {
-                char folder[PLOG_PATH_MAX];
-                folder_of(folder, dir, &t->partitions[k]);
-                crashdisk_each(b->host->disk, folder, copy_file, &(struct copying){b, folder});
-            }
-        }
-    }
-}
-
-static void restore_copy(struct broker *b)
-{
-    crashdisk_lose(b->host->disk, "/");
-    for (struct slice rest = buf_slice(&b->copy); rest.n;) {
-        const char *path = (const char *)rest.p;
-        rest = slice_skip(rest, strlen(path) + 1);
-        size_t size = be32_get(rest.p);
-        crashdisk_place(b->host->disk, path, slice_of(rest.p + 4, size));
-        rest = slice_skip(rest, 4 + size);
-    }
 }
 
 // ---- segments
@@ -159,7 +115,8 @@ static void meet(struct broker *b, enum mishap mishap, struct partition *p, cons
     } else if (mishap == MISHAP_OLD_COPY && b->copy.n && b->has_run_since_copy) {
         report_line(&b->host->w->report, "broker %d gets an old copy of its files", b->id);
         lose_logs(b, NULL);
-        restore_copy(b);
+        crashdisk_lose(b->host->disk, "/");
+        image_put(&b->copy, b->host, VOLUME_RECORDS);
     } else if (mishap == MISHAP_LOST_FOLDER && has_folder(b, dir, p)) {
         truth_on_damage(p, b->id, true);
         p->replicas[b->id].hole = 0;
@@ -188,15 +145,19 @@ static void meet_as_broker(struct broker *b)
     } else if (b->lost_power &&
                truth_allows_loss(truth, b->id, !b->loses_unsynced && !world_chance(w, 1, 4))) {
         report_line(&w->report, "broker %d has lost unsynced data", b->id);
+        receipts_before_fault(&w->cluster->receipts);
         crashdisk_lose_unsynced(b->host->disk);
+        receipts_after_fault(&w->cluster->receipts);
         truth_on_crash(truth, b->id, true);
     }
     struct topic *t = truth_topic(truth, topic_names[STEADY]);
     if (t && b->mishap && truth_allows_loss(truth, b->id, b->mishap == MISHAP_HOLE)) {
+        receipts_before_fault(&w->cluster->receipts);
         meet(b, b->mishap, &t->partitions[world_below(w, (uint64_t)t->partitions_n)],
              b->settings.dirs[world_below(w, b->settings.dirs_n)]);
+        receipts_after_fault(&w->cluster->receipts);
     } else if (t && !has_holes(t, b->id) && (!b->copy.n || world_chance(w, 1, 4))) {
-        make_copy(b);
+        image_take(&b->copy, b->host, VOLUME_RECORDS);
         b->has_run_since_copy = false;
     }
 }

@@ -8,8 +8,14 @@
 #include "broker/txn/ktxn.h"
 #include "broker/zk/source_internal.h"
 #include "sim/broker/cluster.h"
+#include "sim/broker/ledger.h"
 
 enum { DROP_ROUNDS_MAX = 1000 };
+
+static bool follows_truth(const struct host *h)
+{
+    return h->w->cluster->stage != STAGE_DRILL;
+}
 
 // After a start that fails the process ends and is started again, as a service manager does it.
 static void join(struct broker *b, enum err e)
@@ -54,7 +60,9 @@ static enum err start(struct host *h)
     h->env.salt = rng_next(&(struct rng){h->env.seed});
     b->started = b->has_failed = false;
     host_use_threads(h, (uint32_t)s->threads);
-    broker_meet_mishaps(b);
+    if (follows_truth(h)) {
+        broker_meet_mishaps(b);
+    }
     if (h->w->kafka) {
         broker_format(b);
     }
@@ -96,7 +104,7 @@ static void check_cores(const struct broker *b)
 
 static void check(struct broker *b)
 {
-    if (!b->host->dropping) {
+    if (!b->host->dropping && follows_truth(b->host)) {
         struct truth *truth = &b->host->w->cluster->truth;
         int64_t born = b->run.kzk ? b->run.kzk->born : kobserver_epoch(b->run.observer);
         truth->born[b->id] = born < 0 ? 0 : born;
@@ -115,7 +123,7 @@ static void step(struct host *h, const struct env_event *ev)
     if (b->run.broker && !plant_drops_event(b, ev)) {
         const struct kcluster_update *u =
             ev->type == ENV_JOB_DONE ? kcluster_update_of(ev->job) : NULL;
-        if (u) {
+        if (u && follows_truth(h)) {
             contract_on_update(&b->contract, u);
         }
         kbroker_step(b->run.broker, ev);
@@ -138,6 +146,8 @@ static void turn(struct host *h)
         kbroker_turn(b->run.broker);
         check_cores(b);
         plant_in_broker(b);
+    }
+    if (b->run.broker && follows_truth(h)) {
         check(b);
         queue_check_broker(b);
         broker_delay_proposal(b);

@@ -102,6 +102,9 @@ static void on_plain_answer(struct user *u, int16_t key, const void *answer)
     if (user_failed(u, a->error_code)) {
         return;
     }
+    if (p->topic == STEADY) {
+        receipts_on_acknowledged(&u->cluster->receipts, sent, a->index, a->base_offset, p->acks);
+    }
     if (p->acks == -1 && !u->cluster->truth.lost) {
         truth_on_acknowledged(&u->cluster->truth, sent, a->base_offset);
         // The other topic may have been deleted and created again in between.

@@ -227,6 +227,8 @@ bool sender_retries(struct sender *s, int16_t error)
 static void acknowledge(struct sender *s, struct window *win, size_t at, int64_t offset)
 {
     truth_on_acknowledged(&s->user->cluster->truth, win->batches[at].sent, offset);
+    receipts_on_acknowledged(&s->user->cluster->receipts, win->batches[at].sent,
+                             (int32_t)(win - s->windows), offset, -1);
     for (size_t i = s->client == LIBRDKAFKA ? 0 : at; i <= at; i++) {
         win->batches[i].acknowledged = true;
     }

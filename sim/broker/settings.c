@@ -3,6 +3,7 @@
 // The settings of the brokers. Times and sizes are small, so that segments roll, logs are compacted
 // and in-sync replicas change many times in a run.
 #include "sim/broker/cluster.h"
+#include "sim/broker/ledger.h"
 
 enum { OPEN_FILES_MAX = 1024 };
 
@@ -15,7 +16,7 @@ void cluster_draw_settings(struct cluster *c)
     c->min_insync = w->opt.plant == PLANT_STALE_ELR ? 2 : c->min_insync;
     c->session_ms = 2000 + (int32_t)world_below(w, 5000);
     c->lag_ms = 2000 + (int32_t)world_below(w, 6000);
-    c->truth.unclean = w->opt.seed % 10 == 9;
+    c->truth.unclean = w->opt.seed % 10 == 9 && drill_kind_of(&w->opt) == FAULTS;
     c->racks = world_chance(w, 1, 2);
     c->flushes = w->opt.seed % 3 == 2 && !w->opt.plant;
     static const enum feature_plan plans[] = {FEATURES_STAY, FEATURES_CHANGE, FEATURES_STAY,
@@ -42,7 +43,7 @@ static void put_roles(struct buf *text, const struct cluster *c, const struct br
             is_broker && is_controller ? "," : "", is_controller ? "controller" : "");
     buf_fmt(text, "node.id=%d\ncontroller.listener.names=CONTROLLER\nlisteners=", b->id);
     if (is_broker) {
-        buf_fmt(text, "PLAINTEXT://h%u:%d%s", self, PORT_KAFKA, is_controller ? "," : "");
+        buf_fmt(text, "PLAINTEXT://h%u:%d%s", self, b->port, is_controller ? "," : "");
     }
     if (is_controller) {
         buf_fmt(text, "CONTROLLER://h%u:%d", self, PORT_CONTROLLER);
@@ -71,8 +72,7 @@ static void put_service(struct buf *text, const struct cluster *c, const struct 
     }
     buf_fmt(text, "\nzookeeper.session.timeout.ms=%d\n", c->session_ms);
     buf_fmt(text, "zookeeper.connection.timeout.ms=3000\n");
-    buf_fmt(text, "broker.id=%d\nlisteners=PLAINTEXT://h%u:%d\n", b->id, b->host->index,
-            PORT_KAFKA);
+    buf_fmt(text, "broker.id=%d\nlisteners=PLAINTEXT://h%u:%d\n", b->id, b->host->index, b->port);
 }
 
 static void put_cluster(struct buf *text, const struct cluster *c)
@@ -137,22 +137,30 @@ static void put_own(struct buf *text, const struct cluster *c, const struct brok
     }
 }
 
-void broker_draw_settings(struct cluster *c, struct broker *b)
+void broker_read_settings(struct cluster *c, struct broker *b)
 {
     struct buf text = {0}, why = {0};
     (c->has_roles || c->w->kafka ? put_roles : put_service)(&text, c, b);
-    put_cluster(&text, c);
-    put_own(&text, c, b);
+    buf_put_slice(&text, buf_slice(&b->drawn));
+    ksettings_fini(&b->settings);
     ksettings_init(&b->settings);
     if (ksettings_parse(&b->settings, "server.properties", buf_slice(&text), &why) ||
         ksettings_finish(&b->settings, &why, &why)) {
         report_fail(&c->w->report, "the settings are refused: %.*s", SLICE_ARG(why));
     }
+    buf_fini(&text);
+    buf_fini(&why);
+}
+
+void broker_draw_settings(struct cluster *c, struct broker *b)
+{
+    b->port = PORT_KAFKA;
+    put_cluster(&b->drawn, c);
+    put_own(&b->drawn, c, b);
+    broker_read_settings(c, b);
     if (c->has_roles) {
         ledger_add(c->w->ledger, b->host, &b->settings);
     }
     crashdisk_set_open_max(b->host->disk, OPEN_FILES_MAX);
     crashdisk_set_lying(b->host->disk, c->w->opt.plant == PLANT_UNSYNCED_LOG);
-    buf_fini(&text);
-    buf_fini(&why);
 }

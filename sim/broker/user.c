@@ -22,7 +22,7 @@ bool user_works(const struct user *u)
     if (stage == STAGE_AWAY) {
         return u->role != &admin_role;
     }
-    return stage < STAGE_DRAIN || u->role->reads;
+    return stage < STAGE_DRAIN || (u->role->reads && stage != STAGE_DRILL);
 }
 
 void user_succeed(struct user *u)
@@ -203,7 +203,7 @@ static void take_frame(struct user *u, struct slice frame)
     } else if (u->key == KAPI_find_coordinator) {
         const struct find_coordinator_response *a = answer;
         u->coordinators[u->seeks] = user_failed(u, a->error_code) ? -1 : a->node_id;
-    } else if (!u->cluster->truth.lost || user_works(u)) {
+    } else if ((!u->cluster->truth.lost && u->cluster->stage != STAGE_DRILL) || user_works(u)) {
         u->role->on_answer(u, u->key, answer);
     }
 }

@@ -13,7 +13,7 @@ void operator_draw_faults(struct quorum_run *r)
     unsigned *weight = w->faults.weight;
     faults_init(w, w->hosts_n);
     weight[FAULT_ROT] = weight[FAULT_STALL] = weight[FAULT_HAND_OVER] = 0;
-    for (int k = FAULT_WIPE; k < FAULTS; k++) {
+    for (int k = FAULT_WIPE; k <= FAULT_MOVE; k++) {
         bool is_on = k == FAULT_WIPE_MANY ? w->opt.seed % 4 == 0 : world_chance(w, 2, 3);
         bool only = w->opt.faults == fault_bit(k);
         weight[k] =

@@ -1,0 +1,296 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Drills: what happens to whole clusters in operation. Unlike the storm, a drill spares no replica,
+// and leaves nodes down for as long as it likes. Only the checks of operator.h apply.
+#include "sim/broker/image.h"
+#include "sim/broker/ledger.h"
+#include "sim/broker/operator.h"
+#include "sim/broker/user.h"
+
+enum { NODES_MAX = 5 + BROKERS_MAX };
+
+// Takes any host out of a set.
+static struct host *draw(struct world *w, unsigned *hosts)
+{
+    unsigned rest = *hosts;
+    for (uint64_t n = world_below(w, (uint64_t)__builtin_popcount(rest)); n > 0; n--) {
+        rest &= rest - 1;
+    }
+    *hosts &= ~(1U << __builtin_ctz(rest));
+    return w->hosts[__builtin_ctz(rest)];
+}
+
+static unsigned one_of(struct world *w, unsigned hosts)
+{
+    return 1U << draw(w, &hosts)->index;
+}
+
+static unsigned some_of(struct world *w, unsigned hosts)
+{
+    unsigned one = one_of(w, hosts);
+    uint64_t how_many = world_below(w, 4);
+    return how_many >= 2   ? one
+           : how_many == 1 ? hosts
+                           : one | (hosts & (unsigned)rng_next(&w->rng));
+}
+
+static void leave_gap(struct operator_state *o)
+{
+    int64_t session_ms = o->cluster->session_ms;
+    const int64_t most_ms[] = {50, 1000, session_ms, 4 * session_ms};
+    operator_pause(o, faults_up_to(o->w, most_ms[world_below(o->w, 4)]));
+}
+
+// ---- faults
+
+// With flush.messages=1 a power cut excuses nothing.
+static void crash(struct operator_state *o, unsigned hosts, unsigned unpowered)
+{
+    struct cluster *c = o->cluster;
+    o->started &= ~hosts;
+    o->crashed |= hosts;
+    receipts_before_fault(&c->receipts);
+    for (unsigned rest = hosts; rest;) {
+        struct host *h = draw(o->w, &rest);
+        bool power = unpowered & 1U << h->index;
+        host_down(h, power);
+        crashdisk_down(h->disk, power);
+        if (world_chance(o->w, 1, 2)) { // the machine runs, and refuses connections
+            crashdisk_up(h->disk);
+        }
+    }
+    if (!c->flushes) {
+        o->behind |= hosts & unpowered;
+        receipts_after_fault(&c->receipts);
+    }
+}
+
+// Mostly at the same moment. Otherwise the last nodes may take records that the first ones lack.
+static void crash_all(struct operator_state *o)
+{
+    struct world *w = o->w;
+    unsigned unpowered = world_chance(w, 1, 4) ? 0 : some_of(w, o->brokers);
+    unpowered |= o->nodes & ~o->brokers & (unsigned)rng_next(&w->rng);
+    while (o->started & o->brokers && world_chance(w, 1, 4)) {
+        crash(o, one_of(w, o->started & o->brokers), unpowered);
+        o->behind |= o->nodes & ~o->started;
+        leave_gap(o);
+        (void)shell_write(&o->shell, STEADY);
+    }
+    crash(o, o->started, unpowered);
+}
+
+static void end_all(struct operator_state *o)
+{
+    if (world_chance(o->w, 1, 2)) {
+        crash_all(o);
+    } else {
+        operator_stop(o, o->nodes);
+    }
+}
+
+static void take_images(struct operator_state *o, unsigned hosts, enum volume v, struct buf *images)
+{
+    while (hosts) {
+        const struct host *h = draw(o->w, &hosts);
+        image_take(&images[h->index], h, v);
+    }
+}
+
+// Frees the images. NULL: the volumes are empty.
+static void put_images(struct operator_state *o, unsigned hosts, enum volume v, struct buf *images)
+{
+    while (hosts) {
+        struct host *h = draw(o->w, &hosts);
+        struct buf *image = images ? &images[h->index] : &(struct buf){0};
+        report_line(&o->w->report, "host %u gets %s for its %s", h->index,
+                    images ? "an image" : "an empty disk",
+                    v == VOLUME_RECORDS ? "records" : "metadata");
+        image_put(image, h, v);
+        buf_fini(image);
+    }
+}
+
+static void replace_records(struct operator_state *o, unsigned hosts, struct buf *images)
+{
+    receipts_before_fault(&o->cluster->receipts);
+    put_images(o, hosts, VOLUME_RECORDS, images);
+    receipts_after_fault(&o->cluster->receipts);
+    o->replaced |= hosts;
+}
+
+// In any order and with any gaps. Clients may use the cluster before all are back.
+static void bring_back(struct operator_state *o, unsigned hosts)
+{
+    while (hosts) {
+        operator_start(o, 1U << draw(o->w, &hosts)->index);
+        leave_gap(o);
+        if (hosts && world_chance(o->w, 1, 4)) {
+            (void)operator_use(o, world_chance(o->w, 1, 2));
+        }
+    }
+}
+
+// ---- the drills
+
+static void total_crash(struct operator_state *o)
+{
+    crash_all(o);
+    while (world_chance(o->w, 1, 4)) { // the recovery is interrupted
+        bring_back(o, some_of(o->w, o->nodes));
+        o->behind = o->nodes;
+        crash_all(o);
+    }
+    if (world_chance(o->w, 2, 3)) { // those that have lost records are last, or first
+        bring_back(o, world_chance(o->w, 2, 3) ? o->nodes & ~(o->behind & o->brokers)
+                                               : o->behind | (o->nodes & ~o->brokers));
+    }
+    bring_back(o, o->nodes & ~o->started);
+}
+
+static void lost_node(struct operator_state *o)
+{
+    unsigned lost = one_of(o->w, o->brokers);
+    crash_all(o);
+    bring_back(o, o->nodes & ~lost);
+    (void)operator_use(o, true);
+    if (world_chance(o->w, 1, 2)) {
+        replace_records(o, lost, NULL);
+    }
+}
+
+static void node_down(struct operator_state *o)
+{
+    unsigned one = one_of(o->w, o->brokers);
+    if (world_chance(o->w, 1, 2)) {
+        operator_stop(o, one);
+    } else {
+        crash(o, one, world_chance(o->w, 1, 2) ? one : 0);
+    }
+    leave_gap(o);
+    (void)operator_use(o, false);
+}
+
+static void moved_nodes(struct operator_state *o)
+{
+    unsigned moved = some_of(o->w, o->brokers);
+    crash(o, world_chance(o->w, 1, 4) ? moved : o->nodes, 0);
+    while (moved) {
+        struct broker *b = cluster_broker(draw(o->w, &moved));
+        b->port += 100;
+        broker_read_settings(o->cluster, b);
+    }
+    bring_back(o, o->nodes & ~o->started);
+}
+
+// The cluster goes on, so that an image becomes old.
+static void go_on(struct operator_state *o)
+{
+    if (world_chance(o->w, 1, 2)) {
+        operator_stop(o, some_of(o->w, o->brokers));
+        operator_audit(o);
+    }
+    operator_prepare(o);
+}
+
+static void old_brokers(struct operator_state *o)
+{
+    struct buf images[NODES_MAX] = {0};
+    unsigned old = some_of(o->w, o->brokers);
+    take_images(o, old, VOLUME_RECORDS, images);
+    go_on(o);
+    end_all(o);
+    replace_records(o, old, images);
+    bring_back(o, o->nodes);
+}
+
+static void old_metadata(struct operator_state *o)
+{
+    struct buf images[NODES_MAX] = {0};
+    take_images(o, o->voters, VOLUME_METADATA, images);
+    go_on(o);
+    end_all(o);
+    put_images(o, o->voters, VOLUME_METADATA, images);
+    for (uint32_t i = 0; o->w->ledger && i < o->w->conf.voters; i++) {
+        ledger_on_loss(o->w->ledger, o->w->hosts[i]);
+    }
+    for (int32_t id = 0; id < o->cluster->brokers_n; id++) {
+        o->cluster->brokers[id].host->may_fail = true;
+    }
+    o->has_old_metadata = true;
+    o->behind = o->nodes;
+    bring_back(o, o->nodes);
+}
+
+static void empty_disks(struct operator_state *o)
+{
+    end_all(o);
+    replace_records(o, some_of(o->w, o->brokers), NULL);
+    bring_back(o, o->nodes);
+}
+
+// All brokers start before their disks are mounted. She mends that node by node.
+static void unmounted_disks(struct operator_state *o)
+{
+    struct buf disks[NODES_MAX] = {0};
+    end_all(o);
+    take_images(o, o->brokers, VOLUME_RECORDS, disks);
+    put_images(o, o->brokers, VOLUME_RECORDS, NULL);
+    o->replaced = o->brokers;
+    operator_start(o, o->nodes);
+    leave_gap(o);
+    if (o->least_replicas > 1 && !o->cluster->truth.unclean && world_chance(o->w, 1, 2) &&
+        operator_use(o, false)) {
+        report_fail(&o->w->report, "brokers without their disks serve the topics as empty");
+    }
+    for (unsigned rest = o->brokers; rest;) {
+        unsigned one = 1U << draw(o->w, &rest)->index;
+        operator_stop(o, one);
+        put_images(o, one, VOLUME_RECORDS, disks);
+        operator_start(o, one);
+        leave_gap(o);
+    }
+    o->replaced = 0;
+}
+
+// ---- a run
+
+enum fault_kind drill_kind_of(const struct options *o)
+{
+    for (enum fault_kind k = FAULT_TOTAL_CRASH; k < FAULTS; k++) {
+        if (o->faults == fault_bit(k) && !o->kraft) {
+            return k;
+        }
+    }
+    return FAULTS;
+}
+
+void drill_run(struct cluster *c)
+{
+    static void (*const drills[FAULTS])(struct operator_state * o) = {
+        [FAULT_TOTAL_CRASH] = total_crash, [FAULT_LOST_NODE] = lost_node,
+        [FAULT_NODE_DOWN] = node_down,     [FAULT_MOVED] = moved_nodes,
+        [FAULT_OLD_BROKERS] = old_brokers, [FAULT_OLD_TREE] = old_metadata,
+        [FAULT_EMPTY] = empty_disks,       [FAULT_UNMOUNTED] = unmounted_disks};
+    struct world *w = c->w;
+    struct operator_state o;
+    enum fault_kind k = drill_kind_of(&w->opt);
+    operator_init(&o, c);
+    if (k == FAULTS) {
+        operator_audit(&o); // of the storm
+    }
+    if (k != FAULTS) {
+        operator_prepare(&o);
+        if (world_chance(w, 1, 2)) { // otherwise the first group may begin during the drill
+            (void)operator_use(&o, false);
+            go_on(&o);
+        }
+        report_line(&w->report, "drill: %s", fault_name(k));
+        w->fig.faults[k]++;
+        drills[k](&o);
+        operator_audit(&o);
+        (void)operator_use(&o, false);
+        operator_audit(&o);
+    }
+    c->shell = NULL;
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The operator. She starts and stops nodes, and uses the cluster through `reeve kafka`. She
+// knows what has happened to the machines and what the product tells her, and nothing of its
+// design. Her calls run the world until they are done. She checks the receipts, and this:
+//
+//   While a majority of the voters and enough whole replicas run, reading, writing, deleting,
+//   creating and a new group succeed within a bound. If too few whole replicas run, the cluster may
+//   wait. Then `status` names for whom, and the command that ends the wait.
+#pragma once
+
+#include "sim/broker/shell.h"
+
+struct operator_state {
+    struct cluster *cluster;
+    struct world *w;
+    struct shell shell;
+    int32_t least_replicas; // of any partition
+    size_t deleted_to;      // the last batch that a former scratch topic may have had
+    bool has_old_metadata;
+
+    // Sets of hosts.
+    unsigned nodes, brokers, voters;
+    unsigned started; // a service manager restarts these if they end
+    // Since the cluster was last complete:
+    unsigned crashed;
+    unsigned behind;   // they have lost data, or others have gone on without them
+    unsigned replaced; // their records are gone, or are those of an old image
+};
+
+void operator_init(struct operator_state *o, struct cluster *c);
+void operator_pause(struct operator_state *o, int64_t ns);
+void operator_start(struct operator_state *o, unsigned hosts);
+void operator_stop(struct operator_state *o, unsigned hosts);
+
+void operator_prepare(struct operator_state *o); // creates the topics and writes to them
+// Uses the cluster, if enough nodes run. False: they do not, or it rightly waits. If she `insists`,
+// she ends the wait with the command that `status` names.
+bool operator_use(struct operator_state *o, bool insists);
+// Starts all nodes, waits until the cluster is complete, and checks the receipts.
+void operator_audit(struct operator_state *o);

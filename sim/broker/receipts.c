@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "sim/broker/receipts.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "sim/broker/user.h"
+
+void receipts_fini(struct receipts *r)
+{
+    mem_free(r->v);
+}
+
+static struct receipt *get(struct receipts *r, size_t batch)
+{
+    mem_grow((void **)&r->v, &r->cap, batch + 1, sizeof(*r->v));
+    while (r->n <= batch) {
+        r->v[r->n++] = (struct receipt){0};
+    }
+    return &r->v[batch];
+}
+
+void receipts_on_acknowledged(struct receipts *r, size_t batch, int32_t partition, int64_t offset,
+                              int16_t acks)
+{
+    struct receipt *x = get(r, batch);
+    x->acknowledged_ns = r->cluster->w->now_ns;
+    x->is_promised = acks == -1;
+    x->partition = partition;
+    x->offset = offset;
+}
+
+// ---- the disks
+
+// The batches of one partition on one disk, whatever the names of their files are.
+struct copies {
+    char folder[TOPIC_NAME_MAX];
+    struct kbatch *v;
+    size_t n, cap;
+};
+
+static void find_copies(void *ctx, const char *path, struct slice content)
+{
+    struct copies *c = ctx;
+    struct kbatch b;
+    bool is_log = strstr(path, c->folder) && strstr(path, ".log");
+    while (is_log && kbatch_next(&content, &b) == ERR_OK && kbatch_crc_is_valid(&b)) {
+        mem_grow((void **)&c->v, &c->cap, c->n + 1, sizeof(*c->v));
+        c->v[c->n++] = b;
+    }
+}
+
+static int by_offset(const void *a, const void *b)
+{
+    const struct kbatch *x = a, *y = b;
+    return (x->base_offset > y->base_offset) - (x->base_offset < y->base_offset);
+}
+
+static void note_copy(struct receipts *r, const struct kbatch *b, int32_t broker, bool is_whole)
+{
+    struct kin in = kin_of(b->records);
+    struct krecord first;
+    krecord_next(&in, &first);
+    struct receipt *x = get(r, be32_get(first.value.p));
+    if (!x->acknowledged_ns || x->offset == b->base_offset) { // the response may be in flight
+        x->kept_on |= 1U << broker;
+        x->whole_on |= is_whole ? 1U << broker : 0;
+        x->is_destroyed &= !is_whole;
+    }
+}
+
+static void look_at_disk(struct receipts *r, const struct broker *b, int32_t partition)
+{
+    struct copies c = {0};
+    snprintf(c.folder, sizeof(c.folder), "/%s-%d", topic_names[STEADY], partition);
+    crashdisk_walk(b->host->disk, find_copies, &c);
+    if (c.n) {
+        qsort(c.v, c.n, sizeof(*c.v), by_offset);
+    }
+    int64_t end = 0;
+    for (size_t i = 0; i < c.n; i++) {
+        bool is_whole = c.v[i].base_offset <= end;
+        if (is_whole && kbatch_last_offset(&c.v[i]) >= end) {
+            end = kbatch_last_offset(&c.v[i]) + 1;
+        }
+        if (!(c.v[i].attributes & KBATCH_CONTROL)) {
+            note_copy(r, &c.v[i], b->id, is_whole);
+        }
+    }
+    mem_free(c.v);
+}
+
+static void look_at_disks(struct receipts *r)
+{
+    for (size_t i = 0; i < r->n; i++) {
+        r->v[i].whole_on = r->v[i].kept_on = 0;
+    }
+    for (int32_t id = 0; id < r->cluster->brokers_n; id++) {
+        for (int32_t partition = 0; partition < STEADY_PARTITIONS; partition++) {
+            look_at_disk(r, &r->cluster->brokers[id], partition);
+        }
+    }
+}
+
+void receipts_before_fault(struct receipts *r)
+{
+    look_at_disks(r);
+    for (size_t i = 0; i < r->n; i++) {
+        r->v[i].was_whole = r->v[i].whole_on;
+    }
+}
+
+void receipts_after_fault(struct receipts *r)
+{
+    look_at_disks(r);
+    for (size_t i = 0; i < r->n; i++) {
+        r->v[i].is_destroyed |= r->v[i].was_whole && !r->v[i].whole_on;
+    }
+}
+
+void receipts_give_up(struct receipts *r, unsigned running)
+{
+    look_at_disks(r);
+    for (size_t i = 0; i < r->n; i++) {
+        r->v[i].is_given_up |= !(r->v[i].whole_on & running);
+    }
+}
+
+// ---- the verdict
+
+void receipts_begin_reading(struct receipts *r)
+{
+    for (size_t i = 0; i < r->n; i++) {
+        r->v[i].is_served = false;
+    }
+}
+
+void receipts_on_served(struct receipts *r, size_t batch, int32_t partition, int64_t offset)
+{
+    struct receipt *x = get(r, batch);
+    x->is_served |= x->partition == partition && x->offset == offset;
+}
+
+// A log has no gaps, so a newer batch at an earlier offset displaces this one, too.
+static bool has_conflict(const struct receipts *r, const struct receipt *x)
+{
+    for (const struct receipt *y = r->v; y < r->v + r->n; y++) {
+        if (y->acknowledged_ns > x->acknowledged_ns && y->partition == x->partition &&
+            y->offset <= x->offset) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool receipts_check(struct receipts *r)
+{
+    bool has_aside = false;
+    look_at_disks(r);
+    for (size_t i = 0; i < r->n; i++) {
+        const struct receipt *x = &r->v[i];
+        if (!x->is_promised || x->is_served || x->is_destroyed) {
+            continue;
+        }
+        if (!x->kept_on || !(x->is_given_up || has_conflict(r, x))) {
+            report_fail(&r->cluster->w->report,
+                        "batch %zu was acknowledged at %" PRId64 " of %s-%d, and %s", i, x->offset,
+                        topic_names[STEADY], x->partition,
+                        x->kept_on ? "is not served, although a disk has it and nothing conflicts"
+                                   : "is on no disk, although no fault took its last copy");
+        }
+        has_aside = true;
+    }
+    return has_aside;
+}

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct receipts: the clients' ledger of the steady topic, and a check that knows only this ledger
+// and the bytes on the disks. It knows no leaders, ISRs or epochs, so a wrong rule of the design
+// cannot excuse a loss here.
+//
+//   A batch that was acknowledged with acks=all is served at its offset once all nodes are back,
+//   unless a fault has destroyed its last whole copy. If newer acknowledged records have taken its
+//   place, or the operator has given it up, it is still on a disk, and `status` says so.
+//
+// A copy is whole if its checksum holds and its disk has a batch for each offset before it.
+#pragma once
+
+#include "sim/world.h"
+
+// Each record of a batch begins with the batch's number, which is its index here.
+struct receipt {
+    int64_t acknowledged_ns; // 0: it was not
+    bool is_promised;        // with acks=all
+    int32_t partition;
+    int64_t offset;
+    unsigned whole_on, kept_on; // sets of brokers, at the last look at the disks
+    bool was_whole;             // before the present fault
+    bool is_destroyed, is_given_up, is_served;
+};
+
+struct receipts {
+    struct cluster *cluster;
+    struct receipt *v;
+    size_t n, cap;
+};
+
+void receipts_fini(struct receipts *r);
+void receipts_on_acknowledged(struct receipts *r, size_t batch, int32_t partition, int64_t offset,
+                              int16_t acks);
+
+// These two enclose each fault that takes bytes from a disk for good.
+void receipts_before_fault(struct receipts *r);
+void receipts_after_fault(struct receipts *r);
+// The operator orders the cluster to go on without what only other brokers than these have.
+void receipts_give_up(struct receipts *r, unsigned running);
+
+// A client reads the whole topic.
+void receipts_begin_reading(struct receipts *r);
+void receipts_on_served(struct receipts *r, size_t batch, int32_t partition, int64_t offset);
+// Judges that reading. True: batches are rightly set aside, which `status` has to say.
+bool receipts_check(struct receipts *r);

@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "sim/broker/shell.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "broker/client/client.h"
+#include "broker/manage/cluster.h"
+#include "broker/manage/read.h"
+#include "broker/manage/reset.h"
+#include "broker/manage/topic_changes.h"
+#include "broker/manage/write.h"
+#include "sim/broker/user.h"
+
+enum { TIMEOUT_MS = 4000, ROUNDS_MAX = 3 };
+
+// ---- the process
+
+// The operator knows which brokers she has started.
+static enum err start(struct host *h)
+{
+    struct cluster *c = h->w->cluster;
+    struct shell *s = h->process = c->shell;
+    struct env_target to[BROKERS_MAX];
+    struct arena mem = {0};
+    size_t n = 0;
+    for (const struct broker *b = c->brokers; b < c->brokers + c->brokers_n; b++) {
+        if (host_runs(b->host) || (!n && b->id == c->brokers_n - 1)) {
+            to[n++] = (struct env_target){.host = slice_str(arena_fmt(&mem, "h%u", b->host->index)),
+                                          .port = b->port};
+        }
+    }
+    s->loop = (struct kloop){.env = &h->env};
+    s->auth.env = &h->env;
+    s->peers =
+        (struct kpeers){.env = &h->env, .loop = &s->loop, .set = &s->settings, .auth = &s->auth};
+    s->client = kclient_new(&(struct kclient_options){&s->peers, to, n, "operator", TIMEOUT_MS});
+    arena_fini(&mem);
+    return ERR_OK;
+}
+
+static void step(struct host *h, const struct env_event *ev)
+{
+    if (ev->type != ENV_TIMER) {
+        (void)kclient_on_event(((struct shell *)h->process)->client, ev);
+    }
+}
+
+static void turn(struct host *h)
+{
+    struct shell *s = h->process;
+    struct mono at;
+    kloop_fire_timers(&s->loop);
+    if (ktimers_next(&s->loop.timers, &at)) {
+        h->env.ops->timer(&h->env, at);
+    }
+}
+
+static void drop(struct host *h, bool power)
+{
+    (void)power;
+    struct shell *s = h->process;
+    struct env_event ev = host_event(h, ENV_CLOSED);
+    kclient_close(s->client);
+    for (ev.conn = 0; ev.conn < CONNS_MAX; ev.conn++) {
+        if (h->conns[ev.conn].link != LINK_NONE) {
+            step(h, &ev);
+        }
+    }
+    kloop_fire_timers(&s->loop);
+    kclient_free(&s->client);
+    ktimers_fini(&s->loop.timers);
+}
+
+void shell_init(struct shell *s, struct cluster *c)
+{
+    static const struct program program = {
+        .start = start, .step = step, .turn = turn, .drop = drop};
+    *s = (struct shell){
+        .cluster = c, .host = world_add_host(c->w, &program), .settings.is_client = true};
+    s->host->boot++; // cancels the first boot
+    c->shell = s;
+}
+
+// Begins the first or the next task of a command.
+static struct ktask *begin(struct shell *s, struct ktask *t)
+{
+    if (!host_runs(s->host)) {
+        host_boot(s->host);
+    }
+    ktask_fini(t);
+    ktask_init(t, s->client, NULL);
+    host_turn_soon(s->host);
+    return t;
+}
+
+static struct kfailure await(struct shell *s, const struct ktask *t)
+{
+    while (!t->is_done && world_step(s->host->w)) {
+    }
+    return t->is_done ? t->failure : (struct kfailure){KERR_REQUEST_TIMED_OUT, "the run is over"};
+}
+
+static struct kfailure await_outcomes(struct shell *s, const struct ktask *t,
+                                      const struct kmanage_outcomes *o)
+{
+    struct kfailure f = await(s, t);
+    for (int32_t i = 0; !f.code && i < o->n; i++) {
+        f = o->v[i].failure;
+    }
+    return f;
+}
+
+static int16_t end(struct shell *s, struct ktask *t, const char *command, struct kfailure f)
+{
+    report_line(&s->host->w->report, "operator: %s: %s", command, f.code ? f.text : "done");
+    if (f.code) {
+        snprintf(s->error, sizeof(s->error), "`%s` fails: %s", command, f.text);
+    }
+    ktask_fini(t);
+    host_down(s->host, false);
+    return f.code;
+}
+
+// ---- commands
+
+static void take_status(struct status *to, const struct kmanage_cluster *op, int32_t brokers)
+{
+    for (int32_t i = 0; i < op->brokers_n; i++) {
+        brokers -= op->brokers[i].state == KMANAGE_UP;
+    }
+    to->is_complete =
+        !brokers && op->verdict != KMANAGE_FAILING && op->counts[KMANAGE_HEALTHY] == op->partitions;
+    for (int32_t i = 0; i < op->quorum.voters_n; i++) {
+        to->is_complete &= !op->quorum.nodes[i].is_down;
+    }
+    for (int32_t i = 0; i < op->topics.topics_n; i++) {
+        int32_t n = op->topics.topics[i].replication_factor;
+        to->least_replicas = n < to->least_replicas ? n : to->least_replicas;
+    }
+}
+
+struct status shell_status(struct shell *s)
+{
+    struct kmanage_cluster op = {0};
+    struct status status = {.least_replicas = s->cluster->replicas};
+    begin(s, &op.task);
+    kmanage_cluster_begin(&op);
+    struct kfailure f = await(s, &op.task);
+    if (!f.code) {
+        take_status(&status, &op, s->cluster->brokers_n);
+    }
+    snprintf(status.summary, sizeof(status.summary), "%s", f.code ? f.text : op.summary);
+    report_line(&s->host->w->report, "operator: status: %s", status.summary);
+    ktask_fini(&op.task);
+    host_down(s->host, false);
+    return status;
+}
+
+int16_t shell_create(struct shell *s, int topic)
+{
+    struct slice name = slice_str(topic_names[topic]);
+    struct kmanage_topic_change op = {
+        .names = &name, .names_n = 1, .partitions = STEADY_PARTITIONS};
+    begin(s, &op.task);
+    kmanage_create_topics_begin(&op);
+    return end(s, &op.task, "topic create", await_outcomes(s, &op.task, &op.outcomes));
+}
+
+int16_t shell_delete(struct shell *s, int topic)
+{
+    struct slice name = slice_str(topic_names[topic]);
+    struct kmanage_topic_change op = {.names = &name, .names_n = 1};
+    begin(s, &op.task);
+    kmanage_delete_topics_begin(&op);
+    return end(s, &op.task, "topic delete", await_outcomes(s, &op.task, &op.outcomes));
+}
+
+int16_t shell_elect_unclean(struct shell *s)
+{
+    struct kmanage_election op = {.is_unclean = true};
+    begin(s, &op.task);
+    kmanage_election_begin(&op);
+    return end(s, &op.task, "topic elect --unclean", await_outcomes(s, &op.task, &op.outcomes));
+}
+
+int16_t shell_start_group(struct shell *s)
+{
+    char name[32];
+    snprintf(name, sizeof(name), "group-%" PRIu64, s->host->boots);
+    struct kmanage_reset_target all = {slice_str(topic_names[STEADY]), -1, 0};
+    struct kmanage_reset op = {
+        .group = slice_str(name), .targets = &all, .targets_n = 1, .execute = true};
+    begin(s, &op.task);
+    kmanage_reset_begin(&op);
+    struct kfailure f = await(s, &op.task);
+    for (int32_t i = 0; !f.code && i < op.changes_n; i++) {
+        f = op.changes[i].at.failure;
+    }
+    return end(s, &op.task, "group reset", f);
+}
+
+static struct kfailure write_batch(struct shell *s, struct kwriter *w, struct ktask *t,
+                                   int32_t partition)
+{
+    struct cluster *c = s->cluster;
+    size_t batch = truth_new_sent(&c->truth, 0, 0);
+    uint8_t value[300] = {0};
+    be32_put(value, (uint32_t)batch);
+    struct kmanage_record r = {.partition = partition,
+                               .timestamp = CLOCK_EPOCH_MS,
+                               .value = slice_of(value, sizeof(value))};
+    struct kfailure f = {0};
+    for (kwriter_put(w, &r, 0); !f.code && w->queued;) {
+        kwriter_send(w, begin(s, t));
+        f = await(s, t);
+        f = f.code ? f : w->failure;
+    }
+    if (!f.code && slice_eq_str(w->topic, topic_names[STEADY])) {
+        report_line(&c->w->report, "operator: batch %zu is at %" PRId64 " of partition %d", batch,
+                    w->last_offset, partition);
+        receipts_on_acknowledged(&c->receipts, batch, partition, w->last_offset, -1);
+    }
+    return f;
+}
+
+int16_t shell_write(struct shell *s, int topic)
+{
+    struct kwriter w = {.topic = slice_str(topic_names[topic]), .patience_ms = TIMEOUT_MS};
+    struct ktask t = {0};
+    kwriter_open(&w, begin(s, &t));
+    struct kfailure f = await(s, &t);
+    int32_t rounds = 1 + (int32_t)world_below(s->host->w, ROUNDS_MAX);
+    for (int32_t i = 0; !f.code && i < rounds * w.layout.partitions; i++) {
+        f = write_batch(s, &w, &t, i % w.layout.partitions);
+    }
+    int16_t code = end(s, &t, "write", f);
+    kwriter_fini(&w);
+    return code;
+}
+
+struct reading_all {
+    struct receipts *receipts;
+    size_t oldest;
+};
+
+static bool on_record(void *owner, const struct kmanage_record *r)
+{
+    struct reading_all *all = owner;
+    size_t batch = be32_get(r->value.p);
+    all->oldest = batch < all->oldest ? batch : all->oldest;
+    receipts_on_served(all->receipts, batch, r->partition, r->offset);
+    return true;
+}
+
+int16_t shell_read(struct shell *s, int topic, size_t *oldest_batch)
+{
+    struct arena mem = {0};
+    struct reading_all all = {&s->cluster->receipts, SIZE_MAX};
+    struct kreader r = {
+        .mem = &mem, .topic = slice_str(topic_names[topic]), .on_record = on_record, .owner = &all};
+    struct ktask t = {0};
+    receipts_begin_reading(all.receipts);
+    kreader_open(&r, begin(s, &t));
+    struct kfailure f = await(s, &t);
+    while (!f.code && !kreader_is_at_end(&r)) {
+        kreader_poll(&r, begin(s, &t));
+        f = await(s, &t);
+    }
+    *oldest_batch = all.oldest;
+    int16_t code = end(s, &t, "read", f);
+    arena_fini(&mem);
+    return code;
+}
