@@ -124,8 +124,10 @@ public class Traffic {
                 new IntegerSerializer());
     }
 
-    // Several batches are in flight. The offsets show that nothing is stored twice.
+    // Several batches are in flight. The offsets show that each number is stored once and in order.
+    // Acknowledgements can come in another order, also with Kafka: see test_broker_ack_order.py.
     static void produce(Client self) throws Exception {
+        Set<String> early = ConcurrentHashMap.newKeySet();
         try (var producer = producer("compression.type", "gzip")) {
             for (int n = 0; produces; n++, Thread.sleep(20)) {
                 for (int p = 0; p < PARTITIONS; p++) {
@@ -135,11 +137,16 @@ public class Traffic {
                             fail("the producer", error);
                         }
                         require(at.offset() == number || !at.hasOffset(), number + " is at " + at);
-                        self.advance("plain-" + at.partition(), number);
+                        String partition = "plain-" + at.partition();
+                        require(early.add(partition + "=" + number), number + " comes twice");
+                        while (early.remove(partition + "=" + self.next(partition))) {
+                            self.advance(partition, self.next(partition));
+                        }
                     });
                 }
             }
         }
+        require(early.isEmpty(), "acknowledged twice, or behind a gap: " + early);
     }
 
     // The ids have consecutive hashes, and so different coordinators.
