@@ -2,12 +2,11 @@
 #include "broker/api/findings.h"
 
 #include "broker/replica/leaderless.h"
-#include "broker/store/store.h"
+#include "broker/store/aside.h"
 
 void kfindings_of_disks(struct kstore *store, struct kfindings *to)
 {
-    (void)store;
-    (void)to;
+    kaside_find(store, to);
 }
 
 static void kfindings_of_state(const struct khandlers *h, struct kfindings *to)

@@ -19,5 +19,5 @@ void kfindings_add(struct kfindings *to, const char *kind, enum kfinding_severit
     va_start(ap, fmt);
     vsnprintf(text, KFINDING_TEXT_MAX + 1, fmt, ap);
     va_end(ap);
-    to->v[to->n++] = (struct kfinding){kind, text, severity};
+    to->v[to->n++] = (struct kfindings_entry){kind, text, severity};
 }

@@ -11,7 +11,7 @@ enum kfinding_severity { KFINDING_NOTICE, KFINDING_DEGRADED, KFINDING_FAILING };
 
 enum { KFINDINGS_MAX = 64, KFINDINGS_OF_KIND_MAX = 8, KFINDING_TEXT_MAX = 600 };
 
-struct kfinding {
+struct kfindings_entry {
     const char *kind, *text;
     enum kfinding_severity severity;
 };
@@ -19,7 +19,7 @@ struct kfinding {
 struct kfindings {
     int32_t self; // this broker's id
     struct arena mem;
-    struct kfinding v[KFINDINGS_MAX];
+    struct kfindings_entry v[KFINDINGS_MAX];
     int32_t n;
 };
 

@@ -6,10 +6,12 @@
 
 enum { CHUNK = 1024 * 1024 };
 
-// The first of <name>.aside, <name>.2.aside and so on that does not exist.
-static enum err choose_path(struct plog *log, const struct plog_name *n, char path[PLOG_PATH_MAX])
+// The first of <name><ending>, <name>.2<ending> and so on that does not exist.
+static enum err choose_path(struct plog *log, const struct plog_name *n, const char *ending,
+                            char path[PLOG_PATH_MAX])
 {
-    char name[PLOG_NAME_MAX], suffix[32] = ".aside";
+    char name[PLOG_NAME_MAX], suffix[32];
+    snprintf(suffix, sizeof(suffix), "%s", ending);
     plog_name_fmt(name, n->offset, n->kind, n->stage);
     for (unsigned i = 2;; i++) {
         plog_path(path, log->path, name, suffix);
@@ -19,17 +21,18 @@ static enum err choose_path(struct plog *log, const struct plog_name *n, char pa
             return e == ERR_NOTFOUND ? ERR_OK : e;
         }
         log->env->ops->file_close(log->env, fd);
-        snprintf(suffix, sizeof(suffix), ".%u.aside", i);
+        snprintf(suffix, sizeof(suffix), ".%u%s", i, ending);
     }
 }
 
-enum err plog_aside_file(struct plog *log, const struct plog_name *n)
+enum err plog_aside_file(struct plog *log, const struct plog_name *n, const char *ending)
 {
     char from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
     plog_name_path(from, log->path, n->offset, n->kind, n->stage);
-    enum err e = choose_path(log, n, to);
+    enum err e = choose_path(log, n, ending, to);
     e = e ? e : log->env->ops->rename(log->env, from, to);
     if (!e) {
+        plog_survey_watch(log->dir, log->path);
         log_warn(&log->env->log, "%s is not served, and is kept as %s", from, to);
     }
     return e;
@@ -40,7 +43,7 @@ enum err plog_aside_segments(struct plog *log, size_t from)
     enum err e = ERR_OK;
     for (size_t i = log->segments_n; i-- > from && !e;) {
         struct plog_name n = {log->segments[i].base, PLOG_KIND_LOG, PLOG_STAGE_LIVE};
-        e = log->segments[i].size ? plog_aside_file(log, &n) : ERR_OK;
+        e = log->segments[i].size ? plog_aside_file(log, &n, PLOG_ASIDE) : ERR_OK;
     }
     return e ? e : plog_remove_segments(log, from, log->segments_n);
 }
@@ -107,12 +110,13 @@ static enum err copy_tail(const struct plog_segment *s, uint64_t from, struct pl
     return e ? e : env->ops->file_sync(env, to->fd);
 }
 
-enum err plog_aside_tail(struct plog *log, const struct plog_segment *s, uint64_t at)
+enum err plog_aside_tail(struct plog *log, const struct plog_segment *s, uint64_t at,
+                         const char *ending)
 {
     struct env *env = log->env;
     char path[PLOG_PATH_MAX];
     struct plog_file *to;
-    enum err e = choose_path(log, &(struct plog_name){.offset = s->base}, path);
+    enum err e = choose_path(log, &(struct plog_name){.offset = s->base}, ending, path);
     e = e ? e : plog_file_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &to);
     if (e) {
         return e;
@@ -123,6 +127,7 @@ enum err plog_aside_tail(struct plog *log, const struct plog_segment *s, uint64_
         (void)env->ops->unlink(env, path); // a part of a copy only takes space
         return e;
     }
+    plog_survey_watch(log->dir, log->path);
     log_warn(&env->log,
              "%s has %" PRIu64 " bytes from position %" PRIu64
              " on that cannot be served; they are kept as %s",

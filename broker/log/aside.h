@@ -5,8 +5,11 @@
 #pragma once
 
 #include "broker/log/log.h"
+#include "broker/log/survey.h"
 
-must_check enum err plog_aside_file(struct plog *log, const struct plog_name *name);
+// `ending` is PLOG_ASIDE or PLOG_ASIDE_COMMITTED.
+must_check enum err plog_aside_file(struct plog *log, const struct plog_name *name,
+                                    const char *ending);
 // Takes segment `from` and all later ones out of the log.
 must_check enum err plog_aside_segments(struct plog *log, size_t from);
 
@@ -14,6 +17,7 @@ must_check enum err plog_aside_segments(struct plog *log, size_t from);
 // zeros, or the beginning of a single batch.
 must_check enum err plog_tail_is_torn(const struct plog_segment *s, uint64_t at, bool *torn);
 // Copies the bytes of an open segment from position `at` on into a file of their own, durably.
-must_check enum err plog_aside_tail(struct plog *log, const struct plog_segment *s, uint64_t at);
+must_check enum err plog_aside_tail(struct plog *log, const struct plog_segment *s, uint64_t at,
+                                    const char *ending);
 // Removes these bytes from the segment, durably.
 must_check enum err plog_cut_tail(struct plog_segment *s, uint64_t at);

@@ -375,6 +375,7 @@ static void free_dir(struct plog_dir **dp)
     }
     mem_free(d->entries);
     mem_free(d->futures);
+    buf_fini(&d->watched);
     for (int i = 0; i < PLOG_CHECKPOINTS; i++) {
         buf_fini(&d->written[i]);
     }

@@ -61,6 +61,8 @@ struct plog_dir {
     struct plog_entry **entries; // sorted by topic and partition
     size_t n, cap;
     struct buf written[PLOG_CHECKPOINTS]; // the content of each checkpoint file
+    struct buf watched;                   // for survey.c: paths of folders, each with its NUL
+    uint64_t watches;                     // calls of plog_survey_watch()
 };
 
 struct plog_entry *plog_dir_entry(struct plog_dir *d, struct slice topic, int32_t partition,

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/log/file.h"
 #include "broker/log/names.h"
+#include "broker/log/survey.h"
 #include "broker/log/topicid.h"
 
 #define DELETED_FILE ".deleted"
@@ -60,10 +61,22 @@ static enum err empty(struct env *env, const char *path, const struct buf *names
     return e ? e : plog_small_remove(env, path, DELETED_FILE);
 }
 
-enum err plog_folder_probe(struct env *env, const char *path, bool *exists)
+static bool has_aside(const struct buf *names)
+{
+    size_t at = 0;
+    for (const char *name; (name = next_name(names, &at));) {
+        if (plog_is_aside(name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum err probe(struct env *env, const char *path, bool *exists, bool *keeps_aside)
 {
     struct buf names = {0};
     enum err e = list(env, path, &names);
+    *keeps_aside = has_aside(&names);
     *exists = names.n > 0;
     if (!e && is_deleted(&names)) {
         e = empty(env, path, &names);
@@ -71,6 +84,12 @@ enum err plog_folder_probe(struct env *env, const char *path, bool *exists)
     }
     buf_fini(&names);
     return e;
+}
+
+enum err plog_folder_probe(struct env *env, const char *path, bool *exists)
+{
+    bool keeps_aside;
+    return probe(env, path, exists, &keeps_aside);
 }
 
 // Removes an empty folder. A folder with foreign files stays. If a power cut brings the folder
@@ -173,6 +192,7 @@ enum err plog_make_stray(struct plog_dir *d, struct slice topic, int32_t partiti
                  "renamed to %s, which can be deleted",
                  from, to);
         e = d->env->ops->rename(d->env, from, to);
+        plog_survey_watch(d, to);
         e = e ? e : d->env->ops->sync_dir(d->env, d->path);
     }
     if (!e) {
@@ -285,10 +305,16 @@ static enum err take(struct plog_dir *d, const char *name)
     }
     if (!plog_folder_parse(name, &topic, &partition)) {
         warn_unknown(d, path);
+        if (ends_with(name, PLOG_STRAY)) {
+            plog_survey_watch(d, path);
+        }
         return ERR_OK;
     }
-    bool exists;
-    enum err e = plog_folder_probe(d->env, path, &exists);
+    bool exists, keeps_aside;
+    enum err e = probe(d->env, path, &exists, &keeps_aside);
+    if (keeps_aside) {
+        plog_survey_watch(d, path);
+    }
     if (!e && exists) {
         plog_dir_entry(d, topic, partition, true);
     }

@@ -10,6 +10,7 @@
 #include "broker/log/log.h"
 #include "broker/log/mirror.h"
 #include "broker/log/overlap.h"
+#include "broker/log/survey.h"
 
 enum { CLEAN_BYTES = 8 * 1024 * 1024 }; // of plog_mirror_run(): 64 files, or one of 512 MB
 
@@ -253,6 +254,7 @@ static void move_in(struct plog_move *m, struct plog *log, struct home *h)
     log->epochs.dirty = false;
     log->is_checkpointed = true;
     plog_dir_on_open(log);
+    plog_survey_watch(log->dir, log->path);
 }
 
 static enum err replace_original(struct plog_move *m, struct plog *log, struct home *h)

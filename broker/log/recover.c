@@ -136,7 +136,7 @@ static enum err end_log(struct plog *log, uint64_t good)
     bool torn = false, unsynced = was_unsynced(log, log->end);
     enum err e = plog_tail_is_torn(s, good, &torn);
     if (!e && !torn) {
-        e = plog_aside_tail(log, s, good);
+        e = plog_aside_tail(log, s, good, PLOG_ASIDE);
         e = e == ERR_NOSPACE && unsynced ? ERR_OK : e; // a power cut may take these bytes
     }
     if (!e && !torn && !unsynced) {

@@ -9,6 +9,13 @@
 
 enum { SUFFIX_MAX = 32 };
 
+// For what a segment has from `offset` on.
+static const char *ending_of(const struct plog *log, int64_t offset)
+{
+    bool is_committed = offset < log->high_watermark && log->start < log->high_watermark;
+    return is_committed ? PLOG_ASIDE_COMMITTED : PLOG_ASIDE;
+}
+
 // Copies a segment from the batch that holds `offset` on, or from damage that comes before it.
 static enum err copy_tail(struct plog *log, struct plog_segment *s, int64_t offset)
 {
@@ -22,7 +29,7 @@ static enum err copy_tail(struct plog *log, struct plog_segment *s, int64_t offs
     while (!plog_walk_peek(&w, false, &batch) && kbatch_last_offset(&batch) < offset) {
         plog_walk_skip(&w, &batch);
     }
-    e = w.at < s->size ? plog_aside_tail(log, s, w.at) : ERR_OK;
+    e = w.at < s->size ? plog_aside_tail(log, s, w.at, ending_of(log, offset)) : ERR_OK;
     plog_walk_fini(&w);
     if (s != plog_active(log)) {
         plog_segment_retire(s);
@@ -35,7 +42,7 @@ static enum err rename_segment(struct plog *log, const struct plog_segment *s, c
 {
     if (!suffix) {
         struct plog_name name = {s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE};
-        return s->size ? plog_aside_file(log, &name) : ERR_OK;
+        return s->size ? plog_aside_file(log, &name, ending_of(log, s->base)) : ERR_OK;
     }
     char name[PLOG_NAME_MAX], from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
     plog_name_fmt(name, s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
@@ -80,6 +87,7 @@ static enum err salvage(struct plog *log, size_t first, int64_t offset, const ch
         return e;
     }
     e = rename_segments(log, first, suffix);
+    plog_survey_watch(log->dir, log->path);
     e = e ? e : first == 0 ? plog_reset(log, offset) : plog_truncate(log, offset);
     return e ? plog_fail(log, e, "a truncation") : ERR_OK;
 }
@@ -114,7 +122,7 @@ static void collect(void *ctx, const char *name, uint64_t size)
 static enum err find_salvaged(struct plog *log, int64_t damaged, struct salvaged *files)
 {
     *files = (struct salvaged){.damaged = damaged};
-    snprintf(files->suffix, sizeof(files->suffix), ".damaged-%" PRId64, damaged);
+    snprintf(files->suffix, sizeof(files->suffix), PLOG_ASIDE_DAMAGED "%" PRId64, damaged);
     return log->env->ops->list(log->env, log->path, collect, files);
 }
 

@@ -130,7 +130,7 @@ static enum err finish_swap(struct plog *log, const struct plog_listing *l, size
         return e;
     }
     if (e && has_old) {
-        return plog_aside_file(log, n);
+        return plog_aside_file(log, n, PLOG_ASIDE);
     }
     e = ERR_OK;
     for (size_t j = i + 1; j < l->n && l->v[j].name.offset < end && !e; j++) {

@@ -50,7 +50,7 @@ enum err plog_keep_rebuilt(struct plog *log, size_t i, uint64_t good, int64_t ne
         // A torn end stays in the file, so that the next start finds it again.
         bool torn = false;
         e = plog_tail_is_torn(s, good, &torn);
-        e = e || torn ? e : plog_aside_tail(log, s, good);
+        e = e || torn ? e : plog_aside_tail(log, s, good, PLOG_ASIDE);
         log->old_bytes -= s->size - good;
         e = e || torn ? e : plog_cut_tail(s, good);
         s->size = good;

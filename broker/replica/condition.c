@@ -57,6 +57,12 @@ static struct kfitness judge(const struct kreplica *p, const struct kcluster_par
     return kfitness_judge(&c);
 }
 
+bool kcondition_may_have_lost(const struct kreplica *p, int32_t epoch)
+{
+    const struct kcluster_partition *state = latest_state(p);
+    return state && state->lossy_epoch > 0 && state->lossy_epoch > epoch;
+}
+
 // ---- small tasks for the log
 
 struct log_task {
@@ -88,6 +94,22 @@ static void drop_salvage(struct kstore *s, struct kstore_task *task)
 {
     (void)s;
     (void)!plog_salvage_drop(task->work->log->plog, task->work->truncate);
+}
+
+static void end_repair(struct kreplica *p)
+{
+    struct kcondition *c = &p->condition;
+    struct slice topic = p->topic->image->name;
+    c->drops_salvage = c->was_repaired = false;
+    if (kcondition_may_have_lost(p, c->salvaged_epoch) && !p->topic->conf.unclean_election) {
+        log_warn(&p->rm->env->log,
+                 "%.*s-%d is repaired, but from a leader that may have lost records; the files "
+                 "*.log.damaged-%lld are kept until you delete them",
+                 SLICE_ARG(topic), p->index, (long long)c->repaired_at);
+    } else {
+        log_info(&p->rm->env->log, "%.*s-%d is repaired", SLICE_ARG(topic), p->index);
+        begin_task(p, drop_salvage);
+    }
 }
 
 // ---- incomplete replicas
@@ -141,10 +163,7 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
                  SLICE_ARG(p->topic->image->name), p->index);
     }
     if (c->drops_salvage && is_in_isr(p->rm, state)) {
-        log_info(&p->rm->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->image->name),
-                 p->index);
-        c->drops_salvage = c->was_repaired = false;
-        begin_task(p, drop_salvage);
+        end_repair(p);
     }
 }
 

@@ -24,6 +24,7 @@ struct kcondition {
     int64_t repaired_at; // where the damage was
     // The files that the repair has set aside are deleted when the replica is in the ISR again.
     bool drops_salvage;
+    int32_t salvaged_epoch;           // of the last record in those files
     struct kcluster_condition report; // for the controller; without the topic
     bool is_reported, is_offline;
 };
@@ -37,6 +38,8 @@ struct kconditions {
 
 // Whether the cluster may rely on records that this broker has stored in an earlier log.
 bool kcondition_is_relied_on(const struct kreplica *p);
+// Whether a leader after this epoch may have lacked committed records.
+bool kcondition_may_have_lost(const struct kreplica *p, int32_t epoch);
 void kcondition_on_opened(struct kreplica *p, bool is_incomplete);
 // A task has reported the state of the log.
 void kcondition_on_log(struct kreplica *p);

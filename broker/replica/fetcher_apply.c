@@ -15,6 +15,7 @@ struct change {
     struct kwork work;
     struct kpart_epoch_end diverging; // FIND_EPOCH: of the leader's log
     bool is_futile;                   // the same repair was made before
+    bool is_ahead;                    // of a repair: the leader lacks committed records
 };
 
 static void on_changed(struct kstore_task *t);
@@ -85,13 +86,25 @@ static void salvage(struct kstore *s, struct kstore_task *t)
     t->work->error = e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
-// Kafka's controllers let the last leader return with less than it had. A follower's high watermark
-// may not show that loss, because it lags, and falls back to a checkpoint in a crash. But the
-// partition was without a leader for one epoch, which an ordinary change of the leader lacks.
+static int32_t epoch_of_last_record(const struct kreplica *p)
+{
+    return plog_epochs_at(&p->epochs, p->core.log.end - 1);
+}
+
+// A follower's high watermark lags, and falls back to a checkpoint in a crash. So the records above
+// it are only known to be uncommitted if each leader since then has had all committed ones. Our
+// controller marks the epoch of a leader for which it cannot vouch.
+//
+// Kafka's controllers let the last leader return with less than it had. The partition is then
+// without a leader for one epoch, which an ordinary change of the leader lacks.
 static bool may_be_committed(const struct kreplica *p, int64_t offset)
 {
-    return krules_of(p->rm->meta)->elects_last_leader && offset < p->core.log.end &&
-           p->core.log.start < p->core.log.end && p->core.epoch - 1 > p->log.state.leader_epoch;
+    if (offset >= p->core.log.end || p->core.log.start == p->core.log.end) {
+        return false;
+    }
+    return krules_of(p->rm->meta)->elects_last_leader
+               ? p->core.epoch - 1 > p->log.state.leader_epoch
+               : kcondition_may_have_lost(p, epoch_of_last_record(p));
 }
 
 void kfetchers_truncate(struct kreplica *p, int64_t offset)
@@ -133,12 +146,12 @@ static void on_damage_cut(struct kstore_task *t)
         condition->repairs = condition->is_damaged = false;
         condition->was_repaired = true;
         condition->repaired_at = c->work.truncate;
-        condition->drops_salvage = !c->is_futile;
+        condition->drops_salvage = !c->is_futile && !c->is_ahead;
     }
     on_changed(t);
 }
 
-static void repair(struct kreplica *p)
+static void repair(struct kreplica *p, int64_t leader_end)
 {
     int64_t at = p->condition.damaged_at;
     if (!p->condition.is_damaged) { // retention has removed that part meanwhile
@@ -152,6 +165,8 @@ static void repair(struct kreplica *p)
              SLICE_ARG(p->topic->image->name), p->index, (long long)at, p->core.leader,
              (long long)at);
     struct change *c = new_change(p, KSTORE_RUN);
+    p->condition.salvaged_epoch = epoch_of_last_record(p);
+    c->is_ahead = leader_end < p->core.high_watermark;
     c->task.run = cut_damage;
     c->task.done = on_damage_cut;
     c->work.truncate = at;
@@ -288,7 +303,7 @@ static void take_offset(struct kreplica *p, const struct list_offsets_response_p
     if (from->error_code || from->offset < 0 || has_changed) {
         kfetcher_retry(p);
     } else if (p->condition.repairs) {
-        repair(p);
+        repair(p, from->offset);
     } else if (p->follow.seek == KSEEK_END && from->offset >= p->core.log.end) {
         p->follow.seek = KSEEK_START;
         kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);

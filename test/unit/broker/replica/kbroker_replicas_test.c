@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "broker/base/findings.h"
 #include "broker/server/parts.h"
 #include "broker/wire/batch.h"
 #include "test/support/kbroker_rig.h"
@@ -616,7 +617,7 @@ static void test_an_empty_replica_leads_only_when_it_is_forced(void **state)
     pass_ms(1000);
     put_all(1, "c");
     expect(1, "c");
-    assert_true(has_file(2, FOLDER "00000000000000000000.log.aside"));
+    assert_true(has_file(2, FOLDER "00000000000000000000.log.committed.aside"));
     assert_false(has_file(1, FOLDER "reeve-incomplete"));
 }
 
@@ -698,6 +699,124 @@ static void test_a_follower_that_has_restarted_is_not_added(void **state)
     assert_null(last_ask(1, KCLUSTER_ALTER_ISR)); // these fetches are of the former registration
 }
 
+// ---- findings
+
+// Returns the number of findings, and the first one.
+static int32_t ask_findings(int32_t id, bool wants,
+                            const struct describe_log_dirs_response_finding **first)
+{
+    krig_ask(w.r[id], w.client[id], KAPI_describe_log_dirs, 4, 9,
+             &(struct describe_log_dirs_request){.include_findings = wants});
+    const struct describe_log_dirs_response *a =
+        krig_answer(w.r[id], w.client[id], KAPI_describe_log_dirs, 4, 9);
+    *first = a->findings;
+    return a->findings_n;
+}
+
+static void expect_no_finding(int32_t id)
+{
+    const struct describe_log_dirs_response_finding *f;
+    assert_int_equal(ask_findings(id, true, &f), 0);
+}
+
+static void expect_finding(int32_t id, enum kfinding_severity severity, const char *words)
+{
+    const struct describe_log_dirs_response_finding *f;
+    assert_int_equal(ask_findings(id, false, &f), 0);
+    assert_int_equal(ask_findings(id, true, &f), 1);
+    assert_int_equal(f->severity, severity);
+    assert_non_null(strstr(arena_fmt(&w.r[id]->mem, "%.*s", SLICE_ARG(f->text)), words));
+}
+
+static void test_a_partition_without_a_leader_names_what_it_waits_for(void **state)
+{
+    (void)state;
+    put_all(1, "a");
+    decide(-1, 1, 1);
+    expect_no_finding(1); // the controller is about to elect it
+
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_BROKERS);
+    struct kcluster_broker *self = arena_zalloc(&n->mem, sizeof(*self));
+    kbroker_endpoints(w.r[2]->b, &n->mem, self);
+    n->brokers = self;
+    n->brokers_n = 1;
+    krig_tell(w.r[2], n);
+    expect_finding(2, KFINDING_NOTICE, "1 partition waits for broker 1, which may have");
+    expect_finding(2, KFINDING_NOTICE, "reeve kafka topic elect --unclean");
+
+    crashdisk_lose(w.r[1]->f->disk, "/kafka/");
+    restart(1);
+    tell_topic(1);
+    run();
+    expect_finding(1, KFINDING_NOTICE, "waits for broker 1 to get the right disks back");
+}
+
+// ---- records that the leader lacks
+
+// Broker 1 returns without its records, leads, and takes others before broker 2 reaches it.
+static void lead_with_other_records(const char *values)
+{
+    w.cut = true;
+    crashdisk_lose(w.r[1]->f->disk, "/kafka/");
+    restart(1);
+    decide(-1, 1, 1);
+    run();
+    w.is.forced = true;
+    w.is.lossy_epoch = w.is.leader_epoch + 1;
+    decide(1, 1, 1);
+    run();
+    put_all(1, values);
+    w.cut = false;
+    pass_ms(2000);
+}
+
+static void test_committed_records_are_reported_until_their_file_is_removed(void **state)
+{
+    (void)state;
+    const char *file = FOLDER "00000000000000000000.log.committed.aside";
+    put_all(1, "ab");
+    lead_with_other_records("x");
+    expect_finding(2, KFINDING_DEGRADED, file);
+    restart(2);
+    tell_topic(2);
+    expect_finding(2, KFINDING_DEGRADED, file);
+    crashdisk_lose(w.r[2]->f->disk, file);
+    expect_no_finding(2);
+}
+
+static void test_an_old_high_watermark_lets_no_acknowledged_record_be_deleted(void **state)
+{
+    (void)state;
+    const char *file = FOLDER "00000000000000000000.log.aside";
+    put_all(1, "ab");
+    struct slice before = arena_copy(
+        &w.r[1]->mem, crashdisk_peek(w.r[2]->f->disk, FOLDER "00000000000000000000.log"));
+    restart(2);
+    lead_with_other_records("x");
+    assert_true(slice_eq(crashdisk_peek(w.r[2]->f->disk, file), before));
+    expect_finding(2, KFINDING_NOTICE, file);
+}
+
+static void test_a_failover_sets_nothing_aside_even_after_a_lossy_election(void **state)
+{
+    w.is.lossy_epoch = w.is.leader_epoch + 1;
+    decide(1, 2, 1);
+    pass_ms(1000);
+    test_a_follower_takes_over(state);
+    expect_no_finding(1);
+    expect_no_finding(2);
+}
+
+static void test_a_repair_keeps_what_a_lossy_leader_has_replaced(void **state)
+{
+    (void)state;
+    put_all(1, "abcd");
+    cut_second_segment(2);
+    lead_with_other_records("vwxyz");
+    accept_proposal(1, 2);
+    assert_true(has_file(2, FOLDER "00000000000000000003.log.damaged-1"));
+}
+
 #define WITH_SEGMENTS(name) \
     cmocka_unit_test_prestate_setup_teardown(name, setup, teardown, SEGMENTS)
 #define WITH_TWO(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -725,6 +844,11 @@ int main(void)
         WITH_TWO(test_a_follower_that_has_restarted_is_not_added),
         WITH_SEGMENTS(test_a_damaged_replica_is_repaired_from_its_leader),
         WITH_SEGMENTS(test_a_repair_keeps_what_the_leader_lacks),
+        WITH_TWO(test_a_partition_without_a_leader_names_what_it_waits_for),
+        WITH_TWO(test_committed_records_are_reported_until_their_file_is_removed),
+        WITH_TWO(test_an_old_high_watermark_lets_no_acknowledged_record_be_deleted),
+        WITH_TWO(test_a_failover_sets_nothing_aside_even_after_a_lossy_election),
+        WITH_SEGMENTS(test_a_repair_keeps_what_a_lossy_leader_has_replaced),
         WITH_TWO(test_producers_that_fill_the_memory_do_not_block_followers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
