@@ -25,8 +25,7 @@ test='python3 libcmocka-dev clang libclang-rt-14-dev lld clang-format python3-py
     python3-prometheus-client python3-cryptography openssl zookeeper libzookeeper-java
     libzookeeper-mt-dev
     libzookeeper-mt2 libcurator-client-java libcurator-framework-java libcurator-recipes-java
-    libcurator-discovery-java kcat openjdk-17-jdk-headless chromium chromium-driver cmake spin
-    libfaketime'
+    libcurator-discovery-java kcat openjdk-17-jdk-headless chromium chromium-driver cmake spin'
 # If the command exists, its package is not needed, because the program may come from elsewhere (a
 # newer compiler, node's own npm). The form is command:package.
 build_commands='cc:gcc cc:libc6-dev ar:binutils'

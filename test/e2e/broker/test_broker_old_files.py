@@ -1,22 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Data directories that an old Kafka or an earlier reeve-broker has left.
-
-REEVE_EARLIER_BROKER may name an earlier reeve-broker. Without it the present program stands in.
-"""
+"""Data directories that an old Kafka or an earlier reeve-broker has left."""
 import contextlib
 import gzip
-import os
 import pathlib
 import struct
 
 import brokers
 import kwire
 import pytest
+import releases
 from brokers import kcat
 from harness import poll_until
 from kazoo.client import KazooClient
 
-EARLIER = os.environ.get("REEVE_EARLIER_BROKER", brokers.BIN)
 GZIP = 1
 ONE_PARTITION = {"offsets_topic_num_partitions": 1, "transaction_state_log_num_partitions": 1}
 
@@ -114,21 +110,22 @@ def put(broker, topic, values):
          "-X", "enable.idempotence=true", stdin="".join(f"k{i % 3}={i}\n" for i in values))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kill", [False, True])
-def test_a_directory_with_batches_that_are_refused_now(make_broker, monkeypatch, kill):
+def test_a_directory_with_batches_that_are_refused_now(make_broker, kill):
     """They were stored unchecked. They stay, and stop neither a start nor compaction."""
     unchecked = [kwire.batch([b"v"], attributes=GZIP, data=b"not gzip"),
                  kwire.batch([b"v"], base=1, attributes=GZIP, count=1000, last=999,
                              data=gzip.compress(kwire.record(0, b"v", b"k0"))),
                  kwire.batch([b"v"], base=1001, data=kwire.record(-7, b"v", b"k1"))]
-    with monkeypatch.context() as patch:
-        patch.setattr(brokers, "BIN", EARLIER)
-        b = make_broker(log_segment_bytes=1000, log_retention_ms=-1, log_cleaner_backoff_ms=100)
-        put(b, "t", [0])
-        b.stop()
-        segments(b, "t-0")[0].write_bytes(b"".join(unchecked))
-        put(b.start(), "t", range(300))
-        b.kill() if kill else b.stop()
+    b = make_broker(binary=releases.binary(releases.V0_1), log_segment_bytes=1000,
+                    log_retention_ms=-1, log_cleaner_backoff_ms=100)
+    put(b, "t", [0])
+    b.stop()
+    segments(b, "t-0")[0].write_bytes(b"".join(unchecked))
+    put(b.start(), "t", range(300))
+    b.kill() if kill else b.stop()
+    b.binary = None
     files = {path: path.read_bytes() for path in segments(b, "t-0")}
     said = len(b.log(0))
     b.start()
