@@ -75,6 +75,14 @@ class Broker:
         poll_until(lambda: text in self.log(0), timeout_s, lambda: f"{text!r} in\n{self.log()}")
 
 
+def preloading(name, folder):
+    """Compiles preload/NAME.c into the folder. Returns a launcher that takes more variables."""
+    library = os.path.join(folder, name + ".so")
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library,
+                    os.path.join(os.path.dirname(__file__), "preload", name + ".c")], check=True)
+    return ["env", f"LD_PRELOAD={library}"]
+
+
 def kcat(broker, *args, stdin=None, timeout=80):
     """Runs kcat and returns what it prints."""
     data = stdin.encode() if isinstance(stdin, str) else stdin
