@@ -64,9 +64,25 @@ enum kaccess kprecheck_list_offsets(struct krequest *r)
     return is_follower ? KACCESS_GRANTED : KACCESS_BY_RULES;
 }
 
+static struct kreplica *find(const struct khandlers *h, int32_t replica_id, struct slice topic,
+                             const struct list_offsets_request_partition *p, int16_t *error)
+{
+    if (replica_id != KREPLICA_DEBUGGING) {
+        return kreplica_find(h->replicas, topic, p->partition_index, p->current_leader_epoch,
+                             error);
+    }
+    struct kreplica *at =
+        kreplica_find_open(ktopics_get(&h->meta->topics, topic), p->partition_index, error);
+    if (at) {
+        *error = kpart_compare_epoch(&at->core, p->current_leader_epoch);
+    }
+    return *error ? NULL : at;
+}
+
 void kserve_list_offsets(struct khandlers *h, struct krequest *r)
 {
     const struct list_offsets_request *q = r->msg;
+    bool is_consumer = q->replica_id == -1;
     struct list_offsets_response *out = krequest_make(r, &kmsg_list_offsets_response, 1);
     struct klog_task *task =
         klog_task_new(r, KSTORE_FIND_TIME, KLIST_TOTAL(q->topics, partitions), out, put_result);
@@ -80,10 +96,9 @@ void kserve_list_offsets(struct khandlers *h, struct krequest *r)
             const struct list_offsets_request_partition *p = &from->partitions[k];
             to->partitions[k].partition_index = p->partition_index;
             int16_t *error = &to->partitions[k].error_code;
-            struct kreplica *at = kreplica_find(h->replicas, from->name, p->partition_index,
-                                                p->current_leader_epoch, error);
+            struct kreplica *at = find(h, q->replica_id, from->name, p, error);
             int64_t time = wanted_time(r, p->timestamp, error);
-            if (at && q->replica_id < 0 && time == PLOG_LATEST) {
+            if (at && is_consumer && time == PLOG_LATEST) {
                 *error = check_latest(r, &at->core);
             } else if (at && (time >= 0 || time == PLOG_MAX_TIMESTAMP) &&
                        klog_task_repeats(task, at)) {
@@ -91,7 +106,7 @@ void kserve_list_offsets(struct khandlers *h, struct krequest *r)
             }
             if (at && !*error && time != LATEST_TIERED && time != EARLIEST_PENDING_UPLOAD) {
                 int64_t limit =
-                    q->replica_id >= 0
+                    !is_consumer
                         ? at->core.log.end
                         : kpart_limit(&at->core, q->isolation_level == KISOLATION_COMMITTED);
                 klog_task_add(

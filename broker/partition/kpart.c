@@ -113,10 +113,8 @@ void kpart_step(struct kpart *p, const struct kpart_event *ev, struct kpart_out 
 
 int16_t kpart_check_epoch(const struct kpart *p, int32_t epoch)
 {
-    if (p->role != KPART_LEADER) {
-        return KERR_NOT_LEADER_OR_FOLLOWER;
-    }
-    return kpart_compare_epoch(p, epoch);
+    int16_t error = kpart_compare_epoch(p, epoch);
+    return error || p->role == KPART_LEADER ? error : (int16_t)KERR_NOT_LEADER_OR_FOLLOWER;
 }
 
 int16_t kpart_compare_epoch(const struct kpart *p, int32_t epoch)

@@ -19,6 +19,7 @@ struct kreplicas;
 struct kreplica;
 
 enum { KISOLATION_COMMITTED = 1 }; // isolation_level of a consumer
+enum { KREPLICA_DEBUGGING = -2 };  // the replica id of tools that read from any replica
 
 // The offsets of a partition that a response has beside the records.
 struct kfetch_offsets {

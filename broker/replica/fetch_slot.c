@@ -7,8 +7,6 @@
 #include "broker/metadata/rules.h"
 #include "broker/replica/manager.h"
 
-enum { KREPLICA_DEBUGGING = -2 }; // the replica id of tools that read from any replica
-
 static bool is_follower(const struct kslot *x)
 {
     return x->session->replica_id >= 0;

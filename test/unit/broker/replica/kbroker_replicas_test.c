@@ -302,6 +302,36 @@ static void test_every_replica_describes_producers(void **state)
     }
 }
 
+// Returns the latest offset, or the negated error.
+static int64_t list_latest(int32_t id, int32_t replica_id, int32_t epoch)
+{
+    struct list_offsets_request_partition p = {.current_leader_epoch = epoch, .timestamp = -1};
+    struct list_offsets_request_topic t = {
+        .name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+    struct list_offsets_request q = {.replica_id = replica_id, .topics = &t, .topics_n = 1};
+    krig_ask(w.r[id], w.client[id], KAPI_list_offsets, 5, 7, &q);
+    const struct list_offsets_response *a =
+        krig_answer(w.r[id], w.client[id], KAPI_list_offsets, 5, 7);
+    return a->topics->partitions->error_code ? -a->topics->partitions->error_code
+                                             : a->topics->partitions->offset;
+}
+
+static void test_a_follower_checks_the_epoch_first_and_answers_tools(void **state)
+{
+    (void)state;
+    decide(1, 2, 1);
+    pass_ms(1000);
+    send(1, 1, "a");
+    assert_int_equal(answer(1), 0);
+    assert_int_equal(list_latest(1, -1, -1), 0);
+    assert_int_equal(list_latest(1, KREPLICA_DEBUGGING, -1), 1);
+    run();
+    assert_int_equal(list_latest(2, KREPLICA_DEBUGGING, -1), 1);
+    assert_int_equal(list_latest(2, -1, 0), -KERR_FENCED_LEADER_EPOCH);
+    assert_int_equal(list_latest(2, -1, 1), -KERR_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(list_latest(2, -1, 2), -KERR_UNKNOWN_LEADER_EPOCH);
+}
+
 static void test_a_follower_takes_over(void **state)
 {
     (void)state;
@@ -829,6 +859,7 @@ int main(void)
                                                  setup, teardown,
                                                  "log.flush.interval.messages=1\n"),
         WITH_TWO(test_every_replica_describes_producers),
+        WITH_TWO(test_a_follower_checks_the_epoch_first_and_answers_tools),
         WITH_TWO(test_a_follower_takes_over),
         WITH_TWO(test_an_in_sync_follower_with_a_tail_in_an_old_format_diverges),
         WITH_TWO(test_an_old_format_diverges_after_a_second_epoch_too),
