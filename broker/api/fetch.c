@@ -43,6 +43,7 @@ void kserve_fetch(struct khandlers *h, struct krequest *r)
                          .version = r->head.version,
                          .mem = &r->mem,
                          .cache = &r->conn->session,
+                         .user = krequest_principal(r).user,
                          .quota_bytes = kquotas_room(r),
                          .is_partial = r->denied != NULL,
                          .copies_files = !kconn_sends_files(r->conn),

@@ -8,7 +8,7 @@
 
 void khandlers_on_close(struct khandlers *h, struct kconn *c)
 {
-    ksessions_drop(h->replicas, &c->session);
+    ksessions_release(h->replicas, &c->session);
     kshares_on_closed(h->shares, c->serial);
 }
 

@@ -65,7 +65,7 @@ static inline struct krequest *krequest_of(void *owner)
     return owner;
 }
 
-// For kconn.on_close: ends the fetch session and the share sessions of a connection.
+// For kconn.on_close: releases the fetch session and the share sessions of a connection.
 void khandlers_on_close(struct khandlers *h, struct kconn *c);
 
 // NULL: the topic or this partition of it does not exist.

@@ -20,7 +20,7 @@ enum {
 
 void kfetches_init(struct kreplicas *rm)
 {
-    TAILQ_INIT(&rm->fetches.sessions.cached);
+    ksessions_init(rm);
     TAILQ_INIT(&rm->fetches.due);
     TAILQ_INIT(&rm->fetches.followers);
 }

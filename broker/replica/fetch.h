@@ -21,7 +21,8 @@ struct kfetch {
     const struct fetch_request *request;
     int16_t version;
     struct arena *mem;       // it must last until `done` returns
-    struct ksession **cache; // where the connection keeps its session; see ksessions_drop()
+    struct ksession **cache; // where the connection keeps its session; see ksessions_release()
+    const char *user;        // only kfetch_begin() reads it
     int64_t quota_bytes;     // the most bytes that the client's quota allows
     bool is_partial;         // authorization has removed topics from the request
     bool copies_files;       // the connection cannot send from files, because of TLS

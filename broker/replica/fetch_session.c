@@ -3,6 +3,7 @@
 // Kafka: FetchManager.newContext, FetchSessionCache.
 #include "broker/replica/fetch_session.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "broker/replica/manager.h"
 
@@ -113,23 +114,86 @@ void ksession_end(struct kreplicas *rm, struct ksession *s)
     }
 }
 
-void ksessions_drop(struct kreplicas *rm, struct ksession **cache)
+static void drop(struct kreplicas *rm, struct ksession **cache)
 {
     struct ksessions *all = &rm->fetches.sessions;
     struct ksession *s = *cache;
-    if (!s) {
-        return;
-    }
     TAILQ_REMOVE(&all->cached, s, link);
     all->n--;
     all->slots_n -= s->table.n;
     all->bytes -= s->bytes;
     knames_fini(&s->table);
+    mem_free(s->user);
     *cache = NULL;
     s->cache = NULL;
     if (!s->fetch) {
         ksession_end(rm, s);
     }
+}
+
+static void hand_over(struct ksession *s, struct ksession **to)
+{
+    *s->cache = NULL;
+    s->cache = to;
+    *to = s;
+}
+
+// A parked session leaves its replicas, so that it costs their appends nothing.
+static void park(struct kreplicas *rm, struct ksession *s)
+{
+    struct ksessions *all = &rm->fetches.sessions;
+    struct kslot *x;
+    while ((x = TAILQ_FIRST(&s->clean))) {
+        kslot_set_dirty(x, true);
+    }
+    TAILQ_FOREACH (x, &s->dirty, dirty_link) {
+        kslot_attach(x, NULL);
+    }
+    hand_over(s, &s->parked);
+    TAILQ_REMOVE(&all->cached, s, link);
+    TAILQ_INSERT_HEAD(&all->cached, s, link);
+    if (!all->expiry.place) {
+        kloop_after(rm->loop, &all->expiry, STALE_MS);
+    }
+}
+
+// A client that misses a response begins a new session.
+void ksessions_release(struct kreplicas *rm, struct ksession **cache)
+{
+    struct ksession *s = *cache;
+    if (s && (s->fetch || s->replica_id >= 0)) {
+        drop(rm, cache);
+    } else if (s) {
+        park(rm, s);
+    }
+}
+
+static void expire(void *owner)
+{
+    struct kreplicas *rm = owner;
+    struct ksessions *all = &rm->fetches.sessions;
+    for (struct ksession *s = TAILQ_FIRST(&all->cached), *next; s && s->parked; s = next) {
+        next = TAILQ_NEXT(s, link);
+        if (mono_diff_ms(rm->env->now, s->used) >= STALE_MS) {
+            drop(rm, s->cache);
+        } else {
+            kloop_after(rm->loop, &all->expiry, STALE_MS);
+        }
+    }
+}
+
+void ksessions_init(struct kreplicas *rm)
+{
+    TAILQ_INIT(&rm->fetches.sessions.cached);
+    ktimer_init(&rm->fetches.sessions.expiry, expire, rm);
+}
+
+void ksessions_fini(struct kreplicas *rm)
+{
+    for (struct ksession *s; (s = TAILQ_FIRST(&rm->fetches.sessions.cached));) {
+        drop(rm, s->cache);
+    }
+    kloop_cancel(rm->loop, &rm->fetches.sessions.expiry);
 }
 
 static size_t bytes_max(const struct kreplicas *rm)
@@ -155,24 +219,39 @@ static bool make_room(struct kreplicas *rm, const struct ksession *s, size_t byt
     for (struct ksession *old = TAILQ_FIRST(&all->cached), *next; old && !fits(rm, s, bytes);
          old = next) {
         next = TAILQ_NEXT(old, link);
-        bool is_stale = mono_diff_ms(rm->env->now, old->used) >= STALE_MS;
+        bool is_stale = old->parked || mono_diff_ms(rm->env->now, old->used) >= STALE_MS;
         if (!is_stale && s->replica_id < 0) {
             break;
         }
         if (old != s && (is_stale || old->replica_id < 0)) {
             all->evictions++;
-            ksessions_drop(rm, old->cache);
+            drop(rm, old->cache);
         }
     }
     return fits(rm, s, bytes);
 }
 
-static void put_in_cache(struct kreplicas *rm, struct ksession *s, struct ksession **cache)
+static struct ksession *find_id(const struct ksessions *all, int32_t id)
 {
+    struct ksession *s = TAILQ_FIRST(&all->cached);
+    while (s && s->id != id) {
+        s = TAILQ_NEXT(s, link);
+    }
+    return s;
+}
+
+// The ids differ from run to run, or a client could continue a stranger's session after a restart.
+static void put_in_cache(const struct kfetch *f, struct ksession *s)
+{
+    struct kreplicas *rm = f->rm;
     struct ksessions *all = &rm->fetches.sessions;
-    s->id = all->last_id = all->last_id % INT32_MAX + 1;
-    s->cache = cache;
-    *cache = s;
+    while (!s->id || find_id(all, s->id)) {
+        uint64_t n = ++all->ids_made;
+        s->id = (int32_t)(hash_bytes(rm->env->salt, slice_of(&n, sizeof(n))) & INT32_MAX);
+    }
+    s->user = mem_strdup(f->user);
+    s->cache = f->cache;
+    *f->cache = s;
     knames_init(&s->table, rm->env->seed);
     TAILQ_INSERT_TAIL(&all->cached, s, link);
     all->n++;
@@ -237,12 +316,26 @@ static int32_t replica_of(const struct fetch_request *q)
                                                                    : q->replica_id;
 }
 
+// Returns the session that the request names, if its client may use it.
+static struct ksession *find_named(const struct kfetch *f)
+{
+    int32_t id = f->request->session_id;
+    if (*f->cache && (*f->cache)->id == id) {
+        return *f->cache;
+    }
+    struct ksession *s = id ? find_id(&f->rm->fetches.sessions, id) : NULL;
+    return s && s->replica_id < 0 && strcmp(s->user, f->user) == 0 ? s : NULL;
+}
+
 static struct ksession *begin_full(struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
-    const struct ksession *old = *f->cache;
-    if (old && (q->session_epoch == EPOCH_FIRST || q->session_id == old->id)) {
-        ksessions_drop(f->rm, f->cache);
+    const struct ksession *old = find_named(f);
+    if (old) {
+        drop(f->rm, old->cache);
+    }
+    if (q->session_epoch == EPOCH_FIRST) {
+        ksessions_release(f->rm, f->cache);
     }
     struct ksession *s = mem_alloc(sizeof(*s));
     *s = (struct ksession){.replica_id = replica_of(q),
@@ -251,28 +344,32 @@ static struct ksession *begin_full(struct kfetch *f)
     TAILQ_INIT(&s->dirty);
     TAILQ_INIT(&s->clean);
     if (q->session_epoch == EPOCH_FIRST && can_hold(s, f)) {
-        put_in_cache(f->rm, s, f->cache);
+        put_in_cache(f, s);
     }
     return s;
 }
 
-// After each of these errors the client sends a full request.
-static int16_t check_incremental(struct kfetch *f)
+// Gives the connection the session that the request continues. After an error the client sends a full request.
+static int16_t resume(struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
-    const struct ksession *s = *f->cache;
-    if (!s || s->id != q->session_id) {
+    struct ksession *s = find_named(f);
+    if (!s) {
         return KERR_FETCH_SESSION_ID_NOT_FOUND;
     }
-    if (s->epoch != q->session_epoch) {
+    if (s->epoch != q->session_epoch || s->fetch) {
         return KERR_INVALID_FETCH_SESSION_EPOCH;
     }
     if (s->by_id != (f->version >= VERSION_TOPIC_IDS)) {
         return KERR_FETCH_SESSION_TOPIC_ID_ERROR;
     }
+    if (s != *f->cache) {
+        ksessions_release(f->rm, f->cache);
+        hand_over(s, f->cache);
+    }
     if (s->replica_id != replica_of(q) ||
         s->committed != (q->isolation_level == KISOLATION_COMMITTED) || !can_hold(s, f)) {
-        ksessions_drop(f->rm, f->cache);
+        drop(f->rm, f->cache);
         return KERR_FETCH_SESSION_ID_NOT_FOUND;
     }
     return KERR_NONE;
@@ -283,7 +380,7 @@ struct ksession *ksession_begin(struct kfetch *f, int16_t *error)
     const struct fetch_request *q = f->request;
     struct ksessions *all = &f->rm->fetches.sessions;
     bool is_full = q->session_epoch <= EPOCH_FIRST;
-    *error = is_full ? (int16_t)KERR_NONE : check_incremental(f);
+    *error = is_full ? (int16_t)KERR_NONE : resume(f);
     if (*error) {
         return NULL;
     }
@@ -298,7 +395,7 @@ struct ksession *ksession_begin(struct kfetch *f, int16_t *error)
         TAILQ_INSERT_TAIL(&all->cached, s, link);
     }
     if (s->cache && !is_full && s->table.n == 0) { // the client has removed its last partition
-        ksessions_drop(f->rm, f->cache);
+        drop(f->rm, f->cache);
     }
     return s;
 }

@@ -7,11 +7,13 @@
 // examines only the dirty slots, so idle partitions cost nothing.
 //
 // Every fetch has a session. If the client wants none, or the cache is full, the session is not
-// cached and ends with the response. A cached session belongs to one connection and ends with it,
-// so no other client can use it, and it has one fetch at a time.
+// cached and ends with the response. A cached session has one fetch at a time, and belongs to one
+// connection. A consumer's session is parked when that connection closes or takes another one, and
+// the same user can continue it on any connection, as behind a pooling proxy. A follower's ends.
 #pragma once
 
 #include "broker/base/names.h"
+#include "broker/base/timers.h"
 #include "broker/partition/kpart.h"
 
 struct kfetch;
@@ -55,6 +57,8 @@ TAILQ_HEAD(kslots, kslot);
 
 struct ksession {
     struct ksession **cache; // the connection's pointer to it; NULL: it is not cached
+    struct ksession *parked; // while it has no connection, `cache` points to this
+    char *user;              // while it is cached
     struct kfetch *fetch;    // NULL: none is in flight
     int32_t id, epoch;       // the next request must have these
     int32_t replica_id;      // the follower's id; negative for a consumer
@@ -68,18 +72,21 @@ struct ksession {
 };
 
 struct ksessions {
-    TAILQ_HEAD(, ksession) cached; // the least recently used first
+    TAILQ_HEAD(, ksession) cached; // parked ones first, then the least recently used
     size_t n, slots_n, bytes;
     int64_t evictions;
-    int32_t last_id;
+    uint64_t ids_made;
+    struct ktimer expiry; // of parked sessions
 };
 
+void ksessions_init(struct kreplicas *rm);
+void ksessions_fini(struct kreplicas *rm);
 // Returns the session of a fetch, with the request's changes applied, or NULL and the error.
 struct ksession *ksession_begin(struct kfetch *f, int16_t *error);
 // Ends the session's fetch. A session that is not cached is freed.
 void ksession_end(struct kreplicas *rm, struct ksession *s);
-// Takes the session of a connection out of the cache, if there is one.
-void ksessions_drop(struct kreplicas *rm, struct ksession **cache);
+// Parks or ends the session of a connection, if there is one.
+void ksessions_release(struct kreplicas *rm, struct ksession **cache);
 
 // The epoch of the request that follows one with this epoch.
 static inline int32_t ksession_next_epoch(int32_t epoch)

@@ -111,6 +111,7 @@ void kreplicas_end_round(struct kreplicas *rm)
 
 void kreplicas_fini(struct kreplicas *rm)
 {
+    ksessions_fini(rm);
     kfetchers_fini(rm);
     kto_controller_fini(rm);
     kdirectories_fini(rm);

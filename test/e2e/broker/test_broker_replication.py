@@ -67,8 +67,8 @@ def test_a_session_tells_only_changes(make_broker):
     assert s.next({}, max_bytes=1) == {2: True}  # they take turns
     stale, _ = fetch(s.conn, {}, session_id=s.id, session_epoch=1)
     assert stale["error_code"] == WRONG_SESSION_EPOCH
-    foreign, _ = fetch(kwire.Conn(broker.port), {}, session_id=s.id, session_epoch=s.epoch + 1)
-    assert foreign["error_code"] == SESSION_NOT_FOUND
+    unknown, _ = fetch(s.conn, {}, session_id=s.id ^ 1, session_epoch=s.epoch + 1)
+    assert unknown["error_code"] == SESSION_NOT_FOUND
     broker.stop()
 
 

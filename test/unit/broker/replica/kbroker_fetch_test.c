@@ -187,6 +187,75 @@ static void test_a_file_is_cut_while_it_is_sent(void **state)
     krig_free(&r);
 }
 
+// ---- sessions
+
+// Only the first request names the partition, at the end of what begin() has written.
+static const struct fetch_response *fetch_in(struct krig *r, uint32_t conn, int32_t id,
+                                             int32_t epoch)
+{
+    struct fetch_request_partition p = {
+        .current_leader_epoch = -1, .fetch_offset = RECORDS, .partition_max_bytes = ALL};
+    struct fetch_request_topic t = {.topic = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+    struct fetch_request q = {.replica_id = -1,
+                              .max_bytes = ALL,
+                              .session_id = id,
+                              .session_epoch = epoch,
+                              .topics = &t,
+                              .topics_n = epoch == 0,
+                              .rack_id = SLICE_LIT("")};
+    krig_ask(r, conn, KAPI_fetch, 11, 5, &q);
+    return krig_answer(r, conn, KAPI_fetch, 11, 5);
+}
+
+static void test_sessions_share_connections_and_outlive_them(void **state)
+{
+    (void)state;
+    uint32_t conn;
+    struct krig *r = begin(&conn);
+    uint32_t pool[] = {krig_connect(r), krig_connect(r)};
+    int32_t one = fetch_in(r, pool[0], 0, 0)->session_id;
+    int32_t two = fetch_in(r, pool[0], 0, 0)->session_id;
+    assert_int_equal(fetch_in(r, pool[1], two, 1)->session_id, two);
+    assert_int_equal(fetch_in(r, pool[1], one, 1)->session_id, one);
+    assert_int_equal(fetch_in(r, pool[0], one, 2)->responses_n, 0);
+    krig_disconnect(r, pool[0]);
+    fill(r, conn, "t", RECORDS, 1);
+    assert_true(fetch_in(r, pool[1], one, 3)->responses->partitions->records.n > SIZE);
+    krig_pass_ms(r, 121000);
+    assert_int_equal(fetch_in(r, conn, two, 2)->error_code, KERR_FETCH_SESSION_ID_NOT_FOUND);
+    assert_int_equal(fetch_in(r, conn, one, 4)->session_id, one);
+    krig_free(&r);
+}
+
+static uint32_t log_in(struct krig *r, struct slice credentials)
+{
+    uint32_t conn = krig_connect(r);
+    krig_ask(r, conn, KAPI_sasl_handshake, 1, 1,
+             &(struct sasl_handshake_request){SLICE_LIT("PLAIN")});
+    krig_answer(r, conn, KAPI_sasl_handshake, 1, 1);
+    krig_ask(r, conn, KAPI_sasl_authenticate, 1, 2,
+             &(struct sasl_authenticate_request){credentials});
+    krig_answer(r, conn, KAPI_sasl_authenticate, 1, 2);
+    return conn;
+}
+
+static void test_another_user_neither_continues_nor_ends_a_session(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new_listening(
+        "SASL_PLAINTEXT://127.0.0.1:9092,PLAINTEXT://127.0.0.1:9093",
+        "sasl.enabled.mechanisms=PLAIN\n"
+        "listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security."
+        "plain.PlainLoginModule required user_ann=\"a\" user_bob=\"b\";\n");
+    struct slice ann = SLICE_LIT("\0ann\0a");
+    int32_t id = fetch_in(r, log_in(r, ann), 0, 0)->session_id;
+    uint32_t bob = log_in(r, SLICE_LIT("\0bob\0b"));
+    assert_int_equal(fetch_in(r, bob, id, 1)->error_code, KERR_FETCH_SESSION_ID_NOT_FOUND);
+    fetch_in(r, bob, id, -1);
+    assert_int_equal(fetch_in(r, log_in(r, ann), id, 1)->error_code, KERR_NONE);
+    krig_free(&r);
+}
+
 // ---- a random walk
 
 struct consumer {
@@ -297,6 +366,8 @@ static void test_walks(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_sessions_share_connections_and_outlive_them),
+        cmocka_unit_test(test_another_user_neither_continues_nor_ends_a_session),
         cmocka_unit_test(test_reads_from_files),
         cmocka_unit_test(test_a_topic_is_deleted_while_it_is_sent),
         cmocka_unit_test(test_a_topic_is_replaced_while_its_log_is_opened),
