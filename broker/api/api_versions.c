@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // ApiVersions: the first request of almost every client.
+#include "broker/api/features.h"
 #include "broker/api/handlers.h"
 #include "broker/metadata/rules.h"
 #include "broker/net/net.h"
@@ -35,11 +36,13 @@ static void put_feature(const struct krequest *r, struct api_versions_response *
 static void put_features(const struct khandlers *h, struct krequest *r,
                          struct api_versions_response *out)
 {
-    static const struct api_versions_response_supported_feature of_kraft[] = {
-        {SLICE_LIT("metadata.version"), KMETADATA_VERSION_MIN, KMETADATA_VERSION_MAX},
+    bool is_binding = krules_of(h->meta)->has_metadata_version;
+    const struct api_versions_response_supported_feature of_kraft[] = {
+        {SLICE_LIT("metadata.version"),
+         is_binding ? KMETADATA_VERSION_MIN : KMETADATA_VERSION_FIRST, KMETADATA_VERSION_MAX},
         {SLICE_LIT("kraft.version"), 0, KKRAFT_VERSION_MAX}};
     enum { ROOM = KFEATURES + sizeof(of_kraft) / sizeof(*of_kraft) };
-    const struct kfeatures *in_force = &h->meta->features;
+    const struct kfeatures told = kfeatures_told(h->meta), *in_force = &told;
     out->supported_features = krequest_make(r, &kmsg_api_versions_response_supported_feature, ROOM);
     out->finalized_features = krequest_make(r, &kmsg_api_versions_response_finalized_feature, ROOM);
     out->finalized_features_epoch = in_force->epoch ? in_force->epoch : -1;
@@ -48,7 +51,7 @@ static void put_features(const struct khandlers *h, struct krequest *r,
                                                               kfeatures_supported.levels[i]};
         put_feature(r, out, has, in_force->levels[i]);
     }
-    if (krules_of(h->meta)->has_metadata_version) {
+    if (is_binding || told.metadata_version) {
         put_feature(r, out, of_kraft[0], in_force->metadata_version);
         put_feature(r, out, of_kraft[1], in_force->kraft_version);
     }
@@ -113,8 +116,10 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
 {
     struct api_versions_response *out = krequest_make(r, &kmsg_api_versions_response, 1);
     const struct api_versions_request *q = r->msg;
-    if (q && r->head.version >= 3 &&
-        (!is_name(q->client_software_name) || !is_name(q->client_software_version))) {
+    if (r->conn->login.state == KLOGIN_AUTHENTICATING) {
+        out->error_code = KERR_ILLEGAL_SASL_STATE;
+    } else if (q && r->head.version >= 3 &&
+               (!is_name(q->client_software_name) || !is_name(q->client_software_version))) {
         out->error_code = KERR_INVALID_REQUEST;
     } else if (q && r->head.version >= 5) {
         out->error_code = check_identity(h, q);

@@ -4,10 +4,28 @@
 // it. Version 1 added validate_only and the type of the update, and version 2 has only one error.
 // Kafka: FeatureControlManager.
 #include "broker/admin/change.h"
+#include "broker/api/features.h"
 #include "broker/api/handlers.h"
 #include "broker/metadata/brokers.h"
+#include "broker/metadata/rules.h"
 
 enum update_type { UPGRADE = 1, SAFE_DOWNGRADE, UNSAFE_DOWNGRADE }; // on the wire
+
+// Consoles choose by metadata.version what they offer, so a cluster without one tells the highest.
+struct kfeatures kfeatures_told(const struct kmetadata *meta)
+{
+    struct kfeatures f = meta->features;
+    if (krules_of(meta)->has_metadata_version) {
+        return f;
+    }
+    if (!*meta->set->roles_text) {
+        f.metadata_version = f.kraft_version = 0;
+        return f;
+    }
+    f.metadata_version = f.metadata_version ? f.metadata_version : KMETADATA_VERSION_MAX;
+    f.kraft_version = f.kraft_version || !*meta->set->voters_text;
+    return f;
+}
 
 static int8_t type_of(const struct krequest *r,
                       const struct update_features_request_feature_update *u)
@@ -65,17 +83,42 @@ static void explain_unknown(const struct krequest *r, struct buf *why)
             named.levels[f] = q->feature_updates[i].max_version_level;
         }
     }
-    buf_fmt(why, "reeve-broker does not have this feature.");
+    buf_fmt(why, "reeve-broker does not support this feature.");
     if (!kfeatures_same_levels(&named, &r->handlers->meta->features)) {
         buf_fmt(why, " Name only the others:");
         kfeatures_fmt(why, " --feature ", &named, &r->handlers->meta->features);
     }
 }
 
+static bool check_direction(int8_t type, int16_t from, int16_t to, struct buf *why)
+{
+    if (to < from && type == UPGRADE) {
+        buf_fmt(why, "Can't downgrade the version of this feature without setting the upgrade type "
+                     "to either safe or unsafe downgrade.");
+    } else if (to > from && type != UPGRADE) {
+        buf_fmt(why, "Can't downgrade to a newer version.");
+    } else {
+        return true;
+    }
+    return false;
+}
+
+static bool check_range(int16_t level, int lowest, int highest, struct buf *why)
+{
+    if (level < lowest || level > highest) {
+        buf_fmt(why, "This cluster only supports versions %d-%d.", lowest, highest);
+    }
+    return level >= lowest && level <= highest;
+}
+
+// Notes the level in *next. metadata.version and kraft.version need nothing of the brokers. A
+// metadata.version that was never set can get any level, as `upgrade --release-version` needs it.
 static bool check_update(const struct krequest *r,
-                         const struct update_features_request_feature_update *u, struct buf *why)
+                         const struct update_features_request_feature_update *u,
+                         struct kfeatures *next, struct buf *why)
 {
     const struct kmetadata *meta = r->handlers->meta;
+    struct kfeatures told = kfeatures_told(meta);
     enum kfeature f = kfeature_find(u->feature);
     int16_t level = u->max_version_level;
     int8_t type = type_of(r, u);
@@ -83,22 +126,48 @@ static bool check_update(const struct krequest *r,
         buf_fmt(why, "There is no such type of update.");
     } else if (level < 0) {
         buf_fmt(why, "A level cannot be negative.");
-    } else if (f == KFEATURES) {
-        if (level == 0 && kfeature_is_only_of_kafka(u->feature)) {
-            return true;
-        }
-        explain_unknown(r, why);
-    } else if (level < meta->features.levels[f] && type == UPGRADE) {
-        buf_fmt(why, "It has level %d, so this is a downgrade.", meta->features.levels[f]);
-    } else if (level > meta->features.levels[f] && type != UPGRADE) {
-        buf_fmt(why, "It has level %d, so this is an upgrade.", meta->features.levels[f]);
+    } else if (f < KFEATURES) {
+        next->levels[f] = level;
+        return check_direction(type, told.levels[f], level, why) &&
+               (level <= told.levels[f] || check_brokers(meta, f, level, why));
+    } else if (told.metadata_version && slice_eq_str(u->feature, "metadata.version")) {
+        next->metadata_version = level;
+        return check_range(level, KMETADATA_VERSION_FIRST, KMETADATA_VERSION_MAX, why) &&
+               (!meta->features.metadata_version ||
+                check_direction(type, told.metadata_version, level, why));
+    } else if (told.metadata_version && level && slice_eq_str(u->feature, "kraft.version")) {
+        next->kraft_version = level;
+        return check_range(level, 0, KKRAFT_VERSION_MAX, why) &&
+               check_direction(type, told.kraft_version, level, why);
+    } else if (told.kraft_version && slice_eq_str(u->feature, "kraft.version")) {
+        buf_fmt(why, "This feature cannot be lowered.");
+    } else if (level == 0 && kfeature_is_only_of_kafka(u->feature)) {
+        return true;
     } else {
-        return level <= meta->features.levels[f] || check_brokers(meta, f, level, why);
+        explain_unknown(r, why);
     }
     return false;
 }
 
-// Fills *next as KCLUSTER_SET_FEATURES needs it. The last update of a feature counts.
+// The last update of a feature counts.
+static bool is_replaced(const struct update_features_request *q, int32_t i)
+{
+    for (int32_t k = i + 1; k < q->feature_updates_n; k++) {
+        if (slice_eq(q->feature_updates[k].feature, q->feature_updates[i].feature)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_known(struct slice name)
+{
+    return kfeature_find(name) < KFEATURES || kfeature_is_only_of_kafka(name) ||
+           slice_eq_str(name, "metadata.version");
+}
+
+// Fills *next as KCLUSTER_SET_FEATURES needs it. The first unknown name ends the loop, so
+// is_replaced() passes over the list once for each known one.
 static bool check(const struct krequest *r, struct kfeatures *next, struct buf *why)
 {
     enum { NAME_SHOWN_MAX = 100 };
@@ -106,21 +175,19 @@ static bool check(const struct krequest *r, struct kfeatures *next, struct buf *
     for (enum kfeature f = 0; f < KFEATURES; f++) {
         next->levels[f] = -1;
     }
-    for (int32_t i = q->feature_updates_n; i-- > 0;) {
+    for (int32_t i = 0; i < q->feature_updates_n; i++) {
         const struct update_features_request_feature_update *u = &q->feature_updates[i];
-        enum kfeature f = kfeature_find(u->feature);
-        if (f < KFEATURES && next->levels[f] >= 0) {
+        if (is_known(u->feature) && is_replaced(q, i)) {
             continue;
         }
+        size_t shown = u->feature.n < NAME_SHOWN_MAX ? u->feature.n : NAME_SHOWN_MAX;
         buf_clear(why);
-        buf_fmt(why, "Invalid update version %d for feature %.*s. ", u->max_version_level,
-                SLICE_ARG(slice_head(u->feature, u->feature.n < NAME_SHOWN_MAX ? u->feature.n
-                                                                               : NAME_SHOWN_MAX)));
-        if (!check_update(r, u, why)) {
+        buf_fmt(why,
+                "The update failed for all features since the following feature had an error: "
+                "Invalid update version %d for feature %.*s. ",
+                u->max_version_level, SLICE_ARG(slice_head(u->feature, shown)));
+        if (!check_update(r, u, next, why)) {
             return false;
-        }
-        if (f < KFEATURES) {
-            next->levels[f] = u->max_version_level;
         }
     }
     return true;

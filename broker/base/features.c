@@ -63,6 +63,12 @@ void kfeatures_overlay(struct kfeatures *f, const struct kfeatures *changes)
             f->levels[i] = changes->levels[i];
         }
     }
+    if (changes->metadata_version) {
+        f->metadata_version = changes->metadata_version;
+    }
+    if (changes->kraft_version) {
+        f->kraft_version = changes->kraft_version;
+    }
 }
 
 void kfeatures_fmt(struct buf *b, const char *prefix, const struct kfeatures *f,

@@ -77,7 +77,7 @@ static bool read_feature(const char *text, struct kfeatures *base, struct kfeatu
 bool kformat_levels_choose(const char *release, const char *const *features, size_t features_n,
                            struct kfeatures *f, struct buf *notes, struct buf *why)
 {
-    struct kfeatures named;
+    struct kfeatures named = {0};
     for (enum kfeature i = 0; i < KFEATURES; i++) {
         named.levels[i] = -1;
     }

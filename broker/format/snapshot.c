@@ -59,6 +59,8 @@ static void take_feature(struct kfeatures *features, const struct feature_record
     features->epoch = 1;
     if (f < KFEATURES && r->level > 0) {
         features->levels[f] = r->level;
+    } else if (slice_eq_str(r->name, KRAFT_LEVEL_FEATURE) && kraft_level_name(r->level)) {
+        features->metadata_version = r->level;
     }
 }
 

@@ -360,7 +360,9 @@ static void put_brokers(struct importing *x)
 // Kafka's epoch of the features is an offset of its log.
 static void put_features(struct importing *x)
 {
-    struct kfeatures f = {.epoch = x->image->end.offset + 1};
+    struct kfeatures f = {.epoch = x->image->end.offset + 1,
+                          .metadata_version = x->image->level,
+                          .kraft_version = x->image->kraft_version};
     for (enum kfeature i = 0; i < KFEATURES; i++) {
         f.levels[i] = kraft_image_feature(x->image, slice_str(kfeature_name(i)));
     }

@@ -501,6 +501,9 @@ bool kznode_get_features(struct slice text, struct kfeatures *f)
     if (is_valid) {
         f->epoch = epoch;
         get_levels(json_object_get(j, "levels"), f);
+        int64_t level = number_of(json_object_get(j, "metadata_version"), 0);
+        f->metadata_version = (int16_t)(level > 0 && level <= KMETADATA_VERSION_MAX ? level : 0);
+        f->kraft_version = number_of(json_object_get(j, "kraft_version"), 0) > 0;
     }
     json_decref(j);
     return is_valid;
@@ -510,6 +513,10 @@ void kznode_put_features(struct buf *b, const struct kfeatures *f)
 {
     buf_fmt(b, "{\"version\":1,\"epoch\":%lld,\"levels\":", (long long)f->epoch);
     put_levels(b, f);
+    if (f->metadata_version || f->kraft_version) {
+        buf_fmt(b, ",\"metadata_version\":%d,\"kraft_version\":%d", f->metadata_version,
+                f->kraft_version);
+    }
     buf_put_u8(b, '}');
 }
 

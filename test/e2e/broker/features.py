@@ -6,6 +6,7 @@ import kwire
 from harness import poll_until
 
 UPGRADE, DOWNGRADE = 1, 2
+OF_KRAFT = ("metadata.version", "kraft.version")
 
 
 def ask(port, name, version, **values):
@@ -18,11 +19,13 @@ def versions(port):
 
 
 def supported(port):
-    return {f["name"]: f["max_version"] for f in versions(port).get("supported_features", [])}
+    return {f["name"]: f["max_version"] for f in versions(port).get("supported_features", [])
+            if f["name"] not in OF_KRAFT}
 
 
-def in_force(port):
-    return {f["name"]: f["max_version_level"] for f in versions(port).get("finalized_features", [])}
+def in_force(port, of_kraft=False):
+    return {f["name"]: f["max_version_level"] for f in versions(port).get("finalized_features", [])
+            if (f["name"] in OF_KRAFT) == of_kraft}
 
 
 def epoch(port):

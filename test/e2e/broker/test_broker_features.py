@@ -114,6 +114,26 @@ def test_a_format_chooses_the_first_levels(tmp_path, options, levels):
         assert features.in_force(node.port) == features.in_force(node.controller_port) == levels
 
 
+def test_a_cluster_with_roles_keeps_the_levels_of_kraft(tmp_path):
+    metadata, kraft = features.OF_KRAFT
+    with nodes.cluster(tmp_path, ["broker,controller"]) as c:
+        node = c.start().nodes[0]
+        others = features.in_force(node.port)
+        assert features.in_force(node.port, of_kraft=True) == {metadata: 33}
+        assert features.update(node.port, {metadata: 25, kraft: 1}) is None
+        assert "Can't downgrade" in features.update(node.port, {metadata: 21})
+        assert "7-33" in features.update(node.port, {metadata: 34})
+        assert "7-33" in features.update(node.port, {metadata: 0}, features.DOWNGRADE)
+        assert "cannot be lowered" in features.update(node.port, {kraft: 0}, features.DOWNGRADE)
+        assert features.update(node.port, {metadata: 21}, features.DOWNGRADE) is None
+        assert features.update(node.port, {GROUP: 1}) is None
+        c.stop()
+        c.start()
+        for port in (node.port, node.controller_port):
+            assert features.in_force(port, of_kraft=True) == {metadata: 21, kraft: 1}
+            assert features.in_force(port) == others
+
+
 def test_the_settings_of_a_group_survive_a_kill(make_broker):
     b = make_broker()
     resource = {"resource_type": 32, "resource_name": "a/b"}
