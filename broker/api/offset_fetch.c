@@ -75,11 +75,14 @@ static void filter_offsets(struct krequest *r, struct offset_fetch_response *out
     out->topics_n = kept;
 }
 
-// Does for one group what filter_offsets() does for the response of an older version.
+// Does for one group what filter_offsets() does for the response of an older version. As with
+// Kafka, the topics with an error come last.
 static void filter_group(struct krequest *r, bool names_topics,
                          struct offset_fetch_response_group *g)
 {
-    int32_t kept = 0;
+    struct offset_fetch_response_group_topic *failed =
+        krequest_make(r, &kmsg_offset_fetch_response_group_topic, g->topics_n);
+    int32_t kept = 0, failed_n = 0;
     if (!krequest_may(r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
         g->error_code = KERR_GROUP_AUTHORIZATION_FAILED;
         g->topics_n = 0;
@@ -93,9 +96,14 @@ static void filter_group(struct krequest *r, bool names_topics,
                 t.partitions[k].partition_index, -1, -1, SLICE_LIT(""),
                 KERR_TOPIC_AUTHORIZATION_FAILED};
         }
-        if (sees || names_topics) {
+        if (sees && !is_unknown) {
             g->topics[kept++] = t;
+        } else if (names_topics) {
+            failed[failed_n++] = t;
         }
+    }
+    for (int32_t i = 0; i < failed_n; i++) {
+        g->topics[kept++] = failed[i];
     }
     g->topics_n = kept;
 }

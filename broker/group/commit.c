@@ -263,9 +263,8 @@ void kgroup_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request
         int16_t error = kgroup_status(c, q->group_id, true);
         struct kgroup *g = error ? NULL : kgroup_find(c, q->group_id);
         if (!error && !g && q->generation_id_or_member_epoch >= 0) {
-            error = r->version >= VERSION_TOPIC_IDS ? KERR_GROUP_ID_NOT_FOUND
-                    : r->in_txn                     ? KERR_UNKNOWN_MEMBER_ID
-                                                    : KERR_ILLEGAL_GENERATION;
+            int first = r->in_txn ? VERSION_TOPIC_IDS : VERSION_MEMBER_EPOCH;
+            error = r->version >= first ? KERR_GROUP_ID_NOT_FOUND : KERR_ILLEGAL_GENERATION;
         }
         if (!error) {
             g = g ? g : kgroup_make(c, q->group_id);

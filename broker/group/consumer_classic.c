@@ -41,15 +41,14 @@ static void respond(struct kgroup *g, const struct kcoord_request *r, const void
 // ---- JoinGroup
 
 static int16_t check_join(const struct kgroup *g, const struct kcoord_request *r,
-                          struct kembedded_subscription *s, struct kmodern_member **m)
+                          struct kmodern_member **m)
 {
     const struct join_group_request *q = r->msg;
     const struct kmodern *group = g->modern;
     struct kgroup_config config = kgroup_config(g->coord, g->id.name);
     if (group->type != KGROUP_CONSUMER || config.migration == KGROUP_MIGRATION_NONE ||
         !slice_eq_str(q->protocol_type, "consumer") || q->protocols_n > KLIMIT_MEMBER_PROTOCOLS ||
-        !ksupports_any(&group->supports, group->classic_n, q->protocols, q->protocols_n) ||
-        !kembedded_decode_subscription(g->coord, q->protocols[0].metadata, s)) {
+        !ksupports_any(&group->supports, group->classic_n, q->protocols, q->protocols_n)) {
         return KERR_INCONSISTENT_GROUP_PROTOCOL;
     }
     int16_t error = find(g, q->member_id, q->group_instance_id, true, m);
@@ -64,7 +63,9 @@ static int16_t check_join(const struct kgroup *g, const struct kcoord_request *r
 
 static void refuse_join(struct kgroup_coord *c, const struct kcoord_request *r, int16_t error)
 {
-    kjoin_respond_error(c, r, ((const struct join_group_request *)r->msg)->member_id, error);
+    const struct join_group_request *q = r->msg;
+    bool is_final = error == KERR_INCONSISTENT_GROUP_PROTOCOL;
+    kjoin_respond_error(c, r, is_final ? SLICE_LIT("") : q->member_id, error);
 }
 
 static void join(struct kgroup *g, const struct kcoord_request *r, struct slice id,
@@ -98,7 +99,7 @@ void kconsumer_on_join_group(struct kgroup *g, const struct kcoord_request *r)
     struct kgroup_coord *c = g->coord;
     struct kembedded_subscription s;
     struct kmodern_member *m;
-    int16_t error = check_join(g, r, &s, &m);
+    int16_t error = check_join(g, r, &m);
     if (error) {
         refuse_join(c, r, error);
         return;
@@ -106,6 +107,10 @@ void kconsumer_on_join_group(struct kgroup *g, const struct kcoord_request *r)
     struct slice id = q->member_id.n ? q->member_id : kconsumer_make_id(c), message;
     if (!q->member_id.n && !q->group_instance_id.p && r->version >= VERSION_MEMBER_ID_FIRST) {
         kjoin_respond_error(c, r, id, KERR_MEMBER_ID_REQUIRED);
+        return;
+    }
+    if (!kembedded_decode_subscription(c, q->protocols[0].metadata, &s)) {
+        refuse_join(c, r, KERR_INCONSISTENT_GROUP_PROTOCOL);
         return;
     }
     struct kmodern_classic classic = {q->session_timeout_ms, q->protocols, q->protocols_n};

@@ -196,8 +196,9 @@ static void finish(struct kerrand *e, const struct kshare_state_item *results)
         kmodern_put_tombstones(g);
     } else if (changed) {
         kshare_topics_put(g);
-        if (g->modern->members_n) {
-            kmodern_refresh(g, true);
+        const struct kmodern *s = g->modern;
+        if (s->members_n) { // An assignment that is still to come needs no further epoch.
+            kmodern_refresh(g, s->epoch == s->assignment_epoch || s->epoch == s->refused_epoch);
         }
     }
     if (client.waiter) {

@@ -87,8 +87,10 @@ static bool is_short(const struct kshare_fetch *f, const struct kshare_partition
 static void look_at(struct kshare_fetch *f, struct kshare_slot *x, struct outlook *o)
 {
     struct kshare_partition *p = x->partition;
+    bool is_admitted = kshare_partition_admit(x);
+    f->awaits_state |= !is_admitted;
     struct kshare_supply supply =
-        kshare_partition_admit(x) ? kshare_partition_supply(p) : (struct kshare_supply){0};
+        is_admitted ? kshare_partition_supply(p) : (struct kshare_supply){0};
     const struct kshare_batch *from = supply.n ? klisting_find(p->listing, supply.first) : NULL;
     if (supply.n && !p->reading && (!from || is_short(f, p, from, supply))) {
         klisting_begin(p, supply.first);
@@ -157,7 +159,8 @@ static void fetch_records(struct kshare_fetch *f)
     }
     look(f, &o);
     bool is_reading = o.patience.ns > now.ns;
-    bool must_respond = f->must_respond || f->is_late || f->request->min_bytes <= 0 ||
+    bool must_respond = f->must_respond || f->is_late ||
+                        (f->request->min_bytes <= 0 && !f->awaits_state) ||
                         TAILQ_EMPTY(&f->session->slots);
     bool has_enough =
         o.listed_n && (o.bytes >= f->request->min_bytes || o.has_more || is_full(f, &o));

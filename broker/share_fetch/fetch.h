@@ -44,6 +44,7 @@ struct kshare_fetch {
     int32_t records_max;
     bool must_respond; // it does not wait for records
     bool has_looked;   // for records. It is cleared once, at the deadline
+    bool awaits_state; // of a partition. It then waits for records even if min_bytes is 0
     bool is_late;      // the deadline has passed
     struct mono first_look, deadline;
     struct ktimer timer;

@@ -591,6 +591,31 @@ static void run_classic(struct kgroup_rig *r, struct assignee *m, int requests)
     }
 }
 
+static void test_a_member_of_an_unknown_group_cannot_commit(void **state)
+{
+    assert_int_equal(commit(*state, 8, "a", 1), KERR_ILLEGAL_GENERATION);
+    assert_int_equal(commit(*state, 9, "a", 1), KERR_GROUP_ID_NOT_FOUND);
+}
+
+static void test_a_classic_member_needs_no_subscription_to_get_an_id(void **state)
+{
+    struct kgroup_rig *r = *state;
+    beat(r, "new", 0);
+    struct join_group_request_protocol empty = {SLICE_LIT("range"), SLICE_LIT("")};
+    struct join_group_request q = {.group_id = SLICE_LIT("g"),
+                                   .session_timeout_ms = 30000,
+                                   .rebalance_timeout_ms = 30000,
+                                   .member_id = SLICE_LIT(""),
+                                   .protocol_type = SLICE_LIT("consumer"),
+                                   .protocols = &empty,
+                                   .protocols_n = 1};
+    const struct join_group_response *a = kgroup_rig_ask(r, KAPI_join_group, 9, &q, NULL)->answer;
+    assert_int_equal(a->error_code, KERR_MEMBER_ID_REQUIRED);
+    q.member_id = a->member_id;
+    a = kgroup_rig_ask(r, KAPI_join_group, 9, &q, NULL)->answer;
+    assert_int_equal(a->error_code, KERR_INCONSISTENT_GROUP_PROTOCOL);
+}
+
 static void test_a_downgraded_group_rebalances_after_a_load(void **state)
 {
     struct kgroup_rig *r = *state;
@@ -840,6 +865,8 @@ int main(void)
         TEST(test_a_join_costs_what_it_changes),
         TEST(test_large_changes_take_several_batches),
         TEST(test_what_exceeds_a_limit_is_not_written),
+        TEST(test_a_member_of_an_unknown_group_cannot_commit),
+        TEST(test_a_classic_member_needs_no_subscription_to_get_an_id),
         TEST(test_a_downgraded_group_rebalances_after_a_load),
         TEST(test_the_policy_and_the_feature_decide),
         TEST(test_static_members_change_the_protocol_and_all_is_assigned),

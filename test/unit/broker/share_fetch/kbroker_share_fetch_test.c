@@ -527,6 +527,19 @@ static void test_a_long_wait_for_min_bytes_ends_with_the_records_that_exist(void
     assert_string_equal(fetch(&a), "[0] 0-0:1");
 }
 
+static void test_a_fetch_without_min_bytes_waits_only_for_the_state(void **state)
+{
+    (void)state;
+    begin("", 0);
+    produce(0, 1, 1);
+    struct member a = join("a");
+    a.min_bytes = 0;
+    assert_string_equal(fetch(&a), "[0] 0-0:1");
+    send_fetch(&a, 0, 0, NO_ACK);
+    krig_turn(r);
+    assert_true(krig_has_answer(r, a.conn));
+}
+
 static void test_memory_for_ranges_runs_short_within_a_fetch(void **state)
 {
     (void)state;
@@ -813,6 +826,7 @@ int main(void)
         TEST(test_waiting_members_and_partitions_take_turns),
         TEST(test_one_read_serves_many_fetches_from_the_file),
         TEST(test_a_long_wait_for_min_bytes_ends_with_the_records_that_exist),
+        TEST(test_a_fetch_without_min_bytes_waits_only_for_the_state),
         TEST(test_memory_for_ranges_runs_short_within_a_fetch),
         TEST(test_a_response_has_no_more_records_than_a_request_can_acknowledge),
         TEST(test_a_log_in_the_old_formats_is_delivered),
