@@ -218,7 +218,7 @@ static void resign(struct kbroker *b)
 {
     bool others =
         b->meta.ready && (b->meta.brokers->brokers_n > 1 || krules_of(&b->meta)->always_resigns);
-    if (b->loop.phase != KPHASE_RUNNING || !others) {
+    if (b->loop.phase != KPHASE_RUNNING || !others || !b->set->controlled_shutdown) {
         stop(b);
         return;
     }

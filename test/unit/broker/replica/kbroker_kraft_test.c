@@ -667,6 +667,15 @@ static void test_a_stop_waits_for_the_controller(void **state)
     assert_true(krig_is_closed(w.r, w.client));
 }
 
+static void test_a_stop_can_be_told_not_to_wait(void **state)
+{
+    (void)state;
+    krig_step(w.r, (struct env_event){.type = ENV_STOP});
+    krig_turn(w.r);
+    assert_true(krig_is_closed(w.r, w.client));
+    assert_null(asked(KCLUSTER_RESIGN));
+}
+
 static void test_the_epoch_of_a_clean_stop_is_read(void **state)
 {
     (void)state;
@@ -722,6 +731,7 @@ int main(void)
         TEST_WITH(test_a_failed_directory_is_reported, "log.dirs=/a,/b\ncordoned.log.dirs=/b\n"),
         TEST_WITH(test_a_move_is_reported, "log.dirs=/a,/b\n"),
         TEST(test_a_stop_waits_for_the_controller),
+        TEST_WITH(test_a_stop_can_be_told_not_to_wait, "controlled.shutdown.enable=false\n"),
         cmocka_unit_test(test_the_epoch_of_a_clean_stop_is_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
