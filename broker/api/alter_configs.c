@@ -50,10 +50,12 @@ static bool check_operation(struct kpending *op, struct kpending_item *i, struct
     } else if (c->operation == KCONFIG_DELETE) {
         c->value = SLICE_NULL;
     } else if (!c->value.p) {
-        kpending_refuse(op, i, KERR_INVALID_REQUEST, "%.*s has no value", SLICE_ARG(c->key));
-    } else if (c->operation != KCONFIG_SET && !is_list) {
-        kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s is no list to append to or subtract from",
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "Null value not supported for : %.*s",
                         SLICE_ARG(c->key));
+    } else if (c->operation != KCONFIG_SET && !is_list) {
+        kpending_refuse(op, i, KERR_INVALID_CONFIG,
+                        "Can't %s to key %.*s because its type is not LIST.",
+                        c->operation == KCONFIG_APPEND ? "APPEND" : "SUBTRACT", SLICE_ARG(c->key));
     }
     return !i->error;
 }
@@ -86,8 +88,14 @@ static void change_topic(struct khandlers *h, struct kpending *op, struct kpendi
                          const struct changes *c, bool validate_only)
 {
     const struct ktopic *t = ktopics_get(&h->meta->topics, c->name);
+    if (!c->name.n) {
+        kpending_refuse(op, i, KERR_INVALID_REQUEST,
+                        "the defaults of topics are settings of the brokers");
+        return;
+    }
     if (!t) {
-        kpending_refuse(op, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic");
+        kpending_refuse(op, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "The topic '%.*s' does not exist.",
+                        SLICE_ARG(c->name));
         return;
     }
     for (int32_t k = 0; k < c->n; k++) {
@@ -277,7 +285,7 @@ static void change_resource(struct khandlers *h, struct kpending *op, struct kpe
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "the request names more than %d keys",
                         KLIMIT_CHANGES);
     } else if (names_twice(h, c)) {
-        kpending_refuse(op, i, KERR_INVALID_REQUEST, "the request names a key twice");
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "Error due to duplicate config keys");
     } else if (forwards && (c->type == KCONFIG_OF_TOPIC || c->type == KCONFIG_OF_GROUP ||
                             c->type == KCONFIG_OF_CLIENT_METRICS)) {
         leave_to_controller(op, i, c);

@@ -45,7 +45,7 @@ static struct slice text_of(double v, enum value_type type, struct arena *mem)
 {
     char text[40];
     if (type == WHOLE) {
-        snprintf(text, sizeof(text), "%lld", (long long)v);
+        snprintf(text, sizeof(text), "%lld", v < (double)INT64_MAX ? (long long)v : INT64_MAX);
         return arena_copy(mem, slice_str(text));
     }
     for (int digits = 15; digits <= 17; digits++) {
@@ -124,7 +124,8 @@ static int16_t read_filter(const struct describe_client_quotas_request *q, struc
         f->by[k] = c;
     }
     if (f->by[ADDRESS] && (f->by[USER] || f->by[CLIENT])) {
-        *why = "an ip has no quotas together with a user or a client-id";
+        *why = "Invalid entity filter component combination: an ip has no quotas together with a "
+               "user or a client-id";
         return KERR_INVALID_REQUEST;
     }
     return KERR_NONE;
@@ -227,10 +228,11 @@ static const char *read_entity(const struct alter_client_quotas_request_entry *q
     }
     bool address = w->has[ADDRESS], other = w->has[USER] || w->has[CLIENT];
     if (address == other) {
-        return "quotas are for a user, a client-id, both, or an ip";
+        return "Invalid quota entity combination: quotas are for a user, a client-id, both, or an "
+               "ip";
     }
     if (address && w->name[ADDRESS].p && !is_address(w->name[ADDRESS])) {
-        return "an ip is an address";
+        return "the name is not a valid IP address";
     }
     return NULL;
 }
@@ -251,10 +253,10 @@ static const char *read_op(const struct alter_client_quotas_request_entry_op *op
     if (op->remove) {
         return NULL;
     }
-    enum { WHOLE_MAX = INT32_MAX }; // connections in a second
-    double most = of_address ? (double)WHOLE_MAX : 9.2e18;
+    enum { WHOLE_MAX = INT32_MAX };                                   // connections in a second
+    double most = of_address ? (double)WHOLE_MAX : (double)INT64_MAX; // Java's way to say: no limit
     if (!(op->value >= 0 && op->value <= most) ||
-        (quotas[i].type == WHOLE && op->value != (double)(int64_t)op->value)) {
+        (quotas[i].type == WHOLE && op->value < most && op->value != (double)(int64_t)op->value)) {
         return quotas[i].type == WHOLE ? "the value must be a whole number, not below 0"
                                        : "the value must not be below 0";
     }

@@ -3,6 +3,7 @@
 // CreatePartitions: adds partitions to topics that exist.
 #include "broker/admin/change.h"
 #include "broker/api/creation.h"
+#include "broker/metadata/brokers.h"
 
 enum { VERSION_STRICT_QUOTA = 3 };
 
@@ -14,15 +15,46 @@ static const struct kcluster_topic *check_growth(const struct khandlers *h, stru
     if (i->is_duplicate) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "the request names this topic twice");
     } else if (!t) {
-        kpending_refuse(op, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic");
+        kpending_refuse(op, i, KERR_UNKNOWN_TOPIC_OR_PARTITION,
+                        "This server does not host this topic-partition.");
     } else if (t->image->deleting) {
         kpending_refuse(op, i, KERR_INVALID_TOPIC, "the topic is being deleted");
-    } else if (i->partitions <= t->image->partitions_n || i->partitions > KLIMIT_TOPIC_PARTITIONS) {
-        kpending_refuse(op, i, KERR_INVALID_PARTITIONS,
-                        "the topic has %d partitions; it can get more, up to %d",
-                        t->image->partitions_n, KLIMIT_TOPIC_PARTITIONS);
+    } else if (i->partitions == t->image->partitions_n) {
+        kpending_refuse(op, i, KERR_INVALID_PARTITIONS, "Topic already has %d partition(s).",
+                        i->partitions);
+    } else if (i->partitions < t->image->partitions_n) {
+        kpending_refuse(
+            op, i, KERR_INVALID_PARTITIONS,
+            "The topic %.*s currently has %d partition(s); %d would not be an increase.",
+            SLICE_ARG(i->name), t->image->partitions_n, i->partitions);
+    } else if (i->partitions > KLIMIT_TOPIC_PARTITIONS) {
+        kpending_refuse(op, i, KERR_INVALID_PARTITIONS, "a topic has at most %d partitions",
+                        KLIMIT_TOPIC_PARTITIONS);
     }
     return t && !i->done ? t->image : NULL;
+}
+
+// Returns what makes the list unfit for a new partition, or NULL.
+static const char *fault_of(const struct khandlers *h, const int32_t *ids, int32_t n,
+                            int32_t replicas, struct arena *mem)
+{
+    for (int32_t k = 0; k < n; k++) {
+        if (!kbrokers_member(h->meta, ids[k])) {
+            return arena_fmt(mem, "broker %d, but no such broker is registered", ids[k]);
+        }
+        if (kcluster_ids_have(ids, k, ids[k])) {
+            return arena_fmt(mem, "the broker %d more than once", ids[k]);
+        }
+    }
+    if (n != replicas) {
+        return arena_fmt(mem,
+                         "a partition with %d replica(s), but this is not consistent with previous "
+                         "partitions, which have %d replica(s)",
+                         n, replicas);
+    }
+    return kplacement_can_begin(h->admin, ids, n)
+               ? NULL
+               : "a cordoned broker, or only brokers that are down";
 }
 
 static bool check_new_assignments(const struct khandlers *h, struct kpending *op,
@@ -30,19 +62,21 @@ static bool check_new_assignments(const struct khandlers *h, struct kpending *op
                                   const struct create_partitions_request_topic *q, int32_t more,
                                   int32_t replicas)
 {
-    bool good = !q->assignments || q->assignments_n == more;
-    for (int32_t k = 0; good && q->assignments && k < q->assignments_n; k++) {
-        good = q->assignments[k].broker_ids_n == replicas &&
-               kplacement_can_begin(h->admin, q->assignments[k].broker_ids, replicas);
+    if (q->assignments && q->assignments_n != more) {
+        kpending_refuse(op, i, KERR_INVALID_REPLICA_ASSIGNMENT,
+                        "Attempted to add %d additional partition(s), but only %d assignment(s) "
+                        "were specified.",
+                        more, q->assignments_n);
     }
-    if (!good) {
-        kpending_refuse(
-            op, i, KERR_INVALID_REPLICA_ASSIGNMENT,
-            "each of the %d new partitions needs a list of %d different brokers that are "
-            "registered, not cordoned, and not all down",
-            more, replicas);
+    for (int32_t k = 0; !i->done && k < q->assignments_n; k++) {
+        const char *fault = fault_of(h, q->assignments[k].broker_ids,
+                                     q->assignments[k].broker_ids_n, replicas, op->mem);
+        if (fault) {
+            kpending_refuse(op, i, KERR_INVALID_REPLICA_ASSIGNMENT,
+                            "The manual partition assignment includes %s.", fault);
+        }
     }
-    return good;
+    return !i->done;
 }
 
 static void grow(struct kpending *op, int32_t index)

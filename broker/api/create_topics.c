@@ -137,7 +137,7 @@ static bool take_settings(const struct khandlers *h, struct kpending *op, struct
             put_setting(all, &change->topic.settings_n, arena_copy(&change->mem, c->name),
                         arena_copy(&change->mem, c->value));
         } else if (!c->value.p) {
-            buf_fmt(&why, "%.*s has no value", SLICE_ARG(c->name));
+            buf_fmt(&why, "Null value not supported for topic configs: %.*s", SLICE_ARG(c->name));
         }
     }
     if (!good ||

@@ -8,6 +8,13 @@
 
 enum { ENDPOINTS_BROKERS = 1, ENDPOINTS_CONTROLLERS = 2 }; // endpoint_type
 
+static const char *type_name(int type)
+{
+    return type == ENDPOINTS_BROKERS       ? "BROKER"
+           : type == ENDPOINTS_CONTROLLERS ? "CONTROLLER"
+                                           : "UNKNOWN";
+}
+
 static struct describe_cluster_response *make_response(struct krequest *r, int32_t room)
 {
     const struct describe_cluster_request *q = r->msg;
@@ -67,10 +74,10 @@ static void refuse_type(struct krequest *r, int8_t own_type)
         .error_code = r->head.version == 0 ? KERR_INVALID_REQUEST
                       : is_known           ? KERR_MISMATCHED_ENDPOINT_TYPE
                                            : KERR_UNSUPPORTED_ENDPOINT_TYPE,
-        .error_message =
-            own_type == ENDPOINTS_BROKERS
-                ? SLICE_LIT("only the endpoints of brokers can be asked for here")
-                : SLICE_LIT("only the endpoints of controllers can be asked for here")};
+        .error_message = slice_str(arena_fmt(
+            &r->mem,
+            "The request was sent to an endpoint of type %s, but we wanted an endpoint of type %s",
+            type_name(own_type), type_name(type)))};
     kquery_respond_error(r, &refusal);
 }
 

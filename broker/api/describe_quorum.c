@@ -45,6 +45,7 @@ static void respond(struct krequest *r, const struct quorum_answer *a)
     }
     struct describe_quorum_response *out = mirror(r, KERR_NONE);
     struct describe_quorum_response_partition *p = out->topics->partitions;
+    out->error_message = p->error_message = SLICE_LIT("");
     p->leader_id = a->leader_id;
     p->leader_epoch = a->epoch;
     p->high_watermark = a->committed;

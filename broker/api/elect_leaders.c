@@ -4,6 +4,8 @@
 #include "broker/api/targets.h"
 #include "broker/metadata/brokers.h"
 
+#define NO_PREFERRED "The preferred leader was not available. "
+
 enum { ELECT_PREFERRED, ELECT_UNCLEAN };
 
 static bool has_live_replica(const struct khandlers *h, const struct kcluster_partition *p)
@@ -23,10 +25,11 @@ static bool is_healthy(const struct khandlers *h, int32_t id)
     return b && b->health.verdict == KEVIDENCE_NONE && !b->health.is_deaf;
 }
 
-static void elect(const struct khandlers *h, struct kcluster_change *change, int8_t type,
+static void elect(struct krequest *r, struct kcluster_change *change, int8_t type,
                   struct slice topic, int32_t partition,
                   struct elect_leaders_response_replica_election_result_partition_result *to)
 {
+    const struct khandlers *h = r->handlers;
     const struct ktopic *t = ktopic_with_partition(h, topic, partition);
     const struct kcluster_partition *p = t ? &t->image->partitions[partition] : NULL;
     int32_t preferred = p && p->replicas_n ? p->replicas[0] : -1;
@@ -36,7 +39,10 @@ static void elect(const struct khandlers *h, struct kcluster_change *change, int
         to->error_message = SLICE_LIT("an election is preferred (0) or unclean (1)");
     } else if (!p) {
         to->error_code = KERR_UNKNOWN_TOPIC_OR_PARTITION;
-        to->error_message = SLICE_LIT("there is no such partition");
+        to->error_message =
+            ktopics_get(&h->meta->topics, topic) || topic.n > UINT8_MAX
+                ? SLICE_LIT("there is no such partition")
+                : slice_str(arena_fmt(&r->mem, "No such topic as %.*s", SLICE_ARG(topic)));
     } else if (p->leader >= 0 && (type == ELECT_UNCLEAN || p->leader == preferred)) {
         to->error_code = KERR_ELECTION_NOT_NEEDED;
         to->error_message = SLICE_LIT("the partition has its leader");
@@ -46,10 +52,10 @@ static void elect(const struct khandlers *h, struct kcluster_change *change, int
     } else if (type == ELECT_PREFERRED &&
                (!kcluster_ids_have(p->isr, p->isr_n, preferred) || p->leader < 0)) {
         to->error_code = KERR_PREFERRED_LEADER_NOT_AVAILABLE;
-        to->error_message = SLICE_LIT("its first replica is not in sync");
+        to->error_message = SLICE_LIT(NO_PREFERRED "The first replica is not in sync");
     } else if (type == ELECT_PREFERRED && !is_healthy(h, preferred)) {
         to->error_code = KERR_PREFERRED_LEADER_NOT_AVAILABLE;
-        to->error_message = SLICE_LIT("the broker of its first replica has failed");
+        to->error_message = SLICE_LIT(NO_PREFERRED "Its broker has failed");
     } else {
         kcluster_change_add_target(change, topic, partition);
     }
@@ -73,7 +79,7 @@ static void elect_all(const struct khandlers *h, struct krequest *r, struct kclu
                           t->partitions_n);
         for (int32_t i = 0; i < t->partitions_n; i++) {
             struct elect_leaders_response_replica_election_result_partition_result one = {0};
-            elect(h, change, q->election_type, t->name, i, &one);
+            elect(r, change, q->election_type, t->name, i, &one);
             if (one.error_code != KERR_ELECTION_NOT_NEEDED) {
                 to->partition_result[to->partition_result_n++] = one;
             }
@@ -100,7 +106,7 @@ void kserve_elect_leaders(struct khandlers *h, struct krequest *r)
                    elect_leaders_response_replica_election_result_partition_result,
                    from->partitions_n);
         for (int32_t k = 0; k < from->partitions_n; k++) {
-            elect(h, change, q->election_type, from->topic, from->partitions[k],
+            elect(r, change, q->election_type, from->topic, from->partitions[k],
                   &to->partition_result[k]);
         }
     }

@@ -43,13 +43,18 @@ void kloggers_describe(const struct khandlers *h, struct krequest *r,
     }
 }
 
+static void check_operation(struct kpending_item *i, const struct kconfig_change *c)
+{
+    if (c->operation == KCONFIG_SET ? !c->value.p : c->operation != KCONFIG_DELETE) {
+        kpending_refuse(i->of, i, KERR_INVALID_REQUEST, "a log level can only be set or deleted");
+    }
+}
+
 static void check(struct kpending_item *i, const struct kconfig_change *c)
 {
     int logger = find(klogger_names, KLOGGERS, c->key);
     bool sets = c->operation == KCONFIG_SET;
-    if (sets ? !c->value.p : c->operation != KCONFIG_DELETE) {
-        kpending_refuse(i->of, i, KERR_INVALID_REQUEST, "a log level can only be set or deleted");
-    } else if (logger == KLOGGERS) {
+    if (logger == KLOGGERS) {
         kpending_refuse(i->of, i, KERR_INVALID_CONFIG, "the loggers of this broker are %s and %s",
                         klogger_names[KLOGGER_ROOT], klogger_names[KLOGGER_REQUESTS]);
     } else if (sets && find(klevel_names, KLEVELS, c->value) == KLEVELS) {
@@ -65,6 +70,9 @@ void kloggers_alter(struct khandlers *h, struct kpending_item *i, const struct k
 {
     if (!is_this_broker(h, i->name)) {
         kpending_refuse(i->of, i, KERR_INVALID_REQUEST, "this is not the id of this broker");
+    }
+    for (int32_t k = 0; k < n && !i->done; k++) {
+        check_operation(i, &v[k]);
     }
     for (int32_t k = 0; k < n && !i->done; k++) {
         check(i, &v[k]);

@@ -36,11 +36,12 @@ static bool would_be_ignored(const struct kmetadata *meta, const struct kcluster
     return adds && controller && !controller->cleans_up;
 }
 
-static void reassign(const struct khandlers *h, struct kcluster_change *change, struct slice topic,
+static void reassign(struct krequest *r, struct kcluster_change *change, struct slice topic,
                      bool keeps_factor,
                      const struct alter_partition_reassignments_request_topic_partition *q,
                      struct alter_partition_reassignments_response_response_partition *to)
 {
+    const struct khandlers *h = r->handlers;
     const struct ktopic *t = ktopic_with_partition(h, topic, q->partition_index);
     const struct kcluster_partition *p = t ? &t->image->partitions[q->partition_index] : NULL;
     to->partition_index = q->partition_index;
@@ -62,7 +63,9 @@ static void reassign(const struct khandlers *h, struct kcluster_change *change, 
             SLICE_LIT("until the controller is upgraded, new replicas need brokers that run");
     } else if (keeps_factor && q->replicas_n != p->replicas_n - p->removing_n) {
         to->error_code = KERR_INVALID_REPLICATION_FACTOR;
-        to->error_message = SLICE_LIT("this would change the replication factor");
+        to->error_message =
+            slice_str(arena_fmt(&r->mem, "The replication factor is changed from %d to %d",
+                                p->replicas_n - p->removing_n, q->replicas_n));
     } else if (is_reassigning(p) || p->replicas_n != q->replicas_n ||
                memcmp(p->replicas, q->replicas, (size_t)q->replicas_n * sizeof(*q->replicas)) !=
                    0) {
@@ -88,7 +91,7 @@ void kserve_alter_partition_reassignments(struct khandlers *h, struct krequest *
         KLIST_MAKE(r, to->partitions, alter_partition_reassignments_response_response_partition,
                    from->partitions_n);
         for (int32_t k = 0; k < from->partitions_n; k++) {
-            reassign(h, change, from->name, !q->allow_replication_factor_change,
+            reassign(r, change, from->name, !q->allow_replication_factor_change,
                      &from->partitions[k], &to->partitions[k]);
         }
     }

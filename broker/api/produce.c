@@ -298,7 +298,10 @@ static void on_part(struct kappend *a, int32_t index)
     to->error_code = krefusals_on_result(&h->refusals, &p->parts[index].sequence,
                                          a->parts[index].error, h->env->now);
     to->log_start_offset = has_log_start(w->error) ? w->state.start : -1;
-    if (w->append.out.why) {
+    if (w->error == KERR_INVALID_TIMESTAMP) { // The errors of the records have the details.
+        to->error_message =
+            SLICE_LIT("One or more records have been rejected due to invalid timestamp");
+    } else if (w->append.out.why) {
         to->error_message = slice_str(w->append.out.why);
     } else if (w->error == KERR_CORRUPT_MESSAGE) {
         to->error_message = SLICE_LIT("the batch was damaged on its way");

@@ -78,16 +78,26 @@ static void put_named(struct khandlers *h, struct krequest *r,
         names->items[i].name = q->users[i].name;
     }
     kpending_find_duplicates(names);
-    KLIST_MAKE(r, out->results, describe_user_scram_credentials_response_result, q->users_n);
-    for (int32_t i = 0; i < q->users_n; i++) {
-        struct describe_user_scram_credentials_response_result *to = &out->results[i];
-        if (names->items[i].is_duplicate) {
-            to->user = q->users[i].name;
+    out->results =
+        krequest_make(r, &kmsg_describe_user_scram_credentials_response_result, q->users_n);
+    for (const struct kpending_item *i = names->items; i < names->items + q->users_n; i++) {
+        if (i->first) {
+            continue;
+        }
+        struct describe_user_scram_credentials_response_result *to =
+            &out->results[out->results_n++];
+        const char *why = NULL;
+        if (i->is_duplicate) {
+            to->user = i->name;
             to->error_code = KERR_DUPLICATE_RESOURCE;
-            to->error_message = SLICE_LIT("the request names this user twice");
-        } else if (!put_user(r, find_user(h, q->users[i].name), q->users[i].name, to)) {
+            why = "Cannot describe SCRAM credentials for the same user twice in a single request";
+        } else if (!put_user(r, find_user(h, i->name), i->name, to)) {
             to->error_code = KERR_RESOURCE_NOT_FOUND;
-            to->error_message = SLICE_LIT("this user has no password");
+            why = "Attempt to describe a user credential that does not exist";
+        }
+        if (why) {
+            int shown = i->name.n <= KLIMIT_STORED_NAME_BYTES ? (int)i->name.n : 0;
+            to->error_message = slice_str(arena_fmt(&r->mem, "%s: %.*s", why, shown, i->name.p));
         }
     }
 }
@@ -127,7 +137,7 @@ struct change {
 static int16_t check(const struct khandlers *h, const struct change *w, const char **why)
 {
     const char *key = key_of(w->mechanism);
-    *why = "the user has no name";
+    *why = "Username must not be empty";
     if (!w->user.n) {
         return KERR_UNACCEPTABLE_CREDENTIAL;
     }
@@ -136,13 +146,14 @@ static int16_t check(const struct khandlers *h, const struct change *w, const ch
         (w->user.n > KLIMIT_STORED_NAME_BYTES || w->set->salt.n > KLIMIT_STORED_NAME_BYTES)) {
         return KERR_UNACCEPTABLE_CREDENTIAL;
     }
-    *why = "there are SCRAM-SHA-256 (1) and SCRAM-SHA-512 (2)";
+    *why = "Unknown SCRAM mechanism";
     if (!key) {
         return KERR_UNSUPPORTED_SASL_MECHANISM;
     }
-    *why = "the iterations must be from 4096 to 16384";
     if (w->set &&
         (w->set->iterations < SCRAM_ITERATIONS_MIN || w->set->iterations > SCRAM_ITERATIONS_MAX)) {
+        *why = w->set->iterations < SCRAM_ITERATIONS_MIN ? "Too few iterations"
+                                                         : "Too many iterations";
         return KERR_UNACCEPTABLE_CREDENTIAL;
     }
     *why = "the password must not be empty";

@@ -79,7 +79,7 @@ bool kstored_check(const struct ksettings *file, struct kcluster_setting x, stru
 {
     struct ksettings scratch;
     kstored_copy(&scratch, file);
-    buf_fmt(why, "%.*s cannot be changed: ", SLICE_ARG(x.key));
+    buf_fmt(why, "Cannot update these configs dynamically: [%.*s]: ", SLICE_ARG(x.key));
     bool good = apply_key(&scratch, x, why) != REFUSED;
     arena_fini(&scratch.mem);
     return good;

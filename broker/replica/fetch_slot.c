@@ -186,6 +186,20 @@ static int32_t choose_replica(const struct kreplicas *rm, const struct kslot *x,
     return best ? best->id : -1;
 }
 
+// A consumer that names the epoch of its last record learns whether the log has been truncated
+// below its offset. Kafka: Partition.readRecords
+static void compare_last_epoch(struct kslot *x)
+{
+    const struct fetch_request_partition *q = &x->request;
+    const struct kreplica *p = x->replica;
+    struct plog_epoch ours = plog_epochs_end(&p->epochs, q->last_fetched_epoch, p->core.log.end);
+    if (ours.epoch < 0 || q->fetch_offset < p->core.log.start) {
+        x->found.error = KERR_OFFSET_OUT_OF_RANGE;
+    } else if (ours.epoch < q->last_fetched_epoch || ours.start < q->fetch_offset) {
+        x->found.diverging = (struct kpart_epoch_end){ours.epoch, ours.start};
+    }
+}
+
 // ---- followers and consumers
 
 static int16_t attach(struct kreplicas *rm, struct kslot *x)
@@ -241,6 +255,8 @@ void kslot_examine(struct kreplicas *rm, struct kslot *x)
     }
     if (!found->error && is_follower(x)) {
         examine_for_follower(rm, x);
+    } else if (!found->error && core->role == KPART_LEADER && x->request.last_fetched_epoch >= 0) {
+        compare_last_epoch(x);
     }
     if (found->error || found->diverging.epoch >= 0) {
         return;
