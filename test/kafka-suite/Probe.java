@@ -12,6 +12,7 @@ import org.apache.kafka.common.message.*;
 import org.apache.kafka.common.message.MetadataResponseData.*;
 import org.apache.kafka.common.quota.ClientQuotaFilter;
 import org.apache.kafka.common.requests.*;
+import org.apache.kafka.metadata.BrokerRegistration;
 
 /** Finds out the state of a node from outside: with Kafka's protocol, and in its files. */
 record Probe(Node node) {
@@ -55,6 +56,17 @@ record Probe(Node node) {
 
     boolean isAlive(int broker) throws IOException {
         return metadata().brokers().find(broker) != null;
+    }
+
+    Map<Integer, BrokerRegistration> registrations() throws IOException {
+        DescribeClusterResponseData found = ask(new DescribeClusterRequest.Builder(
+            new DescribeClusterRequestData().setIncludeFencedBrokers(true)).build());
+        Map<Integer, BrokerRegistration> all = new HashMap<>();
+        for (var b : found.brokers()) {
+            var registration = new BrokerRegistration.Builder().setId(b.brokerId());
+            all.put(b.brokerId(), registration.setFenced(b.isFenced()).build());
+        }
+        return all;
     }
 
     Map<String, Uuid> topicIds() throws IOException {

@@ -37,7 +37,7 @@ record View(Node node, String name, TopicPartition partition) {
     static final Set<String> PARTS = Set.of("socketServer", "metadataCache", "replicaManager",
         "logManager", "groupCoordinator", "transactionCoordinator", "controller", "loader",
         "raftManager", "dataPlaneRequestProcessor", "raftLog", "client", "logDirFailureChannel",
-        "quotaManagers", "quotas");
+        "quotaManagers", "quotas", "currentImage", "cluster");
     static final Map<String, String> QUOTA_KEYS = Map.of(
         "produce", "producer_byte_rate",
         "fetch", "consumer_byte_rate",
@@ -100,7 +100,7 @@ record View(Node node, String name, TopicPartition partition) {
         return switch (name) {
             case "server", "socketServer", "dataPlaneRequestProcessor" -> ofServer(called, args);
             case "controller", "loader", "raftLog", "client" -> ofController(called);
-            case "metadataCache" -> ofMetadata(called, args);
+            case "metadataCache", "cluster" -> ofMetadata(called, args);
             case "replicaManager", "logManager", "logDirFailureChannel" -> ofReplicas(called, args);
             case "partition", "log" -> ofPartition(called);
             case "groupCoordinator" -> ofGroups(called, args);
@@ -179,6 +179,7 @@ record View(Node node, String name, TopicPartition partition) {
         Probe probe = node.probe;
         return switch (called) {
             case "hasAliveBroker" -> probe.isAlive((Integer) args[0]);
+            case "brokers" -> probe.registrations();
             case "isBrokerFenced" -> !probe.isAlive((Integer) args[0]);
             case "getAliveBrokerNodes" ->
                 probe.metadata().brokers().stream().map(b -> address(b.nodeId(), args[0])).toList();
