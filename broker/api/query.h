@@ -21,6 +21,7 @@ struct krequest;
 struct kquorum_port {
     struct env *env;
     _Atomic int64_t broker_files, controller_files; // see struct kadmission
+    _Atomic bool is_refused; // the last controller to answer has refused its login or its Hello
     // For metrics. A node that is only a broker has them from the last controller that it asked.
     _Atomic int32_t leader; // -1: none
     _Atomic int32_t epoch, voters;

@@ -212,6 +212,7 @@ static bool take_login(struct kpeer *p, struct slice frame)
 {
     struct buf out = {0}, why = {0};
     bool ok = ksasl_client_step(&p->login, frame, &out, &why);
+    p->is_refused = !ok;
     if (!ok) {
         if (!note_loss(p, KPEER_LOGIN_FAILED, buf_slice(&why))) {
             warn(p, "", "refuses the login of this one: ", buf_slice(&why));

@@ -27,7 +27,8 @@ struct kpeer {
     uint64_t dial;        // the id of the pending dial; 0: none
     uint32_t conn;        // 0: none
     bool closing;
-    bool is_ready; // connected, and authenticated if that is required
+    bool is_ready;   // connected, and authenticated if that is required
+    bool is_refused; // the last login
     struct ksasl_client login;
     struct kgssapi_step kerberos;
     struct kissuer_wait token; // for the node's first token

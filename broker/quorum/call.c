@@ -33,6 +33,9 @@ void kcall_repeat(struct kcall *c)
 static void on_lost(struct kpeer *p)
 {
     struct kcall *c = (struct kcall *)p;
+    if (p->is_refused) {
+        c->q->port.is_refused = true;
+    }
     end(c, c->failure, 0, NULL);
 }
 
@@ -51,6 +54,7 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg)
     const char *why = is_answer ? khello_take(c->q, &a->status, &mem)
                                 : arena_fmt(&mem, "%.*s", SLICE_ARG(a->error_message));
     uint32_t conn = 0;
+    c->q->port.is_refused = a->error_code == KERR_CLUSTER_AUTHORIZATION_FAILED;
     c->answer = &a->answer;
     if (why) {
         log_some(&c->q->log, LOG_ERROR, LOG_ONE, p->to.port + (uint64_t)c->to_id,

@@ -3,6 +3,7 @@
 
 #include "base/log_rate.h"
 #include "base/mem.h"
+#include "broker/api/query.h"
 #include "broker/health/detector.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/rules.h"
@@ -154,8 +155,9 @@ static void examine_self(struct kbroker *b)
     struct kown_health was = b->loop.health, *is = &b->loop.health;
     is->is_unwell = kspace_disk_hangs(&b->store);
     is->is_cut_off = h->has_probe_failed;
-    is->stays =
-        is->is_cut_off && b->loop.phase == KPHASE_RUNNING && !needs_controller(&b->replicas);
+    bool is_refused = b->handlers.quorum && b->handlers.quorum->is_refused;
+    is->stays = is->is_cut_off && !is_refused && b->loop.phase == KPHASE_RUNNING &&
+                !needs_controller(&b->replicas);
     is->is_isolated = h->is_suspect || find_isolation(b);
     if (is->is_unwell != was.is_unwell) {
         log_some(&b->env->log, is->is_unwell ? LOG_ERROR : LOG_INFO, LOG_MANY, is->is_unwell, "%s",
