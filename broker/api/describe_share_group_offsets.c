@@ -98,7 +98,7 @@ static void list_requested(struct job *j,
     KLIST_MAKE(j->r, group->topics, describe_share_group_offsets_response_topic, q->topics_n);
     for (int32_t i = 0; i < q->topics_n; i++) {
         const struct describe_share_group_offsets_request_topic *from = &q->topics[i];
-        bool may = krequest_may(j->r, KACL_TOPIC, from->topic_name, KACL_DESCRIBE);
+        bool may = krequest_authorize(j->r, KACL_TOPIC, from->topic_name, KACL_DESCRIBE);
         make_topic(j->r, from->topic_name, from->partitions_n,
                    may ? KERR_NONE : KERR_TOPIC_AUTHORIZATION_FAILED, &group->topics[i]);
         for (int32_t k = 0; k < from->partitions_n; k++) {

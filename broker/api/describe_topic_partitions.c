@@ -137,7 +137,7 @@ static void put_page(struct krequest *r, const struct slice *names, int32_t n,
         if (i && slice_eq(names[i], names[i - 1])) {
             continue;
         }
-        if (!krequest_may(r, KACL_TOPIC, names[i], KACL_DESCRIBE)) {
+        if (!krequest_sees_topic(r, names[i], q->topics_n > 0)) {
             if (q->topics_n) {
                 add_topic(out, names[i], KERR_TOPIC_AUTHORIZATION_FAILED);
             }

@@ -8,7 +8,7 @@
 
 static bool may_read(void *owner, struct slice topic)
 {
-    return krequest_may(owner, KACL_TOPIC, topic, KACL_READ);
+    return krequest_authorize(owner, KACL_TOPIC, topic, KACL_READ);
 }
 
 static void respond(struct kfetch *f, const struct fetch_response *response)

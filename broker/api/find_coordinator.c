@@ -16,7 +16,7 @@ static int16_t check_share_key(struct krequest *r, struct slice *key)
     if (r->head.version < VERSION_SHARE) {
         return KERR_INVALID_REQUEST;
     }
-    if (!krequest_may_cluster(r, KACL_CLUSTER_ACTION)) {
+    if (!krequest_authorize_cluster(r, KACL_CLUSTER_ACTION)) {
         return KERR_CLUSTER_AUTHORIZATION_FAILED;
     }
     if (!kshare_state_key_parse(*key, &parsed)) {
@@ -39,11 +39,11 @@ static void find(struct khandlers *h, struct krequest *r, struct slice key,
     struct kcoordinator *c = &h->coordinators->shares;
     if (q->key_type == KEY_GROUP) {
         c = &h->coordinators->groups;
-        bool may = krequest_may(r, KACL_GROUP, key, KACL_DESCRIBE);
+        bool may = krequest_authorize(r, KACL_GROUP, key, KACL_DESCRIBE);
         to->error_code = may ? KERR_NONE : KERR_GROUP_AUTHORIZATION_FAILED;
     } else if (q->key_type == KEY_TRANSACTION) {
         c = &h->coordinators->txns;
-        bool may = krequest_may(r, KACL_TRANSACTIONAL_ID, key, KACL_DESCRIBE);
+        bool may = krequest_authorize(r, KACL_TRANSACTIONAL_ID, key, KACL_DESCRIBE);
         to->error_code = may ? KERR_NONE : KERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     } else if (q->key_type == KEY_SHARE) {
         to->error_code = check_share_key(r, &key);

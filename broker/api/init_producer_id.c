@@ -17,6 +17,7 @@ static void give_producer_id(struct khandlers *h, struct krequest *r)
         out->producer_epoch = -1;
     } else if (!krequest_may_cluster(r, KACL_IDEMPOTENT_WRITE) &&
                !kauthorize_any_write(h->auth, krequest_principal(r))) {
+        krequest_authorize_cluster(r, KACL_IDEMPOTENT_WRITE); // for the log
         out->error_code = KERR_CLUSTER_AUTHORIZATION_FAILED;
     } else if (id < 0) {
         out->error_code = KERR_COORDINATOR_LOAD_IN_PROGRESS; // the client retries

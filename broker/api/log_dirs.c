@@ -155,7 +155,7 @@ void kserve_alter_replica_log_dirs(struct khandlers *h, struct krequest *r)
     const struct alter_replica_log_dirs_request *q = r->msg;
     struct alter_replica_log_dirs_response *out =
         krequest_make(r, &kmsg_alter_replica_log_dirs_response, 1);
-    bool may = krequest_may_cluster(r, KACL_ALTER);
+    bool may = krequest_authorize_cluster(r, KACL_ALTER);
     int32_t n = KLIST_TOTAL(q->dirs, topics);
     out->results = krequest_make(r, &kmsg_alter_replica_log_dirs_response_result, n);
     for (int32_t i = 0; i < q->dirs_n; i++) {

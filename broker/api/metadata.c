@@ -161,9 +161,9 @@ static bool may_create_all(struct khandlers *h, const struct krequest *r)
 }
 
 // all: the result of may_create_all(), which is the same for every name of a request.
-static bool may_create(struct khandlers *h, const struct krequest *r, bool all, struct slice name)
+static bool may_create(struct khandlers *h, struct krequest *r, bool all, struct slice name)
 {
-    return all || (creates(h, r->msg) && krequest_may(r, KACL_TOPIC, name, KACL_CREATE));
+    return all || (creates(h, r->msg) && krequest_authorize(r, KACL_TOPIC, name, KACL_CREATE));
 }
 
 // The client may not even know whether the topic exists.
@@ -248,8 +248,8 @@ static void put_named_topics(struct khandlers *h, struct krequest *r, struct met
         }
         struct ktopic *t = ids ? ktopics_get_id(&h->meta->topics, &wanted->topic_id)
                                : ktopics_get(&h->meta->topics, wanted->name);
-        if (!krequest_may(r, KACL_TOPIC, t ? t->image->name : wanted->name, KACL_DESCRIBE) &&
-            (t || !ids)) {
+        if ((t || !ids) &&
+            !krequest_authorize(r, KACL_TOPIC, t ? t->image->name : wanted->name, KACL_DESCRIBE)) {
             put_hidden(wanted, out);
         } else if (t) {
             put_topic(h, r, t, out);
@@ -303,7 +303,7 @@ void kserve_metadata(struct khandlers *h, struct krequest *r)
     for (int32_t i = 0; may && i < q->topics_n; i++) {
         struct slice name = q->topics[i].name;
         if (!ktopics_get(&h->meta->topics, name) && ktopic_name_is_valid(name) &&
-            may_create(h, r, all, name) && krequest_may(r, KACL_TOPIC, name, KACL_DESCRIBE) &&
+            krequest_may(r, KACL_TOPIC, name, KACL_DESCRIBE) && may_create(h, r, all, name) &&
             kquotas_may_mutate(r) && kauto_create_topic_for(h->admin, name, krequest_sender(r))) {
             kquotas_on_mutations(r, h->set->partitions);
             creating = true;

@@ -55,7 +55,7 @@ void kserve_offset_fetch(struct khandlers *h, struct krequest *r)
 static void filter_offsets(struct krequest *r, struct offset_fetch_response *out)
 {
     const struct offset_fetch_request *q = r->msg;
-    bool may = krequest_may(r, KACL_GROUP, q->group_id, KACL_DESCRIBE);
+    bool may = krequest_authorize(r, KACL_GROUP, q->group_id, KACL_DESCRIBE);
     int16_t error = may ? KERR_TOPIC_AUTHORIZATION_FAILED : KERR_GROUP_AUTHORIZATION_FAILED;
     int32_t kept = 0;
     if (!may && r->head.version >= VERSION_GROUP_ERROR) {
@@ -63,7 +63,7 @@ static void filter_offsets(struct krequest *r, struct offset_fetch_response *out
     }
     for (int32_t i = 0; i < out->topics_n; i++) {
         struct offset_fetch_response_topic t = out->topics[i];
-        bool sees = may && krequest_may(r, KACL_TOPIC, t.name, KACL_DESCRIBE);
+        bool sees = may && krequest_sees_topic(r, t.name, q->topics != NULL);
         for (int32_t k = 0; !sees && k < t.partitions_n; k++) {
             t.partitions[k] = (struct offset_fetch_response_partition){
                 t.partitions[k].partition_index, -1, -1, SLICE_LIT(""), error};
@@ -83,14 +83,14 @@ static void filter_group(struct krequest *r, bool names_topics,
     struct offset_fetch_response_group_topic *failed =
         krequest_make(r, &kmsg_offset_fetch_response_group_topic, g->topics_n);
     int32_t kept = 0, failed_n = 0;
-    if (!krequest_may(r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
+    if (!krequest_authorize(r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
         g->error_code = KERR_GROUP_AUTHORIZATION_FAILED;
         g->topics_n = 0;
     }
     for (int32_t i = 0; i < g->topics_n; i++) {
         struct offset_fetch_response_group_topic t = g->topics[i];
         bool is_unknown = r->head.version >= VERSION_TOPIC_IDS && !t.name.n;
-        bool sees = is_unknown || krequest_may(r, KACL_TOPIC, t.name, KACL_DESCRIBE);
+        bool sees = is_unknown || krequest_sees_topic(r, t.name, names_topics);
         for (int32_t k = 0; !sees && k < t.partitions_n; k++) {
             t.partitions[k] = (struct offset_fetch_response_group_topic_partition){
                 t.partitions[k].partition_index, -1, -1, SLICE_LIT(""),

@@ -10,7 +10,7 @@
 
 static bool may_read(void *owner, struct slice topic)
 {
-    return krequest_may(owner, KACL_TOPIC, topic, KACL_READ);
+    return krequest_authorize(owner, KACL_TOPIC, topic, KACL_READ);
 }
 
 static void respond_to_fetch(struct kshare_fetch *f, struct share_fetch_response *out)

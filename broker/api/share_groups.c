@@ -8,7 +8,7 @@ void kserve_share_group_heartbeat(struct khandlers *h, struct krequest *r)
 {
     const struct share_group_heartbeat_request *q = r->msg;
     for (int32_t i = 0; i < q->subscribed_topic_names_n; i++) {
-        if (!krequest_may(r, KACL_TOPIC, q->subscribed_topic_names[i], KACL_DESCRIBE)) {
+        if (!krequest_authorize(r, KACL_TOPIC, q->subscribed_topic_names[i], KACL_DESCRIBE)) {
             struct share_group_heartbeat_response *out =
                 krequest_make(r, &kmsg_share_group_heartbeat_response, 1);
             out->error_code = KERR_TOPIC_AUTHORIZATION_FAILED;

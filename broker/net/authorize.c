@@ -10,6 +10,8 @@
 #include "broker/net/envelope.h"
 #include "broker/net/net.h"
 
+enum { NAME_LOGGED_MAX = 500 }; // so that a long name does not push the address out of the line
+
 // The items of one list that one rule has removed from a request with the same error.
 struct kdenied {
     const struct kaccess_rule *rule;
@@ -49,9 +51,50 @@ bool krequest_may_cluster(const struct krequest *r, enum kacl_operation operatio
     return krequest_may(r, KACL_CLUSTER, KACL_CLUSTER_NAME, operation);
 }
 
+static void log_denial(struct krequest *r, int8_t type, struct slice name, int8_t operation)
+{
+    enum { LOGGED_MAX = 10 }; // denials of one request
+    if (r->denials == LOGGED_MAX) {
+        return;
+    }
+    r->denials++;
+    struct kprincipal who = krequest_principal(r);
+    uint64_t subject = hash_bytes((uint64_t)r->head.key << 8 | (uint8_t)type, slice_str(who.user));
+    log_some(&r->net->env->log, LOG_INFO, LOG_MANY,
+             hash_bytes(hash_bytes(subject, slice_str(who.host)), name),
+             "User:%s is denied %s, which needs %s on %s %.*s (from %s)", who.user, r->api->name,
+             kacl_operation_name(operation), kacl_resource_name(type),
+             SLICE_ARG(slice_head(name, name.n < NAME_LOGGED_MAX ? name.n : NAME_LOGGED_MAX)),
+             who.host);
+}
+
+bool krequest_authorize(struct krequest *r, enum kacl_resource type, struct slice name,
+                        enum kacl_operation operation)
+{
+    bool may = krequest_may(r, type, name, operation);
+    if (!may) {
+        log_denial(r, (int8_t)type, name, (int8_t)operation);
+    }
+    return may;
+}
+
+bool krequest_authorize_cluster(struct krequest *r, enum kacl_operation operation)
+{
+    return krequest_authorize(r, KACL_CLUSTER, KACL_CLUSTER_NAME, operation);
+}
+
+bool krequest_sees_topic(struct krequest *r, struct slice name, bool is_named)
+{
+    return is_named ? krequest_authorize(r, KACL_TOPIC, name, KACL_DESCRIBE)
+                    : krequest_may(r, KACL_TOPIC, name, KACL_DESCRIBE);
+}
+
 int32_t krequest_operations(const struct krequest *r, enum kacl_resource type, struct slice name,
                             int32_t all)
 {
+    if (type == KACL_CLUSTER && !krequest_may_cluster(r, KACL_DESCRIBE)) {
+        return 0; // of another resource, such a client gets no description at all
+    }
     for (int32_t op = 0; kauthorizer_is_on(r->net->auth) && op < KACL_OPERATIONS; op++) {
         if (all & 1 << op && !krequest_may(r, type, name, (enum kacl_operation)op)) {
             all &= ~(1 << op);
@@ -62,7 +105,8 @@ int32_t krequest_operations(const struct krequest *r, enum kacl_resource type, s
 
 // The name of the resource in an item: the item itself, its first string, or the name of the topic
 // with its id. Null: the item names no resource.
-static struct slice name_of(struct knet *net, const struct kmsg_field *list, const uint8_t *item)
+static struct slice name_of(const struct krequest *r, const struct kmsg_field *list,
+                            const uint8_t *item)
 {
     const struct slice *text = (const void *)item;
     if (list->kind == KMSG_STR) {
@@ -71,14 +115,17 @@ static struct slice name_of(struct knet *net, const struct kmsg_field *list, con
     const struct kmsg_uuid *id = NULL;
     text = NULL;
     for (const struct kmsg_field *f = list->type->fields(); f->name; f++) {
+        if (!kmsg_in_version(f, r->head.version)) {
+            continue;
+        }
         const void *at = item + f->at;
         text = !text && f->kind == KMSG_STR && !f->many ? at : text;
         id = f->kind == KMSG_UUID ? at : id;
     }
-    if (text && text->n) {
+    if (text && (text->n || !id || ktopic_id_is_null(id))) {
         return *text;
     }
-    const struct ktopic *t = id ? ktopics_get_id(&net->meta->topics, id) : NULL;
+    const struct ktopic *t = id ? ktopics_get_id(&r->net->meta->topics, id) : NULL;
     return t ? t->image->name : SLICE_NULL;
 }
 
@@ -164,7 +211,9 @@ static void mirror_item(struct krequest *r, const struct kmsg_field *from, const
         } else if (f->many) {
             mirror_list(r, from, item, f, out, error);
         } else if (f->kind == KMSG_I64) {
-            memcpy(at, &none, sizeof(none));
+            bool is_key = from->kind == KMSG_STRUCT && strcmp(f->name, "producer_id") == 0;
+            const struct kmsg_field *key = is_key ? kmsg_field(from->type, f->name) : NULL;
+            memcpy(at, key ? item + key->at : (const void *)&none, sizeof(none));
         } else if (f->kind == KMSG_RECORDS) {
             *(struct slice *)(void *)at = SLICE_LIT(""); // clients reject null records
         } else if (f->kind == KMSG_STR && strcmp(f->name, "error_message") != 0 &&
@@ -203,16 +252,6 @@ static void add_errors(struct krequest *r, const struct kdenied *d, void *respon
 
 // ---- requests
 
-static void log_denial(const struct krequest *r, const struct kaccess_rule *rule, struct slice name)
-{
-    uint64_t subject =
-        hash_bytes(hash_bytes((uint64_t)r->head.key, slice_str(krequest_user(r))), name);
-    log_some(&r->net->env->log, LOG_INFO, LOG_MANY, subject,
-             "User:%s is denied %s, which needs %s on %s %.*s", krequest_user(r), r->api->name,
-             kacl_operation_name(rule->operation), kacl_resource_name(rule->resource),
-             SLICE_ARG(name));
-}
-
 static int16_t error_of(int8_t resource)
 {
     return resource == KACL_TOPIC              ? KERR_TOPIC_AUTHORIZATION_FAILED
@@ -247,11 +286,17 @@ static void refuse_all(struct krequest *r, const struct kaccess_rule *rule, int1
     krequest_respond(r, krequest_make_refusal(r, rule, error));
 }
 
-static bool may_item(const struct krequest *r, const struct kaccess_rule *rule,
+// Kafka: ControllerApis.deleteTopics(). Whoever may describe a topic may learn that it is missing.
+static bool deletes_nothing(const struct krequest *r, struct slice name)
+{
+    return r->head.key == KAPI_delete_topics && !ktopics_get(&r->net->meta->topics, name) &&
+           krequest_may(r, KACL_TOPIC, name, KACL_DESCRIBE);
+}
+
+static bool may_item(struct krequest *r, const struct kaccess_rule *rule,
                      const struct kmsg_field *list, const uint8_t *item, int16_t *error)
 {
-    enum { LOGGED_MAX = 10 }; // denied names of one request that are logged
-    struct slice name = name_of(r->net, list, item);
+    struct slice name = name_of(r, list, item);
     int8_t resource = rule->resource;
     if (rule->kind == KRULE_CONFIGS) {
         int8_t type = (int8_t)item[kmsg_field(list->type, "resource_type")->at];
@@ -264,12 +309,8 @@ static bool may_item(const struct krequest *r, const struct kaccess_rule *rule,
         krequest_may(r, (enum kacl_resource)resource, name, (enum kacl_operation)rule->operation)) {
         return true; // an unknown id names nothing that could be protected
     }
-    *error = error_of(resource);
-    if (!r->denied || r->denied->n < LOGGED_MAX) {
-        struct kaccess_rule logged = *rule;
-        logged.resource = resource;
-        log_denial(r, &logged, name);
-    }
+    *error = deletes_nothing(r, name) ? KERR_UNKNOWN_TOPIC_OR_PARTITION : error_of(resource);
+    log_denial(r, resource, name, rule->operation);
     return false;
 }
 
@@ -336,11 +377,10 @@ static bool apply_rule(struct krequest *r, const struct kaccess_rule *rule)
             return true; // there is no transaction
         }
     }
-    if (krequest_may(r, (enum kacl_resource)rule->resource, name,
-                     (enum kacl_operation)rule->operation)) {
+    if (krequest_authorize(r, (enum kacl_resource)rule->resource, name,
+                           (enum kacl_operation)rule->operation)) {
         return true;
     }
-    log_denial(r, rule, name);
     refuse_all(r, rule, error_of(rule->resource));
     return false;
 }
@@ -353,7 +393,7 @@ bool kauthorize_request(struct krequest *r)
     const struct kaccess_rule *rule = r->route->rules;
     enum kaccess access = r->route->precheck ? r->route->precheck(r) : KACCESS_BY_RULES;
     if (access == KACCESS_DENIED) {
-        log_denial(r, rule, KACL_CLUSTER_NAME);
+        log_denial(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION);
         refuse_all(r, rule, KERR_CLUSTER_AUTHORIZATION_FAILED);
         return false;
     }

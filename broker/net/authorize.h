@@ -27,9 +27,16 @@ enum {
 
 const char *krequest_user(const struct krequest *r);
 struct kprincipal krequest_principal(const struct krequest *r);
+// These two are silent. They are for lists that are filtered, and for rights that are optional.
 bool krequest_may(const struct krequest *r, enum kacl_resource type, struct slice name,
                   enum kacl_operation operation);
 bool krequest_may_cluster(const struct krequest *r, enum kacl_operation operation);
+// The same for a resource that the client has named. A denial is logged.
+bool krequest_authorize(struct krequest *r, enum kacl_resource type, struct slice name,
+                        enum kacl_operation operation);
+bool krequest_authorize_cluster(struct krequest *r, enum kacl_operation operation);
+// Whether the client may describe a topic. A denial is logged if the client has named it.
+bool krequest_sees_topic(struct krequest *r, struct slice name, bool is_named);
 // Returns those operations of the bit set `all` for which the client is authorized.
 int32_t krequest_operations(const struct krequest *r, enum kacl_resource type, struct slice name,
                             int32_t all);

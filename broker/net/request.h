@@ -47,6 +47,7 @@ struct krequest {
     bool holds_next;        // Produce: the connection's next request must not begin yet
     bool exceeds_mutations; // the response is throttled by controller_mutation_rate
     int32_t throttle_ms;    // the least for the response, as Kafka's controller demands
+    int32_t denials;        // that have been logged
     struct kdenied *denied; // the unauthorized elements, which the handler does not see
     // Set by a handler that waits. `cancel` is called if the connection closes first.
     void (*cancel)(struct krequest *r);
