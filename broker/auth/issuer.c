@@ -64,7 +64,7 @@ static void explain_status(struct kissuer *s)
     if (code && strlen(code) <= CODE_MAX && !code[strspn(code, "abcdefghijklmnopqrstuvwxyz_")]) {
         buf_fmt(&s->why, " (%s)", code);
     } else if (s->fetch.status / 100 == 3) {
-        buf_fmt(&s->why, ", and redirections are not followed");
+        buf_fmt(&s->why, ", and redirections are followed only for keys");
     }
     json_decref(j);
 }

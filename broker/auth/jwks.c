@@ -15,14 +15,17 @@
 #include <openssl/rsa.h>
 
 #include "base/base64.h"
+#include "base/utf8.h"
 #include "broker/limits.h"
 
 enum { RSA_BITS_MIN = 2048, RSA_BITS_MAX = 16384, EXPONENT_BITS_MAX = 64, COORDINATE_MAX = 66 };
 
 enum family { RSA_KEY, P_256, P_384, P_521, EDWARDS };
 
+const char *const jwks_name_members[JWKS_NAMES] = {"kid", "x5t", "x5t#S256"};
+
 struct jwk {
-    const char *id, *algorithm; // NULL: the set does not say
+    const char *names[JWKS_NAMES], *algorithm; // NULL: the set does not say
     enum family family;
     EVP_PKEY *key;
 };
@@ -62,6 +65,47 @@ struct slice jwks_decode(struct slice text, struct arena *mem)
     }
     size_t n;
     return base64_decode(bytes, &n, slice_of(copy, text.n)) ? slice_of(bytes, n) : SLICE_NULL;
+}
+
+// The value of the escape \uXXXX with which the text begins, or -1.
+static long escaped_unit(struct slice text)
+{
+    char digits[5] = "";
+    if (text.n < 6 || !slice_has_prefix(text, SLICE_LIT("\\u"))) {
+        return -1;
+    }
+    memcpy(digits, text.p + 2, 4);
+    return strspn(digits, "0123456789abcdefABCDEF") == 4 ? strtol(digits, NULL, 16) : -1;
+}
+
+// The length of the character or escape with which the text begins.
+static size_t next_character(struct slice text, bool *is_valid)
+{
+    enum { HALF = 0xfc00, HIGH = 0xd800, LOW = 0xdc00 };
+    long unit = escaped_unit(text);
+    unsigned c = (unsigned)unit;
+    size_t n = unit >= 0 ? 6 : utf8_decode(text, &c);
+    if (unit >= 0 && (unit & HALF) == HIGH && (escaped_unit(slice_skip(text, 6)) & HALF) == LOW) {
+        *is_valid = true;
+        return 12;
+    }
+    *is_valid = n && unit != 0 && (c < HIGH || c > 0xdfff);
+    return slice_has_prefix(text, SLICE_LIT("\\\\")) ? 2 : n ? n : 1;
+}
+
+struct slice jwks_mend_json(struct slice text, struct arena *mem)
+{
+    uint8_t *copy = arena_alloc(mem, text.n + 1);
+    size_t at = 0;
+    while (text.n) {
+        bool is_valid;
+        size_t n = next_character(text, &is_valid);
+        struct slice piece = is_valid ? slice_head(text, n) : SLICE_LIT("\x7f");
+        memcpy(copy + at, piece.p, piece.n);
+        at += piece.n;
+        text = slice_skip(text, n);
+    }
+    return slice_of(copy, at);
 }
 
 // ---- keys
@@ -177,7 +221,10 @@ static const char *copy_of(const json_t *key, const char *name, struct arena *me
 static void add_key(struct jwks *set, const json_t *from, size_t index)
 {
     struct arena mem = {0};
-    struct jwk k = {copy_of(from, "kid", &set->mem), copy_of(from, "alg", &set->mem), 0, NULL};
+    struct jwk k = {.algorithm = copy_of(from, "alg", &set->mem)};
+    for (size_t i = 0; i < JWKS_NAMES; i++) {
+        k.names[i] = copy_of(from, jwks_name_members[i], &set->mem);
+    }
     struct slice type = text_of(from, "kty");
     const char *why = k.algorithm && !find_algorithm(k.algorithm) ? "its alg is not supported"
                       : slice_eq_str(type, "RSA")                 ? read_rsa(from, &k, &mem)
@@ -215,7 +262,8 @@ bool jwks_read(struct jwks *set, struct slice text, struct buf *why)
     *set = (struct jwks){0};
     text = slice_skip(text, slice_has_prefix(text, bom) ? bom.n : 0);
     json_error_t error;
-    json_t *root = json_loadb((const char *)text.p, text.n, JSON_DECODE_INT_AS_REAL, &error);
+    struct slice mended = jwks_mend_json(text, &set->mem);
+    json_t *root = json_loadb((const char *)mended.p, mended.n, JSON_DECODE_INT_AS_REAL, &error);
     const json_t *keys = json_object_get(root, "keys");
     bool is_set = json_is_array(keys);
     if (!is_set) {
@@ -283,20 +331,38 @@ static bool verifies(const struct jwk *k, const struct algorithm *a, struct slic
     return good;
 }
 
-enum jwks_verdict jwks_verify(const struct jwks *set, const char *algorithm, const char *key_id,
-                              struct slice message, struct slice signature)
+// A key may lack a thumbprint that the token has, unless `is_exact` is set.
+static bool has_names(const struct jwk *k, const char *const names[JWKS_NAMES], bool is_exact)
+{
+    if (names[JWKS_ID]) {
+        return slice_eq_str(slice_str(k->names[JWKS_ID]), names[JWKS_ID]);
+    }
+    for (size_t i = JWKS_ID + 1; i < JWKS_NAMES; i++) {
+        if (names[i] && k->names[i]) {
+            return strcmp(names[i], k->names[i]) == 0;
+        }
+    }
+    return !is_exact;
+}
+
+enum jwks_verdict jwks_verify(const struct jwks *set, const char *algorithm,
+                              const char *const names[JWKS_NAMES], struct slice message,
+                              struct slice signature)
 {
     const struct algorithm *a = find_algorithm(algorithm);
     if (!a) {
         return JWKS_BAD_ALGORITHM;
     }
-    size_t named = 0, tried = 0;
+    bool is_exact = false;
+    for (size_t i = 0; i < set->n && !is_exact; i++) {
+        is_exact = has_names(&set->keys[i], names, true);
+    }
+    size_t tried = 0;
     for (size_t i = 0; i < set->n && tried < KLIMIT_TOKEN_KEYS; i++) {
         const struct jwk *k = &set->keys[i];
-        if (key_id && !slice_eq_str(slice_str(k->id), key_id)) {
+        if (!has_names(k, names, is_exact)) {
             continue;
         }
-        named++;
         if (k->family == a->family && (!k->algorithm || strcmp(k->algorithm, a->name) == 0)) {
             tried++;
             if (verifies(k, a, message, signature)) {
@@ -304,5 +370,5 @@ enum jwks_verdict jwks_verify(const struct jwks *set, const char *algorithm, con
             }
         }
     }
-    return !key_id || !named ? JWKS_UNKNOWN_KEY : tried ? JWKS_BAD_SIGNATURE : JWKS_UNFIT_KEY;
+    return !is_exact ? JWKS_UNKNOWN_KEY : tried ? JWKS_BAD_SIGNATURE : JWKS_UNFIT_KEY;
 }

@@ -32,9 +32,18 @@ enum jwks_verdict {
     JWKS_UNKNOWN_KEY // a newer set may have the key
 };
 
-// key_id: NULL if the token names none.
-enum jwks_verdict jwks_verify(const struct jwks *set, const char *algorithm, const char *key_id,
-                              struct slice message, struct slice signature);
+// The members by which a token's header and a set name a key: kid, x5t and x5t#S256.
+enum { JWKS_ID, JWKS_NAMES = 3 };
+extern const char *const jwks_name_members[JWKS_NAMES];
+
+// names: NULL for each that the token lacks.
+enum jwks_verdict jwks_verify(const struct jwks *set, const char *algorithm,
+                              const char *const names[JWKS_NAMES], struct slice message,
+                              struct slice signature);
+
+// Copies JSON, and replaces what Java reads and Jansson refuses in a string: NUL, half a surrogate
+// pair, and bytes that are not UTF-8. The replacement is DEL, which no user's name may have.
+struct slice jwks_mend_json(struct slice text, struct arena *mem);
 
 // Decodes base64url into the arena. Some issuers add padding or use the other alphabet, which is
 // accepted, too. Null: the text is neither.

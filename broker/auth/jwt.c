@@ -40,7 +40,7 @@ static const char *split(struct slice token, struct parts *p)
 // With a member twice, the issuer and this broker might not read the same. NULL: no object.
 static json_t *object_of(struct slice part, struct arena *mem)
 {
-    struct slice text = jwks_decode(part, mem);
+    struct slice text = jwks_mend_json(jwks_decode(part, mem), mem);
     size_t flags = JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL;
     json_t *j = text.n ? json_loadb((const char *)text.p, text.n, flags, NULL) : NULL;
     if (!json_is_object(j)) {
@@ -73,8 +73,12 @@ static void check_signature(const struct jwks *keys, const struct parts *p, stru
     } else if (member(header, "crit")) {
         t->refusal = "the token's header asks for an extension (crit)";
     } else {
-        enum jwks_verdict v = jwks_verify(keys, algorithm, json_string_value(id), p->message,
-                                          jwks_decode(p->signature, mem));
+        const char *names[JWKS_NAMES];
+        for (size_t i = 0; i < JWKS_NAMES; i++) {
+            names[i] = json_string_value(member(header, jwks_name_members[i]));
+        }
+        enum jwks_verdict v =
+            jwks_verify(keys, algorithm, names, p->message, jwks_decode(p->signature, mem));
         t->refusal = refusals[v];
         t->lacks_key = v == JWKS_UNKNOWN_KEY;
     }

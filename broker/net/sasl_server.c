@@ -329,10 +329,11 @@ static bool awaits_issuer(struct kconn *c, const struct jwt *t)
             c, "its token cannot be checked while sasl.oauthbearer.jwks.endpoint.url fails");
         return true;
     }
-    if (!needs_own && (!t->lacks_key || a->awaited)) {
+    if (!needs_own && (!t->lacks_key || (a->awaited && !a->awaits_old_fetch))) {
         return false;
     }
     a->checking = true;
+    a->awaits_old_fetch = !a->awaited && keys->is_running;
     a->awaited = needs_own ? own : keys;
     a->issuer = (struct kissuer_wait){.done = on_issuer, .owner = c};
     if (!kissuer_await(a->awaited, &a->issuer)) {

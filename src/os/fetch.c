@@ -6,6 +6,7 @@
 #define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
 #include <dlfcn.h>
+#include <strings.h>
 
 #include "os/os.h"
 #include "tls/store.h"
@@ -127,6 +128,18 @@ static struct curl_slist *headers_of(const struct env_fetch *f)
     return all;
 }
 
+// As in Java, the scheme stays the same, so HTTPS is never given up.
+static void follow_redirections(CURL *c, const char *url)
+{
+    // CURLOPT_REDIR_PROTOCOLS is deprecated, but its successor is missing before libcurl 7.85.
+    enum { REDIR_PROTOCOLS = 182, REDIRECTIONS_MAX = 20 };
+    long scheme = strncasecmp(url, "http:", 5) == 0 ? CURLPROTO_HTTP : CURLPROTO_HTTPS;
+    if (curl.easy_setopt(c, (CURLoption)REDIR_PROTOCOLS, scheme) == CURLE_OK) {
+        curl.easy_setopt(c, CURLOPT_FOLLOWLOCATION, 1L);
+        curl.easy_setopt(c, CURLOPT_MAXREDIRS, (long)REDIRECTIONS_MAX);
+    }
+}
+
 static bool perform(CURL *c, struct env_fetch *f, char why[TLS_WHY])
 {
     char error[CURL_ERROR_SIZE] = "";
@@ -136,6 +149,8 @@ static bool perform(CURL *c, struct env_fetch *f, char why[TLS_WHY])
     curl.easy_setopt(c, CURLOPT_USERAGENT, "reeve");
     if (f->form) {
         curl.easy_setopt(c, CURLOPT_POSTFIELDS, f->form);
+    } else {
+        follow_redirections(c, f->url);
     }
     curl.easy_setopt(c, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
     curl.easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)f->timeout_ms);
@@ -153,6 +168,8 @@ static bool perform(CURL *c, struct env_fetch *f, char why[TLS_WHY])
     f->status = (int)status;
     if (result == CURLE_WRITE_ERROR) {
         snprintf(why, TLS_WHY, "the response has more than %zu bytes", f->bytes_max);
+    } else if (result == CURLE_UNSUPPORTED_PROTOCOL && status / 100 == 3) {
+        snprintf(why, TLS_WHY, "a redirection to another scheme is not followed");
     } else {
         snprintf(why, TLS_WHY, "%s", *error ? error : curl.easy_strerror(result));
     }
