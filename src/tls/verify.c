@@ -152,6 +152,87 @@ static bool obeys(const X509 *cert, const X509 *issuer, int type)
     return good;
 }
 
+// ---- certificates with the name of their issuer -------------------------------------------------
+//
+// Without key identifiers, OpenSSL takes such a certificate for a self-signed one, and looks for no
+// issuer. Java goes by the signatures.
+
+static bool is_signed_by(X509 *cert, const X509 *issuer)
+{
+    ERR_set_mark();
+    bool is = X509_verify(cert, X509_get0_pubkey(issuer)) == 1;
+    ERR_pop_to_mark();
+    return is;
+}
+
+// The key usage is checked later, with a better message.
+static int on_check_issued(X509_STORE_CTX *s, X509 *cert, X509 *issuer)
+{
+    (void)s;
+    int error = X509_check_issued(issuer, cert);
+    bool is_namesake = X509_NAME_cmp(X509_get_subject_name(cert), X509_get_issuer_name(cert)) == 0;
+    return (error == X509_V_OK || error == X509_V_ERR_KEYUSAGE_NO_CERTSIGN) &&
+           (!is_namesake || X509_cmp(cert, issuer) == 0 || is_signed_by(cert, issuer));
+}
+
+// OpenSSL decides only once whether a certificate is self-signed, and the copy has another subject
+// at that moment. Its signature is checked with the real one. NULL: there is no memory.
+static X509 *copy_for_search(X509 *cert)
+{
+    X509 *copy = X509_dup(cert);
+    if (!copy || !(X509_get_extension_flags(cert) & EXFLAG_SS) || is_signed_by(cert, cert)) {
+        return copy;
+    }
+    X509_NAME *empty = X509_NAME_new();
+    bool good = empty && X509_set_subject_name(copy, empty);
+    (void)X509_get_extension_flags(copy);
+    X509_NAME_free(empty);
+    if (!good || !X509_set_subject_name(copy, X509_get_subject_name(cert))) {
+        X509_free(copy);
+        return NULL;
+    }
+    return copy;
+}
+
+static bool verify_copies(X509_STORE_CTX *s)
+{
+    X509 *cert = X509_STORE_CTX_get0_cert(s), *first = copy_for_search(cert);
+    STACK_OF(X509) *sent = X509_STORE_CTX_get0_untrusted(s),
+                   *others = sk_X509_new_reserve(NULL, CHAIN_MAX);
+    bool good = first && others;
+    for (int i = 0; good && i < sk_X509_num(sent); i++) {
+        if (X509_cmp(sk_X509_value(sent, i), cert) != 0) {
+            X509 *copy = copy_for_search(sk_X509_value(sent, i));
+            good = copy && sk_X509_push(others, copy);
+        }
+    }
+    if (good) {
+        X509_STORE_CTX_set0_verified_chain(s, NULL);
+        X509_STORE_CTX_set_current_cert(s, cert);
+        X509_STORE_CTX_set_error(s, X509_V_OK);
+        X509_STORE_CTX_set_cert(s, first);
+        X509_STORE_CTX_set0_untrusted(s, others);
+        good = X509_verify_cert(s) > 0; // the chain has its own references
+        X509_STORE_CTX_set_cert(s, cert);
+        X509_STORE_CTX_set0_untrusted(s, sent);
+    }
+    X509_free(first);
+    sk_X509_pop_free(others, X509_free);
+    return good;
+}
+
+static bool find_chain(X509_STORE_CTX *s)
+{
+    if (X509_verify_cert(s) > 0) {
+        return true;
+    }
+    int error = X509_STORE_CTX_get_error(s);
+    X509 *last = X509_STORE_CTX_get_current_cert(s);
+    return (error == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT ||
+            error == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN) &&
+           last && !is_signed_by(last, last) && verify_copies(s);
+}
+
 // ---- the chain ----------------------------------------------------------------------------------
 
 // Returns what is wrong with certificate i, or NULL. The last one is from the trust store.
@@ -195,7 +276,7 @@ int verify_chain(const SSL *ssl, X509_STORE_CTX *s, char why[TLS_WHY])
         snprintf(why, TLS_WHY, "it has sent more than %d certificates", CHAIN_MAX);
         return X509_V_ERR_CERT_CHAIN_TOO_LONG;
     }
-    if (X509_verify_cert(s) <= 0) {
+    if (!find_chain(s)) {
         int error = X509_STORE_CTX_get_error(s);
         names_explain_refusal(X509_STORE_CTX_get_current_cert(s), error, why);
         return error ? error : X509_V_ERR_UNSPECIFIED;
@@ -259,6 +340,7 @@ static SSL_TICKET_RETURN on_ticket(SSL *ssl, SSL_SESSION *session, const unsigne
 bool verify_init(SSL_CTX *ctx)
 {
     X509_VERIFY_PARAM *param = SSL_CTX_get0_param(ctx);
+    X509_STORE_set_check_issued(SSL_CTX_get_cert_store(ctx), on_check_issued);
     return X509_VERIFY_PARAM_add0_policy(param, OBJ_nid2obj(NID_any_policy)) &&
            X509_VERIFY_PARAM_set_flags(param, X509_V_FLAG_POLICY_CHECK) &&
            SSL_CTX_set_session_ticket_cb(ctx, NULL, on_ticket, NULL);
