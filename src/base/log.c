@@ -4,17 +4,26 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/utf8.h"
+
 enum { LINE_MAX_BYTES = 2048 };
 
-// Replaces control characters. A line may have bytes from clients, which could start a new line or
-// control a terminal.
+// Replaces control characters and invalid UTF-8. A line may have bytes from clients, which could
+// start a new line or control a terminal.
 static void clean(char *line)
 {
-    for (char *p = line; *p; p++) {
-        if ((unsigned char)*p < 0x20 || *p == 0x7f) {
-            *p = '?';
+    for (struct slice rest = slice_str(line); rest.n;) {
+        unsigned c;
+        size_t n = utf8_decode(rest, &c);
+        if (n && !utf8_is_control(c)) {
+            memmove(line, rest.p, n);
+            line += n;
+        } else {
+            *line++ = '?';
         }
+        rest = slice_skip(rest, n ? n : 1);
     }
+    *line = 0;
 }
 
 void log_fmt(const struct logger *lg, enum log_level level, const char *fmt, ...)

@@ -77,7 +77,7 @@ bool prom_is_label(struct slice value)
 {
     for (unsigned c; value.n;) {
         size_t n = utf8_decode(value, &c);
-        if (!n || !c || (c >= 0xd800 && c <= 0xdfff)) {
+        if (!n || (utf8_is_control(c) && c != '\n' && c != '\t') || (c >= 0xd800 && c <= 0xdfff)) {
             return false;
         }
         value = slice_skip(value, n);

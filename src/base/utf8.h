@@ -27,3 +27,10 @@ static inline size_t utf8_decode(struct slice s, unsigned *c)
     }
     return 0;
 }
+
+// Whether a character can control a terminal, begin a line, or change the direction of the text.
+static inline bool utf8_is_control(unsigned c)
+{
+    return c < 0x20 || (c >= 0x7f && c <= 0x9f) || c == 0x61c || c == 0x200e || c == 0x200f ||
+           (c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
+}

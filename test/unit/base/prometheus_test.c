@@ -41,6 +41,8 @@ static void labels(void **state)
     assert_true(prom_is_label(SLICE_LIT("gr\xc3\xbcn\n\"\xf0\x9f\x98\x80")));
     assert_false(prom_is_label(SLICE_LIT("a\xff")));
     assert_false(prom_is_label(SLICE_LIT("a\xc3")));
+    assert_false(prom_is_label(SLICE_LIT("a\x1b")));
+    assert_false(prom_is_label(SLICE_LIT("a\xc2\x9b")));
     assert_false(prom_is_label(SLICE_LIT("a\0b")));
     assert_false(prom_is_label(SLICE_LIT("\xed\xa0\x80")));
     prom_put_number(&b, INT64_MIN);
