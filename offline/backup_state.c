@@ -141,7 +141,7 @@ enum err backup_state_load(struct backup_state *st, struct backup_set *set, size
             snprintf(set->damage, sizeof(set->damage), "%s", attempt.rebuilt.why);
             continue;
         }
-        if (!e || e == ERR_IO || !st->runs_n) {
+        if (!e || e == ERR_IO || e == ERR_NOFILES || !st->runs_n) {
             *st = attempt;
         }
         if (e != ERR_NOTFOUND || until.zxid == INT64_MAX) {

@@ -60,7 +60,7 @@ enum err offline_is_dir(struct offline *o, const char *path, bool *is_dir)
 {
     enum err e = o->env->ops->list(o->env, path, ignore, NULL);
     *is_dir = e == ERR_OK;
-    if (e == ERR_IO) { // a file cannot be listed
+    if (e == ERR_IO || e == ERR_NOFILES) { // a file cannot be listed
         o->said[0] = '\0';
         return ERR_OK;
     }

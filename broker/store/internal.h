@@ -153,6 +153,8 @@ struct kopener {
     struct kstore_tasks next, running;
     bool closes_all;           // no client waits, so the logs of the job share their syncs
     int64_t room;              // the job may open so many more logs
+    bool lacked_files;         // the system has refused the job a descriptor
+    struct ktimer retry;       // of the logs that failed for that reason
     _Atomic size_t *dirs_used; // the number of logs in each directory
 };
 

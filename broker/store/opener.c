@@ -10,6 +10,7 @@
 #include "broker/store/store.h"
 
 enum { TASKS_MAX = 4 }; // in a job: each may sync some files
+enum { RETRY_MS = 2000 };
 
 static int16_t error_of(enum err e)
 {
@@ -74,7 +75,8 @@ static void do_open(struct kstore *s, struct kwork *w)
     w->open.no_files = s->opener.room <= 0;
     enum err e = w->open.no_files ? ERR_NOSPACE : open_log(s, w);
     w->error = error_of(e);
-    w->open.no_space = e == ERR_NOSPACE;
+    w->open.no_space = e == ERR_NOSPACE || e == ERR_NOFILES;
+    s->opener.lacked_files |= e == ERR_NOFILES;
     if (e && !w->open.no_files) {
         log_error(&s->env->log, "%.*s-%d: cannot open the log: %s", SLICE_ARG(w->open.id.topic),
                   w->open.id.partition, err_text(e));
@@ -196,9 +198,18 @@ static void unlist(struct kstore *s, struct kqueue *q)
     q->is_listed = false;
 }
 
+static void on_retry(void *store)
+{
+    ((struct kstore *)store)->may_open_more = true;
+}
+
 static void on_job(struct kstore *s, struct kstore_job *j)
 {
     (void)j;
+    if (s->opener.lacked_files) {
+        s->opener.lacked_files = false;
+        kloop_after(s->loop, &s->opener.retry, RETRY_MS);
+    }
     for (struct kstore_task *t; (t = TAILQ_FIRST(&s->opener.running));) {
         struct kqueue *q = t->work->log->queue;
         TAILQ_REMOVE(&s->opener.running, t, link);
@@ -218,6 +229,7 @@ void kopener_init(struct kstore *s)
 {
     s->opener = (struct kopener){.job = {.job.run = run, .done = on_job},
                                  .dirs_used = mem_zalloc((s->dirs_n + 1) * sizeof(size_t))};
+    ktimer_init(&s->opener.retry, on_retry, s);
     TAILQ_INIT(&s->opener.next);
     TAILQ_INIT(&s->opener.running);
 }

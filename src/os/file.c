@@ -44,7 +44,7 @@ static enum err failed(struct env *env, const char *what, const char *path)
         return ERR_DENIED;
     default:
         log_error(&env->log, "cannot %s %s: %s", what, path, strerror(e));
-        return ERR_IO;
+        return e == EMFILE || e == ENFILE ? ERR_NOFILES : ERR_IO;
     }
 }
 
