@@ -257,7 +257,9 @@ void kadmission_configure(struct knet *net)
 void kadmission_on_looked_up(struct knet *net, const struct env_event *ev)
 {
     struct kadmission *a = &net->admission;
-    if (ev->looked_up.id >= a->first_lookup) { // else the setting has changed again
+    // Otherwise the setting has changed again, or another part has asked.
+    if (ev->looked_up.id >= a->first_lookup &&
+        ev->looked_up.id < a->first_lookup + a->overrides_n) {
         set_ip(net, &a->overrides[ev->looked_up.id - a->first_lookup], ev->looked_up.why,
                &ev->looked_up.addr);
     }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "broker/quorum/parts.h"
+#include "config/address.h"
 
 static bool differs(struct slice theirs, const char *ours)
 {
@@ -74,6 +75,20 @@ static void note_for_takeover(struct kquorum *q, const struct kreport *report, s
     }
 }
 
+// A node that has restarted may have a new address. This one may not dial it before the next
+// election, and needs the address then even if the resolver is down. env keeps the answer.
+static void learn(struct kquorum *q, const struct hello_address *a, bool is_own)
+{
+    const struct knode *n = knodes_find(&q->nodes, a->node_id);
+    int64_t started_ms = n ? n->started_ms : -1;
+    knodes_learn(&q->nodes, a, is_own);
+    n = knodes_find(&q->nodes, a->node_id);
+    struct net_addr literal;
+    if (n && n->started_ms != started_ms && !address_parse(knode_target(n).host, &literal)) {
+        q->env->ops->look_up(q->env, UINT64_MAX, knode_target(n).host);
+    }
+}
+
 const char *khello_take(struct kquorum *q, const struct hello_status *s, struct arena *mem)
 {
     const char *why = check(q, s, mem);
@@ -100,7 +115,7 @@ const char *khello_take(struct kquorum *q, const struct hello_status *s, struct 
     }
     for (const struct hello_address *a = s->addresses; a < s->addresses + s->addresses_n; a++) {
         if (a->node_id != q->id) {
-            knodes_learn(&q->nodes, a, a->node_id == s->node_id);
+            learn(q, a, a->node_id == s->node_id);
         }
     }
     struct knode *n = knodes_find(&q->nodes, s->node_id);

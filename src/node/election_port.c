@@ -312,12 +312,24 @@ static bool is_impostor(struct election_port *e, uint32_t conn, struct slice byt
            !own_host_is_peer(e->own, conn, find(e, sid), e->members);
 }
 
+// A server that connects may have returned with a new address. This one may not dial it before the
+// next election, and needs the address then even if the resolver is down.
+static void renew_names(struct election_port *e, uint32_t conn, struct slice bytes)
+{
+    int64_t sid;
+    const struct member *m = links_claim(e->links, conn, bytes, &sid) ? find(e, sid) : NULL;
+    for (size_t i = 0; m && i < m->addrs_n; i++) {
+        own_host_renew_name(e->own, m->addrs[i].host);
+    }
+}
+
 static void on_passed(struct election_port *e, uint32_t conn, struct slice bytes, bool drained)
 {
     if (drained) {
         work_put(e->work, (struct work){.type = WORK_VOTE_SENT, .conn = conn});
     }
     if (bytes.n) {
+        renew_names(e, conn, bytes);
         enum links_event_type type = is_impostor(e, conn, bytes) ? LINKS_REFUSED : LINKS_DATA;
         step_links(e, (struct links_event){.type = type, .conn = conn, .data = bytes});
     }

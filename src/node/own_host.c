@@ -29,6 +29,14 @@ static void ask(struct own_host *o)
     o->env->ops->look_up(o->env, o->asked, buf_slice(&o->host));
 }
 
+void own_host_renew_name(struct own_host *o, struct slice host)
+{
+    struct net_addr at;
+    if (o->env->ops->look_up && !address_parse(host, &at)) {
+        o->env->ops->look_up(o->env, ++o->lookups, host);
+    }
+}
+
 void own_host_set(struct own_host *o, struct slice host)
 {
     if (slice_eq(host, buf_slice(&o->host))) {

@@ -54,3 +54,5 @@ bool own_host_next(const struct own_host *o, struct mono *at); // when on_time i
 // host from which it connects, or to one of `all`, which may be NULL.
 bool own_host_is_peer(const struct own_host *o, uint32_t conn, const struct member *m,
                       const struct members *all);
+// Looks up the name of another server, only so that env has its present address.
+void own_host_renew_name(struct own_host *o, struct slice host);
