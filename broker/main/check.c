@@ -12,6 +12,7 @@
 #include "broker/config/listeners.h"
 #include "broker/format/format.h"
 #include "broker/log/owner.h"
+#include "broker/main/check_access.h"
 #include "broker/main/check_kraft.h"
 #include "broker/main/embedded.h"
 #include "broker/main/program.h"
@@ -217,6 +218,7 @@ enum err check_start(struct env *env, const struct options *o)
 {
     const struct ksettings *s = &o->settings;
     enum err e = check_unsafe_keys(env, s);
+    check_access(&env->log, s);
     e = e ? e : check_listeners(env, s);
     e = e || !s->is_broker ? e : check_log_dirs(env, s);
     if (s->quorum) {

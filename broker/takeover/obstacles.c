@@ -269,6 +269,12 @@ static void examine_broker_key(struct search *x, unsigned ways, struct slice nam
     } else if (!ksetting_accepts(k, v.value)) {
         report(x, ways, r, "the stored key %.*s of %s must be %s; change the value, or run",
                SLICE_ARG(v.key), who, allowed_values(x, k));
+    } else if (x->s->is_controller && !listener.p &&
+               slice_has_prefix(v.key, SLICE_LIT("max.connection"))) {
+        report(x, WARNING, none,
+               "the stored key %.*s of %s will not limit the controller listener; put it into the "
+               "file, too",
+               SLICE_ARG(v.key), who);
     }
 }
 
