@@ -7,6 +7,7 @@
 
 Keys are elliptic curves, because they are made in a millisecond.
 """
+import copy
 import datetime
 import ipaddress
 import os
@@ -82,6 +83,16 @@ class Authority:
         text = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8,
                                  lock)
         return self._write(f"{name}.pem", text + self._pem(cert))
+
+    def issue_below(self, path):
+        """A certificate that the one in this file has signed, although that is no authority."""
+        with open(path, "rb") as f:
+            text = f.read()
+        holder, cert = copy.copy(self), x509.load_pem_x509_certificate(text)
+        holder.key, holder.name = serialization.load_pem_private_key(text, None), cert.subject
+        with open(holder.issue("below", subject=cert.subject), "ab") as f:
+            f.write(self._pem(cert))
+        return f.name
 
     def revoke(self, path):
         """Returns a trust store with a list that revokes the certificate in a file."""

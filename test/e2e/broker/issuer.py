@@ -104,6 +104,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(text.encode())
 
     def do_GET(self):
+        """/moved?URL redirects."""
+        if self.path.startswith("/moved?"):
+            self.send_response(301)
+            self.send_header("Location", self.path.partition("?")[2])
+            self.end_headers()
+            return
         self.respond(200, key_set(self.server.keys))
 
     def do_POST(self):

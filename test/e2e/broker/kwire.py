@@ -194,9 +194,9 @@ class Closed(Exception):
 class Conn:
     """A connection to a broker. Requests are sent as they are, whatever is wrong with them."""
 
-    def __init__(self, port, client="tester", timeout_s=30.0, host="127.0.0.1"):
+    def __init__(self, port, client="tester", timeout_s=30.0, host="127.0.0.1", source=None):
         self.client, self.sent, self.data = client, 0, b""
-        self.socket = socket.create_connection((host, port), timeout=timeout_s)
+        self.socket = socket.create_connection((host, port), timeout_s, source and (source, 0))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def close(self):

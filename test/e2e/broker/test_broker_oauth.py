@@ -124,6 +124,7 @@ def accepted_by_both(now):
         "Okta": RSA.token(scp=["read"], ver=1, sub="a@example.com"),
         "Auth0": RSA.token(sub="auth0|5f7c", gty="client-credentials"),
         "many groups": RSA.token(groups=[f"{i:036}" for i in range(900)]),
+        "odd characters": RSA.token(cut="Zo\ud83d", low="\ude00", nul="a\0", **{"\0": "\\u0000"}),
         "huge number": RSA.token(serial=10**30),
         "fractions of seconds": RSA.token(exp=now + 600.5, iat=now - 0.5),
         "expired within the skew": RSA.token(exp=now - 5, iat=now - 60),
@@ -196,6 +197,7 @@ def differences():
             "blank after the user": (RSA.token(sub="admin "), "refused", "accepted"),
             "line break in the user": (RSA.token(sub="a\nb"), "refused", "accepted"),
             "NUL in the user": (RSA.token(sub="admin\0x"), "refused", "accepted"),
+            "half a character in the user": (RSA.token(sub="admin\ud83d"), "refused", "accepted"),
             "long user": (RSA.token(sub="a" * 1025), "refused", "accepted"),
             "large token": (RSA.token(pad="a" * 50000), "refused", "accepted"),
             "ends in year 9999": (RSA.token(exp=253402300799), "accepted", "closed"),
@@ -295,6 +297,39 @@ def test_keys_change_and_the_issuer_fails(tmp_path, ca):
         poll_until(lambda: len(issuer.requests) > asked, 10, b.log)
         assert verdict(b.token_port, new.token()) == "accepted"
     assert "Operation" not in b.log(0), "the stop has waited for the timeout"
+
+
+def test_a_key_that_is_published_during_a_fetch(tmp_path):
+    with Issuer([P256]) as issuer:
+        issuer.may_respond.clear()
+        with (serving(tmp_path, issuer.url + "/keys") as b,
+              contextlib.closing(kwire.Conn(b.token_port)) as conn):
+            poll_until(lambda: issuer.requests, 10, b.log)
+            issuer.keys = [P384]
+            conn.ask("sasl_handshake", 1, {"mechanism": "OAUTHBEARER"})
+            conn.send(conn.frame("sasl_authenticate", 1,
+                                 {"auth_bytes": message(P384.token()).encode()}))
+            assert verdict(b.token_port, "\1") == "refused at once"  # so the first one has arrived
+            issuer.may_respond.set()
+            response = conn.socket.recv(1000)
+            assert response[8:10] == bytes(2) and INVALID.encode() not in response
+
+
+@pytest.mark.parametrize("member", ["x5t", "x5t#S256"])
+def test_a_thumbprint_names_a_key_behind_a_redirection(tmp_path, member):
+    keys = [Key(f"k{i}", **{member: f"print{i}"}) for i in range(10)]
+    with Issuer(keys) as issuer, serving(tmp_path, issuer.url + "/moved?/keys") as b:
+        header = {"kid": MISSING, member: "print9"}
+        assert verdict(b.token_port, keys[9].token(header)) == "accepted"
+        assert verdict(b.token_port, keys[0].token(header)) == "refused"
+
+
+def test_no_redirection_gives_up_https(tmp_path, ca):
+    with Issuer([P256]) as plain, Issuer([], ca.server) as issuer, serving(
+            tmp_path, f"{issuer.url}/moved?{plain.url}/keys",
+            f'ssl.truststore.location="{ca.trust}"') as b:
+        b.wait_logged("a redirection to another scheme is not followed")
+        assert not plain.requests
 
 
 @pytest.mark.long

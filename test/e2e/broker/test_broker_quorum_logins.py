@@ -13,13 +13,14 @@ import kwire
 import nodes
 import pytest
 from certificates import Authority
-from harness import free_port
+from harness import free_port, long, poll_until
 from test_broker_kerberos import log_in as log_in_with_kerberos
 
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required "
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required "
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
               "super.users": "User:ANONYMOUS"}
+EVERYONE = {**AUTHORIZER, "super.users": None, "allow.everyone.if.no.acl.found": "true"}
 ALL_ROLES = ["broker,controller", "controller", "broker"]
 DENIED = 31
 ALTER, DESCRIBE, CLUSTER_ACTION = 7, 8, 9
@@ -47,7 +48,8 @@ PLAIN_USERS = sasl("PLAIN", PLAIN + 'username="node" password="node-secret" '
 @pytest.fixture
 def connect():
     with contextlib.ExitStack() as stack:
-        yield lambda port: stack.enter_context(contextlib.closing(kwire.Conn(port)))
+        yield lambda port, source=None: stack.enter_context(
+            contextlib.closing(kwire.Conn(port, source=source)))
 
 
 def authenticate(conn, token):
@@ -86,17 +88,25 @@ def set_password(conn, user, password):
     assert response["results"][0]["error_code"] == 0
 
 
-def add_acl(conn, operation, permission=ALLOW):
+def add_acl(conn, operation, permission=ALLOW, user="alice", host="*"):
     response = conn.ask("create_acls", 1, {"creations": [
         {"resource_type": 4, "resource_name": "kafka-cluster", "resource_pattern_type": 3,
-         "principal": "User:alice", "host": "*", "operation": operation,
+         "principal": "User:" + user, "host": host, "operation": operation,
          "permission_type": permission}]})
     assert response["results"][0]["error_code"] == 0
 
 
-def is_admitted(conn):
+def delete_acls(conn, user):
+    response = conn.ask("delete_acls", 1, {"filters": [
+        {"resource_type_filter": 4, "resource_name_filter": None, "pattern_type_filter": 1,
+         "principal_filter": "User:" + user, "host_filter": None, "operation": CLUSTER_ACTION,
+         "permission_type": 1}]})
+    assert response["filter_results"][0]["matching_acls"]
+
+
+def is_admitted(conn, node_id=99):
     """Asks for a broker's session."""
-    response = conn.ask("hello", 0, {"channel": 3, "status": {"node_id": 99, "standing": 1},
+    response = conn.ask("hello", 0, {"channel": 3, "status": {"node_id": node_id, "standing": 1},
                                      "question": {}})
     if response["error_code"]:
         assert response["error_code"] == DENIED and "super.users" in response["error_message"]
@@ -219,3 +229,137 @@ def test_kerberos(tmp_path, connect):
         alice = connect(c.start().nodes[0].controller_port)
         assert log_in_with_kerberos(realm, alice, "alice") == 0
         assert not is_admitted(alice)
+
+
+def test_certificates_with_the_name_of_their_issuer(tmp_path, connect):
+    authority, forger = Authority(tmp_path / "real"), Authority(tmp_path / "forged")
+    good, forged = (a.issue("node", ["127.0.0.1"], subject=a.name) for a in (authority, forger))
+    expired = authority.issue("expired", days=(-2, -1), subject=authority.name)
+    with nodes.cluster(tmp_path, ALL_ROLES[:2], certified(authority, good)) as c:
+        c.set({"super.users": "User:CN=ca,O=Reeve tests;User:CN=n1,O=Reeve tests"})
+        # Python itself would refuse a server with such a certificate.
+        c.nodes[0].properties["ssl.keystore.location"] = authority.issue("n1", ["127.0.0.1"])
+        node = c.start().nodes[0]
+        assert is_admitted(with_tls(connect(node.controller_port), authority, good))
+        for certificate in forged, expired, authority.issue_below(good):
+            with pytest.raises((kwire.Closed, ssl.SSLError)):
+                is_admitted(with_tls(connect(node.controller_port), authority, certificate))
+        node.wait_logged("has expired")
+
+
+def certified(authority, certificate):
+    return {**protocol("SSL"), "ssl.client.auth": "required", "ssl.keystore.location": certificate,
+            "ssl.truststore.location": authority.trust}
+
+
+def test_the_check_warns_of_who_is_admitted(tmp_path):
+    def warnings(settings):
+        node = nodes.Cluster(tmp_path, properties=settings).nodes[0]
+        node.write_file()
+        return subprocess.run([brokers.BIN, "--check-config", node.file], check=True, text=True,
+                              capture_output=True).stderr
+
+    authority = Authority(tmp_path / "certificates")
+    own, user = certified(authority, authority.issue("n1")), "User:CN=n1,O=Reeve tests"
+    assert f"super.users does not name {user}," in warnings(own)
+    assert "super.users" not in warnings({**own, "super.users": user})
+    assert "super.users does not name User:n1," in warnings(scram_user("n1"))
+    assert "admits more than with Kafka" in warnings(EVERYONE)
+    assert "super.users" not in warnings(AUTHORIZER)
+    assert "capital" in warnings({**own, "listener.name.CONTROLLER.ssl.client.auth": "none"})
+
+
+# ---- rights that end
+
+def test_acls_guard_a_listener_without_a_login(tmp_path, connect):
+    with nodes.cluster(tmp_path, ["broker,controller"], EVERYONE) as c:
+        node = c.start().nodes[0]
+        early, admin = connect(node.controller_port, "127.0.0.9"), connect(node.port)
+        assert is_admitted(early)
+        add_acl(admin, ALTER, user="ANONYMOUS")
+        node.wait_logged("closed a connection of node 99 at 127.0.0.9")
+        add_acl(admin, CLUSTER_ACTION, user="ANONYMOUS", host="127.0.0.1")
+        assert is_admitted(connect(node.controller_port))
+        assert not is_admitted(connect(node.controller_port, "127.0.0.9"), node.id)
+        delete_acls(admin, "ANONYMOUS")
+        node.restart()
+        assert not is_admitted(connect(node.controller_port), node.id)
+
+
+def test_members_stay_if_no_acl_has_ever_admitted_them(tmp_path, connect):
+    with nodes.cluster(tmp_path, ALL_ROLES) as c:
+        c.start().stop()
+        c.set({**AUTHORIZER, "super.users": "User:admin"})
+        node = c.start().nodes[0]
+        node.wait_logged("admits whoever names the id of a member")
+        assert not is_admitted(connect(node.controller_port))
+
+
+def test_acls_bind_the_nodes_own_user_to_hosts(tmp_path, connect):
+    with nodes.cluster(tmp_path, ["broker,controller"], {**PLAIN_USERS, **AUTHORIZER}) as c:
+        node = c.start().nodes[0]
+        add_acl(connect(node.port), CLUSTER_ACTION, user="node", host="127.0.0.1")
+        assert is_admitted(with_plain(connect(node.controller_port), "node"))
+        assert not is_admitted(with_plain(connect(node.controller_port, "127.0.0.9"), "node"))
+
+
+@pytest.mark.parametrize("loss, says", [("acl", "not known as a node"), ("user", "been deleted"),
+                                        ("password", "has not authenticated again")])
+def test_a_broker_leaves_with_its_rights(tmp_path, connect, loss, says):
+    settings = {**AUTHORIZER, **scram_user("node"), "broker.session.timeout.ms": 2000,
+                "connections.max.reauth.ms": 3000 if loss == "password" else None}
+    with nodes.cluster(tmp_path, ["broker,controller", "broker"], settings) as c:
+        node, broker = c.start(c.controllers).nodes
+        admin = connect(node.port)
+        broker.properties.update(scram_user("alice"))
+
+        def wait_for_brokers(n):
+            poll_until(lambda: len(admin.ask("metadata", 1, {})["brokers"]) == n, 30, c.logs)
+
+        set_password(admin, "alice", "alice-secret")
+        add_acl(admin, CLUSTER_ACTION)
+        broker.start()
+        wait_for_brokers(2)
+        if loss == "acl":
+            delete_acls(admin, "alice")
+        elif loss == "user":
+            admin.ask("alter_user_scram_credentials", 0,
+                      {"deletions": [{"name": "alice", "mechanism": 1}]})
+        else:
+            set_password(admin, "alice", "another")
+        wait_for_brokers(1)
+        assert says in node.log(0)
+        set_password(admin, "alice", "alice-secret")
+        add_acl(admin, CLUSTER_ACTION)
+        wait_for_brokers(2)
+
+
+@pytest.mark.parametrize("kind", ["scram", *long("plain", "certificate")])
+def test_a_rolling_restart_introduces_a_login(tmp_path, connect, kind):
+    authority = Authority(tmp_path / "certificates")
+    login = {"scram": scram_user("node"), "plain": PLAIN_USERS,
+             "certificate": certified(authority, authority.issue("node", ["127.0.0.1"]))}[kind]
+    with nodes.cluster(tmp_path, ["broker,controller"] * 3 + ["broker"], login) as c:
+        ports = {n.id: {"OLD": free_port(), "CONTROLLER": n.controller_port} for n in c.controllers}
+
+        def configure(node, names):
+            own = [f"{x}://127.0.0.1:{ports[node.id][x]}" for x in names if node.id in ports]
+            voters = [f"{i}@127.0.0.1:{port[names[0]]}" for i, port in ports.items()]
+            node.properties.update({"listeners": ",".join([f"PLAINTEXT://{node.address}", *own]),
+                                    "controller.listener.names": ",".join(names),
+                                    "controller.quorum.voters": ",".join(voters)})
+
+        for node in c.nodes:
+            node.properties["listener.security.protocol.map"] += ",OLD:PLAINTEXT"
+            configure(node, ["OLD"])
+        c.start()
+        for names in ["OLD", "CONTROLLER"], ["CONTROLLER", "OLD"], ["CONTROLLER"]:
+            for node in c.nodes:
+                configure(node, names)
+                node.restart()
+                c.leader()
+                assert not any("refused 127" in n.log(0) for n in c.nodes), c.logs()
+        node = c.nodes[0]
+        configure(node, ["CONTROLLER", "OLD"])
+        node.restart()
+        assert not is_admitted(connect(ports[node.id]["OLD"]))

@@ -16,6 +16,7 @@
 
 #define SETTINGS                                                                \
     "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,TOKEN:SASL_PLAINTEXT\n" \
+    "connection.failed.authentication.delay.ms=0\n"                             \
     "sasl.enabled.mechanisms=OAUTHBEARER\n"                                     \
     "sasl.oauthbearer.jwks.endpoint.url=https://issuer/keys\n"                  \
     "sasl.oauthbearer.expected.issuer=i\n"                                      \

@@ -162,10 +162,16 @@ static void test_every_request(void **state)
                 memset(&((struct metadata_request *)(void *)q)->topics->topic_id, 0, 16);
             }
             uint32_t c = krig_connect(r);
+            buf_clear(&r->f->log);
+            r->b->log_rate = (struct log_rate){.now = r->b->log_rate.now};
             krig_ask(r, c, route->key, v, 1, q);
             const void *answer = krig_answer(r, c, route->key, v, 1);
             if (!has_denial(kapi_response_form(kapi_find(route->key), v).type, answer)) {
                 fail_msg("%s, version %d, is not denied", kapi_find(route->key)->name, v);
+            }
+            if (!fake_env_logged(r->f, "User:ANONYMOUS is denied") ||
+                !fake_env_logged(r->f, "(from 1")) {
+                fail_msg("%s, version %d, is not logged", kapi_find(route->key)->name, v);
             }
             krig_disconnect(r, c);
             arena_fini(&a);
@@ -511,6 +517,56 @@ static void test_delete(void **state)
     krig_free(&r);
 }
 
+static const void *call(struct krig *r, int16_t key, int16_t version, const void *request)
+{
+    uint32_t c = krig_connect(r);
+    krig_ask(r, c, key, version, 1, request);
+    return krig_answer(r, c, key, version, 1);
+}
+
+static void test_what_a_denial_logs(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(ON);
+    krig_topic(r, "hidden", 1);
+    call(r, KAPI_metadata, 1, &(struct metadata_request){0});
+    assert_false(fake_env_logged(r->f, "is denied"));
+    struct find_coordinator_request q = {.key = SLICE_LIT("gr\xc3\xbcn\xc2\x9b-\xe2\x80\xa8-\x9b")};
+    call(r, KAPI_find_coordinator, 0, &q);
+    assert_true(fake_env_logged(r->f, "Describe on Group gr\xc3\xbcn?-?-? (from"));
+    krig_free(&r);
+}
+
+static void test_what_a_denial_tells(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(ON);
+    krig_topic(r, "seen", 1);
+    tell_rule(r, "acls/prefixed/Topic/seen", "Allow Describe *");
+    tell_rule(r, "acls/literal/Cluster/kafka-cluster", "Allow Create *");
+    assert_int_equal(krig_produce(r, krig_connect(r), "", "v")->error_code,
+                     KERR_TOPIC_AUTHORIZATION_FAILED);
+
+    struct write_txn_markers_request_marker marker = {.producer_id = 42};
+    const struct write_txn_markers_response *written =
+        call(r, KAPI_write_txn_markers, 1,
+             &(struct write_txn_markers_request){.markers = &marker, .markers_n = 1});
+    assert_int_equal(written->markers->producer_id, 42);
+
+    struct slice names[] = {SLICE_LIT("seen-missing"), SLICE_LIT("seen"), SLICE_LIT("missing")};
+    for (size_t i = 0; i < 3; i++) {
+        struct delete_topics_request q = {.topic_names = &names[i], .topic_names_n = 1};
+        const struct delete_topics_response *a = call(r, KAPI_delete_topics, 4, &q);
+        assert_int_equal(a->responses->error_code,
+                         i ? KERR_TOPIC_AUTHORIZATION_FAILED : KERR_UNKNOWN_TOPIC_OR_PARTITION);
+    }
+
+    struct describe_cluster_request q = {.include_cluster_authorized_operations = true};
+    const struct describe_cluster_response *cluster = call(r, KAPI_describe_cluster, 0, &q);
+    assert_int_equal(cluster->cluster_authorized_operations, 0);
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -530,6 +586,8 @@ int main(void)
         cmocka_unit_test(test_a_transaction_hides_topics),
         cmocka_unit_test(test_operations_on_groups),
         cmocka_unit_test(test_delete),
+        cmocka_unit_test(test_what_a_denial_logs),
+        cmocka_unit_test(test_what_a_denial_tells),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

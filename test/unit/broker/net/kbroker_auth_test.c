@@ -12,13 +12,14 @@
 #include "test/support/kbroker_rig.h"
 
 #define MODULE "org.apache.kafka.common.security.plain.PlainLoginModule required "
-#define SASL                                                                                      \
+#define USERS                                                                                     \
     "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT\n"                                   \
     "sasl.enabled.mechanisms=PLAIN, SCRAM-SHA-256\n"                                              \
     "sasl.mechanism.inter.broker.protocol=PLAIN\n"                                                \
     "listener.name.plaintext.plain.sasl.jaas.config=" MODULE                                      \
     "username=\"broker\" password=\"b-secret\" user_broker=\"b-secret\" user_alice=\"a-secret\" " \
     "user_bob=\"b\";\n"
+#define SASL USERS "connection.failed.authentication.delay.ms=0\n"
 // The password is "pencil".
 #define KEYS                                                   \
     "salt=W22ZaJ0SNY7soEsUEjb6gQ==,"                           \
@@ -249,6 +250,68 @@ static void test_the_longest_session(void **state)
     krig_free(&r);
 }
 
+static void test_a_refusal_is_delayed(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(USERS "connection.failed.authentication.delay.ms=300\n");
+    uint32_t c = krig_connect(r), raw = krig_connect(r), gone = krig_connect(r);
+    struct sasl_authenticate_request wrong = {SLICE_LIT("\0bob\0x")};
+    assert_int_equal(handshake(r, c, "PLAIN", 1), 0);
+    assert_int_equal(handshake(r, gone, "PLAIN", 1), 0);
+    assert_int_equal(handshake(r, raw, "PLAIN", 0), 0);
+    krig_bytes(r, raw, SLICE_LIT("\0\0\0\6\0bob\0x"));
+    krig_ask(r, c, KAPI_sasl_authenticate, 2, 2, &wrong);
+    krig_ask(r, gone, KAPI_sasl_authenticate, 2, 2, &wrong);
+    krig_disconnect(r, gone);
+    krig_pass_ms(r, 299);
+    assert_false(krig_has_answer(r, c) || krig_is_closed(r, c) || krig_is_closed(r, raw));
+    krig_pass_ms(r, 1);
+    const struct sasl_authenticate_response *a = krig_answer(r, c, KAPI_sasl_authenticate, 2, 2);
+    assert_int_equal(a->error_code, KERR_SASL_AUTHENTICATION_FAILED);
+    assert_true(krig_is_closed(r, c) && krig_is_closed(r, raw));
+    krig_free(&r);
+}
+
+#define OF_LISTENER SASL "connections.max.reauth.ms=9000\nlistener.name.plaintext."
+
+static void test_the_session_of_a_listener_and_a_mechanism(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *file;
+        int64_t ms;
+    } cases[] = {
+        {OF_LISTENER "connections.max.reauth.ms=2000\n", 2000},
+        {OF_LISTENER "plain.connections.max.reauth.ms=0\n", 0},
+        {OF_LISTENER "scram-sha-256.connections.max.reauth.ms=2000\n", 9000},
+        {OF_LISTENER "plain.connections.max.reauth.ms=3000\n"
+                     "listener.name.plaintext.connections.max.reauth.ms=2000\n",
+         3000},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        struct krig *r = krig_new(cases[i].file);
+        uint32_t c = krig_connect(r);
+        assert_int_equal(handshake(r, c, "PLAIN", 1), 0);
+        assert_int_equal(authenticate(r, c, SLICE_LIT("\0bob\0b"))->session_lifetime_ms,
+                         cases[i].ms);
+        krig_free(&r);
+    }
+}
+
+static void test_limits_before_the_login(void **state)
+{
+    (void)state;
+    struct krig *r =
+        krig_new(SASL "sasl.server.max.receive.size=255\nconnections.max.idle.ms=1000\n");
+    uint32_t large = krig_connect(r), idle = krig_connect(r);
+    krig_bytes(r, large, SLICE_LIT("\0\0\1\0"));
+    krig_turn(r);
+    assert_true(krig_is_closed(r, large) && !krig_is_closed(r, idle));
+    krig_pass_ms(r, 1300);
+    assert_true(krig_is_closed(r, idle));
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -259,6 +322,9 @@ int main(void)
         cmocka_unit_test(test_again),
         cmocka_unit_test(test_again_with_another_mechanism),
         cmocka_unit_test(test_the_longest_session),
+        cmocka_unit_test(test_a_refusal_is_delayed),
+        cmocka_unit_test(test_the_session_of_a_listener_and_a_mechanism),
+        cmocka_unit_test(test_limits_before_the_login),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
