@@ -53,6 +53,7 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg)
     bool is_answer = !a->error_code || a->error_code == KERR_BROKER_NOT_AVAILABLE;
     const char *why = is_answer ? khello_take(c->q, &a->status, &mem)
                                 : arena_fmt(&mem, "%.*s", SLICE_ARG(a->error_message));
+    why = why || !c->channel ? why : kchannels_check_target(c->q, a->status.node_id, &mem);
     uint32_t conn = 0;
     c->q->port.is_refused = a->error_code == KERR_CLUSTER_AUTHORIZATION_FAILED;
     c->answer = &a->answer;

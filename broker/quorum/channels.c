@@ -6,6 +6,9 @@
 //
 // A node renews the grant by a Hello on another connection, with a new login as the same user and
 // from the same address. So the channel stays open, and no election follows.
+//
+// The other side of a channel that this node has dialed does not log in. So a controller also keeps
+// a grant for the last Hello of each other controller, and has no channel to one that has lost it.
 #include "base/hash.h"
 #include "base/mem.h"
 #include "broker/config/listeners.h"
@@ -17,21 +20,26 @@ enum { RENEW_AGAIN_MS = 100 };
 struct kgrant {
     LIST_ENTRY(kgrant) link;
     struct kquorum *q;
-    uint32_t conn;
+    uint32_t conn;         // 0: it is for the last Hello of a controller
     struct kapplicant who; // owns its user
     struct ktimer expiry;
 };
 
-struct krelogin {
-    LIST_ENTRY(krelogin) link;
+struct kdialed {
+    LIST_ENTRY(kdialed) link;
     struct kquorum *q;
     uint32_t conn;
     int32_t node_id;
-    struct ktimer due;
+    struct ktimer due;  // for the next login
     struct kcall *call; // or NULL
 };
 
 // ---- the side that has accepted
+
+static bool rights_can_change(const struct kquorum *q)
+{
+    return kauthorizer_is_on(&q->auth) || klisteners_use(q->meta.set).sasl;
+}
 
 static void free_grant(struct kgrant *g)
 {
@@ -56,12 +64,28 @@ static void on_expiry(void *grant)
                     "connections.max.reauth.ms");
 }
 
-void kchannels_on_accepted(struct kquorum *q, const struct kconn *c, int32_t node_id)
+static struct kgrant *add_grant(struct kquorum *q, const struct kconn *c, int32_t node_id)
 {
     struct kgrant *g = mem_alloc(sizeof(*g));
-    *g = (struct kgrant){.q = q, .conn = c->id, .who = kapplicant_of(c, node_id)};
+    *g = (struct kgrant){.q = q, .who = kapplicant_of(c, node_id)};
     g->who.user = g->who.user ? mem_text(slice_str(g->who.user)) : NULL;
     LIST_INSERT_HEAD(&q->channels.grants, g, link);
+    return g;
+}
+
+static struct kgrant *last_hello_of(const struct kquorum *q, int32_t node_id)
+{
+    struct kgrant *g = LIST_FIRST(&q->channels.grants);
+    while (g && (g->conn || g->who.node_id != node_id)) {
+        g = LIST_NEXT(g, link);
+    }
+    return g;
+}
+
+void kchannels_on_accepted(struct kquorum *q, const struct kconn *c, int32_t node_id)
+{
+    struct kgrant *g = add_grant(q, c, node_id);
+    g->conn = c->id;
     ktimer_init(&g->expiry, on_expiry, g);
     // The passwords of PLAIN do not change while this node runs, so a new login would succeed.
     if (c->login.until.ns && c->login.mechanism != KSASL_PLAIN) {
@@ -71,7 +95,16 @@ void kchannels_on_accepted(struct kquorum *q, const struct kconn *c, int32_t nod
 
 void kchannels_on_hello(struct kquorum *q, const struct kconn *c, int32_t node_id)
 {
-    struct kgrant *g;
+    if (!rights_can_change(q)) {
+        return;
+    }
+    struct kgrant *g = last_hello_of(q, node_id);
+    if (g) {
+        free_grant(g);
+    }
+    if (node_id != q->id && knodes_find(&q->nodes, node_id)) {
+        add_grant(q, c, node_id);
+    }
     LIST_FOREACH (g, &q->channels.grants, link) {
         if (g->expiry.place && g->expiry.at.ns < c->login.until.ns && g->who.node_id == node_id &&
             g->who.listener == c->listener && g->who.mechanism == c->login.mechanism &&
@@ -81,12 +114,21 @@ void kchannels_on_hello(struct kquorum *q, const struct kconn *c, int32_t node_i
     }
 }
 
+static void cut_dialed(struct kquorum *q, int32_t node_id)
+{
+    const struct kdialed *r;
+    LIST_FOREACH (r, &q->channels.dialed, link) {
+        if (r->node_id == node_id) {
+            q->env->ops->cut(q->env, r->conn);
+        }
+    }
+}
+
 // A pause of a millisecond for each grant bounds the cost while the metadata change often.
 void kchannels_run(struct kquorum *q)
 {
     struct kchannels *all = &q->channels;
-    bool can_change = kauthorizer_is_on(&q->auth) || klisteners_use(q->meta.set).sasl;
-    if (!can_change || all->pause.place || !ktree_has_metadata(q) ||
+    if (!rights_can_change(q) || all->pause.place || !ktree_has_metadata(q) ||
         all->zxid == tree_zxid(node_tree(q->member.node))) {
         return;
     }
@@ -97,8 +139,12 @@ void kchannels_run(struct kquorum *q)
     for (struct kgrant *g = LIST_FIRST(&all->grants), *next; g; g = next, n++) {
         next = LIST_NEXT(g, link);
         const char *why = kadmit_node(q, &g->who, &mem);
-        if (why) {
+        if (why && g->conn) {
             withdraw(g, why);
+        } else if (!g->conn && !knodes_find(&q->nodes, g->who.node_id)) {
+            free_grant(g);
+        } else if (why) {
+            cut_dialed(q, g->who.node_id);
         }
         arena_reset(&mem);
     }
@@ -108,7 +154,7 @@ void kchannels_run(struct kquorum *q)
 
 // ---- the side that has dialed
 
-static void free_renewal(struct krelogin *r)
+static void free_dialed(struct kdialed *r)
 {
     if (r->call && !kloop_is_stopping(&r->q->loop)) { // a stop cancels all calls
         kcall_cancel(r->call);
@@ -122,15 +168,15 @@ static void on_renewed(struct kcall *c, enum kcall_result result, uint32_t conn,
                        const struct hello_status *status)
 {
     (void)conn, (void)status;
-    struct krelogin *r = c->owner;
+    struct kdialed *r = c->owner;
     struct mono soon = mono_add_ms(r->q->env->now, RENEW_AGAIN_MS), due = c->peer.login_due;
     r->call = NULL;
     kloop_at(&r->q->loop, &r->due, result == KCALL_OPEN && due.ns > soon.ns ? due : soon);
 }
 
-static void renew(void *renewal)
+static void renew(void *dialed)
 {
-    struct krelogin *r = renewal;
+    struct kdialed *r = dialed;
     const struct knode *node = knodes_find(&r->q->nodes, r->node_id);
     if (node && !kloop_is_stopping(&r->q->loop)) {
         r->call = kcall_begin(r->q, knode_target(node), r->node_id, KCHANNEL_NONE,
@@ -140,13 +186,19 @@ static void renew(void *renewal)
     }
 }
 
+const char *kchannels_check_target(struct kquorum *q, int32_t node_id, struct arena *mem)
+{
+    const struct kgrant *g = last_hello_of(q, node_id);
+    return g ? kadmit_node(q, &g->who, mem) : NULL;
+}
+
 void kchannels_on_dialed(struct kquorum *q, const struct kpeer *p, int32_t node_id)
 {
+    struct kdialed *r = mem_alloc(sizeof(*r));
+    *r = (struct kdialed){.q = q, .conn = p->conn, .node_id = node_id};
+    LIST_INSERT_HEAD(&q->channels.dialed, r, link);
+    ktimer_init(&r->due, renew, r);
     if (p->login_due.ns && q->meta.set->listeners[0].sasl.own_mechanism != KSASL_PLAIN) {
-        struct krelogin *r = mem_alloc(sizeof(*r));
-        *r = (struct krelogin){.q = q, .conn = p->conn, .node_id = node_id};
-        LIST_INSERT_HEAD(&q->channels.renewals, r, link);
-        ktimer_init(&r->due, renew, r);
         kloop_at(&q->loop, &r->due, p->login_due);
     }
 }
@@ -162,10 +214,10 @@ static void forget(struct kquorum *q, uint32_t conn)
             free_grant(g);
         }
     }
-    for (struct krelogin *r = LIST_FIRST(&q->channels.renewals), *next; r; r = next) {
+    for (struct kdialed *r = LIST_FIRST(&q->channels.dialed), *next; r; r = next) {
         next = LIST_NEXT(r, link);
         if (!conn || r->conn == conn) {
-            free_renewal(r);
+            free_dialed(r);
         }
     }
 }

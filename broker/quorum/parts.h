@@ -127,14 +127,16 @@ struct slice kadmit_credential(void *quorum, struct slice user, const char *mech
 // ---- channels.c
 
 struct kchannels {
-    LIST_HEAD(, kgrant) grants;     // of the channels that other nodes have opened
-    LIST_HEAD(, krelogin) renewals; // of those that this node has opened with a login that expires
-    int64_t zxid;                   // of the metadata with which the grants were last checked
+    LIST_HEAD(, kgrant) grants;  // of the channels that other nodes have opened
+    LIST_HEAD(, kdialed) dialed; // the channels that this node has opened
+    int64_t zxid;                // of the metadata with which the grants were last checked
     struct ktimer pause;
 };
 
 void kchannels_on_accepted(struct kquorum *q, const struct kconn *c, int32_t node_id);
 void kchannels_on_hello(struct kquorum *q, const struct kconn *c, int32_t node_id); // of a node
+// Returns NULL, or why this node must open no channel to that one.
+const char *kchannels_check_target(struct kquorum *q, int32_t node_id, struct arena *mem);
 void kchannels_on_dialed(struct kquorum *q, const struct kpeer *p, int32_t node_id);
 void kchannels_on_closed(struct kquorum *q, uint32_t conn);
 void kchannels_run(struct kquorum *q);

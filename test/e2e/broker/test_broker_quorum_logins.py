@@ -219,18 +219,6 @@ def test_certificates(tmp_path, connect):
         assert "super.users" not in node.log()
 
 
-def test_kerberos(tmp_path, connect):
-    with kdc.running(tmp_path) as realm, nodes.cluster(tmp_path, ALL_ROLES) as c:
-        c.set({**sasl("GSSAPI", realm.module("kafka/localhost")),
-               "sasl.kerberos.service.name": "kafka",
-               "controller.quorum.voters":
-               ",".join(f"{n.id}@localhost:{n.controller_port}" for n in c.controllers)})
-        c.nodes[2].properties.update(sasl("GSSAPI", realm.module("kafka/broker.example.com")))
-        alice = connect(c.start().nodes[0].controller_port)
-        assert log_in_with_kerberos(realm, alice, "alice") == 0
-        assert not is_admitted(alice)
-
-
 def test_certificates_with_the_name_of_their_issuer(tmp_path, connect):
     authority, forger = Authority(tmp_path / "real"), Authority(tmp_path / "forged")
     good, forged = (a.issue("node", ["127.0.0.1"], subject=a.name) for a in (authority, forger))
@@ -268,8 +256,6 @@ def test_the_check_warns_of_who_is_admitted(tmp_path):
     assert "super.users" not in warnings(AUTHORIZER)
     assert "capital" in warnings({**own, "listener.name.CONTROLLER.ssl.client.auth": "none"})
 
-
-# ---- rights that end
 
 def test_acls_guard_a_listener_without_a_login(tmp_path, connect):
     with nodes.cluster(tmp_path, ["broker,controller"], EVERYONE) as c:
@@ -334,6 +320,23 @@ def test_a_broker_leaves_with_its_rights(tmp_path, connect, loss, says):
         wait_for_brokers(2)
 
 
+def test_nobody_follows_a_leader_that_has_lost_its_rights(tmp_path, connect):
+    users = " ".join(f'user_n{i}="secret"' for i in (1, 2, 3))
+    supers = {**AUTHORIZER, "super.users": "User:ANONYMOUS;User:n1;User:n2;User:n3"}
+    with nodes.cluster(tmp_path, properties=supers) as c:
+        for node in c.nodes:
+            node.properties.update(
+                sasl("PLAIN", f'{PLAIN}username="n{node.id}" password="secret" {users};'))
+        for node in c.start().nodes * 2:  # the second round waits until each has all three
+            add_acl(connect(node.port), CLUSTER_ACTION, user=f"n{node.id}")
+        c.stop()
+        c.set(AUTHORIZER)
+        leader = c.start().leader()
+        others = [node for node in c.nodes if node is not leader]
+        delete_acls(connect(others[0].port), f"n{leader.id}")
+        poll_until(lambda: all(node.quorum()[1] != leader.id for node in others), 30, c.logs)
+
+
 @pytest.mark.parametrize("kind", ["scram", *long("plain", "certificate")])
 def test_a_rolling_restart_introduces_a_login(tmp_path, connect, kind):
     authority = Authority(tmp_path / "certificates")
@@ -363,3 +366,15 @@ def test_a_rolling_restart_introduces_a_login(tmp_path, connect, kind):
         configure(node, ["CONTROLLER", "OLD"])
         node.restart()
         assert not is_admitted(connect(ports[node.id]["OLD"]))
+
+
+def test_kerberos(tmp_path, connect):
+    with kdc.running(tmp_path) as realm, nodes.cluster(tmp_path, ALL_ROLES) as c:
+        c.set({**sasl("GSSAPI", realm.module("kafka/localhost")),
+               "sasl.kerberos.service.name": "kafka",
+               "controller.quorum.voters":
+               ",".join(f"{n.id}@localhost:{n.controller_port}" for n in c.controllers)})
+        c.nodes[2].properties.update(sasl("GSSAPI", realm.module("kafka/broker.example.com")))
+        alice = connect(c.start().nodes[0].controller_port)
+        assert log_in_with_kerberos(realm, alice, "alice") == 0
+        assert not is_admitted(alice)
