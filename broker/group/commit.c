@@ -127,13 +127,24 @@ static struct offset_commit_value value_of(const struct kwaiter *t, struct wall 
         .expire_timestamp = keep_ms == -1 ? -1 : wall.ms + (keep_ms < most_ms ? keep_ms : most_ms)};
 }
 
+// The id keeps an offset from counting for a later topic of the name, if no coordinator has seen
+// the deletion. A record with a retention time has no room for it.
+static const struct kmsg_uuid *id_of(const struct kgroup_coord *c,
+                                     const struct offset_commit_request *q, int32_t topic)
+{
+    if (!kcatalog_id_is_null(&q->topics[topic].topic_id)) {
+        return &q->topics[topic].topic_id;
+    }
+    const struct kcatalog_topic *t = kcatalog_get(&c->catalog, q->topics[topic].name);
+    return t && t->partitions && q->retention_time_ms == -1 ? &t->id : NULL;
+}
+
 static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
 {
     const struct offset_commit_request *q = t->request->msg;
     const struct kcoord_request *r = t->request;
     // While the feature is off, all records keep the versions that Kafka 3.9 writes.
-    bool has_ids =
-        c->set.view.features->levels[KFEATURE_GROUP] > 0 && r->version >= VERSION_TOPIC_IDS;
+    bool has_ids = c->set.view.features->levels[KFEATURE_GROUP] > 0;
     struct krecords s;
     if (r->in_txn) {
         krecords_begin_txn(&s, c, g, r->producer_id, r->producer_epoch);
@@ -143,7 +154,7 @@ static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
     const struct offset_commit_request_partition *p;
     for (struct cursor at = {-1, -1, -1}; (p = next(t, &at));) {
         struct offset_commit_value v =
-            value_of(t, c->frame.wall, has_ids ? &q->topics[at.topic].topic_id : NULL, p);
+            value_of(t, c->frame.wall, has_ids ? id_of(c, q, at.topic) : NULL, p);
         krecords_put_offset(&s, q->topics[at.topic].name, p->partition_index, &v);
         struct koffset *o = koffset_make(c, g, q->topics[at.topic].name, p->partition_index);
         o->born = o->known || o->pending ? o->born : c->frame.last_id + 1;
@@ -175,8 +186,8 @@ void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok)
         if (!o || o->born > w->base.id) {
             continue; // deleted meanwhile
         }
-        struct offset_commit_value v = value_of(
-            w->base.waiter, w->wall, w->has_topic_ids ? &q->topics[at.topic].topic_id : NULL, p);
+        struct offset_commit_value v =
+            value_of(w->base.waiter, w->wall, w->has_topic_ids ? id_of(c, q, at.topic) : NULL, p);
         if (ok && w->base.waiter->request->in_txn) {
             keep_txn_offset(w, q->topics[at.topic].name, p->partition_index, &v);
             continue;

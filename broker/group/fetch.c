@@ -20,6 +20,13 @@ static void put_offset(const struct koffset *o, bool require_stable, put_partiti
     }
 }
 
+// A topic that is unknown proves nothing, because the metadata may be late.
+static bool is_of_former_topic(const struct kgroup_coord *c, const struct koffset *o)
+{
+    const struct kcatalog_topic *t = kcatalog_get(&c->catalog, koffset_topic(o));
+    return t && t->partitions && !koffset_is_of(o, &t->id);
+}
+
 // With `by_id`, only the offsets of topics that exist are listed.
 static void put_all_offsets(struct kgroup_coord *c, const struct kgroup *g, bool require_stable,
                             bool by_id, struct offset_fetch_response_group *to)
@@ -32,7 +39,7 @@ static void put_all_offsets(struct kgroup_coord *c, const struct kgroup *g, bool
     for (; *all; all++) {
         const struct kcatalog_topic *t =
             by_id ? kcatalog_get(&c->catalog, koffset_topic(*all)) : NULL;
-        if (!(*all)->known || (by_id && (!t || !t->partitions || !koffset_is_of(*all, &t->id)))) {
+        if (!(*all)->known || is_of_former_topic(c, *all) || (by_id && (!t || !t->partitions))) {
             continue;
         }
         if (!topic || !slice_eq(topic->name, koffset_topic(*all))) {
@@ -73,7 +80,8 @@ static const int16_t *put_requested_offsets(struct kgroup_coord *c, const struct
             const struct koffset *o =
                 g && !error ? koffset_find(c, g, requested->name, index) : NULL;
             bool is_of_another =
-                o && !koffset_is_of(o, &requested->topic_id) && !(o->pending && require_stable);
+                o && (is_of_former_topic(c, o) || !koffset_is_of(o, &requested->topic_id)) &&
+                !(o->pending && require_stable);
             put_offset(is_of_another ? NULL : o, require_stable, p);
             p->error_code = error ? error : p->error_code;
         }
