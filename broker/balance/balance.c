@@ -112,18 +112,20 @@ static bool read_partition(struct planner *p, int32_t i, struct kitem *it)
     if (n < x->replicas_n) {
         return shrink(p, i, it);
     }
-    int32_t kept = 0;
+    int32_t kept = 0, fenced = 0;
     for (int32_t k = 0; k < x->replicas_n; k++) {
         int32_t b = x->replicas[k];
         if (stays || !c->brokers[b].is_leaving) {
-            if (!stays && !p->replicas.is_open[b]) {
+            if (c->brokers[b].is_fenced && c->goal != KBALANCE_EVEN) {
+                fenced++;
+            } else if (!stays && !p->replicas.is_open[b]) {
                 return refuse(p, KBALANCE_NOT_OPEN, i, b);
             }
             it->at[kept++] = b;
         }
     }
     it->fixed_n = stays || c->goal != KBALANCE_EVEN || c->keeps_replicas ? kept : 0;
-    return stays || n <= p->replicas.open_n || refuse(p, KBALANCE_FEW_BROKERS, i, -1);
+    return stays || n - fenced <= p->replicas.open_n || refuse(p, KBALANCE_FEW_BROKERS, i, -1);
 }
 
 // ---- the searches
@@ -157,6 +159,18 @@ static void even_counts(struct klayout *l)
     klayout_cancel_cycles(l, -1);
 }
 
+// A fenced broker does not become the preferred leader.
+static void omit_fenced(struct planner *p, struct kitem *leader)
+{
+    int32_t *among = new_ints(&p->scratch, leader->among_n), n = 0;
+    for (int32_t k = 0; k < leader->among_n; k++) {
+        among[n] = leader->among[k];
+        n += !p->c->brokers[among[n]].is_fenced;
+    }
+    leader->among = among;
+    leader->among_n = n;
+}
+
 // A drain or a new factor chooses a leader only where the present one goes.
 static void even_leaders(struct planner *p)
 {
@@ -181,6 +195,9 @@ static void even_leaders(struct planner *p)
                                      .fixed_n = is_kept && !is_free,
                                      .topic = r->topic,
                                      .bytes = r->bytes};
+        if (!is_kept) {
+            omit_fenced(p, &l->items[i]);
+        }
     }
     even_counts(l);
 }

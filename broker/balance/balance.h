@@ -38,6 +38,7 @@ struct kbalance_broker {
     int32_t rack;       // from 0 to below the number of brokers; -1: none or unknown
     int64_t free_bytes; // -1: unknown
     bool is_down;
+    bool is_fenced;   // it is down, but keeps its replicas in a drain and for a higher factor
     bool is_cordoned; // takes no replicas. KBALANCE_EVEN leaves its partitions alone
     bool is_leaving;  // only with KBALANCE_DRAIN
 };

@@ -32,6 +32,12 @@ struct kmanage_broker {
     int32_t disks_n;
 };
 
+// Whether the broker is down, and still a member of the cluster.
+static inline bool kmanage_is_fenced(const struct kmanage_broker *b)
+{
+    return b->state == KMANAGE_DOWN && b->port >= 0;
+}
+
 struct kmanage_voter {
     int32_t id;
     struct kmsg_uuid directory_id;

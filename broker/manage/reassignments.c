@@ -126,13 +126,30 @@ static void add_sizes(struct kmanage_reassignments *op, int32_t broker,
     }
 }
 
+// A replica that stays on a broker that is down does not hold up the copies.
+static const char *find_obstacle(struct kmanage_reassignments *op,
+                                 const struct kmanage_reassignment *r)
+{
+    bool copies = false;
+    for (int32_t i = 0; i < r->adding_n; i++) {
+        copies |= !kmanage_has_id(r->now->isr, r->now->isr_n, r->adding[i]);
+    }
+    int32_t *needed = KMANAGE_ARRAY(&op->task, int32_t, r->to_n), n = 0;
+    for (int32_t i = 0; i < r->to_n; i++) {
+        needed[n] = r->to[i];
+        n += !copies || is_up(op->topics.metadata, r->to[i]) ||
+             kmanage_has_id(r->adding, r->adding_n, r->to[i]);
+    }
+    return kmanage_reassignment_obstacle(op, r->now, r->from, r->from_n, needed, n);
+}
+
 static void examine(struct kmanage_reassignments *op, struct kmanage_reassignment *r)
 {
     r->now = kmanage_partition_find(kmanage_topic_find(&op->topics, r->topic), r->partition);
     if (!r->now) {
         return;
     }
-    r->stuck = kmanage_reassignment_obstacle(op, r->now, r->from, r->from_n, r->to, r->to_n);
+    r->stuck = find_obstacle(op, r);
     if (r->now->bytes >= 0 && r->now->bytes < INT64_MAX / (r->adding_n + 1)) {
         r->total_bytes = r->now->bytes * r->adding_n;
         r->copied_bytes = 0;

@@ -179,6 +179,9 @@ static void show_drained(struct kshell *k, const struct kmove_options *o,
         const struct kmanage_broker *b = kmove_plan_broker(p, o->leaving[i]);
         out_printf(&k->out, "broker %d has no replicas%s\n", o->leaving[i],
                    b && b->state == KMANAGE_UP ? "; stop it before a new topic lands there" : "");
+        if (b && (b->state == KMANAGE_UP || kmanage_is_fenced(b))) {
+            out_note(&k->out, "if it leaves for good: reeve kafka broker unregister %d", b->id);
+        }
         for (int32_t v = 0; !q->task.failure.code && v < q->voters_n; v++) {
             if (q->nodes[v].id == o->leaving[i]) {
                 out_printf(&k->out,

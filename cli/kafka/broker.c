@@ -110,8 +110,9 @@ static int unregister(struct kshell *k, const struct kmanage_cluster *c)
         return ASK_AGAIN; // it may have just been stopped
     }
     int code = b ? check_gone(k, b) : CLI_OK;
-    // Without a quorum, a registration ends with the broker's session.
-    if (code == CLI_OK && c->quorum.task.failure.code != KERR_UNSUPPORTED_VERSION) {
+    // Without a quorum, a registration may have ended with the broker's session.
+    bool is_fenced = b && kmanage_is_fenced(b);
+    if (code == CLI_OK && (is_fenced || c->quorum.task.failure.code != KERR_UNSUPPORTED_VERSION)) {
         const struct unregister_broker_response *r =
             kshell_call(k, kto_any(), KAPI_unregister_broker, &q, &code);
         code = r ? kshell_check(k, r->error_code, r->error_message, "broker", done.name) : code;

@@ -62,6 +62,7 @@ static void read_brokers(struct draft *d)
                                         .rack = -1,
                                         .free_bytes = -1,
                                         .is_down = x->state != KMANAGE_UP,
+                                        .is_fenced = kmanage_is_fenced(x),
                                         .is_cordoned = x->disks_n > 0,
                                         .is_leaving =
                                             kmanage_has_id(d->o->leaving, d->o->leaving_n, x->id)};

@@ -203,10 +203,18 @@ static void hold(struct run *r, struct kmove *m, const char *obstacle)
     }
 }
 
+// Whether the plan has reckoned with the absence of this broker.
+static bool is_fenced(const struct run *r, int32_t id)
+{
+    const struct kmanage_broker *b = kmove_plan_broker(r->p, id);
+    return b && kmanage_is_fenced(b);
+}
+
 static void step_electing(struct run *r, struct round *x, struct kmove *m,
                           const struct kmanage_partition *p)
 {
-    if (p->leader == m->to[0] || !kmove_same(p->replicas, p->replicas_n, m->to, m->to_n)) {
+    if (p->leader == m->to[0] || is_fenced(r, m->to[0]) ||
+        !kmove_same(p->replicas, p->replicas_n, m->to, m->to_n)) {
         enter(x, m, KMOVE_ENDED);
     } else if (is_odd_for(r, m, GRACE_MS)) {
         report(r, m, "keeps its leader", "the controller does not elect the preferred one now");
@@ -286,8 +294,13 @@ static void step_waiting(struct run *r, struct round *x, struct kmove *m,
 {
     if (kmove_same(p->replicas, p->replicas_n, m->from, m->from_n)) {
         bool is_due = !x->has_doubt && (!m->copies || x->copying < r->o->batch);
+        int32_t *needed = KMANAGE_ARRAY(&x->look.task, int32_t, m->to_n), needed_n = 0;
+        for (int32_t i = 0; i < m->to_n; i++) {
+            needed[needed_n] = m->to[i];
+            needed_n += !is_fenced(r, m->to[i]);
+        }
         const char *obstacle =
-            kmanage_reassignment_obstacle(&x->look, p, m->from, m->from_n, m->to, m->to_n);
+            kmanage_reassignment_obstacle(&x->look, p, m->from, m->from_n, needed, needed_n);
         hold(r, m, obstacle || !is_due ? obstacle : lack_of_room(r, x, m, p->bytes));
         if (!m->obstacle && is_due) {
             begin(r, x, m, p);

@@ -96,7 +96,9 @@ static struct kbalance_plan run(struct world *w, int32_t *copies)
         for (int32_t k = 0; k < m->replicas_n; k++) {
             const struct kbalance_broker *b = &w->brokers[m->replicas[k]];
             assert_false(has(m->replicas, k, m->replicas[k]));
-            assert_false(b->is_down || b->is_leaving || b->is_cordoned);
+            assert_false(b->is_leaving || b->is_cordoned);
+            assert_true(!b->is_down ||
+                        (b->is_fenced && has(p->replicas, p->replicas_n, m->replicas[k])));
             fresh += !has(p->replicas, p->replicas_n, m->replicas[k]);
         }
         assert_int_equal(fresh, m->copies);
@@ -381,6 +383,25 @@ static void the_impossible_is_refused(void **state)
     arena_fini(&w.mem);
 }
 
+static void a_fenced_broker_keeps_its_replicas_in_a_drain(void **state)
+{
+    (void)state;
+    struct world w;
+    int32_t copies;
+    init(&w, 0, 4, 0, 3);
+    add(&w, 0, "012");
+    add(&w, 0, "120");
+    add(&w, 0, "12");
+    w.brokers[0].is_down = w.brokers[0].is_fenced = true;
+    refuses(&w, KBALANCE_NOT_OPEN, 0, 0);
+    w.c.goal = KBALANCE_DRAIN;
+    w.brokers[1].is_leaving = true;
+    assert_int_equal(run(&w, &copies).moves_n, 3);
+    assert_int_equal(copies, 3);
+    assert_int_not_equal(w.partitions[1].replicas[0], 0);
+    arena_fini(&w.mem);
+}
+
 static void a_cordoned_broker_gets_nothing_and_keeps_its_partitions(void **state)
 {
     (void)state;
@@ -405,6 +426,7 @@ int main(void)
         cmocka_unit_test(bytes_are_evened_by_exchanges),
         cmocka_unit_test(a_new_broker_gets_its_share_of_bytes),
         cmocka_unit_test(the_impossible_is_refused),
+        cmocka_unit_test(a_fenced_broker_keeps_its_replicas_in_a_drain),
         cmocka_unit_test(a_cordoned_broker_gets_nothing_and_keeps_its_partitions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
