@@ -2,6 +2,7 @@
 #include "broker/api/findings.h"
 
 #include "broker/replica/leaderless.h"
+#include "broker/replica/removals.h"
 #include "broker/store/aside.h"
 
 void kfindings_of_disks(struct kstore *store, struct kfindings *to)
@@ -12,6 +13,7 @@ void kfindings_of_disks(struct kstore *store, struct kfindings *to)
 static void kfindings_of_state(const struct khandlers *h, struct kfindings *to)
 {
     kleaderless_find(h->replicas, to);
+    kremovals_find(h->replicas, to);
 }
 
 void kfindings_put(struct krequest *r, struct kfindings *all,

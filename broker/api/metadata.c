@@ -9,6 +9,7 @@
 #include "broker/metadata/leaders.h"
 #include "broker/net/conn.h"
 #include "broker/net/quota.h"
+#include "broker/replica/replica.h"
 #include "broker/share_fetch/shares.h"
 
 enum { VERSION_BY_ID = 12 };
@@ -94,14 +95,23 @@ static void keep_reachable(const struct khandlers *h, struct krequest *r, int32_
     *n = kept_n;
 }
 
+// A new log or a new role takes a moment, in which clients retry. The recovery of a log after a
+// start can take long.
+static bool is_available(const struct ktopic *t, int32_t index)
+{
+    const struct kreplica *p = t->replicas[index];
+    bool recovers =
+        (t->image->partitions[index].before_start || p->is_initial) && !p->log.state.segments;
+    return p->state == KREPLICA_OPEN || (p->state == KREPLICA_OPENING && !recovers);
+}
+
 void kdescribe_partition(struct krequest *r, const struct ktopic *t, int32_t index,
                          struct metadata_response_partition *p)
 {
     const struct khandlers *h = r->handlers;
     const struct kcluster_partition *state = kleaders_latest(t, index);
-    // This broker is not available as leader until it has opened the log.
-    bool has_leader = state->leader >= 0 && (state->leader != h->meta->self.id ||
-                                             t->partitions[index].state == KREPLICA_OPEN);
+    bool has_leader =
+        state->leader >= 0 && (state->leader != h->meta->self.id || is_available(t, index));
     p->error_code = has_leader ? KERR_NONE : KERR_LEADER_NOT_AVAILABLE;
     p->partition_index = index;
     p->leader_id = has_leader ? state->leader : -1;
@@ -264,7 +274,8 @@ static void put_all_topics(struct khandlers *h, struct krequest *r, struct metad
     struct ktopic **all = ktopics_sorted(&h->meta->topics, &r->mem);
     out->topics = krequest_make(r, &kmsg_metadata_response_topic, (int32_t)h->meta->topics.table.n);
     for (size_t i = 0; i < h->meta->topics.table.n; i++) {
-        if (krequest_may(r, KACL_TOPIC, all[i]->image->name, KACL_DESCRIBE)) {
+        if (!all[i]->image->deleting &&
+            krequest_may(r, KACL_TOPIC, all[i]->image->name, KACL_DESCRIBE)) {
             put_topic(h, r, all[i], out);
         }
     }

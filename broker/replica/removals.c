@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "broker/log/purge.h"
+#include "broker/metadata/brokers.h"
 #include "broker/replica/manager.h"
 
 struct removals {
@@ -112,4 +113,35 @@ void kremovals_begin(struct kreplicas *rm, struct kcluster_update *update)
                                    .run = run,
                                    .done = on_done};
     kstore_put(rm->store, &x->task);
+}
+
+// ---- for `reeve kafka status`
+
+static int32_t awaited_broker(const struct kmetadata *meta, const struct ktopic *t)
+{
+    for (int32_t i = 0; t->image->deleting && i < t->image->partitions_n; i++) {
+        const struct kcluster_partition *p = &t->image->partitions[i];
+        for (int32_t k = 0; k < p->replicas_n; k++) {
+            const struct kcluster_broker *b = kbrokers_member(meta, p->replicas[k]);
+            if (!kbrokers_find(meta, p->replicas[k]) && !(b && b->cleans_up && t->has_id)) {
+                return p->replicas[k];
+            }
+        }
+    }
+    return -1;
+}
+
+void kremovals_find(const struct kreplicas *rm, struct kfindings *to)
+{
+    size_t at = 0;
+    bool controls = rm->meta->controller == rm->self;
+    for (const struct ktopic *t; controls && (t = ktopics_next(&rm->meta->topics, &at));) {
+        int32_t id = awaited_broker(rm->meta, t);
+        if (id >= 0) {
+            kfindings_add(to, "deletion_waits", KFINDING_DEGRADED,
+                          "the deletion of topic %.*s waits for broker %d; start a broker with "
+                          "that id, on an empty disk if it is lost",
+                          SLICE_ARG(t->image->name), id);
+        }
+    }
 }

@@ -228,6 +228,21 @@ static bool has_other_controller(const struct kzk *k)
     return !k->elected && k->controller_id >= 0 && k->controller_id != k->self.id;
 }
 
+// Returns the first partition from `i` on that is about to get its first leader, or the number of
+// partitions. Clients would take such a partition for an offline one.
+static int32_t count_decided(const struct kzk *k, const struct kcluster_topic *topic, int32_t i)
+{
+    for (; i < topic->partitions_n && !topic->deleting; i++) {
+        const struct kcluster_partition *p = &topic->partitions[i];
+        for (int32_t r = 0; p->version < 0 && r < p->replicas_n; r++) {
+            if (kzk_broker(k, p->replicas[r])) {
+                return i;
+            }
+        }
+    }
+    return topic->partitions_n;
+}
+
 // Whether the controller has yet to choose the topic's leaders.
 static bool is_late(const struct kzk *k, const struct kzk_topic *t,
                     const struct kcluster_topic *topic)
@@ -235,12 +250,7 @@ static bool is_late(const struct kzk *k, const struct kzk_topic *t,
     if (!has_other_controller(k)) {
         return !k->controller || kctl_is_late(k->controller, t->name.name);
     }
-    for (int32_t i = 0; topic && k->ready && !topic->deleting && i < topic->partitions_n; i++) {
-        if (topic->partitions[i].version < 0) {
-            return true;
-        }
-    }
-    return false;
+    return k->ready && count_decided(k, topic, 0) < topic->partitions_n;
 }
 
 static void reconcile_topic(struct kzk *k, struct kzk_topic *t)
@@ -267,8 +277,12 @@ static void reconcile_topic(struct kzk *k, struct kzk_topic *t)
         return;
     }
     topic->partitions = kparsed_copy(&t->parsed, &update->mem);
+    if (t->published && !k->has_kafka_brokers) { // their controller names new partitions at once
+        topic->partitions_n = count_decided(k, topic, t->published_n);
+    }
     t->published = true;
-    t->changed = false;
+    t->published_n = topic->partitions_n;
+    t->changed = topic->partitions_n < t->parsed.topic.partitions_n;
     kzk_publish(k, update);
 }
 
@@ -289,12 +303,12 @@ static void reconcile_topics(struct kzk *k)
     kzk_reconcile_removals(k);
 }
 
-// An unpublished topic may have been waiting for a controller.
+// An unpublished topic or partition may have been waiting for a controller or a broker.
 static void mark_unpublished(struct kzk *k)
 {
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&k->topics, &i));) {
-        if (!((struct kzk_topic *)x)->published) {
+        if (!((struct kzk_topic *)x)->published || ((struct kzk_topic *)x)->changed) {
             kzk_mark_topic(k, x->name);
         }
     }
@@ -342,6 +356,7 @@ static void reconcile(void *ctx)
     kzk_begin_term(k);
     if (k->born && (k->brokers_dirty || k->controller_dirty)) {
         mark_deletions(k);
+        mark_unpublished(k);
     }
     if (k->brokers_dirty) {
         k->brokers_dirty = false;
@@ -365,7 +380,6 @@ static void reconcile(void *ctx)
     if (k->controller_dirty) {
         k->controller_dirty = false;
         publish_controller(k);
-        mark_unpublished(k);
     }
     if (kzk_may_depose(k, k->controller_id)) {
         kzk_elect(k);
