@@ -99,17 +99,17 @@ static void do_open(struct kstore *s, struct kwork *w)
     w->state = plog_state(l->plog);
 }
 
-// A log is never opened if its topic was already being deleted when this broker started.
+// A log is never opened if its topic was already being deleted when this broker started. A folder
+// with the id of another topic stays.
 static void delete_unopened(struct kstore *s, struct kwork *w)
 {
     enum err e = ERR_OK;
-    memset(w->open.id.topic_id, 0, sizeof(w->open.id.topic_id)); // matches any id
     for (size_t i = 0; i < s->dirs_n; i++) {
         struct plog *log;
         enum err failure = plog_open(s->dirs[i], &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING,
                                      w->task->now, &log);
         failure = failure ? failure : plog_delete(&log);
-        e = failure && failure != ERR_NOTFOUND ? failure : e;
+        e = failure && failure != ERR_NOTFOUND && failure != ERR_EXISTS ? failure : e;
     }
     w->error = error_of(e);
 }
