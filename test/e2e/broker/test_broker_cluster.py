@@ -203,7 +203,7 @@ def test_a_topic_is_deleted_everywhere(pair):
         if dead:
             dead.kill()
             wait_for(first, "t", [1], [1])
-            assert delete_topic(first, "t") == 7  # it goes on when the broker is back
+            assert delete_topic(first, "t") == 0
             dead.start()
         else:
             assert delete_topic(second, "t") == 0

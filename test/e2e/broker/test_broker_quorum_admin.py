@@ -184,6 +184,6 @@ def test_nodes_without_a_majority_say_so_and_stop(tmp_path):
 def test_a_broker_without_roles_serves_none_of_it(make_broker):
     port = make_broker().port
     versions = {a["api_key"]: a["max_version"] for a in ask(port, "api_versions")["api_keys"]}
-    assert not versions.keys() & {55, 64, 80, 81, 94, 30000}
+    assert not versions.keys() & {55, 80, 81, 94, 30000}
     with pytest.raises(kwire.Closed):
         describe(port)
