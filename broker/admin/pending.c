@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "broker/metadata/leaders.h"
 
@@ -94,7 +95,7 @@ static bool is_done(const struct kpending *a, const struct kpending_item *i)
     if (i->is_entity) {
         const struct kentity *e = kentities_get(&meta->entities, i->name);
         // A deletion has no version to wait for. Its event precedes its result.
-        return !i->settings || (e && e->image->settings_version >= i->settings);
+        return e ? e->image->settings_version >= llabs(i->settings) : i->settings <= 0;
     }
     if (a->deletes) {
         return !t || t->image->created != i->created;

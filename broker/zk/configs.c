@@ -18,14 +18,17 @@ static const struct place {
 };
 enum { PLACES = sizeof(places) / sizeof(*places) };
 
-// Accepts users/U, users/U/clients/C, clients/C, ips/A, brokers/N and Topic/T, but no parents.
+static bool is_in_folder_of_entities(const char *path)
+{
+    return strchr(path, '/') && strncmp(path, "topics/", 7) != 0 &&
+           strncmp(path, "changes/", 8) != 0;
+}
+
+// In such a folder, accepts users/U, users/U/clients/C, ips/A or Topic/T, but no parents.
 static bool is_entity(const char *path)
 {
-    size_t kind = strcspn(path, "/");
-    const char *name = path + kind + (path[kind] == '/');
-    const char *more = name + strcspn(name, "/");
-    return *name && (!*more || strncmp(more, "/clients/", 9) == 0) &&
-           strncmp(path, "topics/", 7) != 0 && strncmp(path, "changes/", 8) != 0;
+    const char *more = strchr(strchr(path, '/') + 1, '/');
+    return !more || strncmp(more, "/clients/", 9) == 0;
 }
 
 // Returns false for malformed data. A znode without data has no settings.
@@ -35,13 +38,57 @@ static bool read_entity(const struct place *at, struct slice data, struct arena 
     return !data.n || (at->of_acls ? kznode_get_acls : kznode_get_settings)(data, a, t);
 }
 
+// Tells sweep.c whether a znode is without settings. `name` is below at->path.
+static void note_if_empty(struct kzk *k, const struct place *at, struct slice name)
+{
+    struct arena a = {0};
+    struct slice data;
+    struct reeve_stat stat;
+    struct kcluster_topic t = {0};
+    const char *path = kzk_path(k, &a, "%s%.*s", at->path, SLICE_ARG(name));
+    kzk_sweep_del(k, path);
+    if (kzk_node(k, at->cache, path, &a, &data, &stat) && read_entity(at, data, &a, &t) &&
+        !t.settings_n) {
+        kzk_sweep_put(k, at->cache, path, stat.version);
+    }
+    arena_fini(&a);
+}
+
+// Without a chroot, other programs may have znodes below /config. An empty znode with the earlier
+// spelling of ~ stays, because it hides the one with %7E (metadata/entities.c).
+static bool may_be_swept(const char *name)
+{
+    static const char *const folders[] = {"users/", "clients/", "ips/", "brokers/"};
+    bool is_ours = false;
+    for (size_t i = 0; i < sizeof(folders) / sizeof(*folders); i++) {
+        is_ours |= strncmp(name, folders[i], strlen(folders[i])) == 0;
+    }
+    return is_ours && !strchr(name, '~');
+}
+
+// The last client of a user also leaves users/U/clients and users/U empty.
+static void note_with_parent(struct kzk *k, const struct place *at, const char *name)
+{
+    if (at->of_acls || may_be_swept(name)) {
+        const char *last = strrchr(name, '/');
+        note_if_empty(k, at, slice_str(name));
+        if (last != strchr(name, '/')) {
+            note_if_empty(k, at, slice_of(name, (size_t)(last - name)));
+        }
+    }
+}
+
 void kzk_publish_entity(struct kzk *k, const char *path)
 {
     const struct place *at = places;
     while (at < places + PLACES && strncmp(path, at->path, strlen(at->path)) != 0) {
         at++;
     }
-    if (at == places + PLACES || !is_entity(path + strlen(at->path))) {
+    if (at == places + PLACES || !is_in_folder_of_entities(path + strlen(at->path))) {
+        return;
+    }
+    note_with_parent(k, at, path + strlen(at->path));
+    if (!is_entity(path + strlen(at->path))) {
         return;
     }
     struct kcluster_update *update = kcluster_update_new(KCLUSTER_ENTITY);
@@ -83,7 +130,9 @@ struct changes {
     const char *path;               // below the root
     struct kcluster_change **queue; // queue[done] is in progress
     size_t queue_n, queue_cap, done;
-    size_t made; // the length of the prefix of `path` that is known to exist
+    size_t made;           // the length of the prefix of `path` that is known to exist
+    int32_t sweep_version; // before the read
+    bool empties;          // the change leaves no settings
 };
 
 static void on_read(void *ctx, const struct reeve_result *r);
@@ -92,6 +141,7 @@ static void on_read(void *ctx, const struct reeve_result *r);
 static void run_next(struct changes *c)
 {
     while (c->done < c->queue_n) {
+        c->sweep_version = kzk_sweep_version(c->k, &c->queue[c->done]->mem);
         struct reeve_request q =
             reeve_request_of(REEVE_OP_GET, kzk_path(c->k, &c->queue[c->done]->mem, "%s", c->path));
         enum reeve_error e = reeve_submit(c->k->zk, &q, on_read, c);
@@ -111,7 +161,7 @@ static void run_next(struct changes *c)
 
 static void end(struct changes *c, int16_t error, const char *text, int64_t version)
 {
-    kzk_complete(c->k, c->queue[c->done++], error, text, version);
+    kzk_complete(c->k, c->queue[c->done++], error, text, c->empties ? -version : version);
     run_next(c);
 }
 
@@ -153,7 +203,8 @@ static void make_parent(struct changes *c)
     submit(c, kzk_create(c->k, part, NULL, 0, REEVE_PERSISTENT), on_parent);
 }
 
-// Groups come and go, so they leave no empty znodes. Kafka 3.9 does not know their settings.
+// The number of groups with settings is limited, so their znodes do not wait for a sweep. Kafka 3.9
+// does not know their settings.
 static bool is_of_group(const struct changes *c)
 {
     return slice_has_prefix(c->name.name, SLICE_LIT("groups/"));
@@ -187,7 +238,7 @@ static void on_written(void *ctx, const struct reeve_result *r)
         } else if (!is_of_group(c)) {
             kzk_notify_config(c->k, "", c->name.name);
         }
-        end(c, KERR_NONE, NULL, r->stat.version + 1);
+        end(c, KERR_NONE, NULL, (r->parts_n ? r->parts[1].stat : r->stat).version + 1);
     }
 }
 
@@ -248,7 +299,7 @@ static bool reads_as(const struct place *at, struct slice json, const struct kcl
 
 // Puts the znode's new data into *json and returns NULL, or returns why the change is invalid.
 // *json stays empty if there is to be no znode.
-static const char *encode_changed(const struct changes *c, struct slice data, struct buf *json)
+static const char *encode_changed(struct changes *c, struct slice data, struct buf *json)
 {
     struct arena a = {0};
     struct kcluster_topic t = {0};
@@ -257,6 +308,7 @@ static const char *encode_changed(const struct changes *c, struct slice data, st
         why = "its znode is malformed; correct or delete it in the coordination service";
     } else {
         apply(c, c->queue[c->done], &t, &a);
+        c->empties = !t.settings_n;
         if (t.settings_n || !is_of_group(c)) {
             (c->place->of_acls ? kznode_put_acls : kznode_put_settings)(json, &t);
         }
@@ -283,7 +335,7 @@ static void on_read(void *ctx, const struct reeve_result *r)
     const char *path = kzk_path(c->k, &c->queue[c->done]->mem, "%s", c->path);
     if (why) {
         end(c, KERR_INVALID_REQUEST, why, 0);
-    } else if (!json.n && r->error) {
+    } else if (c->empties && r->error) {
         end(c, KERR_NONE, NULL, 0);
     } else if (!json.n) {
         submit(c, kzk_versioned(REEVE_OP_DELETE, path, r->stat.version), on_deleted);
@@ -292,7 +344,11 @@ static void on_read(void *ctx, const struct reeve_result *r)
     } else if (slice_eq(data, buf_slice(&json))) {
         end(c, KERR_NONE, NULL, r->stat.version + 1);
     } else {
-        submit(c, reeve_request_set(path, json.p, json.n, r->stat.version), on_written);
+        const char *sweeps = kzk_path(c->k, &c->queue[c->done]->mem, KZK_SWEEPS);
+        struct reeve_request parts[] = {kzk_versioned(REEVE_OP_CHECK, sweeps, c->sweep_version),
+                                        reeve_request_set(path, json.p, json.n, r->stat.version)};
+        submit(c, c->sweep_version == REEVE_ANY_VERSION ? parts[1] : kzk_multi(parts, 2),
+               on_written);
     }
     buf_fini(&json);
 }

@@ -386,6 +386,7 @@ static void reconcile(void *ctx)
     }
     reconcile_topics(k);
     kzk_report(k);
+    kzk_sweep_soon(k);
     if (k->offline_dirty && k->controller) {
         k->offline_dirty = false;
         kzk_feed_offline(k);

@@ -327,6 +327,7 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
     knames_init(&k->topics, o->env->seed);
     knames_init(&k->removals, o->env->seed);
     knames_init(&k->entity_changes, o->env->seed);
+    knames_init(&k->empties, o->env->seed);
     enum err e = start_client(k, o);
     e = e || !o->finds_root ? e : find_root(k);
     e = e ? e : make_base_paths(k);
@@ -395,6 +396,7 @@ void kzk_free(struct kzk **kp)
     knames_fini(&k->topics);
     kzk_removals_fini(k);
     knames_fini(&k->entity_changes);
+    kzk_sweep_fini(k);
     k->left = true;
     kzk_end_term(k);
     kctl_out_fini(&k->out);

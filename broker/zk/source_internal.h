@@ -165,6 +165,10 @@ struct kzk {
     struct kzk_features features; // features.c
     struct knames entity_changes; // configs.c: the changes in progress, by znode
 
+    // sweep.c
+    struct knames empties; // the znodes of entities without settings, by their full paths
+    bool is_sweeping;      // the timer is set, or the transaction is in flight or was refused
+
     struct buf isr_changes; // notifications.c: the ISR changes that are not written yet
     bool left;              // KCLUSTER_LEFT has been posted
 };
@@ -254,6 +258,14 @@ void kzk_set_features(struct kzk *k, struct kcluster_change *change); // takes o
 // configs.c: ACLs, and the settings of users, clients, addresses, brokers and groups
 void kzk_publish_entity(struct kzk *k, const char *path); // ignores paths that are not entities
 void kzk_change_entity(struct kzk *k, struct kcluster_change *change); // takes ownership
+
+// sweep.c: deletes the znodes of entities without settings
+#define KZK_SWEEPS "/config/users" // its version counts the sweeps
+int32_t kzk_sweep_version(const struct kzk *k, struct arena *a);
+void kzk_sweep_put(struct kzk *k, enum kzk_cache cache, const char *path, int32_t version);
+void kzk_sweep_del(struct kzk *k, const char *path); // it need not have been put
+void kzk_sweep_soon(struct kzk *k);
+void kzk_sweep_fini(struct kzk *k);
 
 // notifications.c: change notifications for and from brokers of Apache Kafka
 // The entity's path below /config is `kind` followed by `name`. `kind` is "topics/" or empty.

@@ -118,3 +118,28 @@ def test_long_names_that_differ_at_the_end_have_their_own_znodes(cluster):
         got = c.ask("alter_client_quotas", 0, quota("=" * 500 + end, "consumer_byte_rate", 9.0))
         assert got["entries"][0]["error_code"] == 0
     assert sorted(zk.get_children("/config/users")) == ["%3D" * 500 + end for end in "ab"]
+
+
+def test_entities_without_settings_leave_no_znodes(cluster):
+    brokers, zk = cluster
+    empty = b'{"version":1,"config":{}}'
+    for path in "users/old", "ips/10.0.0.1", "brokers/7", "users/both/clients/c", "foreign/x":
+        zk.create(f"/config/{path}", empty, makepath=True)
+    zk.create("/kafka-acl-extended/prefixed/Group/g", b'{"version":1,"acls":[]}', makepath=True)
+    zk.create("/kafka-acl/Topic/malformed", b"{", makepath=True)
+    zk.create("/config/users/kept/clients/c",
+              b'{"version":1,"config":{"producer_byte_rate":"9"}}', makepath=True)
+    conn = Conn(brokers[1].port)
+    removal = quota("ann", "producer_byte_rate", 0.0)
+    removal["entries"][0]["ops"][0]["remove"] = True
+    left = {"/config/users": ["kept"], "/config/ips": [], "/config/brokers": [],
+            "/config/foreign": ["x"], "/kafka-acl/Topic": ["malformed"],
+            "/kafka-acl-extended/prefixed/Group": []}
+    for _ in range(2):
+        conn.ask("create_acls", 1, {"creations": [creation("User:ann")]})
+        assert principals(zk) == {"User:ann"}
+        deleted = conn.ask("delete_acls", 1, {"filters": [deletion("User:ann")]})
+        assert [a["error_code"] for a in deleted["filter_results"][0]["matching_acls"]] == [0]
+        for change in quota("ann", "producer_byte_rate", 50.0), removal, removal:
+            assert conn.ask("alter_client_quotas", 0, change)["entries"][0]["error_code"] == 0
+        poll_until(lambda: {path: zk.get_children(path) for path in left} == left, 20, "a sweep")
