@@ -175,9 +175,13 @@ static void describe(const struct khandlers *h, struct kpending *op, const struc
     to->configs = c->defaults;
     if (t->settings_n) {
         size_t size = (size_t)c->defaults_n * sizeof(*to->configs);
-        to->configs = memcpy(arena_alloc(mem, size), c->defaults, size);
+        to->configs = memcpy(arena_alloc(mem, size + sizeof(*to->configs)), c->defaults, size);
     }
     struct kconfig own = {t->settings, t->settings_n};
+    struct slice unlisted = SLICE_LIT("internal.segment.bytes");
+    if (kconfig_own(own, unlisted).p) {
+        to->configs[to->configs_n++] = (struct create_topics_response_config){.name = unlisted};
+    }
     for (int32_t i = 0; i < to->configs_n; i++) {
         struct create_topics_response_config *x = &to->configs[i];
         if (kconfig_own(own, x->name).p) {

@@ -57,7 +57,7 @@ static struct describe_log_dirs_response *describe(struct khandlers *h, struct k
     KLIST_MAKE(r, out->results, describe_log_dirs_response_result, (int32_t)h->set->dirs_n);
     for (size_t dir = 0; dir < h->set->dirs_n; dir++) {
         struct describe_log_dirs_response_result *to = &out->results[dir];
-        to->log_dir = slice_str(h->set->dirs[dir]);
+        to->log_dir = klog_dirs_absolute(h->set, dir, &r->mem);
         if (h->store->dirs_failed[dir]) {
             to->error_code = KERR_KAFKA_STORAGE_ERROR;
             continue;

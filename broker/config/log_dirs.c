@@ -1,21 +1,47 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/config/log_dirs.h"
 
-static struct slice without_last_slashes(struct slice path)
+// Leaves out each "." and each slash that is not needed. ".." stays, because of symbolic links.
+static void put_components(struct buf *to, struct slice path)
 {
-    while (path.n > 1 && path.p[path.n - 1] == '/') {
-        path.n--;
+    while (path.n) {
+        const uint8_t *slash = memchr(path.p, '/', path.n);
+        struct slice name = slash ? slice_head(path, (size_t)(slash - path.p)) : path;
+        path = slice_skip(path, name.n + (slash != NULL));
+        if (name.n && !slice_eq_str(name, ".")) {
+            buf_put_u8(to, '/');
+            buf_put_slice(to, name);
+        }
     }
-    return path;
+}
+
+static struct slice normalize(const struct ksettings *s, struct slice path, struct arena *mem)
+{
+    struct buf b = {0};
+    if (path.n && path.p[0] != '/') {
+        put_components(&b, slice_str(s->work_dir));
+    }
+    put_components(&b, path);
+    struct slice normal = arena_copy(mem, buf_slice(&b));
+    buf_fini(&b);
+    return normal;
+}
+
+struct slice klog_dirs_absolute(const struct ksettings *s, size_t dir, struct arena *mem)
+{
+    struct slice path = slice_str(s->dirs[dir]);
+    return path.p[0] == '/' || !s->work_dir ? path : normalize(s, path, mem);
 }
 
 size_t klog_dirs_find(const struct ksettings *s, struct slice path)
 {
+    struct arena mem = {0};
     size_t i = 0;
-    path = without_last_slashes(path);
-    while (i < s->dirs_n && !slice_eq(path, without_last_slashes(slice_str(s->dirs[i])))) {
+    path = normalize(s, path, &mem);
+    while (i < s->dirs_n && !slice_eq(path, normalize(s, slice_str(s->dirs[i]), &mem))) {
         i++;
     }
+    arena_fini(&mem);
     return i;
 }
 
@@ -44,6 +70,14 @@ bool klog_dirs_is_cordoned(const struct ksettings *s, size_t dir)
 bool klog_dirs_has_cordoned(const struct ksettings *s)
 {
     return cordons_all(s) || !names(s, s->dirs_n);
+}
+
+static struct slice without_last_slashes(struct slice path)
+{
+    while (path.n > 1 && path.p[path.n - 1] == '/') {
+        path.n--;
+    }
+    return path;
 }
 
 bool klog_dirs_covers(struct slice list, int32_t dirs_n)

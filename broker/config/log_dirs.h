@@ -5,6 +5,8 @@
 
 #include "broker/config/settings.h"
 
+// The path of an entry as clients see it.
+struct slice klog_dirs_absolute(const struct ksettings *s, size_t dir, struct arena *mem);
 // Returns the index in s->dirs, or s->dirs_n. Slashes at the end of a path do not count.
 size_t klog_dirs_find(const struct ksettings *s, struct slice path);
 bool klog_dirs_is_cordoned(const struct ksettings *s, size_t dir);

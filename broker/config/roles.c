@@ -159,6 +159,12 @@ enum err kroles_read(struct ksettings *s, struct buf *warnings, struct buf *why)
         s->is_broker = true;
         return ERR_OK;
     }
+    if (*s->zookeeper_connect) {
+        buf_fmt(
+            warnings,
+            "zookeeper.connect beside process.roles makes this node wait for the metadata of an "
+            "existing cluster; remove the key, unless you move them with `reeve-broker move`\n");
+    }
     s->session_ms = s->broker_session_ms;
     s->connect_ms = s->registration_ms;
     enum err e = read_roles(s, why);

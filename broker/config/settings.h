@@ -115,8 +115,9 @@ struct ksettings {
     size_t inter;          // index of the inter-broker listener
     const char *jaas_file; // the JAAS file and its text, if ksettings_set_jaas() was called
     struct slice jaas_text;
-    size_t memory_limit;      // of the control group, in bytes; 0: none. Set it before the finish.
-    bool is_only_checked;     // with process.roles, the finish leaves out ksettings_next_unsafe()
+    size_t memory_limit;  // of the control group, in bytes; 0: none. Set it before the finish.
+    const char *work_dir; // for relative entries of log.dirs; NULL: unknown. Set it before, too.
+    bool is_only_checked; // with process.roles, the finish leaves out ksettings_next_unsafe()
     struct klistener metrics; // name NULL: none
     struct kconsole_settings console;
     char **dirs; // of log.dirs

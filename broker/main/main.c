@@ -132,8 +132,8 @@ static enum err wait_for_sides(struct program *p)
         if (ms == NOTIFY_AFTER_MS) {
             log_warn(&p->env->log,
                      "waiting for the metadata, which neither the controllers nor "
-                     "zookeeper.connect=%s serve; check that key and its path, or finish "
-                     "`reeve-broker move`",
+                     "zookeeper.connect=%s serve; remove that key for a new cluster, or "
+                     "else check it and its path, or finish `reeve-broker move`",
                      p->run.set->zookeeper_connect);
             process_notify_ready();
         }

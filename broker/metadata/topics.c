@@ -137,6 +137,9 @@ static void configure(struct kmetadata *meta, struct ktopic *t)
         }
         buf_fini(&why);
     }
+    if (t->conf.internal_segment_bytes) {
+        t->conf.segment_bytes = t->conf.internal_segment_bytes;
+    }
 }
 
 static void set_image(struct kmetadata *meta, struct ktopic *t, struct kcluster_update *n)

@@ -5,6 +5,7 @@ import pathlib
 import runpy
 import subprocess
 
+import administer
 import harness
 import kwire
 import nodes
@@ -139,3 +140,32 @@ def test_the_standard_authorizer(tmp_path):
             assert create(conn, "t")["error_code"] == code
             conn.close()
             cluster.stop()
+
+
+def test_a_leftover_zookeeper_connect_is_named_at_once(tmp_path):
+    done = check(tmp_path, [*CASES["lines_of"]("combined", ""), "zookeeper.connect=127.0.0.1:1"])
+    assert done.returncode == 0 and "remove the key, unless" in done.stderr, done.stderr
+
+
+def test_relative_directories_are_known_by_their_absolute_paths(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with nodes.cluster(tmp_path, ["broker,controller"], {"log.dirs": "a,./b/"}) as c:
+        port = c.start().nodes[0].port
+        administer.create(port, "t")
+        dirs = administer.ask(port, "describe_log_dirs", 2)["results"]
+        assert [d["log_dir"] for d in dirs] == [f"{tmp_path}/a", f"{tmp_path}/b"]
+        for path, error in [(f"{tmp_path}/b", "NONE"), (f"{tmp_path}/./b", "NONE"),
+                            ("./b/", "NONE"), ("/b", "LOG_DIR_NOT_FOUND")]:
+            assert administer.error(port, "alter_replica_log_dirs", 2, dirs=[
+                {"path": path, "topics": [{"name": "t", "partitions": [0]}]}]) == error
+
+
+def test_internal_segment_bytes_gives_small_segments(tmp_path):
+    with nodes.cluster(tmp_path, ["broker,controller"]) as c:
+        node, key = c.start().nodes[0], "internal.segment.bytes"
+        administer.create(node.port, "t")
+        assert key not in administer.settings(node.port, administer.TOPIC, "t")
+        assert administer.configure(node.port, administer.TOPIC, "t", key, "1000") == "NONE"
+        assert administer.settings(node.port, administer.TOPIC, "t")[key] == "1000"
+        assert [administer.produce(node.port, "t") for _ in range(3)] == ["NONE"] * 3
+        assert len(list(pathlib.Path(node.data, "t-0").glob("*.log"))) == 3

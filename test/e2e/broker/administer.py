@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Single requests that describe and change a cluster, each on a connection of its own."""
+import contextlib
+
+import kwire
+
+TOPIC, BROKER, GROUP = 2, 4, 32  # the resources that have settings
+
+
+def ask(port, name, version, **values):
+    with contextlib.closing(kwire.Conn(port)) as conn:
+        return conn.ask(name, version, values)
+
+
+def first_code(response):
+    if isinstance(response, dict):
+        return response.get("error_code") or first_code(list(response.values()))
+    return next(filter(None, map(first_code, response)), 0) if isinstance(response, list) else 0
+
+
+def error(port, name, version, **values):
+    """The name of the first error in the response."""
+    return kwire.error_names()[first_code(ask(port, name, version, **values))]
+
+
+def settings(port, kind, name):
+    result = ask(port, "describe_configs", 4,
+                 resources=[{"resource_type": kind, "resource_name": str(name)}])["results"][0]
+    return {c["name"]: c["value"] for c in result["configs"]}
+
+
+def configure(port, kind, name, key, value):
+    """A value of None removes the key. Returns the name of the error."""
+    change = {"name": key, "value": value, "config_operation": int(value is None)}
+    return error(port, "incremental_alter_configs", 1, resources=[
+        {"resource_type": kind, "resource_name": str(name), "configs": [change]}])
+
+
+def create(port, name, replicas=None):
+    """Without `replicas` the topic has the default shape."""
+    placed = [{"partition_index": 0, "broker_ids": replicas}] if replicas else []
+    assert error(port, "create_topics", 7, timeout_ms=20000, topics=[
+        {"name": name, "num_partitions": -1, "replication_factor": -1,
+         "assignments": placed}]) == "NONE"
+
+
+def partitions(port, name, creates=False):
+    return ask(port, "metadata", 9, topics=[{"name": name}],
+               allow_auto_topic_creation=creates)["topics"][0]["partitions"]
+
+
+def produce(port, name):
+    """Writes a record to partition 0 with acks=all. Returns the name of the error."""
+    return error(port, "produce", 9, acks=-1, timeout_ms=5000, topic_data=[
+        {"name": name, "partition_data": [{"records": kwire.batch([b"x" * 600])}]}])
