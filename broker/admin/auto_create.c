@@ -50,9 +50,16 @@ static struct creation *find(const struct kauto_create *a, struct slice name)
     return (struct creation *)knames_get(&a->creations, ktopic_name_fold(name, memory));
 }
 
+// As in Kafka, a key of this broker's own file comes before the cluster's value (KIP-1211).
+static const struct ksettings *source_of(const struct kadmin *admin, const char *key)
+{
+    return ksettings_is_given(admin->set, key) ? admin->meta->config.file : admin->set;
+}
+
 static struct ktopic_shape shape_of(const struct kadmin *admin, struct slice name)
 {
-    struct ktopic_shape s = {admin->set->partitions, admin->set->replication_factor};
+    struct ktopic_shape s = {source_of(admin, "num.partitions")->partitions,
+                             source_of(admin, "default.replication.factor")->replication_factor};
     s = ktopic_name_is_internal(name) ? kinternal_topic_shape(admin, name) : s;
     s.partitions = s.partitions < KLIMIT_TOPIC_PARTITIONS ? s.partitions : KLIMIT_TOPIC_PARTITIONS;
     return s;

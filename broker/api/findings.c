@@ -14,6 +14,7 @@ static void kfindings_of_state(const struct khandlers *h, struct kfindings *to)
 {
     kleaderless_find(h->replicas, to);
     kremovals_find(h->replicas, to);
+    kbroker_config_find(h->meta, to);
 }
 
 void kfindings_put(struct krequest *r, struct kfindings *all,

@@ -91,6 +91,7 @@ struct kcluster_broker kcluster_broker_copy(struct arena *a, const struct kclust
     }
     struct kcluster_broker to = *from;
     to.rack = arena_copy(a, from->rack);
+    to.common = arena_copy(a, from->common);
     to.endpoints = all;
     to.dirs = kcluster_dirs_copy(a, from->dirs, from->dirs_n);
     to.health.missed_by = kcluster_ids_copy(a, from->health.missed_by, from->health.missed_by_n);

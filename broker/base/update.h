@@ -186,6 +186,7 @@ struct kcluster_broker {
     int64_t process;
     struct kcluster_health health;
     struct kfeatures supported;      // the highest levels that it has; the epoch is not used
+    struct slice common;             // its file, as a line of common.h; null: it does not tell
     bool is_stopping;                // KRaft: it is in a controlled shutdown, and may join no ISR
     const struct kcluster_dir *dirs; // KRaft: its directories that have not failed
     int32_t dirs_n;
@@ -323,7 +324,7 @@ enum kcluster_change_type {
     KCLUSTER_CONFIGURE, // topic: name and all settings. The result's number is settings_version
     // topic: the name of an entity and the settings to change; a null value removes a setting.
     // ACLs are added, or removed if removes_acls is set. The result's number is settings_version,
-    // or 0 for a group without settings, whose entity is deleted.
+    // negated if no settings are left and the entity may vanish, or 0 if there is no entity.
     KCLUSTER_CONFIGURE_ENTITY,
     // features: the new levels, and -1 for those that stay. The result's number is the new epoch.
     KCLUSTER_SET_FEATURES,

@@ -176,3 +176,52 @@ enum err kroles_read(struct ksettings *s, struct buf *warnings, struct buf *why)
     }
     return e;
 }
+
+// ---- the keys of controllers
+
+struct kcommon_file kroles_common(const struct ksettings *s)
+{
+    struct kcommon_file f = {.id = (int32_t)s->broker_id,
+                             .roles = (s->is_broker ? KCOMMON_BROKER : 0) |
+                                      (s->is_controller ? KCOMMON_CONTROLLER : 0)};
+#define COMMON(name, key, field, def, kind) \
+    f.values[KCOMMON_##name] = ksettings_is_given(s, key) ? s->field : KCOMMON_UNSET;
+#include "broker/base/common.def"
+    // A broker takes no rights from other files, so its defaults count.
+    bool authorizes = *s->authorizer;
+    f.values[KCOMMON_AUTHORIZER] = s->is_broker || authorizes ? authorizes : KCOMMON_UNSET;
+    f.values[KCOMMON_EVERYONE] = authorizes ? s->everyone : KCOMMON_UNSET;
+    return f;
+}
+
+bool kroles_is_of_controllers(const struct ksetting *k)
+{
+    static const char *const prefixes[] = {
+#define COMMON(name, key, ...) key,
+#include "broker/base/common.def"
+        "advertised.listeners",
+        "broker.id",
+        "broker.suspicion.",
+        "config.providers",
+        "connection",
+        "controller.listener.",
+        "controller.quorum.",
+        "listener",
+        "log.dir",
+        "max.connection",
+        "metadata.log.dir",
+        "metrics.listener",
+        "node.id",
+        "process.roles",
+        "sasl.",
+        "socket.",
+        "ssl.",
+        "super.users",
+        "takeover.",
+        "zookeeper."};
+    bool is = false;
+    for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++) {
+        is |= slice_has_prefix(slice_str(k->key), slice_str(prefixes[i]));
+    }
+    return is;
+}

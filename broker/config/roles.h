@@ -3,6 +3,7 @@
 // process.roles, and the keys that say where the controllers are.
 #pragma once
 
+#include "broker/base/common.h"
 #include "broker/config/settings.h"
 
 // Fills the roles, the lists of controllers and the directories of the quorum, and creates
@@ -15,3 +16,8 @@ struct kcontroller *kroles_voter(const struct ksettings *s, int64_t id);
 // Parses "id@host:port", or "host:port" if `has_id` is false. An IPv6 address is in brackets. The
 // host is copied into `mem`; an empty one is localhost. False: the text is malformed.
 bool kcontroller_parse(struct slice text, bool has_id, struct arena *mem, struct kcontroller *c);
+
+// What the file of this node says about the common settings.
+struct kcommon_file kroles_common(const struct ksettings *s);
+// Whether a node without the role broker has a use for a key that has an effect on brokers.
+bool kroles_is_of_controllers(const struct ksetting *k);

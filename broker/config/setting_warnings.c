@@ -2,6 +2,7 @@
 #include "broker/config/setting_warnings.h"
 
 #include "broker/config/listeners.h"
+#include "broker/config/roles.h"
 
 enum {
     UNKNOWN_MAX = 20,      // a file with more unknown keys is probably the wrong file
@@ -9,7 +10,7 @@ enum {
 };
 
 // Keys that are listed together instead of getting a warning each.
-enum list_kind { HARMLESS, CONFLUENT, KAFKA_4, LISTS };
+enum list_kind { HARMLESS, CONFLUENT, KAFKA_4, OF_BROKERS, LISTS };
 
 struct report {
     struct buf *warnings;
@@ -22,6 +23,7 @@ static void flush_list(struct report *r, enum list_kind kind)
     static const char *const titles[LISTS] = {
         [HARMLESS] = "these keys are not needed here and have no effect",
         [CONFLUENT] = "these keys belong to Confluent's additions to Kafka and have no effect",
+        [OF_BROKERS] = "these keys are for brokers and have no effect on a node without that role",
         [KAFKA_4] = "these keys are unknown to Kafka 3.9 and have no effect"};
     if (r->lists[kind].n) {
         buf_fmt(r->warnings, "%s: %.*s\n", titles[kind], SLICE_ARG(buf_slice(&r->lists[kind])));
@@ -134,7 +136,9 @@ static void examine(struct ksettings *s, struct report *r, const struct kgiven *
 {
     struct slice listener;
     const struct ksetting *k = ksetting_find_any(g->name.name, &listener);
-    if (g->is_used) {
+    if (g->is_used && k && !s->is_broker && !kroles_is_of_controllers(k)) {
+        add_to_list(r, OF_BROKERS, g);
+    } else if (g->is_used) {
         // log.flush.scheduler.interval.ms is normally set together with log.flush.interval.ms.
         if (k && k->flags & KSETTING_UNIT && k->at != offsetof(struct ksettings, topic.flush_ms)) {
             warn_overridden(s, r, g, k);

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/rng.h"
+#include "broker/config/roles.h"
 #include "broker/log/duplicates.h"
 #include "broker/log/incomplete.h"
 #include "broker/log/owner.h"
@@ -191,16 +192,13 @@ static enum err connect_cluster(struct kprogram *p)
                             .connect_ms = (int32_t)s->connect_ms,
                             .own = is_alone(p),
                             .abstains = !s->eligible,
-                            .keeps_topics = !s->delete_topics,
                             .protects = s->zk_set_acl && !is_inside, // there are no other clients
                             .uses_controllers = s->quorum ? &p->uses_controllers : NULL,
                             .finds_root = s->quorum && is_inside,
                             .secure = p->secure,
                             .secure_ctx = p,
                             .no_topic_ids = protocol < KPROTOCOL_TOPIC_IDS,
-                            .unclean = s->topic.unclean_election,
-                            .min_insync = (int32_t)s->topic.min_insync_replicas,
-                            .balance_ms = s->balance ? s->balance_s * 1000 : 0};
+                            .file = kroles_common(s)};
     return kzk_new(&o, &p->kzk);
 }
 

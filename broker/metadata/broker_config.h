@@ -10,6 +10,8 @@
 
 #define KBROKER_CONFIG_OF_ALL "brokers/<default>"
 
+struct kfindings;
+
 struct kbroker_config {
     const struct ksettings *file;
     struct ksettings in_force;
@@ -19,7 +21,8 @@ struct kbroker_config {
 
 void kbroker_config_init(struct kmetadata *meta, const struct ksettings *file);
 void kbroker_config_fini(struct kmetadata *meta);
-// Puts the stored settings in force if the entity at `path` is a broker. Returns whether it is.
+// Puts the stored settings in force if the entity at `path` is a broker or has the common
+// settings. Returns whether it is.
 bool kbroker_config_on_entity(struct kmetadata *meta, struct slice path);
 
 // The entries are valid until the next update.
@@ -27,3 +30,4 @@ const struct kconfig_entries *kbroker_config_entries(const struct kmetadata *met
 // The path for a resource's name: this broker's id, or empty for all brokers. Null: another name.
 struct slice kbroker_config_path(const struct kmetadata *meta, struct slice name);
 struct kconfig kbroker_config_stored(const struct kmetadata *meta, struct slice path);
+void kbroker_config_find(const struct kmetadata *meta, struct kfindings *to); // files that disagree

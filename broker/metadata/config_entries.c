@@ -13,7 +13,7 @@ static const char *const units[][NAMES_MAX] = {
 
 struct sources {
     const struct ksettings *set;
-    struct kconfig own, of_all;
+    struct kconfig own, of_all, common;
     bool only_of_all;
 };
 
@@ -58,7 +58,8 @@ static struct slice value_at(const struct sources *from, int source, struct name
     }
     if (source == KCONFIG_BROKER) {
         const struct kgiven *g = ksettings_given(from->set, name.key);
-        return slice_str(g ? g->value : NULL);
+        struct slice common = kconfig_own(from->common, name.key);
+        return common.p ? common : slice_str(g ? g->value : NULL);
     }
     return source == KCONFIG_DEFAULT ? slice_str(name.def) : kconfig_own(from->own, name.key);
 }
@@ -162,9 +163,9 @@ static void list_topic(struct kconfig_entries *e)
 }
 
 void kconfig_entries_init(struct kconfig_entries *e, const struct ksettings *s, struct kconfig own,
-                          struct kconfig of_all, uint64_t seed)
+                          struct kconfig of_all, struct kconfig common, uint64_t seed)
 {
-    struct sources from = {.set = s, .own = own, .of_all = of_all};
+    struct sources from = {.set = s, .own = own, .of_all = of_all, .common = common};
     *e = (struct kconfig_entries){0};
     knames_init(&e->of_broker.by_key, seed);
     knames_init(&e->of_cluster.by_key, seed);

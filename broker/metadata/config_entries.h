@@ -30,8 +30,8 @@ struct kconfig_entries {
     struct arena mem;
 };
 
-// `own` and `of_all` are what is stored for this broker and for all brokers. The entries point
-// into them and into the settings, which are those in force.
+// `own` and `of_all` are what is stored for this broker and for all brokers. `common` replaces
+// values of the file. The entries point into them and into the settings, which are those in force.
 void kconfig_entries_init(struct kconfig_entries *e, const struct ksettings *s, struct kconfig own,
-                          struct kconfig of_all, uint64_t seed);
+                          struct kconfig of_all, struct kconfig common, uint64_t seed);
 void kconfig_entries_fini(struct kconfig_entries *e);

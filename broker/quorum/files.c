@@ -75,6 +75,16 @@ void kvoters_fmt(const struct kvoters *v, struct buf *lines)
     }
 }
 
+// As in Kafka, the controller's broker.session.timeout.ms counts. The default leaves it to brokers.
+static void put_session_bounds(int64_t ms, struct buf *text)
+{
+    enum { MIN_MS = 100, MAX_MS = 3600000 };
+    bool is_free = ms == kcommon_default(KCOMMON_SESSION_MS);
+    ms = ms < MIN_MS ? MIN_MS : ms < MAX_MS ? ms : MAX_MS;
+    buf_fmt(text, "minSessionTimeout=%" PRId64 "\nmaxSessionTimeout=%" PRId64 "\n",
+            is_free ? MIN_MS : ms, is_free ? MAX_MS : ms);
+}
+
 // Whoever has a session is a node of the cluster, so there are no ACLs and no limits on them.
 static void put_settings(const struct kquorum *q, struct buf *text)
 {
@@ -84,7 +94,8 @@ static void put_settings(const struct kquorum *q, struct buf *text)
             tick_ms, TICKS_PER_TIMEOUT, TICKS_PER_TIMEOUT + CATCH_UP_MS / tick_ms,
             KCHANNEL_SESSION);
     buf_fmt(text, "suspicionTimeout=%" PRId64 "\n", kquorum_suspicion_ms(q));
-    buf_fmt(text, "minSessionTimeout=100\nmaxSessionTimeout=3600000\nmaxClientCnxns=0\n"
+    put_session_bounds(q->set->broker_session_ms, text);
+    buf_fmt(text, "maxClientCnxns=0\n"
                   "skipACL=yes\nstandaloneEnabled=false\nreconfigEnabled=true\n"
                   "db.autocreate=false\nquorumListenOnAllIPs=true\nadmin.enableServer=false\n"
                   "leaderConnectDelayDuringRetryMs=20\nfastleader.maxNotificationInterval=2000\n"

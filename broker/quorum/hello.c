@@ -28,6 +28,7 @@ struct hello_status khello_status(struct kquorum *q, struct arena *mem)
                              .voters_n = (int32_t)voters->n,
                              .kraft_offset = kraft_end.offset,
                              .kraft_epoch = kraft_end.epoch,
+                             .common = ktree_own_file(q, mem),
                              .addresses = arena_alloc(mem, (voters->n + 1) * sizeof(*s.addresses))};
     if (own) {
         s.kraft_committed = own->kraft_committed;

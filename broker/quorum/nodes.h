@@ -13,6 +13,7 @@
 //   node.7=STARTED_MS DIRECTORY_ID PORT HOST
 #pragma once
 
+#include "broker/base/common.h"
 #include "broker/quorum/founding.h"
 #include "broker/wire/kid.h"
 #include "broker/wire/kmsg.h"
@@ -29,7 +30,8 @@ struct knode {
     int64_t started_ms;
     const struct kcontroller *pinned; // the settings' address, which is dialed instead; or NULL
     bool wants_vote;
-    char cluster_id[128]; // as it has said last
+    char cluster_id[128];     // as it has said last
+    struct kcommon_file file; // the same
 };
 
 struct knodes {

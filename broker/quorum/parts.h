@@ -16,6 +16,7 @@
 //   tree.c        what the quorum reads from the server's tree, and what its leader writes
 //   users.c       SCRAM users and ACLs, from that tree
 //   brokers.c     the brokers that have ever registered, in that tree
+//   common.c      what the voters' files say about the common settings, in that tree
 //   inquiry.c     brings the questions of handlers to the leader
 //   describe.c    the leader's description of the quorum
 //   voters.c      adds and removes a voter on request
@@ -329,6 +330,11 @@ kanswer_fn kvoters_change, kvoters_unregister;
 const int32_t *ktree_running_brokers(const struct kquorum *q, struct arena *mem, size_t *n);
 kanswer_fn ktree_describe_brokers, ktree_unregister_broker;
 
+// ---- common.c
+
+struct slice ktree_own_file(const struct kquorum *q, struct arena *mem); // for Hello
+void ktree_store_files(struct kquorum *q);                               // on the leader
+
 // ---- relay.c
 
 void krelays_on_event(struct kquorum *q, const struct env_event *ev);
@@ -396,6 +402,7 @@ struct kquorum {
     struct kquorum_port port;
     LIST_HEAD(, kinquiry) inquiries;
     struct kprogress progress;
+    struct ktimer common_pause; // until the files of the voters may be proposed again
     struct kquorum_metrics metrics;
 };
 

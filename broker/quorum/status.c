@@ -122,6 +122,7 @@ const char *khello_take(struct kquorum *q, const struct hello_status *s, struct 
     if (n) {
         n->report = report;
         n->wants_vote = s->wants_vote;
+        n->file = kcommon_decode(&(struct slice){s->common.p, s->common.n});
         snprintf(n->cluster_id, sizeof(n->cluster_id), "%.*s", SLICE_ARG(s->cluster_id));
     }
     if (q->taking.takeover) { // it is not yet known whether that cluster is the right one

@@ -242,6 +242,7 @@ void ktree_run(struct kquorum *q)
     q->awaits_voters = !q->is_seeded && !q->has_failed && ktaking_awaits_voters(q);
     if (q->member.view.leading && q->is_seeded) {
         kprogress_update(q);
+        ktree_store_files(q);
     }
     if (!q->member.view.leading || q->has_failed || q->env->now.ns < q->propose_at.ns) {
         return;

@@ -8,6 +8,7 @@
 #include "base/base64.h"
 #include "broker/auth/scram.h"
 #include "broker/auth/sealed.h"
+#include "broker/base/common.h"
 #include "broker/log/checkpoint.h"
 #include "broker/metadata/acl.h"
 #include "broker/metadata/entities.h"
@@ -138,6 +139,16 @@ static void put_resources(struct kexport *x, const char *folder, enum kraft_reso
     }
 }
 
+static int64_t minimum_of_files(struct kexport *x)
+{
+    struct kcommon_file *files = arena_zalloc(&x->mem, x->roll->n * sizeof(*files));
+    for (size_t i = 0; i < x->roll->n; i++) {
+        files[i].roles = x->roll->v[i].is_controller ? KCOMMON_CONTROLLER : KCOMMON_BROKER;
+        files[i].values[KCOMMON_MIN_INSYNC] = x->roll->v[i].min_insync;
+    }
+    return kcommon_decide(files, x->roll->n, KCOMMON_MIN_INSYNC);
+}
+
 static struct slice stored_minimum(struct kexport *x, const char *broker)
 {
     return kraft_resource_get(kraft_image_resource(&x->image, KRAFT_OF_BROKER, slice_str(broker)),
@@ -151,9 +162,8 @@ static void settle_minimum(struct kexport *x)
     if (!kraft_image_feature(&x->image, slice_str(kfeature_name(KFEATURE_ELR)))) {
         return;
     }
-    int64_t minimum = 1, stored;
+    int64_t minimum = minimum_of_files(x), stored;
     for (const struct kroll_node *n = x->roll->v; n < x->roll->v + x->roll->n; n++) {
-        minimum = n->is_broker && n->min_insync > minimum ? n->min_insync : minimum;
         if (stored_minimum(x, arena_fmt(&x->mem, "%d", n->id)).p) {
             kexport_refuse(x,
                            "broker %d has a " MIN_INSYNC " of its own, which Kafka forbids with "

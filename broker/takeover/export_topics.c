@@ -136,9 +136,9 @@ static void check_hash(struct exporting *e, bool created_at_once)
 
 static bool is_deleted(struct exporting *e)
 {
-    bool deletes = false;
+    bool deletes = true;
     for (size_t i = 0; i < e->x->roll->n; i++) {
-        deletes |= e->x->roll->v[i].is_broker && !e->x->roll->v[i].keeps_topics;
+        deletes &= !e->x->roll->v[i].keeps_topics;
     }
     return deletes && kexport_find(e->x, "/admin/delete_topics/%.*s", SLICE_ARG(e->topic.name));
 }

@@ -210,7 +210,7 @@ void kzk_read_defaults(struct kzk *k)
     struct arena a = {0};
     const char *paths[] = {kzk_path(k, &a, "/config/brokers/<default>"),
                            kzk_path(k, &a, "/config/brokers/%d", k->self.id)};
-    struct kctl_event ev = {.unclean = k->options.unclean, .min_insync = k->options.min_insync};
+    struct kctl_event ev = {.unclean = k->common.unclean, .min_insync = k->common.min_insync};
     for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++) {
         struct slice data;
         struct kcluster_topic of = {0};
@@ -268,8 +268,8 @@ void kzk_balance(void *kzk)
     ev.left_out = kzk_next_balance(k, &a, &ev.left_out_n);
     kzk_control(k, &ev);
     arena_fini(&a);
-    if (k->options.balance_ms && !k->left) {
-        reeve_after(k->zk, k->options.balance_ms, kzk_balance, k);
+    if (k->common.balance_ms && !k->left) {
+        reeve_after(k->zk, k->common.balance_ms, kzk_balance, k);
     }
 }
 

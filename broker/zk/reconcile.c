@@ -85,6 +85,7 @@ static void publish_brokers(struct kzk *k)
     }
     kzk_read_members(k, update);
     update->number = k->brokers_version;
+    kzk_decide_common(k, update);
     kzk_publish(k, update);
 }
 
@@ -137,7 +138,7 @@ static bool is_deleting(struct kzk *k, struct kzk_topic *t, int64_t created, str
 {
     const char *path = kzk_path(k, a, "/admin/delete_topics/%.*s", SLICE_ARG(t->name.name));
     const struct kcluster_broker *controller = kzk_broker(k, k->controller_id);
-    bool deletes = k->elected ? !k->options.keeps_topics
+    bool deletes = k->elected ? !k->common.keeps_topics
                               : controller && controller->is_reeve && !k->controller_keeps_topics;
     bool begun = t->deleting == created || deletes;
     int64_t deleting = begun && kzk_node(k, KZK_ADMIN, path, a, NULL, NULL) ? created : 0;
@@ -265,7 +266,7 @@ static void reconcile_topic(struct kzk *k, struct kzk_topic *t)
         forget_topic(k, t, update);
         return;
     }
-    if (k->options.keeps_topics && !topic->deleting && drop_deletion(k, t, &update->mem)) {
+    if (k->common.keeps_topics && !topic->deleting && drop_deletion(k, t, &update->mem)) {
         log_warn(&k->log, "topic %.*s is not deleted, because of delete.topic.enable=false",
                  SLICE_ARG(topic->name));
     }
@@ -387,6 +388,7 @@ static void reconcile(void *ctx)
     reconcile_topics(k);
     kzk_report(k);
     kzk_sweep_soon(k);
+    kzk_announce_deletions(k);
     if (k->offline_dirty && k->controller) {
         k->offline_dirty = false;
         kzk_feed_offline(k);

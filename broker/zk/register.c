@@ -323,7 +323,7 @@ static void on_epoch(void *ctx, const struct reeve_result *r)
         struct buf json = {0};
         k->epoch = r->data ? (int32_t)strtol(r->data, NULL, 10) : 0;
         const char *next = arena_fmt(&a, "%d", k->epoch + 1);
-        kznode_put_controller(&json, k->self.id, k->options.keeps_topics, kzk_wall_ms());
+        kznode_put_controller(&json, k->self.id, k->common.keeps_topics, kzk_wall_ms());
         const char *controller = kzk_path(k, &a, "/controller");
         struct reeve_request parts[] = {
             kzk_versioned(REEVE_OP_DELETE, controller, REEVE_ANY_VERSION),

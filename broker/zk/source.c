@@ -365,7 +365,6 @@ static void start_watch(void *ctx)
     if (kzk_watch_start(k)) {
         kzk_fail(k, "cannot follow the cluster: out of memory");
     }
-    kzk_balance(k);
 }
 
 enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool crashed,
@@ -375,10 +374,17 @@ enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool crashe
     k->generation = generation;
     k->self.crashed = crashed;
     k->self.reports = true;
+    struct buf line = {0};
+    k->options.file.id = self->id;
+    kcommon_encode(&line, &k->options.file);
+    k->self.common = arena_copy(&k->mem, buf_slice(&line));
+    buf_fini(&line);
     k->self.cleans_up = !k->options.no_topic_ids;
     // The protocols of the features identify topics by their ids.
     k->self.supported = k->options.no_topic_ids ? (struct kfeatures){0} : kfeatures_supported;
-    bool good = !reeve_post(k->zk, start_watch, k) && !reeve_listen(k->zk, kzk_on_session, k);
+    bool good = !reeve_post(k->zk, start_watch, k) &&
+                !reeve_listen(k->zk, kzk_on_common_session, k) &&
+                !reeve_listen(k->zk, kzk_on_session, k);
     return good ? ERR_OK : ERR_IO;
 }
 
@@ -397,6 +403,7 @@ void kzk_free(struct kzk **kp)
     kzk_removals_fini(k);
     knames_fini(&k->entity_changes);
     kzk_sweep_fini(k);
+    buf_fini(&k->common.published);
     k->left = true;
     kzk_end_term(k);
     kctl_out_fini(&k->out);

@@ -8,6 +8,7 @@
 // without the coordination service the broker keeps its last metadata, and only changes fail.
 #pragma once
 
+#include "broker/base/common.h"
 #include "broker/base/update.h"
 
 struct kzk;
@@ -24,13 +25,10 @@ struct kzk_options {
     // The coordination service is embedded in this broker, so an existing registration with the
     // same id is from a former run.
     bool own;
-    bool unclean;       // unclean.leader.election.enable
-    int32_t min_insync; // min.insync.replicas
-    int64_t balance_ms; // the interval of preferred leader elections; 0: never
-    bool abstains;      // this broker never becomes the controller
-    bool keeps_topics;  // delete.topic.enable=false
-    bool no_topic_ids;  // as below inter.broker.protocol.version 2.8
-    bool protects;      // zookeeper.set.acl
+    struct kcommon_file file; // of this node
+    bool abstains;            // this broker never becomes the controller
+    bool no_topic_ids;        // as below inter.broker.protocol.version 2.8
+    bool protects;            // zookeeper.set.acl
     // With process.roles: whether the client is directed to the controllers at present. Else NULL.
     const _Atomic bool *uses_controllers;
     bool finds_root; // `connect` has no path, and the controllers know whether the cluster has one

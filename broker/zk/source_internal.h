@@ -68,6 +68,16 @@ struct kzk_features {
     bool is_dirty, is_writing;
 };
 
+// The common settings in force.
+struct kzk_common {
+    bool unclean;         // unclean.leader.election.enable
+    bool keeps_topics;    // delete.topic.enable=false
+    int32_t min_insync;   // min.insync.replicas
+    int64_t balance_ms;   // the interval of preferred leader elections; 0: never
+    struct buf published; // the entity that the broker has, as JSON
+    bool is_writing;      // /controller
+};
+
 struct kzk {
     struct env *env;
     struct logger log;
@@ -163,6 +173,7 @@ struct kzk {
     int32_t topics_version; // of /brokers/topics, when the topics were last reconciled
 
     struct kzk_features features; // features.c
+    struct kzk_common common;     // common.c
     struct knames entity_changes; // configs.c: the changes in progress, by znode
 
     // sweep.c
@@ -254,6 +265,12 @@ void kzk_reconcile_features(struct kzk *k);
 // The new protocols name topics only by id. So the controller gives one to a topic without it.
 void kzk_give_topic_id(struct kzk *k, const struct kcluster_topic *topic);
 void kzk_set_features(struct kzk *k, struct kcluster_change *change); // takes ownership
+
+// common.c: the settings of which the cluster has one value
+// `brokers` is the update of type KCLUSTER_BROKERS that is about to be published.
+void kzk_decide_common(struct kzk *k, const struct kcluster_update *brokers);
+void kzk_on_common_session(void *kzk, const struct reeve_session *s); // before kzk_on_session()
+void kzk_announce_deletions(struct kzk *k); // keeps delete.topic.enable in /controller up to date
 
 // configs.c: ACLs, and the settings of users, clients, addresses, brokers and groups
 void kzk_publish_entity(struct kzk *k, const char *path); // ignores paths that are not entities

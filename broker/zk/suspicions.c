@@ -217,7 +217,7 @@ const int32_t *kzk_next_balance(struct kzk *k, struct arena *a, int32_t *n)
             log_info(&k->log,
                      "broker %d has failed %d times; it gets its leaderships back after %lld s",
                      r->id, r->failures,
-                     (long long)(kbackoff_rounds_out(r) * k->options.balance_ms / 1000));
+                     (long long)(kbackoff_rounds_out(r) * k->common.balance_ms / 1000));
         }
     }
     return ids;

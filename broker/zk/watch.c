@@ -173,6 +173,7 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
     bool registration = name_after(path, "/brokers/ids/").n > 0;
     k->controller_dirty |= controller;
     k->features.is_dirty |= strcmp(path, KZK_FEATURES) == 0;
+    k->brokers_dirty |= strcmp(path, KZK_VOTERS_FILES) == 0;
     k->brokers_dirty |= registration || strcmp(path, "/brokers/ids") == 0;
     k->brokers_dirty |= name_after(path, KZK_BROKER_COPIES "/").n > 0;
     struct slice removal = name_after(path, KZK_REMOVALS "/");

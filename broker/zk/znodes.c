@@ -538,6 +538,7 @@ bool kznode_get_broker(struct slice text, struct arena *a, struct kcluster_broke
         }
     }
     to->rack = text_of(json_object_get(j, "rack"), a);
+    to->common = text_of(json_object_get(j, "reeve_common"), a);
     to->is_reeve = json_is_true(json_object_get(j, "reeve"));
     to->reports = json_is_true(json_object_get(j, "reeve_reports"));
     to->answers = json_is_true(json_object_get(j, "reeve_answers"));
@@ -594,6 +595,11 @@ void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t 
     }
     if (of->crashed) {
         buf_fmt(b, "\"reeve_crashed\":true,\"reeve_born\":\"%lld\",", (long long)of->born);
+    }
+    if (of->common.p) {
+        buf_fmt(b, "\"reeve_common\":");
+        put_text(b, of->common);
+        buf_put_u8(b, ',');
     }
     if (of->rack.p) {
         buf_fmt(b, "\"rack\":");

@@ -40,6 +40,9 @@ void kznode_put_features(struct buf *b, const struct kfeatures *f);
 bool kznode_get_removal(struct slice text, struct arena *a, struct kcluster_removal *r);
 void kznode_put_removal(struct buf *b, const struct kcluster_removal *r);
 
+// A line of broker/base/common.h for each voter. It counts only while the controllers serve it.
+#define KZK_VOTERS_FILES "/config/reeve_controllers"
+
 // /controller
 bool kznode_get_controller(struct slice text, int32_t *id);
 bool kznode_is_kraft(struct slice controller);     // a migration to KRaft has taken over

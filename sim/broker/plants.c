@@ -110,7 +110,7 @@ void plant_in_broker(struct broker *b)
     core->loop.health.is_isolated &= w->opt.plant != PLANT_LONE_LEADER;
     core->loop.health.stays &= w->opt.plant != PLANT_NO_STAY;
     if (w->opt.plant == PLANT_NO_MINIMUM) {
-        b->run.kzk->options.min_insync = 1;
+        b->run.kzk->common.min_insync = 1;
     }
     size_t at = 0;
     for (const struct ktopic *t; (t = ktopics_next(&core->meta.topics, &at));) {

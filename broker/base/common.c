@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/base/common.h"
+
+#include <inttypes.h>
+
+enum kind { NUMBER, FLAG, OWN_NUMBER, OWN_FLAG, OWN_PRESENCE };
+enum { ALL_ROLES = KCOMMON_BROKER | KCOMMON_CONTROLLER, VALUES_SHOWN = 5, NODES_SHOWN = 10 };
+
+static const struct {
+    const char *name;
+    int64_t def;
+    enum kind kind;
+} rows[KCOMMON_KEYS] = {
+#define COMMON(name, key, field, def, kind) {key, def, kind},
+#include "broker/base/common.def"
+};
+
+const char *kcommon_name(enum kcommon_key key)
+{
+    return rows[key].name;
+}
+
+int64_t kcommon_default(enum kcommon_key key)
+{
+    return rows[key].def;
+}
+
+// ---- a file as text
+
+void kcommon_encode(struct buf *b, const struct kcommon_file *f)
+{
+    buf_fmt(b, "node=%d,roles=%d", f->id, f->roles);
+    for (enum kcommon_key key = 0; key < KCOMMON_KEYS; key++) {
+        if (f->values[key] != KCOMMON_UNSET) {
+            buf_fmt(b, ",%s=%" PRId64, rows[key].name, f->values[key]);
+        }
+    }
+}
+
+static struct slice take_until(struct slice *text, char separator)
+{
+    size_t n = 0;
+    while (n < text->n && text->p[n] != separator) {
+        n++;
+    }
+    struct slice head = slice_of(text->p, n);
+    *text = n < text->n ? slice_skip(*text, n + 1) : SLICE_NULL;
+    return head;
+}
+
+// A number above INT32_MAX counts as that.
+static int64_t find_number(struct slice line, const char *name)
+{
+    while (line.n) {
+        struct slice digits = take_until(&line, ',');
+        bool is_found = slice_eq_str(take_until(&digits, '='), name) && digits.n;
+        int64_t number = 0;
+        for (size_t i = 0; is_found && i < digits.n; i++) {
+            is_found = digits.p[i] >= '0' && digits.p[i] <= '9';
+            number = number * 10 + (digits.p[i] - '0');
+            number = number < INT32_MAX ? number : INT32_MAX;
+        }
+        if (is_found) {
+            return number;
+        }
+    }
+    return KCOMMON_UNSET;
+}
+
+struct kcommon_file kcommon_decode(struct slice *lines)
+{
+    struct slice line = take_until(lines, '\n');
+    int64_t id = find_number(line, "node"), roles = find_number(line, "roles");
+    struct kcommon_file f = {.id = (int32_t)id,
+                             .roles = id < 0 || roles < 0 ? 0 : (int32_t)roles & ALL_ROLES};
+    for (enum kcommon_key key = 0; key < KCOMMON_KEYS; key++) {
+        f.values[key] = find_number(line, rows[key].name);
+    }
+    return f;
+}
+
+// ---- the decision
+
+// A file without the key stands for the default if another node with the same roles has the key.
+// Otherwise it leaves the key to the nodes with other roles.
+struct poll {
+    const struct kcommon_file *all;
+    size_t n;
+    enum kcommon_key key;
+    bool is_set[ALL_ROLES + 1]; // by roles
+};
+
+static struct poll poll_of(const struct kcommon_file *all, size_t n, enum kcommon_key key)
+{
+    struct poll p = {.all = all, .n = n, .key = key};
+    for (size_t i = 0; i < n; i++) {
+        p.is_set[all[i].roles] |= all[i].values[key] != KCOMMON_UNSET;
+    }
+    return p;
+}
+
+static int64_t value_at(const struct poll *p, size_t i)
+{
+    int64_t value = p->all[i].values[p->key];
+    return value == KCOMMON_UNSET && p->is_set[p->all[i].roles] ? rows[p->key].def : value;
+}
+
+// False, or the highest number, among the nodes that have one of the roles.
+static int64_t most_careful(const struct poll *p, int32_t roles)
+{
+    int64_t best = KCOMMON_UNSET;
+    for (size_t i = 0; i < p->n; i++) {
+        int64_t value = p->all[i].roles & roles ? value_at(p, i) : KCOMMON_UNSET;
+        bool is_better = rows[p->key].kind == FLAG ? value == 0 : value > best;
+        best = best == KCOMMON_UNSET || is_better ? value : best;
+    }
+    return best;
+}
+
+int64_t kcommon_decide(const struct kcommon_file *all, size_t n, enum kcommon_key key)
+{
+    if (rows[key].kind >= OWN_NUMBER) {
+        return KCOMMON_UNSET;
+    }
+    struct poll p = poll_of(all, n, key);
+    int64_t value = most_careful(&p, KCOMMON_CONTROLLER);
+    return value == KCOMMON_UNSET || value == rows[key].def ? most_careful(&p, ALL_ROLES) : value;
+}
+
+// ---- text for the user
+
+void kcommon_fmt_value(struct buf *b, enum kcommon_key key, int64_t value)
+{
+    if (rows[key].kind == NUMBER || rows[key].kind == OWN_NUMBER) {
+        buf_fmt(b, "%" PRId64, value);
+    } else if (rows[key].kind == OWN_PRESENCE) {
+        buf_fmt(b, "%s", value ? "set" : "not set");
+    } else {
+        buf_fmt(b, "%s", value ? "true" : "false");
+    }
+}
+
+// The lowest value above this one; KCOMMON_UNSET: there is none.
+static int64_t next_value(const struct poll *p, int64_t above)
+{
+    int64_t next = KCOMMON_UNSET;
+    for (size_t i = 0; i < p->n; i++) {
+        int64_t value = value_at(p, i);
+        next = value > above && (next == KCOMMON_UNSET || value < next) ? value : next;
+    }
+    return next;
+}
+
+static void fmt_nodes(struct buf *b, const struct poll *p, int64_t value)
+{
+    struct buf ids = {0};
+    size_t n = 0;
+    for (size_t i = 0; i < p->n; i++) {
+        if (value_at(p, i) == value && n++ < NODES_SHOWN) {
+            buf_fmt(&ids, "%s%d", ids.n ? ", " : "", p->all[i].id);
+        }
+    }
+    buf_fmt(b, " (node%s %.*s%s)", n > 1 ? "s" : "", SLICE_ARG(buf_slice(&ids)),
+            n > NODES_SHOWN ? " and others" : "");
+    buf_fini(&ids);
+}
+
+void kcommon_fmt_conflict(struct buf *b, const struct kcommon_file *all, size_t n,
+                          enum kcommon_key key)
+{
+    struct poll p = poll_of(all, n, key);
+    int64_t value = next_value(&p, KCOMMON_UNSET);
+    if (next_value(&p, value) == KCOMMON_UNSET) {
+        return;
+    }
+    buf_fmt(b, "the files of the nodes disagree on %s", rows[key].name);
+    for (int i = 0; i < VALUES_SHOWN && value != KCOMMON_UNSET; i++) {
+        buf_fmt(b, "%s", i ? ", " : ": ");
+        kcommon_fmt_value(b, key, value);
+        fmt_nodes(b, &p, value);
+        value = next_value(&p, value);
+    }
+    value = kcommon_decide(all, n, key);
+    if (value != KCOMMON_UNSET) {
+        buf_fmt(b, "; of these the cluster takes ");
+        kcommon_fmt_value(b, key, value);
+    }
+}
