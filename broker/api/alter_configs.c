@@ -13,6 +13,7 @@
 #include "broker/metadata/group_config.h"
 #include "broker/metadata/rules.h"
 #include "broker/metadata/stored_settings.h"
+#include "broker/net/net.h"
 
 // The changes for one resource.
 struct changes {
@@ -127,6 +128,22 @@ static void change_topic(struct khandlers *h, struct kpending *op, struct kpendi
 // A change is refused if this broker cannot apply the key or if Kafka would refuse the value. A key
 // that is harmless to ignore is stored, because Kafka brokers in the cluster may use it.
 
+// A controller listener takes the settings of any node, also of one that is down.
+static bool is_at_controller(const struct khandlers *h)
+{
+    return h->net->set->is_quorum;
+}
+
+// Null: this node does not take the settings of that name.
+static struct slice path_of(const struct khandlers *h, struct slice name, struct arena *mem)
+{
+    int64_t id;
+    if (is_at_controller(h) && name.n && ksetting_read_rate(name, &id) && id <= INT32_MAX) {
+        return slice_str(arena_fmt(mem, "brokers/%d", (int)id));
+    }
+    return kbroker_config_path(h->meta, name);
+}
+
 // Replaces the value of a change by the value that results from its operation.
 static bool resolve(const struct khandlers *h, struct kconfig stored, struct kconfig_change *c,
                     struct arena *mem, struct buf *why)
@@ -160,9 +177,12 @@ static bool check_keys(const struct khandlers *h, struct kconfig stored,
         if (!resolve(h, stored, c, mem, why)) {
             return false;
         }
-        if (c->value.p && !slice_eq(c->value, kconfig_own(stored, c->key)) &&
-            !kstored_check(h->meta->config.file, (struct kcluster_setting){c->key, c->value},
-                           why)) {
+        const struct ksettings *file = h->meta->config.file;
+        struct kcluster_setting x = {c->key, c->value};
+        struct slice before = kconfig_own(stored, c->key);
+        if (x.value.p && !slice_eq(x.value, before) &&
+            !(is_at_controller(h) ? kstored_check_for_other(file, x, before, why)
+                                  : kstored_check(file, x, why))) {
             return false;
         }
     }
@@ -176,7 +196,11 @@ static bool check_whole(const struct khandlers *h, struct slice path, struct kco
     struct kconfig before[] = {kbroker_config_stored(h->meta, SLICE_LIT(KBROKER_CONFIG_OF_ALL)),
                                kbroker_config_stored(h->meta, slice_str(h->meta->config.own_path))};
     struct kconfig after[] = {before[0], before[1]};
-    after[!slice_eq_str(path, KBROKER_CONFIG_OF_ALL)] = result;
+    bool is_for_one = !slice_eq_str(path, KBROKER_CONFIG_OF_ALL);
+    after[is_for_one] = result;
+    if (is_for_one && is_at_controller(h)) {
+        return kconfig_check_size(result, why); // the rules depend on the file of that node
+    }
     return kconfig_check_size(result, why) &&
            kstored_check_rules(h->meta->config.file, before, after, why);
 }
@@ -293,13 +317,18 @@ static void change_resource(struct khandlers *h, struct kpending *op, struct kpe
         change_topic(h, op, i, c, validate_only);
     } else if (c->type == KCONFIG_OF_GROUP) {
         change_group(h, op, i, c, validate_only);
+    } else if (c->type == KCONFIG_OF_LOGGERS && is_at_controller(h) &&
+               !krequest_may_cluster(op->owner, KACL_CLUSTER_ACTION)) {
+        kpending_refuse(op, i, KERR_CLUSTER_AUTHORIZATION_FAILED,
+                        "the log level of a controller needs ClusterAction");
     } else if (c->type == KCONFIG_OF_LOGGERS && c->keep) {
         kloggers_alter(h, i, c->v, c->n, validate_only);
     } else if (c->type != KCONFIG_OF_BROKER) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST,
                         "only topics, groups and brokers can be configured");
     } else if (!i->name.p) {
-        kpending_refuse(op, i, KERR_INVALID_REQUEST, "this is another broker");
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "%s",
+                        is_at_controller(h) ? "this is no id of a node" : "this is another broker");
     } else if (c->certificates.refusal) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "%s", c->certificates.refusal);
     } else {
@@ -376,10 +405,10 @@ static void change_resources(void *alteration)
     struct kpending *op = kpending_of(r, a->n, finish);
     op->context = all;
     for (int32_t i = 0; i < op->items_n; i++) {
-        op->items[i].name =
-            all[i].type == KCONFIG_OF_BROKER  ? kbroker_config_path(h->meta, all[i].name)
-            : all[i].type == KCONFIG_OF_GROUP ? kgroup_config_path(all[i].name, &r->mem)
-                                              : all[i].name;
+        op->items[i].name = all[i].type == KCONFIG_OF_BROKER ? path_of(h, all[i].name, &r->mem)
+                            : all[i].type == KCONFIG_OF_GROUP
+                                ? kgroup_config_path(all[i].name, &r->mem)
+                                : all[i].name;
     }
     kpending_find_duplicates(op);
     for (int32_t i = 0; i < op->items_n; i++) {
@@ -407,6 +436,10 @@ static void serve(struct khandlers *h, struct krequest *r, struct changes *all, 
 {
     struct alteration *a = arena_alloc(&r->mem, sizeof(*a));
     *a = (struct alteration){r, all, n, validate_only};
+    if (is_at_controller(h)) {
+        change_resources(a);
+        return;
+    }
     bool waits = check_certificates(h, a, SLICE_LIT(KBROKER_CONFIG_OF_ALL));
     must(!waits); // Stores cannot be set for all brokers.
     if (!check_certificates(h, a, slice_str(h->meta->config.own_path))) {

@@ -5,6 +5,7 @@
 #include "broker/api/loggers.h"
 #include "broker/metadata/group_config.h"
 #include "broker/metadata/rules.h"
+#include "broker/net/net.h"
 
 static int8_t wire_type(const struct ksetting *k)
 {
@@ -216,6 +217,24 @@ static struct kname **find_wanted(const struct kconfig_list *l,
     return sorted;
 }
 
+// Kafka's controller stores its min.insync.replicas for all brokers. Ours tells it in that place.
+static void put_minimum(const struct khandlers *h, struct krequest *r,
+                        const struct describe_configs_request_resource *q,
+                        struct describe_configs_response_result *to)
+{
+    static const char key[] = "min.insync.replicas";
+    const struct kconfig_entries *all = kbroker_config_entries(h->meta);
+    if (is_wanted(q, key) && !knames_get(&all->of_cluster.by_key, slice_str(key))) {
+        struct kconfig_entry e =
+            *(struct kconfig_entry *)knames_get(&all->of_broker.by_key, slice_str(key));
+        e.value = e.synonyms[e.source == KCONFIG_ONE_BROKER].value;
+        e.source = KCONFIG_ALL_BROKERS;
+        e.synonyms_n = 0;
+        add_own_synonym(r, &e);
+        put_entry(r, &e, to);
+    }
+}
+
 static void describe_broker(const struct khandlers *h, struct krequest *r,
                             const struct describe_configs_request_resource *q,
                             struct describe_configs_response_result *to)
@@ -230,9 +249,12 @@ static void describe_broker(const struct khandlers *h, struct krequest *r,
     size_t n = l->by_key.n;
     struct kname **wanted =
         q->configuration_keys_n > 0 ? find_wanted(l, q, &r->mem, &n) : l->sorted;
-    to->configs = krequest_make(r, &kmsg_describe_configs_response_config, (int32_t)n);
+    to->configs = krequest_make(r, &kmsg_describe_configs_response_config, (int32_t)n + 1);
     for (size_t i = 0; i < n; i++) {
         put_entry(r, (const struct kconfig_entry *)wanted[i], to);
+    }
+    if (!q->resource_name.n && h->net->set->is_quorum) {
+        put_minimum(h, r, q, to);
     }
 }
 

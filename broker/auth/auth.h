@@ -15,7 +15,7 @@ struct kauth_source {
     // The stored SCRAM credential of a user, or null.
     struct slice (*credential)(void *ctx, struct slice user, const char *mechanism,
                                struct arena *mem);
-    void (*apply_cluster_acls)(void *ctx, struct kacl_case *c);
+    void (*apply_acls)(void *ctx, enum kacl_resource type, struct slice name, struct kacl_case *c);
     void *ctx; // NULL: `meta` has the entities
 };
 

@@ -153,8 +153,7 @@ bool kauthorize(struct kauth *auth, struct kprincipal who, enum kacl_resource ty
     }
     struct kacl_case c = case_of(auth, who, operation);
     if (auth->source.ctx) {
-        must(type == KACL_CLUSTER);
-        auth->source.apply_cluster_acls(auth->source.ctx, &c);
+        auth->source.apply_acls(auth->source.ctx, type, name, &c);
         return kacl_decide(&c, auth->set->everyone);
     }
     apply_acls(auth, who, find(auth, (struct kacl_target){(int8_t)type, KACL_LITERAL, name}), &c);

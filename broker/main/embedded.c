@@ -15,6 +15,7 @@
 #include "broker/log/names.h"
 #include "broker/os/listeners_tls.h"
 #include "broker/takeover/takeover.h"
+#include "broker/zk/source.h"
 #include "client/connector.h"
 #include "config/config.h"
 #include "disk/names.h"
@@ -26,6 +27,7 @@ struct embedded {
     struct kobserver *observer; // only one of these three is set
     struct kquorum *quorum;
     struct node *node;
+    struct kzk *visitor; // the source of metadata for the controller listener, or NULL
     struct config config;
     pthread_t thread;
     bool has_thread;
@@ -349,6 +351,27 @@ static enum err prepare_quorum_dir(struct env *env, const struct kquorum_options
     return e ? e : kformat_adopt(env, o->set, o->format);
 }
 
+static enum err admit_visitor(void *embedded, struct reeve *zk)
+{
+    embedded_admit(embedded, zk);
+    return ERR_OK;
+}
+
+static enum err open_source(void *embedded, const char *root, struct kcluster_port *port)
+{
+    struct embedded *e = embedded;
+    enum err err = kzk_visit(e->env, root, admit_visitor, e, &e->visitor);
+    *port = kzk_port(e->visitor);
+    return err;
+}
+
+static void close_source(void *embedded)
+{
+    kzk_free(&((struct embedded *)embedded)->visitor);
+}
+
+const struct kquorum_source embedded_source = {open_source, close_source, NULL};
+
 enum err embedded_start_quorum(const struct kquorum_options *o, struct embedded **to)
 {
     enum err err = begin(to);
@@ -357,6 +380,7 @@ enum err embedded_start_quorum(const struct kquorum_options *o, struct embedded 
     err = err ? err : secure_listeners(e->env, o->set->quorum);
     struct kquorum_options all = *o;
     all.open_dir = open_quorum_dir;
+    all.source.ctx = e;
     err = err ? err : kquorum_new(e->env, &all, &e->quorum);
     struct arena mem = {0};
     for (size_t i = 0; !err && i < o->set->quorum->listeners_n; i++) {

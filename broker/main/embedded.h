@@ -18,6 +18,7 @@ struct reeve;
 must_check enum err embedded_start(const char *dir, struct embedded **e);
 must_check enum err embedded_start_quorum(const struct kquorum_options *o, struct embedded **e);
 must_check enum err embedded_start_observer(const struct kobserver_options *o, struct embedded **e);
+extern const struct kquorum_source embedded_source; // for the options of embedded_start_quorum()
 struct kobserver *embedded_observer(struct embedded *e);
 struct kquorum_port *embedded_port(struct embedded *e); // of a quorum
 // Directs a new client to the service. The client must be closed before embedded_stop().

@@ -90,7 +90,8 @@ static void print_banner(const struct kbroker *b, struct slice console, const ch
 static enum err start_quorum(struct program *p)
 {
     const struct ksettings *s = &p->options->settings;
-    struct kquorum_options o = {.set = s, .format = &p->format, .host_name = p->host_name};
+    struct kquorum_options o = {
+        .set = s, .format = &p->format, .host_name = p->host_name, .source = embedded_source};
     enum err e = ERR_OK;
     if (ktakeover_is_due(&p->format)) {
         o.takeover = &p->takeover;

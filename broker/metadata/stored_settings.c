@@ -4,6 +4,7 @@
 #include "broker/config/listeners.h"
 #include "broker/config/setting_rules.h"
 #include "broker/config/tls.h"
+#include "broker/limits.h"
 
 enum { WARNINGS_PER_MINUTE = 50 };
 
@@ -83,6 +84,37 @@ bool kstored_check(const struct ksettings *file, struct kcluster_setting x, stru
     bool good = apply_key(&scratch, x, why) != REFUSED;
     arena_fini(&scratch.mem);
     return good;
+}
+
+static bool has_word(struct slice list, struct slice word)
+{
+    bool has = !word.n;
+    while (list.n && !has) {
+        has = slice_eq(ksetting_next_word(&list, ','), word);
+    }
+    return has;
+}
+
+// Kafka: ConfigurationControlManager.isCordonedLogDirsInvalid.
+bool kstored_check_for_other(const struct ksettings *file, struct kcluster_setting x,
+                             struct slice before, struct buf *why)
+{
+    struct slice listener;
+    const struct ksetting *k = ksetting_find_any(x.key, &listener);
+    bool needs_broker = k && is_of_stores(k);
+    if (slice_eq_str(x.key, "cordoned.log.dirs")) {
+        size_t words = 0;
+        for (struct slice rest = x.value; rest.n && !needs_broker;) {
+            needs_broker =
+                ++words > KLIMIT_CHANGES || !has_word(before, ksetting_next_word(&rest, ','));
+        }
+    }
+    if (needs_broker) {
+        buf_fmt(why,
+                "only the broker itself can check a new value of %.*s; a controller can remove it",
+                SLICE_ARG(x.key));
+    }
+    return !needs_broker && kstored_check(file, x, why);
 }
 
 // ---- what is stored

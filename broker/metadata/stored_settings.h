@@ -17,6 +17,9 @@ struct kconfig kstored_apply(struct ksettings *s, struct kconfig stored, struct 
 
 // Whether a client may store this value. False: `why` explains it.
 bool kstored_check(const struct ksettings *file, struct kcluster_setting x, struct buf *why);
+// The same for a node whose listeners and directories are unknown. `before` is the stored value.
+bool kstored_check_for_other(const struct ksettings *file, struct kcluster_setting x,
+                             struct slice before, struct buf *why);
 // Whether the settings that result from the lists `after` violate no rule that those of `before`
 // keep. Each has the list for all brokers, and then the list of one broker.
 bool kstored_check_rules(const struct ksettings *file, const struct kconfig before[2],

@@ -112,7 +112,7 @@ static struct kacl_case apply_acls(struct kquorum *q, struct slice user, struct 
                           .host = host,
                           .operation = KACL_CLUSTER_ACTION,
                           .has_ranges = kauthorizer_is_standard(&q->auth)};
-    ktree_apply_cluster_acls(q, &c);
+    ktree_apply_acls(q, KACL_CLUSTER, KACL_CLUSTER_NAME, &c);
     return c;
 }
 

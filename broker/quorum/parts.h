@@ -20,6 +20,7 @@
 //   inquiry.c     brings the questions of handlers to the leader
 //   describe.c    the leader's description of the quorum
 //   voters.c      adds and removes a voter on request
+//   admin.c       serves settings, ACLs and the like with the handlers of a broker
 //   relay.c       the session of this node's broker
 //   metrics.c     metrics.listener of a node without a broker
 #pragma once
@@ -31,6 +32,7 @@
 #include "broker/net/net.h"
 #include "broker/peer/conn.h"
 #include "broker/peer/pool.h"
+#include "broker/quorum/admin.h"
 #include "broker/quorum/nodes.h"
 #include "broker/quorum/quorum.h"
 #include "broker/takeover/takeover.h"
@@ -275,7 +277,8 @@ void ktree_probe(struct kquorum *q);
 // Null: the metadata have no such credential.
 struct slice ktree_credential(const struct kquorum *q, struct slice user, const char *mechanism,
                               struct arena *mem);
-void ktree_apply_cluster_acls(void *quorum, struct kacl_case *c);
+void ktree_apply_acls(void *quorum, enum kacl_resource type, struct slice name,
+                      struct kacl_case *c);
 
 // ---- inquiry.c
 
@@ -403,6 +406,7 @@ struct kquorum {
     LIST_HEAD(, kinquiry) inquiries;
     struct kprogress progress;
     struct ktimer common_pause; // until the files of the voters may be proposed again
+    struct kquorum_admin admin;
     struct kquorum_metrics metrics;
 };
 

@@ -21,7 +21,7 @@ static void serve_api_versions(struct khandlers *h, struct krequest *r)
     kserve_api_versions(h, r);
 }
 
-// The controller listener serves nothing else. Kafka: ControllerApis.
+// admin.c adds the other requests of the controller listener. Kafka: ControllerApis.
 static const struct kroute routes[] = {
     {KAPI_sasl_handshake, 0, 1, kserve_sasl_handshake, .rules = open_rules},
     {KAPI_api_versions, 0, 5, serve_api_versions, .rules = open_rules},
@@ -62,7 +62,8 @@ static void make_parts(struct kquorum *q, const char *host_name)
     q->handlers = (struct khandlers){COMMON, .auth = &q->auth, .net = &q->net, .quorum = &q->port};
     q->net.admission.own_files = &q->port.controller_files;
     q->net.admission.other_files = &q->port.broker_files;
-    knet_init(&q->net, routes, sizeof(routes) / sizeof(*routes));
+    kquorum_admin_init(q, routes, sizeof(routes) / sizeof(*routes));
+    knet_init(&q->net, q->admin.routes, q->admin.routes_n);
 }
 
 // The address under which controller.quorum.voters has this node is the one that others dial.
@@ -106,6 +107,7 @@ enum err kquorum_new(struct env *env, const struct kquorum_options *o, struct kq
     q->set = o->set;
     q->format = o->format;
     q->open_dir = o->open_dir;
+    q->admin.source = o->source;
     q->id = (int32_t)o->set->broker_id;
     q->port = (struct kquorum_port){.env = env, .leader = -1, .keys_fetched_ns = INT64_MAX};
     q->relay_cursor = env->seed % KNODES_MAX;
@@ -118,7 +120,7 @@ enum err kquorum_new(struct env *env, const struct kquorum_options *o, struct kq
     knodes_get(&q->nodes, q->id); // so that it always has room
     make_parts(q, o->host_name);
     enum err e = kauth_init(&q->auth, &q->loop, &q->meta);
-    q->auth.source = (struct kauth_source){kadmit_credential, ktree_apply_cluster_acls, q};
+    q->auth.source = (struct kauth_source){kadmit_credential, ktree_apply_acls, q};
     e = e ? e : kfiles_read(q);
     e = e || !o->takeover ? e : ktaking_init(q, o->takeover);
     ksearch_init(q);
@@ -183,7 +185,8 @@ bool kquorum_has_stopped(const struct kquorum *q)
     return kloop_is_stopping(&q->loop) && q->loop.files.connections == 0 && LIST_EMPTY(&q->calls) &&
            LIST_EMPTY(&q->relays) && !q->handlers.queries && !q->files.runs &&
            kauth_is_idle(&q->auth) && (!q->member.node || q->member.has_ended) && !q->member.jobs &&
-           kmonitor_is_closed(&q->metrics.monitor) && !q->metrics.measures;
+           kmonitor_is_closed(&q->metrics.monitor) && !q->metrics.measures &&
+           q->admin.state == KQADMIN_CLOSED;
 }
 
 bool kquorum_is_found(const struct kquorum *q)
@@ -305,7 +308,7 @@ void kquorum_step(struct kquorum *q, const struct env_event *ev)
             kquorum_metrics_on_job(q);
         } else if (kquery_of(ev->job)) {
             kinquiries_take(q, kquery_of(ev->job));
-        } else if (!kauth_on_job(&q->auth, ev->job)) {
+        } else if (!kauth_on_job(&q->auth, ev->job) && !kquorum_admin_on_job(q, ev->job)) {
             kmember_step(&q->member, ev);
         }
         break;
@@ -367,6 +370,7 @@ void kquorum_turn(struct kquorum *q)
     kmember_turn(&q->member); // for what the other parts have given it
     kchannels_run(q);
     kcalls_run(q);
+    kquorum_admin_run(q);
     if (q->set->is_controller) {
         publish(q);
     }

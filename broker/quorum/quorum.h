@@ -9,6 +9,7 @@
 // docs/decisions/0022 has the design.
 #pragma once
 
+#include "broker/base/update.h"
 #include "broker/config/settings.h"
 #include "broker/format/format.h"
 #include "env.h"
@@ -17,6 +18,14 @@ struct kquorum;
 struct kquorum_port;
 struct ktakeover;
 struct node;
+
+// A source of metadata for a node that is no broker. It posts its updates to the quorum's env.
+struct kquorum_source {
+    // Does not block. `root` precedes the paths of the cluster.
+    enum err (*open)(void *ctx, const char *root, struct kcluster_port *port);
+    void (*close)(void *ctx); // in a job, after KCLUSTER_LEFT
+    void *ctx;
+};
 
 // All of it must outlive the quorum.
 struct kquorum_options {
@@ -27,6 +36,7 @@ struct kquorum_options {
     // yet, and a job makes it with open_dir(), which logs its failure.
     struct ktakeover *takeover;
     enum err (*open_dir)(struct env *env, const struct ksettings *set);
+    struct kquorum_source source; // without one, the listener serves only requests about nodes
 };
 
 // Reads the quorum's directory, which must exist, and listens. Logs the reason of a failure.

@@ -4,6 +4,7 @@
 // the broker's metadata, because it serves before the broker does, and on nodes without one.
 #include "broker/quorum/parts.h"
 #include "broker/zk/znodes.h"
+#include "tree/tree.h"
 
 struct slice ktree_credential(const struct kquorum *q, struct slice user, const char *mechanism,
                               struct arena *mem)
@@ -22,10 +23,8 @@ struct slice ktree_credential(const struct kquorum *q, struct slice user, const 
 }
 
 // What cannot be read denies, as on a broker.
-static void apply_acls(const struct kquorum *q, const char *path, struct kacl_case *c,
-                       struct arena *mem)
+static void apply_acls(struct slice data, struct kacl_case *c, struct arena *mem)
 {
-    struct slice data = ktree_data(q, path);
     struct kcluster_topic entity = {0};
     if (data.n && !kznode_get_acls(data, mem, &entity)) {
         c->any = c->denied = true;
@@ -42,7 +41,7 @@ static void apply_acls(const struct kquorum *q, const char *path, struct kacl_ca
 }
 
 // A node without metadata denies, or allow.everyone.if.no.acl.found would open it to everybody.
-void ktree_apply_cluster_acls(void *quorum, struct kacl_case *c)
+void ktree_apply_acls(void *quorum, enum kacl_resource type, struct slice name, struct kacl_case *c)
 {
     const struct kquorum *q = quorum;
     if (!ktree_has_metadata(q)) {
@@ -50,15 +49,20 @@ void ktree_apply_cluster_acls(void *quorum, struct kacl_case *c)
         return;
     }
     struct arena mem = {0};
-    struct slice name = KACL_CLUSTER_NAME;
-    const char *root = ktree_root(q, &mem);
-    apply_acls(q, arena_fmt(&mem, "%s/kafka-acl/Cluster/*", root), c, &mem);
-    apply_acls(q, arena_fmt(&mem, "%s/kafka-acl/Cluster/%.*s", root, SLICE_ARG(name)), c, &mem);
-    for (; name.n; name.n--) {
-        apply_acls(
-            q,
-            arena_fmt(&mem, "%s/kafka-acl-extended/prefixed/Cluster/%.*s", root, SLICE_ARG(name)),
-            c, &mem);
+    const char *root = ktree_root(q, &mem), *kind = kacl_resource_name((int8_t)type);
+    apply_acls(ktree_data(q, arena_fmt(&mem, "%s/kafka-acl/%s/*", root, kind)), c, &mem);
+    if (name.n && !memchr(name.p, 0, name.n)) {
+        const char *path = arena_fmt(&mem, "%s/kafka-acl/%s/%.*s", root, kind, SLICE_ARG(name));
+        apply_acls(ktree_data(q, path), c, &mem);
+    }
+    const struct tree *t = node_tree(q->member.node);
+    uint32_t prefixes =
+        tree_find(t, slice_str(arena_fmt(&mem, "%s/kafka-acl-extended/prefixed/%s", root, kind)));
+    for (uint32_t at = prefixes ? tree_first_child(t, prefixes) : 0; at;
+         at = tree_next_sibling(t, at)) {
+        if (slice_has_prefix(name, tree_node_name(t, at))) {
+            apply_acls(tree_node_data(t, at), c, &mem);
+        }
     }
     arena_fini(&mem);
 }

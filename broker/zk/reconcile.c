@@ -340,6 +340,53 @@ static bool is_settled(const struct kzk *k)
     return k->controller && k->loaded && !kctl_is_busy(k->controller);
 }
 
+// A visitor waits for no controller, and publishes each topic as it is.
+static void visit_topics(struct kzk *k)
+{
+    struct arena a = {0};
+    struct slice data;
+    int32_t n = 0;
+    const char *path = kzk_path(k, &a, "/admin/reassign_partitions");
+    bool waits = k->controller_id < 0 && kzk_node(k, KZK_ADMIN, path, &a, &data, NULL);
+    const struct kcluster_target *requested = waits ? kznode_get_targets(data, &a, &n) : NULL;
+    for (struct kzk_topic *t; (t = TAILQ_FIRST(&k->dirty));) {
+        TAILQ_REMOVE(&k->dirty, t, link);
+        t->dirty = false;
+        struct kcluster_update *update = kcluster_update_new(KCLUSTER_TOPIC);
+        struct kcluster_topic *topic = read_topic(k, t, &update->mem);
+        if (!topic) {
+            forget_topic(k, t, update);
+            continue;
+        }
+        topic->partitions = kparsed_copy(&t->parsed, &update->mem);
+        kzk_show_requested(topic, requested, n, &update->mem);
+        update->topic = topic;
+        t->published = true;
+        kzk_publish(k, update);
+    }
+    arena_fini(&a);
+}
+
+static void visit(struct kzk *k)
+{
+    if (k->brokers_dirty) {
+        k->brokers_dirty = false;
+        k->features.is_dirty = true;
+        publish_brokers(k);
+    }
+    kzk_reconcile_features(k);
+    if (k->controller_dirty || (k->admin_dirty && k->controller_id < 0)) {
+        k->controller_dirty = k->admin_dirty = false;
+        publish_controller(k);
+        kzk_mark_all(k);
+    }
+    visit_topics(k);
+    if (!k->ready && k->features.in_force.epoch) {
+        k->ready = true;
+        kzk_publish(k, kcluster_update_new(KCLUSTER_READY));
+    }
+}
+
 static void reconcile(void *ctx)
 {
     struct kzk *k = ctx;
@@ -353,6 +400,10 @@ static void reconcile(void *ctx)
     }
     if (!reeve_cache_in_sync(k->caches[KZK_BROKERS])) {
         return; // the cache mixes old and new znodes
+    }
+    if (k->is_visitor) {
+        visit(k);
+        return;
     }
     kzk_begin_term(k);
     if (k->born && (k->brokers_dirty || k->controller_dirty)) {

@@ -311,7 +311,7 @@ static enum err find_root(struct kzk *k)
     return e;
 }
 
-enum err kzk_new(const struct kzk_options *o, struct kzk **to)
+struct kzk *kzk_alloc(const struct kzk_options *o)
 {
     struct kzk *k = mem_zalloc(sizeof(*k));
     *k = (struct kzk){
@@ -328,6 +328,12 @@ enum err kzk_new(const struct kzk_options *o, struct kzk **to)
     knames_init(&k->removals, o->env->seed);
     knames_init(&k->entity_changes, o->env->seed);
     knames_init(&k->empties, o->env->seed);
+    return k;
+}
+
+enum err kzk_new(const struct kzk_options *o, struct kzk **to)
+{
+    struct kzk *k = kzk_alloc(o);
     enum err e = start_client(k, o);
     e = e || !o->finds_root ? e : find_root(k);
     e = e ? e : make_base_paths(k);

@@ -68,6 +68,10 @@ void kzk_store_generation(struct kzk *k, int64_t generation);
 // `generation`, unless 0, is stored only after the registration, because the id may be in use.
 must_check enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool again,
                              int64_t generation);
+// Instead of kzk_new() and kzk_join(), for a controller of process.roles: a source that posts the
+// metadata and makes changes, but is no member of the cluster. Does not block.
+must_check enum err kzk_visit(struct env *env, const char *root, kzk_secure_fn *secure,
+                              void *secure_ctx, struct kzk **k);
 struct kcluster_port kzk_port(struct kzk *k);
 
 // Ends the session, and with it the registration. Call it after KCLUSTER_LEFT, or if kzk_join() was

@@ -87,6 +87,7 @@ struct kzk {
     struct kzk_options options; // its strings are valid only during kzk_new()
     struct arena mem;           // of root and self
     struct kcluster_broker self;
+    bool is_visitor; // see visitor.c
 
     // register.c
     bool connected, registered, elected;
@@ -185,6 +186,7 @@ struct kzk {
 };
 
 // source.c: start, end, and what all files use
+struct kzk *kzk_alloc(const struct kzk_options *o); // without a client
 // Returns the full path of a znode, given its path below the root.
 char *kzk_path(const struct kzk *k, struct arena *a, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
@@ -271,6 +273,11 @@ void kzk_set_features(struct kzk *k, struct kcluster_change *change); // takes o
 void kzk_decide_common(struct kzk *k, const struct kcluster_update *brokers);
 void kzk_on_common_session(void *kzk, const struct reeve_session *s); // before kzk_on_session()
 void kzk_announce_deletions(struct kzk *k); // keeps delete.topic.enable in /controller up to date
+
+// visitor.c: the source of a controller listener
+// Shows the reassignments that wait for a controller in the topic's partitions, which are a copy.
+void kzk_show_requested(struct kcluster_topic *t, const struct kcluster_target *all, int32_t n,
+                        struct arena *a);
 
 // configs.c: ACLs, and the settings of users, clients, addresses, brokers and groups
 void kzk_publish_entity(struct kzk *k, const char *path); // ignores paths that are not entities

@@ -34,7 +34,7 @@ void kzk_note_history(struct kzk *k, const struct reeve_cache_event *ev)
 {
     const struct reeve_cache_node *node = ev->node ? ev->node : ev->old;
     k->stamp.is_due |= !node->stat.ephemeral_owner;
-    if (ev->type == REEVE_CACHE_CHANGED &&
+    if (ev->type == REEVE_CACHE_CHANGED && !k->is_visitor &&
         strcmp(ev->path + strlen(k->root), KZK_GENERATIONS) == 0) {
         kzk_verify(k); // another broker has accepted old metadata
     }

@@ -266,7 +266,8 @@ void ktrig_start(struct ktrig_node *n)
     configure(n);
     env->salt += KTRIG_NODES << 20;
     n->takeover = (struct ktakeover){0};
-    struct kquorum_options o = {&n->set, &n->format, "localhost", NULL, open_dir};
+    struct kquorum_options o = {
+        .set = &n->set, .format = &n->format, .host_name = "localhost", .open_dir = open_dir};
     enum err e = kformat_read(env, &n->set, &n->mem, &n->format);
     if (!e && ktakeover_is_due(&n->format)) {
         o.takeover = &n->takeover;

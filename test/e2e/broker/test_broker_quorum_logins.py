@@ -378,3 +378,16 @@ def test_kerberos(tmp_path, connect):
         alice = connect(c.start().nodes[0].controller_port)
         assert log_in_with_kerberos(realm, alice, "alice") == 0
         assert not is_admitted(alice)
+
+
+def test_a_controller_without_an_authorizer_takes_changes_only_from_nodes(tmp_path, connect):
+    with nodes.cluster(tmp_path, ["controller"], PLAIN_USERS) as c:
+        port = c.start().nodes[0].controller_port
+        set_password(with_plain(connect(port), "node"), "bob", "secret")
+        alice = with_plain(connect(port), "alice")
+        response = alice.ask("alter_user_scram_credentials", 0,
+                             {"deletions": [{"name": "bob", "mechanism": 1}]})
+        assert [r["error_code"] for r in response["results"]] == [DENIED]
+        response = alice.ask("describe_configs", 4, {"resources": [
+            {"resource_type": 4, "resource_name": name} for name in ("", "1")]})
+        assert [r["error_code"] for r in response["results"]] == [DENIED] * 2
