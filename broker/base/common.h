@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The common settings: those of which a cluster has one value (docs/decisions/0037). Each node tells
-// what its file says, and each broker derives the same values from all files.
+// The common settings: those of which a cluster has one value (docs/decisions/0037). Each node
+// tells what its file says, and each broker derives the same values from all files.
 #pragma once
 
 #include "base/buf.h"

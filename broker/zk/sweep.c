@@ -4,8 +4,8 @@
 // removes the last setting only empties the znode, as Kafka and earlier releases do.
 //
 // A znode that is created again counts its versions anew, so a slow writer could take it for the
-// one that it has read. Therefore each sweep raises the version of /config/users, and each write of an
-// entity depends on that version.
+// one that it has read. Therefore each sweep raises the version of /config/users, and each write
+// of an entity depends on that version.
 #include "base/mem.h"
 #include "broker/zk/source_internal.h"
 
