@@ -24,19 +24,32 @@ enum kaccess kprecheck_offset_fetch(struct krequest *r)
     return KACCESS_BY_RULES;
 }
 
-// Gives the topics their names. Returns an error for each partition.
+// Gives the topics their names. The unknown ones move to the end, where Kafka lists them.
+static void name_topics(struct krequest *r, struct offset_fetch_request_group *g)
+{
+    for (int32_t i = 0, known = 0; i < g->topics_n; i++) {
+        g->topics[i].name = kgroup_topic_name(r, &g->topics[i].topic_id);
+        struct offset_fetch_request_group_topic t = g->topics[i];
+        if (t.name.n) {
+            g->topics[i] = g->topics[known];
+            g->topics[known++] = t;
+        }
+    }
+}
+
+// Returns an error for each partition.
 static const int16_t *resolve_ids(struct krequest *r)
 {
     const struct offset_fetch_request *q = r->msg;
     size_t n = 0;
     for (int32_t i = 0; i < q->groups_n; i++) {
+        name_topics(r, &q->groups[i]);
         n += (size_t)KLIST_TOTAL(q->groups[i].topics, partition_indexes);
     }
     int16_t *errors = arena_alloc(&r->mem, (n + 1) * sizeof(*errors)), *to = errors;
     for (int32_t i = 0; i < q->groups_n; i++) {
         for (int32_t k = 0; k < q->groups[i].topics_n; k++) {
             struct offset_fetch_request_group_topic *t = &q->groups[i].topics[k];
-            t->name = kgroup_topic_name(r, &t->topic_id);
             for (int32_t p = 0; p < t->partition_indexes_n; p++) {
                 *to++ = t->name.n ? KERR_NONE : KERR_UNKNOWN_TOPIC_ID;
             }
@@ -75,14 +88,11 @@ static void filter_offsets(struct krequest *r, struct offset_fetch_response *out
     out->topics_n = kept;
 }
 
-// Does for one group what filter_offsets() does for the response of an older version. As with
-// Kafka, the topics with an error come last.
+// Does for one group what filter_offsets() does for the response of an older version.
 static void filter_group(struct krequest *r, bool names_topics,
                          struct offset_fetch_response_group *g)
 {
-    struct offset_fetch_response_group_topic *failed =
-        krequest_make(r, &kmsg_offset_fetch_response_group_topic, g->topics_n);
-    int32_t kept = 0, failed_n = 0;
+    int32_t kept = 0;
     if (!krequest_authorize(r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
         g->error_code = KERR_GROUP_AUTHORIZATION_FAILED;
         g->topics_n = 0;
@@ -96,14 +106,9 @@ static void filter_group(struct krequest *r, bool names_topics,
                 t.partitions[k].partition_index, -1, -1, SLICE_LIT(""),
                 KERR_TOPIC_AUTHORIZATION_FAILED};
         }
-        if (sees && !is_unknown) {
+        if (sees || names_topics) {
             g->topics[kept++] = t;
-        } else if (names_topics) {
-            failed[failed_n++] = t;
         }
-    }
-    for (int32_t i = 0; i < failed_n; i++) {
-        g->topics[kept++] = failed[i];
     }
     g->topics_n = kept;
 }
