@@ -46,9 +46,21 @@ class Node {
         return p != null && p.isAlive();
     }
 
+    /** The test kit formats with one id, and then gives a controller another one in memory. */
+    void storeDirectoryId() throws IOException {
+        String directory = settings.text("metadata.log.dir");
+        var meta = shared.metaPropsEnsemble().logDirProps().get(directory);
+        if (controller != null && meta != null && meta.directoryId().isPresent()) {
+            try (OutputStream out = new FileOutputStream(new File(directory, "meta.properties"))) {
+                meta.toProperties().store(out, null);
+            }
+        }
+    }
+
     synchronized void spawn() throws Exception {
         if (file == null) {
             settings.adapt();
+            storeDirectoryId();
             file = File.createTempFile("node", ".properties");
             log = File.createTempFile("node", ".log");
             try (OutputStream out = new FileOutputStream(file)) {

@@ -118,10 +118,11 @@ record Probe(Node node) {
             .setResourceType(type.id()).setResourceName(name).setConfigurationKeys(null);
         DescribeConfigsResponseData found = ask(new DescribeConfigsRequest.Builder(
             new DescribeConfigsRequestData().setResources(List.of(resource))).build());
+        String dynamic = "DYNAMIC_.*" + type + "_CONFIG";
         Properties values = new Properties();
         for (var c : found.results().get(0).configs()) {
             var source = DescribeConfigsResponse.ConfigSource.forId(c.configSource()).source();
-            if (c.value() != null && (!onlyDynamic || source.name().startsWith("DYNAMIC"))) {
+            if (c.value() != null && (!onlyDynamic || source.name().matches(dynamic))) {
                 values.put(c.name(), c.value());
             }
         }

@@ -76,6 +76,9 @@ class Settings extends Properties {
         if (text("log.dirs").isEmpty() && text("log.dir").isEmpty()) {
             put("log.dirs", text("metadata.log.dir"));
         }
+        if (node.run.test.startsWith("DynamicBroker")) { // Otherwise no password is stored.
+            put("password.encoder.secret", "a secret of the tests");
+        }
         put("console.listener", "off");
     }
 

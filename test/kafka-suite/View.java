@@ -136,7 +136,7 @@ record View(Node node, String name, TopicPartition partition) {
     /** The tests of changes at run time wait until a broker's own settings show a change. */
     KafkaConfig config() throws IOException {
         KafkaConfig config = node.shared.brokerConfig();
-        if (node.run.test.startsWith("Dynamic") && node.runs()) {
+        if (node.run.test.matches("(Dynamic|ConfigCommand).*") && node.runs()) {
             Map<Object, Object> now = new HashMap<>(config.props());
             now.putAll(node.probe.configs(BROKER, "" + node.id, true));
             if (!now.equals(config.originals())) {
@@ -189,6 +189,7 @@ record View(Node node, String name, TopicPartition partition) {
             case "contains" -> args[0] instanceof TopicPartition p
                 ? probe.state(p).isPresent() : probe.topicIds().containsKey(args[0]);
             case "getTopicId" -> probe.topicIds().getOrDefault(args[0], Uuid.ZERO_UUID);
+            case "topicConfig" -> probe.configs(TOPIC, (String) args[0], true);
             case "topicNamesToIds" -> probe.topicIds();
             case "getAllTopics" -> probe.topicIds().keySet();
             case "getTopicMetadata" -> probe.metadata().topics().stream()
@@ -249,7 +250,8 @@ record View(Node node, String name, TopicPartition partition) {
             case "parentDir" -> probe.folder(partition).map(folder -> folder.getParent());
             case "logStartOffset" -> probe.startOffset(partition);
             case "logEndOffset" -> probe.endOffset(partition);
-            case "config" -> new LogConfig(probe.configs(TOPIC, partition.topic(), false));
+            case "config" -> new LogConfig(probe.configs(TOPIC, partition.topic(), false),
+                probe.configs(TOPIC, partition.topic(), true).stringPropertyNames());
             default -> throw unknown(called);
         };
     }
