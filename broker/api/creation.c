@@ -4,6 +4,12 @@
 #include "broker/metadata/brokers.h"
 #include "broker/net/quota.h"
 
+// A broker can count on itself, but a controller listener cannot.
+static bool is_without_brokers(const struct kmetadata *meta)
+{
+    return meta->self.id < 0 && !meta->brokers->brokers_n;
+}
+
 bool kcreation_check_replicas(struct kpending_item *i, int32_t n)
 {
     const struct khandlers *h = krequest_of(i->of->owner)->handlers;
@@ -18,7 +24,7 @@ bool kcreation_check_replicas(struct kpending_item *i, int32_t n)
     } else if (brokers.open < n) {
         kpending_refuse(i->of, i, KERR_INVALID_REPLICATION_FACTOR,
                         "only %d brokers take new replicas; the others are cordoned", brokers.open);
-    } else if (!brokers.up && brokers.open < brokers.members) {
+    } else if ((!brokers.up && brokers.open < brokers.members) || is_without_brokers(h->meta)) {
         kpending_refuse(i->of, i, KERR_INVALID_REPLICATION_FACTOR,
                         "all brokers are down or cordoned");
     }

@@ -125,7 +125,7 @@ static struct slice name_of(const struct krequest *r, const struct kmsg_field *l
     if (text && (text->n || !id || ktopic_id_is_null(id))) {
         return *text;
     }
-    const struct ktopic *t = id ? ktopics_get_id(&r->net->meta->topics, id) : NULL;
+    const struct ktopic *t = id ? ktopics_get_id(r->net->topics, id) : NULL;
     return t ? t->image->name : SLICE_NULL;
 }
 
@@ -289,7 +289,7 @@ static void refuse_all(struct krequest *r, const struct kaccess_rule *rule, int1
 // Kafka: ControllerApis.deleteTopics(). Whoever may describe a topic may learn that it is missing.
 static bool deletes_nothing(const struct krequest *r, struct slice name)
 {
-    return r->head.key == KAPI_delete_topics && !ktopics_get(&r->net->meta->topics, name) &&
+    return r->head.key == KAPI_delete_topics && !ktopics_get(r->net->topics, name) &&
            krequest_may(r, KACL_TOPIC, name, KACL_DESCRIBE);
 }
 

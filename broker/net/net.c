@@ -41,6 +41,7 @@ void knet_init(struct knet *net, const struct kroute *routes, size_t routes_n)
     ktimer_init(&net->idle_timer, on_idle_timer, net);
     kloop_after(net->loop, &net->idle_timer, idle_check_ms(net));
     net->routes = routes;
+    net->topics = &net->meta->topics;
     net->routes_n = routes_n;
     net->metrics = mem_zalloc(routes_n * sizeof(struct krequest_metrics *));
     TAILQ_INIT(&net->due);

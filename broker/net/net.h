@@ -20,8 +20,9 @@ struct knet {
     const struct ksettings *set;
     const struct kmetadata *meta;
     struct kauth *auth;
-    struct kstore *store;       // closes the files that have been sent
-    struct khandlers *handlers; // the context of the routes
+    struct kstore *store;         // closes the files that have been sent
+    struct khandlers *handlers;   // the context of the routes
+    const struct ktopics *topics; // for authorization: those that the handlers see
     struct kquotas quotas;
     struct kloggers loggers;
     const struct kroute *routes;

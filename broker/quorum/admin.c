@@ -6,7 +6,10 @@
 enum { IDLE_MS = 30000 };
 
 // Their versions and ACLs are those of api/routes.def. Kafka: ControllerApis.
-static const int16_t keys[] = {KAPI_describe_acls,
+static const int16_t keys[] = {KAPI_create_topics,
+                               KAPI_delete_topics,
+                               KAPI_create_partitions,
+                               KAPI_describe_acls,
                                KAPI_create_acls,
                                KAPI_delete_acls,
                                KAPI_describe_configs,
@@ -36,6 +39,21 @@ static const struct kroute *route_of_broker(int16_t key)
         route++;
     }
     return route;
+}
+
+static bool is_ready(const struct kquorum_admin *a)
+{
+    return a->state == KQADMIN_OPEN && a->meta.ready;
+}
+
+// A request that is held is authorized afterwards, because it may name a topic by its id.
+static enum kaccess precheck(struct krequest *r)
+{
+    const struct kroute *route = route_of_broker(r->head.key);
+    if (!is_ready(&((struct kquorum *)r->net->handlers)->admin)) {
+        return KACCESS_GRANTED;
+    }
+    return route->precheck ? route->precheck(r) : KACCESS_BY_RULES;
 }
 
 static struct krequest *release(struct kheld_request *held)
@@ -82,7 +100,7 @@ static void serve(struct khandlers *h, struct krequest *r)
         return;
     }
     kloop_after(&q->loop, &a->idle, IDLE_MS);
-    if (a->state == KQADMIN_OPEN && a->meta.ready) {
+    if (is_ready(a)) {
         hand_over(a, r);
         return;
     }
@@ -117,6 +135,8 @@ static void open_source(struct kquorum *q)
     }
     a->state = KQADMIN_OPEN;
     kmetadata_init(&a->meta, &q->loop, q->set, q->meta.self);
+    a->meta.self.id = -1; // it has the settings of this node, but not its replicas
+    q->net.topics = &a->meta.topics;
     a->admin = (struct kadmin){
         .env = q->env, .loop = &q->loop, .set = a->meta.set, .meta = &a->meta, .cluster = port};
     kadmin_init(&a->admin);
@@ -190,6 +210,7 @@ void kquorum_admin_init(struct kquorum *q, const struct kroute *own, size_t own_
     a->routes_n = own_n;
     for (size_t i = 0; i < KEYS && a->source.open && !*q->set->zookeeper_connect; i++) {
         a->routes[a->routes_n] = *route_of_broker(keys[i]);
+        a->routes[a->routes_n].precheck = precheck;
         a->routes[a->routes_n++].serve = serve;
     }
 }
@@ -209,6 +230,7 @@ bool kquorum_admin_on_job(struct kquorum *q, struct env_job *job)
 {
     struct kquorum_admin *a = &q->admin;
     if (job == &a->job) {
+        q->net.topics = &q->meta.topics;
         kadmin_fini(&a->admin);
         kmetadata_fini(&a->meta);
         a->state = KQADMIN_CLOSED;
@@ -219,8 +241,11 @@ bool kquorum_admin_on_job(struct kquorum *q, struct env_job *job)
     }
     on_update(q, kcluster_update_of(job));
     kpurgatory_check(&a->admin.waits);
-    while (a->state == KQADMIN_OPEN && a->meta.ready && !LIST_EMPTY(&a->held)) {
-        hand_over(a, release(LIST_FIRST(&a->held)));
+    while (is_ready(a) && !LIST_EMPTY(&a->held)) {
+        struct krequest *r = release(LIST_FIRST(&a->held));
+        if (kauthorize_request(r)) {
+            hand_over(a, r);
+        }
     }
     return true;
 }

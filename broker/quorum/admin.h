@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kquorum_admin: serves settings, ACLs, quotas, users, reassignments, elections and features
-// on the controller listener, with the handlers of a broker. No broker has to run.
+// struct kquorum_admin: serves topics, settings, ACLs, quotas, users, reassignments, elections and
+// features on the controller listener, with the handlers of a broker. No broker has to run.
 //
 // Those handlers need the metadata in a broker's form, which is a second copy. So its source is
 // opened for the first request, and closed when none has come for a while.

@@ -52,6 +52,9 @@ def test_changes_before_the_first_broker_reach_it(tmp_path):
         assert error(one, "alter_client_quotas", 1, entries=QUOTA) == "NONE"
         assert error(two, "alter_user_scram_credentials", 0, upsertions=USER) == "NONE"
         assert error(one, "update_features", 1, feature_updates=DOWNGRADE) == "NONE"
+        assert error(one, "create_topics", 7, topics=[
+            {"name": "t", "num_partitions": 1, "replication_factor": 1}
+        ]) == "INVALID_REPLICATION_FACTOR"
 
         port = broker.start().port
         in_force = settings(port, BROKER, broker.id)
@@ -92,7 +95,7 @@ def test_each_request_needs_its_acl(tmp_path):
     with nodes.cluster(tmp_path, ["broker,controller"], AUTHORIZER) as c:
         port = c.start().nodes[0].controller_port
         for name in "open", "closed", "pre.x":
-            create(c.nodes[0].port, name)
+            create(port, name)
         for acl in (OF_TOPIC, "closed"), (OF_TOPIC, "pre.", PREFIXED), (OF_GROUP, "*"):
             assert reserve(port, *acl) == "NONE"
         assert configure(port, TOPIC, "open", "retention.ms", "1") == "NONE"
@@ -114,6 +117,23 @@ def test_each_request_needs_its_acl(tmp_path):
                 error(port, "update_features", 1, feature_updates=DOWNGRADE)
                 } == {"CLUSTER_AUTHORIZATION_FAILED"}
         c.stop()
+
+
+def test_a_topic_that_is_named_by_its_id_needs_its_acl(tmp_path):
+    with nodes.cluster(tmp_path, ["broker,controller"], AUTHORIZER) as c:
+        node = c.start().nodes[0]
+        create(node.port, "t")
+        topic_id = ask(node.port, "metadata", 12, topics=None)["topics"][0]["topic_id"]
+        assert reserve(node.port, OF_TOPIC, "t") == "NONE"
+        port = node.controller_port
+        request = {"topics": [{"name": None, "topic_id": topic_id}], "timeout_ms": 20000}
+        for _ in "before the metadata are loaded", "and afterwards":
+            assert error(port, "delete_topics", 6, **request) == "TOPIC_AUTHORIZATION_FAILED"
+        assert error(port, "delete_acls", 2, filters=[ANY_ACL]) == "NONE"
+        assert error(port, "create_partitions", 3, timeout_ms=20000,
+                     topics=[{"name": "t", "count": 2}]) == "NONE"
+        assert error(port, "delete_topics", 6, **request) == "NONE"
+        poll_until(lambda: not partitions(node.port, "t"))
 
 
 @pytest.mark.long
