@@ -323,6 +323,18 @@ void kconn_on_drained(struct knet *net, uint32_t id)
 
 // ---- turns
 
+// broker/server/succession.h disconnects clients that may know a dead leader. An administrator
+// would then not learn the result of a change. Our own client asks again by itself.
+static void note_metadata(struct kconn *c, const struct krequest *r)
+{
+    if (r->route && r->route->kind == KROUTE_FORWARD) {
+        c->last_metadata = (struct mono){0};
+    } else if (r->head.key == KAPI_metadata && !slice_eq_str(r->head.client, "reeve") &&
+               !slice_eq_str(r->head.client, "reeve-console")) {
+        c->last_metadata = c->net->env->now;
+    }
+}
+
 // Serves the next request, which stays in the queue even if it completes at once. Returns the time
 // at which its handler returned.
 static struct mono serve(struct kconn *c, struct mono now)
@@ -331,7 +343,7 @@ static struct mono serve(struct kconn *c, struct mono now)
     c->next = TAILQ_NEXT(r, link);
     r->state = KREQUEST_BEGUN;
     c->begun++;
-    c->last_metadata = r->head.key == KAPI_metadata ? c->net->env->now : c->last_metadata;
+    note_metadata(c, r);
     krequest_serve(r);
     struct mono end = c->net->env->ops->clock(c->net->env);
     kquotas_on_work(r, (double)(end.ns - now.ns) / 1e6);

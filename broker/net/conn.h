@@ -45,7 +45,7 @@ struct kconn {
     size_t files_n, files_cap;
     size_t held;               // bytes of the requests in the queue
     struct mono last_read;     // when the last bytes arrived
-    struct mono last_metadata; // when its last Metadata request was served
+    struct mono last_metadata; // when its last Metadata request was served; 0: it does not count
     struct mono held_until;    // the end of the last wait on purpose: see struct klatency
     bool paused, closing;
     bool is_closed;         // env has closed the socket, and only Produce requests remain

@@ -187,3 +187,22 @@ def test_a_drain_beside_a_broker_that_is_down(tmp_path):
         assert shell.ok("consume", "t") == "old\n"
         controller.stop()
         assert members(first) == {1: False, 2: False, 3: True}
+
+
+def test_administrators_stay_connected_when_a_broker_dies(tmp_path):
+    """The frozen controller holds the moment in which clients still learn of the dead leader."""
+    with nodes.cluster(tmp_path, ["broker"] * 3 + ["controller"], SMALL) as made:
+        first, _, dying, controller = made.start().nodes
+        create(connect(made.nodes[:3]), "t", "3:1:2")
+        controller.process.send_signal(signal.SIGSTOP)
+        dying.kill()
+        with (contextlib.closing(kwire.Conn(first.port)) as admin,
+              contextlib.closing(kwire.Conn(first.port, "reeve")) as shell):
+            for conn in (admin, shell):
+                conn.ask("metadata", 9, {"topics": None})
+            admin.send(admin.frame("delete_topics", 5, {"topic_names": ["t"], "timeout_ms": 30000}))
+            shell.ask("api_versions", 0, {})
+            controller.process.send_signal(signal.SIGCONT)
+            assert admin.answer("delete_topics", 5)["responses"][0]["name"] == "t"
+            poll_until(lambda: all(p["leader_id"] != 3 for p in partitions(first, "t")), 30)
+            assert shell.ask("api_versions", 0, {})["error_code"] == 0
