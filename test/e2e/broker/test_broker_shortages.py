@@ -90,11 +90,11 @@ def test_a_new_address_is_known_before_the_resolver_fails(tmp_path):
     hosts, sources = tmp_path / "hosts", tmp_path / "nsswitch.conf"
     hosts.write_text("127.0.0.1 n1 n2 n3\n")
     sources.write_text("hosts: files\n")
+    script = (f"mount --bind {hosts} /etc/hosts && mount --bind {sources} /etc/nsswitch.conf && "
+              'exec "$@"')
     with nodes.cluster(tmp_path, []) as c:
         for name in "n1", "n2", "n3":
-            c.add("controller", host=name).launcher = [
-                "unshare", "-m", "sh", "-c", f"mount --bind {hosts} /etc/hosts && "
-                f'mount --bind {sources} /etc/nsswitch.conf && exec "$@"', "sh"]
+            c.add("controller", host=name).launcher = ["unshare", "-m", "sh", "-c", script, "sh"]
         c.name_voters(c.nodes)
         c.start().nodes[2].kill()
         leader = c.leader()

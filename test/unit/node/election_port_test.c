@@ -262,6 +262,18 @@ static uint32_t accept_from(struct kit *k, int64_t sid)
     return conn;
 }
 
+static void a_server_that_connects_is_looked_up(void **state)
+{
+    (void)state;
+    struct kit *k = kit_new();
+    set_members(k, three, false);
+    accept_from(k, 3);
+    assert_int_equal(k->f->net.lookups_n, 1);
+    assert_string_equal(k->f->net.lookups[0].host, "h3");
+    resolve(k);
+    kit_free(k);
+}
+
 static void put_note(struct kit *k, uint32_t conn, const struct note *n)
 {
     struct buf b = {0}, frame = {0};
@@ -336,6 +348,7 @@ int main(void)
         cmocka_unit_test(a_name_that_does_not_resolve_is_tried_again),
         cmocka_unit_test(a_resolver_that_hangs),
         cmocka_unit_test(a_failure_is_said_at_a_bounded_rate),
+        cmocka_unit_test(a_server_that_connects_is_looked_up),
         cmocka_unit_test(votes_make_an_outcome),
         cmocka_unit_test(a_broken_notification_costs_no_connection),
         cmocka_unit_test(who_leaves_lets_go_of_all),
