@@ -153,6 +153,17 @@ static void examine_previews(struct search *x)
     }
 }
 
+// Kafka's controllers ignore the file of a broker, and ours fall back on it (docs/decisions/0037).
+static void examine_elections(struct search *x)
+{
+    if (!x->s->is_controller && x->s->topic.unclean_election) {
+        report(x, WARNING, none,
+               "unclean.leader.election.enable=true in the files of brokers has no effect on "
+               "Kafka's controllers, but can allow such elections after a takeover; take the line "
+               "out unless you want them");
+    }
+}
+
 static void examine_feature(struct search *x, const void *entry)
 {
     const struct feature_record *f = &((const struct kraft_feature *)entry)->r;
@@ -339,6 +350,7 @@ static unsigned search(const struct logger *log, const struct kraft_image *m,
     x.server = find_server(&x);
     examine_cluster(&x);
     examine_previews(&x);
+    examine_elections(&x);
     for (size_t t = 0; t < sizeof(tables) / sizeof(*tables); t++) {
         const void **all = kraft_image_sorted(m, tables[t].kind, &x.mem);
         x.found = 0;

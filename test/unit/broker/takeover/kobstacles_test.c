@@ -107,6 +107,15 @@ static void expect(struct rig *r, unsigned blocked, const char *says)
     }
 }
 
+static void unclean_elections_in_the_file_of_a_broker(void **state)
+{
+    struct rig *r = *state;
+    r->set.topic.unclean_election = r->set.is_controller = true;
+    expect(r, 0, NULL);
+    r->set.is_controller = false;
+    expect(r, 0, "can allow such elections after a takeover");
+}
+
 static void features(void **state)
 {
     struct rig *r = *state;
@@ -245,6 +254,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(features, begin, end),
+        cmocka_unit_test_setup_teardown(unclean_elections_in_the_file_of_a_broker, begin, end),
         cmocka_unit_test_setup_teardown(the_cluster, begin, end),
         cmocka_unit_test_setup_teardown(settings, begin, end),
         cmocka_unit_test_setup_teardown(a_range_of_hosts_that_kafka_ignores, begin, end),
