@@ -233,7 +233,7 @@ def reassign_all(c, to, throttle):
     c.settle()
     text = tool("--verify", "--reassignment-json-file", plan)
     assert text.count("is completed") == len(json.loads(plan.read_text())["partitions"]), text
-    assert not any(c.node(f"/config/brokers/{m.id}")["config"] for m in c.live())
+    assert not any((c.node(f"/config/brokers/{m.id}") or {}).get("config") for m in c.live())
     return took
 
 
