@@ -3,7 +3,6 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "broker/metadata/leaders.h"
 
@@ -94,8 +93,8 @@ static bool is_done(const struct kpending *a, const struct kpending_item *i)
     const struct ktopic *t = ktopics_get(&meta->topics, i->name);
     if (i->is_entity) {
         const struct kentity *e = kentities_get(&meta->entities, i->name);
-        // A deletion has no version to wait for. Its event precedes its result.
-        return e ? e->image->settings_version >= llabs(i->settings) : i->settings <= 0;
+        // A result without a version has followed the update.
+        return !i->settings || (e && e->image->settings_version >= i->settings);
     }
     if (a->deletes) {
         return !t || t->image->created != i->created;

@@ -324,7 +324,7 @@ enum kcluster_change_type {
     KCLUSTER_CONFIGURE, // topic: name and all settings. The result's number is settings_version
     // topic: the name of an entity and the settings to change; a null value removes a setting.
     // ACLs are added, or removed if removes_acls is set. The result's number is settings_version,
-    // negated if no settings are left and the entity may vanish, or 0 if there is no entity.
+    // or 0 if the update has come before it.
     KCLUSTER_CONFIGURE_ENTITY,
     // features: the new levels, and -1 for those that stay. The result's number is the new epoch.
     KCLUSTER_SET_FEATURES,

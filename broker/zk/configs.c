@@ -132,7 +132,8 @@ struct changes {
     size_t queue_n, queue_cap, done;
     size_t made;           // the length of the prefix of `path` that is known to exist
     int32_t sweep_version; // before the read
-    bool empties;          // the change leaves no settings
+    int64_t written;       // the zxid that the cache must reach
+    int32_t pause_ms;      // until the next look at the cache
 };
 
 static void on_read(void *ctx, const struct reeve_result *r);
@@ -159,9 +160,9 @@ static void run_next(struct changes *c)
     mem_free(c);
 }
 
-static void end(struct changes *c, int16_t error, const char *text, int64_t version)
+static void end(struct changes *c, int16_t error, const char *text)
 {
-    kzk_complete(c->k, c->queue[c->done++], error, text, c->empties ? -version : version);
+    kzk_complete(c->k, c->queue[c->done++], error, text, 0);
     run_next(c);
 }
 
@@ -169,15 +170,48 @@ static void fail(struct changes *c, const struct reeve_result *r)
 {
     char text[300];
     end(c, r->error == REEVE_BAD_ARGUMENTS ? KERR_INVALID_REQUEST : KERR_REQUEST_TIMED_OUT,
-        reeve_result_text(r, text, sizeof(text)), 0);
+        reeve_result_text(r, text, sizeof(text)));
 }
 
 static void submit(struct changes *c, struct reeve_request q, reeve_done_fn *done)
 {
     enum reeve_error e = reeve_submit(c->k->zk, &q, done, c);
     if (e) {
-        end(c, KERR_UNKNOWN_SERVER_ERROR, reeve_error_text(e), 0);
+        end(c, KERR_UNKNOWN_SERVER_ERROR, reeve_error_text(e));
     }
+}
+
+static void ask_if_gone(void *changes);
+
+static void on_exists(void *changes, const struct reeve_result *r)
+{
+    struct changes *c = changes;
+    struct reeve_stat cached;
+    if (r->error || c->k->left ||
+        (kzk_node(c->k, c->place->cache, r->path, NULL, NULL, &cached) &&
+         cached.mzxid >= c->written) ||
+        reeve_after(c->k->zk, c->pause_ms, ask_if_gone, c)) {
+        end(c, KERR_NONE, NULL);
+    } else if (c->pause_ms < KZK_RETRY_MS) {
+        c->pause_ms *= 2;
+    }
+}
+
+static void ask_if_gone(void *changes)
+{
+    struct changes *c = changes;
+    const char *path = kzk_path(c->k, &c->queue[c->done]->mem, "%s", c->path);
+    submit(c, reeve_request_of(REEVE_OP_EXISTS, path), on_exists);
+}
+
+// A change ends when the broker has had its update, or a later one. The version cannot tell that,
+// because a sweep may delete the znode meanwhile. The event of a deletion precedes the response.
+static void await_cache(struct changes *c, int64_t zxid)
+{
+    enum { FIRST_PAUSE_MS = 5 };
+    c->written = zxid;
+    c->pause_ms = FIRST_PAUSE_MS;
+    ask_if_gone(c);
 }
 
 static void make_parent(struct changes *c);
@@ -217,7 +251,7 @@ static void on_deleted(void *ctx, const struct reeve_result *r)
     } else if (r->error && r->error != REEVE_NO_NODE) {
         fail(ctx, r);
     } else {
-        end(ctx, KERR_NONE, NULL, 0);
+        end(ctx, KERR_NONE, NULL);
     }
 }
 
@@ -238,7 +272,7 @@ static void on_written(void *ctx, const struct reeve_result *r)
         } else if (!is_of_group(c)) {
             kzk_notify_config(c->k, "", c->name.name);
         }
-        end(c, KERR_NONE, NULL, (r->parts_n ? r->parts[1].stat : r->stat).version + 1);
+        await_cache(c, (r->parts_n ? r->parts[1].stat : r->stat).mzxid);
     }
 }
 
@@ -299,7 +333,8 @@ static bool reads_as(const struct place *at, struct slice json, const struct kcl
 
 // Puts the znode's new data into *json and returns NULL, or returns why the change is invalid.
 // *json stays empty if there is to be no znode.
-static const char *encode_changed(struct changes *c, struct slice data, struct buf *json)
+static const char *encode_changed(const struct changes *c, bool exists, struct slice data,
+                                  struct buf *json)
 {
     struct arena a = {0};
     struct kcluster_topic t = {0};
@@ -308,8 +343,7 @@ static const char *encode_changed(struct changes *c, struct slice data, struct b
         why = "its znode is malformed; correct or delete it in the coordination service";
     } else {
         apply(c, c->queue[c->done], &t, &a);
-        c->empties = !t.settings_n;
-        if (t.settings_n || !is_of_group(c)) {
+        if (t.settings_n || (exists && !is_of_group(c))) {
             (c->place->of_acls ? kznode_put_acls : kznode_put_settings)(json, &t);
         }
         if (json->n > KZK_NODE_MAX) {
@@ -331,18 +365,18 @@ static void on_read(void *ctx, const struct reeve_result *r)
     }
     struct buf json = {0};
     struct slice data = slice_of(r->data, r->data_len);
-    const char *why = encode_changed(c, data, &json);
+    const char *why = encode_changed(c, !r->error, data, &json);
     const char *path = kzk_path(c->k, &c->queue[c->done]->mem, "%s", c->path);
     if (why) {
-        end(c, KERR_INVALID_REQUEST, why, 0);
-    } else if (c->empties && r->error) {
-        end(c, KERR_NONE, NULL, 0);
+        end(c, KERR_INVALID_REQUEST, why);
+    } else if (!json.n && r->error) {
+        end(c, KERR_NONE, NULL);
     } else if (!json.n) {
         submit(c, kzk_versioned(REEVE_OP_DELETE, path, r->stat.version), on_deleted);
     } else if (r->error) {
         submit(c, kzk_create(c->k, path, json.p, json.n, REEVE_PERSISTENT), on_written);
     } else if (slice_eq(data, buf_slice(&json))) {
-        end(c, KERR_NONE, NULL, r->stat.version + 1);
+        await_cache(c, r->stat.mzxid);
     } else {
         const char *sweeps = kzk_path(c->k, &c->queue[c->done]->mem, KZK_SWEEPS);
         struct reeve_request parts[] = {kzk_versioned(REEVE_OP_CHECK, sweeps, c->sweep_version),

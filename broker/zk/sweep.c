@@ -10,7 +10,7 @@
 #include "broker/zk/source_internal.h"
 
 enum {
-    SWEEP_MS = 200, // a writer has so long to see its write in its own cache
+    SWEEP_MS = 200, // a broker of an earlier release must first see its own write
     SWEEP_NODES_MAX = 1000,
     SWEEP_BYTES_MAX = 256 * 1024
 };
@@ -26,7 +26,8 @@ struct empty {
 int32_t kzk_sweep_version(const struct kzk *k, struct arena *a)
 {
     struct reeve_stat stat;
-    bool exists = kzk_node(k, KZK_CONFIGS, kzk_path(k, a, KZK_SWEEPS), NULL, NULL, &stat);
+    bool exists =
+        !k->left && kzk_node(k, KZK_CONFIGS, kzk_path(k, a, KZK_SWEEPS), NULL, NULL, &stat);
     return exists ? stat.version : REEVE_ANY_VERSION;
 }
 

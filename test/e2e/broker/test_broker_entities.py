@@ -143,3 +143,17 @@ def test_entities_without_settings_leave_no_znodes(cluster):
         for change in quota("ann", "producer_byte_rate", 50.0), removal, removal:
             assert conn.ask("alter_client_quotas", 0, change)["entries"][0]["error_code"] == 0
         poll_until(lambda: {path: zk.get_children(path) for path in left} == left, 20, "a sweep")
+
+
+def test_a_change_ends_although_its_znode_is_deleted_at_once(cluster):
+    brokers, zk = cluster
+    zk.ensure_path("/kafka-acl/Topic")
+
+    @zk.ChildrenWatch("/kafka-acl/Topic")
+    def delete(names):
+        for name in names:
+            zk.delete_async(f"/kafka-acl/Topic/{name}")
+
+    many = [creation("User:ann", f"t{i}") for i in range(500)]
+    got = Conn(brokers[0].port).ask("create_acls", 1, {"creations": many})
+    assert {r["error_code"] for r in got["results"]} == {0}
