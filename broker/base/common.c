@@ -37,7 +37,7 @@ void kcommon_encode(struct buf *b, const struct kcommon_file *f)
     }
 }
 
-static struct slice take_until(struct slice *text, char separator)
+static struct slice take_until(struct slice *text, uint8_t separator)
 {
     size_t n = 0;
     while (n < text->n && text->p[n] != separator) {

@@ -4,7 +4,17 @@ import os
 
 import nodes
 import pytest
-from administer import BROKER, GROUP, TOPIC, ask, configure, create, error, partitions, settings
+from administer import (
+    BROKER,
+    GROUP,
+    TOPIC,
+    ask,
+    configure,
+    create,
+    error,
+    partitions,
+    settings,
+)
 from harness import poll_until
 
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
