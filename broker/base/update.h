@@ -91,7 +91,7 @@ struct kcluster_condition {
         int64_t end;
     } tail[KCLUSTER_TAIL_EPOCHS];
     int32_t tail_n;
-    bool is_blank; // the log stands in for one that was missing, and has had no leader since
+    bool is_blank; // the log stands in for one that was lost, and is still empty
     bool claims;   // the last leader's log ended at `claim`, and this log continues it
     int64_t claim;
 };

@@ -138,7 +138,10 @@ void kctl_on_alter_isr(struct kctl *c, const struct kctl_event *ev, struct kctl_
     struct kctl_partition *p = &t->partitions[i];
     p->writing = true;
     p->alter_request = ev->alter.request;
-    p->next = (struct kctl_state){.leader = p->state.leader, .epoch = p->state.epoch, .isr = isr};
+    p->next = (struct kctl_state){.leader = p->state.leader,
+                                  .epoch = p->state.epoch,
+                                  .isr = isr,
+                                  .lossy_epoch = p->state.lossy_epoch};
     p->written_cause = (struct kctl_cause){0};
     kctl_write_state(c, t, i, out);
 }

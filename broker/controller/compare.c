@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The brokers' reports on their replicas, and the election by a comparison of logs. That election
-// is held when every live member of the ISR may have lost records. The partition first gets an
-// epoch without a leader, in which no log changes, and its replicas report where their logs end.
+// is held when every live member of the ISR may have lost records, or when a replica that has missed
+// it claims to have more. The partition first gets an epoch without a leader, in which no log
+// changes, and its replicas report where their logs end. test/model has a model of these rules.
 #include "base/mem.h"
 #include "broker/controller/state.h"
 
@@ -83,6 +84,13 @@ static bool is_online(const struct kctl *c, const struct kctl_partition *p, int3
     return kctl_find_broker(c, id) && !klist_has(p->offline, id);
 }
 
+// Whether a report of the replica is worth waiting for.
+static bool will_report(const struct kctl *c, const struct kctl_partition *p, int32_t id)
+{
+    const struct kctl_broker *b = kctl_find_broker(c, id);
+    return is_online(c, p, id) && b->reports && !b->is_suspect && !b->is_deaf;
+}
+
 // Returns the end of a replica's log, or NULL if the replica has not reported it in this epoch.
 static const struct kcluster_condition *log_of(const struct kctl *c, const struct kctl_partition *p,
                                                int32_t id)
@@ -110,7 +118,8 @@ static bool is_better(const struct kcluster_condition *a, const struct kcluster_
 // records of a deposed leader that were never committed.
 static bool surpasses(const struct kcluster_condition *a, const struct kcluster_condition *in_sync)
 {
-    return a->log_epoch == in_sync->log_epoch || a->high_watermark > in_sync->end;
+    return is_better(a, in_sync) &&
+           (a->log_epoch == in_sync->log_epoch || a->high_watermark > in_sync->end);
 }
 
 static bool may_be_complete(const struct kctl_partition *p, int32_t id)
@@ -130,23 +139,68 @@ static bool is_more_complete(const struct kcluster_condition *a, const struct kc
     return is_better(a, b);
 }
 
-int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, const struct klist *of)
+// Whether `a` has all records of `b`, and more. Logs with a record of the same epoch at the same
+// offset are equal up to there.
+static bool continues(const struct kcluster_condition *a, const struct kcluster_condition *b)
 {
-    const struct kcluster_condition *best = NULL, *in_sync = NULL;
+    bool has_last = b->end == 0;
+    for (int32_t i = 0; i < a->tail_n && b->tail_n; i++) {
+        has_last |= a->tail[i].epoch == b->tail[0].epoch && a->tail[i].end >= b->end;
+    }
+    return has_last && a->end > b->end && a->flaw != KFLAW_DAMAGED;
+}
+
+// An epoch without records says nothing about the records, so it does not count here.
+static bool has_later_records(const struct kcluster_condition *a,
+                              const struct kcluster_condition *b)
+{
+    struct kcluster_condition x = *a, y = *b;
+    x.log_epoch = a->tail_n ? a->tail[0].epoch : a->log_epoch;
+    y.log_epoch = b->tail_n ? b->tail[0].epoch : b->log_epoch;
+    return is_better(&x, &y);
+}
+
+// Returns the best of the logs that may be complete, or of the others; -1: there is none.
+static int32_t best_among(const struct kctl *c, const struct kctl_partition *p,
+                          const struct klist *of, bool complete)
+{
     int32_t id = -1;
-    for (int round = 0; round < 2; round++) { // first the logs that may be complete
-        for (int32_t i = 0; i < klist_n(of); i++) {
-            const struct kcluster_condition *log = log_of(c, p, of->id[i]);
-            if (log && may_be_complete(p, of->id[i]) == (round == 0) &&
-                (!best || (round == 0 ? is_more_complete : is_better)(log, best)) &&
-                (!in_sync || surpasses(log, in_sync))) {
-                best = log;
-                id = of->id[i];
-            }
+    for (int32_t i = 0; i < klist_n(of); i++) {
+        const struct kcluster_condition *log = log_of(c, p, of->id[i]);
+        if (log && may_be_complete(p, of->id[i]) == complete &&
+            (id < 0 || (complete ? is_more_complete : is_better)(log, log_of(c, p, id)))) {
+            id = of->id[i];
         }
-        in_sync = best;
     }
     return id;
+}
+
+int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, const struct klist *of)
+{
+    int32_t id = best_among(c, p, of, true);
+    id = id >= 0 ? id : best_among(c, p, of, false);
+    const struct kcluster_condition *base = log_of(c, p, id), *best = NULL;
+    for (int32_t i = 0; base && i < klist_n(of); i++) {
+        const struct kcluster_condition *log = log_of(c, p, of->id[i]);
+        bool has_more = log && (continues(log, base) ||
+                                (!may_be_complete(p, of->id[i]) && surpasses(log, base)));
+        if (has_more && (!best || has_later_records(log, best))) {
+            best = log;
+            id = of->id[i];
+        }
+    }
+    return id;
+}
+
+bool kctl_are_all_blank(const struct kctl *c, const struct kctl_partition *p,
+                        const struct klist *of)
+{
+    bool are = klist_n(of) > 1;
+    for (int32_t i = 0; are && i < klist_n(of); i++) {
+        const struct kcluster_condition *log = log_of(c, p, of->id[i]);
+        are = log && log->is_blank;
+    }
+    return are;
 }
 
 bool kctl_can_compare(const struct kctl *c, const struct kctl_partition *p, const struct klist *of)
@@ -158,7 +212,7 @@ bool kctl_can_compare(const struct kctl *c, const struct kctl_partition *p, cons
         if (in_sync && b && !b->reports) {
             return false;
         }
-        n += in_sync || (is_online(c, p, of->id[i]) && b->reports);
+        n += in_sync || (b ? is_online(c, p, b->id) && b->reports : c->all_report);
     }
     return n > 1;
 }
@@ -174,21 +228,62 @@ bool kctl_all_have_reported(const struct kctl *c, const struct kctl_partition *p
     return true;
 }
 
+// A replica outside of the ISR is awaited, too: it may have left it after the last sync of the
+// others.
 bool kctl_awaits_reports(const struct kctl *c, const struct kctl_partition *p,
                          const struct klist *of)
 {
     bool is_patient = true, lacks_one = false;
     for (int32_t i = 0; i < klist_n(of); i++) {
         int32_t id = of->id[i];
-        const struct kctl_broker *b = kctl_find_broker(c, id);
         if (log_of(c, p, id)) {
-            is_patient &= b->waits || !klist_has(p->state.isr, id) || !may_be_complete(p, id);
-        } else if (klist_has(p->state.isr, id)) {
+            is_patient &= kctl_find_broker(c, id)->waits || !may_be_complete(p, id);
+        } else if (will_report(c, p, id)) {
+            return true;
+        } else if (c->all_report || klist_has(p->state.isr, id)) {
             lacks_one |= !klist_has(p->offline, id);
-        } else {
-            lacks_one |= is_online(c, p, id) && b->reports;
         }
     }
     return !kctl_all_have_reported(c, p, p->state.isr, true) ||
            !kctl_all_have_reported(c, p, p->state.elr, true) || (lacks_one && is_patient);
+}
+
+// ---- claims
+
+// A claim is made under a leader, and is repeated in the epoch without a leader that follows.
+static bool has_claim(const struct kctl *c, const struct kctl_partition *p, int32_t id)
+{
+    const struct kctl_report *r = find(p, id);
+    return r && r->condition.claims && will_report(c, p, id) &&
+           r->condition.leader_epoch >= p->state.epoch - (p->state.leader < 0);
+}
+
+// A claim fails if the leader has taken further records before it has stepped down.
+bool kctl_hear_claims(const struct kctl *c, const struct kctl_partition *p, const struct klist *of,
+                      const struct klist *isr, int32_t *leader)
+{
+    bool is_pending = false, has_any = false;
+    int64_t end = -1;
+    for (int32_t i = 0; p->reports_n && i < klist_n(isr); i++) {
+        const struct kcluster_condition *log = log_of(c, p, isr->id[i]);
+        if (!will_report(c, p, isr->id[i])) {
+            return false;
+        }
+        is_pending |= !log;
+        end = log && log->end > end ? log->end : end;
+    }
+    int32_t best = -1;
+    for (int32_t i = 0; i < klist_n(of); i++) {
+        if (!has_claim(c, p, of->id[i])) {
+            continue;
+        }
+        const struct kcluster_condition *log = log_of(c, p, of->id[i]);
+        has_any = true;
+        is_pending |= !log;
+        if (log && end <= log->claim && (best < 0 || has_later_records(log, log_of(c, p, best)))) {
+            best = of->id[i];
+        }
+    }
+    *leader = is_pending ? -1 : best;
+    return has_any && (is_pending || best >= 0);
 }

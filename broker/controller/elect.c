@@ -114,13 +114,19 @@ static int32_t first_of(const struct klist *order, const struct klist *in)
     return in->id[0];
 }
 
+// Unless the replication factor falls, the added replicas make up for the removed ones, so the
+// others may be down. Kafka: PartitionReassignmentReplicas.maybeCompleteReassignment
 bool kctl_can_finish(const struct kctl *c, const struct kctl_partition *p)
 {
     bool can = p->adding || p->removing;
+    bool needs_all = !c->all_report || klist_n(p->adding) < klist_n(p->removing);
     for (int32_t i = 0; can && i < klist_n(p->replicas); i++) {
         int32_t id = p->replicas->id[i];
-        can = klist_has(p->removing, id) ||
-              (klist_has(p->state.isr, id) && !penalty(c, p, p->replicas, id) && !is_deaf(c, id));
+        if (klist_has(p->removing, id)) {
+            continue;
+        }
+        can = klist_has(p->state.isr, id) ? !penalty(c, p, p->replicas, id) && !is_deaf(c, id)
+                                          : !needs_all && !klist_has(p->adding, id);
     }
     return can;
 }
@@ -150,13 +156,13 @@ static int32_t choose_after_crash(const struct kctl *c, const struct kctl_topic 
 
 // Every member of the ISR is down or incomplete. If all replicas have reported, the best log has
 // every record that still exists. An unclean election loses the records that only absent replicas
-// have.
+// have. If all logs are missing, their disks are more likely misplaced than lost.
 static int32_t choose_outside_isr(const struct kctl *c, const struct kctl_topic *t,
                                   const struct kctl_partition *p, const struct klist *all)
 {
     bool unclean = t->unclean || p->unclean;
     if (kctl_all_have_reported(c, p, all, unclean)) {
-        return kctl_best_log(c, p, all);
+        return !unclean && kctl_are_all_blank(c, p, all) ? -1 : kctl_best_log(c, p, all);
     }
     struct klist *any = unclean ? least_penalized(c, p, all, all, PENALTY_DOWN) : NULL;
     int32_t id = any ? any->id[0] : -1;
@@ -181,6 +187,25 @@ static int32_t choose_eligible(const struct kctl *c, const struct kctl_partition
     return best;
 }
 
+// min.insync.replicas protects from fewer crashes than its value. So that many crashed replicas that
+// had all records need not wait for ever for a further one.
+static bool has_enough_crashed(const struct kctl *c, const struct kctl_topic *t,
+                               const struct kctl_partition *p)
+{
+    return c->all_report && t->min_insync > 1 && kctl_count_crashed(c, p) >= t->min_insync;
+}
+
+// A partition without a leader keeps its ISR, so an absent member is as good as an eligible replica.
+static bool lacks_member(const struct kctl *c, const struct kctl_topic *t,
+                         const struct kctl_partition *p)
+{
+    bool lacks = false;
+    for (int32_t i = 0; i < klist_n(p->state.isr); i++) {
+        lacks |= !kctl_find_broker(c, p->state.isr->id[i]);
+    }
+    return lacks && c->has_elr && t->min_insync > 1;
+}
+
 // No live member of the ISR is known to have all records. `crashed` has those that may, or is NULL.
 // An eligible replica has them, so it is worth waiting for.
 static int32_t choose_without_isr(const struct kctl *c, const struct kctl_topic *t,
@@ -189,7 +214,10 @@ static int32_t choose_without_isr(const struct kctl *c, const struct kctl_topic 
 {
     struct klist *eligible = kctl_eligible(c, p, set), *all = klist_with(set, p->state.isr);
     int32_t id = choose_eligible(c, p, set, eligible);
-    if (id < 0 && (!eligible || t->unclean || p->unclean)) {
+    bool waits = eligible || lacks_member(c, t, p);
+    if (id < 0 && has_enough_crashed(c, t, p) && !kctl_awaits_reports(c, p, all)) {
+        id = kctl_best_log(c, p, all);
+    } else if (id < 0 && (!waits || t->unclean || p->unclean)) {
         id = crashed ? choose_after_crash(c, t, p, all, crashed) : choose_outside_isr(c, t, p, all);
     }
     klist_free(&eligible);
@@ -228,7 +256,7 @@ static struct klist *choose_isr(const struct kctl *c, const struct kctl_topic *t
     bool is_whole = isr && is_trusted(c, p, isr->id[0]);
     int32_t id =
         is_whole ? replace_suspect(c, p, set, isr->id[0]) : choose_without_isr(c, t, p, set, isr);
-    if (is_whole && id < 0) {
+    if (is_whole && id < 0 && !kctl_hear_claims(c, p, set, isr, &id)) {
         return isr;
     }
     klist_free(&isr);
@@ -284,6 +312,14 @@ static bool can_take_over(const struct kctl *c, const struct kctl_partition *p, 
     return !b->is_suspect && !b->is_deaf && !is_deserted(p, b);
 }
 
+// A damaged replica that goes on leading has the end of its log.
+static bool is_lossy(const struct kctl *c, const struct kctl_partition *p, int32_t leader)
+{
+    bool goes_on = leader == p->state.leader && kctl_flaw(p, leader) == KFLAW_DAMAGED &&
+                   !kctl_has_crashed(p, kctl_find_broker(c, leader));
+    return leader >= 0 && klist_n(p->replicas) > 1 && !goes_on && !kctl_is_intact(c, p, leader);
+}
+
 // Computes the desired state. Returns false for a new partition that has no usable replica.
 static bool choose(const struct kctl *c, const struct kctl_topic *t, const struct kctl_partition *p,
                    bool begins_epoch, struct kctl_state *to)
@@ -306,6 +342,7 @@ static bool choose(const struct kctl *c, const struct kctl_topic *t, const struc
         keep_suspects(c, t, p, set, to);
     }
     to->forced = kctl_reports_incomplete(p, to->leader);
+    to->lossy_epoch = is_lossy(c, p, to->leader) ? to->epoch : p->state.lossy_epoch;
     kctl_choose_elr(c, t, p, set, to);
     klist_free(&set);
     return to->leader >= 0 || p->state.epoch >= 0;
@@ -321,6 +358,13 @@ static bool is_due(const struct kctl *c, const struct kctl_partition *p,
            kctl_flaw(p, next->leader) == KFLAW_INCOMPLETE;
 }
 
+// A registration outlives its process by a session timeout, and by more if the controllers restart.
+// A dead leader would push the replicas out of the ISR that return before it.
+static bool awaits_life(const struct kctl *c, const struct kctl_partition *p, int32_t leader)
+{
+    return p->state.epoch >= 0 && leader >= 0 && kctl_find_broker(c, leader)->is_silent;
+}
+
 void kctl_write_state(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out)
 {
     struct kctl_partition *p = &t->partitions[i];
@@ -328,6 +372,9 @@ void kctl_write_state(struct kctl *c, struct kctl_topic *t, int32_t i, struct kc
     w->partition = i;
     w->version = p->version;
     w->state = kctl_view(p, &p->next);
+    w->is_unclean = p->writing && (t->unclean || p->unclean) && p->state.epoch >= 0 &&
+                    p->next.leader >= 0 && !klist_has(p->state.isr, p->next.leader) &&
+                    !klist_has(p->state.elr, p->next.leader);
 }
 
 void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i, struct kctl_out *out)
@@ -342,7 +389,12 @@ void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i, s
     int64_t crash_epoch = next.leader < 0 ? p->cause.crash_epoch : 0;
     if (is_due(c, p, &next)) {
         kctl_state_fini(&next);
-        choose(c, t, p, true, &p->next);
+        choose(c, t, p, true, &next);
+        if (awaits_life(c, p, next.leader)) {
+            kctl_state_fini(&next);
+            return;
+        }
+        p->next = next;
         p->writing = true;
         p->written_cause = p->cause;
         p->cause = (struct kctl_cause){.crash_epoch = crash_epoch};

@@ -13,6 +13,25 @@ static bool may_lack_records(const struct kctl *c, const struct kctl_partition *
     return has_crashed_outside || kctl_has_crashed(p, b) || kctl_flaw(p, id) >= KFLAW_DAMAGED;
 }
 
+bool kctl_is_intact(const struct kctl *c, const struct kctl_partition *p, int32_t id)
+{
+    return (klist_has(p->state.isr, id) || klist_has(p->state.elr, id)) &&
+           !may_lack_records(c, p, id);
+}
+
+int32_t kctl_count_crashed(const struct kctl *c, const struct kctl_partition *p)
+{
+    struct klist *listed = klist_with(p->state.isr, p->state.elr);
+    int32_t n = 0;
+    for (int32_t i = 0; i < klist_n(listed); i++) {
+        int32_t id = listed->id[i];
+        n += may_lack_records(c, p, id) && kctl_flaw(p, id) < KFLAW_DAMAGED &&
+             !klist_has(p->offline, id);
+    }
+    klist_free(&listed);
+    return n;
+}
+
 // Keeps the first n members.
 static struct klist *shorten(struct klist *l, int32_t n)
 {
@@ -72,8 +91,7 @@ void kctl_choose_elr(const struct kctl *c, const struct kctl_topic *t,
         return;
     }
     struct klist *trusted = klist_with(from->elr, from->isr);
-    bool keeps_list =
-        to->leader < 0 || (klist_has(trusted, to->leader) && !may_lack_records(c, p, to->leader));
+    bool keeps_list = to->leader < 0 || kctl_is_intact(c, p, to->leader);
     struct klist *l = keeps_list ? klist_without(trusted, to->isr) : NULL;
     int32_t n = 0;
     to->elr_since = p->written;

@@ -113,6 +113,7 @@ struct kcluster_partition kctl_view(const struct kctl_partition *p, const struct
         .version = p->version,
         .written = p->written,
         .forced = s->forced,
+        .lossy_epoch = s->lossy_epoch,
         .replicas = p->replicas ? p->replicas->id : NULL,
         .isr = s->isr ? s->isr->id : NULL,
         .elr = s->elr ? s->elr->id : NULL,

@@ -42,6 +42,7 @@ struct kctl_registration {
     bool reports; // the broker reports the conditions of its replicas
     struct kcluster_health health;
     bool ignores_verdicts; // it changes ISRs without the controller, and may not know of suspects
+    bool is_silent;        // it has shown no life since the registrations last changed
 };
 
 enum kctl_write_type {
@@ -58,7 +59,8 @@ struct kctl_write {
     struct kctl_topic *owner; // opaque to the caller; NULL: the write concerns no topic
     int32_t partition, version;
     struct slice topic;
-    struct kcluster_partition state;         // STATE
+    struct kcluster_partition state; // STATE
+    bool is_unclean; // STATE: the leader was neither in sync nor eligible, and leads on request
     const struct kcluster_topic *assignment; // ASSIGNMENT
     const struct kcluster_removal *removals; // ASSIGNMENT, REMOVE: stored in the same transaction
     int32_t removals_n;

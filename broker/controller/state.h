@@ -20,7 +20,8 @@ enum kctl_trust {
 struct kctl_state {
     int32_t leader, epoch;
     struct klist *isr, *elr;
-    int64_t elr_since; // these two as in struct kcluster_partition
+    int64_t elr_since; // these three as in struct kcluster_partition
+    int32_t lossy_epoch;
     bool forced;
 };
 
@@ -106,13 +107,14 @@ struct kctl_broker {
     bool resend;       // the next SEND has the whole state
     bool has_offline;  // some of its replicas may be offline
     bool reports, has_reports, waits;
-    bool ignores_verdicts;
+    bool ignores_verdicts, is_silent;
     bool is_suspect, is_deaf; // these three as in struct kcluster_health
     struct klist *missed_by;
 };
 
 struct kctl {
     bool loaded, has_elr;
+    bool all_report;             // every registered broker does, so none is Apache Kafka
     struct kctl_broker *brokers; // sorted by id
     int32_t brokers_n;
     struct knames topics; // struct kctl_topic
@@ -170,6 +172,10 @@ void kctl_on_state_written(struct kctl *c, const struct kctl_write *w, enum kctl
 // Returns those members of the ELR that are not known to lack records.
 struct klist *kctl_eligible(const struct kctl *c, const struct kctl_partition *p,
                             const struct klist *set);
+// Whether the replica is in the ISR or the ELR, and is not known to lack records.
+bool kctl_is_intact(const struct kctl *c, const struct kctl_partition *p, int32_t id);
+// Counts the members of the ISR and the ELR that run, and whose only flaw is a crash.
+int32_t kctl_count_crashed(const struct kctl *c, const struct kctl_partition *p);
 // Completes a state whose leader and ISR are chosen.
 void kctl_choose_elr(const struct kctl *c, const struct kctl_topic *t,
                      const struct kctl_partition *p, const struct klist *set,
@@ -189,6 +195,13 @@ bool kctl_all_have_reported(const struct kctl *c, const struct kctl_partition *p
                             const struct klist *of, bool only_running);
 // The candidate with the best log; -1: no candidate has reported.
 int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, const struct klist *of);
+// Whether there are several candidates, and each has reported that its log was missing.
+bool kctl_are_all_blank(const struct kctl *c, const struct kctl_partition *p,
+                        const struct klist *of);
+// Whether a claim of a candidate keeps the intact replicas of `isr` from leading. The leader is then
+// that candidate, or -1 until all of them have reported.
+bool kctl_hear_claims(const struct kctl *c, const struct kctl_partition *p, const struct klist *of,
+                      const struct klist *isr, int32_t *leader);
 
 // reassign.c: reassignments and preferred leaders
 void kctl_on_reassign(struct kctl *c, const struct kctl_event *ev);
@@ -197,7 +210,7 @@ void kctl_on_elect(struct kctl *c, const struct kctl_event *ev);
 void kctl_balance(struct kctl *c, const struct kctl_event *ev);
 void kctl_set_prefer(struct kctl *c, struct kctl_partition *p, bool to);
 void kctl_drop_target(struct kctl *c, struct kctl_partition *p);
-// Whether all replicas that stay are healthy members of the ISR, so that the reassignment can end.
+// Whether enough of the replicas that stay are healthy members of the ISR to end the reassignment.
 bool kctl_can_finish(const struct kctl *c, const struct kctl_partition *p);
 void kctl_reconcile_assignment(struct kctl *c, struct kctl_topic *t, struct kctl_out *out);
 void kctl_reconcile_admin_znodes(struct kctl *c, struct kctl_out *out);

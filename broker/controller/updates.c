@@ -101,6 +101,7 @@ void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_
     struct kctl old = *c;
     c->brokers = mem_zalloc((size_t)(n + 1) * sizeof(*c->brokers));
     c->brokers_n = n;
+    c->all_report = true;
     for (int32_t i = 0; i < n; i++) {
         const struct kctl_broker *known = kctl_find_broker(&old, all[i].id);
         struct kctl_broker *b = &c->brokers[i];
@@ -115,6 +116,8 @@ void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_
             record_crash(c, b, known ? b->lost > known->epoch : b->lost == b->epoch);
         }
         b->is_suspect = all[i].health.verdict != KEVIDENCE_NONE;
+        c->all_report &= b->reports;
+        b->is_silent = all[i].is_silent;
         b->is_deaf = all[i].health.is_deaf;
         b->missed_by = klist_new(all[i].health.missed_by, all[i].health.missed_by_n);
     }
@@ -174,6 +177,7 @@ static void apply_state(struct kctl *c, struct kctl_topic *t, struct kctl_partit
     p->state.leader = stored->leader;
     p->state.epoch = stored->leader_epoch;
     p->state.forced = stored->forced;
+    p->state.lossy_epoch = stored->lossy_epoch;
     p->version = stored->version;
     replace(&p->state.isr, klist_new(stored->isr, stored->isr_n));
     replace(&p->state.elr, klist_new(stored->elr, stored->elr_n));

@@ -17,14 +17,29 @@ static enum err mark(struct env *env, const char *folder)
     return e ? e : env->ops->sync_dir(env, folder);
 }
 
-enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id)
+bool plog_may_be_lost(struct plog_dir *const *dirs, size_t n, const struct plog_id *id)
 {
+    bool may = false;
+    for (size_t i = 0; i < n; i++) {
+        const struct plog_entry *e = plog_dir_entry(dirs[i], id->topic, id->partition, false);
+        may |= dirs[i]->is_doubted || (e && e->offsets[PLOG_RECOVERY_POINT] > 0);
+    }
+    return may;
+}
+
+enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id, bool is_incomplete,
+                           bool is_blank)
+{
+    if (!is_incomplete && !is_blank) {
+        return ERR_OK;
+    }
     char folder[PLOG_PATH_MAX];
     struct plog_entry *entry = plog_dir_entry(d, id->topic, id->partition, true);
     plog_dir_path(d, entry, folder);
     enum err e = plog_dir_renew(d, entry);
     e = e ? e : d->env->ops->make_dir(d->env, folder);
-    return e ? e : mark(d->env, folder);
+    e = e || !is_incomplete ? e : mark(d->env, folder);
+    return e || !is_blank ? e : plog_small_write(d->env, folder, PLOG_BLANK_FILE, SLICE_LIT(""));
 }
 
 struct marking {
@@ -47,15 +62,16 @@ static void mark_one(void *ctx, struct slice topic, int32_t partition)
 enum err plog_mark_all(struct plog_dir *d)
 {
     struct marking m = {.dir = d};
+    d->is_doubted = true;
     plog_dir_each(d, mark_one, &m);
     return m.error;
 }
 
 // A mark that cannot be read counts, too.
-static bool is_marked(const struct plog *log)
+static bool is_marked(const struct plog *log, const char *file)
 {
     struct buf content = {0};
-    enum err e = plog_small_load(log->env, log->path, PLOG_INCOMPLETE_FILE, &content);
+    enum err e = plog_small_load(log->env, log->path, file, &content);
     buf_fini(&content);
     return e != ERR_NOTFOUND;
 }
@@ -74,15 +90,26 @@ bool plog_is_incomplete(struct plog *log, bool is_relied_on)
         (void)!mark(log->env, log->path); // on failure, only this run of the broker knows
         return true;
     }
-    return is_marked(log);
+    return is_marked(log, PLOG_INCOMPLETE_FILE);
 }
 
 // A mark that stays by mistake costs only a comparison of the replicas after the next start.
 void plog_unmark(struct plog *log)
 {
-    if (is_marked(log) && !plog_small_remove(log->env, log->path, PLOG_INCOMPLETE_FILE)) {
+    if (is_marked(log, PLOG_INCOMPLETE_FILE) &&
+        !plog_small_remove(log->env, log->path, PLOG_INCOMPLETE_FILE)) {
         (void)!log->env->ops->sync_dir(log->env, log->path);
     }
+}
+
+bool plog_is_blank(const struct plog *log)
+{
+    return is_marked(log, PLOG_BLANK_FILE);
+}
+
+void plog_unmark_blank(struct plog *log)
+{
+    (void)!plog_small_remove(log->env, log->path, PLOG_BLANK_FILE);
 }
 
 // ---- generations

@@ -15,9 +15,13 @@
 #include "broker/log/plog.h"
 
 #define PLOG_INCOMPLETE_FILE "reeve-incomplete"
+#define PLOG_BLANK_FILE      "reeve-blank"
 
-// Creates the folder of a log that should exist and does not, with the mark in it.
-must_check enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id);
+// Whether a log that no directory has may have existed. A crash can also come before its creation.
+bool plog_may_be_lost(struct plog_dir *const *dirs, size_t n, const struct plog_id *id);
+// Creates the folder of a log that does not exist with these marks, if there are any.
+must_check enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id,
+                                      bool is_incomplete, bool is_blank);
 // Marks every log of a directory, before any of them is open.
 must_check enum err plog_mark_all(struct plog_dir *d);
 // Right after plog_open(): whether the log is marked, or ends below its checkpointed offsets. In
@@ -25,6 +29,10 @@ must_check enum err plog_mark_all(struct plog_dir *d);
 // is removed.
 bool plog_is_incomplete(struct plog *log, bool is_relied_on);
 void plog_unmark(struct plog *log);
+// Whether the log was created in the place of a lost one, and has not been in sync since. If it is
+// empty, that does not show that the partition is.
+bool plog_is_blank(const struct plog *log);
+void plog_unmark_blank(struct plog *log);
 
 must_check enum err plog_dir_generation(const struct plog_dir *d, int64_t *generation); // 0: none
 must_check enum err plog_dir_set_generation(struct plog_dir *d, int64_t generation);

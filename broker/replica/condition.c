@@ -90,6 +90,12 @@ static void unmark(struct kstore *s, struct kstore_task *task)
     plog_unmark(task->work->log->plog);
 }
 
+static void unmark_blank(struct kstore *s, struct kstore_task *task)
+{
+    (void)s;
+    plog_unmark_blank(task->work->log->plog);
+}
+
 static void drop_salvage(struct kstore *s, struct kstore_task *task)
 {
     (void)s;
@@ -114,11 +120,15 @@ static void end_repair(struct kreplica *p)
 
 // ---- incomplete replicas
 
+bool kcondition_may_have_had_log(const struct kreplica *p)
+{
+    return (p->log.state.segments && !p->removed) ||
+           p->topic->image->partitions[p->index].before_start || p->is_initial;
+}
+
 bool kcondition_is_relied_on(const struct kreplica *p)
 {
-    bool had_log = (p->log.state.segments && !p->removed) ||
-                   p->topic->image->partitions[p->index].before_start || p->is_initial;
-    return had_log && judge(p, latest_state(p)).is_electable;
+    return kcondition_may_have_had_log(p) && judge(p, latest_state(p)).is_electable;
 }
 
 void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
@@ -154,6 +164,10 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
         }
         c->is_incomplete = false;
         begin_task(p, unmark);
+    }
+    if (c->is_blank && !c->is_incomplete && state->leader >= 0 && is_in_isr(p->rm, state)) {
+        c->is_blank = false;
+        begin_task(p, unmark_blank);
     }
     if (fitness.needs_restart && c->is_damaged && c->is_offline && !c->has_advised) {
         c->has_advised = true;
@@ -239,6 +253,17 @@ bool kcondition_is_offline(const struct kreplica *p)
     return judge(p, latest_state(p)).is_offline;
 }
 
+static void put_tail(const struct kreplica *p, struct kcluster_condition *to)
+{
+    int64_t end = p->log.state.end;
+    for (size_t i = p->epochs.n; i-- > 0 && to->tail_n < KCLUSTER_TAIL_EPOCHS;) {
+        if (p->epochs.v[i].start < end) {
+            to->tail[to->tail_n++] = (struct kcluster_epoch_end){p->epochs.v[i].epoch, end};
+            end = p->epochs.v[i].start;
+        }
+    }
+}
+
 void kcondition_review(struct kreplica *p)
 {
     struct kcondition *c = &p->condition;
@@ -252,10 +277,16 @@ void kcondition_review(struct kreplica *p)
                                      .leader_epoch = state ? state->leader_epoch : -1,
                                      .log_epoch = reports_end ? p->log.state.leader_epoch : -1,
                                      .end = reports_end ? p->log.state.end : -1,
-                                     .high_watermark = reports_end ? p->core.high_watermark : -1};
-    bool is_reported = reports_end || now.flaw != KFLAW_NONE;
+                                     .high_watermark = reports_end ? p->core.high_watermark : -1,
+                                     .is_blank = c->is_blank && !p->log.state.end,
+                                     .claims = kclaim_holds(p, state),
+                                     .claim = p->claim.at};
+    if (reports_end) {
+        put_tail(p, &now);
+    }
+    bool is_reported = reports_end || now.flaw != KFLAW_NONE || now.claims;
     bool differs = now.flaw != c->report.flaw || now.leader_epoch != c->report.leader_epoch ||
-                   now.end != c->report.end;
+                   now.end != c->report.end || now.claims != c->report.claims;
     p->rm->conditions.changed |= is_reported != c->is_reported || (is_reported && differs);
     c->is_reported = is_reported;
     c->report = now;

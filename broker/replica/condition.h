@@ -14,6 +14,7 @@ struct kcondition {
     bool is_incomplete;
     int32_t incomplete_in; // the leader epoch in which that was found
     bool has_followed;     // in KRaft: it was outside of the ISR and had a leader since then
+    bool is_blank;         // see plog_is_blank()
     bool is_damaged;
     int64_t damaged_at;
     struct mono damaged_since;
@@ -36,6 +37,8 @@ struct kconditions {
     int32_t offline_n;             // replicas in the last report of offline replicas
 };
 
+// Whether the partition is older than the log that is about to be opened.
+bool kcondition_may_have_had_log(const struct kreplica *p);
 // Whether the cluster may rely on records that this broker has stored in an earlier log.
 bool kcondition_is_relied_on(const struct kreplica *p);
 // Whether a leader after this epoch may have lacked committed records.

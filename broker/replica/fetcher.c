@@ -260,7 +260,7 @@ static void send_list_offsets(struct kfetcher *f)
         *to = (struct list_offsets_request_partition){
             .partition_index = p->index,
             .current_leader_epoch = p->core.epoch,
-            .timestamp = p->follow.seek == KSEEK_END ? PLOG_LATEST : PLOG_EARLIEST};
+            .timestamp = p->follow.seek == KSEEK_START ? PLOG_EARLIEST : PLOG_LATEST};
         q.topics[q.topics_n++] = (struct list_offsets_request_topic){
             .name = p->topic->image->name, .partitions = to, .partitions_n = 1};
         kfetcher_set_state(p, KFOLLOW_SEEKING);

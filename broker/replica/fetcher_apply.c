@@ -247,6 +247,16 @@ static void receive(struct kreplica *p, const struct fetch_response_partition *f
     }
 }
 
+// The records that the leader has deleted must not return with this replica.
+static void claim(struct kreplica *p, const struct fetch_response_partition *from)
+{
+    if (from->log_start_offset > p->core.log.start) {
+        receive(p, from);
+    } else {
+        kclaim_check(p, from->diverging_epoch.end_offset);
+    }
+}
+
 static void take_partition(struct kreplica *p, const struct fetch_response_partition *from)
 {
     if (from->error_code == KERR_OFFSET_OUT_OF_RANGE && from->log_start_offset > p->core.log.end) {
@@ -256,6 +266,8 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
         kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);
     } else if (from->error_code || has_later_epoch(from->records, p->core.epoch)) {
         kfetcher_retry(p); // until both brokers know the latest leader and epoch
+    } else if (kclaim_is_possible(p, from)) {
+        claim(p, from);
     } else if (from->diverging_epoch.epoch >= 0) {
         // The core needs the end of that epoch in the local log to find where the logs diverge.
         struct change *c = new_change(p, KSTORE_FIND_EPOCH);
@@ -304,6 +316,8 @@ static void take_offset(struct kreplica *p, const struct list_offsets_response_p
         kfetcher_retry(p);
     } else if (p->condition.repairs) {
         repair(p, from->offset);
+    } else if (p->follow.seek == KSEEK_CLAIM) {
+        kclaim_on_end(p, from->offset);
     } else if (p->follow.seek == KSEEK_END && from->offset >= p->core.log.end) {
         p->follow.seek = KSEEK_START;
         kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);

@@ -96,6 +96,7 @@ void kisr_put_state(const struct kreplica *p, bool proposed, struct kcluster_cha
             isr[state->isr_n++] = p->core.replicas[i].id;
         }
     }
+    state->lossy_epoch = p->topic->image->partitions[p->index].lossy_epoch;
     put_elr(p, state, &change->mem);
     change->topic.partitions = state;
     change->topic.partitions_n = 1;

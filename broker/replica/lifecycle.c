@@ -86,6 +86,7 @@ static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch
         t->work.open.id.partition = p->index;
         memcpy(t->work.open.id.topic_id, p->topic->image->id, sizeof(p->topic->image->id));
         t->work.open.is_new = op == KSTORE_OPEN && is_new(p);
+        t->work.open.had_log = op == KSTORE_OPEN && kcondition_may_have_had_log(p);
         t->work.open.is_relied_on = op == KSTORE_OPEN && kcondition_is_relied_on(p);
         t->work.open.conf = conf_of(p->rm, &p->topic->conf);
         t->work.open.conf.internal = p->listener != NULL;
@@ -273,6 +274,7 @@ static void on_opened(struct kreplica *p, const struct kwork *w)
         if (p->is_initial) {
             check_epoch(p, w->state.leader_epoch);
         }
+        p->condition.is_blank = w->open.is_blank;
         kcondition_on_opened(p, w->open.is_incomplete);
         enter(p, w->open.is_incomplete ? -1 : w->epoch);
     }

@@ -7,6 +7,7 @@
 #include "broker/admin/change.h"
 #include "broker/metadata/topics.h"
 #include "broker/partition/kpart.h"
+#include "broker/replica/claim.h"
 #include "broker/replica/condition.h"
 #include "broker/replica/directories.h"
 #include "broker/replica/txn_guard.h"
@@ -31,8 +32,8 @@ enum kfollow_state {
 };
 
 // A leader of Kafka does not send its offsets with OFFSET_OUT_OF_RANGE. So the follower requests
-// the end of the leader's log, and then its start.
-enum kfollow_seek { KSEEK_END, KSEEK_START };
+// the end of the leader's log, and then its start. A claim needs the end, too.
+enum kfollow_seek { KSEEK_END, KSEEK_START, KSEEK_CLAIM };
 
 struct kfollow {
     enum kfollow_state state;
@@ -98,7 +99,8 @@ struct kreplica {
     struct kreplica_listener *listener; // NULL for an ordinary topic
     bool coordinates;                   // the listener has had on_lead, and no on_resign since
     struct ktxn_guards txn_guards;      // producers with a transaction here
-    struct kcondition condition;        // what is wrong with the replica
+    struct kclaim claim;
+    struct kcondition condition; // what is wrong with the replica
     struct kfollow follow;
     TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
     LIST_HEAD(, kreplica_watch) watches;

@@ -61,7 +61,8 @@ static enum err open_log(struct kstore *s, struct kwork *w)
     }
     if (e == ERR_NOTFOUND) {
         l->dir = best;
-        e = w->open.is_relied_on ? plog_mark_missing(s->dirs[best], &w->open.id) : ERR_OK;
+        bool is_lost = w->open.had_log && plog_may_be_lost(s->dirs, s->dirs_n, &w->open.id);
+        e = plog_mark_missing(s->dirs[best], &w->open.id, w->open.is_relied_on, is_lost);
         e = e ? e
               : plog_open(s->dirs[best], &w->open.id, &w->open.conf, PLOG_OPEN_OR_CREATE,
                           w->task->now, &l->plog);
@@ -84,6 +85,7 @@ static void do_open(struct kstore *s, struct kwork *w)
     if (e) {
         return;
     }
+    w->open.is_blank = w->open.had_log && plog_is_blank(l->plog);
     w->open.is_incomplete = plog_is_incomplete(l->plog, w->open.is_relied_on);
     s->opener.dirs_used[l->dir]++;
     s->opener.room--;

@@ -71,8 +71,10 @@ struct kwork {
             int64_t flush_messages;
             size_t wanted_dir;  // for a log that is created; the store's
             bool is_new;        // so the log cannot be in a directory that has failed
+            bool had_log;       // the partition is older than this opening
             bool is_relied_on;  // the cluster counts on the records of this replica
             bool keeps_log;     // DELETE: its folder is only renamed to -stray
+            bool is_blank;      // out: see plog_is_blank()
             bool is_incomplete; // out: the log may have lost some of those records
             bool no_space;      // out: the error is a lack of disk space or of open files
             bool is_durable;    // CLOSE, out: the log does not need the journal any more

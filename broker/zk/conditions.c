@@ -3,14 +3,21 @@
 // The conditions of a broker's replicas as text, spread over as many znodes of reports.c as needed.
 // The first line of a znode is "waits" or "ready". Each further line is
 //
-//   TOPIC PARTITION FLAW LEADER-EPOCH LOG-EPOCH END HIGH-WATERMARK
+//   TOPIC PARTITION FLAW LEADER-EPOCH LOG-EPOCH END HIGH-WATERMARK [BLANK CLAIM [EPOCH END]...]
+//
+// CLAIM is -1 if there is none. Earlier releases neither write nor read the part in brackets.
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "broker/zk/source_internal.h"
 #include "broker/zk/znodes.h"
 
-enum { NODE_BYTES = KZK_NODE_MAX / 2, NUMBERS = 6 };
+enum {
+    NODE_BYTES = KZK_NODE_MAX / 2,
+    NUMBERS_MIN = 6,
+    NUMBERS_FIXED = 8,
+    NUMBERS_MAX = NUMBERS_FIXED + 2 * KCLUSTER_TAIL_EPOCHS
+};
 
 #define WAITS "waits\n"
 #define READY "ready\n"
@@ -27,9 +34,13 @@ void kzk_on_conditions(struct kzk *k, const struct kcluster_change *change)
     buf_clear(&k->conditions);
     for (int32_t i = 0; i < change->conditions_n; i++) {
         const struct kcluster_condition *c = &change->conditions[i];
-        buf_fmt(&k->conditions, "%.*s %d %d %d %d %lld %lld\n", SLICE_ARG(c->topic), c->partition,
-                (int)c->flaw, c->leader_epoch, c->log_epoch, (long long)c->end,
-                (long long)c->high_watermark);
+        buf_fmt(&k->conditions, "%.*s %d %d %d %d %lld %lld %d %lld", SLICE_ARG(c->topic),
+                c->partition, (int)c->flaw, c->leader_epoch, c->log_epoch, (long long)c->end,
+                (long long)c->high_watermark, c->is_blank, (long long)(c->claims ? c->claim : -1));
+        for (int32_t n = 0; n < c->tail_n; n++) {
+            buf_fmt(&k->conditions, " %d %lld", c->tail[n].epoch, (long long)c->tail[n].end);
+        }
+        buf_put_u8(&k->conditions, '\n');
     }
     kzk_report_soon(k);
 }
@@ -61,14 +72,10 @@ static bool parse_line(const char *line, struct kcluster_condition *to)
 {
     size_t topic_n = strcspn(line, " \n");
     const char *at = line + topic_n;
-    long long v[NUMBERS];
-    for (int i = 0; i < NUMBERS; i++) {
-        char *end;
-        if (*at != ' ') {
-            return false;
-        }
-        v[i] = strtoll(at, &end, 10);
-        at = end;
+    long long v[NUMBERS_MAX] = {0};
+    int n = 0;
+    for (char *end; n < NUMBERS_MAX && *at == ' '; at = end) {
+        v[n++] = strtoll(at, &end, 10);
     }
     *to = (struct kcluster_condition){.topic = slice_of(line, topic_n),
                                       .partition = (int32_t)v[0],
@@ -76,8 +83,14 @@ static bool parse_line(const char *line, struct kcluster_condition *to)
                                       .leader_epoch = (int32_t)v[2],
                                       .log_epoch = (int32_t)v[3],
                                       .end = v[4],
-                                      .high_watermark = v[5]};
-    return v[1] >= KFLAW_NONE && v[1] <= KFLAW_INCOMPLETE;
+                                      .high_watermark = v[5],
+                                      .is_blank = v[6] == 1,
+                                      .claims = n >= NUMBERS_FIXED && v[7] >= 0,
+                                      .claim = v[7]};
+    for (int i = NUMBERS_FIXED; i + 1 < n; i += 2) {
+        to->tail[to->tail_n++] = (struct kcluster_epoch_end){(int32_t)v[i], v[i + 1]};
+    }
+    return n >= NUMBERS_MIN && v[1] >= KFLAW_NONE && v[1] <= KFLAW_INCOMPLETE;
 }
 
 static void parse_node(const char *text, struct reading *r)

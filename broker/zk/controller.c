@@ -172,21 +172,28 @@ static bool has_self(const struct kzk *k)
 
 void kzk_feed_brokers(struct kzk *k)
 {
+    struct arena a = {0};
+    struct slice answer = kzk_answer(k, &a);
+    k->answers_dirty = false;
     int32_t n = k->brokers_n;
     bool has_elr = k->features.in_force.levels[KFEATURE_ELR] > 0;
-    struct kctl_registration *all = mem_alloc(((size_t)n + 1) * sizeof(*all));
+    struct kctl_registration *all = arena_alloc(&a, ((size_t)n + 1) * sizeof(*all));
     for (int32_t i = 0; i < n; i++) {
         const struct kcluster_broker *b = &k->brokers[i];
         has_elr &= b->supported.levels[KFEATURE_ELR] > 0; // the level falls a moment later
         // Kafka's brokers do not report a clean stop, so each of their starts counts as a crash.
         int64_t born = b->born ? b->born : b->epoch;
-        all[i] =
-            (struct kctl_registration){b->id,      b->epoch,  b->crashed || !b->is_reeve ? born : 0,
-                                       b->reports, b->health, b->is_reeve && !b->process};
+        all[i] = (struct kctl_registration){b->id,
+                                            b->epoch,
+                                            b->crashed || !b->is_reeve ? born : 0,
+                                            b->reports,
+                                            b->health,
+                                            b->is_reeve && !b->process,
+                                            kzk_is_silent(k, b, answer, &a)};
     }
     kzk_control(k, &(struct kctl_event){
                        .type = KCTL_BROKERS, .brokers = all, .brokers_n = n, .has_elr = has_elr});
-    mem_free(all);
+    arena_fini(&a);
 }
 
 // Sets the two members of a TOPIC event that the settings have.

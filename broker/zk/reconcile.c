@@ -387,6 +387,26 @@ static void visit(struct kzk *k)
     }
 }
 
+static void feed_controller(struct kzk *k)
+{
+    if (k->offline_dirty && k->controller) {
+        k->offline_dirty = false;
+        kzk_feed_offline(k);
+    }
+    if (k->conditions_dirty && k->controller) {
+        k->conditions_dirty = false;
+        kzk_feed_conditions(k);
+    }
+    if (k->notifications_dirty && k->controller) {
+        k->notifications_dirty = false;
+        kzk_consume_notifications(k);
+    }
+    if (k->admin_dirty && k->controller) {
+        k->admin_dirty = false;
+        kzk_feed_admin_znodes(k);
+    }
+}
+
 static void reconcile(void *ctx)
 {
     struct kzk *k = ctx;
@@ -416,6 +436,8 @@ static void reconcile(void *ctx)
         publish_brokers(k);
         kzk_feed_members(k);
         kzk_feed_brokers(k);
+    } else if (k->answers_dirty && k->controller && !k->has_kafka_brokers) {
+        kzk_feed_brokers(k);
     }
     kzk_check_registration(k);
     if (k->controller_dirty) {
@@ -440,22 +462,7 @@ static void reconcile(void *ctx)
     kzk_report(k);
     kzk_sweep_soon(k);
     kzk_announce_deletions(k);
-    if (k->offline_dirty && k->controller) {
-        k->offline_dirty = false;
-        kzk_feed_offline(k);
-    }
-    if (k->conditions_dirty && k->controller) {
-        k->conditions_dirty = false;
-        kzk_feed_conditions(k);
-    }
-    if (k->notifications_dirty && k->controller) {
-        k->notifications_dirty = false;
-        kzk_consume_notifications(k);
-    }
-    if (k->admin_dirty && k->controller) {
-        k->admin_dirty = false;
-        kzk_feed_admin_znodes(k);
-    }
+    feed_controller(k);
     if (k->controller && !k->loaded) {
         end_loading(k);
     } else if (!k->ready && is_settled(k)) {

@@ -7,7 +7,7 @@
 // After kill -9, the znodes of the former run exist until its session expires. If they name the
 // endpoints of this process, their owner must be dead, so the broker replaces them without waiting.
 // If the owner does register again, it runs elsewhere with the same settings, and this broker
-// stops.
+// stops. If they name other endpoints, a roll call shows whether their owner runs.
 #include <stdlib.h>
 
 #include "broker/zk/source_internal.h"
@@ -91,6 +91,31 @@ static bool same_endpoints(const struct kcluster_broker *a, const struct kcluste
     return same;
 }
 
+// The holder may be about to stop, so even a live one gets a session timeout. The session of one
+// that cannot answer lasts longer than that if the service has just elected a leader.
+static void on_held_elsewhere(struct kzk *k, const struct reeve_result *r,
+                              const struct kcluster_endpoint *at, struct arena *a)
+{
+    enum { ELECTION_GRACE_MS = 8000 };
+    enum kzk_life life = kzk_call(k, r->stat.czxid, a);
+    if (life == KZK_DEAD && !k->born) {
+        reeve_delete_async(k->zk, r->path, r->stat.version, on_removed, k);
+    } else if (reeve_now_ms(k->zk) >
+               k->wait_until_ms + (life == KZK_ALIVE ? 0 : ELECTION_GRACE_MS)) {
+        kzk_fail(k, "broker.id=%d belongs to another broker that runs: %.*s:%d", k->self.id,
+                 SLICE_ARG(at ? at->host : SLICE_LIT("?")), at ? at->port : 0);
+    } else {
+        if (!k->waiting) {
+            log_info(&k->log,
+                     "broker %d is still registered, at another address; waiting to see whether it "
+                     "runs",
+                     k->self.id);
+            k->waiting = true;
+        }
+        give_up(k, &k->registering);
+    }
+}
+
 // Handles an existing registration with this broker's id.
 static void on_existing(void *ctx, const struct reeve_result *r)
 {
@@ -115,19 +140,8 @@ static void on_existing(void *ctx, const struct reeve_result *r)
                  k->self.id);
     } else if (k->options.own || (read && same_endpoints(&other, &k->self))) {
         reeve_delete_async(k->zk, r->path, r->stat.version, on_removed, k);
-    } else if (reeve_now_ms(k->zk) > k->wait_until_ms) {
-        kzk_fail(k, "broker.id=%d belongs to another broker that runs: %.*s:%d", k->self.id,
-                 SLICE_ARG(read ? other.endpoints[0].host : SLICE_LIT("?")),
-                 read ? other.endpoints[0].port : 0);
     } else {
-        if (!k->waiting) {
-            log_info(&k->log,
-                     "broker %d is still registered, at another address; waiting for its "
-                     "session to end",
-                     k->self.id);
-            k->waiting = true;
-        }
-        give_up(k, &k->registering);
+        on_held_elsewhere(k, r, read ? other.endpoints : NULL, &a);
     }
     arena_fini(&a);
 }
@@ -415,6 +429,7 @@ void kzk_on_session(void *ctx, const struct reeve_session *s)
 {
     struct kzk *k = ctx;
     k->connected = s->state == REEVE_STATE_CONNECTED;
+    k->call.is_open = false; // the holder may have lost its connection, too
     struct kcluster_update *update = kcluster_update_new(KCLUSTER_SESSION);
     update->number = k->connected                   ? KCLUSTER_CONNECTED
                      : s->state == REEVE_STATE_LOST ? KCLUSTER_EXPIRED

@@ -6,6 +6,7 @@
 //   E-removed-C-T  the broker has deleted its logs of the topic T, whose znode has the czxid C
 //   E-offline      its offline replicas
 //   E-conditions-N flawed replicas, and where logs without a leader end (conditions.c)
+//   E-present      its answer to the roll call (roll.c)
 //   E-suspects     the brokers that it does not reach, or that are unwell (suspicions.c)
 //
 // The broker compares these znodes with the desired reports, so it need not remember a lost write.
@@ -142,6 +143,7 @@ void kzk_report(struct kzk *k)
     struct arena a = {0};
     struct knames wanted;
     knames_init(&wanted, k->env->seed);
+    want(k, &wanted, &a, kzk_answer_path(k, &a, k->self.epoch), kzk_answer(k, &a));
     struct slice suspects = kzk_suspects(k, &a);
     if (suspects.n) {
         want(k, &wanted, &a, kzk_suspects_path(k, &a, k->self.epoch), suspects);

@@ -379,7 +379,7 @@ enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool crashe
     k->self = kcluster_broker_copy(&k->mem, self);
     k->generation = generation;
     k->self.crashed = crashed;
-    k->self.reports = true;
+    k->self.reports = k->self.answers = true;
     struct buf line = {0};
     k->options.file.id = self->id;
     kcommon_encode(&line, &k->options.file);

@@ -104,6 +104,13 @@ struct kzk {
     bool is_outage_logged;
     bool waiting; // the reason for a wait has been logged
 
+    // roll.c: the call for another holder of this broker's id
+    struct kzk_call {
+        bool is_open;
+        int32_t version; // of /brokers/ids
+        int64_t until_ms;
+    } call;
+
     // identity.c
     bool is_verified, is_foreign; // this session has read the right id; the last id was wrong
     int64_t foreign_logged_ms;
@@ -155,7 +162,7 @@ struct kzk {
     struct knames topics; // struct kzk_topic
     struct kzk_topics dirty;
     bool brokers_dirty, controller_dirty, admin_dirty, offline_dirty, conditions_dirty;
-    bool notifications_dirty, reconcile_due;
+    bool answers_dirty, notifications_dirty, reconcile_due;
     struct arena brokers_mem;
     const struct kcluster_broker *brokers; // that are registered
     int32_t brokers_n;
@@ -315,6 +322,15 @@ const char *kzk_conditions_path(const struct kzk *k, struct arena *a, int64_t ep
 // Takes as many lines as fit into one znode from *rest, which is not empty, and returns its data.
 struct slice kzk_next_conditions(struct kzk *k, struct arena *a, struct slice *rest);
 void kzk_feed_conditions(struct kzk *k);
+
+// roll.c: which registrations belong to live brokers
+const char *kzk_answer_path(const struct kzk *k, struct arena *a, int64_t epoch);
+struct slice kzk_answer(const struct kzk *k, struct arena *a); // to the present call
+bool kzk_is_silent(const struct kzk *k, const struct kcluster_broker *b, struct slice answer,
+                   struct arena *a);
+enum kzk_life { KZK_UNKNOWN, KZK_ALIVE, KZK_DEAD };
+// Begins or continues a call for the registration with this epoch. The caller repeats it.
+enum kzk_life kzk_call(struct kzk *k, int64_t epoch, struct arena *a);
 
 // suspicions.c: the reports on other brokers, and the verdicts
 void kzk_on_sightings(struct kzk *k, struct kcluster_change *change); // takes ownership

@@ -184,7 +184,8 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
     k->admin_dirty |= strcmp(path, "/admin/reassign_partitions") == 0 ||
                       strcmp(path, "/admin/preferred_replica_election") == 0;
     struct slice report = name_after(path, KZK_REPORTS "/");
-    k->reports_due |= report.n > 0;
+    k->reports_due |= report.n > 0 || k->brokers_dirty;
+    k->answers_dirty |= report.n > 0 && strcmp(path + strcspn(path, "-"), "-present") == 0;
     k->offline_dirty |= report.n > 0;
     k->brokers_dirty |= report.n > 0 && strcmp(path + strcspn(path, "-"), "-suspects") == 0;
     k->conditions_dirty |= report.n > 0 && strstr(path, "-conditions-");

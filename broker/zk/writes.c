@@ -250,6 +250,10 @@ static void report(struct kzk_batch *b, enum kctl_outcome outcome)
             if (all[i].owner) {
                 kzk_mark_topic(k, all[i].topic);
             }
+            if (all[i].is_unclean && outcome == KCTL_DONE) {
+                log_warn(&k->log, "%.*s-%d: broker %d leads after an unclean election",
+                         SLICE_ARG(all[i].topic), all[i].partition, all[i].state.leader);
+            }
         }
         kzk_control(
             k, &(struct kctl_event){.type = KCTL_WRITTEN,

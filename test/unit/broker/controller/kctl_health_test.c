@@ -301,6 +301,8 @@ static void test_a_crashed_leader_is_compared_with_its_dead_successor(void **sta
     reporting_brokers("1", "23");
     report_end(2, 0, 10); // it has lost its page cache, and with it the records of epoch 1
     report_end(3, 1, 30);
+    expect(-1, 4, "2"); // broker 1 gets a session timeout to return
+    report_log(3, (struct kcluster_condition){.log_epoch = 1, .end = 30}, false);
     expect(3, 5, "3");
     expect_elr("");
 }

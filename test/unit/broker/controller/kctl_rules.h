@@ -31,8 +31,9 @@ static struct {
     struct kcluster_partition partitions[PARTITIONS];
     struct ids replicas[PARTITIONS], adding[PARTITIONS], removing[PARTITIONS], isr[PARTITIONS];
     struct ids elr[PARTITIONS];
-    bool conflict, silent; // the next write; brokers do not respond
-    int64_t epochs[IDS];   // of reporting_brokers()
+    bool conflict, silent;  // the next write; brokers do not respond
+    int64_t epochs[IDS];    // of reporting_brokers()
+    const char *silent_ids; // of reporting_brokers(): they have not answered the roll call
     int writes, removed, reassigned;
     enum kctl_request_type sent[IDS]; // by broker: of partition 0, last
     uint64_t request;                 // the last response
@@ -83,6 +84,7 @@ static inline void apply(const struct kctl_write *w)
         assert_int_equal(w->version, rig.partitions[i].version);
         rig.partitions[i].version++;
         rig.partitions[i].leader = w->state.leader;
+        rig.partitions[i].lossy_epoch = w->state.lossy_epoch;
         rig.partitions[i].forced = w->state.forced;
         rig.partitions[i].leader_epoch = w->state.leader_epoch;
         rig.isr[i] = ids_of(w->state.isr, w->state.isr_n);
@@ -209,8 +211,12 @@ static inline void reporting_brokers(const char *dead, const char *crashed)
         int64_t lost = strchr(crashed, '0' + id) ? CRASH_EPOCH + id : 0;
         rig.epochs[id] = lost ? lost : 10 * id + 1;
         if (!strchr(dead, '0' + id)) {
-            all[n++] = (struct kctl_registration){
-                .id = id, .epoch = rig.epochs[id], .lost = lost, .reports = true};
+            all[n++] = (struct kctl_registration){.id = id,
+                                                  .epoch = rig.epochs[id],
+                                                  .lost = lost,
+                                                  .reports = true,
+                                                  .is_silent = rig.silent_ids &&
+                                                               strchr(rig.silent_ids, '0' + id)};
         }
     }
     step((struct kctl_event){.type = KCTL_BROKERS, .brokers = all, .brokers_n = n});

@@ -116,10 +116,10 @@ static void test_an_empty_last_replica_waits_for_all_others(void **state)
     wipe_the_last("12");
     reporting_brokers("2", "3");
     report_end(1, 0, 70);
-    expect(-1, 4, "3");
+    expect(-1, 2, "3");
     reporting_brokers("", "3");
     report_end(2, 1, 50);
-    expect(2, 5, "2"); // the later epoch counts, not the longer log
+    expect(2, 3, "2"); // the later epoch counts, not the longer log
     assert_false(rig.partitions[0].forced);
 }
 
