@@ -92,8 +92,7 @@ static bool is_listed(const struct krequest *r, int16_t key)
     if (r->is_unsupported) {
         return key == KAPI_api_versions;
     }
-    return key == KAPI_envelope ? r->conn->listener == r->net->set->inter
-                                : key != KAPI_peer_heartbeat;
+    return key == KAPI_envelope ? r->conn->listener == r->net->set->inter : key <= KAPI_hello;
 }
 
 // Leaves only the versions that Kafka's controllers have too. False: there is none.

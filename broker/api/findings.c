@@ -3,15 +3,18 @@
 
 #include "broker/replica/leaderless.h"
 #include "broker/replica/removals.h"
+#include "broker/replica/unclaimed.h"
 #include "broker/store/aside.h"
 
 void kfindings_of_disks(struct kstore *store, struct kfindings *to)
 {
     kaside_find(store, to);
+    kunclaimed_find_strays(store, to);
 }
 
 static void kfindings_of_state(const struct khandlers *h, struct kfindings *to)
 {
+    kunclaimed_find(h->replicas, to);
     kleaderless_find(h->replicas, to);
     kremovals_find(h->replicas, to);
     kbroker_config_find(h->meta, to);

@@ -51,7 +51,8 @@ static const struct api_versions_response_api_key *find(const struct kversions *
             return &v->v[i];
         }
     }
-    return NULL;
+    static const struct api_versions_response_api_key unlisted; // Reeve's own, in version 0
+    return key == KAPI_list_folders || key == KAPI_adopt_folders ? &unlisted : NULL;
 }
 
 bool kversions_take(struct kversions *v, struct slice body)

@@ -11,6 +11,7 @@
 #include "broker/log/topicid.h"
 
 #define DELETED_FILE ".deleted"
+#define STRAY_ADVICE "If the metadata were restored, that may be the only copy of newer records"
 
 static void collect(void *ctx, const char *name, uint64_t size)
 {
@@ -116,7 +117,7 @@ enum err plog_folder_remove(struct plog_dir *d, const char *path)
     return e ? e : remove_folder(d, path);
 }
 
-// ---- the folder of a former topic
+// ---- the folder of another topic
 
 static enum err move(struct env *env, const char *from, const char *to, const char *name)
 {
@@ -159,16 +160,30 @@ static void stray_path(const struct plog_dir *d, struct slice topic, int32_t par
     plog_path(path, d->path, name, "");
 }
 
+// A move that a crash has interrupted goes on in the same folder. A complete one has the topic id,
+// and is never overwritten.
+static enum err choose_stray_path(const struct plog_dir *d, const struct plog_id *id,
+                                  char path[PLOG_PATH_MAX])
+{
+    enum err e = ERR_OK;
+    for (uint64_t low = be64_get(id->topic_id + 8); !e; low++) {
+        struct buf text = {0};
+        stray_path(d, id->topic, id->partition, be64_get(id->topic_id), low, path);
+        e = plog_small_load(d->env, path, PLOG_TOPIC_ID_FILE, &text);
+        buf_fini(&text);
+    }
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
 enum err plog_set_aside(struct plog_dir *d, const struct plog_id *id)
 {
     char from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
-    stray_path(d, id->topic, id->partition, be64_get(id->topic_id), be64_get(id->topic_id + 8), to);
+    enum err e = choose_stray_path(d, id, to);
     plog_dir_path(d, plog_dir_entry(d, id->topic, id->partition, true), from);
     log_warn(&d->env->log,
-             "%s holds records of a former topic of this name; they are moved to %s, which can be "
-             "deleted",
+             "%s holds records of another topic of this name; they are moved to %s. " STRAY_ADVICE,
              from, to);
-    enum err e = d->env->ops->make_dir(d->env, to);
+    e = e ? e : d->env->ops->make_dir(d->env, to);
     e = e ? e : d->env->ops->sync_dir(d->env, d->path);
     e = e ? e : move_all(d->env, from, to);
     return e ? e : drop(d, from);
@@ -188,9 +203,7 @@ enum err plog_make_stray(struct plog_dir *d, struct slice topic, int32_t partiti
     enum err e = plog_folder_probe(d->env, from, &exists);
     if (!e && exists) {
         log_warn(&d->env->log,
-                 "%s is of a deleted topic, or its replica has moved to another broker; it is "
-                 "renamed to %s, which can be deleted",
-                 from, to);
+                 "%s is no replica of this broker; it is renamed to %s. " STRAY_ADVICE, from, to);
         e = d->env->ops->rename(d->env, from, to);
         plog_survey_watch(d, to);
         e = e ? e : d->env->ops->sync_dir(d->env, d->path);
@@ -248,6 +261,11 @@ static bool is_marked(struct slice name, struct slice end)
     return digits[-1] == '.';
 }
 
+bool plog_folder_is_stray(const char *name)
+{
+    return is_marked(slice_str(name), SLICE_LIT(PLOG_STRAY));
+}
+
 bool plog_folder_note_future(struct plog_dir *d, const char *name)
 {
     struct plog_future f = {0};
@@ -278,7 +296,7 @@ static void warn_unknown(struct plog_dir *d, const char *path)
 {
     if (!ends_with(path, "/lost+found")) {
         log_warn(&d->env->log, "%s is left alone and not served: %s", path,
-                 ends_with(path, PLOG_STRAY) ? "it has records of a former topic or of a move"
+                 ends_with(path, PLOG_STRAY) ? "it has records of another topic or of a move"
                                              : "it is not the folder of a partition");
     }
 }

@@ -9,6 +9,7 @@
 // *exists: the folder is there and holds a log.
 must_check enum err plog_folder_probe(struct env *env, const char *path, bool *exists);
 must_check enum err plog_folder_remove(struct plog_dir *d, const char *path);
+bool plog_folder_is_stray(const char *name);
 // Adds the folder to d->futures. False: its name is not that of a move's copy.
 bool plog_folder_note_future(struct plog_dir *d, const char *name);
 // Adds the sizes of the folder's segments to *bytes.

@@ -80,6 +80,7 @@ void kreplicas_init(struct kreplicas *rm)
     kpurgatory_init(&rm->waits, rm->loop);
     kfetches_init(rm);
     kisr_init(rm);
+    kunclaimed_init(rm);
     kfetchers_configure(rm);
     kto_controller_init(rm);
     kdirectories_init(rm);
@@ -113,6 +114,7 @@ void kreplicas_fini(struct kreplicas *rm)
 {
     ksessions_fini(rm);
     kfetchers_fini(rm);
+    kunclaimed_fini(rm);
     kto_controller_fini(rm);
     kdirectories_fini(rm);
     kpart_out_fini(&rm->part_out);

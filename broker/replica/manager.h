@@ -12,6 +12,7 @@
 #include "broker/replica/isr.h"
 #include "broker/replica/lifecycle.h"
 #include "broker/replica/to_controller.h"
+#include "broker/replica/unclaimed.h"
 
 struct kreplicas {
     struct env *env;
@@ -27,6 +28,7 @@ struct kreplicas {
     struct kfetches fetches;
     struct kfetchers fetchers;
     struct kisr isr;
+    struct kunclaimed unclaimed;
     struct kconditions conditions;
     struct kdirectories directories;
     int32_t controller_epoch; // the highest in any request of a controller

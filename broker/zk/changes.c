@@ -316,6 +316,11 @@ static void leave(struct kzk *k, struct kcluster_change *c)
     k->left = true;
 }
 
+static bool adds_partitions(enum kcluster_change_type type)
+{
+    return type == KCLUSTER_CREATE || type == KCLUSTER_GROW;
+}
+
 static bool changes_znodes(enum kcluster_change_type type)
 {
     return type <= KCLUSTER_DELETE || type == KCLUSTER_PRODUCER_IDS;
@@ -329,6 +334,9 @@ static void change_znodes(struct kzk *k, struct kcluster_change *c)
         break;
     case KCLUSTER_GROW:
         grow_topic(k, c);
+        break;
+    case KCLUSTER_ADOPT:
+        kzk_adopt(k, c);
         break;
     case KCLUSTER_CONFIGURE:
         configure_topic(k, c);
@@ -385,6 +393,9 @@ static void serve(struct kzk *k, struct kcluster_change *c)
         kzk_on_conditions(k, c);
         kcluster_change_free(&c);
         break;
+    case KCLUSTER_UNCLAIMED:
+        kzk_on_unclaimed(k, c);
+        break;
     case KCLUSTER_SIGHTINGS:
         kzk_on_sightings(k, c);
         break;
@@ -418,6 +429,11 @@ static void on_change(void *ctx)
                      kzk_is_inside(k)
                          ? "the controllers have lost the metadata of this cluster"
                          : "the coordination service has lost the znodes of this cluster",
+                     0);
+    } else if (adds_partitions(c->type) && kzk_is_unclaimed(k, c->topic.name)) {
+        kzk_complete(k, c, KERR_POLICY_VIOLATION,
+                     "brokers have folders of this topic that the restored metadata lack; run "
+                     "`reeve kafka adopt`",
                      0);
     } else if (changes_znodes(c->type)) {
         change_znodes(k, c);

@@ -7,6 +7,7 @@
 //   E-offline      its offline replicas
 //   E-conditions-N flawed replicas, and where logs without a leader end (conditions.c)
 //   E-present      its answer to the roll call (roll.c)
+//   E-unclaimed    the topics of its folders that restored metadata lack (adopt.c)
 //   E-suspects     the brokers that it does not reach, or that are unwell (suspicions.c)
 //
 // The broker compares these znodes with the desired reports, so it need not remember a lost write.
@@ -151,6 +152,9 @@ void kzk_report(struct kzk *k)
     const struct kzk_topic *t;
     LIST_FOREACH (t, &k->removed, removed_link) {
         want(k, &wanted, &a, removed_path(k, &a, k->self.epoch, t), SLICE_NULL);
+    }
+    if (k->unclaimed.n) {
+        want(k, &wanted, &a, kzk_unclaimed_path(k, &a, k->self.epoch), buf_slice(&k->unclaimed));
     }
     if (k->offline.n) {
         want(k, &wanted, &a, offline_path(k, &a, k->self.epoch), buf_slice(&k->offline));

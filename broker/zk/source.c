@@ -415,6 +415,7 @@ void kzk_free(struct kzk **kp)
     kctl_out_fini(&k->out);
     buf_fini(&k->isr_changes);
     buf_fini(&k->offline);
+    buf_fini(&k->unclaimed);
     kcluster_change_free(&k->sightings);
     mem_free(k->backoffs);
     buf_fini(&k->conditions);

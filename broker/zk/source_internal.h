@@ -151,6 +151,7 @@ struct kzk {
 
     // reports.c
     struct buf offline;             // the report of failed disks; empty: there are none
+    struct buf unclaimed;           // the report of adopt.c
     struct buf conditions;          // the lines that conditions.c has formatted
     LIST_HEAD(, kzk_topic) removed; // the topics whose `removed` is set
     bool reports_due;               // the znodes may differ from the desired reports
@@ -315,6 +316,12 @@ void kzk_report_soon(void *kzk);
 void kzk_report(struct kzk *k); // brings the znodes up to date
 bool kzk_has_removed(const struct kzk *k, int64_t broker_epoch, struct slice topic);
 void kzk_feed_offline(struct kzk *k);
+
+// adopt.c: folders that restored metadata lack. The first two take ownership of the change.
+void kzk_on_unclaimed(struct kzk *k, struct kcluster_change *change);
+void kzk_adopt(struct kzk *k, struct kcluster_change *change);
+const char *kzk_unclaimed_path(const struct kzk *k, struct arena *a, int64_t epoch);
+bool kzk_is_unclaimed(const struct kzk *k, struct slice topic);
 
 // conditions.c: the reports on flawed replicas and the ends of logs
 void kzk_on_conditions(struct kzk *k, const struct kcluster_change *change);
