@@ -16,6 +16,7 @@
 #define REPORTS "/cluster/back"
 
 enum { POLL_MS = 50, HINT_MS = 3000, HINT_AGAIN_MS = 30000, LEAVE_MS = 20000, CLOSE_MS = 200 };
+enum { LEAVE_REQUEST_MS = 2000 };
 enum { HASH_KAFKA = 1, HASH_FORMER }; // coordinator.hash
 
 // What one look at the znodes has shown. All of it is in `mem`.
@@ -42,16 +43,23 @@ struct agreement {
     struct view view;
     struct buf notes;
     int64_t hint_at_ms;
+    int32_t timeout_ms; // of a request; 0: the session limits it
 };
 
 // A function that returns bool returns false if the controllers have not answered.
 
 // ---- looking
 
+static enum reeve_error call(struct agreement *a, struct reeve_request *q, struct reeve_result *r)
+{
+    q->timeout_ms = a->timeout_ms;
+    return reeve_call(a->zk, q, r);
+}
+
 static bool ask(struct agreement *a, enum reeve_op op, const char *path, struct reeve_result *r)
 {
     struct reeve_request q = reeve_request_of(op, path);
-    enum reeve_error e = reeve_call(a->zk, &q, r);
+    enum reeve_error e = call(a, &q, r);
     return !e || e == REEVE_NO_NODE;
 }
 
@@ -229,14 +237,14 @@ static void send_report(struct agreement *a)
     kroll_encode(&text, &a->self);
     if (a->view.has_own_report) {
         struct reeve_request q = reeve_request_set(a->report, text.p, text.n, REEVE_ANY_VERSION);
-        reeve_call(a->zk, &q, NULL);
+        call(a, &q, NULL);
     } else {
         struct reeve_result r;
         struct reeve_request q = reeve_request_create(REPORTS, NULL, 0, REEVE_PERSISTENT);
-        reeve_call(a->zk, &q, NULL);
+        call(a, &q, NULL);
         q = reeve_request_create(arena_fmt(&a->view.mem, REPORTS "/%010d-", a->self.id), text.p,
                                  text.n, REEVE_EPHEMERAL | REEVE_SEQUENTIAL);
-        a->report = reeve_call(a->zk, &q, &r) ? NULL : arena_fmt(&a->b->mem, "%s", r.created);
+        a->report = call(a, &q, &r) ? NULL : arena_fmt(&a->b->mem, "%s", r.created);
         reeve_result_fini(&r);
     }
     buf_fini(&text);
@@ -355,7 +363,7 @@ static void raise_fence(struct agreement *a)
                                        v->id_version);
     multi.parts = v->checks;
     multi.parts_n = n;
-    reeve_call(a->zk, &multi, NULL);
+    call(a, &multi, NULL);
     buf_fini(&json);
 }
 
@@ -385,15 +393,20 @@ static bool pause_briefly(struct agreement *a)
     return !(embedded_wait(a->embedded, ends, POLL_MS) & ends);
 }
 
-// The others need the quorum until they know the outcome.
+// The others need the quorum until they know the outcome. They take it along when they end, and a
+// request would then wait for a connection that never comes.
 static void leave(struct agreement *a)
 {
     int64_t end_ms = reeve_now_ms(a->zk) + LEAVE_MS;
+    a->timeout_ms = LEAVE_REQUEST_MS;
     if (a->self.state != KROLL_REFUSES) {
         set_state(a, KROLL_LEAVES, SLICE_NULL);
     }
     send_report(a);
     while (look(a) && reeve_now_ms(a->zk) < end_ms) {
+        if (!is_reported(a)) { // an election can have lost it
+            send_report(a);
+        }
         bool is_needed = false;
         for (size_t i = 0; i < a->view.roll.n; i++) {
             is_needed |= a->view.roll.v[i].state < KROLL_REFUSES;

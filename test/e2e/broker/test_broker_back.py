@@ -49,6 +49,20 @@ def metadata_files(node):
     return {f.name: f.read_bytes() for f in pathlib.Path(folder).glob("__cluster_metadata-0/*")}
 
 
+@pytest.mark.long
+def test_the_commands_end_together(tmp_path):
+    """A refusal ends as a commit does, and can be repeated until a read meets the quorum's end."""
+    with kraft.cluster(tmp_path, [COMBINED] * 3, {"broker.session.timeout.ms": 30000}) as c:
+        c.start(program=REEVE).stop()
+        for _ in range(40):
+            for node in c.nodes:
+                launch(node)
+            poll_until(lambda: not all(n.alive() for n in c.nodes), kraft.WAIT_S, c.logs)
+            first_end = time.monotonic()
+            outputs(c.nodes, code=1)
+            assert time.monotonic() - first_end < 8, c.logs()
+
+
 def test_all_controllers_get_one_snapshot_or_none(tmp_path):
     with kraft.cluster(tmp_path, [COMBINED, "controller", "controller", "broker"], QUICK) as c:
         first, _, behind, _ = c.start(program=REEVE).nodes
