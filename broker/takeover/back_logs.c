@@ -215,6 +215,14 @@ enum err kback_logs_check(struct kback *b, struct kexport *x)
                            "replicas are in sync",
                            dir);
         }
+        struct plog_stamp stamp;
+        e = e ? e : log_failure(b, dir, plog_stamp_get(b->env, dir, &stamp));
+        if (!e && plog_stamp_is_before(kexport_stamp(x, (int32_t)b->set->broker_id), stamp)) {
+            kexport_refuse(x,
+                           "the metadata are older than the logs in %s; start the cluster, "
+                           "which names the ways out",
+                           dir);
+        }
     }
     for (int names = 0; names < 2 && !x->refusals; names++) {
         size_t at = 0;

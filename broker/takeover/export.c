@@ -244,6 +244,16 @@ int64_t kexport_generation(struct kexport *x, int32_t broker)
     return plog_number(text, &generation) ? generation : 0;
 }
 
+struct plog_stamp kexport_stamp(struct kexport *x, int32_t broker)
+{
+    struct slice era = data_of(x, kexport_find(x, GENERATIONS));
+    struct slice count = data_of(x, kexport_find(x, KZK_STAMPS "/%d", broker));
+    struct plog_stamp stamp;
+    stamp.era = plog_number(era, &stamp.era) ? stamp.era : era.n > 0; // as in kzk_era_of()
+    stamp.count = plog_number(count, &stamp.count) ? stamp.count : 0;
+    return stamp;
+}
+
 // See broker/zk/identity.c. The ISRs of a backup say nothing about the logs.
 static void check_not_restored(struct kexport *x, int32_t broker)
 {

@@ -9,6 +9,7 @@
 
 #include "broker/config/settings.h"
 #include "broker/kraft/image.h"
+#include "broker/log/stamp.h"
 #include "broker/takeover/roll.h"
 #include "tree/tree.h"
 
@@ -35,6 +36,7 @@ must_check enum err kexport_run(struct kexport *x);
 void kexport_fini(struct kexport *x);
 // The generation that the directories of a broker must have (broker/log/incomplete.h).
 int64_t kexport_generation(struct kexport *x, int32_t broker);
+struct plog_stamp kexport_stamp(struct kexport *x, int32_t broker);
 // An id that depends only on the name, and is none of those that Kafka reserves.
 struct kmsg_uuid kexport_id(const char *name);
 

@@ -21,7 +21,6 @@ enum { KZK_RETRY_MS = 500 }; // the delay before a failed operation is retried
 
 #define KZK_REPORTS     "/admin/reeve_reports"
 #define KZK_GENERATIONS "/admin/reeve_generations"
-#define KZK_STAMPS      "/cluster/stamps" // outside of the caches, so a write wakes no other broker
 
 struct kzk_topic {
     struct kname name;     // first

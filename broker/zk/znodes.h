@@ -15,6 +15,9 @@ enum { KZK_NODE_MAX = 1000 * 1000 }; // bytes of a znode, a little below jute.ma
 #define KZK_BROKER_COPIES "/cluster/brokers"
 #define KZK_KRAFT         "/cluster/kraft" // see broker/takeover/origin.h
 
+// The stamp of each broker (stamps.c). No cache has it, so a write wakes no other broker.
+#define KZK_STAMPS "/cluster/stamps"
+
 // /brokers/topics/T: the replicas of each partition, its reassignment, and the topic's id.
 bool kznode_get_topic(struct slice text, struct arena *a, struct kcluster_topic *t);
 void kznode_put_topic(struct buf *b, const struct kcluster_topic *t);

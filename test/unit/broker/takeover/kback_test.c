@@ -101,6 +101,8 @@ static void begin_as(struct rig *r, uint64_t seed, enum role role)
     plant(r, "/a/meta.properties", "version=0\nbroker.id=1\ncluster.id=" CLUSTER "\n");
     plant(r, "/a/reeve-generation-4", "");
     plant(r, "/b/reeve-generation-4", "");
+    put(r, "/cluster/stamps/1", "7");
+    plant(r, "/b/reeve-stamp-0-7", "");
     plant(r, "/a" CLEAN, "");
     plant(r, "/b" CLEAN, "");
     plant(r, "/b/t-0/00000000000000000000.log", "");
@@ -235,6 +237,7 @@ static void test_what_kafka_cannot_take_is_refused(void **state)
         {"/latest_producer_id_block", NULL, "{}", "producer ids"},
         {"/admin/reeve_generations", NULL, "restored", "since the metadata were restored"},
         {"/admin/reeve_generations/1", NULL, "5", "/a is new, or an old copy"},
+        {"/cluster/stamps/1", NULL, "6", "older than the logs in /b"},
         {NULL, "/b/t-0/reeve-incomplete", "", "t-0 on broker 1 may lack records"},
         {NULL, "/b/t-0/partition.metadata", "topic_id: " CLUSTER, "t-0 on broker 1 is missing"}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
@@ -337,6 +340,7 @@ static void expect_ready_for_kafka(struct rig *r, enum role role)
         return;
     }
     assert_null(fake_env_peek(r->f, "/b/reeve-generation-4").p);
+    assert_null(fake_env_peek(r->f, "/b/reeve-stamp-0-7").p);
     assert_int_equal(kraft_image_broker(&r->x.image, 1)->r.broker_epoch, 1004999);
     assert_int_equal(file_has(r, "/a" CLEAN, ":1004999}"), role != CRASHED);
     assert_int_equal(file_has(r, "/b" CLEAN, ":1004999}"), role != CRASHED);
