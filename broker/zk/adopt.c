@@ -48,7 +48,7 @@ bool kzk_is_unclaimed(const struct kzk *k, struct slice topic)
     struct arena a = {0};
     const char *line = arena_fmt(&a, "\n%.*s\n", SLICE_ARG(topic));
     bool is = false;
-    for (int32_t i = 0; i < k->brokers_n && k->stamp.era && !is; i++) {
+    for (int32_t i = 0; i < k->brokers_n && !is; i++) {
         struct slice all = buf_slice(&k->unclaimed);
         if (k->brokers[i].id != k->self.id) {
             (void)kzk_node(k, KZK_ADMIN, kzk_unclaimed_path(k, &a, k->brokers[i].epoch), &a, &all,
