@@ -195,7 +195,7 @@ int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, cons
 bool kctl_are_all_blank(const struct kctl *c, const struct kctl_partition *p,
                         const struct klist *of)
 {
-    bool are = klist_n(of) > 1;
+    bool are = klist_n(of) > 0;
     for (int32_t i = 0; are && i < klist_n(of); i++) {
         const struct kcluster_condition *log = log_of(c, p, of->id[i]);
         are = log && log->is_blank;

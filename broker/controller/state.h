@@ -195,7 +195,7 @@ bool kctl_all_have_reported(const struct kctl *c, const struct kctl_partition *p
                             const struct klist *of, bool only_running);
 // The candidate with the best log; -1: no candidate has reported.
 int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, const struct klist *of);
-// Whether there are several candidates, and each has reported that its log was missing.
+// Whether each candidate has reported that its log was missing.
 bool kctl_are_all_blank(const struct kctl *c, const struct kctl_partition *p,
                         const struct klist *of);
 // Whether a claim of a candidate keeps the intact replicas of `isr` from leading. The leader is then

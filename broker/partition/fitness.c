@@ -90,6 +90,7 @@ struct kfitness kfitness_judge(const struct kfitness_case *c)
                          .is_electable = kcluster_relies_on(s, c->self) || is_last_leader(c),
                          .is_last_resort =
                              s->isr_n == 1 && s->replicas_n == 1 && s->replicas[0] == c->self};
+    f.is_last_resort &= !c->is_blank || c->controller != KCONTROLLER_OWN;
     bool has_to_lead = under[c->controller](c, &f);
     f.takes_role &= !c->is_full || is_in_isr(c);
     f.cure = find_cure(c, f.is_electable, has_to_lead);

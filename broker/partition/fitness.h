@@ -25,6 +25,7 @@ struct kfitness_case {
     enum kflaw flaw;       // the worst one
     bool is_full;          // its disk has no space, whatever the worst flaw is
     bool has_records;      // the end of its log is above 0
+    bool is_blank;         // its log was missing, and may be on another disk
     int32_t incomplete_in; // the leader epoch in which it was found to be incomplete
     bool has_followed;     // a verdict since then had `catches_up`
 };

@@ -52,6 +52,7 @@ static struct kfitness judge(const struct kreplica *p, const struct kcluster_par
                               .flaw = flaw_of(p),
                               .is_full = p->rm->store->dirs_full[p->log.dir],
                               .has_records = p->log.state.end > 0,
+                              .is_blank = p->condition.is_blank,
                               .incomplete_in = p->condition.incomplete_in,
                               .has_followed = p->condition.has_followed};
     return kfitness_judge(&c);

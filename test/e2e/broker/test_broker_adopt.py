@@ -141,7 +141,7 @@ def test_records_that_were_written_in_the_place_of_a_moved_partition(tmp_path):
         s.ok("produce t", "a b")
         s.restore()
         poll_until(lambda: s.partition("t")["leader"] is None, 30, s.status)
-        s.ok("topic elect t --unclean")
+        s.ok("topic elect t --unclean --yes")
         s.ok("produce t", "later-record")
         assert "later records at the same offsets" in s.fails("adopt --execute")
         s.ok("adopt --execute --force")
@@ -149,6 +149,24 @@ def test_records_that_were_written_in_the_place_of_a_moved_partition(tmp_path):
         assert s.read("t") == "a b"
         assert any(b"later-record" in file.read_bytes()
                    for file in pathlib.Path(s.nodes[0].data).glob("t-0/*.aside"))
+
+
+def test_a_compacted_topic_and_a_deleted_one(tmp_path):
+    with site(tmp_path, 1) as s:
+        s.ok("topic create gone")
+        s.back_up()
+        s.ok("topic delete gone --yes")
+        s.ok("topic create t")
+        s.ok("produce t", "a")
+        s.nodes[0].stop()
+        pathlib.Path(s.nodes[0].data, "cleaner-offset-checkpoint").write_text("0\n1\nt 0 1\n")
+        s.nodes[0].start()
+        s.restore()
+        s.ok("adopt --execute")
+        assert "min.compaction.lag.ms" in s.ok("topic describe t")
+        s.ok("topic delete gone --yes")
+        s.ok("status --wait 30s")
+        assert s.read("t") == "a"
 
 
 @pytest.mark.long
