@@ -129,18 +129,21 @@ void kunclaimed_fini(struct kreplicas *rm)
 
 // ---- findings
 
+// The verdict is about the partitions that exist. One of them may lack the records of a folder.
 void kunclaimed_find(const struct kreplicas *rm, struct kfindings *to)
 {
     const char *example = NULL;
+    bool exists = false;
     int32_t n = 0;
     for (const struct plog_unserved *f = rm->unclaimed.folders; f; f = f->next) {
         if (f->is_marked && !is_claimed(rm, f)) {
             example = f->name;
+            exists |= kreplica_get(rm, f->id.topic, f->id.partition) != NULL;
             n++;
         }
     }
     if (n) {
-        kfindings_add(to, "unclaimed_folders", KFINDING_DEGRADED,
+        kfindings_add(to, "unclaimed_folders", exists ? KFINDING_DEGRADED : KFINDING_NOTICE,
                       "broker %d has folders that the restored metadata lack (%d, such as %s); "
                       "`reeve kafka adopt` lists and adopts them",
                       to->self, n, example);
