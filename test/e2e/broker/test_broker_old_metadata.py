@@ -93,7 +93,8 @@ def test_an_image_of_running_controllers(tmp_path, keeps_running):
             for node in members if keeps_running else []:
                 assert node.process.wait(30) == 1
                 assert "older than those that this broker has seen" in node.log()
-            order = follow_advice([refusal(node) for node in members][0])
+            assert "older than the logs" in refusal(members[1])
+            order = follow_advice(refusal(members[0]))
             for node in members:
                 node.start()
             assert not order.exists()
