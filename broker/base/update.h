@@ -266,7 +266,7 @@ enum kcluster_update_type {
     // acls/literal/TYPE/NAME and acls/prefixed/TYPE/NAME, as in "User:ann" = "Allow Read *".
     KCLUSTER_ENTITY,
     KCLUSTER_FEATURES, // features: the levels that are in force
-    KCLUSTER_VERSIONS, // KRaft. apis: of the leading controller; first before KCLUSTER_LOADED
+    KCLUSTER_VERSIONS, // KRaft. party, apis: the leader; number: voters. First before LOADED
     // KRaft. Comes once, after the initial metadata, which include this broker's registration. The
     // broker stays fenced, and KCLUSTER_READY waits, until it submits KCLUSTER_RECOVERED.
     KCLUSTER_LOADED,

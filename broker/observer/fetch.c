@@ -100,17 +100,25 @@ static void on_lost(struct klink *l, bool was_silent)
     move_on(l->ob, (struct kscout_event){.outcome = was_silent ? KSCOUT_SILENT : KSCOUT_FAILED});
 }
 
-static void post_versions(struct kobserver *ob)
+static int32_t count_voters(const struct kobserver *ob)
+{
+    int32_t in_log = ob->fetcher.image.voters.voters_n;
+    return in_log ? in_log : (int32_t)ob->set->voters_n;
+}
+
+static void post_versions(struct kobserver *ob, int32_t leader)
 {
     const struct klink *l = &ob->fetcher.link;
     struct kcluster_update *u = kcluster_update_new(KCLUSTER_VERSIONS);
     size_t size = (size_t)l->apis_n * sizeof(*l->apis);
     u->apis = memcpy(arena_alloc(&u->mem, size), l->apis, size);
     u->apis_n = l->apis_n;
+    u->party = (struct kcluster_party){.id = leader, .epoch = ob->scout.epoch};
+    u->number = ob->fetcher.posted_voters = count_voters(ob);
     kobserver_post(ob, u);
 }
 
-static void on_leader(struct kobserver *ob)
+static void on_leader(struct kobserver *ob, int32_t leader)
 {
     struct kfetcher *f = &ob->fetcher;
     kscout_step(&ob->scout, &(struct kscout_event){.outcome = KSCOUT_LEADS, .now = ob->env->now});
@@ -118,9 +126,11 @@ static void on_leader(struct kobserver *ob)
         f->is_connected = true;
         log_info(&ob->log, "following Apache Kafka's controller at %s:%u, which leads in epoch %d",
                  f->link.to.host, f->link.to.port, ob->scout.epoch);
-        post_versions(ob);
+        post_versions(ob, leader);
         kobserver_post_session(ob, KCLUSTER_CONNECTED);
         kmembership_step(ob, (struct klife_event){.type = KLIFE_NEWS});
+    } else if (f->is_connected && f->posted_voters != count_voters(ob)) {
+        post_versions(ob, leader);
     }
 }
 
@@ -356,7 +366,7 @@ static bool on_fetched(struct kobserver *ob, const struct fetch_response *a)
     } else if (p->error_code) {
         redirect(ob, a, p);
     } else {
-        on_leader(ob);
+        on_leader(ob, p->current_leader.leader_id);
         if (!kobserver_is_active(ob)) {
             return true;
         }

@@ -73,6 +73,7 @@ struct kfetcher {
     bool has_gap;              // since the last updates, the history may have changed
     bool may_name_self;        // no controller has this broker's id
     bool is_connected;         // to a leader
+    int32_t posted_voters;     // in the last KCLUSTER_VERSIONS
     struct mono since, say_at; // it is not connected
 };
 

@@ -5,6 +5,7 @@
 #include "broker/api/query.h"
 #include "broker/group/kgroup.h"
 #include "broker/metadata/brokers.h"
+#include "broker/metadata/rules.h"
 #include "broker/monitor/node_metrics.h"
 #include "broker/server/parts.h"
 #include "broker/share_state/kshare_state.h"
@@ -91,6 +92,8 @@ static void put_replicas(const struct kbroker *b, struct page *p)
     prom_gauge(&p->prom, "kafka_server_replicamanager_offlinereplicacount", NULL, (double)broken);
     prom_gauge(&p->prom, "kafka_controller_kafkacontroller_activecontrollercount", NULL,
                b->meta.controller == b->meta.self.id);
+    prom_gauge(&p->prom, "reeve_broker_kafka_controls", "1 if the controller is Apache Kafka's",
+               krules_of(&b->meta)->has_its_own_metrics);
     // Dashboards add this up over all brokers, so only the controller counts.
     prom_gauge(&p->prom, "kafka_controller_kafkacontroller_offlinepartitionscount", NULL,
                b->meta.controller == b->meta.self.id ? (double)offline : 0);
@@ -353,6 +356,11 @@ void kmetrics_write_page(struct kbroker *b, struct prom *to)
         // A node that is only a broker learns of a lost leader by the loss of its connection.
         knode_put_quorum(&p.prom, b->handlers.quorum,
                          !b->set->is_controller && b->metrics.disconnected);
+    } else if (b->meta.versions) {
+        const struct kcluster_update *u = b->meta.versions;
+        struct kquorum_port of_kafka = {
+            .leader = u->party.id, .epoch = (int32_t)u->party.epoch, .voters = (int32_t)u->number};
+        knode_put_quorum(&p.prom, &of_kafka, b->metrics.disconnected);
     }
     put_transactions(b, &p);
     put_groups(b, &p);

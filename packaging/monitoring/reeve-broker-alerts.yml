@@ -64,6 +64,7 @@ groups:
         expr: |
           sum by (job) (kafka_controller_kafkacontroller_activecontrollercount
             * reeve_broker_coordination_connected) != 1
+            unless on (job) reeve_broker_kafka_controls * reeve_broker_coordination_connected == 1
         for: 1m
         labels: {severity: critical}
         annotations:

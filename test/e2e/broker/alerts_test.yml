@@ -171,6 +171,25 @@ tests:
               summary: k does not have exactly one active controller
               description: Partitions get no new leaders. Check the controllers, or ZooKeeper.
 
+  - name: Apache Kafka controls, and then its controllers are lost
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="k",instance="a"}'
+        values: 0x12
+      - series: 'reeve_broker_kafka_controls{job="k",instance="a"}'
+        values: 1x12
+      - series: 'reeve_broker_coordination_connected{job="k",instance="a"}'
+        values: 1x5 0x6
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ReeveNoController}
+      - eval_time: 8m
+        alertname: ReeveNoController
+        exp_alerts:
+          - exp_labels: {job: k, severity: critical}
+            exp_annotations:
+              summary: k does not have exactly one active controller
+              description: Partitions get no new leaders. Check the controllers, or ZooKeeper.
+
   - name: one broker is cut off, and then all are
     interval: 1m
     input_series:

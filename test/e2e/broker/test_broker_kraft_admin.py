@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import re
 import ssl
+import urllib.request
 
 import kraft
 import kwire
@@ -39,6 +40,7 @@ def c(tmp_path_factory):
                 "org.apache.kafka.common.security.scram.ScramLoginModule required;",
             "listener.name.users.plain.sasl.jaas.config":
                 kraft.PLAIN + " ".join(f'user_{u}="secret"' for u in USERS) + ";"})
+        made.reeve.properties["metrics.listener"] = f"http://127.0.0.1:{free_port()}"
         made.console = free_port()
         made.reeve.properties["console.listener"] = f"http://127.0.0.1:{made.console}"
         made.reeve.properties["password.encoder.secret"] = "only for znodes"
@@ -250,3 +252,13 @@ def test_the_shell(c, tmp_path):
         assert text in shell.ok(*command.split())
     shell.ok("topic", "elect")
     shell.ok("topic", "delete", "shell", "--yes")
+
+
+def test_the_metrics_show_kafkas_quorum(c):
+    client = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with client.open(c.reeve.properties["metrics.listener"] + "/metrics", timeout=30) as response:
+        page = response.read().decode()
+    found = re.findall(r"(?m)^reeve_broker_((?:quorum|kafka)_\w+) (.*)", page)
+    assert {name: float(value) for name, value in found} == {
+        "kafka_controls": 1, "quorum_leader": c.kafka.id, "quorum_voters": 1, "quorum_has_vote": 0,
+        "quorum_epoch": c.shell.json("quorum", "list")["epoch"]}
