@@ -381,6 +381,9 @@ must_check enum err plog_reset(struct plog *log, int64_t offset);
 // (file.delete.delay.ms has no use here): ranges keep their files open. Call it every few minutes.
 // [disk, if there is anything to remove]
 must_check enum err plog_apply_retention(struct plog *log, struct wall now);
+// The same for a full disk. It also removes the last segment if DeleteRecords has emptied it.
+must_check enum err plog_make_room(struct plog *log, struct wall now);
+void plog_expire_producers(struct plog *log, struct wall now); // both do that, too [memory]
 
 // Compaction of a topic with cleanup.policy=compact, beside the log's other calls like syncing
 // below. Of each key only the last record stays. It takes segments that are synced, below the high

@@ -8,7 +8,7 @@
 enum { MANY_SEGMENTS = 4 };
 
 // Counts the segments beyond retention.ms or retention.bytes, or below the log start offset.
-static enum err count_old(struct plog *log, struct wall now, size_t *n)
+static enum err count_old(struct plog *log, struct wall now, bool is_full, size_t *n)
 {
     const struct plog_conf *c = &log->conf;
     int64_t spare = (int64_t)(log->old_bytes + plog_active(log)->size) - c->retention_bytes;
@@ -18,7 +18,7 @@ static enum err count_old(struct plog *log, struct wall now, size_t *n)
         if (end > log->high_watermark || (*n + 1 == log->segments_n && s->size == 0)) {
             break;
         }
-        bool old = *n + 1 < log->segments_n && end <= log->start;
+        bool old = (is_full || *n + 1 < log->segments_n) && end <= log->start;
         if (!old && c->cleanup_delete && c->retention_ms >= 0) {
             int64_t ms;
             enum err e = plog_segment_time(s, log->env, log->path, &ms);
@@ -38,39 +38,65 @@ static enum err count_old(struct plog *log, struct wall now, size_t *n)
     return ERR_OK;
 }
 
-enum err plog_apply_retention(struct plog *log, struct wall now)
+void plog_expire_producers(struct plog *log, struct wall now)
 {
-    if (log->failed) {
-        return ERR_IO;
-    }
     log->producers.now_ms = now.ms;
     plog_producers_expire(&log->producers, log->conf.producer_expiration_ms);
-    if (log->compaction) {
-        return ERR_OK; // a deletion would abort the compaction
-    }
-    size_t n;
-    enum err e = count_old(log, now, &n);
-    if (e || n == 0) {
-        return e;
-    }
-    if (n == log->segments_n) {
-        e = plog_roll(log);
-        if (e == ERR_NOSPACE) { // deleting the other segments may free space
-            e = ERR_OK;
-            n--;
-        }
-    }
-    if (e) {
-        return e;
-    }
+}
+
+static enum err remove_oldest(struct plog *log, size_t n)
+{
     // On a full disk the checkpoint cannot be written, and the segments are deleted one by one.
     int64_t start = log->segments[n].base > log->start ? log->segments[n].base : log->start;
     if (n >= MANY_SEGMENTS && plog_dir_set_start(log->dir, log->entry, start) == ERR_OK) {
         log->start = start;
     }
-    e = plog_remove_segments(log, 0, n);
+    enum err e = plog_remove_segments(log, 0, n);
     log->start = log->start < plog_first_base(log) ? plog_first_base(log) : log->start;
     plog_publish(log);
     plog_epochs_cut(&log->epochs, log->start, log->end);
     return e;
+}
+
+// A roll writes the indexes and the producers, for which a full disk has no space. A segment that
+// is deleted at once needs no indexes, and the producers fit afterwards. Recovery rebuilds both if a
+// crash comes before the deletion.
+static enum err remove_all_without_roll(struct plog *log)
+{
+    size_t n = log->segments_n;
+    enum err e = plog_add_segment(log, log->end);
+    if (e) { // deleting the other segments may free an inode
+        return e == ERR_NOSPACE ? remove_oldest(log, n - 1) : e;
+    }
+    log->unindexed_aborts.n = 0;
+    e = remove_oldest(log, n);
+    return e ? plog_fail(log, e, "a deletion") : plog_write_snapshot(log, log->end);
+}
+
+static enum err apply(struct plog *log, struct wall now, bool is_full)
+{
+    if (log->failed) {
+        return ERR_IO;
+    }
+    plog_expire_producers(log, now);
+    if (log->compaction) {
+        return ERR_OK; // a deletion would abort the compaction
+    }
+    size_t n;
+    enum err e = count_old(log, now, is_full, &n);
+    if (e || n == 0) {
+        return e;
+    }
+    e = n == log->segments_n ? plog_roll(log) : ERR_OK;
+    return e == ERR_NOSPACE ? remove_all_without_roll(log) : e ? e : remove_oldest(log, n);
+}
+
+enum err plog_apply_retention(struct plog *log, struct wall now)
+{
+    return apply(log, now, false);
+}
+
+enum err plog_make_room(struct plog *log, struct wall now)
+{
+    return apply(log, now, true);
 }

@@ -9,8 +9,9 @@
 // broker/log logs a failure, and the next round retries.
 static void apply_retention(struct kstore *s, struct kstore_task *t)
 {
-    (void)s;
-    (void)!plog_apply_retention(t->work->log->plog, t->now);
+    struct kstore_log *l = t->work->log;
+    (void)!(s->dirs_full[l->dir] ? plog_make_room(l->plog, t->now)
+                                 : plog_apply_retention(l->plog, t->now));
 }
 
 static void on_retention_timer(void *owner)
@@ -18,6 +19,19 @@ static void on_retention_timer(void *owner)
     struct kstore *s = owner;
     ktour_begin(&s->retention.tour);
     kloop_after(s->loop, &s->retention.timer, s->set->retention_check_ms);
+}
+
+static void expire_producers(struct kstore *s, struct kstore_task *t)
+{
+    (void)s;
+    plog_expire_producers(t->work->log->plog, t->now);
+}
+
+static void on_producers_timer(void *owner)
+{
+    struct kstore *s = owner;
+    ktour_begin(&s->producers.tour);
+    kloop_after(s->loop, &s->producers.timer, s->set->producer_check_ms);
 }
 
 // ---- life
@@ -44,6 +58,10 @@ void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *s
     kjournals_init(s);
     ktimer_init(&s->retention.timer, on_retention_timer, s);
     kloop_after(loop, &s->retention.timer, set->retention_check_ms);
+    s->producers.tour.visit =
+        (struct kstore_task){.op = KSTORE_RUN, .run = expire_producers, .is_short = true};
+    ktimer_init(&s->producers.timer, on_producers_timer, s);
+    kloop_after(loop, &s->producers.timer, set->producer_check_ms);
     kcleaner_init(s);
     kmoves_init(s);
     kstore_configure(s);
@@ -111,6 +129,7 @@ bool kstore_on_job(struct kstore *s, struct env_job *job)
 void kstore_turn(struct kstore *s)
 {
     ktour_turn(s, &s->retention.tour);
+    ktour_turn(s, &s->producers.tour);
     ktour_turn(s, &s->syncs.tour);
     ktour_turn(s, &s->cleaner.tour);
     kmoves_turn(s);

@@ -50,7 +50,7 @@ struct kstore {
     struct {
         struct ktimer timer;
         struct ktour tour;
-    } retention;
+    } retention, producers;
 };
 
 // The directories are open and locked, and the caller keeps them.

@@ -491,6 +491,42 @@ static void test_retention_on_a_full_disk(void **state)
     pkit_fini(&k);
 }
 
+// Returns whether the deletion has ended before the power cut.
+static bool free_only_segment(uint64_t ops)
+{
+    struct pkit k;
+    struct pkit_batch old = {.tag = "old", .n = 20, .producer = 7};
+    pkit_init(&k, ops);
+    pkit_must_open(&k);
+    old.ms = k.now.ms;
+    assert_int_equal(pkit_append(&k, &old).error, 0);
+    assert_int_equal(plog_flush(k.log), ERR_OK);
+    plog_set_high_watermark(k.log, old.n);
+    assert_int_equal(plog_delete_records(k.log, old.n), KERR_NONE);
+    crashdisk_set_capacity(k.f->disk, crashdisk_used(k.f->disk));
+    crashdisk_crash_after(k.f->disk, ops);
+    bool has_ended = plog_make_room(k.log, k.now) == ERR_OK;
+    crashdisk_set_capacity(k.f->disk, UINT64_MAX);
+    pkit_reboot(&k, !has_ended);
+    pkit_must_open(&k);
+    assert_int_equal(plog_state(k.log).damaged, -1);
+    assert_int_equal(plog_state(k.log).end, old.n);
+    if (has_ended) {
+        assert_int_equal(plog_state(k.log).bytes, 0);
+        assert_true(pkit_append(&k, &old).duplicate);
+    }
+    pkit_fini(&k);
+    return has_ended;
+}
+
+static void test_a_full_disk_frees_its_only_segment(void **state)
+{
+    (void)state;
+    for (uint64_t ops = 1; !free_only_segment(ops); ops++) {
+        assert_true(ops < 100);
+    }
+}
+
 static void test_a_reset_waits_for_space(void **state)
 {
     (void)state;
@@ -823,6 +859,7 @@ int main(void)
         cmocka_unit_test(test_leader_epochs),
         cmocka_unit_test(test_a_follower_copies),
         cmocka_unit_test(test_a_full_disk),
+        cmocka_unit_test(test_a_full_disk_frees_its_only_segment),
         cmocka_unit_test(test_a_reset_waits_for_space),
         cmocka_unit_test(test_a_rebuilt_list_of_aborted_transactions_is_synced),
         cmocka_unit_test(test_retention_on_a_full_disk),

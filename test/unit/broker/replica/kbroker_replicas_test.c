@@ -302,6 +302,34 @@ static void test_every_replica_describes_producers(void **state)
     }
 }
 
+static int32_t count_producers(int32_t id)
+{
+    struct describe_producers_request_topic t = {SLICE_LIT("t"), (int32_t[]){0}, 1};
+    krig_ask(w.r[id], w.client[id], KAPI_describe_producers, 0, 7,
+             &(struct describe_producers_request){.topics = &t, .topics_n = 1});
+    const struct describe_producers_response *a =
+        krig_answer(w.r[id], w.client[id], KAPI_describe_producers, 0, 7);
+    return a->topics->partitions->active_producers_n;
+}
+
+static void test_producers_expire_between_the_checks_of_retention(void **state)
+{
+    (void)state;
+    struct buf batch = {0};
+    struct kbatch_builder m;
+    kbatch_begin(&m, &batch, 0, 1);
+    kbatch_put(&m, SLICE_NULL, SLICE_LIT("a"), 1);
+    kbatch_set_producer(&m, 7, 0, 0);
+    kbatch_end(&m);
+    krig_send_batch(w.r[1], w.client[1], "t", buf_slice(&batch));
+    buf_fini(&batch);
+    pass_ms(4000);
+    assert_int_equal(krig_produced(w.r[1], w.client[1])->error_code, 0);
+    assert_int_equal(count_producers(1) + count_producers(2), 2);
+    pass_ms(2000);
+    assert_int_equal(count_producers(1) + count_producers(2), 0);
+}
+
 // Returns the latest offset, or the negated error.
 static int64_t list_latest(int32_t id, int32_t replica_id, int32_t epoch)
 {
@@ -860,6 +888,9 @@ int main(void)
                                                  "log.flush.interval.messages=1\n"),
         WITH_TWO(test_every_replica_describes_producers),
         WITH_TWO(test_a_follower_checks_the_epoch_first_and_answers_tools),
+        cmocka_unit_test_prestate_setup_teardown(
+            test_producers_expire_between_the_checks_of_retention, setup, teardown,
+            "producer.id.expiration.ms=5000\nproducer.id.expiration.check.interval.ms=500\n"),
         WITH_TWO(test_a_follower_takes_over),
         WITH_TWO(test_an_in_sync_follower_with_a_tail_in_an_old_format_diverges),
         WITH_TWO(test_an_old_format_diverges_after_a_second_epoch_too),
