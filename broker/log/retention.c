@@ -59,8 +59,8 @@ static enum err remove_oldest(struct plog *log, size_t n)
 }
 
 // A roll writes the indexes and the producers, for which a full disk has no space. A segment that
-// is deleted at once needs no indexes, and the producers fit afterwards. Recovery rebuilds both if a
-// crash comes before the deletion.
+// is deleted at once needs no indexes, and the producers fit afterwards. Recovery rebuilds both if
+// a crash comes before the deletion.
 static enum err remove_all_without_roll(struct plog *log)
 {
     size_t n = log->segments_n;

@@ -55,7 +55,7 @@ static void count(void *ctx, const char *name, uint64_t size)
     f->has_any = true;
 }
 
-// The folders that have no such files are forgotten, unless a log has set something aside meanwhile.
+// Folders without such files are forgotten, unless a log has set something aside meanwhile.
 void plog_survey_add(struct plog_dir *d, struct plog_survey *to)
 {
     struct buf all = {0}, left = {0};

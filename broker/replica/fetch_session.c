@@ -349,7 +349,8 @@ static struct ksession *begin_full(struct kfetch *f)
     return s;
 }
 
-// Gives the connection the session that the request continues. After an error the client sends a full request.
+// Gives the connection the session that the request continues. After an error the client
+// sends a full request.
 static int16_t resume(struct kfetch *f)
 {
     const struct fetch_request *q = f->request;

@@ -64,7 +64,7 @@ static bool lacks_disk(const struct kreplica *p, const struct kcluster_partition
 }
 
 // A partition waits for its absent candidates. If all of them run and yet none is elected, any
-// other replica may have the longest log. If all replicas run and are whole, an election is under way.
+// other replica may have the longest log. If all run and are whole, an election is under way.
 static void examine(const struct kreplica *p, const struct kcluster_partition *state,
                     struct wait waits[REASONS])
 {
