@@ -92,7 +92,8 @@ struct kfitness kfitness_judge(const struct kfitness_case *c)
                              s->isr_n == 1 && s->replicas_n == 1 && s->replicas[0] == c->self};
     f.is_last_resort &= !c->is_blank || c->controller != KCONTROLLER_OWN;
     bool has_to_lead = under[c->controller](c, &f);
-    f.takes_role &= !c->is_full || is_in_isr(c);
+    f.is_paused = c->is_full && !is_in_isr(c);
+    f.takes_role &= !f.is_paused || (!leads(c) && c->flaw != KFLAW_INCOMPLETE);
     f.cure = find_cure(c, f.is_electable, has_to_lead);
     return f;
 }

@@ -40,6 +40,7 @@ enum kfitness_cure {
 
 struct kfitness {
     bool takes_role;     // it may lead or follow, as the state says
+    bool is_paused;      // it follows only to learn what it may delete, and joins no ISR
     bool is_electable;   // without an unclean election, so the controller must know of its flaw
     bool is_offline;     // to a controller of Apache Kafka
     bool is_last_resort; // the partition would not wait for a better replica

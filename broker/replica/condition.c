@@ -187,6 +187,11 @@ int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partit
     return judge(p, state).takes_role ? state->leader : -1;
 }
 
+bool kcondition_pauses(const struct kreplica *p, const struct kcluster_partition *state)
+{
+    return judge(p, state).is_paused;
+}
+
 // ---- damaged replicas
 
 // The damage is remembered here, because a log that is opened again may not find it by itself. If a
@@ -231,7 +236,8 @@ void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *sta
     struct kcondition *c = &p->condition;
     bool has_fetched = !c->repairs && state->leader_epoch < c->unfetched_from;
     c->repairs = c->is_damaged && !has_fetched && !judge(p, state).is_electable;
-    if (kcondition_leader(p, state) >= 0) {
+    c->is_paused = kcondition_pauses(p, state);
+    if (kcondition_leader(p, state) >= 0 && !c->is_paused) {
         c->unfetched_from = state->leader_epoch + 1;
     }
     warn_of_wait(p, state);

@@ -15,6 +15,7 @@ struct kcondition {
     int32_t incomplete_in; // the leader epoch in which that was found
     bool has_followed;     // in KRaft: it was outside of the ISR and had a leader since then
     bool is_blank;         // see plog_is_blank()
+    bool is_paused;        // in its present role
     bool is_damaged;
     int64_t damaged_at;
     struct mono damaged_since;
@@ -50,6 +51,8 @@ void kcondition_on_log(struct kreplica *p);
 void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state);
 // Returns the leader that the replica acts on, or -1 if it must neither lead nor follow.
 int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partition *state);
+// Whether the replica is to fetch no records, because its disk is full.
+bool kcondition_pauses(const struct kreplica *p, const struct kcluster_partition *state);
 // The replica begins to lead or follow.
 void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *state);
 // Whether fetches are refused, because another replica is about to serve what this one lacks.

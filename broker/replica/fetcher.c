@@ -6,6 +6,7 @@
 #include "broker/replica/fetcher.h"
 
 #include "base/mem.h"
+#include "broker/log/names.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/rules.h"
 #include "broker/replica/manager.h"
@@ -283,9 +284,10 @@ static void put_due(struct kfetcher *f, struct fetch_request *q)
                 .topic = last->image->name, .topic_id = id_of(last), .partitions = to};
         }
         q->topics[q->topics_n - 1].partitions_n++;
+        int64_t offset = p->condition.is_paused ? PLOG_OFFSET_MAX : p->core.log.end;
         *to = (struct fetch_request_partition){.partition = p->index,
                                                .current_leader_epoch = p->core.epoch,
-                                               .fetch_offset = p->core.log.end,
+                                               .fetch_offset = offset,
                                                .last_fetched_epoch = p->log.state.leader_epoch,
                                                .log_start_offset = p->core.log.start,
                                                .partition_max_bytes =
@@ -350,9 +352,24 @@ static void choose_naming(struct kfetcher *f)
     }
 }
 
+// Without an epoch nothing diverges. A leader that takes no topic ids may be an old Kafka, which is
+// not trusted to ignore the offset of a fetch that diverges.
+static void delay_paused(struct kfetcher *f)
+{
+    const struct kcluster_broker *to = kbrokers_find(f->rm->meta, f->peer.id);
+    bool is_trusted = f->by_id || (to && to->is_reeve);
+    for (struct kreplica *p = TAILQ_FIRST(&f->partitions[KFOLLOW_DUE]), *next; p; p = next) {
+        next = TAILQ_NEXT(p, follow.link);
+        if (p->condition.is_paused && (!is_trusted || p->log.state.leader_epoch < 0)) {
+            kfetcher_delay(p, KFETCHER_PAUSE_MS);
+        }
+    }
+}
+
 static void send_fetch(struct kfetcher *f)
 {
     choose_naming(f);
+    delay_paused(f);
     size_t room = throttle(f);
     if (!has(f, KFOLLOW_DUE) && !has(f, KFOLLOW_REQUESTED)) {
         return;
@@ -397,7 +414,7 @@ static void divert_repairs(struct kfetcher *f)
 {
     for (struct kreplica *p = TAILQ_FIRST(&f->partitions[KFOLLOW_DUE]), *next; p; p = next) {
         next = TAILQ_NEXT(p, follow.link);
-        if (p->condition.repairs) {
+        if (p->condition.repairs && !p->condition.is_paused) {
             p->follow.seek = KSEEK_END;
             kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);
         }

@@ -13,6 +13,11 @@
 #include "broker/replica/replica.h"
 #include "broker/replica/throttle.h"
 
+// A follower with a full disk must not join the ISR, but needs the leader's log start and high
+// watermark to delete anything. So it fetches from beyond any end, at this interval. The leader
+// takes that for a divergence: it counts nothing, and says where the follower's last epoch ends.
+enum { KFETCHER_PAUSE_MS = 1000 };
+
 struct kfetcher {
     struct kpeer peer; // first
     struct kreplicas *rm;

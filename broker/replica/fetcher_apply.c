@@ -38,6 +38,9 @@ static void put_change(struct change *c)
 static void follow_start(struct kreplica *p)
 {
     int64_t start = p->follow.leader_start;
+    if (p->condition.is_paused && start > p->core.high_watermark) {
+        start = p->core.high_watermark;
+    }
     if (start > p->core.log.start && start <= p->core.high_watermark) {
         struct change *c = new_change(p, KSTORE_DELETE_RECORDS);
         c->work.delete_before = start;
@@ -112,6 +115,10 @@ void kfetchers_truncate(struct kreplica *p, int64_t offset)
     bool is_committed =
         offset < p->core.high_watermark && p->core.log.start < p->core.high_watermark;
     bool keeps = (is_committed || may_be_committed(p, offset)) && !p->topic->conf.unclean_election;
+    if (keeps && p->condition.is_paused) { // there is no space for a copy
+        kfetcher_delay(p, KFETCHER_PAUSE_MS);
+        return;
+    }
     if (is_committed || keeps) {
         log_some(&p->rm->env->log, is_committed && keeps ? LOG_ERROR : LOG_WARN, LOG_MANY, 0,
                  "%.*s-%d: %scommitted records from offset %lld to %lld are %s, because the "
@@ -257,6 +264,31 @@ static void claim(struct kreplica *p, const struct fetch_response_partition *fro
     }
 }
 
+// The core needs the end of that epoch in the local log to find where the logs diverge.
+static void diverge(struct kreplica *p, const struct fetch_response_partition *from)
+{
+    struct change *c = new_change(p, KSTORE_FIND_EPOCH);
+    c->work.epoch_end.wanted = from->diverging_epoch.epoch;
+    c->diverging =
+        (struct kpart_epoch_end){from->diverging_epoch.epoch, from->diverging_epoch.end_offset};
+    put_change(c);
+}
+
+// The response to a fetch from beyond any end: see KFETCHER_PAUSE_MS.
+static void take_paused(struct kreplica *p, const struct fetch_response_partition *from)
+{
+    kfetcher_delay(p, KFETCHER_PAUSE_MS);
+    if (from->error_code || from->diverging_epoch.epoch < 0 || from->records.n) {
+        return;
+    }
+    if (from->diverging_epoch.epoch == p->log.state.leader_epoch &&
+        from->diverging_epoch.end_offset >= p->core.log.end) {
+        receive(p, from);
+    } else {
+        diverge(p, from);
+    }
+}
+
 static void take_partition(struct kreplica *p, const struct fetch_response_partition *from)
 {
     if (from->error_code == KERR_OFFSET_OUT_OF_RANGE && from->log_start_offset > p->core.log.end) {
@@ -269,12 +301,7 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
     } else if (kclaim_is_possible(p, from)) {
         claim(p, from);
     } else if (from->diverging_epoch.epoch >= 0) {
-        // The core needs the end of that epoch in the local log to find where the logs diverge.
-        struct change *c = new_change(p, KSTORE_FIND_EPOCH);
-        c->work.epoch_end.wanted = from->diverging_epoch.epoch;
-        c->diverging =
-            (struct kpart_epoch_end){from->diverging_epoch.epoch, from->diverging_epoch.end_offset};
-        put_change(c);
+        diverge(p, from);
     } else if (from->records.n && kstore_is_held(&p->log)) {
         kfetcher_delay(p, KREPLICA_HELD_MS); // the other partitions must not wait for it
     } else {
@@ -292,7 +319,9 @@ void kfetcher_take_records(struct kfetcher *f, const struct fetch_response *resp
         for (int32_t k = 0; k < from->partitions_n; k++) {
             struct kreplica *p =
                 kfetcher_find(f, t, from->partitions[k].partition_index, KFOLLOW_REQUESTED);
-            if (p) {
+            if (p && p->condition.is_paused) {
+                take_paused(p, &from->partitions[k]);
+            } else if (p) {
                 take_partition(p, &from->partitions[k]);
             }
         }

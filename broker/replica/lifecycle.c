@@ -168,8 +168,9 @@ static bool must_go_offline(const struct kreplica *p, const struct kcluster_part
 static bool changes_role(const struct kreplica *p, const struct kcluster_partition *state,
                          int32_t leader)
 {
-    return state->leader_epoch > p->core.epoch ||
-           (state->leader_epoch == p->core.epoch && leader != p->core.leader);
+    bool differs =
+        leader != p->core.leader || kcondition_pauses(p, state) != p->condition.is_paused;
+    return state->leader_epoch > p->core.epoch || (state->leader_epoch == p->core.epoch && differs);
 }
 
 // Ends the role of an open replica, and begins the task that leads to its next state.

@@ -87,10 +87,9 @@ static void check_any(const struct example *e, struct kfitness f)
                      e->place == LAST_LEADER ? e->s.leader < 0 : e->place != OUTSIDE);
     assert_int_equal(f.cure == KCURE_NOT_RELIED_ON, e->is_incomplete && !f.is_electable);
     assert_false(f.is_offline && e->c.flaw == KFLAW_NONE);
-    if (e->place == IN_ISR) {
+    assert_int_equal(f.is_paused, e->c.is_full && e->place != IN_ISR);
+    if (e->place == IN_ISR || e->c.is_full || !e->is_incomplete) {
         assert_int_equal(f.takes_role, !e->is_incomplete);
-    } else if (e->c.is_full || !e->is_incomplete) {
-        assert_int_equal(f.takes_role, !e->c.is_full);
     }
     if (!e->is_incomplete) {
         assert_int_equal(f.cure, KCURE_NONE);

@@ -651,6 +651,77 @@ static void test_a_full_follower_rests_until_there_is_space(void **state)
     assert_int_equal(w.r[1]->b->replicas.isr.expansions, 1);
 }
 
+// The last record reaches broker 2, whose disk is full before it hears of the commit.
+static void fill_follower(void)
+{
+    struct crashdisk *disk = w.r[2]->f->disk;
+    put_all(1, "ab");
+    send(1, 1, "c");
+    assert_int_equal(answer(1), 0);
+    assert_true(carry(w.r[1], w.in[2], &w.answered[2], w.r[2], w.out[2]));
+    w.cut = true;
+    run();
+    crashdisk_set_capacity(disk, crashdisk_used(disk));
+    pass_ms(1000);
+    decide(1, 1, 1);
+    run();
+    assert_int_equal(high_watermark(2), 2);
+    w.cut = false;
+    pass_ms(3000);
+    assert_true(has_file(2, FOLDER "00000000000000000000.log"));
+}
+
+static void test_retention_frees_a_full_follower(void **state)
+{
+    (void)state;
+    fill_follower();
+    krig_tell_setting(w.r[2], "brokers/2", "log.retention.ms", "1");
+    pass_ms(2000);
+    assert_false(has_file(2, FOLDER "00000000000000000000.log"));
+    assert_null(last_ask(1, KCLUSTER_ALTER_ISR));
+}
+
+static void test_deleted_records_free_a_full_follower(void **state)
+{
+    (void)state;
+    struct delete_records_request_partition p = {.offset = 4};
+    struct delete_records_request_topic t = {
+        .name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+    fill_follower();
+    put_all(1, "de");
+    krig_ask(w.r[1], krig_connect(w.r[1]), KAPI_delete_records, 1, 7,
+             &(struct delete_records_request){.topics = &t, .topics_n = 1});
+    pass_ms(3000);
+    assert_false(has_file(2, FOLDER "00000000000000000000.log"));
+    crashdisk_set_capacity(w.r[2]->f->disk, UINT64_MAX);
+    pass_ms(3000);
+    accept_proposal(1, 2);
+    decide(2, 1, 2);
+    run();
+    expect_from(2, 4, "e");
+}
+
+static void test_a_full_former_leader_does_not_take_its_tail_for_committed(void **state)
+{
+    (void)state;
+    struct crashdisk *disk = w.r[1]->f->disk;
+    put_all(1, "a");
+    w.cut = true;
+    send(1, 1, "b");
+    assert_int_equal(answer(1), 0);
+    crashdisk_set_capacity(disk, crashdisk_used(disk));
+    pass_ms(1000);
+    decide(2, 1, 2);
+    run();
+    put_all(2, "xy");
+    w.cut = false;
+    pass_ms(3000);
+    assert_int_equal(high_watermark(1), 1);
+    krig_tell_setting(w.r[1], "brokers/1", "log.retention.ms", "1");
+    pass_ms(2000);
+    assert_false(has_file(1, FOLDER "00000000000000000000.log"));
+}
+
 static void test_an_empty_replica_leads_only_when_it_is_forced(void **state)
 {
     (void)state;
@@ -877,6 +948,9 @@ static void test_a_repair_keeps_what_a_lossy_leader_has_replaced(void **state)
 
 #define WITH_SEGMENTS(name) \
     cmocka_unit_test_prestate_setup_teardown(name, setup, teardown, SEGMENTS)
+#define WITH_RETENTION(name)                  \
+    cmocka_unit_test_prestate_setup_teardown( \
+        name, setup, teardown, "log.retention.check.interval.ms=500\nlog.retention.ms=-1\n")
 #define WITH_TWO(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -901,6 +975,9 @@ int main(void)
         WITH_TWO(test_a_proposal_ends_when_its_replica_has_gone),
         WITH_TWO(test_a_crash_counts_until_the_controller_has_acted),
         WITH_TWO(test_a_full_follower_rests_until_there_is_space),
+        WITH_RETENTION(test_retention_frees_a_full_follower),
+        WITH_RETENTION(test_deleted_records_free_a_full_follower),
+        WITH_RETENTION(test_a_full_former_leader_does_not_take_its_tail_for_committed),
         WITH_TWO(test_an_empty_replica_leads_only_when_it_is_forced),
         WITH_TWO(test_the_only_replica_returns_empty),
         WITH_TWO(test_a_follower_that_has_restarted_is_not_added),
