@@ -214,6 +214,37 @@ enum err plog_make_stray(struct plog_dir *d, struct slice topic, int32_t partiti
     return e;
 }
 
+// The new folder has no topic id, so it stays when the topic is deleted.
+enum err plog_keep_aside(struct plog_dir *d, const struct plog_id *id)
+{
+    const struct plog_entry *entry = plog_dir_entry(d, id->topic, id->partition, false);
+    if (!entry) {
+        return ERR_OK;
+    }
+    char from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
+    struct buf names = {0};
+    plog_dir_path(d, entry, from);
+    enum err e = list(d->env, from, &names);
+    if (!e && has_aside(&names)) {
+        stray_path(d, id->topic, id->partition, hash_bytes(d->env->salt, id->topic), ++d->strays,
+                   to);
+        log_warn(
+            &d->env->log,
+            "the replica in %s leaves this broker; the files that it has set aside are moved to %s",
+            from, to);
+        e = d->env->ops->make_dir(d->env, to);
+        e = e ? e : d->env->ops->sync_dir(d->env, d->path);
+        size_t at = 0;
+        for (const char *name; !e && (name = next_name(&names, &at));) {
+            e = plog_is_aside(name) ? move(d->env, from, to, name) : ERR_OK;
+        }
+        e = e ? e : sync_both(d->env, from, to);
+        plog_survey_watch(d, to);
+    }
+    buf_fini(&names);
+    return e;
+}
+
 // ---- the copy of a move
 
 static void add_segment(void *bytes, const char *name, uint64_t size)

@@ -139,6 +139,9 @@ enum err plog_close(struct plog **log, bool clean);
 enum err plog_close_as_stray(struct plog **log); // and then plog_make_stray() [disk]
 // Removes a log with its folder. Ranges that are being read stay readable. Frees *log. [disk]
 enum err plog_delete(struct plog **log);
+// Moves the files that a log has set aside into a new folder *-stray, if there are any. A
+// reassignment does not copy them, so they must not be deleted with the replica. [disk]
+must_check enum err plog_keep_aside(struct plog_dir *d, const struct plog_id *id);
 
 struct plog_state {
     int64_t start, end;      // log start offset; offset of the next record

@@ -85,6 +85,7 @@ static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch
         t->work.open.id.topic = slice_of(t->name, name.n);
         t->work.open.id.partition = p->index;
         memcpy(t->work.open.id.topic_id, p->topic->image->id, sizeof(p->topic->image->id));
+        t->work.open.is_reassigned = !p->topic->image->deleting;
         t->work.open.is_new = op == KSTORE_OPEN && is_new(p);
         t->work.open.had_log = op == KSTORE_OPEN && kcondition_may_have_had_log(p);
         t->work.open.is_relied_on = op == KSTORE_OPEN && kcondition_is_relied_on(p);

@@ -46,8 +46,9 @@ static enum err purge_dir(struct removals *x, struct plog_dir *d)
         has_deletions |= r->version < 0;
         for (int32_t i = 0; i < r->partitions_n; i++) {
             struct plog_id id = id_of(r, i);
-            bool was_there;
-            enum err e = plog_purge(d, &id, &was_there);
+            bool was_there = false;
+            enum err e = r->version < 0 ? ERR_OK : plog_keep_aside(d, &id);
+            e = e ? e : plog_purge(d, &id, &was_there);
             first = first ? first : e;
             x->folders += was_there && !e;
         }

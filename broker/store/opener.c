@@ -119,6 +119,9 @@ static void delete_unopened(struct kstore *s, struct kwork *w)
 static void do_close(struct kstore *s, struct kwork *w, bool delete)
 {
     struct kstore_log *l = w->log;
+    if (l->plog && delete &&w->open.is_reassigned && !w->open.keeps_log) {
+        w->open.keeps_log = plog_keep_aside(s->dirs[l->dir], &w->open.id) != ERR_OK;
+    }
     if (l->plog) {
         s->opener.dirs_used[l->dir]--;
         s->opener.room++;

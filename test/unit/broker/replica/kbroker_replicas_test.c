@@ -913,6 +913,21 @@ static void test_committed_records_are_reported_until_their_file_is_removed(void
     expect_no_finding(2);
 }
 
+static void test_a_reassignment_deletes_nothing_that_was_set_aside(void **state)
+{
+    (void)state;
+    put_all(1, "ab");
+    lead_with_other_records("x");
+    w.moved = true;
+    decide(1, 1, 1);
+    run();
+    assert_false(has_file(2, FOLDER "00000000000000000000.log"));
+    for (int i = 0; i < 2; i++) {
+        expect_finding(2, KFINDING_DEGRADED, "-stray/00000000000000000000.log.committed.aside");
+        restart(2);
+    }
+}
+
 static void test_an_old_high_watermark_lets_no_acknowledged_record_be_deleted(void **state)
 {
     (void)state;
@@ -985,6 +1000,7 @@ int main(void)
         WITH_SEGMENTS(test_a_repair_keeps_what_the_leader_lacks),
         WITH_TWO(test_a_partition_without_a_leader_names_what_it_waits_for),
         WITH_TWO(test_committed_records_are_reported_until_their_file_is_removed),
+        WITH_TWO(test_a_reassignment_deletes_nothing_that_was_set_aside),
         WITH_TWO(test_an_old_high_watermark_lets_no_acknowledged_record_be_deleted),
         WITH_TWO(test_a_failover_sets_nothing_aside_even_after_a_lossy_election),
         WITH_SEGMENTS(test_a_repair_keeps_what_a_lossy_leader_has_replaced),
