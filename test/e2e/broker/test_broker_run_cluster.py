@@ -1,12 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """tools/ensemble as `make run-broker-cluster` starts it."""
+import os
+import re
 import subprocess
 
+import kraft
 import kshell
 import pytest
-from harness import REEVE_BIN, free_port, poll_until
+from churn import Churn
+from harness import REEVE_BIN, REPO, free_port, poll_until
 from stream import Stream
 from test_run_ensemble import TOOL, Tool
+from traffic import Traffic
 
 
 def seven_ports():
@@ -50,3 +55,56 @@ def test_a_producer_goes_on_while_each_kind_of_process_is_killed(tmp_path, serve
     finally:
         process.kill()
         process.wait()
+
+
+class Node(kraft.Node):
+    """A node whose process belongs to the tool."""
+
+    def __init__(self, tool, number, port):
+        super().__init__(os.path.join(tool.data, "cluster", f"b{number}"), number)
+        self.tool, self.port, self.process = tool, port, tool.proc
+
+    def log(self, last=8000):
+        return "".join(re.findall(rf"^b{self.id}\| .*\n", self.tool.text(), re.MULTILINE))[-last:]
+
+    def alive(self):
+        text = self.tool.text()
+        return text.rfind(f"registered as broker {self.id}") > text.rfind(f'"start b{self.id}"')
+
+
+@pytest.mark.long
+def test_java_goes_on_through_a_rolling_restart_and_a_crash_of_all(tmp_path):
+    def order(command, nodes):
+        tool.say("\n".join(f"{command} b{n.id}" for n in nodes))
+        c.wait(lambda: all(n.alive() == (command == "start") for n in nodes), command)
+        if c.live():
+            traffic.goes_on(f"{command} of {[n.id for n in nodes]}")
+            churn.goes_on()
+            c.settle()
+
+    tool, c, port = Tool(tmp_path), kraft.Cluster(tmp_path, []), poll_until(seven_ports)
+    with open(tool.output, "wb") as out:
+        tool.proc = subprocess.Popen(
+            ["make", "-C", REPO, "run-broker-cluster", "--old-file=runnable", f"DATA={tool.data}",
+             f"BUILD={os.path.dirname(REEVE_BIN)}", f"BROKER_PORT={port}"],
+            stdin=subprocess.PIPE, stdout=out, stderr=out)
+    try:
+        addresses = tool.wait(r"Kafka clients connect to (\S+);")[1]
+        c.nodes = [Node(tool, n + 1, port + n) for n in range(3)]
+        with Traffic(c) as traffic:
+            with Churn(c.nodes) as churn:
+                traffic.goes_on("the start")
+                for node in c.nodes:
+                    order("stop", [node])
+                    order("start", [node])
+                order("kill", c.nodes)
+                order("start", c.nodes)
+                order("kill", c.nodes)
+                order("start", c.nodes[1:])  # two nodes are enough
+                order("start", c.nodes[:1])
+            traffic.finish()
+        shell = kshell.Shell(addresses)
+        c.wait(lambda: shell.run("status").returncode == kshell.OK, lambda: shell.run("status"))
+    finally:
+        tool.proc.communicate(b"quit\n")
+    assert not re.search("failed with exit code|ended by SIG(?!KILL)|does not stop", tool.text())
