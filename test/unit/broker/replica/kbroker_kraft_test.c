@@ -432,7 +432,7 @@ static size_t stray_bytes(void)
     char path[PLOG_PATH_MAX];
     assert_non_null(at);
     at += strlen("renamed to ");
-    snprintf(path, sizeof(path), "%.*s" SEGMENT, (int)strcspn(at, ","), at);
+    snprintf(path, sizeof(path), "%.*s" SEGMENT, (int)(strstr(at, ". ") - at), at);
     w.r->f->log.n = 0;
     return fake_env_peek(w.r->f, path).n;
 }
