@@ -34,7 +34,7 @@ static void add_service(struct cluster *c)
 {
     struct world *w = c->w;
     bool by_seed = (w->opt.seed % 7 == 2 || w->opt.seed % 7 == 4) && !w->opt.plant;
-    by_seed = drill_kind_of(&w->opt) == FAULTS ? by_seed : w->opt.seed % 7 > 1;
+    by_seed = c->has_storm ? by_seed : w->opt.seed % 7 > 1;
     uint32_t n = world_chance(w, 1, 2) ? 1 : 3;
     c->has_roles = w->opt.roles < 0 ? by_seed : w->opt.roles;
     if (!c->has_roles) {
@@ -67,6 +67,7 @@ static void begin(struct world *w)
     w->cluster = c;
     c->w = c->truth.w = w;
     c->receipts.cluster = c;
+    c->has_storm = drill_kind_of(&w->opt) == FAULTS;
     c->trial.kind = w->opt.kraft ? FAULTS : trial_kind_of(&w->opt);
     if (!w->opt.kraft) {
         add_service(c);
@@ -87,8 +88,8 @@ static void begin(struct world *w)
         broker_draw_settings(c, &c->brokers[i]);
     }
     cluster_draw_faults(c);
-    for (; c->users_n < USERS_MAX && drill_kind_of(&w->opt) == FAULTS; c->users_n++) {
-        c->users[c->users_n] = user_new(c, roles[c->users_n]);
+    for (; c->users_n < (c->has_storm ? USERS_MAX : 1); c->users_n++) {
+        c->users[c->users_n] = user_new(c, c->has_storm ? roles[c->users_n] : &plain_producer_role);
     }
     look_later(w);
 }
@@ -159,7 +160,7 @@ static bool is_reached(const struct cluster *c, struct buf *why)
     int64_t for_ns = w->now_ns - c->stage_ns;
     switch (c->stage) {
     case STAGE_BEGIN: // some storms hit a cluster that is still forming
-        return (w->opt.seed % 8 == 0 && c->users_n && c->trial.kind == FAULTS) ||
+        return (w->opt.seed % 8 == 0 && c->has_storm && c->trial.kind == FAULTS) ||
                (cluster_is_healthy(c, why) && users_got_on(c, 1, why));
     case STAGE_STORM:
         return for_ns >= w->opt.storm_s * SIM_S;
@@ -187,8 +188,8 @@ static bool is_reached(const struct cluster *c, struct buf *why)
 static void next_stage(struct cluster *c)
 {
     struct world *w = c->w;
-    if (c->stage == STAGE_AGAIN || !c->users_n) {
-        if (!c->users_n) {
+    if (c->stage == STAGE_AGAIN || !c->has_storm) {
+        if (!c->has_storm) {
             enter(c, STAGE_DRILL);
             w->phase = PHASE_STOP; // the operator decides which nodes start
             drill_run(c);

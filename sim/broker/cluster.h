@@ -107,6 +107,8 @@ struct cluster {
     size_t users_n;
     struct truth truth;
     struct receipts receipts;
+    bool has_storm;      // otherwise the run is only a drill
+    bool has_load;       // the plain producer writes during the drill
     struct shell *shell; // of the operator
     struct queue queue;
     struct trial trial;

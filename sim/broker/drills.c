@@ -71,6 +71,10 @@ static void crash_all(struct operator_state *o)
     struct world *w = o->w;
     unsigned unpowered = world_chance(w, 1, 4) ? 0 : some_of(w, o->brokers);
     unpowered |= o->nodes & ~o->brokers & (unsigned)rng_next(&w->rng);
+    if (world_chance(w, 1, 2)) {
+        o->cluster->has_load = true;
+        operator_pause(o, SIM_S + faults_up_to(w, 500));
+    }
     while (o->started & o->brokers && world_chance(w, 1, 4)) {
         crash(o, one_of(w, o->started & o->brokers), unpowered);
         o->behind |= o->nodes & ~o->started;
@@ -78,6 +82,7 @@ static void crash_all(struct operator_state *o)
         (void)shell_write(&o->shell, STEADY);
     }
     crash(o, o->started, unpowered);
+    o->cluster->has_load &= world_chance(w, 1, 2);
 }
 
 static void end_all(struct operator_state *o)

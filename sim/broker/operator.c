@@ -219,6 +219,7 @@ bool operator_use(struct operator_state *o, bool insists)
 // Whoever sets unclean.leader.election.enable has ordered the loss of records.
 void operator_audit(struct operator_state *o)
 {
+    o->cluster->has_load = false;
     o->started = o->nodes;
     operator_pause(o, RETRY_MS * SIM_MS);
     if (achieve(o, see_complete, true) && achieve(o, read_topics, true) &&

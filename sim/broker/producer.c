@@ -105,7 +105,7 @@ static void on_plain_answer(struct user *u, int16_t key, const void *answer)
     if (p->topic == STEADY) {
         receipts_on_acknowledged(&u->cluster->receipts, sent, a->index, a->base_offset, p->acks);
     }
-    if (p->acks == -1 && !u->cluster->truth.lost) {
+    if (p->acks == -1 && !u->cluster->truth.lost && u->cluster->stage != STAGE_DRILL) {
         truth_on_acknowledged(&u->cluster->truth, sent, a->base_offset);
         // The other topic may have been deleted and created again in between.
         if (p->topic == STEADY && a->base_offset < p->offset) {

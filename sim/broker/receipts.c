@@ -132,6 +132,7 @@ void receipts_give_up(struct receipts *r, unsigned running)
 
 void receipts_begin_reading(struct receipts *r)
 {
+    r->reading_ns = r->cluster->w->now_ns;
     for (size_t i = 0; i < r->n; i++) {
         r->v[i].is_served = false;
     }
@@ -161,7 +162,8 @@ bool receipts_check(struct receipts *r)
     look_at_disks(r);
     for (size_t i = 0; i < r->n; i++) {
         const struct receipt *x = &r->v[i];
-        if (!x->is_promised || x->is_served || x->is_destroyed) {
+        if (!x->is_promised || x->acknowledged_ns > r->reading_ns || x->is_served ||
+            x->is_destroyed) {
             continue;
         }
         if (!x->kept_on || !(x->is_given_up || has_conflict(r, x))) {

@@ -28,6 +28,7 @@ struct receipts {
     struct cluster *cluster;
     struct receipt *v;
     size_t n, cap;
+    int64_t reading_ns; // when the last reading began
 };
 
 void receipts_fini(struct receipts *r);

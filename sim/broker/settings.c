@@ -16,7 +16,7 @@ void cluster_draw_settings(struct cluster *c)
     c->min_insync = w->opt.plant == PLANT_STALE_ELR ? 2 : c->min_insync;
     c->session_ms = 2000 + (int32_t)world_below(w, 5000);
     c->lag_ms = 2000 + (int32_t)world_below(w, 6000);
-    c->truth.unclean = w->opt.seed % 10 == 9 && drill_kind_of(&w->opt) == FAULTS;
+    c->truth.unclean = w->opt.seed % 10 == 9 && c->has_storm;
     c->racks = world_chance(w, 1, 2);
     c->flushes = w->opt.seed % 3 == 2 && !w->opt.plant;
     static const enum feature_plan plans[] = {FEATURES_STAY, FEATURES_CHANGE, FEATURES_STAY,

@@ -12,6 +12,9 @@ const char *const topic_names[TOPICS] = {"steady", "scratch"};
 bool user_works(const struct user *u)
 {
     enum stage stage = u->cluster->stage;
+    if (stage == STAGE_DRILL || !u->cluster->has_storm) {
+        return u->role == &plain_producer_role && u->cluster->has_load;
+    }
     if (stage == STAGE_BEGIN && u->cluster->truth.registered + 1 != 1U << u->cluster->brokers_n) {
         return false; // the topics of coordinators would get fewer replicas
     }
@@ -22,7 +25,7 @@ bool user_works(const struct user *u)
     if (stage == STAGE_AWAY) {
         return u->role != &admin_role;
     }
-    return stage < STAGE_DRAIN || (u->role->reads && stage != STAGE_DRILL);
+    return stage < STAGE_DRAIN || u->role->reads;
 }
 
 void user_succeed(struct user *u)
@@ -100,8 +103,10 @@ void user_ask(struct user *u, int32_t broker, int16_t key, int16_t version, cons
     must(!u->waiting || (u->broker == broker && u->key == key));
     if (!u->waiting && u->conns[broker] == CONNS_MAX) {
         const char *host = arena_fmt(&u->mem, "h%u", u->cluster->brokers[broker].host->index);
-        host_dial(u->host, 0, &(struct env_target){.host = slice_str(host), .port = PORT_KAFKA}, 1,
-                  300);
+        host_dial(
+            u->host, 0,
+            &(struct env_target){.host = slice_str(host), .port = u->cluster->brokers[broker].port},
+            1, 300);
     }
     u->broker = broker;
     u->key = key;
@@ -178,7 +183,7 @@ static void take_metadata(struct user *u, const struct metadata_response *a)
 static void rest(struct user *u)
 {
     enum stage stage = u->cluster->stage;
-    int64_t ms = stage > STAGE_STORM ? 500 : u->role->rest_ms;
+    int64_t ms = stage > STAGE_STORM && stage != STAGE_DRILL ? 500 : u->role->rest_ms;
     u->until_ns = u->w->now_ns + faults_up_to(u->w, 2 * ms);
 }
 
@@ -203,7 +208,8 @@ static void take_frame(struct user *u, struct slice frame)
     } else if (u->key == KAPI_find_coordinator) {
         const struct find_coordinator_response *a = answer;
         u->coordinators[u->seeks] = user_failed(u, a->error_code) ? -1 : a->node_id;
-    } else if ((!u->cluster->truth.lost && u->cluster->stage != STAGE_DRILL) || user_works(u)) {
+    } else if ((!u->cluster->truth.lost && u->cluster->stage != STAGE_DRILL) ||
+               u->role == &plain_producer_role || user_works(u)) {
         u->role->on_answer(u, u->key, answer);
     }
 }
