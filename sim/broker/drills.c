@@ -43,7 +43,8 @@ static void leave_gap(struct operator_state *o)
 
 // ---- faults
 
-// With flush.messages=1 a power cut excuses nothing.
+// With flush.messages=1 a power cut excuses nothing. It then takes the data at the next start, because
+// the receipts would not find the copies in the journal.
 static void crash(struct operator_state *o, unsigned hosts, unsigned unpowered)
 {
     struct cluster *c = o->cluster;
@@ -54,7 +55,7 @@ static void crash(struct operator_state *o, unsigned hosts, unsigned unpowered)
         struct host *h = draw(o->w, &rest);
         bool power = unpowered & 1U << h->index;
         host_down(h, power);
-        crashdisk_down(h->disk, power);
+        crashdisk_down(h->disk, power && !c->flushes);
         if (world_chance(o->w, 1, 2)) { // the machine runs, and refuses connections
             crashdisk_up(h->disk);
         }

@@ -62,6 +62,9 @@ static enum err start(struct host *h)
     host_use_threads(h, (uint32_t)s->threads);
     if (follows_truth(h)) {
         broker_meet_mishaps(b);
+    } else if (b->lost_power) {
+        crashdisk_lose_unsynced(h->disk);
+        b->lost_power = false;
     }
     if (h->w->kafka) {
         broker_format(b);

@@ -58,8 +58,15 @@ static int by_offset(const void *a, const void *b)
     return (x->base_offset > y->base_offset) - (x->base_offset < y->base_offset);
 }
 
-static void note_copy(struct receipts *r, const struct kbatch *b, int32_t broker, bool is_whole)
+static bool overlap(const struct kbatch *a, const struct kbatch *next)
 {
+    return next->base_offset <= kbatch_last_offset(a) && a->crc != next->crc;
+}
+
+static void note_copy(struct receipts *r, const struct copies *c, size_t i, int32_t broker,
+                      bool is_whole)
+{
+    const struct kbatch *b = &c->v[i];
     struct kin in = kin_of(b->records);
     struct krecord first;
     krecord_next(&in, &first);
@@ -67,6 +74,7 @@ static void note_copy(struct receipts *r, const struct kbatch *b, int32_t broker
     if (!x->acknowledged_ns || x->offset == b->base_offset) { // the response may be in flight
         x->kept_on |= 1U << broker;
         x->whole_on |= is_whole ? 1U << broker : 0;
+        x->is_displaced |= (i > 0 && overlap(b - 1, b)) || (i + 1 < c->n && overlap(b, b + 1));
         x->is_destroyed &= !is_whole;
     }
 }
@@ -86,7 +94,7 @@ static void look_at_disk(struct receipts *r, const struct broker *b, int32_t par
             end = kbatch_last_offset(&c.v[i]) + 1;
         }
         if (!(c.v[i].attributes & KBATCH_CONTROL)) {
-            note_copy(r, &c.v[i], b->id, is_whole);
+            note_copy(r, &c, i, b->id, is_whole);
         }
     }
     mem_free(c.v);
@@ -144,12 +152,13 @@ void receipts_on_served(struct receipts *r, size_t batch, int32_t partition, int
     x->is_served |= x->partition == partition && x->offset == offset;
 }
 
-// A log has no gaps, so a newer batch at an earlier offset displaces this one, too.
+// A log has no gaps, so it cannot have both if the newer batch is at an earlier offset, or follows
+// something else at this one, such as the marker of a transaction.
 static bool has_conflict(const struct receipts *r, const struct receipt *x)
 {
     for (const struct receipt *y = r->v; y < r->v + r->n; y++) {
         if (y->acknowledged_ns > x->acknowledged_ns && y->partition == x->partition &&
-            y->offset <= x->offset) {
+            (y->offset <= x->offset || (y->is_served && x->is_displaced))) {
             return true;
         }
     }

@@ -20,6 +20,7 @@ struct receipt {
     int32_t partition;
     int64_t offset;
     unsigned whole_on, kept_on; // sets of brokers, at the last look at the disks
+    bool is_displaced;          // a disk has had it and another batch for its offset
     bool was_whole;             // before the present fault
     bool is_destroyed, is_given_up, is_served;
 };

@@ -8,7 +8,7 @@
 #include "broker/peer/pool.h"
 #include "sim/broker/cluster.h"
 
-enum { SHELL_TEXT_MAX = 800 };
+enum { SHELL_TEXT_MAX = 2048 };
 
 struct shell {
     struct cluster *cluster;
