@@ -68,6 +68,15 @@
     PLANT(SKIPPED_RECORDS, 0, "skipped", "a share group passes records that nobody has got")     \
     PLANT(NO_LETTERS, 0, "no-letters", "a record is archived without its dead letter")           \
     PLANT(LOST_RESULT, 0, "lost-result", "a source of metadata gives no result for a change")    \
+    /* in drills: */                                                                             \
+    PLANT(NO_RESCUE, 0, "no-rescue", "followers delete what a leader has lost in a crash")       \
+    PLANT(NO_ROLL_CALL, 0, "no-roll-call", "the registration of a dead broker wins elections")   \
+    PLANT(HELD_ADDRESS, 0, "held-address", "such a registration blocks a new address")           \
+    PLANT(NO_CLEANUP, 0, "no-cleanup", "a deletion waits for a broker that is down")             \
+    PLANT(NO_MEMBERS, 0, "no-members", "a broker that is down gets no new replicas")             \
+    PLANT(NO_STAMPS, 0, "no-stamps", "brokers do not notice old metadata")                       \
+    PLANT(BLANK_LEADER, 0, "blank-leader", "one of the replicas leads when all are missing")     \
+    PLANT(NO_ADVICE, 0, "no-advice", "status does not say how to end a wait")                    \
     /* under Kafka's controllers: */                                                             \
     PLANT(EARLY_METADATA, 0, "early-metadata", "brokers apply metadata before it is committed")  \
     PLANT(HIDDEN_CRASH, 0, "hidden-crash", "a broker that has crashed stays eligible")           \

@@ -175,4 +175,5 @@ void cluster_check_full_disks(struct cluster *c);
 
 // plants.c
 bool plant_drops_event(struct broker *b, const struct env_event *ev);
+void plant_on_disk(struct broker *b); // before it starts
 void plant_in_broker(struct broker *b);

@@ -263,8 +263,13 @@ static void unmounted_disks(struct operator_state *o)
 
 enum fault_kind drill_kind_of(const struct options *o)
 {
+    static const enum fault_kind of_plant[PLANTS_COUNT] = {
+        [PLANT_NO_RESCUE] = FAULT_TOTAL_CRASH,  [PLANT_NO_ROLL_CALL] = FAULT_LOST_NODE,
+        [PLANT_HELD_ADDRESS] = FAULT_MOVED,     [PLANT_NO_CLEANUP] = FAULT_NODE_DOWN,
+        [PLANT_NO_MEMBERS] = FAULT_NODE_DOWN,   [PLANT_NO_STAMPS] = FAULT_OLD_TREE,
+        [PLANT_BLANK_LEADER] = FAULT_UNMOUNTED, [PLANT_NO_ADVICE] = FAULT_UNMOUNTED};
     for (enum fault_kind k = FAULT_TOTAL_CRASH; k < FAULTS; k++) {
-        if (o->faults == fault_bit(k) && !o->kraft) {
+        if ((o->faults == fault_bit(k) || of_plant[o->plant] == k) && !o->kraft) {
             return k;
         }
     }

@@ -7,22 +7,56 @@
 #include "broker/zk/source_internal.h"
 #include "sim/broker/cluster.h"
 
+static void plant_in_update(enum plant plant, struct kcluster_update *u)
+{
+    if (plant == PLANT_NO_MEMBERS) {
+        u->fenced_n = 0;
+    } else if (plant == PLANT_NO_RESCUE && u->type == KCLUSTER_TOPIC) {
+        for (int32_t i = 0; i < u->topic->partitions_n; i++) {
+            ((struct kcluster_partition *)(uintptr_t)u->topic->partitions)[i].lossy_epoch = 0;
+        }
+    }
+}
+
+void plant_on_disk(struct broker *b)
+{
+    for (size_t i = 0; b->host->w->opt.plant == PLANT_NO_STAMPS && i < b->settings.dirs_n; i++) {
+        char prefix[PLOG_PATH_MAX];
+        plog_path(prefix, b->settings.dirs[i], PLOG_STAMP_PREFIX, "");
+        crashdisk_lose(b->host->disk, prefix);
+    }
+}
+
+static void plant_in_source(enum plant plant, struct kzk *k)
+{
+    k->self.answers &= plant != PLANT_NO_ROLL_CALL;
+    k->self.cleans_up &= plant != PLANT_NO_CLEANUP;
+    if (plant == PLANT_HELD_ADDRESS) {
+        k->wait_until_ms = INT32_MIN;
+    }
+}
+
 bool plant_drops_event(struct broker *b, const struct env_event *ev)
 {
     struct world *w = b->host->w;
-    if (!w->opt.plant || ev->type != ENV_JOB_DONE || w->cluster->stage == STAGE_BEGIN || b->id) {
+    if (!w->opt.plant || ev->type != ENV_JOB_DONE || w->cluster->stage == STAGE_BEGIN) {
         return false;
     }
-    const struct kcluster_update *n = kcluster_update_of(ev->job);
-    return n && ((w->opt.plant == PLANT_DEAF_BROKER && n->type == KCLUSTER_TOPIC) ||
-                 (w->opt.plant == PLANT_LOST_RESULT && n->type == KCLUSTER_RESULT &&
-                  w->cluster->stage == STAGE_CALM));
+    struct kcluster_update *n = kcluster_update_of(ev->job);
+    if (n) {
+        plant_in_update(w->opt.plant, n);
+    }
+    return n && b->id == 0 &&
+           ((w->opt.plant == PLANT_DEAF_BROKER && n->type == KCLUSTER_TOPIC) ||
+            (w->opt.plant == PLANT_LOST_RESULT && n->type == KCLUSTER_RESULT &&
+             w->cluster->stage == STAGE_CALM));
 }
 
 static void plant_in_partition(struct broker *b, struct kreplica *p)
 {
     struct world *w = b->host->w;
     struct kpart *core = &p->core;
+    p->condition.is_blank &= w->opt.plant != PLANT_BLANK_LEADER;
     if (w->opt.plant == PLANT_EARLY_COMMIT && core->role == KPART_LEADER) {
         core->replicas[core->replicas_n - 1].end = core->log.end;
     } else if (w->opt.plant == PLANT_STALE_ELR && core->has_elr) {
@@ -105,6 +139,9 @@ void plant_in_broker(struct broker *b)
     for (size_t i = 0; w->opt.plant == PLANT_WRONG_COPY && i < b->settings.dirs_n; i++) {
         struct spoiling s = {b->host->disk, b->settings.dirs[i]};
         (void)!crashdisk_list_dirs(s.disk, s.dir, spoil_copy, &s);
+    }
+    if (b->run.kzk) {
+        plant_in_source(w->opt.plant, b->run.kzk);
     }
     queue_plant(b);
     core->loop.health.is_isolated &= w->opt.plant != PLANT_LONE_LEADER;

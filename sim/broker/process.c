@@ -69,6 +69,7 @@ static enum err start(struct host *h)
     if (h->w->kafka) {
         broker_format(b);
     }
+    plant_on_disk(b);
     broker_stay_away(b);
     b->session = (struct session){.host = h};
     arena_fini(&b->format_mem);

@@ -151,6 +151,9 @@ struct status shell_status(struct shell *s)
         take_status(&status, &op, s->cluster->brokers_n);
     }
     snprintf(status.summary, sizeof(status.summary), "%s", f.code ? f.text : op.summary);
+    if (s->host->w->opt.plant == PLANT_NO_ADVICE) {
+        status.summary[strcspn(status.summary, "(")] = '\0';
+    }
     report_line(&s->host->w->report, "operator: status: %s", status.summary);
     ktask_fini(&op.task);
     host_down(s->host, false);
