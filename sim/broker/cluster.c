@@ -189,7 +189,7 @@ static void next_stage(struct cluster *c)
 {
     struct world *w = c->w;
     if (c->stage == STAGE_AGAIN || !c->has_storm) {
-        if (!c->has_storm) {
+        if (!w->kafka) {
             enter(c, STAGE_DRILL);
             w->phase = PHASE_STOP; // the operator decides which nodes start
             drill_run(c);

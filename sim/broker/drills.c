@@ -43,8 +43,8 @@ static void leave_gap(struct operator_state *o)
 
 // ---- faults
 
-// With flush.messages=1 a power cut excuses nothing. It then takes the data at the next start, because
-// the receipts would not find the copies in the journal.
+// With flush.messages=1 a power cut excuses nothing. It then takes the data at the next start,
+// because the receipts would not find the copies in the journal.
 static void crash(struct operator_state *o, unsigned hosts, unsigned unpowered)
 {
     struct cluster *c = o->cluster;
@@ -289,6 +289,9 @@ void drill_run(struct cluster *c)
     operator_init(&o, c);
     if (k == FAULTS) {
         operator_audit(&o); // of the storm
+    }
+    if (k == FAULTS && w->opt.faults == UINT64_MAX && !w->opt.plant) {
+        k = (enum fault_kind)(FAULT_TOTAL_CRASH + world_below(w, FAULTS - FAULT_TOTAL_CRASH));
     }
     if (k != FAULTS) {
         operator_prepare(&o);

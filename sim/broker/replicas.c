@@ -161,8 +161,7 @@ static bool is_loss_wrong(const struct partition *p, int32_t id, int64_t end)
     bool is_wrong = p->had_intact && truth_has_intact(p, p->in_sync);
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
         const struct replica *o = &p->replicas[other];
-        unsigned known = p->replaced | (p->compared & (p->was_in_sync | p->was_eligible)) |
-                         (o->crashed ? 0 : p->was_eligible);
+        unsigned known = p->replaced | p->compared | (o->crashed ? 0 : p->was_eligible);
         is_wrong |=
             p->assigned & 1U << other && o->intact_to > end && (!is_silent || known & 1U << other);
     }

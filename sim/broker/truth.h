@@ -17,7 +17,8 @@
 // - the leader has lost them in a power cut, and no replica that has them was eligible, was
 //   replaced by an eligible one, or was there to be compared.
 // Under Kafka's controllers the rules of kraft.c take the place of these three.
-// From then on the cluster only has to recover, and its replicas have to become equal.
+// From then on these checks end. The cluster has to recover, its replicas have to become equal, and
+// receipts.h decides whether the records may be missing.
 #pragma once
 
 #include "broker/base/update.h"
