@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The brokers' reports on their replicas, and the election by a comparison of logs. That election
-// is held when every live member of the ISR may have lost records, or when a replica that has missed
-// it claims to have more. The partition first gets an epoch without a leader, in which no log
+// is held when every live member of the ISR may have lost records, or when a replica that was
+// absent claims to have more. The partition first gets an epoch without a leader, in which no log
 // changes, and its replicas report where their logs end. test/model has a model of these rules.
 #include "base/mem.h"
 #include "broker/controller/state.h"

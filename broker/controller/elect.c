@@ -187,15 +187,15 @@ static int32_t choose_eligible(const struct kctl *c, const struct kctl_partition
     return best;
 }
 
-// min.insync.replicas protects from fewer crashes than its value. So that many crashed replicas that
-// had all records need not wait for ever for a further one.
+// min.insync.replicas protects from fewer crashes than its value. So that many crashed replicas
+// that had all records need not wait for ever for a further one.
 static bool has_enough_crashed(const struct kctl *c, const struct kctl_topic *t,
                                const struct kctl_partition *p)
 {
     return c->all_report && t->min_insync > 1 && kctl_count_crashed(c, p) >= t->min_insync;
 }
 
-// A partition without a leader keeps its ISR, so an absent member is as good as an eligible replica.
+// A partition without a leader keeps its ISR, so an absent member counts as an eligible replica.
 static bool lacks_member(const struct kctl *c, const struct kctl_topic *t,
                          const struct kctl_partition *p)
 {

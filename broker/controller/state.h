@@ -198,8 +198,8 @@ int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, cons
 // Whether each candidate has reported that its log was missing.
 bool kctl_are_all_blank(const struct kctl *c, const struct kctl_partition *p,
                         const struct klist *of);
-// Whether a claim of a candidate keeps the intact replicas of `isr` from leading. The leader is then
-// that candidate, or -1 until all of them have reported.
+// Whether a claim of a candidate keeps the intact replicas of `isr` from leading. The leader is
+// then that candidate, or -1 until all of them have reported.
 bool kctl_hear_claims(const struct kctl *c, const struct kctl_partition *p, const struct klist *of,
                       const struct klist *isr, int32_t *leader);
 

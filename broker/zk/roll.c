@@ -16,7 +16,7 @@ const char *kzk_answer_path(const struct kzk *k, struct arena *a, int64_t epoch)
     return kzk_path(k, a, KZK_REPORTS "/%lld-present", (long long)epoch);
 }
 
-// The brokers that stay without a session are left out, because each broker has its own view of them.
+// Brokers that stay without a session are left out, because each broker has its own view of them.
 struct slice kzk_answer(const struct kzk *k, struct arena *a)
 {
     unsigned long long sum = 0;
