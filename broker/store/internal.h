@@ -15,6 +15,7 @@ void kstore_spawn(struct kstore *s, enum env_work kind, struct kstore_job *j);
 void kstore_put_on_lane(struct kstore *s, enum env_lane lane, struct kstore_job *j);
 void kstore_note_state(struct kstore *s, const struct kstore_log *l,
                        const struct plog_state *state);
+void kstore_fail_dir(struct kstore *s, size_t dir); // A job may call it, too.
 void kstore_end_work(struct kstore *s, struct kwork *w);
 void kstore_end_task(struct kstore *s, struct kstore_task *t); // may free it
 

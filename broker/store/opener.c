@@ -4,6 +4,7 @@
 // deleted topic is gone before a new topic of that name opens the same folder. A log is closed when
 // all its other works have completed.
 #include "base/mem.h"
+#include "broker/log/dir.h"
 #include "broker/log/incomplete.h"
 #include "broker/log/journal.h"
 #include "broker/log/settle.h"
@@ -70,11 +71,29 @@ static enum err open_log(struct kstore *s, struct kwork *w)
     return e;
 }
 
+static void ignore_file(void *ctx, const char *name, uint64_t size)
+{
+    (void)ctx, (void)name, (void)size;
+}
+
+// No write shows that a directory is broken while its logs are idle. Every new log is looked for
+// in it, so none could be created until it counts as failed.
+static enum err open_or_fail_dir(struct kstore *s, struct kwork *w)
+{
+    enum err e = open_log(s, w);
+    while (e == ERR_IO && !s->dirs_failed[w->log->dir] &&
+           s->env->ops->list(s->env, s->dirs[w->log->dir]->path, ignore_file, NULL) == ERR_IO) {
+        kstore_fail_dir(s, w->log->dir);
+        e = w->open.is_new ? open_log(s, w) : e;
+    }
+    return e;
+}
+
 static void do_open(struct kstore *s, struct kwork *w)
 {
     struct kstore_log *l = w->log;
     w->open.no_files = s->opener.room <= 0;
-    enum err e = w->open.no_files ? ERR_NOSPACE : open_log(s, w);
+    enum err e = w->open.no_files ? ERR_NOSPACE : open_or_fail_dir(s, w);
     w->error = error_of(e);
     w->open.no_space = e == ERR_NOSPACE || e == ERR_NOFILES;
     s->opener.lacked_files |= e == ERR_NOFILES;

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "broker/config/log_dirs.h"
+#include "broker/log/dir.h"
 
 // ---- retention
 
@@ -178,14 +179,22 @@ void kstore_put(struct kstore *s, struct kstore_task *t)
     }
 }
 
-void kstore_note_state(struct kstore *s, const struct kstore_log *l, const struct plog_state *state)
+void kstore_fail_dir(struct kstore *s, size_t dir)
 {
-    if (state->failed && !s->dirs_failed[l->dir]) {
-        s->dirs_failed[l->dir] = s->dirs_changed = true;
+    if (!s->dirs_failed[dir]) {
+        s->dirs_failed[dir] = true;
+        s->dirs_changed = true;
         log_error(&s->env->log,
                   "log.dirs: %s has failed; its replicas go offline where others are in sync. "
                   "Repair or replace it, and restart this broker",
-                  s->set->dirs[l->dir]);
+                  s->dirs[dir]->path);
+    }
+}
+
+void kstore_note_state(struct kstore *s, const struct kstore_log *l, const struct plog_state *state)
+{
+    if (state->failed) {
+        kstore_fail_dir(s, l->dir);
     }
 }
 

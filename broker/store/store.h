@@ -28,9 +28,9 @@ struct kstore {
     size_t dirs_n;
     _Atomic bool *dirs_failed, *dirs_full, *dirs_cordoned; // for each one; jobs read them, too
     // For broker/replica, which clears them.
-    bool dirs_changed;    // a directory has failed, is full, or has space again
-    bool may_open_more;   // logs for which there was no space should be retried
-    bool logs_have_moved; // to another directory
+    _Atomic bool dirs_changed; // a directory has failed, is full, or has space again
+    bool may_open_more;        // logs for which there was no space should be retried
+    bool logs_have_moved;      // to another directory
 
     struct kstore_log **logs; // that are open
     size_t logs_n, logs_cap;

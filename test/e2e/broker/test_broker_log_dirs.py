@@ -53,6 +53,19 @@ def test_a_move_goes_on_after_a_kill(make_broker, tmp_path):
         stream.flows()
 
 
+def test_new_partitions_avoid_an_idle_folder_that_has_broken(make_broker, tmp_path):
+    one, two = tmp_path / "one", tmp_path / "two"
+    broker = make_broker(log_dirs=f"{one},{two}", num_partitions=2)
+    one.rename(tmp_path / "gone")
+    one.touch()
+    kcat(broker, "-P", "-t", "t", stdin="record\n")
+    poll_until(lambda: folders(two) == ["t-0", "t-1"], 20, broker.log)
+    described = ask(broker, "describe_log_dirs", 2, topics=None)["results"]
+    assert [bool(d["error_code"]) for d in described] == [True, False]
+    one.unlink()
+    (tmp_path / "gone").rename(one)
+
+
 def test_a_partition_whose_folder_is_a_link(make_broker, tmp_path):
     one, two, other = tmp_path / "one", tmp_path / "two", tmp_path / "other"
     broker = make_broker(log_dirs=f"{one},{two}")
