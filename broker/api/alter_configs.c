@@ -231,7 +231,8 @@ static void change_broker(struct khandlers *h, struct kpending *op, struct kpend
     struct buf why = {0};
     if (!check_keys(h, stored, c->v, c->n, mem, &why) ||
         !check_whole(h, i->name, kconfig_after(c->keep ? stored : none, c->v, c->n, mem), &why)) {
-        kpending_refuse(op, i, KERR_INVALID_REQUEST, "%.*s", SLICE_ARG(buf_slice(&why)));
+        kpending_refuse(op, i, is_at_controller(h) ? KERR_INVALID_CONFIG : KERR_INVALID_REQUEST,
+                        "%.*s", SLICE_ARG(buf_slice(&why)));
     } else if (validate_only) {
         i->done = true;
     } else {

@@ -57,7 +57,8 @@ def test_changes_before_the_first_broker_reach_it(tmp_path):
         for name, key, value in [("x", "message.max.bytes", "1"), (3, "message.max.bytes", "x"),
                                  (3, "cordoned.log.dirs", "*"),
                                  (3, "listener.name.a.ssl.key.password", "secret")]:
-            assert configure(one, BROKER, name, key, value) == "INVALID_REQUEST"
+            refusal = "INVALID_REQUEST" if name == "x" else "INVALID_CONFIG"
+            assert configure(one, BROKER, name, key, value) == refusal
         assert reserve(one, OF_TOPIC, "a") == reserve(two, OF_GROUP, "b", PREFIXED) == "NONE"
         assert error(one, "alter_client_quotas", 1, entries=QUOTA) == "NONE"
         assert error(two, "alter_user_scram_credentials", 0, upsertions=USER) == "NONE"
