@@ -131,7 +131,9 @@ public class Main implements TestExecutionListener {
         Thread.interrupted();
         Verdict before = verdict;
         Throwable failure = result.getThrowable().orElse(null);
-        if (run.internal != null) { // Also if the test has caught the error.
+        if (run.isLeftOut) {
+            why += " (without combined nodes)";
+        } else if (run.internal != null) { // Also if the test has caught the error.
             worsen(Verdict.INTERNAL, run.internal);
         } else if (failure != null && run.refused != null) {
             worsen(Verdict.REFUSED, run.refused);

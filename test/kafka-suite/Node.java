@@ -7,12 +7,16 @@ import java.nio.file.Files;
 import java.util.*;
 import java.util.concurrent.*;
 import kafka.server.*;
+import org.apache.kafka.metadata.properties.PropertiesUtils;
 
 /** A reeve-broker process in the place of a BrokerServer, a ControllerServer, or a pair of them. */
 class Node {
     static final Map<SharedServer, Node> all = new ConcurrentHashMap<>();
     static final InetAddress LOOPBACK = InetAddress.getLoopbackAddress();
     static final int START_MS = 40_000, STOP_S = 45, BY_SIGNAL = 128, SIGTERM = 15;
+    // These stop the broker of a node and need its controller. Their other variants run.
+    static final String STOP_HALF_A_NODE =
+        "UncleanLeaderElectionTest#.*|TopicCommandTest#testDescribeUnderReplicatedPartitions";
 
     final Run run = Run.current();
     final Probe probe = new Probe(this);
@@ -51,9 +55,10 @@ class Node {
         String directory = settings.text("metadata.log.dir");
         var meta = shared.metaPropsEnsemble().logDirProps().get(directory);
         if (controller != null && meta != null && meta.directoryId().isPresent()) {
-            try (OutputStream out = new FileOutputStream(new File(directory, "meta.properties"))) {
-                meta.toProperties().store(out, null);
-            }
+            String path = directory + "/meta.properties";
+            Properties stored = PropertiesUtils.readPropertiesFile(path);
+            stored.put("directory.id", meta.directoryId().get().toString());
+            PropertiesUtils.writePropertiesFile(stored, path, false);
         }
     }
 
@@ -97,6 +102,10 @@ class Node {
     }
 
     void start() throws Exception {
+        if (controller != null && settings.isBroker() && run.test.matches(STOP_HALF_A_NODE)) {
+            run.isLeftOut = true;
+            throw new IllegalStateException("a process cannot stop only its broker");
+        }
         spawn();
         long end = System.currentTimeMillis() + START_MS;
         while (runs() && System.currentTimeMillis() < end) {

@@ -18,6 +18,7 @@ class Run {
     final List<Node> nodes = new CopyOnWriteArrayList<>();
     final Map<String, Integer> ports = new ConcurrentHashMap<>();
     volatile String internal, refused, died;
+    volatile boolean isLeftOut;
     volatile Throwable tolerated;
 
     Run(String test) {
