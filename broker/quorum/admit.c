@@ -134,9 +134,11 @@ void kadmit_on_metadata(struct kquorum *q)
     arena_fini(&mem);
 }
 
+// `reeve-broker move` has the highest id. Earlier releases keep the members outside of the root.
 static bool is_member(struct kquorum *q, int32_t id, struct arena *mem)
 {
-    return knodes_find(&q->nodes, id) ||
+    return knodes_find(&q->nodes, id) || (id == INT32_MAX && *q->set->zookeeper_connect) ||
+           ktree_data(q, arena_fmt(mem, "%s" KZK_BROKER_COPIES "/%d", ktree_root(q, mem), id)).p ||
            ktree_data(q, arena_fmt(mem, KZK_BROKER_COPIES "/%d", id)).p;
 }
 

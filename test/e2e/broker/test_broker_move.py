@@ -166,6 +166,25 @@ def test_a_secured_service(service, tmp_path):  # noqa: F811
     check_znodes(service.guest)
 
 
+def test_the_command_and_the_members_need_no_acl(tmp_path):
+    server = harness.Server("reeve", tmp_path / "service")
+    keys = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+    try:
+        keys["zookeeper.connect"] = server.start().hosts + "/kafka"
+        with nodes.cluster(tmp_path, ["broker,controller", "broker"], keys) as c:
+            broker, both = c.nodes[1], c.nodes[1].properties
+            broker.properties = {**keys, "broker.id": broker.id, "log.dirs": broker.data,
+                                 "listeners": both["listeners"]}
+            broker.start().stop()
+            broker.properties = both
+            subprocess.run([BIN, "move", "in", c.start().nodes[0].file], check=True, timeout=30)
+            c.stop()
+            c.set({"zookeeper.connect": None})
+            assert "refused 127" not in c.start().nodes[0].log(0)
+    finally:
+        server.kill()
+
+
 def interrupt(m, tmp_path):
     one, two, three = m.nodes
     m.roll(m.both, [one, two])
