@@ -82,7 +82,8 @@ struct kcommon_file kcommon_decode(struct slice *lines)
 // ---- the decision
 
 // A file without the key stands for the default if another node with the same roles has the key.
-// Otherwise it leaves the key to the nodes with other roles.
+// Otherwise it leaves the key to the nodes with other roles, but a node with both roles does not
+// leave it to brokers.
 struct poll {
     const struct kcommon_file *all;
     size_t n;
@@ -96,6 +97,7 @@ static struct poll poll_of(const struct kcommon_file *all, size_t n, enum kcommo
     for (size_t i = 0; i < n; i++) {
         p.is_set[all[i].roles] |= all[i].values[key] != KCOMMON_UNSET;
     }
+    p.is_set[ALL_ROLES] |= p.is_set[KCOMMON_BROKER] && !p.is_set[KCOMMON_CONTROLLER];
     return p;
 }
 

@@ -36,6 +36,8 @@ static const struct example {
     {KCOMMON_UNCLEAN, {C, B, B}, {0, 1, 1}, 0, ": false (node 0), true (nodes 1, 2)"},
     {KCOMMON_UNCLEAN, {B, B, B}, {1, NO, 1}, 0, ": false (node 1), true (nodes 0, 2)"},
     {KCOMMON_UNCLEAN, {B | C, B | C, C}, {1, 1, NO}, 1, ""},
+    {KCOMMON_UNCLEAN, {B | C, B | C, B}, {NO, NO, 1}, 0, ": false (nodes 0, 1), true (node 2)"},
+    {KCOMMON_UNCLEAN, {C, B | C, B}, {1, NO, 1}, 1, ""},
     {KCOMMON_AUTHORIZER, {C, B, B}, {1, 0, 0}, NO, ": not set (nodes 1, 2), set (node 0)"},
 };
 
