@@ -155,6 +155,9 @@ static bool create_topics(struct operator_state *o)
     for (int topic = 0; topic < TOPICS && exist; topic++) {
         int16_t code = shell_create(&o->shell, topic);
         exist = !code || code == KERR_TOPIC_ALREADY_EXISTS;
+        if (!exist && o->has_old_metadata && strstr(o->shell.error, "reeve kafka adopt")) {
+            (void)shell_dismiss(&o->shell, SCRATCH); // she has deleted it herself
+        }
     }
     return exist;
 }

@@ -187,6 +187,35 @@ int16_t shell_elect_unclean(struct shell *s)
     return end(s, &op.task, "topic elect --unclean", await_outcomes(s, &op.task, &op.outcomes));
 }
 
+static void dismiss_listed(struct ktask *t, const struct kcall *list, int topic)
+{
+    const struct list_folders_response *a = list->response;
+    for (int32_t i = 0; a && i < a->folders_n; i++) {
+        const struct unclaimed_folder *f = &a->folders[i];
+        if (f->is_marked && slice_eq_str(f->topic, topic_names[topic])) {
+            struct adopt_folders_request *q = KTASK_NEW(t, adopt_folders_request);
+            q->folders = KTASK_NEW(t, adopt_folders_request_folder);
+            q->folders[q->folders_n++] =
+                (struct adopt_folders_request_folder){f->dir, f->name, SLICE_NULL, true};
+            ktask_send(t, list->to, KAPI_adopt_folders, q);
+        }
+    }
+}
+
+int16_t shell_dismiss(struct shell *s, int topic)
+{
+    struct ktask t = {0};
+    begin(s, &t);
+    struct kcalls *lists =
+        ktask_send_to_all(&t, KAPI_list_folders, KTASK_NEW(&t, list_folders_request));
+    struct kfailure f = await(s, &t);
+    for (int32_t i = 0; !f.code && i < lists->n; i++) {
+        dismiss_listed(&t, lists->v[i], topic);
+    }
+    host_turn_soon(s->host);
+    return end(s, &t, "adopt --dismiss", await(s, &t));
+}
+
 int16_t shell_start_group(struct shell *s)
 {
     char name[32];

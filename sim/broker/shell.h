@@ -38,4 +38,5 @@ int16_t shell_delete(struct shell *s, int topic);
 int16_t shell_write(struct shell *s, int topic); // a few batches to each partition
 int16_t shell_read(struct shell *s, int topic, size_t *oldest_batch); // SIZE_MAX: it is empty
 int16_t shell_start_group(struct shell *s);                           // commits its first offsets
+int16_t shell_dismiss(struct shell *s, int topic); // sends what `adopt --dismiss` sends
 int16_t shell_elect_unclean(struct shell *s);
