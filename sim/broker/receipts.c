@@ -75,7 +75,8 @@ static void note_copy(struct receipts *r, const struct copies *c, size_t i, int3
         x->kept_on |= 1U << broker;
         x->whole_on |= is_whole ? 1U << broker : 0;
         x->is_displaced |= (i > 0 && overlap(b - 1, b)) || (i + 1 < c->n && overlap(b, b + 1));
-        x->is_destroyed &= !is_whole;
+        bool may_be_resent = !x->acknowledged_ns || x->acknowledged_ns > x->destroyed_ns;
+        x->destroyed_ns = is_whole && may_be_resent ? 0 : x->destroyed_ns;
     }
 }
 
@@ -124,7 +125,9 @@ void receipts_after_fault(struct receipts *r)
 {
     look_at_disks(r);
     for (size_t i = 0; i < r->n; i++) {
-        r->v[i].is_destroyed |= r->v[i].was_whole && !r->v[i].whole_on;
+        if (r->v[i].was_whole && !r->v[i].whole_on) {
+            r->v[i].destroyed_ns = r->cluster->w->now_ns;
+        }
     }
 }
 
@@ -172,7 +175,7 @@ bool receipts_check(struct receipts *r)
     for (size_t i = 0; i < r->n; i++) {
         const struct receipt *x = &r->v[i];
         if (!x->is_promised || x->acknowledged_ns > r->reading_ns || x->is_served ||
-            x->is_destroyed) {
+            x->destroyed_ns) {
             continue;
         }
         if (!x->kept_on || !(x->is_given_up || has_conflict(r, x))) {

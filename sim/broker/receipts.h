@@ -22,7 +22,8 @@ struct receipt {
     unsigned whole_on, kept_on; // sets of brokers, at the last look at the disks
     bool is_displaced;          // a disk has had it and another batch for its offset
     bool was_whole;             // before the present fault
-    bool is_destroyed, is_given_up, is_served;
+    int64_t destroyed_ns;       // when a fault took its last whole copy; 0: none has
+    bool is_given_up, is_served;
 };
 
 struct receipts {
