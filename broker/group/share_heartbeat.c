@@ -160,10 +160,11 @@ static void stay(struct heartbeat *h)
     if (h->a->error_code) {
         return;
     }
-    kmodern_refresh(g, differs && kmodern_update(g, KGROUP_SHARE, q->member_id, &v));
+    bool has_new_epoch =
+        kmodern_refresh(g, differs && kmodern_update(g, KGROUP_SHARE, q->member_id, &v));
     struct kmodern_member *m = kmodern_find(g, q->member_id);
     kmodern_assign(g, kshare_topics_ready);
-    bool changed = kmodern_reconcile(m, NULL, differs);
+    bool changed = kmodern_reconcile(m, NULL, differs || has_new_epoch); // Drops deleted topics.
     kmodern_renew_session(m, &h->config);
     kerrand_begin_if_due(g);
 
