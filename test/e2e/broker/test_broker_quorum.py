@@ -46,6 +46,7 @@ def test_three_nodes_survive_the_loss_of_each_disk_and_of_all_processes(tmp_path
             node.wipe()
             node.start()
             assert "founding" not in node.log()
+            node.wait_logged("leads the controllers")  # only then does it vote again
             produce(other, str(node.id))
             wait_in_sync(other, 3)
         c.kill()
