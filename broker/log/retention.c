@@ -20,8 +20,10 @@ static enum err count_old(struct plog *log, struct wall now, bool is_full, size_
         }
         bool old = (is_full || *n + 1 < log->segments_n) && end <= log->start;
         if (!old && c->cleanup_delete && c->retention_ms >= 0) {
+            // An empty file that stands for lost segments is younger than their records were.
+            bool goes_with_next = s->size == 0 && s[1].size > 0;
             int64_t ms;
-            enum err e = plog_segment_time(s, log->env, log->path, &ms);
+            enum err e = plog_segment_time(s + goes_with_next, log->env, log->path, &ms);
             if (e) {
                 return e;
             }

@@ -155,6 +155,22 @@ def test_a_cut_segment_of_the_last_replica_is_fetched_again(trio):
     assert segment.read_bytes() == whole
 
 
+def test_a_missing_first_segment_of_the_last_replica_is_fetched_again(trio):
+    trio.start()
+    lines = [line for i in range(8)
+             for line in put_to_first_partition(trio.brokers[1], f"part {i}")]
+    trio.stop_in_order()
+    segment = min(trio.last_logs.glob("*/t-0/*.log"))
+    whole = segment.read_bytes()
+    for file in segment.parent.glob(f"{segment.stem}.*"):
+        file.unlink()
+    for b in reversed(trio.brokers):
+        b.start()
+    trio.wait_whole(lines)
+    trio.brokers[2].wait_logged("t-0 is repaired", 30)
+    assert segment.read_bytes() == whole
+
+
 def put_to_first_partition(broker, tag):
     lines = [f"{tag} {i}" for i in range(400)]
     kcat(broker, "-P", "-t", "t", "-p", 0, stdin="\n".join(lines) + "\n")

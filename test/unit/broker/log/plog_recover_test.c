@@ -219,6 +219,75 @@ static void test_an_index_shows_that_a_compacted_log_has_lost_a_segment(void **s
     pkit_fini(&k);
 }
 
+static void test_lost_first_segments_are_a_hole(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 8; i++) {
+        struct pkit k;
+        setup_stopped(&k);
+        int start = i & 1;
+        k.conf.cleanup_compact = i & 2;
+        if (start) {
+            plant_checkpoint(&k, "log-start-offset", start);
+        }
+        crashdisk_lose(k.f->disk, pplant_path(0, i & 4 ? "." : ".log"));
+        crashdisk_lose(k.f->disk, pplant_path(3, "."));
+        pkit_must_open(&k);
+        assert_int_equal(plog_state(k.log).damaged, start);
+        pkit_reopen(&k, false);
+        assert_int_equal(plog_state(k.log).start, start);
+        assert_true(k.conf.cleanup_compact || plog_state(k.log).damaged == start);
+        pplant_assert_records(&k, INT64_MAX, "6:g=x 7:h=x 8:i=x");
+        pkit_fini(&k);
+    }
+}
+
+// Retention takes the segments whose records all lie below the offset.
+static void expire_below(struct pkit *k, int64_t offset)
+{
+    k->conf.retention_ms = 0;
+    plog_configure(k->log, &k->conf);
+    plog_set_high_watermark(k->log, 9);
+    assert_int_equal(plog_apply_retention(k->log, (struct wall){PPLANT_MS + offset}), ERR_OK);
+}
+
+static void test_a_lost_first_segment_expires_with_the_next(void **state)
+{
+    (void)state;
+    struct pkit k;
+    setup_stopped(&k);
+    crashdisk_lose(k.f->disk, pplant_path(0, "."));
+    pkit_must_open(&k);
+    expire_below(&k, 5);
+    assert_int_equal(plog_state(k.log).start, 0);
+    expire_below(&k, 6);
+    assert_int_equal(plog_state(k.log).start, 6);
+    assert_int_equal(plog_state(k.log).damaged, -1);
+    pkit_fini(&k);
+}
+
+static void test_deleted_first_segments_are_no_hole(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        struct pkit k;
+        setup_stopped(&k);
+        pkit_must_open(&k);
+        if (i & 1) {
+            plog_set_high_watermark(k.log, 9);
+            assert_int_equal(plog_delete_records(k.log, 3), KERR_NONE);
+            pkit_reopen(&k, true);
+        }
+        expire_below(&k, i & 1 ? 0 : 3);
+        for (int again = 0; again < 2; again++) {
+            pkit_reopen(&k, again || (i & 2));
+            assert_int_equal(plog_state(k.log).start, 3);
+            assert_int_equal(plog_state(k.log).damaged, -1);
+        }
+        pkit_fini(&k);
+    }
+}
+
 static void test_a_lost_end_is_reported(void **state)
 {
     (void)state;
@@ -508,6 +577,9 @@ int main(void)
         cmocka_unit_test(test_a_moved_folder_may_have_more_segments_than_files_can_be_open),
         cmocka_unit_test(test_a_cut_or_removed_segment_is_reported_until_it_is_repaired),
         cmocka_unit_test(test_an_index_shows_that_a_compacted_log_has_lost_a_segment),
+        cmocka_unit_test(test_lost_first_segments_are_a_hole),
+        cmocka_unit_test(test_a_lost_first_segment_expires_with_the_next),
+        cmocka_unit_test(test_deleted_first_segments_are_no_hole),
         cmocka_unit_test(test_a_lost_end_is_reported),
         cmocka_unit_test(test_only_a_torn_end_is_deleted),
         cmocka_unit_test(test_damage_without_checkpoints_leaves_later_segments),
