@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "broker/log/owner.h"
+#include "broker/log/stamp.h"
 
 const char *ktakeover_dir(const struct ksettings *s, size_t i)
 {
@@ -14,6 +15,21 @@ const char *ktakeover_dir(const struct ksettings *s, size_t i)
         i -= strcmp(dir, s->metadata_dir) != 0;
     }
     return i ? NULL : dir;
+}
+
+// A directory can have gone to Kafka with its stamp, for example by the `move back` of an earlier
+// release. Imported metadata have no stamps, and would then count as an old copy.
+static enum err remove_stamp(struct env *env, const char *dir)
+{
+    struct plog_stamp stamp;
+    enum err e = plog_stamp_get(env, dir, &stamp);
+    if (e || !stamp.count) {
+        return e;
+    }
+    char name[PLOG_NAME_MAX];
+    snprintf(name, sizeof(name), PLOG_STAMP_PREFIX "%" PRId64 "-%" PRId64, stamp.era, stamp.count);
+    e = plog_small_remove(env, dir, name);
+    return e ? e : env->ops->sync_dir(env, dir);
 }
 
 // An earlier attempt may have renamed the file without making that durable.
@@ -28,7 +44,8 @@ static enum err set_guard(struct env *env, const char *dir, bool is_guarded)
         e = env->ops->sync_dir(env, dir);
     } else {
         id.is_guarded = is_guarded;
-        e = plog_identity_store(env, dir, &id);
+        e = is_guarded && id.is_formatted ? remove_stamp(env, dir) : ERR_OK;
+        e = e ? e : plog_identity_store(env, dir, &id);
     }
     if (e) {
         log_error(&env->log, "cannot write %s/" PLOG_OWNER_FILE ": %s", dir, err_text(e));

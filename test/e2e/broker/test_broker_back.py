@@ -109,6 +109,19 @@ def test_a_lost_node_is_left_out_unless_it_has_the_only_replica(tmp_path):
         go_back([kept], *options)
 
 
+def test_a_stamp_that_an_earlier_release_has_left_stops_no_takeover(tmp_path):
+    with kraft.cluster(tmp_path, [COMBINED], QUICK) as c:
+        (node,) = c.start(program=REEVE).nodes
+        c.create("t", [[1]])
+        c.settle()
+        c.stop()
+        go_back([node], "--release", "4.4")
+        stamp = pathlib.Path(node.data, "reeve-stamp-0-9999")
+        stamp.touch()
+        c.start().settle()
+        assert not stamp.exists()
+
+
 def test_the_controllers_cannot_be_left_out(tmp_path):
     with kraft.cluster(tmp_path, ["controller", "broker"], QUICK, dynamic=True) as c:
         running, broker = c.start(program=REEVE).nodes
