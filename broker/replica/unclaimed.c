@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replica/unclaimed.h"
 
+#include "broker/base/text.h"
 #include "broker/log/folder.h"
 #include "broker/replica/manager.h"
 
@@ -129,21 +130,27 @@ void kunclaimed_fini(struct kreplicas *rm)
 
 // ---- findings
 
-// The verdict is about the partitions that exist. One of them may lack the records of a folder.
+// A partition that exists may lack the folder's records. An internal topic is not created over its
+// folders, so all groups or transactions wait.
+static bool degrades(const struct kreplicas *rm, const struct plog_unserved *f)
+{
+    return kreplica_get(rm, f->id.topic, f->id.partition) || ktopic_name_is_internal(f->id.topic);
+}
+
 void kunclaimed_find(const struct kreplicas *rm, struct kfindings *to)
 {
     const char *example = NULL;
-    bool exists = false;
+    bool is_degraded = false;
     int32_t n = 0;
     for (const struct plog_unserved *f = rm->unclaimed.folders; f; f = f->next) {
         if (f->is_marked && !is_claimed(rm, f)) {
-            example = f->name;
-            exists |= kreplica_get(rm, f->id.topic, f->id.partition) != NULL;
+            example = is_degraded ? example : f->name;
+            is_degraded |= degrades(rm, f);
             n++;
         }
     }
     if (n) {
-        kfindings_add(to, "unclaimed_folders", exists ? KFINDING_DEGRADED : KFINDING_NOTICE,
+        kfindings_add(to, "unclaimed_folders", is_degraded ? KFINDING_DEGRADED : KFINDING_NOTICE,
                       "broker %d has folders that the restored metadata lack (%d, such as %s); "
                       "`reeve kafka adopt` lists and adopts them",
                       to->self, n, example);

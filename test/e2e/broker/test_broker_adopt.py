@@ -133,6 +133,18 @@ def test_folders_that_were_set_aside(tmp_path):
         assert (s.read("found"), s.read("t")) == ("a b", "c")
 
 
+def test_groups_that_wait_for_an_adoption_degrade_the_cluster(tmp_path):
+    with site(tmp_path, 1) as s:
+        s.back_up()
+        s.ok("topic create t")
+        s.ok("group reset g --topic t --to latest --execute")
+        s.restore()
+        assert "degraded: broker 1 has folders" in s.status()
+        assert "such as __consumer_offsets-" in s.status()
+        s.ok("adopt __consumer_offsets --execute")
+        assert "such as t-0" in s.ok("status --wait 30s")
+
+
 def test_records_that_were_written_in_the_place_of_a_moved_partition(tmp_path):
     with site(tmp_path, 2) as s:
         s.ok("topic create t --replica-assignment 1")
