@@ -92,6 +92,9 @@ bool ktree_unregister_broker(struct kinquiry *i, struct quorum_answer *a, struct
                                     id));
         return true;
     }
+    if (!ktree_data(i->q, copy).p) { // earlier releases kept their copies outside of the root
+        copy = arena_fmt(mem, KZK_BROKER_COPIES "/%d", id);
+    }
     if (!ktree_data(i->q, copy).p) {
         if (!i->question->is_repeated) {
             kanswer_set_error(a, KERR_BROKER_ID_NOT_REGISTERED,

@@ -11,10 +11,12 @@ import harness
 import kwire
 import nodes
 import pytest
+import releases
 from brokers import BIN, kcat
 from harness import poll_until
 from kafka_env import LAUNCHER
 from kazoo.client import KazooClient
+from kshell import NO, Shell
 from stream import Stream
 from test_broker_mixed_secure import check_znodes, service  # noqa: F401
 
@@ -166,23 +168,50 @@ def test_a_secured_service(service, tmp_path):  # noqa: F811
     check_znodes(service.guest)
 
 
-def test_the_command_and_the_members_need_no_acl(tmp_path):
-    server = harness.Server("reeve", tmp_path / "service")
-    keys = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+@contextlib.contextmanager
+def moved_below_a_root(folder, keys, binary=BIN):
+    """A stopped cluster of a combined node and a broker, whose metadata came from /kafka."""
+    server = harness.Server("reeve", folder / "service")
     try:
-        keys["zookeeper.connect"] = server.start().hosts + "/kafka"
-        with nodes.cluster(tmp_path, ["broker,controller", "broker"], keys) as c:
+        keys = {**keys, "zookeeper.connect": server.start().hosts + "/kafka"}
+        with nodes.cluster(folder, ["broker,controller", "broker"], keys) as c:
             broker, both = c.nodes[1], c.nodes[1].properties
+            c.nodes[0].binary = broker.binary = binary
             broker.properties = {**keys, "broker.id": broker.id, "log.dirs": broker.data,
                                  "listeners": both["listeners"]}
             broker.start().stop()
             broker.properties = both
-            subprocess.run([BIN, "move", "in", c.start().nodes[0].file], check=True, timeout=30)
+            subprocess.run([binary, "move", "in", c.start().nodes[0].file], check=True, timeout=30)
             c.stop()
             c.set({"zookeeper.connect": None})
-            assert "refused 127" not in c.start().nodes[0].log(0)
+            yield c
     finally:
         server.kill()
+
+
+def test_the_command_and_the_members_need_no_acl(tmp_path):
+    keys = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+    with moved_below_a_root(tmp_path, keys) as c:
+        assert "refused 127" not in c.start().nodes[0].log(0)
+
+
+@pytest.mark.long
+def test_a_broker_that_has_missed_the_upgrade_can_be_unregistered(tmp_path):
+    with moved_below_a_root(tmp_path, {}, releases.binary(releases.V0_2)) as c:
+        node, broker = c.start().nodes
+        shell = Shell(node.address)
+        broker.stop()
+
+        def is_remembered():  # the leader copies a registration some time after it appears
+            broker.start().stop()
+            return broker.address in shell.ok("broker", "list")
+
+        poll_until(is_remembered, 30, c.logs)
+        node.stop()
+        node.binary = BIN
+        node.start()
+        shell.ok("broker", "unregister", "2")
+        assert "not in the cluster" in shell.fails(NO, "broker", "unregister", "2")
 
 
 def interrupt(m, tmp_path):
