@@ -12,6 +12,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 enum { IS_CONTROLLER = 1, ARE_RESPONSES = 2, HAS_CLUSTER_ID = 4 };
 enum { SELF = 1, MEMORY_MAX = 1 << 20 };
 
+static void look_up(struct env *env, uint64_t id, struct slice host)
+{
+    (void)env, (void)id;
+    must(host.n > 0);
+}
+
 static void check_file(const struct knodes *nodes)
 {
     struct knodes *back = mem_zalloc(sizeof(*back));
@@ -58,6 +64,8 @@ static void take_messages(struct kquorum *q, struct slice bytes, bool are_respon
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    static const struct env_ops ops = {.look_up = look_up};
+    static struct env env = {.ops = &ops};
     static struct ksettings set;
     static struct kquorum q;
     if (!size) {
@@ -65,7 +73,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     struct slice rest = slice_of(data + 1, size - 1), file = kauth_next_field(&rest, 0);
     set.is_controller = data[0] & IS_CONTROLLER;
-    q = (struct kquorum){.set = &set, .id = SELF};
+    q = (struct kquorum){.env = &env, .set = &set, .id = SELF};
     q.cluster_id[0] = data[0] & HAS_CLUSTER_ID ? 'c' : 0;
     knodes_get(&q.nodes, SELF);
     if (!file.n || knodes_parse(&q.nodes, file) == ERR_OK) {
