@@ -9,6 +9,7 @@ import threading
 import time
 
 import pytest
+from kazoo.exceptions import NoNodeError
 from kazoo.recipe.barrier import DoubleBarrier
 from kazoo.recipe.queue import LockingQueue, Queue
 from kazoo.security import make_digest_acl
@@ -83,6 +84,14 @@ def items_of(lines):
 def numbers_of(lines):
     assert all(line.startswith("now ") for line in lines), lines
     return [int(line.split()[1]) for line in lines]
+
+
+def left_below(client, path):
+    """The server may delete a container at any time once it is empty."""
+    try:
+        return client.get_children(path)
+    except NoNodeError:
+        return []
 
 
 def once_each(found, want):
@@ -200,7 +209,7 @@ def test_double_barrier_with_kazoo(server, program, path, kazoo):
     for t in threads:
         t.join(WAIT_S)
     assert len(left) == 2
-    assert kazoo().get_children(path) == []
+    assert left_below(kazoo(), path) == []
 
 
 @pytest.mark.parametrize("layout", ["text", "int"])
@@ -230,7 +239,7 @@ def test_queue_contended_with_curator(server, program, java, path, kazoo, layout
     harness.poll_until(lambda: len(found) + len(items_of(theirs.lines)) >= 50, WAIT_S, "all items")
     once_each(found + items_of(theirs.end()),
               [f"{w}-{i}" for w in ("c", "java") for i in range(25)])
-    assert [c for c in kazoo().get_children(path) if c.startswith(("q", "qn"))] == []
+    assert [c for c in left_below(kazoo(), path) if c.startswith(("q", "qn"))] == []
 
 
 def test_priorities_agree_with_curator(server, program, java, path):
@@ -264,7 +273,7 @@ def test_double_barrier_with_curator(server, program, java, path, kazoo):
     assert "leave OK" not in mine.lines
     assert theirs.end() == ["enter OK", "leave OK"]
     mine.until("leave OK")
-    assert kazoo().get_children(path) == []
+    assert left_below(kazoo(), path) == []
 
 
 # ---- caches -------------------------------------------------------------------------------------
