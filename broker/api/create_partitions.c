@@ -68,7 +68,7 @@ static bool check_new_assignments(const struct khandlers *h, struct kpending *op
                         "were specified.",
                         more, q->assignments_n);
     }
-    for (int32_t k = 0; !i->done && k < q->assignments_n; k++) {
+    for (int32_t k = 0; !i->done && q->assignments && k < q->assignments_n; k++) {
         const char *fault = fault_of(h, q->assignments[k].broker_ids,
                                      q->assignments[k].broker_ids_n, replicas, op->mem);
         if (fault) {
