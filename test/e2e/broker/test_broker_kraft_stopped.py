@@ -13,6 +13,7 @@ import pytest
 from brokers import kcat
 from harness import freeze
 from kraft import KAFKA, REEVE, RELEASE_3, RELEASE_4
+from kshell import Shell
 
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
               "super.users": "User:ANONYMOUS"}
@@ -191,7 +192,11 @@ def test_the_newest_log_counts_and_a_lost_node_can_be_left_out(tmp_path):
         assert [contents(n) for n in c.nodes] == untouched
 
         c.set({"takeover.lost.nodes": "3"})
-        c.start([behind, second]).settle()
+        c.start([behind, second])
+        shell = Shell(second.address)  # the other member of the ISR has crashed, too
+        c.wait(lambda: b"waits for broker 3" in shell.run("status").stdout, "the wait is named")
+        shell.ok("topic", "elect", "again", "--unclean", "--yes")
+        c.settle()
         assert "imported Kafka's metadata" in second.log(0)
         assert list(behind.partitions()) == [("again", 0)]
         assert read(behind, "again") == ["later"]
