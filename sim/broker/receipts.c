@@ -72,6 +72,7 @@ static void note_copy(struct receipts *r, const struct copies *c, size_t i, int3
     krecord_next(&in, &first);
     struct receipt *x = get(r, be32_get(first.value.p));
     if (!x->acknowledged_ns || x->offset == b->base_offset) { // the response may be in flight
+        x->epoch = b->leader_epoch > x->epoch ? b->leader_epoch : x->epoch;
         x->kept_on |= 1U << broker;
         x->whole_on |= is_whole ? 1U << broker : 0;
         x->is_displaced |= (i > 0 && overlap(b - 1, b)) || (i + 1 < c->n && overlap(b, b + 1));
@@ -80,7 +81,8 @@ static void note_copy(struct receipts *r, const struct copies *c, size_t i, int3
     }
 }
 
-static void look_at_disk(struct receipts *r, const struct broker *b, int32_t partition)
+// The caller frees the array.
+static struct copies copies_of(const struct broker *b, int32_t partition)
 {
     struct copies c = {0};
     snprintf(c.folder, sizeof(c.folder), "/%s-%d", topic_names[STEADY], partition);
@@ -88,6 +90,12 @@ static void look_at_disk(struct receipts *r, const struct broker *b, int32_t par
     if (c.n) {
         qsort(c.v, c.n, sizeof(*c.v), by_offset);
     }
+    return c;
+}
+
+static void look_at_disk(struct receipts *r, const struct broker *b, int32_t partition)
+{
+    struct copies c = copies_of(b, partition);
     int64_t end = 0;
     for (size_t i = 0; i < c.n; i++) {
         bool is_whole = c.v[i].base_offset <= end;
@@ -155,8 +163,22 @@ void receipts_on_served(struct receipts *r, size_t batch, int32_t partition, int
     x->is_served |= x->partition == partition && x->offset == offset;
 }
 
+static bool is_behind_newer_marker(const struct receipts *r, const struct receipt *x)
+{
+    bool is = false;
+    for (int32_t id = 0; id < r->cluster->brokers_n; id++) {
+        struct copies c = copies_of(&r->cluster->brokers[id], x->partition);
+        for (size_t i = 0; i < c.n && c.v[i].base_offset <= x->offset; i++) {
+            is |= (c.v[i].attributes & KBATCH_CONTROL) && c.v[i].leader_epoch > x->epoch &&
+                  c.v[i].base_offset < r->read_to[x->partition];
+        }
+        mem_free(c.v);
+    }
+    return is;
+}
+
 // A log has no gaps, so it cannot have both if the newer batch is at an earlier offset, or follows
-// something else at this one, such as the marker of a transaction.
+// something else at this one.
 static bool has_conflict(const struct receipts *r, const struct receipt *x)
 {
     for (const struct receipt *y = r->v; y < r->v + r->n; y++) {
@@ -165,7 +187,7 @@ static bool has_conflict(const struct receipts *r, const struct receipt *x)
             return true;
         }
     }
-    return false;
+    return is_behind_newer_marker(r, x);
 }
 
 bool receipts_check(struct receipts *r)

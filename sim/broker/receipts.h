@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct receipts: the clients' ledger of the steady topic, and a check that knows only this ledger
-// and the bytes on the disks. It knows no leaders, ISRs or epochs, so a wrong rule of the design
-// cannot excuse a loss here.
+// and the bytes on the disks. It knows no leaders or ISRs, so a wrong rule of the design cannot
+// excuse a loss here.
 //
 //   A batch that was acknowledged with acks=all is served at its offset once all nodes are back,
 //   unless a fault has destroyed its last whole copy. If newer acknowledged records have taken its
 //   place, or the operator has given it up, it is still on a disk, and `status` says so.
 //
+// The marker of a transaction is an acknowledged record once consumers can read past it.
 // A copy is whole if its checksum holds and its disk has a batch for each offset before it.
 #pragma once
 
 #include "sim/world.h"
+
+enum { STEADY_PARTITIONS = 3 };
 
 // Each record of a batch begins with the batch's number, which is its index here.
 struct receipt {
@@ -19,6 +22,7 @@ struct receipt {
     bool is_promised;        // with acks=all
     int32_t partition;
     int64_t offset;
+    int32_t epoch;              // in the header of a copy; it tells which of two batches is newer
     unsigned whole_on, kept_on; // sets of brokers, at the last look at the disks
     bool is_displaced;          // a disk has had it and another batch for its offset
     bool was_whole;             // before the present fault
@@ -30,7 +34,8 @@ struct receipts {
     struct cluster *cluster;
     struct receipt *v;
     size_t n, cap;
-    int64_t reading_ns; // when the last reading began
+    int64_t reading_ns;                 // when the last reading began
+    int64_t read_to[STEADY_PARTITIONS]; // and where it ended
 };
 
 void receipts_fini(struct receipts *r);

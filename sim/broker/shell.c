@@ -299,6 +299,9 @@ int16_t shell_read(struct shell *s, int topic, size_t *oldest_batch)
         kreader_poll(&r, begin(s, &t));
         f = await(s, &t);
     }
+    for (int32_t i = 0; topic == STEADY && i < r.n; i++) {
+        all.receipts->read_to[r.v[i].index] = r.v[i].next;
+    }
     *oldest_batch = all.oldest;
     int16_t code = end(s, &t, "read", f);
     arena_fini(&mem);

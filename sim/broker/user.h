@@ -12,7 +12,7 @@
 
 // STEADY lives for the whole run. SCRATCH is created, grown, trimmed and deleted again and again.
 enum { STEADY, SCRATCH, TOPICS };
-enum { STEADY_PARTITIONS = 3, IN_FLIGHT_MAX = 5, BROKER_TIMEOUT_MS = 2500 };
+enum { IN_FLIGHT_MAX = 5, BROKER_TIMEOUT_MS = 2500 };
 enum coordinator { OF_GROUP, OF_TRANSACTIONS };
 
 extern const char *const topic_names[TOPICS];
