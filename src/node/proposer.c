@@ -103,11 +103,16 @@ static bool is_alive(const struct proposer *p, int64_t session)
     return expiry_has(p->expiry, session, NULL) && !pending_session_is_closing(p->pending, session);
 }
 
+// A timeout that is not positive would end a session that has just been called valid.
 bool proposer_renew(struct proposer *p, const struct work *w)
 {
     bool alive = is_alive(p, w->session);
     if (alive) {
-        expiry_add(p->expiry, w->session, w->timeout_ms, p->env->now);
+        int32_t timeout_ms = w->timeout_ms;
+        if (timeout_ms <= 0) {
+            must(expiry_has(p->expiry, w->session, &timeout_ms));
+        }
+        expiry_add(p->expiry, w->session, timeout_ms, p->env->now);
         expiry_touch(p->expiry, w->session, p->clocks_from);
         expiry_set_owner(p->expiry, w->session, w->sid);
     }

@@ -409,7 +409,7 @@ def test_revalidate_with_odd_timeouts(world):
         q.send(REVALIDATE, -1, struct.pack(">qi", session, timeout_ms))
         k = q.expect(REVALIDATE, -1)
         assert k.data == struct.pack(">q?", session, True), timeout_ms
-    q.nothing([PROPOSAL], 0.5)
+        q.nothing([PROPOSAL], 0.5)  # the session does not expire at the next tick
     q.send(REVALIDATE, -1, struct.pack(">qi", 4711, 10000))
     assert q.expect(REVALIDATE).data == struct.pack(">q?", 4711, False)
 
