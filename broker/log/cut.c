@@ -4,6 +4,7 @@
 #include "broker/log/listing.h"
 #include "broker/log/log.h"
 #include "broker/log/old_format.h"
+#include "broker/log/start.h"
 #include "broker/log/txnindex.h"
 
 // The .log file is removed first, because recovery deletes orphaned indexes. *gone: it was removed.
@@ -24,11 +25,12 @@ static enum err remove_one(struct plog *log, struct plog_segment *s, bool sync, 
 
 enum err plog_remove_segments(struct plog *log, size_t from, size_t to)
 {
-    bool from_back = to == log->segments_n;
+    bool from_back = to == log->segments_n, takes_first = from == 0 && to > 0;
     bool in_order =
         from == to || plog_segment_end(log, to - 1) > plog_checkpointed(log, PLOG_LOG_START);
+    enum err e = takes_first ? plog_start_unmark(log) : ERR_OK;
     // Newer segments must be durable first, because the last one's name holds the next offset.
-    enum err e = log->env->ops->sync_dir(log->env, log->path);
+    e = e ? e : log->env->ops->sync_dir(log->env, log->path);
     size_t n = 0;
     for (bool gone; n < to - from && !e; n += gone) {
         e = remove_one(log, &log->segments[from_back ? to - 1 - n : from + n], in_order, &gone);
@@ -39,6 +41,9 @@ enum err plog_remove_segments(struct plog *log, size_t from, size_t to)
                 (log->segments_n - from - n) * sizeof(*log->segments));
     }
     log->segments_n -= n;
+    if (!e && takes_first && log->segments_n > 1) {
+        plog_start_mark(log);
+    }
     plog_txnindex_forget_below(log, log->segments_n ? log->segments[0].base : INT64_MAX);
     log->cuts++;
     log->old_bytes = 0;

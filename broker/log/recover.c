@@ -12,6 +12,7 @@
 
 #include "broker/log/aside.h"
 #include "broker/log/listing.h"
+#include "broker/log/start.h"
 #include "broker/log/swap.h"
 #include "broker/log/txnindex.h"
 #include "broker/log/verify.h"
@@ -96,6 +97,9 @@ enum err plog_prepare_roll(struct plog *log)
         e = plog_dir_checkpoint(log->dir);
     }
     log->is_checkpointed = !e;
+    if (!e && log->segments_n == 1) {
+        plog_start_mark(log);
+    }
     if (!e && log->conf.cleanup_compact && !log->rolled) {
         e = plog_small_write(log->env, log->path, ROLLED_FILE, SLICE_LIT(""));
         e = e ? e : log->env->ops->sync_dir(log->env, log->path);
@@ -233,41 +237,6 @@ static enum err load_epochs(struct plog *log)
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }
 
-// Returns where the log began at a clean stop, or -1. Retention cuts the epochs at the log start
-// offset, but their file is only sure to show that after such a stop.
-static int64_t start_at_stop(const struct plog *log)
-{
-    const struct plog_entry *entry = log->entry;
-    if (!log->dir->was_clean || entry->recovered || !log->epochs.n || log->epochs.dirty ||
-        entry->offsets[PLOG_RECOVERY_POINT] < plog_active(log)->base) {
-        return -1;
-    }
-    int64_t start = entry->offsets[PLOG_LOG_START];
-    return start > log->epochs.v[0].start ? start : log->epochs.v[0].start;
-}
-
-// An empty segment takes the place of lost first ones, so that they are a hole like any other. If
-// the log began behind them, its followers would delete those records, too.
-static enum err keep_start(struct plog *log)
-{
-    int64_t start = log->segments_n ? start_at_stop(log) : -1;
-    if (start < 0 || start >= plog_first_base(log)) {
-        return ERR_OK;
-    }
-    char name[PLOG_NAME_MAX];
-    plog_name_fmt(name, start, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
-    enum err e = plog_small_write(log->env, log->path, name, SLICE_LIT(""));
-    e = e ? e : log->env->ops->sync_dir(log->env, log->path);
-    if (e) {
-        return e;
-    }
-    struct plog_segment s = {.base = start, .first_ms = -1, .latest = {-1, -1}, .orphan = start};
-    mem_grow((void **)&log->segments, &log->segments_cap, log->segments_n + 1, sizeof(s));
-    memmove(log->segments + 1, log->segments, log->segments_n++ * sizeof(s));
-    log->segments[0] = s;
-    return ERR_OK;
-}
-
 // The first segment that is not known to be complete and synced, or else the last one.
 static size_t first_unsynced(const struct plog *log, int64_t recovery)
 {
@@ -355,7 +324,7 @@ enum err plog_recover(struct plog *log, struct wall now)
     enum err e = plog_finish_swaps(log);
     e = e ? e : find_segments(log);
     e = e ? e : load_epochs(log);
-    e = e ? e : keep_start(log);
+    e = e ? e : plog_start_recover(log);
     if (e) {
         return e;
     }

@@ -288,6 +288,39 @@ static void test_deleted_first_segments_are_no_hole(void **state)
     }
 }
 
+static void test_a_first_segment_that_is_lost_in_a_crash_is_a_hole(void **state)
+{
+    (void)state;
+    for (int start = 0; start <= 3; start += 3) {
+        struct pkit k;
+        setup_stopped(&k);
+        pkit_must_open(&k);
+        expire_below(&k, start);
+        assert_int_equal(pkit_close(&k, false), ERR_OK);
+        fake_env_reboot(k.f, false);
+        crashdisk_lose(k.f->disk, pplant_path(start, "."));
+        pkit_must_open(&k);
+        assert_int_equal(plog_state(k.log).start, start);
+        assert_int_equal(plog_state(k.log).damaged, start);
+        assert_int_equal(plog_state(k.log).end, 9);
+        pkit_fini(&k);
+    }
+}
+
+static void test_a_first_segment_that_kafka_has_deleted_meanwhile_is_no_hole(void **state)
+{
+    (void)state;
+    struct pkit k;
+    setup_stopped(&k);
+    crashdisk_lose(k.f->disk, pplant_path(0, "."));
+    crashdisk_lose(k.f->disk, PKIT_DIR "/.kafka_cleanshutdown");
+    fake_env_plant(k.f, PKIT_DIR "/t-0/leader-epoch-checkpoint", SLICE_LIT("0\n1\n0 3\n"));
+    pkit_must_open(&k);
+    assert_int_equal(plog_state(k.log).start, 3);
+    assert_int_equal(plog_state(k.log).damaged, -1);
+    pkit_fini(&k);
+}
+
 static void test_a_lost_end_is_reported(void **state)
 {
     (void)state;
@@ -580,6 +613,8 @@ int main(void)
         cmocka_unit_test(test_lost_first_segments_are_a_hole),
         cmocka_unit_test(test_a_lost_first_segment_expires_with_the_next),
         cmocka_unit_test(test_deleted_first_segments_are_no_hole),
+        cmocka_unit_test(test_a_first_segment_that_is_lost_in_a_crash_is_a_hole),
+        cmocka_unit_test(test_a_first_segment_that_kafka_has_deleted_meanwhile_is_no_hole),
         cmocka_unit_test(test_a_lost_end_is_reported),
         cmocka_unit_test(test_only_a_torn_end_is_deleted),
         cmocka_unit_test(test_damage_without_checkpoints_leaves_later_segments),
