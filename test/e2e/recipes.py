@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 from kazoo.client import KazooClient
+from kazoo.exceptions import NoNodeError
 
 import harness
 import kafka_env
@@ -89,3 +90,11 @@ def kazoo_clients(hosts):
         for client in clients:
             client.stop()
             client.close()
+
+
+def left_below(client, path):
+    """The server may delete a container at any time once it is empty."""
+    try:
+        return client.get_children(path)
+    except NoNodeError:
+        return []

@@ -184,7 +184,7 @@ def test_counting_beside_kazoo(program, server, talk, kazoo, path, kind):
         t.hear("counted", 60)
         t.end()
     assert zk.get(node)[0] == b"120"
-    assert zk.get_children(path) == []
+    assert recipes.left_below(zk, path) == []
     zk.delete(node)
 
 

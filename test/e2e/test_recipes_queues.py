@@ -9,14 +9,13 @@ import threading
 import time
 
 import pytest
-from kazoo.exceptions import NoNodeError
 from kazoo.recipe.barrier import DoubleBarrier
 from kazoo.recipe.queue import LockingQueue, Queue
 from kazoo.security import make_digest_acl
 
 import harness
 import recipes
-from recipes import WAIT_S
+from recipes import WAIT_S, left_below
 
 
 @pytest.fixture(scope="session")
@@ -86,14 +85,6 @@ def numbers_of(lines):
     return [int(line.split()[1]) for line in lines]
 
 
-def left_below(client, path):
-    """The server may delete a container at any time once it is empty."""
-    try:
-        return client.get_children(path)
-    except NoNodeError:
-        return []
-
-
 def once_each(found, want):
     assert collections.Counter(found) == collections.Counter(want)
 
@@ -130,7 +121,7 @@ def test_locking_queue_contended_with_kazoo(server, program, path, kazoo):
         t.join(WAIT_S)
     once_each(mine + seen, items)
     client = kazoo()
-    assert client.get_children(path + "/entries") == [] == client.get_children(path + "/taken")
+    assert left_below(client, path + "/entries") == [] == left_below(client, path + "/taken")
 
 
 def test_priorities_agree_with_kazoo(server, program, path, kazoo):

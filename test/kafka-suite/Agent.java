@@ -8,9 +8,11 @@ import java.lang.instrument.Instrumentation;
 import java.lang.reflect.Method;
 import java.security.*;
 import java.util.*;
+import java.util.concurrent.ExecutionException;
 import net.bytebuddy.agent.builder.AgentBuilder;
 import net.bytebuddy.asm.Advice;
 import net.bytebuddy.implementation.bytecode.assign.Assigner;
+import org.apache.kafka.clients.admin.AlterConfigsResult;
 
 /** Diverts methods of Kafka's servers and test kits as their classes are loaded. */
 public class Agent {
@@ -49,7 +51,18 @@ public class Agent {
             .transform((builder, type, loader, module, domain) -> builder.visit(
                 Advice.to(Divert.class).on(
                     namedOneOf(diverted.get(type.getName()).split("\\s")).and(not(isBridge())))))
+            .type(named("kafka.utils.TestUtils$"))
+            .transform((builder, type, loader, module, domain) -> builder.visit(
+                Advice.to(AwaitChange.class).on(named("incrementalAlterConfigs"))))
             .installOn(jvm);
+    }
+
+    /** One test stops its brokers at once, and relies on that being slower than its request. */
+    public static class AwaitChange {
+        @Advice.OnMethodExit(suppress = ExecutionException.class) // The test judges the result.
+        static void exit(@Advice.Return AlterConfigsResult result) throws Exception {
+            result.all().get();
+        }
     }
 
     /** Replaces the body of a method with call(). */
