@@ -17,6 +17,7 @@ import org.apache.kafka.clients.admin.AlterConfigsResult;
 /** Diverts methods of Kafka's servers and test kits as their classes are loaded. */
 public class Agent {
     static final String KIT = "org.apache.kafka.common.test.";
+    static final String NODES = KIT + "TestKitNodes$Builder";
     static final String SERVER = """
         startup shutdown awaitShutdown isShutdown boundPort brokerState socketServer metadataCache
         replicaManager logManager groupCoordinator transactionCoordinator shareCoordinator
@@ -45,16 +46,34 @@ public class Agent {
                 "com.yammer.metrics.core.MetricsRegistry", "removeMetric",
                 KIT + "PreboundSocketFactoryManager", "getOrCreatePortForListener"));
         }
+        String[] names = diverted.keySet().toArray(String[]::new);
         new AgentBuilder.Default().disableClassFormatChanges()
             .with(AgentBuilder.PoolStrategy.Default.FAST)
-            .ignore(not(namedOneOf(diverted.keySet().toArray(String[]::new)))).type(any())
+            .ignore(not(namedOneOf(names).or(named(NODES)))).type(namedOneOf(names))
             .transform((builder, type, loader, module, domain) -> builder.visit(
                 Advice.to(Divert.class).on(
                     namedOneOf(diverted.get(type.getName()).split("\\s")).and(not(isBridge())))))
             .type(named("kafka.utils.TestUtils$"))
             .transform((builder, type, loader, module, domain) -> builder.visit(
                 Advice.to(AwaitChange.class).on(named("incrementalAlterConfigs"))))
+            .type(named(NODES))
+            .transform((builder, type, loader, module, domain) -> builder.visit(
+                Advice.to(Separate.class).on(named("setCombined"))))
             .installOn(jvm);
+    }
+
+    public static class Separate {
+        @Advice.OnMethodEnter
+        static void enter(@Advice.Argument(value = 0, readOnly = false) boolean isCombined) {
+            isCombined = isCombined && !stopsHalfANode();
+        }
+    }
+
+    /** A process cannot stop only its broker, so these tests get a separate controller. */
+    public static boolean stopsHalfANode() {
+        return !Main.KAFKA && Run.current().test.matches(
+            "UncleanLeaderElectionTest#.*|TopicCommandTest#testDescribeUnderReplicatedPartitions"
+            + "|TransactionsTest#test(FailureToFenceEpoch|BumpTransactionalEpoch).*");
     }
 
     /** One test stops its brokers at once, and relies on that being slower than its request. */

@@ -131,9 +131,7 @@ public class Main implements TestExecutionListener {
         Thread.interrupted();
         Verdict before = verdict;
         Throwable failure = result.getThrowable().orElse(null);
-        if (run.isLeftOut) {
-            why += " (without combined nodes)";
-        } else if (run.internal != null) { // Also if the test has caught the error.
+        if (run.internal != null) { // Also if the test has caught the error.
             worsen(Verdict.INTERNAL, run.internal);
         } else if (failure != null && run.refused != null) {
             worsen(Verdict.REFUSED, run.refused);

@@ -14,9 +14,6 @@ class Node {
     static final Map<SharedServer, Node> all = new ConcurrentHashMap<>();
     static final InetAddress LOOPBACK = InetAddress.getLoopbackAddress();
     static final int START_MS = 40_000, STOP_S = 45, BY_SIGNAL = 128, SIGTERM = 15;
-    // These stop the broker of a node and need its controller. Their other variants run.
-    static final String STOP_HALF_A_NODE =
-        "UncleanLeaderElectionTest#.*|TopicCommandTest#testDescribeUnderReplicatedPartitions";
 
     final Run run = Run.current();
     final Probe probe = new Probe(this);
@@ -102,10 +99,6 @@ class Node {
     }
 
     void start() throws Exception {
-        if (controller != null && settings.isBroker() && run.test.matches(STOP_HALF_A_NODE)) {
-            run.isLeftOut = true;
-            throw new IllegalStateException("a process cannot stop only its broker");
-        }
         spawn();
         long end = System.currentTimeMillis() + START_MS;
         while (runs() && System.currentTimeMillis() < end) {

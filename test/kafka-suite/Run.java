@@ -18,7 +18,6 @@ class Run {
     final List<Node> nodes = new CopyOnWriteArrayList<>();
     final Map<String, Integer> ports = new ConcurrentHashMap<>();
     volatile String internal, refused, died;
-    volatile boolean isLeftOut;
     volatile Throwable tolerated;
 
     Run(String test) {
