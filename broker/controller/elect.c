@@ -114,9 +114,32 @@ static int32_t first_of(const struct klist *order, const struct klist *in)
     return in->id[0];
 }
 
+// Commits may have counted on a replica of the ISR or the ELR. Any other one may still have the last
+// copy of records, unless a healthy member of the ISR stays.
+bool kctl_can_withdraw(const struct kctl *c, const struct kctl_topic *t,
+                       const struct kctl_partition *p, const struct klist *staying)
+{
+    bool has_any = false, is_relied_on = false;
+    for (int32_t i = 0; i < klist_n(p->adding); i++) {
+        int32_t id = p->adding->id[i];
+        if (!klist_has(staying, id)) {
+            has_any = true;
+            is_relied_on |= klist_has(p->state.isr, id) || klist_has(p->state.elr, id);
+        }
+    }
+    int32_t healthy = 0;
+    for (int32_t i = 0; i < klist_n(p->state.isr); i++) {
+        healthy += penalty(c, p, staying, p->state.isr->id[i]) <= PENALTY_FULL;
+    }
+    bool are_enough = !is_relied_on || healthy >= t->min_insync || healthy == klist_n(staying);
+    return !has_any || !c->all_report || p->state.epoch < 0 ||
+           (healthy && are_enough && p->trust != KCTL_STALE);
+}
+
 // Unless the replication factor falls, the added replicas make up for the removed ones, so the
 // others may be down. Kafka: PartitionReassignmentReplicas.maybeCompleteReassignment
-bool kctl_can_finish(const struct kctl *c, const struct kctl_partition *p)
+bool kctl_can_finish(const struct kctl *c, const struct kctl_topic *t,
+                     const struct kctl_partition *p)
 {
     bool can = p->adding || p->removing;
     bool needs_all = !c->all_report || klist_n(p->adding) < klist_n(p->removing);
@@ -128,6 +151,9 @@ bool kctl_can_finish(const struct kctl *c, const struct kctl_partition *p)
         can = klist_has(p->state.isr, id) ? !penalty(c, p, p->replicas, id) && !is_deaf(c, id)
                                           : !needs_all && !klist_has(p->adding, id);
     }
+    struct klist *staying = can ? klist_without(p->replicas, p->removing) : NULL;
+    can = can && kctl_can_withdraw(c, t, p, staying);
+    klist_free(&staying);
     return can;
 }
 
@@ -324,7 +350,7 @@ static bool is_lossy(const struct kctl *c, const struct kctl_partition *p, int32
 static bool choose(const struct kctl *c, const struct kctl_topic *t, const struct kctl_partition *p,
                    bool begins_epoch, struct kctl_state *to)
 {
-    bool ends = p->remaining || kctl_can_finish(c, p);
+    bool ends = p->remaining || kctl_can_finish(c, t, p);
     struct klist *set = klist_without(p->replicas, ends ? p->removing : NULL);
     struct klist *isr = choose_isr(c, t, p, set);
     if (isr && begins_epoch) {
@@ -384,7 +410,7 @@ void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i, s
     if (p->writing || p->checking || p->trust == KCTL_STALE || !choose(c, t, p, false, &next)) {
         return;
     }
-    p->cause.finishes = !p->remaining && next.leader >= 0 && kctl_can_finish(c, p);
+    p->cause.finishes = !p->remaining && next.leader >= 0 && kctl_can_finish(c, t, p);
     // A crash is remembered until an election has taken it into account.
     int64_t crash_epoch = next.leader < 0 ? p->cause.crash_epoch : 0;
     if (is_due(c, p, &next)) {

@@ -7,6 +7,9 @@
 //   request --> the replicas are the new and the old ones --> all new ones join the ISR
 //           --> elect.c removes the old ones from the ISR, and moves the leader
 //           --> the replicas are the new ones --> the old ones delete their logs
+//
+// Another request, such as a cancellation, withdraws the new replicas. While the records depend on
+// them they stay, and are listed both as added and as removed.
 #include "broker/controller/state.h"
 
 // ---- requests
@@ -159,7 +162,8 @@ static void fini(struct assignment *a)
 }
 
 // Kafka: ReplicaAssignment.reassignTo
-static bool begin(const struct kctl_partition *p, struct assignment *a)
+static bool begin(const struct kctl *c, const struct kctl_topic *t, const struct kctl_partition *p,
+                  struct assignment *a)
 {
     struct klist *heading = klist_without(p->replicas, p->removing);
     bool due = p->target && !klist_eq(heading, p->target);
@@ -167,6 +171,11 @@ static bool begin(const struct kctl_partition *p, struct assignment *a)
     if (due) {
         struct klist *origin = klist_without(p->replicas, p->adding);
         a->replicas = klist_with(p->target, origin);
+        if (!kctl_can_withdraw(c, t, p, a->replicas)) {
+            struct klist *all = klist_with(a->replicas, p->adding);
+            klist_free(&a->replicas);
+            a->replicas = all;
+        }
         a->adding = klist_without(a->replicas, origin);
         a->removing = klist_without(a->replicas, p->target);
         klist_free(&origin);
@@ -200,7 +209,7 @@ void kctl_reconcile_assignment(struct kctl *c, struct kctl_topic *t, struct kctl
             kctl_drop_target(c, p);
         }
         struct assignment a = {0};
-        if (!begin(p, &a) && !end(p, &a)) {
+        if (!begin(c, t, p, &a) && !end(p, &a)) {
             continue;
         }
         if (!all) {

@@ -211,7 +211,11 @@ void kctl_balance(struct kctl *c, const struct kctl_event *ev);
 void kctl_set_prefer(struct kctl *c, struct kctl_partition *p, bool to);
 void kctl_drop_target(struct kctl *c, struct kctl_partition *p);
 // Whether enough of the replicas that stay are healthy members of the ISR to end the reassignment.
-bool kctl_can_finish(const struct kctl *c, const struct kctl_partition *p);
+bool kctl_can_finish(const struct kctl *c, const struct kctl_topic *t,
+                     const struct kctl_partition *p);
+// Whether the added replicas outside of `staying` can be deleted without a risk to the records.
+bool kctl_can_withdraw(const struct kctl *c, const struct kctl_topic *t,
+                       const struct kctl_partition *p, const struct klist *staying);
 void kctl_reconcile_assignment(struct kctl *c, struct kctl_topic *t, struct kctl_out *out);
 void kctl_reconcile_admin_znodes(struct kctl *c, struct kctl_out *out);
 

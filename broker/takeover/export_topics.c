@@ -95,13 +95,18 @@ static void put_partition(struct exporting *e, int32_t index, struct kmsg_uuid t
         .removing = kcluster_ids_copy(&e->mem, p.removing, p.removing_n),
         .removing_n = p.removing_n,
         .adding = kcluster_ids_copy(&e->mem, p.adding, p.adding_n),
-        .adding_n = p.adding_n,
         .leader = -1,
         .leader_epoch = node ? p.leader_epoch : 0,
         .partition_epoch = stat.version,
         // All zero means that the broker finds the folder, and tells the controller.
         .directories = arena_zalloc(&e->mem, ((size_t)p.replicas_n + 1) * sizeof(struct kmsg_uuid)),
         .directories_n = p.replicas_n};
+    // Kafka would never end a reassignment that adds and removes the same replica.
+    for (int32_t i = 0; i < p.adding_n; i++) {
+        if (!kcluster_ids_have(p.removing, p.removing_n, p.adding[i])) {
+            r.partition.adding[r.partition.adding_n++] = p.adding[i];
+        }
+    }
     choose_replicas(e, &p, &r.partition);
     if (r.partition.isr[0] < 0) {
         kexport_refuse(x,

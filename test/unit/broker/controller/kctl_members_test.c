@@ -77,12 +77,88 @@ static void test_a_reassignment_adds_only_members(void **state)
     assert_int_equal(rig.isr[0].n, 3);
 }
 
+static void move_to(int32_t first, int32_t second)
+{
+    struct kcluster_target to = {
+        .topic = SLICE_LIT("t"), .replicas = (int32_t[]){first, second}, .replicas_n = 2};
+    step((struct kctl_event){.type = KCTL_REASSIGN, .targets = &to, .targets_n = 1});
+}
+
+static void set_isr(struct ids isr)
+{
+    const struct kcluster_partition *p = rig.partitions;
+    assert_int_equal(propose(p->leader, p->leader_epoch, p->version, isr), KERR_NONE);
+}
+
+// From 1 and 2 to 3, which is in sync, and 4, which is down.
+static void begin_stuck_move(void)
+{
+    rig.has_elr = true;
+    rig.min_insync = 2;
+    reporting_brokers("", "");
+    members("ccccc");
+    move_to(1, 2);
+    move_to(3, 4);
+    set_isr((struct ids){3, {1, 2, 3}});
+}
+
+static bool is_replica(int32_t id)
+{
+    return kcluster_ids_have(rig.replicas[0].id, rig.replicas[0].n, id);
+}
+
+static void test_a_cancellation_ends_at_once_if_the_old_replicas_are_in_sync(void **state)
+{
+    (void)state;
+    begin_stuck_move();
+    move_to(1, 2);
+    assert_int_equal(rig.replicas[0].n, 2);
+    assert_false(is_replica(3));
+}
+
+static void test_a_cancellation_keeps_a_needed_replica_until_the_old_ones_are_in_sync(void **state)
+{
+    (void)state;
+    begin_stuck_move();
+    reporting_brokers("2", "");
+    move_to(1, 2);
+    assert_true(is_replica(3));
+    reporting_brokers("12", "");
+    assert_int_equal(rig.partitions[0].leader, 3);
+    reporting_brokers("", "");
+    set_isr((struct ids){2, {3, 2}});
+    assert_true(is_replica(3));
+    set_isr((struct ids){3, {3, 2, 1}});
+    assert_int_equal(rig.replicas[0].n, 2);
+    assert_int_equal(rig.adding[0].n + rig.removing[0].n, 0);
+    assert_int_equal(rig.partitions[0].leader, 1);
+}
+
+static void test_another_target_keeps_the_only_eligible_replica(void **state)
+{
+    for (int32_t first = 1; first <= 5; first += 4) {
+        setup(state);
+        begin_stuck_move();
+        reporting_brokers("2", "");
+        reporting_brokers("23", "");
+        reporting_brokers("123", "");
+        move_to(first, 2);
+        reporting_brokers("1", "");
+        assert_true(is_replica(3));
+        assert_int_equal(rig.partitions[0].leader, 3);
+        teardown(state);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_for_whom_a_deletion_waits),
         RULE(test_a_suspect_gets_a_removal),
         RULE(test_a_reassignment_adds_only_members),
+        RULE(test_a_cancellation_ends_at_once_if_the_old_replicas_are_in_sync),
+        RULE(test_a_cancellation_keeps_a_needed_replica_until_the_old_ones_are_in_sync),
+        cmocka_unit_test(test_another_target_keeps_the_only_eligible_replica),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
