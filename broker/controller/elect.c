@@ -114,8 +114,8 @@ static int32_t first_of(const struct klist *order, const struct klist *in)
     return in->id[0];
 }
 
-// Commits may have counted on a replica of the ISR or the ELR. Any other one may still have the last
-// copy of records, unless a healthy member of the ISR stays.
+// Commits may have counted on a replica of the ISR or the ELR. Any other one may still have the
+// last copy of records, unless a healthy member of the ISR stays.
 bool kctl_can_withdraw(const struct kctl *c, const struct kctl_topic *t,
                        const struct kctl_partition *p, const struct klist *staying)
 {

@@ -260,7 +260,7 @@ void kctl_step(struct kctl *c, const struct kctl_event *ev, struct kctl_out *out
     out->n = 0;
     arena_reset(&out->mem);
     on_event(c, ev, out);
-    if (!c->loaded) {
+    if (!c->loaded || (ev->type == KCTL_CONDITIONS && ev->conditions.has_next)) {
         return;
     }
     for (struct kctl_topic *t; (t = TAILQ_FIRST(&c->dirty));) {

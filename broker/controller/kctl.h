@@ -142,6 +142,7 @@ struct kctl_event {
             int32_t broker;
             int64_t epoch;
             bool waits; // the broker has just restarted, and waits for others that crashed with it
+            bool has_next; // another broker's event follows at once, so the decisions can wait
             const struct kcluster_condition *replicas;
             int32_t replicas_n;
         } conditions;

@@ -11,8 +11,10 @@
 #include "broker/replica/manager.h"
 
 enum {
-    REPORT_PAUSE_MS = 20, // changes within this time share a report, which lists all replicas
-    WITHHOLD_MS = 5000    // the time for the controller to replace a damaged replica
+    REPORT_PAUSE_MS = 20,       // changes within this time share a report, which lists all replicas
+    REPORT_BYTES_PER_MS = 1000, // a large report makes that time longer
+    REPORT_NUMBERS_BYTES = 30,  // of a replica, beside the name of its topic
+    WITHHOLD_MS = 5000          // the time for the controller to replace a damaged replica
 };
 
 // Returns the latest leader and ISR, even of a closed replica, or NULL if the topic is deleted.
@@ -322,6 +324,11 @@ static int32_t collect(const struct kreplicas *rm, struct kcluster_condition *to
     return n;
 }
 
+static void pause_after(struct kreplicas *rm, struct ktimer *pause, size_t bytes)
+{
+    kloop_after(rm->loop, pause, REPORT_PAUSE_MS + (int64_t)bytes / REPORT_BYTES_PER_MS);
+}
+
 static void report_conditions(struct kreplicas *rm)
 {
     struct kcluster_change *change = kcluster_change_new(KCLUSTER_CONDITIONS, 0);
@@ -329,24 +336,30 @@ static void report_conditions(struct kreplicas *rm)
     change->conditions = arena_alloc(&change->mem, (n + 1) * sizeof(*change->conditions));
     change->conditions_n = collect(rm, change->conditions, &change->mem);
     rm->conditions.reported_n = change->conditions_n;
+    size_t bytes = 0;
+    for (size_t i = 0; i < n; i++) {
+        bytes += change->conditions[i].topic.n + REPORT_NUMBERS_BYTES;
+    }
+    pause_after(rm, &rm->conditions.pause, bytes);
     kchange_send(rm->admin, change);
-    kloop_after(rm->loop, &rm->conditions.pause, REPORT_PAUSE_MS + (int64_t)n / 20);
 }
 
 // The replicas of a topic that is being deleted are left out, so that they do not delay it.
 static void report_offline(struct kreplicas *rm)
 {
     struct kcluster_change *change = kcluster_change_new(KCLUSTER_OFFLINE, 0);
-    size_t at = 0;
+    size_t at = 0, bytes = 0;
     for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
         for (int32_t i = 0; i < t->replicas_n && !t->image->deleting; i++) {
             const struct kreplica *p = t->replicas[i];
             if (p->state == KREPLICA_OFFLINE || p->no_space || p->condition.is_offline) {
                 kcluster_change_add_target(change, t->image->name, i);
+                bytes += t->image->name.n + REPORT_NUMBERS_BYTES;
             }
         }
     }
     rm->conditions.offline_n = change->targets_n;
+    pause_after(rm, &rm->conditions.offline_pause, bytes);
     kchange_send(rm->admin, change);
 }
 
@@ -357,7 +370,7 @@ void kconditions_run(struct kreplicas *rm)
         all->changed = false;
         report_conditions(rm);
     }
-    if (all->offline_changed && !kloop_is_stopping(rm->loop)) {
+    if (all->offline_changed && !all->offline_pause.place && !kloop_is_stopping(rm->loop)) {
         all->offline_changed = false;
         report_offline(rm);
     }

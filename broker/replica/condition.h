@@ -33,9 +33,9 @@ struct kcondition {
 
 struct kconditions {
     bool changed, offline_changed; // a report of the conditions, or of offline replicas, is due
-    struct ktimer pause;           // while it is set, the next report of the conditions waits
-    int32_t reported_n;            // replicas in the last report of the conditions
-    int32_t offline_n;             // replicas in the last report of offline replicas
+    struct ktimer pause, offline_pause; // while it is set, the next such report waits
+    int32_t reported_n;                 // replicas in the last report of the conditions
+    int32_t offline_n;                  // replicas in the last report of offline replicas
 };
 
 // Whether the partition is older than the log that is about to be opened.

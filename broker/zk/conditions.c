@@ -57,7 +57,11 @@ struct slice kzk_next_conditions(struct kzk *k, struct arena *a, struct slice *r
     if (waits) {
         kzk_retry_later(k, kzk_report_soon);
     }
-    return slice_str(arena_fmt(a, "%s%.*s", waits ? WAITS : READY, SLICE_ARG(lines)));
+    struct slice head = slice_str(waits ? WAITS : READY);
+    uint8_t *text = arena_alloc(a, head.n + lines.n);
+    memcpy(text, head.p, head.n);
+    memcpy(text + head.n, lines.p, lines.n);
+    return slice_of(text, head.n + lines.n);
 }
 
 // ---- the controller
@@ -114,13 +118,14 @@ void kzk_feed_conditions(struct kzk *k)
              kzk_node(k, KZK_ADMIN, kzk_conditions_path(k, &a, b->epoch, part), &a, &data, NULL);
              part++) {
             waits |= slice_has_prefix(data, SLICE_LIT(WAITS));
-            parse_node(arena_fmt(&a, "%.*s", SLICE_ARG(data)), &r);
+            parse_node(data.p ? (const char *)data.p : "", &r); // an arena's copy ends with NUL
         }
         const void *all = arena_copy(&a, slice_of(r.all, r.n * sizeof(*r.all))).p;
         events[i] = (struct kctl_event){.type = KCTL_CONDITIONS,
                                         .conditions = {.broker = b->id,
                                                        .epoch = b->epoch,
                                                        .waits = waits,
+                                                       .has_next = i + 1 < k->brokers_n,
                                                        .replicas = all,
                                                        .replicas_n = (int32_t)r.n}};
         mem_free(r.all);

@@ -146,6 +146,22 @@ static void on_topic_node(const struct kzk *k, struct kzk_topic *t, const char *
     }
 }
 
+// After a crash of all nodes each broker changes its reports many times, and all others see that.
+static void on_report(struct kzk *k, const char *name, const struct reeve_stat *stat)
+{
+    struct slice kind = slice_str(name + strcspn(name, "-"));
+    k->reports_due |= stat->ephemeral_owner == k->session;
+    if (slice_eq_str(kind, "-present")) {
+        k->answers_dirty = true;
+    } else if (slice_eq_str(kind, "-suspects")) {
+        k->brokers_dirty = true;
+    } else if (slice_has_prefix(kind, SLICE_LIT("-conditions-"))) {
+        k->conditions_dirty = true;
+    } else {
+        k->offline_dirty = true; // that step of the controller also looks for deleted logs
+    }
+}
+
 static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
 {
     const char *path = ev->path + strlen(k->root);
@@ -184,11 +200,10 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
     k->admin_dirty |= strcmp(path, "/admin/reassign_partitions") == 0 ||
                       strcmp(path, "/admin/preferred_replica_election") == 0;
     struct slice report = name_after(path, KZK_REPORTS "/");
-    k->reports_due |= report.n > 0 || k->brokers_dirty;
-    k->answers_dirty |= report.n > 0 && strcmp(path + strcspn(path, "-"), "-present") == 0;
-    k->offline_dirty |= report.n > 0;
-    k->brokers_dirty |= report.n > 0 && strcmp(path + strcspn(path, "-"), "-suspects") == 0;
-    k->conditions_dirty |= report.n > 0 && strstr(path, "-conditions-");
+    if (report.n) {
+        on_report(k, (const char *)report.p, ev->node ? &ev->node->stat : &ev->old->stat);
+    }
+    k->reports_due |= k->brokers_dirty;
     k->notifications_dirty |=
         ev->type == REEVE_CACHE_CREATED && (name_after(path, "/isr_change_notification/").n ||
                                             name_after(path, "/log_dir_event_notification/").n);

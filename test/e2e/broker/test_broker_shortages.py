@@ -5,6 +5,7 @@ import os
 import resource
 import select
 import socket
+from pathlib import Path
 
 import kwire
 import nodes
@@ -81,6 +82,27 @@ def test_logs_are_opened_when_there_are_descriptors_again(tmp_path):
         resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
         for partition in range(20):
             kcat(node, "-P", "-t", "t", "-p", str(partition), stdin="a\n", timeout=20)
+
+
+@pytest.mark.long
+def test_many_offline_replicas_take_little_memory(tmp_path):
+    with (nodes.cluster(tmp_path, ["broker,controller"]) as c,
+          contextlib.closing(kwire.Conn(c.start().nodes[0].port)) as conn):
+        node, pid, topic = c.nodes[0], c.nodes[0].process.pid, "t" * 240
+        conn.ask("api_versions", 0, {})
+        files = len(os.listdir(f"/proc/{pid}/fd")) + 8
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, (files, files))
+        conn.ask("create_topics", 2, {"timeout_ms": 1000, "topics": [
+            {"name": topic, "num_partitions": 3000, "replication_factor": 1}]})
+        node.wait_logged("t-2999: cannot open the log")
+
+        def count_offline():
+            [t] = conn.ask("metadata", 1, {"topics": [{"name": topic}]})["topics"]
+            return sum(p["leader_id"] < 0 for p in t["partitions"])
+
+        poll_until(lambda: count_offline() >= 2990, 10, c.logs, every_s=0.5)
+        status = Path(f"/proc/{pid}/status").read_text(encoding="ascii")
+        assert int(status.split("VmHWM:")[1].split()[0]) < 80 * 1024
 
 
 @pytest.mark.long

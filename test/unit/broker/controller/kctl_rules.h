@@ -227,7 +227,7 @@ static inline void report_log(int32_t id, struct kcluster_condition c, bool wait
     c.topic = SLICE_LIT("t");
     c.leader_epoch = rig.partitions[0].leader_epoch;
     step((struct kctl_event){.type = KCTL_CONDITIONS,
-                             .conditions = {id, rig.epochs[id], waits, &c, 1}});
+                             .conditions = {id, rig.epochs[id], waits, false, &c, 1}});
 }
 
 static inline void report_end(int32_t id, int32_t log_epoch, int64_t end)
