@@ -289,6 +289,15 @@ static void take_paused(struct kreplica *p, const struct fetch_response_partitio
     }
 }
 
+// A leader has no epochs below its log start offset, so it does not see that a log diverges there.
+// Its first batch may begin below that offset, and then only fits into an empty log.
+static bool overlaps_deleted(const struct kreplica *p, const struct fetch_response_partition *from)
+{
+    struct kbatch first;
+    return from->log_start_offset == p->core.log.end && p->core.log.start < p->core.log.end &&
+           kbatch_peek(from->records, &first) == ERR_OK && first.base_offset < p->core.log.end;
+}
+
 static void take_partition(struct kreplica *p, const struct fetch_response_partition *from)
 {
     if (from->error_code == KERR_OFFSET_OUT_OF_RANGE && from->log_start_offset > p->core.log.end) {
@@ -304,6 +313,10 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
         diverge(p, from);
     } else if (from->records.n && kstore_is_held(&p->log)) {
         kfetcher_delay(p, KREPLICA_HELD_MS); // the other partitions must not wait for it
+    } else if (overlaps_deleted(p, from)) {
+        struct fetch_response_partition offsets = *from;
+        offsets.records = SLICE_NULL;
+        receive(p, &offsets);
     } else {
         receive(p, from);
     }

@@ -162,13 +162,16 @@ static inline void accept_proposal(int32_t leader, int32_t isr_n)
 
 // ---- clients
 
-// padding: bytes for a partition that does not exist.
+// A comma in the value begins another record. padding: bytes for a partition that does not exist.
 static inline void put_produce(struct buf *frame, int16_t acks, const char *value,
                                struct slice padding)
 {
     struct buf batch = {0};
     struct kbatch_builder m;
     kbatch_begin(&m, &batch, 0, 1);
+    for (const char *comma; (comma = strchr(value, ',')); value = comma + 1) {
+        kbatch_put(&m, SLICE_NULL, slice_of(value, (size_t)(comma - value)), 1);
+    }
     kbatch_put(&m, SLICE_NULL, slice_str(value), 1);
     kbatch_end(&m);
     struct produce_request_partition p[] = {{.index = 0, .records = buf_slice(&batch)},

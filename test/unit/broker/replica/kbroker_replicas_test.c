@@ -201,6 +201,32 @@ static void test_what_is_deleted_does_not_return(void **state)
     expect_from(2, 1, "b");
 }
 
+static void test_a_follower_has_diverged_below_the_start_of_its_leader(void **state)
+{
+    (void)state;
+    struct delete_records_request_partition p = {.offset = 1};
+    struct delete_records_request_topic t = {
+        .name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+    struct delete_records_request q = {.topics = &t, .topics_n = 1, .timeout_ms = 1000};
+    w.cut = true;
+    send(1, 1, "x");
+    assert_int_equal(answer(1), 0);
+    decide(2, 1, 2);
+    run();
+    send(2, -1, "a,b");
+    assert_int_equal(answer(2), 0);
+    krig_ask(w.r[2], w.client[2], KAPI_delete_records, 1, 7, &q);
+    pass_ms(100);
+    decide(2, 1, 2); // the leader reads its epochs anew
+    w.cut = false;
+    pass_ms(2000);
+    accept_proposal(2, 2);
+    send(2, -1, "c");
+    run();
+    krig_answer(w.r[2], w.client[2], KAPI_delete_records, 1, 7);
+    assert_int_equal(answer(2), 0);
+}
+
 // The follower's truncation leaves nothing to fetch, so no records bring the high watermark.
 static void test_a_follower_that_has_truncated_learns_the_high_watermark(void **state)
 {
@@ -310,6 +336,7 @@ int main(void)
         WITH_TWO(test_an_old_format_diverges_after_a_second_epoch_too),
         WITH_TWO(test_the_in_sync_replicas_shrink_and_grow),
         WITH_TWO(test_what_is_deleted_does_not_return),
+        WITH_TWO(test_a_follower_has_diverged_below_the_start_of_its_leader),
         WITH_TWO(test_a_follower_that_has_truncated_learns_the_high_watermark),
         WITH_TWO(test_a_follower_of_a_deleted_topic_acknowledges_nothing_of_the_next),
         WITH_TWO(test_a_proposal_ends_when_its_replica_has_gone),
