@@ -287,10 +287,14 @@ void truth_on_exit(struct truth *truth, int32_t id)
     }
 }
 
+// A lost log is no copy even of an empty partition. If all logs are lost, it has to wait for the
+// operator, who comes only in a drill.
 static bool has_other_copy(const struct partition *p, int32_t id)
 {
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
-        if (other != id && p->assigned & 1U << other && p->replicas[other].intact_to == p->end) {
+        const struct replica *r = &p->replicas[other];
+        if (other != id && p->assigned & 1U << other && r->intact_to == p->end &&
+            (p->end || !r->is_incomplete)) {
             return true;
         }
     }
