@@ -319,7 +319,7 @@ static void plant_copy(struct krig *r, int n)
 static void test_a_copy_is_discarded_only_if_the_log_has_its_records(void **state)
 {
     (void)state;
-    enum { WHOLE, TRIMMED, INCOMPLETE, OTHER_RECORDS, SHORTER, HOLE, CASES };
+    enum { WHOLE, TRIMMED, INCOMPLETE, OTHER_RECORDS, SHORTER, HOLE, LOST_START, CASES };
     static const char first[] = "/a/t-0/00000000000000000000.log",
                       second[] = "/a/t-0/00000000000000000004.log",
                       last[] = "/a/t-0/00000000000000000016.log";
@@ -337,8 +337,11 @@ static void test_a_copy_is_discarded_only_if_the_log_has_its_records(void **stat
             buf_fini(&b);
         } else if (i == INCOMPLETE) {
             fake_env_plant(r->f, "/a/t-0/" PLOG_INCOMPLETE_FILE, SLICE_LIT(""));
+        } else if (i == TRIMMED) { // as by retention
+            assert_int_equal(env->ops->unlink(env, "/a/t-0/.start-0"), ERR_OK);
+            assert_int_equal(env->ops->unlink(env, first), ERR_OK);
         } else if (i != WHOLE) {
-            const char *lost = i == TRIMMED ? first : i == HOLE ? second : last;
+            const char *lost = i == LOST_START ? first : i == HOLE ? second : last;
             assert_int_equal(env->ops->unlink(env, lost), ERR_OK);
         }
         restart(r);
