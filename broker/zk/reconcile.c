@@ -121,7 +121,9 @@ static void publish_controller(struct kzk *k)
     int32_t id = -1;
     if (kzk_node(k, KZK_CONTROLLER, kzk_path(k, &a, "/controller"), &a, &data, NULL)) {
         kznode_get_controller(data, &id);
-    } else {
+    }
+    // An election whose response was lost can take effect after the next attempt has ended.
+    if (id < 0 || id == k->self.id) {
         kzk_elect(k);
     }
     k->controller_id = id;
