@@ -45,12 +45,14 @@ def take_over(t, kill=False):
     if kill:
         c.kill()
     else:
+        t.prepare_outage()
         c.stop()
     c.start(program=REEVE).settle()
     t.goes_on(f"{'kill' if kill else 'stop'} of the cluster, start of {REEVE}")
 
 
 def go_back(t):
+    t.prepare_outage()
     t.cluster.stop()
     t.cluster.run_everywhere("move", "back")
     t.cluster.start(program=KAFKA).settle()

@@ -51,17 +51,26 @@ class Traffic:
     def lines(self):
         return self.out.read_text().split("\n")[:-1]
 
+    def ask(self, line, when):
+        before = len(self.lines())
+        assert self.process.poll() is None, self.complaints()
+        self.process.stdin.write(line + b"\n")
+        self.process.stdin.flush()
+        self.cluster.wait(lambda: len(self.lines()) > before or self.process.poll() is not None,
+                          lambda: f"{when}: {self.complaints()}")
+        assert self.process.poll() is None, f"{when}: {self.complaints()}"
+        return self.lines()[-1]
+
     def goes_on(self, after):
         """Waits until each client has got further at each partition. Prints how long they have
         paused since the last call, in ms."""
-        before = len(self.lines())
-        assert self.process.poll() is None, self.complaints()
-        self.process.stdin.write(b"\n")
-        self.process.stdin.flush()
-        self.cluster.wait(lambda: len(self.lines()) > before or self.process.poll() is not None,
-                          lambda: f"after {after}: {self.complaints()}")
-        assert self.process.poll() is None, f"after {after}: {self.complaints()}"
-        print(f"{after}: {self.lines()[-1]}")
+        print(f"{after}:", self.ask(b"", f"after {after}"))
+
+    def prepare_outage(self):
+        """As migrate.md asks, no transaction ends until goes_on() if this release of Kafka would
+        skip its markers: see test_broker_offline_markers.py. One transaction stays open."""
+        if self.cluster.release >= "4.3":
+            assert self.ask(b"hold", "before the outage") == "holds"
 
     @timeouts.verdict()
     def finish(self):

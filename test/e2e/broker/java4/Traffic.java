@@ -11,6 +11,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.ListTransactionsOptions;
 import org.apache.kafka.clients.admin.TransactionState;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
@@ -32,14 +33,15 @@ import org.apache.kafka.common.serialization.IntegerSerializer;
  * are the settings of all clients.
  *
  * For each line of stdin, it waits until every client has got further at every partition, and
- * prints the longest pause of each since the last line. At the end of stdin it stops the
- * producers, waits until all is read, and prints how many numbers each topic has.
+ * prints the longest pause of each since the last line. The line "hold" instead keeps a transaction
+ * open until the next line. At the end of stdin it stops the producers, waits until all is read,
+ * and prints how many numbers each topic has.
  */
 public class Traffic {
     static final int PARTITIONS = 3, ABORTED = -1;
     static final List<String> TOPICS = List.of("plain", "ledger");
     static final List<Client> clients = new ArrayList<>();
-    static volatile boolean produces = true, consumes = true;
+    static volatile boolean produces = true, consumes = true, holds;
 
     interface Work {
         void run(Client self) throws Exception;
@@ -172,6 +174,21 @@ public class Traffic {
         System.err.println("refused commit of " + id);
     }
 
+    // Reports when the markers of all earlier transactions are written.
+    static void hold() throws Exception {
+        var ending = new ListTransactionsOptions().filterStates(
+                List.of(TransactionState.PREPARE_COMMIT, TransactionState.PREPARE_ABORT));
+        try (Admin admin = Admin.create(settings())) {
+            while (!admin.listTransactions(ending).all().get().isEmpty()) {
+                Thread.sleep(20);
+            }
+        }
+        System.out.println("holds");
+        while (holds) {
+            Thread.sleep(20);
+        }
+    }
+
     static void transact(Client self) throws Exception {
         List<KafkaProducer<Integer, Integer>> all = new ArrayList<>();
         for (int i = 0; i < PARTITIONS; i++) {
@@ -186,6 +203,9 @@ public class Traffic {
             }
             producer.flush();
             Thread.sleep(30); // so that a stop often meets an open transaction
+            if (holds) {
+                hold();
+            }
             if (aborts) {
                 producer.abortTransaction();
                 continue;
@@ -290,7 +310,11 @@ public class Traffic {
                     protocol.equals("share") ? Traffic::share : Traffic::consume);
         }
         clients.forEach(Thread::start);
-        for (Scanner input = new Scanner(System.in); input.hasNextLine(); input.nextLine()) {
+        for (Scanner input = new Scanner(System.in); input.hasNextLine();) {
+            holds = input.nextLine().equals("hold");
+            if (holds) {
+                continue;
+            }
             awaitAll(written(2 * PARTITIONS));
             System.out.println("pauses" + String.join("", clients.stream()
                     .map(c -> " " + c.getName() + "=" + c.takePause()).toList()));
