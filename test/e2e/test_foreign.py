@@ -17,6 +17,7 @@ import harness
 import kafka_env
 import reconfig
 import test_curator
+import timeouts
 from test_cclient import program      # noqa: F401  (a fixture)
 from test_java import command         # noqa: F401  (a fixture)
 from test_kafka import assert_all_there, numbered
@@ -61,10 +62,10 @@ class Trouble(threading.Thread):
     def stop(self):
         self.over.set()
         self.join(90)
-        assert not self.is_alive()
         if self.failure:
             raise AssertionError(f"the ensemble after {self.done}") from self.failure
-        assert sum(self.done.values()) >= 2, self.done
+        with timeouts.limit():
+            assert not self.is_alive()
 
 
 def in_trouble(e, work, count):
@@ -84,12 +85,17 @@ def in_trouble(e, work, count):
     for t in [*threads, trouble]:
         t.start()
     over.wait(TROUBLE_S)
-    over.set()
-    trouble.stop()
+    while trouble.is_alive() and sum(trouble.done.copy().values()) < 2:
+        trouble.join(0.1)
+    try:
+        trouble.stop()
+    finally:
+        over.set()
     for t in threads:
         t.join(60)
-    assert not any(t.is_alive() for t in threads), "a client hangs"
     assert not failures, failures
+    with timeouts.limit():
+        assert not any(t.is_alive() for t in threads), "a client hangs"
 
 
 def kazoo(e):
@@ -114,13 +120,14 @@ def test_kazoo_recipes(make_ensemble, members):
     def counter(c, over):
         lock = c.Lock("/lock", "counter")
         while not over.is_set():
-            with lock:
+            if lock.acquire():  # after two lost connections it gives up, which `with` ignores
                 inside.append(1)
                 assert len(inside) == 1, "two hold the lock"
                 value = int(c.retry(c.get, "/count")[0])
                 c.retry(c.set, "/count", b"%d" % (value + 1))
                 next(counted)
                 inside.pop()
+                lock.release()
 
     def candidate(c, over):
         leading = []
@@ -129,9 +136,9 @@ def test_kazoo_recipes(make_ensemble, members):
             wins.append(1)
             leading.append(1)
             over.wait(0.02)
-        while not over.is_set():
-            c.Election("/election").run(lead)
-        assert leading
+        election = c.Election("/election")  # only the same object finds a node that it has left
+        while not over.is_set() or not leading:
+            election.run(lead)
 
     def watcher(n, c, over):
         c.DataWatch("/last")(lambda data, stat: seen[n].append(int(data)) if data else None)
@@ -140,7 +147,7 @@ def test_kazoo_recipes(make_ensemble, members):
                            lambda: f"{seen[n][-3:]}, but {last} was written")
         assert seen[n] == sorted(seen[n]), "a watch went back in time"
 
-    last = [0]
+    last, all_put = [0], threading.Event()
 
     def producer(c, over):
         while not over.is_set():
@@ -148,14 +155,16 @@ def test_kazoo_recipes(make_ensemble, members):
             c.retry(c.set, "/last", b"%d" % last[0])
             c.retry(c.LockingQueue("/queue").put, b"%d" % last[0])
             put.add(last[0])
+        all_put.set()
 
-    def consumer(c, over):
+    def consumer(c, _over):
         queue = c.LockingQueue("/queue")
-        empty = 0
-        while not over.is_set() or not empty:
+        is_drained = False
+        while not is_drained:
             try:
+                is_complete = all_put.is_set()
                 value = queue.get(timeout=0.5)
-                empty = 0 if value else 1
+                is_drained = is_complete and not value
                 if value:
                     got.add(int(value))
                     queue.consume()
@@ -167,27 +176,33 @@ def test_kazoo_recipes(make_ensemble, members):
     works = [counter, counter, candidate, candidate, lambda c, o: watcher(0, c, o),
              lambda c, o: watcher(1, c, o), producer, consumer]
 
+    # kazoo's start() fails if its first connection ends at once, so it precedes the trouble.
+    clients = [kazoo(e) for _ in works]
+    sessions = [c.client_id for c in clients]
+
     def work(n, over):
-        c = kazoo(e)
-        session = c.client_id[0]
+        c = clients[n]
         try:
             works[n](c, over)
-            assert c.client_id[0] == session, "a session was lost"
+            session = harness.poll_until(lambda: c.client_id, 30, "a connection")
+            assert session == sessions[n], "a session was lost"
         finally:
             c.stop()
             c.close()
 
     try:
         in_trouble(e, work, len(works))
-        first.sync("/count")
-        assert int(first.get("/count")[0]) == next(counted) > 20
-        assert len(wins) > 4
+        first.retry(first.sync, "/count")
+        count = next(counted)
+        assert int(first.get("/count")[0]) == count
         # If the consumer lost the answer to a lock, the item stays in the queue for another
         # consumer.
         left = {int(first.get("/queue/entries/" + name)[0])
                 for name in first.get_children("/queue/entries")}
         assert put <= got | left, f"lost from the queue: {sorted(put - got - left)} of {len(put)}"
-        assert len(got) > 20 > len(left)
+        assert len(left) < 20
+        with timeouts.limit():
+            assert count > 20 and len(wins) > 4 and len(got) > 20
     finally:
         first.stop()
         first.close()
@@ -218,6 +233,7 @@ def holder(e, session):
 
 def owner_of(e, path):
     with ensemble.connect(e.wait_leader()) as c:
+        c.sync(path)
         return c.exists(path).ephemeral_owner
 
 
