@@ -27,8 +27,8 @@ A ring continues after a failure. It prints each failed test with the end of its
 <build>/test-logs has the whole output. A ring without files has no tests. A program that cannot be
 built, crashes, times out or runs no test counts as one failed test. The last line is
 `N passed, N failed, N skipped`, and the exit code is 0 only if nothing has failed. Above it each
-skipped test is named with its reason, except that long tests are only counted. A cmocka test prints
-its reason before it calls skip().
+skipped or failed test is named with its reason, except that long tests are only counted. A cmocka
+test prints its reason before it calls skip().
 
 If up to three end-to-end tests run into a timeout, they run once more, alone. Those that pass then
 are printed as unsteady at the end of the run and do not fail it. Any other failure is final.
@@ -90,6 +90,7 @@ class Result:
         self.passed = 0
         self.failed = 0
         self.skipped = 0
+        self.failures = []
 
     def add(self, name, passed, failed, output, skipped=0):
         self.passed += passed
@@ -97,6 +98,9 @@ class Result:
         self.skipped += skipped
         if failed:
             show_end(f"--- FAILED: {self.ring}: {name}", output)
+            # pytest marks the lines of the error. The logs of servers can push them out of the end.
+            errors = re.findall(r"^E   +(\S.{0,300})", output, re.M)
+            self.failures.append("\n    ".join([f"FAILED {self.ring}: {name}", *errors[:3]]))
 
 
 class Runner:
@@ -547,7 +551,7 @@ def main():
     failed = sum(r.failed for r in results)
     for tests, text in runner.unsteady.values():
         show_end("--- UNSTEADY: timed out, and passed when run alone: " + " ".join(tests), text)
-    for line in runner.skips:
+    for line in [*runner.skips, *(f for r in results for f in r.failures)]:
         print(line)
     print(f"{passed} passed, {failed} failed, {sum(r.skipped for r in results)} skipped")
     sys.exit(1 if failed else 0)
