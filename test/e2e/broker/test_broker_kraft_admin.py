@@ -223,12 +223,15 @@ def test_the_controller_applies_the_users_acls_and_quota(c):
     with log_in(c.reeve, "ann") as conn:
         assert create(conn, "far-1")["topics"][0]["error_code"] == 29
         c.shell.ok("quota", "set", "--user", "ann", "controller_mutation_rate=0.1")
-        # Kafka's controller responds before it applies the quota to its own requests.
-        names = (f"ann-{i}" for i in itertools.count())
-        c.wait(lambda: create(conn, next(names), partitions=10)["topics"][0]["error_code"] == 89,
-               "the quota is used up")
-        refused = create(conn, next(names))
-        assert refused["topics"][0]["error_code"] == 89 and refused["throttle_time_ms"] > 0
+
+    # Kafka's controller responds before it applies the quota to its own requests.
+    def refusal():
+        with log_in(c.reeve, "ann") as conn:  # a throttled connection is not read
+            response = create(conn, next(names), partitions=10)
+        return response["topics"][0]["error_code"] == 89 and response
+
+    names = (f"ann-{i}" for i in itertools.count())
+    assert c.wait(refusal, "the quota is used up")["throttle_time_ms"] > 0
 
 
 def test_the_shell(c, tmp_path):
