@@ -55,7 +55,7 @@ class Churn(threading.Thread):
                     self.delete(name)
                 self.create(name)
                 self.rounds += 1
-        except AssertionError as why:
+        except (AssertionError, TimeoutError) as why:
             self.failure = why
 
     def goes_on(self):

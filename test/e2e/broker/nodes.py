@@ -9,6 +9,7 @@ import signal
 import subprocess
 
 import brokers
+import kwire
 from harness import free_port, poll_until
 
 START_S = 30
@@ -56,6 +57,9 @@ class Node(brokers.Broker):
         text = "registered as broker" if "broker" in self.roles else "leads the controllers"
         poll_until(lambda: text in self.log(0) or not self.alive(), START_S, self.log)
         assert text in self.log(0), self.log()
+        if "broker" in self.roles:  # another thread opens the console, and then prints this
+            poll_until(lambda: "serves Kafka clients" in self.log(0) or not self.alive(), START_S,
+                       self.log)
         return self
 
     def start(self):
@@ -125,8 +129,17 @@ class Cluster:
             views = {n.quorum()[:2] for n in running}
             return [n for n in running if len(views) == 1 and n.id == n.quorum()[1]]
 
-        poll_until(agreed, START_S, self.logs)
-        return agreed()[0]
+        return poll_until(agreed, START_S, self.logs)[0]
+
+    def wait_brokers_known(self):
+        """Waits until each broker lists all brokers. Their listeners must have no login."""
+        def knows_all(node):
+            with contextlib.closing(kwire.Conn(node.port, host=node.host)) as conn:
+                return len(conn.ask("metadata", 1, {"topics": []})["brokers"]) == len(wanted)
+
+        wanted = [n for n in self.nodes if "broker" in n.roles]
+        poll_until(lambda: all(map(knows_all, wanted)), START_S, self.logs)
+        return self
 
     def logs(self):
         return "\n".join(f"node {n.id}:\n{n.log(3000)}" for n in self.nodes if n.process)

@@ -56,6 +56,7 @@ def test_a_move_goes_on_after_a_kill(make_broker, tmp_path):
 def test_new_partitions_avoid_an_idle_folder_that_has_broken(make_broker, tmp_path):
     one, two = tmp_path / "one", tmp_path / "two"
     broker = make_broker(log_dirs=f"{one},{two}", num_partitions=2)
+    ask(broker, "metadata", 1, topics=[])  # it is answered when the start is complete
     one.rename(tmp_path / "gone")
     one.touch()
     kcat(broker, "-P", "-t", "t", stdin="record\n")

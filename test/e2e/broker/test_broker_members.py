@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """A broker that is down stays a member: it gets replicas, and cleans up when it returns."""
 import contextlib
-import pathlib
+import os
 import signal
 
 import harness
 import kwire
 import nodes
 import pytest
+import timeouts
 from harness import poll_until
 from kazoo.client import KazooClient
 from kshell import NO, Shell
@@ -35,7 +36,10 @@ def members(broker):
 
 
 def folders(broker):
-    return {p.parent.name for p in pathlib.Path(broker.directory).rglob("[a-z]*/*.metadata")}
+    """Unlike rglob(), walk() skips a folder that is deleted meanwhile."""
+    names = {os.path.basename(folder) for folder, _, files in os.walk(broker.directory)
+             if "partition.metadata" in files}
+    return {name for name in names if not name.startswith(INTERNAL)}
 
 
 def connect(brokers):
@@ -183,7 +187,9 @@ def test_a_drain_beside_a_broker_that_is_down(tmp_path):
         absent.stop()
         poll_until(lambda: members(first)[3], 30)
         shell.ok("drain", 2, "--yes", "--stall-timeout", "30s")
-        assert [p["replica_nodes"] for p in partitions(first, "t")] == [[1, 3], [3, 1]]
+        with timeouts.verdict():  # the command may have asked the other broker
+            poll_until(lambda: [p["replica_nodes"] for p in partitions(first, "t")] ==
+                       [[1, 3], [3, 1]], 10, lambda: partitions(first, "t"))
         assert shell.ok("consume", "t") == "old\n"
         controller.stop()
         assert members(first) == {1: False, 2: False, 3: True}
@@ -194,7 +200,7 @@ def test_administrators_stay_connected_when_a_broker_dies(tmp_path):
     with nodes.cluster(tmp_path, ["broker"] * 3 + ["controller"], SMALL) as made:
         first, _, dying, controller = made.start().nodes
         create(connect(made.nodes[:3]), "t", "3:1:2")
-        controller.process.send_signal(signal.SIGSTOP)
+        harness.freeze(controller.process.pid)
         dying.kill()
         with (contextlib.closing(kwire.Conn(first.port)) as admin,
               contextlib.closing(kwire.Conn(first.port, "reeve")) as shell):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """reeve-broker (R) and Apache Kafka (K) in one cluster. `make e2e-long ONLY=broker_mixed` runs all
 of it; REEVE_E2E_SEED repeats the faults of a storm."""
+import contextlib
 import json
 import os
 import random
@@ -94,7 +95,8 @@ def test_a_cluster_that_is_too_old(make_cluster):
         old = {"version": 4, "endpoints": [f"PLAINTEXT://{c.members[0].address}"]}
         c.zk.create("/brokers/ids/1", json.dumps(old).encode(), makepath=True)
     ours = c.members[1]
-    ours.start("R", {})
+    with contextlib.suppress(AssertionError):  # it may end before it says that it serves
+        ours.start("R", {})
     assert ours.program.process.wait(60) == 1
     assert "broker 1 has an inter.broker.protocol.version below 2.7" in ours.log()
     assert c.zk.exists("/brokers/ids").cversion == 1  # it has never registered
@@ -178,6 +180,7 @@ def test_a_failed_directory(make_cluster, kinds):
     c.settle()
     c.create("t", [[2, 1], [2, 1]])
     kcat(m, "-P", "-t", "t", "-p", 0, stdin="before\n")
+    c.wait(lambda: m.folders("t", 1), "the other log is opened")
     failed = m.folders("t", 0)[0].parent
     assert failed != m.folders("t", 1)[0].parent
     failed.rename(m.folder / "away")

@@ -10,6 +10,7 @@ import urllib.request
 import kwire
 import nodes
 import pytest
+import timeouts
 from brokers import BIN, Broker, kcat
 from certificates import Authority
 from cryptography.hazmat.primitives import serialization
@@ -433,8 +434,10 @@ def test_nodes_log_in_with_tokens(tmp_path):
         for node in reversed(c.nodes):
             node.stop()
             log = node.log(0)
-            for text in ("eyJ", "-secret", "no effect", "has not authenticated again"):
+            for text in ("eyJ", "-secret", "no effect"):
                 assert text not in log
+        with timeouts.limit():  # a node has about half a second for each new token and login
+            assert not any("has not authenticated again" in n.log(0) for n in c.nodes), c.logs()
 
 
 def test_metrics_count_the_controller_listener(tmp_path):

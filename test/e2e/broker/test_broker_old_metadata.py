@@ -78,7 +78,7 @@ def follow_advice(log):
 @pytest.mark.parametrize("keeps_running", [False, True])
 def test_an_image_of_running_controllers(tmp_path, keeps_running):
     with nodes.cluster(tmp_path, ["controller", "broker", "broker"], QUICK) as c:
-        controller, *members = c.start().nodes
+        controller, *members = c.start().wait_brokers_known().nodes
         shell = shell_of(members)
         shell.ok("topic", "create", "t", "-r", 2)
         shell.ok("produce", "t", input="0\n")
@@ -106,7 +106,8 @@ def test_an_image_of_running_controllers(tmp_path, keeps_running):
 
 def test_combined_nodes_accept_together_and_keep_the_longest_log(tmp_path):
     with nodes.cluster(tmp_path, properties=QUICK) as c:
-        behind, *others = c.start().nodes
+        behind, *others = c.start().wait_brokers_known().nodes
+        c.leader()  # each image must have metadata
         shell = shell_of(c.nodes)
         shell.ok("topic", "create", "t", "-r", 3, "-p", 3)
         image = Image(c.nodes)
@@ -128,7 +129,7 @@ def test_combined_nodes_accept_together_and_keep_the_longest_log(tmp_path):
         shell.ok("status", "--wait", "30s")
         assert shell.ok("consume", "t").split() == ["new"] * 3
         c.kill()
-        assert "older" not in c.start().logs()
+        assert not re.search(r"\bolder", c.start().logs())
 
 
 def test_an_old_directory_of_the_coordination_service(make_server, make_broker, tmp_path):

@@ -59,6 +59,8 @@ def assert_whole(brokers, stream):
 def test_old_and_new_clients_are_served(zookeeper, brokers, stream):
     """The service is frozen, so its connections stay open and nothing answers."""
     lines = put(brokers[0], "other", "before", 10)
+    for b in brokers:
+        wait_for(b, "other", ALL, ALL)
     os.kill(zookeeper.pid, signal.SIGSTOP)
     try:
         flow_while_away(stream)

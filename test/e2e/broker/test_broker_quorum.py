@@ -10,8 +10,9 @@ import subprocess
 
 import kwire
 import nodes
+import timeouts
 from brokers import kcat
-from harness import free_port, poll_until
+from harness import free_port, freeze, poll_until
 from smalldisk import SmallDisk
 
 QUICK = {"default.replication.factor": 3, "min.insync.replicas": 2,
@@ -19,11 +20,24 @@ QUICK = {"default.replication.factor": 3, "min.insync.replicas": 2,
 
 
 def produce(node, text, topic="t"):
-    kcat(node, "-P", "-t", topic, "-X", "acks=all", "-X", "enable.idempotence=true", stdin=text)
+    """Without -E, kcat gives up when a broker closes its connection after a leader has died."""
+    kcat(node, "-P", "-E", "-t", topic, "-X", "acks=all", "-X", "enable.idempotence=true",
+         stdin=text)
 
 
 def consume(node, topic="t"):
-    return kcat(node, "-C", "-t", topic, "-e", "-q").split()
+    return kcat(node, "-C", "-E", "-t", topic, "-e", "-q").split()
+
+
+@timeouts.verdict()
+def check_records(node, wanted, topic="t"):
+    """A new leader shows the last records only when its followers have fetched from it."""
+    def are_all_shown():
+        found = consume(node, topic)
+        assert found == wanted[:len(found)]
+        return found == wanted
+
+    poll_until(are_all_shown, 10, lambda: f"{consume(node, topic)}\n{node.log()}")
 
 
 def wait_in_sync(node, count):
@@ -40,7 +54,7 @@ def has_founded(node):
 
 def test_three_nodes_survive_the_loss_of_each_disk_and_of_all_processes(tmp_path):
     with nodes.cluster(tmp_path, properties=QUICK) as c:
-        c.start()
+        c.start().leader()
         produce(c.nodes[0], "0")
         for node, other in zip(c.nodes, c.nodes[1:] + c.nodes[:1]):
             node.wipe()
@@ -51,7 +65,7 @@ def test_three_nodes_survive_the_loss_of_each_disk_and_of_all_processes(tmp_path
             wait_in_sync(other, 3)
         c.kill()
         c.start()
-        assert consume(c.nodes[0]) == ["0", "1", "2", "3"]
+        check_records(c.nodes[0], ["0", "1", "2", "3"])
         c.stop()
 
 
@@ -123,7 +137,7 @@ def test_one_node_grows_into_three_that_change_their_addresses(tmp_path):
 def test_bootstrap_servers_found_a_cluster_whose_listener_serves_no_records(tmp_path):
     with nodes.cluster(tmp_path, ["controller", "controller", "broker,controller", "broker"]) as c:
         c.name_bootstrap_servers(c.controllers)
-        c.start()
+        c.start().wait_brokers_known()
         assert c.leader().quorum()[2] == [1, 2, 3]
         assert len(c.nodes[3].metadata()["brokers"]) == 2
         with socket.create_connection(("127.0.0.1", c.nodes[2].controller_port), 10) as s:
@@ -163,7 +177,7 @@ def test_a_topic_that_has_filled_all_disks_can_be_deleted(tmp_path):
             response = ask(first, "delete_topics", 1, topic_names=["large"], timeout_ms=30000)
             assert response["responses"][0]["error_code"] == 0, c.logs()
             produce(first, "new", "small")
-            assert consume(first, "small") == ["kept", "new"]
+            check_records(first, ["kept", "new"], "small")
     finally:
         for disk in disks:
             disk.close()
@@ -190,9 +204,10 @@ def test_a_broker_leaves_a_frozen_controller(tmp_path):
     roles = ("controller",) * 3 + ("broker",)
     with nodes.cluster(tmp_path, roles, {"broker.session.timeout.ms": 600000}) as c:
         broker = c.start().nodes[3]
-        for controller in c.controllers:
+        leader = c.leader()  # it comes last, because an election moves the broker's connection
+        for controller in sorted(c.controllers, key=lambda n: n is leader):
             c.leader()
-            controller.process.send_signal(signal.SIGSTOP)
+            freeze(controller.process.pid)
             produce(broker, "record", f"without-{controller.id}")
             controller.process.send_signal(signal.SIGCONT)
             if f"controller {controller.id} has been silent" in broker.log(0):

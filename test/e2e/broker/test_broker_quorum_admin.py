@@ -3,7 +3,6 @@
 import json
 import os
 import re
-import signal
 import subprocess
 import urllib.request
 
@@ -13,6 +12,7 @@ import kafka_java
 import kwire
 import nodes
 import pytest
+import timeouts
 from harness import free_port, poll_until
 from stream import Stream
 
@@ -84,7 +84,8 @@ def test_kafkas_tools_replace_the_leader_while_clients_go_on(tmp_path):
             tool("MetadataQuorumCommand", *to_controller, "remove-controller", "-i", leader.id,
                  "-d", "A" * 22, "--unregister")
             stream.flows()
-        assert c.leader() is not leader
+        with timeouts.verdict():  # records also flow during the election
+            poll_until(lambda: c.leader() is not leader, 10, c.logs)
         status = dict(re.findall(r"(\w+): +(.*)", tool("MetadataQuorumCommand", *to_controller,
                                                        "describe", "--status")))
         assert (status["ClusterId"], int(status["LeaderId"])) == (cluster_id, c.leader().id)
@@ -115,7 +116,7 @@ def test_changes_that_are_refused(tmp_path):
                         controller_id=9) == "CONTROLLER_ID_NOT_REGISTERED"
 
         # The leader has not yet noticed that this voter is silent.
-        silent.process.send_signal(signal.SIGSTOP)
+        harness.freeze(silent.process.pid)
         response = ask(other.controller_port, "remove_raft_voter", voter_id=other.id)
         assert "would leave no majority" in response["error_message"]
         quorum = describe(port)
@@ -133,7 +134,7 @@ def test_changes_that_are_refused(tmp_path):
 
 def test_a_broker_is_fenced_until_it_is_unregistered(tmp_path):
     with nodes.cluster(tmp_path, ["broker,controller", "broker"]) as c:
-        first, second = c.start().nodes
+        first, second = c.start().wait_brokers_known().nodes
 
         def listed(with_fenced):
             response = ask(first.port, "describe_cluster", 2, include_fenced_brokers=with_fenced)
@@ -145,7 +146,8 @@ def test_a_broker_is_fenced_until_it_is_unregistered(tmp_path):
         poll_until(lambda: listed(True) == {1: (first.port, 0), 2: (second.port, 1)}, 30, c.logs)
         assert list(listed(False)) == [1]
         assert error_of(first.controller_port, "unregister_broker", broker_id=2) == "NONE"
-        assert list(listed(True)) == [1]
+        with timeouts.verdict():  # the controller responds before the broker knows
+            poll_until(lambda: list(listed(True)) == [1], 10, c.logs)
         assert error_of(first.port, "unregister_broker", broker_id=2) == "BROKER_ID_NOT_REGISTERED"
 
 

@@ -10,9 +10,14 @@ import subprocess
 import features
 import kwire
 import nodes
+import timeouts
 from brokers import BIN
 from harness import poll_until
-from test_broker_quorum import QUICK, consume, produce, wait_in_sync
+from test_broker_quorum import QUICK, check_records, produce, wait_in_sync
+
+OF_ZOOKEEPER = re.compile(r"(?i)zookeeper|znode|coordination|:2181\b")
+OF_DELAYS = re.compile("has been silent for|have had no leader for|no controller has been ready for"
+                       "|no connection to the controllers|writing the transaction log took")
 
 
 def reeve(*args, code=0):
@@ -72,7 +77,7 @@ def test_restored_metadata_lose_no_record_of_newer_logs(tmp_path):
         assert features.epoch(behind.port) > epoch
         produce(behind, "3")
         wait_in_sync(behind, 3)
-        assert consume(behind) == ["1", "2", "3"]
+        check_records(behind, ["1", "2", "3"])
         poll_until(lambda: c.leader().quorum()[2] == [1, 2, 3], 10, c.logs)
         assert all(any(log.stat().st_size for log in pathlib.Path(n.data).glob("later-0/*.log"))
                    for n in brokers)
@@ -84,6 +89,7 @@ def test_restored_metadata_lose_no_record_of_newer_logs(tmp_path):
 def test_the_cluster_goes_on_from_one_surviving_voter(tmp_path):
     with nodes.cluster(tmp_path, properties=QUICK) as c:
         *lost, survivor = c.start().nodes
+        c.leader()  # the survivor's own controller has caught up
         produce(survivor, "1")
         wait_in_sync(survivor, 3)
         for node in lost:
@@ -92,7 +98,7 @@ def test_the_cluster_goes_on_from_one_surviving_voter(tmp_path):
             node.launch().wait_logged("joining the cluster")
         survivor.wait_logged("no connection to the controllers")
         c.kill()
-        assert not re.search("(?i)zookeeper|znode|coordination|:2181", c.logs())
+        assert not OF_ZOOKEEPER.search(c.logs())
 
         reeve("backup", survivor.file, tmp_path / "backup")
         reeve("restore", "--replace", tmp_path / "backup", survivor.file)
@@ -103,7 +109,7 @@ def test_the_cluster_goes_on_from_one_surviving_voter(tmp_path):
         wait_in_sync(survivor, 3)
         poll_until(lambda: survivor.quorum()[2] == [1, 2, 3], 10, c.logs)
         survivor.kill()
-        assert consume(lost[0]) == ["1", "2"]
+        check_records(lost[0], ["1", "2"])
 
 
 def test_an_election_is_no_reason_for_warnings(tmp_path):
@@ -114,6 +120,9 @@ def test_an_election_is_no_reason_for_warnings(tmp_path):
         leader.kill()
         c.leader()
         produce(broker, "2", "other")
-        assert not re.search("(?i)zookeeper|znode|coordination|:2181", c.logs())
-        assert "WARN" not in broker.log(0)
-        assert all(n.log(0).count("WARN") <= 1 for n in c.nodes), c.logs()
+        assert not OF_ZOOKEEPER.search(c.logs())
+        warnings = [(re.findall("WARN.*", n.log(0)), 0 if n is broker else 1) for n in c.nodes]
+        for lines, most in warnings:
+            assert sum(not OF_DELAYS.search(line) for line in lines) <= most, c.logs()
+        with timeouts.limit():  # the rest are about times that the nodes have measured
+            assert all(len(lines) <= most for lines, most in warnings), c.logs()

@@ -274,7 +274,9 @@ def test_acls_guard_a_listener_without_a_login(tmp_path, connect):
 
 def test_members_stay_if_no_acl_has_ever_admitted_them(tmp_path, connect):
     with nodes.cluster(tmp_path, ALL_ROLES) as c:
-        c.start().stop()
+        c.start().wait_brokers_known()
+        c.nodes[2].stop()  # first, so that the controllers store it as a member
+        c.stop()
         c.set({**AUTHORIZER, "super.users": "User:admin"})
         node = c.start().nodes[0]
         node.wait_logged("admits whoever names the id of a member")

@@ -6,6 +6,7 @@ import subprocess
 import netns
 import nodes
 import pytest
+import timeouts
 from certificates import Authority
 from harness import poll_until
 from stream import Stream
@@ -81,7 +82,8 @@ def test_clients_go_on_through_restarts_and_a_cut_off_leader(tmp_path, network, 
         network.drop(leader, other)
         stream.send()
         poll_until(lambda: len(one.metadata()["brokers"]) == 2, 30, cluster.logs)
-        assert one.quorum()[1] != leader.id
+        with timeouts.verdict():  # its broker may have heard that from the other controller
+            poll_until(lambda: one.quorum()[1] != leader.id, 10, cluster.logs)
         network.heal()
         wait_in_sync(one)
         stream.flows()

@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import sys
 import termios
+import traceback
 
 import browser
 import harness
@@ -32,6 +33,7 @@ STEP = re.compile(r"^\$ (?P<command>.*)\n(?P<output>(?:[^$`].*\n)*)|type\s`(?P<t
 # What the first terminal prints when it has done a command.
 ANSWERS = {"kill": "was ended by SIGKILL", "start": "registered as broker",
            "add": "registered as broker 4", "remove": "is removed"}
+TIMED_OUT = os.EX_TEMPFAIL  # an exit code of the walk
 
 
 class Terminal:
@@ -83,15 +85,20 @@ def find_the_lagging_group(folder, url):
             pathlib.Path(pictures, "readme-groups.png").write_bytes(page.screenshot())
 
 
+def wait_for_brokers(count):
+    for port in (9092, 9093, 9094):
+        shell = kshell.Shell(f"127.0.0.1:{port}")
+        poll_until(lambda shell=shell: len(shell.table("broker", "list")) == count, 30,
+                   f"{count} brokers")
+
+
 def type_into(cluster, command):
     answer = ANSWERS[command.split()[0]]
     before = cluster.text().count(answer)
     cluster.say(command)
     cluster.wait(answer, before + 1)
     if command == "add":
-        for port in (9092, 9093, 9094):
-            shell = kshell.Shell(f"127.0.0.1:{port}")
-            poll_until(lambda shell=shell: len(shell.table("broker", "list")) == 4, 30, "broker 4")
+        wait_for_brokers(4)
 
 
 def walk(folder):
@@ -109,6 +116,7 @@ def walk(folder):
         stack.callback(cluster.say, "quit")
         cluster.wait("Kafka clients connect to")
         cluster.wait(r"broker b\d is the controller")
+        wait_for_brokers(3)
         terminal = stack.enter_context(contextlib.closing(Terminal(folder)))
         for step in STEP.finditer(section):
             if step["url"]:
@@ -133,9 +141,19 @@ def test_a_new_user_follows_the_readme(tmp_path):
         harness.lacking(why)
     if subprocess.run([*NAMESPACE, "true"], capture_output=True, check=False).returncode:
         pytest.skip("this user cannot make a network namespace")
-    subprocess.run([*NAMESPACE, sys.executable, "-B", __file__, tmp_path], check=True,
-                   env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)})
+    done = subprocess.run([*NAMESPACE, sys.executable, "-B", __file__, tmp_path], check=False,
+                          env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)})
+    if done.returncode == TIMED_OUT:
+        assert not re.search("failed with exit code|ended by SIG(?!KILL)", Tool(tmp_path).text())
+        raise timeouts.Timeout("see the stderr of the walk")
+    done.check_returncode()
 
 
 if __name__ == "__main__":
-    walk(pathlib.Path(sys.argv[1]))
+    try:
+        walk(pathlib.Path(sys.argv[1]))
+    except Exception as why:
+        if not timeouts.deserves_second_try(why):
+            raise
+        traceback.print_exc()
+        sys.exit(TIMED_OUT)

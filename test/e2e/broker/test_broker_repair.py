@@ -3,11 +3,13 @@
 import contextlib
 import os
 import shutil
+import signal
 
 import kwire
 import pytest
+import timeouts
 from brokers import Broker, kcat
-from harness import poll_until
+from harness import freeze, poll_until
 from kazoo.client import KazooClient
 from smalldisk import SmallDisk
 from test_broker_cluster import everything, partitions, put, wait_for
@@ -83,7 +85,9 @@ def test_the_last_replica_loses_records(trio, mishap):
     trio.start()
     lines = trio.put("old")
     wait_for(trio.brokers[1], "t", [1, 2, 3], [1, 2, 3])
+    freeze(trio.brokers[2].process.pid)  # it renames stamps and checkpoints
     shutil.copytree(trio.last_logs, trio.folder / "copy")
+    trio.brokers[2].process.send_signal(signal.SIGCONT)
     lines += trio.put("new")
     trio.stop_in_order()
     mishap(trio.last_logs, trio.folder / "copy")
@@ -247,4 +251,5 @@ def test_a_broker_with_a_taken_id_does_not_outdate_the_directories_of_its_owner(
     assert "old copy" not in last.log()
     second.start()
     wait_for(second, "t", [2, 3], [2, 3])
-    assert everything(second, "t") == sorted(lines)
+    with timeouts.verdict():  # the high watermark rises when the leader, too, knows this ISR
+        poll_until(lambda: everything(second, "t") == sorted(lines), 10, second.log)
