@@ -10,6 +10,7 @@ import urllib.error
 import urllib.request
 
 import harness
+import timeouts
 
 FLAGS = ["--headless=new", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-sync",
          "--disable-background-networking", "--disable-component-update", "--window-size=1200,900"]
@@ -54,7 +55,9 @@ class Browser:
             with urllib.request.urlopen(request, timeout=60) as answer:
                 return json.loads(answer.read())["value"]
         except urllib.error.HTTPError as e:
-            raise AssertionError(e.read().decode()[:1000]) from None
+            text = e.read().decode()[:1000]
+            is_late = '"error":"timeout"' in text or '"error":"script timeout"' in text
+            raise (timeouts.Timeout if is_late else AssertionError)(text) from None
 
     def open(self, url):
         self.call("/url", {"url": url})

@@ -9,6 +9,7 @@ server it uses, except where a known difference matters (`server.is_apache`, `se
 Every wait polls with a deadline (`poll_until`). The stderr of a server is kept in its directory and
 shown when a test fails. A server must exit with code 0 after SIGTERM, or `stop()` raises.
 """
+import contextlib
 import functools
 import os
 import random
@@ -162,6 +163,22 @@ def best_of_three(test):
     return attempts
 
 
+@contextlib.contextmanager
+def kept_alive(life_s, error):
+    """For requests that need something which expires after life_s without one. `error` is a timeout
+    only if the test really was that slow. Call the yielded function after each renewal."""
+    times = [time.monotonic()] * 2
+    try:
+        yield lambda: times.append(time.monotonic())
+    except error as why:
+        times.append(time.monotonic())
+        # From before one renewal until after the next.
+        gap_s = max(end - begin for begin, end in zip(times, times[2:], strict=False))
+        if gap_s < life_s:
+            raise
+        raise timeouts.Timeout(f"{gap_s:.3f} s for what expires after {life_s} s") from why
+
+
 def four_letter(port, word, timeout_s=30.0, host="127.0.0.1"):
     """Sends raw bytes or a four letter command. Returns everything until the server closes, as
     text."""
@@ -177,7 +194,9 @@ def freeze(pid):
 
     def still():
         for thread in os.listdir(f"/proc/{pid}/task"):
-            with open(f"/proc/{pid}/task/{thread}/stat", encoding="ascii", errors="replace") as f:
+            path = f"/proc/{pid}/task/{thread}/stat"  # gone if the thread was about to end
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError), \
+                    open(path, encoding="ascii", errors="replace") as f:
                 if f.read().rsplit(") ", 1)[1][0] != "T":
                     return False
         return True

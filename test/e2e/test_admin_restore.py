@@ -8,6 +8,7 @@ from pathlib import Path
 import ensemble
 import harness
 import pytest
+import timeouts
 import zk
 from test_admin import DIGEST, Admin, restore
 
@@ -40,6 +41,13 @@ def names(servers):
         return set(conn.children("/")) - {"zookeeper"}
 
 
+def must_restore(server, snapshot):
+    status, answer = restore(Admin(server), snapshot)
+    with timeouts.limit():  # the others wait 200 ms for the vote of the restored leader
+        assert "has elected another leader" not in (answer["error"] or "")
+    assert status == 200, answer
+
+
 def shell(*words):
     return subprocess.check_output([Path(harness.REEVE_BIN).with_name("reeve"), *words], text=True)
 
@@ -48,7 +56,7 @@ def shell(*words):
 def test_all_members_are_restored(changed, members, tmp_path):
     servers, snapshot = changed(members)
     shell("backup", servers[1].data_dir, tmp_path / "backup")
-    assert restore(Admin(servers[3]), snapshot)[0] == 200
+    must_restore(servers[3], snapshot)
     assert names(servers) == {"before"}
 
     # A backup does not append the new transactions to the former state.
@@ -65,7 +73,7 @@ def test_all_members_are_restored(changed, members, tmp_path):
 def test_one_restore_after_another(changed):
     servers, snapshot = changed()
     for _ in range(7):
-        assert restore(Admin(servers[3]), snapshot)[0] == 200
+        must_restore(servers[3], snapshot)
         assert names(servers) == {"before"}
 
 
@@ -85,7 +93,7 @@ def test_snapshot_of_a_service_with_later_zxids(make_server, changed, alone):
     seen = int(lost.srvr()["Zxid"], 16)
     assert seen > 0x900000000
     server = standalone() if alone else changed()[0][3]
-    assert restore(Admin(server), Admin(lost).get("/commands/snapshot", DIGEST)[2])[0] == 200
+    must_restore(server, Admin(lost).get("/commands/snapshot", DIGEST)[2])
     if alone:
         server.restart()
     with zk.Conn(server.port, last_zxid=seen) as conn:

@@ -106,7 +106,7 @@ def test_in_a_browser(console, page):
     page.run("location.hash = '#/data/page/' + encodeURIComponent(arguments[0])", name)
     shown = page.wait("document.querySelector('#node pre')?.textContent")
     assert shown == "<script>document.title='evil'</script>U+001B[31m"
-    assert page.run("return document.querySelector('[aria-selected] bdi').textContent") == name
+    assert page.wait("document.querySelector('[aria-selected] bdi')?.textContent") == name
     assert "gpj.U+202Eexe" in page.run("return document.querySelector('#tree').textContent")
     page.run("location.hash = '#/data/page/gpj.%E2%80%AEexe'")
     page.wait("document.querySelector('#node pre.hex')?.textContent.startsWith('000000  00 01')")
@@ -157,6 +157,7 @@ def test_many_children_and_much_data_are_shown_in_parts(console, page):
         page.wait(f"{children} === {n}")
         page.press("Show more", "#tree")
     page.wait(f"{children} === 10000 && !document.querySelector('#tree .more')")
+    page.wait("document.querySelector('#node pre')")
     shown = "document.querySelector('#node pre').textContent.length"
     assert page.run(f"return {shown}") < 100000
     assert page.run("return document.querySelectorAll('#node *').length") < 3000

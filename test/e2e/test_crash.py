@@ -442,14 +442,18 @@ def test_pause_of_the_process_expires_nobody(make_server):
     """Clients could not send pings to a paused server, so their sessions survive a SIGSTOP that is
     longer than their timeouts."""
     server = make_server({"tickTime": 200})
-    conns = [zk.Conn(server.port, timeout_ms=1000) for _ in range(5)]
-    for n, conn in enumerate(conns):
-        conn.create(f"/e{n}", flags=zk.EPHEMERAL)
-    for conn in conns:
-        conn.ping()
-    harness.freeze(server.pid)
-    time.sleep(2.5)                     # longer than every session timeout
-    server.proc.send_signal(signal.SIGCONT)
-    for n, conn in enumerate(conns):
-        assert conn.exists(f"/e{n}") is not None
-        conn.drop()
+    pause_s = 2.5                       # longer than every session timeout
+    with harness.kept_alive(1, zk.SESSION_ENDED):
+        conns = [zk.Conn(server.port, timeout_ms=1000) for _ in range(5)]
+        for n, conn in enumerate(conns):
+            conn.create(f"/e{n}", flags=zk.EPHEMERAL)
+        pinged = time.monotonic()
+        for conn in conns:
+            conn.ping()
+    with harness.kept_alive(pinged + 1 + pause_s - time.monotonic(), zk.SESSION_ENDED):
+        harness.freeze(server.pid)
+        time.sleep(pause_s)
+        server.proc.send_signal(signal.SIGCONT)
+        for n, conn in enumerate(conns):
+            assert conn.exists(f"/e{n}") is not None
+            conn.drop()

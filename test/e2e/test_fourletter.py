@@ -66,8 +66,10 @@ CLIENT_FULL = (r" /127\.0\.0\.1:\d+\[[0145]\]\(queued=\d+,recved=\d+,sent=\d+,si
                r"llat=\d+,minlat=\d+,avglat=\d+,maxlat=\d+\)\n")
 
 
-def test_srvr(server, connect, root):
-    conn = connect()
+def test_srvr(make_server):
+    server = make_server()  # on the shared one, expiring sessions change the zxid
+    conn = zk.Conn(server.port)
+    root = conn.create("/t")
     conn.create(root + "/x")
     text = ask(server, "srvr")
     matches(VERSION + SRVR, text)
@@ -210,8 +212,10 @@ SUMMARIES = "fsynctime snapshottime prep_process_time startup_snap_load_time".sp
 ADVANCED = "readlatency updatelatency".split()
 
 
-def test_mntr(server, connect, root):
-    conn = connect()
+def test_mntr(make_server):
+    server = make_server()  # on the shared one, expiring sessions change the nodes
+    conn = zk.Conn(server.port)
+    root = conn.create("/t")
     conn.create(root + "/e", flags=zk.EPHEMERAL)
     conn.get(root, watch=True)
     conn.children(root, watch=True)

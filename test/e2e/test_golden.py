@@ -18,6 +18,7 @@ import pytest
 
 import ensemble
 import harness
+import timeouts
 import zk
 
 GROUP_SETTINGS = {
@@ -158,17 +159,16 @@ class GroupRun:
         self.passwords = {}
         self.outcome = {}
         self.in_any_order = None        # received frames of ANY_ORDER that no vector has used yet
-        timeouts = 0
+        self.late = None                # seq of a vector that got no answer
         for seq, versions in sorted(GROUPS[group].items()):
             v = self.with_ports(vector_for(versions, server.is_apache))
-            if timeouts >= 2:
-                self.outcome[seq] = "not run: two earlier vectors of the group got no answer"
-                continue
             try:
                 self.play(v)
                 self.outcome[seq] = None
-            except (AssertionError, OSError, TimeoutError, zk.Closed) as e:
-                timeouts += isinstance(e, TimeoutError)
+            except TimeoutError:
+                self.late = seq
+                break                   # the next vector would get its answer
+            except (AssertionError, OSError, zk.Closed) as e:
                 self.outcome[seq] = f"{type(e).__name__}: {e}"
         for conn in self.conns.values():
             conn.drop()
@@ -263,11 +263,13 @@ def play_to_member(group, directory):
 
 
 @pytest.fixture
-def group_run(request, tmp_path_factory):
+def group_run(request, tmp_path_factory, seq):
     group = request.param
     if group not in RUNS:
         play = play_to_member if group in ENSEMBLES else play_to_server
         RUNS[group] = play(group, tmp_path_factory.mktemp(f"golden-{group}"))
+    if seq not in RUNS[group].outcome:  # in the fixture, so that all such vectors have one cause
+        raise timeouts.Timeout(f"vector {RUNS[group].late} of {group} got no answer")
     return RUNS[group]
 
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What users of kazoo (Debian's python3-kazoo) do every day."""
+import contextlib
 import threading
 
 import pytest
@@ -324,7 +325,7 @@ def test_lock(clients, root):
 
 
 def test_lock_of_a_dead_holder_is_released(clients, root):
-    holder, waiter = clients(timeout=1.0), clients()
+    holder, waiter = clients(), clients()
     assert holder.Lock(root + "/lock", "holder").acquire(timeout=WAIT_S)
     assert waiter.Lock(root + "/lock").contenders() == ["holder"]
     lock = waiter.Lock(root + "/lock", "waiter")
@@ -397,11 +398,12 @@ def test_barrier(clients, root):
 
 def test_double_barrier(clients, root):
     cs = [clients() for _ in range(3)]
-    inside = []
+    inside, entered = [], threading.Barrier(3)
 
     def member(c):
         barrier = c.DoubleBarrier(root + "/db", num_clients=3)
         barrier.enter()
+        entered.wait(WAIT_S)  # kazoo's enter() hangs if another member leaves before it has counted
         inside.append(1)
         barrier.leave()
         assert len(inside) == 3
@@ -584,10 +586,14 @@ def test_session_lost_by_expiry(make_server):
         if state == KazooState.LOST:
             lost.set()
 
-    c.add_listener(on_state)
+    def create():
+        with contextlib.suppress(exceptions.NodeExistsError):
+            c.create("/e", ephemeral=True)
+        return c.exists("/e").ephemeralOwner
+
     c.start(timeout=WAIT_S)
-    c.create("/e", ephemeral=True)
-    sid = c.client_id[0]
+    sid = c.retry(create)  # kazoo drops the connection if an answer takes 2/3 s
+    c.add_listener(on_state)
     server.kill()
     # Start on another port, so that the client cannot reconnect in time.
     port, server.port = server.port, harness.free_port()

@@ -77,6 +77,8 @@ def test_servers_authenticate(make_ensemble, realm, members):
         "quorum.auth.serverRequireSasl": "true"}).start(leader=3)
     with zk.Conn(e[1].port) as conn:
         conn.create("/led-by-3")
+    # Otherwise server 1 may have the longer log, and win.
+    harness.poll_until(lambda: e[1].zxid() == e[2].zxid() == e[3].zxid(), what="equal logs")
     e[3].stop()
     assert e.wait_leader().sid == 2
     e[3].start()

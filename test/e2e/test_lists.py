@@ -123,8 +123,10 @@ def results_of(conn, ops):
         assert err == (out[-1] if op == -1 else 0)
 
 
-def test_recursive_remove_is_one_transaction(connect, root):
-    conn = connect()
+def test_recursive_remove_is_one_transaction(make_server):
+    server = make_server()  # on the shared one, expiring sessions change the zxid
+    conn = zk.Conn(server.port)
+    root = conn.create("/t")
     for path in ("/a", "/a/b", "/a/b/c", "/d"):
         conn.create(root + path)
     conn.children(root + "/a", watch=True)
@@ -158,8 +160,9 @@ def test_writes_that_may_have_no_effect(connect, root):
     assert results_of(conn, ops) == [zk.NODEEXISTS] + [zk.RUNTIMEINCONSISTENCY] * 5
 
 
-def test_clients_find_out_what_the_server_knows(connect):
-    conn = connect()
+def test_clients_find_out_what_the_server_knows(make_server):
+    server = make_server()  # on the shared one, expiring sessions change the nodes
+    conn = zk.Conn(server.port)
     assert conn.children("/keeper") == ["api_version", "feature_flags"]
     assert conn.get("/keeper/api_version")[0] == b"1"
     flags, stat = conn.get("/keeper/feature_flags")

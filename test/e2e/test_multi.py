@@ -19,8 +19,10 @@ def check(path, version=-1):
     return zk.CHECK, zk.ustr(path) + zk.i32(version)
 
 
-def test_all_kinds_share_one_zxid(connect, root, server):
-    conn = connect()
+def test_all_kinds_share_one_zxid(make_server):
+    server = make_server()  # on the shared one, expiring sessions change the zxid
+    conn = zk.Conn(server.port)
+    root = conn.create("/t")
     before = conn.ping()
     results = conn.multi([
         create(root + "/a", b"1"), create(root + "/b", op=zk.CREATE2), set_data(root + "/a", b"2"),
@@ -39,8 +41,10 @@ def test_all_kinds_share_one_zxid(connect, root, server):
     assert conn.children(root) == ["a", "s-0000000002"]
 
 
-def test_first_failure_aborts_everything(connect, root):
-    conn = connect()
+def test_first_failure_aborts_everything(make_server):
+    server = make_server()  # on the shared one, expiring sessions change the zxid
+    conn = zk.Conn(server.port)
+    root = conn.create("/t")
     conn.create(root + "/x", b"old")
     before = conn.ping()
     results = conn.multi([
@@ -86,8 +90,9 @@ def test_ops_see_the_earlier_ones(connect, root):
     assert (data, stat.version, stat.cversion) == (b"again", 0, 0)
 
 
-def test_empty_multi_consumes_a_zxid(connect):
-    conn = connect()
+def test_empty_multi_consumes_a_zxid(make_server):
+    server = make_server()  # on the shared one, expiring sessions change the zxid
+    conn = zk.Conn(server.port)
     before = conn.ping()
     assert conn.multi([]) == []
     assert conn.ping() == before + 1
@@ -146,8 +151,10 @@ def test_big_multi(connect, root):
     assert (stat.num_children, stat.cversion) == (0, 10000)
 
 
-def test_multi_read(connect, root):
-    conn = connect()
+def test_multi_read(make_server):
+    server = make_server()  # on the shared one, expiring sessions change the zxid
+    conn = zk.Conn(server.port)
+    root = conn.create("/t")
     conn.create(root + "/a", b"1")
     ops = [(zk.GET_DATA, zk.ustr(root + "/a") + zk.boolean(True)),
            (zk.GET_CHILDREN, zk.ustr(root) + zk.boolean(True)),

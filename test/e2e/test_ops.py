@@ -379,7 +379,7 @@ def test_leadership_is_handed_over(make_ensemble):
     admin("resign", leader)
     client.retry(client.set, "/n", b"1")
     harness.poll_until(lambda: leader.mode() == "follower", what="the old leader follows")
-    assert servers.leader() in (servers[1], servers[2])
+    assert servers.wait_serving() in (servers[1], servers[2])  # a leader that drains needs both
     assert client.retry(client.get, "/n")[0] == b"1"
     client.stop()
     client.close()

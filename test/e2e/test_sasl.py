@@ -305,7 +305,9 @@ def test_servers_authenticate(make_ensemble, tmp_path, members):
         with zk.Conn(e[1].port) as conn:
             conn.create(f"/led-by-{leader}")
         if leader == 3:
-            e.wait_equal()  # or server 1 may have the longer log, and win
+            e.wait_equal()
+            # That has closed a session, so server 1 may have the longer log, and win.
+            harness.poll_until(lambda: e[1].zxid() == e[2].zxid() == e[3].zxid(), what="equal logs")
             e[3].stop()
             assert e.wait_leader().sid == 2
             e[3].start()

@@ -65,12 +65,13 @@ def test_expiry_time(make_server):
     """A session expires between its timeout and one tick later, and its ephemeral nodes are
     deleted."""
     server = make_server({"tickTime": 400, "minSessionTimeout": 800})
-    owner = zk.Conn(server.port, timeout_ms=800)
-    owner.create("/e", flags=zk.EPHEMERAL)
     with zk.Conn(server.port) as watcher:
-        watcher.exists("/e", watch=True)
-        silent_since = time.monotonic()
-        owner.ping()
+        with harness.kept_alive(0.8, zk.SESSION_ENDED):
+            owner = zk.Conn(server.port, timeout_ms=800)
+            owner.create("/e", flags=zk.EPHEMERAL)
+            watcher.exists("/e", watch=True)
+            silent_since = time.monotonic()
+            owner.ping()
         owner.drop()
         event = watcher.next_event(timeout_s=10)
         waited_ms = (time.monotonic() - silent_since) * 1000
@@ -84,35 +85,37 @@ def test_expiry_time(make_server):
 @harness.best_of_three
 def test_pings_keep_a_session_and_any_request_is_a_ping(make_server):
     server = make_server({"tickTime": 200})
-    conn = zk.Conn(server.port, timeout_ms=400)
-    deadline = time.monotonic() + 1.5
-    while time.monotonic() < deadline:
-        conn.ping()
-        time.sleep(0.05)
-    deadline = time.monotonic() + 1.5
-    while time.monotonic() < deadline:
-        conn.exists("/")
-        time.sleep(0.05)
-    conn.close()
+    with harness.kept_alive(0.4, zk.SESSION_ENDED) as renewed:
+        conn = zk.Conn(server.port, timeout_ms=400)
+        for request in conn.ping, lambda: conn.exists("/"):
+            deadline = time.monotonic() + 1.5
+            while time.monotonic() < deadline:
+                request()
+                renewed()
+                time.sleep(0.05)
+        conn.close()
 
 
 def test_silent_connection_is_closed_when_its_session_expires(make_server):
     server = make_server({"tickTime": 200})
-    conn = zk.Conn(server.port, timeout_ms=400)
+    with harness.kept_alive(0.4, zk.SESSION_ENDED):
+        conn = zk.Conn(server.port, timeout_ms=400)
     conn.expect_close()
     refused(server.port, conn.session)
 
 
-def test_renewal(connect, root, server):
-    first = connect(timeout_ms=10000)
+def test_renewal(make_server):
+    server = make_server()  # on the shared one, expiring sessions change the zxid
+    first = zk.Conn(server.port, timeout_ms=10000)
+    root = first.create("/t")
     first.create(root + "/e", flags=zk.EPHEMERAL)
     first.drop()
-    second = connect(session=first.session, timeout_ms=5000)
+    second = zk.Conn(server.port, session=first.session, timeout_ms=5000)
     assert second.session == first.session
     assert second.timeout_ms == 5000
     assert second.exists(root + "/e").ephemeral_owner == first.session_id
     zxid = second.ping()
-    third = connect(session=first.session, timeout_ms=6000)
+    third = zk.Conn(server.port, session=first.session, timeout_ms=6000)
     assert third.ping() == zxid                 # a renewal writes no transaction
     second.expect_close()
     third.close()
@@ -153,8 +156,10 @@ def test_closed_session_cannot_be_renewed(connect, server):
     refused(server.port, conn.session)
 
 
-def test_close_session_reply_and_ephemerals(connect, root):
-    conn, other = connect(), connect()
+def test_close_session_reply_and_ephemerals(make_server):
+    server = make_server()  # on the shared one, expiring sessions change the zxid
+    conn, other = zk.Conn(server.port), zk.Conn(server.port)
+    root = conn.create("/t")
     conn.create(root + "/e1", flags=zk.EPHEMERAL)
     conn.create(root + "/e2", flags=zk.EPHEMERAL_SEQUENTIAL)
     before = other.ping()
@@ -214,8 +219,9 @@ def test_sessions_survive_a_restart(make_server):
     server = make_server({"tickTime": 200, "maxSessionTimeout": 20000})
     kept = zk.Conn(server.port, timeout_ms=20000)
     kept.create("/kept", flags=zk.EPHEMERAL)
-    lost = zk.Conn(server.port, timeout_ms=600)
-    lost.create("/lost", flags=zk.EPHEMERAL)
+    with harness.kept_alive(0.6, zk.SESSION_ENDED):
+        lost = zk.Conn(server.port, timeout_ms=600)
+        lost.create("/lost", flags=zk.EPHEMERAL)
     closed = zk.Conn(server.port, timeout_ms=20000)
     closed.create("/closed", flags=zk.EPHEMERAL)
     closed.close()

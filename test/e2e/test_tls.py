@@ -205,7 +205,8 @@ def test_half_handshakes(secure, keys):
         for s in silent[::2]:
             s.sendall(hello)
         began = time.monotonic()
-        assert ask(server.secure_port, context(keys)) == "imok"
+        with harness.kept_alive(1, (OSError, AssertionError)):  # this handshake has that limit, too
+            assert ask(server.secure_port, context(keys)) == "imok"
         with timeouts.limit():
             assert time.monotonic() - began < 1
         for s in silent:
@@ -345,11 +346,13 @@ PROGRAM = """
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+static _Atomic int is_said; // the log has had the text of $UNTIL
 static void say(void *ctx, enum reeve_log_level level, const char *line)
 {
     (void)ctx;
     if (level <= REEVE_LOG_INFO) {
         printf("%s\\n", line);
+        is_said |= getenv("UNTIL") && strstr(line, getenv("UNTIL"));
     }
 }
 int main(int argc, char **argv)
@@ -363,7 +366,10 @@ int main(int argc, char **argv)
     static char data[900000];
     memset(data, 'x', sizeof(data));
     struct reeve_result r = {0};
-    enum reeve_error e = reeve_wait_connected(zk, 1000);
+    enum reeve_error e;
+    do {
+        e = reeve_wait_connected(zk, 1000);
+    } while (e == REEVE_OPERATION_TIMEOUT && !is_said);
     for (int i = 0; !e && i < 20; i++) {
         reeve_result_fini(&r);
         e = i ? reeve_set(zk, "/large", data, sizeof(data), -1, &r)
@@ -409,7 +415,7 @@ def test_library(secure, keys, program):
                             ((f"127.0.0.2:{server.secure_port}", keys.trust), "refused"),
                             ((f"localhost:{server.port}", keys.trust), "during the handshake"),
                             ((here, "/missing.pem"), "/missing.pem: No such file")):
-        code, text = run(program, *arguments)
+        code, text = run(program, *arguments, UNTIL=says)
         assert code
         assert says in text, text
 
@@ -438,10 +444,13 @@ def test_shell(secure, keys, tmp_path):
         f"zookeeper.client.secure=true\nzookeeper.ssl.keyStore.location={keys.client}\n"
         f"zookeeper.ssl.trustStore.location={keys.trust}\n", encoding="utf-8")
     assert run(reeve, *at, "-client-configuration", str(tmp_path / "client.cfg"), "ls", "/")[0] == 0
-    code, text = run(reeve, *at, "--connect-timeout", "2000", "--ca", keys.trust, "ls", "/")
-    assert code == 3
-    assert "requires a certificate" in text
-    assert "a port for TLS needs --ca" in run(reeve, *at, "--connect-timeout", "1000", "ls", "/")[1]
+    for options, says in ((["2000", "--ca", keys.trust], "requires a certificate"),
+                          (["1000"], "a port for TLS needs --ca")):
+        code, text = run(reeve, *at, "--connect-timeout", *options, "ls", "/")
+        assert code == 3
+        if says not in text and "no answer" in text:
+            raise timeouts.Timeout(text)
+        assert says in text
 
 
 def test_shell_with_a_file_of_apaches_client(secure, keys, tmp_path):
@@ -507,12 +516,16 @@ def test_turned_on_step_by_step(make_ensemble, keys):
             m.config = {k: v for k, v in m.config.items() if k not in steps[1]}
             m.config.update(step)
             others = e.others(m)
-            with zk.Conn(harness.poll_until(lambda up=others: next(
-                    (o.port for o in up if o.mode() in ("leader", "follower")), None), 20)) as conn:
+            e.wait_leader(others)  # before that, one may still report that it follows m
+            e.wait_serving(others)
+            with zk.Conn(others[0].port) as conn:
                 conn.create(f"/s{number}m{m.sid}")
             m.start()
             e.wait_serving()
-    assert not any("no TLS connection" in m.stderr_text().split("stopped at")[-1] for m in e)
+    for m in e:
+        for line in re.findall("no TLS connection.*", m.stderr_text().split("stopped at")[-1]):
+            # The stop of a later member can cut off a handshake that its last election began.
+            assert m.sid < 3 and re.search("it has (disconnected|reset the connection) ", line)
 
 
 def test_wrong_host(make_ensemble, keys):

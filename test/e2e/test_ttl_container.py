@@ -67,11 +67,13 @@ def test_ttl(connect, root):
 @harness.best_of_three
 def test_ttl_counts_from_the_last_change(connect, root):
     conn = connect()
-    conn.create2(root + "/t", flags=zk.TTL, ttl=600)
-    deadline = time.monotonic() + 1.5
-    while time.monotonic() < deadline:
-        conn.set(root + "/t", b"still in use")
-        time.sleep(0.1)
+    with harness.kept_alive(0.6, zk.ServerError) as renewed:
+        conn.create2(root + "/t", flags=zk.TTL, ttl=600)
+        deadline = time.monotonic() + 1.5
+        while time.monotonic() < deadline:
+            conn.set(root + "/t", b"still in use")
+            renewed()
+            time.sleep(0.1)
     wait_gone(conn, root + "/t")
 
 

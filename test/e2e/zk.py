@@ -430,6 +430,10 @@ class Conn:
         assert self.must(ADD_WATCH, ustr(path) + i32(mode), f"addWatch {path}").body == i32(0)
 
 
+# The connection has ended, or the request came just before that.
+SESSION_ENDED = (Closed, ConnectionError, ServerError)
+
+
 def walk(conn, path="/"):
     """Yields every path of the tree that this connection can see, parents first."""
     yield path
