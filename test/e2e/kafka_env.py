@@ -260,6 +260,7 @@ class Cluster:
         count = len(assignment.split(",")) if assignment else partitions
         size = len(assignment.split(",")[0].split(":")) if assignment else replication
         self.wait_isr(name, count, size)
+        self.wait_known(name, count)
 
     # kcat.
 
@@ -267,10 +268,10 @@ class Cluster:
         ports = [b.registration() for b in self.brokers.values() if b.alive()]
         return ",".join(f"127.0.0.1:{port[0]}" for port in ports if port)
 
-    def kcat(self, *args, text_in=None, seconds=120):
+    def kcat(self, *args, text_in=None, seconds=120, at=None):
         return subprocess.run(
             ["kcat", "-X", "api.version.request=false", "-X", "broker.version.fallback=0.9.0",
-             "-X", "topic.metadata.refresh.interval.ms=500", "-b", self.bootstrap(),
+             "-X", "topic.metadata.refresh.interval.ms=500", "-b", at or self.bootstrap(),
              *map(str, args)],
             input=text_in, capture_output=True, text=True, timeout=seconds, check=False)
 
@@ -294,6 +295,17 @@ class Cluster:
         assert done.returncode == 0, done.stderr
         return {t["topic"]: {p["partition"]: p["leader"] for p in t["partitions"]}
                 for t in json.loads(done.stdout)["topics"]}
+
+    def wait_known(self, topic, partitions=1):
+        """Waits until each broker names the leaders that ZooKeeper has. The controller tells the
+        brokers after it has written there, and kcat asks any of them."""
+        def knows(address):
+            done = self.kcat("-L", "-t", topic, at=address)
+            states = [self.state(topic, n) for n in range(partitions)]
+            return all(state and f"partition {n}, leader {state['leader']}," in done.stdout
+                       for n, state in enumerate(states))
+        for address in filter(None, self.bootstrap().split(",")):
+            wait_for(f"{address} knows the leaders of {topic}", lambda a=address: knows(a))
 
     def consumer(self, group, topic, *args):
         self.consumers.append(Consumer(self, group, topic, args))

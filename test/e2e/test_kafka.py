@@ -82,6 +82,7 @@ def test_altered_topic_gets_new_partitions_and_limits(cluster):
     wait_for("leaders of the new partitions",
              lambda: sorted(cluster.metadata().get("altered", {})) == [0, 1, 2]
              and -1 not in cluster.metadata()["altered"].values())
+    cluster.wait_known("altered", 3)
     cluster.produce("altered", ["k:small enough"], partition=2)
 
     def refused():
@@ -153,6 +154,7 @@ def test_leader_moves_when_its_broker_is_killed_and_back_on_request(cluster):
              lambda: cluster.brokers[doomed].registration() is None)
     wait_for("the other replica leads", lambda: cluster.state("moving")["leader"] == heir)
     wait_for("clients see it", lambda: cluster.metadata().get("moving") == {0: heir})
+    cluster.wait_known("moving")
     after = cluster.produce("moving", numbered(500, 500))
     assert_all_there(cluster, "moving", before + after)
 
@@ -177,6 +179,7 @@ def test_another_broker_becomes_controller_and_works(cluster):
     wait_for("a controller of the next epoch",
              lambda: cluster.controller() != old and cluster.controller_epoch() == epoch + 1)
     wait_for("it moves the leader", lambda: cluster.state("orphaned")["leader"] == others[0])
+    cluster.wait_known("orphaned")
     after = cluster.produce("orphaned", numbered(200, 200))
     assert_all_there(cluster, "orphaned", before + after)
     cluster.create_topic("newborn", assignment=f"{others[0]}:{others[1]}")

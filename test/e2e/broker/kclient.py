@@ -72,13 +72,13 @@ class Client:
     def coordinator(self, key, kind=GROUP_KEY):
         return lambda: self.ask("find_coordinator", 1, key=key, key_type=kind)["port"]
 
-    def leader(self, topic):
+    def leader(self, topic, index=0):
         def find():
             found = self.ask("metadata", 4, topics=[{"name": topic}],
                              allow_auto_topic_creation=False)
             return next((b["port"] for b in found["brokers"]
                          for p in found["topics"][0]["partitions"]
-                         if (p["partition_index"], p["leader_id"]) == (0, b["node_id"])), None)
+                         if (p["partition_index"], p["leader_id"]) == (index, b["node_id"])), None)
         return lambda: self.wait(find, f"a leader of {topic}")
 
     # -- topics and records

@@ -5,12 +5,14 @@ import os
 import pty
 import subprocess
 import termios
+import time
 
 import harness
 
 BIN = os.environ.get("REEVE_SHELL", os.path.join(os.path.dirname(harness.REEVE_BIN), "reeve"))
 OK, NO, USAGE, NO_CONNECTION, INTERRUPTED = 0, 1, 2, 3, 130
 WAIT_S = 120
+COMPLETE_WAIT_S = 1  # after so long without a response, a completion is silently empty
 
 
 class Shell:
@@ -58,10 +60,14 @@ class Shell:
         return [dict(zip(titles, row, strict=False)) for row in rows]
 
     def complete(self, *words):
-        done = subprocess.run([BIN, "--complete", "kafka", *words], env=self.env, check=True,
-                              capture_output=True, text=True, timeout=WAIT_S)
-        assert done.stderr == ""
-        return done.stdout.splitlines()
+        def in_time():
+            began = time.monotonic()
+            done = subprocess.run([BIN, "--complete", "kafka", *words], env=self.env, check=True,
+                                  capture_output=True, text=True, timeout=WAIT_S)
+            assert done.stderr == ""
+            return (done.stdout or time.monotonic() - began < COMPLETE_WAIT_S) and done
+
+        return harness.poll_until(in_time, what="a completion").stdout.splitlines()
 
     def in_terminal(self, *args, typed=b"", columns=100):
         """Returns the exit code, and the bytes that a terminal gets. It has no colours."""

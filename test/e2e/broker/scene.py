@@ -94,7 +94,7 @@ def staged(page, directory, roles, properties=None, prepare=lambda cluster: None
             **(properties or {})}))
         url = cluster.nodes[0].properties["console.listener"] = f"http://127.0.0.1:{free_port()}"
         prepare(cluster)
-        scene = stack.enter_context(contextlib.closing(Scene(cluster.start())))
+        scene = stack.enter_context(contextlib.closing(Scene(cluster.start().wait_brokers_known())))
         scene.url = f"{url}/console"
         page.open(scene.url)
         yield scene

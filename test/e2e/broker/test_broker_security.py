@@ -170,6 +170,8 @@ def test_between_brokers(make_server, make_broker, ca, mechanism, module):
         code, said = cat(members[0].address, options, "-L", "-t", "shared")
         return code == 0 and any(f"isrs: {isr}" in said for isr in ("2,3", "3,2"))
 
+    for b in members:  # either may be asked to create the topic
+        poll_until(lambda b=b: "2 brokers" in cat(b.address, options, "-L")[1], 20, b.log)
     passes(members[0].address, options | {"acks": "all"}, "shared")
     poll_until(both_in_sync, 20, lambda: members[0].log() + members[1].log())
     for b in members:

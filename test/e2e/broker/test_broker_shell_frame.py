@@ -215,13 +215,15 @@ def test_a_node_that_hangs(scripted):
 
 
 def test_a_broker_that_hangs_is_silent(scripted):
+    def status():  # the short timeout can also hit the questions for the metadata and the quorum
+        said = scripted.shell.run("status", "-q", "--timeout", "300ms").stdout
+        return b"has no leader that answers" not in said and said
+
     scripted.has_topics(
         {"name": "t", "partitions": [{"leader_id": 1, "replica_nodes": [1], "isr_nodes": [1]}]}
     )
     scripted.responses["describe_log_dirs"] = None
-    verdict = harness.poll_until(
-        lambda: scripted.shell.run("status", "-q", "--timeout", "300ms").stdout
-    )
+    verdict = harness.poll_until(status)
     assert verdict.startswith(b"failing: the leader of 1 partition does not answer; broker 1 does")
 
 

@@ -292,6 +292,10 @@ def front(make_broker):
 
 
 def test_batches_old_versions_and_lost_requests(front):
+    def list_hastily():  # the short timeout can also hit the requests that are not dropped
+        done = sh.run("group", "list", "--names", "--topic", "other", "--timeout", "500ms")
+        return (b"left out" in done.stderr or b"has not answered" not in done.stderr) and done
+
     sh = Shell(front.address)
     with player(front.behind) as p:
         expected = plant(p, "t", 600)
@@ -312,7 +316,7 @@ def test_batches_old_versions_and_lost_requests(front):
     assert "DescribeProducers" in sh.fails(1, "txn", "hanging")
 
     front.highest, front.dropped = {}, ["offset_fetch"]
-    done = sh.run("group", "list", "--names", "--topic", "other", "--timeout", "500ms")
+    done = harness.poll_until(list_hastily, what="a list of the groups")
     assert (done.returncode, done.stdout) == (1, b"") and b"left out (600)" in done.stderr
 
     front.dropped = ["list_offsets"]
@@ -450,6 +454,8 @@ def test_what_a_stopped_broker_has_is_unknown(tmp_path):
         second.stop()
         with player(first.port) as p:
             p.until(lambda a: len(a["brokers"]) == 1, "metadata", 9, topics=[])
+            p.until(lambda a: all(x["leader_id"] != second.id for t in a["topics"]
+                                  for x in t["partitions"]), "metadata", 9, topics=None)
         found = sh.json("group", "list")
         assert "__consumer_offsets has no leader" in found["incomplete"]["message"]
         assert [(g["name"], g["lag"], g["lag_is_partial"]) for g in found["groups"]] == [

@@ -303,7 +303,7 @@ def test_lost_responses(make_broker):
 
 def test_leaders_are_killed(tmp_path):
     with nodes.cluster(tmp_path, properties={"min.insync.replicas": 2}) as cluster:
-        site = Site(cluster.start().nodes[0], "--timeout=2m")
+        site = Site(cluster.start().wait_brokers_known().nodes[0], "--timeout=2m")
         topic, sent = site.topic(6, replicas=3), 0
 
         def is_in_sync():

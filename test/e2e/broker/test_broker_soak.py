@@ -81,7 +81,8 @@ def transactional_ids(_, k, name):
     try:
         k.produce("t", "x", me := k.producer(name))
     except AssertionError as why:  # on a busy machine the id can expire before its first use
-        assert "INVALID_PRODUCER_ID_MAPPING" in str(why)
+        if "INVALID_PRODUCER_ID_MAPPING" not in str(why):
+            raise
     else:
         k.commit("stays", "t", 1, me)
         k.end_transaction(me)

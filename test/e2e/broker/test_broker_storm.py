@@ -7,12 +7,14 @@ import subprocess
 import time
 
 import harness
+import kclient
 from brokers import kcat
 from harness import poll_until
-from test_broker_cluster import everything, put, wait_for
+from test_broker_cluster import everything, wait_for
 
 STORM_S = harness.LONG_S or 8
 LINES = 1500
+PARTITIONS = 5
 
 
 class Producer:
@@ -59,6 +61,16 @@ def disturb(rng, brokers, zookeeper):
         zookeeper.start()
 
 
+def stored(broker):
+    """kcat ends at the high watermark, which may lag at a new leader. Such a leader refuses to tell
+    the latest offset."""
+    k = kclient.Client([broker])
+    for i in range(PARTITIONS):
+        k.ask("list_offsets", 5, k.leader("t", i), replica_id=-1,
+              topics=[{"name": "t", "partitions": [{"partition_index": i, "timestamp": -1}]}])
+    return everything(broker, "t")
+
+
 def test_storm(make_server, make_broker):
     """What was acknowledged is there once, and equal on all replicas."""
     seed = random.randrange(1 << 32)
@@ -66,11 +78,14 @@ def test_storm(make_server, make_broker):
     rng = random.Random(seed)
     zookeeper = make_server({"tickTime": 500})
     brokers = [make_broker(zookeeper=zookeeper.hosts, broker_id=i, default_replication_factor=3,
-                           min_insync_replicas=2, num_partitions=5, log_segment_bytes=20000,
-                           replica_lag_time_max_ms=3000, zookeeper_session_timeout_ms=1000)
+                           min_insync_replicas=2, num_partitions=PARTITIONS,
+                           log_segment_bytes=20000, replica_lag_time_max_ms=3000,
+                           zookeeper_session_timeout_ms=1000)
                for i in (1, 2, 3)]
     poll_until(lambda: "3 brokers" in kcat(brokers[0], "-L"), 20, brokers[0].log)
-    acknowledged = put(brokers[0], "t", "begin", 10)
+    acknowledged = [f"begin {i}" for i in range(10)]
+    kcat(brokers[0], "-P", "-t", "t", "-X", "enable.idempotence=true",
+         stdin="\n".join(acknowledged) + "\n")
     tried, number, end = list(acknowledged), 0, time.monotonic() + STORM_S
     while time.monotonic() < end:
         producers = [Producer(brokers, number + i) for i in range(2)]
@@ -85,11 +100,11 @@ def test_storm(make_server, make_broker):
             tried += p.lines
             acknowledged += p.lines if p.finish() else []
     wait_for(brokers[0], "t", [1, 2, 3], [1, 2, 3])
-    there = everything(brokers[0], "t")
+    there = stored(brokers[0])
     assert set(acknowledged) <= set(there) <= set(tried)
     assert len(there) == len(set(there))
     for b in brokers:  # the others lead what it has led
         b.stop()
-        assert everything(brokers[brokers[0] is b], "t") == there
+        assert stored(brokers[brokers[0] is b]) == there
         b.start()
         wait_for(b, "t", [1, 2, 3], [1, 2, 3])

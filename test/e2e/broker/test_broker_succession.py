@@ -3,6 +3,7 @@
 import contextlib
 import socket
 
+import kclient
 import kwire
 import nodes
 from brokers import kcat
@@ -12,10 +13,16 @@ from test_broker_quorum import wait_in_sync
 PREFERRED_NOT_AVAILABLE = 80
 
 
+def wait_successor(live, dead, topic):
+    """Uses new connections, because the broker closes one on which it has named the dead leader."""
+    k = kclient.Client([live])
+    k.wait(lambda: k.leader(topic)() != dead.port, f"another leader of {topic}")
+
+
 def test_a_client_gets_the_successors_or_is_disconnected(tmp_path):
     with nodes.cluster(tmp_path, properties={"default.replication.factor": 3,
                                              "num.partitions": 3}) as c:
-        c.start()
+        c.start().wait_brokers_known()
         for dying, other in zip(c.nodes, c.nodes[1:] + c.nodes[:1], strict=True):
             kcat(other, "-P", "-t", f"t{dying.id}", stdin="x")
             wait_in_sync(other, 3)
@@ -35,15 +42,12 @@ def test_the_election_of_a_failed_broker_is_refused_at_once(tmp_path):
         live = c.start().leader()
         dead, other = (n for n in c.nodes if n is not live)
         with contextlib.closing(kwire.Conn(live.port)) as conn:
-            def partition():
-                return conn.ask("metadata", 9, {"topics": None})["topics"][0]["partitions"][0]
-
             poll_until(lambda: len(live.metadata()["brokers"]) == 3, 20, c.logs)
             conn.ask("create_topics", 5, {"timeout_ms": 20000, "topics": [{
                 "name": "t", "num_partitions": -1, "replication_factor": -1, "assignments": [
                     {"partition_index": 0, "broker_ids": [dead.id, live.id, other.id]}]}]})
             dead.kill()
-            poll_until(lambda: partition()["leader_id"] in (live.id, other.id), 30, c.logs)
+            wait_successor(live, dead, "t")
             response = conn.ask("elect_leaders", 2, {"topic_partitions": None, "timeout_ms": 2000})
             (result,) = response["replica_election_results"][0]["partition_result"]
             assert (response["error_code"], result["error_code"]) == (0, PREFERRED_NOT_AVAILABLE)
@@ -66,6 +70,7 @@ def test_a_share_consumer_is_told_that_a_failed_broker_has_gone(tmp_path):
                 for name, ids in (("two", [dead.id, live.id]), ("one", [dead.id]))]})
             dead.kill()
             poll_until(lambda: f"broker {dead.id} gives up" in live.log(0), 30, c.logs)
+            wait_successor(live, dead, "two")
             assert not conn.ask("share_fetch", 1, {"group_id": "g", "member_id": "m"})["error_code"]
             poll_until(lambda: not lists_dead("two"), 30, c.logs)
             assert lists_dead("one")

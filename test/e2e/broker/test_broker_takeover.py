@@ -13,7 +13,7 @@ from kafka_java import Kafka
 # Small segments and many index entries.
 LOGS = {"broker.id": "7", "log.segment.bytes": "3000", "log.index.interval.bytes": "300",
         "offsets.topic.num.partitions": "3", "group.initial.rebalance.delay.ms": "0",
-        "zookeeper.session.timeout.ms": "8000"}
+        "zookeeper.session.timeout.ms": "8000", "zookeeper.connection.timeout.ms": "60000"}
 
 
 @pytest.fixture

@@ -34,6 +34,7 @@ public class Transfer {
 
     static void copy(KafkaConsumer<String, String> from, KafkaProducer<String, String> producer,
             String to, int count) {
+        boolean hasAborted = false;
         for (int round = 0; count > 0; round++) {
             ConsumerRecords<String, String> records = from.poll(Duration.ofSeconds(1));
             if (records.isEmpty()) {
@@ -50,6 +51,10 @@ public class Transfer {
             }
             producer.sendOffsetsToTransaction(next, from.groupMetadata());
             if (round % 3 == 1) {
+                if (!hasAborted) {
+                    producer.flush(); // an abort drops unsent records, and some must reach the log
+                }
+                hasAborted = true;
                 producer.abortTransaction();
                 first.forEach(from::seek);
             } else {
