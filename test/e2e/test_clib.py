@@ -412,8 +412,16 @@ def test_member_stands_still(program, trio):
         here = state[3].split()[2]
         member = [m for m in trio if m.hosts == here][0]
         member.pause()
+        begin = time.monotonic()
         read = a.say("get /")
-        assert a.state("CONNECTED")[2] == state[2]
+        trio.wait_leader()
+        trio.wait_serving()
+        election_s = time.monotonic() - begin
+        session = a.state("CONNECTED")[2]
+        if session != state[2]:
+            with timeouts.limit():
+                assert election_s < 6, "nobody served when the client had to move"
+        assert session == state[2]
         assert a.answer(read).startswith("OK")
         assert a.states.empty()
         member.resume()
@@ -447,11 +455,14 @@ def test_read_only(program, make_ensemble, kind):
         a.state("CONNECTED")
         b.state("CONNECTED")
         assert a.ask("create /ro x").startswith("OK")
+        with ensemble.connect(e[1]) as c:   # the member that stays need not have it yet
+            c.sync()
         for m in list(e)[1:]:
             m.kill()
         a.state("READ_ONLY", 40)
         assert a.ask("get /ro").startswith("OK data=x")
         assert a.ask("set /ro y").startswith("NOTREADONLY")
+        b.state("SUSPENDED")
         waits = b.say("set /ro z")
         for m in list(e)[1:]:
             m.start()

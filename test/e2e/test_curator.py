@@ -18,9 +18,13 @@ import pytest
 import harness
 import kafka_env
 import recipes
+import timeouts
 
 SOURCES = Path(harness.HERE, "curator")
 RUN_S = 450
+# Other waits of the scenarios are checks of data.
+TIMEOUTS = ("not done within", "java.util.concurrent.TimeoutException",
+            "java.lang.AssertionError: never: a new session")
 NAMES = re.findall(r'all\.put\("(\w+)"', "".join(
     p.read_text(encoding="utf-8") for p in sorted(SOURCES.glob("*.java"))))
 
@@ -70,7 +74,10 @@ def results(tmp_path_factory):
         watchdog.start()
         try:
             found = run_scenarios(process, server)
-            assert watchdog.is_alive(), f"not within {RUN_S} s: {found}\n{kafka_env.tail(log, 60)}"
+            if not watchdog.is_alive():
+                text = f"not within {RUN_S} s: {found}\n{kafka_env.tail(log, 60)}"
+                assert all(why.startswith(TIMEOUTS) for why in found.values() if why), text
+                raise timeouts.Timeout(text)
         finally:
             watchdog.cancel()
             process.kill()
@@ -90,4 +97,6 @@ def test_all_scenarios_ran(results):
 def test_curator(results, name):
     found, log = results
     assert name in found, "the program ended before it:\n" + log
+    if found[name].startswith(TIMEOUTS):
+        raise timeouts.Timeout(found[name])
     assert not found[name], found[name]

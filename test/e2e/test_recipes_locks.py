@@ -171,6 +171,8 @@ def test_counting_beside_kazoo(program, server, talk, kazoo, path, kind):
     zk = kazoo()
     node = path + "-n"
     zk.create(node, b"0")
+    if kind != "lease":
+        zk.create(path)     # kazoo fails if the server deletes an empty container between two turns
     talkers = [talk(program, server.hosts, kind, "kazoo", path, i, 1) for i in range(2)]
     for t in talkers:
         t.say(f"count {node} 40")
@@ -254,16 +256,19 @@ def test_readers_and_writers_beside_kazoo(program, server, talk, kazoo, path):
     zk = kazoo()
     reader, kwriter = zk.ReadLock(path, "kr"), zk.WriteLock(path, "kw")
     ours.ask("acquire -1", "granted")
-    assert reader.acquire(timeout=5)
+    assert reader.acquire(timeout=WAIT_S)
     assert writer.ask("acquire 300", "error") == "OPERATIONTIMEOUT"
     assert not kwriter.acquire(blocking=False)
+    # A contender reports its timeout before its node is deleted.
+    harness.poll_until(lambda: "w" not in ours.ask("holders", "holders").split(), what="w is gone")
     assert ours.ask("holders", "holders") == "r kr"
     ours.ask("release", "released")
     reader.release()
-    assert kwriter.acquire(timeout=5)
+    assert kwriter.acquire(timeout=WAIT_S)
     assert ours.ask("acquire 300", "error") == "OPERATIONTIMEOUT"
     assert writer.ask("acquire 0", "error") == "OPERATIONTIMEOUT"
     kwriter.release()
+    harness.poll_until(lambda: not recipes.left_below(zk, path), what="nobody is in line")
     writer.ask("acquire 0", "granted")
     assert not reader.acquire(blocking=False)
 
@@ -276,7 +281,7 @@ def test_leases(program, java, server, talk, kazoo, path, layout):
         t.ask("acquire -1", "granted")
     if layout == "kazoo":
         other = kazoo().Semaphore(path, "k", max_leases=3)
-        assert other.acquire(timeout=5)
+        assert other.acquire(timeout=WAIT_S)
         assert kazoo().get(path)[0] == b"3"
     else:
         other = talk(java, server.hosts, "lease", layout, path, "j", 3)

@@ -266,6 +266,14 @@ def numbers(text):
     return sorted(int(n) for n in text.split())
 
 
+def assigned(member, count):
+    """Partitions that had another owner may come one by one, as its nodes go."""
+    found = []
+    while len(found) < count:
+        found += numbers(member.hear("assigned"))
+    return sorted(found)
+
+
 def test_partitions_are_shared_and_moved(program, place):
     top = "/consumers/g"
     with Naming(program, place.hosts) as a:
@@ -281,17 +289,14 @@ def test_partitions_are_shared_and_moved(program, place):
         with Naming(program, place.hosts) as b:
             assert b.ask("join g t 5 b", "joined") == "OK"
             assert numbers(a.hear("revoked")) == [3, 4]
-            assert numbers(b.hear("assigned")) == [3, 4]
+            assert assigned(b, 2) == [3, 4]
             assert place.eye.get(top + "/owners/t/2")[0] == b"a-0"
             assert place.eye.get(top + "/owners/t/3")[0] == b"b-0"
             assert b.ask("fetch t 4", "fetched") == "77 OK"
             assert a.ask("commit t 4 78", "committed") == "NONODE"
             lose_session(place.hosts, b)
             assert numbers(b.hear("gone")) == [3, 4]
-            again = numbers(b.hear("assigned"))
-            while again != [3, 4]:      # one by one, if the nodes of the lost session go late
-                assert len(again) < 2, again
-                again = sorted(again + numbers(b.hear("assigned")))
+            assert assigned(b, 2) == [3, 4]
             b.proc.kill()
             b.proc.wait()
             assert numbers(a.hear("assigned")) in ([3, 4], [3], [4])

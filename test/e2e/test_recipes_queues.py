@@ -15,6 +15,7 @@ from kazoo.security import make_digest_acl
 
 import harness
 import recipes
+import timeouts
 from recipes import WAIT_S, left_below
 
 
@@ -228,9 +229,13 @@ def test_queue_contended_with_curator(server, program, java, path, kazoo, layout
     Run([program, server.hosts], "put", path, layout, 0, *(f"c-{i}" for i in range(25))).end()
     found = items_of(mine.end())
     harness.poll_until(lambda: len(found) + len(items_of(theirs.lines)) >= 50, WAIT_S, "all items")
+    client = kazoo()
+    with timeouts.verdict():    # Curator deletes an item after it is printed, unless it is closed
+        harness.poll_until(lambda: not any(c.startswith("q") for c in left_below(client, path)),
+                           what="all items are deleted")
     once_each(found + items_of(theirs.end()),
               [f"{w}-{i}" for w in ("c", "java") for i in range(25)])
-    assert [c for c in left_below(kazoo(), path) if c.startswith(("q", "qn"))] == []
+    assert [c for c in left_below(client, path) if c.startswith(("q", "qn"))] == []
 
 
 def test_priorities_agree_with_curator(server, program, java, path):

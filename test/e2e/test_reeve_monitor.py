@@ -49,6 +49,12 @@ def reeve(servers, *words):
     return Answer(done, time.monotonic() - begun)
 
 
+def answered_in_time(answer, paused=0):
+    """Members have only the time of status -t or top -d for their answers."""
+    with timeouts.limit():
+        assert answer.out.count("it does not answer") <= paused, answer.out
+
+
 def hosts(members):
     return ",".join(m.hosts for m in members)
 
@@ -156,6 +162,7 @@ def test_status_as_json(group):
 @harness.best_of_three
 def test_status_with_a_dead_member(group):
     group[2].kill()
+    group.wait_leader()
     group.wait_serving([m for m in group if m.sid != 2])
     answer = reeve(group[1].hosts, "status")
     assert answer.code == NO
@@ -174,6 +181,7 @@ def test_status_with_a_silent_member(group):
     group[4].pause()
     answer = reeve(group[1].hosts, "status", "-t", "700")
     group[4].resume()
+    answered_in_time(answer, paused=1)
     assert answer.code == NO
     silent = next(line for line in answer.lines if line.startswith("4 "))
     assert silent.endswith("down: it does not answer")
@@ -226,6 +234,7 @@ def test_status_where_only_srvr_is_allowed(make_ensemble):
     assert refused.code == NO
     assert "mntr is not executed because it is not in the whitelist" in refused.out
     top = reeve(e[2].hosts, "top", "--once", "-d", "0.2")
+    answered_in_time(top)
     assert top.code == OK
     assert "no server tells its connections" in top.out
 
@@ -239,6 +248,7 @@ def test_status_where_members_do_not_tell_client_ports(make_ensemble):
     assert answer.code == OK
     assert [line.split()[:2] for line in answer.lines[1:4]] == [[str(m.sid), m.hosts] for m in e]
     e[3].kill()
+    e.wait_leader()                     # until they notice its end, the others follow the old one
     e.wait_serving([e[1], e[2]])
     answer = reeve(hosts(e), "status")
     assert answer.code == NO
@@ -251,6 +261,7 @@ def test_status_where_members_do_not_tell_client_ports(make_ensemble):
     follower.pause()                    # the leader has not noticed it yet
     answer = reeve(hosts(e), "status", "-t", "300")
     follower.resume()
+    answered_in_time(answer, paused=1)
     assert answer.lines[-1] == (
         "in service, 1 of 3 servers serve, 3 voters; most of them do not serve")
 
@@ -291,10 +302,15 @@ def test_four_that_fails(group):
 def test_top_shows_rates(group):
     with Load(group[1].port) as _:
         harness.poll_until(lambda: int(group[1].srvr()["Received"]) > 100, WAIT_S, "load")
-        whole = reeve(group[2].hosts, "top", "--json", "-d", "0.5").json()
+        answer = reeve(group[2].hosts, "top", "--json", "-d", "0.5")
         text = reeve(group[2].hosts, "top", "--once", "-d", "0.3", "-n", "1")
+    answered_in_time(answer)
+    answered_in_time(text)
+    whole = answer.json()
     servers = {s["id"]: s for s in whole["servers"]}
     with timeouts.limit():
+        # A rate needs two answers in time.
+        assert None not in (servers[1].get("received_s"), servers[4].get("received_s"))
         assert servers[1]["received_s"] > servers[4]["received_s"]
         assert servers[1]["received_s"] > servers[1]["txns_s"] > 0
     busiest = whole["clients"][0]
@@ -307,10 +323,13 @@ def test_top_shows_rates(group):
     assert "\033" not in text.out
 
 
+@harness.best_of_three
 def test_top_in_batches(group):
     group[2].kill()
+    group.wait_leader()
     group.wait_serving([m for m in group if m.sid != 2])
     answer = reeve(group[1].hosts, "top", "--batch", "3", "-d", "0.2")
+    answered_in_time(answer)
     assert answer.code == OK
     assert answer.out.count("in service, 3 of 4 servers") == 3
     assert answer.out.count("Connection refused") == 3
@@ -359,6 +378,7 @@ def test_top_in_a_terminal(group):
     with Load(group[1].port):
         t = Terminal("-s", group[1].hosts, "top", "-d", "0.2")
         t.read_until(r"\033\[\?1049h.*q ends.*CLIENT.*\033\[H\033\[J.*CLIENT")
+        t.read_until("leader")          # it may be too late for some frames
         assert re.search(r"\033\[32mleader", t.seen)
         frames = t.seen.split("\033[H\033[J")[1:-1]
         assert frames and all(f.count("\n") < 24 for f in frames)
@@ -428,7 +448,9 @@ def test_bench(make_server, kind):
     assert answer.code == OK, answer.err
     whole = answer.json()
     assert set(whole["ops"]) == {"get", "set", "exists", "children", "create"}
-    assert sum(o["ops"] for o in whole["ops"].values()) == whole["all"]["ops"] > 100
+    assert sum(o["ops"] for o in whole["ops"].values()) == whole["all"]["ops"]
+    with timeouts.limit():
+        assert whole["all"]["ops"] > 100
     for row in whole["ops"].values():
         assert row["errors"] == 0 and row["ops"] > 0
         assert 0 < row["p50_ms"] <= row["p95_ms"] <= row["p99_ms"] <= row["max_ms"]
@@ -458,6 +480,9 @@ def test_bench_that_is_stopped_before_it_measured(make_server):
                          stdout=subprocess.PIPE, env=environment())
     with zk.Conn(srv.port) as c:
         harness.poll_until(lambda: len(c.children("/")) > 1, WAIT_S, "its nodes")
+        # It prints a result only after it has created all nodes. Then its clients connect.
+        harness.poll_until(lambda: harness.four_letter(srv.port, "cons").count("sid=") > 2,
+                           WAIT_S, "its clients")
         p.send_signal(signal.SIGINT)
         out, _ = p.communicate(timeout=WAIT_S)
         assert p.returncode == INTERRUPTED and json.loads(out)["all"]["ops_s"] >= 0

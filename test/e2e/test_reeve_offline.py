@@ -141,6 +141,8 @@ def killed(request, make_server):
     first = srv.log_files()[0]
     harness.poll_until(lambda: len(srv.log_files()) > 1 or os.path.getsize(first) > 300000, 20,
                        "enough was written")
+    # Apache does not start on a log that it has created and not yet given a header.
+    harness.poll_until(lambda: os.path.getsize(srv.log_files()[-1]) > HEADER, 20, "a header")
     srv.kill()
     stop.set()
     thread.join()
@@ -212,10 +214,16 @@ def test_snapshots_of_a_server(make_server):
         srv = make_server({"snapCount": 20}, kind=kind)
         fill(srv.port, n=5)
         want = snapshotted(srv)
+        path = srv.snapshot_files()[-1]
+        if srv.is_apache:       # it writes a snapshot under its final name, and may begin another
+            harness.poll_until(lambda p=path: reeve("snapshot", p).code == OK, 20, "it is whole")
+            srv.kill()
+            for newer in srv.snapshot_files():
+                if zxid_of(newer) > zxid_of(path):
+                    os.unlink(newer)
         shown = reeve("--json", "snapshot", srv.data_dir)
         assert shown.code == OK, shown.err
         assert read_tree(shown) == want
-        path = srv.snapshot_files()[-1]
         theirs = apache_tool("org.apache.zookeeper.server.SnapshotFormatter", path)
         count = re.search(r"ZNode Details \(count=(\d+)\)", theirs)
         ours = len(json.loads(shown.out)["nodes"])

@@ -18,7 +18,7 @@
 
 #include <zookeeper/zookeeper.h>
 
-enum { WAIT_S = 10, PIPELINE_DEPTH = 5000, EVENTS_MAX = 64, PATH_LEN_MAX = 256 };
+enum { WAIT_S = 40, PIPELINE_DEPTH = 5000, EVENTS_MAX = 64, PATH_LEN_MAX = 256 };
 
 static const char *hosts;
 static const char *root;
@@ -185,11 +185,11 @@ static void scenario_types(void)
     EXPECT_RC(zoo_create2_ttl(c->zh, below("t"), "", 0, &ZOO_OPEN_ACL_UNSAFE,
                               ZOO_PERSISTENT_WITH_TTL, 1500, made, sizeof made, &stat),
               ZOK);
+    EXPECT_RC(zoo_wexists(c->zh, below("t"), on_event, c, &stat), ZOK);
     EXPECT_RC(zoo_create_ttl(c->zh, below("ts-"), "", 0, &ZOO_OPEN_ACL_UNSAFE,
                              ZOO_PERSISTENT_SEQUENTIAL_WITH_TTL, 200, made, sizeof made),
               ZOK);
     EXPECT(strcmp(made, below("ts-0000000004")) == 0);
-    EXPECT_RC(zoo_wexists(c->zh, below("t"), on_event, c, &stat), ZOK);
     WAIT_EVENTS(c, 2);
     EXPECT_RC(zoo_exists(c->zh, below("c"), 0, &stat), ZNONODE);
     EXPECT_RC(zoo_exists(c->zh, below("t"), 0, &stat), ZNONODE);

@@ -15,6 +15,7 @@ import org.apache.curator.framework.recipes.queue.QueueConsumer;
 import org.apache.curator.framework.recipes.queue.QueueSerializer;
 import org.apache.curator.framework.recipes.queue.SimpleDistributedQueue;
 import org.apache.curator.framework.recipes.shared.SharedValue;
+import org.apache.curator.framework.recipes.shared.VersionedValue;
 import org.apache.curator.framework.state.ConnectionState;
 import org.apache.curator.retry.RetryNTimes;
 
@@ -100,8 +101,9 @@ final class Contend {
         SharedValue value = new SharedValue(client, path, new byte[0]);
         value.start();
         for (int done = 0; done < times;) {
-            byte[] more = TEXT.serialize(TEXT.deserialize(value.getValue()) + "j");
-            done += value.trySetValue(value.getVersionedValue(), more) ? 1 : 0;
+            VersionedValue<byte[]> old = value.getVersionedValue();
+            byte[] more = TEXT.serialize(TEXT.deserialize(old.getValue()) + "j");
+            done += value.trySetValue(old, more) ? 1 : 0;
         }
         value.close();
     }

@@ -58,11 +58,13 @@ static void on_state(void *ctx, const struct reeve_session *s)
     static const char *const names[] = {"CONNECTING", "CONNECTED",   "READ_ONLY", "SUSPENDED",
                                         "LOST",       "AUTH_FAILED", "ENDED"};
     (void)ctx;
+    flockfile(stdout);
     printf("state %s %" PRIx64 ":", names[s->state], (uint64_t)s->id);
     for (size_t i = 0; i < sizeof(s->passwd); i++) {
         printf("%02x", s->passwd[i]);
     }
     printf(" %d %d %s %s\n", s->timeout_ms, s->renewed, s->server[0] ? s->server : "-", s->why);
+    funlockfile(stdout);
 }
 
 static void on_event(void *ctx, const struct reeve_event *ev)
@@ -100,6 +102,7 @@ static void print_part(const struct reeve_result *r)
 static void on_done(void *ctx, const struct reeve_result *r)
 {
     char text[200];
+    flockfile(stdout);
     printf("%zu %s", (size_t)(uintptr_t)ctx, reeve_error_name(r->error));
     print_part(r);
     for (size_t i = 0; i < r->parts_n; i++) {
@@ -111,6 +114,7 @@ static void on_done(void *ctx, const struct reeve_result *r)
         printf(" maybe=%d; %s", r->maybe_done, reeve_result_text(r, text, sizeof(text)));
     }
     printf("\n");
+    funlockfile(stdout);
 }
 
 // ---- requests -----------------------------------------------------------------------------------

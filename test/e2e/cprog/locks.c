@@ -43,11 +43,13 @@ static void check(enum reeve_error e, const char *what)
 
 static void say_list(const char *word, enum reeve_error e, struct reeve_contenders *list)
 {
+    flockfile(stdout);
     printf("%s", word);
     for (size_t i = 0; !e && i < list->n; i++) {
         printf(" %s", (const char *)list->list[i].data);
     }
     printf("%s\n", e ? " error" : "");
+    funlockfile(stdout);
     fflush(stdout);
     reeve_contenders_free(&list);
 }
@@ -198,11 +200,13 @@ static void on_members(void *ctx, enum reeve_error e, const struct reeve_contend
 {
     (void)ctx;
     if (!e) {
+        flockfile(stdout);
         printf("members");
         for (size_t i = 0; i < list->n; i++) {
             printf(" %s=%s", list->list[i].name, (const char *)list->list[i].data);
         }
         printf(" .\n");
+        funlockfile(stdout);
         fflush(stdout);
     }
 }

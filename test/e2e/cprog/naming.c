@@ -65,6 +65,7 @@ static void find(char **w)
     struct reeve_instances all = {0};
     enum reeve_error e = open_discovery(w[1]);
     e = e ? e : reeve_discovery_find(discovery, w[2], &all);
+    flockfile(stdout);
     printf("found");
     for (size_t i = 0; i < all.n; i++) {
         const struct reeve_instance *one = all.list[i];
@@ -75,6 +76,7 @@ static void find(char **w)
                weight ? weight : "-", uri);
     }
     printf(" %zu %s\n", all.bad, e ? reeve_error_name(e) : "OK");
+    funlockfile(stdout);
     reeve_instances_fini(&all);
 }
 
@@ -91,11 +93,13 @@ static void pick(void)
 static void on_notice(void *ctx, const struct reeve_dubbo_notice *n)
 {
     (void)ctx;
+    flockfile(stdout);
     printf("%s", n->category);
     for (size_t i = 0; i < n->urls_n; i++) {
         printf(" %s:%d", n->urls[i]->host, n->urls[i]->port);
     }
     printf("%s%s\n", n->empty ? " empty" : "", n->stale ? " stale" : "");
+    funlockfile(stdout);
 }
 
 static void with_url(const char *verb, const char *text)
@@ -128,11 +132,13 @@ static void on_partitions(void *ctx, const struct reeve_partition_event *ev)
 {
     static const char *const names[] = {"assigned", "revoked", "gone", "trouble"};
     (void)ctx;
+    flockfile(stdout);
     printf("%s", names[ev->what]);
     for (size_t i = 0; i < ev->n; i++) {
         printf(" %d", ev->list[i].partition);
     }
     printf("%s%s\n", ev->error ? " " : "", ev->error ? reeve_error_name(ev->error) : "");
+    funlockfile(stdout);
     if (ev->what == REEVE_PARTITIONS_REVOKED) {
         reeve_partition_released(member, ev->answer);
     }
@@ -163,11 +169,13 @@ static void session(void)
 {
     struct reeve_session s;
     reeve_get_session(zk, &s);
+    flockfile(stdout);
     printf("session %" PRId64 " ", s.id);
     for (int i = 0; i < 16; i++) {
         printf("%02x", s.passwd[i]);
     }
     printf("\n");
+    funlockfile(stdout);
 }
 
 static void obey(char **w)

@@ -39,6 +39,8 @@ final class Elections {
         for (CuratorFramework client : w.clients(5)) {
             latches.add(latch(w, client, "member-" + latches.size()));
         }
+        CuratorFramework witness = w.client();
+        World.eventually("all are in line", () -> World.children(witness, w.path) == 5);
         for (int left = 5; left > 0; left--) {
             World.eventually("a leader", () -> leaders(latches) == 1);
             LeaderLatch leader =

@@ -71,8 +71,10 @@ final class Framework {
         String node = w.path + "/short";
         client.create().withTtl(300).withMode(CreateMode.PERSISTENT_WITH_TTL).forPath(node);
         String parent = w.path + "/parent";
-        client.create().withTtl(300).withMode(CreateMode.PERSISTENT_WITH_TTL).forPath(parent);
-        client.create().forPath(parent + "/child");
+        // One transaction, so that the parent cannot expire before it has its child.
+        client.getZookeeperClient().getZooKeeper().multi(List.of(
+            Op.create(parent, null, Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT_WITH_TTL, 300),
+            Op.create(parent + "/child", null, Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT)));
         String numbered = client.create().withTtl(300)
             .withMode(CreateMode.PERSISTENT_SEQUENTIAL_WITH_TTL).forPath(w.path + "/n-");
         World.check(numbered.matches(w.path + "/n-\\d{10}"), numbered);

@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.recipes.nodes.GroupMember;
@@ -57,16 +58,19 @@ final class Nodes {
     private static void persistentTtlNode(World w) throws Exception {
         CuratorFramework client = w.client();
         String path = w.path + "/node";
-        PersistentTtlNode node = w.closing(new PersistentTtlNode(client, path, 400, new byte[0]));
+        // Ten touches within the TTL, so that a pause of the JVM does not end the node.
+        PersistentTtlNode node = w.closing(new PersistentTtlNode(
+            client, Executors.newSingleThreadScheduledExecutor(), path, 2000, new byte[0],
+            PersistentTtlNode.DEFAULT_CHILD_NODE_NAME, 10));
         node.start();
         World.check(node.waitForInitialCreate(World.WAIT_S, TimeUnit.SECONDS), "not created");
         // The recipe updates a child with a TTL regularly. Both exist as long as the recipe runs.
         String child = path + "/" + PersistentTtlNode.DEFAULT_CHILD_NODE_NAME;
         World.eventually("the child", () -> client.checkExists().forPath(child) != null);
         long czxid = client.checkExists().forPath(path).getCzxid();
-        World.eventually("it is touched", () -> {
+        World.eventually("it is touched for longer than its TTL", () -> {
             Stat stat = client.checkExists().forPath(child);
-            return stat != null && stat.getVersion() >= 5;
+            return stat != null && stat.getVersion() >= 13;
         });
         World.same(czxid, client.checkExists().forPath(path).getCzxid(), "the container stayed");
         node.close();

@@ -137,10 +137,14 @@ final class Queues {
         DistributedDelayQueue<String> queue = w.closing(
             QueueBuilder.builder(w.client(), into(seen), TEXT, w.path)
                 .executor(Runnable::run).buildDelayQueue());
-        queue.start();
+        DistributedDelayQueue<String> producer = w.closing(
+            QueueBuilder.<String>builder(w.client(), null, TEXT, w.path).buildDelayQueue());
+        producer.start();
         long now = System.currentTimeMillis();
-        queue.put("late", now + 600);
-        queue.put("early", now + 200);
+        producer.put("late", now + 600);
+        producer.put("early", now + 200);
+        World.check(producer.flushPuts(World.WAIT_S, TimeUnit.SECONDS), "puts are stuck");
+        queue.start();
         World.eventually("both", () -> seen.size() == 2);
         World.same(List.of("early", "late"), seen, "by due time");
         World.check(System.currentTimeMillis() >= now + 600, "before it was due");

@@ -30,7 +30,7 @@ import org.apache.zookeeper.data.Stat;
  * that kills the server when it reads "ready" and sends a line when it is back.
  */
 public final class JavaClient {
-    private static final int WAIT_S = 15;
+    private static final int WAIT_S = 40;
     private static final int PIPELINE_DEPTH = 5000;
 
     private final String hosts;

@@ -12,6 +12,7 @@ def new_server(kind, directory):
     assert why is None, why
     srv = harness.Server(kind, directory, {
         "tickTime": 500, "minSessionTimeout": 600, "maxSessionTimeout": 60000, "maxClientCnxns": 0,
+        "znode.container.checkIntervalMs": 86400000,    # tests look at the parents of free locks
         "reconfigEnabled": "false", **SUPER})
     return srv.start()
 

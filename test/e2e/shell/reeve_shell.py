@@ -18,6 +18,7 @@ import threading
 import time
 
 import harness
+import timeouts
 import zk
 
 SHELL = os.environ.get("REEVE_SHELL", os.path.join(os.path.dirname(harness.REEVE_BIN), "reeve"))
@@ -56,8 +57,16 @@ def run(server, *args, options=(), data=None, hosts=None):
                                  capture_output=True, check=False))
 
 
-def ok(server, *args, **more):
+def run_connected(server, *args, **more):
+    """For a server that serves. A command's --timeout also limits its wait for the connection."""
     answer = run(server, *args, **more)
+    if answer.code == NO_CONNECTION and re.search(r"no connection to \S+ within", answer.err):
+        raise timeouts.Timeout(repr(answer))
+    return answer
+
+
+def ok(server, *args, **more):
+    answer = run_connected(server, *args, **more)
     assert answer.code == OK, answer
     assert answer.err == "", answer
     return answer
@@ -224,7 +233,8 @@ class Piped:
                 head, self.seen = self.seen[:end + 1], self.seen[end + 1:]
                 return head
             left = deadline - time.monotonic()
-            assert left > 0, f"no {text!r} in {self.seen!r}"
+            with timeouts.limit():
+                assert left > 0, f"no {text!r} in {self.seen!r}"
             if select.select([self.proc.stdout], [], [], left)[0]:
                 part = os.read(self.proc.stdout.fileno(), 65536)
                 assert part, f"the shell ended; no {text!r} in {self.seen!r}"
@@ -284,7 +294,8 @@ class Terminal:
                     self.wait_raw()
                 return found
             left = deadline - time.monotonic()
-            assert left > 0, f"no {pattern!r} in {self.raw!r}"
+            with timeouts.limit():
+                assert left > 0, f"no {pattern!r} in {self.raw!r}"
             if select.select([self.fd], [], [], left)[0]:
                 try:
                     part = os.read(self.fd, 65536)

@@ -3,9 +3,11 @@
 import json
 import os
 import subprocess
+import time
 
 import harness
 import pytest
+import timeouts
 import zk
 from reeve_shell import (
     KINDS,
@@ -288,8 +290,13 @@ def test_containers_and_ttls_come_from_snapshots(make_server, kind):
     source.stop()
     text = program("snapshot", "--replay", "--json", source.version_dir).raw
     target = make_server({"znode.container.checkIntervalMs": 200}, kind=kind)
+    begun = time.monotonic()
     assert run(target, "import", "-", data=text).code == OK
-    assert ok(target, "ls", "/").out == "[box, ttl, zookeeper]\n"
+    listed = ok(target, "ls", "/").out
+    if listed == "[box, zookeeper]\n":
+        with timeouts.limit():
+            assert time.monotonic() - begun < 2, "the TTL was over"
+    assert listed == "[box, ttl, zookeeper]\n"
     ok(target, "delete", "/box/k")
     harness.poll_until(lambda: ok(target, "ls", "/").out == "[zookeeper]\n", 10, "both are deleted")
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """watch, subscribe and publish."""
 import json
+import select
 import signal
 import subprocess
 import time
@@ -20,6 +21,7 @@ from reeve_shell import (
     ok,
     plant,
     run,
+    run_connected,
     watches,
 )
 
@@ -80,7 +82,7 @@ def test_ctrl_c_right_behind_an_event_is_not_lost(service, conn, top):
 def test_watch_ends_by_itself(service, top):
     begun = time.monotonic()
     assert ok(service, "watch", "--timeout", "0.3", top).out == ""
-    assert run(service, "watch", "--timeout", "0.3", "--count", "1", top).code == NO
+    assert run_connected(service, "watch", "--timeout", "0.3", "--count", "1", top).code == NO
     with timeouts.limit():
         assert time.monotonic() - begun < 10
 
@@ -155,7 +157,13 @@ def test_follow_over_a_restart(mortal, running):
     watch = running(mortal.hosts, "watch", "/v")
     assert sub.expect(1) == ["one"]
     harness.poll_until(lambda: watches(mortal) >= 2, 10, "both watch")
-    mortal.restart(kill=True)
+    with zk.Conn(mortal.port) as c:
+        c.create("/v/k")
+    watch.expect(1)                         # so it knows that its watch is set
+    mortal.kill()
+    harness.poll_until(lambda: select.select([watch.proc.stderr], [], [], 0)[0], 10,
+                       "watch reports the lost connection")
+    mortal.start()
     with zk.Conn(mortal.port, timeout_ms=60000) as c:  # longer than every wait below
         c.set("/v", b"two")
         assert sub.expect(2) == ["one", "two"]

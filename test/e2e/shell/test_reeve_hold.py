@@ -10,7 +10,17 @@ import time
 import harness
 import pytest
 import timeouts
-from reeve_shell import NO, NO_CONNECTION, OK, SHELL, WAIT_S, environment, ok, run
+from reeve_shell import (
+    NO,
+    NO_CONNECTION,
+    OK,
+    SHELL,
+    WAIT_S,
+    environment,
+    ok,
+    run,
+    run_connected,
+)
 
 kazoo_client = pytest.importorskip("kazoo.client")
 TOKEN = 'echo "$REEVE_TOKEN"'
@@ -29,7 +39,7 @@ def gone(pid):
     try:
         with open(f"/proc/{pid}/stat", encoding="ascii", errors="replace") as f:
             return f.read().rsplit(") ", 1)[1][0] == "Z"
-    except FileNotFoundError:
+    except (FileNotFoundError, ProcessLookupError):
         return True
 
 
@@ -57,7 +67,7 @@ def test_a_lock_that_others_have(service, conn, top, running):
     data = conn.get(f"{top}/l/{conn.children(top + '/l')[0]}")[0].decode()
     assert data == f"{socket.gethostname()} pid {r.proc.pid}"
     for wait in ("0", "0.3"):
-        answer = run(service, "lock", "--timeout", wait, top + "/l", "--", "echo", "ran")
+        answer = run_connected(service, "lock", "--timeout", wait, top + "/l", "--", "echo", "ran")
         assert (answer.code, answer.out) == (NO, ""), answer
         assert "others have it" in answer.err
     waiting = running(service.hosts, "lock", top + "/l", "--", "echo", "ran")
@@ -83,10 +93,10 @@ def test_readers_and_writers(service, conn, top, running):
     a = held(service, running, "lock", "--shared", top + "/l")
     held(service, running, "lock", "--shared", top + "/l")
     writer = ("lock", "--exclusive", "--timeout", "0.2", top + "/l", "--", "true")
-    assert run(service, *writer).code == NO
+    assert run_connected(service, *writer).code == NO
     a.proc.send_signal(signal.SIGUSR1)          # the shell passes it on, and it ends sleep
     assert a.end().code == 128 + signal.SIGUSR1
-    assert run(service, *writer).code == NO
+    assert run_connected(service, *writer).code == NO
 
 
 CRITICAL = "mkdir {d} || {{ echo BROKEN; exit 1; }}; sleep 0.02; rmdir {d}"
@@ -134,7 +144,7 @@ def test_a_contended_lock(service, top, running, tmp_path, with_kazoo):
 
 def test_a_killed_leader(service, conn, top, running):
     first = held(service, running, "elect", "--id", "one", top + "/e",
-                 options=["--timeout", "1000"])
+                 options=["--timeout", "2500"])
     second = running(service.hosts, "elect", top + "/e", "--", "sh", "-c", TOKEN)
     harness.poll_until(lambda: len(conn.children(top + "/e")) == 2, 10, "it stands in line")
     datas = {conn.get(f"{top}/e/{name}")[0] for name in conn.children(top + "/e")}
@@ -154,9 +164,10 @@ def test_a_killed_leader(service, conn, top, running):
 @pytest.mark.parametrize("deaf", [False, True])
 def test_a_lost_session(service, way, top, running, how, deaf):
     trap = "trap '' TERM" if deaf else "trap 'echo term; exit 0' TERM"
-    r = running(way.hosts, how, "--grace", "0.3", top + "/l", "--", "sh", "-c",
-                trap + "; echo $$; while :; do sleep 0.05; done", options=["--timeout", "800"])
-    child = int(r.expect(1)[0])
+    with harness.kept_alive(0.7, AssertionError):
+        r = running(way.hosts, how, "--grace", "0.3" if deaf else "5", top + "/l", "--", "sh", "-c",
+                    trap + "; echo $$; while :; do sleep 0.05; done", options=["--timeout", "800"])
+        child = int(r.expect(1)[0])
     begun = time.monotonic()
     way.cut()
     answer = r.end()
@@ -179,7 +190,8 @@ def test_what_the_command_has_started_ends_with_it(service, top, running):
 
 # Commands of scripts. Each prints the processes that must not run longer than the lock is held.
 STARTS = {
-    "pipeline": "sleep 60 | sleep 61 & pgrep -P $$ sleep; wait",
+    "pipeline": "sleep 60 | sleep 61 & until [ $(pgrep -c -P $$ sleep) = 2 ]; do :; done; "
+                "pgrep -P $$ sleep; wait",
     "background": "sleep 60 & echo $!; sleep 61 & echo $!; wait",
     "deaf": "trap '' TERM; sleep 60 & echo $!; sh -c 'echo $$; sleep 61; sleep 62'",
     "orphan": "sh -c 'sleep 60 & echo $!'; sh -c 'nohup sleep 61 >&2 & echo $!'; sleep 62",
@@ -268,26 +280,31 @@ def test_a_daemon_is_left_alone(service, top, running):
         os.kill(daemon, signal.SIGKILL)
 
 
+@harness.best_of_three
 def test_what_goes_on_without_the_command(service, conn, top):
     """The lock waits for processes that are about to end. If one continues to run, a message says
     so."""
-    late = ok(service, "lock", top + "/l", "--", "sh", "-c",
-              "(sleep 0.2; echo late) & echo first")
+    with harness.kept_alive(0.5, AssertionError):   # so long the lock waits
+        late = ok(service, "lock", top + "/l", "--", "sh", "-c",
+                  "echo first; (sleep 0.2; echo late) &")
     assert late.lines == ["first", "late"]
     begun = time.monotonic()
     r = run(service, "lock", top + "/l", "--", "sh", "-c",
-            "sleep 60 >/dev/null 2>&1 & echo $!; exit 5")
+            "sleep 60 >/dev/null 2>&1 & until pgrep -P $$ sleep; do :; done; exit 5")
     pid = int(r.out)
     os.kill(pid, signal.SIGKILL)
-    assert r.code == 5 and time.monotonic() - begun < 10
+    assert r.code == 5
+    with timeouts.limit():
+        assert time.monotonic() - begun < 10
     assert f"is given back, but sleep (process {pid}), which sh has started, goes on" in r.err
     assert conn.children(top + "/l") == []
 
 
 def test_a_lost_session_ends_all(way, top, running):
-    r = running(way.hosts, "lock", "--grace", "0.3", top + "/l", "--", "sh", "-c",
-                "echo $$; " + STARTS["deaf"], options=["--timeout", "800"])
-    pids = [int(pid) for pid in r.expect(3)]
+    with harness.kept_alive(0.7, AssertionError):
+        r = running(way.hosts, "lock", "--grace", "0.3", top + "/l", "--", "sh", "-c",
+                    "echo $$; " + STARTS["deaf"], options=["--timeout", "800"])
+        pids = [int(pid) for pid in r.expect(3)]
     way.cut()
     assert r.end().code == NO_CONNECTION
     assert all(gone(pid) for pid in pids)

@@ -21,7 +21,7 @@ def test_config_of_a_server_alone(service):
 @pytest.mark.parametrize("members", ["RRR"] if harness.KIND != "apache" else ["AAA"])
 def test_an_ensemble(make_ensemble, members, tmp_path):
     e = make_ensemble(members, client_in_server_line=True, config=reconfig.CONFIG)
-    e.start()
+    e.start(leader=2)
     hosts = ",".join(m.hosts for m in e)
     server = e[1]
     config = ok(server, "config", hosts=hosts).out
@@ -34,7 +34,8 @@ def test_an_ensemble(make_ensemble, members, tmp_path):
     login = "addauth digest super:secret"
 
     def do(*lines):
-        return run(server, hosts=hosts, data=("\n".join((login,) + lines) + "\n").encode())
+        # At a member that stays, as does the leader. Else the answer to a change could be lost.
+        return run(server, data=("\n".join((login,) + lines) + "\n").encode())
 
     assert run(server, "reconfig", "-remove", "3", hosts=e[1].hosts).code == NO
     answer = do("reconfig -remove 3")
@@ -55,6 +56,7 @@ def test_an_ensemble(make_ensemble, members, tmp_path):
     assert answer.code == OK, answer
     assert do("reconfig -file /no/such/file").code == NO
     # If one member fails, the commands continue at another one.
+    e.wait_equal()
     shell = Piped(hosts)
     shell.send("create /before x")
     shell.expect("Created /before")
@@ -74,6 +76,7 @@ def test_a_server_without_a_quorum(make_ensemble):
     ok(alone, "create", "/a", "x")
     for m in (e[2], e[3]):
         m.kill()
+    harness.poll_until(lambda: alone.mode() not in ("leader", "follower"), 20, "it has noticed")
     refused = run(alone, "get", "/a", options=["--connect-timeout", "1500"])
     assert refused.code == NO_CONNECTION, refused
 

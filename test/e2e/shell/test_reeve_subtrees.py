@@ -200,7 +200,8 @@ def test_a_server_that_dies_in_the_middle(service, way, top, running, tmp_path, 
     r = running(way.hosts, *(file if a == "FILE" else top + a if a[0] == "/" else a for a in args),
                 options=["--timeout", "600", "--connect-timeout", "3000"])
     answer = r.end()
-    assert way.requests_left < 0
+    with timeouts.limit():
+        assert way.requests_left < 0, "no session within --connect-timeout"
     assert answer.code == NO_CONNECTION, answer
     assert answer.err.startswith(f"reeve: {args[0]}: ") or "session" in answer.err, answer
 
@@ -214,5 +215,6 @@ def test_a_command_waits_no_longer_than_it_was_told(service, way, top, running, 
                      options=["--timeout", "60000", "--connect-timeout", "1200"]).end()
     with timeouts.limit():
         assert time.monotonic() - begun < 20
+        assert way.requests_left < 0, "no session within --connect-timeout"
     assert answer.code == NO_CONNECTION, answer
     assert "within 1.2 seconds" in answer.err and "Connection refused" in answer.err
