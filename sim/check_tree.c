@@ -113,6 +113,15 @@ static bool says_moved(const struct txn *t, bool closed)
            (b->error.err == ZK_SESSIONMOVED || (closed && b->error.err == ZK_SESSIONEXPIRED));
 }
 
+// Like Apache, the server checks the mode and the TTL of a new node before the session.
+static bool says_malformed(const struct txn *t)
+{
+    const struct txn_body *b = t->hdr.type == OP_MULTI && t->parts_n ? &t->parts[0] : &t->body;
+    return b->type == OP_ERROR &&
+           (b->error.err == ZK_MARSHALLINGERROR || b->error.err == ZK_BADARGUMENTS ||
+            b->error.err == ZK_UNIMPLEMENTED);
+}
+
 // The error that an observer master causes if the client has moved between it and
 // one of its observers.
 static bool says_late(const struct world *w, const struct txn *t)
@@ -168,9 +177,8 @@ static void on_request(struct check_tree *c, struct world *w, const struct txn *
         return;
     }
     // The server looks at no session for an empty multi or a malformed request.
-    bool is_malformed = t->hdr.type == OP_ERROR && t->body.error.err == ZK_MARSHALLINGERROR;
     bool late_nothing =
-        ((q->type == OP_MULTI && q->parts_n == 0) || is_malformed) && may_have_moved(w, q);
+        ((q->type == OP_MULTI && q->parts_n == 0) || says_malformed(t)) && may_have_moved(w, q);
     if (q->decided || q->refused || (q->xid <= s->last_xid && !late_nothing)) {
         report_fail(&w->report, "request %d of session 0x%" PRIx64 " is executed %s", q->xid, s->id,
                     q->decided   ? "twice"
