@@ -340,6 +340,7 @@ static bool send_token(struct world *w, uint32_t conn, enum user u, enum flaw fl
     arena_fini(&mem);
     if (!a && !c->closing && below(w, 8) + (flaw == NO_FLAW)) { // or the client gives up
         settle(w, KLIMIT_ISSUER_PAUSE_MS);
+        settle(w, 100); // a refusal then waits for connection.failed.authentication.delay.ms
         a = read_responses(w, conn, KAPI_sasl_authenticate, 1);
         assert_true(a || c->closing);
     }
