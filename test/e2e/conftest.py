@@ -151,11 +151,11 @@ def make_server(tmp_path):
                 assert srv.alive(), "server died during the test\n" + srv.stderr_tail()
                 srv.stop()
         except AssertionError as e:
-            failures.append(str(e))
+            failures.append(e)
         finally:
             srv.kill()
     shutil.rmtree(tmp_path, ignore_errors=True)
-    assert not failures, "\n".join(failures)
+    timeouts.raise_any(failures)
 
 
 @pytest.fixture(scope="module")
@@ -212,11 +212,11 @@ def make_ensemble(tmp_path):
                 assert m.proc is None or m.alive(), f"{m} died\n{m.stderr_tail()}"
             e.stop()
         except AssertionError as error:
-            failures.append(str(error))
+            failures.append(error)
         finally:
             e.close()
     shutil.rmtree(tmp_path, ignore_errors=True)
-    assert not failures, "\n".join(failures)
+    timeouts.raise_any(failures)
 
 
 @pytest.fixture

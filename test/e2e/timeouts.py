@@ -51,6 +51,13 @@ def is_timeout(error):
             (isinstance(error, pytest.fail.Exception) and str(error).startswith("Timeout >")))
 
 
+def raise_any(errors):
+    """Reports several errors as one, which is a timeout only if each of them is."""
+    if errors:
+        kind = Timeout if all(map(is_timeout, errors)) else AssertionError
+        raise kind("\n".join(map(str, errors)))
+
+
 def deserves_second_try(error):
     """A wait for a program that has crashed does not."""
     children = (x for x in gc.get_objects() if type(x) is subprocess.Popen)
