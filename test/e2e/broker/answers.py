@@ -170,10 +170,10 @@ class Player:
             self.drop(on)
             self.put(step, 0, "closed" if isinstance(why, kwire.Closed) else "no answer")
 
-    def silence(self, step, on=""):
+    def silence(self, step, on="", awaits_close=False):
         """Nothing comes, and the connection stays open or is closed."""
         conn = self.conn(on)
-        conn.socket.settimeout(SILENCE_S)
+        conn.socket.settimeout(self.timeout_s if awaits_close else SILENCE_S)
         try:
             conn.receive()
             self.put(step, 0, "an answer")

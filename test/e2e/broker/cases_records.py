@@ -50,7 +50,7 @@ def case_produce(p):
         else:
             p.silence("acks 0")
     p.send("acks 0", "produce", 8, acks=0, topic_data=data("pr-none", batch([b"x"])))
-    p.silence("acks 0, unknown topic")
+    p.silence("acks 0, unknown topic", awaits_close=True)
     p.ask("no topics", "produce", 8, acks=1, topic_data=[])
     p.ask("no partitions", "produce", 8, acks=1, topic_data=[{"name": "pr", "partition_data": []}])
     p.ask("a partition twice", "produce", 8, acks=1,
@@ -289,7 +289,7 @@ def case_huge(p):
     """The length of a frame is beyond the limit."""
     conn = p.conn()
     conn.socket.sendall(struct.pack(">i", 2**31 - 1))
-    p.silence("two thousand million bytes")
+    p.silence("two thousand million bytes", awaits_close=True)
     conn = p.conn()
     conn.socket.sendall(struct.pack(">i", -1))
-    p.silence("negative")
+    p.silence("negative", awaits_close=True)

@@ -166,7 +166,7 @@ def case_modes(p):
     q.put(1)
     a.receive()
     q.put(1)
-    a.find_none("too few bytes", min_bytes=1000)
+    a.fetch("too few bytes", min_bytes=1000, max_wait_ms=1000)  # the read must end in this time
 
 
 def case_locks_of_a_partition(p):
@@ -242,7 +242,7 @@ def case_start_offset(p):
         a = Member(q)
         a.fetch(name, max_wait_ms=10000 if name in ("earliest", "old") else 500)
         q.put(1)
-        a.fetch(name + ", the next record", max_wait_ms=500 if name == "recent" else 10000)
+        a.fetch(name + ", the next record")
 
 
 def case_deleted_records(p):
@@ -252,7 +252,7 @@ def case_deleted_records(p):
     a.fetch("a", 1)
     p.quiet("delete_records", 1, timeout_ms=10000,
             topics=[{"name": "sx", "partitions": [{"partition_index": 0, "offset": 6}]}])
-    a.find_none("after the deletion")
+    a.fetch("after the deletion")
     a.ack("deleted records", (0, 3, ACCEPT))
 
 

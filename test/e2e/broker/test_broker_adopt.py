@@ -8,6 +8,7 @@ import kshell
 import kwire
 import nodes
 import pytest
+import timeouts
 from harness import poll_until
 
 SETTINGS = {"console.listener": "off", "offsets.topic.num.partitions": 2}
@@ -17,7 +18,7 @@ class Site:
     """Brokers 1, 2, ..., of which the first is the only controller."""
 
     def __init__(self, cluster):
-        self.cluster, self.nodes = cluster, cluster.start().nodes
+        self.cluster, self.nodes = cluster, cluster.start().wait_brokers_known().nodes
         self.shell = kshell.Shell(self.nodes[0].address)
         self.copy = pathlib.Path(cluster.directory, "backup")
 
@@ -38,10 +39,14 @@ class Site:
             node.stop()
         subprocess.run([kshell.BIN, "restore", "--replace", self.copy, self.nodes[0].file],
                        check=True)
-        self.cluster.start()
+        self.cluster.start().wait_brokers_known()
 
     def status(self):
         return self.shell.run("status").stdout.decode()
+
+    def refuses_offsets_topic(self):
+        self.shell.run("group", "describe", "g", "--timeout", "500ms")
+        return any("cannot create topic __consumer_offsets" in n.log(0) for n in self.nodes)
 
     def plan(self):
         return {(t["name"], f["action"]) for t in self.shell.json("adopt")["topics"]
@@ -96,8 +101,8 @@ def test_all_that_is_newer_than_the_backup(tmp_path):
         assert "reeve kafka adopt" in s.status()
         assert "reeve kafka adopt" in s.fails("topic create new")
         assert "reeve kafka adopt" in s.fails("topic alter grown --partitions 2")
-        s.shell.run("group", "describe", "g", "--timeout", "500ms")
-        assert "cannot create topic __consumer_offsets" in "".join(n.log(0) for n in s.nodes)
+        with timeouts.verdict():
+            poll_until(s.refuses_offsets_topic, 30, s.cluster.logs)
         assert [s.partition(t)["leader"] for t in ("moved", "single", "again")] == [None] * 3
 
         s.ok("adopt --execute")
@@ -139,7 +144,7 @@ def test_groups_that_wait_for_an_adoption_degrade_the_cluster(tmp_path):
         s.ok("topic create t")
         s.ok("group reset g --topic t --to latest --execute")
         s.restore()
-        assert "degraded: broker 1 has folders" in s.status()
+        poll_until(lambda: "degraded: broker 1 has folders" in s.status(), 30, s.status)
         assert "such as __consumer_offsets-" in s.status()
         s.ok("adopt __consumer_offsets --execute")
         assert "such as t-0" in s.ok("status --wait 30s")

@@ -237,6 +237,7 @@ def test_idle_connections_keep_no_probe_from_a_controller(tmp_path):
     with cluster(tmp_path, ["controller"]) as c, contextlib.ExitStack() as idle:
         controller, = c.start().nodes
         port = urllib.parse.urlsplit(controller.properties["metrics.listener"]).port
+        await_ready(controller)
         for _ in range(300):  # above HTTP_CONNS_MAX
             idle.enter_context(socket.create_connection(("127.0.0.1", port)))
         await_ready(controller)

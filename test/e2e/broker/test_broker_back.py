@@ -65,7 +65,7 @@ def test_the_commands_end_together(tmp_path):
 
 def test_all_controllers_get_one_snapshot_or_none(tmp_path):
     with kraft.cluster(tmp_path, [COMBINED, "controller", "controller", "broker"], QUICK) as c:
-        first, _, behind, _ = c.start(program=REEVE).nodes
+        first, _, behind, _ = c.start(program=REEVE).wait_brokers_known().nodes
         assert "stop the node first" in first.command("move", "back").stderr
         behind.stop()
         c.create("only-in-the-newest-state", [[1, 4]])
@@ -96,7 +96,7 @@ def test_all_controllers_get_one_snapshot_or_none(tmp_path):
 
 def test_a_lost_node_is_left_out_unless_it_has_the_only_replica(tmp_path):
     with kraft.cluster(tmp_path, [COMBINED, "broker"], QUICK) as c:
-        kept, lost = c.start(program=REEVE).nodes
+        kept, lost = c.start(program=REEVE).wait_brokers_known().nodes
         c.create("lonely", [[2]])
         c.settle()
         c.stop()

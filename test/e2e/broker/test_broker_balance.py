@@ -29,7 +29,7 @@ def cluster(tmp_path_factory):
                 "broker.session.timeout.ms": 30000, "auto.leader.rebalance.enable": "false"}
     roles = ("broker,controller", "broker", "broker")
     with nodes.cluster(tmp_path_factory.mktemp("balance"), roles, settings) as made:
-        yield made.start()
+        yield made.start().wait_brokers_known()
 
 
 @pytest.fixture(scope="module")
@@ -157,7 +157,9 @@ def interrupt_and_continue(shell):
 
 def test_a_cluster_grows_and_shrinks_under_a_producer(cluster, shell, tmp_path):
     shell.ok("topic", "create", "t", "--partitions", 8, "--replication-factor", 3)
-    balance_and_drain(shell, tmp_path, 4, cluster.add("broker").start, cluster.nodes[1].stop)
+    last = cluster.add("broker")
+    balance_and_drain(shell, tmp_path, 4, lambda: cluster.start([last]).wait_brokers_known(),
+                      cluster.nodes[1].stop)
 
 
 def test_what_is_impossible_is_refused(shell):

@@ -118,12 +118,20 @@ def test_a_rolling_restart(pair):
     first, second = pair
     poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
     lines = put(first, "t", "begin")
+    zk = KazooClient(first.zookeeper)
+    zk.start()
     for stopped, other in ((first, second), (second, first)):
-        wait_for(other, "t", [1, 2], [1, 2])
+        for b in (stopped, other):
+            wait_for(b, "t", [1, 2], [1, 2])
         stopped.stop()
-        assert {leader for leader, _ in partitions(other, "t")} == {1 if other is first else 2}
+        heir = other.settings["broker_id"]
+        states = [zk.get(f"/brokers/topics/t/partitions/{i}/state")[0] for i in range(4)]
+        assert {json.loads(state)["leader"] for state in states} == {heir}
+        wait_for(other, "t", [heir], [heir])
         lines += put(other, "t", f"without {stopped.port}")
         stopped.start()
+    zk.stop()
+    zk.close()
     wait_for(first, "t", [1, 2], [1, 2])
     assert everything(second, "t") == sorted(lines)
 
@@ -131,7 +139,7 @@ def test_a_rolling_restart(pair):
 def test_a_group_survives_its_coordinator(pair):
     """A group goes on where it was, whichever broker has died."""
     first, second = pair
-    poll_until(lambda: "2 brokers" in kcat(second, "-L"), 20, second.log)
+    poll_until(lambda: all("2 brokers" in kcat(b, "-L") for b in pair), 20, second.log)
     lines = put(first, "t", "one")
     read = ["-G", "g", "-q", "-e", "-X", "auto.offset.reset=earliest", "t"]
     assert sorted(kcat(first, *read).split("\n")[:-1]) == sorted(lines)
@@ -199,7 +207,7 @@ def test_a_topic_is_deleted_everywhere(pair):
     for dead in (None, second):
         put(first, "t", "some", 10)
         wait_for(first, "t", [1, 2], [1, 2])
-        assert len(folders(first)) == len(folders(second)) == 4
+        poll_until(lambda: len(folders(first)) == len(folders(second)) == 4, 20, second.log)
         if dead:
             dead.kill()
             wait_for(first, "t", [1], [1])

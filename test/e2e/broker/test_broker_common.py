@@ -27,7 +27,7 @@ def test_the_file_of_a_controller_counts(tmp_path):
     with nodes.cluster(tmp_path, ROLES) as c:
         controller, one, two = c.nodes
         controller.properties.update({**file, "log.retention.ms": 5000})
-        c.start()
+        c.start().wait_brokers_known()
         assert "no effect on a node without that role: log.retention.ms\n" in controller.log(0)
         assert file.items() <= settings(two.port, BROKER, two.id).items()
         create(one.port, "plain")
@@ -59,9 +59,9 @@ def test_brokers_whose_files_disagree_take_one_value_and_are_named(tmp_path):
         _, one, two = c.nodes
         one.properties["num.partitions"] = 2
         two.properties.update({"num.partitions": 4, "delete.topic.enable": "false"})
-        c.start()
+        c.start().wait_brokers_known()
         await_value([one, two], "num.partitions", "4")
-        text = " ".join(kshell.Shell(one.address).ok("status").split())
+        text = " ".join(kshell.Shell(one.address).ok("status", "--wait", "30s").split())
         assert "num.partitions: 2 (node 2), 4 (node 3); of these the cluster takes 4" in text
         assert "delete.topic.enable: false (node 3), true (node 2)" in text
         create(one.port, "t")

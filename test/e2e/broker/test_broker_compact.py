@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compaction: topics keep the last value of each key, and __consumer_offsets stays small."""
+import math
 import os
 
 from brokers import kcat
@@ -13,11 +14,14 @@ def read(broker, topic):
 
 
 def size(broker, topic):
-    """Bytes of the .log files of all partitions."""
+    """Bytes of the .log files of all partitions. Infinite if the cleaner has just removed one."""
     logs = os.path.join(broker.directory, "data")
-    return sum(os.path.getsize(os.path.join(folder, f))
-               for folder, _, files in os.walk(logs) if os.path.basename(folder).startswith(topic)
-               for f in files if f.endswith(".log"))
+    try:
+        return sum(os.path.getsize(os.path.join(folder, f)) for folder, _, files in os.walk(logs)
+                   if os.path.basename(folder).startswith(topic)
+                   for f in files if f.endswith(".log"))
+    except FileNotFoundError:
+        return math.inf
 
 
 def test_last_values_stay(make_broker):

@@ -239,7 +239,7 @@ def secured(tmp_path_factory):
             node.console = free_port()
             node.properties["listeners"] += f",USERS://127.0.0.1:{free_port()}"
             node.properties["console.listener"] = f"http://127.0.0.1:{node.console}"
-        c.start()
+        c.start().wait_brokers_known()
         c.console = c.nodes[0].console
         c.admin = Browser(c.console).ready().log_in(user="admin", password="admin-secret")
         poll_until(lambda: len(c.admin.get("cluster")["brokers"]) == 2, 20, c.logs)

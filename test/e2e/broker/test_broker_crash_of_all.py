@@ -17,9 +17,8 @@ WAIT = ("--timeout", "60s")
 
 def begin(cluster):
     """Starts the cluster, and writes the record "a" to the topic t."""
-    cluster.start()
+    cluster.start().wait_brokers_known()
     shell = Shell(",".join(n.address for n in cluster.nodes if "broker" in n.roles))
-    poll_until(lambda: len(cluster.nodes[0].metadata()["brokers"]) == 3, 30, cluster.logs)
     shell.ok("topic", "create", "t")
     settle(shell)
     shell.ok("produce", "t", input="a\n")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Only the broker can reach its embedded coordination service, and read its files."""
+import contextlib
 import os
 import stat
 from pathlib import Path
@@ -12,7 +13,10 @@ LISTENING = "0A"
 
 def listening(pid):
     """The TCP ports and the named local sockets that a process has open for others."""
-    own = {os.readlink(fd) for fd in Path(f"/proc/{pid}/fd").iterdir()}
+    own = set()
+    for fd in Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):  # it was closed meanwhile
+            own.add(os.readlink(fd))
 
     def table(name):
         path = Path(f"/proc/{pid}/net/{name}")

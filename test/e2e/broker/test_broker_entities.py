@@ -123,12 +123,17 @@ def test_long_names_that_differ_at_the_end_have_their_own_znodes(cluster):
 def test_entities_without_settings_leave_no_znodes(cluster):
     brokers, zk = cluster
     empty = b'{"version":1,"config":{}}'
-    for path in "users/old", "ips/10.0.0.1", "brokers/7", "users/both/clients/c", "foreign/x":
+    for path in "users/old", "ips/10.0.0.1", "brokers/7", "foreign/x":
         zk.create(f"/config/{path}", empty, makepath=True)
     zk.create("/kafka-acl-extended/prefixed/Group/g", b'{"version":1,"acls":[]}', makepath=True)
     zk.create("/kafka-acl/Topic/malformed", b"{", makepath=True)
-    zk.create("/config/users/kept/clients/c",
-              b'{"version":1,"config":{"producer_byte_rate":"9"}}', makepath=True)
+    limited = b'{"version":1,"config":{"producer_byte_rate":"9"}}'
+    for user, data in ("both", empty), ("kept", limited):
+        multi = zk.transaction()  # or a sweep could take a parent before it has its child
+        multi.create(f"/config/users/{user}")
+        multi.create(f"/config/users/{user}/clients")
+        multi.create(f"/config/users/{user}/clients/c", data)
+        assert multi.commit()[-1] == f"/config/users/{user}/clients/c"
     conn = Conn(brokers[1].port)
     removal = quota("ann", "producer_byte_rate", 0.0)
     removal["entries"][0]["ops"][0]["remove"] = True

@@ -31,6 +31,7 @@ def test_an_earlier_broker_lowers_the_levels_and_holds_them_down(make_server, ma
     assert epoch >= int(begin_ms)
 
     second = make_broker(zookeeper=zk.hosts, broker_id=2, inter_broker_protocol_version="2.7")
+    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 30, first.log)
     features.wait_for(first.port, {})
     assert features.epoch(first.port) > epoch
     assert "broker 2 lacks" in first.log() + second.log()
@@ -44,9 +45,10 @@ def test_an_earlier_broker_lowers_the_levels_and_holds_them_down(make_server, ma
     del second.settings["inter_broker_protocol_version"]
     second.start().wait_logged(" feature set ")
     assert features.in_force(second.port) == {}
+    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 30, first.log)
     advice = second.log(0).rpartition("run: reeve kafka ")[2].splitlines()[0]
     kshell.Shell("").ok(*advice.split())
-    assert features.in_force(second.port) == highest
+    features.wait_for(second.port, highest)
     features.wait_for(first.port, highest)
 
 

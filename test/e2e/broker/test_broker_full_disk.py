@@ -23,7 +23,9 @@ def test_goes_on_when_there_is_space(small_disk, tmp_path):
         kcat(b, "-P", "-t", "t", stdin="before\n")
         small_disk.fill()
         late = "".join(f"{i} {'x' * 100}\n" for i in range(1000))
-        with subprocess.Popen(["kcat", "-b", b.address, "-P", "-t", "t"],
+        # The retries of several batches could change their order.
+        one_batch = ["-X", "batch.num.messages=1000", "-X", "linger.ms=20000"]
+        with subprocess.Popen(["kcat", "-b", b.address, "-P", "-t", "t", *one_batch],
                               stdin=subprocess.PIPE, text=True) as producer:
             producer.stdin.write(late)
             producer.stdin.close()

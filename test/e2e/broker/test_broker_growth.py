@@ -8,6 +8,7 @@ import tempfile
 import brokers
 import kwire
 import pytest
+import timeouts
 from harness import poll_until
 
 TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
@@ -22,6 +23,8 @@ def test_the_growth_search_finds_nothing():
             [os.path.join(TOP, "bench", "broker"), "--growth", "--scale", "0.03", "--limit", "4",
              "--seed", "1", "--build", os.path.dirname(brokers.BIN), "--dir", f"{top}/growth"],
             capture_output=True, text=True, timeout=280, check=False)
+    with timeouts.limit():
+        assert "a cost grows with" not in done.stderr, done.stdout
     assert done.returncode == 0, done.stdout + done.stderr
     assert "| connections |" in done.stdout
 

@@ -5,7 +5,7 @@ import socket
 import time
 
 from brokers import kcat
-from harness import free_port
+from harness import free_port, poll_until
 
 
 def lines(n, tag="line"):
@@ -17,8 +17,8 @@ def consume(broker, topic, *more):
 
 
 def test_list(broker):
-    listing = kcat(broker, "-L")
-    assert f"broker 0 at {broker.address} (controller)" in listing
+    line = f"broker 0 at {broker.address} (controller)"
+    poll_until(lambda: line in kcat(broker, "-L"), 10, broker.log)
 
 
 def test_produce_and_consume(broker):
