@@ -13,6 +13,7 @@ through relay.py, and `cut`, `hold`, `slow` and `heal` break and repair the netw
 tickTime is only 500 ms, so that sessions expire and silent members are noticed during a test. The
 limits are wide enough for three JVMs that start on two processors.
 """
+import contextlib
 import itertools
 import os
 import re
@@ -252,9 +253,16 @@ class Ensemble:
         below = [m for m in self.voters if m.sid < sid and m.proc is None]
         first = [self[sid], *below[-(need - 1):]] if need > 1 else [self[sid]]
         assert len(first) == need, "not enough smaller sids"
+        may_differ = any(m.log_files() for m in first)
         for m in first:
             m.start()
-        self.wait_serving(first)
+        if self.wait_serving(first) is not self[sid] and may_differ:
+            # Another one had logged more when they were killed. Now their histories are equal.
+            for m in first:
+                m.kill()
+            for m in first:
+                m.start()
+            self.wait_serving(first)
 
     def stop(self):
         """Sends SIGTERM to all members, the leader last, so that no election starts in between."""
@@ -398,6 +406,15 @@ class Client(zk.Conn):
                 self.unasked -= 1
                 continue
             return reply
+
+    def call(self, op, body=b"", xid=None):
+        """Also reads the answers to its pings, which `quiet` and `next_event` do not expect."""
+        reply = super().call(op, body, xid)
+        with contextlib.suppress(zk.Closed):    # the next read reports it
+            while self.unasked and op != zk.CLOSE_SESSION:
+                assert super().recv_reply().xid == -2
+                self.unasked -= 1
+        return reply
 
 
 def connect(member, timeout_ms=30000, **more):

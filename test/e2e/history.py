@@ -155,9 +155,7 @@ class History:
             w.join(60)
             assert not w.is_alive(), "a client does not end"
             w.mover.close()
-        for w in self.workers:
-            if w.failure:
-                raise AssertionError(f"client {w.number}: {w.failure!r}") from w.failure
+        mover.raise_worst([w.failure for w in self.workers if w.failure])
         return [op for w in self.workers for op in w.history]
 
 

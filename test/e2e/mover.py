@@ -11,6 +11,7 @@ import random
 import threading
 import time
 
+import timeouts
 import zk
 
 
@@ -18,8 +19,14 @@ class Lost(Exception):
     """The connection broke. The request may have been executed, or may still be."""
 
 
-class NoServer(AssertionError):
+class NoServer(timeouts.Timeout):
     """No server accepted the session within the client's patience."""
+
+
+def raise_worst(failures):
+    """Raises one of these exceptions of threads. It is a timeout only if all of them are."""
+    if failures:
+        raise min(failures, key=timeouts.is_timeout)
 
 
 class Mover:

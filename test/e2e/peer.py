@@ -49,6 +49,7 @@ CONFIG = {
     "tickTime": 200,
     "initLimit": 100,
     "syncLimit": 50,
+    "maxSessionTimeout": 60000,
     "cnxTimeout": 1000,
     "admin.enableServer": "false",
     "snapshotSizeFactor": 0,
@@ -212,6 +213,12 @@ class Stream:
 
     def ready(self, timeout_s):
         return bool(select.select([self.sock], [], [], timeout_s)[0])
+
+    def has_ended(self):
+        """Returns whether the server has closed it, even if there are unread bytes."""
+        poll = select.poll()
+        poll.register(self.sock, select.POLLRDHUP)
+        return bool(poll.poll(0))
 
     def wait_closed(self, timeout_s=TIMEOUT_S):
         """Waits until the server closes, and discards what it sends before that."""
@@ -448,8 +455,9 @@ class Ghost:
         s.wait_closed()
         link = self.accept_link()
         # If the server has also connected by itself, it closes that connection in favour of the
-        # requested one.
-        while select.select([self.election_listener], [], [], 0.05)[0]:
+        # requested one. That is done when it answers the next command.
+        server.mode()
+        while link.has_ended() or select.select([self.election_listener], [], [], 0.05)[0]:
             link = self.accept_link()
         return link
 

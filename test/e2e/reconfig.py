@@ -107,16 +107,16 @@ def drop_member(e, m):
 
 
 def files(m):
-    """Returns (zoo.cfg, {version: text of the dynamic file}, whether there is a .next file) of a
-    member."""
+    """Returns (zoo.cfg, {version: text of the dynamic file}, whether there is a .next or .tmp
+    file) of a member."""
     with open(m.cfg_path, encoding="utf-8") as f:
         static = f.read()
-    dynamic, has_next = {}, False
+    dynamic, unfinished = {}, False
     for name in os.listdir(os.path.dirname(m.cfg_path)):
         tail = name.removeprefix("zoo.cfg.dynamic.")
-        if tail == "next":
-            has_next = True
+        if tail == "next" or tail.endswith(".tmp"):
+            unfinished = True
         elif tail != name:
             with open(os.path.join(os.path.dirname(m.cfg_path), name), encoding="utf-8") as f:
                 dynamic[int(tail, 16)] = f.read()
-    return static, dynamic, has_next
+    return static, dynamic, unfinished

@@ -8,7 +8,7 @@ test leaves all members running, or the fixture repairs the ensemble.
 """
 import random
 import socket
-import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -97,19 +97,13 @@ def test_requests_of_a_connection_stay_in_order(quad):
 def test_names_of_sequential_nodes_are_given_once(quad):
     with ensemble.connect(quad[1]) as c:
         c.create("/seq")
-    names, lock = [], threading.Lock()
 
     def work(m):
         with ensemble.connect(m) as c:
-            mine = [c.create("/seq/n-", flags=zk.EPHEMERAL_SEQUENTIAL) for _ in range(30)]
-            with lock:
-                names.extend(mine)
+            return [c.create("/seq/n-", flags=zk.EPHEMERAL_SEQUENTIAL) for _ in range(30)]
 
-    threads = [threading.Thread(target=work, args=(m,)) for m in quad]
-    for t in threads:
-        t.start()
-    for t in threads:
-        t.join(30)
+    with ThreadPoolExecutor() as pool:
+        names = [name for some in pool.map(work, quad) for name in some]
     assert len(names) == len(set(names)) == 30 * len(list(quad))
 
 
@@ -286,7 +280,7 @@ def test_follower_goes_and_nobody_else_notices(quad):
                            20, "load goes on")
     finally:
         failures = cases.stop_loads(loads)
-    assert not failures, failures
+    mover.raise_worst(failures)
     assert [x.mover.connects for x in loads] == [1] * len(loads), "somebody lost a connection"
     victim.start()
     quad.wait_serving()
@@ -401,7 +395,7 @@ def test_connections_are_reset_again_and_again(quad):
         n = min(len(x.answered) for x in loads)
         harness.poll_until(lambda: min(len(x.answered) for x in loads) > n + 5, 20, "goes on")
     failures = cases.stop_loads(loads)
-    assert not failures, failures
+    mover.raise_worst(failures)
     quad.wait_serving()
     tree = quad.wait_equal()
     for load in loads:

@@ -102,7 +102,7 @@ def test_rolling_replacement(make_ensemble):
                     "load goes on")
     finally:
         failures = cases.stop_loads(loads)
-    assert not failures, failures
+    mover.raise_worst(failures)
     assert [x.mover.expired for x in loads] == [0, 0, 0]
     tree = e.wait_equal()
     for load in loads:

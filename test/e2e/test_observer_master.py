@@ -88,13 +88,12 @@ def test_a_session_lives_on_by_what_the_observer_hears(with_master):
     e = with_master
     master_of(e, e[4])
     path = f"/heard-{time.monotonic_ns()}"
-    with ensemble.connect(e[4], timeout_ms=2000) as c:
+    with ensemble.connect(e[3]) as other, ensemble.connect(e[4], timeout_ms=4000) as c:
         c.create(path, flags=zk.EPHEMERAL)
         for _ in range(12):
             c.ping()
             assert c.quiet(0.5)
-        with ensemble.connect(e[3]) as other:
-            assert other.exists(path) is not None
+        assert other.exists(path) is not None
 
 
 def test_the_leader_changes(with_master):

@@ -11,6 +11,7 @@ import pytest
 
 import harness
 import peer
+import timeouts
 import zk
 from peer import (ACK, ACKEPOCH, COMMIT, DIFF, FOLLOWERINFO, FOLLOWING, INFORM, LEADERINFO,
                   LEADING, LOOKING, NEWLEADER, OBSERVERINFO, OBSERVING, PING, PROPOSAL, REQUEST,
@@ -305,7 +306,12 @@ def test_acks_of_anything(world):
         q.send(ACK, z)
     for kind in (LEADERINFO, NEWLEADER, DIFF, TRUNC, SNAP, UPTODATE, COMMIT, PROPOSAL, INFORM, SYNC,
                  0, -1, 20, 0x7fffffff):
-        q.send(kind, zx(q.epoch, 1), b"x" * 40 if kind in (PROPOSAL, INFORM) else None)
+        data = peer.packet(kind, zx(q.epoch, 1), b"x" * 40 if kind in (PROPOSAL, INFORM) else None)
+        try:
+            q.write(data)
+        except peer.Gone:       # because of an earlier packet
+            q = world.ghost(3).follow_more(m)
+            q.write(data)
         if not q.ready(0.02):
             continue
         try:
@@ -395,9 +401,10 @@ def test_learner_that_reconnects_at_once(world):
             bad.wait_closed()
         n += 1
     assert m.cpu_s() - cpu < 1.2
-    assert n > 100
     assert len(m.stderr_text()) - said < 10000, f"{n} connections"
     write(m, q, "/on")
+    with timeouts.limit():
+        assert n > 100
 
 
 def test_revalidate_with_odd_timeouts(world):

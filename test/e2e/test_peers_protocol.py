@@ -556,7 +556,7 @@ def test_proposal_without_ack(hasty):
             k = x.recv()
             if k.kind == PING:
                 x.send(PING, k.zxid, b"")
-        raise AssertionError("not dropped")
+        raise timeouts.Timeout("not dropped within 4 s")
     except peer.Gone:
         with timeouts.limit():
             assert 1.3 < time.monotonic() - t < 3

@@ -14,6 +14,7 @@ import ensemble
 import harness
 import mover
 import reconfig
+import timeouts
 import zk
 from ensemble import kind_of
 
@@ -168,7 +169,8 @@ def test_an_observer_without_a_log_becomes_a_voter(make):
     reconfig.wait_mode(e, new, "follower")
     cases.write_everywhere(e, "logged")
     e.wait_equal()
-    assert new.logged(b"/logged")
+    with timeouts.verdict():    # the others are a quorum, so it may apply before it has logged
+        harness.poll_until(lambda: new.logged(b"/logged"), what="the new voter logs")
     e.stop()
     e.start()
     e.wait_equal()
@@ -239,7 +241,7 @@ def test_the_leader_goes_by_request(make, members, how):
     harness.poll_until(lambda: all(len(x.answered) > k + 20 for x, k in zip(loads, n)), 20,
                        "load goes on")
     failures = cases.stop_loads(loads)
-    assert not failures, failures
+    mover.raise_worst(failures)
     reconfig.wait_config(e, lines, left)
     tree = e.wait_equal(left)
     for load in loads:
@@ -356,8 +358,8 @@ def test_the_files_of_a_reconfiguration(make, members):
     version = reconfig.version(lines)
     for m in e:
         def settled(m=m):
-            static, dynamic, has_next = reconfig.files(m)
-            return version in dynamic and not has_next and f".dynamic.{version:x}" in static
+            static, dynamic, unfinished = reconfig.files(m)
+            return version in dynamic and not unfinished and f".dynamic.{version:x}" in static
         harness.poll_until(settled, 5, lambda m=m: f"the files of {m}: {reconfig.files(m)}")
         static, dynamic, _ = reconfig.files(m)
         assert sorted(dynamic[version].split()) == sorted(lines[:-1])
@@ -417,14 +419,14 @@ def test_concurrent_changes(make, members):
                     assert reply.err in (zk.BADVERSION, zk.RECONFIGINPROGRESS), reply.err
             c.close()
         except Exception as error:      # reported below
-            errors.append((m, error))
+            errors.append(error)
 
     threads = [threading.Thread(target=work, args=(m,)) for m in e]
     for t in threads:
         t.start()
     for t in threads:
         t.join(60)
-    assert not errors, errors
+    mover.raise_worst(errors)
     done.sort()
     assert len(done) >= 15
     assert len({old for old, _ in done}) == len(done), done
@@ -459,7 +461,7 @@ def test_changes_under_load(make, members):
                 lambda: "load goes on\n" + e.words())
     finally:
         failures = cases.stop_loads(loads)
-    assert not failures, failures
+    mover.raise_worst(failures)
     assert [x.mover.expired for x in loads] == [0, 0, 0]
     tree = e.wait_equal()
     for load in loads:

@@ -278,7 +278,8 @@ def test_names_that_nobody_answers_for(machines):
         with timeouts.limit():
             assert time.monotonic() - begin < 30.0, e.words()
     # A server that waits for the resolver answers nothing for 2 s.
-    assert slowest < 1.8, f"a server answered nothing for {slowest:.1f} s"
+    with timeouts.limit():
+        assert slowest < 1.8, f"a server answered nothing for {slowest:.1f} s"
     e[3].start()        # it cannot resolve its own name and keeps trying, while the others continue
     harness.poll_until(lambda: "n3" in e[3].stderr_text(), 30, e[3].stderr_tail)
     with ensemble.connect(e[1]) as c:

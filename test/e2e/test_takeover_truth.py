@@ -11,6 +11,7 @@ import threading
 
 import harness
 import pytest
+import timeouts
 import zk
 from test_reeve_monitor import NO, OK, Terminal, reeve
 
@@ -85,11 +86,19 @@ def test_mntr_counts_what_apache_counts(make_ensemble):
     with zk.Conn(e[1].port) as c:
         for n in range(50):
             c.create(f"/n{n}")
+        harness.poll_until(lambda: e[3].zxid() == e[1].zxid(), what="the observer has all")
         values = {m.mode(): {k: float(v) for k, v in m.mntr().items()
                              if re.fullmatch(r"[\d.]+", v)} for m in e}
-        for m in e:
+
+        def reset(m):
             assert harness.four_letter(m.port, "srst") == "Server stats reset.\n"
-        after = {m.mode(): m.mntr() for m in e}
+            figures = m.mntr()
+            # No commit waits for the log of the observer, so its last fsync may end later.
+            return None if m is e[3] and figures["zk_cnt_fsynctime"] != "0" else figures
+
+        with timeouts.verdict():
+            after = {m.mode(): harness.poll_until(lambda m=m: reset(m), what="no fsync is counted")
+                     for m in e}
     leader, follower, observer = (values[mode] for mode in ("leader", "follower", "observer"))
     assert leader["zk_commit_count"] >= 50 and leader["zk_proposal_count"] >= 50
     assert leader["zk_diff_count"] + leader["zk_snap_count"] == 2
