@@ -293,6 +293,9 @@ static int run(struct bench *b)
     struct reeve_request base = {.op = REEVE_OP_CREATE, .path = b->load.base};
     int code = call(b->c, &base);
     if (code) {
+        if (b->c->interrupted) { // the server still creates the node
+            clean(b, false);
+        }
         return code;
     }
     bool loaded = false;

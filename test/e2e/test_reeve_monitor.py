@@ -489,6 +489,24 @@ def test_bench_that_is_stopped_before_it_measured(make_server):
         assert c.children("/") == ["zookeeper"]
 
 
+def test_bench_that_is_stopped_while_it_creates_its_first_node(make_server):
+    srv = make_server()
+    with (socket.create_server(("127.0.0.1", 0)) as proxy,
+          subprocess.Popen([SHELL, "-s", f"127.0.0.1:{proxy.getsockname()[1]}", "bench"],
+                           env=environment()) as p,
+          proxy.accept()[0] as shell, socket.create_connection(("127.0.0.1", srv.port)) as server):
+        is_stopped = False
+        while chunk := (source := select.select([shell, server], [], [])[0][0]).recv(65536):
+            if b"/reeve-bench-" in chunk and not is_stopped:
+                p.send_signal(signal.SIGINT)
+                is_stopped = True
+                select.select([shell], [], [], WAIT_S)  # until it has acted on that
+            (server if source is shell else shell).sendall(chunk)
+    assert p.returncode == INTERRUPTED
+    with zk.Conn(srv.port) as c:
+        assert c.children("/") == ["zookeeper"]
+
+
 def test_bench_ends_without_its_server(make_server):
     srv = make_server()
     p = subprocess.Popen([SHELL, "-s", srv.hosts, "--timeout", "1000", "--connect-timeout", "500",
