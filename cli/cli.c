@@ -374,6 +374,7 @@ static void on_state_message(struct cli *c, struct message *n)
     c->why = cli_dup(n->state.why);
     c->suspended_ms = c->state == REEVE_STATE_SUSPENDED ? cli_now_ms() : 0;
     if (c->state != before) {
+        c->suspensions += c->state == REEVE_STATE_SUSPENDED;
         show_state(c, before);
     }
 }

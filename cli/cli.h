@@ -102,6 +102,7 @@ struct cli {
     char *servers;         // opt.servers may point to it
     int64_t connecting_ms; // when it began to connect
     int64_t suspended_ms;  // when the connection was lost; 0: it is not lost
+    uint64_t suspensions;  // how often it was lost
 
     size_t outstanding; // unanswered requests
     struct pending *pendings;

@@ -137,6 +137,7 @@ int cmd_watch(struct cli *c, const struct args *a)
     }
     char *path = cli_path(c, a->arg[0], false);
     struct watching *w;
+    uint64_t reported = c->suspensions; // the connection may end and return within one turn
     int code = watching_begin(c, path, args_has(a, "R"), show, &l, &w);
     bool gap = false;
     if (code == CLI_OK && c->out.err_terminal) {
@@ -145,7 +146,8 @@ int cmd_watch(struct cli *c, const struct args *a)
     while (code == CLI_OK && !c->interrupted && limits_left(&l)) {
         cli_turn(c, -1, limits_ms(&l));
         code = is_over(c) || watching_ended(w) ? session_is_over(c, path) : watching_step(w);
-        if (gap && cli_connected(c)) {
+        if ((gap || reported != c->suspensions) && cli_connected(c)) {
+            reported = c->suspensions;
             out_note(&c->out, "connected to %s again; what changed meanwhile was not seen",
                      c->server);
         } else if (!gap && c->state == REEVE_STATE_SUSPENDED && !cli_tells_state(c)) {

@@ -173,3 +173,24 @@ def test_follow_over_a_restart(mortal, running):
         harness.poll_until(lambda: any("NodeDataChanged" in s for s in watch.lines), 30, "told")
     watch.proc.send_signal(signal.SIGINT)
     assert "what changed meanwhile was not seen" in watch.end().err
+
+
+def test_watch_reports_an_outage_that_has_ended_while_its_output_was_blocked(mortal):
+    path = "/" + "x" * 20000
+    with zk.Conn(mortal.port) as c:
+        c.create(path)
+    with subprocess.Popen([SHELL, "-s", mortal.hosts, "watch", "-R", "/"], env=environment(),
+                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, pipesize=4096) as watch:
+        try:
+            harness.poll_until(lambda: watches(mortal), WAIT_S, "it watches")
+            with zk.Conn(mortal.port) as c:
+                c.delete(path)
+            harness.poll_until(lambda: select.select([watch.stdout], [], [], 0)[0], WAIT_S)
+            mortal.kill()
+            mortal.start()
+            harness.poll_until(lambda: watches(mortal), WAIT_S, "it watches again")
+            assert path.encode() in watch.stdout.readline()
+            harness.poll_until(lambda: select.select([watch.stderr], [], [], 0)[0], WAIT_S)
+            assert any(b"what changed meanwhile was not seen" in line for line in watch.stderr)
+        finally:
+            watch.kill()
