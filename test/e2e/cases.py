@@ -98,7 +98,7 @@ def kill_leader_under_load(e, name, how="kill"):
         harness.poll_until(lambda: old.mode() in ("follower", "leader"), 20, "old leader is back")
     finally:
         failures = stop_loads(loads)
-    assert not failures, failures
+    mover.raise_worst(failures)
     tree = e.wait_equal()
     for load in loads:
         load.check(tree)

@@ -227,7 +227,7 @@ def test_a_cable_is_pulled(make):
     e.unplug(e[1])
     time.sleep(SYNC_LIMIT_S + 1.5)          # long enough for everybody to notice
     failures = cases.stop_loads(loads)
-    assert not failures, failures
+    mover.raise_worst(failures)
     with timeouts.limit():
         assert max(x.longest_gap_s for x in loads) < SYNC_LIMIT_S - 1, [
             x.longest_gap_s for x in loads]

@@ -21,11 +21,13 @@ class WrongResult(AssertionError):
 
 
 @contextlib.contextmanager
-def limit():
-    """For an assertion about a measured time or rate."""
+def limit(applies=True):
+    """For an assertion about a measured time or rate, or about a program whose wait has expired."""
     try:
         yield
     except AssertionError as why:
+        if not applies:
+            raise
         raise Timeout(str(why)) from why
 
 

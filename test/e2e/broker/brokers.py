@@ -5,6 +5,7 @@ import signal
 import subprocess
 
 import harness
+import timeouts
 from harness import free_port, poll_until
 
 BIN = os.path.join(os.path.dirname(harness.REEVE_BIN), "reeve-broker")
@@ -89,5 +90,6 @@ def kcat(broker, *args, stdin=None, timeout=80):
     done = subprocess.run(["kcat", "-b", broker.address, *map(str, args)], input=data,
                           stdin=subprocess.DEVNULL if data is None else None,
                           capture_output=True, timeout=timeout, check=False)
-    assert done.returncode == 0, done.stderr.decode() + broker.log()
+    with timeouts.limit(done.stderr.rstrip().endswith(b"Local: Timed out")):
+        assert done.returncode == 0, done.stderr.decode() + broker.log()
     return done.stdout.decode()

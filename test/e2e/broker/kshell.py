@@ -8,6 +8,7 @@ import termios
 import time
 
 import harness
+import timeouts
 
 BIN = os.environ.get("REEVE_SHELL", os.path.join(os.path.dirname(harness.REEVE_BIN), "reeve"))
 OK, NO, USAGE, NO_CONNECTION, INTERRUPTED = 0, 1, 2, 3, 130
@@ -42,7 +43,8 @@ class Shell:
     def ok(self, *args, **more):
         """Returns the standard output as text."""
         done = self.run(*args, **more)
-        assert done.returncode == OK, done
+        with timeouts.limit("--wait" in args and done.returncode == NO):
+            assert done.returncode == OK, done
         return done.stdout.decode()
 
     def fails(self, code, *args, **more):

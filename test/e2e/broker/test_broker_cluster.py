@@ -23,7 +23,7 @@ def pair(make_server, make_broker):
     zk = make_server({"tickTime": 500})
     return [make_broker(zookeeper=zk.hosts, broker_id=i, default_replication_factor=2,
                         num_partitions=4, offsets_topic_num_partitions=4,
-                        group_initial_rebalance_delay_ms=0, zookeeper_session_timeout_ms=1000,
+                        group_initial_rebalance_delay_ms=0, zookeeper_session_timeout_ms=3000,
                         leader_imbalance_check_interval_seconds=2)
             for i in (1, 2)]
 

@@ -61,6 +61,8 @@ def test_a_broker_dies(make_server, make_broker, tmp_path):
              stdin="\n".join(lines[part::3]) + "\n")
 
     def committed():
+        if done.done():
+            done.result()  # a failure of the copy is no timeout
         return len(kcat(first, "-C", "-q", "-e", "-o", "beginning", "-t", "to", "-X",
                         "fetch.wait.max.ms=10").splitlines())
 
