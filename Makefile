@@ -409,7 +409,7 @@ false-alarms: all ## delay, loss and saturation for TIME=600 s each must cause n
 # even if a test kills the broker.
 RACES := $(abspath $(BUILD))/races
 RACES_TESTS := bench cluster compact embedded groups repair replication security stalled_disk \
-               storm txns quorum failures succession move log_dirs
+               storm txns quorum failures succession move log_dirs adopt members old_metadata
 races: ## the broker's end-to-end tests and loads under ThreadSanitizer (ONLY=word picks some)
 	@$(SETUP_TEST)
 	@$(MAKE) --no-print-directory -j$$(nproc) BUILD=$(RACES) CFLAGS='-O1 -fsanitize=thread' \

@@ -64,7 +64,7 @@ static void run(struct kstore *s, struct kstore_task *task)
         if (e) {
             log_warn(&s->env->log,
                      "%s: the folders of deleted or moved replicas stay until the next start: %s",
-                     s->set->dirs[i], err_text(e));
+                     s->dirs[i]->path, err_text(e));
             x->has_failed = true;
         }
     }

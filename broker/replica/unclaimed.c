@@ -167,11 +167,11 @@ void kunclaimed_find_strays(const struct kstore *s, struct kfindings *to)
 {
     for (size_t i = 0; i < s->dirs_n; i++) {
         int32_t n = 0;
-        if (!s->env->ops->list_dirs(s->env, s->set->dirs[i], count_stray, &n) && n) {
+        if (!s->env->ops->list_dirs(s->env, s->dirs[i]->path, count_stray, &n) && n) {
             kfindings_add(to, "stray_folders", KFINDING_NOTICE,
                           "broker %d does not serve the folders %s/*" PLOG_STRAY " (%d); see "
                           "`reeve kafka adopt --help` before you delete them",
-                          to->self, s->set->dirs[i], n);
+                          to->self, s->dirs[i]->path, n);
         }
     }
 }

@@ -8,7 +8,7 @@ static void run(struct env_job *job)
 {
     struct kstore *s = job->owner;
     for (size_t i = 0; i < s->dirs_n; i++) {
-        const char *dir = s->set->dirs[i];
+        const char *dir = s->dirs[i]->path;
         struct plog_stamp *stored = &s->stamps.stored[i];
         if (!s->dirs_failed[i] && (stored->count || !plog_stamp_get(s->env, dir, stored))) {
             (void)!plog_stamp_put(s->env, dir, s->stamps.running, stored);

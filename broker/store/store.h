@@ -23,8 +23,8 @@
 struct kstore {
     struct env *env;
     struct kloop *loop;
-    const struct ksettings *set;
-    struct plog_dir **dirs; // of log.dirs
+    const struct ksettings *set; // not for jobs, because the loop replaces it
+    struct plog_dir **dirs;      // of log.dirs
     size_t dirs_n;
     _Atomic bool *dirs_failed, *dirs_full, *dirs_cordoned; // for each one; jobs read them, too
     // For broker/replica, which clears them.

@@ -28,7 +28,7 @@ static void run(struct env_job *job)
         enum err e = plog_make_stray(s->dirs[x->dir], x->topic, x->partition);
         if (e) {
             log_warn(&s->env->log, "%s/%.*s-%d cannot be renamed, and is not served: %s",
-                     s->set->dirs[x->dir], SLICE_ARG(x->topic), x->partition, err_text(e));
+                     s->dirs[x->dir]->path, SLICE_ARG(x->topic), x->partition, err_text(e));
         }
     }
 }

@@ -23,7 +23,7 @@ struct kstore_job {
 struct kstore_log {
     struct plog_state state; // the owner copies it from each work that completes
     int64_t flush_ms;        // flush.ms; set by the owner
-    size_t dir;              // index in log.dirs, once the log is open
+    _Atomic size_t dir;      // index in log.dirs; the opener's job changes it until the log is open
     struct plog *plog;       // only for jobs, and for kstore_task.on_work
     struct kqueue *queue;    // the store's, from the log's first task until it is closed
 };
