@@ -31,6 +31,7 @@ struct steward {
     struct kmsg_uuid topic_id;
     int64_t offset;      // of the last reset
     int32_t coordinator; // the partition of __share_group_state that gets the next late change
+    bool asked_deposed;  // the broker may learn of its successor while its response is in flight
     struct ward {
         int32_t epoch; // in the group; 0: there is no such member
         int32_t broker;
@@ -47,6 +48,19 @@ static const struct partition *partition_of(const struct steward *s)
 static struct slice member_id(int32_t cycle)
 {
     return slice_str(cycle % 2 ? "odd" : "even");
+}
+
+// A coordinator that does not know of its successor refuses requests by its old state, as in Kafka.
+// It still has the members that have left since, and lacks the groups and members that are new.
+static bool is_deposed(struct user *u)
+{
+    const struct topic *t = truth_topic(&u->cluster->truth, "__consumer_offsets");
+    bool is = false;
+    for (int32_t i = 0; t && i < t->partitions_n; i++) {
+        const struct kreplica *r = t->partitions[i].replicas[u->broker].open;
+        is |= r && r->core.role == KPART_LEADER && !truth_leads(&t->partitions[i], u->broker);
+    }
+    return is;
 }
 
 // ---- requests
@@ -150,6 +164,7 @@ static void begin_round(struct user *u)
         fetch(s);
     } else if (truth_topic(&u->cluster->truth, topic_names[STEADY])) {
         give_order(s, user_coordinator(u, OF_GROUP, slice_str(s->group)));
+        s->asked_deposed = is_deposed(u);
     }
 }
 
@@ -227,18 +242,6 @@ static void end_chore(struct steward *s)
     }
 }
 
-// A coordinator that does not know of its successor still has the members that have left since.
-static bool is_deposed(struct user *u)
-{
-    const struct topic *t = truth_topic(&u->cluster->truth, "__consumer_offsets");
-    bool is = false;
-    for (int32_t i = 0; i < t->partitions_n; i++) {
-        const struct kreplica *r = t->partitions[i].replicas[u->broker].open;
-        is |= r && r->core.role == KPART_LEADER && !truth_leads(&t->partitions[i], u->broker);
-    }
-    return is;
-}
-
 static void on_answer(struct user *u, int16_t key, const void *answer)
 {
     struct steward *s = (struct steward *)u;
@@ -246,12 +249,13 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
         take_fetch(s, answer);
     } else if (s->chore < CHANGE_LATE || s->chore == LEAVE) {
         int16_t error = take_order(s, key, answer);
-        error = error == KERR_NON_EMPTY_GROUP && is_deposed(u) ? KERR_NOT_COORDINATOR : error;
         bool was_done = // by an earlier attempt, or by the end of the member's session
             (s->chore == DELETE || s->chore == LEAVE) &&
             (error == KERR_GROUP_ID_NOT_FOUND || error == KERR_UNKNOWN_MEMBER_ID ||
              error == KERR_UNKNOWN_TOPIC_OR_PARTITION);
-        if (was_done || !has_failed(u, error)) {
+        if ((was_done || error == KERR_NON_EMPTY_GROUP) && (s->asked_deposed || is_deposed(u))) {
+            user_retries(u, KERR_NOT_COORDINATOR);
+        } else if (was_done || !has_failed(u, error)) {
             end_chore(s);
         }
     }
