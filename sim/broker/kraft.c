@@ -31,6 +31,13 @@ static bool has_rival(const struct partition *p, int32_t leader)
     return has;
 }
 
+// A log that is long enough may end with uncommitted records of an earlier epoch instead.
+static bool lacks_records(const struct partition *p, const struct replica *r)
+{
+    return r->end < p->end ||
+           (p->start < p->end && r->last_epoch < p->entries[p->end - 1].leader_epoch);
+}
+
 static void read_partition(struct truth *truth, struct partition *p,
                            const struct kraft_partition *from)
 {
@@ -50,7 +57,7 @@ static void read_partition(struct truth *truth, struct partition *p,
         }
     }
     if (is_new_leader && p->is_unclean &&
-        (p->replicas[r->leader].end < p->end || has_rival(p, r->leader))) {
+        (lacks_records(p, &p->replicas[r->leader]) || has_rival(p, r->leader))) {
         truth_on_loss(truth, p);
     }
     p->written = from->written;

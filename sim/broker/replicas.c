@@ -215,6 +215,7 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     int64_t committed = p->end, end = r->end;
     r->open = is;
     r->end = is->log.plog->end;
+    r->last_epoch = plog_epochs_at(&is->log.plog->epochs, r->end - 1);
     if (is->core.role == KPART_LEADER) {
         check_leader(truth, p, id, &is->core);
     }

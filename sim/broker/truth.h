@@ -44,6 +44,7 @@ struct entry {
 struct replica {
     const struct kreplica *open; // NULL: its log is closed, or its broker is down
     int64_t end;
+    int32_t last_epoch;         // of the record before `end`
     int64_t checked;            // it equals the truth below this offset
     uint64_t cuts, old_bytes;   // of its log, at that time
     const struct plog_dir *dir; // after a move, all is checked again
