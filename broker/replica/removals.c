@@ -2,6 +2,7 @@
 #include "broker/replica/removals.h"
 
 #include "base/mem.h"
+#include "broker/log/dir.h"
 #include "broker/log/purge.h"
 #include "broker/metadata/brokers.h"
 #include "broker/replica/manager.h"

@@ -2,6 +2,7 @@
 //
 // Writes the latest stamp of the metadata (broker/log/stamp.h) to all log directories. A write that
 // fails leaves a lower stamp, which raises no false alarm.
+#include "broker/log/dir.h"
 #include "broker/store/store.h"
 
 static void run(struct env_job *job)

@@ -3,6 +3,7 @@
 // Renames the folders of logs that do not belong on this broker. The job runs on the log lane, so
 // it ends before a log of such a name is opened.
 #include "base/mem.h"
+#include "broker/log/dir.h"
 #include "broker/store/store.h"
 
 struct stray {
