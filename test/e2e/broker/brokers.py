@@ -85,8 +85,8 @@ def preloading(name, folder):
 
 
 def kcat(broker, *args, stdin=None, timeout=80):
-    """Runs kcat and returns what it prints. Without -E it would end instead of connecting again when
-    the last broker disconnects it after the death of another one."""
+    """Runs kcat and returns what it prints. Without -E it would end instead of connecting again
+    when the last broker disconnects it after the death of another one."""
     data = stdin.encode() if isinstance(stdin, str) else stdin
     done = subprocess.run(["kcat", "-E", "-b", broker.address, *map(str, args)], input=data,
                           stdin=subprocess.DEVNULL if data is None else None,
