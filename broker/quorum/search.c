@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "broker/quorum/parts.h"
+#include "wire/members.h"
 
 enum {
     AGAIN_MIN_MS = 10,
@@ -299,6 +300,24 @@ static void decide(struct kquorum *q, bool explains)
     mem_free(reports);
 }
 
+// A proposed change may have been committed, so an election needs a majority of its voters, too.
+static void fmt_unfinished_change(const struct kmember *m, struct buf *to)
+{
+    const struct members *next = node_last_seen_members(m->node);
+    struct kvoters voters = {0};
+    for (size_t i = 0; i < next->voters_n; i++) {
+        kvoters_add(&voters, (int32_t)next->voters[i]);
+    }
+    if (kvoters_are_same(&voters, &m->voters)) {
+        return;
+    }
+    buf_fmt(to, ". An unfinished change of the voters also needs %zu of the nodes",
+            voters.n / 2 + 1);
+    for (size_t i = 0; i < voters.n; i++) {
+        buf_fmt(to, "%s %d", i ? "," : "", voters.ids[i]);
+    }
+}
+
 static void explain_no_leader(struct kquorum *q)
 {
     const struct kmember *m = &q->member;
@@ -314,11 +333,14 @@ static void explain_no_leader(struct kquorum *q)
                                   : "controller.quorum.bootstrap.servers");
         return;
     }
-    log_warn(&q->log,
-             "the controllers have had no leader for %lld s. %zu of the %zu voters must run with "
-             "their data and reach each other%s",
-             seconds, m->voters.n / 2 + 1, m->voters.n,
+    struct buf needs = {0};
+    buf_fmt(&needs, "%zu of the %zu voters must run with their data and reach each other",
+            m->voters.n / 2 + 1, m->voters.n);
+    fmt_unfinished_change(m, &needs);
+    log_warn(&q->log, "the controllers have had no leader for %lld s. %.*s%s", seconds,
+             SLICE_ARG(needs),
              m->view.is_blank ? ". This node has no data, so it does not count" : "");
+    buf_fini(&needs);
 }
 
 static bool is_first_voter(const struct kquorum *q)

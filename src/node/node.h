@@ -51,6 +51,8 @@ struct node_view node_view(const struct node *n);
 // ---- for a program that has a member of an ensemble inside. The calls are made between steps.
 
 const struct members *node_members(const struct node *n); // the committed ones
+// Those of a change that is proposed and not known to be committed, or else the committed ones.
+const struct members *node_last_seen_members(const struct node *n);
 
 // The servers that are connected to this one as their leader.
 struct node_learner {

@@ -10,6 +10,11 @@ const struct members *node_members(const struct node *n)
     return n->membership.committed;
 }
 
+const struct members *node_last_seen_members(const struct node *n)
+{
+    return membership_last_seen(&n->membership);
+}
+
 size_t node_learners(const struct node *n)
 {
     return role_leads(&n->role) ? leader_peers(n->role.leader) : 0;
