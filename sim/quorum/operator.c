@@ -57,7 +57,7 @@ static bool knows_no_epoch(const struct quorum_run *r)
     return true;
 }
 
-// While voters change, either set may need the node.
+// While voters change, either set may need the node. Fewer than three voters can spare none.
 static bool allows_loss(const struct sim_node *n)
 {
     const struct quorum_run *r = n->run;
@@ -65,7 +65,9 @@ static bool allows_loss(const struct sim_node *n)
     for (uint32_t i = 0; i < r->controllers_n && (r->wanted.n || r->auto_join); i++) {
         have_data &= &r->nodes[i] == n || r->nodes[i].is_retired || r->w->ledger->nodes[i].has_data;
     }
-    return (have_data && ledger_allows_loss(r->w->ledger, n->host)) || knows_no_epoch(r);
+    bool is_needed = r->wanted.n < 3 && kvoters_have(&r->wanted, n->id);
+    return (have_data && !is_needed && ledger_allows_loss(r->w->ledger, n->host)) ||
+           knows_no_epoch(r);
 }
 
 // The node loses its whole disk, the quorum's directory, or only the server's files in it. A new
