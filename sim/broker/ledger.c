@@ -110,16 +110,34 @@ static void check_leader(struct ledger *l, struct host *h, int64_t epoch, int64_
     }
 }
 
-static void check_digest(struct ledger *l, const struct host *h, const struct tree *t)
+static size_t states_up_to(const struct ledger *l, int64_t zxid)
 {
-    struct ledger_state is = {tree_zxid(t), tree_digest(t)};
     size_t i = l->states_n;
-    while (i && l->states[i - 1].zxid > is.zxid) {
+    while (i && l->states[i - 1].zxid > zxid) {
         i--;
     }
+    return i;
+}
+
+// A snapshot that a leader sends before its first transaction has the zxid (e,0). That is no
+// transaction, but another name for the last state before epoch e.
+static int64_t last_txn(const struct ledger *l, const struct tree *t)
+{
+    int64_t zxid = tree_zxid(t);
+    if (zxid & UINT32_MAX) {
+        return zxid;
+    }
+    size_t i = states_up_to(l, zxid);
+    return i ? l->states[i - 1].zxid : 0;
+}
+
+static void check_digest(struct ledger *l, const struct host *h, const struct tree *t)
+{
+    struct ledger_state is = {last_txn(l, t), tree_digest(t)};
+    size_t i = states_up_to(l, is.zxid);
     if (i && l->states[i - 1].zxid == is.zxid && l->states[i - 1].digest != is.digest) {
         report_fail(&l->w->report, "host %u has another tree at 0x%" PRIx64, h->index, is.zxid);
-    } else if (is.zxid > l->zxid) {
+    } else if (is.zxid > l->zxid || !l->states_n) {
         mem_grow((void **)&l->states, &l->states_cap, l->states_n + 1, sizeof(*l->states));
         l->states[l->states_n++] = is;
         l->zxid = is.zxid;
@@ -142,18 +160,19 @@ static void check_tree(struct ledger *l, struct host *h, const struct kquorum *q
     const struct kmember *m = &q->member;
     const struct tree *t = node_tree(m->node);
     struct ledger_node *n = &l->nodes[h->index];
+    int64_t zxid = last_txn(l, t);
     bool begins = !n->serves || m->view.epoch != n->epoch;
     if (begins && m->view.leading) {
-        check_leader(l, h, m->view.epoch, tree_zxid(t));
+        check_leader(l, h, m->view.epoch, zxid);
     }
-    if (begins || tree_zxid(t) != n->zxid) {
+    if (begins || zxid != n->zxid) {
         check_founding(l, h, t);
         check_digest(l, h, t);
     }
     if (m->voters.version > l->voters.version) {
         l->voters = m->voters;
     }
-    n->zxid = tree_zxid(t);
+    n->zxid = zxid;
     n->has_data = true;
 }
 
