@@ -20,7 +20,7 @@
 
 enum {
     CONNS_MAX = 256,
-    JOBS_MAX = 8,
+    JOBS_MAX = 64, // of a lane; each change of the membership adds two while the disk is slow
     LISTENERS_MAX = 8,
     DIALS_MAX = 64,
     DIAL_TO_MAX = 8,
