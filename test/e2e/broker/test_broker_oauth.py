@@ -387,8 +387,9 @@ def test_java(tmp_path, monkeypatch):
                     "--print-metrics", release=RELEASE_4)
         metrics = {line.split(":")[1]: line.split()[-1] for line in said.splitlines()
                    if line.startswith("producer-metrics:")}
-        assert float(metrics["successful-reauthentication-total"]) >= 2, said
         assert float(metrics["record-error-total"]) == 0 and "refused" not in b.log(0), said
+        with timeouts.limit():  # the JVM's first login counts towards its ten seconds
+            assert float(metrics["successful-reauthentication-total"]) >= 2, said
 
 
 # ---- between nodes

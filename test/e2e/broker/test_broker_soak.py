@@ -132,6 +132,7 @@ def connections(_, k, name):
 
 def brokers(c, k, _):
     node = c.add("broker", next(numbers)).start(kraft.REEVE)
+    c.wait_brokers_known()  # it becomes a member when it sees its own registration
     node.stop()
     c.nodes.remove(node)
     c.settle()
