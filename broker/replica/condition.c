@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replica/condition.h"
 
+#include <stdatomic.h>
+
 #include "base/mem.h"
 #include "broker/log/incomplete.h"
 #include "broker/log/salvage.h"
@@ -38,7 +40,8 @@ static enum kflaw flaw_of(const struct kreplica *p)
     if (p->condition.is_damaged) {
         return KFLAW_DAMAGED;
     }
-    return p->log.state.segments && p->rm->store->dirs_full[p->log.dir] ? KFLAW_FULL : KFLAW_NONE;
+    return p->log.state.segments && p->rm->store->dirs_full[atomic_load(&p->log.dir)] ? KFLAW_FULL
+                                                                                      : KFLAW_NONE;
 }
 
 // Without a state, the replica may do nothing, and nobody relies on it.
@@ -52,7 +55,7 @@ static struct kfitness judge(const struct kreplica *p, const struct kcluster_par
                               .state = state,
                               .allows_unclean = p->topic->conf.unclean_election,
                               .flaw = flaw_of(p),
-                              .is_full = p->rm->store->dirs_full[p->log.dir],
+                              .is_full = p->rm->store->dirs_full[atomic_load(&p->log.dir)],
                               .has_records = p->log.state.end > 0,
                               .is_blank = p->condition.is_blank,
                               .incomplete_in = p->condition.incomplete_in,

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replica/directories.h"
 
+#include <stdatomic.h>
+
 #include "broker/log/journal.h"
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
@@ -71,9 +73,9 @@ static bool is_due(const struct kreplica *p)
     if (!is_same(actual, sent)) { // the last request may still take effect
         return differs || !is_same(sent, unknown);
     }
-    bool has_rejoined = (p->state == KREPLICA_OFFLINE || p->rm->store->dirs_full[p->log.dir]) &&
-                        state->isr_n > 1 &&
-                        kcluster_ids_have(state->isr, state->isr_n, p->rm->self);
+    bool has_rejoined =
+        (p->state == KREPLICA_OFFLINE || p->rm->store->dirs_full[atomic_load(&p->log.dir)]) &&
+        state->isr_n > 1 && kcluster_ids_have(state->isr, state->isr_n, p->rm->self);
     return state->version != p->assignment.version &&
            (differs || (is_same(actual, lost) ? has_rejoined : state->leader < 0));
 }
@@ -83,7 +85,8 @@ void kdirectories_review(struct kreplica *p)
     struct kdirectories *d = &p->rm->directories;
     if (krules_of(p->rm->meta)->assigns_directories) {
         d->are_assignments_due |= p->topic && is_due(p);
-        d->is_report_due |= kreplica_is_closed(p) && p->rm->store->dirs_failed[p->log.dir];
+        d->is_report_due |=
+            kreplica_is_closed(p) && p->rm->store->dirs_failed[atomic_load(&p->log.dir)];
     }
 }
 

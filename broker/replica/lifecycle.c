@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replica/lifecycle.h"
 
+#include <stdatomic.h>
+
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
@@ -161,7 +163,7 @@ static bool must_delete(const struct kreplica *p)
 // until a follower has caught up.
 static bool must_go_offline(const struct kreplica *p, const struct kcluster_partition *state)
 {
-    return p->rm->store->dirs_failed[p->log.dir] &&
+    return p->rm->store->dirs_failed[atomic_load(&p->log.dir)] &&
            (state->isr_n != 1 || state->isr[0] != p->rm->self);
 }
 
@@ -305,7 +307,7 @@ static void on_task(struct kstore_task *task)
         enter(p, task->work->epoch);
     } else if (task->op == KSTORE_CLOSE || task->op == KSTORE_DELETE) {
         p->removed = task->op == KSTORE_DELETE;
-        bool is_offline = !p->removed && rm->store->dirs_failed[p->log.dir];
+        bool is_offline = !p->removed && rm->store->dirs_failed[atomic_load(&p->log.dir)];
         set_state(p, is_offline ? KREPLICA_OFFLINE : KREPLICA_ELSEWHERE);
         rm->conditions.offline_changed |= is_offline;
     }
