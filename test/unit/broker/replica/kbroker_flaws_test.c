@@ -350,7 +350,12 @@ static void test_a_reassignment_deletes_nothing_that_was_set_aside(void **state)
     run();
     assert_false(has_file(2, FOLDER "00000000000000000000.log"));
     for (int i = 0; i < 2; i++) {
-        expect_finding(2, KFINDING_DEGRADED, "-stray/00000000000000000000.log.committed.aside");
+        const struct describe_log_dirs_response_finding *f;
+        assert_int_equal(ask_findings(2, true, &f), 2);
+        assert_int_equal(f[0].severity, KFINDING_DEGRADED);
+        assert_non_null(strstr(arena_fmt(&w.r[2]->mem, "%.*s", SLICE_ARG(f[0].text)),
+                               "-stray/00000000000000000000.log.committed.aside"));
+        assert_int_equal(f[1].severity, KFINDING_NOTICE); // of the stray folder itself
         restart(2);
     }
 }
