@@ -34,11 +34,23 @@ void check_tree_free(struct check_tree **cp)
 
 // ---- one record of the log -------------------------------------------------------------------
 
+// In an ensemble, another createSession says that the client has connected again.
+static void on_renewal(struct world *w, struct model_session *s, const struct txn *t)
+{
+    if (s->closed || t->hdr.cxid || w->hosts_n == 1) {
+        report_fail(&w->report, "session 0x%" PRIx64 " is created %s", s->id,
+                    s->closed ? "after its end" : "twice");
+    }
+    s->timeout_ms = t->body.create_session.timeout_ms;
+    w->check->model->zxid = t->hdr.zxid;
+}
+
 static void on_create_session(struct check_tree *c, struct world *w, const struct txn *t)
 {
     struct model *m = c->model;
-    if (model_session(m, t->hdr.client_id)) {
-        report_fail(&w->report, "session 0x%" PRIx64 " is created twice", t->hdr.client_id);
+    struct model_session *s = model_session(m, t->hdr.client_id);
+    if (s) {
+        on_renewal(w, s, t);
         return;
     }
     mem_grow((void **)&m->sessions, &m->sessions_cap, m->sessions_n + 1, sizeof(*m->sessions));
