@@ -146,6 +146,9 @@ class Member(harness.Server):
                     return True
         return False
 
+    def digest_mismatches(self):
+        return int(float(self.mntr().get("zk_digest_mismatches_count", "0")))
+
     def digests(self):
         """Returns {zxid: digest} from the command hash."""
         text = harness.four_letter(self.port, "hash")
@@ -370,13 +373,16 @@ class Ensemble:
             tree[CONFIG_NODE] = (data, stat.mzxid, acl)
         return tree
 
-    def check_digests(self):
+    def check_digests(self, since=None):
         """Checks that the digests of two members for the same zxid are equal. Returns their number.
 
+        since: {member: (zxid, mismatches)} for members whose digests count only after that state.
         Apache has digests since 3.6. Does not work with relays, because /zookeeper/config then
         differs and is part of Apache's digests."""
         assert self.relay is None
-        kept = [m.digests() for m in self if m.mode() and not (m.release and m.release < (3, 6))]
+        since = dict.fromkeys(self, (0, 0)) | (since or {})
+        kept = [{z: d for z, d in m.digests().items() if z > since[m][0]}
+                for m in self if m.mode() and not (m.release and m.release < (3, 6))]
         compared = 0
         for a, b in itertools.combinations(kept, 2):
             for z in a.keys() & b.keys():
@@ -385,8 +391,8 @@ class Ensemble:
         assert compared > 0 or len(kept) < 2
         for m in self:
             if m.mode():
-                text = m.mntr().get("zk_digest_mismatches_count", "0")
-                assert float(text) == 0, f"{m} saw {text} wrong digests"
+                wrong = m.digest_mismatches() - since[m][1]
+                assert wrong == 0, f"{m} saw {wrong} wrong digests under {self.leader()}"
         return compared
 
 

@@ -37,9 +37,15 @@ def test_three_voters(make_ensemble, members, apache):
     e.wait_equal()
     old, new, _, _ = cases.kill_leader_under_load(e, "load")
     assert (old.sid, new is old) == (3, False)
+    # Apache's leader sends a snapshot while it applies writes, and Apache's learner counts a wrong
+    # digest for each transaction until it has reached the last one that the snapshot includes.
+    may_be_fuzzy = old.is_apache and new.is_apache
+    since = {old: (old.zxid(), old.digest_mismatches())} if may_be_fuzzy else {}
     cases.write_everywhere(e, "second")
+    with ensemble.connect(e[1]) as c:
+        cases.fill(c, "/more-digests", 128)
     e.wait_equal()
-    e.check_digests()
+    e.check_digests(since)
 
 
 @pytest.mark.parametrize(("members", "apache"), WITH_OBSERVER)
