@@ -97,6 +97,17 @@ class Ports:
                 return port
         raise AssertionError(f"no free port in {PORTS}")
 
+    def take_spread(self, offsets):
+        starts = [s for s in PORTS[::self.BLOCK] if s + 1 + max(offsets) in PORTS]
+        random.Random().shuffle(starts)
+        for start in starts:
+            ports = [start + 1 + offset for offset in offsets]
+            guards = [self.bound(first) for first in {p - (p - start) % self.BLOCK for p in ports}]
+            if all(guards) and all(self.bound(p, reuse=True) for p in ports):
+                self.guards += guards
+                return start + 1
+        raise AssertionError(f"no free ports at the offsets {offsets} in {PORTS}")
+
     def next_block(self):
         starts = list(PORTS[::self.BLOCK])
         random.Random().shuffle(starts)
@@ -129,6 +140,12 @@ _ports = Ports()
 def free_port():
     """Returns a TCP port on which nobody listens. It is not returned again for a long time."""
     return _ports.take()
+
+
+def free_ports_at(offsets):
+    """Returns a port P and reserves P + offset for each offset, for a program that derives its
+    ports from one."""
+    return _ports.take_spread(offsets)
 
 
 def poll_until(check, timeout_s=10.0, what="condition", every_s=0.02):

@@ -3,7 +3,6 @@
 import os
 import re
 import signal
-import socket
 import subprocess
 
 import pytest
@@ -17,29 +16,11 @@ ABOVE = (0, 707, 1707)
 pytestmark = pytest.mark.reeve_only("it starts reeved")
 
 
-def free_ports():
-    """Returns the first of three free ports. The ports that the tool adds to them are also free."""
-    def is_free(port):
-        with socket.socket() as s:
-            s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            try:
-                s.bind(("127.0.0.1", port))
-            except OSError:
-                return False
-            return True
-
-    def candidate():
-        port = harness.free_port()
-        return port if all(is_free(port + a + n) for a in ABOVE for n in range(3)) else None
-
-    return harness.poll_until(candidate, 10, "nine free ports", every_s=0)
-
-
 class Tool:
     def __init__(self, folder):
         self.data = str(folder / "ensemble")
         self.output = str(folder / "output")
-        self.port = free_ports()
+        self.port = harness.free_ports_at([above + n for above in ABOVE for n in range(3)])
         self.proc = None
 
     def start(self):
