@@ -11,7 +11,8 @@
 // - While somebody waits, a connection that has a claim and makes no progress is disconnected.
 // - If the memory without claims exhausts the budget, those with most of it are disconnected.
 //
-// A read that has waited for half of its session timeout is refused with THROTTLEDOP.
+// A read that has waited for half of its session timeout is refused with OPERATIONTIMEOUT, which
+// libraries retry. THROTTLEDOP would end the connection thread of kazoo before 2.11.
 #pragma once
 
 #include <stdbool.h>

@@ -216,7 +216,7 @@ static bool refuse_if_overdue(struct serve *s, struct conn *c, const struct repl
     if (c->waits == WAIT_RESPONSE) {
         conn_input_unlink(s, c);
     }
-    reply_head(s, c, to, tree_zxid(s->tree), ZK_THROTTLEDOP);
+    reply_head(s, c, to, tree_zxid(s->tree), ZK_OPERATIONTIMEOUT);
     return true;
 }
 
@@ -263,7 +263,7 @@ static bool answer_read(struct serve *s, struct conn *c, const struct request *r
                    "a read is refused, because there is no memory for its response, and it cannot "
                    "wait, since the client has sent a write after it");
         s->budget.refusals++;
-        reply_head(s, c, &to, zxid, ZK_THROTTLEDOP);
+        reply_head(s, c, &to, zxid, ZK_OPERATIONTIMEOUT);
         return true;
     }
     struct target t = {0};

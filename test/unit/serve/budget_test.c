@@ -169,7 +169,7 @@ static void a_slow_reader_stays_and_the_waiting_read_is_refused(void **state)
         delivered[slow] += BUDGET_SMALL;
         pass(r, 1000);
         if (s == 10) {
-            expect(r, other, 1, ZK_THROTTLEDOP);
+            expect(r, other, 1, ZK_OPERATIONTIMEOUT);
             expect(r, other, 2, ZK_OK);
         }
     }
@@ -245,7 +245,7 @@ static void reads_of_a_node_that_has_grown_are_refused_before_a_write(void **sta
     }
     expect(r, 0, 3, ZK_OK);
     for (int i = 0; i < 30; i++) {
-        expect(r, 0, 4, i < 2 ? ZK_OK : ZK_THROTTLEDOP);
+        expect(r, 0, 4, i < 2 ? ZK_OK : ZK_OPERATIONTIMEOUT);
     }
     expect(r, 0, 5, ZK_OK);
     expect(r, 0, 6, ZK_OK);
