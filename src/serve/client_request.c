@@ -14,7 +14,8 @@
 #include "wire/ops.h"
 
 struct request {
-    int32_t xid, op;
+    int64_t xid;
+    int32_t op;
     struct mono arrived;
     struct slice body;
 };
@@ -300,8 +301,11 @@ static bool answer_read(struct serve *s, struct conn *c, const struct request *r
 static struct order_item *queue(struct serve *s, struct conn *c, const struct request *r,
                                 enum order_kind kind, struct slice bytes)
 {
-    struct order_item item = {
-        .xid = r->xid, .op = r->op, .kind = (uint8_t)kind, .arrived_ns = r->arrived.ns};
+    struct order_item item = {.xid = reply_cxid(r->xid),
+                              .whole_xid = r->xid,
+                              .op = r->op,
+                              .kind = (uint8_t)kind,
+                              .arrived_ns = r->arrived.ns};
     item.weight = kind == ORDER_READ ? weight_of(s->tree, &s->large_nodes, r->op, r->body) : 0;
     pace_charge(s, c, 1, r->body.n);
     item.large = throttle_large_of(&s->throttle, r->body.n + 8);
@@ -380,7 +384,7 @@ static void take_write(struct serve *s, struct conn *c, const struct request *r)
     s->pace.costly += x->costly;
     x->note = s->cfg.audit ? audit_note_new(s, c, r->op, r->body) : NULL;
     struct submit *m = core_submit(s, SUBMIT_WRITE, c);
-    m->cxid = r->xid;
+    m->cxid = x->xid;
     m->op = r->op;
     m->body = r->body;
     if (r->op == OP_CLOSE_SESSION) {
@@ -401,7 +405,7 @@ static void take_sync(struct serve *s, struct conn *c, const struct request *r)
     struct order_item *x = queue(s, c, r, ORDER_SYNC, path);
     x->tag = ++s->next_tag;
     struct submit *m = core_submit(s, SUBMIT_SYNC, c);
-    m->cxid = r->xid;
+    m->cxid = x->xid;
     m->op = r->op;
     m->body = path; // a learner forwards the request unchanged
     m->tag = (uint64_t)c->id << 32 | x->tag;
@@ -450,7 +454,7 @@ void client_request_run_ready(struct serve *s, struct conn *c)
     while (order_is_ready(&c->order, &s->items)) {
         struct order_item *x = order_head(&c->order, &s->items);
         const void *bytes = x->bytes_n ? x->bytes : (const void *)"";
-        struct request r = {x->xid, x->op, {x->arrived_ns}, slice_of(bytes, x->bytes_n)};
+        struct request r = {x->whole_xid, x->op, {x->arrived_ns}, slice_of(bytes, x->bytes_n)};
         bool ends = x->close_after;
         if (x->answered) {
             struct reply_to to = {.xid = r.xid, .op = r.op, .arrived = r.arrived};
@@ -523,13 +527,15 @@ bool client_request_serve(struct serve *s, struct conn *c, struct slice frame, s
         handshake_request(s, c, frame);
         return true;
     }
+    const uint8_t *xid = frame.p;
+    frame = conn_narrow(c, frame);
     if (frame.n < 8) {
         core_blame(s, c, LOG_INFO, "closed, for it sent a request without a header");
         core_close(s, c);
         return true;
     }
-    struct request r = {(int32_t)be32_get(frame.p), (int32_t)be32_get(frame.p + 4), arrived,
-                        slice_skip(frame, 8)};
+    struct request r = {c->xid64 ? (int64_t)be64_get(xid) : (int32_t)be32_get(xid),
+                        (int32_t)be32_get(frame.p + 4), arrived, slice_skip(frame, 8)};
     if (r.op == OP_AUTH) {
         identity_auth(s, c, r.xid, r.body);
         pace_measure(s, c);

@@ -55,6 +55,9 @@ struct conn {
     uint32_t slot;       // handle of this struct
     uint8_t state;       // enum conn_state
     bool read_only_byte; // the ConnectRequest and so the answer have this byte
+    bool xid64;          // the xids in its frames have 64 bits (reply.h)
+    bool keeper_connect; // its ConnectRequest may be ClickHouse's (features.h)
+    bool knows_features; // it has asked for the feature flags
     bool stalled;        // requests wait in `in`, or reads in `order` although they are next
     bool delayed;        // such reads wait
     uint8_t waits;       // enum conn_wait: the list it is in
@@ -76,7 +79,7 @@ struct conn {
     struct auth *auth;
     struct digest_server *sasl; // its conversation; NULL: none has begun
     uint32_t token_tag;         // serve_on_token must return it; 0: no token is being looked at
-    int32_t token_xid;
+    int64_t token_xid;
     struct buf in, out;
     size_t unsent;  // output that env has not sent yet
     size_t notices; // bytes of notifications since all output was sent
@@ -123,4 +126,10 @@ static inline struct conn *conn_get(const struct conn_table *t, uint32_t id)
 static inline bool conn_reads(const struct conn *c)
 {
     return c->state < CONN_LEAVING;
+}
+
+// A request without the upper half of a 64-bit xid, so that its fields are at the usual places.
+static inline struct slice conn_narrow(const struct conn *c, struct slice frame)
+{
+    return c->xid64 && frame.n >= 4 ? slice_skip(frame, 4) : frame;
 }

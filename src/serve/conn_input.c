@@ -11,6 +11,7 @@
 
 #include <inttypes.h>
 
+#include "wire/connect.h"
 #include "wire/ops.h"
 
 enum { TLS_BEGINS = 0x1603 }; // the first two bytes of a connection with TLS
@@ -68,9 +69,9 @@ enum block { BLOCK_NOT, BLOCK_OWN, BLOCK_MODE, BLOCK_LIMIT, BLOCK_THROTTLE, BLOC
 // Whether this frame would become a write. A ConnectRequest without a session creates one.
 static bool is_write(const struct conn *c, struct slice frame)
 {
-    enum { SESSION_AT = 16, SESSION_END = 24 };
     if (c->state == CONN_NEW) {
-        return frame.n >= SESSION_END && be64_get(frame.p + SESSION_AT) == 0;
+        struct connect hello;
+        return connect_decode(frame, &hello) && hello.req.session_id == 0;
     }
     const struct op_info *op = frame.n < 8 ? NULL : op_find((int32_t)be32_get(frame.p + 4));
     return op && op->kind == OP_KIND_WRITE;
@@ -207,6 +208,7 @@ static size_t serve_frames(struct serve *s, struct conn *c, struct slice in, str
             if (word != WORD_NONE) {
                 return serve_word(s, c, word, slice_skip(in, at)) ? in.n : at;
             }
+            n += (uint32_t)connect_uncounted(slice_skip(in, at));
         }
         if (!length_ok(s, c, n)) {
             return in.n;
@@ -215,7 +217,8 @@ static size_t serve_frames(struct serve *s, struct conn *c, struct slice in, str
             return at;
         }
         struct slice frame = slice_of(in.p + at + 4, n);
-        if (!may_serve(s, c, frame) || !client_request_serve(s, c, frame, arrived, late)) {
+        if (!may_serve(s, c, conn_narrow(c, frame)) ||
+            !client_request_serve(s, c, frame, arrived, late)) {
             return at;
         }
         at += 4 + (size_t)n;
@@ -254,6 +257,7 @@ static size_t missing(const struct serve *s, const struct conn *c)
     }
     uint32_t n = be32_get(c->in.p);
     int word = c->state == CONN_NEW ? word_find(n) : WORD_NONE;
+    n += c->state == CONN_NEW ? (uint32_t)connect_uncounted(buf_slice(&c->in)) : 0;
     return (word != WORD_NONE ? word_length(s, word) : 4 + (size_t)n) - c->in.n;
 }
 

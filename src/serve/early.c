@@ -131,7 +131,7 @@ void serve_answer_early(const struct serve *s, uint32_t conn, struct slice in, s
                         struct env_answered *a)
 {
     const struct conn *c = conn_get(&s->conns, conn);
-    if (!c || !is_idle(s, c) || s->budget.is_short || pace_is_late(&s->pace)) {
+    if (!c || c->xid64 || !is_idle(s, c) || s->budget.is_short || pace_is_late(&s->pace)) {
         return;
     }
     a->version = tree_zxid(s->tree);

@@ -6,16 +6,18 @@
 #include <inttypes.h>
 
 #include "serve/reply.h"
+#include "wire/connect.h"
 #include "wire/jute.h"
 
-static bool decode(struct serve *s, struct slice frame, struct connect_request *req,
-                   bool *read_only_byte, bool *read_only)
+// The response has the protocol version 0, which ClickHouse reports as unexpected.
+static void refuse_option(struct serve *s, struct conn *c, const struct connect *hello)
 {
-    struct jute_in in = jute_in(frame, s->cfg.bytes_max);
-    jute_get_record(&in, &record_connect_request, req, &s->arena);
-    *read_only_byte = !in.err && jute_left(&in) > 0;
-    *read_only = *read_only_byte && jute_get_bool(&in);
-    return !in.err;
+    core_blame(s, c, LOG_WARN,
+               "refused, because this server lacks ClickHouse's option %s; remove it from the "
+               "section <zookeeper> of that client",
+               hello->compression ? "use_compression" : "pass_opentelemetry_tracing_context");
+    conn_set_state(c, CONN_HANDSHAKE);
+    handshake_answer(s, c, false);
 }
 
 // Why this server refuses the client. NULL: it accepts it.
@@ -92,14 +94,21 @@ static void renew_session(struct serve *s, struct conn *c, int64_t id)
 
 void handshake_request(struct serve *s, struct conn *c, struct slice frame)
 {
-    struct connect_request req;
+    struct connect hello;
     s->stats.connection_requests++;
-    bool read_only;
-    if (!decode(s, frame, &req, &c->read_only_byte, &read_only)) {
+    if (!connect_decode(frame, &hello)) {
         core_close(s, c);
         return;
     }
-    const char *why = refusal(s, &req, read_only);
+    c->read_only_byte = hello.read_only_byte;
+    if (hello.compression || hello.tracing) {
+        refuse_option(s, c, &hello);
+        return;
+    }
+    c->xid64 = hello.xid64;
+    c->keeper_connect = hello.xid64 || hello.read_only || !hello.read_only_byte;
+    struct connect_request req = hello.req;
+    const char *why = refusal(s, &req, hello.read_only);
     if (why) {
         log_debug(s->log, "session handshake on connection %u refused: %s", c->id, why);
         s->stats.connections_dropped++;
@@ -128,7 +137,8 @@ void handshake_answer(struct serve *s, struct conn *c, bool valid)
 {
     must(c->state == CONN_HANDSHAKE);
     uint8_t passwd[SESSION_PASSWORD_LEN] = {0};
-    struct connect_response resp = {.passwd = slice_of(passwd, sizeof(passwd))};
+    struct connect_response resp = {.protocol_version = c->xid64 ? CONNECT_XID_64 : 0,
+                                    .passwd = slice_of(passwd, sizeof(passwd))};
     if (valid) {
         resp.timeout_ms = c->timeout_ms;
         resp.session_id = c->session;

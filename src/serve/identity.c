@@ -11,7 +11,7 @@
 enum body { BODY_NONE, BODY_TOKEN };
 
 // Answers ignore the order of requests and have zxid 0, like those of Apache's I/O layer.
-static void answer(struct serve *s, struct conn *c, int32_t xid, enum zkerr err, enum body body,
+static void answer(struct serve *s, struct conn *c, int64_t xid, enum zkerr err, enum body body,
                    struct slice token)
 {
     struct buf *out = core_conn_out(s, c);
@@ -20,6 +20,9 @@ static void answer(struct serve *s, struct conn *c, int32_t xid, enum zkerr err,
     if (body == BODY_TOKEN) {
         jute_put_bytes(out, token);
         be32_put(out->p + at, (uint32_t)(out->n - at - 4));
+    }
+    if (c->xid64) {
+        reply_widen(out, out->n - at, xid);
     }
     s->stats.sent++;
     c->stats.sent++;
@@ -42,7 +45,7 @@ void identity_set(struct serve *s, struct conn *c, struct auth *longer)
     c->auth_enough = c->auth_enough || auth_has_scheme(longer, s->cfg.enforce_auth_schemes);
 }
 
-void identity_refuse(struct serve *s, struct conn *c, int32_t xid)
+void identity_refuse(struct serve *s, struct conn *c, int64_t xid)
 {
     core_blame(s, c, LOG_WARN,
                "closed, for it sent a request before it authenticated with %s; see "
@@ -52,7 +55,7 @@ void identity_refuse(struct serve *s, struct conn *c, int32_t xid)
     core_close(s, c);
 }
 
-void identity_auth(struct serve *s, struct conn *c, int32_t xid, struct slice body)
+void identity_auth(struct serve *s, struct conn *c, int64_t xid, struct slice body)
 {
     struct auth_packet p;
     struct jute_in in = jute_in(body, s->cfg.bytes_max);
@@ -91,7 +94,7 @@ static bool is_required(const struct serve *s)
 }
 
 // `user` is what the client has claimed; null: nothing yet.
-static void fail(struct serve *s, struct conn *c, int32_t xid, struct slice user, const char *why)
+static void fail(struct serve *s, struct conn *c, int64_t xid, struct slice user, const char *why)
 {
     enum { SHOWN_MAX = 128 };
     bool required = is_required(s), stays = s->cfg.sasl.keep_failed && !required;
@@ -141,7 +144,7 @@ static const char *add_identity(struct serve *s, struct conn *c, struct slice us
     return why;
 }
 
-static void step_digest(struct serve *s, struct conn *c, int32_t xid, struct slice token)
+static void step_digest(struct serve *s, struct conn *c, int64_t xid, struct slice token)
 {
     struct login_digest login = {s->cfg.sasl.login, s->cfg.sasl.super_password};
     struct digest_users users = {.password = login_password, .ctx = &login};
@@ -163,7 +166,7 @@ static void step_digest(struct serve *s, struct conn *c, int32_t xid, struct sli
 }
 
 // The client's next requests wait, as on Apache's server.
-static void submit_token(struct serve *s, struct conn *c, int32_t xid, struct slice token)
+static void submit_token(struct serve *s, struct conn *c, int64_t xid, struct slice token)
 {
     c->token_xid = xid;
     c->token_tag = ++s->next_tag;
@@ -189,7 +192,7 @@ void identity_on_token(struct serve *s, struct conn *c, enum env_gss_result resu
     }
 }
 
-void identity_sasl(struct serve *s, struct conn *c, int32_t xid, struct slice body)
+void identity_sasl(struct serve *s, struct conn *c, int64_t xid, struct slice body)
 {
     struct jute_in in = jute_in(body, s->cfg.bytes_max);
     struct slice token = jute_get_bytes(&in);

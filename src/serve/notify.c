@@ -9,7 +9,7 @@
 // connections is exhausted (budget.h).
 #include <inttypes.h>
 
-#include "serve/serve_internal.h"
+#include "serve/reply.h"
 #include "wire/jute.h"
 #include "wire/multi.h"
 #include "wire/ops.h"
@@ -36,6 +36,7 @@ static void send(struct serve *s, struct conn *c)
 {
     size_t n = s->notice.n;
     buf_put(core_conn_out(s, c), s->notice.p, n);
+    n = c->xid64 ? reply_widen(&c->out, n, -1) : n;
     c->notices += n;
     s->out.notices += n;
     c->stats.sent++;

@@ -38,6 +38,7 @@ struct order_item {
     uint32_t cost;      // bytes that count as in process
     uint32_t bytes_n;   // READ, SYNC: the body; a multi: see with_stat(); answered: the reply
     int64_t arrived_ns; // monotonic
+    int64_t whole_xid;  // as the client has sent it; `xid` is its reply_cxid()
     uint8_t *bytes;
     struct audit_note *note; // for the audit log; NULL: none. It ends with the item
 };

@@ -37,7 +37,8 @@ void reply_count(struct serve *s, struct conn *c, const struct reply_to *last, i
     const struct op_info *op = op_find(last->op);
     stats_latencies(&s->stats, op && op->kind == OP_KIND_WRITE, mono_diff_ms(s->now, last->arrived),
                     sizes->n);
-    conn_stats_replies(&c->stats, last->xid, last->op, zxid, last->arrived, s->now, sizes->n);
+    conn_stats_replies(&c->stats, reply_cxid(last->xid), last->op, zxid, last->arrived, s->now,
+                       sizes->n);
     if (last_size > WEIGHT_LIGHT && last->op == OP_GET_DATA) {
         large_nodes_put(&s->large_nodes, last->path);
     }
@@ -46,10 +47,19 @@ void reply_count(struct serve *s, struct conn *c, const struct reply_to *last, i
     }
 }
 
+size_t reply_widen(struct buf *out, size_t n, int64_t xid)
+{
+    uint8_t *frame = (uint8_t *)buf_reserve(out, 4) - n;
+    memmove(frame + 12, frame + 8, n - 8);
+    be32_put(frame, (uint32_t)n);
+    be64_put(frame + 4, (uint64_t)xid);
+    return n + 4;
+}
+
 void reply_account(struct serve *s, struct conn *c, const struct reply_to *to, int64_t zxid,
                    size_t n)
 {
-    int64_t size = (int64_t)n - 4;
+    int64_t size = (int64_t)(c->xid64 ? reply_widen(&c->out, n, to->xid) : n) - 4;
     reply_count(s, c, to, zxid, &(struct summary){1, size, size, size}, size);
     core_order_send(s, c);
 }
@@ -57,7 +67,7 @@ void reply_account(struct serve *s, struct conn *c, const struct reply_to *to, i
 void reply_end(struct serve *s, struct conn *c, size_t at, const struct reply_to *to, int64_t zxid,
                enum zkerr err)
 {
-    if (c->out.n - at - 4 > INT32_MAX) { // a list of children that fits into no frame
+    if (c->out.n - at > INT32_MAX) { // a list of children that fits into no frame
         log_large(s, c, to->path, c->out.n - at);
         err = ZK_SYSTEMERROR;
         c->out.n = at + REPLY_HEAD;
@@ -78,7 +88,7 @@ void reply_head(struct serve *s, struct conn *c, const struct reply_to *to, int6
     reply_account(s, c, to, zxid, REPLY_HEAD);
 }
 
-void reply_head_encode(struct buf *b, int32_t xid, int64_t zxid, enum zkerr err)
+void reply_head_encode(struct buf *b, int64_t xid, int64_t zxid, enum zkerr err)
 {
     reply_put_head(buf_reserve(b, REPLY_HEAD), REPLY_HEAD, xid, zxid, err);
 }

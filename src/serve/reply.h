@@ -3,6 +3,10 @@
 // Encodes replies directly in the output buffer. reply_begin reserves room for the length and the
 // header, the caller appends the body, and reply_end fills in the header and updates the
 // statistics.
+//
+// A connection may have xids of 64 bits (ClickHouse's use_xid_64). Its frames are encoded like all
+// others, and widened when they are complete. Other servers and the log get only 32 bits. That is
+// enough to find the write of a transaction, because the writes of a session commit in order.
 #pragma once
 
 #include "serve/serve_internal.h"
@@ -10,7 +14,7 @@
 enum { REPLY_HEAD = 20 }; // length, xid, zxid, err
 enum { REPLY_XID_PING = -2 };
 
-static inline void reply_put_head(uint8_t *p, size_t frame_n, int32_t xid, int64_t zxid,
+static inline void reply_put_head(uint8_t *p, size_t frame_n, int64_t xid, int64_t zxid,
                                   enum zkerr err)
 {
     be32_put(p, (uint32_t)(frame_n - 4));
@@ -19,9 +23,19 @@ static inline void reply_put_head(uint8_t *p, size_t frame_n, int32_t xid, int64
     be32_put(p + 16, (uint32_t)err);
 }
 
+// The xid for transactions and statistics. It keeps the sign, which marks the special xids.
+static inline int32_t reply_cxid(int64_t xid)
+{
+    return (int32_t)(xid > INT32_MAX ? 1 + (xid - 1) % INT32_MAX : xid);
+}
+
+// Gives the frame of n bytes at the end of `out` an xid of 64 bits. Returns its new size.
+size_t reply_widen(struct buf *out, size_t n, int64_t xid);
+
 // The request that a reply belongs to.
 struct reply_to {
-    int32_t xid, op;
+    int64_t xid;
+    int32_t op;
     struct mono arrived;
     struct slice path; // the path of a read, for log messages
 };
@@ -47,8 +61,8 @@ enum reply_form reply_form_of(int32_t op);
 // multi: one enum reply_form per operation. Null: all are REPLY_AS_LOGGED.
 void reply_txn_encode(struct buf *b, int32_t xid, int32_t op, struct slice forms,
                       const struct txn *txn, const struct apply_result *r);
-void reply_head_encode(struct buf *b, int32_t xid, int64_t zxid, enum zkerr err);
-// Updates the statistics for a complete reply of n bytes in the output buffer.
+void reply_head_encode(struct buf *b, int64_t xid, int64_t zxid, enum zkerr err);
+// Sends the complete reply of n bytes at the end of the output buffer, and counts it.
 void reply_account(struct serve *s, struct conn *c, const struct reply_to *to, int64_t zxid,
                    size_t n);
 // Only the statistics, for several replies to requests that arrived together. Sizes are without the

@@ -196,7 +196,7 @@ void serve_shift(struct serve *s, int64_t ms)
 
 static struct reply_to reply_of(const struct order_item *x)
 {
-    return (struct reply_to){.xid = x->xid, .op = x->op, .arrived = {x->arrived_ns}};
+    return (struct reply_to){.xid = x->whole_xid, .op = x->op, .arrived = {x->arrived_ns}};
 }
 
 // Answers a write or sync with the encoded reply `frame`, now or when its turn comes. as_applied:

@@ -269,12 +269,12 @@ enum zkerr client_request_read(const struct serve *s, const struct conn *c, int3
 void client_request_run_ready(struct serve *s, struct conn *c); // answers what can be answered
 
 // identity.c. These requests are answered at once, ahead of others that wait.
-void identity_auth(struct serve *s, struct conn *c, int32_t xid, struct slice body);
-void identity_sasl(struct serve *s, struct conn *c, int32_t xid, struct slice body);
+void identity_auth(struct serve *s, struct conn *c, int64_t xid, struct slice body);
+void identity_sasl(struct serve *s, struct conn *c, int64_t xid, struct slice body);
 void identity_on_token(struct serve *s, struct conn *c, enum env_gss_result result,
                        struct slice text);
 // Closes a connection that sent a request before it had one of the enforced identities.
-void identity_refuse(struct serve *s, struct conn *c, int32_t xid);
+void identity_refuse(struct serve *s, struct conn *c, int64_t xid);
 // Gives the connection a longer list of identities, which it then owns. NULL changes nothing.
 void identity_set(struct serve *s, struct conn *c, struct auth *longer);
 
