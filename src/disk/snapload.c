@@ -88,8 +88,8 @@ enum err snapshot_load(struct env *env, const char *dir, const struct disk_file 
     // Apache's server writes zxid 0 if there is no digest, because no transaction was applied yet.
     const struct snapfile_info *info = &load->info;
     if (!e && tree && info->has_digest && info->digest_zxid > 0 &&
-        info->digest_zxid >= file->zxid) {
-        tree_load_digest(tree, load->info.digest_zxid, load->info.digest);
+        info->digest_zxid == file->zxid) {
+        tree_load_digest(tree, info->digest);
     }
     snap_input_close(&in);
     return e;

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "node/node_parts.h"
+#include "tree/load.h"
 
 enum {
     READ_ONLY_AFTER_MS = 2000,
@@ -186,6 +187,7 @@ void node_serve(struct node *n)
     if (r->over || !role_exists(r)) {
         return;
     }
+    tree_caught_up(n->storage.tree);
     role_serve(r);
     if (r->leader) {
         serve_as_leader(n);

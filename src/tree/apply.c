@@ -339,6 +339,5 @@ void apply_txn(struct tree *t, const struct txn *txn, struct arena *a, struct ap
     if (txn->hdr.zxid > t->zxid) {
         t->zxid = txn->hdr.zxid;
     }
-    digest_applied(t, txn->hdr.zxid, txn->has_digest, txn->digest.version,
-                   (uint64_t)txn->digest.digest);
+    digest_applied(t, txn);
 }

@@ -1,7 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The tree digest, version 2: the sum of a 32-bit CRC per node. DigestCalculator, DataTree.
+//
+// A snapshot of Apache's server is fuzzy: it may include parts of later transactions, and nothing
+// says how many. A leader sends it without a digest. In a file, the digest is that of the last
+// complete transaction, although the nodes may show the next one. So after a snapshot a difference
+// counts only once a transaction's digest has matched, or if it is still there when the tree has
+// caught up.
 #include "base/endian.h"
+#include "tree/load.h"
 #include "tree/node.h"
 #include "wire/txn.h"
 
@@ -41,22 +48,37 @@ static void mismatch(struct tree *t, int64_t zxid, uint64_t expected)
     }
 }
 
-void digest_applied(struct tree *t, int64_t zxid, bool has, int32_t version, uint64_t digest)
+void tree_load_digest(struct tree *t, uint64_t digest)
+{
+    t->differs = t->cfg.digest_enabled && digest != t->digest;
+    t->expected = (struct digest_point){t->zxid, digest};
+}
+
+void tree_caught_up(struct tree *t)
+{
+    if (t->differs) {
+        mismatch(t, t->expected.zxid, t->expected.digest);
+    }
+    t->may_be_fuzzy = t->differs = false;
+}
+
+void digest_applied(struct tree *t, const struct txn *txn)
 {
     if (!t->cfg.digest_enabled) {
         return;
     }
-    if (t->target_set) {
-        if (zxid >= t->target.zxid) {
-            t->target_set = false;
-        }
-        if (zxid == t->target.zxid && t->digest != t->target.digest) {
-            mismatch(t, zxid, t->target.digest);
-        }
-    } else if (has && version == TXN_DIGEST_VERSION && digest != t->digest) {
+    int64_t zxid = txn->hdr.zxid;
+    uint64_t digest = (uint64_t)txn->digest.digest;
+    bool has = txn->has_digest && txn->digest.version == TXN_DIGEST_VERSION;
+    if (t->may_be_fuzzy && has) {
+        t->may_be_fuzzy = t->differs = digest != t->digest;
+        t->expected = (struct digest_point){zxid, digest};
+    } else if (t->may_be_fuzzy) {
+        t->differs &= txn->hdr.type == OP_ERROR; // any other one may have caused the difference
+    } else if (has && digest != t->digest) {
         mismatch(t, zxid, digest);
     }
-    if (zxid % DIGEST_LOG_STEP == 0) {
+    if (zxid % DIGEST_LOG_STEP == 0 && !t->may_be_fuzzy) {
         t->points[t->points_at] = (struct digest_point){zxid, t->digest};
         t->points_at = (t->points_at + 1) % DIGEST_LOG_MAX;
         t->points_n += t->points_n < DIGEST_LOG_MAX;

@@ -133,21 +133,10 @@ enum err tree_load_end(struct tree *t, int64_t zxid)
         return ERR_CORRUPT;
     }
     t->zxid = zxid;
+    t->may_be_fuzzy = true;
     tree_add_config(t);
     quota_load_end(t);
     return ERR_OK;
-}
-
-void tree_load_digest(struct tree *t, int64_t zxid, uint64_t digest)
-{
-    if (zxid < t->zxid) {
-        return;
-    }
-    t->target = (struct digest_point){zxid, digest};
-    t->target_set = true;
-    if (zxid == t->zxid) {
-        digest_applied(t, zxid, false, 0, 0);
-    }
 }
 
 void tree_replay_expect(struct tree *t, int32_t changes)

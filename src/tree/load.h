@@ -17,9 +17,11 @@ must_check enum err tree_load_acl(struct tree *t, int64_t id, const struct acl_v
 // writes. After an error only tree_load_begin() may follow.
 must_check enum err tree_load_node(struct tree *t, struct slice path, const struct data_node *n);
 must_check enum err tree_load_end(struct tree *t, int64_t zxid);
-// The digest that the snapshot has for a zxid. The replay compares it when it gets there:
-// docs/protocol/files.md#the-digest-of-the-tree
-void tree_load_digest(struct tree *t, int64_t zxid, uint64_t digest);
+// After tree_load_end(): the digest that the snapshot has for its own zxid.
+void tree_load_digest(struct tree *t, uint64_t digest);
+// Every transaction that the snapshot may include has been applied. A digest that still differs is
+// reported now: docs/protocol/files.md#the-digest-of-the-tree
+void tree_caught_up(struct tree *t);
 // After the replay of the log: recounts quotas and removes unused ACL lists.
 void tree_replay_end(struct tree *t);
 // Before a transaction with so many changes is replayed. No client waits during a replay, so the

@@ -138,8 +138,9 @@ struct tree {
     struct digest_point points[DIGEST_LOG_MAX]; // ring
     size_t points_n, points_at;                 // number used; index of the next
     int64_t mismatches;
-    bool target_set; // the digest in `target` is to be compared at its zxid
-    struct digest_point target;
+    bool may_be_fuzzy; // it may include parts of transactions that are yet to be applied
+    bool differs;      // from `expected`, while it may be fuzzy
+    struct digest_point expected;
 
     struct loading load;
 
@@ -237,9 +238,10 @@ struct digest_stat {
     int64_t owner;
 };
 uint32_t digest_node(uint32_t crc, const struct digest_stat *s);
-// To be called after each transaction. Compares the digest if the transaction has one (`has`), and
-// records every 128th zxid.
-void digest_applied(struct tree *t, int64_t zxid, bool has, int32_t version, uint64_t digest);
+// To be called after each transaction. Compares the digest if the transaction has one, and records
+// every 128th zxid.
+struct txn;
+void digest_applied(struct tree *t, const struct txn *txn);
 
 // ---- owner.c ----
 

@@ -63,7 +63,7 @@ static void init(struct tree *t)
     t->data_size = 1; // Apache's table counts the root twice, also as "/"
     t->acl_dropped_n = 0;
     t->points_n = t->points_at = 0;
-    t->target_set = false;
+    t->may_be_fuzzy = t->differs = false;
 }
 
 static void fini(struct tree *t)

@@ -17,6 +17,7 @@
 #include "disk/logfile.h"
 #include "disk/snapfile.h"
 #include "test/support/disk_kit.h"
+#include "tree/load.h"
 #include "wire/txn.h"
 
 #define GOLDEN "test/golden/disk/"
@@ -62,6 +63,7 @@ static void expect_tree(struct dkit *k, const char *dir)
     dkit_dump(k->tree, &got);
     expect_lines(dir, (const char *)got.p, (const char *)want.p);
     tree_check(k->tree);
+    tree_caught_up(k->tree);
     if (tree_digest_mismatches(k->tree) != 0) {
         fail_msg("%s: digests do not fit: %.*s", dir, (int)k->f->log.n, (char *)k->f->log.p);
     }

@@ -297,26 +297,66 @@ static void a_load_brings_back_what_follows_from_the_nodes(void **state)
     kit_fini(&k);
 }
 
-static void a_snapshots_digest_is_awaited(void **state)
+// Prepares `writes` changes and loads a snapshot that includes the first `early` of them,
+// although its zxid and digest are those before them.
+static void load_fuzzy(struct kit *k, int writes, int early)
+{
+    kit_init(k);
+    kit_ready(k);
+    int64_t zxid = k->zxid;
+    uint64_t digest = tree_digest(k->t);
+    for (int i = 0; i < writes; i++) {
+        kit_set_data_body(k, i + 1 == early ? "/zookeeper" : "/", "x", -1);
+        assert_int_equal(kit_prep(k, 1, OP_SET_DATA), ZK_OK);
+    }
+    for (int i = 0; i < early; i++) {
+        struct txn txn;
+        assert_int_equal(txn_decode(buf_slice(&k->pipe[i]), SIZE_MAX, &k->arena, &txn), ERR_OK);
+        apply_txn(k->t, &txn, &k->arena, &k->out);
+    }
+    assert_int_equal(tree_load_end(k->t, zxid), ERR_OK);
+    tree_load_digest(k->t, digest);
+}
+
+static void a_fuzzy_snapshot_is_no_mismatch(void **state)
+{
+    (void)state;
+    for (int early = 0; early <= 5; early++) {
+        struct kit k;
+        load_fuzzy(&k, 5, early);
+        kit_apply_all(&k);
+        tree_caught_up(k.t);
+        assert_int_equal(tree_digest_mismatches(k.t), 0);
+        assert_int_equal(k.warnings, 0);
+        kit_fini(&k);
+    }
+}
+
+static void a_difference_that_outlasts_the_catch_up_is_a_mismatch(void **state)
+{
+    (void)state;
+    for (int applied = 0; applied < 4; applied++) {
+        struct kit k;
+        load_fuzzy(&k, 5, 5);
+        for (int i = 0; i < applied; i++) {
+            kit_apply(&k);
+        }
+        tree_caught_up(k.t);
+        assert_int_equal(tree_digest_mismatches(k.t), 1);
+        kit_apply(&k);
+        assert_int_equal(tree_digest_mismatches(k.t), 2);
+        kit_fini(&k);
+    }
+}
+
+static void a_difference_after_a_match_is_a_mismatch_at_once(void **state)
 {
     struct kit k;
     (void)state;
-    kit_init(&k);
-    kit_ready(&k);
-    tree_load_digest(k.t, k.zxid, tree_digest(k.t)); // the digest matches
-    assert_int_equal(tree_digest_mismatches(k.t), 0);
-    tree_load_digest(k.t, k.zxid - 1, 1); // older than the tree: ignored
-    assert_int_equal(tree_digest_mismatches(k.t), 0);
-    tree_load_digest(k.t, k.zxid, 1);
+    load_fuzzy(&k, 3, 2);
+    k.pipe[2].p[k.pipe[2].n - 1] ^= 1; // the digest ends the entry
+    kit_apply_all(&k);
     assert_int_equal(tree_digest_mismatches(k.t), 1);
-    // A fuzzy snapshot: the digests of transactions do not count until its zxid is reached.
-    tree_load_digest(k.t, k.zxid + 2, 1);
-    kit_set_data(&k, "/", "a", -1);
-    assert_int_equal(tree_digest_mismatches(k.t), 1);
-    kit_set_data(&k, "/", "b", -1);
-    assert_int_equal(tree_digest_mismatches(k.t), 2);
-    kit_set_data(&k, "/", "c", -1);
-    assert_int_equal(tree_digest_mismatches(k.t), 2);
     kit_fini(&k);
 }
 
@@ -392,7 +432,9 @@ int main(void)
         cmocka_unit_test(a_load_notices_a_node_that_comes_twice),
         cmocka_unit_test(a_load_takes_any_order_with_parents_first),
         cmocka_unit_test(a_load_brings_back_what_follows_from_the_nodes),
-        cmocka_unit_test(a_snapshots_digest_is_awaited),
+        cmocka_unit_test(a_fuzzy_snapshot_is_no_mismatch),
+        cmocka_unit_test(a_difference_that_outlasts_the_catch_up_is_a_mismatch),
+        cmocka_unit_test(a_difference_after_a_match_is_a_mismatch_at_once),
         cmocka_unit_test(new_lists_get_no_ids_that_a_fuzzy_snapshot_names),
         cmocka_unit_test(fuzzy_acl_ids_are_repaired_by_the_log),
     };
