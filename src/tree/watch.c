@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Each pair of path and watcher has one entry, with the modes as bits. An entry is in three
-// structures: the list of its path, the list of its watcher, and a hash table by both. Recursive
-// entries are first in the list of their path, so a change far below looks at no others.
-//
 // Inside this file a watcher is the handle of a struct watcher. It outlives its connection until
-// all its entries are removed.
+// all its watches are removed. 32 consecutive handles form a band.
+//
+// An entry stands for watchers of one band that have the same modes on one path. A watcher is a
+// member of at most one entry of a path. An entry is in a hash table and in two lists: that of its
+// path, and that of its owner. Recursive entries are first in the list of their path, so a change
+// far below looks at no others.
+//
+// A private entry has one member, which owns it. Where many clients watch the same paths, they use
+// shared entries, which their band owns. A watch then takes little more than a byte, but the
+// watches of a closed connection have to be searched in the list of its band.
 #include "tree/watch.h"
 
 #include "base/hash.h"
@@ -17,28 +22,35 @@ enum {
     MODES_DATA = WATCH_DATA | WATCH_PERSISTENT | WATCH_PERSISTENT_RECURSIVE,
     MODES_CHILD = WATCH_CHILD | WATCH_PERSISTENT,
     MODES_ALL = MODES_DATA | MODES_CHILD,
-    ENTRY_BYTES = 48, // with its part of the index
-    PATH_BYTES = 64   // likewise, without the text
+    ENTRY_BYTES = 44, // with its part of the index
+    PATH_BYTES = 68,  // likewise, without the text
+    BAND = 32,
+    // Entries are shared only on a path with so many watches, and by a watcher with so many.
+    SHARING_PATH_MIN = 4,
+    SHARING_WATCHER_MIN = 16
 };
 
 struct entry {
-    struct index_link link; // by path and watcher
-    uint32_t path, watcher;
+    struct index_link link; // by path and owner
+    uint32_t path;
+    uint32_t band : 27, is_shared : 1, modes : 4;
+    uint32_t members; // a bit for each watcher of the band
     uint32_t path_next, path_prev;
-    uint32_t watcher_next, watcher_prev;
-    uint32_t modes;
+    uint32_t owner_next, owner_prev;
 };
+_Static_assert(sizeof(struct entry) + sizeof(struct index_chain) == ENTRY_BYTES, "its estimate");
 
 struct path {
     struct index_link link; // by bytes
     uint8_t *bytes;         // NULL in a freed item
     uint32_t len;
     uint32_t first, last;
-    uint32_t data_n, child_n; // entries in each of the two lists
+    uint32_t data_n, child_n; // watches in each of the two lists
 };
 
 struct watcher {
-    uint32_t first;
+    uint32_t first;       // of its private entries
+    uint32_t n, shared_n; // entries with this member: all, and the shared ones
     uint32_t data_n;
     uint32_t stamp; // the last trigger that found it
     uint32_t connection;
@@ -47,17 +59,25 @@ struct watcher {
     size_t bytes; // see watch_bytes_of()
 };
 
+struct band {
+    uint32_t first, n; // its shared entries
+    uint32_t cursor;   // where the sweep continues; 0: at the first
+    uint32_t closed;   // its closed watchers, as bits
+};
+
 struct watches {
     uint64_t seed;
     struct slab entries, paths, watchers;
     struct index by_key, by_path;
     uint32_t *by_connection; // the handles of watchers; 0: none
     size_t connections_n;
+    struct band *bands;
+    size_t bands_n;
     uint32_t first_closed;
     size_t bytes, closed_bytes; // of all entries and paths; the sum for the closed watchers
     uint32_t stamp;
-    size_t recursive_n;               // entries with the recursive mode
-    size_t data_n, child_n;           // entries in each of the two lists
+    size_t recursive_n;               // watches with the recursive mode
+    size_t data_n, child_n;           // watches in each of the two lists
     size_t data_paths, data_watchers; // with an entry in the data list
 };
 
@@ -74,6 +94,17 @@ static struct path *path_at(const struct watches *w, uint32_t h)
 static struct watcher *watcher_at(const struct watches *w, uint32_t h)
 {
     return slab_at(&w->watchers, h);
+}
+
+static uint32_t bit_of(uint32_t watcher)
+{
+    return 1U << watcher % BAND;
+}
+
+// The watcher that the lowest of these bits of an entry stands for.
+static uint32_t first_member(const struct entry *e, uint32_t members)
+{
+    return (uint32_t)e->band * BAND + (uint32_t)__builtin_ctz(members);
 }
 
 static struct slice path_slice(const struct path *p)
@@ -108,6 +139,7 @@ void watches_free(struct watches **wp)
     slab_fini(&w->paths);
     slab_fini(&w->watchers);
     mem_free(w->by_connection);
+    mem_free(w->bands);
     mem_free(w);
     *wp = NULL;
 }
@@ -117,9 +149,9 @@ static uint32_t hash_path(const struct watches *w, struct slice path)
     return prefix_hash(w->seed, path);
 }
 
-static uint32_t hash_key(const struct watches *w, uint32_t path, uint32_t watcher)
+static uint32_t hash_key(const struct watches *w, uint32_t path, uint32_t watcher, bool is_shared)
 {
-    uint32_t key[2] = {path, watcher};
+    uint32_t key[2] = {path, is_shared ? ~(watcher / BAND) : watcher};
     return (uint32_t)hash_bytes(w->seed, slice_of(key, sizeof(key)));
 }
 
@@ -132,11 +164,35 @@ static uint32_t find_path(const struct watches *w, struct slice path)
     return h;
 }
 
+static uint32_t find_member(const struct watches *w, uint32_t path, uint32_t watcher,
+                            bool is_shared)
+{
+    uint32_t h = index_first(&w->by_key, hash_key(w, path, watcher, is_shared));
+    for (; h; h = index_next(&w->by_key, h)) {
+        const struct entry *e = entry_at(w, h);
+        if (e->path == path && e->band == watcher / BAND && e->members & bit_of(watcher)) {
+            break;
+        }
+    }
+    return h;
+}
+
 static uint32_t find_entry(const struct watches *w, uint32_t path, uint32_t watcher)
 {
-    uint32_t h = index_first(&w->by_key, hash_key(w, path, watcher));
-    while (h && (entry_at(w, h)->path != path || entry_at(w, h)->watcher != watcher)) {
-        h = index_next(&w->by_key, h);
+    uint32_t h = find_member(w, path, watcher, false);
+    return h || !watcher_at(w, watcher)->shared_n ? h : find_member(w, path, watcher, true);
+}
+
+// A shared entry that the watcher can join.
+static uint32_t find_shared(const struct watches *w, uint32_t path, uint32_t watcher,
+                            uint32_t modes)
+{
+    uint32_t h = index_first(&w->by_key, hash_key(w, path, watcher, true));
+    for (; h; h = index_next(&w->by_key, h)) {
+        const struct entry *e = entry_at(w, h);
+        if (e->path == path && e->band == watcher / BAND && e->is_shared && e->modes == modes) {
+            break;
+        }
     }
     return h;
 }
@@ -170,6 +226,9 @@ static uint32_t make_watcher(struct watches *w, uint32_t connection)
     mem_grow((void **)&w->by_connection, &w->connections_n, (size_t)connection + 1, size);
     memset(w->by_connection + had, 0, (w->connections_n - had) * size);
     uint32_t h = slab_alloc(&w->watchers);
+    had = w->bands_n;
+    mem_grow((void **)&w->bands, &w->bands_n, h / BAND + 1, sizeof(*w->bands));
+    memset(w->bands + had, 0, (w->bands_n - had) * sizeof(*w->bands));
     watcher_at(w, h)->connection = connection;
     w->by_connection[connection] = h;
     return h;
@@ -187,42 +246,50 @@ static uint32_t make_path(struct watches *w, struct slice path)
     return h;
 }
 
-static uint32_t make_entry(struct watches *w, uint32_t path, uint32_t watcher)
+static uint32_t *owner_list(struct watches *w, const struct entry *e, uint32_t watcher)
 {
-    struct watcher *c = watcher_at(w, watcher);
+    return e->is_shared ? &w->bands[e->band].first : &watcher_at(w, watcher)->first;
+}
+
+// The entry has no members yet.
+static uint32_t make_entry(struct watches *w, uint32_t path, uint32_t watcher, uint32_t modes,
+                           bool is_shared)
+{
     uint32_t h = slab_alloc(&w->entries);
     struct entry *e = entry_at(w, h);
     e->path = path;
-    e->watcher = watcher;
-    e->watcher_next = c->first;
-    if (c->first) {
-        entry_at(w, c->first)->watcher_prev = h;
+    e->band = (watcher / BAND) & (UINT32_MAX / BAND);
+    e->is_shared = is_shared;
+    e->modes = modes & MODES_ALL;
+    uint32_t *first = owner_list(w, e, watcher);
+    e->owner_next = *first;
+    if (*first) {
+        entry_at(w, *first)->owner_prev = h;
     }
-    c->first = h;
-    c->bytes += ENTRY_BYTES + PATH_BYTES + path_at(w, path)->len;
+    *first = h;
+    w->bands[e->band].n += is_shared;
     w->bytes += ENTRY_BYTES;
-    link_path(w, h, false);
-    index_put(&w->by_key, h, hash_key(w, path, watcher));
+    link_path(w, h, modes & WATCH_PERSISTENT_RECURSIVE);
+    index_put(&w->by_key, h, hash_key(w, path, watcher, is_shared));
     return h;
 }
 
-static void drop_entry(struct watches *w, uint32_t h)
+static void drop_entry(struct watches *w, uint32_t h, uint32_t last_member)
 {
     struct entry *e = entry_at(w, h);
-    struct watcher *c = watcher_at(w, e->watcher);
+    struct band *b = &w->bands[e->band];
     uint32_t path = e->path;
-    size_t bytes = ENTRY_BYTES + PATH_BYTES + path_at(w, path)->len;
-    c->bytes -= bytes;
-    w->closed_bytes -= c->closed ? bytes : 0;
+    b->n -= e->is_shared;
+    b->cursor = b->cursor == h ? e->owner_next : b->cursor;
     w->bytes -= ENTRY_BYTES;
     unlink_path(w, h);
-    if (e->watcher_next) {
-        entry_at(w, e->watcher_next)->watcher_prev = e->watcher_prev;
+    if (e->owner_next) {
+        entry_at(w, e->owner_next)->owner_prev = e->owner_prev;
     }
-    if (e->watcher_prev) {
-        entry_at(w, e->watcher_prev)->watcher_next = e->watcher_next;
+    if (e->owner_prev) {
+        entry_at(w, e->owner_prev)->owner_next = e->owner_next;
     } else {
-        c->first = e->watcher_next;
+        *owner_list(w, e, last_member) = e->owner_next;
     }
     index_del(&w->by_key, h);
     slab_free(&w->entries, h);
@@ -246,15 +313,14 @@ static void count_data(struct watches *w, struct path *p, struct watcher *c, boo
     c->data_n += d;
 }
 
-// The only function that changes the modes of an entry. It updates all counts and the order of the
-// list. An entry without modes is removed.
-static void set_modes(struct watches *w, uint32_t h, uint32_t modes)
+// Updates all counts for a member of the entry whose modes change. 0: it joins, or leaves.
+static inline void count(struct watches *w, const struct entry *e, uint32_t watcher, uint32_t old,
+                         uint32_t modes)
 {
-    struct entry *e = entry_at(w, h);
     struct path *p = path_at(w, e->path);
-    uint32_t old = e->modes;
+    struct watcher *c = watcher_at(w, watcher);
     if (!(old & MODES_DATA) != !(modes & MODES_DATA)) {
-        count_data(w, p, watcher_at(w, e->watcher), (modes & MODES_DATA) != 0);
+        count_data(w, p, c, (modes & MODES_DATA) != 0);
     }
     if (!(old & MODES_CHILD) != !(modes & MODES_CHILD)) {
         bool up = (modes & MODES_CHILD) != 0;
@@ -262,15 +328,90 @@ static void set_modes(struct watches *w, uint32_t h, uint32_t modes)
         p->child_n += up ? 1 : UINT32_MAX;
     }
     if ((old ^ modes) & WATCH_PERSISTENT_RECURSIVE) {
-        bool up = (modes & WATCH_PERSISTENT_RECURSIVE) != 0;
-        w->recursive_n += up ? 1 : SIZE_MAX;
-        unlink_path(w, h);
-        link_path(w, h, up);
+        w->recursive_n += modes & WATCH_PERSISTENT_RECURSIVE ? 1 : SIZE_MAX;
     }
-    e->modes = modes;
+    size_t bytes = ENTRY_BYTES + PATH_BYTES + p->len;
+    if (!old) {
+        c->n++;
+        c->shared_n += e->is_shared;
+        c->bytes += bytes;
+    } else if (!modes) {
+        c->n--;
+        c->shared_n -= e->is_shared;
+        c->bytes -= bytes;
+        w->closed_bytes -= c->closed ? bytes : 0;
+    }
+}
+
+// Sharing pays if the path has about one watcher in each band. The search for the watches of a
+// closed connection must stay in proportion to their number, so a watcher with few does not share.
+static bool should_share(const struct watches *w, uint32_t path, uint32_t watcher)
+{
+    uint32_t audience = path_at(w, path)->data_n + path_at(w, path)->child_n;
+    uint32_t own = watcher_at(w, watcher)->n;
+    return audience >= SHARING_PATH_MIN && audience >= w->watchers.live / BAND &&
+           own >= SHARING_WATCHER_MIN && own >= w->bands[watcher / BAND].n / BAND;
+}
+
+static void join(struct watches *w, uint32_t path, uint32_t watcher, uint32_t modes)
+{
+    bool is_shared = should_share(w, path, watcher);
+    uint32_t h = is_shared ? find_shared(w, path, watcher, modes) : 0;
+    struct entry *e = entry_at(w, h ? h : make_entry(w, path, watcher, modes, is_shared));
+    e->members |= bit_of(watcher);
+    count(w, e, watcher, 0, modes);
+}
+
+// The last member frees the entry, and the last entry frees the path.
+static void leave(struct watches *w, uint32_t h, uint32_t members)
+{
+    struct entry *e = entry_at(w, h);
+    for (uint32_t m = members; m; m &= m - 1) {
+        count(w, e, first_member(e, m), e->modes, 0);
+    }
+    e->members &= ~members;
+    if (!e->members) {
+        drop_entry(w, h, first_member(e, members));
+    }
+}
+
+// Changes the modes of all members. An entry without modes is removed.
+static void set_modes(struct watches *w, uint32_t h, uint32_t modes)
+{
+    struct entry *e = entry_at(w, h);
     if (!modes) {
-        drop_entry(w, h);
+        leave(w, h, e->members);
+        return;
     }
+    for (uint32_t m = e->members; m; m &= m - 1) {
+        count(w, e, first_member(e, m), e->modes, modes);
+    }
+    if ((e->modes ^ modes) & WATCH_PERSISTENT_RECURSIVE) {
+        unlink_path(w, h);
+        link_path(w, h, modes & WATCH_PERSISTENT_RECURSIVE);
+    }
+    e->modes = modes & MODES_ALL;
+}
+
+static void set_modes_of(struct watches *w, uint32_t h, uint32_t watcher, uint32_t modes)
+{
+    const struct entry *e = entry_at(w, h);
+    if (!e->is_shared) {
+        set_modes(w, h, modes);
+    } else if (modes != e->modes) {
+        if (modes) {
+            join(w, e->path, watcher, modes);
+        }
+        leave(w, h, bit_of(watcher));
+    }
+}
+
+// Removes all closed watchers from the band's next entry.
+static void sweep_band(struct watches *w, struct band *b)
+{
+    uint32_t h = b->cursor ? b->cursor : b->first;
+    b->cursor = entry_at(w, h)->owner_next;
+    leave(w, h, entry_at(w, h)->members & b->closed);
 }
 
 static void sweep(struct watches *w, size_t entries)
@@ -278,13 +419,18 @@ static void sweep(struct watches *w, size_t entries)
     while (w->first_closed) {
         uint32_t h = w->first_closed;
         struct watcher *c = watcher_at(w, h);
+        struct band *b = &w->bands[h / BAND];
         for (; c->first && entries; entries--) {
-            set_modes(w, c->first, 0);
+            leave(w, c->first, bit_of(h));
         }
-        if (c->first) {
+        for (; c->shared_n && entries; entries--) {
+            sweep_band(w, b);
+        }
+        if (c->n) {
             return;
         }
         w->first_closed = c->next_closed;
+        b->closed &= ~bit_of(h);
         slab_free(&w->watchers, h);
     }
 }
@@ -313,8 +459,11 @@ void watch_add(struct watches *w, uint32_t watcher, struct slice path, unsigned 
     uint32_t p = find_path(w, path);
     p = p ? p : make_path(w, path);
     uint32_t h = find_entry(w, p, c);
-    h = h ? h : make_entry(w, p, c);
-    set_modes(w, h, entry_at(w, h)->modes | modes);
+    if (h) {
+        set_modes_of(w, h, c, entry_at(w, h)->modes | modes);
+    } else {
+        join(w, p, c, modes);
+    }
 }
 
 void watch_drop(struct watches *w, uint32_t watcher)
@@ -329,8 +478,8 @@ void watch_drop(struct watches *w, uint32_t watcher)
     c->next_closed = w->first_closed;
     w->first_closed = h;
     w->closed_bytes += c->bytes;
-    size_t entries = c->bytes / (ENTRY_BYTES + PATH_BYTES); // at least as many as it has
-    sweep(w, entries < WATCH_DROP ? entries : WATCH_DROP);
+    w->bands[h / BAND].closed |= bit_of(h);
+    sweep(w, c->n < WATCH_DROP ? c->n : WATCH_DROP);
 }
 
 static uint32_t find_watch(const struct watches *w, uint32_t connection, struct slice path)
@@ -350,7 +499,7 @@ void watch_remove(struct watches *w, uint32_t watcher, struct slice path, unsign
 {
     uint32_t h = find_watch(w, watcher, path);
     if (h) {
-        set_modes(w, h, entry_at(w, h)->modes & ~modes);
+        set_modes_of(w, h, find_watcher(w, watcher), entry_at(w, h)->modes & ~modes);
     }
 }
 
@@ -390,8 +539,9 @@ static void trigger_exact(struct watches *w, enum watch_list list, struct slice 
         struct entry *e = entry_at(w, h);
         next = e->path_next;
         if (e->modes & modes) {
-            left--;
-            hit(w, hits, e->watcher);
+            for (uint32_t m = e->members; m; m &= m - 1, left--) {
+                hit(w, hits, first_member(e, m));
+            }
             if (e->modes & once) {
                 set_modes(w, h, e->modes & ~once); // the last entry frees the path
             }
@@ -409,14 +559,16 @@ static void trigger_recursive(struct watches *w, uint32_t p, struct slice up, st
         if (!(e->modes & WATCH_PERSISTENT_RECURSIVE)) {
             return;
         }
-        if (!is_unreported(w, watcher_at(w, e->watcher))) {
-            continue;
+        for (uint32_t m = e->members; m; m &= m - 1) {
+            if (!is_unreported(w, watcher_at(w, first_member(e, m)))) {
+                continue;
+            }
+            equal = equal || slice_eq(path_slice(path_at(w, p)), up);
+            if (!equal) {
+                return;
+            }
+            hit(w, hits, first_member(e, m));
         }
-        equal = equal || slice_eq(path_slice(path_at(w, p)), up);
-        if (!equal) {
-            return;
-        }
-        hit(w, hits, e->watcher);
     }
 }
 
@@ -457,7 +609,7 @@ static size_t count_recursive(const struct watches *w, uint32_t p)
     size_t n = 0;
     for (uint32_t h = path_at(w, p)->first; h && entry_at(w, h)->modes & WATCH_PERSISTENT_RECURSIVE;
          h = entry_at(w, h)->path_next) {
-        n++;
+        n += (size_t)__builtin_popcount(entry_at(w, h)->members);
     }
     return n;
 }
@@ -514,16 +666,17 @@ void watch_each_data(const struct watches *w,
     for (uint32_t p = 1; p < w->paths.next; p++) {
         const struct path *x = path_at(w, p);
         for (uint32_t h = x->bytes ? x->first : 0; h; h = entry_at(w, h)->path_next) {
-            const struct watcher *c = watcher_at(w, entry_at(w, h)->watcher);
-            if (entry_at(w, h)->modes & MODES_DATA && !c->closed) {
-                each(ctx, path_slice(x), c->connection);
+            const struct entry *e = entry_at(w, h);
+            uint32_t m = e->modes & MODES_DATA ? e->members & ~w->bands[e->band].closed : 0;
+            for (; m; m &= m - 1) {
+                each(ctx, path_slice(x), watcher_at(w, first_member(e, m))->connection);
             }
         }
     }
 }
 
 struct counts {
-    size_t entries, data, child, recursive, data_paths, bytes;
+    size_t entries, members, data, child, recursive, data_paths, bytes;
 };
 
 static void check_path(const struct watches *w, uint32_t p, struct counts *n)
@@ -539,12 +692,16 @@ static void check_path(const struct watches *w, uint32_t p, struct counts *n)
         must(e->path_prev == prev);
         must(e->modes != 0);
         must(!recursive || !plain);
-        must(find_entry(w, p, e->watcher) == h);
+        must(e->members != 0);
         plain = plain || !recursive;
         n->entries++;
-        n->recursive += recursive;
-        data += (e->modes & MODES_DATA) != 0;
-        child += (e->modes & MODES_CHILD) != 0;
+        for (uint32_t m = e->members; m; m &= m - 1) {
+            must(find_entry(w, p, first_member(e, m)) == h);
+            n->members++;
+            n->recursive += recursive;
+            data += (e->modes & MODES_DATA) != 0;
+            child += (e->modes & MODES_CHILD) != 0;
+        }
     }
     must(x->last == prev);
     must(x->data_n == data);
@@ -556,23 +713,39 @@ static void check_path(const struct watches *w, uint32_t p, struct counts *n)
     n->data_paths += data > 0;
 }
 
+// Counts the entries of an owner's list that have this member into *sum. Returns the list's length.
+static uint32_t check_list(const struct watches *w, uint32_t first, uint32_t watcher,
+                           struct watcher *sum)
+{
+    uint32_t n = 0, prev = 0;
+    for (uint32_t h = first; h; prev = h, h = entry_at(w, h)->owner_next, n++) {
+        const struct entry *e = entry_at(w, h);
+        must(e->band == watcher / BAND);
+        must(e->is_shared || e->members == bit_of(watcher));
+        must(e->owner_prev == prev);
+        if (e->members & bit_of(watcher)) {
+            sum->n++;
+            sum->data_n += (e->modes & MODES_DATA) != 0;
+            sum->bytes += ENTRY_BYTES + PATH_BYTES + path_at(w, e->path)->len;
+        }
+    }
+    return n;
+}
+
 // Adds its entries to *entries. Returns whether it has one in the data list.
 static bool check_watcher(const struct watches *w, uint32_t watcher, size_t *entries)
 {
     const struct watcher *c = watcher_at(w, watcher);
-    uint32_t data = 0, prev = 0;
-    size_t bytes = 0;
-    for (uint32_t h = c->first; h; prev = h, h = entry_at(w, h)->watcher_next) {
-        const struct entry *e = entry_at(w, h);
-        must(e->watcher == watcher);
-        must(e->watcher_prev == prev);
-        data += (e->modes & MODES_DATA) != 0;
-        bytes += ENTRY_BYTES + PATH_BYTES + path_at(w, e->path)->len;
-        ++*entries;
-    }
-    must(c->data_n == data);
-    must(c->bytes == bytes);
-    return data > 0;
+    const struct band *b = &w->bands[watcher / BAND];
+    struct watcher sum = {0};
+    must(check_list(w, c->first, watcher, &sum) == c->n - c->shared_n);
+    must(check_list(w, b->first, watcher, &sum) == b->n);
+    must(c->closed == ((b->closed & bit_of(watcher)) != 0));
+    must(c->n == sum.n);
+    must(c->data_n == sum.data_n);
+    must(c->bytes == sum.bytes);
+    *entries += sum.n;
+    return sum.data_n > 0;
 }
 
 void watches_check(const struct watches *w)
@@ -598,7 +771,7 @@ void watches_check(const struct watches *w)
         closed_bytes += watcher_at(w, h)->bytes;
     }
     must(closed_bytes == w->closed_bytes);
-    must(entries == n.entries);
+    must(entries == n.members);
     must(data_watchers == w->data_watchers);
     index_check(&w->by_key);
     index_check(&w->by_path);

@@ -31,10 +31,10 @@ struct watches *watches_new(uint64_t seed);
 void watches_free(struct watches **w);
 void watch_add(struct watches *w, uint32_t watcher, struct slice path, unsigned modes);
 // After the connection has closed. Its watches no longer trigger, and its number can be used again.
-// If they are more than WATCH_DROP, the rest is removed by later calls of watch_sweep() and
-// watch_add(). Until then watch_count() and the other counts include it.
+// It takes up to WATCH_DROP steps, and later calls of watch_sweep() and watch_add() remove the
+// rest. Until then watch_count() and the other counts include it.
 void watch_drop(struct watches *w, uint32_t watcher);
-// Removes up to WATCH_SWEEP watches of closed connections.
+// Takes up to WATCH_SWEEP steps to remove the watches of closed connections.
 void watch_sweep(struct watches *w);
 bool watch_wants_sweep(const struct watches *w); // some are left
 unsigned watch_modes(const struct watches *w, uint32_t watcher, struct slice path);

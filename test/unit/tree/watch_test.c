@@ -276,6 +276,83 @@ static void every_ancestor_of_a_long_path_is_found(void **state)
     watches_free(&w);
 }
 
+// ---- many clients on the same paths ----
+
+static const char *numbered(uint32_t i)
+{
+    static char path[32];
+    snprintf(path, sizeof(path), "/%u", i);
+    return path;
+}
+
+static void common_watches_take_a_few_bytes(void **state)
+{
+    (void)state;
+    enum { CLIENTS = 256, NODES = 600 };
+    struct watches *w = watches_new(1);
+    for (uint32_t i = 0; i < CLIENTS * NODES; i++) {
+        add(w, i / NODES, numbered(i % NODES), WATCH_DATA);
+        add(w, i / NODES, numbered(i % NODES), WATCH_CHILD);
+    }
+    assert_int_equal(watch_count(w), 2 * CLIENTS * NODES);
+    assert_in_range(watch_bytes(w), 1, 5 * CLIENTS * NODES);
+    add(w, CLIENTS, numbered(NODES / 2), WATCH_DATA);
+    watch_drop(w, CLIENTS);
+    assert_false(watch_wants_sweep(w)); // a client with few watches causes no search
+    for (uint32_t i = 0; i < CLIENTS; i++) {
+        watch_drop(w, i);
+    }
+    watch_sweep(w);
+    assert_int_equal(watch_count(w), 0);
+    assert_int_equal(watch_bytes(w), 0);
+    watches_check(w);
+    watches_free(&w);
+}
+
+enum { CROWD = 70, CROWD_PATHS = 200 };
+
+static void trigger_crowd(struct watches *w, uint32_t path, unsigned once, unsigned *model)
+{
+    char want[256] = "";
+    unsigned hears =
+        once | WATCH_PERSISTENT | (once == WATCH_DATA ? WATCH_PERSISTENT_RECURSIVE : 0);
+    for (int c = 0, at = 0; c < CROWD; c++) {
+        at += model[c] & hears ? snprintf(want + at, sizeof(want) - (size_t)at, "%d ", c) : 0;
+        model[c] &= ~once;
+    }
+    enum watch_list list = once == WATCH_DATA ? WATCH_LIST_DATA : WATCH_LIST_CHILD;
+    assert_string_equal(told(w, list, numbered(path)), want);
+}
+
+static void a_crowd_agrees_with_the_model(void **state)
+{
+    (void)state;
+    static unsigned model[CROWD_PATHS][CROWD];
+    struct rng r = {1};
+    struct watches *w = watches_new(1);
+    for (int i = 0; i < 60000; i++) {
+        uint32_t c = (uint32_t)rng_below(&r, CROWD), p = (uint32_t)rng_below(&r, CROWD_PATHS);
+        unsigned mode = 1u << rng_below(&r, 4);
+        uint64_t action = rng_below(&r, 600);
+        assert_int_equal(watch_modes(w, c, slice_str(numbered(p))), model[p][c]);
+        if (action == 0) {
+            trigger_crowd(w, p, i % 2 ? WATCH_DATA : WATCH_CHILD, model[p]);
+        } else if (action < 3) {
+            watch_drop(w, c);
+            for (p = 0; p < CROWD_PATHS; p++) {
+                model[p][c] = 0;
+            }
+        } else if (action < 200) {
+            watch_remove(w, c, slice_str(numbered(p)), mode);
+            model[p][c] &= ~mode;
+        } else {
+            add(w, c, numbered(p), mode);
+            model[p][c] |= mode;
+        }
+    }
+    watches_free(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -286,6 +363,8 @@ int main(void)
         cmocka_unit_test(the_data_list_can_be_shown),
         cmocka_unit_test(many_watches_of_a_closed_connection_go_in_steps),
         cmocka_unit_test(every_ancestor_of_a_long_path_is_found),
+        cmocka_unit_test(common_watches_take_a_few_bytes),
+        cmocka_unit_test(a_crowd_agrees_with_the_model),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
