@@ -446,6 +446,9 @@ struct env_ops {
     // env.now. From any thread.
     struct mono (*clock)(struct env *e);
     void (*sysinfo)(struct env *e, struct env_sysinfo *info); // core thread
+    // How many more bytes the process can take from the system. Memory that the allocator keeps for
+    // reuse counts as taken. Core thread. NULL in an env that cannot tell.
+    int64_t (*memory_left)(struct env *e);
 };
 
 struct env {

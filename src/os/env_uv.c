@@ -270,6 +270,7 @@ static const struct env_ops ops = {
     .fetch = fetch_url,
     .clock = clock_now,
     .sysinfo = sysinfo_get,
+    .memory_left = sysinfo_memory_left,
 };
 
 static void init_handles(struct env_uv *e)

@@ -10,6 +10,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "os/cgroup.h"
 #include "os/os.h"
 
 static int64_t count_fds(void)
@@ -26,32 +27,60 @@ static int64_t count_fds(void)
     return n;
 }
 
-// The first number of /proc/self/statm is read, in pages.
-static int64_t virtual_memory(void)
+// In bytes. All are -1 if they are unknown.
+struct memory_use {
+    int64_t mapped, data, anonymous;
+};
+
+static struct memory_use memory_use(void)
 {
-    char text[64];
-    FILE *f = fopen("/proc/self/statm", "r");
-    if (!f) {
-        return -1;
+    enum { SIZE, RESIDENT, SHARED, TEXT, LIB, DATA, FIELDS };
+    char text[160];
+    FILE *f = fopen("/proc/self/statm", "re");
+    char *rest = f ? fgets(text, sizeof(text), f) : NULL;
+    if (f) {
+        fclose(f);
     }
-    int64_t pages = fgets(text, sizeof(text), f) ? strtoll(text, NULL, 10) : -1;
-    fclose(f);
-    return pages < 0 ? -1 : pages * sysconf(_SC_PAGESIZE);
+    if (!rest) {
+        return (struct memory_use){-1, -1, -1};
+    }
+    int64_t v[FIELDS];
+    for (size_t i = 0; i < FIELDS; i++) {
+        v[i] = strtoll(rest, &rest, 10) * sysconf(_SC_PAGESIZE);
+    }
+    return (struct memory_use){v[SIZE], v[DATA], v[RESIDENT] - v[SHARED]};
 }
 
-// The machine's memory, or less if the control group or a resource limit says so.
-static int64_t memory_limit(void)
+static int64_t lesser(int64_t a, int64_t b)
 {
-    static const int resources[] = {RLIMIT_AS, RLIMIT_DATA};
-    uint64_t least = uv_get_total_memory(), group = uv_get_constrained_memory();
-    least = group && group < least ? group : least;
-    for (size_t i = 0; i < sizeof(resources) / sizeof(*resources); i++) {
-        struct rlimit limit;
-        if (getrlimit(resources[i], &limit) == 0 && limit.rlim_cur < least) {
-            least = limit.rlim_cur;
-        }
-    }
-    return (int64_t)least;
+    return a < b ? a : b;
+}
+
+// 0 and very large numbers mean that there is no limit.
+static int64_t left_of(uint64_t limit, int64_t used)
+{
+    return limit && limit < INT64_MAX ? (int64_t)limit - used : INT64_MAX;
+}
+
+static uint64_t limit_of(int resource)
+{
+    struct rlimit limit;
+    return getrlimit(resource, &limit) == 0 ? limit.rlim_cur : 0;
+}
+
+// The machine, the control groups and the two resource limits each count another kind of memory.
+static int64_t memory_beyond(struct memory_use use)
+{
+    int64_t physical = lesser(left_of(uv_get_total_memory(), use.anonymous),
+                              left_of(cgroup_memory(""), use.anonymous));
+    return lesser(physical, lesser(left_of(limit_of(RLIMIT_AS), use.mapped),
+                                   left_of(limit_of(RLIMIT_DATA), use.data)));
+}
+
+int64_t sysinfo_memory_left(struct env *env)
+{
+    (void)env;
+    return memory_beyond(memory_use());
 }
 
 static int64_t cpu_ms(void)
@@ -100,9 +129,9 @@ void sysinfo_get(struct env *env, struct env_sysinfo *info)
         info->max_fds = limit.rlim_cur == RLIM_INFINITY ? INT64_MAX : (int64_t)limit.rlim_cur;
     }
     info->mem_total = (int64_t)uv_get_total_memory();
-    info->mem_limit = memory_limit();
+    info->mem_limit = memory_beyond((struct memory_use){0});
     info->mem_free = (int64_t)uv_get_free_memory();
-    info->mem_virtual = virtual_memory();
+    info->mem_virtual = memory_use().mapped;
     info->cpu_ms = cpu_ms();
     size_t rss = 0;
     if (uv_resident_set_memory(&rss) == 0) {
