@@ -10,6 +10,7 @@
 enum {
     FILE_CHUNK = 256 * 1024, // of a file that is encrypted
     COPIED_MAX = 16 * 1024,
+    GROWN_MAX = 128 * 1024, // of a piece that collects the bytes of several calls
     SEALED_KEPT = 1024 * 1024
 };
 
@@ -123,12 +124,17 @@ static void keep_unsent(struct stream *s, struct buf *b, size_t sent, const stru
     struct unsent *u = s->unsent;
     u->n += b->n - sent + f->n;
     struct piece *last = TAILQ_LAST(&u->pieces, pieces);
-    // The first piece may be large. To let it grow could copy it each time.
-    if (last && last != TAILQ_FIRST(&u->pieces) && last->file.n == 0) {
+    // A piece is freed only when all of it is sent, and growing leaves up to half of it unused.
+    if (last && last != TAILQ_FIRST(&u->pieces) && last->file.n == 0 && b->n <= COPIED_MAX &&
+        last->bytes.n + b->n <= GROWN_MAX) {
         buf_put(&last->bytes, b->p + sent, b->n - sent);
         last->file = *f;
         buf_clear(b);
         return;
+    }
+    if (last && last->bytes.n < last->bytes.cap) {
+        last->bytes.p = mem_realloc(last->bytes.p, last->bytes.n);
+        last->bytes.cap = last->bytes.n;
     }
     struct piece *p = mem_alloc(sizeof(*p));
     *p = piece_of(b, sent);
