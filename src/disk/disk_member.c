@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "disk/disk_internal.h"
+#include "tree/size.h"
 
 void disk_member_init(struct disk *d, const struct tree *tree)
 {
@@ -129,6 +130,17 @@ static bool is_alone(const struct disk *d)
            !d->snap_receive.busy;
 }
 
+// Two large trees do not fit into the memory. A standalone server keeps the old one all the same,
+// because it serves reads during a restore.
+static void release_tree(struct disk *d, struct tree *tree)
+{
+    int64_t memory = d->tree_config.memory;
+    snapshot_give_up(&d->snapshot, tree);
+    if (d->cfg.member && memory && tree_bytes(tree) > memory / 8) {
+        tree_vacate(tree);
+    }
+}
+
 static struct snap_writer *broken_snapshot(struct disk *d)
 {
     return d->snapshot.state == SNAP_DROPPED ? &d->snapshot.job.writer : NULL;
@@ -183,7 +195,7 @@ void disk_truncate(struct disk *d, struct tree *tree, int64_t zxid)
     if (d->log.state == LOG_BROKEN) {
         return;
     }
-    snapshot_give_up(&d->snapshot, tree);
+    release_tree(d, tree);
     log_tail_fini(&d->truncate.tail);
     d->truncate = (struct log_truncate){
         .snap_dir = d->snap_dir, .log_dir = d->log_dir, .zxid = zxid, .file = {.fd = -1}};
@@ -256,7 +268,9 @@ void disk_snap_receive_commit(struct disk *d, struct tree *tree)
     }
     must(d->snap_receive.ended);
     must(disk_settled(d));
-    snapshot_give_up(&d->snapshot, tree);
+    release_tree(d, tree);
+    int64_t memory = d->cfg.member ? 0 : d->tree_config.memory;
+    d->snap_receive.job.tree_bytes_max = memory ? memory / 8 * 7 - tree_bytes(tree) : INT64_MAX;
     d->snap_receive.state = SNAP_RECEIVE_COMMITTING;
     disk_member_turn(d);
 }

@@ -88,7 +88,7 @@ bool disk_settled(const struct disk *d);
 void disk_allow_snapshots(struct disk *d, bool allow);
 
 // Removes the log's entries above zxid and the snapshots that contain them, and reads the rest into
-// a new tree; the old tree is not changed. A running snapshot of `tree` is abandoned. Only while
+// a new tree. A large old one is vacated (tree/size.h), also if the call fails. A running snapshot of `tree` is abandoned. Only while
 // disk_settled(); nothing may be appended before the answer. If zxid is the end of the log, the
 // tree is only read again. CHANGE_FAILED: the files that would remain do not lead to zxid, and
 // nothing was changed.

@@ -169,7 +169,8 @@ static enum err load_back(struct snap_receive_job *j)
     int n = snprintf(f.name, sizeof(f.name), TMP_PREFIX "%s", name);
     must(n < DISK_NAME_MAX);
     struct snapload load;
-    enum err e = snapshot_load(j->job.env, j->snap_dir, &f, j->tree, &load);
+    enum err e =
+        snapshot_load_within(j->job.env, j->snap_dir, &f, j->tree, j->tree_bytes_max, &load);
     if (e == ERR_CORRUPT || e == ERR_CUT || e == ERR_UNSUPPORTED) {
         j->why = load.why;
     }

@@ -44,6 +44,7 @@ struct snap_receive_job {
     struct log_place file;      // commit: the log that was being written, to be closed
     struct snap_writer *broken; // commit: an abandoned snapshot, whose unfinished file is removed
     bool is_blank;              // commit: mark the loss of data first (epochs.h)
+    int64_t tree_bytes_max;     // commit: a larger tree is refused
     // The result. ERR_OK: done. An error without `decided`: nothing has changed. An error with
     // `decided`: it is unknown what is on the disk.
     enum err err;

@@ -3,6 +3,7 @@
 
 #include "disk/snap_input.h"
 #include "tree/load.h"
+#include "tree/size.h"
 
 static enum err take_item(struct tree *tree, enum snapfile_item item,
                           const struct snapfile_value *v, struct snapload *load)
@@ -33,7 +34,7 @@ static const char *refusal(enum snapfile_item item, enum err e)
 }
 
 static enum err parse_all(struct snap_input *in, struct snapfile_parser *p, struct tree *tree,
-                          struct snapload *load)
+                          int64_t bytes_max, struct snapload *load)
 {
     struct snapfile_value v;
     snapfile_feed(p, snap_input_slice(in));
@@ -47,6 +48,11 @@ static enum err parse_all(struct snap_input *in, struct snapfile_parser *p, stru
             if (e) {
                 p->why = refusal(item, e);
                 return e;
+            }
+            if (bytes_max < INT64_MAX && tree_bytes(tree) > bytes_max) {
+                p->why = "it does not fit into the memory beside the present tree; stop the server "
+                         "and use reeve restore";
+                return ERR_UNSUPPORTED;
             }
             continue;
         }
@@ -66,6 +72,12 @@ static enum err parse_all(struct snap_input *in, struct snapfile_parser *p, stru
 enum err snapshot_load(struct env *env, const char *dir, const struct disk_file *file,
                        struct tree *tree, struct snapload *load)
 {
+    return snapshot_load_within(env, dir, file, tree, INT64_MAX, load);
+}
+
+enum err snapshot_load_within(struct env *env, const char *dir, const struct disk_file *file,
+                              struct tree *tree, int64_t bytes_max, struct snapload *load)
+{
     *load = (struct snapload){.why = "it cannot be read"};
     struct snap_input in;
     enum err e = snap_input_open(&in, env, dir, file);
@@ -77,7 +89,7 @@ enum err snapshot_load(struct env *env, const char *dir, const struct disk_file 
     if (tree) {
         tree_load_begin(tree);
     }
-    e = parse_all(&in, &p, tree, load);
+    e = parse_all(&in, &p, tree, bytes_max, load);
     load->off = p.off;
     load->why = p.why ? p.why : load->why;
     snapfile_fini(&p);

@@ -24,3 +24,7 @@ struct snapload {
 // the disk cannot be read. After an error the tree must not be used.
 must_check enum err snapshot_load(struct env *env, const char *dir, const struct disk_file *file,
                                   struct tree *tree, struct snapload *load);
+// The same, but ERR_UNSUPPORTED as soon as tree_bytes() exceeds bytes_max.
+must_check enum err snapshot_load_within(struct env *env, const char *dir,
+                                         const struct disk_file *file, struct tree *tree,
+                                         int64_t bytes_max, struct snapload *load);

@@ -307,6 +307,13 @@ bool snapshot_turn(struct snapshot *s, struct tree *tree, bool lane_free, int64_
     if (s->state != SNAP_WALKING) {
         return false;
     }
+    s->overflowed = tree_walk_overflowed(tree);
+    if (s->overflowed) {
+        if (!s->busy && lane_free) {
+            hand_over(s, tree, true);
+        }
+        return false;
+    }
     if (!s->walked && tree_walk_waiting(tree) < LIMIT_SNAP_BACKLOG) {
         s->walked = tree_walk_slice(tree, LIMIT_SNAP_SLICE_NODES);
     }
@@ -330,6 +337,14 @@ static void on_failure(struct snapshot *s)
     s->retry_at = mono_add_ms(s->env->now, ms);
     // After the last piece there is no walk to cancel.
     s->state = s->state == SNAP_WALKING ? SNAP_FAILED : SNAP_IDLE;
+    if (s->overflowed) {
+        log_warn(&s->env->log,
+                 "snapshot 0x%llx is given up, because nodes change faster than %s takes their old "
+                 "data; nothing is lost by that, and the next attempt is in %lld s; if this "
+                 "recurs, give the server more memory or a faster disk",
+                 (unsigned long long)s->info.zxid, s->dir, (long long)(ms / 1000));
+        return;
+    }
     log_error(&s->env->log,
               "snapshot 0x%llx could not be written to %s: %s; nothing is lost by that; make "
               "space or mend the disk, the next attempt is in %lld s",

@@ -68,7 +68,7 @@ struct snap_job {
     struct snap_writer writer;
     struct buf bytes;
     bool first, last;
-    bool hopeless; // the log will never contain what the snapshot has
+    bool hopeless; // the log will never contain what the snapshot has, or bytes are lost
     enum err err;
 };
 
@@ -79,6 +79,7 @@ struct snapshot {
     enum snap_state state;
     bool busy; // a job is in flight
     bool walked;
+    bool overflowed; // see tree_walk_overflowed()
     struct snap_job job;
     struct walk_info info;
     struct mono retry_at; // after a failure

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "node/settings.h"
 #include "serve/budget.h"
+#include "tree/size.h"
 
 enum { EPOCH_AGAIN_MS = 1000 };
 
@@ -18,6 +19,7 @@ enum err storage_open(struct storage *s, struct env *env, const struct config *c
     struct env_sysinfo sys;
     env->ops->sysinfo(env, &sys);
     tc.result_bytes_max = budget_max((size_t)sys.mem_limit) / 2; // the share of responses
+    tc.memory = cfg->embedded ? 0 : sys.mem_limit; // a broker reads its tree at any time
     settings_disk(cfg, &dc);
     dc.member = member;
     s->tree = tree_new(&tc, &env->log);
@@ -274,7 +276,10 @@ bool storage_settle(struct storage *s, struct history *h, bool no_log)
     if (no_log && disk_snapshot_running(s->disk)) {
         return false; // it ends with a zxid that must be in the log
     }
-    s->reload |= s->ahead && !no_log;
+    if (tree_is_vacated(s->tree) && !s->reload && !s->ahead) { // its replacement has failed
+        s->reload_to = s->open_n ? s->open[s->open_n - 1].zxid : tree_zxid(s->tree);
+    }
+    s->reload |= (s->ahead && !no_log) || tree_is_vacated(s->tree);
     if (s->reload) {
         s->reloading = true;
         disk_truncate(s->disk, s->tree, s->reload_to);

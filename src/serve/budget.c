@@ -133,10 +133,11 @@ static void shed_watches(struct serve *s)
         for (uint32_t i = 0; i < s->conns.by_id_n && watch_bytes(s->watches) > target; i++) {
             struct conn *c = conn_get(&s->conns, i);
             if (c && c->has_watches && watch_bytes_of(s->watches, i) >= least) {
-                core_blame(s, c, LOG_WARN,
-                           "closed, because the watches of all clients exceed %zu bytes, a quarter "
-                           "of the server's memory, and its own take %zu",
-                           max, watch_bytes_of(s->watches, i));
+                core_blame(
+                    s, c, LOG_WARN,
+                    "closed, because the watches of all clients exceed %zu bytes, their share "
+                    "of the server's memory, and its own take %zu",
+                    max, watch_bytes_of(s->watches, i));
                 s->budget.evictions++;
                 core_close(s, c);
             }

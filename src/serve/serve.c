@@ -142,6 +142,12 @@ void serve_on_turn(struct serve *s, struct mono now, struct wall wall)
 }
 
 // Large requests that were begun before the limit was reached are still received.
+void serve_set_shares(struct serve *s, size_t in_process, size_t watches)
+{
+    s->throttle.in_process_bytes_max = (int64_t)in_process;
+    s->budget.watches_max = watches;
+}
+
 size_t serve_in_process_max(const struct serve *s)
 {
     return LIMIT_IN_PROCESS_BYTES + s->budget.max / 2;

@@ -135,6 +135,7 @@ struct serve_facts {
     const struct serve_ensemble *ensemble; // NULL: the server is standalone
     int64_t uptime_ms, data_dir_size, log_dir_size, last_snap_zxid;
     int64_t fsync_slow, snap_errors, proposals;
+    int64_t tree_bytes, tree_limit, tree_refusals, backlog_cuts;
     struct summary fsync_ns, batch_txns, snapshot_ms, prep_ns;
     const struct histogram *fsync; // of fsync_ns; NULL: unknown
     // Durations of the start and of its parts, and the number of transactions replayed from the
@@ -279,6 +280,8 @@ size_t serve_drain_some(struct serve *s, size_t n, bool busy);
 void serve_hold_writes(struct serve *s, bool hold);
 // The most bytes of requests that are submitted and not answered, while their clients stay.
 size_t serve_in_process_max(const struct serve *s);
+// Sets the bytes for requests in process, at most LIMIT_IN_PROCESS_BYTES, and for watches.
+void serve_set_shares(struct serve *s, size_t in_process, size_t watches);
 
 // Changes which clients are served, when the role changes. Leaving FULL or READ_ONLY closes every
 // connection that has a session or has asked for one, after its output is sent. Everything

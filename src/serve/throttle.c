@@ -15,6 +15,7 @@ struct addr_count {
 void throttle_init(struct throttle *t, const struct throttle_config *cfg, uint64_t seed)
 {
     *t = (struct throttle){.cfg = *cfg, .seed = seed, .tokens = cfg->tokens_max};
+    t->in_process_bytes_max = LIMIT_IN_PROCESS_BYTES;
     slab_init(&t->addrs, sizeof(struct addr_count));
     index_init(&t->by_addr, &t->addrs, offsetof(struct addr_count, link));
 }

@@ -26,7 +26,7 @@ struct throttle {
     struct index by_addr;
     size_t conns;
     int64_t in_process; // requests of all connections that are received and not answered
-    int64_t in_process_bytes;
+    int64_t in_process_bytes, in_process_bytes_max;
     int64_t large_bytes;
     int64_t tokens;
     struct mono filled;
@@ -51,7 +51,7 @@ void throttle_check(const struct throttle *t);
 // process must wait.
 static inline bool throttle_is_crammed(const struct throttle *t)
 {
-    return t->in_process_bytes > LIMIT_IN_PROCESS_BYTES;
+    return t->in_process_bytes > t->in_process_bytes_max;
 }
 
 // Whether there are too many requests in process. Then a connection that has one with xid > 0 must

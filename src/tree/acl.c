@@ -15,12 +15,14 @@ struct entry {
     struct index_link by_id, by_list;
     int32_t id; // 0 in a freed item
     uint32_t refs;
+    uint32_t users; // the references that are not retired
     struct stored_acl acl;
 };
 
 struct acl_table {
     uint64_t seed;
     uint64_t serial_last;
+    int64_t bytes;
     int32_t id_last; // the highest id assigned so far
     int32_t id_open; // of a list that equals open_list, which most nodes have; or ACL_ID_OPEN
     struct slab slab;
@@ -93,6 +95,18 @@ static struct acl_vec copy_list(const struct acl_vec *v)
         list[i].id.id = copy_to(&text, v->v[i].id.id);
     }
     return (struct acl_vec){list, v->n};
+}
+
+// A snapshot begins with a copy of all lists, in a buffer that grows by doubling. So each text
+// counts three times.
+static int64_t list_bytes(const struct acl_vec *v)
+{
+    enum { LIST_BYTES = 192, ITEM_BYTES = 128 }; // with their parts of the indexes and of that copy
+    size_t bytes = LIST_BYTES;
+    for (int32_t i = 0; i < v->n; i++) {
+        bytes += ITEM_BYTES + 3 * (v->v[i].id.scheme.n + v->v[i].id.id.n);
+    }
+    return (int64_t)bytes;
 }
 
 static void free_list(struct entry *e)
@@ -193,6 +207,17 @@ static int32_t free_id(const struct acl_table *t)
     return id;
 }
 
+static void add_user(struct acl_table *t, struct entry *e)
+{
+    e->refs++;
+    t->bytes += e->users++ ? 0 : list_bytes(&e->acl.list);
+}
+
+static void remove_user(struct acl_table *t, struct entry *e)
+{
+    t->bytes -= --e->users ? 0 : list_bytes(&e->acl.list);
+}
+
 int32_t acl_table_get(struct acl_table *t, const struct acl_vec *v)
 {
     uint32_t hash = hash_list(t, v);
@@ -200,7 +225,7 @@ int32_t acl_table_get(struct acl_table *t, const struct acl_vec *v)
     if (!h) {
         h = add(t, free_id(t), v, hash);
     }
-    at(t, h)->refs++;
+    add_user(t, at(t, h));
     return at(t, h)->id;
 }
 
@@ -208,11 +233,19 @@ void acl_table_ref(struct acl_table *t, int32_t id)
 {
     uint32_t h = id > 0 ? find_id(t, id) : 0;
     if (h) {
-        at(t, h)->refs++;
+        add_user(t, at(t, h));
     } else if (id > t->id_last) {
         // A fuzzy snapshot lacks this list. A new list with its id would count for the node, too,
         // and would lose a reference when the log gives the node its list.
         t->id_last = id;
+    }
+}
+
+void acl_table_retire(struct acl_table *t, int32_t id)
+{
+    uint32_t h = find_id(t, id);
+    if (h) {
+        remove_user(t, at(t, h));
     }
 }
 
@@ -223,6 +256,9 @@ void acl_table_unref(struct acl_table *t, int32_t id)
         return;
     }
     must(at(t, h)->refs > 0);
+    if (at(t, h)->users == at(t, h)->refs) {
+        remove_user(t, at(t, h));
+    }
     if (--at(t, h)->refs == 0) {
         forget(t, h);
     }
@@ -265,6 +301,17 @@ void acl_table_purge(struct acl_table *t)
 int32_t acl_table_count(const struct acl_table *t)
 {
     return (int32_t)t->slab.live;
+}
+
+int64_t acl_table_bytes(const struct acl_table *t)
+{
+    return t->bytes;
+}
+
+bool acl_table_has(const struct acl_table *t, const struct acl_vec *v)
+{
+    uint32_t h = find_list(t, v, hash_list(t, v));
+    return h && at(t, h)->users;
 }
 
 static int compare_ids(const void *a, const void *b)

@@ -44,6 +44,8 @@ void acl_table_free(struct acl_table **t);
 // next id, from 1 on.
 int32_t acl_table_get(struct acl_table *t, const struct acl_vec *v);
 void acl_table_ref(struct acl_table *t, int32_t id);
+// Announces an unref. A list that has only such references counts as gone, but can still be read.
+void acl_table_retire(struct acl_table *t, int32_t id);
 void acl_table_unref(struct acl_table *t, int32_t id); // the last one removes the list
 // The list of an id. NULL if it is unknown (a fuzzy snapshot before its log is replayed).
 const struct acl_vec *acl_table_list(const struct acl_table *t, int32_t id);
@@ -52,6 +54,8 @@ const struct stored_acl *acl_table_stored(const struct acl_table *t, int32_t id)
 void acl_table_define(struct acl_table *t, int32_t id, const struct acl_vec *v);
 void acl_table_purge(struct acl_table *t); // removes lists without references
 int32_t acl_table_count(const struct acl_table *t);
+int64_t acl_table_bytes(const struct acl_table *t); // its part of tree_bytes()
+bool acl_table_has(const struct acl_table *t, const struct acl_vec *v);
 // The ids of all lists in ascending order. The caller frees them with mem_free().
 int32_t *acl_table_ids(const struct acl_table *t);
 

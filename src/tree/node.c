@@ -166,6 +166,7 @@ uint32_t node_create(struct tree *t, uint32_t parent, struct slice path, const s
         index_put(&t->names, h, node_hash(t, parent, name));
     }
     t->data_size += (int64_t)(stored.n + in->data.n);
+    t->node_bytes += node_bytes(kind, stored.n, name.n, in->data.n);
     if (t->cfg.digest_enabled && !n->hidden) {
         n->crc = digest_crc(stored, in->data);
         t->digest += node_digest(t, h);
@@ -191,6 +192,7 @@ static void drop_acl(struct tree *t, int32_t id)
     if (id <= 0) {
         return;
     }
+    acl_table_retire(t->acls, id);
     mem_grow((void **)&t->acl_dropped, &t->acl_dropped_cap, t->acl_dropped_n + 1,
              sizeof(*t->acl_dropped));
     t->acl_dropped[t->acl_dropped_n++] = id;
@@ -202,7 +204,9 @@ static void remove_leaf(struct tree *t, uint32_t h)
     must(n->first_child == 0 && n->children == 0);
     walk_touch(t, h);
     t->digest -= node_digest(t, h);
-    t->data_size -= (int64_t)(node_path_len(t, h) + node_data_len(n));
+    size_t path_len = node_path_len(t, h);
+    t->data_size -= (int64_t)(path_len + node_data_len(n));
+    t->node_bytes -= node_bytes(n->kind, path_len, n->block->name_len, node_data_len(n));
     listings_on_remove(t, h);
     unlink_child(t, h);
     index_del(&t->names, h);
@@ -249,6 +253,7 @@ void node_put_data(struct tree *t, uint32_t h, struct slice path, struct slice d
     struct node *n = node_at(t, h);
     t->data_size += (int64_t)data.n - (int64_t)node_data_len(n);
     if (data.n != node_data_len(n)) {
+        t->node_bytes += (int64_t)data.n - (int64_t)node_data_len(n);
         n->block = mem_realloc(n->block, sizeof(*n->block) + n->block->name_len + data.n);
     }
     n->block->data_len = data.p ? (uint32_t)data.n : NODE_DATA_NULL;

@@ -14,6 +14,7 @@
 #include "base/index.h"
 #include "base/mem.h"
 #include "tree/listing.h"
+#include "tree/size.h"
 #include "tree/tree.h"
 #include "tree/walk.h"
 
@@ -98,6 +99,8 @@ struct walk {
     uint32_t parent;   // the node whose path is in `path`; 0: none
     struct buf path;
     struct buf out;
+    size_t out_max; // above it a change ends the walk
+    bool overflowed;
     uint32_t *stack; // ancestors that are still to be written
     size_t stack_cap;
 };
@@ -129,6 +132,8 @@ struct tree {
     struct quotas quotas;
     int64_t zxid;
     int64_t data_size;
+    int64_t node_bytes; // the sum of node_bytes()
+    bool is_vacated;
     uint64_t digest;
     // Lists whose last node was removed by the last transaction. They are kept until the
     // next one, for `fired`.
@@ -169,6 +174,23 @@ static inline struct slice node_data(const struct node *n)
     return n->block->data_len == NODE_DATA_NULL
                ? SLICE_NULL
                : slice_of(n->block->bytes + n->block->name_len, n->block->data_len);
+}
+
+enum {
+    MALLOC_BYTES = 16, // the allocator's header and padding, on average
+    NODE_BYTES =
+        sizeof(struct node) + sizeof(struct index_chain) + sizeof(struct block) + MALLOC_BYTES,
+    OWNER_BYTES = sizeof(struct owner) + sizeof(struct index_chain),
+    // The end of a session cannot be refused, and has the events and paths of all its nodes at once.
+    CLOSING_BYTES = 112
+};
+
+// The part of one node in tree_bytes().
+static inline int64_t node_bytes(enum node_kind kind, size_t path_len, size_t name_len,
+                                 size_t data_len)
+{
+    return (int64_t)(NODE_BYTES + name_len + data_len + (kind != NODE_PLAIN ? OWNER_BYTES : 0) +
+                     (kind == NODE_EPHEMERAL ? CLOSING_BYTES + path_len : 0));
 }
 
 static inline int32_t wrap_add(int32_t a, int32_t b)
@@ -292,13 +314,13 @@ void load_fini(struct loading *l);
 
 // ---- walk.c ----
 
-void walk_write(struct tree *t, uint32_t h);
+void walk_save(struct tree *t, uint32_t h);
 void walk_fini(struct walk *w);
 
 // Must be called before a node changes or is removed.
 static inline void walk_touch(struct tree *t, uint32_t h)
 {
     if (t->walk.active && node_at(t, h)->walked != t->walk.mark) {
-        walk_write(t, h);
+        walk_save(t, h);
     }
 }

@@ -9,6 +9,7 @@ struct pending *pending_new(const struct tree *t)
 {
     struct pending *p = mem_zalloc(sizeof(*p));
     p->t = t;
+    p->tree_limit = INT64_MAX;
     slab_init(&p->recs, sizeof(struct rec));
     slab_init(&p->sessions, sizeof(struct psession));
     index_init(&p->by_path, &p->recs, offsetof(struct rec, link));
@@ -40,6 +41,21 @@ void pending_free(struct pending **pp)
 size_t pending_count(const struct pending *p)
 {
     return p->recs.live + p->sessions.live;
+}
+
+size_t pending_bytes(const struct pending *p)
+{
+    return p->entry_bytes + p->recs.live * sizeof(struct rec) + p->queue_n * sizeof(struct queued);
+}
+
+void pending_set_tree_limit(struct pending *p, int64_t bytes)
+{
+    p->tree_limit = bytes;
+}
+
+int64_t pending_refusals(const struct pending *p)
+{
+    return p->refusals;
 }
 
 // ---- records ----
@@ -221,7 +237,14 @@ static void unlink_family(struct pending *p, struct rec *r)
     }
 }
 
-uint32_t pending_make(struct pending *p, uint32_t parent, struct slice path, struct slice data)
+static int64_t bytes_of(const struct pending *p, const struct rec *r, const struct rec *parent)
+{
+    return node_bytes(owner_kind(&p->t->cfg, r->n.owner), r->path_len,
+                      r->path_len - parent->path_len - 1, r->n.data_len);
+}
+
+uint32_t pending_make(struct pending *p, uint32_t parent, struct slice path, struct slice data,
+                      int64_t owner)
 {
     struct slice stored = path_stored(path);
     uint32_t hash = hash_path(p, stored);
@@ -235,6 +258,8 @@ uint32_t pending_make(struct pending *p, uint32_t parent, struct slice path, str
         h = make_rec(p, stored, hash);
     }
     link_parent(p, h, parent);
+    rec_at(p, h)->n.owner = owner;
+    p->growth += bytes_of(p, rec_at(p, h), rec_at(p, parent));
     pending_set_data(p, h, data);
     return h;
 }
@@ -242,6 +267,7 @@ uint32_t pending_make(struct pending *p, uint32_t parent, struct slice path, str
 void pending_set_data(struct pending *p, uint32_t h, struct slice data)
 {
     struct rec *r = rec_at(p, h);
+    p->growth += (int64_t)data.n - r->n.data_len;
     r->n.data_len = (uint32_t)data.n;
     if (p->t->cfg.digest_enabled && !r->hidden) {
         r->n.crc = digest_crc(slice_of(r->path, r->path_len), data);
@@ -251,13 +277,17 @@ void pending_set_data(struct pending *p, uint32_t h, struct slice data)
 void pending_set_acl(struct pending *p, uint32_t h, const struct acl_vec *v)
 {
     struct rec *r = rec_at(p, h);
+    int64_t before = acl_table_bytes(p->acls);
     int32_t id = acl_table_get(p->acls, v);
+    int64_t added = acl_table_bytes(p->acls) - before;
+    p->growth += added && !acl_table_has(p->t->acls, v) ? added : 0;
     drop_own_acl(p, r);
     r->n.acl = id;
     r->n.acl_is_ours = true;
 }
 
-static void leave_parent(struct pending *p, struct slice path, int64_t zxid)
+// Returns the parent's record.
+static uint32_t leave_parent(struct pending *p, struct slice path, int64_t zxid)
 {
     uint32_t up = pending_touch(p, path_parent(path), NULL);
     struct pnode *parent = &rec_at(p, up)->n;
@@ -267,12 +297,14 @@ static void leave_parent(struct pending *p, struct slice path, int64_t zxid)
         parent->pzxid = zxid;
     }
     pending_done(p, up);
+    return up;
 }
 
 void pending_delete(struct pending *p, struct slice path, int64_t zxid)
 {
-    leave_parent(p, path, zxid);
+    uint32_t up = leave_parent(p, path, zxid);
     uint32_t h = pending_touch(p, path, NULL);
+    p->growth -= bytes_of(p, rec_at(p, h), rec_at(p, up));
     rec_at(p, h)->n.deleted = true;
     pending_done(p, h);
 }
@@ -397,7 +429,7 @@ static void set_session(struct pending *p, int64_t session, int64_t zxid, bool o
     s->closing = !open;
     s->zxid = zxid;
     s->closed_zxid = open ? s->closed_zxid : zxid;
-    push(p, (struct queued){zxid, h, true});
+    push(p, (struct queued){.zxid = zxid, .item = h, .is_session = true});
 }
 
 void pending_open_session(struct pending *p, int64_t session, int64_t zxid)
@@ -496,6 +528,7 @@ void pending_begin(struct pending *p)
         p->digest = p->t->digest;
     }
     p->digest_undo = p->digest;
+    p->growth = 0;
 }
 
 static void drop_rec(struct pending *p, uint32_t h)
@@ -522,7 +555,7 @@ void pending_commit(struct pending *p, int64_t zxid)
         r->undo = 0;
         r->zxid = zxid;
         relink_session(p, u->rec);
-        push(p, (struct queued){zxid, u->rec, false});
+        push(p, (struct queued){.zxid = zxid, .item = u->rec});
     }
     p->undo_n = 0;
 }
@@ -544,12 +577,31 @@ void pending_rollback(struct pending *p)
     }
     p->undo_n = 0;
     p->digest = p->digest_undo;
+    p->growth = 0;
+}
+
+static struct queued *last_queued(const struct pending *p)
+{
+    return &p->queue[(p->queue_at + p->queue_n - 1) & (p->queue_cap - 1)];
+}
+
+void pending_end(struct pending *p, int64_t zxid, size_t entry_bytes)
+{
+    if (!p->queue_n || last_queued(p)->zxid != zxid) {
+        push(p, (struct queued){.zxid = zxid});
+    }
+    last_queued(p)->growth = p->growth;
+    last_queued(p)->entry_bytes = entry_bytes;
+    p->queued_growth += p->growth;
+    p->entry_bytes += entry_bytes;
 }
 
 static void drop_queued(struct pending *p, const struct queued *q)
 {
+    p->queued_growth -= q->growth;
+    p->entry_bytes -= q->entry_bytes;
     if (!q->is_session) {
-        if (rec_at(p, q->item)->zxid == q->zxid) {
+        if (q->item && rec_at(p, q->item)->zxid == q->zxid) {
             drop_rec(p, q->item);
         }
         return;

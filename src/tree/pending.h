@@ -63,8 +63,11 @@ struct undo {
 
 struct queued {
     int64_t zxid;
-    uint32_t item;
+    uint32_t item; // 0: none
     bool is_session;
+    // Only the last entry of a transaction has these two.
+    int64_t growth;
+    size_t entry_bytes;
 };
 
 struct pending {
@@ -79,6 +82,10 @@ struct pending {
     struct undo *undo;
     size_t undo_n, undo_cap;
     uint64_t digest_undo;
+    int64_t growth;        // of tree_bytes() by the current request
+    int64_t queued_growth; // by all in the queue; ACL lists and sessions that go are not subtracted
+    size_t entry_bytes;    // of all in the queue
+    int64_t tree_limit, refusals;
     struct arena arena; // memory for the current request
     struct buf scratch;
 };
@@ -91,6 +98,13 @@ static inline struct rec *rec_at(const struct pending *p, uint32_t h)
 void pending_begin(struct pending *p);
 void pending_commit(struct pending *p, int64_t zxid);
 void pending_rollback(struct pending *p);
+void pending_end(struct pending *p, int64_t zxid, size_t entry_bytes); // after either of the two
+
+// Whether the changes of the current request so far must be refused.
+static inline bool pending_is_too_large(const struct pending *p)
+{
+    return p->growth > 0 && tree_bytes(p->t) + p->queued_growth + p->growth > p->tree_limit;
+}
 
 // Gets the future state of a node, from the overlay or the tree. False: it will not exist.
 bool pending_get(const struct pending *p, struct slice path, struct pnode *n);
@@ -102,9 +116,10 @@ uint32_t pending_touch(struct pending *p, struct slice path, const struct pnode 
 void pending_done(struct pending *p, uint32_t h);
 // Gives a node of the tree its record, unless it has one. That saves later searches in the tree.
 void pending_adopt(struct pending *p, struct slice path, uint32_t node);
-// Creates a record for a node that does not exist or is deleted. All its fields are zero.
+// Creates a record for a node that does not exist or is deleted. Its other fields are zero.
 // `parent` is the record of its parent.
-uint32_t pending_make(struct pending *p, uint32_t parent, struct slice path, struct slice data);
+uint32_t pending_make(struct pending *p, uint32_t parent, struct slice path, struct slice data,
+                      int64_t owner);
 void pending_set_data(struct pending *p, uint32_t h, struct slice data);
 void pending_set_acl(struct pending *p, uint32_t h, const struct acl_vec *v);
 // Marks the node as deleted and updates its parent.

@@ -155,6 +155,10 @@ enum zkerr prep_txn(struct pending *p, const struct prep_request *req, int64_t z
     if (failed) {
         pending_rollback(p); // the parts in `t` have the reason
     }
+    if (!e && pending_is_too_large(p) && req->op != OP_RECONFIG) {
+        p->refusals++;
+        e = ZK_SYSTEMERROR;
+    }
     if (!e) {
         put_entry(p, &t, out);
     }
@@ -171,5 +175,6 @@ enum zkerr prep_txn(struct pending *p, const struct prep_request *req, int64_t z
         t.body.error.err = e;
         put_entry(p, &t, out);
     }
+    pending_end(p, zxid, out->n - begin);
     return e;
 }

@@ -162,6 +162,24 @@ static void keep_first_parts(struct prep_parts *parts, const int32_t *first, int
     parts->n = n;
 }
 
+static void add_error(struct prep *x, struct prep_parts *parts, enum zkerr e)
+{
+    struct txn_body *part = prep_add_part(x, parts);
+    part->type = OP_ERROR;
+    part->error.err = e;
+}
+
+// Only the size of the tree after the whole multi counts, so that a full tree can move a node. The
+// first operation fails, which keeps the data of the others out of the log.
+static void refuse_growth(struct prep *x, struct prep_parts *parts, int32_t n)
+{
+    x->p->refusals++;
+    parts->n = 0;
+    for (int32_t i = 0; i < n; i++) {
+        add_error(x, parts, i ? ZK_RUNTIMEINCONSISTENCY : ZK_SYSTEMERROR);
+    }
+}
+
 enum zkerr prep_multi(struct prep *x, struct txn *t, bool *failed)
 {
     struct order *orders;
@@ -185,13 +203,15 @@ enum zkerr prep_multi(struct prep *x, struct txn *t, bool *failed)
             *failed = true;
         }
         if (e) {
-            struct txn_body *part = prep_add_part(x, &parts);
-            part->type = OP_ERROR;
-            part->error.err = e;
+            add_error(x, &parts, e);
         }
         for (int32_t k = first[i]; !e && k < parts.n; k++) {
             prep_charge_apply(x->p->t, &parts.v[k]);
         }
+    }
+    if (!*failed && x->req->op == OP_MULTI && pending_is_too_large(x->p)) {
+        refuse_growth(x, &parts, n);
+        *failed = true;
     }
     t->parts = parts.v;
     t->parts_n = parts.n;

@@ -118,9 +118,8 @@ static uint32_t count_creation(struct prep *x, struct slice parent_path, const s
 static void put_node(struct prep *x, uint32_t parent, struct slice path,
                      const struct create_order *o, const struct acl_vec *acl, int64_t owner)
 {
-    uint32_t h = pending_make(x->p, parent, path, o->data);
+    uint32_t h = pending_make(x->p, parent, path, o->data, owner);
     struct pnode *n = &rec_at(x->p, h)->n;
-    n->owner = owner;
     n->czxid = n->mzxid = n->pzxid = x->zxid;
     n->ctime = n->mtime = x->now.ms;
     pending_set_acl(x->p, h, acl);

@@ -61,6 +61,7 @@ static void init(struct tree *t)
     t->zxid = 0;
     t->digest = 0;
     t->data_size = 1; // Apache's table counts the root twice, also as "/"
+    t->node_bytes = 0;
     t->acl_dropped_n = 0;
     t->points_n = t->points_at = 0;
     t->may_be_fuzzy = t->differs = false;
@@ -130,6 +131,23 @@ void tree_empty(struct tree *t)
 {
     fini(t);
     init(t);
+}
+
+void tree_vacate(struct tree *t)
+{
+    struct tree *other = tree_new(&t->cfg, &t->log);
+    struct session_table *none = other->sessions;
+    other->sessions = t->sessions;
+    t->sessions = none;
+    other->zxid = t->zxid;
+    other->is_vacated = true;
+    tree_swap(t, other);
+    tree_free(&other);
+}
+
+bool tree_is_vacated(const struct tree *t)
+{
+    return t->is_vacated;
 }
 
 const struct tree_config *tree_config(const struct tree *t)
@@ -291,4 +309,9 @@ size_t tree_descendants(const struct tree *t, uint32_t node)
 int64_t tree_data_size(const struct tree *t)
 {
     return t->data_size;
+}
+
+int64_t tree_bytes(const struct tree *t)
+{
+    return t->node_bytes + acl_table_bytes(t->acls);
 }

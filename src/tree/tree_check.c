@@ -5,7 +5,7 @@
 
 struct sums {
     uint64_t digest;
-    int64_t data_size;
+    int64_t data_size, bytes;
     size_t nodes, owned;
 };
 
@@ -44,6 +44,7 @@ static void check_node(const struct tree *t, uint32_t h, struct sums *s)
         s->digest += digest_node(n->crc, &st);
     }
     s->data_size += (int64_t)(stored.n + node_data_len(n));
+    s->bytes += node_bytes(n->kind, stored.n, node_name(n).n, node_data_len(n));
     s->nodes++;
     s->owned += n->kind != NODE_PLAIN;
     must(t->walk.active || n->walked == t->walk.mark);
@@ -61,6 +62,7 @@ void tree_check(const struct tree *t)
     }
     must(s.digest == t->digest);
     must(s.data_size == t->data_size);
+    must(s.bytes == t->node_bytes);
     must(s.nodes == t->nodes.live);
     must(s.owned == t->owners.items.live);
     index_check(&t->names);

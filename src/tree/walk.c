@@ -88,7 +88,7 @@ static void put_node(struct tree *t, uint32_t h)
     be64_put(p + 60, (uint64_t)n->pzxid);
 }
 
-void walk_write(struct tree *t, uint32_t h)
+static void walk_write(struct tree *t, uint32_t h)
 {
     struct walk *w = &t->walk;
     size_t n = 0;
@@ -102,11 +102,37 @@ void walk_write(struct tree *t, uint32_t h)
     }
 }
 
+void walk_save(struct tree *t, uint32_t h)
+{
+    if (t->walk.out.n <= t->walk.out_max) {
+        walk_write(t, h);
+        return;
+    }
+    tree_walk_cancel(t);
+    t->walk.overflowed = true;
+}
+
+bool tree_walk_overflowed(const struct tree *t)
+{
+    return t->walk.overflowed;
+}
+
+// The bytes that may wait: a quarter of what the tree leaves of three quarters of the memory. The
+// disk works on a second buffer, and each may be half empty. A slice alone never reaches this.
+static size_t waiting_max(const struct tree *t)
+{
+    int64_t spare = (t->cfg.memory / 4 * 3 - tree_bytes(t)) / 4, least = t->cfg.memory / 16;
+    size_t share = (size_t)(spare > least ? spare : least);
+    size_t slice = 2 * (size_t)LIMIT_SNAP_BACKLOG + t->cfg.bytes_max;
+    return share > 2 * slice ? share - slice : slice;
+}
+
 void tree_walk_begin(struct tree *t, struct walk_info *info)
 {
     struct walk *w = &t->walk;
     must(!tree_walk_active(t));
     must(t->root != 0);
+    must(!t->is_vacated);
     w->active = true;
     w->mark = !w->mark;
     w->cursor = 1;
@@ -114,12 +140,14 @@ void tree_walk_begin(struct tree *t, struct walk_info *info)
     w->parent = 0;
     put_sessions(t, &w->out);
     put_acls(t, &w->out);
+    w->out_max = t->cfg.memory ? w->out.n + waiting_max(t) : SIZE_MAX;
     *info = (struct walk_info){t->zxid, t->digest, t->nodes.live};
 }
 
 bool tree_walk_slice(struct tree *t, size_t nodes_max)
 {
     struct walk *w = &t->walk;
+    must(!w->overflowed);
     if (!w->active) {
         return true;
     }

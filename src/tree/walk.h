@@ -29,4 +29,7 @@ bool tree_walk_slice(struct tree *t, size_t nodes_max);
 // Swaps the bytes that were written since the last take into *b, which must be empty.
 void tree_walk_take(struct tree *t, struct buf *b);
 size_t tree_walk_waiting(const struct tree *t); // bytes not yet taken
+// The nodes that have changed took too much memory, so the bytes are lost. Only tree_walk_cancel()
+// may follow.
+bool tree_walk_overflowed(const struct tree *t);
 void tree_walk_cancel(struct tree *t);

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The memory of a tree (docs/decisions/0043). It is computed from the content and not measured, so
+// it is the same on every server, and falls with each deletion.
+#pragma once
+
+#include "tree/tree.h"
+
+// Nodes and ACL lists, with what a snapshot and the end of a session need for them. Sessions do not
+// count.
+int64_t tree_bytes(const struct tree *t);
+
+// Frees the nodes of a tree that is about to be replaced. It keeps its zxid and sessions, and must
+// be neither served nor written to a snapshot until tree_swap().
+void tree_vacate(struct tree *t);
+bool tree_is_vacated(const struct tree *t);
