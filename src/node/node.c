@@ -98,6 +98,19 @@ static void on_request(struct node *n, const struct work *w)
     }
 }
 
+// Every server learns from the history that the session has left its former connection, even after
+// an election (docs/decisions/0040).
+static void propose_renewal(struct node *n, const struct work *w)
+{
+    uint8_t body[4];
+    be32_put(body, (uint32_t)proposer_timeout_ms(&n->proposer, w->session));
+    propose(n, &(struct work){.type = WORK_REQUEST,
+                              .sid = w->sid,
+                              .session = w->session,
+                              .op = OP_CREATE_SESSION,
+                              .body = slice_of(body, sizeof(body))});
+}
+
 static void on_renew(struct node *n, const struct work *w)
 {
     if (!n->role.serving || n->role.over) {
@@ -107,7 +120,13 @@ static void on_renew(struct node *n, const struct work *w)
         forwarder_renew(&n->forwarder, w);
         return;
     }
+    if (n->member && !may_propose(n)) {
+        return; // the role is about to end
+    }
     bool alive = proposer_renew(&n->proposer, w);
+    if (alive && n->member) {
+        propose_renewal(n, w);
+    }
     if (!alive || !proposer_hold_renewal(&n->proposer, w)) {
         node_answer_renewal(n, &(struct held_renewal){w->sid, w->session, 0, w->tag}, alive);
     }
@@ -122,9 +141,8 @@ void node_answer_renewal(struct node *n, const struct held_renewal *r, bool aliv
     struct revalidate_answer answer = {.session_id = r->session, .valid = alive};
     struct buf body = {0};
     jute_put_record(&body, &record_revalidate_answer, &answer);
-    work_put_packet(
-        &n->work, r->sid,
-        (struct zab_packet){.type = QPACKET_REVALIDATE, .zxid = -1, .data = buf_slice(&body)});
+    struct zab_packet k = {.type = QPACKET_REVALIDATE, .zxid = -1, .data = buf_slice(&body)};
+    quorum_port_send(&n->quorum_port, r->sid, &k, SLICE_NULL);
     buf_fini(&body);
 }
 

@@ -21,6 +21,15 @@ static void send_newleader(struct node *n, int64_t sid, const struct zab_packet 
 static void send_learner_info(struct node *n, int64_t sid, struct zab_packet k)
 {
     k.suspicion_ms = (int32_t)n->lease.s.timeout_ms;
+    k.flags = QPACKET_KNOWS_FLAGS;
+    quorum_port_send(&n->quorum_port, sid, &k, SLICE_NULL);
+}
+
+static void send_uptodate(struct node *n, int64_t sid, struct zab_packet k)
+{
+    log_info(&n->env->log, "server %" PRId64 " is synchronised (committed is 0x%" PRIx64 ")", sid,
+             (uint64_t)role_committed(&n->role));
+    k.flags = role_records_renewals(&n->role) ? QPACKET_RECORDS_RENEWALS : 0;
     quorum_port_send(&n->quorum_port, sid, &k, SLICE_NULL);
 }
 
@@ -41,9 +50,8 @@ static void send(struct node *n, int64_t sid, const struct zab_packet *k)
                  (uint64_t)k->zxid);
         break;
     case QPACKET_UPTODATE:
-        log_info(log, "server %" PRId64 " is synchronised (committed is 0x%" PRIx64 ")", sid,
-                 (uint64_t)role_committed(&n->role));
-        break;
+        send_uptodate(n, sid, *k);
+        return;
     }
     status_on_packet(&n->status, (int32_t)k->type);
     quorum_port_send(&n->quorum_port, sid, k, SLICE_NULL);
@@ -102,6 +110,12 @@ static void commit(struct node *n, const struct role_action *a)
         proposer_applied(&n->proposer, &txn);
     }
     clients_committed(&n->clients, &txn, &out);
+}
+
+// The response to a renewal is sent after its COMMIT and before the next one. So a server knows
+// that each later renewal of that session is another connection's.
+static void answer_renewals(struct node *n)
+{
     struct held_renewal renewal;
     for (bool alive; proposer_next_renewal(&n->proposer, &renewal, &alive);) {
         node_answer_renewal(n, &renewal, alive);
@@ -191,6 +205,7 @@ static void act(struct node *n, const struct role_action *a)
         quorum_port_receive_snapshot(&n->quorum_port, a->zxid);
         break;
     case ROLE_COMMIT:
+        answer_renewals(n);
         commit(n, a);
         break;
     case ROLE_ABORT:
@@ -275,6 +290,7 @@ void node_step_role(struct node *n, struct role_event *ev)
             tell_observer_master(n, &out.actions[i], i + 1 < out.n ? &out.actions[i + 1] : NULL);
         }
     }
+    answer_renewals(n);
 }
 
 void node_step_observer_master(struct node *n, struct role_event *ev)

@@ -36,7 +36,11 @@ bool packet_read(const struct qpacket *k, bool from_leader, size_t bytes_max, st
         }
         z->config_version = info.config_version;
         z->suspicion_ms = qpacket_get_suspicion_ms(k->data);
+        z->flags = qpacket_get_flags(k);
         return info.protocol_version >= QPACKET_PROTOCOL;
+    case QPACKET_UPTODATE:
+        z->flags = qpacket_get_flags(k);
+        return true;
     case QPACKET_ACKEPOCH:
         if (qpacket_get(k->data, &record_ack_epoch, &promise, NULL)) {
             return false;

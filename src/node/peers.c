@@ -127,10 +127,18 @@ struct buf *peers_out(struct peer_conn *c)
 static void put_learner_info(struct buf *b, const struct zab_packet *k, int64_t own_sid)
 {
     struct learner_info info = {own_sid, QPACKET_PROTOCOL, k->config_version};
-    uint8_t suspicion[4];
-    be32_put(suspicion, (uint32_t)k->suspicion_ms);
+    uint8_t more[8];
+    be32_put(more, (uint32_t)k->suspicion_ms);
+    be32_put(more + 4, k->flags);
     qpacket_put_record(b, k->type, k->zxid, &record_learner_info, &info,
-                       k->suspicion_ms ? slice_of(suspicion, sizeof(suspicion)) : SLICE_NULL);
+                       k->suspicion_ms || k->flags ? slice_of(more, sizeof(more)) : SLICE_NULL);
+}
+
+static void put_uptodate(struct buf *b, const struct zab_packet *k, bool with_flags)
+{
+    uint8_t flags[4];
+    be32_put(flags, k->flags);
+    qpacket_put(b, k->type, k->zxid, with_flags ? slice_of(flags, sizeof(flags)) : SLICE_NULL);
 }
 
 void peers_send(struct peer_conn *c, const struct zab_packet *k, int64_t own_sid, struct slice text)
@@ -153,6 +161,9 @@ void peers_send(struct peer_conn *c, const struct zab_packet *k, int64_t own_sid
         break;
     case QPACKET_NEWLEADER:
         qpacket_put(b, k->type, k->zxid, text);
+        break;
+    case QPACKET_UPTODATE:
+        put_uptodate(b, k, c->knows_flags);
         break;
     case QPACKET_COMMITANDACTIVATE:
         qpacket_put_record(b, k->type, k->zxid, &record_activation, &activation, SLICE_NULL);

@@ -108,15 +108,19 @@ bool proposer_renew(struct proposer *p, const struct work *w)
 {
     bool alive = is_alive(p, w->session);
     if (alive) {
-        int32_t timeout_ms = w->timeout_ms;
-        if (timeout_ms <= 0) {
-            must(expiry_has(p->expiry, w->session, &timeout_ms));
-        }
+        int32_t timeout_ms = w->timeout_ms > 0 ? w->timeout_ms : proposer_timeout_ms(p, w->session);
         expiry_add(p->expiry, w->session, timeout_ms, p->env->now);
         expiry_touch(p->expiry, w->session, p->clocks_from);
         expiry_set_owner(p->expiry, w->session, w->sid);
     }
     return alive;
+}
+
+int32_t proposer_timeout_ms(const struct proposer *p, int64_t session)
+{
+    int32_t timeout_ms = 0;
+    must(expiry_has(p->expiry, session, &timeout_ms));
+    return timeout_ms;
 }
 
 bool proposer_hold_renewal(struct proposer *p, const struct work *w)
@@ -278,7 +282,9 @@ enum zkerr proposer_prepare(struct proposer *p, const struct work *w, int64_t zx
 void proposer_applied(struct proposer *p, const struct txn *txn)
 {
     pending_applied(p->pending, txn->hdr.zxid);
-    if (txn->hdr.type == OP_CREATE_SESSION) {
+    if (txn->hdr.type == OP_CREATE_SESSION && expiry_has(p->expiry, txn->hdr.client_id, NULL)) {
+        expiry_touch(p->expiry, txn->hdr.client_id, p->env->now); // a renewal
+    } else if (txn->hdr.type == OP_CREATE_SESSION) {
         expiry_add(p->expiry, txn->hdr.client_id, txn->body.create_session.timeout_ms, p->env->now);
     } else if (txn->hdr.type == OP_CLOSE_SESSION) {
         expiry_remove(p->expiry, txn->hdr.client_id);

@@ -66,6 +66,7 @@ enum zkerr proposer_prepare(struct proposer *p, const struct work *request, int6
 void proposer_applied(struct proposer *p, const struct txn *txn);
 
 bool proposer_renew(struct proposer *p, const struct work *renew); // false: the session is gone
+int32_t proposer_timeout_ms(const struct proposer *p, int64_t session); // of a living session
 // A client may begin its xids anew on each connection. Its new server would then take the commit of
 // an earlier write for the result of a new one. So the response to a renewal waits for the
 // proposals in flight. False: there are none.

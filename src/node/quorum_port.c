@@ -184,6 +184,7 @@ static bool introduce(struct quorum_port *p, struct peer_conn *c, const struct q
         drop(p, old, "it has a new connection");
     }
     peers_name(&p->peers, c, sid);
+    c->knows_flags = qpacket_get_flags(k) & QPACKET_KNOWS_FLAGS;
     c->deadline = never;
     add_event(p, c, ROLE_IN_PEER_UP);
     return true;

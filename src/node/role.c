@@ -213,6 +213,11 @@ bool role_leads(const struct role *r)
     return r->leader && r->serving && !r->over;
 }
 
+bool role_records_renewals(const struct role *r)
+{
+    return r->leader ? !r->alone : learner_leader_flags(r->learner) & QPACKET_RECORDS_RENEWALS;
+}
+
 int64_t role_epoch(const struct role *r)
 {
     return r->leader ? leader_epoch(r->leader) : learner_epoch(r->learner);

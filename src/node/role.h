@@ -76,6 +76,8 @@ void role_reset_stats(struct role *r);
 const char *role_name(const struct role *r);
 bool role_exists(const struct role *r);
 bool role_leads(const struct role *r); // it is the leader and serves
+// Whether the leader of a role that serves makes a transaction of each renewal of a session.
+bool role_records_renewals(const struct role *r);
 int64_t role_epoch(const struct role *r);
 int64_t role_committed(const struct role *r);
 // Between roles: whether the next search may begin, and when.

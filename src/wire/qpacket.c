@@ -164,6 +164,12 @@ int32_t qpacket_get_suspicion_ms(struct slice data)
     return data.n >= LEARNER_INFO_LEN + 4 ? (int32_t)be32_get(data.p + LEARNER_INFO_LEN) : 0;
 }
 
+uint32_t qpacket_get_flags(const struct qpacket *p)
+{
+    size_t at = p->type == QPACKET_UPTODATE ? 0 : LEARNER_INFO_LEN + 4;
+    return p->data.n >= at + 4 ? be32_get(p->data.p + at) : 0;
+}
+
 enum err qpacket_get_touches(struct slice data, size_t *n)
 {
     bool whole = !slice_is_null(data) && data.n % QPACKET_TOUCH_LEN == 0;

@@ -77,6 +77,16 @@ must_check enum err qpacket_get(struct slice data, const struct record_type *typ
 must_check enum err qpacket_get_learner_info(struct slice data, struct learner_info *info);
 // The suspicionTimeout that follows a learner_info. 0: there is none.
 int32_t qpacket_get_suspicion_ms(struct slice data);
+
+// Reeve's own flags (docs/protocol/quorum.md#flags).
+enum qpacket_flag {
+    QPACKET_KNOWS_FLAGS = 1, // of a learner: UPTODATE may have flags
+    QPACKET_WANTS_LOG = 2,   // of a learner: a snapshot would cost its clients their connections
+    QPACKET_RECORDS_RENEWALS = 4 // of UPTODATE: each renewal of a session is a transaction
+};
+
+// Those of FOLLOWERINFO, OBSERVERINFO or UPTODATE. 0: there are none.
+uint32_t qpacket_get_flags(const struct qpacket *p);
 // The number of sessions in the answer to a PING. ERR_MALFORMED: the data is null or
 // ends within a session.
 must_check enum err qpacket_get_touches(struct slice data, size_t *n);

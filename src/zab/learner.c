@@ -250,7 +250,7 @@ static void on_newleader(struct learner *l, const struct zab_packet *k)
     acts_add(&l->acts, (struct role_action){.type = ROLE_LAST_SEEN, .data = k->data});
 }
 
-static void on_uptodate(struct learner *l)
+static void on_uptodate(struct learner *l, const struct zab_packet *k)
 {
     if (l->phase == LEARNER_LIVE) {
         return;
@@ -260,6 +260,7 @@ static void on_uptodate(struct learner *l)
         return;
     }
     l->phase = LEARNER_LIVE;
+    l->leader_flags = k->flags;
     send(l, QPACKET_ACK, zxid_of_epoch(l->epoch));
     acts_add(&l->acts, (struct role_action){.type = ROLE_SERVE, .epoch = l->epoch});
 }
@@ -393,7 +394,7 @@ static void on_packet(struct learner *l, const struct zab_packet *k)
         on_newleader(l, k);
         break;
     case QPACKET_UPTODATE:
-        on_uptodate(l);
+        on_uptodate(l, k);
         break;
     case QPACKET_PING:
     case QPACKET_SYNC:
@@ -493,6 +494,11 @@ bool learner_is_live(const struct learner *l)
 bool learner_is_over(const struct learner *l)
 {
     return l->phase == LEARNER_OVER;
+}
+
+uint32_t learner_leader_flags(const struct learner *l)
+{
+    return l->leader_flags;
 }
 
 int64_t learner_epoch(const struct learner *l)

@@ -39,6 +39,7 @@ void learner_step(struct learner *l, const struct role_event *ev, struct role_ou
 
 bool learner_is_live(const struct learner *l);
 bool learner_is_over(const struct learner *l);
-int64_t learner_epoch(const struct learner *l); // as offered by the leader; -1: none yet
+uint32_t learner_leader_flags(const struct learner *l); // of UPTODATE
+int64_t learner_epoch(const struct learner *l);         // as offered by the leader; -1: none yet
 int64_t learner_committed(const struct learner *l);
 void learner_check(const struct learner *l); // invariants, after every step in tests

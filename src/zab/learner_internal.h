@@ -36,5 +36,6 @@ struct learner {
     int64_t logged;        // the last durable entry
     int64_t committed;     // the last applied entry
     struct line line;
+    uint32_t leader_flags;
     struct acts acts;
 };

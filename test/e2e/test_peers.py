@@ -414,7 +414,7 @@ def test_revalidate_with_odd_timeouts(world):
     q = world.ghost(3).follow_more(m)
     for timeout_ms in (-1, -2 ** 31, 2 ** 31 - 1, 0, 10000):
         q.send(REVALIDATE, -1, struct.pack(">qi", session, timeout_ms))
-        k = q.expect(REVALIDATE, -1)
+        k = q.expect(REVALIDATE, -1, skip=(PING, PROPOSAL, COMMIT))  # a renewal is a transaction
         assert k.data == struct.pack(">q?", session, True), timeout_ms
         q.nothing([PROPOSAL], 0.5)  # the session does not expire at the next tick
     q.send(REVALIDATE, -1, struct.pack(">qi", 4711, 10000))

@@ -613,7 +613,7 @@ def test_session_moved(world):
     assert struct.unpack(">ii", k.data[28:36]) == (-1, -118)
     x.send(ACK, k.zxid)
     x.send(REVALIDATE, -1, struct.pack(">qi", c.session_id, 4000))
-    assert x.expect(REVALIDATE, skip=(PING, COMMIT)).data[8:] == b"\1"
+    assert x.expect(REVALIDATE, skip=(PING, PROPOSAL, COMMIT)).data[8:] == b"\1"
     x.send(REQUEST, -1, peer.request(c.session_id, 78, zk.CREATE, peer.create_request("/moved")),
            [("ip", "127.0.0.1")])
     k = x.expect(PROPOSAL, skip=(PING, COMMIT))

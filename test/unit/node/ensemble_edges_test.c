@@ -323,8 +323,9 @@ static void a_moved_session_does_not_get_the_result_of_its_earlier_write(void **
     rig_put_connect(&b, 4000, session, slice_of(hello.p + PASSWORD_AT, 16), true);
     rig_put_create(&b, 1, OP_CREATE, "/new", SLICE_LIT(""), 0);
     nrig_put(r, second, buf_slice(&b));
-    acknowledge(r, follower, zxid_of_epoch(1) + 2);
-    acknowledge(r, follower, zxid_of_epoch(1) + 3);
+    for (int64_t counter = 2; counter <= 5; counter++) { // two renewals and two writes
+        acknowledge(r, follower, zxid_of_epoch(1) + counter);
+    }
     struct slice sent = nrig_sent(r, second);
     assert_true(sent.n > hello.n);
     assert_memory_equal(sent.p + sent.n - 4, "/new", 4);

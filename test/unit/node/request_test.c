@@ -61,6 +61,11 @@ static struct revalidate_answer revalidate(struct nrig *r, uint32_t conn, int64_
     struct revalidate_answer a;
     struct qpacket k;
     nrig_send_record(r, conn, QPACKET_REVALIDATE, -1, &record_session_touch, &ask, SLICE_NULL);
+    if (session == SESSION) {
+        struct txn t = expect_proposal(r, conn);
+        assert_int_equal(t.hdr.type, OP_CREATE_SESSION);
+        assert_int_equal(t.hdr.client_id, session);
+    }
     nrig_expect(r, conn, QPACKET_REVALIDATE, &k);
     assert_int_equal(qpacket_get(k.data, &record_revalidate_answer, &a, NULL), ERR_OK);
     assert_int_equal(a.session_id, session);
@@ -77,11 +82,13 @@ static void only_where_a_session_is_may_speak_for_it(void **state)
     put_delete(r, two, 1); // belongs to 2 from here on
     assert_int_equal(expect_proposal(r, two).body.error.err, ZK_NONODE);
     assert_true(revalidate(r, two, SESSION).valid);
-    nrig_expect(r, three, QPACKET_PROPOSAL, NULL);
-    nrig_expect(r, three, QPACKET_COMMIT, NULL);
-    nrig_expect(r, three, QPACKET_PROPOSAL, NULL);
-    nrig_expect(r, three, QPACKET_COMMIT, NULL);
+    for (int i = 0; i < 3; i++) {
+        nrig_expect(r, three, QPACKET_PROPOSAL, NULL);
+        nrig_expect(r, three, QPACKET_COMMIT, NULL);
+    }
     assert_true(revalidate(r, three, SESSION).valid); // it moves
+    nrig_expect(r, two, QPACKET_PROPOSAL, NULL);
+    nrig_expect(r, two, QPACKET_COMMIT, NULL);
     put_delete(r, two, 2);
     assert_int_equal(expect_proposal(r, two).body.error.err, ZK_SESSIONMOVED);
     nrig_expect(r, three, QPACKET_PROPOSAL, NULL);
