@@ -286,7 +286,15 @@ void clients_set_mode(struct clients *c, enum serve_mode mode)
 void clients_interrupt(struct clients *c)
 {
     c->mode = SERVE_OFF;
-    serve_interrupt(c->serve, c->env->now, c->env->wall);
+    serve_interrupt(c->serve, c->cfg->sync_limit * c->cfg->tick_ms, c->env->now);
+    (void)clients_send(c);
+}
+
+void clients_before_commit(struct clients *c, const struct blob *txn)
+{
+    struct txn_header h;
+    must(txn_decode_header(blob_slice(txn), &h) == ERR_OK);
+    serve_before_commit(c->serve, &h, c->env->now, c->env->wall);
 }
 
 void clients_committed(struct clients *c, const struct txn *txn, const struct apply_out *out)

@@ -53,6 +53,7 @@ void clients_fini(struct clients *c);                  // after serve was freed
 // What serve is told, at the present time; see serve.h.
 void clients_set_mode(struct clients *c, enum serve_mode mode);
 void clients_interrupt(struct clients *c);
+void clients_before_commit(struct clients *c, const struct blob *txn);
 void clients_committed(struct clients *c, const struct txn *txn, const struct apply_out *out);
 void clients_refuse(struct clients *c, int64_t session, int32_t cxid, int32_t op, enum zkerr err);
 void clients_synced(struct clients *c, uint64_t tag);

@@ -161,13 +161,13 @@ static void admit_clients(struct node *n)
     }
     n->leased = LEASED;
     if (n->role.learner || !n->member || n->cfg->leader_serves) {
-        clients_set_mode(&n->clients, SERVE_FULL);
+        node_resume_clients(n);
     }
 }
 
 void node_lease_check(struct node *n)
 {
-    if (!n->role.serving || n->role.over) {
+    if (!n->role.serving || n->role.over || node_keep_waits(n)) {
         return;
     }
     bool holds = node_has_lease(n);
@@ -180,7 +180,7 @@ void node_lease_check(struct node *n)
     } else if (!holds && n->leased == LEASED) {
         log_warn(&n->env->log,
                  "no quorum has confirmed the leader for %" PRId64
-                 " ms, as far as this server knows: it serves no clients until that changes",
+                 " ms, as far as this server knows: its clients wait until that changes",
                  LEASE_TIMEOUTS * n->lease.s.timeout_ms);
         n->leased = LEASED_NO_LONGER;
         n->status.lease_lapses++;

@@ -255,6 +255,7 @@ static struct serve *new_serve(struct node *n, int64_t sid)
     sc.memory_limit = (size_t)sys.mem_limit;
     sc.probes = clients_probes(&n->clients);
     if (n->member) {
+        sc.has_elections = true;
         sc.server_id = (int32_t)sid;
         sc.local_sessions = n->cfg->local_sessions;
         sc.local_upgrade = n->cfg->local_sessions_upgrade;

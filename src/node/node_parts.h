@@ -7,6 +7,7 @@
 //   node_role.c  what all parts do when a role begins, serves and ends, also for a hand-over or a
 //                restore
 //   node_lease.c when clients are served, and when a silent leader is left
+//   node_keep.c  keeps the connections of clients from one role to the next
 //   node_life.c  start and stop
 //   node_inside.c  for a program that has this server inside
 //   status.c     the figures for the four letter words and the admin server
@@ -78,6 +79,13 @@ struct node {
     struct lease lease;                                       // of the role
     enum { LEASED_NOT_YET, LEASED, LEASED_NO_LONGER } leased; // as node_lease_check() last found
     int64_t log_idle_ms; // how long the leader's log has not advanced, although it has work
+    struct {
+        int64_t epoch, master; // of the last role that admitted clients
+        bool role_ended;       // since then
+        bool all_are_ours;     // the last leader had no learner of another kind
+        bool renews;           // the sessions of the kept connections are being renewed
+        bool syncs;            // the sync with NODE_KEEP_TAG has no response yet
+    } keep;
     struct storage storage;
     struct status status;
     struct admin_port admin;
@@ -143,6 +151,16 @@ void node_lease_tick(struct node *n);
 bool node_has_lease(const struct node *n); // from any thread
 // Admits the clients or sends them away. Called in each turn, and before a client's bytes are read.
 void node_lease_check(struct node *n);
+
+// node_keep.c
+#define NODE_KEEP_TAG UINT64_MAX
+void node_keep_clients(struct node *n);                   // the role is about to end
+void node_apply_tail(struct node *n, int64_t zxid);       // up to zxid; see storage.h
+void node_keep_on_truncate(struct node *n, int64_t zxid); // before the tree is read again
+void node_keep_on_snapshot(struct node *n);               // before the leader's is received
+void node_keep_on_serve(struct node *n);
+bool node_keep_waits(const struct node *n); // the role must not admit clients yet
+void node_resume_clients(struct node *n);
 
 // node_life.c
 void node_notice_time(struct node *n);              // before each event and turn

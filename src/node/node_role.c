@@ -56,7 +56,12 @@ static void begin_role(struct node *n, enum run run, int64_t leader)
     if (run == RUN_LEADING && epochs.accepted < n->restorer.epoch) {
         epochs.accepted = n->restorer.epoch; // the new epoch is the next one
     }
-    clients_set_mode(&n->clients, SERVE_OFF); // disconnects the read-only clients
+    if (n->clients.mode == SERVE_READ_ONLY) {
+        clients_set_mode(&n->clients, SERVE_OFF);
+    }
+    if (run == RUN_LEADING) {
+        node_apply_tail(n, INT64_MAX);
+    }
     membership_begin_role(m, leader, run == RUN_OBSERVING);
     quorum_port_set_members(&n->quorum_port, m->committed, m->last_seen);
     role_begin(&n->role, run,
@@ -73,7 +78,7 @@ static void begin_role(struct node *n, enum run run, int64_t leader)
                                        .last_seen = m->last_seen,
                                        .accepted_epoch = epochs.accepted,
                                        .current_epoch = epochs.current,
-                                       .last_zxid = tree_zxid(n->storage.tree),
+                                       .last_zxid = storage_last_zxid(&n->storage),
                                        .leader = leader});
     node_lease_begin(n, run == RUN_LEADING);
     if (run == RUN_LEADING) {
@@ -101,7 +106,7 @@ static void look(struct node *n)
 {
     struct disk_epochs epochs;
     disk_get_epochs(n->storage.disk, &epochs);
-    int64_t last_zxid = tree_zxid(n->storage.tree);
+    int64_t last_zxid = storage_last_zxid(&n->storage);
     bool blank = disk_is_blank(n->storage.disk);
     election_port_open(n->election_port);
     role_look(&n->role, last_zxid, epochs.current);
@@ -127,6 +132,9 @@ static void settle(struct node *n)
     struct membership *m = &n->membership;
     bool no_log = !n->cfg->observer_log && members_is_observer(m->committed, m->sid);
     if (!role_may_look(&n->role) || !storage_settle(&n->storage, &n->role.history, no_log)) {
+        if (n->storage.reloading || n->storage.log_full) {
+            serve_let_go(n->clients.serve, "the log here lacks transactions");
+        }
         return;
     }
     bool restart;
@@ -188,6 +196,7 @@ void node_serve(struct node *n)
         return;
     }
     tree_caught_up(n->storage.tree);
+    node_apply_tail(n, INT64_MAX);
     role_serve(r);
     if (r->leader) {
         serve_as_leader(n);
@@ -198,6 +207,7 @@ void node_serve(struct node *n)
     if (r->learner) {
         serve_as_learner(n);
     }
+    node_keep_on_serve(n);
     disk_allow_snapshots(n->storage.disk, !n->storage.no_log);
     n->leased = LEASED_NOT_YET;
     node_lease_check(n);
@@ -213,6 +223,7 @@ void node_end_role(struct node *n, const char *why)
     }
     bool expected =
         n->state != NODE_RUNNING || n->handover.begun || m->restart || m->named != MEMBERS_NOBODY;
+    node_keep_clients(n);
     learner_feed_end(&n->learner_feed);
     quorum_port_end(&n->quorum_port);
     observer_master_end(&n->observer_master);
@@ -221,7 +232,6 @@ void node_end_role(struct node *n, const char *why)
     role_end(&n->role, why, expected);
     election_port_be_quiet(n->election_port);
     disk_allow_snapshots(n->storage.disk, false);
-    clients_set_mode(&n->clients, SERVE_OFF);
     forwarder_end(&n->forwarder);
     proposer_reset(&n->proposer);
 }
@@ -355,6 +365,7 @@ static void serve_read_only(struct node *n)
         !disk_is_blank(n->storage.disk)) {
         log_warn(&n->env->log, "no leader for %" PRId64 " ms: clients that ask for it may read",
                  after_ms);
+        node_apply_tail(n, INT64_MAX);
         clients_set_mode(&n->clients, SERVE_READ_ONLY);
     }
 }

@@ -21,7 +21,7 @@ static void send_newleader(struct node *n, int64_t sid, const struct zab_packet 
 static void send_learner_info(struct node *n, int64_t sid, struct zab_packet k)
 {
     k.suspicion_ms = (int32_t)n->lease.s.timeout_ms;
-    k.flags = QPACKET_KNOWS_FLAGS;
+    k.flags = QPACKET_KNOWS_FLAGS | (serve_kept(n->clients.serve) ? QPACKET_WANTS_LOG : 0);
     quorum_port_send(&n->quorum_port, sid, &k, SLICE_NULL);
 }
 
@@ -103,6 +103,10 @@ static void commit(struct node *n, const struct role_action *a)
 {
     struct txn txn;
     struct apply_out out;
+    if (n->clients.mode == SERVE_OFF) {
+        node_apply_tail(n, INT64_MAX);
+        clients_before_commit(&n->clients, a->txn);
+    }
     storage_commit(&n->storage, a->zxid, a->txn, &txn, &out);
     if (n->role.learner) {
         forwarder_committed(&n->forwarder, a->txn);
@@ -134,6 +138,7 @@ static void abort_proposal(struct node *n, const struct role_action *a)
 static void synced(struct node *n, uint64_t tag)
 {
     if (n->role.leader || forwarder_synced(&n->forwarder, &tag)) {
+        n->keep.syncs = n->keep.syncs && tag != NODE_KEEP_TAG;
         clients_synced(&n->clients, tag);
     }
 }
@@ -197,11 +202,13 @@ static void act(struct node *n, const struct role_action *a)
         storage_append(&n->storage, a->zxid, a->txn);
         break;
     case ROLE_TRUNCATE:
+        node_keep_on_truncate(n, a->zxid);
         if (!storage_truncate(&n->storage, a->zxid)) {
             role_resign(&n->role, "an observer without a log cannot cut it");
         }
         break;
     case ROLE_LOAD_SNAPSHOT:
+        node_keep_on_snapshot(n);
         quorum_port_receive_snapshot(&n->quorum_port, a->zxid);
         break;
     case ROLE_COMMIT:

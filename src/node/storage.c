@@ -47,6 +47,7 @@ static void open_pop(struct storage *s, int64_t zxid)
     must(s->open_first < s->open_n);
     must(s->open[s->open_first].zxid == zxid);
     blob_unref(&s->open[s->open_first++].txn);
+    s->tail_n -= s->tail_n > 0;
     if (s->open_first == s->open_n) {
         s->open_first = s->open_n = 0;
     }
@@ -128,12 +129,13 @@ static void apply(struct storage *s, int64_t zxid, const struct blob *bytes, str
 void storage_commit(struct storage *s, int64_t zxid, const struct blob *bytes, struct txn *txn,
                     struct apply_out *out)
 {
-    if (s->no_log && !s->ahead) {
+    bool is_logged = !s->no_log || s->tail_n;
+    if (!is_logged && !s->ahead) {
         s->ahead = true;
         s->reload_to = tree_zxid(s->tree);
     }
     apply(s, zxid, bytes, txn, out);
-    if (s->member && !s->no_log) {
+    if (s->member && is_logged) {
         open_pop(s, zxid);
     }
 }
@@ -176,6 +178,7 @@ static void replace_tree(struct storage *s, const struct disk_event *ev)
     tree_swap(s->tree, tree);
     tree_free(&tree);
     open_cut(s, -1);
+    s->tail_n = 0;
     s->ahead = false;
 }
 
@@ -240,16 +243,25 @@ bool storage_on_disk(struct storage *s, const struct disk_event *ev, struct role
 
 // ---- between roles ------------------------------------------------------------------------------
 
-static void apply_open(struct storage *s, struct history *h)
+static void extend_tail(struct storage *s, struct history *h)
 {
-    for (size_t i = s->open_first; i < s->open_n; i++) {
-        struct txn txn;
-        struct apply_out out;
-        apply(s, s->open[i].zxid, s->open[i].txn, &txn, &out);
-        history_append(h, s->open[i].zxid, s->open[i].txn);
-        blob_unref(&s->open[i].txn);
+    for (; s->open_first + s->tail_n < s->open_n; s->tail_n++) {
+        const struct zab_entry *e = &s->open[s->open_first + s->tail_n];
+        history_append(h, e->zxid, e->txn);
     }
-    s->open_first = s->open_n = 0;
+}
+
+bool storage_next_of_tail(const struct storage *s, int64_t zxid, struct zab_entry *e)
+{
+    if (s->tail_n) {
+        *e = s->open[s->open_first];
+    }
+    return s->tail_n && e->zxid <= zxid;
+}
+
+int64_t storage_last_zxid(const struct storage *s)
+{
+    return s->tail_n ? s->open[s->open_first + s->tail_n - 1].zxid : tree_zxid(s->tree);
 }
 
 // If a synchronisation ended after its entries were appended and before the epoch was saved,
@@ -258,7 +270,7 @@ static bool epoch_is_settled(struct storage *s)
 {
     struct disk_epochs epochs;
     disk_get_epochs(s->disk, &epochs);
-    int64_t epoch = zxid_epoch(tree_zxid(s->tree));
+    int64_t epoch = zxid_epoch(storage_last_zxid(s));
     if (epoch <= epochs.current || disk_is_blank(s->disk)) {
         return true;
     }
@@ -285,6 +297,6 @@ bool storage_settle(struct storage *s, struct history *h, bool no_log)
         disk_truncate(s->disk, s->tree, s->reload_to);
         return false;
     }
-    apply_open(s, h);
+    extend_tail(s, h);
     return epoch_is_settled(s);
 }

@@ -7,8 +7,8 @@
 //   COMMIT -> tree -> what clients are told
 //
 // Storage remembers the entries that are appended and not committed ("open"). Before the next
-// election they become durable and are applied. So the tree equals the log before this server tells
-// others its last zxid (ZOOKEEPER-2845).
+// election they become durable and enter the history. From then on they are the "tail". The next
+// role applies the tail before anything else (ZOOKEEPER-2845), unless its leader truncates it.
 //
 // An observer with syncEnabled=false appends nothing, and its tree is ahead of the files. Before it
 // becomes a voter, the tree is read from them again.
@@ -33,6 +33,7 @@ struct storage {
     bool member;            // of an ensemble
     struct zab_entry *open; // appended, not committed: [open_first, open_n), oldest first
     size_t open_first, open_n, open_cap;
+    size_t tail_n;   // the oldest open entries are of a former role
     int64_t init_ms; // how long the start needed to read the files; -1: reset
     bool log_full;
     bool broken; // what is on the disk is unknown
@@ -63,12 +64,16 @@ void storage_commit(struct storage *s, int64_t zxid, const struct blob *bytes, s
                     struct apply_out *out);
 void storage_set_config(struct storage *s, struct slice text, int64_t version);
 
+// The oldest entry of the tail, for storage_commit(). False: there is none up to this zxid.
+bool storage_next_of_tail(const struct storage *s, int64_t zxid, struct zab_entry *e);
+int64_t storage_last_zxid(const struct storage *s); // of the tree and the tail
+
 void storage_reset_stats(struct storage *s);
 
 // Turns an event of the disk into one for the role. False: the role does not need it. If `broken`
 // is set afterwards, the server must stop.
 bool storage_on_disk(struct storage *s, const struct disk_event *ev, struct role_event *role);
 
-// Between roles: everything in the log is durable and applied, and in the history. False: not yet.
+// Between roles: everything in the log is durable and in the history. False: not yet.
 // no_log: the next role will append nothing.
 bool storage_settle(struct storage *s, struct history *h, bool no_log);

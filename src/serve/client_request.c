@@ -383,6 +383,10 @@ static void take_write(struct serve *s, struct conn *c, const struct request *r)
     x->costly = r->op != OP_SET_DATA && pace_is_costly(s, r->op, r->body);
     s->pace.costly += x->costly;
     x->note = s->cfg.audit ? audit_note_new(s, c, r->op, r->body) : NULL;
+    if (s->cfg.has_elections) {
+        x->identities = c->auth->n;
+        order_keep_body(x, r->body);
+    }
     struct submit *m = core_submit(s, SUBMIT_WRITE, c);
     m->cxid = x->xid;
     m->op = r->op;
@@ -432,7 +436,7 @@ static void take_refused(struct serve *s, struct conn *c, const struct request *
 // follows, because it would then see that write.
 static bool delays(struct serve *s, struct conn *c, const struct request *r)
 {
-    bool full = core_output_is_full(s, c);
+    bool full = c->kept || core_output_is_full(s, c);
     if ((!full && !pace_holds(s, c, r->op, r->body)) || order_oldest_write(&c->order, &s->items)) {
         return false;
     }
@@ -525,6 +529,10 @@ bool client_request_serve(struct serve *s, struct conn *c, struct slice frame, s
     c->stats.received++;
     if (c->state == CONN_NEW) {
         handshake_request(s, c, frame);
+        return true;
+    }
+    if (c->moved) { // a response would make its client trust a session that it no longer keeps alive
+        core_close(s, c);
         return true;
     }
     const uint8_t *xid = frame.p;

@@ -67,6 +67,9 @@ struct conn {
     bool has_watches;    // it may have watches to remove
     bool local;          // its session is a local one
     bool touched;        // it is in serve.touched
+    bool kept;           // the server does not serve, and its output is withheld: see keep.c
+    bool awaits_session; // it has submitted a createSession or a renewal, which is not applied yet
+    bool moved;          // its session was renewed on another connection since
     int32_t timeout_ms;  // the negotiated session timeout
     int64_t session;     // 0: none
     struct index_link by_session;
@@ -86,6 +89,7 @@ struct conn {
     struct budget_use use;
     struct mono heard;      // when its last bytes arrived
     struct mono stalled_at; // HANDSHAKE: when it began
+    struct mono kept_until;
     struct wall since;
     uint64_t served; // number of the last watch trigger that was reported to it
     struct conn_stats stats;

@@ -84,8 +84,8 @@ static enum block blocked(const struct serve *s, const struct conn *c)
     if (mode_holds(s, c)) {
         return BLOCK_MODE;
     }
-    if (c->state == CONN_HANDSHAKE || c->token_tag || c->delayed || core_output_is_full(s, c) ||
-        c->order.reads >= CORE_QUEUED_READS_MAX) {
+    if (c->state == CONN_HANDSHAKE || c->kept || c->token_tag || c->delayed ||
+        core_output_is_full(s, c) || c->order.reads >= CORE_QUEUED_READS_MAX) {
         return BLOCK_OWN;
     }
     bool has_some = throttle_is_crammed(&s->throttle) ? c->order.n > 0 : c->order.counted > 0;

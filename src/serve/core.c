@@ -117,7 +117,7 @@ void core_order(struct serve *s, enum conn_order_kind kind, struct conn *c)
 
 void core_order_send(struct serve *s, struct conn *c)
 {
-    if (s->out.orders_n == 0 || c->orders_turn != s->turn) {
+    if ((s->out.orders_n == 0 || c->orders_turn != s->turn) && !c->kept) {
         core_order(s, CONN_SEND, c);
         c->orders_turn = s->turn;
     }
@@ -141,6 +141,7 @@ void core_submit_session(struct serve *s, struct conn *c)
 {
     struct submit *m = core_submit(s, SUBMIT_SESSION, c);
     m->op = OP_CREATE_SESSION;
+    c->awaits_session = true;
     uint8_t *body = arena_alloc(&s->arena, 4);
     be32_put(body, (uint32_t)c->timeout_ms);
     m->body = slice_of(body, 4);
@@ -236,6 +237,10 @@ void core_close(struct serve *s, struct conn *c)
         return;
     }
     core_let_go(s, c);
+    if (c->kept && c->out.n) {
+        return; // keep.c closes it, with or without that output
+    }
+    keep_forget(s, c);
     if (c->out.n) {
         core_order_send(s, c);
     }
@@ -247,6 +252,7 @@ void core_cut(struct serve *s, struct conn *c)
     if (c->state != CONN_CLOSING) {
         core_let_go(s, c);
     }
+    keep_forget(s, c);
     buf_fini(&c->out);
     budget_forget(s, c);
     core_order(s, CONN_CUT, c);

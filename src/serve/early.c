@@ -48,8 +48,9 @@ static inline bool decode(const struct serve *s, struct slice frame, struct repl
 
 static bool is_idle(const struct serve *s, const struct conn *c)
 {
-    return c->state == CONN_LIVE && c->auth_enough && !c->token_tag && c->in.n == 0 &&
-           c->order.n == 0 && c->out.n == 0 && c->unsent == 0 && !throttle_queues(&s->throttle);
+    return c->state == CONN_LIVE && !c->kept && !c->moved && c->auth_enough && !c->token_tag &&
+           c->in.n == 0 && c->order.n == 0 && c->out.n == 0 && c->unsent == 0 &&
+           !throttle_queues(&s->throttle);
 }
 
 // Whether the turn is over. *began is 0 at the first call, so a few requests need no clock.

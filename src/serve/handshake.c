@@ -89,6 +89,7 @@ static void renew_session(struct serve *s, struct conn *c, int64_t id)
                                        // seen, so the session does not exist
         return;
     }
+    c->awaits_session = true;
     core_submit(s, SUBMIT_RENEW, c)->tag = (uint64_t)c->id << 32 | c->renew_tag;
 }
 

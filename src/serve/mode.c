@@ -133,29 +133,41 @@ static void change_mode(struct serve *s, enum serve_mode mode, struct mono now, 
         return;
     }
     local_renew_all(s);
-    log_info(s->log, "clients are served%s, %u waited for it",
-             mode == SERVE_READ_ONLY ? ", those that only read" : "", s->waiting[WAIT_MODE].n);
+    log_info(s->log, "clients are served%s, %zu waited for it",
+             mode == SERVE_READ_ONLY ? ", those that only read" : "",
+             s->waiting[WAIT_MODE].n + s->kept_n);
+    keep_resume(s);
     conn_input_resume_held(s);
 }
 
 void serve_set_mode(struct serve *s, enum serve_mode mode, struct mono now, struct wall wall)
 {
+    if (mode != SERVE_FULL) {
+        serve_let_go(s, "this server cannot continue their sessions");
+    }
     change_mode(s, mode, now, wall);
     if (mode == SERVE_OFF) { // the results of what was submitted in this role will never arrive
         orphan_forget_all(&s->orphans, &s->items);
     }
 }
 
-void serve_interrupt(struct serve *s, struct mono now, struct wall wall)
+void serve_interrupt(struct serve *s, int64_t max_ms, struct mono now)
 {
-    change_mode(s, SERVE_OFF, now, wall);
+    must(s->cfg.has_elections);
+    must(s->mode != SERVE_READ_ONLY);
+    if (s->mode == SERVE_FULL) {
+        s->mode = SERVE_OFF;
+        s->now = s->off_since = now;
+        keep_all(s, max_ms);
+    }
 }
 
 void mode_check(const struct serve *s)
 {
     expiry_check(s->locals);
     must(s->mode == SERVE_OFF || s->waiting[WAIT_MODE].n == 0);
-    must(s->mode == SERVE_FULL || s->throttle.in_process == 0);
+    must(s->mode == SERVE_OFF || s->kept_n == 0);
+    must(s->mode == SERVE_FULL || s->kept_n || s->throttle.in_process == 0);
     size_t touched = 0;
     for (size_t i = 0; i < s->touched_n; i++) {
         const struct conn *c = conn_of_session(&s->conns, s->touched[i].session);

@@ -33,7 +33,7 @@ struct order_item *order_push(struct order *o, struct slab *items, const struct 
     struct order_item *x = item_at(items, h);
     *x = *item;
     x->next = 0;
-    x->bytes = NULL;
+    x->bytes = x->body = NULL;
     set_bytes(x, bytes);
     if (o->tail) {
         item_at(items, o->tail)->next = h;
@@ -52,6 +52,22 @@ struct order_item *order_push(struct order *o, struct slab *items, const struct 
 struct order_item *order_head(const struct order *o, const struct slab *items)
 {
     return o->head ? item_at(items, o->head) : NULL;
+}
+
+struct order_item *order_next(const struct order_item *item, const struct slab *items)
+{
+    return item->next ? item_at(items, item->next) : NULL;
+}
+
+void order_keep_body(struct order_item *item, struct slice body)
+{
+    item->body = body.n ? memcpy(mem_alloc(body.n), body.p, body.n) : NULL;
+    item->body_n = (uint32_t)body.n;
+}
+
+struct slice order_body(const struct order_item *item)
+{
+    return item->body ? slice_of(item->body, item->body_n) : SLICE_LIT("");
 }
 
 bool order_is_ready(const struct order *o, const struct slab *items)
@@ -74,6 +90,7 @@ void order_pop(struct order *o, struct slab *items)
     o->counted -= x->xid > 0;
     o->cost -= x->cost;
     mem_free(x->bytes);
+    mem_free(x->body);
     audit_note_free(&x->note);
     slab_free(items, h);
 }

@@ -39,7 +39,10 @@ struct order_item {
     uint32_t bytes_n;   // READ, SYNC: the body; a multi: see with_stat(); answered: the reply
     int64_t arrived_ns; // monotonic
     int64_t whole_xid;  // as the client has sent it; `xid` is its reply_cxid()
+    uint32_t body_n;
+    int32_t identities; // WRITE: how many its connection had then
     uint8_t *bytes;
+    uint8_t *body;           // see order_keep_body()
     struct audit_note *note; // for the audit log; NULL: none. It ends with the item
 };
 
@@ -58,6 +61,11 @@ struct order_item *order_push(struct order *o, struct slab *items, const struct 
                               struct slice bytes);
 // NULL: the queue is empty
 struct order_item *order_head(const struct order *o, const struct slab *items);
+// The request after this one. NULL: it is the newest.
+struct order_item *order_next(const struct order_item *item, const struct slab *items);
+// Keeps a copy of a write's body, so that it can be submitted to another leader.
+void order_keep_body(struct order_item *item, struct slice body);
+struct slice order_body(const struct order_item *item);
 // Whether the oldest request can be answered.
 bool order_is_ready(const struct order *o, const struct slab *items);
 void order_pop(struct order *o, struct slab *items);

@@ -91,6 +91,7 @@ void serve_on_closed(struct serve *s, uint32_t conn)
         s->stats.unsuccessful_handshakes += c->state == CONN_HANDSHAKE;
         core_let_go(s, c);
     }
+    keep_forget(s, c);
     core_forget_orders(s, c);
     throttle_leave(&s->throttle, &c->peer);
     bufpool_give(&s->pool, &c->out);
@@ -125,6 +126,7 @@ void serve_on_tick(struct serve *s, struct mono now, struct wall wall)
         core_close(s, c);
     }
     mode_tick(s);
+    keep_tick(s);
     local_tick(s);
     conn_input_resume_throttled(s);
 }
@@ -288,15 +290,21 @@ static void answer_txn(struct serve *s, struct conn *c, const struct txn *txn,
     buf_fini(&frame);
 }
 
-// Ends the local session of this id if there is one: it has become global, perhaps on another
-// server to which its client has moved.
+// A session was created or renewed. This ends the local session of this id if there is one: it has
+// become global, perhaps on another server to which its client has moved.
 static void session_made(struct serve *s, int64_t session)
 {
+    bool was_local = local_has(s, session);
     local_end(s, session);
     struct conn *c = conn_of_session(&s->conns, session);
-    if (c && c->state == CONN_HANDSHAKE && !c->renew_tag) {
+    if (!c) {
+        return;
+    }
+    c->moved = !c->awaits_session && c->state != CONN_HANDSHAKE && !was_local;
+    c->awaits_session = false;
+    if (c->state == CONN_HANDSHAKE && !c->renew_tag) {
         handshake_answer(s, c, true);
-    } else if (c) {
+    } else if (!c->moved) {
         mode_touch(s, c);
     }
 }
@@ -508,6 +516,7 @@ void serve_free(struct serve **sp)
 void serve_stop(struct serve *s)
 {
     s->stopped = true;
+    serve_let_go(s, "this server stops");
     for (size_t i = 0; i < s->conns.by_id_n; i++) {
         struct conn *c = conn_get(&s->conns, (uint32_t)i);
         if (c) {
@@ -531,6 +540,7 @@ void serve_check(const struct serve *s)
     int64_t in_process = 0;
     int64_t in_process_bytes = 0;
     uint32_t waiting = 0;
+    size_t kept = 0;
     for (size_t i = 0; i < s->conns.by_id_n; i++) {
         const struct conn *c = conn_get(&s->conns, (uint32_t)i);
         if (!c) {
@@ -546,15 +556,18 @@ void serve_check(const struct serve *s)
         must((c->state == CONN_CLOSING) != expiry_has(s->idle, c->id, NULL));
         must(!c->local || c->state == CONN_LEAVING || local_has(s, c->session));
         must(s->mode != SERVE_READ_ONLY || !c->session || c->local);
-        must(s->mode != SERVE_OFF || c->state == CONN_NEW || c->state == CONN_CLOSING);
+        must(s->mode != SERVE_OFF || c->kept || c->state == CONN_NEW || c->state == CONN_CLOSING);
+        kept += c->kept;
         // Every request that can be answered has been answered, unless something will wake it.
         must(order_is_ready(&c->order, &s->items) == c->delayed);
-        must(!c->delayed || c->waits != WAIT_NONE || c->out.n + c->unsent > BUDGET_SMALL);
+        must(!c->delayed || c->kept || c->waits != WAIT_NONE ||
+             c->out.n + c->unsent > BUDGET_SMALL);
     }
     for (int list = 0; list < WAIT_LISTS; list++) {
         waiting -= s->waiting[list].n;
     }
     must(waiting == 0);
+    must(kept == s->kept_n);
     budget_check(s);
     mode_check(s);
     must(in_process == s->throttle.in_process);

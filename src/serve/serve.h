@@ -74,6 +74,7 @@ struct serve_config {
     bool read_only_enabled;     // readonlymode.enabled: the word isro is enabled
     bool local_sessions;        // localSessionsEnabled; always false on a standalone server
     bool local_upgrade;         // localSessionsUpgradingEnabled
+    bool has_elections;         // false: a standalone server, which never calls serve_interrupt()
     bool keeper_operations;     // keeperOperations; always true on a standalone server
     size_t memory_limit;        // of the process; 0: unknown
     struct serve_probes probes;
@@ -300,8 +301,25 @@ void serve_set_shares(struct serve *s, size_t in_process, size_t watches);
 // Apache's server forgets them. Local sessions of the read-only mode end with it, unless
 // localSessionsEnabled is on.
 void serve_set_mode(struct serve *s, enum serve_mode mode, struct mono now, struct wall wall);
-// Sets SERVE_OFF within a role, so the results of what was submitted still arrive.
-void serve_interrupt(struct serve *s, struct mono now, struct wall wall);
+
+// Sets SERVE_OFF, but keeps the connections that have a session, for at most max_ms. Their requests
+// wait and their new output is withheld, until serve_set_mode() either sets SERVE_FULL or closes
+// them. The caller must carry out the orders at once, and report each transaction meanwhile.
+void serve_interrupt(struct serve *s, int64_t max_ms, struct mono now);
+size_t serve_kept(const struct serve *s);
+// Closes the kept connections. `why` is for the log.
+void serve_let_go(struct serve *s, const char *why);
+// Submits a renewal for each of them, after which the leader refuses their writes that are still on
+// another way to it. Those for which this is not enough are closed.
+void serve_renew_kept(struct serve *s);
+// Must be called before a transaction is applied while connections are kept. It answers the syncs
+// before that write, whose responses were lost, so that the reads between them do not see it.
+void serve_before_commit(struct serve *s, const struct txn_header *h, struct mono now,
+                         struct wall wall);
+// Tells serve that no more results of earlier submits will come, and that those without one had no
+// effect. It submits these again, and closes the connections whose sessions have moved.
+void serve_submit_again(struct serve *s);
+
 // Tells serve that this server has everything up to zxid, although the last zxid of the tree may be
 // lower. This happens when a new epoch e has begun: Apache's leaders already report (e,0) to their
 // clients before the first transaction.

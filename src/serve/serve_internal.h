@@ -16,6 +16,7 @@
 //   handshake.c       ConnectRequest: creates or renews a session
 //   local.c           local sessions
 //   mode.c            begin and end of a role
+//   keep.c            connections that are kept through an election
 //   reply.c           encodes replies and updates the statistics
 //   notify.c          notifications for fired watches
 //   fourletter.c      the four letter words
@@ -67,6 +68,7 @@ struct serve {
     void *facts_ctx;
     enum serve_mode mode;
     struct mono off_since; // valid while the mode is SERVE_OFF
+    size_t kept_n;         // connections with `kept`; only while the mode is SERVE_OFF
     bool stopped;
     bool drains;
     bool hold_writes;
@@ -245,6 +247,12 @@ void mode_touch(struct serve *s, struct conn *c); // its client was heard
 void mode_tick(struct serve *s);                  // closes those that waited too long
 void mode_check(const struct serve *s);
 bool mode_holds(const struct serve *s, const struct conn *c);
+
+// keep.c
+void keep_all(struct serve *s, int64_t max_ms);
+void keep_forget(struct serve *s, struct conn *c); // it is closed
+void keep_tick(struct serve *s);                   // closes those that have waited too long
+void keep_resume(struct serve *s);
 
 // local.c
 bool local_has(const struct serve *s, int64_t session);

@@ -43,6 +43,11 @@ static void end(struct listings *ls, struct listing *l)
     *l = ls->v[--ls->n];
 }
 
+void listings_succeed(struct listings *ls, const struct listings *former)
+{
+    ls->cursors = former->cursors;
+}
+
 void listings_free(struct listings **ls)
 {
     while ((*ls)->n) {

@@ -23,6 +23,8 @@ struct listings;
 
 struct listings *listings_new(void);
 void listings_free(struct listings **ls);
+// No cursor of `former` will be given out again, because its readers may still send them.
+void listings_succeed(struct listings *ls, const struct listings *former);
 // Those of a tree. They end when its content is replaced.
 struct listings *tree_listings(const struct tree *t);
 

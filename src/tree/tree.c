@@ -123,6 +123,7 @@ void tree_swap(struct tree *a, struct tree *b)
     *b = was;
     b->work = a->work;
     a->work = was.work;
+    listings_succeed(a->listings, b->listings);
     point_home(a);
     point_home(b);
 }

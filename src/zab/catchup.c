@@ -72,6 +72,7 @@ static struct sync_plan make_plan(const struct catchup_source *s, const struct c
     }
     struct sync_ask q = *disk;
     q.learner = c->last_zxid;
+    q.wants_log = c->wants_log;
     q.committed = s->committed;
     q.serving = s->serving;
     q.force_snapshot = wants_snapshot(s, c);

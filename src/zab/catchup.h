@@ -30,6 +30,7 @@ struct catchup_source {
 
 struct catchup {
     int64_t last_zxid; // as the learner reported
+    bool wants_log;    // its first packet had QPACKET_WANTS_LOG
     bool fresh;        // it has asked for a new snapshot
     uint64_t asked;    // tag of its last question to the disk; other answers are outdated
     int64_t read_to;   // the log is read for it at least up to here

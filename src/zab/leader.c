@@ -155,6 +155,7 @@ static void on_learner_info(struct leader *l, struct peer *p, const struct zab_p
     p->phase = PEER_JOINED;
     p->accepted = zxid_epoch(k->zxid);
     p->observer = k->type == QPACKET_OBSERVERINFO;
+    p->catchup.wants_log = k->flags & QPACKET_WANTS_LOG;
     join(l, p->sid, zxid_epoch(k->zxid));
     if (l->phase > LEADER_ACCEPTING) {
         tell_epoch(l, p);

@@ -122,6 +122,7 @@ static void on_info(struct obsmaster *o, struct observer *p, const struct zab_pa
         drop(o, p, "knows a newer membership");
     } else {
         p->phase = OBSERVER_TOLD;
+        p->catchup.wants_log = k->flags & QPACKET_WANTS_LOG;
         acts_send(&o->acts, p->sid, QPACKET_LEADERINFO, zxid_of_epoch(o->s.epoch));
     }
 }

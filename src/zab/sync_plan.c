@@ -188,11 +188,13 @@ static bool plan_log(const struct sync_ask *ask, enum sync_why why, struct sync_
 static struct sync_plan send_snapshot(const struct sync_ask *ask, enum sync_why why)
 {
     struct sync_plan plan = {.open = SYNC_SNAP, .why = why, .from_file = true};
-    if (!plan_file(ask, &plan)) {
-        struct sync_plan log;
-        if (ask->final && plan_log(ask, why, &log)) {
-            return log;
-        }
+    struct sync_plan log;
+    bool has_file = plan_file(ask, &plan);
+    bool prefers_log = !has_file || (ask->wants_log && !ask->force_snapshot);
+    if (ask->final && prefers_log && plan_log(ask, why, &log)) {
+        return log;
+    }
+    if (!has_file) {
         int64_t file = ask->snapshot_zxid;
         plan.from_file = file >= 0 && file == ask->last_processed;
         plan.after = plan.last = ask->last_processed;

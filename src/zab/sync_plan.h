@@ -18,8 +18,8 @@
 // - No SNAP has a lower zxid than the learner's log if we lack those transactions, because the
 //   learner would keep them in its log after the snapshot. Such a learner gets TRUNC, even with
 //   forceSnapshotSync.
-// - If no snapshot file can be sent, the learner gets the log, however long it is, after a TRUNC if
-//   it has transactions that we lack.
+// - If no snapshot file can be sent, or if the learner asks for it, it gets the log, however long
+//   it is, after a TRUNC if it has transactions that we lack.
 // - After a TRUNC to a zxid that is not in its log, a Java learner keeps one record too many. A
 //   leader that serves sends SNAP instead where it can: its snapshot belongs to the new epoch and
 //   so is above those transactions.
@@ -49,6 +49,7 @@ struct sync_ask {
     int64_t committed;      // the last transaction that exists
     bool serving;
     bool force_snapshot; // forceSnapshotSync
+    bool wants_log;      // the learner is one of ours, and keeps connections of clients
     bool final;          // the answer of the disk is included: no better one will come
 
     // The committed transactions in memory, up to the end of our history. If there are none,
