@@ -287,7 +287,7 @@ bool nrig_next_note(struct nrig *r, int64_t sid, struct note *n)
 void nrig_elect(struct nrig *r, int64_t leader)
 {
     const struct members *m = r->n->membership.committed;
-    int64_t zxid = tree_zxid(r->n->storage.tree);
+    int64_t zxid = storage_last_zxid(&r->n->storage);
     struct disk_epochs epochs;
     disk_get_epochs(r->n->storage.disk, &epochs);
     for (size_t i = 0; i < m->voters_n; i++) {
