@@ -149,7 +149,7 @@ void node_lease_open(struct node *n, int64_t sid); // before NEWLEADER is sent t
 bool node_lease_on_peer(struct node *n, const struct work *event);
 void node_lease_tick(struct node *n);
 bool node_has_lease(const struct node *n); // from any thread
-// Admits the clients or sends them away. Called in each turn, and before a client's bytes are read.
+// Admits the clients or lets them wait. Called in each turn, and before a client's bytes are read.
 void node_lease_check(struct node *n);
 
 // node_keep.c

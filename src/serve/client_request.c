@@ -531,7 +531,7 @@ bool client_request_serve(struct serve *s, struct conn *c, struct slice frame, s
         handshake_request(s, c, frame);
         return true;
     }
-    if (c->moved) { // a response would make its client trust a session that it no longer keeps alive
+    if (c->moved) { // the leader no longer expects this server to answer for the session
         core_close(s, c);
         return true;
     }

@@ -150,7 +150,7 @@ static void put_own(struct prom *p, const struct serve *s, const struct serve_fa
         prom_counter(p, "reeve_leader_suspicions_total", "Times this server left a silent leader.",
                      (double)f->ensemble->suspicions);
         prom_counter(p, "reeve_lease_lapses_total",
-                     "Times it sent its clients away because no quorum confirmed the leader.",
+                     "Times its clients had to wait because no quorum confirmed the leader.",
                      (double)f->ensemble->lease_lapses);
         prom_gauge(p, "reeve_epoch", "The epoch of the present leader.",
                    (double)f->ensemble->epoch);
