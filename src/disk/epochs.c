@@ -53,6 +53,8 @@ static enum err read_epoch(struct env *env, const char *dir, enum disk_epoch whi
     char text[TEXT_MAX];
     size_t n = 0;
     e = env->ops->file_read(env, fd, 0, text, sizeof(text), &n);
+    // The last process may have died before its sync. The start has synced the folder already.
+    e = e ? e : env->ops->file_sync(env, fd);
     env->ops->file_close(env, fd);
     *epoch = parse(text, n);
     return e;
@@ -60,17 +62,15 @@ static enum err read_epoch(struct env *env, const char *dir, enum disk_epoch whi
 
 // ---- writing -----------------------------------------------------------------------------------
 
-static enum err write_tmp(struct env *env, const char *tmp, int64_t epoch)
+static enum err write_tmp(struct env *env, const char *tmp, struct slice text)
 {
-    char text[TEXT_MAX];
-    int n = snprintf(text, sizeof(text), "%" PRId64, epoch);
     int fd;
     enum err e =
         env->ops->file_open(env, tmp, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNC, &fd);
     if (e) {
         return e;
     }
-    e = env->ops->file_write(env, fd, 0, text, (size_t)n);
+    e = env->ops->file_write(env, fd, 0, text.p, text.n);
     if (!e) {
         e = env->ops->file_sync(env, fd);
     }
@@ -78,13 +78,13 @@ static enum err write_tmp(struct env *env, const char *tmp, int64_t epoch)
     return e;
 }
 
-static enum err write_epoch(struct env *env, const char *dir, enum disk_epoch which, int64_t epoch)
+static enum err replace(struct env *env, const char *dir, enum disk_epoch which, struct slice text)
 {
     char name[TEXT_MAX];
     snprintf(name, sizeof(name), DISK_TMP "%s", names[which]);
     char *tmp = disk_path(dir, name);
     char *path = disk_path(dir, names[which]);
-    enum err e = write_tmp(env, tmp, epoch);
+    enum err e = write_tmp(env, tmp, text);
     if (!e) {
         e = env->ops->rename(env, tmp, path);
     }
@@ -96,6 +96,44 @@ static enum err write_epoch(struct env *env, const char *dir, enum disk_epoch wh
     }
     mem_free(tmp);
     mem_free(path);
+    return e;
+}
+
+// Opens the file for writing if it differs from `text` at most in the last byte.
+static bool open_if_similar(struct env *env, const char *dir, enum disk_epoch which,
+                            struct slice text, int *fd)
+{
+    char *path = disk_path(dir, names[which]);
+    enum err e = env->ops->file_open(env, path, ENV_OPEN_WRITE, fd);
+    mem_free(path);
+    if (e) {
+        return false;
+    }
+    char old[TEXT_MAX];
+    size_t n = 0;
+    e = env->ops->file_read(env, *fd, 0, old, sizeof(old), &n);
+    if (e || n != text.n || memcmp(old, text.p, n - 1) != 0) {
+        env->ops->file_close(env, *fd);
+        return false;
+    }
+    return true;
+}
+
+static enum err write_epoch(struct env *env, const char *dir, enum disk_epoch which, int64_t epoch)
+{
+    char digits[TEXT_MAX];
+    snprintf(digits, sizeof(digits), "%" PRId64, epoch);
+    struct slice text = slice_str(digits);
+    int fd;
+    if (!open_if_similar(env, dir, which, text, &fd)) {
+        return replace(env, dir, which, text);
+    }
+    enum err e = env->ops->file_write(env, fd, text.n - 1, &digits[text.n - 1], 1);
+    if (!e) {
+        e = env->ops->file_sync(env, fd);
+        e = e == ERR_NOSPACE ? ERR_IO : e; // the new digit may or may not survive a crash
+    }
+    env->ops->file_close(env, fd);
     return e;
 }
 

@@ -27,8 +27,11 @@
 // installs a snapshot. The snapshot may be older than what the server had acknowledged. So it has
 // no vote, also after a restart, until the end of its synchronisation replaces that number.
 //
-// A file is replaced by rename, so a crash leaves the old or the new number. Apart from a first
-// start and a currentEpoch below E, the states above come from manual changes or a failing disk.
+// An election waits for both files. If only the last digit changes, that byte is overwritten, which
+// takes one sync. Otherwise the file is replaced by rename, which takes two. In both cases a crash
+// leaves the old or the new number. Apart from a first start and a currentEpoch below E, the states
+// above come from manual changes or a failing disk.
+//
 // The names of temporary files begin with "tmp.", because Apache's servers read currentEpoch.tmp
 // even if it is incomplete.
 #pragma once

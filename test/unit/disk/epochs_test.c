@@ -192,25 +192,31 @@ static void a_saved_epoch_is_a_decimal_number_without_more(void **state)
 static void a_crash_at_every_call(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 20; seed++) {
+    static const int64_t steps[][2] = {{4, 1234567}, {4, 5}, {9, 10}, {19, 20}, {120, 127}};
+    for (uint64_t seed = 1; seed <= 100; seed++) {
+        int64_t old = steps[seed % 5][0], new = steps[seed % 5][1];
         bool over = false;
         for (uint64_t call = 1; !over; call++) {
             struct dkit k;
             member_init(&k, seed);
             assert_int_equal(dkit_open(&k), ERR_OK);
-            save(&k, DISK_EPOCH_ACCEPTED, 4);
+            save(&k, DISK_EPOCH_ACCEPTED, old);
             crashdisk_crash_after(k.f->disk, call);
-            save(&k, DISK_EPOCH_ACCEPTED, 1234567);
+            save(&k, DISK_EPOCH_ACCEPTED, new);
             over = !crashdisk_is_down(k.f->disk);
-            bool told = k.saved == 1234567;
+            bool told = k.saved == new;
             assert_int_equal(k.broken, over ? 0 : 1);
             dkit_close(&k);
-            fake_env_reboot(k.f, seed > 1);
+            fake_env_reboot(k.f, seed > 25);
             assert_int_equal(dkit_open(&k), ERR_OK);
             struct disk_epochs e;
             disk_get_epochs(k.disk, &e);
-            assert_true(e.accepted == 1234567 || (!told && e.accepted == 4));
+            assert_true(e.accepted == new || (!told && e.accepted == old));
             assert_true(slice_is_null(fake_env_peek(k.f, DKIT_V2 "/tmp.acceptedEpoch")));
+            dkit_close(&k);
+            fake_env_reboot(k.f, true); // what a start has read must be durable
+            assert_int_equal(dkit_open(&k), ERR_OK);
+            expect_epochs(&k, e.accepted, 0);
             dkit_fini(&k);
         }
     }
@@ -243,16 +249,29 @@ static void a_crash_while_it_mends(void **state)
     }
 }
 
+// A save opens and reads the old file first. Then it writes and syncs one digit, or it opens,
+// writes, syncs and renames a new file and syncs the folder.
+struct fault {
+    int64_t epoch;
+    uint64_t call;
+    enum err err;
+};
+
 static void without_space_the_old_number_stands(void **state)
 {
     (void)state;
-    for (uint64_t call = 1; call <= 4; call++) { // open, write, sync, rename
+    static const struct fault faults[] = {{5, 3, ERR_NOSPACE},
+                                          {15, 3, ERR_NOSPACE},
+                                          {15, 4, ERR_NOSPACE},
+                                          {15, 5, ERR_NOSPACE},
+                                          {15, 6, ERR_NOSPACE}};
+    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
         struct dkit k;
         member_init(&k, 1);
         assert_int_equal(dkit_open(&k), ERR_OK);
         save(&k, DISK_EPOCH_CURRENT, 4);
-        fake_env_fail(k.f, call, ERR_NOSPACE);
-        save(&k, DISK_EPOCH_CURRENT, 5);
+        fake_env_fail(k.f, faults[i].call, faults[i].err);
+        save(&k, DISK_EPOCH_CURRENT, faults[i].epoch);
         assert_int_equal(k.sync_failed, 1);
         assert_int_equal(k.broken, 0);
         assert_int_equal(k.saved, -1);
@@ -269,12 +288,15 @@ static void without_space_the_old_number_stands(void **state)
 static void any_other_failure_stops_the_server(void **state)
 {
     (void)state;
-    for (uint64_t call = 1; call <= 5; call++) {
+    static const struct fault faults[] = {{5, 3, ERR_IO},  {5, 4, ERR_IO},      {5, 4, ERR_NOSPACE},
+                                          {15, 3, ERR_IO}, {15, 4, ERR_IO},     {15, 5, ERR_IO},
+                                          {15, 6, ERR_IO}, {15, 7, ERR_NOSPACE}};
+    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
         struct dkit k;
         member_init(&k, 1);
         assert_int_equal(dkit_open(&k), ERR_OK);
-        fake_env_fail(k.f, call, call == 5 ? ERR_NOSPACE : ERR_IO); // call 5 syncs the directory
-        save(&k, DISK_EPOCH_CURRENT, 5);
+        fake_env_fail(k.f, faults[i].call, faults[i].err);
+        save(&k, DISK_EPOCH_CURRENT, faults[i].epoch);
         assert_int_equal(k.broken, 1);
         assert_int_equal(k.sync_failed, 0);
         dkit_fini(&k);
@@ -288,14 +310,14 @@ static void a_full_disk_does_not_stop_a_start(void **state)
     member_init(&k, 1);
     assert_int_equal(dkit_open(&k), ERR_OK);
     dkit_close(&k);
-    plant_text(&k, CURRENT, "x");
+    plant_text(&k, CURRENT, "xx");
     fake_env_reboot(k.f, true);
     crashdisk_set_capacity(k.f->disk, crashdisk_used(k.f->disk));
     assert_int_equal(dkit_open(&k), ERR_OK);
     struct disk_epochs e;
     disk_get_epochs(k.disk, &e);
     assert_int_equal(e.current, 0);
-    expect_text(&k, CURRENT, "x");
+    expect_text(&k, CURRENT, "xx");
     dkit_fini(&k);
 }
 
