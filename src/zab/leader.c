@@ -97,9 +97,12 @@ void leader_for_peers(struct leader *l, void (*f)(struct leader *, struct peer *
 
 // ---- discovery ----------------------------------------------------------------------------------
 
+// A server without a vote waits for the leader's file. If it alone had accepted the epoch, the next
+// leader might choose an earlier one, which it could not follow.
 static void tell_epoch(struct leader *l, struct peer *p)
 {
-    if (p->phase == PEER_JOINED) {
+    bool waits = l->phase == LEADER_ACCEPTING && !quorum_has_voter(&l->quorum, p->sid);
+    if (p->phase == PEER_JOINED && !waits) {
         acts_send(&l->acts, p->sid, QPACKET_LEADERINFO, zxid_of_epoch(l->epoch.epoch));
         p->phase = PEER_TOLD;
     }
@@ -118,6 +121,7 @@ static void accept_if_joined(struct leader *l)
         l->phase = LEADER_ACCEPTING;
         acts_add(&l->acts,
                  (struct role_action){.type = ROLE_SAVE_ACCEPTED, .epoch = l->epoch.epoch});
+        leader_for_peers(l, tell_epoch);
     }
 }
 
@@ -134,6 +138,7 @@ static void agree_if_promised(struct leader *l)
         l->deadline = leader_limit(l, l->s.init_limit);
         acts_add(&l->acts,
                  (struct role_action){.type = ROLE_SAVE_CURRENT, .epoch = l->epoch.epoch});
+        leader_for_peers(l, sync_promised);
     }
 }
 
@@ -157,7 +162,7 @@ static void on_learner_info(struct leader *l, struct peer *p, const struct zab_p
     p->observer = k->type == QPACKET_OBSERVERINFO;
     p->catchup.wants_log = k->flags & QPACKET_WANTS_LOG;
     join(l, p->sid, zxid_epoch(k->zxid));
-    if (l->phase > LEADER_ACCEPTING) {
+    if (l->phase >= LEADER_ACCEPTING) {
         tell_epoch(l, p);
     }
 }
@@ -175,7 +180,7 @@ static void on_ack_epoch(struct leader *l, struct peer *p, const struct zab_pack
     }
     p->catchup.last_zxid = k->zxid;
     p->phase = PEER_PROMISED;
-    if (l->phase == LEADER_SYNC || l->phase == LEADER_BROADCAST) {
+    if (l->phase >= LEADER_CURRENT) {
         leader_sync_begin(l, p);
     }
     agree_if_promised(l);
@@ -249,7 +254,6 @@ static void on_epoch_saved(struct leader *l, const struct role_event *ev)
         must(l->phase == LEADER_CURRENT);
         l->phase = LEADER_SYNC;
         quorum_ack(&l->quorum, &l->newleader, l->s.sid);
-        leader_for_peers(l, sync_promised);
         serve_if_acked(l);
     }
 }
@@ -432,7 +436,7 @@ static void on_ack(struct leader *l, struct peer *p, int64_t zxid)
 {
     if (p->phase == PEER_OFFERED && zxid == zxid_of_epoch(l->epoch.epoch)) {
         p->phase = PEER_ACKED;
-        if (l->phase == LEADER_SYNC) {
+        if (l->phase < LEADER_BROADCAST) {
             quorum_ack(&l->quorum, &l->newleader, p->sid);
             serve_if_acked(l);
         }

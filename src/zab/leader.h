@@ -4,14 +4,17 @@
 // describes its events and actions.
 //
 //   DISCOVERY   collects FOLLOWERINFO until the epoch is closed
-//   ACCEPTING   saves acceptedEpoch; then sends LEADERINFO to all learners
+//   ACCEPTING   saves acceptedEpoch; meanwhile sends LEADERINFO to the voters and collects ACKEPOCH
 //   PROMISES    collects ACKEPOCH until a quorum has promised
-//   CURRENT     saves currentEpoch; then synchronises each learner and sends it NEWLEADER
+//   CURRENT     saves currentEpoch; meanwhile synchronises each learner and sends it NEWLEADER
 //   SYNC        collects the ACKs of NEWLEADER, its own included
 //   BROADCAST   serves: proposals, acknowledgements, commits
 //   OVER        has stepped down
 //
 // A standalone leader begins with BROADCAST.
+//
+// So the leader and its learners write each epoch file at the same time. That is safe because both
+// quorums must include the leader, which counts itself only when its file is durable.
 //
 // From CURRENT on, the leader treats its whole log as committed and sends it with COMMITs. It is
 // really committed once a quorum has acknowledged NEWLEADER. After that only proposals of the new

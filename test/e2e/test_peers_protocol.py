@@ -454,19 +454,20 @@ def test_zookeeper_2846_4925_diff_that_does_not_follow(world):
 
 # ---- a leader, from the side of its learners
 
-def test_leader_writes_its_epochs_before_it_says_them(world):
+def test_leader_writes_its_epochs_before_it_relies_on_them(world):
     m, g = world[2], world.ghost(1)
     q = g.make_leader(m)
     q.introduce(1, 6)
     assert q.leader_info() == 7
-    assert (m.epoch_file("acceptedEpoch"), m.epoch_file("currentEpoch")) == (7, 0)
+    assert m.epoch_file("currentEpoch") == 0
     q.ack_epoch(0, 0)
     got = q.take_sync()
     assert got[-1].zxid == zx(7)
-    assert m.epoch_file("currentEpoch") == 7
+    assert m.epoch_file("acceptedEpoch") == 7
     q.nothing([UPTODATE], 0.1)
     assert m.mode() != "leader"
     q.live()
+    assert m.epoch_file("currentEpoch") == 7
     m.wait_mode("leader")
 
 

@@ -103,17 +103,16 @@ static void agree_with_1(void)
 {
     event(ROLE_IN_START, 0, 0, 0);
     hello(1);
-    assert_int_equal(out.n, 1);
+    assert_int_equal(out.n, 2);
     assert_int_equal(out.actions[0].type, ROLE_SAVE_ACCEPTED);
     assert_int_equal(out.actions[0].epoch, 3);
-    event(ROLE_IN_EPOCH_SAVED, 0, 0, 3);
     assert_int_equal(sent(1, QPACKET_LEADERINFO), 1);
-    packet(1, QPACKET_ACKEPOCH, 0x200000003, 2);
-    assert_int_equal(out.n, 1); // NEWLEADER must wait until the leader's own epoch is on disk
-    assert_int_equal(out.actions[0].type, ROLE_SAVE_CURRENT);
     event(ROLE_IN_EPOCH_SAVED, 0, 0, 3);
+    packet(1, QPACKET_ACKEPOCH, 0x200000003, 2);
+    assert_int_equal(out.actions[0].type, ROLE_SAVE_CURRENT);
     assert_int_equal(sent(1, QPACKET_DIFF), 1);
     assert_int_equal(sent(1, QPACKET_NEWLEADER), 1);
+    event(ROLE_IN_EPOCH_SAVED, 0, 0, 3);
     assert_false(leader_is_serving(leader));
 }
 
@@ -133,6 +132,34 @@ static void join_late(int64_t sid)
     assert_int_equal(sent(sid, QPACKET_LEADERINFO), 1);
     packet(sid, QPACKET_ACKEPOCH, 0x200000003, 2);
     assert_int_equal(sent(sid, QPACKET_NEWLEADER), 1);
+}
+
+static void a_quorum_of_learners_does_not_replace_the_own_epoch_files(void **state)
+{
+    (void)state;
+    begin();
+    event(ROLE_IN_START, 0, 0, 0);
+    for (int64_t sid = 1; sid <= 2; sid++) {
+        hello(sid);
+        assert_int_equal(sent(sid, QPACKET_LEADERINFO), 1);
+        packet(sid, QPACKET_ACKEPOCH, 0x200000003, 2);
+        assert_int_equal(out.n, 0);
+    }
+    hello(4);
+    assert_int_equal(out.n, 0);
+    event(ROLE_IN_EPOCH_SAVED, 0, 0, 3);
+    assert_int_equal(sent(1, QPACKET_NEWLEADER) + sent(2, QPACKET_NEWLEADER), 2);
+    assert_int_equal(sent(4, QPACKET_LEADERINFO), 1);
+    packet(4, QPACKET_ACKEPOCH, 0x200000003, 2);
+    assert_int_equal(sent(4, QPACKET_NEWLEADER), 1);
+    for (int64_t sid = 1; sid <= 2; sid++) {
+        packet(sid, QPACKET_ACK, 0x300000000, 0);
+        assert_int_equal(out.n, 0);
+    }
+    event(ROLE_IN_EPOCH_SAVED, 0, 0, 3);
+    assert_int_equal(acted(ROLE_SERVE), 1);
+    assert_int_equal(sent(1, QPACKET_UPTODATE) + sent(2, QPACKET_UPTODATE), 2);
+    end();
 }
 
 static void a_quorum_of_logs_commits_in_order(void **state)
@@ -687,6 +714,7 @@ static void zookeeper_4837_a_failed_log_ends_the_role(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_quorum_of_learners_does_not_replace_the_own_epoch_files),
         cmocka_unit_test(a_quorum_of_logs_commits_in_order),
         cmocka_unit_test(zookeeper_4394_no_commit_between_newleader_and_uptodate),
         cmocka_unit_test(zookeeper_4685_an_ack_that_overtook_does_no_harm),

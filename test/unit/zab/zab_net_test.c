@@ -104,22 +104,50 @@ static void strand_leader(struct world *w)
     }
 }
 
+// Only the data on disk remains.
+static void crash_several(struct world *w)
+{
+    for (int s = 1; s <= w->n; s++) {
+        if (w->servers[s].fle && rng_chance(&w->rng, 3, 4)) {
+            net_crash(w, s);
+        }
+    }
+}
+
+static int64_t sum_of_epochs(const struct world *w, bool current)
+{
+    int64_t sum = 0;
+    for (int s = 1; s <= w->n; s++) {
+        sum += current ? w->servers[s].current : w->servers[s].accepted;
+    }
+    return sum;
+}
+
+// Causes an election, and interrupts it when the first server has saved one of the epoch files.
+static void crash_in_election(struct world *w)
+{
+    crash_several(w);
+    memset(w->cut, 0, sizeof(w->cut));
+    bool current = rng_chance(&w->rng, 2, 3);
+    int64_t before = sum_of_epochs(w, current);
+    for (int ms = 0; ms < 3000 && sum_of_epochs(w, current) == before; ms++) {
+        net_run(w, 1);
+    }
+    crash_several(w);
+}
+
 static void trouble(struct world *w)
 {
     int a = 1 + (int)rng_below(&w->rng, (uint64_t)w->n);
-    switch (rng_below(&w->rng, 8)) {
+    switch (rng_below(&w->rng, w->reconfig_every ? 8 : 9)) {
     case 0:
     case 1:
         if (w->servers[a].fle) {
             net_crash(w, a);
         }
         break;
-    case 2: // several at once, so that only the data on disk remains
-        for (int s = 1; s <= w->n; s++) {
-            if (w->servers[s].fle && rng_chance(&w->rng, 3, 4)) {
-                net_crash(w, s);
-            }
-        }
+    case 2:
+        crash_several(w);
         break;
     case 3:
         cut_off(w, a, 2);
@@ -130,6 +158,9 @@ static void trouble(struct world *w)
     case 5:
     case 6:
         memset(w->cut, 0, sizeof(w->cut));
+        break;
+    case 8:
+        crash_in_election(w);
         break;
     default:
         net_disconnect(w, a);
