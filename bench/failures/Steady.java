@@ -5,6 +5,10 @@ import java.io.InputStreamReader;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import org.apache.curator.framework.CuratorFrameworkFactory;
+import org.apache.curator.framework.recipes.leader.LeaderLatch;
+import org.apache.curator.framework.recipes.leader.LeaderLatchListener;
+import org.apache.curator.retry.ExponentialBackoffRetry;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -15,13 +19,17 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException;
+import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.ZooDefs;
 import org.apache.zookeeper.ZooKeeper;
+import org.apache.zookeeper.client.ConnectStringParser;
+import org.apache.zookeeper.client.StaticHostProvider;
 
 /**
  * Runs all Java clients of bench/failures, with default settings. An input line "ID KIND SERVERS
  * TARGET INTERVAL_MS" starts one, and "ID" stops it. The output has "ID NUMBER SENT ACKNOWLEDGED"
- * for each success, in nanoseconds of the monotonic clock, "ID error TEXT" and "ID end".
+ * for each success, in nanoseconds of the monotonic clock, "ID error TEXT", "ID lost connection",
+ * "ID lost latch" and "ID end".
  */
 public record Steady(String id, String kind, String servers, String target, int intervalMs) {
     static final Set<String> RUNNING = ConcurrentHashMap.newKeySet();
@@ -50,6 +58,7 @@ public record Steady(String id, String kind, String servers, String target, int 
             switch (kind) {
                 case "produce" -> produce();
                 case "commit" -> commit();
+                case "latch" -> holdLatch();
                 default -> createZnodes();
             }
         } catch (Exception e) {
@@ -100,20 +109,54 @@ public record Steady(String id, String kind, String servers, String target, int 
         }
     }
 
-    /** The client knows all servers, and chooses one by chance. So this tries until it fits. */
-    ZooKeeper connectToTarget() throws Exception {
-        while (true) {
-            var zk = new ZooKeeper(servers, SESSION_MS, event -> {});
-            zk.exists("/", false);
-            if (zk.toString().contains("/" + target + " ")) {
-                return zk;
+    void reportLoss(String what) {
+        if (RUNNING.contains(id)) {
+            System.out.println(id + " lost " + what);
+        }
+    }
+
+    /** The client knows all servers, in a ring of random order that is turned to the target. */
+    ZooKeeper connectToTarget(Watcher watcher) throws Exception {
+        var hosts = new StaticHostProvider(new ConnectStringParser(servers).getServerAddresses());
+        while (!hosts.next(0).toString().endsWith("/" + target)) {}
+        for (int i = 1; i < hosts.size(); i++) {
+            hosts.next(0);
+        }
+        hosts.onConnected(); // otherwise it may take the ring for exhausted, and wait
+        return new ZooKeeper(servers, SESSION_MS, event -> {
+            if (event.getState() == Watcher.Event.KeeperState.Disconnected) {
+                reportLoss("connection");
             }
-            zk.close();
+            watcher.process(event);
+        }, false, hosts);
+    }
+
+    /** It is the only candidate. An operation sends nothing, and succeeds if it has the latch. */
+    void holdLatch() throws Exception {
+        var builder = CuratorFrameworkFactory.builder().connectString(servers)
+            .sessionTimeoutMs(SESSION_MS).retryPolicy(new ExponentialBackoffRetry(1000, 3))
+            .zookeeperFactory((all, timeout, watcher, readOnly) -> connectToTarget(watcher));
+        try (var curator = builder.build();
+             var latch = new LeaderLatch(curator, "/latches/" + id)) {
+            latch.addListener(new LeaderLatchListener() {
+                public void isLeader() {}
+
+                public void notLeader() {
+                    reportLoss("latch");
+                }
+            });
+            curator.start();
+            latch.start();
+            repeat((number, sent) -> {
+                if (latch.hasLeadership()) {
+                    report(number, sent, null);
+                }
+            });
         }
     }
 
     void createZnodes() throws Exception {
-        try (var zk = connectToTarget()) {
+        try (var zk = connectToTarget(event -> {})) {
             repeat((number, sent) -> {
                 zk.create("/" + id + "-" + number, new byte[1], ZooDefs.Ids.OPEN_ACL_UNSAFE,
                           CreateMode.PERSISTENT);

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Three servers of reeved or of Apache ZooKeeper, whose leader freezes."""
+"""Three servers of reeved or of Apache ZooKeeper, whose leader fails."""
+import threading
 from collections.abc import Callable
 from typing import Self
 
@@ -12,8 +13,21 @@ from steady import Client, Java, Jvm
 from turns import Results
 
 # As in Apache's sample file. None leaves a value of the tests out.
-SETTINGS = {**dict.fromkeys(ensemble.CONFIG), "tickTime": 2000, "initLimit": 10, "syncLimit": 5}
+SETTINGS = {**dict.fromkeys(ensemble.CONFIG), "tickTime": 2000, "initLimit": 10, "syncLimit": 5,
+            "maxClientCnxns": 0}  # all clients have one address
 INTERVAL_S = 0.05
+LATCHES = 100
+LATCH_INTERVAL_S = 0.1
+FAST_INTERVAL_S = 0.005  # of the writers beside the latches, whose pauses can be short
+
+
+class Writer(Java):
+    may_lose = ("connection",)
+
+
+class Latch(Java):
+    column = ""  # it writes nothing, so it has no pause
+    may_lose = ("connection", "latch")
 
 
 class Ensemble(netns.Machines):
@@ -34,7 +48,7 @@ class Ensemble(netns.Machines):
         self.close()
 
     def writer_at(self, member: ensemble.Member, interval_s: float) -> Client:
-        return Java(self.jvm, "create", ",".join(m.hosts for m in self), member.hosts, interval_s)
+        return Writer(self.jvm, "create", ",".join(m.hosts for m in self), member.hosts, interval_s)
 
     def stored(self) -> set[str]:
         with ensemble.connect(self.wait_leader()) as conn:
@@ -55,6 +69,30 @@ class Ensemble(netns.Machines):
         results.take_turn(self.name, "the leader freezes", roles, leader.pause, heal, 0)
         clients = [client for some in roles.values() for client in some]
         results.add_checked(self.name, steady.check_stored(clients, self.stored()))
+
+    def suffer_with_latches(self, results: Results, stall_s: float) -> None:
+        """The leader stalls for so long, or is killed if that is 0."""
+        def stall() -> None:
+            leader.pause()
+            threading.Timer(stall_s, leader.resume).start()
+
+        def heal() -> None:
+            if not stall_s:
+                leader.start()
+            self.wait_serving(self)
+
+        leader, hosts = self.wait_leader(), ",".join(m.hosts for m in self)
+        roles: dict[str, list[Client]] = {}
+        writers = []
+        for n, at in enumerate([*self.others(leader), leader]):
+            writers.append(self.writer_at(at, FAST_INTERVAL_S))
+            role = "clients of the leader" if at is leader else "clients of the followers"
+            roles.setdefault(role, []).append(writers[-1])
+            roles[role] += [Latch(self.jvm, "latch", hosts, at.hosts, LATCH_INTERVAL_S)
+                            for _ in range(n, LATCHES, len(self.servers))]
+        title = f"the leader stalls for {stall_s:g} s" if stall_s else "the leader is killed"
+        results.take_turn(self.name, title, roles, stall if stall_s else leader.kill, heal, stall_s)
+        results.add_checked(self.name, steady.check_stored(writers, self.stored()))
 
 
 class ApacheEnsemble(Ensemble):

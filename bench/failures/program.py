@@ -33,7 +33,9 @@ def make_parser(text: str) -> argparse.ArgumentParser:
 
 
 def java_class_path() -> str:
-    return f"{kafka.class_path()}:{harness.class_path((3, 9, 6))}"
+    curator = [os.path.join(harness.JAVA_DIR, f"{name}.jar")
+               for name in ("curator-recipes", "curator-framework", "curator-client", "guava")]
+    return ":".join([kafka.class_path(), harness.class_path((3, 9, 6)), *curator])
 
 
 def leave_the_network() -> None:

@@ -25,11 +25,13 @@ class Ack(NamedTuple):
 class Client:
     """What it stores has the name `key(number)`."""
     column = ""
+    may_lose: tuple[str, ...] = ()  # what it reports in `lost`
 
     def __init__(self, interval_s: float):
         self.id, self.interval_s = next(IDS), interval_s
         self.acks: list[Ack] = []
         self.errors: list[str] = []  # that its application has got
+        self.lost: set[str] = set()  # "connection", "latch"
         self.stopping, self.ended = threading.Event(), threading.Event()
 
     def start(self) -> None:
@@ -90,6 +92,8 @@ class Jvm:
                 client.ended.set()
             elif what == "error":
                 client.errors += rest
+            elif what == "lost":
+                client.lost.update(rest)
             else:
                 client.acks.append(Ack(int(what), int(rest[0]) / 1e9, int(rest[1]) / 1e9))
 

@@ -21,8 +21,11 @@ class Results:
         self.limit_s = limit_s  # a failure is ended after so long
         # By failure and role of the failed node, and then by side and client.
         self.pauses: dict[tuple[str, str], dict[tuple[str, str], list[float]]] = {}
+        # By the same rows, and then by side and thing: whether each client has lost it.
+        self.losses: dict[tuple[str, str], dict[tuple[str, str], list[bool]]] = {}
         self.errors: collections.Counter[str] = collections.Counter()
         self.checked: collections.Counter[str] = collections.Counter()  # writes, by side
+        self.turns: collections.Counter[tuple[str, str, str]] = collections.Counter()
         self.lock = threading.Lock()
 
     def take_turn(self, side: str, title: str, roles: dict[str, list[Client]],
@@ -50,10 +53,15 @@ class Results:
     def add(self, side: str, title: str, role: str, pauses: dict[Client, float]) -> None:
         with self.lock:
             say(f"{side}: {title}; {role}: " +
-                ", ".join(f"{c.column} {pause:.2f}" for c, pause in pauses.items()))
+                ", ".join(f"{c.column} {pause:.2f}" for c, pause in pauses.items() if c.column))
+            self.turns[side, title, role] += 1
             row = self.pauses.setdefault((title, role), {})
+            losses = self.losses.setdefault((title, role), {})
             for c, pause in pauses.items():
-                row.setdefault((side, c.column), []).append(pause)
+                if c.column:
+                    row.setdefault((side, c.column), []).append(pause)
+                for thing in c.may_lose:
+                    losses.setdefault((side, f"{thing} lost"), []).append(thing in c.lost)
                 self.errors.update(f"{side}, {title}, {role}: {c.column} got {e}" for e in c.errors)
 
     def add_checked(self, side: str, count: int) -> None:
@@ -63,6 +71,8 @@ class Results:
     def seconds(self, value: float) -> str:
         if value > self.limit_s - AFTER_S:
             return f"> {self.limit_s:g}"
+        if value < 0.1:
+            return f"{value:.3f}"
         return f"{value:.2f}" if value < 1 else f"{value:.1f}"
 
     def cell(self, pauses: list[float] | None) -> str:
@@ -72,17 +82,19 @@ class Results:
 
     def print_table(self) -> None:
         columns = list(dict.fromkeys(column for row in self.pauses.values() for column in row))
+        counted = list(dict.fromkeys(column for row in self.losses.values() for column in row))
         lines, above = [], ""
         for (title, role), row in self.pauses.items():
+            losses = [self.losses[title, role].get(column, []) for column in counted]
             lines.append(["" if title == above else title, role,
-                          *(self.cell(row.get(column)) for column in columns)])
+                          *(self.cell(row.get(column)) for column in columns),
+                          *(f"{sum(lost):,} of {len(lost):,}" for lost in losses)])
             above = title
         print()
-        print_markdown(["failure", "", *(": ".join(column) for column in columns)], lines)
+        print_markdown(["failure", "", *map(": ".join, columns + counted)], lines)
         print()
         for side, count in self.checked.items():
-            turns = {len(pauses) for row in self.pauses.values()
-                     for (of, _), pauses in row.items() if of == side}
+            turns = {n for (of, _, _), n in self.turns.items() if of == side}
             print(f"- {side}: {' or '.join(map(str, sorted(turns)))} turns. "
                   f"All {count:,} acknowledged writes are stored.")
         for error, count in self.errors.items():
