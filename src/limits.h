@@ -70,6 +70,9 @@ enum {
     // The results of one multiRead. A request has room for thousands of operations, and each could
     // return a megabyte. Operations above the limit are answered with an error.
     LIMIT_MULTI_READ_BYTES = 64 * 1024 * 1024,
+    // A multiRead of ClickHouse, unless jute.maxbuffer is larger. It asks for a whole block of rows
+    // or all parts of a table at once, and does not divide a request that is too long.
+    LIMIT_KEEPER_REQUEST_BYTES = 8 * 1024 * 1024,
     // The stats and data in a list of children, and the paths in a recursive list or a list of
     // ephemerals. A client that gets an error asks for less at a time.
     LIMIT_LIST_BYTES = 48 * 1024 * 1024,

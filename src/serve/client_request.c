@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "serve/features.h"
+#include "serve/multi_read.h"
 #include "serve/reply.h"
 #include "tree/prep.h"
 #include "tree/read.h"
@@ -25,7 +26,8 @@ struct request {
 // What a read is about. Its watch is set only if its response is kept.
 struct target {
     struct slice path;
-    unsigned watch; // enum watch_mode; 0: none
+    unsigned watch;     // enum watch_mode; 0: none
+    struct buf watches; // of a multiRead
 };
 
 enum zkerr client_request_read(const struct serve *s, const struct conn *c, int32_t op,
@@ -41,7 +43,9 @@ enum zkerr client_request_read(const struct serve *s, const struct conn *c, int3
     } else {
         e = read_children(s->tree, c->auth, path, op == OP_GET_CHILDREN2, out);
     }
-    return e == ZK_NONODE && s->cfg.keeper_operations ? features_read(op, path, out) : e;
+    return e == ZK_NONODE && s->cfg.keeper_operations
+               ? features_read(s, c, &(struct read_part){.op = op, .q.path = path}, out)
+               : e;
 }
 
 // exists, getData, getChildren, getChildren2, firstPage: a path, and whether to set a watch.
@@ -55,44 +59,28 @@ static enum zkerr read_watching(struct serve *s, struct conn *c, const struct re
         return ZK_MARSHALLINGERROR;
     }
     enum zkerr e = client_request_read(s, c, r->op, t->path, out);
-    // The watch of exists may wait for the node's creation.
-    if (wanted && (!e || (r->op == OP_EXISTS && e == ZK_NONODE))) {
-        t->watch = r->op == OP_GET_DATA || r->op == OP_EXISTS ? WATCH_DATA : WATCH_CHILD;
-    }
+    t->watch = wanted ? watchop_mode_of(r->op, e) : 0;
+    c->knows_features |= features_are_at(t->path) && s->cfg.keeper_operations;
     return e;
 }
 
-_Static_assert(offsetof(struct list_request, filter) ==
-                   offsetof(struct list_details_request, filter),
-               "a list_details_request begins as a list_request");
-
+// ClickHouse Keeper's lists.
 static enum zkerr read_listing(struct serve *s, struct conn *c, const struct request *r,
                                struct target *t, struct buf *out)
 {
-    bool details = r->op == OP_LIST_DETAILS;
-    struct list_details_request q = {0};
+    struct read_part p;
     struct jute_in in = jute_in(r->body, s->cfg.bytes_max);
-    jute_get_record(&in, details ? &record_list_details_request : &record_list_request, &q, NULL);
-    t->path = q.path;
+    multi_get_read(&in, r->op, &p);
+    t->path = p.q.path;
     if (in.err) {
         return ZK_MARSHALLINGERROR;
     }
-    enum zkerr e = read_list(s->tree, c->auth, &q, details, out);
-    if (q.watch && !e) {
-        t->watch = WATCH_CHILD;
-    }
+    enum zkerr e = r->op == OP_LIST_RECURSIVE
+                       ? read_descendants(s->tree, c->auth, t->path, p.limit, out)
+                       : read_list(s->tree, c->auth, &p.q, r->op == OP_LIST_DETAILS, out);
+    e = e == ZK_NONODE ? features_read(s, c, &p, out) : e;
+    t->watch = p.q.watch ? watchop_mode_of(r->op, e) : 0;
     return e;
-}
-
-static enum zkerr read_recursive(struct serve *s, struct conn *c, const struct request *r,
-                                 struct target *t, struct buf *out)
-{
-    struct list_recursive_request q = {0};
-    struct jute_in in = jute_in(r->body, s->cfg.bytes_max);
-    jute_get_record(&in, &record_list_recursive_request, &q, NULL);
-    t->path = q.path;
-    return in.err ? ZK_MARSHALLINGERROR
-                  : read_descendants(s->tree, c->auth, t->path, (uint32_t)q.limit, out);
 }
 
 static enum zkerr read_next_page(struct serve *s, struct conn *c, const struct request *r,
@@ -156,11 +144,10 @@ static enum zkerr read_any(struct serve *s, struct conn *c, const struct request
         return read_plain(s, c, r, t, out);
     case OP_FILTERED_LIST:
     case OP_LIST_DETAILS:
-        return read_listing(s, c, r, t, out);
     case OP_LIST_RECURSIVE:
-        return read_recursive(s, c, r, t, out);
+        return read_listing(s, c, r, t, out);
     case OP_MULTI_READ:
-        return read_multi(s->tree, c->auth, r->body, out);
+        return multi_read_answer(s, c, r->body, out, &t->watches);
     case OP_ADD_WATCH:
         return watchop_add(s, c, r->body, out);
     case OP_CHECK_WATCHES:
@@ -279,12 +266,16 @@ static bool answer_read(struct serve *s, struct conn *c, const struct request *r
         }
     }
     if (n > BUDGET_SMALL && !keep_large(s, c, r->op, at)) {
+        buf_fini(&t.watches);
         return false;
     }
     c->use.need = 0;
     c->use.granted = false;
     if (t.watch) {
         watchop_put(s, c, t.path, t.watch);
+    } else if (t.watches.n) {
+        multi_read_watch(s, c, &t.watches);
+        buf_fini(&t.watches);
     }
     to.path = t.path;
     to.xid = r->op == OP_PING ? REPLY_XID_PING : to.xid;
@@ -522,6 +513,18 @@ static bool dispatch(struct serve *s, struct conn *c, const struct request *r)
     }
 }
 
+// Only ClickHouse gets here. It does not renew sessions, so a closed connection would cost it all
+// its ephemeral nodes.
+static void refuse_too_long(struct serve *s, struct conn *c, struct request r, size_t n)
+{
+    core_blame(s, c, LOG_WARN,
+               "a request of %zu bytes is refused with BadArguments; the limit is %zu, see "
+               "jute.maxbuffer",
+               n, s->cfg.frame_max);
+    r.body.n = 0;
+    take_refused(s, c, &r, ZK_BADARGUMENTS);
+}
+
 bool client_request_serve(struct serve *s, struct conn *c, struct slice frame, struct mono arrived,
                           bool late)
 {
@@ -544,7 +547,9 @@ bool client_request_serve(struct serve *s, struct conn *c, struct slice frame, s
     }
     struct request r = {c->xid64 ? (int64_t)be64_get(xid) : (int32_t)be32_get(xid),
                         (int32_t)be32_get(frame.p + 4), arrived, slice_skip(frame, 8)};
-    if (r.op == OP_AUTH) {
+    if (frame.n > s->cfg.frame_max && r.op != OP_MULTI_READ) {
+        refuse_too_long(s, c, r, frame.n);
+    } else if (r.op == OP_AUTH) {
         identity_auth(s, c, r.xid, r.body);
         pace_measure(s, c);
     } else if (r.op == OP_SASL) {

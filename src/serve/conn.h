@@ -56,7 +56,7 @@ struct conn {
     uint8_t state;       // enum conn_state
     bool read_only_byte; // the ConnectRequest and so the answer have this byte
     bool xid64;          // the xids in its frames have 64 bits (reply.h)
-    bool keeper_connect; // its ConnectRequest may be ClickHouse's (features.h)
+    bool keeper_connect; // its ConnectRequest may be ClickHouse's (multi_read.c)
     bool knows_features; // it has asked for the feature flags
     bool stalled;        // requests wait in `in`, or reads in `order` although they are next
     bool delayed;        // such reads wait

@@ -11,6 +11,7 @@
 
 #include <inttypes.h>
 
+#include "serve/features.h"
 #include "wire/connect.h"
 #include "wire/ops.h"
 
@@ -175,11 +176,11 @@ static bool length_ok(struct serve *s, struct conn *c, uint32_t n)
         core_close(s, c);
         return false;
     }
-    if (n > s->cfg.frame_max) { // or negative
+    if (n > s->cfg.frame_max && n > features_request_max(s, c)) { // or negative
         core_blame(
             s, c, LOG_INFO,
             "closed, for it sent a request of %d bytes; the limit is %zu, see jute.maxbuffer",
-            (int)n, s->cfg.frame_max);
+            (int)n, features_request_max(s, c));
         core_close(s, c);
         return false;
     }
@@ -249,7 +250,7 @@ static void serve_own(struct serve *s, struct conn *c, struct mono arrived, bool
     }
 }
 
-// How many bytes conn.in needs before it is worth parsing again. Its frame is within frame_max.
+// How many bytes conn.in needs before it is worth parsing again. Its frame is within the limit.
 static size_t missing(const struct serve *s, const struct conn *c)
 {
     if (c->in.n < 4) {

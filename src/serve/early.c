@@ -7,7 +7,11 @@
 // there. A connection with output that env has not got yet is left to the step. So the notification
 // of a change is always sent before a reply that shows the change.
 //
+// Requests with 64-bit xids are left to the step, and so is a read of the feature flags, which the
+// connection remembers.
+//
 // Pipelined requests are taken in groups, whose nodes are found before the first is answered.
+#include "serve/features.h"
 #include "serve/reply.h"
 #include "tree/read.h"
 #include "wire/jute.h"
@@ -40,7 +44,7 @@ static inline bool decode(const struct serve *s, struct slice frame, struct repl
     case OP_GET_CHILDREN2:
         to->path = jute_get_bytes(&in);
         bool watch = jute_get_bool(&in);
-        return !watch && !in.err && !slice_is_null(to->path);
+        return !watch && !in.err && !slice_is_null(to->path) && !features_are_at(to->path);
     default:
         return false;
     }

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "base/hash.h"
+#include "serve/features.h"
 #include "wire/jute.h"
 
 size_t reply_begin(struct serve *s, struct conn *c)
@@ -42,7 +43,7 @@ void reply_count(struct serve *s, struct conn *c, const struct reply_to *last, i
     if (last_size > WEIGHT_LIGHT && last->op == OP_GET_DATA) {
         large_nodes_put(&s->large_nodes, last->path);
     }
-    if ((size_t)last_size > s->cfg.frame_max) {
+    if ((size_t)last_size > s->cfg.frame_max && !features_is_clickhouse(c)) {
         log_large(s, c, last->path, (size_t)last_size);
     }
 }

@@ -12,6 +12,7 @@
 //   identity.c        requests that authenticate the client
 //   audit.c           the audit log
 //   features.c        what only ClickHouse Keeper's clients know
+//   multi_read.c      their form of multiRead
 //   watchop.c         requests that set, check and remove watches
 //   handshake.c       ConnectRequest: creates or renews a session
 //   local.c           local sessions
@@ -292,6 +293,8 @@ enum zkerr watchop_set(struct serve *s, struct conn *c, int32_t op, struct slice
 enum zkerr watchop_add(struct serve *s, struct conn *c, struct slice body, struct buf *out);
 enum zkerr watchop_check(struct serve *s, struct conn *c, struct slice body, bool remove);
 void watchop_put(struct serve *s, struct conn *c, struct slice path, unsigned mode); // one watch
+// The watch that a read with this result sets if the client wants one; 0: none.
+unsigned watchop_mode_of(int32_t op, enum zkerr e);
 
 // notify.c
 void notify_fire(struct serve *s, int64_t zxid, const struct apply_out *out);

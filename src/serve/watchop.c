@@ -17,6 +17,14 @@ void watchop_put(struct serve *s, struct conn *c, struct slice path, unsigned mo
     }
 }
 
+unsigned watchop_mode_of(int32_t op, enum zkerr e)
+{
+    if (e && (op != OP_EXISTS || e != ZK_NONODE)) { // exists may wait for the node's creation
+        return 0;
+    }
+    return op == OP_GET_DATA || op == OP_EXISTS ? WATCH_DATA : WATCH_CHILD;
+}
+
 static bool paths_ok(const struct slice_vec *v)
 {
     bool ok = v->n >= 0;

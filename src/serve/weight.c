@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "serve/weight.h"
 
-#include "wire/jute.h"
+#include "wire/multi.h"
 #include "wire/ops.h"
 
 enum { CHILD_BYTES = 64, OPERATION_BYTES = 256 };
@@ -43,12 +43,11 @@ void large_nodes_on_commit(struct large_nodes *l, const struct txn *txn)
     }
 }
 
-// Of the data or the children of the node whose path comes next.
+// Of the data or the children of a node.
 static size_t weigh_node(const struct tree *t, const struct large_nodes *large, bool data,
-                         struct jute_in *in)
+                         struct slice path)
 {
-    struct slice path = jute_get_bytes(in);
-    if (in->err || slice_is_null(path) || (data && !may_be_large(large, path))) {
+    if (slice_is_null(path) || (data && !may_be_large(large, path))) {
         return 0;
     }
     uint32_t node = tree_find(t, path);
@@ -66,14 +65,12 @@ static size_t weigh_multi_read(const struct tree *t, struct jute_in *in)
         return WEIGHT_UNKNOWN;
     }
     size_t weight = 0;
-    while (weight < WEIGHT_UNKNOWN) {
-        struct multi_header h;
-        jute_get_record(in, &record_multi_header, &h, NULL);
-        if (in->err || h.done) {
-            break;
+    for (struct read_part p; weight < WEIGHT_UNKNOWN && multi_next_read(in, &p);) {
+        if (p.op == OP_LIST_DETAILS || p.op == OP_LIST_RECURSIVE) {
+            return WEIGHT_UNKNOWN;
         }
-        weight += OPERATION_BYTES + weigh_node(t, NULL, h.type == OP_GET_DATA, in);
-        (void)jute_get_bool(in);
+        weight += OPERATION_BYTES;
+        weight += p.op == OP_EXISTS ? 0 : weigh_node(t, NULL, p.op == OP_GET_DATA, p.q.path);
     }
     return weight;
 }
@@ -87,7 +84,7 @@ static size_t weigh(const struct tree *t, const struct large_nodes *large, int32
     case OP_GET_CHILDREN2:
     case OP_FILTERED_LIST:
     case OP_FIRST_PAGE:
-        return weigh_node(t, large, op == OP_GET_DATA, in);
+        return weigh_node(t, large, op == OP_GET_DATA, jute_get_bytes(in));
     case OP_MULTI_READ:
         return weigh_multi_read(t, in);
     case OP_GET_ACL:

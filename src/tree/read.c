@@ -55,24 +55,17 @@ static void put_children(const struct tree *t, uint32_t h, struct buf *out)
     }
 }
 
-// A request that reads many nodes.
-struct survey {
-    const struct tree *t;
-    const struct auth *who;
-    struct verdicts verdicts;
-    uint64_t work_limit;
-    struct buf *out;
-    size_t begin; // of the response's body in `out`
-};
-
-static struct survey survey_begin(const struct tree *t, const struct auth *who,
-                                  size_t request_bytes, struct buf *out)
+struct survey read_survey_begin(const struct tree *t, const struct auth *who, size_t request_bytes,
+                                struct buf *out)
 {
-    return (struct survey){t, who, {0}, cost_limit(t, request_bytes), out, out->n};
+    return (struct survey){.t = t,
+                           .who = who,
+                           .work_limit = cost_limit(t, request_bytes),
+                           .out = out,
+                           .begin = out->n};
 }
 
-// Discards the response after an error.
-static enum zkerr survey_end(struct survey *s, enum zkerr e)
+enum zkerr read_survey_end(struct survey *s, enum zkerr e)
 {
     verdicts_fini(&s->verdicts);
     s->out->n = e ? s->begin : s->out->n;
@@ -216,7 +209,7 @@ static enum zkerr select_children(struct survey *s, const struct node *parent,
         return cost_refuse(t, "filteredList");
     }
     tree_charge(t, work);
-    size_t bytes = 0;
+    size_t bytes = s->out->n - s->begin;
     for (uint32_t c = parent->first_child; c; c = node_at(t, c)->next) {
         const struct node *n = node_at(t, c);
         if (!is_listed(n, q->filter)) {
@@ -254,23 +247,17 @@ static void put_column(const struct tree *t, const struct buf *listed, enum list
     }
 }
 
-enum zkerr read_list(const struct tree *t, const struct auth *who,
-                     const struct list_details_request *q, bool details, struct buf *out)
+static enum zkerr put_list(struct survey *s, uint32_t h, const struct list_details_request *q,
+                           bool details)
 {
-    uint32_t h;
-    if (q->filter > LIST_EPHEMERAL) {
-        return ZK_BADARGUMENTS;
-    }
-    enum zkerr e = find(t, who, NULL, q->path, PERM_READ, &h);
-    if (e) {
-        return e;
-    }
-    struct survey s = survey_begin(t, who, 0, out);
+    const struct tree *t = s->t;
+    struct buf *out = s->out;
+    enum zkerr e = ZK_OK;
     struct buf listed = {0};
     if (q->filter == LIST_ALL && !q->with_stat && !q->with_data) {
         put_children(t, h, out);
     } else {
-        e = select_children(&s, node_at(t, h), q, &listed);
+        e = select_children(s, node_at(t, h), q, &listed);
         put_column(t, &listed, COLUMN_NAME, !e, out);
     }
     put_stat(t, h, out);
@@ -279,7 +266,7 @@ enum zkerr read_list(const struct tree *t, const struct auth *who,
         put_column(t, &listed, COLUMN_DATA, q->with_data, out);
     }
     buf_fini(&listed);
-    return survey_end(&s, e);
+    return e;
 }
 
 // The path of a node's parent ("" for the root). It is kept, because siblings follow each other.
@@ -304,15 +291,13 @@ static void put_path(const struct tree *t, struct parent_path *up, uint32_t h, s
     buf_put_slice(out, node_name(n));
 }
 
-enum zkerr read_descendants(const struct tree *t, const struct auth *who, struct slice path,
-                            uint32_t limit, struct buf *out)
+static enum zkerr put_descendants(struct survey *s, uint32_t h, uint32_t limit)
 {
-    uint32_t h, count = 0;
-    enum zkerr e = find(t, who, NULL, path, PERM_READ, &h);
-    if (e) {
-        return e;
-    }
-    struct survey s = survey_begin(t, who, 0, out);
+    const struct tree *t = s->t;
+    struct buf *out = s->out;
+    size_t count_at = out->n;
+    uint32_t count = 0;
+    enum zkerr e = ZK_OK;
     struct parent_path up = {0};
     struct buf parents = {0}; // handles of the nodes whose children are still to be listed
     buf_put(&parents, &h, sizeof(h));
@@ -320,19 +305,86 @@ enum zkerr read_descendants(const struct tree *t, const struct auth *who, struct
     for (size_t i = 0; i < parents.n / sizeof(h) && !e; i++) {
         uint32_t c = node_at(t, handle_at(&parents, i))->first_child;
         for (; c && count < limit && !e; c = node_at(t, c)->next) {
-            if (may_read(&s, c)) {
+            if (may_read(s, c)) {
                 put_path(t, &up, c, out);
                 count++;
                 buf_put(&parents, &c, node_at(t, c)->children ? sizeof(c) : 0);
             }
             tree_charge(t, WORK_VISIT);
-            e = is_exhausted(&s, LIMIT_LIST_BYTES, 0) ? cost_refuse(t, "listRecursive") : ZK_OK;
+            e = is_exhausted(s, LIMIT_LIST_BYTES, 0) ? cost_refuse(t, "listRecursive") : ZK_OK;
         }
     }
     buf_fini(&parents);
     buf_fini(&up.bytes);
-    be32_put(out->p + s.begin, count);
-    return survey_end(&s, e);
+    be32_put(out->p + count_at, count);
+    return e;
+}
+
+// ---- the parts of a survey ----------------------------------------------------------------------
+
+static enum zkerr put_part(struct survey *s, const struct read_part *p, uint32_t h)
+{
+    switch (p->op) {
+    case OP_EXISTS:
+        put_stat(s->t, h, s->out);
+        return ZK_OK;
+    case OP_GET_DATA:
+        put_data(s->t, h, s->out);
+        return ZK_OK;
+    case OP_GET_CHILDREN:
+        put_children(s->t, h, s->out);
+        return ZK_OK;
+    case OP_LIST_RECURSIVE:
+        return put_descendants(s, h, p->limit);
+    default:
+        return put_list(s, h, &p->q, p->op == OP_LIST_DETAILS);
+    }
+}
+
+static enum zkerr try_part(struct survey *s, const struct read_part *p)
+{
+    uint32_t h;
+    if (p->q.filter > LIST_EPHEMERAL || (p->op == OP_EXISTS && path_has_nul(p->q.path))) {
+        return ZK_BADARGUMENTS;
+    }
+    enum zkerr e = find(s->t, s->who, &s->verdicts, p->q.path, PERM_READ, &h);
+    bool lists = !e && p->op != OP_GET_DATA && p->op != OP_EXISTS;
+    uint64_t work = lists ? (uint64_t)node_at(s->t, h)->children * WORK_VISIT : 0;
+    // The first part is not refused here, because the client could not ask for less.
+    if (s->parts++ && is_exhausted(s, LIMIT_MULTI_READ_BYTES, work)) {
+        return cost_refuse(s->t, "part of a multiRead");
+    }
+    return e ? e : put_part(s, p, h);
+}
+
+enum zkerr read_survey_part(struct survey *s, const struct read_part *p)
+{
+    size_t at = s->out->n;
+    enum zkerr e = s->refused ? ZK_SYSTEMERROR : try_part(s, p);
+    s->refused = e == ZK_SYSTEMERROR;
+    s->out->n = e ? at : s->out->n;
+    return e;
+}
+
+static enum zkerr read_alone(const struct tree *t, const struct auth *who,
+                             const struct read_part *p, struct buf *out)
+{
+    struct survey s = read_survey_begin(t, who, 0, out);
+    return read_survey_end(&s, try_part(&s, p));
+}
+
+enum zkerr read_list(const struct tree *t, const struct auth *who,
+                     const struct list_details_request *q, bool details, struct buf *out)
+{
+    struct read_part p = {.op = details ? OP_LIST_DETAILS : OP_FILTERED_LIST, .q = *q};
+    return read_alone(t, who, &p, out);
+}
+
+enum zkerr read_descendants(const struct tree *t, const struct auth *who, struct slice path,
+                            uint32_t limit, struct buf *out)
+{
+    struct read_part p = {.op = OP_LIST_RECURSIVE, .q.path = path, .limit = limit};
+    return read_alone(t, who, &p, out);
 }
 
 // ---- other reads --------------------------------------------------------------------------------
@@ -363,7 +415,7 @@ enum zkerr read_ephemerals(const struct tree *t, int64_t session, struct slice p
                            struct buf *out)
 {
     bool all = is_blank(prefix) || slice_eq_str(prefix, "/");
-    struct survey s = survey_begin(t, NULL, 0, out);
+    struct survey s = read_survey_begin(t, NULL, 0, out);
     struct parent_path up = {0};
     enum zkerr e = ZK_OK;
     uint32_t cursor = 0, count = 0, h;
@@ -382,7 +434,7 @@ enum zkerr read_ephemerals(const struct tree *t, int64_t session, struct slice p
     }
     buf_fini(&up.bytes);
     be32_put(out->p + s.begin, count);
-    return survey_end(&s, e);
+    return read_survey_end(&s, e);
 }
 
 static void put_header(struct buf *out, int32_t type, bool done, int32_t err)
@@ -392,35 +444,16 @@ static void put_header(struct buf *out, int32_t type, bool done, int32_t err)
     buf_put_i32(out, err);
 }
 
-static void put_error(struct buf *out, enum zkerr e)
+static void put_result(struct survey *s, const struct read_part *p)
 {
-    put_header(out, OP_ERROR, false, e);
-    buf_put_i32(out, e);
-}
-
-// Writes the result of one operation, unless it fails. The first list is never too long, because
-// the client could not ask for less.
-static enum zkerr put_result(struct survey *s, int32_t op, struct slice path)
-{
-    uint32_t h;
-    if (is_exhausted(s, LIMIT_MULTI_READ_BYTES, 0)) {
-        return ZK_SYSTEMERROR;
-    }
-    enum zkerr e = find(s->t, s->who, &s->verdicts, path, PERM_READ, &h);
+    size_t at = s->out->n;
+    put_header(s->out, p->op, false, 0);
+    enum zkerr e = read_survey_part(s, p);
     if (e) {
-        return e;
+        s->out->n = at;
+        put_header(s->out, OP_ERROR, false, e);
+        buf_put_i32(s->out, e);
     }
-    uint64_t work = op == OP_GET_DATA ? 0 : (uint64_t)node_at(s->t, h)->children * WORK_VISIT;
-    if (s->out->n > s->begin && is_exhausted(s, LIMIT_MULTI_READ_BYTES, work)) {
-        return ZK_SYSTEMERROR;
-    }
-    put_header(s->out, op, false, 0);
-    if (op == OP_GET_DATA) {
-        put_data(s->t, h, s->out);
-    } else {
-        put_children(s->t, h, s->out);
-    }
-    return ZK_OK;
 }
 
 static bool is_write(int32_t op)
@@ -432,36 +465,28 @@ static bool is_write(int32_t op)
 enum zkerr read_multi(const struct tree *t, const struct auth *who, struct slice body,
                       struct buf *out)
 {
-    struct survey s = survey_begin(t, who, body.n, out);
+    struct survey s = read_survey_begin(t, who, body.n, out);
     struct jute_in in = jute_in(body, t->cfg.bytes_max);
-    bool refused = false;
     for (int i = 0;; i++) {
         struct multi_header h;
-        struct path_watch_request r;
+        struct read_part p;
         jute_get_record(&in, &record_multi_header, &h, NULL);
         if (!in.err && h.done) {
             put_header(out, OP_ERROR, true, -1);
-            return survey_end(&s, ZK_OK);
+            return read_survey_end(&s, ZK_OK);
         }
         if (h.type == OP_GET_DATA || h.type == OP_GET_CHILDREN) {
-            jute_get_record(&in, &record_path_watch_request, &r, NULL);
+            multi_get_read(&in, h.type, &p);
         } else {
             jute_fail(&in, ERR_UNSUPPORTED);
         }
         if (in.err) {
-            survey_end(&s, ZK_MARSHALLINGERROR);
+            read_survey_end(&s, ZK_MARSHALLINGERROR);
             if (i == 0 && is_write(h.type)) {
                 put_header(out, OP_ERROR, true, -1);
             }
             return ZK_MARSHALLINGERROR;
         }
-        enum zkerr e = refused ? ZK_SYSTEMERROR : put_result(&s, h.type, r.path);
-        if (e == ZK_SYSTEMERROR && !refused) {
-            refused = true;
-            cost_refuse(t, "part of a multiRead");
-        }
-        if (e) {
-            put_error(out, e);
-        }
+        put_result(&s, &p);
     }
 }

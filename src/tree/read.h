@@ -6,8 +6,8 @@
 #pragma once
 
 #include "base/buf.h"
-#include "tree/tree.h"
-#include "wire/records.h"
+#include "tree/access.h"
+#include "wire/multi.h"
 #include "wire/zkerr.h"
 
 enum zkerr read_exists(const struct tree *t, const struct auth *who, struct slice path,
@@ -40,11 +40,30 @@ enum zkerr read_list(const struct tree *t, const struct auth *who,
 enum zkerr read_descendants(const struct tree *t, const struct auth *who, struct slice path,
                             uint32_t limit, struct buf *out);
 
+// A request that reads many nodes. Its parts share the limits of size and work.
+struct survey {
+    const struct tree *t;
+    const struct auth *who;
+    struct verdicts verdicts;
+    uint64_t work_limit;
+    struct buf *out;
+    size_t begin; // of the response's body in `out`
+    size_t parts;
+    bool refused;
+};
+
+struct survey read_survey_begin(const struct tree *t, const struct auth *who, size_t request_bytes,
+                                struct buf *out);
+// Appends what the read alone would give. After a SYSTEMERROR all further parts get one, too.
+enum zkerr read_survey_part(struct survey *s, const struct read_part *p);
+// Returns e, and discards the response if that is an error.
+enum zkerr read_survey_end(struct survey *s, enum zkerr e);
+
 enum zkerr read_all_children_number(const struct tree *t, const struct auth *who, struct slice path,
                                     struct buf *out);
 enum zkerr read_ephemerals(const struct tree *t, int64_t session, struct slice prefix,
                            struct buf *out);
-// Writes the whole body of a multiRead reply. With ZK_MARSHALLINGERROR `out` may have a terminator,
-// because Apache sends one when the request begins with a write.
+// Writes the whole body of Apache's multiRead reply. With ZK_MARSHALLINGERROR `out` may have a
+// terminator, because Apache sends one when the request begins with a write.
 enum zkerr read_multi(const struct tree *t, const struct auth *who, struct slice body,
                       struct buf *out);

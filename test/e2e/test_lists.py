@@ -160,13 +160,14 @@ def test_writes_that_may_have_no_effect(connect, root):
     assert results_of(conn, ops) == [zk.NODEEXISTS] + [zk.RUNTIMEINCONSISTENCY] * 5
 
 
-def test_clients_find_out_what_the_server_knows(make_server):
-    server = make_server()  # on the shared one, expiring sessions change the nodes
+@pytest.mark.parametrize("ttl, expected", [("true", b"\xff\xfe"), ("false", b"\xff\xf6")])
+def test_clients_find_out_what_the_server_knows(make_server, ttl, expected):
+    server = make_server({"extendedTypesEnabled": ttl})
     conn = zk.Conn(server.port)
-    assert conn.children("/keeper") == ["api_version", "feature_flags"]
-    assert conn.get("/keeper/api_version")[0] == b"1"
+    assert conn.children("/keeper") == ["api_version", "feature_flags", "max_request_size"]
+    assert conn.get("/keeper/api_version")[0] == b"2"
     flags, stat = conn.get("/keeper/feature_flags")
-    assert (flags, stat.data_length) == (b"\xbb\xe0", 2)
+    assert (flags, stat.data_length) == (expected, 2)
     assert conn.exists("/keeper/other") is None
     assert conn.children("/") == [n for n in conn.children("/") if n != "keeper"]
 
