@@ -26,6 +26,7 @@ struct peer_conn *peers_add(struct peers *p, uint32_t conn, int64_t sid)
     struct peer_conn *c = mem_zalloc(sizeof(*c));
     c->conn = conn;
     c->sid = sid;
+    window_init(&c->window);
     c->since = p->env->wall;
     qpacket_reader_init(&c->reader, sid == PEER_UNKNOWN ? FIRST_BYTES_MAX : p->bytes_max);
     c->next = p->first;
@@ -60,10 +61,21 @@ struct peer_conn *peers_of_sid(const struct peers *p, int64_t sid)
     return c;
 }
 
+static void flush(struct peers *p, struct peer_conn *c, bool all)
+{
+    struct buf *b = c->is_paced ? &c->urgent : &c->out;
+    if (b->n) {
+        c->unsent = peer_auths_send(&p->auths, c->conn, b);
+    }
+    while (c->is_paced && (b = window_next(&c->window, &c->out, all, p->env->now)) != NULL) {
+        c->unsent = peer_auths_send(&p->auths, c->conn, b);
+    }
+}
+
 void peers_close(struct peers *p, struct peer_conn *c)
 {
     if (!c->closing) {
-        peers_flush_one(p, c);
+        flush(p, c, true);
         c->closing = true;
         peer_auths_close(&p->auths, c->conn);
     }
@@ -80,6 +92,8 @@ void peers_del(struct peers *p, struct peer_conn *c)
     buf_fini(&c->in);
     buf_fini(&c->out);
     buf_fini(&c->held);
+    buf_fini(&c->urgent);
+    window_fini(&c->window);
     mem_free(c);
 }
 
@@ -121,7 +135,30 @@ enum err peers_next(struct peer_conn *c, struct arena *a, struct qpacket *k)
 
 struct buf *peers_out(struct peer_conn *c)
 {
+    if (c->out.n >= WINDOW_CHUNK && c->is_paced) {
+        window_cut(&c->window, &c->out);
+    }
     return c->streaming ? &c->held : &c->out;
+}
+
+void peers_pace(struct peer_conn *c)
+{
+    if (!c->is_paced && !c->streaming) {
+        c->is_paced = true;
+        c->urgent = c->out; // no LEASE may overtake an earlier one
+        c->out = (struct buf){0};
+    }
+}
+
+// A mark has a positive position, and comes back with the negative one.
+void peers_on_received(struct peers *p, struct peer_conn *c, int64_t position)
+{
+    if (position > 0) {
+        qpacket_put(c->is_paced ? &c->urgent : peers_out(c), QPACKET_RECEIVED, -position,
+                    SLICE_NULL);
+    } else if (position != INT64_MIN) {
+        window_on_mark(&c->window, -position, p->env->now);
+    }
 }
 
 static void put_learner_info(struct buf *b, const struct zab_packet *k, int64_t own_sid)
@@ -143,7 +180,7 @@ static void put_uptodate(struct buf *b, const struct zab_packet *k, bool with_fl
 
 void peers_send(struct peer_conn *c, const struct zab_packet *k, int64_t own_sid, struct slice text)
 {
-    struct buf *b = peers_out(c);
+    struct buf *b = k->type == QPACKET_LEASE && c->is_paced ? &c->urgent : peers_out(c);
     struct leader_info leader = {QPACKET_PROTOCOL};
     struct ack_epoch promise = {(int32_t)k->current_epoch};
     struct activation activation = {k->designated};
@@ -164,6 +201,9 @@ void peers_send(struct peer_conn *c, const struct zab_packet *k, int64_t own_sid
         break;
     case QPACKET_UPTODATE:
         put_uptodate(b, k, c->knows_flags);
+        if (c->knows_flags) {
+            peers_pace(c);
+        }
         break;
     case QPACKET_COMMITANDACTIVATE:
         qpacket_put_record(b, k->type, k->zxid, &record_activation, &activation, SLICE_NULL);
@@ -184,13 +224,13 @@ void peers_send(struct peer_conn *c, const struct zab_packet *k, int64_t own_sid
 
 size_t peers_backlog(const struct peer_conn *c)
 {
-    return c->out.n + c->held.n + c->unsent;
+    return c->out.n + c->held.n + c->urgent.n + c->window.queued + c->unsent;
 }
 
 void peers_flush_one(struct peers *p, struct peer_conn *c)
 {
-    if (c->out.n && !c->closing) {
-        c->unsent = peer_auths_send(&p->auths, c->conn, &c->out);
+    if (!c->closing) {
+        flush(p, c, false);
     }
 }
 

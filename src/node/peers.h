@@ -11,6 +11,7 @@
 
 #include "env.h"
 #include "node/peer_auth.h"
+#include "node/window.h"
 #include "wire/qpacket.h"
 #include "zab/zab_role.h"
 
@@ -30,6 +31,9 @@ struct peer_conn {
     size_t in_at;
     struct qpacket_reader reader;
     struct buf out, held;
+    bool is_paced; // `out` passes the window, and `urgent` overtakes it
+    struct window window;
+    struct buf urgent;
     size_t unsent;  // in the env
     bool streaming; // a snapshot goes out; packets wait in `held`
     struct wall since;
@@ -68,6 +72,9 @@ enum err peers_next(struct peer_conn *c, struct arena *a, struct qpacket *k);
 void peers_send(struct peer_conn *c, const struct zab_packet *k, int64_t own_sid,
                 struct slice text);
 struct buf *peers_out(struct peer_conn *c); // where the next packet goes
+// From UPTODATE on, if both sides know RECEIVED.
+void peers_pace(struct peer_conn *c);
+void peers_on_received(struct peers *p, struct peer_conn *c, int64_t position);
 size_t peers_backlog(const struct peer_conn *c);
 void peers_flush_one(struct peers *p, struct peer_conn *c);
 void peers_flush(struct peers *p);

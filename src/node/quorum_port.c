@@ -195,6 +195,10 @@ static const char *on_packet(struct quorum_port *p, struct peer_conn *c, const s
     if (c->sid == PEER_UNKNOWN && !introduce(p, c, k)) {
         return "it did not say who it is";
     }
+    if (k->type == QPACKET_RECEIVED) {
+        peers_on_received(&p->peers, c, k->zxid);
+        return NULL;
+    }
     struct zab_packet *z = arena_alloc(&p->work->arena, sizeof(*z));
     struct slice members;
     bool from_leader = p->role == PORT_FOLLOWS && !c->observer;
@@ -202,6 +206,9 @@ static const char *on_packet(struct quorum_port *p, struct peer_conn *c, const s
     arena_reset(&p->arena);
     if (!good) {
         return "a packet breaks its form";
+    }
+    if (k->type == QPACKET_UPTODATE && from_leader && z->flags) {
+        peers_pace(c);
     }
     if (z->txn) {
         work_hold(p->work, z->txn);

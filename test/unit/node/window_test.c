@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A backlog on a paced connection, with a link of a given speed and delay.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "node/peers.h"
+#include "test/support/fake_env.h"
+
+enum { PACKET = 50000, PACKETS = 400, STEP_MS = 50 };
+
+// Both ends are connections of one env, and the test moves the bytes between them.
+struct link {
+    struct fake_env *f;
+    struct peers p;
+    struct peer_conn *from, *to;
+    int64_t ms, arrived, leases, lease_delay_ms;
+};
+
+static void move(struct link *l, struct peer_conn *from, struct peer_conn *to, size_t most)
+{
+    struct arena a = {0};
+    struct slice bytes = buf_slice(&l->f->net.conns[from->conn].sent);
+    size_t *read = &l->f->net.conns[from->conn].read;
+    size_t n = bytes.n - *read < most ? bytes.n - *read : most;
+    if (n) {
+        peers_put(to, slice_of(bytes.p + *read, n));
+        *read += n;
+    }
+    for (struct qpacket k; n && peers_next(to, &a, &k) == ERR_OK;) {
+        if (k.type == QPACKET_RECEIVED) {
+            peers_on_received(&l->p, to, k.zxid);
+        } else if (k.type == QPACKET_LEASE) {
+            assert_int_equal(k.zxid, l->leases++ * STEP_MS);
+            l->lease_delay_ms =
+                l->ms - k.zxid > l->lease_delay_ms ? l->ms - k.zxid : l->lease_delay_ms;
+        } else {
+            assert_int_equal(k.zxid, l->arrived++);
+        }
+    }
+    arena_fini(&a);
+}
+
+// A round trip takes two steps.
+static void drain(struct link *l, size_t bytes_per_s)
+{
+    for (; l->arrived < PACKETS; l->ms += STEP_MS) {
+        assert_true(l->ms < 60000);
+        l->f->env.now = mono_add_ms(l->f->env.now, STEP_MS);
+        peers_send(l->from, &(struct zab_packet){.type = QPACKET_LEASE, .zxid = l->ms}, 1,
+                   SLICE_NULL);
+        peers_flush(&l->p);
+        move(l, l->from, l->to, bytes_per_s / 1000 * STEP_MS);
+        move(l, l->to, l->from, SIZE_MAX);
+    }
+}
+
+static int setup(void **state)
+{
+    static const uint8_t data[PACKET];
+    struct link *l = *state = test_calloc(1, sizeof(*l));
+    l->f = fake_env_new(3);
+    peers_init(&l->p, &l->f->env, NULL, 1000, PACKET);
+    l->from = peers_add(&l->p, fake_net_conn(&l->f->net), 1);
+    l->to = peers_add(&l->p, fake_net_conn(&l->f->net), 2);
+    peers_pace(l->from);
+    for (int i = 0; i < PACKETS; i++) {
+        qpacket_put(peers_out(l->from), QPACKET_PROPOSAL, i, slice_of(data, PACKET));
+    }
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct link *l = *state;
+    peers_fini(&l->p);
+    fake_env_free(&l->f);
+    test_free(l);
+    return 0;
+}
+
+static void leases_overtake_and_a_slow_link_stays_full(void **state)
+{
+    struct link *l = *state;
+    drain(l, 1000000);
+    assert_in_range(l->lease_delay_ms, 1, 1000);
+    assert_in_range(l->ms, PACKET * PACKETS / 1000, PACKET * PACKETS / 980);
+    assert_int_equal(peers_backlog(l->from), 0);
+}
+
+static void the_window_of_a_fast_link_grows(void **state)
+{
+    struct link *l = *state;
+    drain(l, 1000000000);
+    assert_in_range(l->ms, 1, 8 * 2 * STEP_MS);
+}
+
+static void a_mark_that_was_not_sent_opens_nothing(void **state)
+{
+    struct link *l = *state;
+    peers_on_received(&l->p, l->from, -INT64_MAX);
+    peers_on_received(&l->p, l->from, INT64_MIN);
+    peers_flush(&l->p);
+    assert_true(peers_backlog(l->from) > PACKET * PACKETS - 2 * WINDOW_MIN);
+}
+
+static void the_backlog_leaves_before_the_connection_is_closed(void **state)
+{
+    struct link *l = *state;
+    peers_close(&l->p, l->from);
+    move(l, l->from, l->to, SIZE_MAX);
+    assert_int_equal(l->arrived, PACKETS);
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(leases_overtake_and_a_slow_link_stays_full),
+        TEST(the_window_of_a_fast_link_grows),
+        TEST(a_mark_that_was_not_sent_opens_nothing),
+        TEST(the_backlog_leaves_before_the_connection_is_closed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
