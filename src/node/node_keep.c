@@ -21,7 +21,8 @@ void node_keep_clients(struct node *n)
     }
     n->keep.role_ended = true;
     n->keep.syncs = n->keep.renews = false;
-    if ((n->role.serving && !role_records_renewals(&n->role)) || n->storage.log_full) {
+    if ((n->role.serving && !role_records_renewals(&n->role)) || n->storage.log_full ||
+        n->log_hangs) {
         clients_set_mode(&n->clients, SERVE_OFF);
     } else {
         clients_interrupt(&n->clients);

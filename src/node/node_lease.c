@@ -30,7 +30,8 @@ void node_lease_begin(struct node *n, bool leads)
                                                    .timeout_ms = config_suspicion_ms(n->cfg),
                                                    .sync_ms = n->cfg->sync_limit * n->cfg->tick_ms,
                                                    .leads = leads});
-    n->log_idle_ms = 0;
+    n->log_idle_ms = n->quorum_idle_ms = 0;
+    n->log_hangs = false;
 }
 
 // ---- packets ------------------------------------------------------------------------------------
@@ -116,10 +117,21 @@ bool node_lease_on_peer(struct node *n, const struct work *w)
 
 // ---- time ---------------------------------------------------------------------------------------
 
+// If the other disks hang as well, as on shared storage, another leader would do no better.
+static bool quorum_hangs(struct node *n)
+{
+    int64_t zxid = leader_committed(n->role.leader);
+    bool waits = leader_in_flight(n->role.leader) > 0 && zxid == n->quorum_zxid;
+    n->quorum_zxid = zxid;
+    n->quorum_idle_ms = waits ? n->quorum_idle_ms + n->tick_ms : 0;
+    return 2 * n->quorum_idle_ms >= HUNG_LOG_TIMEOUTS * n->lease.s.timeout_ms;
+}
+
 // Only ticks are counted, so a pause of the process is not taken for one of the disk.
 static void look_at_log(struct node *n)
 {
-    bool waits = role_leads(&n->role) && n->lease.suspects && disk_backlog(n->storage.disk) > 0;
+    bool waits = role_leads(&n->role) && n->lease.suspects && !quorum_hangs(n) &&
+                 disk_backlog(n->storage.disk) > 0;
     n->log_idle_ms = waits ? n->log_idle_ms + n->tick_ms : 0;
     if (n->log_idle_ms >= HUNG_LOG_TIMEOUTS * n->lease.s.timeout_ms && !node_hand_over(n)) {
         log_warn(&n->env->log,
@@ -127,6 +139,7 @@ static void look_at_log(struct node *n)
                  " ms, so another server must lead; check the disk",
                  n->log_idle_ms);
         n->log_idle_ms = 0;
+        n->log_hangs = true;
     }
 }
 

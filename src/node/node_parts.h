@@ -79,6 +79,8 @@ struct node {
     struct lease lease;                                       // of the role
     enum { LEASED_NOT_YET, LEASED, LEASED_NO_LONGER } leased; // as node_lease_check() last found
     int64_t log_idle_ms; // how long the leader's log has not advanced, although it has work
+    bool log_hangs;      // so this leader hands over
+    int64_t quorum_idle_ms, quorum_zxid; // the same for its commits, and the last of them
     struct {
         int64_t epoch, master; // of the last role that admitted clients
         bool role_ended;       // since then
