@@ -291,6 +291,15 @@ void contender_on_session(struct contender *c, const struct reeve_session *s)
     contender_retry(c);
 }
 
+void contender_on_ending(struct contender *c)
+{
+    if (c->state == CONTENDER_HELD) {
+        lose(c, REEVE_CLOSED);
+    } else if (c->state == CONTENDER_TRYING) {
+        contender_fail(c, REEVE_CLOSED);
+    }
+}
+
 void contender_retry(struct contender *c)
 {
     if (c->line) {

@@ -70,6 +70,8 @@ enum reeve_error contender_begin(struct contender *c, bool only_try);
 bool contender_end(struct contender *c);
 // To be called first in on_session().
 void contender_on_session(struct contender *c, const struct reeve_session *s);
+// To be called in on_ending(). Nothing is held or granted afterwards.
+void contender_on_ending(struct contender *c);
 // Repeats what found no memory; hooks may be called. To be called whenever the user asks for
 // something, because the timer for it may have found no memory either.
 void contender_retry(struct contender *c);

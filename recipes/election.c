@@ -189,6 +189,11 @@ static void on_session(struct kit_object *o, const struct reeve_session *s)
     begin(e);
 }
 
+static void on_ending(struct kit_object *o)
+{
+    contender_on_ending(&((struct reeve_election *)o)->turn.c);
+}
+
 static void on_close(struct kit_object *o)
 {
     struct reeve_election *e = (struct reeve_election *)o;
@@ -208,7 +213,8 @@ static void fini(struct kit_object *o)
     kit_free(o->zk, e->id);
 }
 
-static const struct kit_class class = {sizeof(struct reeve_election), on_session, on_close, fini};
+static const struct kit_class class = {sizeof(struct reeve_election), on_session, on_close, fini,
+                                       on_ending};
 
 static enum reeve_error fill(struct reeve_election *e, const char *path,
                              const struct reeve_election_options *o)
@@ -411,7 +417,7 @@ enum reeve_error reeve_election_wait(struct reeve_election *e, int64_t timeout_m
 
 int64_t reeve_election_token(const struct reeve_election *e)
 {
-    return atomic_load(&e->resigning) ? 0 : atomic_load(&e->token);
+    return kit_has_session(&e->o) && !atomic_load(&e->resigning) ? atomic_load(&e->token) : 0;
 }
 
 // ---- who takes part -----------------------------------------------------------------------------

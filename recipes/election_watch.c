@@ -269,7 +269,8 @@ static void fini(struct kit_object *o)
     kit_free(o->zk, ob->path);
 }
 
-static const struct kit_class class = {sizeof(struct reeve_observer), on_session, on_close, fini};
+static const struct kit_class class = {sizeof(struct reeve_observer), on_session, on_close, fini,
+                                       NULL};
 
 static void on_begin(struct kit_object *o, void *arg)
 {

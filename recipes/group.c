@@ -391,7 +391,8 @@ static void fini(struct kit_object *o)
     kit_free(o->zk, g->made);
 }
 
-static const struct kit_class class = {sizeof(struct reeve_group), on_session, on_close, fini};
+static const struct kit_class class = {sizeof(struct reeve_group), on_session, on_close, fini,
+                                       NULL};
 
 static struct lock_list_want members(const struct reeve_group *g)
 {

@@ -184,9 +184,19 @@ static void on_session(void *ctx, const struct reeve_session *s)
     kit_drop(o);
 }
 
+static void on_ending(void *ctx)
+{
+    struct kit_object *o = ctx;
+    if (o->class->on_ending) {
+        kit_hold(o);
+        o->class->on_ending(o);
+        kit_drop(o);
+    }
+}
+
 enum reeve_error kit_open(struct kit_object *o)
 {
-    return reeve_listen(o->zk, on_session, o);
+    return reeve_listen_closing(o->zk, on_session, on_ending, o);
 }
 
 static void on_close_message(void *ctx)
@@ -199,6 +209,12 @@ void kit_close(struct kit_object *o)
     if (!atomic_exchange(&o->closing, true) && reeve_post(o->zk, on_close_message, o)) {
         atomic_store(&o->unsent, true);
     }
+}
+
+bool kit_has_session(const struct kit_object *o)
+{
+    int64_t deadline_ms = reeve_deadline_ms(o->zk);
+    return reeve_now_ms(o->zk) < deadline_ms;
 }
 
 bool kit_is_closing(const struct kit_object *o)

@@ -51,6 +51,8 @@ struct kit_class {
     void (*on_session)(struct kit_object *o, const struct reeve_session *s); // may be NULL
     void (*on_close)(struct kit_object *o); // called once; no message of the user follows
     void (*fini)(struct kit_object *o);     // frees the members, not the object; may be NULL
+    // The client is about to end its session: reports the loss of what is held. May be NULL.
+    void (*on_ending)(struct kit_object *o);
 };
 
 struct kit_object { // the first member of a recipe's struct
@@ -104,6 +106,10 @@ enum reeve_error kit_start(struct kit_object *o, struct kit_timer *t, int64_t ms
                            void *arg);
 void kit_cancel(struct kit_timer *t);
 
+// Any thread. Whether there is a session whose deadline has not passed. The loop's thread may be
+// late, so a function that tells what is held asks this. It does so first, because a later answer
+// could be about the next session.
+bool kit_has_session(const struct kit_object *o);
 // Whether the handle was given back. The user's listeners must not be called any more.
 bool kit_is_closing(const struct kit_object *o);
 // The error for callbacks that on_close() calls: CLOSED at the end of the client, else CANCELLED.

@@ -131,6 +131,11 @@ static void on_session(struct kit_object *o, const struct reeve_session *s)
     contender_on_session(l->contender, s);
 }
 
+static void on_ending(struct kit_object *o)
+{
+    contender_on_ending(((struct reeve_lock *)o)->contender);
+}
+
 static void on_close(struct kit_object *o)
 {
     struct reeve_lock *l = (struct reeve_lock *)o;
@@ -152,7 +157,8 @@ static void fini(struct kit_object *o)
     kit_free(o->zk, l->payload);
 }
 
-static const struct kit_class class = {sizeof(struct reeve_lock), on_session, on_close, fini};
+static const struct kit_class class = {sizeof(struct reeve_lock), on_session, on_close, fini,
+                                       on_ending};
 
 static enum reeve_error fill(struct reeve_lock *l, const char *path,
                              const struct reeve_lock_options *o, const struct lock_wish *wish)
@@ -366,7 +372,7 @@ enum reeve_error reeve_lock_release(struct reeve_lock *l)
 
 int64_t reeve_lock_token(const struct reeve_lock *l)
 {
-    return atomic_load(&l->token);
+    return kit_has_session(&l->o) ? atomic_load(&l->token) : 0;
 }
 
 // ---- who contends -------------------------------------------------------------------------------

@@ -473,6 +473,11 @@ static void on_session(struct kit_object *o, const struct reeve_session *s)
     kids_on_session(&m->brokers, s);
 }
 
+static void on_ending(struct kit_object *o)
+{
+    lose_all((struct member *)o);
+}
+
 static void on_close(struct kit_object *o)
 {
     struct member *m = (struct member *)o;
@@ -506,8 +511,11 @@ static void fini(struct kit_object *o)
     kit_free(o->zk, m->list);
 }
 
-static const struct kit_class member_class = {
-    .size = sizeof(struct member), .on_session = on_session, .on_close = on_close, .fini = fini};
+static const struct kit_class member_class = {.size = sizeof(struct member),
+                                              .on_session = on_session,
+                                              .on_close = on_close,
+                                              .fini = fini,
+                                              .on_ending = on_ending};
 
 // ---- joining ------------------------------------------------------------------------------------
 

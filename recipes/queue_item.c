@@ -337,7 +337,7 @@ const char *reeve_queue_item_name(const struct reeve_queue_item *item)
 
 bool reeve_queue_item_lost(const struct reeve_queue_item *item)
 {
-    return atomic_load(&item->lost);
+    return item->q->layout->locks && (!kit_has_session(&item->q->o) || atomic_load(&item->lost));
 }
 
 bool reeve_queue_part(const struct reeve_queue_item *item, size_t i, struct reeve_queue_data *part)

@@ -88,7 +88,7 @@ REEVE_API enum reeve_error reeve_election_wait_async(struct reeve_election *e, i
 REEVE_API enum reeve_error reeve_election_wait(struct reeve_election *e, int64_t timeout_ms,
                                                int64_t *token);
 
-// The token, above 0, while this participant leads; otherwise 0. It does not ask the server.
+// The token, above 0, while this participant leads; otherwise 0. See reeve_lock_token().
 REEVE_API int64_t reeve_election_token(const struct reeve_election *e);
 
 // Returns all participants, the leader first. Their `data` is the id.

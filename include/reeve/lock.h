@@ -18,7 +18,7 @@
 // before the servers can give the lock to another client. If somebody deletes the lock's node,
 // on_lost() is called as soon as the servers report it.
 //
-// Limits: the guarantee fails if the server of this client is itself cut off from the others
+// Limits: the guarantee fails behind a cut-off server of an ensemble without leases, as Apache's
 // (reeve.h, Sessions), and if this process does not run. A stopped process or a suspended machine
 // continues after its deadline without knowing it. on_lost() is then the first callback, but other
 // clients may have worked in the meantime. If that must not happen, send the token with each write,
@@ -103,7 +103,8 @@ REEVE_API enum reeve_error reeve_lock_release_async(struct reeve_lock *l,
                                                     reeve_lock_released_fn *done, void *ctx);
 REEVE_API enum reeve_error reeve_lock_release(struct reeve_lock *l);
 
-// The token while this handle holds the lock; otherwise 0. It does not ask the server.
+// The token while this handle holds the lock; otherwise 0. It does not ask the server, but it reads
+// the clock: after the session's deadline it returns 0, even if on_lost() is still to be called.
 REEVE_API int64_t reeve_lock_token(const struct reeve_lock *l);
 
 // ---- contenders ---------------------------------------------------------------------------------

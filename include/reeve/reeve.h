@@ -34,14 +34,17 @@
 // for one until the session is lost or, before the first session, for the session timeout.
 //
 // Sessions: the client reports a lost session (REEVE_STATE_LOST) by its own clock, with or without
-// a connection, before any server can end it. The deadline is the session timeout, counted from the
-// moment at which the last answered request was sent. Then all requests fail with
-// REEVE_SESSION_EXPIRED, all watches end, and a new session begins (unless options.one_session is
-// set). The new state is reported before the failed requests.
+// a connection, before any server can end it. The deadline is 95 % of the session timeout, counted
+// from the moment at which the last answered request was sent. The rest is a margin for the rates
+// of the clocks and for the program's reaction. Then all requests fail with REEVE_SESSION_EXPIRED,
+// all watches end, and a new session begins (unless options.one_session is set). The new state is
+// reported before the failed requests. A write of a lost session with maybe_done may still be
+// executed as long as the servers have the session.
 //
-// No client can notice one case: a follower that is cut off from its leader answers heartbeats for
-// up to syncLimit ticks, while the leader does not hear of them and may end the session. A write of
-// a lost session with maybe_done may still be executed as long as the servers have the session.
+// With Reeve's servers this order holds however the network is cut. Two cases remain. A program
+// that is frozen learns nothing until it runs again. And in an ensemble without leases, such as one
+// with an Apache server, a member that is cut off may answer heartbeats while the leader ends the
+// session. Fencing tokens (lock.h) cover both.
 //
 // Threads: every function may be called from any thread unless its comment says otherwise.
 // Callbacks are made one at a time, in order, on the loop's thread. That is the thread of
@@ -259,6 +262,9 @@ REEVE_API void reeve_unlisten(struct reeve *zk, reeve_session_fn *fn, void *ctx)
 
 // Copies the present state. Its strings are valid until the next change of the state.
 REEVE_API void reeve_get_session(struct reeve *zk, struct reeve_session *s);
+// When the session will be lost unless a server answers, as a time of reeve_now_ms(). It can be in
+// the past if the loop's thread is late. 0: there is no session, or the client is being closed.
+REEVE_API int64_t reeve_deadline_ms(const struct reeve *zk);
 // Waits until the state is CONNECTED or READ_ONLY. Errors: OPERATION_TIMEOUT after timeout_ms (-1:
 // no limit), CLOSED, AUTH_FAILED, SESSION_EXPIRED (options.one_session), NO_MEMORY, WRONG_THREAD.
 REEVE_API enum reeve_error reeve_wait_connected(struct reeve *zk, int64_t timeout_ms);
@@ -454,6 +460,10 @@ REEVE_API enum reeve_error reeve_after(struct reeve *zk, int64_t ms, reeve_task_
 // Removes one waiting task of reeve_after(). True: it will not be called. This works only on the
 // loop's thread; on others it returns false.
 REEVE_API bool reeve_cancel(struct reeve *zk, reeve_task_fn *fn, void *ctx);
+// As reeve_listen(). In addition, closing(ctx) is called before reeve_close() asks a server to end
+// the session, so before others can get what the session holds. `closing` may be NULL.
+REEVE_API enum reeve_error reeve_listen_closing(struct reeve *zk, reeve_session_fn *fn,
+                                                reeve_task_fn *closing, void *ctx);
 // Whether the caller is inside a callback of this client.
 REEVE_API bool reeve_on_loop(const struct reeve *zk);
 

@@ -195,6 +195,13 @@ bool client_overslept(struct reeve *zk)
     return over;
 }
 
+static void publish_deadline(struct reeve *zk)
+{
+    int64_t ns = engine_lost_at(zk->engine).ns;
+    int64_t ms = ns == INT64_MAX || zk->closing ? 0 : ns / 1000000;
+    atomic_store_explicit(&zk->deadline_ms, ms, memory_order_release);
+}
+
 void client_pull(struct reeve *zk)
 {
     struct engine_happening h;
@@ -202,11 +209,25 @@ void client_pull(struct reeve *zk)
         client_take_in(zk);
         client_tell_fresh(zk);
         (void)client_overslept(zk);
-        if (!engine_next(zk->engine, &h)) {
+        bool has_event = engine_next(zk->engine, &h);
+        publish_deadline(zk);
+        if (!has_event) {
             return;
         }
         deliver(zk, &h);
     }
+}
+
+// The driver sends the request that ends the session after this run. The tasks come first, because
+// they may release what would otherwise be reported as lost.
+static void announce_close(struct reeve *zk)
+{
+    zk->closing_untold = false;
+    client_tasks_run(zk);
+    if (!zk->over) {
+        client_tell_closing(zk);
+    }
+    client_pull(zk);
 }
 
 // Events of the engine come before tasks. So a process that wakes up late learns that its session
@@ -221,6 +242,9 @@ void client_run(struct reeve *zk, struct mono now)
     client_tasks_ripen(zk);
     client_tasks_run(zk);
     client_pull(zk);
+    if (zk->closing_untold) {
+        announce_close(zk);
+    }
     struct reeve_session s;
     engine_get_session(zk->engine, &s);
     atomic_store_explicit(&zk->zxid, s.zxid, memory_order_relaxed);
@@ -372,6 +396,11 @@ void *reeve_realloc(const struct reeve *zk, void *p, size_t n)
 int64_t reeve_now_ms(const struct reeve *zk)
 {
     return zk->driver.clock(zk->driver.ctx).ns / 1000000;
+}
+
+int64_t reeve_deadline_ms(const struct reeve *zk)
+{
+    return atomic_load_explicit(&zk->deadline_ms, memory_order_acquire);
 }
 
 uint64_t reeve_random(struct reeve *zk)

@@ -39,6 +39,7 @@ struct inbox_list {
 struct listener {
     struct listener *next;
     reeve_session_fn *fn;
+    reeve_task_fn *closing; // may be NULL
     void *ctx;
     bool fresh; // was not called yet
     bool gone;  // must not be called any more
@@ -74,9 +75,10 @@ struct reeve {
     struct told told[2];
     unsigned told_at;
     struct rng rng[2];
-    _Atomic bool has_input;   // the inbox is not empty, or there is a new listener
-    _Atomic uintptr_t runner; // the thread that is inside client_run(), or 0
-    _Atomic int64_t zxid;     // the last zxid at the end of the last run
+    _Atomic bool has_input;      // the inbox is not empty, or there is a new listener
+    _Atomic uintptr_t runner;    // the thread that is inside client_run(), or 0
+    _Atomic int64_t zxid;        // the last zxid at the end of the last run
+    _Atomic int64_t deadline_ms; // for reeve_deadline_ms()
 
     // Only for the loop's thread.
     struct mono now;         // updated before each callback
@@ -87,6 +89,7 @@ struct reeve {
     struct inbox_list timers; // ordered by time
     bool fresh;               // a listener may be new or removed
     bool closing;             // the engine knows it
+    bool closing_untold;      // the listeners must still learn that the session will be closed
     bool sealed;              // nothing is sent any more
     bool over;
 };
@@ -135,5 +138,6 @@ void client_tasks_run(struct reeve *zk);
 void client_tell(struct reeve *zk, const struct reeve_session *s); // reports a new state to all
 // reports the last state to new listeners
 void client_tell_fresh(struct reeve *zk);
+void client_tell_closing(struct reeve *zk);
 void client_told_set(struct reeve *zk, const struct reeve_session *s); // sets it without a report
 void client_listeners_free(struct reeve *zk);

@@ -90,7 +90,7 @@ static void on_restored(struct engine *e, const struct header *h)
         return;
     }
     saw(e, h);
-    heartbeat_prove(&e->beat, asked);
+    heartbeat_prove(&e->beat, asked, h->err);
 }
 
 // Applies what the answer changes in the client, such as the registration of a watch.
@@ -123,9 +123,7 @@ static struct call *match(struct engine *e, const struct header *h)
     if (!c || c->xid != h->xid || c->sent_end > e->out.gone) {
         return NULL;
     }
-    if (h->err != REEVE_THROTTLED) {
-        heartbeat_prove(&e->beat, c->sent_at);
-    }
+    heartbeat_prove(&e->beat, c->sent_at, h->err);
     saw(e, h);
     return call_list_take(&e->sent);
 }
@@ -231,7 +229,7 @@ static void on_frame(struct engine *e, const struct header *h, uint8_t *frame, s
         break;
     case XID_PING:
         saw(e, h);
-        if (!heartbeat_pong(&e->beat)) {
+        if (!heartbeat_pong(&e->beat, h->err)) {
             links_drop(e, REEVE_LOG_ERROR, "it answered a ping that was not sent");
         }
         break;

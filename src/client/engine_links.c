@@ -312,9 +312,13 @@ static void accept(struct engine *e, const struct hello *r)
         memcpy(e->passwd, r->passwd.p, r->passwd.n);
     }
     e->full = e->full || !r->read_only;
+    if (r->read_only && e->full && e->alive) {
+        heartbeat_begin_detached(&e->beat, e->now);
+    } else {
+        heartbeat_begin(&e->beat, r->timeout_ms, l->since, e->now);
+    }
     e->alive = true;
     e->unanswered = 0;
-    heartbeat_begin(&e->beat, r->timeout_ms, l->since, e->now);
     credentials_rewind(&e->credentials);
     sasl_begin(e);
     host_fmt(l->name, l->port, e->server);
@@ -488,6 +492,14 @@ static int count_dials(struct engine *e)
     return n;
 }
 
+// A short session must not run out in the pause between two rounds, while its server is back.
+static int64_t backoff_ms(struct engine *e)
+{
+    int64_t ms = hosts_backoff_ms(&e->hosts);
+    int64_t most = HOSTS_BACKOFF_MIN_MS + e->beat.timeout_ms / 20;
+    return e->alive && e->beat.timeout_ms >= ENGINE_SETTLED_MS ? 1 + (ms - 1) % most : ms;
+}
+
 static bool advance_dials(struct engine *e)
 {
     if (!wants_session(e)) {
@@ -505,7 +517,7 @@ static bool advance_dials(struct engine *e)
         return true;
     }
     if (n == 0) {
-        e->dial_after = mono_add_ms(e->now, hosts_backoff_ms(&e->hosts));
+        e->dial_after = mono_add_ms(e->now, backoff_ms(e));
         if (e->closing) { // no server is left that could end the session
             e->close_by = e->now;
             return true;

@@ -193,7 +193,7 @@ void pages_answered(struct engine *e, int32_t err, struct slice frame)
         links_drop(e, REEVE_LOG_WARN, "it did not continue a long list (error %d)", (int)err);
         return;
     }
-    heartbeat_prove(&e->beat, p->asked);
+    heartbeat_prove(&e->beat, p->asked, err);
     uint8_t *count = p->list->bytes + ENGINE_HEADER_BYTES;
     be32_put(count, be32_get(count) + be32_get(frame.p + ENGINE_HEADER_BYTES));
     p->cursor = cursor_of(frame);

@@ -127,6 +127,7 @@ static void take_note(struct reeve *zk, struct inbox_item *n)
         return;
     case INBOX_CLOSE:
         zk->closing = true;
+        zk->closing_untold = n->end_session;
         engine_close(zk->engine, n->end_session);
         return;
     case INBOX_UNWATCH:

@@ -12,6 +12,12 @@
 
 enum reeve_error reeve_listen(struct reeve *zk, reeve_session_fn *fn, void *ctx)
 {
+    return reeve_listen_closing(zk, fn, NULL, ctx);
+}
+
+enum reeve_error reeve_listen_closing(struct reeve *zk, reeve_session_fn *fn,
+                                      reeve_task_fn *closing, void *ctx)
+{
     if (!fn) {
         return REEVE_BAD_ARGUMENTS;
     }
@@ -20,6 +26,7 @@ enum reeve_error reeve_listen(struct reeve *zk, reeve_session_fn *fn, void *ctx)
         return REEVE_NO_MEMORY;
     }
     l->fn = fn;
+    l->closing = closing;
     l->ctx = ctx;
     l->fresh = true;
     pthread_mutex_lock(&zk->lock);
@@ -129,6 +136,17 @@ void client_tell_fresh(struct reeve *zk)
     if (zk->fresh) {
         zk->fresh = false;
         tell(zk, true);
+    }
+}
+
+void client_tell_closing(struct reeve *zk)
+{
+    struct listener *l = NULL;
+    struct listener copy;
+    while ((l = next(zk, l, false, &copy))) {
+        if (copy.closing) {
+            copy.closing(copy.ctx);
+        }
     }
 }
 

@@ -12,7 +12,6 @@ import pytest
 
 import harness
 import recipes
-import timeouts
 import zk
 from recipes import WAIT_S
 
@@ -345,9 +344,7 @@ def test_a_stopped_holder_hears_it_first_of_all(program, server, talk, path):
     assert first.hear("") == "released NONODE"
 
 
-@harness.best_of_three
 def test_a_holder_that_is_cut_off_is_told_before_the_next_has_it(program, server, talk, path):
-    path += f"-{time.monotonic_ns()}"
     link = Link(server.port)
     first = talk(program, f"127.0.0.1:{link.port}", "lock", "curator", path, "first")
     second = talk(program, server.hosts, "lock", "curator", path, "second")
@@ -357,9 +354,7 @@ def test_a_holder_that_is_cut_off_is_told_before_the_next_has_it(program, server
     link.held.set()
     second.hear("granted")
     first.hear("lost SESSIONEXPIRED")
-    # The times are taken when this process reads the lines, and they are less than a tick apart.
-    with timeouts.limit(first.at < second.at + 0.5):
-        assert first.at < second.at
+    assert first.at < second.at
     link.close()
 
 

@@ -14,7 +14,7 @@
 #include "wire/ops.h"
 
 #define LOST_A   "the connection to a:2181 is lost: "
-#define BY_CLOCK "no request was answered for 6000 ms"
+#define BY_CLOCK "no request was answered for 5700 ms"
 
 static const struct reeve_options plain;
 
@@ -75,10 +75,10 @@ static void a_pause_is_no_silence(void **state)
     erig_expect(r, "done set /y 0\n");
     erig_jump(r, 5000); // this time the server does not answer
     erig_set(r, "/z");
-    erig_wait(r, 499);
+    erig_wait(r, 349);
     erig_expect(r, "");
     erig_wait(r, 1); // half of the remaining time is kept for other servers
-    assert_true(erig_saw(r, "state SUSPENDED (" LOST_A "nothing was heard for 5500 ms)\n"));
+    assert_true(erig_saw(r, "state SUSPENDED (" LOST_A "nothing was heard for 5350 ms)\n"));
     assert_true(erig_saw(r, "dial 0 b:2181\n"));
     erig_free(r);
 }
@@ -90,7 +90,7 @@ static void lost_by_its_own_clock(void **state)
     erig_gone(r, 0, "connection reset");
     erig_expect(r, "state SUSPENDED (" LOST_A "connection reset)\ndial 0 b:2181\n");
     erig_get(r, "/x");
-    erig_wait(r, 5999);
+    erig_wait(r, 5699);
     assert_false(erig_saw(r, "LOST"));
     erig_forget(r);
     erig_wait(r, 1);
@@ -114,7 +114,7 @@ static void lost_before_an_answer_that_came_in_its_sleep(void **state)
     p[3] = 16;
     p[7] = (uint8_t)r->frame.xid;
     engine_received(r->e, 0, 20);
-    erig_jump(r, 6000);
+    erig_jump(r, 5700);
     erig_expect(r, "state LOST (" BY_CLOCK ")\n"
                    "done set /y -112 maybe_done (" BY_CLOCK ")\n"
                    "watch 5 /w last -112\n"
@@ -136,12 +136,12 @@ static void the_deadline_counts_from_the_sending(void **state)
     erig_wait(r, 1500);
     erig_get(r, "/y"); // sent at 2500
     erig_wait(r, 500);
-    // At 3000; its request was sent at 1000, so the deadline is 7000.
+    // At 3000; its request was sent at 1000, so the deadline is 6700.
     erig_serve(r, 0, OP_GET_DATA, 1, 0);
     erig_event(r, 0, 3, "/x");
     erig_wait(r, 1500); // now 4500; a ping has been sent
     erig_event(r, 0, 3, "/x");
-    erig_wait(r, 2400); // now 6900
+    erig_wait(r, 2100); // now 6600
     erig_event(r, 0, 3, "/x");
     erig_wait(r, 99);
     erig_expect(r, "done get /x 0\n");
@@ -165,7 +165,7 @@ static void throttled_and_auth_answers_prove_nothing(void **state)
     erig_expect(r, "done add_auth 0\ndone get /x -127\n");
     erig_wait(r, 3500);
     erig_event(r, 0, 3, "/x");
-    erig_wait(r, 599);
+    erig_wait(r, 299);
     erig_expect(r, "");
     erig_wait(r, 1);
     assert_true(erig_saw(r, "state LOST"));
@@ -201,7 +201,7 @@ static void other_answers_count_as_well(void **state)
     assert_int_equal(s.zxid, 3);
     erig_gone(r, 0, "");
     erig_forget(r);
-    erig_wait(r, 5999);
+    erig_wait(r, 5699);
     assert_false(erig_saw(r, "LOST"));
     erig_wait(r, 1);
     assert_true(erig_saw(r, "LOST"));
@@ -569,6 +569,57 @@ static void unsent_credentials_that_fail_are_kept(void **state)
     erig_free(r);
 }
 
+// ---- answers that prove nothing -----------------------------------------------------------------
+
+static void a_request_that_is_turned_away_proves_nothing(void **state)
+{
+    (void)state;
+    static const int32_t errors[] = {REEVE_OPERATION_TIMEOUT, REEVE_CONNECTION_LOSS,
+                                     REEVE_SESSION_EXPIRED, REEVE_SESSION_MOVED,
+                                     REEVE_SASL_REQUIRED};
+    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
+        struct erig *r = erig_connected(plain);
+        struct mono deadline = engine_lost_at(r->e);
+        erig_wait(r, 2000);
+        erig_serve(r, 0, OP_PING, 1, errors[i]);
+        erig_get(r, "/x");
+        erig_serve(r, 0, OP_GET_DATA, 1, errors[i]);
+        assert_int_equal(engine_lost_at(r->e).ns, deadline.ns);
+        erig_free(r);
+    }
+}
+
+static void a_read_only_server_extends_no_session_of_the_ensemble(void **state)
+{
+    (void)state;
+    struct erig *r = erig_connected((struct reeve_options){.read_only = true, .servers = "a"});
+    struct mono deadline = engine_lost_at(r->e);
+    erig_wait(r, 1000);
+    erig_gone(r, 0, "");
+    erig_dialed(r, 0);
+    erig_accept(r, 0, 7, 9000, true);
+    erig_wait(r, 2000);
+    erig_serve(r, 0, OP_PING, 1, 0);
+    assert_int_equal(engine_lost_at(r->e).ns, deadline.ns);
+    erig_gone(r, 0, "");
+    erig_dialed(r, 0);
+    erig_accept(r, 0, 7, 2000, false); // with a quorum again, and a shorter timeout
+    assert_int_equal(mono_diff_ms(engine_lost_at(r->e), r->now), 1900);
+    erig_free(r);
+}
+
+static void a_short_session_retries_often(void **state)
+{
+    (void)state;
+    struct erig *r = erig_connected((struct reeve_options){.servers = "a"});
+    for (int round = 0; round < 15; round++) {
+        erig_gone(r, 0, "refused");
+        erig_wait(r, r->links[0].open ? 0 : 350);
+        assert_true(r->links[0].open);
+    }
+    erig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -596,6 +647,9 @@ int main(void)
         cmocka_unit_test(credentials_come_first_on_every_connection),
         cmocka_unit_test(refused_credentials_are_the_end),
         cmocka_unit_test(unsent_credentials_that_fail_are_kept),
+        cmocka_unit_test(a_request_that_is_turned_away_proves_nothing),
+        cmocka_unit_test(a_read_only_server_extends_no_session_of_the_ensemble),
+        cmocka_unit_test(a_short_session_retries_often),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -134,8 +134,8 @@ static void a_server_that_holds_the_handshake_is_left(void **state)
     erig_dialed(r, 0);
     erig_wait(r, 3999); // the timeout doubles in the second round
     erig_expect(r, "");
-    erig_accept(r, 0, 3, 4000, false);
-    erig_expect(r, "state CONNECTED 3 4000 renewed\n");
+    erig_accept(r, 0, 3, 6000, false);
+    erig_expect(r, "state CONNECTED 3 6000 renewed\n");
     erig_free(r);
 }
 

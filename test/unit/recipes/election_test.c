@@ -432,6 +432,23 @@ static void each_allocation_may_fail(void **state)
     }
 }
 
+static void leadership_ends_at_the_deadline_although_the_loop_is_late(void **state)
+{
+    (void)state;
+    struct crig *w = crig_new();
+    struct reeve *zk = crig_client(w, NULL);
+    struct reeve_election *e;
+    assert_int_equal(reeve_election_new(&e, zk, "/e", NULL), REEVE_OK);
+    assert_int_equal(reeve_election_join(e), REEVE_OK);
+    crig_run(w);
+    crig_stop(w, zk, true);
+    assert_true(reeve_election_token(e) > 0);
+    crig_advance(w, 9500);
+    assert_int_equal(reeve_election_token(e), 0);
+    crig_stop(w, zk, false);
+    crig_free(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -445,6 +462,7 @@ int main(void)
         cmocka_unit_test(sessions_may_end_at_each_point),
         cmocka_unit_test(it_may_be_freed_at_each_point),
         cmocka_unit_test(each_allocation_may_fail),
+        cmocka_unit_test(leadership_ends_at_the_deadline_although_the_loop_is_late),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

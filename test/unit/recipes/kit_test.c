@@ -41,7 +41,8 @@ static void fini(struct kit_object *o)
     finished++;
 }
 
-static const struct kit_class thing_class = {sizeof(struct thing), on_session, on_close, fini};
+static const struct kit_class thing_class = {sizeof(struct thing), on_session, on_close, fini,
+                                             NULL};
 
 static void on_done(struct kit_object *o, void *arg, enum reeve_error e)
 {

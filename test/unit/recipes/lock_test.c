@@ -594,6 +594,57 @@ static void a_client_may_have_several(void **state)
     lock_rig_fini(&w);
 }
 
+// ---- the order of losing and winning ------------------------------------------------------------
+
+static void a_token_ends_with_the_deadline_although_the_loop_is_late(void **state)
+{
+    (void)state;
+    struct lock_rig w;
+    setup(&w, 1);
+    struct lock_user *k = &w.k[0];
+    lock_user_acquire(k, -1);
+    crig_run(w.c);
+    crig_stop(w.c, k->zk, true);
+    crig_advance(w.c, 9499);
+    assert_int_equal(reeve_lock_token(k->l), k->token);
+    crig_advance(w.c, 1);
+    assert_int_equal(reeve_lock_token(k->l), 0);
+    assert_int_equal(k->lost, 0);
+    crig_stop(w.c, k->zk, false);
+    crig_advance(w.c, 5000);
+    assert_int_equal(k->lost, 1);
+    lock_rig_fini(&w);
+}
+
+// The client is closed at each step of an acquire, and after it. No answer comes any more.
+static void the_holder_is_told_before_its_session_is_closed(void **state)
+{
+    (void)state;
+    for (enum lock_rig_kind kind = LOCK_RIG_LOCK; kind <= LOCK_RIG_LEASE; kind++) {
+        bool held = false;
+        for (int steps = 0; !held; steps++) {
+            struct lock_rig w;
+            lock_rig_init(&w, 1, REEVE_LAYOUT_CURATOR, 1, &kind, 1);
+            struct lock_user *k = &w.k[0];
+            lock_user_acquire(k, -1);
+            for (int i = 0; i < steps; i++) {
+                (void)crig_step(w.c);
+            }
+            held = k->held;
+            crig_hold(w.c, k->zk, true);
+            client_begin_close(k->zk, true);
+            crig_run(w.c);
+            assert_false(k->held || k->asking);
+            assert_int_equal(k->granted ? k->why : k->e, REEVE_CLOSED);
+            crig_hold(w.c, k->zk, false);
+            crig_run(w.c);
+            assert_int_equal(k->lost, k->granted);
+            crig_drop(w.c, &k->zk);
+            crig_free(&w.c);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -616,6 +667,8 @@ int main(void)
         cmocka_unit_test(each_allocation_may_fail),
         cmocka_unit_test(a_handle_may_not_be_made_for_want_of_memory),
         cmocka_unit_test(a_client_may_have_several),
+        cmocka_unit_test(a_token_ends_with_the_deadline_although_the_loop_is_late),
+        cmocka_unit_test(the_holder_is_told_before_its_session_is_closed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

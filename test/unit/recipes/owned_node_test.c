@@ -39,7 +39,8 @@ static void fini(struct kit_object *o)
     owned_node_fini(&((struct thing *)o)->own);
 }
 
-static const struct kit_class thing_class = {sizeof(struct thing), on_session, on_close, fini};
+static const struct kit_class thing_class = {sizeof(struct thing), on_session, on_close, fini,
+                                             NULL};
 
 static void on_created(struct kit_object *o, void *arg, enum reeve_error e)
 {

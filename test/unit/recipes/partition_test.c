@@ -703,6 +703,22 @@ static void never_two_owners(void **state)
     }
 }
 
+static void partitions_are_lost_before_the_session_is_closed(void **state)
+{
+    (void)state;
+    struct world *v = world_new(1);
+    struct one *o = &v->ones[0];
+    join_as(o, "a");
+    crig_run(v->w);
+    crig_hold(v->w, o->zk, true);
+    client_begin_close(o->zk, true);
+    crig_run(v->w);
+    assert_int_equal(o->lost, PARTITIONS);
+    crig_drop(v->w, &o->zk);
+    o->m = NULL;
+    world_free(v);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -722,6 +738,7 @@ int main(void)
         cmocka_unit_test(ends_at_any_point),
         cmocka_unit_test(goes_through_lack_of_memory),
         cmocka_unit_test(never_two_owners),
+        cmocka_unit_test(partitions_are_lost_before_the_session_is_closed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -779,6 +779,23 @@ static void what_others_rely_on_stays(void **state)
     }
 }
 
+static void an_item_is_lost_at_the_deadline_although_the_loop_is_late(void **state)
+{
+    (void)state;
+    struct crig *w = crig_new();
+    struct reeve *zk = crig_client(w, NULL);
+    struct told t = {0};
+    struct reeve_queue *q = queue(zk, REEVE_QUEUE_LOCKING, &t);
+    assert_int_equal(reeve_queue_put(q, "a", 1, 1), REEVE_OK);
+    assert_int_equal(reeve_queue_take(q, 0, &t.item), REEVE_OK);
+    crig_stop(w, zk, true);
+    assert_false(reeve_queue_item_lost(t.item));
+    crig_advance(w, 9500);
+    assert_true(reeve_queue_item_lost(t.item));
+    crig_stop(w, zk, false);
+    crig_free(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -802,6 +819,7 @@ int main(void)
         cmocka_unit_test(sees_what_comes_while_it_looks),
         cmocka_unit_test(what_others_rely_on_stays),
         cmocka_unit_test(waits_through_a_lost_session),
+        cmocka_unit_test(an_item_is_lost_at_the_deadline_although_the_loop_is_late),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
