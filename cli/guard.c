@@ -31,15 +31,19 @@ struct guard {
     pid_t program;
     pid_t session, group; // those of the shell
     bool ended;           // the program has ended
-    bool all;             // report the end only when nothing is left
+    bool all;             // everything is being ended, which is reported only when nothing is left
+    bool overdue;         // the deadline is the reason for that
+    bool killed;          // SIGKILL was sent
+    int stop_signal;      // the last SIGTERM or SIGINT that was passed on; 0: none
     int status;
-    int64_t until_ms; // with `all`: time of the SIGKILL, -1: none; otherwise end of the wait
+    int64_t until_ms; // with `all`: end of the grace; otherwise end of the wait after the program
+    struct guard_deadline deadline;
 };
 
 static int64_t now_ms(void)
 {
     struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
+    clock_gettime(CLOCK_BOOTTIME, &t);
     return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
@@ -130,8 +134,10 @@ static bool has_group(const struct guard *g)
 
 static void signal_one(struct guard *g, pid_t pid, const struct process *p, void *arg)
 {
-    if (!has_group(g) || p->group != g->program) { // the signal to the group has already reached it
-        kill(pid, *(int *)arg);
+    int number = *(int *)arg;
+    bool group_has_it = has_group(g) || (g->setup->group && number == g->stop_signal);
+    if (!group_has_it || p->group != g->program) {
+        kill(pid, number);
     }
 }
 
@@ -246,33 +252,70 @@ static void reap(struct guard *g)
     }
 }
 
-static void end_all(struct guard *g, int number, int64_t kill_ms)
+// When the next signal to all processes is due.
+static int64_t due_ms(const struct guard *g)
 {
-    g->all = true;
-    g->until_ms = kill_ms;
-    signal_all(g, number);
-    signal_all(g, SIGCONT); // a stopped process does not react to other signals
+    if (!g->all) {
+        return g->deadline.term_ms;
+    }
+    return g->until_ms < g->deadline.kill_ms ? g->until_ms : g->deadline.kill_ms;
 }
 
-static void take_order(struct guard *g)
+static void end_all(struct guard *g)
+{
+    if (g->all) {
+        return;
+    }
+    g->all = true;
+    g->until_ms = now_ms() + g->setup->grace_ms;
+    if (now_ms() < due_ms(g)) {
+        signal_all(g, SIGTERM);
+        signal_all(g, SIGCONT); // a stopped process does not react to SIGTERM
+    }
+}
+
+static void take_orders(struct guard *g)
 {
     struct guard_order o;
-    ssize_t n = recv(g->fd, &o, sizeof(o), MSG_DONTWAIT);
-    if (n == (ssize_t)sizeof(o) && o.whom == GUARD_PROGRAM) {
-        signal_program(g, o.number);
-    } else if (n == (ssize_t)sizeof(o)) {
-        end_all(g, o.number, o.number == SIGKILL ? now_ms() : -1);
-    } else if (n == 0) {
+    ssize_t n;
+    while ((n = recv(g->fd, &o, sizeof(o), MSG_DONTWAIT)) == (ssize_t)sizeof(o)) {
+        if (o.type == GUARD_SIGNAL) {
+            bool stops = !g->ended && (o.number == SIGTERM || o.number == SIGINT);
+            g->stop_signal = stops ? o.number : g->stop_signal;
+            signal_program(g, o.number);
+        } else if (o.type == GUARD_DEADLINE) {
+            g->deadline = o.deadline;
+        } else {
+            end_all(g);
+        }
+    }
+    if (n == 0) {
         close(g->fd);
         g->fd = -1;
-        end_all(g, g->setup->grace_ms > 0 ? SIGTERM : SIGKILL, now_ms() + g->setup->grace_ms);
+        end_all(g);
+    }
+}
+
+static void enforce(struct guard *g)
+{
+    if (!g->all && now_ms() >= due_ms(g)) {
+        g->overdue = true;
+        end_all(g);
+    }
+    // A script that a signal ends does not wait for its children, which may still be at work.
+    if (g->ended && (g->stop_signal || WIFSIGNALED(g->status))) {
+        end_all(g);
+    }
+    if (g->all && now_ms() >= due_ms(g)) {
+        g->killed = true;
+        signal_all(g, SIGKILL);
     }
 }
 
 // True: everything has ended, and *r is the report.
 static bool is_over(struct guard *g, struct guard_report *r)
 {
-    *r = (struct guard_report){.status = g->status};
+    *r = (struct guard_report){.status = g->status, .overdue = g->overdue};
     if (!g->ended) {
         return false;
     }
@@ -280,22 +323,21 @@ static bool is_over(struct guard *g, struct guard_report *r)
     return r->left == 0 || (!g->all && now_ms() >= g->until_ms);
 }
 
+// Processes that are no children of the guardian end without a signal to it, so it polls for them.
 static int wait_ms(const struct guard *g)
 {
-    if (g->ended) {
-        return AGAIN_MS; // for processes that are no children of the guardian
-    }
-    int64_t left = g->until_ms - now_ms();
-    return g->until_ms < 0 ? -1 : left > AGAIN_MS ? (int)left : AGAIN_MS;
+    int64_t left = g->killed ? AGAIN_MS : due_ms(g) - now_ms();
+    int64_t most = g->ended ? AGAIN_MS : INT32_MAX;
+    return (int)(left < 0 ? 0 : left < most ? left : most);
 }
 
 void guard_run(const struct guard_setup *s)
 {
     struct guard g = {
-        .setup = s, .fd = s->fd, .session = getsid(0), .group = getpgrp(), .until_ms = -1};
+        .setup = s, .fd = s->fd, .session = getsid(0), .group = getpgrp(), .deadline = s->deadline};
     struct guard_report r = {0};
     set_apart(&g);
-    r.error = start(&g);
+    r.error = now_ms() < g.deadline.kill_ms ? start(&g) : ETIME;
     r.program = g.program;
     send(g.fd, &r, sizeof(r), MSG_NOSIGNAL);
     close_all(&g);
@@ -305,11 +347,9 @@ void guard_run(const struct guard_setup *s)
         poll(fds, 2, wait_ms(&g));
         reap(&g);
         if (fds[0].revents) {
-            take_order(&g);
+            take_orders(&g);
         }
-        if (g.all && g.until_ms >= 0 && now_ms() >= g.until_ms) {
-            signal_all(&g, SIGKILL);
-        }
+        enforce(&g);
     }
     send(g.fd, &r, sizeof(r), MSG_NOSIGNAL);
     _exit(0);

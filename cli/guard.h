@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The guardian: a small process between the shell and the program that runs under a lock. It is the
-// parent of the program and survives the shell. If the shell dies, for any reason, the guardian
-// ends everything that the program has started before another client can get the lock.
+// parent of the program and survives the shell. It ends everything that the program has started
+// before another client can get the lock. For that it has a deadline, which the shell must keep
+// extending. So a shell that is cut off, stopped or dead has nothing to do in time.
 //
 //     shell --socket--> guardian --fork--> program --> whatever it starts
 //
@@ -16,16 +17,22 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
-enum guard_whom {
-    GUARD_PROGRAM, // the program, and its whole group if it has its own
-    GUARD_ALL      // all processes; from now on the guardian reports the end only when none is left
+// The latest times for SIGTERM and SIGKILL. They are on CLOCK_BOOTTIME, as reeve_now_ms() is.
+struct guard_deadline {
+    int64_t term_ms, kill_ms;
 };
 
 struct guard_order {
-    int number; // of a signal
-    enum guard_whom whom;
+    enum {
+        GUARD_SIGNAL,   // for the program, and its whole group if it has its own
+        GUARD_DEADLINE, // replaces the one before
+        GUARD_END       // ends all processes
+    } type;
+    int number; // of the signal
+    struct guard_deadline deadline;
 };
 
 // The first report says whether the program has started, and the second that it has ended. Then the
@@ -34,6 +41,7 @@ struct guard_report {
     int error;     // first report: errno; 0: the program runs
     pid_t program; // first report
     int status;    // second report: from waitpid()
+    bool overdue;  // second report: the program was ended because of the deadline
     pid_t left;    // second report: a process that continues without the program; 0: none
     char name[16]; // the name of that process
 };
@@ -43,7 +51,8 @@ struct guard_setup {
     char *const *argv;
     char **env;
     bool group;       // the program gets its own process group
-    int64_t grace_ms; // time between SIGTERM and SIGKILL after the shell has died
+    int64_t grace_ms; // time between SIGTERM and SIGKILL, if the deadline allows it
+    struct guard_deadline deadline;
 };
 
 // Runs in a new process and never returns. That process was forked from one with threads, so it

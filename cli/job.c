@@ -11,7 +11,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/guard.h"
 #include "cli/mem.h"
 
 // Returns the environment with one more variable, which replaces one with the same name.
@@ -61,17 +60,18 @@ static void wait_for(pid_t pid)
     }
 }
 
+// If the guardian exits with orders unread, ECONNRESET comes once, before its last report.
 static ssize_t receive(int fd, struct guard_report *r, int flags)
 {
     ssize_t n;
     do {
         n = recv(fd, r, sizeof(*r), flags);
-    } while (n < 0 && errno == EINTR);
+    } while (n < 0 && (errno == EINTR || errno == ECONNRESET));
     return n;
 }
 
 int job_start(struct job *j, char *const *argv, const char *name, const char *value,
-              int64_t grace_ms)
+              int64_t grace_ms, struct guard_deadline deadline)
 {
     *j = (struct job){.fd = -1, .group = !isatty(STDIN_FILENO)};
     int fds[2];
@@ -82,7 +82,8 @@ int job_start(struct job *j, char *const *argv, const char *name, const char *va
                                 .argv = argv,
                                 .env = with_variable(name, value),
                                 .group = j->group,
-                                .grace_ms = grace_ms};
+                                .grace_ms = grace_ms,
+                                .deadline = deadline};
     pid_t pid = fork_guardian(fds, &setup);
     int e = pid < 0 ? errno : 0;
     free_variable(setup.env);
@@ -103,9 +104,8 @@ int job_start(struct job *j, char *const *argv, const char *name, const char *va
     return 0;
 }
 
-static void order(const struct job *j, int number, enum guard_whom whom)
+static void order(const struct job *j, struct guard_order o)
 {
-    struct guard_order o = {.number = number, .whom = whom};
     if (j->fd >= 0 && !j->ended) {
         send(j->fd, &o, sizeof(o), MSG_NOSIGNAL);
     }
@@ -113,12 +113,17 @@ static void order(const struct job *j, int number, enum guard_whom whom)
 
 void job_signal(struct job *j, int number)
 {
-    order(j, number, GUARD_PROGRAM);
+    order(j, (struct guard_order){.type = GUARD_SIGNAL, .number = number});
 }
 
-void job_end(struct job *j, int number)
+void job_set_deadline(struct job *j, struct guard_deadline deadline)
 {
-    order(j, number, GUARD_ALL);
+    order(j, (struct guard_order){.type = GUARD_DEADLINE, .deadline = deadline});
+}
+
+void job_end(struct job *j)
+{
+    order(j, (struct guard_order){.type = GUARD_END});
 }
 
 bool job_reap(struct job *j)
@@ -130,6 +135,7 @@ bool job_reap(struct job *j)
     ssize_t n = receive(j->fd, &r, MSG_DONTWAIT);
     if (n == (ssize_t)sizeof(r)) {
         j->status = r.status;
+        j->overdue = r.overdue;
         j->left = r.left;
         memcpy(j->name, r.name, sizeof(j->name));
     } else if (n == 0) { // the guardian was killed, and the program with it

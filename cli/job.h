@@ -13,25 +13,29 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "cli/guard.h"
+
 struct job {
     pid_t guardian, program; // 0: none
     int fd;                  // readable when the program may have ended
     bool group;
     bool ended;
+    bool overdue;  // it was ended because of the deadline
     int status;    // from waitpid()
     pid_t left;    // a process that the program has started and that continues without it; 0: none
     char name[16]; // the name of that process
 };
 
-// Starts a program with NAME=VALUE added to its environment. If the shell itself is killed,
-// everything that the program has started gets SIGTERM and, after grace_ms, SIGKILL. Returns 0 or
-// an errno; ENOENT: there is no such program.
+// Starts a program with NAME=VALUE added to its environment. Returns 0 or an errno; ENOENT: there
+// is no such program; ETIME: the deadline has passed.
 int job_start(struct job *j, char *const *argv, const char *name, const char *value,
-              int64_t grace_ms);
+              int64_t grace_ms, struct guard_deadline deadline);
+void job_set_deadline(struct job *j, struct guard_deadline deadline);
 void job_signal(struct job *j, int number); // passes a signal on, unless the program has ended
-// Ends the program and everything that it has started, with SIGTERM, or with SIGKILL for what is
-// left. It counts as ended only when nothing is left.
-void job_end(struct job *j, int number);
+// Ends the program and everything that it has started, with SIGTERM, and with SIGKILL after the
+// grace or at the deadline. It counts as ended only when nothing is left. The same happens if the
+// deadline comes or the shell is killed.
+void job_end(struct job *j);
 bool job_reap(struct job *j); // true: it has ended
 // The exit code as in sh(1): that of the program, or 128 plus the signal.
 int job_code(const struct job *j);

@@ -3,12 +3,16 @@
 //
 // lock and elect: run a program while this client holds a lock or leads.
 //
-// States: WAITING for the lock, RUNNING the program, ENDING it with everything that it has started
-// because the lock is lost (SIGTERM, and after --grace SIGKILL), DONE. A guardian (guard.h) does
-// the same if the shell itself is killed. The program gets the fencing token in REEVE_TOKEN. The
-// exit code is that of the program: 128 plus the signal if one has ended it, and 127 or 126 if it
-// could not be run. If the lock was lost, it is always 3, because the program may not have finished
-// under the lock.
+// The program gets the fencing token in REEVE_TOKEN. The exit code is that of the program: 128 plus
+// the signal if one has ended it, and 127 or 126 if it could not be run. If the lock was lost, it
+// is always 3, because the program may not have finished under the lock.
+//
+// A guardian (guard.h) sends SIGKILL at the deadline of the session, and SIGTERM one grace before
+// it. So the grace shortens the outage that the program survives. To make up for that, the shell
+// probes its server more often than the library would, and leaves a silent one sooner. In parts of
+// the session timeout, counted from the last probe that was answered:
+//
+//     0.08 next probe    0.42 next server    0.62 SIGTERM at the earliest    0.95 SIGKILL
 //
 // The library's thread writes to struct hold under its mutex and wakes the main thread through a
 // descriptor. The main thread does everything else. struct hold stays valid until a task has run
@@ -29,7 +33,9 @@
 #include "reeve/lock.h"
 #include "reeve/rwlock.h"
 
-enum { RELEASE_WAIT_MS = 5000 };
+enum { RELEASE_WAIT_MS = 5000, GRACE_MS = 5000 };
+// Divisors of the session timeout.
+enum { PROBE_INTERVAL = 12, PROBE_TIMEOUT = 3, GRACE_GIVEN_MAX = 3, GRACE_DEFAULT_MAX = 5 };
 
 struct hold {
     struct cli *c;
@@ -37,6 +43,9 @@ struct hold {
     int wake, signals, poll;
     int64_t deadline_ms; // for the waiting; -1: none
     int64_t grace_ms;
+    bool grace_given;
+    bool probing;            // a probe is in flight
+    int64_t probe_ms;        // when the next one is due
     struct reeve_lock *lock; // only one of the two is set
     struct reeve_election *election;
     struct job job;
@@ -157,14 +166,43 @@ static int await(struct hold *h)
     return h->error == REEVE_OK ? CLI_OK : cli_fail(h->c, &r);
 }
 
-// How long the program has to end if the shell is killed. The last heartbeat of the session is then
-// at most a third of its timeout old. So everything has ended before the servers can give the lock
-// to another client.
-static int64_t orphan_grace_ms(const struct hold *h)
+static int32_t session_timeout_ms(const struct hold *h)
 {
     struct reeve_session s;
     reeve_get_session(h->c->zk, &s);
-    return h->grace_ms < s.timeout_ms / 2 ? h->grace_ms : s.timeout_ms / 2;
+    return s.timeout_ms;
+}
+
+// False: the lock is not held any more. The token is read last, so it shows that the deadline
+// belongs to the session of the lock.
+static bool get_deadline(const struct hold *h, struct guard_deadline *d)
+{
+    int64_t most_ms =
+        session_timeout_ms(h) / (h->grace_given ? GRACE_GIVEN_MAX : GRACE_DEFAULT_MAX);
+    d->kill_ms = reeve_deadline_ms(h->c->zk);
+    d->term_ms = d->kill_ms - (h->grace_ms < most_ms ? h->grace_ms : most_ms);
+    return h->token == (h->lock ? reeve_lock_token(h->lock) : reeve_election_token(h->election));
+}
+
+static void on_probed(struct cli *c, void *ctx, struct reeve_result *r)
+{
+    (void)c;
+    (void)r; // the library has moved the deadline, or left the server
+    ((struct hold *)ctx)->probing = false;
+}
+
+// Sends a probe if one is due. Returns the time until the next one; -1: after the answer.
+static int64_t probe(struct hold *h)
+{
+    int64_t now_ms = cli_now_ms();
+    if (!h->probing && now_ms >= h->probe_ms) {
+        int32_t timeout_ms = session_timeout_ms(h);
+        struct reeve_request q = {
+            .op = REEVE_OP_EXISTS, .path = h->path, .timeout_ms = timeout_ms / PROBE_TIMEOUT};
+        h->probing = cli_submit(h->c, &q, on_probed, h) == REEVE_OK;
+        h->probe_ms = now_ms + 1 + timeout_ms / PROBE_INTERVAL;
+    }
+    return h->probing ? -1 : h->probe_ms - now_ms;
 }
 
 static int start(struct hold *h, char *const *argv)
@@ -172,7 +210,13 @@ static int start(struct hold *h, char *const *argv)
     char token[24];
     snprintf(token, sizeof(token), "%" PRId64, h->token);
     out_flush(&h->c->out);
-    int e = job_start(&h->job, argv, "REEVE_TOKEN", token, orphan_grace_ms(h));
+    struct guard_deadline d;
+    int e = get_deadline(h, &d) ? job_start(&h->job, argv, "REEVE_TOKEN", token, h->grace_ms, d)
+                                : ETIME;
+    if (e == ETIME) {
+        cli_refuse(h->c, "%s: lost before %s could be started", h->path, argv[0]);
+        return CLI_NO_CONNECTION;
+    }
     if (e != 0) {
         cli_refuse(h->c, "%s cannot be run: %s", argv[0], strerror(e));
         return e == ENOENT ? 127 : 126;
@@ -192,27 +236,40 @@ static void pass_signals(struct hold *h)
     }
 }
 
+static void tell_lost(struct hold *h, const char *program, const char *why, enum reeve_error e)
+{
+    cli_refuse(h->c, "%s: lost while %s was running, which is ended: %s (%s)", h->path, program,
+               why, reeve_error_name(e));
+}
+
+// Waits for the end of the program. False: it was ended because the lock was lost or in doubt.
+static bool supervise(struct hold *h, const char *program)
+{
+    bool lost = false;
+    while (!job_reap(&h->job)) {
+        struct guard_deadline d;
+        turn(h, lost || !cli_connected(h->c) ? -1 : probe(h));
+        pass_signals(h);
+        if (get_deadline(h, &d)) {
+            job_set_deadline(&h->job, d);
+        } else if (!lost && get(h, &h->lost)) {
+            lost = true;
+            job_end(&h->job);
+            tell_lost(h, program, reeve_error_text(h->why_lost), h->why_lost);
+        }
+    }
+    cli_forget(h->c);
+    if (!lost && h->job.overdue) {
+        tell_lost(h, program, "no server has confirmed the session in time", REEVE_SESSION_EXPIRED);
+    }
+    return !lost && !h->job.overdue;
+}
+
 static int run_job(struct hold *h, char *const *argv)
 {
     int code = start(h, argv);
-    int64_t kill_ms = -1; // when SIGKILL follows; -1: not planned
-    bool lost = false;
-    while (code == CLI_OK && !job_reap(&h->job)) {
-        turn(h, kill_ms < 0 ? -1 : kill_ms > cli_now_ms() ? kill_ms - cli_now_ms() : 0);
-        pass_signals(h);
-        if (!lost && get(h, &h->lost)) {
-            lost = true;
-            kill_ms = cli_now_ms() + h->grace_ms;
-            cli_refuse(h->c, "%s: lost while %s was running, which is ended: %s (%s)", h->path,
-                       argv[0], reeve_error_text(h->why_lost), reeve_error_name(h->why_lost));
-            job_end(&h->job, h->grace_ms > 0 ? SIGTERM : SIGKILL);
-        } else if (kill_ms >= 0 && cli_now_ms() >= kill_ms) {
-            job_end(&h->job, SIGKILL);
-            kill_ms = -1;
-        }
-    }
     if (code == CLI_OK) {
-        code = lost ? CLI_NO_CONNECTION : job_code(&h->job);
+        code = supervise(h, argv[0]) ? job_code(&h->job) : CLI_NO_CONNECTION;
         epoll_ctl(h->poll, EPOLL_CTL_DEL, h->job.fd, NULL);
         if (h->job.left) {
             cli_refuse(h->c,
@@ -297,7 +354,8 @@ static bool read_options(struct hold *h, const struct args *a)
 {
     const char *timeout = args_value(a, "timeout"), *grace = args_value(a, "grace");
     int64_t ms;
-    h->grace_ms = 5000;
+    h->grace_ms = GRACE_MS;
+    h->grace_given = grace != NULL;
     if ((timeout && !parse_seconds(timeout, &ms)) ||
         (grace && !parse_seconds(grace, &h->grace_ms))) {
         cli_usage(h->c, "--timeout and --grace want seconds");

@@ -164,9 +164,10 @@ def test_a_killed_leader(service, conn, top, running):
 @pytest.mark.parametrize("deaf", [False, True])
 def test_a_lost_session(service, way, top, running, how, deaf):
     trap = "trap '' TERM" if deaf else "trap 'echo term; exit 0' TERM"
-    with harness.kept_alive(0.7, AssertionError):
+    with harness.kept_alive(1.5, AssertionError):
         r = running(way.hosts, how, "--grace", "0.3" if deaf else "5", top + "/l", "--", "sh", "-c",
-                    trap + "; echo $$; while :; do sleep 0.05; done", options=["--timeout", "800"])
+                    trap + "; echo $$; while :; do sleep 0.05; done",
+                    options=["--timeout", "3000"])
         child = int(r.expect(1)[0])
     begun = time.monotonic()
     way.cut()
@@ -301,13 +302,60 @@ def test_what_goes_on_without_the_command(service, conn, top):
 
 
 def test_a_lost_session_ends_all(way, top, running):
-    with harness.kept_alive(0.7, AssertionError):
+    with harness.kept_alive(0.4, AssertionError):
         r = running(way.hosts, "lock", "--grace", "0.3", top + "/l", "--", "sh", "-c",
                     "echo $$; " + STARTS["deaf"], options=["--timeout", "800"])
         pids = [int(pid) for pid in r.expect(3)]
     way.cut()
     assert r.end().code == NO_CONNECTION
     assert all(gone(pid) for pid in pids)
+
+
+# Prints those of the processes in $0 that still run.
+SURVIVORS = "for p in $0; do grep -qs '^State:.[^Z]' /proc/$p/status && echo $p; done; true"
+
+
+@pytest.mark.parametrize(("how", "number"), [("lock", 0), ("elect", signal.SIGTERM),
+                                             ("lock", signal.SIGKILL), ("lock", signal.SIGSTOP)])
+def test_no_grace_outlasts_the_lock(service, way, top, running, how, number):
+    """The shell is cut off, and gets the signal when its program has got SIGTERM."""
+    script = "trap '' TERM; sleep 60 & trap 'echo term' TERM; echo $$ $!; while :; do wait; done"
+    with harness.kept_alive(1.3, AssertionError):
+        r = running(way.hosts, how, "--grace", "60", top + "/l", "--", "sh", "-c", script,
+                    options=["--timeout", "4000"])
+        pids = r.expect(1)[0]
+    other = running(service.hosts, how, top + "/l", "--", "sh", "-c", SURVIVORS, pids)
+    way.cut()
+    harness.poll_until(lambda: "term" in r.lines or gone(pids.split()[0]), 30, "the grace begins")
+    r.proc.send_signal(number)
+    answer = other.end()
+    assert (answer.code, answer.out) == (OK, ""), answer
+    r.proc.send_signal(signal.SIGCONT)
+    assert r.end().code in (NO_CONNECTION, -number)
+
+
+def test_the_children_of_a_signalled_script_end_under_the_lock(service, top, running):
+    r = running(service.hosts, "lock", "--grace", "1", top + "/l", "--", "sh", "-c",
+                """sh -c 'trap "" TERM; echo $$; exec sleep 60'; true""")
+    other = running(service.hosts, "lock", top + "/l", "--", "sh", "-c", SURVIVORS, r.expect(1)[0])
+    r.proc.send_signal(signal.SIGTERM)
+    answer = other.end()
+    assert (answer.code, answer.out) == (OK, ""), answer
+    assert r.end().code == 128 + signal.SIGTERM
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("grace", [(), ("--grace", "60")])
+def test_a_short_outage_ends_no_program(mortal, running, grace):
+    r = held(mortal, running, "lock", *grace, "/l", options=["--timeout", "6000"])
+    with harness.kept_alive(3, AssertionError) as renewed:
+        harness.freeze(mortal.proc.pid)
+        time.sleep(2.5)
+        mortal.proc.send_signal(signal.SIGCONT)
+        for _ in range(60):     # a whole session timeout
+            renewed()
+            assert not gone(r.child)
+            time.sleep(0.1)
 
 
 def test_ctrl_c_on_a_terminal(service, conn, top):
