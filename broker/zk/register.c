@@ -402,7 +402,7 @@ static void log_outage(void *kzk)
     }
 }
 
-// Every election of the controllers ends the connection, which is no reason for a warning.
+// An election of the controllers may end the connection, which is no reason for a warning.
 static void log_session(struct kzk *k, const struct reeve_session *s)
 {
     enum { ELECTION_MS = 3000 };

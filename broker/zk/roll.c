@@ -48,9 +48,8 @@ enum { ANSWER_MS = 3000 };
 static void on_called(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
-    k->call = (struct kzk_call){.is_open = !r->error,
-                                .version = r->stat.version,
-                                .until_ms = reeve_now_ms(k->zk) + ANSWER_MS};
+    k->call = (struct kzk_call){
+        .is_open = !r->error, .version = r->stat.version, .looked_ms = reeve_now_ms(k->zk)};
 }
 
 // A broker that has just registered answers only when it has read all topics.
@@ -66,7 +65,12 @@ enum kzk_life kzk_call(struct kzk *k, int64_t epoch, struct arena *a)
         reeve_submit(k->zk, &q, on_called, k);
         return KZK_UNKNOWN;
     }
-    bool is_over = reeve_now_ms(k->zk) > k->call.until_ms;
+    // Each look follows a read. While the service holds that read, as during an election, the
+    // holder cannot answer either, so that time does not count.
+    int64_t passed_ms = reeve_now_ms(k->zk) - k->call.looked_ms;
+    k->call.looked_ms += passed_ms;
+    k->call.waited_ms += passed_ms < KZK_RETRY_MS ? passed_ms : KZK_RETRY_MS;
+    bool is_over = k->call.waited_ms >= ANSWER_MS;
     k->call.is_open = !is_over;
     if (strtol(arena_fmt(a, "%.*s", SLICE_ARG(given)), NULL, 10) >= k->call.version) {
         return KZK_ALIVE;

@@ -107,7 +107,7 @@ struct kzk {
     struct kzk_call {
         bool is_open;
         int32_t version; // of /brokers/ids
-        int64_t until_ms;
+        int64_t looked_ms, waited_ms;
     } call;
 
     // identity.c
