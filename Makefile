@@ -436,6 +436,7 @@ PLACED := $(foreach f,zoo.cfg zookeeper.conf server.properties,$(f):$(PREFIX)/sh
           $(foreach p,reeve reeved reeve-bench reeve-broker,completion.bash:$(COMPLETE)/$(p)) \
           $(foreach f,alerts.yml dashboard.json,\
           monitoring/reeve-broker-$(f):$(PREFIX)/share/reeve/reeve-broker-$(f)) \
+          monitoring/reeve-alerts.yml:$(PREFIX)/share/reeve/reeve-alerts.yml \
           completion.zsh:$(ZSHDIR)/_reeve \
           $(foreach f,reeve-config.cmake reeve-config-version.cmake,$(f):$(LIBDIR)/cmake/reeve/$(f))
 FILL = sed -e 's|@PREFIX@|$(PREFIX)|g' -e 's|@BINDIR@|$(PREFIX)/bin|g' \

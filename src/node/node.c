@@ -33,6 +33,7 @@ static void propose_txn(struct node *n, struct blob *txn, int64_t zxid, const st
     node_step_role(
         n, &(struct role_event){.type = ROLE_IN_PROPOSE, .zxid = zxid, .txn = txn, .members = m});
     blob_unref(&txn);
+    node_memory_hold_proposals(n);
 }
 
 // A client's reconfiguration: its transaction holds the text of the membership that it leads to.
@@ -181,6 +182,9 @@ static void on_role_event(struct node *n, const struct work *w)
         forwarder_forget(&n->forwarder, w->event->sid);
         backlog_forget(&n->backlog, w->event->sid);
         proposer_forget_renewals(&n->proposer, w->event->sid);
+    }
+    if (w->event->type == ROLE_IN_PACKET && node_memory_on_packet(n, w)) {
+        return;
     }
     if (node_lease_on_peer(n, w)) {
         return;
@@ -581,7 +585,7 @@ static void on_looked_up(struct node *n, const struct env_event *ev)
 static void hold_writes(struct node *n)
 {
     size_t backlog = disk_backlog(n->storage.disk);
-    bool hold = backlog > (n->writes_held ? LIMIT_LOG_BACKLOG / 2 : LIMIT_LOG_BACKLOG);
+    bool hold = backlog > (n->writes_held ? n->memory.log_max / 2 : n->memory.log_max);
     if (hold == n->writes_held || n->handover.begun) {
         return;
     }
@@ -681,6 +685,7 @@ static void tick(struct node *n)
         reap(n);
     }
     serve_on_tick(n->clients.serve, n->env->now, n->env->wall);
+    node_memory_share(n);
     node_ask_oracle(n);
     handover_on_tick(&n->handover, n->clients.n);
     tick_admin(n);
@@ -782,6 +787,7 @@ void node_turn(struct node *n)
         tick(n);
     }
     node_continue_handover(n);
+    node_memory_turn(n);
     node_look_after_role(n);
     backlog_on_in_flight(&n->backlog,
                          role_leads(&n->role) ? (int64_t)leader_in_flight(n->role.leader) : 0);

@@ -338,6 +338,7 @@ enum err node_new(struct env *env, const struct config *cfg, struct node **node)
     }
     if (!e) {
         make_parts(n, &start);
+        node_memory_begin(n);
         e = open_client_ports(n, &start);
     }
     dynconfig_start_fini(&start);
@@ -378,6 +379,7 @@ void node_free(struct node **node)
     status_fini(&n->status);
     admin_port_fini(&n->admin);
     restorer_fini(&n->restorer);
+    memory_fini(&n->memory);
     storage_fini(&n->storage);
     kerberos_fini(&n->kerberos);
     logins_fini(&n->logins);

@@ -8,6 +8,7 @@
 //                restore
 //   node_lease.c when clients are served, and when a silent leader is left
 //   node_keep.c  keeps the connections of clients from one role to the next
+//   node_memory.c  the shares of the memory, and the limit of the tree
 //   node_life.c  start and stop
 //   node_inside.c  for a program that has this server inside
 //   status.c     the figures for the four letter words and the admin server
@@ -26,6 +27,7 @@
 #include "node/handover.h"
 #include "node/learner_feed.h"
 #include "node/membership.h"
+#include "node/memory.h"
 #include "node/more_ports.h"
 #include "node/node.h"
 #include "node/observer_master.h"
@@ -89,6 +91,7 @@ struct node {
         bool syncs;            // the sync with NODE_KEEP_TAG has no response yet
     } keep;
     struct storage storage;
+    struct memory memory;
     struct status status;
     struct admin_port admin;
     struct restorer restorer;
@@ -163,6 +166,15 @@ void node_keep_on_snapshot(struct node *n);               // before the leader's
 void node_keep_on_serve(struct node *n);
 bool node_keep_waits(const struct node *n); // the role must not admit clients yet
 void node_resume_clients(struct node *n);
+
+// node_memory.c
+void node_memory_begin(struct node *n); // when the parts exist
+void node_memory_share(struct node *n); // once per tick
+void node_memory_turn(struct node *n);
+void node_memory_hold_proposals(struct node *n); // after each proposal
+// Sees each packet before the core does. True: the core must not get it.
+bool node_memory_on_packet(struct node *n, const struct work *event);
+int64_t node_tree_limit(const struct node *n); // as far as this server knows
 
 // node_life.c
 void node_notice_time(struct node *n);              // before each event and turn

@@ -6,6 +6,7 @@
 
 #include "node/node_parts.h"
 #include "tree/load.h"
+#include "tree/size.h"
 
 enum {
     READ_ONLY_AFTER_MS = 2000,
@@ -131,6 +132,9 @@ static void settle(struct node *n)
 {
     struct membership *m = &n->membership;
     bool no_log = !n->cfg->observer_log && members_is_observer(m->committed, m->sid);
+    if (tree_is_vacated(n->storage.tree) && disk_settled(n->storage.disk)) {
+        serve_let_go(n->clients.serve, "the tree is read from the disk again");
+    }
     if (!role_may_look(&n->role) || !storage_settle(&n->storage, &n->role.history, no_log)) {
         if (n->storage.reloading || n->storage.log_full) {
             serve_let_go(n->clients.serve, "the log here lacks transactions");
@@ -228,6 +232,7 @@ void node_end_role(struct node *n, const char *why)
     quorum_port_end(&n->quorum_port);
     observer_master_end(&n->observer_master);
     membership_end_role(m);
+    memory_end_role(&n->memory);
     lease_fini(&n->lease);
     role_end(&n->role, why, expected);
     election_port_be_quiet(n->election_port);

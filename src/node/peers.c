@@ -81,6 +81,20 @@ void peers_close(struct peers *p, struct peer_conn *c)
     }
 }
 
+void peers_discard(struct peers *p, struct peer_conn *c)
+{
+    buf_fini(&c->out);
+    buf_fini(&c->held);
+    buf_fini(&c->urgent);
+    window_fini(&c->window);
+    window_init(&c->window);
+    peers_close(p, c);
+    if (c->unsent && p->env->ops->cut) {
+        p->env->ops->cut(p->env, c->conn);
+    }
+    c->unsent = 0;
+}
+
 void peers_del(struct peers *p, struct peer_conn *c)
 {
     struct peer_conn **at = &p->first;
@@ -185,6 +199,9 @@ void peers_send(struct peer_conn *c, const struct zab_packet *k, int64_t own_sid
     struct ack_epoch promise = {(int32_t)k->current_epoch};
     struct activation activation = {k->designated};
     c->sent++;
+    if (k->txn && k->txn->n > c->largest) {
+        c->largest = k->txn->n;
+    }
     switch (k->type) {
     case QPACKET_FOLLOWERINFO:
     case QPACKET_OBSERVERINFO:

@@ -35,6 +35,7 @@ struct peer_conn {
     struct window window;
     struct buf urgent;
     size_t unsent;  // in the env
+    size_t largest; // of the transactions that it was sent
     bool streaming; // a snapshot goes out; packets wait in `held`
     struct wall since;
     int64_t received, sent, requests; // packets
@@ -58,8 +59,9 @@ struct peer_conn *peers_add(struct peers *p, uint32_t conn, int64_t sid);
 struct peer_conn *peers_of_conn(const struct peers *p, uint32_t conn); // NULL: none
 struct peer_conn *peers_of_sid(const struct peers *p, int64_t sid);    // not one that is closing
 void peers_name(struct peers *p, struct peer_conn *c, int64_t sid);    // it has said who it is
-void peers_close(struct peers *p, struct peer_conn *c); // its end is told by ENV_CLOSED
-void peers_del(struct peers *p, struct peer_conn *c);   // after ENV_CLOSED
+void peers_close(struct peers *p, struct peer_conn *c);   // its end is told by ENV_CLOSED
+void peers_discard(struct peers *p, struct peer_conn *c); // closes it, and frees its backlog
+void peers_del(struct peers *p, struct peer_conn *c);     // after ENV_CLOSED
 
 void peers_put(struct peer_conn *c, struct slice bytes);
 struct slice peers_unread(const struct peer_conn *c);

@@ -236,8 +236,9 @@ static void expect_more(struct quorum_port *p, struct peer_conn *c)
 // The leader is paused while many bytes wait for the disk.
 static void pace(struct quorum_port *p, struct peer_conn *c)
 {
-    bool pause = p->stream == STREAM_SNAPSHOT &&
-                 disk_snap_receive_backlog(p->disk) > LIMIT_SNAP_RECEIVE_BACKLOG;
+    bool pause = p->stream == STREAM_SNAPSHOT
+                     ? disk_snap_receive_backlog(p->disk) > LIMIT_SNAP_RECEIVE_BACKLOG
+                     : p->is_congested;
     if (pause != c->paused) {
         c->paused = pause;
         p->env->ops->pause(p->env, c->conn, pause);
@@ -521,10 +522,55 @@ void quorum_port_put_snapshot(struct quorum_port *p, int64_t sid, struct slice b
 bool quorum_port_has_room(const struct quorum_port *p, int64_t sid)
 {
     const struct peer_conn *c = peers_of_sid(&p->peers, sid);
-    return c && c->unsent <= LIMIT_FEED_UNSENT;
+    return c && c->unsent <= LIMIT_FEED_UNSENT && c->unsent <= p->in_flight_max;
 }
 
 // ---- time ---------------------------------------------------------------------------------------
+
+static bool is_master(const struct quorum_port *p, const struct peer_conn *c)
+{
+    return p->role == PORT_FOLLOWS && !c->observer && !c->closing;
+}
+
+// While this server does not read, the leader cannot be blamed for silence.
+static void look_at_master(struct quorum_port *p, struct peer_conn *c)
+{
+    if (c->paused) {
+        p->heard_at = p->env->now;
+    }
+    if (c->paused && p->stream != STREAM_PACKETS) {
+        expect_more(p, c);
+    }
+    pace(p, c);
+    if (peers_backlog(c) > LIMIT_PEER_BACKLOG) { // far more than the requests in process
+        drop(p, c, "it does not take what it is sent");
+    }
+}
+
+// Disconnects the learner that is furthest behind, if all have more than their share. It catches up
+// from the log when it returns. One transaction of each is not counted, so that any size can pass.
+static bool shed(struct quorum_port *p)
+{
+    size_t sum = 0, most = 0;
+    struct peer_conn *last = NULL;
+    for (struct peer_conn *c = p->peers.first; c; c = c->next) {
+        size_t bytes = is_master(p, c) ? 0 : peers_backlog(c);
+        bytes -= bytes < c->largest ? bytes : c->largest;
+        sum += bytes;
+        last = bytes > most ? c : last;
+        most = bytes > most ? bytes : most;
+    }
+    if (!last || (sum <= p->learners_max && most <= LIMIT_PEER_BACKLOG)) {
+        return false;
+    }
+    if (!last->closing) {
+        p->backlog_cuts++;
+        say_cut(p, last, "it does not take what it is sent");
+        tell_end(p, last);
+    }
+    peers_discard(&p->peers, last);
+    return true;
+}
 
 void quorum_port_on_time(struct quorum_port *p)
 {
@@ -533,17 +579,16 @@ void quorum_port_on_time(struct quorum_port *p)
         if (c->closing) {
             continue;
         }
-        if (c->paused) { // it waits for the disk here
-            expect_more(p, c);
-            pace(p, c);
+        if (is_master(p, c)) {
+            look_at_master(p, c);
         }
         if (c->deadline.ns <= p->env->now.ns) {
             drop(p, c,
                  c->sid == PEER_UNKNOWN ? "it did not say who it is in time"
                                         : "its snapshot stands still");
-        } else if (peers_backlog(c) > LIMIT_PEER_BACKLOG) {
-            drop(p, c, "it does not take what it is sent");
         }
+    }
+    while (shed(p)) {
     }
     if (p->role == PORT_LEADS && !p->listening) {
         listen_as_leader(p);

@@ -36,6 +36,13 @@ struct quorum_port {
     struct arena arena;        // of one transaction that is checked
     enum { PORT_IDLE, PORT_LEADS, PORT_FOLLOWS } role;
 
+    // Set by the node, from memory.h.
+    size_t learners_max;  // the unsent bytes of all learners
+    size_t in_flight_max; // what a learner that keeps up has unsent at most
+    bool is_congested;    // too much of the leader's stream waits here
+
+    int64_t backlog_cuts;
+
     // As leader.
     uint32_t listener;
     bool listening;

@@ -9,6 +9,7 @@
 #include "node/node_parts.h"
 #include "node/version.h"
 #include "serve/auth.h"
+#include "tree/size.h"
 
 static void disk_facts(const struct disk_stats *s, struct serve_facts *f)
 {
@@ -262,6 +263,10 @@ struct serve_facts *status_facts(struct node *n)
     n->status.facts.proposals = n->proposer.prep_ns.n;
     n->status.facts.prep_ns = n->proposer.prep_ns;
     n->status.facts.init_ms = n->storage.init_ms;
+    n->status.facts.tree_bytes = tree_bytes(n->storage.tree);
+    n->status.facts.tree_limit = node_tree_limit(n);
+    n->status.facts.tree_refusals = pending_refusals(n->proposer.pending);
+    n->status.facts.backlog_cuts = n->quorum_port.backlog_cuts;
     n->status.facts.reset = reset;
     n->status.facts.expiry = n->role.leader ? n->proposer.expiry : NULL;
     n->env->ops->sysinfo(n->env, &n->status.facts.sys);

@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "wire/qpacket.h"
 
+enum { MARK_BYTES = 32 };
+
 void window_init(struct window *w)
 {
     *w = (struct window){0};
@@ -44,7 +46,8 @@ void window_cut(struct window *w, struct buf *out)
 {
     if (w->queued || (int64_t)out->n >= room(w)) {
         struct window_chunk *c = mem_alloc(sizeof(*c));
-        c->packets = *out;
+        size_t cap = out->n + MARK_BYTES; // it may wait for long, so it keeps no other room
+        c->packets = (struct buf){mem_realloc(out->p, cap), out->n, cap};
         *out = (struct buf){0};
         w->queued += c->packets.cap;
         STAILQ_INSERT_TAIL(&w->chunks, c, link);

@@ -66,7 +66,7 @@ enum err lane_start(struct lane *l, struct env_uv *e, int nice)
     *l = (struct lane){.e = e, .nice = nice};
     pthread_mutex_init(&l->mutex, NULL);
     pthread_cond_init(&l->wake, NULL);
-    enum err err = env_uv_start_thread(e, &l->thread, 0, work, l);
+    enum err err = env_uv_start_thread(e, &l->thread, ENV_UV_STACK, work, l);
     l->started = err == ERR_OK;
     return err;
 }

@@ -143,6 +143,8 @@ static inline struct env_uv *env_uv_of(struct env *e)
 // env_uv.c: gives an event to the user and sets its time.
 void env_uv_emit(struct env_uv *e, struct env_event *ev);
 void env_uv_refresh_clock(struct env_uv *e);
+// Enough for any job. The default of 8 MB would count against `ulimit -d` and `-v` in full.
+enum { ENV_UV_STACK = 1 << 20 };
 // stack_bytes 0: the system's default. ERR_IO: the reason has been logged.
 enum err env_uv_start_thread(struct env_uv *e, pthread_t *thread, size_t stack_bytes,
                              void *(*run)(void *), void *arg);

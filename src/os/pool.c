@@ -46,8 +46,7 @@ enum {
     URGENT_THREADS = 8,
     LARGE_THREADS = 2,
     STALLED_THREADS = 32, // for short jobs that have overrun
-    REFUSED_MS = 10000,
-    STACK_BYTES = 1 << 20
+    REFUSED_MS = 10000
 };
 
 struct queue {
@@ -136,7 +135,7 @@ static bool add_thread(struct pool *p)
     struct worker *w = &p->workers[p->workers_n];
     *w = (struct worker){.pool = p};
     sem_init(&w->wake, 0, 0);
-    if (env_uv_start_thread(p->e, &w->thread, STACK_BYTES, work, w)) {
+    if (env_uv_start_thread(p->e, &w->thread, ENV_UV_STACK, work, w)) {
         sem_destroy(&w->wake);
         p->may_add_ns = p->now_ns + (int64_t)REFUSED_MS * MS;
         return false;

@@ -214,7 +214,7 @@ void env_uv_read_with(struct env *env, struct env_reader reader, size_t threads)
     for (; all->n < threads; all->n++) {
         struct reader *r = &all->v[all->n];
         r->all = all;
-        if (all->n > 0 && env_uv_start_thread(e, &r->thread, 0, work, r)) {
+        if (all->n > 0 && env_uv_start_thread(e, &r->thread, ENV_UV_STACK, work, r)) {
             break;
         }
     }

@@ -137,6 +137,12 @@ static void put_own(struct prom *p, const struct serve *s, const struct serve_fa
     prom_histogram(p, "reeve_write_duration_seconds", "Time from a write to its answer.",
                    &s->stats.updates, 0.001, true);
     put_budgets(p, s);
+    prom_gauge(p, "reeve_tree_memory_bytes", "An estimate for nodes and ACLs.",
+               (double)f->tree_bytes);
+    prom_gauge(p, "reeve_tree_memory_limit_bytes", "Writes cannot grow the tree beyond it.",
+               (double)f->tree_limit);
+    prom_counter(p, "reeve_tree_memory_refusals_total", "Writes refused because the tree was full.",
+                 (double)f->tree_refusals);
     if (f->fsync) {
         prom_histogram(p, "reeve_fsync_duration_seconds",
                        "Time to write a batch of transactions to the disk.", f->fsync, 1e-9, false);
@@ -152,6 +158,9 @@ static void put_own(struct prom *p, const struct serve *s, const struct serve_fa
         prom_counter(p, "reeve_lease_lapses_total",
                      "Times its clients had to wait because no quorum confirmed the leader.",
                      (double)f->ensemble->lease_lapses);
+        prom_counter(p, "reeve_learner_evictions_total",
+                     "Learners disconnected because too much waited for them.",
+                     (double)f->backlog_cuts);
         prom_gauge(p, "reeve_epoch", "The epoch of the present leader.",
                    (double)f->ensemble->epoch);
         put_learners(p, f->ensemble);

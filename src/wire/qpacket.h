@@ -23,6 +23,7 @@
 //   | FOLLOWERINFO, OBSERVERINFO | learner_info, also its shorter older forms       |
 //   | LEADERINFO, ACKEPOCH       | leader_info, ack_epoch                           |
 //   | LEASE                      | lease_grant; the answer: lease_reply             |
+//   | MEMORY                     | memory_limits                                    |
 //   | all others                 | null                                             |
 //
 // Malformed input is an error, and the caller drops the connection. An unknown type is no error,

@@ -128,9 +128,9 @@ enum catchup_result catchup_on_history(const struct catchup_source *s, struct ca
     if (ev->history.n) {
         return CATCHUP_ASKED; // more parts follow
     }
-    if (!history_reaches(s->history, c->sent) && c->sent < s->committed) {
+    if (!history_reaches(s->history, c->sent) && c->sent < c->read_to) {
         *why = "the log could not be read far enough";
         return CATCHUP_BROKEN;
     }
-    return from_memory(s, c);
+    return from_memory(s, c); // or from the log again, if the memory has lost the rest meanwhile
 }

@@ -501,6 +501,11 @@ uint32_t learner_leader_flags(const struct learner *l)
     return l->leader_flags;
 }
 
+size_t learner_waiting_bytes(const struct learner *l)
+{
+    return waits_for_disk(l) ? l->line.bytes : 0;
+}
+
 int64_t learner_epoch(const struct learner *l)
 {
     return l->epoch;

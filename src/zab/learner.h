@@ -40,6 +40,8 @@ void learner_step(struct learner *l, const struct role_event *ev, struct role_ou
 bool learner_is_live(const struct learner *l);
 bool learner_is_over(const struct learner *l);
 uint32_t learner_leader_flags(const struct learner *l); // of UPTODATE
-int64_t learner_epoch(const struct learner *l);         // as offered by the leader; -1: none yet
+// The bytes of the transactions that a synchronisation keeps while it waits for the own disk.
+size_t learner_waiting_bytes(const struct learner *l);
+int64_t learner_epoch(const struct learner *l); // as offered by the leader; -1: none yet
 int64_t learner_committed(const struct learner *l);
 void learner_check(const struct learner *l); // invariants, after every step in tests

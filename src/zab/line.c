@@ -30,11 +30,13 @@ void line_put(struct line *l, int64_t zxid, struct blob *txn)
     }
     mem_grow((void **)&l->v, &l->cap, l->n + 1, sizeof(*l->v));
     l->v[l->n++] = (struct line_entry){.e = {zxid, blob_ref(txn)}};
+    l->bytes += txn->n;
 }
 
 struct blob *line_take(struct line *l)
 {
     if (l->first < l->applied && l->first < l->acked) {
+        l->bytes -= l->v[l->first].e.txn->n;
         return l->v[l->first++].e.txn;
     }
     if (l->first && l->first == l->n) {

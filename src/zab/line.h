@@ -20,6 +20,7 @@ struct line_entry {
 struct line {
     struct line_entry *v; // [first, n)
     size_t first, n, cap;
+    size_t bytes;                               // of their transactions
     size_t appended, committed, applied, acked; // all entries before this index are
 };
 

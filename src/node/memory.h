@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct memory: divides the memory of a server, and finds the limit of the tree
+// (docs/decisions/0043). That limit is the least of three:
+//
+// - this server's share for the tree;
+// - the size that the tree had when the process came close to its own limit;
+// - the limits of the learners, which they report in MEMORY packets.
+//
+// It does no I/O. node_memory.c connects it to the other parts.
+#pragma once
+
+#include "base/mtime.h"
+#include "wire/members.h"
+#include "wire/records.h"
+
+#define MEMORY_NO_LIMIT INT64_MAX
+
+struct memory_settings {
+    int64_t total;    // what the process may use; 0: unknown
+    int64_t tree_max; // as the operator has set it; 0: not set
+    bool embedded;    // most of the memory is the broker's
+};
+
+// A server that knows MEMORY packets.
+struct memory_peer {
+    int64_t sid;
+    bool is_master; // this server is its learner
+    bool is_gone;
+    struct memory_limits heard, told;
+};
+
+struct memory {
+    struct memory_settings s;
+    size_t queue_max;    // for each of: requests in process, proposals in flight
+    size_t history_max;  // for the last committed transactions
+    size_t log_max;      // for transactions that wait for the disk
+    size_t learners_max; // for unsent packets to all learners together
+    int64_t tree_share;
+    int64_t tree_limit; // the share, or less while the process is short of memory
+
+    int64_t tree_low;  // the least size of the tree since it last grew by a step
+    int64_t left_mark; // what was left when the shortage began, or last lowered the limit
+    struct mono next_probe;
+
+    struct memory_peer *peers; // in this role
+    size_t peers_n, peers_cap;
+
+    // What the log has said.
+    bool has_warned;
+    int64_t refusals;
+};
+
+void memory_init(struct memory *m, const struct memory_settings *s);
+void memory_fini(struct memory *m);
+
+// The bytes that a leader may have in flight. They fill half of learners_max.
+size_t memory_in_flight(const struct memory *m, size_t learners);
+size_t memory_for_watches(const struct memory *m, int64_t tree_bytes);
+
+// Whether memory_on_probe() is due, with the number of bytes that the process can still take.
+bool memory_wants_probe(struct memory *m, int64_t tree_bytes, struct mono now);
+void memory_on_probe(struct memory *m, int64_t tree_bytes, int64_t left, struct mono now);
+
+struct memory_peer *memory_add_peer(struct memory *m, int64_t sid); // or the one that exists
+// returns: it will come back for the whole tree, so its share still counts.
+void memory_on_leave(struct memory *m, int64_t sid, bool returns);
+void memory_end_role(struct memory *m);
+// The least limits of this server, of its learners among `members`, and if asked of its master.
+// *sid gets the peer that has the lowest limit of the tree, and is unchanged if none has.
+struct memory_limits memory_least(const struct memory *m, const struct members *members,
+                                  bool with_master, int64_t *sid);

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Gives the shares of memory.h to the parts, and exchanges the limits with the peers.
+#include <inttypes.h>
+
+#include "node/node_parts.h"
+#include "tree/size.h"
+#include "wire/jute.h"
+
+enum { WARN_PERCENT = 80, CALM_PERCENT = 70 };
+
+// *sid: the server that the limit of the tree comes from.
+static struct memory_limits limits(const struct node *n, bool with_master, int64_t *sid)
+{
+    *sid = n->clients.sid;
+    return memory_least(&n->memory, n->membership.committed, with_master, sid);
+}
+
+int64_t node_tree_limit(const struct node *n)
+{
+    int64_t sid;
+    return limits(n, true, &sid).tree_limit;
+}
+
+// ---- the log ------------------------------------------------------------------------------------
+
+static const char *advice(const struct node *n, int64_t sid)
+{
+    if (sid != n->clients.sid) {
+        return "delete nodes, or see the log of that server";
+    }
+    if (n->memory.tree_limit < n->memory.tree_share) {
+        return "the limit is lowered because the process is short of memory; delete nodes, give it "
+               "more, or restart it to compact its memory";
+    }
+    return n->memory.s.tree_max ? "delete nodes, or raise treeMemoryLimitInKb"
+                                : "delete nodes, or give the server more memory";
+}
+
+static void warn(struct node *n, int64_t bytes, int64_t limit, int64_t sid)
+{
+    struct memory *m = &n->memory;
+    bool is_near = bytes >= limit / 100 * (m->has_warned ? CALM_PERCENT : WARN_PERCENT);
+    if (is_near && !m->has_warned) {
+        log_warn(&n->env->log,
+                 "the tree is nearly full: it takes %" PRId64 " bytes, and server %" PRId64
+                 " allows %" PRId64 "; writes that grow it beyond that will be refused; %s",
+                 bytes, sid, limit, advice(n, sid));
+    }
+    m->has_warned = is_near;
+    if (m->refusals != pending_refusals(n->proposer.pending)) {
+        m->refusals = pending_refusals(n->proposer.pending);
+        log_some(&n->env->log, LOG_WARN, LOG_ONE, 0,
+                 "the tree is full, so writes that grow it are refused with SystemError: server "
+                 "%" PRId64 " allows %" PRId64 " bytes; %s",
+                 sid, limit, advice(n, sid));
+    }
+}
+
+// ---- limits -------------------------------------------------------------------------------------
+
+static void tell(struct node *n, struct memory_peer *p, const struct memory_limits *l)
+{
+    if (p->is_gone || memcmp(&p->told, l, sizeof(*l)) == 0) {
+        return;
+    }
+    struct buf b = {0};
+    p->told = *l;
+    jute_put_record(&b, &record_memory_limits, l);
+    quorum_port_send(&n->quorum_port, p->sid,
+                     &(struct zab_packet){.type = QPACKET_MEMORY, .data = buf_slice(&b)},
+                     SLICE_NULL);
+    buf_fini(&b);
+}
+
+static void forget(struct node *n, int64_t sid)
+{
+    const struct member *member = members_find(n->membership.committed, sid);
+    memory_on_leave(&n->memory, sid, n->role.leader && member && !member->observer);
+}
+
+void node_memory_share(struct node *n)
+{
+    struct memory *m = &n->memory;
+    for (size_t i = m->peers_n; i-- > 0;) {
+        if (!peers_of_sid(&n->quorum_port.peers, m->peers[i].sid)) {
+            forget(n, m->peers[i].sid);
+        }
+    }
+    int64_t sid, bytes = tree_bytes(n->storage.tree);
+    struct memory_limits up = limits(n, false, &sid), all = limits(n, true, &sid);
+    int64_t in_flight = (int64_t)memory_in_flight(m, n->quorum_port.peers.n);
+    all.in_process = in_flight < all.in_process ? in_flight : all.in_process;
+    n->quorum_port.in_flight_max = (size_t)in_flight;
+    pending_set_tree_limit(n->proposer.pending, all.tree_limit);
+    serve_set_shares(n->clients.serve, (size_t)all.in_process, memory_for_watches(m, bytes));
+    for (size_t i = 0; i < m->peers_n; i++) {
+        tell(n, &m->peers[i], m->peers[i].is_master ? &up : &all);
+    }
+    warn(n, bytes, all.tree_limit, sid);
+}
+
+void node_memory_begin(struct node *n)
+{
+    struct env_sysinfo sys = {0};
+    n->env->ops->sysinfo(n->env, &sys);
+    memory_init(&n->memory, &(struct memory_settings){.total = sys.mem_limit,
+                                                      .tree_max = n->cfg->tree_memory_kb * 1024,
+                                                      .embedded = n->cfg->embedded != NULL});
+    n->role.history.bytes_max = n->memory.history_max;
+    n->quorum_port.learners_max = n->memory.learners_max;
+    node_memory_share(n);
+}
+
+bool node_memory_on_packet(struct node *n, const struct work *w)
+{
+    const struct zab_packet *k = w->event->packet;
+    bool from_learner = n->role.leader || w->observer;
+    bool joins =
+        from_learner && (k->type == QPACKET_FOLLOWERINFO || k->type == QPACKET_OBSERVERINFO);
+    struct memory_limits l;
+    if (joins && k->flags & QPACKET_KNOWS_FLAGS && n->memory.s.total) {
+        memory_add_peer(&n->memory, w->event->sid)->told = (struct memory_limits){0};
+        node_memory_share(n);
+    } else if (joins) {
+        memory_on_leave(&n->memory, w->event->sid, false);
+    } else if (k->type == QPACKET_MEMORY &&
+               !qpacket_get(k->data, &record_memory_limits, &l, NULL) && l.tree_share > 0 &&
+               l.tree_limit > 0 && l.in_process > 0) {
+        struct memory_peer *p = memory_add_peer(&n->memory, w->event->sid);
+        p->is_master = !from_learner;
+        p->heard = l;
+        node_memory_share(n);
+    }
+    return k->type == QPACKET_MEMORY;
+}
+
+// ---- queues -------------------------------------------------------------------------------------
+
+// The followers commit without the leader's log, so their writes must wait for it, too.
+void node_memory_hold_proposals(struct node *n)
+{
+    n->backlog.is_held =
+        n->role.leader && (pending_bytes(n->proposer.pending) > n->quorum_port.in_flight_max ||
+                           disk_backlog(n->storage.disk) > n->memory.log_max);
+}
+
+void node_memory_turn(struct node *n)
+{
+    struct memory *m = &n->memory;
+    int64_t bytes = tree_bytes(n->storage.tree);
+    if (n->env->ops->memory_left && memory_wants_probe(m, bytes, n->env->now)) {
+        memory_on_probe(m, bytes, n->env->ops->memory_left(n->env), n->env->now);
+        node_memory_share(n);
+    }
+    node_memory_hold_proposals(n);
+    n->quorum_port.is_congested =
+        n->role.learner && (disk_backlog(n->storage.disk) > m->log_max ||
+                            learner_waiting_bytes(n->role.learner) > m->log_max);
+}

@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Servers whose memory has a hard limit: a full tree or a stopped peer ends none of them."""
+import contextlib
+import itertools
+import threading
+
+import pytest
+
+import ensemble
+import harness
+import zk
+
+pytestmark = pytest.mark.skipif(harness.KIND != "reeve" or harness.MEMORY_FACTOR > 1,
+                                reason="neither Java nor a sanitizer starts with so little memory")
+
+SYSTEMERROR = -1
+MB = 1 << 20
+
+
+def limit(mb, kind="data"):
+    return ["prlimit", f"--{kind}={mb * MB}"]
+
+
+def start(make_ensemble, sizes_mb, members="RRR", **config):
+    e = make_ensemble(members, config={"syncLimit": 120, "initLimit": 120, "suspicionTimeout": 0,
+                                       "forceSync": "no", **config})
+    for m, mb in zip(e, sizes_mb):
+        m.launcher = limit(mb)
+    return e.start(leader=3)
+
+
+def fill(conn, prefix="/", data=b"", batch=1, flags=0, acl_bytes=0):
+    """Creates nodes in pipelined multis until one is refused, and returns their paths."""
+    def create(path):
+        own = [(zk.ALL, "digest", path + ":" + "x" * acl_bytes)] if acl_bytes else []
+        return zk.CREATE, zk.create_request(path, data, zk.OPEN_ACL + own, flags)
+
+    made, numbers, errors = [], itertools.count(), set()
+    while not errors:
+        for _ in range(4):
+            conn.send(zk.MULTI, zk.multi_request([create(f"{prefix}{next(numbers)}")
+                                                  for _ in range(batch)]))
+        for _ in range(4):
+            results = zk.read_multi(conn.recv_reply(60).body)
+            made += [value for kind, value in results if kind != "error"]
+            errors |= {value for kind, value in results[:1] if kind == "error"}
+    assert errors == {SYSTEMERROR}
+    return made
+
+
+def delete(conn, paths):
+    for at in range(0, len(paths), 2000):
+        ops = [(zk.DELETE, zk.ustr(p) + zk.i32(-1)) for p in paths[at:at + 2000]]
+        assert zk.read_multi(conn.call(zk.MULTI, zk.multi_request(ops)).body)[0] == (zk.DELETE,)
+
+
+def test_the_smallest_server_limits_the_tree(make_ensemble):
+    e = start(make_ensemble, [96, 512, 512], snapshotSizeFactor=-1)
+    data = bytes(100_000)
+    with ensemble.connect(e[3]) as c:
+        paths = fill(c, data=data)
+        assert 32 * MB < len(paths) * len(data) <= 48 * MB
+        ensemble.wait_for(lambda: "SystemError: server 1 allows" in e[3].stderr_text(), 30)
+        e[1].kill()
+        assert c.err(zk.CREATE, zk.create_request("/more", data * 2)) == SYSTEMERROR
+        for _ in range(600):        # more than the leader keeps in memory
+            c.set(paths[0], b"")
+        e[1].start()
+        e.wait_serving()
+        assert "received and installed" in e[1].stderr_text()
+        delete(c, paths[100:])
+        c.create("/more", data * 2)
+    e.wait_equal()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["data", "as"])
+@pytest.mark.parametrize("shape", [{"batch": 5000}, {"batch": 5000, "flags": zk.EPHEMERAL},
+                                   {"data": bytes(1_000_000)}, {"acl_bytes": 50_000}],
+                         ids=["tiny", "ephemeral", "large", "acl"])
+def test_a_full_server_restarts_and_takes_writes_after_deletions(make_server, kind, shape):
+    server = make_server({"snapCount": 40, "forceSync": "no"}, launcher=limit(128, kind))
+    with zk.Conn(server.port) as c:
+        paths = fill(c, **shape)
+    server.restart(kill=True)
+    with zk.Conn(server.port) as c:
+        delete(c, [] if shape.get("flags") else paths)
+        assert len(fill(c, data=bytes(300_000))) > 40
+
+
+@pytest.mark.long
+def test_gaps_that_no_node_fits_into_end_no_server(make_server):
+    server = make_server({"forceSync": "no"}, launcher=limit(128))
+    with zk.Conn(server.port) as c:
+        for size in (1000, 4000, 16_000, 64_000, 256_000, 1_000_000):
+            paths = fill(c, f"/{size}-", bytes(size), batch=max(1, 100_000 // size))
+            delete(c, [p for i, p in enumerate(paths) if i % 4])
+    assert "short of memory" in server.stderr_text()
+
+
+def flood(conn, path):
+    """Writes without waiting for responses, until the server stops reading."""
+    conn.sock.settimeout(3)
+    with contextlib.suppress(OSError):
+        for _ in range(150):
+            conn.send(zk.SET_DATA, zk.ustr(path) + zk.buf(bytes(500_000)) + zk.i32(-1))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("stopped", [[], [1], [1, 4, 5], [1, 2], [3]], ids=str)
+def test_stopped_servers_end_no_other_one_with_a_full_tree(make_ensemble, stopped):
+    e = start(make_ensemble, [192] * 5, "RRRRoRo")
+    with ensemble.connect(e[3]) as c:
+        path = fill(c, data=bytes(500_000))[0]
+    conns = [ensemble.connect(m) for m in e if m.sid not in stopped]
+    for sid in stopped:
+        e[sid].pause()
+    writers = [threading.Thread(target=flood, args=(c, path)) for c in conns]
+    for w in writers:
+        w.start()
+    for w, c in zip(writers, conns):
+        w.join()
+        c.drop()
+    for sid in stopped:
+        e[sid].resume()
+
+    def agree():
+        zxids = {m.zxid() for m in e}
+        return not all(m.alive() for m in e) or (len(zxids) == 1 and None not in zxids)
+
+    ensemble.wait_for(agree, 120)
+    assert all(m.alive() for m in e)
+    e[3].kill()
+    e.wait_serving(e.others(e[3]))
