@@ -266,7 +266,8 @@ def sync_trunc_diff(e, x):
     harness.poll_until(lambda: y.logged(b"new"), 5, "it is logged")
     assert writer.quiet(0.1), "answered without a quorum"
     packets = sync_back(e, x)
-    assert kinds(packets) == ["TRUNC", "PROPOSAL", "NEWLEADER"], packets
+    renewal = [] if y.is_apache else ["PROPOSAL", "COMMIT"]
+    assert kinds(packets) == ["TRUNC", *renewal, "PROPOSAL", "NEWLEADER"], packets
     assert writer.recv_reply(5).err == 0
     e.heal()
     writer.close()
