@@ -149,6 +149,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     cfg.frame_max = 8192;
     cfg.bytes_max = 16384;
     cfg.outstanding_max = 20;
+    cfg.keeper_operations = true;
     struct rig *r = rig_new(&cfg);
     struct input in = {.p = data, .end = data + n};
     for (size_t i = 0; i < CONNS; i++) {

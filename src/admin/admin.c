@@ -12,6 +12,7 @@
 #include "base/prometheus.h"
 #include "http/guard.h"
 #include "limits.h"
+#include "tree/access.h"
 #include "web/files.h"
 
 static const char json_type[] = "application/json";
@@ -69,19 +70,6 @@ static bool identify(const struct admin_view *v, const struct http_request *r, s
     return who->n > 0;
 }
 
-// Java: Commands.handleAuthorization, with all permissions on the root.
-static bool may_all(const struct tree *t, const struct auth *who)
-{
-    const struct acl_vec *acl =
-        acl_table_list(tree_acls(t), tree_node_acl(t, tree_find(t, SLICE_LIT("/"))));
-    for (int32_t perm = PERM_READ; perm <= PERM_ADMIN; perm *= 2) {
-        if (!acl_allows(acl, perm, who, &tree_config(t)->acl)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static bool is_allowed(const struct admin_view *v, const struct http_request *r, struct slice name,
                        struct admin_reply *reply)
 {
@@ -90,11 +78,21 @@ static bool is_allowed(const struct admin_view *v, const struct http_request *r,
         say_end(reply, 401, name, "Auth info is missing for the command");
     } else if (!identify(v, r, &all, &who)) {
         say_end(reply, 401, name, "Not authenticated");
-    } else if (!may_all(v->tree, &who)) {
+    } else if (!access_is_admin(v->tree, &who)) {
         say_end(reply, 403, name, "Not authorized");
     }
     mem_free(all);
     return reply->status == 0;
+}
+
+bool admin_may_snapshot(struct admin *a, const struct config *cfg, struct mono now)
+{
+    if (now.ns < a->snapshot_at.ns) {
+        return false;
+    }
+    // Apache's server takes this setting as microseconds here, and scripts rely on the effect.
+    a->snapshot_at = mono_add_ms(now, cfg->admin_rate_ms / 1000);
+    return true;
 }
 
 static void ask_for_snapshot(struct admin *a, const struct admin_view *v,
@@ -106,12 +104,10 @@ static void ask_for_snapshot(struct admin *a, const struct admin_view *v,
         say_end(reply, 503, name, NULL);
         return;
     }
-    if (v->now.ns < a->snapshot_at.ns) {
+    if (!admin_may_snapshot(a, v->cfg, v->now)) {
         say_end(reply, 429, name, NULL);
         return;
     }
-    // Apache's server takes this setting as microseconds here, and scripts rely on the effect.
-    a->snapshot_at = mono_add_ms(v->now, v->cfg->admin_rate_ms / 1000);
     reply->then = ADMIN_SNAPSHOT;
     reply->stream = true;
     if (http_param(r->query, "streaming", &streaming)) {

@@ -39,6 +39,8 @@ struct admin {
     struct mono snapshot_at, restore_at; // when the next one may be asked for
 };
 
+// Counts a request for a snapshot. False: it follows the last one too soon.
+bool admin_may_snapshot(struct admin *a, const struct config *cfg, struct mono now);
 // *reply must be zeroed. The caller frees its buffers with admin_reply_fini().
 void admin_serve(struct admin *a, const struct admin_view *v, const struct http_request *r,
                  struct admin_reply *reply);

@@ -118,6 +118,30 @@ static void reset(void *ctx)
     }
 }
 
+// The word csnp. It shares the limit of the admin server's command.
+static const char *snapshot(void *ctx)
+{
+    struct node *n = ctx;
+    if (!n->cfg->admin_snapshot) {
+        return "admin.snapshot.enabled is false";
+    }
+    if (!n->role.serving || n->storage.no_log || n->storage.log_full) {
+        return "this server cannot write a snapshot now";
+    }
+    if (!admin_may_snapshot(&n->admin.core, n->cfg, n->env->now)) {
+        return "the last request was too recent; see admin.rateLimiterIntervalInMS";
+    }
+    disk_snapshot_soon(n->storage.disk);
+    return NULL;
+}
+
+// The word ydld.
+static const char *resign(void *ctx)
+{
+    struct node *n = ctx;
+    return n->cfg->admin_maintenance ? node_hand_over(n) : "admin.maintenance.enabled is false";
+}
+
 // ---- what is told -------------------------------------------------------------------------------
 
 // One line per learner for the words that list them.
@@ -268,6 +292,11 @@ struct serve_facts *status_facts(struct node *n)
     n->status.facts.tree_refusals = pending_refusals(n->proposer.pending);
     n->status.facts.backlog_cuts = n->quorum_port.backlog_cuts;
     n->status.facts.reset = reset;
+    n->status.facts.snapshot = snapshot;
+    n->status.facts.resign = resign;
+    const struct storage *st = &n->storage;
+    n->status.facts.appended_zxid = st->open_n > st->open_first ? st->open[st->open_n - 1].zxid : 0;
+    n->status.facts.committed_zxid = n->role.serving ? role_committed(&n->role) : 0;
     n->status.facts.expiry = n->role.leader ? n->proposer.expiry : NULL;
     n->env->ops->sysinfo(n->env, &n->status.facts.sys);
     return &n->status.facts;

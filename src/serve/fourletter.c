@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "serve/features.h"
 #include "serve/inspect.h"
 #include "serve/serve_internal.h"
 #include "wire/ops.h"
@@ -368,6 +369,83 @@ static void word_wchp(struct word_ctx *x)
     }
     buf_put_u8(x->b, '\n');
     mem_free(p.v);
+}
+
+// ---- ClickHouse Keeper's words ------------------------------------------------------------------
+
+static void word_apiv(struct word_ctx *x)
+{
+    features_fmt_version(x->s, x->b);
+}
+
+static void word_ftfl(struct word_ctx *x)
+{
+    features_fmt_flags(x->s, x->b);
+}
+
+// Zxids stand for the indexes of Raft, and epochs for its terms.
+static void word_lgif(struct word_ctx *x)
+{
+    int64_t applied = tree_zxid(x->s->tree);
+    int64_t committed = x->f->committed_zxid > applied ? x->f->committed_zxid : applied;
+    int64_t last = x->f->appended_zxid > committed ? x->f->appended_zxid : committed;
+    buf_fmt(x->b, "last_log_idx\t%" PRId64 "\n", last);
+    buf_fmt(x->b, "last_log_term\t%" PRId64 "\n", last >> 32);
+    buf_fmt(x->b, "last_committed_log_idx\t%" PRId64 "\n", applied);
+    buf_fmt(x->b, "leader_committed_log_idx\t%" PRId64 "\n", committed);
+    buf_fmt(x->b, "target_committed_log_idx\t%" PRId64 "\n", committed);
+    buf_fmt(x->b, "last_snapshot_idx\t%" PRId64 "\n",
+            x->f->last_snap_zxid > 0 ? x->f->last_snap_zxid : 0);
+}
+
+// Many whitelists are "*", so a word that acts also needs what the admin server asks for. Returns
+// why the action has not begun, or NULL.
+static const char *act(struct word_ctx *x, const char *(*action)(void *ctx))
+{
+    if (!x->self->auth_enough) {
+        return "clients must authenticate";
+    }
+    if (!access_is_admin(x->s->tree, x->self->auth)) {
+        return "the ACL of / does not give this client all permissions";
+    }
+    return action(x->s->facts_ctx);
+}
+
+static void word_csnp(struct word_ctx *x)
+{
+    const char *why = act(x, x->f->snapshot);
+    if (why) {
+        buf_fmt(x->b, "Failed to schedule snapshot creation task.\nReason: %s.\n", why);
+    } else {
+        buf_fmt(x->b, "%" PRId64, tree_zxid(x->s->tree));
+    }
+}
+
+static void word_ydld(struct word_ctx *x)
+{
+    const char *why = act(x, x->f->resign);
+    if (why) {
+        buf_fmt(x->b, "Failed to yield leadership.\nReason: %s.\n", why);
+    } else {
+        buf_fmt(x->b, "Sent yield leadership request to leader.");
+    }
+}
+
+// Keeper's leader, too, reports a success and does nothing.
+static void word_rqld(struct word_ctx *x)
+{
+    if (!x->f->ensemble || strcmp(x->f->mode, "leader") == 0) {
+        buf_fmt(x->b, "Sent leadership request to leader.");
+    } else {
+        buf_fmt(x->b, "Failed to send leadership request to leader.\nReason: only an election "
+                      "chooses the leader; send ydld to the present one.\n");
+    }
+}
+
+static void word_rcvr(struct word_ctx *x)
+{
+    buf_fmt(x->b, "rcvr is not executed because Reeve has no recovery mode. It serves again "
+                  "when a majority of the servers is back.\n");
 }
 
 // ---- the table ----------------------------------------------------------------------------------

@@ -147,6 +147,11 @@ struct serve_facts {
     const struct expiry *expiry; // for `dump`; NULL on a learner, which expires no sessions
     void (*reset)(void *ctx);    // for `srst`: resets the counters that serve does not own; NULL:
                                  // there are none
+
+    int64_t appended_zxid, committed_zxid; // for `lgif`; those below the tree's zxid do not count
+    // For `csnp` and `ydld`. They return why they have not begun, or NULL.
+    const char *(*snapshot)(void *ctx);
+    const char *(*resign)(void *ctx);
 };
 
 // A request for the leader. Its slices are valid until the next call into serve.

@@ -62,3 +62,16 @@ bool access_decide(const struct tree *t, struct verdicts *cache, const struct ac
     }
     return cache ? recall(t, cache, q) : evaluate(t, q);
 }
+
+// Java: Commands.handleAuthorization.
+bool access_is_admin(const struct tree *t, const struct auth *who)
+{
+    const struct acl_vec *acl =
+        acl_table_list(tree_acls(t), tree_node_acl(t, tree_find(t, SLICE_LIT("/"))));
+    for (int32_t perm = PERM_READ; perm <= PERM_ADMIN; perm *= 2) {
+        if (!acl_allows(acl, perm, who, &tree_config(t)->acl)) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -30,3 +30,6 @@ static inline bool access_allows(const struct tree *t, struct verdicts *cache, s
 {
     return (q.acl && (q.acl->anyone & q.perms)) || access_decide(t, cache, &q);
 }
+
+// Whether the ACL of the root gives all permissions, which commands for the whole server need.
+bool access_is_admin(const struct tree *t, const struct auth *who);

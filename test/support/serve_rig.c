@@ -17,6 +17,12 @@ static struct serve_facts *facts(void *ctx)
     return &((struct rig *)ctx)->facts;
 }
 
+static const char *cannot(void *ctx)
+{
+    (void)ctx;
+    return "this is a rig";
+}
+
 void rig_defaults(struct serve_config *cfg)
 {
     *cfg = (struct serve_config){.tick_ms = 2000,
@@ -56,6 +62,7 @@ struct rig *rig_new(const struct serve_config *cfg)
     r->wall.ms = 1795213674310;
     r->facts.mode = "standalone";
     r->facts.serving = true;
+    r->facts.snapshot = r->facts.resign = cannot;
     r->facts.conf_text = "clientPort=2181\n";
     r->serve = serve_new(&r->cfg, r->tree, &r->logger, r->wall, facts, r);
     r->clients = mem_zalloc(RIG_CONNS * sizeof(*r->clients));
