@@ -260,10 +260,10 @@ void check_tree_boot(struct check_tree *c, struct host *h)
     }
 }
 
-// Gives every session its full timeout, because no client could reach this leader before.
+// A standalone server that starts gives every session its full timeout. An ensemble does not.
 void check_tree_lead(struct check_tree *c, struct host *h)
 {
-    for (size_t i = 0; i < c->model->sessions_n; i++) {
+    for (size_t i = 0; h->w->hosts_n == 1 && i < c->model->sessions_n; i++) {
         c->model->sessions[i].heard_ns = hosts_awake_ns(h->w);
         c->model->sessions[i].heard_host = h->index;
         c->model->sessions[i].gap_ns = 0;

@@ -320,9 +320,9 @@ void clients_renewed(struct clients *c, uint64_t tag, bool alive)
     serve_on_renewed(c->serve, tag, alive, c->env->now, c->env->wall);
 }
 
-static void put_touch(void *ctx, int64_t session, int32_t timeout_ms)
+static void put_touch(void *ctx, const struct serve_touch *t)
 {
-    qpacket_put_touch(ctx, session, timeout_ms);
+    qpacket_put_touch(ctx, t->session, t->timeout_ms);
 }
 
 void clients_put_heard(struct clients *c, struct buf *touches)

@@ -124,6 +124,12 @@ static void on_renew(struct node *n, const struct work *w)
     if (n->member && !may_propose(n)) {
         return; // the role is about to end
     }
+    if (w->evicts) {
+        if (proposer_evict(&n->proposer, w->session, leader_next_zxid(n->role.leader))) {
+            propose_renewal(n, w);
+        }
+        return;
+    }
     bool alive = proposer_renew(&n->proposer, w);
     if (alive && n->member) {
         propose_renewal(n, w);
@@ -186,7 +192,7 @@ static void on_role_event(struct node *n, const struct work *w)
     if (w->event->type == ROLE_IN_PACKET && node_memory_on_packet(n, w)) {
         return;
     }
-    if (node_lease_on_peer(n, w)) {
+    if (node_roster_on_peer(n, w) || node_lease_on_peer(n, w)) {
         return;
     }
     if (w->observer) {
@@ -448,6 +454,9 @@ static void on_disk(struct node *n, const struct disk_event *ev)
         node_fail(n);
         return;
     }
+    if (ev->type == DISK_INSTALLED) {
+        roster_forget(&n->roster);
+    }
     if (ev->type == DISK_TRUNCATED || ev->type == DISK_INSTALLED) {
         node_show_members(n); // the tree is another one
     }
@@ -678,8 +687,9 @@ static void tick(struct node *n)
     node_step_role(n, &(struct role_event){.type = ROLE_IN_TICK});
     node_step_observer_master(n, &(struct role_event){.type = ROLE_IN_TICK});
     node_lease_tick(n);
+    struct mono due = node_roster_tick(n);
     if (role_leads(&n->role) && n->leased == LEASED) {
-        proposer_expire(&n->proposer, n->clients.serve, may_propose(n));
+        proposer_expire(&n->proposer, n->clients.serve, due, may_propose(n));
     }
     if (may_propose(n) && !n->writes_held) {
         reap(n);
@@ -786,6 +796,7 @@ void node_turn(struct node *n)
     if (n->env->now.ns >= n->next_tick.ns) {
         tick(n);
     }
+    node_roster_turn(n);
     node_continue_handover(n);
     node_memory_turn(n);
     node_look_after_role(n);

@@ -39,6 +39,7 @@ void node_apply_tail(struct node *n, int64_t zxid)
         struct blob *bytes = blob_ref(e.txn); // the decoded transaction points into it
         clients_before_commit(&n->clients, bytes);
         storage_commit(&n->storage, e.zxid, bytes, &txn, &out);
+        node_roster_applied(n, &txn);
         clients_committed(&n->clients, &txn, &out);
         blob_unref(&bytes);
     }

@@ -169,9 +169,6 @@ static void admit_clients(struct node *n)
     if (n->leased == LEASED_NO_LONGER) {
         log_info(&n->env->log, "a quorum confirms the leader again");
     }
-    if (n->leased == LEASED_NO_LONGER && n->role.leader) {
-        proposer_restart_clocks(&n->proposer, n->env->now);
-    }
     n->leased = LEASED;
     if (n->role.learner || !n->member || n->cfg->leader_serves) {
         node_resume_clients(n);

@@ -269,7 +269,9 @@ static void make_parts(struct node *n, const struct dynconfig_start *start)
     struct env *env = n->env;
     int64_t sid = n->member ? start->sid : 1; // role_begin_alone() uses sid 1, too
     role_init(&n->role, env, n->cfg, &n->work);
-    proposer_init(&n->proposer, env, n->cfg, &n->work, n->storage.tree, sid, !n->member);
+    node_roster_init(n);
+    proposer_init(&n->proposer, env, n->cfg, &n->work, n->storage.tree, &n->roster, sid,
+                  !n->member);
     forwarder_init(&n->forwarder, env, n->cfg, &n->work, sid);
     n->clients = (struct clients){.env = env, .cfg = n->cfg, .work = &n->work, .sid = sid};
     n->clients.serve = new_serve(n, sid);
@@ -367,6 +369,7 @@ void node_free(struct node **node)
     backlog_fini(&n->backlog);
     forwarder_fini(&n->forwarder);
     proposer_fini(&n->proposer);
+    roster_fini(&n->roster);
     observer_master_end(&n->observer_master);
     role_fini(&n->role);
     lease_fini(&n->lease);
@@ -410,6 +413,7 @@ void node_check(const struct node *n)
     must(!n->work.first);
     serve_check(n->clients.serve);
     role_check(&n->role);
+    roster_check(&n->roster);
     must(!n->observer_master.core || n->role.learner);
     if (n->observer_master.core) {
         obsmaster_check(n->observer_master.core);

@@ -9,6 +9,7 @@
 //   node_lease.c when clients are served, and when a silent leader is left
 //   node_keep.c  keeps the connections of clients from one role to the next
 //   node_memory.c  the shares of the memory, and the limit of the tree
+//   node_roster.c  the clocks of sessions, and the reports on them
 //   node_life.c  start and stop
 //   node_inside.c  for a program that has this server inside
 //   status.c     the figures for the four letter words and the admin server
@@ -90,6 +91,12 @@ struct node {
         bool renews;           // the sessions of the kept connections are being renewed
         bool syncs;            // the sync with NODE_KEEP_TAG has no response yet
     } keep;
+    struct roster roster;
+    struct {
+        bool is_due;      // the next turn sends an ASK or a REPORT
+        int64_t asked_ns; // the leader's time in its last ASK
+        struct mono ticked_at;
+    } reports;
     struct storage storage;
     struct memory memory;
     struct status status;
@@ -175,6 +182,18 @@ void node_memory_hold_proposals(struct node *n); // after each proposal
 // Sees each packet before the core does. True: the core must not get it.
 bool node_memory_on_packet(struct node *n, const struct work *event);
 int64_t node_tree_limit(const struct node *n); // as far as this server knows
+
+// node_roster.c
+void node_roster_init(struct node *n);
+void node_roster_begin(struct node *n);         // a role begins to serve
+bool node_roster_is_used(const struct node *n); // false: the responses to PINGs name the sessions
+void node_roster_applied(struct node *n, const struct txn *txn);
+void node_roster_join(struct node *n, int64_t sid, enum roster_kind step);
+// Before the lease forgets the learner. is_closed: the learner knows it.
+void node_roster_lose(struct node *n, int64_t sid, bool is_closed);
+bool node_roster_on_peer(struct node *n, const struct work *event); // as node_lease_on_peer()
+struct mono node_roster_tick(struct node *n); // returns the time up to which deadlines are due
+void node_roster_turn(struct node *n);
 
 // node_life.c
 void node_notice_time(struct node *n);              // before each event and turn

@@ -157,7 +157,7 @@ static void settle(struct node *n)
 
 static void serve_as_leader(struct node *n)
 {
-    proposer_begin(&n->proposer, LEASE_TIMEOUTS * n->lease.s.timeout_ms);
+    proposer_begin(&n->proposer);
     reaper_init(&n->reaper, n->cfg->container_check_ms, n->cfg->container_per_minute,
                 n->cfg->container_never_used_ms, n->env->now);
 }
@@ -211,6 +211,7 @@ void node_serve(struct node *n)
     if (r->learner) {
         serve_as_learner(n);
     }
+    node_roster_begin(n);
     node_keep_on_serve(n);
     disk_allow_snapshots(n->storage.disk, !n->storage.no_log);
     n->leased = LEASED_NOT_YET;
@@ -234,6 +235,7 @@ void node_end_role(struct node *n, const char *why)
     membership_end_role(m);
     memory_end_role(&n->memory);
     lease_fini(&n->lease);
+    roster_end(&n->roster);
     role_end(&n->role, why, expected);
     election_port_be_quiet(n->election_port);
     disk_allow_snapshots(n->storage.disk, false);

@@ -43,6 +43,7 @@ static void send(struct node *n, int64_t sid, const struct zab_packet *k)
         return;
     case QPACKET_NEWLEADER:
         node_lease_open(n, sid);
+        node_roster_join(n, sid, ROSTER_SYNCS);
         send_newleader(n, sid, k);
         return;
     case QPACKET_TRUNC:
@@ -51,6 +52,7 @@ static void send(struct node *n, int64_t sid, const struct zab_packet *k)
         break;
     case QPACKET_UPTODATE:
         send_uptodate(n, sid, *k);
+        node_roster_join(n, sid, ROSTER_SERVES);
         return;
     }
     status_on_packet(&n->status, (int32_t)k->type);
@@ -113,6 +115,7 @@ static void commit(struct node *n, const struct role_action *a)
     } else {
         proposer_applied(&n->proposer, &txn);
     }
+    node_roster_applied(n, &txn);
     clients_committed(&n->clients, &txn, &out);
 }
 
@@ -156,7 +159,9 @@ static void renewed(struct node *n, struct slice answer)
 static void answer_ping(struct node *n, int64_t zxid)
 {
     struct buf heard = {0};
-    clients_put_heard(&n->clients, &heard);
+    if (!node_roster_is_used(n)) {
+        clients_put_heard(&n->clients, &heard);
+    }
     forwarder_answer_ping(&n->forwarder, zxid, buf_slice(&heard));
     buf_fini(&heard);
 }
@@ -172,6 +177,7 @@ static void act_on_peer(struct node *n, const struct role_action *a)
     case ROLE_DROP:
         learner_feed_forget(f, a->sid);
         forwarder_forget(&n->forwarder, a->sid);
+        node_roster_lose(n, a->sid, false);
         lease_on_leave(&n->lease, a->sid);
         quorum_port_cut(&n->quorum_port, a->sid, a->why, true);
         break;

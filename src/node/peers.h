@@ -25,6 +25,7 @@ struct peer_conn {
     bool closing, paused;
     bool observer;        // it came in on observerMasterPort
     bool knows_flags;     // its first packet had QPACKET_KNOWS_FLAGS
+    bool reports;         // it is a learner that is asked for reports on its sessions
     bool told;            // the role knows that it has ended
     struct mono deadline; // for saying who it is, or for the next bytes of a snapshot
     struct buf in;        // received; read up to in_at

@@ -14,10 +14,16 @@ enum { SMALL_BYTES = 2048, SMALL_IDENTITIES = 4, SMALL_SAMPLING = 16 };
 static const struct auth nobody = {NULL, 0};
 
 void proposer_init(struct proposer *p, struct env *env, const struct config *cfg,
-                   struct work_queue *work, const struct tree *tree, int64_t sid, bool alone)
+                   struct work_queue *work, const struct tree *tree, struct roster *roster,
+                   int64_t sid, bool alone)
 {
-    *p = (struct proposer){
-        .env = env, .cfg = cfg, .work = work, .tree = tree, .sid = sid, .alone = alone};
+    *p = (struct proposer){.env = env,
+                           .cfg = cfg,
+                           .work = work,
+                           .tree = tree,
+                           .roster = roster,
+                           .sid = sid,
+                           .alone = alone};
     p->pending = pending_new(tree);
     p->expiry = expiry_new((int32_t)cfg->tick_ms, env->seed);
 }
@@ -39,7 +45,7 @@ static void close_session(struct proposer *p, int64_t session)
                  .type = WORK_REQUEST, .sid = p->sid, .session = session, .op = OP_CLOSE_SESSION});
 }
 
-// The sessions of the tree start with a full timeout: nobody could reach this leader before.
+// The sessions of the tree start with a full timeout, unless the roster knows better.
 static void track_all(struct proposer *p)
 {
     size_t cursor = 0;
@@ -48,17 +54,7 @@ static void track_all(struct proposer *p)
     expiry_free(&p->expiry);
     p->expiry = expiry_new((int32_t)p->cfg->tick_ms, p->env->seed);
     while (session_next(tree_sessions_const(p->tree), &cursor, &id, &timeout_ms)) {
-        expiry_add(p->expiry, id, timeout_ms, p->clocks_from);
-    }
-}
-
-void proposer_restart_clocks(struct proposer *p, struct mono at)
-{
-    size_t cursor = 0;
-    int64_t id;
-    int32_t timeout_ms;
-    while (session_next(tree_sessions_const(p->tree), &cursor, &id, &timeout_ms)) {
-        expiry_touch(p->expiry, id, at);
+        expiry_add(p->expiry, id, timeout_ms, p->env->now);
     }
 }
 
@@ -78,9 +74,8 @@ static void close_lost_sessions(struct proposer *p)
     }
 }
 
-void proposer_begin(struct proposer *p, int64_t lease_ms)
+void proposer_begin(struct proposer *p)
 {
-    p->clocks_from = mono_add_ms(p->env->now, lease_ms);
     proposer_reset(p);
     track_all(p);
     close_lost_sessions(p);
@@ -110,10 +105,15 @@ bool proposer_renew(struct proposer *p, const struct work *w)
     if (alive) {
         int32_t timeout_ms = w->timeout_ms > 0 ? w->timeout_ms : proposer_timeout_ms(p, w->session);
         expiry_add(p->expiry, w->session, timeout_ms, p->env->now);
-        expiry_touch(p->expiry, w->session, p->clocks_from);
+        roster_on_renew(p->roster, w->session, p->env->now);
         expiry_set_owner(p->expiry, w->session, w->sid);
     }
     return alive;
+}
+
+bool proposer_evict(struct proposer *p, int64_t session, int64_t zxid)
+{
+    return is_alive(p, session) && roster_evict(p->roster, session, zxid);
 }
 
 int32_t proposer_timeout_ms(const struct proposer *p, int64_t session)
@@ -176,22 +176,26 @@ void proposer_touch_all(struct proposer *p, struct slice touches)
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        expiry_touch(p->expiry, qpacket_touch(touches, i).session_id, p->env->now);
+        roster_on_foreign(p->roster, qpacket_touch(touches, i).session_id, p->env->now);
     }
 }
 
 // Sessions whose deadline has passed: those that were heard of in the meantime live on. Touching a
 // session that is being closed delays the next attempt, should this one not commit (full disk).
-void proposer_expire(struct proposer *p, const struct serve *serve, bool may_propose)
+void proposer_expire(struct proposer *p, const struct serve *serve, struct mono due,
+                     bool may_propose)
 {
     int64_t session;
-    while (expiry_due(p->expiry, p->env->now, &session)) {
+    while (expiry_due(p->expiry, due, &session)) {
         struct mono heard;
         int32_t timeout_ms = 0;
         must(expiry_has(p->expiry, session, &timeout_ms));
         if (serve_last_heard(serve, session, &heard) &&
             mono_diff_ms(p->env->now, heard) < timeout_ms) {
             expiry_touch(p->expiry, session, heard);
+            continue;
+        }
+        if (!roster_may_expire(p->roster, session, p->env->now)) {
             continue;
         }
         expiry_touch(p->expiry, session, p->env->now);

@@ -14,7 +14,7 @@
 #include "config/config.h"
 #include "env.h"
 #include "node/work.h"
-#include "serve/expiry.h"
+#include "serve/roster.h"
 #include "serve/serve.h"
 #include "tree/prep.h"
 
@@ -33,7 +33,7 @@ struct proposer {
     bool alone;
     struct pending *pending; // changes that are proposed and not applied: tree/pending.h
     struct expiry *expiry;   // empty on a learner
-    struct mono clocks_from; // not even a renewal counts a session's timeout from an earlier time
+    struct roster *roster;   // corrects those deadlines; empty on a standalone server
     struct buf entry;        // the transaction under construction
     struct summary prep_ns, proposal_bytes;
     int64_t prepared_zxid;     // the last one; 0: none in this role
@@ -46,13 +46,11 @@ struct proposer {
 };
 
 void proposer_init(struct proposer *p, struct env *env, const struct config *cfg,
-                   struct work_queue *work, const struct tree *tree, int64_t sid, bool alone);
+                   struct work_queue *work, const struct tree *tree, struct roster *roster,
+                   int64_t sid, bool alone);
 void proposer_fini(struct proposer *p);
 
-// The leader begins to serve. Servers of an earlier epoch may answer clients for `lease_ms` more.
-void proposer_begin(struct proposer *p, int64_t lease_ms);
-// No session expires before its timeout has passed since `at`.
-void proposer_restart_clocks(struct proposer *p, struct mono at);
+void proposer_begin(struct proposer *p); // the leader begins to serve
 void proposer_reset(struct proposer *p); // what is proposed and not applied will never be applied
 void proposer_reset_stats(struct proposer *p);
 
@@ -66,6 +64,7 @@ enum zkerr proposer_prepare(struct proposer *p, const struct work *request, int6
 void proposer_applied(struct proposer *p, const struct txn *txn);
 
 bool proposer_renew(struct proposer *p, const struct work *renew); // false: the session is gone
+bool proposer_evict(struct proposer *p, int64_t session, int64_t zxid); // see roster_evict()
 int32_t proposer_timeout_ms(const struct proposer *p, int64_t session); // of a living session
 // A client may begin its xids anew on each connection. Its new server would then take the commit of
 // an earlier write for the result of a new one. So the response to a renewal waits for the
@@ -76,5 +75,6 @@ bool proposer_next_renewal(struct proposer *p, struct held_renewal *r, bool *ali
 void proposer_forget_renewals(struct proposer *p, int64_t sid); // that learner's connection ended
 void proposer_touch(struct proposer *p, int64_t session, struct mono heard);
 void proposer_touch_all(struct proposer *p, struct slice touches); // from a learner's PING
-// Closes sessions that were silent for too long. If may_propose is false, they get one more tick.
-void proposer_expire(struct proposer *p, const struct serve *serve, bool may_propose);
+// Closes sessions with a deadline up to `due`. If may_propose is false, they get one more tick.
+void proposer_expire(struct proposer *p, const struct serve *serve, struct mono due,
+                     bool may_propose);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct window: keeps the backlog of a slow link in this process, where urgent packets can overtake
+// struct window: keeps the backlog of a slow link in this process, where urgent packets overtake
 // it. In the buffers of sockets, proxies and routers they could not (docs/decisions/0024).
 //
 // The sender puts marks into its stream, and the peer returns each one. The bytes in flight are

@@ -84,6 +84,7 @@ struct work {
     const struct auth *auth; // REQUEST, FORWARD; NULL: nothing is known of who asks
     uint64_t tag;            // a sync (REQUEST) or RENEW of an own client: the answer returns it
     int32_t timeout_ms;      // RENEW
+    bool evicts;             // RENEW: no client has asked; see roster_evict()
     bool local;              // REQUEST of an own client: its session may be a local one
     bool observer;           // EVENT: it is for the observer master
     bool last;               // SNAPSHOT: there are no more bytes

@@ -154,6 +154,14 @@ void expiry_touch(struct expiry *e, int64_t session, struct mono at)
     }
 }
 
+void expiry_set(struct expiry *e, int64_t session, struct mono at)
+{
+    uint32_t h = find(e, session);
+    if (h) {
+        set_deadline(e, entry_at(e, h), deadline_of(e, at, entry_at(e, h)->timeout_ms));
+    }
+}
+
 void expiry_remove(struct expiry *e, int64_t session)
 {
     uint32_t h = find(e, session);

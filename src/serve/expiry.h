@@ -25,6 +25,8 @@ void expiry_add(struct expiry *e, int64_t session, int32_t timeout_ms,
                 struct mono now);
 // an unknown session is ignored
 void expiry_touch(struct expiry *e, int64_t session, struct mono at);
+// The same, but the deadline may also become earlier.
+void expiry_set(struct expiry *e, int64_t session, struct mono at);
 void expiry_remove(struct expiry *e, int64_t session);
 bool expiry_has(const struct expiry *e, int64_t session, int32_t *timeout_ms);
 // The owner is the server to which the session's client is connected. Only the leader of an

@@ -23,15 +23,16 @@ static void forget_touched(struct serve *s)
 
 void mode_touch(struct serve *s, struct conn *c)
 {
-    if (!s->touching || c->touched || c->session == 0 || c->local) {
+    if (!s->touching || c->touched || c->state != CONN_LIVE || c->moved || c->local) {
         return;
     }
-    if (s->touched_n == LIMIT_TOUCHED) {
+    if (s->touched_n >= LIMIT_TOUCHED + s->conns.by_id_n) {
         forget_touched(s); // the next serve_touched() reports all connected sessions
         return;
     }
     mem_grow((void **)&s->touched, &s->touched_cap, s->touched_n + 1, sizeof(*s->touched));
-    s->touched[s->touched_n++] = (struct touched){c->session, c->id, c->timeout_ms};
+    s->touched[s->touched_n++] =
+        (struct serve_touch){c->session, tree_zxid(s->tree), c->timeout_ms, c->id};
     c->touched = true;
 }
 
@@ -46,18 +47,19 @@ static void touch_all(struct serve *s)
     }
 }
 
-void serve_touched(struct serve *s, void (*each)(void *ctx, int64_t session, int32_t timeout_ms),
-                   void *ctx)
+void serve_touched(struct serve *s, void (*each)(void *ctx, const struct serve_touch *t), void *ctx)
 {
     if (!s->touching) {
         touch_all(s);
     }
     size_t kept = 0;
     for (size_t i = 0; i < s->touched_n; i++) {
-        struct touched t = s->touched[i];
-        each(ctx, t.session, t.timeout_ms);
+        struct serve_touch t = s->touched[i];
         struct conn *c = conn_of_session(&s->conns, t.session);
-        if (!c || c->id != t.conn) {
+        bool is_open = c && c->id == t.conn && c->state == CONN_LIVE && !c->moved;
+        t.zxid = is_open ? tree_zxid(s->tree) : t.zxid;
+        each(ctx, &t);
+        if (!is_open) {
             continue;
         }
         // While this server holds back the requests of a client, its session counts as active and
@@ -106,7 +108,6 @@ static void close_sessions(struct serve *s)
         }
     }
     s->out.submits_n = 0;
-    forget_touched(s);
     if (s->mode == SERVE_READ_ONLY && !s->cfg.local_sessions) {
         local_end_all(s);
     }

@@ -267,11 +267,18 @@ int64_t serve_commits(const struct serve *s); // transactions applied since the 
 
 // When the connection of the session last sent anything. False: the session has no connection here.
 bool serve_last_heard(const struct serve *s, int64_t session, struct mono *at);
-// For a learner's answer to a PING: calls `each` for every global session that was active since the
-// last call, with its negotiated timeout, even if its connection has ended. The cost depends on the
-// number of active sessions and not on that of connected ones. The first call of a role reports all
-// connected sessions.
-void serve_touched(struct serve *s, void (*each)(void *ctx, int64_t session, int32_t timeout_ms),
+
+struct serve_touch {
+    int64_t session;
+    int64_t zxid;       // the connection had the session when the tree was here
+    int32_t timeout_ms; // as negotiated
+    uint32_t conn;
+};
+
+// Calls `each` for every global session that was active since the last call, even if its connection
+// or the role has ended. The cost depends on the number of active sessions and not on that of
+// connected ones. The first call reports all connected sessions.
+void serve_touched(struct serve *s, void (*each)(void *ctx, const struct serve_touch *t),
                    void *ctx);
 // Tells serve that this process did not run for `ms`, so that silence in that time does not count.
 void serve_shift(struct serve *s, int64_t ms);

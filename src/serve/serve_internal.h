@@ -53,13 +53,6 @@ enum {
     CORE_QUEUED_READS_MAX = 64
 };
 
-// A session that was active since the last call of serve_touched().
-struct touched {
-    int64_t session;
-    uint32_t conn;
-    int32_t timeout_ms;
-};
-
 struct serve {
     struct serve_config cfg;
     const struct tree *tree;
@@ -97,7 +90,7 @@ struct serve {
     struct session_ids ids;
     struct expiry *locals; // local sessions
     bool touching;         // serve_touched() is in use, so active sessions are recorded
-    struct touched *touched;
+    struct serve_touch *touched;
     size_t touched_n, touched_cap;
 
     struct watches *watches;

@@ -66,6 +66,7 @@ void lease_on_join(struct lease *l, int64_t sid, int64_t timeout_ms)
                                                  .takes_part = takes_part,
                                                  .has_others = !takes_part,
                                                  .confirmed = never,
+                                                 .replied = never,
                                                  .granted = never};
 }
 
@@ -84,6 +85,7 @@ bool lease_on_reply(struct lease *l, int64_t sid, const struct lease_reply *r, s
         return false;
     }
     p->confirmed.ns = r->echo_ns;
+    p->replied = now;
     p->offset_ns = (uint64_t)r->stamp_ns - (uint64_t)now.ns;
     p->has_others = r->has_others;
     return p->granted.ns <= now.ns;
@@ -135,17 +137,27 @@ bool lease_take_grant(struct lease *l, size_t i, struct mono now, struct lease_g
     must(i < l->peers_n);
     struct lease_peer *p = &l->peers[i];
     bool is_endless = l->end.ns == endless.ns;
-    bool has_lease = is_endless || (lease_holds(l, now) && p->confirmed.ns != never.ns);
+    // A peer that is not heard cannot report its clients, so it must not go on answering them.
+    struct mono end = mono_add_ms(p->replied, LEASE_TIMEOUTS * l->s.timeout_ms);
+    end = is_endless || l->end.ns < end.ns ? l->end : end;
+    bool has_lease = now.ns < end.ns;
     if (!p->is_open || !(p->is_due || (has_lease && p->granted.ns <= now.ns))) {
         return false;
     }
     p->is_due = false;
-    p->granted = has_lease ? l->end : never;
-    uint64_t offset_ns = has_lease && !is_endless ? p->offset_ns : 0;
+    p->granted = has_lease ? end : p->granted.ns == endless.ns ? now : p->granted;
+    uint64_t offset_ns = is_endless ? 0 : p->offset_ns;
     *g = (struct lease_grant){.stamp_ns = now.ns,
-                              .end_ns = (int64_t)((uint64_t)p->granted.ns + offset_ns),
+                              .end_ns =
+                                  has_lease ? (int64_t)((uint64_t)end.ns + offset_ns) : never.ns,
                               .suspects = l->suspects};
     return true;
+}
+
+struct mono lease_end_of(const struct lease *l, int64_t sid)
+{
+    const struct lease_peer *p = find(l, sid);
+    return p && p->takes_part && l->suspects ? p->granted : endless;
 }
 
 // ---- towards the leader -------------------------------------------------------------------------

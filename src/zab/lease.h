@@ -30,7 +30,8 @@ struct lease_peer {
     bool is_open;    // it is sent grants
     bool is_due;
     struct mono confirmed; // when the latest grant that it has answered was sent
-    struct mono granted;   // the end of the lease that it was sent last
+    struct mono replied;   // when that reply arrived
+    struct mono granted;   // the end of the last lease that it was sent
     uint64_t offset_ns;    // its clock is at least this far ahead, modulo 2^64
 };
 
@@ -70,6 +71,9 @@ bool lease_on_reply(struct lease *l, int64_t sid, const struct lease_reply *r, s
 void lease_renew(struct lease *l, const struct quorum *q, struct mono now);
 // Returns true, with the packet, if peers[i] must be sent a grant.
 bool lease_take_grant(struct lease *l, size_t i, struct mono now, struct lease_grant *g);
+// When the leases that sid was sent end. INT64_MIN: it was sent none. INT64_MAX: it may have one
+// without an end.
+struct mono lease_end_of(const struct lease *l, int64_t sid);
 
 // ---- towards the leader
 

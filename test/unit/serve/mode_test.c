@@ -241,12 +241,12 @@ struct heard {
     size_t n;
 };
 
-static void hear(void *ctx, int64_t session, int32_t timeout_ms)
+static void hear(void *ctx, const struct serve_touch *t)
 {
     struct heard *h = ctx;
     assert_true(h->n < 8);
-    assert_int_equal(timeout_ms, 10000);
-    h->session[h->n++] = session;
+    assert_int_equal(t->timeout_ms, 10000);
+    h->session[h->n++] = t->session;
 }
 
 static struct heard touched(struct rig *r)
@@ -287,7 +287,7 @@ static void a_learner_knows_who_was_heard(void **state)
     rig_send(r, c, buf_slice(&ping));
     rig_mode(r, SERVE_OFF);
     rig_mode(r, SERVE_FULL);
-    assert_int_equal(touched(r).n, 0);
+    assert_int_equal(touched(r).n, 1); // the next leader must know of that ping
     buf_fini(&ping);
 }
 
@@ -491,11 +491,10 @@ static void random_requests(struct rig *r, struct lot *l, struct rng *g)
     buf_fini(&b);
 }
 
-static void keep_session(void *ctx, int64_t session, int32_t timeout_ms)
+static void keep_session(void *ctx, const struct serve_touch *t)
 {
-    (void)timeout_ms;
     struct lot *l = ctx;
-    l->session[l->sessions++ % RANDOM_SESSIONS] = session;
+    l->session[l->sessions++ % RANDOM_SESSIONS] = t->session;
     l->sessions = l->sessions < RANDOM_SESSIONS ? l->sessions : RANDOM_SESSIONS - 1;
 }
 

@@ -149,6 +149,25 @@ static void a_learner_without_a_lease_gets_one_at_once_and_only_once(void **stat
     world_free(w);
 }
 
+static void a_learner_that_is_not_heard_loses_its_lease(void **state)
+{
+    (void)state;
+    struct world *w = world_new(3);
+    struct lease_grant g;
+    join(w, 1, 2, T);
+    join(w, 1, 3, T);
+    exchange(w, 1, 3, 0, 0);
+    struct mono end = mono_add_ms(clock_of(w, 1), L);
+    for (; w->ms < 2 * L; w->ms += TICK) {
+        exchange(w, 1, 2, 0, 0);
+        assert_true(take_grant(w, 1, 3, &g));
+        (void)lease_on_grant(&w->of[3], &g, clock_of(w, 3));
+        assert_int_equal(holds(w, 3), w->ms < L);
+        assert_int_equal(lease_end_of(&w->of[1], 3).ns, end.ns);
+    }
+    world_free(w);
+}
+
 static void a_reply_from_the_future_confirms_nothing(void **state)
 {
     (void)state;
@@ -241,6 +260,7 @@ int main(void)
         cmocka_unit_test(a_lease_counts_from_when_the_grant_was_sent),
         cmocka_unit_test(a_minority_and_observers_extend_nothing),
         cmocka_unit_test(a_learner_without_a_lease_gets_one_at_once_and_only_once),
+        cmocka_unit_test(a_learner_that_is_not_heard_loses_its_lease),
         cmocka_unit_test(a_reply_from_the_future_confirms_nothing),
         cmocka_unit_test(a_single_voter_confirms_itself),
         cmocka_unit_test(a_reconfiguration_needs_both_quorums),

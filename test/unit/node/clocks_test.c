@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a whole leader does as time passes, with two followers that the test plays: when it expires
+// their sessions, and when it hands over because of its disk.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "base/endian.h"
+#include "serve/roster_internal.h"
+#include "test/support/node_rig.h"
+#include "wire/ops.h"
+
+enum { T = 200, L = LEASE_TIMEOUTS * T, STEP = T / LEASE_TICKS, TIMEOUT = 3000 };
+enum { SLACK = 2 * NRIG_TICK_MS };
+
+struct follower {
+    int64_t sid; // also the id of its session
+    uint32_t conn;
+    bool is_mute, hangs;
+    int64_t proposed, acked, committed;
+    struct buf rows;
+};
+
+struct world {
+    struct nrig *r;
+    struct follower of[2];
+    int64_t ms;
+};
+
+static void join(struct nrig *r, struct follower *f)
+{
+    uint8_t more[8];
+    be32_put(more, T);
+    be32_put(more + 4, QPACKET_KNOWS_FLAGS);
+    f->conn = nrig_accept(r, NRIG_QUORUM + 1);
+    nrig_send_record(r, f->conn, QPACKET_FOLLOWERINFO, 0, &record_learner_info,
+                     &(struct learner_info){f->sid, QPACKET_PROTOCOL, 0}, slice_of(more, 8));
+}
+
+static void answer(struct nrig *r, struct follower *f, const struct qpacket *k)
+{
+    struct lease_grant g;
+    struct sessions_head h;
+    if (k->type == QPACKET_LEADERINFO) {
+        nrig_send_record(r, f->conn, QPACKET_ACKEPOCH, 0, &record_ack_epoch, &(struct ack_epoch){0},
+                         SLICE_NULL);
+    } else if (k->type == QPACKET_NEWLEADER) {
+        f->proposed = f->acked = k->zxid;
+        nrig_send(r, f->conn, QPACKET_ACK, k->zxid, SLICE_NULL);
+    } else if (k->type == QPACKET_PROPOSAL) {
+        f->proposed = k->zxid;
+    } else if (k->type == QPACKET_COMMIT) {
+        f->committed = k->zxid;
+    } else if (k->type == QPACKET_PING) {
+        nrig_send(r, f->conn, QPACKET_PING, k->zxid, SLICE_LIT(""));
+    } else if (k->type == QPACKET_LEASE) {
+        assert_int_equal(qpacket_get(k->data, &record_lease_grant, &g, NULL), ERR_OK);
+        nrig_send_record(r, f->conn, QPACKET_LEASE, 0, &record_lease_reply,
+                         &(struct lease_reply){.echo_ns = g.stamp_ns}, SLICE_NULL);
+    } else if (k->type == QPACKET_SESSIONS) {
+        assert_int_equal(qpacket_get(k->data, &record_sessions_head, &h, NULL), ERR_OK);
+        h = (struct sessions_head){ROSTER_REPORT, f->sid, h.time_ns, 0};
+        nrig_send_record(r, f->conn, QPACKET_SESSIONS, f->committed, &record_sessions_head, &h,
+                         buf_slice(&f->rows));
+        buf_clear(&f->rows);
+    }
+}
+
+static void play(struct nrig *r, struct follower *f)
+{
+    for (struct qpacket k; nrig_open(r, f->conn) && nrig_next(r, f->conn, &k);) {
+        answer(r, f, &k);
+    }
+    while (!f->hangs && f->acked < f->proposed && nrig_open(r, f->conn)) {
+        nrig_send(r, f->conn, QPACKET_ACK, ++f->acked, SLICE_NULL);
+    }
+}
+
+static void pass(struct world *w, int64_t ms)
+{
+    for (int64_t end = w->ms + ms; w->ms < end; w->ms += STEP) {
+        for (int i = 0; i < 2; i++) {
+            if (!w->of[i].is_mute) {
+                play(w->r, &w->of[i]);
+            }
+        }
+        nrig_pass(w->r, STEP);
+    }
+}
+
+static void open_session(struct world *w, struct follower *f)
+{
+    uint8_t timeout[4];
+    be32_put(timeout, TIMEOUT);
+    nrig_send_record(w->r, f->conn, QPACKET_REQUEST, -1, &record_learner_request,
+                     &(struct learner_request){f->sid, 0, OP_CREATE_SESSION}, slice_of(timeout, 4));
+    pass(w, 3 * STEP);
+    jute_put_record(&f->rows, &record_sessions_row, &(struct sessions_row){f->sid, ROW_CLAIMED, 0});
+}
+
+static void expect_expiry(struct world *w, const struct follower *f, int64_t ms)
+{
+    while (w->ms <= ms + SLACK &&
+           session_get(tree_sessions_const(w->r->n->storage.tree), f->sid, NULL)) {
+        pass(w, STEP);
+    }
+    assert_in_range(w->ms, ms, ms + SLACK);
+}
+
+static int setup(void **state)
+{
+    struct world *w = *state = test_calloc(1, sizeof(*w));
+    w->r = nrig_new(1, 3, 0, "suspicionTimeout=200\nsyncLimit=50\n");
+    nrig_elect(w->r, 1);
+    for (int i = 0; i < 2; i++) {
+        w->of[i].sid = 2 + i;
+        join(w->r, &w->of[i]);
+    }
+    pass(w, 2 * L);
+    w->ms = 0;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct world *w = *state;
+    w->r->hold_jobs = false;
+    nrig_free(&w->r);
+    buf_fini(&w->of[0].rows);
+    buf_fini(&w->of[1].rows);
+    test_free(w);
+    return 0;
+}
+
+static void lose_follower(struct world *w, bool is_reset)
+{
+    open_session(w, &w->of[0]);
+    open_session(w, &w->of[1]);
+    pass(w, TIMEOUT / 2);
+    int64_t replied_ms = w->ms - STEP;
+    w->of[1].is_mute = true;
+    if (is_reset) {
+        nrig_hang_up(w->r, w->of[1].conn);
+    }
+    expect_expiry(w, &w->of[0], TIMEOUT + 3 * STEP);
+    expect_expiry(w, &w->of[1], replied_ms + L + TIMEOUT);
+}
+
+static void the_session_of_a_mute_follower_outlasts_its_lease(void **state)
+{
+    lose_follower(*state, false);
+}
+
+static void so_it_does_if_the_connection_is_reset(void **state)
+{
+    lose_follower(*state, true);
+}
+
+static void a_leader_whose_disk_hangs_hands_over(void **state)
+{
+    struct world *w = *state;
+    w->r->hold_jobs = true;
+    open_session(w, &w->of[0]);
+    pass(w, 9 * T);
+    assert_false(role_leads(&w->r->n->role));
+}
+
+// The followers' disks finish one more sync than the leader's, and recover first.
+static void it_stays_if_all_disks_hang(void **state)
+{
+    struct world *w = *state;
+    w->r->hold_jobs = true;
+    open_session(w, &w->of[0]);
+    w->of[0].hangs = w->of[1].hangs = true;
+    open_session(w, &w->of[1]);
+    pass(w, 9 * T);
+    w->of[0].hangs = w->of[1].hangs = false;
+    pass(w, T);
+    assert_true(role_leads(&w->r->n->role));
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(the_session_of_a_mute_follower_outlasts_its_lease),
+        TEST(so_it_does_if_the_connection_is_reset),
+        TEST(a_leader_whose_disk_hangs_hands_over),
+        TEST(it_stays_if_all_disks_hang),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
