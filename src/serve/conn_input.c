@@ -103,10 +103,11 @@ static enum block write_blocked(const struct serve *s, const struct conn *c, str
 {
     bool heavy = c->order.weight > WEIGHT_QUEUED_MAX ||
                  (c->order.cost > WEIGHT_WRITTEN_MAX && c->order.reads);
-    if ((!s->hold_writes && !heavy && !s->pace.costly) || !is_write(c, frame)) {
+    bool held = s->hold_writes || (frame.n > BUDGET_SMALL && throttle_is_crammed(&s->throttle));
+    if ((!held && !heavy && !s->pace.costly) || !is_write(c, frame)) {
         return BLOCK_NOT;
     }
-    if (s->hold_writes) {
+    if (held) {
         return BLOCK_LIMIT;
     }
     if (heavy) {

@@ -48,7 +48,7 @@ uint32_t throttle_large_of(const struct throttle *t, size_t n);
 void throttle_check(const struct throttle *t);
 
 // Whether the requests in process have too many bytes. Then a connection that has any request in
-// process must wait.
+// process must wait, and so must a large write.
 static inline bool throttle_is_crammed(const struct throttle *t)
 {
     return t->in_process_bytes > t->in_process_bytes_max;

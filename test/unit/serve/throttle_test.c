@@ -214,6 +214,34 @@ static void bytes_in_process_are_bounded(void **state)
     rig_free(&r);
 }
 
+static void large_writes_of_other_clients_wait_too(void **state)
+{
+    (void)state;
+    enum { DATA = 60 * 1000, CLIENTS = 4 };
+    static const uint8_t data[DATA];
+    struct rig *r = rig_new(NULL);
+    uint32_t clients[CLIENTS];
+    for (int i = 0; i < CLIENTS; i++) {
+        clients[i] = rig_client(r);
+    }
+    r->auto_commit = false;
+    serve_set_shares(r->serve, DATA, SIZE_MAX);
+    for (int i = 0; i < CLIENTS; i++) {
+        struct buf w = {0};
+        rig_put_set(&w, 1, "/", slice_of(data, i < CLIENTS - 1 ? DATA : 1));
+        rig_send(r, clients[i], buf_slice(&w));
+        buf_fini(&w);
+    }
+    assert_int_equal(r->log_n - r->log_at, 2); // the first one, and the small one
+    rig_settle(r);
+    for (int i = 0; i < CLIENTS; i++) {
+        struct rig_reply reply;
+        assert_true(rig_next(r, clients[i], &reply));
+        assert_int_equal(reply.err, ZK_OK);
+    }
+    rig_free(&r);
+}
+
 static void late_requests_are_answered_throttled(void **state)
 {
     (void)state;
@@ -291,6 +319,7 @@ int main(void)
         cmocka_unit_test(reading_stops_at_the_outstanding_limit),
         cmocka_unit_test(held_writes_stop_no_reads),
         cmocka_unit_test(bytes_in_process_are_bounded),
+        cmocka_unit_test(large_writes_of_other_clients_wait_too),
         cmocka_unit_test(late_requests_are_answered_throttled),
         cmocka_unit_test(large_requests_share_a_budget),
     };
