@@ -12,7 +12,7 @@ enum { GROUP = 64 };
 static void add_chunks(struct slab *s)
 {
     size_t size = (size_t)s->item_size * SLAB_CHUNK_ITEMS;
-    size_t n = s->chunks_n < GROUP ? 1 : GROUP;
+    size_t n = s->chunks_n < GROUP || s->fills_gaps ? 1 : GROUP;
     uint8_t *block = n == 1 ? mem_alloc(size) : mem_alloc_huge(n * size);
     mem_grow((void **)&s->chunks, &s->chunks_cap, s->chunks_n + n, sizeof(*s->chunks));
     for (size_t i = 0; i < n; i++) {
@@ -29,7 +29,7 @@ void slab_init(struct slab *s, uint32_t item_size)
 void slab_fini(struct slab *s)
 {
     for (size_t i = 0; i < s->chunks_n; i++) {
-        if (i < GROUP || i % GROUP == 0) {
+        if (i < GROUP || i % GROUP == 0 || s->fills_gaps) {
             mem_free(s->chunks[i]);
         }
     }

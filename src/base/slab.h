@@ -6,6 +6,7 @@
 // copies nothing.
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -20,6 +21,7 @@ struct slab {
     uint32_t next;      // the first handle that was never used
     uint32_t free_head;
     uint32_t live;
+    bool fills_gaps; // it takes no large blocks; to be set before the first item
 };
 
 void slab_init(struct slab *s, uint32_t item_size);

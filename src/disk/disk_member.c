@@ -138,6 +138,7 @@ static void release_tree(struct disk *d, struct tree *tree)
     snapshot_give_up(&d->snapshot, tree);
     if (d->cfg.member && memory && tree_bytes(tree) > memory / 8) {
         tree_vacate(tree);
+        d->tree_config.fills_gaps = true;
     }
 }
 

@@ -55,6 +55,7 @@ static void init(struct tree *t)
     t->acls = acl_table_new(t->cfg.seed);
     t->sessions = session_table_new(t->cfg.seed);
     owners_init(&t->owners, t->cfg.seed);
+    t->nodes.fills_gaps = t->owners.items.fills_gaps = t->cfg.fills_gaps;
     quotas_init(&t->quotas);
     t->listings = listings_new();
     t->root = 0;

@@ -30,6 +30,7 @@ struct tree_config {
     size_t bytes_max;        // the longest string or buffer in a record
     size_t result_bytes_max; // lowers LIMIT_MULTI_READ_BYTES and LIMIT_LIST_BYTES; 0: it does not
     int64_t memory;          // bytes that the process may use; 0: unknown
+    bool fills_gaps; // that a vacated tree has left in the heap, instead of taking huge pages
 };
 
 struct tree;

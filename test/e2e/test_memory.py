@@ -132,3 +132,19 @@ def test_stopped_servers_end_no_other_one_with_a_full_tree(make_ensemble, stoppe
     assert all(m.alive() for m in e)
     e[3].kill()
     e.wait_serving(e.others(e[3]))
+
+
+@pytest.mark.long
+def test_a_snapshot_reuses_the_memory_of_the_tree_that_it_replaces(make_ensemble):
+    e = start(make_ensemble, [256] * 3, snapshotSizeFactor=-1, snapCount=500)
+    many = zk.multi_request([(zk.CREATE, zk.create_request("/", flags=zk.SEQUENTIAL))] * 15_000)
+    with ensemble.connect(e[3]) as c:
+        while c.call(zk.MULTI, many).body.startswith(zk.i32(zk.CREATE)):
+            pass
+        e[1].kill()
+        for _ in range(700):
+            c.set("/", b"")
+    e[1].start()
+    e.wait_serving(timeout_s=120)
+    assert "received and installed" in e[1].stderr_text()
+    assert e[1].status_kb("VmHWM") < 192 * 1024
