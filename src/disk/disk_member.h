@@ -88,10 +88,10 @@ bool disk_settled(const struct disk *d);
 void disk_allow_snapshots(struct disk *d, bool allow);
 
 // Removes the log's entries above zxid and the snapshots that contain them, and reads the rest into
-// a new tree. A large old one is vacated (tree/size.h), also if the call fails. A running snapshot of `tree` is abandoned. Only while
-// disk_settled(); nothing may be appended before the answer. If zxid is the end of the log, the
-// tree is only read again. CHANGE_FAILED: the files that would remain do not lead to zxid, and
-// nothing was changed.
+// a new tree. A large old one is vacated (tree/size.h), also if the call fails. A running snapshot
+// of `tree` is abandoned. Only while disk_settled(); nothing may be appended before the answer. If
+// zxid is the end of the log, the tree is only read again. CHANGE_FAILED: the files that would
+// remain do not lead to zxid, and nothing was changed.
 void disk_truncate(struct disk *d, struct tree *tree, int64_t zxid);
 
 // Receives a snapshot from the leader, or from a client of the admin server.

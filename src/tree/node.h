@@ -181,7 +181,7 @@ enum {
     NODE_BYTES =
         sizeof(struct node) + sizeof(struct index_chain) + sizeof(struct block) + MALLOC_BYTES,
     OWNER_BYTES = sizeof(struct owner) + sizeof(struct index_chain),
-    // The end of a session cannot be refused, and has the events and paths of all its nodes at once.
+    // The end of a session cannot be refused, and needs the events and paths of all its nodes.
     CLOSING_BYTES = 112
 };
 

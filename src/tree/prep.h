@@ -26,7 +26,7 @@ void pending_reset(struct pending *p);
 size_t pending_count(const struct pending *p);
 // The memory of what is proposed and not applied: the entries, and the overlay itself.
 size_t pending_bytes(const struct pending *p);
-// A write that would raise tree_bytes() above the limit gets ZK_SYSTEMERROR. At first there is none.
+// A write that would raise tree_bytes() above the limit gets ZK_SYSTEMERROR.
 void pending_set_tree_limit(struct pending *p, int64_t bytes);
 int64_t pending_refusals(const struct pending *p); // the number of such writes
 bool pending_session_is_closing(const struct pending *p, int64_t session);

@@ -4,10 +4,9 @@ import contextlib
 import itertools
 import threading
 
-import pytest
-
 import ensemble
 import harness
+import pytest
 import zk
 
 pytestmark = pytest.mark.skipif(harness.KIND != "reeve" or harness.MEMORY_FACTOR > 1,
