@@ -218,6 +218,10 @@ void budget_wait(struct serve *s, struct conn *c, enum conn_wait line)
     struct budget *b = &s->budget;
     b->waits += c->waits != line;
     c->use.waited = true;
+    if (line == WAIT_REQUEST && throttle_is_crammed(&s->throttle)) {
+        conn_input_wait(s, c, line); // for the writes in process, which is no shortage
+        return;
+    }
     log_some(s->log, LOG_WARN, LOG_ONE, 0,
              "memory for clients is short, %zu of %zu bytes are in use: large requests and "
              "responses wait; look for clients that do not read, or allow the server more memory",
