@@ -130,7 +130,8 @@ static void put_list(const struct serve *s, const struct conn *c, int node,
     }
     buf_put_i32(out, children);
     for (int i = 1; i <= children; i++) {
-        jute_put_bytes(out, slice_skip(paths[i], prefix));
+        buf_put_i32(out, (int32_t)(paths[i].n - prefix));
+        buf_put(out, paths[i].p + prefix, paths[i].n - prefix);
     }
     if (p->op != OP_GET_CHILDREN && p->op != OP_LIST_RECURSIVE) {
         put_stat(s, c, node, out);

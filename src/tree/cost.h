@@ -8,6 +8,7 @@
 
 enum {
     WORK_VISIT = 4,          // a step to the next node and its name, which often miss the cache
+    WORK_WATCH = 64,         // a new watch, which the caller of a read sets
     WORK_BYTES_PER_UNIT = 16 // of memory that is written for the first time
 };
 

@@ -361,6 +361,7 @@ enum zkerr read_survey_part(struct survey *s, const struct read_part *p)
 {
     size_t at = s->out->n;
     enum zkerr e = s->refused ? ZK_SYSTEMERROR : try_part(s, p);
+    tree_charge(s->t, p->q.watch ? WORK_WATCH : 0);
     s->refused = e == ZK_SYSTEMERROR;
     s->out->n = e ? at : s->out->n;
     return e;
@@ -487,6 +488,7 @@ enum zkerr read_multi(const struct tree *t, const struct auth *who, struct slice
             }
             return ZK_MARSHALLINGERROR;
         }
+        p.q.watch = false; // this form sets none
         put_result(&s, &p);
     }
 }

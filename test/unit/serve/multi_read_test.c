@@ -193,6 +193,12 @@ static void parts_set_watches_as_they_do_alone(void **state)
     assert_false(watches(apache, "/a", DATA));
 }
 
+// Of a last operation that has failed. Only the final header follows it.
+static int32_t last_error(struct slice body)
+{
+    return (int32_t)be32_get(body.p + body.n - 13);
+}
+
 static const uint8_t megabyte[1024 * 1024];
 
 static void the_parts_share_one_limit(void **state)
@@ -206,8 +212,32 @@ static void the_parts_share_one_limit(void **state)
     put_part(OP_EXISTS, "/a", SLICE_LIT("\1"));
     struct slice got = results(c);
     assert_in_range(got.n, LIMIT_LIST_BYTES - sizeof(megabyte), LIMIT_LIST_BYTES);
-    assert_int_equal((int32_t)be32_get(got.p + got.n - 13), ZK_SYSTEMERROR);
+    assert_int_equal(last_error(got), ZK_SYSTEMERROR);
     assert_false(watches(c, "/a", DATA));
+}
+
+static void watches_count_as_work(void **state)
+{
+    (void)state;
+    for (uint32_t c = clickhouse(), n = 60000; n <= 120000; n *= 2) {
+        for (uint32_t i = 0; i < n; i++) {
+            put_part(OP_EXISTS, "/a", SLICE_LIT("\1"));
+        }
+        put_part(OP_EXISTS, "/none", SLICE_LIT("\0"));
+        assert_int_equal(last_error(results(c)), n == 60000 ? ZK_NONODE : ZK_SYSTEMERROR);
+    }
+}
+
+static void readers_leave_the_flags_to_the_step(void **state)
+{
+    (void)state;
+    struct buf out = {0};
+    struct env_answered a = {0};
+    rig_put_read(&w, 1, OP_GET_DATA, "/a", false);
+    rig_put_read(&w, 2, OP_GET_DATA, "/keeper/feature_flags", false);
+    serve_answer_early(r->serve, rig_client(r), buf_slice(&w), &out, &a);
+    assert_int_equal(a.replies.n, 1);
+    buf_fini(&out);
 }
 
 static bool is_announced(uint32_t c, const char *limit)
@@ -245,6 +275,8 @@ int main(void)
         T(each_result_is_that_of_the_read_alone),
         T(parts_set_watches_as_they_do_alone),
         T(the_parts_share_one_limit),
+        T(watches_count_as_work),
+        T(readers_leave_the_flags_to_the_step),
         T(no_request_of_the_announced_size_costs_the_connection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
