@@ -38,8 +38,8 @@ void roster_lead(struct roster *r, struct expiry *expiry, struct mono now)
             x->missed = now;
         }
         if (x->place == PLACE_MISSING) {
+            x->assumed = roster_later(x->heard, r->lost_until);
             x->heard = ROSTER_NEVER;
-            x->assumed = r->lost_until;
         }
         x->told = ROW_FOUND;
         roster_schedule(r, x);

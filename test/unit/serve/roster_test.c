@@ -135,7 +135,9 @@ static void step(struct world *w)
     for (size_t at = 0; at < a.evictions.n; at += 8) {
         int64_t session = (int64_t)be64_get(a.evictions.p + at);
         assert_true(roster_evict(leader(w), session, w->zxid + 1));
-        commit(w, session, TIMEOUT);
+        int32_t timeout_ms;
+        assert_true(session_get(w->sessions, session, &timeout_ms));
+        commit(w, session, timeout_ms);
     }
     for (int64_t session; expiry_due(w->expiry, now, &session);) {
         if (!w->expired[session] && roster_may_expire(leader(w), session, now)) {
@@ -279,6 +281,15 @@ static void a_shorter_timeout_brings_no_deadline_forward(void **state)
     expect_expiry(w, A, 1000 + TIMEOUT);
 }
 
+static void nor_does_it_if_the_new_server_is_lost(void **state)
+{
+    struct world *w = *state;
+    commit(w, A, TIMEOUT / 4);
+    cut(w, 3);
+    elect(w, 4);
+    expect_expiry(w, A, 1000 + TIMEOUT);
+}
+
 static void elections_restart_no_clock(void **state)
 {
     struct world *w = *state;
@@ -359,6 +370,7 @@ int main(void)
         TEST(a_server_that_has_missed_a_renewal_still_counts),
         TEST(it_counts_after_an_election_too),
         TEST(a_shorter_timeout_brings_no_deadline_forward),
+        TEST(nor_does_it_if_the_new_server_is_lost),
         TEST(elections_restart_no_clock),
         TEST(a_missed_epoch_restarts_the_clock),
         TEST(restarts_do_not_keep_the_session_of_a_server_that_is_gone),
