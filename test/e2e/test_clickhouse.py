@@ -122,6 +122,7 @@ def clickhouse(tmp_path):
             "<clickhouse><keeper_map_path_prefix>/maps</keeper_map_path_prefix>"
             f"<macros><shard>s</shard><replica>{name}</replica></macros>"
             f"<zookeeper><node><host>127.0.0.1</host><port>{server.port}</port></node>"
+            f"<sessions_path>/sessions/{name}</sessions_path>"  # all engines have the same UUID
             + "".join(f"<{o}>true</{o}>" for o in options.split()) + "</zookeeper></clickhouse>")
         engine = subprocess.Popen(
             [sys.executable, "-c", ENGINE, f"{tmp_path / name}?config-file={config}"], text=True,
