@@ -199,8 +199,8 @@ void node_serve(struct node *n)
     if (r->over || !role_exists(r)) {
         return;
     }
-    tree_caught_up(n->storage.tree);
     node_apply_tail(n, INT64_MAX);
+    tree_caught_up(n->storage.tree);
     role_serve(r);
     if (r->leader) {
         serve_as_leader(n);
