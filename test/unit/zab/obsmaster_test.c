@@ -215,6 +215,33 @@ static void what_memory_does_not_reach_comes_from_the_disk(void **state)
     blob_unref(&txn);
 }
 
+static void the_log_is_read_again_if_the_memory_has_moved_on(void **state)
+{
+    (void)state;
+    history_reset(&history, epoch_zxid + 4);
+    join(7, epoch_zxid + 3);
+    struct sync_run run = {.first = epoch_zxid + 1, .last = epoch_zxid + 4};
+    struct role_event disk = {.type = ROLE_IN_DISK, .sid = 7, .tag = out.actions[0].tag};
+    disk.disk = (struct sync_ask){.disk = &run, .disk_n = 1, .snapshot_zxid = -1};
+    step(disk);
+    struct role_event part = {.type = ROLE_IN_HISTORY, .sid = 7, .tag = out.actions[1].tag};
+    history.bytes_max = 1;
+    commit(epoch_zxid + 5, false);
+    commit(epoch_zxid + 6, false);
+    struct zab_entry entry = {epoch_zxid + 4, blob_new(SLICE_LIT("txn"))};
+    part.history.entries = &entry;
+    part.history.n = 1;
+    step(part);
+    part.history.n = 0;
+    step(part);
+    assert_int_equal(out.actions[0].type, ROLE_READ_HISTORY);
+    assert_int_equal(out.actions[0].zxid, epoch_zxid + 4);
+    part.tag = out.actions[0].tag;
+    step(part); // this time the log has nothing
+    expect_dropped(7);
+    blob_unref(&entry.txn);
+}
+
 static void an_empty_one_gets_a_snapshot(void **state)
 {
     (void)state;
@@ -352,6 +379,7 @@ int main(void)
         CASE(who_has_it_all_gets_an_empty_diff),
         CASE(a_reconfiguration_is_told_with_its_activation),
         CASE(what_memory_does_not_reach_comes_from_the_disk),
+        CASE(the_log_is_read_again_if_the_memory_has_moved_on),
         CASE(an_empty_one_gets_a_snapshot),
         CASE(an_answer_for_a_former_connection_is_not_taken),
         CASE(who_is_ahead_waits_for_this_follower),
