@@ -271,7 +271,7 @@ void disk_snap_receive_commit(struct disk *d, struct tree *tree)
     must(disk_settled(d));
     release_tree(d, tree);
     int64_t memory = d->cfg.member ? 0 : d->tree_config.memory;
-    d->snap_receive.job.tree_bytes_max = memory ? memory / 8 * 7 - tree_bytes(tree) : INT64_MAX;
+    d->snap_receive.job.tree_bytes_max = memory ? memory / 4 * 3 - tree_bytes(tree) : INT64_MAX;
     d->snap_receive.state = SNAP_RECEIVE_COMMITTING;
     disk_member_turn(d);
 }

@@ -141,3 +141,17 @@ def test_others_go_on_without_the_restored_leader(changed):
     servers.wait_leader()
     servers[3].start()
     assert names(servers) == {"after"}
+
+
+@pytest.mark.skipif(harness.MEMORY_FACTOR > 1, reason="a sanitizer needs more memory")
+def test_a_standalone_server_refuses_what_does_not_fit_beside_its_tree(make_server):
+    server = make_server({"admin.enableServer": "true", "admin.serverPort": harness.free_port(),
+                          "forceSync": "no"}, launcher=["prlimit", f"--data={128 << 20}"])
+    with zk.Conn(server.port) as conn:
+        for i in range(130):
+            conn.create(f"/{i}", bytes(500_000))
+    snapshot = Admin(server).get("/commands/snapshot", DIGEST)[2]
+    assert restore(Admin(server), snapshot)[0] != 200
+    ensemble.wait_for(lambda: "does not fit into the memory" in server.stderr_text())
+    with ensemble.connect(server) as conn:
+        conn.delete("/0")
