@@ -4,12 +4,7 @@
 #include "base/mem.h"
 #include "wire/ops.h"
 
-enum {
-    TALK_MS = 15000,
-    // Notifications of a batch of commits are sent as soon as there are so many bytes. Otherwise
-    // clients that read them could exhaust the budget before the round ends.
-    NOTICES_MAX = 2 * 1024 * 1024
-};
+enum { TALK_MS = 15000 };
 
 static struct mono read_clock(void *ctx)
 {
@@ -300,9 +295,6 @@ void clients_before_commit(struct clients *c, const struct blob *txn)
 void clients_committed(struct clients *c, const struct txn *txn, const struct apply_out *out)
 {
     serve_on_commit(c->serve, txn, out, c->env->now, c->env->wall);
-    if (c->out->notices > NOTICES_MAX) {
-        (void)clients_send(c);
-    }
 }
 
 void clients_refuse(struct clients *c, int64_t session, int32_t cxid, int32_t op, enum zkerr err)

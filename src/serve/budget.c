@@ -39,6 +39,11 @@ static size_t larger(size_t a, size_t b)
     return a > b ? a : b;
 }
 
+static void update_shortage(struct budget *b)
+{
+    b->is_short = b->used > b->max / 2 || unclaimed(b) > b->max / 8;
+}
+
 static void recount(struct budget *b, struct conn *c)
 {
     struct budget_use *u = &c->use;
@@ -48,7 +53,14 @@ static void recount(struct budget *b, struct conn *c)
                               larger(c->in.n, u->request.bytes) + u->identities;
     u->charged = u->charged < BUDGET_STEP && !u->response.bytes ? 0 : u->charged;
     b->used += u->charged;
-    b->is_short = b->used > b->max / 2 || unclaimed(b) > b->max / 8;
+    update_shortage(b);
+}
+
+void budget_on_shared(struct serve *s, size_t before, size_t now)
+{
+    s->budget.shared = s->budget.shared - before + now;
+    s->budget.used = s->budget.used - before + now;
+    update_shortage(&s->budget);
 }
 
 static void set_claim(struct budget *b, struct conn *c, struct budget_claim *claim,
@@ -98,7 +110,7 @@ static void evict(struct serve *s, struct conn *c, const char *why)
     core_blame(s, c, LOG_WARN,
                "closed, because %s while memory is short: it has %zu bytes, and all clients have "
                "%zu of %zu; its session stays valid",
-               why, c->use.charged, s->budget.used, s->budget.max);
+               why, c->use.charged + fanout_held_by(c), s->budget.used, s->budget.max);
     s->budget.evictions++;
     core_cut(s, c);
 }
@@ -115,10 +127,10 @@ static void shed(struct serve *s)
 {
     struct budget *b = &s->budget;
     size_t target = b->max - b->max / 8;
-    for (size_t least = b->max; least > 0 && exceeds(b, target); least /= 2) {
+    for (size_t least = 2 * b->max; least > 0 && exceeds(b, target); least /= 2) {
         for (uint32_t i = 0; i < s->conns.by_id_n && exceeds(b, target); i++) {
             struct conn *c = conn_get(&s->conns, i);
-            if (c && unclaimed_of(c) * (c->unsent ? 4 : 1) >= least) {
+            if (c && (unclaimed_of(c) + fanout_held_by(c)) * (c->unsent ? 4 : 1) >= least) {
                 evict(s, c, "too much data waits for it");
             }
         }
@@ -145,12 +157,17 @@ static void shed_watches(struct serve *s)
     }
 }
 
-void budget_update(struct serve *s, struct conn *c)
+void budget_enforce(struct serve *s)
 {
-    recount(&s->budget, c);
     if (exceeds(&s->budget, s->budget.max)) {
         shed(s);
     }
+}
+
+void budget_update(struct serve *s, struct conn *c)
+{
+    recount(&s->budget, c);
+    budget_enforce(s);
 }
 
 // ---- claims -------------------------------------------------------------------------------------
@@ -342,6 +359,7 @@ void budget_on_tick(struct serve *s)
 
 void budget_on_turn(struct serve *s)
 {
+    budget_enforce(s);
     if (watch_bytes(s->watches) > s->budget.watches_max) {
         shed_watches(s);
     }
@@ -357,7 +375,7 @@ void budget_on_turn(struct serve *s)
 
 void budget_check(const struct serve *s)
 {
-    size_t used = 0, claimed[SHARES] = {0};
+    size_t used = s->budget.shared, claimed[SHARES] = {0};
     for (uint32_t i = 0; i < s->conns.by_id_n; i++) {
         const struct conn *c = conn_get(&s->conns, i);
         if (c) {

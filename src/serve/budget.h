@@ -63,6 +63,7 @@ struct budget_use {
 
 struct budget {
     size_t max, used;
+    size_t shared; // the part of `used` that fanout.h has
     size_t claimed[SHARES];
     size_t watches_max; // watches have a limit of their own, because they never drain
     bool is_short;

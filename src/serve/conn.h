@@ -27,6 +27,7 @@
 #include "env.h"
 #include "sasl/digest_md5.h"
 #include "serve/budget.h"
+#include "serve/notify.h"
 #include "serve/order.h"
 #include "serve/stats.h"
 #include "tree/acl.h"
@@ -41,6 +42,7 @@ enum conn_wait {
     WAIT_TURN,     // for its turn
     WAIT_LIGHT,    // for its turn, with a light request
     WAIT_COSTLY,   // for the end of another costly write
+    WAIT_FANOUT,   // until the notifications that its writes have caused are sent
     WAIT_RESPONSE, // for the memory of a large response
     WAIT_REQUEST,  // for the memory of a large request
     WAIT_LISTS
@@ -84,14 +86,14 @@ struct conn {
     uint32_t token_tag;         // serve_on_token must return it; 0: no token is being looked at
     int64_t token_xid;
     struct buf in, out;
-    size_t unsent;  // output that env has not sent yet
-    size_t notices; // bytes of notifications since all output was sent
+    size_t unsent; // output that env has not sent yet
+    struct notify_masks hears;
+    struct fanout_queue owed;
     struct budget_use use;
     struct mono heard;      // when its last bytes arrived
     struct mono stalled_at; // HANDSHAKE: when it began
     struct mono kept_until;
     struct wall since;
-    uint64_t served; // number of the last watch trigger that was reported to it
     struct conn_stats stats;
     struct net_addr peer;
 };

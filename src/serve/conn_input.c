@@ -65,7 +65,15 @@ void conn_input_wait_turn(struct serve *s, struct conn *c, int32_t op, struct sl
     conn_input_wait(s, c, pace_is_light(s, op, body) ? WAIT_LIGHT : WAIT_TURN);
 }
 
-enum block { BLOCK_NOT, BLOCK_OWN, BLOCK_MODE, BLOCK_LIMIT, BLOCK_THROTTLE, BLOCK_COSTLY };
+enum block {
+    BLOCK_NOT,
+    BLOCK_OWN,
+    BLOCK_MODE,
+    BLOCK_LIMIT,
+    BLOCK_THROTTLE,
+    BLOCK_COSTLY,
+    BLOCK_FANOUT
+};
 
 // Whether this frame would become a write. A ConnectRequest without a session creates one.
 static bool is_write(const struct conn *c, struct slice frame)
@@ -104,7 +112,7 @@ static enum block write_blocked(const struct serve *s, const struct conn *c, str
     bool heavy = c->order.weight > WEIGHT_QUEUED_MAX ||
                  (c->order.cost > WEIGHT_WRITTEN_MAX && c->order.reads);
     bool held = s->hold_writes || (frame.n > BUDGET_SMALL && throttle_is_crammed(&s->throttle));
-    if ((!held && !heavy && !s->pace.costly) || !is_write(c, frame)) {
+    if ((!held && !heavy && !s->pace.costly && !fanout_holds(s, c)) || !is_write(c, frame)) {
         return BLOCK_NOT;
     }
     if (held) {
@@ -113,6 +121,9 @@ static enum block write_blocked(const struct serve *s, const struct conn *c, str
     if (heavy) {
         return BLOCK_OWN;
     }
+    if (fanout_holds(s, c)) {
+        return BLOCK_FANOUT;
+    }
     bool costly = c->state != CONN_NEW &&
                   pace_is_costly(s, (int32_t)be32_get(frame.p + 4), slice_skip(frame, 8));
     return costly ? BLOCK_COSTLY : BLOCK_NOT;
@@ -120,11 +131,9 @@ static enum block write_blocked(const struct serve *s, const struct conn *c, str
 
 static void stall(struct serve *s, struct conn *c, enum block why)
 {
-    static const enum conn_wait lists[] = {[BLOCK_OWN] = WAIT_NONE,
-                                           [BLOCK_MODE] = WAIT_MODE,
-                                           [BLOCK_LIMIT] = WAIT_ROOM,
-                                           [BLOCK_THROTTLE] = WAIT_ROOM,
-                                           [BLOCK_COSTLY] = WAIT_COSTLY};
+    static const enum conn_wait lists[] = {
+        [BLOCK_OWN] = WAIT_NONE,      [BLOCK_MODE] = WAIT_MODE,     [BLOCK_LIMIT] = WAIT_ROOM,
+        [BLOCK_THROTTLE] = WAIT_ROOM, [BLOCK_COSTLY] = WAIT_COSTLY, [BLOCK_FANOUT] = WAIT_FANOUT};
     c->throttled = why == BLOCK_THROTTLE;
     s->stats.throttle_waits += c->throttled;
     conn_input_wait(s, c, lists[why]);

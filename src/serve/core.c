@@ -101,7 +101,6 @@ void serve_submits_clear(struct serve *s)
 void serve_orders_clear(struct serve *s)
 {
     s->out.orders_n = 0;
-    s->out.notices = 0;
 }
 
 void core_order(struct serve *s, enum conn_order_kind kind, struct conn *c)
@@ -149,6 +148,9 @@ void core_submit_session(struct serve *s, struct conn *c)
 
 struct buf *core_conn_out(struct serve *s, struct conn *c)
 {
+    if (notify_is_pending(c)) {
+        notify_settle(s, c);
+    }
     if (c->out.cap == 0) {
         c->out = bufpool_take(&s->pool);
     }
@@ -160,7 +162,7 @@ struct buf *serve_conn_out(struct serve *s, uint32_t conn)
     struct conn *c = conn_get(&s->conns, conn);
     must(c != NULL);
     c->orders_turn = 0;
-    return &c->out;
+    return fanout_owes(c) ? &c->owed.chunk : &c->out;
 }
 
 void serve_conn_unsent(struct serve *s, uint32_t conn, size_t unsent)
@@ -173,8 +175,8 @@ void serve_conn_unsent(struct serve *s, uint32_t conn, size_t unsent)
     if (c->out.n == 0) {
         bufpool_give(&s->pool, &c->out);
     }
-    if (unsent == 0) {
-        c->notices = 0;
+    if (s->budget.shared) {
+        fanout_on_sent(s, c);
     }
     // Requests that waited for a full output buffer continue as soon as it is below the limit. They
     // do not wait until it is empty.
@@ -202,6 +204,8 @@ void core_pop(struct serve *s, struct conn *c)
 // Releases everything but the output that is still to be sent.
 void core_let_go(struct serve *s, struct conn *c)
 {
+    notify_settle(s, c);
+    c->hears = (struct notify_masks){0};
     if (c->session) {
         if (c->local) {
             expiry_touch(s->locals, c->session, core_heard(s, c));
@@ -231,20 +235,29 @@ void core_let_go(struct serve *s, struct conn *c)
     conn_set_state(c, CONN_CLOSING);
 }
 
+void core_order_close(struct serve *s, struct conn *c)
+{
+    if (fanout_owes(c)) {
+        c->owed.close_by = mono_add_ms(s->now, LIMIT_CLOSE_MS);
+    } else {
+        core_order(s, CONN_CLOSE, c);
+    }
+}
+
 void core_close(struct serve *s, struct conn *c)
 {
     if (c->state == CONN_CLOSING) {
         return;
     }
     core_let_go(s, c);
-    if (c->kept && c->out.n) {
+    if (c->kept && (c->out.n || fanout_owes(c))) {
         return; // keep.c closes it, with or without that output
     }
     keep_forget(s, c);
     if (c->out.n) {
         core_order_send(s, c);
     }
-    core_order(s, CONN_CLOSE, c);
+    core_order_close(s, c);
 }
 
 void core_cut(struct serve *s, struct conn *c)
@@ -253,6 +266,7 @@ void core_cut(struct serve *s, struct conn *c)
         core_let_go(s, c);
     }
     keep_forget(s, c);
+    fanout_drop(s, c);
     buf_fini(&c->out);
     budget_forget(s, c);
     core_order(s, CONN_CUT, c);

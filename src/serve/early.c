@@ -54,7 +54,7 @@ static bool is_idle(const struct serve *s, const struct conn *c)
 {
     return c->state == CONN_LIVE && !c->kept && !c->moved && c->auth_enough && !c->token_tag &&
            c->in.n == 0 && c->order.n == 0 && c->out.n == 0 && c->unsent == 0 &&
-           !throttle_queues(&s->throttle);
+           !notify_is_pending(c) && !throttle_queues(&s->throttle);
 }
 
 // Whether the turn is over. *began is 0 at the first call, so a few requests need no clock.

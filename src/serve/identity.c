@@ -40,6 +40,9 @@ void identity_set(struct serve *s, struct conn *c, struct auth *longer)
         mem_free(c->auth);
     }
     c->auth = longer;
+    if (c->has_watches) {
+        notify_close_batch(s);
+    }
     notify_forget_verdicts(s);
     c->use.identities = auth_size(longer);
     c->auth_enough = c->auth_enough || auth_has_scheme(longer, s->cfg.enforce_auth_schemes);

@@ -33,6 +33,7 @@ static struct mono deadline_of(const struct serve *s, const struct conn *c, int6
 
 void keep_all(struct serve *s, int64_t max_ms)
 {
+    notify_close_batch(s);
     for (uint32_t i = 0; i < s->conns.by_id_n; i++) {
         struct conn *c = conn_get(&s->conns, i);
         if (c && c->session) {
@@ -62,6 +63,7 @@ static void let_go(struct serve *s, struct conn *c)
         core_let_go(s, c);
     }
     keep_forget(s, c);
+    fanout_drop(s, c);
     buf_clear(&c->out);
     core_order(s, CONN_CLOSE, c);
     s->stats.connections_dropped++;
@@ -185,11 +187,11 @@ void keep_resume(struct serve *s)
     struct conn *c;
     for (uint32_t i = 0; (c = next_kept(s, &i)) != NULL;) {
         keep_forget(s, c);
-        if (c->out.n) {
+        if (c->out.n || fanout_owes(c)) {
             core_order_send(s, c);
         }
         if (c->state == CONN_CLOSING) {
-            core_order(s, CONN_CLOSE, c);
+            core_order_close(s, c);
         } else {
             client_request_run_ready(s, c);
             conn_input_resume(s, c);

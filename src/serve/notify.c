@@ -1,28 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-//
-// Sends notifications for triggered watches. Each one is encoded once, and every connection gets
-// the same bytes after its earlier output (docs/protocol/client.md#notifications). Java:
-// WatchManager.triggerWatch, NIOServerCnxn.process.
-//
-// Reading less from a client does not stop its notifications. So a client that does not read them
-// is disconnected when more than LIMIT_CONN_UNSENT_CLOSE bytes wait, or when the budget of all
-// connections is exhausted (budget.h).
-#include <inttypes.h>
+#include "serve/notify.h"
 
-#include "serve/reply.h"
+#include "serve/serve_internal.h"
 #include "wire/jute.h"
 #include "wire/multi.h"
 #include "wire/ops.h"
 
 enum {
     STATE_SYNC_CONNECTED = 3,
-    NOTICE_BYTES = 32,    // without the path
-    FEW_BYTES = 16 * 1024 // a multi that cannot cause more notifications is not examined
+    NOTICE_BYTES = 32,        // without the path
+    BATCH_BYTES = 256 * 1024, // a batch with more is full
+    FEW_BYTES = 16 * 1024     // a multi that cannot cause more notifications is not examined
 };
 
 static void encode(struct buf *b, int64_t zxid, int32_t type, struct slice path)
 {
-    b->n = 0;
     buf_put_i32(b, (int32_t)(28 + path.n));
     buf_put_i32(b, -1);
     buf_put_i64(b, zxid);
@@ -32,34 +24,117 @@ static void encode(struct buf *b, int64_t zxid, int32_t type, struct slice path)
     jute_put_bytes(b, path);
 }
 
-static void send(struct serve *s, struct conn *c)
-{
-    size_t n = s->notice.n;
-    buf_put(core_conn_out(s, c), s->notice.p, n);
-    n = c->xid64 ? reply_widen(&c->out, n, -1) : n;
-    c->notices += n;
-    s->out.notices += n;
-    c->stats.sent++;
-    s->stats.sent++;
-    s->stats.watch_bytes += (int64_t)n;
-    core_order_send(s, c);
-    if (c->notices > LIMIT_CONN_UNSENT_CLOSE && c->out.n + c->unsent > LIMIT_CONN_UNSENT_CLOSE) {
-        core_blame(s, c, LOG_WARN,
-                   "closed, for it does not read its notifications, %zu bytes wait; it may come "
-                   "back with its session",
-                   c->out.n + c->unsent);
-        core_cut(s, c);
-    }
-    budget_note(s, c);
-}
-
 void notify_one(struct serve *s, struct conn *c, int32_t type, struct slice path)
 {
     if (c->state != CONN_CLOSING) {
-        encode(&s->notice, -1, type, path);
-        send(s, c);
+        struct buf frame = bufpool_take(&s->pool);
+        encode(&frame, -1, type, path);
+        fanout_put(s, c, buf_slice(&frame), core_conn_out(s, c));
+        bufpool_give(&s->pool, &frame);
+        core_order_send(s, c);
+        budget_note(s, c);
     }
 }
+
+// ---- the open batch -----------------------------------------------------------------------------
+
+static void give(struct serve *s, struct conn *c)
+{
+    uint64_t events = c->hears.events;
+    for (uint64_t groups = c->hears.groups; groups; groups &= groups - 1) {
+        events |= s->notify.groups[__builtin_ctzll(groups)].events;
+    }
+    if (events != c->hears.given) {
+        fanout_give(s, c, s->notify.batch, events & ~c->hears.given);
+        c->hears.given = events;
+    }
+}
+
+void notify_settle(struct serve *s, struct conn *c)
+{
+    give(s, c);
+    fanout_hurry(s, c);
+}
+
+void notify_close_batch(struct serve *s)
+{
+    struct notify *n = &s->notify;
+    if (!n->batch) {
+        return;
+    }
+    for (size_t i = 0; i < n->conns_n; i++) {
+        struct conn *c = conn_get(&s->conns, n->conns[i]);
+        if (c) { // a newer connection with this number has masks of its own
+            give(s, c);
+            c->hears = (struct notify_masks){0};
+        }
+    }
+    n->conns_n = n->groups_n = 0;
+    fanout_batch_unref(s, &n->batch);
+}
+
+static bool is_full(const struct notify *n)
+{
+    return n->batch && (n->batch->n == FANOUT_BATCH || n->batch->frames.n > BATCH_BYTES ||
+                        n->groups_n == NOTIFY_GROUPS);
+}
+
+// Returns the event's bit.
+static uint64_t add_event(struct notify *n, int64_t zxid, const struct fired *f)
+{
+    struct fanout_batch *b = n->batch = n->batch ? n->batch : fanout_batch_new();
+    must(b->n < FANOUT_BATCH);
+    encode(&b->frames, zxid, f->type, f->path);
+    b->at[b->n + 1] = (uint32_t)b->frames.n;
+    return UINT64_C(1) << b->n++;
+}
+
+// Adds bits to the masks of those among the hits that may read a node with this ACL.
+static void mark(struct serve *s, const struct stored_acl *acl, struct notify_masks add)
+{
+    struct notify *n = &s->notify;
+    mem_grow((void **)&n->conns, &n->conns_cap, n->conns_n + n->hits.n, sizeof(*n->conns));
+    for (size_t i = 0; i < n->hits.n; i++) {
+        struct conn *c = conn_get(&s->conns, n->hits.v[i]);
+        must(c != NULL);
+        if (access_allows(s->tree, &n->verdicts, (struct access){acl, PERM_READ, c->auth, c->id})) {
+            if (!(c->hears.groups | c->hears.events)) {
+                n->conns[n->conns_n++] = c->id;
+            }
+            c->hears.groups |= add.groups;
+            c->hears.events |= add.events;
+        }
+    }
+}
+
+// Equal keys mean equal readers.
+static uint64_t key_of(const struct stored_acl *acl)
+{
+    return !acl ? UINT64_MAX : acl->anyone & PERM_READ ? UINT64_MAX - 1 : acl->serial;
+}
+
+// Returns the number of the group's watchers.
+static size_t mark_group(struct serve *s, uint32_t id, const struct stored_acl *acl, uint64_t event)
+{
+    struct notify *n = &s->notify;
+    uint64_t key = key_of(acl);
+    for (struct notify_group *g = n->groups; g < n->groups + n->groups_n; g++) {
+        if (g->id == id && g->acl == key) {
+            g->events |= event;
+            return g->watchers;
+        }
+    }
+    watch_members(s->watches, id, &n->hits);
+    if (n->groups_n == NOTIFY_GROUPS) {
+        mark(s, acl, (struct notify_masks){.events = event});
+    } else {
+        mark(s, acl, (struct notify_masks){.groups = UINT64_C(1) << n->groups_n});
+        n->groups[n->groups_n++] = (struct notify_group){id, (uint32_t)n->hits.n, key, event};
+    }
+    return n->hits.n;
+}
+
+// ---- events -------------------------------------------------------------------------------------
 
 static struct summary *counter(struct serve *s, int32_t type)
 {
@@ -75,44 +150,58 @@ static struct summary *counter(struct serve *s, int32_t type)
     }
 }
 
-static void fire(struct serve *s, int64_t zxid, const struct fired *f)
+// Returns the number of watches that have fired. *event is 0 until the event is in the batch.
+static size_t fire(struct serve *s, int64_t zxid, const struct fired *f, uint64_t *event)
 {
-    size_t n = watch_trigger(s->watches, f->list, f->path, &s->hits, &s->hits_cap);
-    uint64_t before = s->trigger++;
-    if (n == 0) {
-        return;
+    struct notify *n = &s->notify;
+    watch_trigger(s->watches, f->list, f->path, &n->hits, &n->ids);
+    size_t hits = n->hits.n;
+    if (hits + n->ids.n == 0) {
+        return 0;
     }
-    encode(&s->notice, zxid, f->type, f->path);
+    *event = *event ? *event : add_event(n, zxid, f);
     const struct stored_acl *acl = acl_table_stored(tree_acls(s->tree), f->acl_id);
-    for (size_t i = 0; i < n; i++) {
-        if (i + 4 < n) {
-            __builtin_prefetch(conn_get(&s->conns, s->hits[i + 4]));
-        }
-        struct conn *c = conn_get(&s->conns, s->hits[i]);
-        must(c != NULL);
-        bool again = f->unless_data && c->served == before;
-        if (c->state == CONN_CLOSING || again) {
-            continue;
-        }
-        c->served = s->trigger;
-        if (access_allows(s->tree, &s->verdicts, (struct access){acl, PERM_READ, c->auth, c->id})) {
-            send(s, c);
-        }
+    mark(s, acl, (struct notify_masks){.events = *event});
+    for (size_t i = 0; i < n->ids.n; i++) {
+        hits += mark_group(s, n->ids.v[i], acl, *event);
     }
-    summary_add(counter(s, f->type), (int64_t)n);
+    if (hits) {
+        summary_add(counter(s, f->type), (int64_t)hits);
+    }
+    return hits;
 }
 
-void notify_fire(struct serve *s, int64_t zxid, const struct apply_out *out)
+void notify_fire(struct serve *s, const struct txn_header *hdr, const struct apply_out *out)
 {
-    for (int32_t i = 0; i < out->fired_n; i++) {
-        fire(s, zxid, &out->fired[i]);
+    size_t bytes = 0;
+    uint64_t event = 0;
+    for (int32_t i = 0; i < out->fired_n && watch_count(s->watches); i++) {
+        const struct fired *f = &out->fired[i];
+        event = f->unless_data ? event : 0; // a deletion is one event for both lists
+        if (!event && is_full(&s->notify)) {
+            notify_close_batch(s);
+            budget_enforce(s);
+        }
+        bytes += fire(s, hdr->zxid, f, &event) * (NOTICE_BYTES + f->path.n);
+    }
+    if (bytes) {
+        fanout_on_write(s, conn_of_session(&s->conns, hdr->client_id), bytes);
     }
 }
 
 void notify_forget_verdicts(struct serve *s)
 {
-    verdicts_fini(&s->verdicts);
-    s->verdicts = (struct verdicts){0};
+    verdicts_fini(&s->notify.verdicts);
+    s->notify.verdicts = (struct verdicts){0};
+}
+
+void notify_fini(struct serve *s)
+{
+    notify_close_batch(s);
+    notify_forget_verdicts(s);
+    mem_free(s->notify.conns);
+    mem_free(s->notify.hits.v);
+    mem_free(s->notify.ids.v);
 }
 
 size_t notify_estimate(const struct serve *s, struct slice multi)

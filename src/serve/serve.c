@@ -92,6 +92,7 @@ void serve_on_closed(struct serve *s, uint32_t conn)
         core_let_go(s, c);
     }
     keep_forget(s, c);
+    fanout_drop(s, c);
     core_forget_orders(s, c);
     throttle_leave(&s->throttle, &c->peer);
     bufpool_give(&s->pool, &c->out);
@@ -108,6 +109,7 @@ void serve_on_tick(struct serve *s, struct mono now, struct wall wall)
 {
     begin(s, now, wall);
     budget_on_tick(s);
+    fanout_cut_overdue(s);
     int64_t id;
     while (expiry_due(s->idle, now, &id)) {
         struct conn *c = conn_get(&s->conns, (uint32_t)id);
@@ -137,6 +139,8 @@ void serve_on_turn(struct serve *s, struct mono now, struct wall wall)
     if (watch_wants_sweep(s->watches) && !pace_is_late(&s->pace)) {
         watch_sweep(s->watches);
     }
+    notify_close_batch(s);
+    fanout_on_turn(s);
     budget_on_turn(s);
     pace_on_turn(s);
     notify_forget_verdicts(s);
@@ -159,7 +163,7 @@ bool serve_wants_turn(const struct serve *s)
 {
     return s->waiting[WAIT_TURN].n || s->waiting[WAIT_LIGHT].n ||
            (s->waiting[WAIT_COSTLY].n && !s->pace.costly) || budget_may_grant(s) ||
-           watch_wants_sweep(s->watches);
+           watch_wants_sweep(s->watches) || s->notify.batch || fanout_wants_turn(s);
 }
 
 void serve_postpone_turns(struct serve *s)
@@ -322,7 +326,7 @@ void serve_on_commit(struct serve *s, const struct txn *txn, const struct apply_
         histogram_add(&s->stats.propagation, wall.ms - txn->hdr.time);
     }
     if (out->fired_n) {
-        notify_fire(s, txn->hdr.zxid, out);
+        notify_fire(s, &txn->hdr, out);
     }
     int64_t session = txn->hdr.client_id;
     struct conn *c = conn_of_session(&s->conns, session);
@@ -453,7 +457,7 @@ struct serve *serve_new(const struct serve_config *cfg, const struct tree *tree,
     s->facts_ctx = facts_ctx;
     s->mode = SERVE_FULL;
     s->turn = 1;
-    s->trigger = 1;
+    TAILQ_INIT(&s->fanout.line);
     s->trace_mask = 306; // Apache's default
     init_auth(s);
     s->words_enabled = word_whitelist(cfg->fourletter_whitelist, cfg->read_only_enabled);
@@ -492,6 +496,7 @@ void serve_free(struct serve **sp)
     must(s->throttle.in_process == 0);
     s->out.submits_n = 0;
     core_release(s);
+    notify_fini(s);
     orphans_fini(&s->orphans, &s->items);
     conn_table_fini(&s->conns);
     slab_fini(&s->items);
@@ -500,10 +505,7 @@ void serve_free(struct serve **sp)
     watches_free(&s->watches);
     throttle_fini(&s->throttle);
     bufpool_fini(&s->pool);
-    buf_fini(&s->notice);
-    notify_forget_verdicts(s);
     arena_fini(&s->arena);
-    mem_free(s->hits);
     mem_free(s->touched);
     mem_free(s->held);
     mem_free(s->held_bufs);
@@ -546,6 +548,7 @@ void serve_check(const struct serve *s)
         if (!c) {
             continue;
         }
+        fanout_check(c);
         order_check(&c->order, &s->items);
         in_process += c->order.n;
         in_process_bytes += (int64_t)c->order.cost;
@@ -560,7 +563,7 @@ void serve_check(const struct serve *s)
         kept += c->kept;
         // Every request that can be answered has been answered, unless something will wake it.
         must(order_is_ready(&c->order, &s->items) == c->delayed);
-        must(!c->delayed || c->kept || c->waits != WAIT_NONE ||
+        must(!c->delayed || fanout_owes(c) || c->kept || c->waits != WAIT_NONE ||
              c->out.n + c->unsent > BUDGET_SMALL);
     }
     for (int list = 0; list < WAIT_LISTS; list++) {

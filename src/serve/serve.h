@@ -198,7 +198,6 @@ struct serve_out {
     size_t submits_n, submits_cap;
     struct conn_order *orders;
     size_t orders_n, orders_cap;
-    size_t notices; // bytes of the notifications that the orders send
 };
 
 struct serve;

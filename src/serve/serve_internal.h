@@ -19,7 +19,8 @@
 //   mode.c            begin and end of a role
 //   keep.c            connections that are kept through an election
 //   reply.c           encodes replies and updates the statistics
-//   notify.c          notifications for fired watches
+//   notify.c          finds who hears of a change
+//   fanout.c          sends the notifications, in turns
 //   fourletter.c      the four letter words
 //   mntr.c            two of them: mntr and role
 //   metrics.c         the figures of mntr and some more for Prometheus
@@ -94,13 +95,10 @@ struct serve {
     size_t touched_n, touched_cap;
 
     struct watches *watches;
-    uint32_t *hits;
-    size_t hits_cap;
-    uint64_t trigger;
+    struct notify notify;
+    struct fanout fanout;
 
     struct bufpool pool;
-    struct buf notice;        // the notification that is being encoded
-    struct verdicts verdicts; // of the notifications of this round
     struct throttle throttle;
     struct budget budget;
     struct pace pace;
@@ -110,6 +108,17 @@ struct serve {
     struct hot hot_paths, hot_clients;
     int64_t trace_mask;
 };
+
+static inline bool fanout_owes(const struct conn *c)
+{
+    return c->owed.n != 0;
+}
+
+// Whether there may be notifications for it that are not in conn.out.
+static inline bool notify_is_pending(const struct conn *c)
+{
+    return (c->hears.groups | c->hears.events | c->owed.n) != 0;
+}
 
 // Whether so much output waits that the connection's next read is not served.
 static inline bool core_output_is_full(const struct serve *s, const struct conn *c)
@@ -121,7 +130,7 @@ static inline bool core_output_is_full(const struct serve *s, const struct conn 
 // Whether this server itself keeps the client from sending, so that its silence does not count.
 static inline bool core_held_back(const struct conn *c)
 {
-    return c->stalled && c->unsent <= BUDGET_SMALL;
+    return c->stalled && c->unsent <= (fanout_owes(c) ? 0 : BUDGET_SMALL);
 }
 
 // When the client was last heard. While this server holds back the client's requests, the answer is
@@ -132,7 +141,8 @@ static inline struct mono core_heard(const struct serve *s, const struct conn *c
 }
 
 // core.c
-void core_order_send(struct serve *s, struct conn *c); // its `out` has bytes to send
+void core_order_send(struct serve *s, struct conn *c);  // its `out` has bytes to send
+void core_order_close(struct serve *s, struct conn *c); // after the notifications that it is owed
 void core_order(struct serve *s, enum conn_order_kind kind, struct conn *c);
 struct submit *core_submit(struct serve *s, enum submit_kind kind, struct conn *c);
 void core_submit_session(struct serve *s, struct conn *c);  // submits the creation of its session
@@ -165,6 +175,9 @@ static inline void core_sample(struct serve *s, const struct conn *c, struct sli
 // Records the memory of a connection. If the budget is exhausted, it closes connections, and c may
 // be one of them. So may budget_note() and budget_on_unsent().
 void budget_update(struct serve *s, struct conn *c);
+void budget_enforce(struct serve *s); // only closes connections
+// A piece of the memory for notifications changes its size. This closes no connection.
+void budget_on_shared(struct serve *s, size_t before, size_t now);
 void budget_on_unsent(struct serve *s, struct conn *c, size_t unsent);
 void budget_forget(struct serve *s, struct conn *c); // its memory is freed
 // Claims the memory of all its output, or of the incomplete request in conn.in. False: there is no
@@ -290,7 +303,13 @@ void watchop_put(struct serve *s, struct conn *c, struct slice path, unsigned mo
 unsigned watchop_mode_of(int32_t op, enum zkerr e);
 
 // notify.c
-void notify_fire(struct serve *s, int64_t zxid, const struct apply_out *out);
+void notify_fire(struct serve *s, const struct txn_header *hdr, const struct apply_out *out);
+// Gives the connection its events so far, so that its next response follows them.
+void notify_settle(struct serve *s, struct conn *c);
+// At the end of a round, and before identities or persistent watches change. It closes no
+// connection.
+void notify_close_batch(struct serve *s);
+void notify_fini(struct serve *s);
 // After each round, because the tree may be replaced, and when a connection gets an identity.
 void notify_forget_verdicts(struct serve *s);
 
@@ -305,6 +324,31 @@ enum {
 size_t notify_estimate(const struct serve *s, struct slice multi);
 // Sends one event to one connection, without checking permissions, with zxid -1.
 void notify_one(struct serve *s, struct conn *c, int32_t type, struct slice path);
+
+// fanout.c
+struct fanout_batch *fanout_batch_new(void);
+void fanout_batch_unref(struct serve *s, struct fanout_batch **b);
+// Appends a notification to a buffer of the connection, and counts it.
+void fanout_put(struct serve *s, struct conn *c, struct slice frame, struct buf *to);
+// These frames of the batch follow the connection's output so far.
+void fanout_give(struct serve *s, struct conn *c, struct fanout_batch *b, uint64_t mask);
+void fanout_hurry(struct serve *s, struct conn *c); // pays small debts without a turn
+void fanout_drop(struct serve *s, struct conn *c);  // forgets its debts
+size_t fanout_held_by(const struct conn *c);        // the memory that its debts keep in use
+void fanout_on_sent(struct serve *s, struct conn *c);
+// A write has caused so many bytes of notifications. `writer` is NULL if it is not connected here.
+void fanout_on_write(struct serve *s, struct conn *writer, size_t bytes);
+void fanout_on_turn(struct serve *s);
+bool fanout_wants_turn(const struct serve *s);
+// Resets the connections that do not read, and closed ones that have had their time.
+void fanout_cut_overdue(struct serve *s);
+void fanout_check(const struct conn *c);
+
+// Whether the connection's next write has to wait.
+static inline bool fanout_holds(const struct serve *s, const struct conn *c)
+{
+    return s->fanout.is_behind && c->owed.caused > FANOUT_WRITER_BYTES;
+}
 
 // fourletter.c
 enum { WORD_NONE = -1 };

@@ -12,6 +12,9 @@ enum event_type { EVENT_CREATED = 1, EVENT_DELETED, EVENT_DATA, EVENT_CHILDREN }
 void watchop_put(struct serve *s, struct conn *c, struct slice path, unsigned mode)
 {
     if (c->state != CONN_CLOSING) { // a notification of the same request may have closed it
+        if (mode & (WATCH_PERSISTENT | WATCH_PERSISTENT_RECURSIVE)) {
+            notify_close_batch(s);
+        }
         watch_add(s->watches, c->id, path, mode);
         c->has_watches = true;
     }
@@ -133,6 +136,7 @@ enum zkerr watchop_check(struct serve *s, struct conn *c, struct slice body, boo
         return ZK_NOWATCHER;
     }
     if (remove) {
+        notify_close_batch(s);
         watch_remove(s->watches, c->id, path, modes_of[type]);
     }
     return ZK_OK;

@@ -23,7 +23,7 @@ enum {
     MODES_CHILD = WATCH_CHILD | WATCH_PERSISTENT,
     MODES_ALL = MODES_DATA | MODES_CHILD,
     ENTRY_BYTES = 44, // with its part of the index
-    PATH_BYTES = 68,  // likewise, without the text
+    PATH_BYTES = 76,  // likewise, without the text
     BAND = 32,
     // Entries are shared only on a path with so many watches, and by a watcher with so many.
     SHARING_PATH_MIN = 4,
@@ -46,13 +46,15 @@ struct path {
     uint32_t len;
     uint32_t first, last;
     uint32_t data_n, child_n; // watches in each of the two lists
+    uint32_t modes;           // of its entries, and perhaps of former ones
+    uint32_t serial;
+    uint32_t prefix; // the serial of a path with which this one is known to begin; 0: none
 };
 
 struct watcher {
     uint32_t first;       // of its private entries
     uint32_t n, shared_n; // entries with this member: all, and the shared ones
     uint32_t data_n;
-    uint32_t stamp; // the last trigger that found it
     uint32_t connection;
     uint32_t next_closed;
     bool closed;
@@ -74,8 +76,8 @@ struct watches {
     struct band *bands;
     size_t bands_n;
     uint32_t first_closed;
-    size_t bytes, closed_bytes; // of all entries and paths; the sum for the closed watchers
-    uint32_t stamp;
+    size_t bytes, closed_bytes;       // of all entries and paths; the sum for the closed watchers
+    uint32_t serial;                  // of the newest path
     size_t recursive_n;               // watches with the recursive mode
     size_t data_n, child_n;           // watches in each of the two lists
     size_t data_paths, data_watchers; // with an entry in the data list
@@ -241,6 +243,7 @@ static uint32_t make_path(struct watches *w, struct slice path)
     p->bytes = mem_alloc(path.n);
     memcpy(p->bytes, path.p, path.n);
     p->len = (uint32_t)path.n;
+    p->serial = w->serial = w->serial % UINT32_MAX + 1;
     w->bytes += PATH_BYTES + path.n;
     index_put(&w->by_path, h, hash_path(w, path));
     return h;
@@ -458,6 +461,7 @@ void watch_add(struct watches *w, uint32_t watcher, struct slice path, unsigned 
     c = c ? c : make_watcher(w, watcher);
     uint32_t p = find_path(w, path);
     p = p ? p : make_path(w, path);
+    path_at(w, p)->modes |= modes;
     uint32_t h = find_entry(w, p, c);
     if (h) {
         set_modes_of(w, h, c, entry_at(w, h)->modes | modes);
@@ -503,105 +507,116 @@ void watch_remove(struct watches *w, uint32_t watcher, struct slice path, unsign
     }
 }
 
-struct hits {
-    uint32_t **v;
-    size_t *cap;
-    size_t n;
-};
-
-// Whether the current trigger has yet to report the watcher.
-static bool is_unreported(const struct watches *w, const struct watcher *c)
+static void put(struct watch_numbers *to, uint32_t number)
 {
-    return c->stamp != w->stamp && !c->closed;
+    if (to->n == to->cap) {
+        mem_grow((void **)&to->v, &to->cap, to->n + 1, sizeof(*to->v));
+    }
+    to->v[to->n++] = number;
 }
 
-static void hit(struct watches *w, struct hits *hits, uint32_t watcher)
+static void put_members(const struct watches *w, const struct entry *e, struct watch_numbers *to)
 {
-    struct watcher *c = watcher_at(w, watcher);
-    if (is_unreported(w, c)) {
-        c->stamp = w->stamp;
-        mem_grow((void **)hits->v, hits->cap, hits->n + 1, sizeof(**hits->v));
-        (*hits->v)[hits->n++] = c->connection;
+    for (uint32_t m = e->members & ~w->bands[e->band].closed; m; m &= m - 1) {
+        put(to, watcher_at(w, first_member(e, m))->connection);
     }
 }
 
-static void trigger_exact(struct watches *w, enum watch_list list, struct slice path,
-                          struct hits *hits)
+static uint32_t group_of(uint32_t path, bool recursive)
 {
-    uint32_t p = find_path(w, path);
-    if (!p) {
-        return;
-    }
-    uint32_t modes = list == WATCH_LIST_DATA ? MODES_DATA : MODES_CHILD;
-    uint32_t once = list == WATCH_LIST_DATA ? WATCH_DATA : WATCH_CHILD;
-    uint32_t left = list == WATCH_LIST_DATA ? path_at(w, p)->data_n : path_at(w, p)->child_n;
-    for (uint32_t h = path_at(w, p)->first, next; h && left; h = next) {
-        struct entry *e = entry_at(w, h);
-        next = e->path_next;
-        if (e->modes & modes) {
-            for (uint32_t m = e->members; m; m &= m - 1, left--) {
-                hit(w, hits, first_member(e, m));
-            }
-            if (e->modes & once) {
-                set_modes(w, h, e->modes & ~once); // the last entry frees the path
+    return 2 * path + recursive;
+}
+
+static bool has_recursive(const struct watches *w, const struct path *p)
+{
+    return entry_at(w, p->first)->modes & WATCH_PERSISTENT_RECURSIVE;
+}
+
+static void trigger_exact(struct watches *w, enum watch_list list, uint32_t path,
+                          struct watch_numbers *once, struct watch_numbers *groups)
+{
+    struct path *p = path_at(w, path);
+    uint32_t mode = list == WATCH_LIST_DATA ? WATCH_DATA : WATCH_CHILD;
+    uint32_t lasting = (list == WATCH_LIST_DATA ? MODES_DATA : MODES_CHILD) & ~mode;
+    if (p->modes & mode) {
+        uint32_t left = 0;
+        for (uint32_t h = p->first, next; h; h = next) {
+            const struct entry *e = entry_at(w, h);
+            next = e->path_next;
+            left |= e->modes & ~mode;
+            if (e->modes & mode) {
+                if (!(e->modes & lasting)) {
+                    put_members(w, e, once);
+                }
+                set_modes(w, h, e->modes & ~mode);
             }
         }
+        if (!left) {
+            return; // the last entry has freed the path
+        }
+        p->modes = left;
+    }
+    if (p->modes & WATCH_PERSISTENT) {
+        put(groups, group_of(path, false));
+    }
+    if (list == WATCH_LIST_DATA && has_recursive(w, p)) {
+        put(groups, group_of(path, true));
     }
 }
 
-// Triggers the recursive watches of p if it is the path `up`. Long paths are expensive to compare,
-// so that is done only when there is a watcher that has not been found yet.
-static void trigger_recursive(struct watches *w, uint32_t p, struct slice up, struct hits *hits)
+// Whether p is the path `up`, which begins with `above` unless that is NULL. Only the rest is
+// compared where possible, or watches on all levels of a long path would take quadratic time.
+static bool is_path(struct path *p, struct slice up, const struct path *above)
 {
-    bool equal = false;
-    for (uint32_t h = path_at(w, p)->first; h; h = entry_at(w, h)->path_next) {
-        const struct entry *e = entry_at(w, h);
-        if (!(e->modes & WATCH_PERSISTENT_RECURSIVE)) {
-            return;
-        }
-        for (uint32_t m = e->members; m; m &= m - 1) {
-            if (!is_unreported(w, watcher_at(w, first_member(e, m)))) {
-                continue;
-            }
-            equal = equal || slice_eq(path_slice(path_at(w, p)), up);
-            if (!equal) {
-                return;
-            }
-            hit(w, hits, first_member(e, m));
-        }
+    size_t known = above && p->prefix == above->serial ? above->len : 0;
+    if (p->len != up.n || memcmp(p->bytes + known, up.p + known, up.n - known) != 0) {
+        return false;
     }
+    p->prefix = above ? above->serial : 0;
+    return true;
 }
 
-static void trigger_above(struct watches *w, struct slice path, struct hits *hits)
+static void find_above(struct watches *w, struct slice path, struct watch_numbers *groups)
 {
     struct prefix_hasher hasher = {w->seed, 0};
+    const struct path *above = NULL;
     for (size_t n = 1; n < path.n; n = prefix_end(path, n)) { // the first byte is the root's path
         struct slice up = slice_head(path, n);
         uint32_t p = index_first(&w->by_path, prefix_hash_next(&hasher, up));
         for (; p; p = index_next(&w->by_path, p)) {
-            trigger_recursive(w, p, up, hits);
+            if (has_recursive(w, path_at(w, p)) && is_path(path_at(w, p), up, above)) {
+                above = path_at(w, p);
+                put(groups, group_of(p, true));
+                break;
+            }
         }
     }
 }
 
-size_t watch_trigger(struct watches *w, enum watch_list list, struct slice path, uint32_t **hits,
-                     size_t *hits_cap)
+void watch_trigger(struct watches *w, enum watch_list list, struct slice path,
+                   struct watch_numbers *once, struct watch_numbers *groups)
 {
-    struct hits out = {hits, hits_cap, 0};
-    if (w->paths.live == 0) {
-        return 0;
+    once->n = groups->n = 0;
+    uint32_t p = find_path(w, path);
+    if (p) {
+        trigger_exact(w, list, p, once, groups);
     }
-    if (++w->stamp == 0) { // after 2^32 triggers an old stamp could match again
-        for (uint32_t h = 1; h < w->watchers.next; h++) {
-            watcher_at(w, h)->stamp = 0;
-        }
-        w->stamp = 1;
-    }
-    trigger_exact(w, list, path, &out);
     if (list == WATCH_LIST_DATA && w->recursive_n) {
-        trigger_above(w, path, &out);
+        find_above(w, path, groups);
     }
-    return out.n;
+}
+
+void watch_members(const struct watches *w, uint32_t group, struct watch_numbers *watchers)
+{
+    uint32_t mode = group % 2 ? WATCH_PERSISTENT_RECURSIVE : WATCH_PERSISTENT;
+    watchers->n = 0;
+    for (uint32_t h = path_at(w, group / 2)->first; h; h = entry_at(w, h)->path_next) {
+        if (entry_at(w, h)->modes & mode) {
+            put_members(w, entry_at(w, h), watchers);
+        } else if (mode == WATCH_PERSISTENT_RECURSIVE) {
+            return;
+        }
+    }
 }
 
 static size_t count_recursive(const struct watches *w, uint32_t p)
@@ -691,6 +706,7 @@ static void check_path(const struct watches *w, uint32_t p, struct counts *n)
         must(e->path == p);
         must(e->path_prev == prev);
         must(e->modes != 0);
+        must((e->modes & ~x->modes) == 0);
         must(!recursive || !plain);
         must(e->members != 0);
         plain = plain || !recursive;

@@ -40,11 +40,20 @@ bool watch_wants_sweep(const struct watches *w); // some are left
 unsigned watch_modes(const struct watches *w, uint32_t watcher, struct slice path);
 void watch_remove(struct watches *w, uint32_t watcher, struct slice path, unsigned modes);
 
-// Finds the watchers to notify of a change in `list` at `path`: those of exactly that path in that
-// list and, for DATA, the recursive ones of the path and its ancestors. One-shot modes of the exact
-// path are removed. Fills *hits (grown as needed, each watcher once) and returns their number.
-size_t watch_trigger(struct watches *w, enum watch_list list, struct slice path, uint32_t **hits,
-                     size_t *hits_cap);
+// A result, which replaces the previous one. It begins zeroed, and the caller frees v.
+struct watch_numbers {
+    uint32_t *v;
+    size_t n, cap;
+};
+
+// Finds who hears of a change in `list` at `path`, and removes the one-shot watches. Their watchers
+// are in `once`, and all others in `groups`, whatever their size: the persistent watchers of the
+// path and, for DATA, the recursive ones of the path and of each ancestor. These sets may overlap.
+// The number of a group keeps its meaning until a persistent or recursive watch is added.
+void watch_trigger(struct watches *w, enum watch_list list, struct slice path,
+                   struct watch_numbers *once, struct watch_numbers *groups);
+// The watchers of a group that the last watch_trigger() has found. There may be none.
+void watch_members(const struct watches *w, uint32_t group, struct watch_numbers *watchers);
 // Estimates how many notifications a change of the node causes, and triggers nothing. The watches
 // of the node and the recursive ones of its ancestors count, and the child watches of its parent.
 size_t watch_audience(const struct watches *w, struct slice path);

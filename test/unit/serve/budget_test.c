@@ -313,7 +313,7 @@ static void unread_notifications_close_only_those_that_do_not_read(void **state)
         send(r, i ? client(r, false) : 0, &b);
     }
     expect(r, 0, 1, ZK_OK);
-    for (int i = 0; i < 100; i++) {
+    for (int i = 0; i < BUDGET_MIN / (int)sizeof(path); i++) {
         rig_put_create(&b, 2, OP_CREATE, path, SLICE_LIT(""), 2);
         send(r, 0, &b);
         expect(r, 0, -1, ZK_OK);

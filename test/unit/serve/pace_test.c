@@ -259,8 +259,8 @@ static void a_multi_with_many_notifications_is_costly(void **state)
     assert_true(r->serve->throttle.in_process_bytes > NOTIFY_WEIGHT * NOTIFY_COSTLY_BYTES);
     for (int i = 0; i < 2; i++) {
         rig_settle(r);
-        assert_int_equal(responses(r, watcher), CHILDREN);
         next_round(r);
+        assert_int_equal(responses(r, watcher), CHILDREN);
     }
 }
 

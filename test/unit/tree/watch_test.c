@@ -19,16 +19,40 @@ static int by_number(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
+// Fills *hits with the union of the one-shot watchers and all groups, in ascending order.
+static size_t trigger(struct watches *w, enum watch_list list, struct slice path, uint32_t **hits,
+                      size_t *cap)
+{
+    struct watch_numbers some = {0}, groups = {0};
+    size_t n = 0, distinct = 0;
+    watch_trigger(w, list, path, &some, &groups);
+    for (size_t g = 0; g <= groups.n; g++) {
+        if (g) {
+            watch_members(w, groups.v[g - 1], &some);
+        }
+        mem_grow((void **)hits, cap, n + some.n + 1, sizeof(**hits));
+        for (size_t i = 0; i < some.n; i++) {
+            (*hits)[n++] = some.v[i];
+        }
+    }
+    qsort(*hits, n, sizeof(**hits), by_number);
+    for (size_t i = 0; i < n; i++) {
+        if (!distinct || (*hits)[distinct - 1] != (*hits)[i]) {
+            (*hits)[distinct++] = (*hits)[i];
+        }
+    }
+    mem_free(some.v);
+    mem_free(groups.v);
+    return distinct;
+}
+
 // Returns the clients that are notified, in ascending order: "1 2 ".
 static const char *told(struct watches *w, enum watch_list list, const char *path)
 {
     static char s[256];
     uint32_t *hits = NULL;
     size_t cap = 0;
-    size_t n = watch_trigger(w, list, slice_str(path), &hits, &cap);
-    if (n) {
-        qsort(hits, n, sizeof(*hits), by_number);
-    }
+    size_t n = trigger(w, list, slice_str(path), &hits, &cap);
     int at = 0;
     s[0] = 0;
     for (size_t i = 0; i < n; i++) {
@@ -244,13 +268,13 @@ static void many_watches_of_a_closed_connection_go_in_steps(void **state)
     add(w, 4, "/1", WATCH_DATA); // another connection with that number
     watches_check(w);
     assert_int_equal(watch_modes(w, 4, SLICE_LIT("/1")), WATCH_DATA);
-    assert_int_equal(watch_trigger(w, WATCH_LIST_DATA, SLICE_LIT("/0"), &hits, &cap), 0);
-    assert_int_equal(watch_trigger(w, WATCH_LIST_DATA, SLICE_LIT("/1/a"), &hits, &cap), 0);
+    assert_int_equal(trigger(w, WATCH_LIST_DATA, SLICE_LIT("/0"), &hits, &cap), 0);
+    assert_int_equal(trigger(w, WATCH_LIST_DATA, SLICE_LIT("/1/a"), &hits, &cap), 0);
     assert_true(watch_wants_sweep(w));
     watch_sweep(w);
     assert_false(watch_wants_sweep(w));
     assert_int_equal(watch_count(w), 1);
-    assert_int_equal(watch_trigger(w, WATCH_LIST_DATA, SLICE_LIT("/1"), &hits, &cap), 1);
+    assert_int_equal(trigger(w, WATCH_LIST_DATA, SLICE_LIT("/1"), &hits, &cap), 1);
     assert_int_equal(hits[0], 4);
     watches_check(w);
     mem_free(hits);
@@ -271,7 +295,7 @@ static void every_ancestor_of_a_long_path_is_found(void **state)
         watch_add(w, DEPTH, slice_of(path, 3 * i + 2), WATCH_PERSISTENT_RECURSIVE); // no ancestor
     }
     struct slice whole = slice_of(path, sizeof(path));
-    assert_int_equal(watch_trigger(w, WATCH_LIST_DATA, whole, &hits, &cap), DEPTH);
+    assert_int_equal(trigger(w, WATCH_LIST_DATA, whole, &hits, &cap), DEPTH);
     mem_free(hits);
     watches_free(&w);
 }
