@@ -465,6 +465,11 @@ void disk_get_stats(const struct disk *d, struct disk_stats *s)
                              .replay_ms = d->replay_ms};
 }
 
+void disk_on_absence(struct disk *d, int64_t ms)
+{
+    d->log.write.absent_ms += ms;
+}
+
 void disk_reset_stats(struct disk *d)
 {
     d->log.fsync_slow = d->snapshot.errors = 0;

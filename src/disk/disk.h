@@ -106,6 +106,8 @@ char *disk_snapshot_path(const struct disk *d, int64_t zxid);
 
 void disk_get_stats(const struct disk *d, struct disk_stats *s);
 void disk_reset_stats(struct disk *d); // keeps the figures of the last snapshot
+// The core thread has taken no event for so long. The disk is not blamed for that time.
+void disk_on_absence(struct disk *d, int64_t ms);
 // The sizes of the two directories. Jobs keep them up to date, so this does not read the
 // directories.
 void disk_sizes(const struct disk *d, int64_t *snap_bytes, int64_t *log_bytes);

@@ -278,7 +278,7 @@ static void count_sync(struct log *l)
     int64_t ns = l->env->now.ns - l->write.begun.ns;
     histogram_add(&l->fsync, ns);
     summary_add(&l->batch_txns, l->write.batch->txns);
-    if (l->cfg->fsync_warn_ms > 0 && ns / 1000000 > l->cfg->fsync_warn_ms) {
+    if (l->cfg->fsync_warn_ms > 0 && ns / 1000000 - l->write.absent_ms > l->cfg->fsync_warn_ms) {
         l->fsync_slow++;
         log_warn(&l->env->log,
                  "writing the transaction log took %lld ms (%zu bytes): clients wait for it; give "

@@ -66,6 +66,7 @@ struct log_write {
     enum err err;          // ERR_NOSPACE: the file is unchanged; others: it is unknown
     uint64_t closed_bytes; // size of the previous file if a new one was begun
     struct mono begun;     // used by the core thread only
+    int64_t absent_ms;     // since then, in which its end could not be noticed
 };
 
 // A job of either lane: writes zeros up to `to`.

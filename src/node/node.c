@@ -11,6 +11,7 @@
 
 #include <inttypes.h>
 
+#include "base/give_way.h"
 #include "base/mem.h"
 #include "limits.h"
 #include "node/node_parts.h"
@@ -614,6 +615,7 @@ void node_step(struct node *n, const struct env_event *ev)
 {
     n->round.began = n->round.began.ns ? n->round.began : n->env->now;
     node_notice_time(n);
+    give_way_with(node_on_work, n);
     switch (ev->type) {
     case ENV_TIMER:
         n->timer_set = false;
@@ -642,6 +644,7 @@ void node_step(struct node *n, const struct env_event *ev)
     }
     node_run(n);
     hold_writes(n);
+    give_way_with(NULL, NULL);
 }
 
 static bool is_client(const void *ctx, uint32_t conn)
@@ -793,6 +796,7 @@ void node_turn(struct node *n)
     }
     node_notice_time(n);
     node_lease_check(n);
+    give_way_with(node_on_work, n);
     if (n->env->now.ns >= n->next_tick.ns) {
         tick(n);
     }
@@ -809,6 +813,7 @@ void node_turn(struct node *n)
     serve_on_turn(n->clients.serve, n->env->now, n->env->wall);
     flush(n);
     n->backlog.spent_us = 0;
+    give_way_with(NULL, NULL);
     n->round.began.ns = 0;
     if (n->state == NODE_STOPPING) {
         node_continue_stop(n); // begins nothing new on the disk: a running snapshot is given up

@@ -157,6 +157,15 @@ void node_lease_tick(struct node *n)
     look_at_log(n);
 }
 
+void node_lease_pulse(struct node *n)
+{
+    if (takes_part(n) && n->role.serving) {
+        lease_make_due(&n->lease);
+        renew_and_grant(n, read_clock(n));
+        quorum_port_flush(&n->quorum_port);
+    }
+}
+
 // ---- clients ------------------------------------------------------------------------------------
 
 bool node_has_lease(const struct node *n)

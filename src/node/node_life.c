@@ -17,6 +17,7 @@
 enum {
     TICK_MS = 100,          // the longest tick; it drives expiry, idle timeouts, the reaper, zab
     TICK_MIN_MS = 5,        // the shortest tick, however short tickTime is
+    WORK_CALLS = 256,       // of node_on_work() for each reading of the clock
     LEAVE_AFTER_MS = 500,   // a leader that stops waits this long for its last commits
     STOP_DEADLINE_MS = 8000 // a clean stop waits this long for slow readers and the disk
 };
@@ -61,6 +62,42 @@ static void start_clocks(struct node *n)
     }
 }
 
+static struct mono later(struct mono a, struct mono b)
+{
+    return a.ns > b.ns ? a : b;
+}
+
+// Some steps cannot be divided, such as the end of a session with millions of nodes. Learners must
+// not take them for silence. A server that hangs does not get here, and is still replaced.
+void node_on_work(void *node)
+{
+    struct node *n = node;
+    if (++n->busy.calls % WORK_CALLS) {
+        return;
+    }
+    struct mono now = n->env->ops->clock(n->env), seen_at = later(n->busy.seen_at, n->last_step);
+    n->busy.ns += mono_diff_ms(now, seen_at) < TICK_MS ? now.ns - seen_at.ns : 0;
+    n->busy.seen_at = now;
+    struct mono began = n->round.began.ns ? n->round.began : n->last_step;
+    if (mono_diff_ms(now, later(n->busy.pulsed_at, began)) >= n->tick_ms) {
+        n->busy.pulsed_at = now;
+        node_lease_pulse(n);
+    }
+}
+
+static void log_gap(const struct node *n, int64_t ms)
+{
+    if (n->busy.ns / 1000000 >= ms / 2) {
+        log_warn(&n->env->log,
+                 "this server was busy for %" PRId64 " ms with work that it cannot divide, such as "
+                 "the end of a session with very many nodes; sessions get that time on top",
+                 ms);
+    } else {
+        log_warn(&n->env->log,
+                 "this process did not run for %" PRId64 " ms; sessions get that time on top", ms);
+    }
+}
+
 void node_notice_time(struct node *n)
 {
     if (!n->begun) {
@@ -70,11 +107,14 @@ void node_notice_time(struct node *n)
     int64_t gap = mono_diff_ms(n->env->now, n->last_step);
     n->last_step = n->env->now;
     if (gap > n->cfg->tick_ms + TICK_MS) {
-        log_warn(&n->env->log,
-                 "this process did not run for %" PRId64 " ms; sessions get that time on top", gap);
+        log_gap(n, gap);
         expiry_shift(n->proposer.expiry, gap);
         serve_shift(n->clients.serve, gap);
     }
+    if (gap > 2 * TICK_MS) {
+        disk_on_absence(n->storage.disk, gap);
+    }
+    n->busy.ns = gap ? 0 : n->busy.ns;
 }
 
 // ---- stop ---------------------------------------------------------------------------------------

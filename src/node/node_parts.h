@@ -76,6 +76,11 @@ struct node {
         int late;          // rounds in a row that had no time for long work
         bool clients_next; // the backlog has taken the time of the last round
     } round;
+    struct {
+        uint32_t calls; // of node_on_work()
+        struct mono seen_at, pulsed_at;
+        int64_t ns; // the time since last_step in which the server was seen at work
+    } busy;
     struct forwarder forwarder; // requests on a learner
     struct reaper reaper;
     struct role role;
@@ -160,6 +165,7 @@ void node_lease_open(struct node *n, int64_t sid); // before NEWLEADER is sent t
 // Sees each event of a peer before the core does. True: the core must not get it.
 bool node_lease_on_peer(struct node *n, const struct work *event);
 void node_lease_tick(struct node *n);
+void node_lease_pulse(struct node *n);     // sends LEASE packets in the middle of a step
 bool node_has_lease(const struct node *n); // from any thread
 // Admits the clients or lets them wait. Called in each turn, and before a client's bytes are read.
 void node_lease_check(struct node *n);
@@ -196,6 +202,7 @@ struct mono node_roster_tick(struct node *n); // returns the time up to which de
 void node_roster_turn(struct node *n);
 
 // node_life.c
+void node_on_work(void *node);                      // the hook of give_way() in a step or turn
 void node_notice_time(struct node *n);              // before each event and turn
 void node_give_up(struct node *n, const char *why); // stops cleanly, and has failed
 void node_begin_stop(struct node *n);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "serve/fanout.h"
 
+#include "base/give_way.h"
 #include "serve/reply.h"
 
 enum {
@@ -194,6 +195,7 @@ size_t fanout_held_by(const struct conn *c)
 // becomes the start of conn.out.
 static size_t pay(struct serve *s, struct conn *c, size_t enough)
 {
+    give_way();
     struct fanout_queue *q = &c->owed;
     struct buf *chunk = with_storage(s, &q->chunk);
     struct slice responses = buf_slice(&c->out);

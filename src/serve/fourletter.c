@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/give_way.h"
 #include "serve/features.h"
 #include "serve/inspect.h"
 #include "serve/serve_internal.h"
@@ -23,6 +24,7 @@ struct word_ctx {
 // The lists of paths can be far larger than the state that they show, so they end at a limit.
 static bool is_too_long(const struct word_ctx *x)
 {
+    give_way();
     return x->b->n > x->s->budget.max / 4;
 }
 
@@ -325,6 +327,7 @@ struct pairs {
 
 static void collect(void *ctx, struct slice path, uint32_t watcher)
 {
+    give_way();
     struct pairs *p = ctx;
     mem_grow((void **)&p->v, &p->cap, p->n + 1, sizeof(*p->v));
     p->v[p->n++] = (struct pair){path, conn_get(&p->s->conns, watcher)->session};
@@ -332,6 +335,7 @@ static void collect(void *ctx, struct slice path, uint32_t watcher)
 
 static int by_session(const void *a, const void *b)
 {
+    give_way();
     const struct pair *x = a;
     const struct pair *y = b;
     return (x->session > y->session) - (x->session < y->session);

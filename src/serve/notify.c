@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "serve/notify.h"
 
+#include "base/give_way.h"
 #include "serve/serve_internal.h"
 #include "wire/jute.h"
 #include "wire/multi.h"
@@ -153,6 +154,7 @@ static struct summary *counter(struct serve *s, int32_t type)
 // Returns the number of watches that have fired. *event is 0 until the event is in the batch.
 static size_t fire(struct serve *s, int64_t zxid, const struct fired *f, uint64_t *event)
 {
+    give_way();
     struct notify *n = &s->notify;
     watch_trigger(s->watches, f->list, f->path, &n->hits, &n->ids);
     size_t hits = n->hits.n;

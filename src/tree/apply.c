@@ -4,6 +4,7 @@
 // transaction or later ones. The rule for each case: docs/protocol/files.md#applying-a-transaction
 #include "tree/apply.h"
 
+#include "base/give_way.h"
 #include "tree/node.h"
 #include "wire/path.h"
 
@@ -172,6 +173,7 @@ static void delete_node(struct ctx *c, uint32_t h, struct slice path)
 
 static void apply_delete(struct ctx *c, struct slice path, struct apply_result *r)
 {
+    give_way();
     struct slice up = path_parent(path), name = path_base(path);
     uint32_t parent = up.p && name.n ? tree_find(c->t, up) : 0;
     uint32_t h = parent ? node_child(c->t, parent, name) : 0;
@@ -243,6 +245,7 @@ static void apply_close_session(struct ctx *c, const struct close_session_txn *x
 
 static void apply_body(struct ctx *c, const struct txn_body *b, struct apply_result *r)
 {
+    give_way();
     struct creation x;
     r->type = b->type;
     if (c->deletions.count && b->type != OP_DELETE) {

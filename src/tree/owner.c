@@ -3,6 +3,7 @@
 // The owners of nodes that are not plain: ephemerals by session, containers, TTL nodes. Each has an
 // item that is found by its node and linked into the list of its session or kind. Apache's
 // EphemeralType defines the meaning of a stored ephemeralOwner.
+#include "base/give_way.h"
 #include "limits.h"
 #include "tree/cost.h"
 
@@ -189,6 +190,7 @@ size_t tree_ephemeral_count(const struct tree *t)
 
 bool tree_ephemeral_next(const struct tree *t, int64_t session, uint32_t *cursor, uint32_t *node)
 {
+    give_way();
     const struct owners *o = &t->owners;
     if (*cursor == 0) {
         uint32_t list = find_list(o, NODE_EPHEMERAL, session);

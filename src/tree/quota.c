@@ -7,6 +7,7 @@
 // means no limit and usage zero. Apache's DataTree, StatsTrack, Quotas; ZooKeeperServer.checkQuota.
 #include <stdlib.h>
 
+#include "base/give_way.h"
 #include "base/log_rate.h"
 #include "tree/cost.h"
 #include "tree/prefix.h"
@@ -243,6 +244,7 @@ static void usage_add(struct tree *t, struct slice prefix, int64_t bytes, int64_
 static void sum(const struct tree *t, uint32_t top, struct quota_text *q)
 {
     for (uint32_t h = top; h; h = node_next_below(t, top, h)) {
+        give_way();
         q->count++;
         q->bytes += node_data_len(node_at(t, h));
     }
@@ -334,6 +336,7 @@ void quota_load_end(struct tree *t)
     uint32_t top = tree_find(t, SLICE_LIT(QUOTA_TOP));
     struct buf path = {0};
     for (uint32_t h = top; h; h = node_next_below(t, top, h)) {
+        give_way();
         if (slice_eq_str(tree_node_name(t, h), LIMITS)) {
             buf_clear(&path);
             tree_path(t, h, &path);

@@ -78,6 +78,13 @@ void lease_open(struct lease *l, int64_t sid)
     }
 }
 
+void lease_make_due(struct lease *l)
+{
+    for (size_t i = 0; i < l->peers_n; i++) {
+        l->peers[i].is_due = true;
+    }
+}
+
 bool lease_on_reply(struct lease *l, int64_t sid, const struct lease_reply *r, struct mono now)
 {
     struct lease_peer *p = find(l, sid);
@@ -173,9 +180,7 @@ struct lease_reply lease_on_grant(struct lease *l, const struct lease_grant *g, 
 
 bool lease_tick(struct lease *l, struct mono heard, struct mono now)
 {
-    for (size_t i = 0; i < l->peers_n; i++) {
-        l->peers[i].is_due = true;
-    }
+    lease_make_due(l);
     if (l->s.leads || !l->suspects) {
         return false;
     }

@@ -64,6 +64,7 @@ static inline bool lease_holds(const struct lease *l, struct mono now)
 void lease_on_join(struct lease *l, int64_t sid, int64_t timeout_ms);
 void lease_on_leave(struct lease *l, int64_t sid);
 void lease_open(struct lease *l, int64_t sid); // its first grant must precede UPTODATE
+void lease_make_due(struct lease *l);          // each peer gets another grant
 // `now` was read after the reply had arrived. Returns true if the peer has no lease, so that the
 // next grant should not wait for a tick.
 bool lease_on_reply(struct lease *l, int64_t sid, const struct lease_reply *r, struct mono now);
