@@ -42,6 +42,7 @@ struct ask {
     int64_t sent_ns, sent_zxid; // when it was sent, and the last zxid that the
                                 // server had applied by then
     int64_t after_zxid;         // the newest write that any client had an answer to by then
+    bool by_master;             // it was sent to an observer that has an observer master
     bool full_then;             // the disk was limited at some time between request and reply
 
     bool decided; // the model has executed it at `zxid`

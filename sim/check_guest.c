@@ -7,13 +7,6 @@
 #include "sim/guest.h"
 #include "sim/world.h"
 
-enum { CUT_OFF_S = 15 }; // the longest possible syncLimit and session timeout together
-
-bool check_guest_cut_off(const struct world *w)
-{
-    return w->net.bad_ns && w->now_ns - w->net.bad_ns < CUT_OFF_S * SIM_S;
-}
-
 static uint32_t parts_of(const struct thing *t)
 {
     return t->parts ? t->parts : 1;
@@ -26,7 +19,7 @@ static uint32_t taken(const struct world *w, const struct thing *t, uint32_t gue
     for (uint32_t i = 0; i < w->clients_n; i++) {
         const struct guest *g = w->clients[i]->guest;
         bool believes = (t->believers & 1u << i) && i != guest;
-        if (believes && !guest_is_paused(g) && !guest_just_woke(g)) {
+        if (believes && guest_must_know(g)) {
             n += t->sharers & 1u << i ? 1 : parts_of(t);
         }
     }
@@ -41,7 +34,7 @@ static void gain(struct world *w, uint32_t guest, uint32_t thing, int64_t token,
     int64_t above = whole ? t->token : t->whole_token;
     report_line(&w->report, "guest %u has %s thing %u, token 0x%" PRIx64, guest,
                 whole ? "all of" : "a part of", thing, (uint64_t)token);
-    if (others + mine > parts_of(t) && !check_guest_cut_off(w)) {
+    if (others + mine > parts_of(t)) {
         report_fail(&w->report, "guest %u is given %u of %u of thing %u, and others have %u (0x%x)",
                     guest, mine, parts_of(t), thing, others, t->believers);
     }
@@ -93,7 +86,8 @@ void check_guest_woke(struct world *w, uint32_t guest)
 {
     for (uint32_t i = 0; i < THINGS; i++) {
         const struct thing *t = &w->things[i];
-        if ((t->believers & 1u << guest) && overtaken(w, t, guest)) {
+        if ((t->believers & 1u << guest) && overtaken(w, t, guest) &&
+            guest_must_know(w->clients[guest]->guest)) {
             report_fail(&w->report,
                         "guest %u has slept, guest %u was given thing %u, and it still believes to "
                         "have it",

@@ -6,10 +6,8 @@
 // it does anything else. The fencing token of a grant is higher than those of the earlier grants
 // that it excludes. When the faults are over, no guest waits forever.
 //
-// ZooKeeper causes one exception. A follower that is cut off from its leader answers heartbeats for
-// up to syncLimit. The leader does not learn of them and lets the session expire. So two guests may
-// claim the same thing while paths between servers are bad and for a while after that, or just
-// after one of them has woken up. Only the token then tells them apart.
+// So a holder is told of its loss before another guest is told that it has won, under any cut.
+// The only exception is a session that has expired early where check_session.h allows it.
 #pragma once
 
 #include <stdbool.h>
@@ -42,7 +40,6 @@ struct thing {
 
 struct world;
 
-bool check_guest_cut_off(const struct world *w); // whether the exception applies
 void check_guest_gain(struct world *w, uint32_t guest, uint32_t thing, int64_t token);
 void check_guest_gain_part(struct world *w, uint32_t guest, uint32_t thing, int64_t token);
 void check_guest_lose(struct world *w, uint32_t guest, uint32_t thing);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "sim/check_session.h"
 #include "sim/check_tree.h"
 #include "sim/client.h"
 #include "sim/host.h"
@@ -129,12 +130,16 @@ static void on_reply(struct client *c, struct ask *q, const struct reply_header 
     q->state = ASK_ANSWERED;
     w->fig.replies++;
     c->answered++;
+    if (h->err != ZK_SESSIONEXPIRED && h->err != ZK_SESSIONMOVED) {
+        check_session_answered(c, q->sent_ns);
+    }
     if (q->type == OP_AUTH) {
         if (h->zxid != 0 || h->err != ZK_OK) {
             fail_reply(c, q, "the error", h->err, ZK_OK);
         }
         return;
     }
+    check_conn_count(c, q, h->zxid);
     check_zxid(c, q, h->zxid);
     if (w->report.failed) {
         return;
@@ -166,6 +171,7 @@ static void on_notification(struct client *c, const struct reply_header *h, stru
         return;
     }
     w->fig.notifications++;
+    check_conn_count(c, NULL, h->zxid);
     if (h->zxid != -1) {
         check_tree_told(w->check, w->hosts[c->host], h->zxid);
         if (h->zxid < c->last_zxid || h->zxid > w->check->model->zxid) {

@@ -5,15 +5,14 @@
 
 #include "base/mem.h"
 #include "node/node.h"
+#include "sim/check_session.h"
 #include "sim/client.h"
 #include "sim/host.h"
 #include "sim/world.h"
 #include "tree/tree.h"
 #include "wire/txn.h"
-#include "zab/lease.h"
-#include "zab/zab_role.h"
 
-enum { COMPARE_EVERY = 400, EQUAL_MS = 2000, QUIET_S = 8 };
+enum { COMPARE_EVERY = 400, EQUAL_MS = 2000 };
 
 struct check_tree *check_tree_new(void)
 {
@@ -43,6 +42,7 @@ static void on_renewal(struct world *w, struct model_session *s, const struct tx
     }
     s->timeout_ms = t->body.create_session.timeout_ms;
     w->check->model->zxid = t->hdr.zxid;
+    w->fig.reached[REACHED_RENEWAL]++;
 }
 
 static void on_create_session(struct check_tree *c, struct world *w, const struct txn *t)
@@ -64,26 +64,6 @@ static void on_create_session(struct check_tree *c, struct world *w, const struc
     w->fig.sessions++;
 }
 
-// A learner reports a heartbeat with its next ping. The leader never learns of it if the learner
-// stops or is cut off first, and either of them may notice that up to syncLimit later.
-static int64_t expiry_slack_ns(const struct world *w, const struct model_session *s, int64_t zxid)
-{
-    if (w->hosts_n > 1 && zxid_epoch(zxid) != w->check->epoch) {
-        return INT64_MAX / 2; // an earlier leader has decided it, and knew less
-    }
-    const struct host *leader = trail_leader(w);
-    if (w->hosts_n == 1 || (leader && leader->index == s->heard_host)) {
-        return 0;
-    }
-    const struct host *h = s->heard_host < w->hosts_n ? w->hosts[s->heard_host] : NULL;
-    if (!h || !h->trail.serving || h->trail.since_ns > s->heard_ns) {
-        return INT64_MAX / 2;
-    }
-    bool quiet = w->phase == PHASE_CALM && w->now_ns - w->faults.healed_ns > QUIET_S * SIM_S;
-    int64_t ticks = quiet ? 2 : h->cfg.sync_limit + 2;
-    return ticks * h->cfg.tick_ms * SIM_MS;
-}
-
 static void on_expiry(struct check_tree *c, struct world *w, const struct txn *t)
 {
     struct model_session *s = model_session(c->model, t->hdr.client_id);
@@ -92,23 +72,7 @@ static void on_expiry(struct check_tree *c, struct world *w, const struct txn *t
                     t->hdr.client_id);
         return;
     }
-    int64_t silence = hosts_awake_ns(w) - s->heard_ns;
-    // The end of a gap may be reported late, too.
-    silence = silence > s->gap_ns ? silence : s->gap_ns;
-    silence += expiry_slack_ns(w, s, t->hdr.zxid);
-    if (silence < s->timeout_ms * SIM_MS) {
-        report_fail(&w->report,
-                    "session 0x%" PRIx64 " expired, but was never silent for longer than %" PRId64
-                    " ms of its %d",
-                    s->id, silence / SIM_MS, s->timeout_ms);
-    }
-    if (s->taken_epoch && s->taken_epoch < zxid_epoch(t->hdr.zxid) &&
-        w->now_ns - s->taken_ns < s->timeout_ms * SIM_MS) {
-        report_fail(&w->report,
-                    "session 0x%" PRIx64 " with a timeout of %d ms expired %" PRId64
-                    " ms after a server of the former epoch %" PRId64 " took a request of it",
-                    s->id, s->timeout_ms, (w->now_ns - s->taken_ns) / SIM_MS, s->taken_epoch);
-    }
+    check_session_expired(w, s, t->hdr.zxid);
     decide_close(c->model, s->id, t->hdr.zxid);
 }
 
@@ -151,6 +115,22 @@ static bool may_have_moved(const struct world *w, const struct ask *q)
     return w->hosts_n > 1 && !q->decided && (q->state == ASK_LOST || (asked & (asked - 1)));
 }
 
+// It has no effect. An observer that changes its master submits a write again, so the history may
+// also have the refusal of its first copy.
+static void on_late_request(struct world *w, struct ask *q, const struct txn *t,
+                            const struct model_session *s)
+{
+    w->fig.reached[REACHED_MOVED_WRITE]++;
+    w->check->model->zxid = t->hdr.zxid;
+    if (!q->decided) {
+        q->decided = true;
+        q->zxid = t->hdr.zxid;
+        q->err = says_late(w, t) ? ZK_BADARGUMENTS
+                 : s->closed     ? ZK_SESSIONEXPIRED
+                                 : ZK_SESSIONMOVED;
+    }
+}
+
 static void on_request(struct check_tree *c, struct world *w, const struct txn *t)
 {
     struct ask *q = clients_find(w, t->hdr.client_id, t->hdr.cxid);
@@ -167,18 +147,9 @@ static void on_request(struct check_tree *c, struct world *w, const struct txn *
         }
         return;
     }
-    if (says_late(w, t) && may_have_moved(w, q)) {
-        q->decided = true;
-        q->zxid = t->hdr.zxid;
-        q->err = ZK_BADARGUMENTS;
-        c->model->zxid = t->hdr.zxid;
-        return;
-    }
-    if (says_moved(t, s->closed) && may_have_moved(w, q)) {
-        q->decided = true; // it has no effect
-        q->zxid = t->hdr.zxid;
-        q->err = s->closed ? ZK_SESSIONEXPIRED : ZK_SESSIONMOVED;
-        c->model->zxid = t->hdr.zxid;
+    if ((says_late(w, t) && may_have_moved(w, q)) ||
+        (says_moved(t, s->closed) && (may_have_moved(w, q) || q->by_master))) {
+        on_late_request(w, q, t, s);
         return;
     }
     if (t->hdr.zxid <= q->after_zxid) {
@@ -200,6 +171,9 @@ static void on_request(struct check_tree *c, struct world *w, const struct txn *
     }
     s->last_xid = q->xid > s->last_xid ? q->xid : s->last_xid;
     decide(c->model, q, t->hdr.zxid, t->hdr.time);
+    if (!late_nothing) {
+        check_conn_executed(w, q);
+    }
     bool failed = t->hdr.type == OP_ERROR;
     if (failed != (q->err != ZK_OK) || (failed && t->body.error.err != q->err)) {
         report_fail(&w->report, "request %d of session 0x%" PRIx64 ": the log says %s, expected %s",
@@ -257,44 +231,6 @@ void check_tree_boot(struct check_tree *c, struct host *h)
     trail_follow(h);
     if (h->trail.serving && !h->w->report.failed) {
         check_tree_compare(c, h);
-    }
-}
-
-// A standalone server that starts gives every session its full timeout. An ensemble does not.
-void check_tree_lead(struct check_tree *c, struct host *h)
-{
-    for (size_t i = 0; h->w->hosts_n == 1 && i < c->model->sessions_n; i++) {
-        c->model->sessions[i].heard_ns = hosts_awake_ns(h->w);
-        c->model->sessions[i].heard_host = h->index;
-        c->model->sessions[i].gap_ns = 0;
-    }
-}
-
-void check_tree_heard(struct check_tree *c, struct host *h, int64_t session)
-{
-    struct model_session *s = session ? model_session(c->model, session) : NULL;
-    if (s) {
-        int64_t awake = hosts_awake_ns(h->w), gap = awake - s->heard_ns;
-        s->gap_ns = gap > s->gap_ns ? gap : s->gap_ns;
-        s->heard_ns = awake;
-        s->heard_host = h->index;
-    }
-}
-
-// A lease outlasts a pause in which the clock of its server stands still.
-static bool leases_hold(const struct world *w)
-{
-    int64_t lease_ns = (int64_t)LEASE_TIMEOUTS * w->conf.suspicion_ms * SIM_MS;
-    int64_t stood_ns = w->faults.clock_stood_ns;
-    return lease_ns && !w->conf.has_stranger && (!stood_ns || w->now_ns > stood_ns + lease_ns);
-}
-
-void check_tree_taken(struct check_tree *c, struct host *h, int64_t session)
-{
-    struct model_session *s = session ? model_session(c->model, session) : NULL;
-    if (s && leases_hold(h->w)) {
-        s->taken_ns = h->w->now_ns;
-        s->taken_epoch = node_view(h->node).epoch;
     }
 }
 

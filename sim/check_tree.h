@@ -27,6 +27,7 @@ struct check_tree {
     int64_t answered; // the highest zxid of a write that was answered
     int64_t epoch;    // the newest epoch with a leader
     uint32_t epoch_leader;
+    int64_t counted_ns; // when check_session_turn() last counted
 };
 
 struct check_tree *check_tree_new(void);
@@ -35,12 +36,6 @@ void check_tree_free(struct check_tree **c);
 void check_tree_record(struct check_tree *c, struct world *w, struct slice record); // the next one
 void check_tree_boot(struct check_tree *c, struct host *h);   // the server has recovered
 void check_tree_follow(struct check_tree *c, struct host *h); // after each turn of the server
-void check_tree_lead(struct check_tree *c, struct host *h);   // the server begins to lead
-// The host has read something that this session has sent.
-void check_tree_heard(struct check_tree *c, struct host *h, int64_t session);
-// The host has not sent the client away for it. From now on the client may count its timeout anew,
-// so no leader of a later epoch may expire the session before that time is over.
-void check_tree_taken(struct check_tree *c, struct host *h, int64_t session);
 // The host has sent this zxid to a client.
 void check_tree_told(struct check_tree *c, struct host *h, int64_t zxid);
 void check_tree_compare(struct check_tree *c, struct host *h);

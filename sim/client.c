@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "sim/check_session.h"
 #include "sim/check_tree.h"
 #include "sim/guest.h"
 #include "sim/host.h"
@@ -14,6 +15,7 @@ enum {
     CONNECT_PATIENCE_S = 4,
     REPLY_PATIENCE_S = 6, // during the storm; afterwards such a long wait is a failure
     CALM_PATIENCE_S = 12,
+    IDLE_THINK_S = 8,
     FRAME_MAX = 16 << 20
 };
 
@@ -31,6 +33,9 @@ struct client *simclient_new(struct world *w, uint32_t index, enum client_kind k
     c->depth = 1 + (size_t)world_below(w, world_chance(w, 1, 3) ? 64 : 4);
     // Deep pipelines are sent in bursts, which limits the work of a seed.
     c->think_ns = (int64_t)(20 + world_below(w, 300)) * SIM_MS * (int64_t)(1 + c->depth / 4);
+    if (index % 4 == 2) { // it mostly sends pings, which do not wait behind a write
+        c->think_ns = IDLE_THINK_S * SIM_S;
+    }
     c->watcher.arena = &c->arena;
     if (kind == CLIENT_GUEST) {
         c->timeout_ms = timeouts[world_below(w, 4)];
@@ -163,7 +168,7 @@ void client_forget_session(struct client *c)
 {
     c->session = 0;
     c->last_zxid = 0;
-    c->asked_hosts = 0;
+    c->asked_hosts = c->open_hellos = 0;
     c->closing = false;
     c->restore = NULL;
 }
@@ -189,6 +194,7 @@ void client_note_hello(struct client *c, uint32_t link, uint32_t host, int64_t l
     c->host = host;
     c->last_zxid = last_zxid;
     c->asked_hosts |= 1u << host;
+    c->open_hellos += c->session != 0;
     c->hello_zxid = c->w->hosts[host]->trail.zxid;
     report_line(&c->w->report, "client %u: hello, session 0x%" PRIx64 " seen 0x%" PRIx64, c->index,
                 (uint64_t)c->session, (uint64_t)last_zxid);
@@ -283,6 +289,7 @@ static void on_session(struct client *c, const struct connect_response *r)
     memcpy(c->passwd, r->passwd.p, sizeof(c->passwd));
     report_line(&w->report, "client %u has session 0x%" PRIx64 " at host %u", c->index,
                 (uint64_t)c->session, c->host);
+    check_session_connected(c, c->state_since_ns);
     set_state(c, CLIENT_LIVE);
     c->live_since_ns = w->now_ns;
     c->who.users = 0;
@@ -319,6 +326,7 @@ static void on_greeting(struct client *c, struct slice frame)
     struct jute_in in = jute_in(frame, FRAME_MAX);
     struct connect_response r;
     jute_get_record(&in, &record_connect_response, &r, &a);
+    c->open_hellos -= c->session != 0;
     if (in.err || r.passwd.n != sizeof(c->passwd) || frame.n < 36 || frame.n > 37) {
         report_fail(&c->w->report, "client %u cannot read the connect response (%zu bytes)",
                     c->index, frame.n);
@@ -386,6 +394,7 @@ void client_note_ask(struct client *c, struct ask *q)
     q->who = c->who;
     q->sent_ns = w->now_ns;
     q->sent_zxid = w->hosts[c->host]->trail.zxid;
+    q->by_master = w->conf.observer_masters && c->host >= w->conf.voters;
     q->after_zxid = w->check->answered;
     for (int32_t i = 0; i < q->parts_n; i++) {
         q->parts[i].who = q->who;
@@ -460,8 +469,8 @@ static void work(struct client *c)
     }
 }
 
-// During the storm a client that waits too long connects again. In the calm such
-// a wait is a failure.
+// During the storm a client that waits too long connects again. In the calm such a wait is a
+// failure. Every other client waits for a reply until then, so that a forgotten request is noticed.
 static void mind_patience(struct client *c)
 {
     struct world *w = c->w;
@@ -475,10 +484,11 @@ static void mind_patience(struct client *c)
         since = c->asks[c->first]->sent_ns;
         patience = REPLY_PATIENCE_S * SIM_S;
     }
-    if (w->now_ns - since <= patience) {
+    bool stays = c->state == CLIENT_LIVE && c->index % 2;
+    if (w->now_ns - since <= patience || (stays && !calm)) {
         return;
     }
-    if (calm && since > w->faults.healed_ns + CALM_PATIENCE_S * SIM_S / 2 && !c->chaos) {
+    if (calm && (stays || since > w->faults.healed_ns + CALM_PATIENCE_S * SIM_S / 2) && !c->chaos) {
         report_fail(&w->report,
                     "client %u has waited %" PRId64 " ms for %s, and nothing is wrong any more",
                     c->index, (w->now_ns - since) / SIM_MS,

@@ -28,6 +28,8 @@ struct client {
     uint32_t link;
     uint32_t host; // the one it is connected to, or was last
     int64_t state_since_ns, last_sent_ns, live_since_ns;
+    int64_t confirmed_ns; // when it sent the last request that was answered
+    int64_t kept_ns;      // the start of the last outage that its connection has survived
     struct buf in;
 
     int64_t session;
@@ -36,6 +38,7 @@ struct client {
     int64_t last_zxid;    // the highest one seen in this session
     int64_t hello_zxid;   // the last zxid that the server had applied when ConnectRequest was sent
     unsigned asked_hosts; // the hosts it has asked for this session, as bits
+    unsigned open_hellos; // renewals without a response, which may still take the session away
     bool closing;         // closeSession was sent
     bool left;            // it has left for good
     bool bad_passwd;      // the ConnectRequest had a wrong password

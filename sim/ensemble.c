@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The scenario of Reeve itself: one server or an ensemble, with clients and guests.
+#include "sim/check_conn.h"
+#include "sim/check_session.h"
 #include "sim/check_tree.h"
 #include "sim/client.h"
 #include "sim/guest.h"
@@ -32,8 +34,11 @@ static void begin(struct world *w)
     w->check = check_tree_new();
     draw_servers(w);
     faults_init(w, w->conf.voters + w->conf.observers);
+    faults_init_sessions(w);
     while (w->hosts_n < w->faults.targets_n) {
-        hostconf_make(world_add_host(w, &server_program));
+        struct host *h = world_add_host(w, &server_program);
+        h->clock.drift_ppm = faults_draw_drift(w);
+        hostconf_make(h);
     }
     uint32_t plain = o->clients ? (uint32_t)o->clients : 2 + (uint32_t)world_below(w, 6);
     w->clients_n = plain + (uint32_t)o->guests;
@@ -156,6 +161,8 @@ static void on_boot(struct host *h)
 static void on_turn(struct host *h)
 {
     check_tree_follow(h->w->check, h);
+    check_conn_turn(h);
+    check_session_turn(h);
 }
 
 const struct scenario ensemble_scenario = {.begin = begin,

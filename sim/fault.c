@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sim/fault.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "sim/host.h"
 #include "sim/world.h"
+
+enum { RECOVERY_S = 2 }; // between two mild faults
 
 static const char *const names[] = {
 #define FAULT(id, name) name,
@@ -21,6 +24,9 @@ const char *fault_name(enum fault_kind k)
 void faults_init(struct world *w, uint32_t targets_n)
 {
     struct faults *f = &w->faults;
+    if (w->opt.plant == PLANT_NO_TOUCH) { // no fault may explain why its clients are sent away
+        w->opt.faults = 0;
+    }
     f->targets_n = targets_n;
     f->mean_gap_ns = (int64_t)(200 + world_below(w, 4000)) * SIM_MS;
     for (int k = 0; k < FAULT_HAND_OVER; k++) {
@@ -43,8 +49,40 @@ void faults_init(struct world *w, uint32_t targets_n)
         f->weight[FAULT_SPLIT] = 200;
         f->mean_gap_ns = 4 * SIM_S;
     }
+    if (w->opt.plant == PLANT_LOST_EPOCHS) { // an epoch must end before its first transaction
+        f->weight[FAULT_MANY_DOWN] = 100;
+        f->mean_gap_ns = SIM_S;
+    }
     f->weight[FAULT_CUT] *= 3;
     f->weight[FAULT_ERRORS] = f->weight[FAULT_ERRORS] ? 1 : 0;
+}
+
+void faults_init_sessions(struct world *w)
+{
+    struct faults *f = &w->faults;
+    if (w->opt.seed % 8 == 6 && f->targets_n > 1 && !w->opt.plant && w->opt.faults == UINT64_MAX) {
+        // Other faults seldom leave these the time to have their effect.
+        w->opt.faults = fault_bit(w->opt.seed % 16 == 6 ? FAULT_ZONE : FAULT_HICCUP);
+        memset(f->weight, 0, sizeof(f->weight));
+    }
+    for (int k = FAULT_CLIENT_CUT; k < (f->targets_n > 1 ? FAULT_AWAY : FAULT_ZONE); k++) {
+        if (w->opt.faults == fault_bit(k)) {
+            f->weight[k] = 1;
+            f->mean_gap_ns += k == FAULT_HICCUP ? 0 : 4 * SIM_S;
+        } else if ((w->opt.faults & fault_bit(k)) && world_chance(w, 3, 5)) {
+            f->weight[k] = 1 + (unsigned)world_below(w, 8);
+        }
+    }
+}
+
+bool faults_are_mild(const struct world *w)
+{
+    return hostconf_has_leases(&w->conf) && !(w->opt.faults & ~fault_bit(FAULT_HICCUP));
+}
+
+int64_t faults_draw_drift(struct world *w)
+{
+    return w->opt.faults ? ((int64_t)world_below(w, 3) - 1) * CLOCK_DRIFT_PPM_MAX : 0;
 }
 
 void faults_end_later(struct world *w, enum fault_kind k, uint32_t host, int64_t in_ns)
@@ -211,6 +249,27 @@ static struct host *any_host(struct world *w)
     return w->hosts[world_below(w, w->faults.targets_n)];
 }
 
+// The process or the links of one server stall for 1 to 5 s, or it is killed.
+static void hiccup(struct world *w)
+{
+    struct host *h = trail_leader(w) && world_chance(w, 2, 3) ? trail_leader(w) : any_host(w);
+    int64_t for_ns = SIM_S + faults_up_to(w, world_chance(w, 1, 2) ? 500 : 4000);
+    uint64_t how = world_below(w, 5);
+    w->faults.hiccup_host = h->index;
+    w->faults.hiccup_ns = for_ns;
+    if (how == 0) {
+        strike_host(w, h, FAULT_KILL);
+        return;
+    }
+    report_line(&w->report, "host %u: its %s for %" PRId64 " ms", h->index,
+                how % 2 ? "process stalls" : "links stall", for_ns / SIM_MS);
+    if (how % 2) {
+        host_pause(h, for_ns, false);
+    } else {
+        fault_net_stall(w, h->index, for_ns);
+    }
+}
+
 // Strikes a majority or more, at the same moment or nearly so.
 static void strike_many(struct world *w, enum fault_kind k)
 {
@@ -250,12 +309,16 @@ void faults_strike(struct world *w)
         w->opt.scenario->strike(w, (enum fault_kind)k);
     } else if (fault_is_of_net((enum fault_kind)k)) {
         fault_net_strike(w, (enum fault_kind)k);
+    } else if (k == FAULT_HICCUP) {
+        hiccup(w);
     } else if (k == FAULT_MANY_DOWN || k == FAULT_MANY_IN_JOB || k == FAULT_ALL_RESTART) {
         strike_many(w, (enum fault_kind)k);
     } else {
         strike_host(w, any_host(w), (enum fault_kind)k);
     }
-    world_later(w, world_delay(w, f->mean_gap_ns), (struct sched_event){.kind = SCHED_FAULT});
+    int64_t rest_ns = faults_are_mild(w) ? f->hiccup_ns + RECOVERY_S * SIM_S : 0;
+    world_later(w, rest_ns + world_delay(w, f->mean_gap_ns),
+                (struct sched_event){.kind = SCHED_FAULT});
 }
 
 void faults_end(struct world *w, enum fault_kind k, uint32_t at)

@@ -34,6 +34,11 @@
     FAULT(ALL_RESTART, "all-restart")  \
     FAULT(LOSS, "lost-disk")           \
     FAULT(HAND_OVER, "hand-over")      \
+    /* that aim at sessions: */        \
+    FAULT(CLIENT_CUT, "client-cut")    \
+    FAULT(ZONE, "zone-cut")            \
+    FAULT(NARROW, "narrow-path")       \
+    FAULT(HICCUP, "hiccup")            \
     /* of Kafka clusters: */           \
     FAULT(AWAY, "service-away")        \
     FAULT(EXPIRY, "lost-session")      \
@@ -85,19 +90,26 @@ struct world;
 struct faults {
     uint32_t targets_n; // the first hosts; faults of the others are only those of the network
     int64_t mean_gap_ns;
-    int64_t healed_ns;       // when the storm ended
-    int64_t clock_stood_ns;  // until when a monotonic clock last stood still; 0: none has
+    int64_t healed_ns;      // when the storm ended
+    int64_t clock_stood_ns; // until when a monotonic clock last stood still; 0: none has
+    int64_t hiccup_ns;      // the length of the last one
+    uint32_t hiccup_host;
     uint32_t paths_gen;      // the number of changes of paths so far
     unsigned weight[FAULTS]; // drawn per seed, so that seeds differ
 };
 
 const char *fault_name(enum fault_kind k);
 void faults_init(struct world *w, uint32_t targets_n);
+void faults_init_sessions(struct world *w); // adds the faults that aim at sessions
+int64_t faults_draw_drift(struct world *w); // of a clock, in ppm
+// Whether an ensemble with leases has only hiccups, one at a time, or no faults.
+bool faults_are_mild(const struct world *w);
 void faults_strike(struct world *w);                                // SCHED_FAULT
 void faults_end(struct world *w, enum fault_kind k, uint32_t host); // SCHED_UNFAULT
 // fault_net.c
 bool fault_is_of_net(enum fault_kind k);
 void fault_net_strike(struct world *w, enum fault_kind k);
+void fault_net_stall(struct world *w, uint32_t host, int64_t for_ns); // its paths to other hosts
 void fault_net_end(struct world *w, enum fault_kind k, uint32_t at);
 void fault_net_heal(struct world *w);
 

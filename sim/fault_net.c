@@ -4,6 +4,7 @@
 // paths replaces the previous one.
 #include "sim/fault.h"
 
+#include "sim/client.h"
 #include "sim/host.h"
 #include "sim/world.h"
 
@@ -19,6 +20,9 @@ bool fault_is_of_net(enum fault_kind k)
     case FAULT_LONG_WAY:
     case FAULT_PEER_CUT:
     case FAULT_FORGET:
+    case FAULT_CLIENT_CUT:
+    case FAULT_ZONE:
+    case FAULT_NARROW:
         return true;
     default:
         return false;
@@ -62,9 +66,10 @@ static void strike_link(struct world *w, enum fault_kind k)
 static void clear_paths(struct world *w)
 {
     w->faults.paths_gen++;
+    memset(w->net.client_paths, 0, sizeof(w->net.client_paths));
     for (uint32_t a = 0; a < w->hosts_n; a++) {
         for (uint32_t b = 0; b < w->hosts_n; b++) {
-            w->net.bad_ns = w->net.paths[a][b].delay_ns ? w->now_ns : w->net.bad_ns;
+            w->net.paths[a][b].bytes_per_s = 0;
             w->net.paths[a][b].delay_ns = 0;
             net_block(w, a, b, false);
         }
@@ -113,9 +118,76 @@ static void long_way(struct world *w)
     uint32_t a = (uint32_t)world_below(w, w->faults.targets_n);
     int64_t delay_ns = faults_up_to(w, 400);
     for (uint32_t b = 0; b < w->hosts_n; b++) {
-        w->net.bad_ns = w->now_ns + delay_ns;
         w->net.paths[a][b].delay_ns = delay_ns;
         w->net.paths[b][a].delay_ns = world_chance(w, 1, 2) ? delay_ns : 0;
+    }
+}
+
+static void narrow(struct world *w)
+{
+    uint32_t a = (uint32_t)world_below(w, w->hosts_n);
+    uint32_t bytes_per_s = 1000u << world_below(w, 7);
+    report_line(&w->report, "the paths of host %u carry %u bytes per second", a, bytes_per_s);
+    for (uint32_t b = 0; b < w->hosts_n; b++) {
+        w->net.paths[a][b].bytes_per_s = w->net.paths[b][a].bytes_per_s = bytes_per_s;
+    }
+}
+
+enum { OUT = 1, IN = 2 }; // the directions of a cut
+
+static unsigned any_directions(struct world *w)
+{
+    static const char *const names[] = {"outwards", "inwards", "in both directions"};
+    unsigned ways = 1 + (unsigned)world_below(w, OUT | IN);
+    report_line(&w->report, "the cut blocks %s", names[ways - 1]);
+    return ways;
+}
+
+// `zone` has a bit for each host on this side of the cut.
+static void cut_hosts(struct world *w, unsigned zone, unsigned ways)
+{
+    for (uint32_t a = 0; a < w->hosts_n; a++) {
+        for (uint32_t b = 0; b < w->hosts_n; b++) {
+            if ((zone & 1u << a) && !(zone & 1u << b)) {
+                net_block(w, a, b, ways & OUT);
+                net_block(w, b, a, ways & IN);
+            }
+        }
+    }
+}
+
+static void cut_client(struct world *w, uint32_t client, unsigned zone, unsigned ways)
+{
+    report_line(&w->report, "client %u is behind the cut", client);
+    for (uint32_t b = 0; b < w->hosts_n; b++) {
+        if (!(zone & 1u << b)) {
+            w->net.client_paths[client][b][DIALER].blocked = ways & OUT;
+            w->net.client_paths[client][b][ACCEPTOR].blocked = ways & IN;
+        }
+    }
+}
+
+static void cut_clients(struct world *w)
+{
+    unsigned ways = any_directions(w);
+    for (uint32_t i = 0; i < w->clients_n; i++) {
+        if (world_chance(w, 1, 3)) {
+            cut_client(w, i, 0, ways);
+        }
+    }
+}
+
+// Cuts off a server with its clients, and perhaps with observers and theirs.
+static void cut_zone(struct world *w)
+{
+    unsigned ways = any_directions(w), zone = 1u << world_below(w, w->hosts_n);
+    zone |= (unsigned)world_below(w, 1u << w->conf.observers) << w->conf.voters;
+    report_line(&w->report, "hosts 0x%x are behind the cut", zone);
+    cut_hosts(w, zone, ways);
+    for (uint32_t i = 0; i < w->clients_n; i++) {
+        if (zone & 1u << w->clients[i]->host) {
+            cut_client(w, i, zone, ways);
+        }
     }
 }
 
@@ -132,11 +204,21 @@ static void strike_paths(struct world *w, enum fault_kind k)
     case FAULT_PARTIAL:
         partial(w);
         break;
+    case FAULT_NARROW:
+        narrow(w);
+        break;
+    case FAULT_CLIENT_CUT:
+        cut_clients(w);
+        break;
+    case FAULT_ZONE:
+        cut_zone(w);
+        break;
     default:
         long_way(w);
         break;
     }
-    faults_end_later(w, k, w->faults.paths_gen, faults_up_to(w, 8000));
+    bool outlasts_sessions = k == FAULT_CLIENT_CUT || k == FAULT_ZONE;
+    faults_end_later(w, k, w->faults.paths_gen, faults_up_to(w, outlasts_sessions ? 20000 : 8000));
 }
 
 // ---- interface -------------------------------------------------------------------------------
@@ -150,6 +232,13 @@ void fault_net_strike(struct world *w, enum fault_kind k)
     } else {
         strike_paths(w, k);
     }
+}
+
+void fault_net_stall(struct world *w, uint32_t host, int64_t for_ns)
+{
+    clear_paths(w);
+    cut_hosts(w, 1u << host, OUT | IN);
+    faults_end_later(w, FAULT_SPLIT, w->faults.paths_gen, for_ns);
 }
 
 void fault_net_end(struct world *w, enum fault_kind k, uint32_t at)

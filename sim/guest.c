@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "sim/check_session.h"
 #include "sim/check_tree.h"
 #include "sim/host.h"
 #include "sim/world.h"
@@ -14,25 +15,21 @@
 // A server that starts gives every session its full timeout, also a session that
 // its client has lost.
 enum { TICK_MS = 20, CALM_PATIENCE_S = 12, WORK_PATIENCE_S = 20, APART_MS = 2000 };
+enum { REST_MS = 15000 };
 
 bool guest_is_paused(const struct guest *g)
 {
     return g->paused_until_ns != 0; // until it has woken up
 }
 
-// A follower reports a client's heartbeat with its next ping. The leader may expire the session
-// before that.
-bool guest_just_woke(const struct guest *g)
+bool guest_must_know(const struct guest *g)
 {
-    enum { NEWS_MS = 1000 };
-    return g->woke_ns && g->c->w->now_ns - g->woke_ns < NEWS_MS * SIM_MS;
+    return !guest_is_paused(g) && !check_session_ended_early(g->c);
 }
 
 static struct mono guest_now(const struct guest *g)
 {
-    int64_t now_ns = g->c->w->now_ns;
-    return (struct mono){g->clock_offset_ns +
-                         (g->c->w->opt.plant == PLANT_SLOW_GUEST ? now_ns / 2 : now_ns)};
+    return clock_mono(&g->clock, g->c->w->now_ns);
 }
 
 // ---- the driver ------------------------------------------------------------------------------
@@ -269,7 +266,9 @@ struct guest *guest_new(struct client *c)
                               PORT_CLIENT);
     }
     g->c = c;
-    g->clock_offset_ns = (int64_t)world_below(w, 1000) * SIM_S;
+    g->clock.mono_offset_ns = (int64_t)world_below(w, 1000) * SIM_S;
+    g->clock.speed = w->opt.plant == PLANT_SLOW_GUEST ? CLOCK_TRUE_SPEED / 2 : CLOCK_TRUE_SPEED;
+    g->clock.drift_ppm = faults_draw_drift(w);
     g->closes = world_chance(w, 1, 2);
     struct reeve_options o = {.servers = servers,
                               .session_timeout_ms = c->timeout_ms,
@@ -312,7 +311,6 @@ static void maybe_pause(struct guest *g)
     struct world *w = g->c->w;
     if (g->paused_until_ns && (g->paused_until_ns <= w->now_ns || w->phase != PHASE_STORM)) {
         g->paused_until_ns = 0;
-        g->woke_ns = w->now_ns;
         report_line(&w->report, "guest %u goes on", g->c->index);
         guest_run(g); // first the library learns the time
         check_guest_woke(w, g->c->index);
@@ -326,6 +324,19 @@ static void maybe_pause(struct guest *g)
                     (g->paused_until_ns - w->now_ns) / SIM_MS);
         stall(g, true);
     }
+}
+
+// Now and then the program keeps what it holds and begins nothing, so the library only sends pings.
+static bool rests(struct guest *g)
+{
+    struct world *w = g->c->w;
+    if (w->phase != PHASE_STORM) {
+        return false;
+    }
+    if (g->rests_until_ns <= w->now_ns && world_chance(w, 1, 600)) {
+        g->rests_until_ns = w->now_ns + faults_up_to(w, REST_MS);
+    }
+    return g->rests_until_ns > w->now_ns;
 }
 
 static void mind_calm(struct guest *g)
@@ -367,7 +378,7 @@ static int64_t next_tick_ns(const struct guest *g)
         return in;
     }
     int64_t until = client_deadline(g->zk).ns - guest_now(g).ns;
-    return until > 0 && until < in ? until : in;
+    return until > 0 && until < in ? clock_span_ns(&g->clock, until + CLOCK_STEP_NS) : in;
 }
 
 void guest_tick(struct client *c)
@@ -382,7 +393,7 @@ void guest_tick(struct client *c)
     if (g->zk && !guest_is_paused(g)) {
         if (w->phase >= PHASE_DRAIN) {
             leave(g);
-        } else {
+        } else if (!rests(g)) {
             mind_calm(g);
             guest_work_tick(g->work);
         }

@@ -18,6 +18,7 @@
 
 #include "client/client.h"
 #include "sim/client.h"
+#include "sim/clock.h"
 
 // Only guests use the paths below this one.
 #define GUESTS_PATH "/guests"
@@ -29,9 +30,8 @@ struct guest {
     struct client *c;
     struct reeve *zk; // NULL: it has left
     struct guest_work *work;
-    int64_t clock_offset_ns;
-    int64_t paused_until_ns;
-    int64_t woke_ns;  // the end of its last pause; 0: it has never paused
+    struct clock clock;
+    int64_t paused_until_ns, rests_until_ns;
     int64_t apart_ns; // since when it has had no connection without a fault; 0: it has one
     struct guest_link {
         bool used, open;
@@ -50,7 +50,7 @@ void guest_on_connected(struct client *c, uint32_t link);
 void guest_on_data(struct client *c, uint32_t link, struct slice bytes);
 void guest_on_closed(struct client *c, uint32_t link);
 bool guest_is_paused(const struct guest *g);
-bool guest_just_woke(const struct guest *g); // and may not know yet that its session expired
+bool guest_must_know(const struct guest *g); // of a loss, before another guest wins
 
 // guest_work.c: the parts of the program, and the checks on all guests together.
 struct guest_work *guest_work_new(struct guest *g);

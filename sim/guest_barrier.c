@@ -205,7 +205,7 @@ static bool is_inside(const struct world *w, const struct barriers *all, uint32_
 {
     const struct member *m = &all->members[i];
     return m->takes_part && m->state == INSIDE && m->tries == 1 &&
-           !guest_is_paused(w->clients[i]->guest) && !check_guest_cut_off(w);
+           guest_must_know(w->clients[i]->guest);
 }
 
 static void on_left(void *ctx, enum reeve_error e)

@@ -41,6 +41,7 @@ static void on_lost(void *ctx, enum reeve_error why)
                     j->thing, (int)j->state, reeve_error_name(why));
     }
     set_state(j, JOB_IDLE);
+    w->fig.reached[REACHED_LOST_HOLD]++;
     if (w->opt.plant != PLANT_NO_LOST) {
         check_guest_lose(w, j->g->c->index, j->thing);
     }

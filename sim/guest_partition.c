@@ -236,7 +236,7 @@ static void on_committed(void *ctx, enum reeve_error e, int64_t offset)
         o->m->part->g->c->w->fig.calls++;
     } else if (still_owned(o) && !o->m->places[o->place].revoked && e != REEVE_SESSION_EXPIRED &&
                !guest_may_be_refused(world_of(o->m), e) &&
-               !(e == REEVE_NO_NODE && check_guest_cut_off(world_of(o->m)))) {
+               !(e == REEVE_NO_NODE && !guest_must_know(o->m->part->g))) {
         wrong(o->m, reeve_error_name(e), o->place);
     }
     end(o);

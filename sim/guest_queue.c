@@ -241,7 +241,7 @@ static void forget_call(struct queue_call *c)
 static void check_error(struct queue *k, const char *what, enum reeve_error e)
 {
     struct world *w = world_of(k);
-    bool lost = e == REEVE_CONNECTION_LOSS && (!k->all->locks || check_guest_cut_off(w));
+    bool lost = e == REEVE_CONNECTION_LOSS && (!k->all->locks || !guest_must_know(k->g));
     if (e && !lost && !guest_may_fail(w, e)) {
         report_fail(&w->report, "guest %u: a %s fails: %s", k->g->c->index, what,
                     reeve_error_name(e));
@@ -295,8 +295,7 @@ static void check_taken(struct queue *k, uint32_t number)
         fail(k, number, "is taken, and was never put");
     }
     for (uint32_t i = 0; i < w->clients_n; i++) {
-        if ((item->holders & 1u << i) && !guest_is_paused(w->clients[i]->guest) &&
-            !check_guest_cut_off(w)) {
+        if ((item->holders & 1u << i) && guest_must_know(w->clients[i]->guest)) {
             report_fail(&w->report, "guest %u: item %u is taken, and guest %u has it",
                         k->g->c->index, number, i);
         }

@@ -40,9 +40,7 @@ struct world *guest_world(const struct guest *g)
 
 bool guest_may_lose(const struct guest *g, enum reeve_error why)
 {
-    const struct world *w = guest_world(g);
-    return why == REEVE_SESSION_EXPIRED ||
-           (why == REEVE_NO_NODE && (guest_just_woke(g) || check_guest_cut_off(w)));
+    return why == REEVE_SESSION_EXPIRED || (why == REEVE_NO_NODE && !guest_must_know(g));
 }
 
 bool guest_may_fail(const struct world *w, enum reeve_error e)

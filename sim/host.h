@@ -13,6 +13,7 @@
 
 #include "config/config.h"
 #include "env.h"
+#include "sim/check_conn.h"
 #include "sim/clock.h"
 #include "sim/crashdisk.h"
 #include "sim/net.h"
@@ -154,6 +155,7 @@ struct host {
     bool full_now;       // its disk has a limit
     int64_t full_end_ns; // when the last limit was lifted
     struct trail trail;  // what it has applied, compared with the committed history
+    struct outage outage;
     struct reading readings[CONNS_MAX]; // of this turn
     size_t readings_n;
     uint64_t turns, boots;

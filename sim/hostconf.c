@@ -65,6 +65,11 @@ static void draw_suspicion(struct world *w)
     }
 }
 
+bool hostconf_has_leases(const struct ensemble_conf *c)
+{
+    return c->voters + c->observers > 1 && c->suspicion_ms && !c->has_stranger;
+}
+
 void hostconf_draw(struct world *w, uint32_t voters, uint32_t observers)
 {
     w->conf = (struct ensemble_conf){.voters = voters,

@@ -28,6 +28,7 @@ struct ensemble_conf {
     uint32_t tls_step, tls_step_next;
 };
 
+bool hostconf_has_leases(const struct ensemble_conf *c);
 void hostconf_draw(struct world *w, uint32_t voters, uint32_t observers);
 void hostconf_make(struct host *h); // fills h->cfg, writes myid
 // creates the file with which an operator confirms an empty disk

@@ -140,6 +140,7 @@ static void env_close(struct env *e, uint32_t conn)
     struct host *h = of(e);
     if (!h->dropping) {
         report_line(&h->w->report, "host %u closes conn %u", h->index, conn);
+        check_conn_closes(h, conn_of(h, conn)->link);
         net_close(h->w, conn_of(h, conn)->link, conn_of(h, conn)->side);
     }
 }
@@ -184,7 +185,7 @@ static void env_timer(struct env *e, struct mono at)
     if (h->dropping || (w->opt.plant == PLANT_NO_EXPIRY && w->now_ns > 5 * SIM_S)) {
         return;
     }
-    int64_t in = (at.ns - clock_mono(&h->clock, w->now_ns).ns) / h->clock.speed * 100;
+    int64_t in = clock_span_ns(&h->clock, at.ns - clock_mono(&h->clock, w->now_ns).ns);
     h->timer_gen++;
     world_later(w, in > 0 ? in : 0,
                 (struct sched_event){.kind = SCHED_TIMER, .a = h->index, .gen = h->timer_gen});

@@ -4,7 +4,7 @@
 // as in src/os/readers.c. With one thread that happens right before the step. With several, all
 // readable connections are answered at the end of the turn, and only then their steps follow.
 #include "node/node.h"
-#include "sim/check_tree.h"
+#include "sim/check_session.h"
 #include "sim/client.h"
 #include "sim/host.h"
 #include "sim/world.h"
@@ -27,7 +27,7 @@ static int64_t session_of(const struct world *w, const struct reading *r)
 static void receive(struct host *h, struct reading *r)
 {
     net_read(h->w, r->item.link, r->item.side, &r->bytes);
-    check_tree_heard(h->w->check, h, session_of(h->w, r));
+    check_session_heard(h, session_of(h->w, r));
 }
 
 static void answer_early(struct host *h, struct reading *r, uint32_t conn)
@@ -36,7 +36,6 @@ static void answer_early(struct host *h, struct reading *r, uint32_t conn)
     struct buf out = {0};
     reader.answer(reader.ctx, conn, buf_slice(&r->bytes), &out, &r->answered);
     if (out.n) {
-        check_tree_taken(h->w->check, h, session_of(h->w, r));
         r->answered.unsent = h->env.ops->send(&h->env, conn, &out);
     }
     buf_fini(&out);
@@ -51,11 +50,7 @@ static void deliver(struct host *h, struct reading *r)
         ev.conn = e->conn;
         ev.data = buf_slice(&r->bytes);
         ev.answered = r->answered.taken ? &r->answered : NULL;
-        int64_t session = session_of(h->w, r);
         h->program->step(h, &ev);
-        if (session && h->node && node_view(h->node).has_lease) {
-            check_tree_taken(h->w->check, h, session);
-        }
     }
     buf_fini(&r->bytes);
 }

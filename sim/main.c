@@ -33,7 +33,8 @@ static const char usage[] =
     "  --clients N    how many clients (1..12) --no-faults   only load\n"
     "  --guests N     how many more use the client library and its recipes (0..4)\n"
     "  --parts LIST   what these do: calls,locks,... (by chance)\n"
-    "  --only FAULT   only this kind of fault  --quiet-node  without the servers' own log lines\n";
+    "  --only FAULT   only this kind of fault; it may be repeated\n"
+    "  --quiet-node   without the servers' own log lines\n";
 
 struct total {
     struct figures fig;
@@ -60,6 +61,23 @@ static void add(struct total *t, const struct figures *f)
     for (int k = 0; k < FAULTS; k++) {
         t->fig.faults[k] += f->faults[k];
     }
+    for (int k = 0; k < REACHED_COUNT; k++) {
+        t->fig.reached[k] += f->reached[k];
+    }
+}
+
+static void print_reached(const struct figures *f)
+{
+    static const char *const names[] = {
+#define REACHED(id, name) name,
+        REACHED_LIST
+#undef REACHED
+    };
+    printf("reached:");
+    for (int k = 0; k < REACHED_COUNT; k++) {
+        printf(" %s %" PRIu64, names[k], f->reached[k]);
+    }
+    printf("\n");
 }
 
 static void print_total(const struct options *o, const struct total *t)
@@ -82,6 +100,7 @@ static void print_total(const struct options *o, const struct total *t)
                " starts, %" PRIu64 " leaders, %" PRIu64 " calls and %" PRIu64 " grants of guests\n",
                f->notifications, f->commits, f->sessions, f->boots, f->leaders, f->calls,
                f->grants);
+        print_reached(f);
     }
     printf("faults:");
     for (int k = 0; k < FAULTS; k++) {
@@ -188,7 +207,7 @@ static bool parse_fault(struct options *o, const char *name)
 {
     for (int k = 0; k < FAULTS; k++) {
         if (strcmp(name, fault_name((enum fault_kind)k)) == 0) {
-            o->faults = fault_bit(k);
+            o->faults = fault_bit(k) | (o->faults == UINT64_MAX ? 0 : o->faults);
             return true;
         }
     }

@@ -44,8 +44,11 @@ struct model_session {
     int32_t last_xid;         // of the last executed request
     int64_t heard_ns, gap_ns; // gap_ns: the longest silence, in time that the server ran
     uint32_t heard_host;      // the host that heard it last
-    int64_t taken_ns;         // when a server last took a request of it, which it may answer
-    int64_t taken_epoch;      // of that server; 0: no lease covers that request
+    int32_t former_xid;       // the last one before the connection that got it last
+    int64_t abandoned_ms;     // how long leaders have served since its client has left it
+    int64_t deadline_ns;      // of its client (check_session.h)
+    int64_t promised_ns;      // the same, without responses that promise nothing
+    int64_t expired_ns;       // 0: it has not expired
     bool said_dead;           // a client was told that it does not exist
 };
 

@@ -6,6 +6,7 @@
 #include "sim/world.h"
 
 enum { CHUNK_MAX = 64 * 1024, LINGER_S = 5, SILENCE_S = 8, IDLE_MS = 1500 };
+enum { NARROW_MOVES = 100 }; // per second, on a path with a limit
 
 void net_init(struct world *w)
 {
@@ -66,11 +67,14 @@ static void forget_if_over(struct world *w, uint32_t i)
     }
 }
 
-// The path that the bytes of this end take. NULL: between a client and a host all paths are equal.
+// The path that the bytes of this end take. NULL: they stay inside a process.
 static const struct path *path_of(const struct world *w, const struct link *l, enum side from)
 {
     const struct end *a = &l->end[from], *b = &l->end[other(from)];
-    return a->is_host && b->is_host && !net_is_pair(l) ? &w->net.paths[a->who][b->who] : NULL;
+    if (!l->end[DIALER].is_host) {
+        return &w->net.client_paths[l->end[DIALER].who][l->end[ACCEPTOR].who][from];
+    }
+    return net_is_pair(l) ? NULL : &w->net.paths[a->who][b->who];
 }
 
 static void move_soon(struct world *w, uint32_t i, enum side from)
@@ -80,7 +84,8 @@ static void move_soon(struct world *w, uint32_t i, enum side from)
     if (!s->moving && (s->bytes.n || s->fin)) {
         const struct path *p = path_of(w, l, from);
         s->moving = true;
-        later(w, i, world_delay(w, w->net.delay_ns + (p ? p->delay_ns : 0)), SCHED_MOVE, from);
+        int64_t in_ns = world_delay(w, w->net.delay_ns + (p ? p->delay_ns : 0));
+        later(w, i, p && p->bytes_per_s ? SIM_S / NARROW_MOVES : in_ns, SCHED_MOVE, from);
     }
 }
 
@@ -318,7 +323,6 @@ void net_freeze(struct world *w, uint32_t i, int64_t for_ns)
 
 void net_block(struct world *w, uint32_t from, uint32_t to, bool blocked)
 {
-    w->net.bad_ns = blocked || w->net.paths[from][to].blocked ? w->now_ns : w->net.bad_ns;
     w->net.paths[from][to].blocked = blocked;
     for (uint32_t i = 0; i < LINKS_MAX && !blocked; i++) {
         if (w->net.links[i].used) {
@@ -373,6 +377,10 @@ static void move_to_host(struct world *w, uint32_t i, enum side from)
         buf_clear(&s->bytes); // nobody reads it
     }
     size_t room = to->rx.n < to->rx_max ? to->rx_max - to->rx.n : 0;
+    const struct path *p = path_of(w, l, from);
+    if (p && p->bytes_per_s && room > p->bytes_per_s / NARROW_MOVES) {
+        room = p->bytes_per_s / NARROW_MOVES;
+    }
     size_t n = chunk(w, s->bytes.n < room ? s->bytes.n : room);
     buf_put(&to->rx, s->bytes.p, n);
     buf_consume(&s->bytes, n);

@@ -8,15 +8,15 @@
 //   end[DIALER].out.bytes   -> (moves) -> end[ACCEPTOR].rx, read by the host
 //   end[ACCEPTOR].out.bytes -> (moves) -> end[DIALER].rx (a client takes it at once)
 //
-// The path between two hosts can be blocked in each direction, or slow. Bytes then wait, as with
-// TCP's retransmissions, and move on when the path is good again.
+// The path between two machines can be blocked in each direction, or slow. Bytes then wait, as
+// with TCP's retransmissions, and move on when the path is good again.
 #pragma once
 
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/slice.h"
 
-enum { LINKS_MAX = 512, LINK_NONE = UINT32_MAX, NET_HOSTS_MAX = 28 };
+enum { LINKS_MAX = 512, LINK_NONE = UINT32_MAX, NET_HOSTS_MAX = 28, NET_CLIENTS_MAX = 16 };
 enum side { DIALER, ACCEPTOR };
 
 struct stream {
@@ -60,16 +60,17 @@ struct link {
     struct end end[2];
 };
 
-struct path { // from one host to another
+struct path { // from one machine to another
     bool blocked;
-    int64_t delay_ns; // in addition to the usual one
+    uint32_t bytes_per_s; // of each link on it; 0: no limit
+    int64_t delay_ns;     // in addition to the usual one
 };
 
 struct net {
     struct link links[LINKS_MAX];
     int64_t delay_ns; // the mean, random per seed
     struct path paths[NET_HOSTS_MAX][NET_HOSTS_MAX];
-    int64_t bad_ns; // when a path was last bad; 0: never
+    struct path client_paths[NET_CLIENTS_MAX][NET_HOSTS_MAX][2]; // by the side that sends
 };
 
 struct world;

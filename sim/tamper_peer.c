@@ -112,7 +112,11 @@ static void asked(struct passing *p, const struct qpacket *k, struct slice bytes
 
 static void no_touch(struct passing *p, const struct qpacket *k, struct slice bytes)
 {
-    if (k->type == QPACKET_PING && k->data.n) {
+    struct sessions_head head;
+    struct slice rows;
+    if (k->type == QPACKET_SESSIONS && !qpacket_get(k->data, &record_sessions_head, &head, &rows)) {
+        qpacket_put(&p->out, k->type, k->zxid, slice_head(k->data, k->data.n - rows.n));
+    } else if (k->type == QPACKET_PING && k->data.n) {
         qpacket_put(&p->out, QPACKET_PING, k->zxid, SLICE_LIT(""));
     } else {
         put(p, bytes);
@@ -123,7 +127,8 @@ static void no_touch(struct passing *p, const struct qpacket *k, struct slice by
 static void no_lease(struct passing *p, const struct qpacket *k, struct slice bytes)
 {
     if (k->type == QPACKET_FOLLOWERINFO || k->type == QPACKET_OBSERVERINFO) {
-        qpacket_put(&p->out, k->type, k->zxid, slice_head(k->data, k->data.n - sizeof(int32_t)));
+        qpacket_put(&p->out, k->type, k->zxid,
+                    slice_head(k->data, k->data.n - 2 * sizeof(int32_t)));
         return;
     }
     put(p, bytes);

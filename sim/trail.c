@@ -7,6 +7,7 @@
 
 #include "disk/logfile.h"
 #include "node/node.h"
+#include "sim/check_session.h"
 #include "sim/check_tree.h"
 #include "sim/host.h"
 #include "sim/world.h"
@@ -249,7 +250,7 @@ void trail_follow(struct host *h)
     t->zxid = to;
     report_line(&h->w->report, "host %u has 0x%" PRIx64, h->index, to);
     if (anew && v.leading) {
-        check_tree_lead(h->w->check, h);
+        check_session_lead(h);
     }
 }
 

@@ -22,7 +22,7 @@
 #include "sim/report.h"
 #include "sim/sched.h"
 
-enum { HOSTS_MAX = NET_HOSTS_MAX, BROKERS_MAX = 5, CLIENTS_MAX = 16, GUESTS_MAX = 4 };
+enum { HOSTS_MAX = NET_HOSTS_MAX, BROKERS_MAX = 5, CLIENTS_MAX = NET_CLIENTS_MAX, GUESTS_MAX = 4 };
 _Static_assert((int)THING_GUESTS_MAX == (int)CLIENTS_MAX, "a token each");
 
 #define SIM_MS ((int64_t)1000000)
@@ -68,11 +68,31 @@ struct options {
     bool verbose_node; // the history includes the servers' own log lines
 };
 
+// The cases that the checks of sessions and connections are about. REACHED(id, name)
+#define REACHED_LIST                                \
+    REACHED(EXPIRY, "expiry")                       \
+    REACHED(LOOSE_EXPIRY, "expiry-without-promise") \
+    REACHED(LOST_HOLD, "holder-lost")               \
+    REACHED(RENEWAL, "renewal")                     \
+    REACHED(MOVED_WRITE, "write-of-moved-session")  \
+    REACHED(LET_GO, "connection-let-go")            \
+    REACHED(KEPT, "connection-kept")                \
+    REACHED(KEPT_WATCH, "watch-in-outage")          \
+    REACHED(FOUND_WRITE, "write-in-outage")         \
+    REACHED(LATER_WRITE, "write-after-outage")
+
+enum reached {
+#define REACHED(id, name) REACHED_##id,
+    REACHED_LIST
+#undef REACHED
+        REACHED_COUNT
+};
+
 struct figures {
     uint64_t steps, turns, requests, replies, notifications, sessions, boots, commits, leaders,
         grants, calls;
     uint64_t batches, losses, eligible_leaders; // of clusters
-    uint64_t faults[FAULTS];
+    uint64_t faults[FAULTS], reached[REACHED_COUNT];
     int64_t sim_ns;
 };
 

@@ -455,15 +455,17 @@ class SimTotal:
         self.lock = threading.Lock()
         self.counts = {}
         self.faults = {}
+        self.reached = {}
 
     def add(self, output):
         for line in output.splitlines():
             if SIM_TOTAL in line:
                 for n, what in re.findall(r"([\d.]+) ([a-z ]+)", line):
                     self.counts[what] = self.counts.get(what, 0) + float(n)
-            elif line.startswith("faults:"):
-                for what, n in re.findall(r"(\S+) (\d+)", line[len("faults:"):]):
-                    self.faults[what] = self.faults.get(what, 0) + int(n)
+            elif line.startswith(("faults:", "reached:")):
+                sums = self.faults if line.startswith("faults:") else self.reached
+                for what, n in re.findall(r"(\S+) (\d+)", line):
+                    sums[what] = sums.get(what, 0) + int(n)
 
     def show(self, seconds):
         if not self.counts:
@@ -471,6 +473,8 @@ class SimTotal:
         for what, n in self.counts.items():
             text = f"{n:.1f}" if "hours" in what else f"{n:.0f}"
             print(f"    {what:18} {text:>12}   {n / seconds:10.2f} per second")
+        for what, n in self.reached.items():
+            print(f"    {what:22} {n:8}")
         print(f"    faults injected    {sum(self.faults.values()):12}")
         for what, n in sorted(self.faults.items(), key=lambda item: -item[1]):
             print(f"      {what:16} {n:12}")
