@@ -2,10 +2,9 @@
 """Elections that recur end the session of a dead client, and not that of a living one."""
 import time
 
-import pytest
-
 import ensemble
 import harness
+import pytest
 import zk
 
 # A leader that restarted the clocks would have to last for 18 s to expire a session.
