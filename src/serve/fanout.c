@@ -34,24 +34,40 @@ static size_t turn_bytes(const struct serve *s)
 
 // ---- batches ------------------------------------------------------------------------------------
 
-struct fanout_batch *fanout_batch_new(void)
+struct fanout_batch *fanout_batch_new(const struct serve *s)
 {
     struct fanout_batch *b = mem_zalloc(sizeof(*b));
     b->refs = 1;
+    b->position = s->fanout.position;
     return b;
+}
+
+void fanout_batch_close(struct serve *s, struct fanout_batch *b)
+{
+    b->charged = sizeof(*b) + b->frames.cap;
+    s->fanout.position += b->charged;
+    budget_on_shared(s, 0, b->charged);
 }
 
 void fanout_batch_unref(struct serve *s, struct fanout_batch **bp)
 {
     struct fanout_batch *b = *bp;
-    size_t bytes = --b->refs ? sizeof(*b) + b->frames.cap : 0;
-    budget_on_shared(s, b->charged, bytes);
-    b->charged = bytes;
-    if (!b->refs) {
+    if (--b->refs == 0) {
+        budget_on_shared(s, b->charged, 0);
         buf_fini(&b->frames);
         mem_free(b);
     }
     *bp = NULL;
+}
+
+static uint64_t all_of(const struct fanout_batch *b)
+{
+    return UINT64_MAX >> (FANOUT_BATCH - b->n);
+}
+
+static uint64_t end_of(const struct fanout_batch *b)
+{
+    return b->position + b->charged;
 }
 
 static struct slice first_frame(const struct fanout_batch *b, uint64_t mask)
@@ -62,7 +78,7 @@ static struct slice first_frame(const struct fanout_batch *b, uint64_t mask)
 
 static size_t bytes_of(const struct fanout_batch *b, uint64_t mask)
 {
-    if (mask == UINT64_MAX) {
+    if (mask == all_of(b)) {
         return b->frames.n;
     }
     size_t bytes = 0;
@@ -150,19 +166,47 @@ static bool copy_at_once(struct serve *s, struct conn *c, struct fanout_debt *d)
     return true;
 }
 
-void fanout_give(struct serve *s, struct conn *c, struct fanout_batch *b, uint64_t mask)
+// A connection that hears of everything needs only one debt, however far it is behind.
+static void push(struct serve *s, struct fanout_queue *q, const struct fanout_debt *d)
 {
-    struct fanout_queue *q = &c->owed;
-    struct fanout_debt d = {b, mask, c->out.n - q->before};
-    if (copy_at_once(s, c, &d)) {
+    struct fanout_debt *tail = q->n ? &q->debts[q->n - 1] : NULL;
+    struct fanout_batch *b = d->batch;
+    b->refs++;
+    if (tail && !d->before && b->charged && d->mask == all_of(b) &&
+        end_of(tail->last) == b->position) {
+        tail->last->next = b;
+        tail->last = b;
         return;
     }
     if (q->n == q->cap) {
         make_room(s, q);
     }
-    q->debts[q->n++] = d;
-    q->before = c->out.n;
-    b->refs++;
+    q->debts[q->n++] = *d;
+    q->before += d->before;
+}
+
+// Removes the first batch of the first debt.
+static void pop(struct serve *s, struct fanout_queue *q)
+{
+    struct fanout_debt *d = &q->debts[q->first];
+    struct fanout_batch *b = d->batch;
+    if (b == d->last) {
+        q->first++;
+    } else {
+        d->batch = b->next;
+        d->mask = all_of(d->batch);
+    }
+    fanout_batch_unref(s, &b);
+}
+
+void fanout_give(struct serve *s, struct conn *c, struct fanout_batch *b, uint64_t mask)
+{
+    struct fanout_queue *q = &c->owed;
+    struct fanout_debt d = {b, b, mask, c->out.n - q->before};
+    if (copy_at_once(s, c, &d)) {
+        return;
+    }
+    push(s, q, &d);
     q->unread += c->unsent ? bytes_of(b, mask) : 0;
     s->fanout.has_deaf |= q->unread > LIMIT_CONN_UNSENT_CLOSE;
     join_line(s, c);
@@ -172,8 +216,9 @@ void fanout_drop(struct serve *s, struct conn *c)
 {
     struct fanout_queue *q = &c->owed;
     leave_line(s, c);
-    for (size_t i = q->first; i < q->n; i++) {
-        fanout_batch_unref(s, &q->debts[i].batch);
+    while (q->first < q->n) {
+        give_way();
+        pop(s, q);
     }
     budget_on_shared(s, q->cap * sizeof(*q->debts), 0);
     mem_free(q->debts);
@@ -186,7 +231,7 @@ size_t fanout_held_by(const struct conn *c)
     const struct fanout_queue *q = &c->owed;
     size_t bytes = q->cap * sizeof(*q->debts);
     for (size_t i = q->first; i < q->n; i++) {
-        bytes += q->debts[i].batch->charged;
+        bytes += (size_t)(end_of(q->debts[i].last) - q->debts[i].batch->position);
     }
     return bytes;
 }
@@ -207,8 +252,7 @@ static size_t pay(struct serve *s, struct conn *c, size_t enough)
         d->before = 0;
         copy(s, c, d, chunk, enough);
         if (!d->mask) {
-            fanout_batch_unref(s, &d->batch);
-            q->first++;
+            pop(s, q);
         }
     }
     core_order_send(s, c);
@@ -238,7 +282,8 @@ void fanout_hurry(struct serve *s, struct conn *c)
     }
     size_t bytes = c->out.n;
     for (size_t i = q->first; i < q->n && bytes <= CHUNK_MIN; i++) {
-        bytes += bytes_of(q->debts[i].batch, q->debts[i].mask);
+        const struct fanout_debt *d = &q->debts[i];
+        bytes += bytes_of(d->batch, d->mask) + (size_t)(end_of(d->last) - end_of(d->batch));
     }
     if (bytes <= CHUNK_MIN) {
         (void)pay(s, c, SIZE_MAX);

@@ -25,12 +25,15 @@ enum {
 struct fanout_batch {
     uint32_t refs, n;
     uint32_t at[FANOUT_BATCH + 1]; // frame i is from at[i] to at[i + 1]
-    size_t charged;                // to the budget
+    size_t charged;                // to the budget; 0: it is open
+    uint64_t position;             // the sum of `charged` over all earlier batches
+    struct fanout_batch *next;     // valid for a debt that includes both
     struct buf frames;
 };
 
+// Some frames of `batch`, and all frames of the next ones up to `last`. It has a reference to each.
 struct fanout_debt {
-    struct fanout_batch *batch;
+    struct fanout_batch *batch, *last;
     uint64_t mask;
     size_t before; // bytes of conn.out between the previous debt and this one
 };
@@ -50,6 +53,7 @@ struct fanout_queue {
 
 struct fanout {
     TAILQ_HEAD(, conn) line; // those with debts whose sockets have taken everything
+    uint64_t position;       // of the next batch
     size_t copied;           // in this round, without waiting for a turn
     size_t paid, allowance;  // in the turns of this round
     size_t arrears;          // caused while the server is behind, and not yet added to an allowance

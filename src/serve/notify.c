@@ -63,6 +63,7 @@ void notify_close_batch(struct serve *s)
     if (!n->batch) {
         return;
     }
+    fanout_batch_close(s, n->batch);
     for (size_t i = 0; i < n->conns_n; i++) {
         struct conn *c = conn_get(&s->conns, n->conns[i]);
         if (c) { // a newer connection with this number has masks of its own
@@ -81,9 +82,10 @@ static bool is_full(const struct notify *n)
 }
 
 // Returns the event's bit.
-static uint64_t add_event(struct notify *n, int64_t zxid, const struct fired *f)
+static uint64_t add_event(struct serve *s, int64_t zxid, const struct fired *f)
 {
-    struct fanout_batch *b = n->batch = n->batch ? n->batch : fanout_batch_new();
+    struct notify *n = &s->notify;
+    struct fanout_batch *b = n->batch = n->batch ? n->batch : fanout_batch_new(s);
     must(b->n < FANOUT_BATCH);
     encode(&b->frames, zxid, f->type, f->path);
     b->at[b->n + 1] = (uint32_t)b->frames.n;
@@ -161,7 +163,7 @@ static size_t fire(struct serve *s, int64_t zxid, const struct fired *f, uint64_
     if (hits + n->ids.n == 0) {
         return 0;
     }
-    *event = *event ? *event : add_event(n, zxid, f);
+    *event = *event ? *event : add_event(s, zxid, f);
     const struct stored_acl *acl = acl_table_stored(tree_acls(s->tree), f->acl_id);
     mark(s, acl, (struct notify_masks){.events = *event});
     for (size_t i = 0; i < n->ids.n; i++) {

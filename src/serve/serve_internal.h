@@ -326,7 +326,8 @@ size_t notify_estimate(const struct serve *s, struct slice multi);
 void notify_one(struct serve *s, struct conn *c, int32_t type, struct slice path);
 
 // fanout.c
-struct fanout_batch *fanout_batch_new(void);
+struct fanout_batch *fanout_batch_new(const struct serve *s);
+void fanout_batch_close(struct serve *s, struct fanout_batch *b); // it gets no more frames
 void fanout_batch_unref(struct serve *s, struct fanout_batch **b);
 // Appends a notification to a buffer of the connection, and counts it.
 void fanout_put(struct serve *s, struct conn *c, struct slice frame, struct buf *to);

@@ -121,6 +121,24 @@ static void all_watchers_get_everything_in_turns(void **state)
     }
 }
 
+static void the_memory_of_an_event_does_not_grow_with_its_watchers(void **state)
+{
+    enum { EVENTS = 100 * FANOUT_BATCH };
+    struct rig *r = *state;
+    r->one_round = false;
+    for (uint32_t i = WATCHER; i < WATCHER + WATCHERS; i++) {
+        rig_slow(r, i, true);
+    }
+    for (int i = 0; i < EVENTS; i++) {
+        set_root(r, OTHER); // a batch each
+    }
+    assert_in_range(r->serve->budget.shared, 1, EVENTS * (sizeof(struct fanout_batch) + 64));
+    rig_slow(r, WATCHER, false);
+    for (int i = 1; i <= EVENTS; i++) {
+        assert_int_equal(expect(r, WATCHER, -1).zxid, r->zxid - EVENTS + i);
+    }
+}
+
 static void a_client_with_few_notifications_waits_for_no_turn(void **state)
 {
     struct rig *r = *state;
@@ -292,6 +310,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(all_watchers_get_everything_in_turns),
+        TEST(the_memory_of_an_event_does_not_grow_with_its_watchers),
         TEST(a_client_with_few_notifications_waits_for_no_turn),
         TEST(no_early_answer_overtakes_a_notification),
         TEST(a_closed_connection_gets_the_rest_if_it_reads),
