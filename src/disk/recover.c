@@ -193,7 +193,7 @@ static enum err load_newest(struct recovery *rc)
         if (e == ERR_UNSUPPORTED) { // damage may look like an unsupported id
             struct snapload whole;
             enum err damage = snapshot_load(rc->env, rc->snap_dir, f, NULL, &whole);
-            if (damage == ERR_CORRUPT || damage == ERR_CUT) {
+            if (damage) {
                 e = damage;
                 load = whole;
             }
