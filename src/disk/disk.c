@@ -206,7 +206,7 @@ void disk_free(struct disk **disk)
 
 bool disk_background_busy(const struct disk *d)
 {
-    return d->purging || d->snapshot.busy || d->snap_receive.busy ||
+    return d->purging || d->snapshot.busy || d->snap_receive.busy || d->drafting ||
            (d->log.filling && d->log.fill_on_background);
 }
 

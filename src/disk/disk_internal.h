@@ -44,6 +44,8 @@ struct disk {
     struct log_tail log_tail; // the end of the log as it was opened
     struct epoch_save epoch_save;
     bool saving_epoch;
+    struct epoch_draft epoch_draft;
+    bool drafting;
     struct log_truncate truncate;
     enum {
         TRUNCATE_NONE,

@@ -32,12 +32,13 @@ bool disk_is_replacing(const struct disk *d)
 
 bool disk_member_idle(const struct disk *d)
 {
-    return !d->saving_epoch && !d->snap_receive.busy && !disk_is_replacing(d);
+    return !d->saving_epoch && !d->drafting && !d->snap_receive.busy && !disk_is_replacing(d);
 }
 
 bool disk_member_owns(const struct disk *d, const struct env_job *job)
 {
-    return job == &d->epoch_save.job || job == &d->truncate.job || job == &d->snap_receive.job.job;
+    return job == &d->epoch_save.job || job == &d->epoch_draft.job || job == &d->truncate.job ||
+           job == &d->snap_receive.job.job;
 }
 
 // ---- epochs ------------------------------------------------------------------------------------
@@ -60,8 +61,23 @@ void disk_save_epoch(struct disk *d, enum disk_epoch which, int64_t epoch)
                                         .dir = d->snap_dir,
                                         .which = which,
                                         .epoch = epoch};
+    d->epoch_save.has_draft =
+        !d->drafting && d->epoch_draft.dir && !d->epoch_draft.err && d->epoch_draft.epoch == epoch;
     d->saving_epoch = true;
     d->env->ops->job(d->env, ENV_LANE_LOG, &d->epoch_save.job);
+}
+
+// Prepares the next epoch if several of its digits differ. A failure only makes it slower.
+static void draft_next_epoch(struct disk *d)
+{
+    int64_t next = d->epochs.current + 1;
+    if (next % 10 == 0 && d->epochs.accepted < next && !disk_background_busy(d) &&
+        d->epoch_draft.epoch != next && disk_member_idle(d)) {
+        d->epoch_draft = (struct epoch_draft){
+            .job = {.run = epoch_draft_run, .owner = d}, .dir = d->snap_dir, .epoch = next};
+        d->drafting = true;
+        d->env->ops->job(d->env, ENV_LANE_BACKGROUND, &d->epoch_draft.job);
+    }
 }
 
 static int broken(struct disk *d, struct disk_event *event)
@@ -343,6 +359,10 @@ int disk_member_on_job(struct disk *d, struct env_job *job, struct disk_event *e
     if (job == &d->epoch_save.job) {
         return on_epoch(d, event);
     }
+    if (job == &d->epoch_draft.job) {
+        d->drafting = false;
+        return 0;
+    }
     return job == &d->truncate.job ? on_truncated(d, event) : on_received(d, event);
 }
 
@@ -354,5 +374,6 @@ void disk_member_turn(struct disk *d)
         start_commit(d);
     } else {
         snap_receive_turn(&d->snap_receive, !disk_background_busy(d));
+        draft_next_epoch(d);
     }
 }

@@ -15,6 +15,8 @@ enum {
     LOST = -3
 };
 
+#define DRAFT DISK_TMP "next."
+
 static const char *const names[] = {"acceptedEpoch", "currentEpoch"};
 
 // ---- reading -----------------------------------------------------------------------------------
@@ -78,11 +80,22 @@ static enum err write_tmp(struct env *env, const char *tmp, struct slice text)
     return e;
 }
 
-static enum err replace(struct env *env, const char *dir, enum disk_epoch which, struct slice text)
+static char *path_with(const char *dir, const char *prefix, enum disk_epoch which)
 {
     char name[TEXT_MAX];
-    snprintf(name, sizeof(name), DISK_TMP "%s", names[which]);
-    char *tmp = disk_path(dir, name);
+    snprintf(name, sizeof(name), "%s%s", prefix, names[which]);
+    return disk_path(dir, name);
+}
+
+static enum err sync_rename(struct env *env, const char *dir)
+{
+    enum err e = env->ops->sync_dir(env, dir);
+    return e == ERR_NOSPACE ? ERR_IO : e; // the new file may or may not survive a crash
+}
+
+static enum err replace(struct env *env, const char *dir, enum disk_epoch which, struct slice text)
+{
+    char *tmp = path_with(dir, DISK_TMP, which);
     char *path = disk_path(dir, names[which]);
     enum err e = write_tmp(env, tmp, text);
     if (!e) {
@@ -91,8 +104,7 @@ static enum err replace(struct env *env, const char *dir, enum disk_epoch which,
     if (e) {
         (void)!env->ops->unlink(env, tmp); // the next start removes it if this fails
     } else {
-        e = env->ops->sync_dir(env, dir);
-        e = e == ERR_NOSPACE ? ERR_IO : e; // the new file may or may not survive a crash
+        e = sync_rename(env, dir);
     }
     mem_free(tmp);
     mem_free(path);
@@ -137,10 +149,35 @@ static enum err write_epoch(struct env *env, const char *dir, enum disk_epoch wh
     return e;
 }
 
+void epoch_draft_run(struct env_job *job)
+{
+    struct epoch_draft *d = (struct epoch_draft *)job;
+    char digits[TEXT_MAX];
+    snprintf(digits, sizeof(digits), "%" PRId64, d->epoch);
+    for (enum disk_epoch which = 0; which <= DISK_EPOCH_CURRENT && !d->err; which++) {
+        char *path = path_with(d->dir, DRAFT, which);
+        d->err = write_tmp(job->env, path, slice_str(digits));
+        mem_free(path);
+    }
+}
+
+static enum err take_draft(struct env *env, const char *dir, enum disk_epoch which)
+{
+    char *draft = path_with(dir, DRAFT, which);
+    char *path = disk_path(dir, names[which]);
+    enum err e = env->ops->rename(env, draft, path);
+    mem_free(draft);
+    mem_free(path);
+    return e ? e : sync_rename(env, dir);
+}
+
 void epoch_save_run(struct env_job *job)
 {
     struct epoch_save *s = (struct epoch_save *)job;
-    s->err = write_epoch(job->env, s->dir, s->which, s->epoch);
+    s->err = s->has_draft ? take_draft(job->env, s->dir, s->which) : ERR_NOTFOUND;
+    if (s->err == ERR_NOTFOUND) {
+        s->err = write_epoch(job->env, s->dir, s->which, s->epoch);
+    }
 }
 
 enum err epochs_mark_loss(struct env *env, const char *dir)

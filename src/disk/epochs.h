@@ -28,9 +28,10 @@
 // no vote, also after a restart, until the end of its synchronisation replaces that number.
 //
 // An election waits for both files. If only the last digit changes, that byte is overwritten, which
-// takes one sync. Otherwise the file is replaced by rename, which takes two. In both cases a crash
-// leaves the old or the new number. Apart from a first start and a currentEpoch below E, the states
-// above come from manual changes or a failing disk.
+// takes one sync. Otherwise the file is replaced by rename, which takes two, or one if a draft with
+// that number was synced in advance. In each case a crash leaves the old or the new number. Apart
+// from a first start and a currentEpoch below E, the states above come from manual changes or a
+// failing disk.
 //
 // The names of temporary files begin with "tmp.", because Apache's servers read currentEpoch.tmp
 // even if it is incomplete.
@@ -51,6 +52,17 @@ struct epoch_save {
     const char *dir;
     enum disk_epoch which;
     int64_t epoch;
+    bool has_draft; // an epoch_draft of this epoch has succeeded
     enum err err;
 };
 void epoch_save_run(struct env_job *job);
+
+// A job of the background lane, which writes and syncs a draft of both files for a coming epoch. A
+// start removes drafts, because they may be incomplete.
+struct epoch_draft {
+    struct env_job job;
+    const char *dir;
+    int64_t epoch;
+    enum err err;
+};
+void epoch_draft_run(struct env_job *job);

@@ -60,7 +60,7 @@ static enum disk_name_kind snapshot_suffix(const char *s, enum disk_compression 
 static bool is_leftover(const char *name)
 {
     return strcmp(name, DISK_TMP_LOG) == 0 || strncmp(name, "tmp.snapshot.", 13) == 0 ||
-           strncmp(name, "tmp.taken.snapshot.", 19) == 0 ||
+           strncmp(name, "tmp.taken.snapshot.", 19) == 0 || strncmp(name, "tmp.next.", 9) == 0 ||
            strcmp(name, "tmp.acceptedEpoch") == 0 || strcmp(name, "tmp.currentEpoch") == 0;
 }
 

@@ -222,6 +222,44 @@ static void a_crash_at_every_call(void **state)
     }
 }
 
+// The call that fails belongs to the drafts of epoch 20, or to a save before or after them.
+static void a_draft_is_used_only_if_it_is_durable_and_fits(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 16; seed++) {
+        int64_t next = seed & 1 ? 20 : 21;
+        for (uint64_t call = 1; call <= 25; call++) {
+            struct dkit k;
+            member_init(&k, seed + 1);
+            assert_int_equal(dkit_open(&k), ERR_OK);
+            save(&k, DISK_EPOCH_ACCEPTED, 19);
+            save(&k, DISK_EPOCH_CURRENT, 18);
+            if (seed & 6) {
+                crashdisk_crash_after(k.f->disk, call);
+            } else {
+                fake_env_fail(k.f, call, ERR_IO);
+            }
+            save(&k, DISK_EPOCH_CURRENT, 19);
+            save(&k, DISK_EPOCH_ACCEPTED, next);
+            save(&k, DISK_EPOCH_CURRENT, next);
+            save(&k, DISK_EPOCH_CURRENT, next); // its draft is gone
+            assert_true(call < 25 || next == 21 || k.saved == next);
+            struct disk_epochs told, e;
+            disk_get_epochs(k.disk, &told);
+            dkit_close(&k);
+            fake_env_fail(k.f, 0, ERR_OK);
+            fake_env_reboot(k.f, true);
+            assert_int_equal(dkit_open(&k), ERR_OK);
+            assert_false(fake_env_logged(k.f, "unreadable"));
+            disk_get_epochs(k.disk, &e);
+            assert_true(e.accepted == told.accepted || e.accepted == next);
+            assert_true(e.current == told.current || e.current == told.accepted);
+            expect_text(&k, DKIT_V2 "/tmp.next.currentEpoch", NULL);
+            dkit_fini(&k);
+        }
+    }
+}
+
 // After a crash during the repair at a start, the next start must reach the same result.
 static void a_crash_while_it_mends(void **state)
 {
@@ -380,6 +418,7 @@ int main(void)
         cmocka_unit_test(a_standalone_server_leaves_them_alone),
         cmocka_unit_test(a_saved_epoch_is_a_decimal_number_without_more),
         cmocka_unit_test(a_crash_at_every_call),
+        cmocka_unit_test(a_draft_is_used_only_if_it_is_durable_and_fits),
         cmocka_unit_test(a_crash_while_it_mends),
         cmocka_unit_test(without_space_the_old_number_stands),
         cmocka_unit_test(any_other_failure_stops_the_server),

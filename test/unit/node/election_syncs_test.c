@@ -90,18 +90,19 @@ static void an_election_waits_for_two_syncs(void **state)
     assert_int_equal(syncs_after_epoch("4710"), 2);
 }
 
-static void it_waits_for_four_if_several_digits_change(void **state)
+static void it_waits_no_longer_if_several_digits_change(void **state)
 {
     (void)state;
-    assert_int_equal(syncs_after_epoch("9"), 4);
-    assert_int_equal(syncs_after_epoch("19"), 4);
+    assert_int_equal(syncs_after_epoch("9"), 2);
+    assert_int_equal(syncs_after_epoch("19"), 2);
+    assert_int_equal(syncs_after_epoch("999"), 2);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_election_waits_for_two_syncs),
-        cmocka_unit_test(it_waits_for_four_if_several_digits_change),
+        cmocka_unit_test(it_waits_no_longer_if_several_digits_change),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
