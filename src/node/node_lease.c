@@ -143,6 +143,23 @@ static void look_at_log(struct node *n)
     }
 }
 
+// Followers that have left a silent leader have probably elected another one. A follower that only
+// reconnects has confirmed this leader a moment ago.
+static bool is_deserted(const struct node *n)
+{
+    if (!role_leads(&n->role) || !n->lease.suspects || n->leased == LEASED_NOT_YET ||
+        n->env->now.ns < mono_add_ms(n->lease.confirmed, n->lease.s.timeout_ms).ns) {
+        return false;
+    }
+    const struct quorum *q = leader_quorum(n->role.leader);
+    struct quorum_acks there = {0};
+    quorum_ack(q, &there, n->membership.sid);
+    for (size_t i = 0; i < leader_peers(n->role.leader); i++) {
+        quorum_ack(q, &there, leader_peer_at(n->role.leader, i).sid);
+    }
+    return !quorum_reached(q, &there);
+}
+
 void node_lease_tick(struct node *n)
 {
     if (!takes_part(n)) {
@@ -154,6 +171,10 @@ void node_lease_tick(struct node *n)
         return;
     }
     renew_and_grant(n, read_clock(n));
+    if (is_deserted(n)) {
+        role_resign(&n->role, "no quorum of learners");
+        return;
+    }
     look_at_log(n);
 }
 

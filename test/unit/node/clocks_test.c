@@ -185,6 +185,32 @@ static void it_stays_if_all_disks_hang(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+static void a_leader_that_was_left_in_silence_steps_down_at_once(void **state)
+{
+    struct world *w = *state;
+    w->of[0].is_mute = w->of[1].is_mute = true;
+    pass(w, T + 3 * STEP);
+    for (int i = 0; i < 2; i++) {
+        assert_true(role_leads(&w->r->n->role));
+        nrig_hang_up(w->r, w->of[i].conn);
+        pass(w, STEP);
+    }
+    assert_false(role_leads(&w->r->n->role));
+}
+
+static void a_needed_follower_may_reconnect(void **state)
+{
+    struct world *w = *state;
+    pass(w, 3 * STEP); // past the look for a quorum that each tick has
+    w->of[1].is_mute = true;
+    nrig_hang_up(w->r, w->of[1].conn);
+    nrig_hang_up(w->r, w->of[0].conn);
+    pass(w, 2 * STEP);
+    join(w->r, &w->of[0]);
+    pass(w, 2 * L);
+    assert_true(role_leads(&w->r->n->role));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -192,6 +218,9 @@ int main(void)
         TEST(so_it_does_if_the_connection_is_reset),
         TEST(a_leader_whose_disk_hangs_hands_over),
         TEST(it_stays_if_all_disks_hang),
+        cmocka_unit_test_setup_teardown(a_leader_that_was_left_in_silence_steps_down_at_once, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_needed_follower_may_reconnect, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
