@@ -3,7 +3,7 @@
 // The steps of an election. A notification is first answered if an answer is due (Java's
 // WorkerReceiver) and then, while LOOKING, counted (lookForLeader). The own vote is
 // counted like any other, at the end of each step. The messages are Java's; the behaviour
-// differs in six points:
+// differs in seven points:
 //
 // - The interval between sends starts again when the election makes progress (a new round, or the
 //   first vote of a voter). A server that has waited for minutes then reacts without delay.
@@ -14,6 +14,7 @@
 //   better vote can come.
 // - A server that joins a single voter votes for it, even if its own log is longer.
 // - A server that joins and has no candidate yet goes back to the round of the others.
+// - To follow a leader that is elected already, a quorum of the committed membership is enough.
 #include "fle/fle.h"
 
 #include "base/must.h"
@@ -58,6 +59,7 @@ static void become(struct fle *f, enum note_state s)
     f->state = s;
     f->finalizing = false;
     f->quiet = false;
+    f->went_back = false;
     f->halted = false;
     f->recvset.n = 0;
     f->outofelection.n = 0;
@@ -170,7 +172,7 @@ static void settle(struct fle *f, struct mono now)
     if (quorum_has_voter(&f->quorum, own.sid)) {
         fle_words_put(&f->recvset, &own);
     }
-    if (!f->finalizing && fle_words_carry(f, &f->recvset, &own)) {
+    if (!f->finalizing && fle_words_carry(&f->quorum, &f->recvset, &own)) {
         f->finalizing = true;
         f->deadline = mono_add_ms(now, f->settings.finalize_wait_ms);
     }
@@ -223,6 +225,16 @@ static bool leader_confirms(const struct fle *f, const struct fle_words *w,
     return said && said->state == NOTE_LEADING;
 }
 
+// The others may have elected a leader that never saw the membership which this server saw last. A
+// quorum of that one may be impossible without this server, which would then look forever. It is
+// safe to follow, because the leader collects the quorums that its own history demands.
+static bool is_elected(const struct fle *f, const struct fle_word *word)
+{
+    struct quorum q;
+    quorum_init(&q, f->committed, word->vote.leader == f->settings.sid ? f->last_seen : NULL);
+    return fle_words_carry(&q, &f->outofelection, word);
+}
+
 // Handles a notification of a voter that has a role. Java's cases FOLLOWING and LEADING. As in
 // Java, its vote has no version in recvset.
 static void on_settled(struct fle *f, const struct fle_word *word)
@@ -231,7 +243,8 @@ static void on_settled(struct fle *f, const struct fle_word *word)
         struct fle_word bare = *word;
         bare.versioned = false;
         fle_words_put(&f->recvset, &bare);
-        if (fle_words_carry(f, &f->recvset, word) && leader_confirms(f, &f->recvset, &word->vote)) {
+        if (fle_words_carry(&f->quorum, &f->recvset, word) &&
+            leader_confirms(f, &f->recvset, &word->vote)) {
             elect(f, &f->recvset, word);
             return;
         }
@@ -239,8 +252,7 @@ static void on_settled(struct fle *f, const struct fle_word *word)
     fle_words_put(&f->outofelection, word);
     bool leads_pair = f->settings.oracle && word->state == NOTE_LEADING &&
                       word->vote.leader == word->sid && quorum_is_pair(&f->quorum);
-    if (leads_pair || (fle_words_carry(f, &f->outofelection, word) &&
-                       leader_confirms(f, &f->outofelection, &word->vote))) {
+    if (leads_pair || (is_elected(f, word) && leader_confirms(f, &f->outofelection, &word->vote))) {
         elect(f, &f->outofelection, word);
     }
 }
@@ -393,11 +405,12 @@ static void report_looking(struct fle *f, int64_t sid)
 }
 
 // The others ignore a notification without a candidate, so they would never reach its round. If
-// they have restarted and need this server's vote, no election could end.
+// they have restarted and need this server's vote, no election could end. It goes back once per
+// interval: between voters of different rounds, each change would cause several more.
 static bool goes_back(const struct fle *f, const struct note *n)
 {
-    return n->state == NOTE_LOOKING && n->election_epoch < f->clock && n->zxid != -1 &&
-           f->proposal.leader == MEMBERS_NOBODY &&
+    return !f->went_back && n->state == NOTE_LOOKING && n->election_epoch < f->clock &&
+           n->zxid != -1 && f->proposal.leader == MEMBERS_NOBODY &&
            !members_is_observer(f->committed, f->settings.sid) &&
            quorum_has_voter(&f->quorum, n->leader);
 }
@@ -428,6 +441,7 @@ static void on_note(struct fle *f, const struct fle_event *ev)
         answer(f, sid, &v);
     } else if (f->state == NOTE_LOOKING) {
         if (goes_back(f, n)) {
+            f->went_back = true;
             f->clock = n->election_epoch;
             f->recvset.n = 0;
             propose(f, &f->initial);
@@ -454,6 +468,7 @@ static void on_timer(struct fle *f, struct mono now)
         elect(f, &f->recvset, &own);
         return;
     }
+    f->went_back = false;
     send_to_all(f);
     f->wait_ms =
         f->wait_ms * 2 < f->settings.wait_max_ms ? f->wait_ms * 2 : f->settings.wait_max_ms;

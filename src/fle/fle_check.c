@@ -45,7 +45,8 @@ static void check_looking(const struct fle *f)
         must(said);
         must(fle_agrees(&own, said));
     }
-    must(f->finalizing == (f->initial.zxid != -1 && fle_words_carry(f, &f->recvset, &own)));
+    must(f->finalizing ==
+         (f->initial.zxid != -1 && fle_words_carry(&f->quorum, &f->recvset, &own)));
 }
 
 void fle_check(const struct fle *f)

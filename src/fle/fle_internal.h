@@ -31,8 +31,9 @@ struct fle {
 
     enum note_state state;
     bool started;
-    bool quiet;  // the role has ended and START will follow
-    bool halted; // LOOKING, but the membership is about to change: waits for START
+    bool went_back; // to an older round, in this interval
+    bool quiet;     // the role has ended and START will follow
+    bool halted;    // LOOKING, but the membership is about to change: waits for START
     int64_t clock;
     struct fle_vote initial;  // its vote if no other server existed
     struct fle_vote proposal; // its election_epoch is the clock
@@ -63,7 +64,8 @@ bool fle_agrees(const struct fle_word *a, const struct fle_word *b);
 void fle_words_put(struct fle_words *w, const struct fle_word *word);
 const struct fle_word *fle_words_get(const struct fle_words *w, int64_t sid); // NULL: no vote yet
 // Whether the voters that agree with `word` are a quorum. Java's getVoteTracker and hasAllQuorums.
-bool fle_words_carry(const struct fle *f, const struct fle_words *w, const struct fle_word *word);
+bool fle_words_carry(const struct quorum *q, const struct fle_words *w,
+                     const struct fle_word *word);
 // Whether every voter agrees with `word`, except a lost leader that is down.
 bool fle_words_unanimous(const struct fle *f, const struct fle_words *w,
                          const struct fle_word *word);

@@ -66,15 +66,15 @@ const struct fle_word *fle_words_get(const struct fle_words *w, int64_t sid)
     return NULL;
 }
 
-bool fle_words_carry(const struct fle *f, const struct fle_words *w, const struct fle_word *word)
+bool fle_words_carry(const struct quorum *q, const struct fle_words *w, const struct fle_word *word)
 {
     struct quorum_acks acks = {0};
     for (size_t i = 0; i < w->n; i++) {
         if (fle_agrees(word, &w->of[i])) {
-            quorum_ack(&f->quorum, &acks, w->of[i].sid);
+            quorum_ack(q, &acks, w->of[i].sid);
         }
     }
-    return quorum_reached(&f->quorum, &acks);
+    return quorum_reached(q, &acks);
 }
 
 bool fle_words_unanimous(const struct fle *f, const struct fle_words *w,

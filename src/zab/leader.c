@@ -97,11 +97,11 @@ void leader_for_peers(struct leader *l, void (*f)(struct leader *, struct peer *
 
 // ---- discovery ----------------------------------------------------------------------------------
 
-// A server without a vote waits for the leader's file. If it alone had accepted the epoch, the next
-// leader might choose an earlier one, which it could not follow.
+// A server without a vote waits until a quorum has accepted the epoch. Otherwise the next leader
+// might choose an earlier one, which it could not follow.
 static void tell_epoch(struct leader *l, struct peer *p)
 {
-    bool waits = l->phase == LEADER_ACCEPTING && !quorum_has_voter(&l->quorum, p->sid);
+    bool waits = l->phase < LEADER_CURRENT && !quorum_has_voter(&l->epoch.quorum, p->sid);
     if (p->phase == PEER_JOINED && !waits) {
         acts_send(&l->acts, p->sid, QPACKET_LEADERINFO, zxid_of_epoch(l->epoch.epoch));
         p->phase = PEER_TOLD;
@@ -139,6 +139,7 @@ static void agree_if_promised(struct leader *l)
         acts_add(&l->acts,
                  (struct role_action){.type = ROLE_SAVE_CURRENT, .epoch = l->epoch.epoch});
         leader_for_peers(l, sync_promised);
+        leader_for_peers(l, tell_epoch);
     }
 }
 
@@ -247,7 +248,6 @@ static void on_epoch_saved(struct leader *l, const struct role_event *ev)
         }
         l->phase = LEADER_PROMISES;
         l->deadline = leader_limit(l, l->s.init_limit);
-        leader_for_peers(l, tell_epoch);
         epoch_promise(&l->epoch, l->s.sid, l->s.current_epoch, l->s.last_zxid);
         agree_if_promised(l);
     } else {

@@ -402,7 +402,10 @@ static void obey(struct world *w, int s, const struct role_action *a, bool *over
         ask_disk(w, v, (struct op){.type = OP_DISK, .sid = a->sid, .zxid = a->zxid, .tag = a->tag});
         break;
     case ROLE_READ_HISTORY:
-        ask_disk(w, v, (struct op){.type = OP_READ, .sid = a->sid, .zxid = a->zxid, .tag = a->tag});
+        ask_disk(
+            w, v,
+            (struct op){
+                .type = OP_READ, .sid = a->sid, .zxid = a->zxid, .end = v->applied, .tag = a->tag});
         break;
     case ROLE_SEND_SNAPSHOT:
         send_snapshot(w, s, a);
@@ -516,15 +519,15 @@ static void answer_read(struct world *w, int s, const struct op *op)
     struct server *v = &w->servers[s];
     struct zab_entry part[READ_PART];
     size_t n = 0;
-    int64_t next = op->zxid;
-    for (size_t i = 0; i < v->applied && n < READ_PART; i++) {
+    struct op next = *op;
+    for (size_t i = 0; i < op->end && n < READ_PART; i++) {
         if (v->log[i].zxid > op->zxid) {
             part[n++] = (struct zab_entry){v->log[i].zxid, net_blob(&v->log[i])};
-            next = v->log[i].zxid;
+            next.zxid = v->log[i].zxid;
         }
     }
     if (n) {
-        ask_disk(w, v, (struct op){.type = OP_READ, .sid = op->sid, .zxid = next, .tag = op->tag});
+        ask_disk(w, v, next);
     }
     struct role_event ev = {.type = ROLE_IN_HISTORY, .sid = op->sid, .tag = op->tag};
     ev.history.entries = part;

@@ -49,6 +49,7 @@ struct op {
     enum op_type type;
     struct mono at;
     int64_t zxid, sid; // zxid may also be an epoch
+    size_t end; // a read stops at what was committed when it began, like that of learner_feed.c
     uint64_t tag;
 };
 

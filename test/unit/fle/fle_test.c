@@ -365,6 +365,20 @@ static void both_memberships_must_agree(void **state)
     fle_rig_close(&s);
 }
 
+static void a_lost_membership_does_not_keep_a_voter_out(void **state)
+{
+    (void)state;
+    struct fle_rig s;
+    fle_rig_open(&s, 3, fle_rig_three);
+    fle_rig_members(&s, fle_rig_three, "server.2=b:1:2\nserver.3=c:1:2\nversion=7", false);
+    fle_rig_start(&s, 9, 0);
+    fle_rig_hear(&s, 2, NOTE_LEADING, 2, 6, 4, 1);
+    assert_false(s.elected);
+    fle_rig_hear(&s, 1, NOTE_FOLLOWING, 2, 6, 4, 1);
+    fle_rig_check_elected(&s, NOTE_FOLLOWING, 2);
+    fle_rig_close(&s);
+}
+
 static void who_joins_a_single_voter_elects_it_despite_a_longer_log(void **state)
 {
     (void)state;
@@ -400,6 +414,21 @@ static const char other[] = "server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:9\nver
 static struct note with_members(const char *text)
 {
     return (struct note){NOTE_LOOKING, 2, 9, 5, 0, 2, slice_str(text)};
+}
+
+static void who_joins_goes_back_once_per_interval(void **state)
+{
+    (void)state;
+    struct fle_rig s;
+    fle_rig_open(&s, 4, fle_rig_three);
+    fle_rig_start(&s, 9, 0);
+    for (int i = 0; i < 4; i++) {
+        fle_rig_hear(&s, 1, NOTE_LOOKING, 1, 5, 2, 0);
+        fle_rig_hear(&s, 2, NOTE_LOOKING, 2, 9, 1, 0);
+        assert_int_equal(fle_round(s.fle), i % 2 ? 2 : 1);
+        fle_rig_pass_ms(&s, i % 2 ? 200 : 0);
+    }
+    fle_rig_close(&s);
 }
 
 static void a_newer_membership_is_news_only_while_looking(void **state)
@@ -504,11 +533,13 @@ int main(void)
         cmocka_unit_test(an_observer_follows_what_the_voters_agree_on),
         cmocka_unit_test(groups_and_weights_decide),
         cmocka_unit_test(both_memberships_must_agree),
+        cmocka_unit_test(a_lost_membership_does_not_keep_a_voter_out),
         cmocka_unit_test(who_joins_a_single_voter_elects_it_despite_a_longer_log),
         cmocka_unit_test(who_joins_elects_a_voter_that_has_restarted),
         cmocka_unit_test(a_newer_membership_is_news_only_while_looking),
         cmocka_unit_test(a_designated_leader_needs_no_election),
         cmocka_unit_test(a_leader_hears_that_its_voter_looks_again),
+        cmocka_unit_test(who_joins_goes_back_once_per_interval),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

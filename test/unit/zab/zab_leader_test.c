@@ -162,6 +162,21 @@ static void a_quorum_of_learners_does_not_replace_the_own_epoch_files(void **sta
     end();
 }
 
+static void an_observer_accepts_no_epoch_before_a_quorum(void **state)
+{
+    (void)state;
+    begin();
+    event(ROLE_IN_START, 0, 0, 0);
+    hello(4);
+    hello(1);
+    assert_int_equal(sent(4, QPACKET_LEADERINFO), 0);
+    event(ROLE_IN_EPOCH_SAVED, 0, 0, 3);
+    assert_int_equal(sent(4, QPACKET_LEADERINFO), 0);
+    packet(1, QPACKET_ACKEPOCH, 0x200000003, 2);
+    assert_int_equal(sent(4, QPACKET_LEADERINFO), 1);
+    end();
+}
+
 static void a_quorum_of_logs_commits_in_order(void **state)
 {
     (void)state;
@@ -738,6 +753,7 @@ int main(void)
         cmocka_unit_test(figures_and_quorums_of_those_connected),
         cmocka_unit_test(an_epoch_without_zxids_left_ends),
         cmocka_unit_test(zookeeper_4837_a_failed_log_ends_the_role),
+        cmocka_unit_test(an_observer_accepts_no_epoch_before_a_quorum),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

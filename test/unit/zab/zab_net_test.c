@@ -139,7 +139,7 @@ static void crash_in_election(struct world *w)
 static void trouble(struct world *w)
 {
     int a = 1 + (int)rng_below(&w->rng, (uint64_t)w->n);
-    switch (rng_below(&w->rng, w->reconfig_every ? 8 : 9)) {
+    switch (rng_below(&w->rng, 9)) {
     case 0:
     case 1:
         if (w->servers[a].fle) {
