@@ -28,6 +28,7 @@ void check_tree_free(struct check_tree **cp)
     model_free(&c->model);
     arena_fini(&c->arena);
     committed_fini(&c->committed);
+    mem_free(c->led);
     mem_free(c);
 }
 

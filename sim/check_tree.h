@@ -27,6 +27,8 @@ struct check_tree {
     int64_t answered; // the highest zxid of a write that was answered
     int64_t epoch;    // the newest epoch with a leader
     uint32_t epoch_leader;
+    int64_t *led; // all epochs with a leader
+    size_t led_n, led_cap;
     int64_t counted_ns; // when check_session_turn() last counted
 };
 

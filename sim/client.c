@@ -16,6 +16,7 @@ enum {
     REPLY_PATIENCE_S = 6, // during the storm; afterwards such a long wait is a failure
     CALM_PATIENCE_S = 12,
     IDLE_THINK_S = 8,
+    HASTY_MS = 200, // a quarter of the clients may leave a server after such a wait
     FRAME_MAX = 16 << 20
 };
 
@@ -483,6 +484,11 @@ static void mind_patience(struct client *c)
         }
         since = c->asks[c->first]->sent_ns;
         patience = REPLY_PATIENCE_S * SIM_S;
+    }
+    if (c->state == CLIENT_LIVE && c->index % 4 == 0 && w->phase == PHASE_STORM &&
+        w->now_ns - since > HASTY_MS * SIM_MS && world_chance(w, 1, 3)) {
+        client_drop(c); // its server still has the connection and its requests
+        return;
     }
     bool stays = c->state == CLIENT_LIVE && c->index % 2;
     if (w->now_ns - since <= patience || (stays && !calm)) {

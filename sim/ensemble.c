@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The scenario of Reeve itself: one server or an ensemble, with clients and guests.
+#include "node/node.h"
 #include "sim/check_conn.h"
 #include "sim/check_session.h"
 #include "sim/check_tree.h"
@@ -163,6 +164,7 @@ static void on_turn(struct host *h)
     check_tree_follow(h->w->check, h);
     check_conn_turn(h);
     check_session_turn(h);
+    faults_on_epoch(h->w, h->index, node_view(h->node).accepted_epoch);
 }
 
 const struct scenario ensemble_scenario = {.begin = begin,

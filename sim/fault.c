@@ -68,7 +68,7 @@ void faults_init_sessions(struct world *w)
     for (int k = FAULT_CLIENT_CUT; k < (f->targets_n > 1 ? FAULT_AWAY : FAULT_ZONE); k++) {
         if (w->opt.faults == fault_bit(k)) {
             f->weight[k] = 1;
-            f->mean_gap_ns += k == FAULT_HICCUP ? 0 : 4 * SIM_S;
+            f->mean_gap_ns += k <= FAULT_NARROW ? 4 * SIM_S : 0;
         } else if ((w->opt.faults & fault_bit(k)) && world_chance(w, 3, 5)) {
             f->weight[k] = 1 + (unsigned)world_below(w, 8);
         }
@@ -270,6 +270,30 @@ static void hiccup(struct world *w)
     }
 }
 
+// The links of the leader stall. Then those of each successor stall instead, while it synchronises
+// its learners or soon after that.
+static void begin_chain(struct world *w)
+{
+    const struct host *leader = trail_leader(w);
+    w->faults.chain = 1 + (uint32_t)world_below(w, 3);
+    if (leader) {
+        faults_end_later(w, FAULT_CHAIN, leader->index, 0);
+    }
+}
+
+void faults_on_epoch(struct world *w, uint32_t host, int64_t accepted)
+{
+    struct faults *f = &w->faults;
+    if (accepted <= f->epoch) {
+        return;
+    }
+    f->epoch = accepted;
+    if (f->chain) {
+        f->chain--;
+        faults_end_later(w, FAULT_CHAIN, host, faults_up_to(w, world_chance(w, 1, 2) ? 15 : 600));
+    }
+}
+
 // Strikes a majority or more, at the same moment or nearly so.
 static void strike_many(struct world *w, enum fault_kind k)
 {
@@ -309,6 +333,8 @@ void faults_strike(struct world *w)
         w->opt.scenario->strike(w, (enum fault_kind)k);
     } else if (fault_is_of_net((enum fault_kind)k)) {
         fault_net_strike(w, (enum fault_kind)k);
+    } else if (k == FAULT_CHAIN) {
+        begin_chain(w);
     } else if (k == FAULT_HICCUP) {
         hiccup(w);
     } else if (k == FAULT_MANY_DOWN || k == FAULT_MANY_IN_JOB || k == FAULT_ALL_RESTART) {
@@ -339,6 +365,12 @@ void faults_end(struct world *w, enum fault_kind k, uint32_t at)
         break;
     case FAULT_ERRORS:
         crashdisk_set_errors(h->disk, 0);
+        break;
+    case FAULT_CHAIN:
+        if (w->phase == PHASE_STORM) {
+            report_line(&w->report, "host %u: its links stall", at);
+            fault_net_stall(w, at, faults_up_to(w, 2000));
+        }
         break;
     default:
         break;

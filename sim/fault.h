@@ -38,6 +38,7 @@
     FAULT(CLIENT_CUT, "client-cut")    \
     FAULT(ZONE, "zone-cut")            \
     FAULT(NARROW, "narrow-path")       \
+    FAULT(CHAIN, "election-chain")     \
     FAULT(HICCUP, "hiccup")            \
     /* of Kafka clusters: */           \
     FAULT(AWAY, "service-away")        \
@@ -94,6 +95,8 @@ struct faults {
     int64_t clock_stood_ns; // until when a monotonic clock last stood still; 0: none has
     int64_t hiccup_ns;      // the length of the last one
     uint32_t hiccup_host;
+    uint32_t chain;          // how many of the next leaders lose their links
+    int64_t epoch;           // the highest one that a server has accepted
     uint32_t paths_gen;      // the number of changes of paths so far
     unsigned weight[FAULTS]; // drawn per seed, so that seeds differ
 };
@@ -104,8 +107,9 @@ void faults_init_sessions(struct world *w); // adds the faults that aim at sessi
 int64_t faults_draw_drift(struct world *w); // of a clock, in ppm
 // Whether an ensemble with leases has only hiccups, one at a time, or no faults.
 bool faults_are_mild(const struct world *w);
-void faults_strike(struct world *w);                                // SCHED_FAULT
-void faults_end(struct world *w, enum fault_kind k, uint32_t host); // SCHED_UNFAULT
+void faults_on_epoch(struct world *w, uint32_t host, int64_t accepted); // after each turn
+void faults_strike(struct world *w);                                    // SCHED_FAULT
+void faults_end(struct world *w, enum fault_kind k, uint32_t host);     // SCHED_UNFAULT
 // fault_net.c
 bool fault_is_of_net(enum fault_kind k);
 void fault_net_strike(struct world *w, enum fault_kind k);

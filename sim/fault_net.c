@@ -177,6 +177,19 @@ static void cut_clients(struct world *w)
     }
 }
 
+// A firewall resets the connections of the servers outside, and does not tell those inside.
+static void reset_outside(struct world *w, unsigned zone)
+{
+    report_line(&w->report, "the cut resets the connections outside");
+    for (uint32_t i = 0; i < LINKS_MAX; i++) {
+        const struct link *l = &w->net.links[i];
+        bool dials = zone & 1u << l->end[DIALER].who, accepts = zone & 1u << l->end[ACCEPTOR].who;
+        if (l->used && !l->broken && l->end[DIALER].is_host && dials != accepts) {
+            net_reset(w, i, dials ? ACCEPTOR : DIALER);
+        }
+    }
+}
+
 // Cuts off a server with its clients, and perhaps with observers and theirs.
 static void cut_zone(struct world *w)
 {
@@ -184,6 +197,9 @@ static void cut_zone(struct world *w)
     zone |= (unsigned)world_below(w, 1u << w->conf.observers) << w->conf.voters;
     report_line(&w->report, "hosts 0x%x are behind the cut", zone);
     cut_hosts(w, zone, ways);
+    if (world_chance(w, 1, 3)) {
+        reset_outside(w, zone);
+    }
     for (uint32_t i = 0; i < w->clients_n; i++) {
         if (zone & 1u << w->clients[i]->host) {
             cut_client(w, i, zone, ways);

@@ -301,6 +301,13 @@ void net_cut(struct world *w, uint32_t i)
     later(w, i, world_delay(w, 50 * SIM_MS), SCHED_GONE, DIALER);
 }
 
+void net_reset(struct world *w, uint32_t i, enum side s)
+{
+    at(w, i)->broken = true;
+    later(w, i, 0, SCHED_GONE, s);
+    later(w, i, (int64_t)world_below(w, SILENCE_S * SIM_S), SCHED_GONE, other(s));
+}
+
 // Breaks idle connections. One with keepalive probes is never idle for so long.
 void net_forget_idle(struct world *w)
 {

@@ -103,6 +103,7 @@ void net_died(struct world *w, uint32_t link, enum side s, bool silent);
 // Faults.
 bool net_is_pair(const struct link *l); // a socket pair inside a process, which has none
 void net_cut(struct world *w, uint32_t link);
+void net_reset(struct world *w, uint32_t link, enum side s); // the other end notices it late
 void net_forget_idle(struct world *w); // like some firewalls; only between hosts
 void net_freeze(struct world *w, uint32_t link, int64_t for_ns);
 void net_block(struct world *w, uint32_t from, uint32_t to, bool blocked);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/mem.h"
 #include "disk/logfile.h"
 #include "node/node.h"
 #include "sim/check_session.h"
@@ -179,17 +180,27 @@ static void begin_to_lead(struct host *h, const struct node_view *v, int64_t to)
     report_line(&w->report, "host %u leads epoch %" PRId64 " from 0x%" PRIx64, h->index, v->epoch,
                 to);
     w->fig.leaders++;
-    if (to < committed_end(&c->committed)) {
+    // The last ACK of NEWLEADER may arrive when a later epoch has begun. Such a leader is deposed
+    // from the start, and needs only the history before its own epoch.
+    bool is_late = v->epoch < c->epoch;
+    size_t n = is_late ? committed_count(&c->committed, v->epoch << 32) : c->committed.n;
+    if (n && to < c->committed.v[n - 1].zxid) {
         report_fail(&w->report,
                     "host %u begins to serve at 0x%" PRIx64 ", but 0x%" PRIx64 " had been applied",
-                    h->index, to, committed_end(&c->committed));
+                    h->index, to, c->committed.v[n - 1].zxid);
     }
-    if (w->hosts_n > 1 && v->epoch <= c->epoch) {
-        report_fail(&w->report, "host %u leads epoch %" PRId64 ", and host %u led %" PRId64,
-                    h->index, v->epoch, c->epoch_leader, c->epoch);
+    for (size_t i = 0; i < c->led_n && w->hosts_n > 1; i++) {
+        if (c->led[i] == v->epoch) {
+            report_fail(&w->report, "host %u leads epoch %" PRId64 ", which has had a leader",
+                        h->index, v->epoch);
+        }
     }
-    c->epoch = v->epoch;
-    c->epoch_leader = h->index;
+    mem_grow((void **)&c->led, &c->led_cap, c->led_n + 1, sizeof(*c->led));
+    c->led[c->led_n++] = v->epoch;
+    if (!is_late) {
+        c->epoch = v->epoch;
+        c->epoch_leader = h->index;
+    }
 }
 
 // A server begins to serve. Its log may come from any other server, so the newest file is

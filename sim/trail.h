@@ -9,7 +9,7 @@
 //   history. Its tree has the digest of the history, and each applied record of its log is
 //   identical to that of the history.
 // - GlobalPrimaryOrder, LocalPrimaryOrder: the zxids of an epoch are consecutive and begin with 1.
-// - PrimaryIntegrity: a server that begins to lead has everything that was committed before.
+// - PrimaryIntegrity: a server that begins to lead has all that earlier epochs have committed.
 // - Each epoch has one leader.
 #pragma once
 
