@@ -104,7 +104,7 @@ void node_resume_clients(struct node *n)
         serve_submit_again(n->clients.serve);
         clients_take_submits(&n->clients);
     }
-    n->keep.role_ended = n->keep.syncs = n->keep.renews = false;
+    n->keep.role_ended = n->keep.left_early = n->keep.syncs = n->keep.renews = false;
     n->keep.epoch = role_epoch(&n->role);
     n->keep.master = n->quorum_port.master;
     clients_set_mode(&n->clients, SERVE_FULL);

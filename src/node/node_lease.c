@@ -167,6 +167,7 @@ void node_lease_tick(struct node *n)
     }
     if (lease_tick(&n->lease, n->quorum_port.heard_at, n->env->now)) {
         n->status.suspicions++;
+        n->keep.left_early = true;
         role_resign(&n->role, "the leader has been silent for suspicionTimeout");
         return;
     }

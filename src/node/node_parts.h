@@ -92,6 +92,7 @@ struct node {
     struct {
         int64_t epoch, master; // of the last role that admitted clients
         bool role_ended;       // since then
+        bool left_early;       // since then, it has left a leader that was only silent
         bool all_are_ours;     // the last leader had no learner of another kind
         bool renews;           // the sessions of the kept connections are being renewed
         bool syncs;            // the sync with NODE_KEEP_TAG has no response yet

@@ -366,6 +366,9 @@ void node_ask_oracle(struct node *n)
 // QuorumPeer.run, ReadOnlyZooKeeperServer.
 static void serve_read_only(struct node *n)
 {
+    if (n->keep.left_early && serve_kept(n->clients.serve)) {
+        return; // Apache's server would still follow, and keep these connections
+    }
     int64_t after_ms = n->cfg->tick_ms > READ_ONLY_AFTER_MS ? n->cfg->tick_ms : READ_ONLY_AFTER_MS;
     if (n->cfg->read_only && n->clients.mode == SERVE_OFF && n->role.run == RUN_LOOKING &&
         mono_diff_ms(n->env->now, n->role.looking_since) >= after_ms &&

@@ -339,6 +339,39 @@ static void a_client_is_let_go_with_half_of_its_timeout_left(void **state)
     expect_closed(w);
 }
 
+// ---- readonlymode.enabled -----------------------------------------------------------------------
+
+static void stall_leader(struct world *w)
+{
+    w->r->cfg.read_only = true;
+    nrig_send_record(w->r, w->leader, QPACKET_LEASE, 0, &record_lease_grant,
+                     &(struct lease_grant){.end_ns = INT64_MAX, .suspects = true}, SLICE_NULL);
+    nrig_pass(w->r, TIMEOUT_MS / 2 - 500);
+    assert_false(nrig_open(w->r, w->leader));
+    expect_silence(w);
+}
+
+static void after_a_stall_the_read_only_mode_waits_for_kept_connections(void **state)
+{
+    struct world *w = *state;
+    stall_leader(w);
+    nrig_pass(w->r, 1000);
+    expect_closed(w);
+    assert_int_equal(w->r->n->clients.mode, SERVE_READ_ONLY);
+}
+
+static void after_a_crash_of_the_leader_it_does_not(void **state)
+{
+    struct world *w = *state;
+    stall_leader(w);
+    elect(w, 2, QPACKET_DIFF);
+    establish(w, QPACKET_RECORDS_RENEWALS);
+    ask_set(w, 2);
+    lose_leader(w);
+    nrig_pass(w->r, 2500);
+    assert_int_equal(w->r->n->clients.mode, SERVE_READ_ONLY);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -356,6 +389,8 @@ int main(void)
         TEST(a_snapshot_ends_them),
         TEST(a_second_leader_may_take_back_what_the_first_has_sent),
         TEST(a_client_is_let_go_with_half_of_its_timeout_left),
+        TEST(after_a_stall_the_read_only_mode_waits_for_kept_connections),
+        TEST(after_a_crash_of_the_leader_it_does_not),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
