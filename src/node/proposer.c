@@ -56,6 +56,9 @@ static void track_all(struct proposer *p)
     while (session_next(tree_sessions_const(p->tree), &cursor, &id, &timeout_ms)) {
         expiry_add(p->expiry, id, timeout_ms, p->env->now);
     }
+    // The limits of timeouts may have been lowered. A client that misses the response to its
+    // renewal then still counts with the former timeout.
+    expiry_pin_all(p->expiry);
 }
 
 // A fuzzy snapshot of a foreign server can leave ephemeral nodes whose session is not in the table

@@ -21,6 +21,7 @@ struct entry {
     int32_t timeout_ms;
     struct index_link link;
     uint32_t pos; // the position in the heap
+    bool is_pinned;
 };
 
 struct expiry {
@@ -131,6 +132,7 @@ void expiry_add(struct expiry *e, int64_t session, int32_t timeout_ms, struct mo
         h = slab_alloc(&e->slab);
         entry_at(e, h)->session = session;
         entry_at(e, h)->owner = EXPIRY_NO_OWNER;
+        entry_at(e, h)->is_pinned = false;
         index_put(&e->by_session, h, hash_of(e, session));
         mem_grow((void **)&e->heap, &e->heap_cap, e->heap_n + 1, sizeof(*e->heap));
         entry_at(e, h)->key = INT64_MAX;
@@ -138,7 +140,15 @@ void expiry_add(struct expiry *e, int64_t session, int32_t timeout_ms, struct mo
     }
     struct entry *x = entry_at(e, h);
     x->timeout_ms = timeout_ms;
-    set_deadline(e, x, deadline_of(e, now, timeout_ms));
+    int64_t deadline = deadline_of(e, now, timeout_ms);
+    set_deadline(e, x, x->is_pinned && x->deadline > deadline ? x->deadline : deadline);
+}
+
+void expiry_pin_all(struct expiry *e)
+{
+    for (size_t i = 0; i < e->heap_n; i++) {
+        entry_at(e, e->heap[i])->is_pinned = true;
+    }
 }
 
 void expiry_touch(struct expiry *e, int64_t session, struct mono at)

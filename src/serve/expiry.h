@@ -23,6 +23,8 @@ void expiry_free(struct expiry **e);
 void expiry_add(struct expiry *e, int64_t session, int32_t timeout_ms,
                 // changes the timeout of a known session
                 struct mono now);
+// From now on, expiry_add() makes no deadline of the present sessions earlier.
+void expiry_pin_all(struct expiry *e);
 // an unknown session is ignored
 void expiry_touch(struct expiry *e, int64_t session, struct mono at);
 // The same, but the deadline may also become earlier.
