@@ -139,6 +139,16 @@ void node_roster_lose(struct node *n, int64_t sid, bool is_closed)
     pass_up(n, sid, &(struct roster_packet){.head = {ROSTER_LOST, sid, left_ns, 0}});
 }
 
+// This server has ended the learner's newest connection, which the learner may not know.
+static bool was_cut(const struct node *n, int64_t sid)
+{
+    const struct peer_conn *c = n->quorum_port.peers.first;
+    while (c && c->sid != sid) {
+        c = c->next;
+    }
+    return c && c->closing;
+}
+
 // ---- packets in ---------------------------------------------------------------------------------
 
 static void on_ask(struct node *n, const struct roster_packet *p)
@@ -156,7 +166,7 @@ bool node_roster_on_peer(struct node *n, const struct work *w)
     const struct role_event *ev = w->event;
     bool is_below = n->role.leader || w->observer;
     if (is_below && (ev->type == ROLE_IN_PEER_UP || ev->type == ROLE_IN_PEER_DOWN)) {
-        node_roster_lose(n, ev->sid, true);
+        node_roster_lose(n, ev->sid, !was_cut(n, ev->sid));
     }
     if (ev->type != ROLE_IN_PACKET || ev->packet->type != QPACKET_SESSIONS) {
         return false;
@@ -237,8 +247,11 @@ struct mono node_roster_tick(struct node *n)
     if (!node_roster_is_used(n)) {
         return now;
     }
-    if (n->leased == LEASED) {
-        roster_on_service(&n->roster, read_clock(n));
+    if (n->leased ==
+        LEASED) { // all ticks of a busy server are late, and sessions must still expire
+        struct mono at = read_clock(n);
+        roster_on_service(&n->roster, mono_diff_ms(at, before) <= n->cfg->tick_ms ? before : at,
+                          at);
     }
     if (n->role.leader) {
         n->reports.is_due |= before.ns / half_ns != now.ns / half_ns;

@@ -9,7 +9,7 @@
 #include "wire/qpacket.h"
 
 enum {
-    OUTAGE_MS = 250, // a shorter gap in the service is a late tick
+    OUTAGE_MS = 250, // a shorter gap in the service is ignored
     PING_PART = 3    // of its timeout is the least that a client waits for the response to a ping
 };
 
@@ -205,7 +205,7 @@ void roster_begin(struct roster *r, const struct session_table *sessions, int64_
     // The leader of an epoch in between may have recorded no renewals.
     bool has_gap = epoch > r->epoch + 1;
     uint32_t h = 0;
-    roster_on_service(r, now);
+    roster_on_service(r, now, now);
     for (struct roster_entry *x; (x = roster_next(r, &h)) != NULL;) {
         x->zxid = x->zxid < zxid ? x->zxid : zxid; // the log may have been cut
         if (!session_get(sessions, x->session, &x->timeout_ms)) {
@@ -249,9 +249,9 @@ static void postpone(struct mono *at, int64_t ms, struct mono now)
 
 // A client that an outage has made leave needs time to come back, so it gets its whole timeout. It
 // gets that only once, because it may be dead.
-void roster_on_service(struct roster *r, struct mono now)
+void roster_on_service(struct roster *r, struct mono since, struct mono now)
 {
-    int64_t gap_ms = mono_diff_ms(now, r->served_at);
+    int64_t gap_ms = mono_diff_ms(since, r->served_at);
     uint32_t h = 0;
     r->served_at = now;
     for (struct roster_entry *x; gap_ms >= OUTAGE_MS && (x = roster_next(r, &h)) != NULL;) {

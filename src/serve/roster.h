@@ -90,8 +90,8 @@ void roster_forget(struct roster *r); // a snapshot has taken the place of trans
 void roster_begin(struct roster *r, const struct session_table *sessions, int64_t epoch,
                   int64_t zxid, struct mono now);
 void roster_end(struct roster *r);
-// Called at least every 100 ms while clients are served. A longer gap does not count as silence.
-void roster_on_service(struct roster *r, struct mono now);
+// Clients were served from `since` until now. A gap between two such times is not silence.
+void roster_on_service(struct roster *r, struct mono since, struct mono now);
 // A client was heard here, on a connection that had its session when the tree was at zxid. A
 // learner passes the rows of its next report, and a leader NULL.
 void roster_on_heard(struct roster *r, int64_t session, int64_t zxid, struct mono now,

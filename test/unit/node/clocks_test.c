@@ -15,12 +15,12 @@
 #include "wire/ops.h"
 
 enum { T = 200, L = LEASE_TIMEOUTS * T, STEP = T / LEASE_TICKS, TIMEOUT = 3000 };
-enum { SLACK = 2 * NRIG_TICK_MS };
+enum { SLACK = 2 * NRIG_TICK_MS, SYNC = 50 * NRIG_TICK_MS };
 
 struct follower {
     int64_t sid; // also the id of its session
     uint32_t conn;
-    bool is_mute, hangs;
+    bool is_mute, hangs, has_no_lease;
     int64_t proposed, acked, committed;
     struct buf rows;
 };
@@ -34,7 +34,7 @@ struct world {
 static void join(struct nrig *r, struct follower *f)
 {
     uint8_t more[8];
-    be32_put(more, T);
+    be32_put(more, f->has_no_lease ? 0 : T);
     be32_put(more + 4, QPACKET_KNOWS_FLAGS);
     f->conn = nrig_accept(r, NRIG_QUORUM + 1);
     nrig_send_record(r, f->conn, QPACKET_FOLLOWERINFO, 0, &record_learner_info,
@@ -113,8 +113,9 @@ static void expect_expiry(struct world *w, const struct follower *f, int64_t ms)
 
 static int setup(void **state)
 {
+    const char *lines = *state ? *state : "suspicionTimeout=200\nsyncLimit=50\n";
     struct world *w = *state = test_calloc(1, sizeof(*w));
-    w->r = nrig_new(1, 3, 0, "suspicionTimeout=200\nsyncLimit=50\n");
+    w->r = nrig_new(1, 3, 0, lines);
     nrig_elect(w->r, 1);
     for (int i = 0; i < 2; i++) {
         w->of[i].sid = 2 + i;
@@ -160,6 +161,35 @@ static void so_it_does_if_the_connection_is_reset(void **state)
     lose_follower(*state, true);
 }
 
+// It may not see the end of the connection.
+static void a_follower_without_a_lease_may_serve_on_after_it_is_cut(void **state)
+{
+    struct world *w = *state;
+    struct follower *f = &w->of[1];
+    f->has_no_lease = true;
+    join(w->r, f);
+    pass(w, 2 * L);
+    open_session(w, f);
+    pass(w, L);
+    quorum_port_cut(&w->r->n->quorum_port, f->sid, "it does not take what it is sent", false);
+    node_run(w->r->n);
+    expect_expiry(w, f, w->ms + SYNC + TIMEOUT);
+}
+
+static void sessions_expire_although_each_tick_is_late(void **state)
+{
+    enum { LATE = 300 };
+    struct world *w = *state;
+    const struct session_table *sessions = tree_sessions_const(w->r->n->storage.tree);
+    open_session(w, &w->of[0]);
+    for (; session_get(sessions, w->of[0].sid, NULL); pass(w, STEP)) {
+        assert_true(w->ms < 3 * TIMEOUT);
+        fake_env_pass_ms(w->r->f, LATE);
+        w->ms += LATE;
+    }
+    assert_true(w->ms >= TIMEOUT);
+}
+
 static void a_leader_whose_disk_hangs_hands_over(void **state)
 {
     struct world *w = *state;
@@ -182,8 +212,6 @@ static void it_stays_if_all_disks_hang(void **state)
     pass(w, T);
     assert_true(role_leads(&w->r->n->role));
 }
-
-#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 static void a_leader_that_was_left_in_silence_steps_down_at_once(void **state)
 {
@@ -211,16 +239,21 @@ static void a_needed_follower_may_reconnect(void **state)
     assert_true(role_leads(&w->r->n->role));
 }
 
+#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
 int main(void)
 {
+    static char long_ticks[] = "suspicionTimeout=200\ntickTime=1000\n";
     const struct CMUnitTest tests[] = {
         TEST(the_session_of_a_mute_follower_outlasts_its_lease),
         TEST(so_it_does_if_the_connection_is_reset),
         TEST(a_leader_whose_disk_hangs_hands_over),
         TEST(it_stays_if_all_disks_hang),
-        cmocka_unit_test_setup_teardown(a_leader_that_was_left_in_silence_steps_down_at_once, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_needed_follower_may_reconnect, setup, teardown),
+        TEST(a_leader_that_was_left_in_silence_steps_down_at_once),
+        TEST(a_needed_follower_may_reconnect),
+        TEST(a_follower_without_a_lease_may_serve_on_after_it_is_cut),
+        cmocka_unit_test_prestate_setup_teardown(sessions_expire_although_each_tick_is_late, setup,
+                                                 teardown, long_ticks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -112,7 +112,7 @@ static void report(struct world *w, int sid, const struct roster_ask *a)
     struct server *s = &w->of[sid];
     struct roster_packet p = {a->head, w->zxid, buf_slice(&a->rows)};
     catch_up(w, sid);
-    roster_on_service(&s->roster, clock_of(w, sid));
+    roster_on_service(&s->roster, clock_of(w, sid), clock_of(w, sid));
     roster_on_ask(&s->roster, &p, clock_of(w, sid));
     roster_report(&s->roster, clock_of(w, sid), &s->rows);
     roster_check(&s->roster);
@@ -125,7 +125,7 @@ static void report(struct world *w, int sid, const struct roster_ask *a)
 static void step(struct world *w)
 {
     struct mono now = clock_of(w, w->leader);
-    roster_on_service(leader(w), now);
+    roster_on_service(leader(w), now, now);
     struct roster_ask a = roster_ask(leader(w), w->zxid, w->has_others, now);
     for (int sid = 1; sid <= SERVERS; sid++) {
         if (sid != w->leader && !w->of[sid].is_cut) {
