@@ -148,7 +148,7 @@ static void on_report(struct roster *r, struct roster_source *s, const struct ro
         on_row(r, s, &row, p->zxid);
     }
     if (p->head.kind == ROSTER_REPORT && p->head.time_ns <= now.ns) {
-        s->reported.ns = p->head.time_ns;
+        s->reported = roster_later(s->reported, (struct mono){p->head.time_ns});
         s->zxid = p->zxid;
     }
 }
