@@ -204,8 +204,7 @@ void core_pop(struct serve *s, struct conn *c)
 // Releases everything but the output that is still to be sent.
 void core_let_go(struct serve *s, struct conn *c)
 {
-    notify_settle(s, c);
-    c->hears = (struct notify_masks){0};
+    notify_leave(s, c);
     if (c->session) {
         if (c->local) {
             expiry_touch(s->locals, c->session, core_heard(s, c));

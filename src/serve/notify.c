@@ -57,6 +57,15 @@ void notify_settle(struct serve *s, struct conn *c)
     fanout_hurry(s, c);
 }
 
+void notify_leave(struct serve *s, struct conn *c)
+{
+    notify_settle(s, c);
+    for (uint64_t groups = c->hears.counted_in; groups; groups &= groups - 1) {
+        s->notify.groups[__builtin_ctzll(groups)].counted--;
+    }
+    c->hears = (struct notify_masks){0};
+}
+
 void notify_close_batch(struct serve *s)
 {
     struct notify *n = &s->notify;
@@ -92,22 +101,41 @@ static uint64_t add_event(struct serve *s, int64_t zxid, const struct fired *f)
     return UINT64_C(1) << b->n++;
 }
 
-// Adds bits to the masks of those among the hits that may read a node with this ACL.
-static void mark(struct serve *s, const struct stored_acl *acl, struct notify_masks add)
+// An event in one list of watches.
+struct trigger {
+    enum watch_list list;
+    const struct stored_acl *acl;
+    uint64_t event;
+    uint64_t groups; // that have got it so far
+};
+
+// Adds the watchers that may read the node to the group with this bit. Without a group they get the
+// event itself. Returns the number of watchers that the trigger has not counted before.
+static size_t mark(struct serve *s, const struct trigger *t, const struct watch_numbers *watchers,
+                   uint64_t group)
 {
     struct notify *n = &s->notify;
-    mem_grow((void **)&n->conns, &n->conns_cap, n->conns_n + n->hits.n, sizeof(*n->conns));
-    for (size_t i = 0; i < n->hits.n; i++) {
-        struct conn *c = conn_get(&s->conns, n->hits.v[i]);
+    size_t counted = 0;
+    mem_grow((void **)&n->conns, &n->conns_cap, n->conns_n + watchers->n, sizeof(*n->conns));
+    for (size_t i = 0; i < watchers->n; i++) {
+        struct conn *c = conn_get(&s->conns, watchers->v[i]);
         must(c != NULL);
-        if (access_allows(s->tree, &n->verdicts, (struct access){acl, PERM_READ, c->auth, c->id})) {
-            if (!(c->hears.groups | c->hears.events)) {
-                n->conns[n->conns_n++] = c->id;
-            }
-            c->hears.groups |= add.groups;
-            c->hears.events |= add.events;
+        struct notify_masks *m = &c->hears;
+        if (!m->counted_at) {
+            n->conns[n->conns_n++] = c->id;
+        }
+        if (!(m->counted_in & t->groups) && m->counted_at != n->triggers) {
+            m->counted_in |= group;
+            m->counted_at = n->triggers;
+            counted++;
+        }
+        if (access_allows(s->tree, &n->verdicts,
+                          (struct access){t->acl, PERM_READ, c->auth, c->id})) {
+            m->groups |= group;
+            m->events |= group ? 0 : t->event;
         }
     }
+    return counted;
 }
 
 // Equal keys mean equal readers.
@@ -116,25 +144,26 @@ static uint64_t key_of(const struct stored_acl *acl)
     return !acl ? UINT64_MAX : acl->anyone & PERM_READ ? UINT64_MAX - 1 : acl->serial;
 }
 
-// Returns the number of the group's watchers.
-static size_t mark_group(struct serve *s, uint32_t id, const struct stored_acl *acl, uint64_t event)
+// Returns the same as mark().
+static size_t mark_group(struct serve *s, struct trigger *t, uint32_t id)
 {
     struct notify *n = &s->notify;
-    uint64_t key = key_of(acl);
-    for (struct notify_group *g = n->groups; g < n->groups + n->groups_n; g++) {
-        if (g->id == id && g->acl == key) {
-            g->events |= event;
-            return g->watchers;
+    uint64_t key = key_of(t->acl);
+    struct notify_group *g = n->groups, *end = g + n->groups_n;
+    while (g < end && (g->id != id || g->list != t->list || g->acl != key)) {
+        g++;
+    }
+    if (g == end) {
+        watch_members(s->watches, id, &n->members);
+        if (n->groups_n == NOTIFY_GROUPS) {
+            return mark(s, t, &n->members, 0);
         }
+        *g = (struct notify_group){.id = id, .list = t->list, .acl = key};
+        g->counted = mark(s, t, &n->members, UINT64_C(1) << n->groups_n++);
     }
-    watch_members(s->watches, id, &n->hits);
-    if (n->groups_n == NOTIFY_GROUPS) {
-        mark(s, acl, (struct notify_masks){.events = event});
-    } else {
-        mark(s, acl, (struct notify_masks){.groups = UINT64_C(1) << n->groups_n});
-        n->groups[n->groups_n++] = (struct notify_group){id, (uint32_t)n->hits.n, key, event};
-    }
-    return n->hits.n;
+    g->events |= t->event;
+    t->groups |= UINT64_C(1) << (g - n->groups);
+    return g->counted;
 }
 
 // ---- events -------------------------------------------------------------------------------------
@@ -153,22 +182,23 @@ static struct summary *counter(struct serve *s, int32_t type)
     }
 }
 
-// Returns the number of watches that have fired. *event is 0 until the event is in the batch.
+// Returns the number of watching connections. *event is 0 until the event is in the batch.
 static size_t fire(struct serve *s, int64_t zxid, const struct fired *f, uint64_t *event)
 {
     give_way();
     struct notify *n = &s->notify;
-    watch_trigger(s->watches, f->list, f->path, &n->hits, &n->ids);
-    size_t hits = n->hits.n;
-    if (hits + n->ids.n == 0) {
+    watch_trigger(s->watches, f->list, f->path, &n->once, &n->ids);
+    if (n->once.n + n->ids.n == 0) {
         return 0;
     }
     *event = *event ? *event : add_event(s, zxid, f);
-    const struct stored_acl *acl = acl_table_stored(tree_acls(s->tree), f->acl_id);
-    mark(s, acl, (struct notify_masks){.events = *event});
+    struct trigger t = {f->list, acl_table_stored(tree_acls(s->tree), f->acl_id), *event, 0};
+    n->triggers++;
+    size_t hits = 0;
     for (size_t i = 0; i < n->ids.n; i++) {
-        hits += mark_group(s, n->ids.v[i], acl, *event);
+        hits += mark_group(s, &t, n->ids.v[i]);
     }
+    hits += mark(s, &t, &n->once, 0);
     if (hits) {
         summary_add(counter(s, f->type), (int64_t)hits);
     }
@@ -204,7 +234,8 @@ void notify_fini(struct serve *s)
     notify_close_batch(s);
     notify_forget_verdicts(s);
     mem_free(s->notify.conns);
-    mem_free(s->notify.hits.v);
+    mem_free(s->notify.once.v);
+    mem_free(s->notify.members.v);
     mem_free(s->notify.ids.v);
 }
 

@@ -306,6 +306,7 @@ unsigned watchop_mode_of(int32_t op, enum zkerr e);
 void notify_fire(struct serve *s, const struct txn_header *hdr, const struct apply_out *out);
 // Gives the connection its events so far, so that its next response follows them.
 void notify_settle(struct serve *s, struct conn *c);
+void notify_leave(struct serve *s, struct conn *c); // the same, and it gets no further ones
 // At the end of a round, and before identities or persistent watches change. It closes no
 // connection.
 void notify_close_batch(struct serve *s);

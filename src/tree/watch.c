@@ -556,11 +556,11 @@ static void trigger_exact(struct watches *w, enum watch_list list, uint32_t path
         }
         p->modes = left;
     }
-    if (p->modes & WATCH_PERSISTENT) {
-        put(groups, group_of(path, false));
-    }
     if (list == WATCH_LIST_DATA && has_recursive(w, p)) {
         put(groups, group_of(path, true));
+    }
+    if (p->modes & WATCH_PERSISTENT) {
+        put(groups, group_of(path, false));
     }
 }
 
@@ -597,12 +597,12 @@ void watch_trigger(struct watches *w, enum watch_list list, struct slice path,
                    struct watch_numbers *once, struct watch_numbers *groups)
 {
     once->n = groups->n = 0;
+    if (list == WATCH_LIST_DATA && w->recursive_n) {
+        find_above(w, path, groups);
+    }
     uint32_t p = find_path(w, path);
     if (p) {
         trigger_exact(w, list, p, once, groups);
-    }
-    if (list == WATCH_LIST_DATA && w->recursive_n) {
-        find_above(w, path, groups);
     }
 }
 

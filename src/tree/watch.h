@@ -47,8 +47,8 @@ struct watch_numbers {
 };
 
 // Finds who hears of a change in `list` at `path`, and removes the one-shot watches. Their watchers
-// are in `once`, and all others in `groups`, whatever their size: the persistent watchers of the
-// path and, for DATA, the recursive ones of the path and of each ancestor. These sets may overlap.
+// are in `once`, and all others in `groups`, whatever their size: for DATA the recursive watchers
+// of each node from the root down to the path, then the path's persistent ones. They may overlap.
 // The number of a group keeps its meaning until a persistent or recursive watch is added.
 void watch_trigger(struct watches *w, enum watch_list list, struct slice path,
                    struct watch_numbers *once, struct watch_numbers *groups);

@@ -298,10 +298,35 @@ static void an_event_may_have_more_groups_than_a_batch(void **state)
     rig_put_delete(&requests, 1, path);
     send(r, WATCHER);
     finish(r);
+    assert_int_equal(r->serve->stats.watch_deleted.sum, WATCHERS + 2);
     for (uint32_t i = OWNER; i <= OTHER; i++) {
         expect(r, i, -1);
         assert_int_equal(rig_rest(r, i).n, 0);
     }
+}
+
+static void the_metrics_count_each_connection_once(void **state)
+{
+    struct rig *r = *state;
+    const struct stats *stats = &r->serve->stats;
+    rig_put_create(&requests, 1, OP_CREATE, "/a", SLICE_LIT(""), 0);
+    for (uint32_t i = OTHER; i <= WATCHER; i++) {
+        rig_put_int(&requests, 2, OP_ADD_WATCH, "/a", 0);
+        rig_put_int(&requests, 3, OP_ADD_WATCH, "/a", 1);
+        send(r, i);
+    }
+    rig_put_read(&requests, 1, OP_EXISTS, "/a", true);
+    send(r, WATCHER + 1);
+    for (int gone = 0; gone < 3; gone++) { // all in one batch
+        int64_t before = stats->watch_changed.sum;
+        rig_put_set(&requests, 1, "/a", SLICE_LIT(""));
+        send(r, OWNER);
+        assert_int_equal(stats->watch_changed.sum - before, WATCHERS + 1 - gone);
+        rig_hang_up(r, WATCHER + 1 + (uint32_t)gone);
+    }
+    rig_put_create(&requests, 1, OP_CREATE, "/a/b", SLICE_LIT(""), 0);
+    send(r, OWNER);
+    assert_int_equal(stats->watch_children.sum, 2);
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -319,6 +344,7 @@ int main(void)
         TEST(a_writer_cannot_outrun_the_notifications),
         TEST(responses_and_notifications_keep_their_order),
         TEST(an_event_may_have_more_groups_than_a_batch),
+        TEST(the_metrics_count_each_connection_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
