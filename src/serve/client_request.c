@@ -60,7 +60,8 @@ static enum zkerr read_watching(struct serve *s, struct conn *c, const struct re
     }
     enum zkerr e = client_request_read(s, c, r->op, t->path, out);
     t->watch = wanted ? watchop_mode_of(r->op, e) : 0;
-    c->knows_features |= features_are_at(t->path) && s->cfg.keeper_operations;
+    c->knows_features |=
+        features_are_at(t->path) && r->op == OP_GET_DATA && s->cfg.keeper_operations;
     return e;
 }
 

@@ -107,7 +107,8 @@ void handshake_request(struct serve *s, struct conn *c, struct slice frame)
         return;
     }
     c->xid64 = hello.xid64;
-    c->keeper_connect = hello.xid64 || hello.read_only || !hello.read_only_byte;
+    c->keeper_connect =
+        hello.xid64 || (!hello.req.session_id && (hello.read_only || !hello.read_only_byte));
     struct connect_request req = hello.req;
     const char *why = refusal(s, &req, hello.read_only);
     if (why) {

@@ -12,18 +12,23 @@ struct wanted_watch {
     unsigned mode;
 };
 
-// Other clients that have read the flags get this form for requests that Apache's cannot send.
-static bool is_keepers(const struct serve *s, const struct conn *c, struct slice body)
+// Whether the request has a part that no client of Apache sends. If only its place in a multiRead
+// is new, a connection without a sign of ClickHouse gets what Apache's server would answer.
+static bool needs_keepers_form(const struct serve *s, const struct conn *c, struct slice body)
 {
-    if (!c->knows_features) {
-        return false;
-    }
-    bool fits = features_is_clickhouse(c);
     struct jute_in in = jute_in(body, s->cfg.bytes_max);
-    for (struct read_part p; !fits && multi_next_read(&in, &p);) {
-        fits = p.q.watch || (p.op != OP_GET_DATA && p.op != OP_GET_CHILDREN);
+    for (struct read_part p; multi_next_read(&in, &p);) {
+        bool needs = true;
+        if (p.op == OP_GET_DATA || p.op == OP_GET_CHILDREN) {
+            needs = p.q.watch && c->knows_features;
+        } else if (p.op == OP_EXISTS || p.op == OP_GET_CHILDREN2) {
+            needs = c->knows_features || c->keeper_connect;
+        }
+        if (needs) {
+            return true;
+        }
     }
-    return fits;
+    return false;
 }
 
 // A failed operation keeps its type, and has only the header.
@@ -40,12 +45,9 @@ static enum zkerr put_result(const struct serve *s, const struct conn *c, struct
     return e;
 }
 
-enum zkerr multi_read_answer(const struct serve *s, const struct conn *c, struct slice body,
-                             struct buf *out, struct buf *watches)
+static enum zkerr answer_as_keeper(const struct serve *s, const struct conn *c, struct slice body,
+                                   struct buf *out, struct buf *watches)
 {
-    if (!is_keepers(s, c, body)) {
-        return read_multi(s->tree, c->auth, body, out);
-    }
     // Only a length that the operator has allowed raises the limit of work.
     size_t allowed = body.n < s->cfg.frame_max ? body.n : s->cfg.frame_max;
     struct survey survey = read_survey_begin(s->tree, c->auth, allowed, out);
@@ -63,6 +65,20 @@ enum zkerr multi_read_answer(const struct serve *s, const struct conn *c, struct
     }
     jute_put_record(out, &record_multi_header, &(struct multi_header){OP_ERROR, true, -1});
     return read_survey_end(&survey, ZK_OK);
+}
+
+// Apache's form is tried first where it is likely, so that such requests are decoded only once.
+enum zkerr multi_read_answer(const struct serve *s, const struct conn *c, struct slice body,
+                             struct buf *out, struct buf *watches)
+{
+    bool may = s->cfg.keeper_operations;
+    if (may && (c->xid64 || features_is_clickhouse(c) ||
+                (c->knows_features && needs_keepers_form(s, c, body)))) {
+        return answer_as_keeper(s, c, body, out, watches);
+    }
+    enum zkerr e = read_multi(s->tree, c->auth, body, out);
+    return e && may && needs_keepers_form(s, c, body) ? answer_as_keeper(s, c, body, out, watches)
+                                                      : e;
 }
 
 void multi_read_watch(struct serve *s, struct conn *c, const struct buf *watches)

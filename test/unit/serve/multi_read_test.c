@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "limits.h"
+#include "serve/serve_internal.h"
 #include "test/support/serve_rig.h"
 #include "wire/jute.h"
 #include "wire/ops.h"
@@ -117,6 +118,32 @@ static void only_clickhouse_gets_its_form(void **state)
     assert_int_equal(type_of_failure(curious, OP_EXISTS), OP_EXISTS);
     assert_int_equal(type_of_failure(curious, OP_GET_DATA), OP_ERROR);
     assert_int_equal(type_of_failure(curious, OP_GET_CHILDREN), OP_ERROR);
+}
+
+static void a_look_at_the_flags_node_is_no_sign_of_clickhouse(void **state)
+{
+    (void)state;
+    uint32_t c = client(true, "/a");
+    rig_put_read(&w, 1, OP_EXISTS, "/keeper/feature_flags", false);
+    assert_int_equal(call(c).err, ZK_OK);
+    assert_int_equal(type_of_failure(c, OP_GET_DATA), OP_ERROR);
+
+    c = rig_renew(r, conn_get(&r->serve->conns, c)->session, true);
+    rig_rest(r, c);
+    rig_put_read(&w, 1, OP_GET_DATA, "/keeper/feature_flags", false);
+    assert_int_equal(call(c).err, ZK_OK);
+    assert_int_equal(type_of_failure(c, OP_GET_DATA), OP_ERROR);
+}
+
+static void a_client_may_know_the_flags_from_elsewhere(void **state)
+{
+    (void)state;
+    assert_int_equal(type_of_failure(client(true, "/a"), OP_EXISTS), OP_EXISTS);
+    uint32_t c = rig_client(r);
+    put_part(OP_GET_DATA, "/none", SLICE_LIT("\0"));
+    put_part(OP_EXISTS, "/none", SLICE_LIT("\0"));
+    put_part(OP_FILTERED_LIST, "/none", SLICE_LIT("\0\0"));
+    assert_int_equal(results(c).n, 4 * 9); // only headers
 }
 
 static void each_result_is_that_of_the_read_alone(void **state)
@@ -272,6 +299,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(only_clickhouse_gets_its_form),
+        T(a_look_at_the_flags_node_is_no_sign_of_clickhouse),
+        T(a_client_may_know_the_flags_from_elsewhere),
         T(each_result_is_that_of_the_read_alone),
         T(parts_set_watches_as_they_do_alone),
         T(the_parts_share_one_limit),
