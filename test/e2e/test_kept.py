@@ -23,7 +23,7 @@ def send_writes(conn, path, versions):
 
 @pytest.mark.parametrize("fault", ["kill", "pause"])
 def test_each_write_takes_effect_once_and_fires_each_watch(make_ensemble, fault):
-    e = make_ensemble("RRRRo", config=CONFIG).start(leader=3)
+    e = make_ensemble("RRRRo", config=CONFIG).start()
     old = e.wait_leader()
     with contextlib.ExitStack() as stack:
         conns = {f"/{m.sid}": stack.enter_context(ensemble.connect(m, timeout_ms=120000))

@@ -66,7 +66,7 @@ def test_the_smallest_server_limits_the_tree(make_ensemble):
             c.set(paths[0], b"")
         e[1].start()
         e.wait_serving()
-        assert "received and installed" in e[1].stderr_text()
+        ensemble.wait_for(lambda: "received and installed" in e[1].stderr_text(), 30)
         delete(c, paths[100:])
         c.create("/more", data * 2)
     e.wait_equal()

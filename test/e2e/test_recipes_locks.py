@@ -12,6 +12,7 @@ import pytest
 
 import harness
 import recipes
+import timeouts
 import zk
 from recipes import WAIT_S
 
@@ -351,10 +352,11 @@ def test_a_holder_that_is_cut_off_is_told_before_the_next_has_it(program, server
     first.ask("acquire -1", "granted")
     second.say("acquire -1")
     second.quiet("granted", 0.3)
-    link.held.set()
-    second.hear("granted")
-    first.hear("lost SESSIONEXPIRED")
-    assert first.at < second.at
+    with timeouts.margin(0.25):     # a twentieth of the session timeout
+        link.held.set()
+        second.hear("granted")
+        first.hear("lost SESSIONEXPIRED")
+        assert first.at < second.at
     link.close()
 
 

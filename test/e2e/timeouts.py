@@ -3,9 +3,12 @@
 gets a second try."""
 import contextlib
 import gc
+import itertools
 import queue
 import signal
 import subprocess
+import threading
+import time
 
 import pytest
 
@@ -29,6 +32,29 @@ def limit(applies=True):
         if not applies:
             raise
         raise Timeout(str(why)) from why
+
+
+@contextlib.contextmanager
+def margin(margin_s):
+    """For a promise that holds only if processes wake up within margin_s. A failed assertion is a
+    timeout only if this process has measured such a stall meanwhile."""
+    step_s, over, times = margin_s / 10, threading.Event(), [time.monotonic()]
+
+    def tick():
+        while not over.wait(step_s):
+            times.append(time.monotonic())
+
+    threading.Thread(target=tick, daemon=True).start()
+    try:
+        yield
+    except AssertionError as why:
+        seen = [*times, time.monotonic()]
+        stall_s = max(end - begin for begin, end in itertools.pairwise(seen))
+        if stall_s < margin_s:
+            raise
+        raise Timeout(f"a stall of {stall_s:.3f} s, with a margin of {margin_s} s") from why
+    finally:
+        over.set()
 
 
 @contextlib.contextmanager

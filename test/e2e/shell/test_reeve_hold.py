@@ -162,6 +162,7 @@ def test_a_killed_leader(service, conn, top, running):
 
 @pytest.mark.parametrize("how", ["lock", "elect"])
 @pytest.mark.parametrize("deaf", [False, True])
+@timeouts.margin(0.9)   # from SIGTERM to SIGKILL
 def test_a_lost_session(service, way, top, running, how, deaf):
     trap = "trap '' TERM" if deaf else "trap 'echo term; exit 0' TERM"
     with harness.kept_alive(1.5, AssertionError):
@@ -317,6 +318,7 @@ SURVIVORS = "for p in $0; do grep -qs '^State:.[^Z]' /proc/$p/status && echo $p;
 
 @pytest.mark.parametrize(("how", "number"), [("lock", 0), ("elect", signal.SIGTERM),
                                              ("lock", signal.SIGKILL), ("lock", signal.SIGSTOP)])
+@timeouts.margin(0.2)   # from SIGKILL to the expiry
 def test_no_grace_outlasts_the_lock(service, way, top, running, how, number):
     """The shell is cut off, and gets the signal when its program has got SIGTERM."""
     script = "trap '' TERM; sleep 60 & trap 'echo term' TERM; echo $$ $!; while :; do wait; done"
