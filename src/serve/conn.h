@@ -88,7 +88,8 @@ struct conn {
     struct buf in, out;
     size_t unsent; // output that env has not sent yet
     struct notify_masks hears;
-    struct fanout_queue owed;
+    struct fanout_queue *owed; // NULL: it has no debts
+    size_t caused;             // bytes of notifications, by its writes while the server is behind
     struct budget_use use;
     struct mono heard;      // when its last bytes arrived
     struct mono stalled_at; // HANDSHAKE: when it began

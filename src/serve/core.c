@@ -162,7 +162,7 @@ struct buf *serve_conn_out(struct serve *s, uint32_t conn)
     struct conn *c = conn_get(&s->conns, conn);
     must(c != NULL);
     c->orders_turn = 0;
-    return fanout_owes(c) ? &c->owed.chunk : &c->out;
+    return fanout_owes(c) ? &c->owed->chunk : &c->out;
 }
 
 void serve_conn_unsent(struct serve *s, uint32_t conn, size_t unsent)
@@ -237,7 +237,7 @@ void core_let_go(struct serve *s, struct conn *c)
 void core_order_close(struct serve *s, struct conn *c)
 {
     if (fanout_owes(c)) {
-        c->owed.close_by = mono_add_ms(s->now, LIMIT_CLOSE_MS);
+        c->owed->close_by = mono_add_ms(s->now, LIMIT_CLOSE_MS);
     } else {
         core_order(s, CONN_CLOSE, c);
     }

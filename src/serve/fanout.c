@@ -118,22 +118,22 @@ static struct buf *with_storage(struct serve *s, struct buf *b)
 
 static void leave_line(struct serve *s, struct conn *c)
 {
-    if (c->owed.in_line) {
-        TAILQ_REMOVE(&s->fanout.line, c, owed.line);
-        c->owed.in_line = false;
+    if (c->owed->in_line) {
+        TAILQ_REMOVE(&s->fanout.line, c->owed, line);
+        c->owed->in_line = false;
     }
 }
 
 static bool is_ready(const struct conn *c)
 {
-    return fanout_owes(c) && !c->unsent && !c->owed.chunk.n && !c->kept;
+    return fanout_owes(c) && !c->unsent && !c->owed->chunk.n && !c->kept;
 }
 
 static void join_line(struct serve *s, struct conn *c)
 {
-    if (!c->owed.in_line && is_ready(c)) {
-        TAILQ_INSERT_TAIL(&s->fanout.line, c, owed.line);
-        c->owed.in_line = true;
+    if (is_ready(c) && !c->owed->in_line) {
+        TAILQ_INSERT_TAIL(&s->fanout.line, c->owed, line);
+        c->owed->in_line = true;
     }
 }
 
@@ -201,10 +201,14 @@ static void pop(struct serve *s, struct fanout_queue *q)
 
 void fanout_give(struct serve *s, struct conn *c, struct fanout_batch *b, uint64_t mask)
 {
-    struct fanout_queue *q = &c->owed;
-    struct fanout_debt d = {b, b, mask, c->out.n - q->before};
+    struct fanout_queue *q = c->owed;
+    struct fanout_debt d = {b, b, mask, c->out.n - (q ? q->before : 0)};
     if (copy_at_once(s, c, &d)) {
         return;
+    }
+    if (!q) {
+        q = c->owed = mem_zalloc(sizeof(*q));
+        q->conn = c;
     }
     push(s, q, &d);
     q->unread += c->unsent ? bytes_of(b, mask) : 0;
@@ -214,7 +218,10 @@ void fanout_give(struct serve *s, struct conn *c, struct fanout_batch *b, uint64
 
 void fanout_drop(struct serve *s, struct conn *c)
 {
-    struct fanout_queue *q = &c->owed;
+    struct fanout_queue *q = c->owed;
+    if (!q) {
+        return;
+    }
     leave_line(s, c);
     while (q->first < q->n) {
         give_way();
@@ -223,12 +230,16 @@ void fanout_drop(struct serve *s, struct conn *c)
     budget_on_shared(s, q->cap * sizeof(*q->debts), 0);
     mem_free(q->debts);
     bufpool_give(&s->pool, &q->chunk);
-    *q = (struct fanout_queue){.caused = q->caused};
+    mem_free(q);
+    c->owed = NULL;
 }
 
 size_t fanout_held_by(const struct conn *c)
 {
-    const struct fanout_queue *q = &c->owed;
+    const struct fanout_queue *q = c->owed;
+    if (!q) {
+        return 0;
+    }
     size_t bytes = q->cap * sizeof(*q->debts);
     for (size_t i = q->first; i < q->n; i++) {
         bytes += (size_t)(end_of(q->debts[i].last) - q->debts[i].batch->position);
@@ -241,7 +252,7 @@ size_t fanout_held_by(const struct conn *c)
 static size_t pay(struct serve *s, struct conn *c, size_t enough)
 {
     give_way();
-    struct fanout_queue *q = &c->owed;
+    struct fanout_queue *q = c->owed;
     struct buf *chunk = with_storage(s, &q->chunk);
     struct slice responses = buf_slice(&c->out);
     while (q->first < q->n && chunk->n < enough) {
@@ -276,7 +287,7 @@ static size_t pay(struct serve *s, struct conn *c, size_t enough)
 
 void fanout_hurry(struct serve *s, struct conn *c)
 {
-    const struct fanout_queue *q = &c->owed;
+    const struct fanout_queue *q = c->owed;
     if (!fanout_owes(c) || q->n - q->first > FEW_DEBTS) {
         return;
     }
@@ -295,10 +306,10 @@ void fanout_hurry(struct serve *s, struct conn *c)
 // False: nobody is in line, or the round has paid `max` bytes.
 static bool pay_next(struct serve *s, size_t max)
 {
-    struct conn *c = TAILQ_FIRST(&s->fanout.line);
-    if (!c || s->fanout.paid >= max) {
+    if (TAILQ_EMPTY(&s->fanout.line) || s->fanout.paid >= max) {
         return false;
     }
+    struct conn *c = TAILQ_FIRST(&s->fanout.line)->conn;
     leave_line(s, c);
     s->fanout.paid += c->kept ? 0 : SEND_BYTES + pay(s, c, chunk_bytes(s));
     return true;
@@ -306,9 +317,11 @@ static bool pay_next(struct serve *s, size_t max)
 
 void fanout_on_sent(struct serve *s, struct conn *c)
 {
-    struct fanout_queue *q = &c->owed;
-    q->unread = c->unsent ? q->unread : 0;
-    if (q->chunk.n == 0) {
+    struct fanout_queue *q = c->owed;
+    if (q && !c->unsent) {
+        q->unread = 0;
+    }
+    if (q && q->chunk.n == 0) {
         bufpool_give(&s->pool, &q->chunk);
     }
     join_line(s, c);
@@ -319,7 +332,7 @@ void fanout_on_write(struct serve *s, struct conn *writer, size_t bytes)
 {
     s->fanout.arrears += s->fanout.is_behind ? bytes : 0;
     if (writer) {
-        writer->owed.caused = bytes + (s->fanout.is_behind ? writer->owed.caused : 0);
+        writer->caused = bytes + (s->fanout.is_behind ? writer->caused : 0);
     }
 }
 
@@ -332,9 +345,9 @@ static void release_writers(struct serve *s)
     for (uint32_t slot = line->first; slot;) {
         struct conn *c = conn_at(&s->conns, slot);
         slot = c->wait_next;
-        c->owed.caused -= smaller(credit, c->owed.caused);
+        c->caused -= smaller(credit, c->caused);
         if (!fanout_holds(s, c) || mono_diff_ms(s->now, c->stalled_at) >= c->timeout_ms / 4) {
-            c->owed.caused = smaller(c->owed.caused, FANOUT_WRITER_BYTES);
+            c->caused = smaller(c->caused, FANOUT_WRITER_BYTES);
             s->pace.waits++;
             conn_input_wait(s, c, WAIT_LIGHT);
         }
@@ -349,13 +362,13 @@ void fanout_cut_overdue(struct serve *s)
         if (!c || !fanout_owes(c)) {
             continue;
         }
-        if (c->owed.unread > LIMIT_CONN_UNSENT_CLOSE) {
+        if (c->owed->unread > LIMIT_CONN_UNSENT_CLOSE) {
             core_blame(s, c, LOG_WARN,
                        "closed, for it does not read its notifications, %zu bytes wait; it may "
                        "come back with its session",
-                       c->owed.unread);
+                       c->owed->unread);
             core_cut(s, c);
-        } else if (c->state == CONN_CLOSING && !c->kept && s->now.ns >= c->owed.close_by.ns) {
+        } else if (c->state == CONN_CLOSING && !c->kept && s->now.ns >= c->owed->close_by.ns) {
             core_cut(s, c);
         }
     }
@@ -391,7 +404,10 @@ bool fanout_wants_turn(const struct serve *s)
 
 void fanout_check(const struct conn *c)
 {
-    const struct fanout_queue *q = &c->owed;
+    const struct fanout_queue *q = c->owed;
+    if (!q) {
+        return;
+    }
     size_t before = 0;
     for (size_t i = q->first; i < q->n; i++) {
         must(q->debts[i].mask != 0);
@@ -399,6 +415,6 @@ void fanout_check(const struct conn *c)
     }
     must(before == q->before);
     must(before <= c->out.n);
-    must(fanout_owes(c) ? q->first < q->n : !q->in_line && !q->chunk.cap);
+    must(q->first < q->n);
     must(q->in_line || !is_ready(c));
 }

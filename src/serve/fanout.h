@@ -38,25 +38,25 @@ struct fanout_debt {
     size_t before; // bytes of conn.out between the previous debt and this one
 };
 
-// The part of one connection.
+// The debts of one connection. It exists only while there are any.
 struct fanout_queue {
-    size_t caused;        // bytes of notifications, by its writes while the server is behind
-    size_t first, n, cap; // n is 0 without debts
+    struct conn *conn;
+    size_t first, n, cap;
     struct fanout_debt *debts;
     size_t before; // the sum over all debts
     size_t unread; // bytes that it was given since its socket is full
     struct buf chunk;
     struct mono close_by; // CLOSING: the rest is dropped then
     bool in_line;
-    TAILQ_ENTRY(conn) line;
+    TAILQ_ENTRY(fanout_queue) line;
 };
 
 struct fanout {
-    TAILQ_HEAD(, conn) line; // those with debts whose sockets have taken everything
-    uint64_t position;       // of the next batch
-    size_t copied;           // in this round, without waiting for a turn
-    size_t paid, allowance;  // in the turns of this round
-    size_t arrears;          // caused while the server is behind, and not yet added to an allowance
-    bool is_behind;          // the allowance of the last round did not suffice
-    bool has_deaf;           // a connection has too much unread
+    TAILQ_HEAD(, fanout_queue) line; // those whose sockets have taken everything
+    uint64_t position;               // of the next batch
+    size_t copied;                   // in this round, without waiting for a turn
+    size_t paid, allowance;          // in the turns of this round
+    size_t arrears; // caused while the server is behind, and not yet added to an allowance
+    bool is_behind; // the allowance of the last round did not suffice
+    bool has_deaf;  // a connection has too much unread
 };

@@ -111,13 +111,13 @@ struct serve {
 
 static inline bool fanout_owes(const struct conn *c)
 {
-    return c->owed.n != 0;
+    return c->owed != NULL;
 }
 
 // Whether there may be notifications for it that are not in conn.out.
 static inline bool notify_is_pending(const struct conn *c)
 {
-    return (c->hears.groups | c->hears.events | c->owed.n) != 0;
+    return c->hears.groups || c->hears.events || c->owed;
 }
 
 // Whether so much output waits that the connection's next read is not served.
@@ -349,7 +349,7 @@ void fanout_check(const struct conn *c);
 // Whether the connection's next write has to wait.
 static inline bool fanout_holds(const struct serve *s, const struct conn *c)
 {
-    return s->fanout.is_behind && c->owed.caused > FANOUT_WRITER_BYTES;
+    return s->fanout.is_behind && c->caused > FANOUT_WRITER_BYTES;
 }
 
 // fourletter.c
