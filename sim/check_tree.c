@@ -116,14 +116,27 @@ static bool may_have_moved(const struct world *w, const struct ask *q)
     return w->hosts_n > 1 && !q->decided && (q->state == ASK_LOST || (asked & (asked - 1)));
 }
 
-// It has no effect. An observer that changes its master submits a write again, so the history may
-// also have the refusal of its first copy.
-static void on_late_request(struct world *w, struct ask *q, const struct txn *t,
-                            const struct model_session *s)
+// Whether the record is a late copy of the request that has no effect. An observer that changes its
+// master submits a write again, so the history may also have what became of its first copy.
+static bool is_void(const struct world *w, const struct ask *q, const struct txn *t,
+                    const struct model_session *s)
 {
+    bool is_nothing = (q->type == OP_MULTI && q->parts_n == 0) || says_malformed(t) ||
+                      (t->hdr.type == OP_CLOSE_SESSION && s->closed);
+    if (q->by_master && (says_moved(t, s->closed) || (q->decided && is_nothing))) {
+        return true;
+    }
+    return may_have_moved(w, q) && (says_late(w, t) || says_moved(t, s->closed));
+}
+
+static void on_void(struct world *w, struct ask *q, const struct txn *t,
+                    const struct model_session *s)
+{
+    // No client is told of this refusal, and the second copy may follow it.
+    bool stays_open = q->by_master && !s->closed && says_moved(t, false);
     w->fig.reached[REACHED_MOVED_WRITE]++;
     w->check->model->zxid = t->hdr.zxid;
-    if (!q->decided) {
+    if (!q->decided && !stays_open) {
         q->decided = true;
         q->zxid = t->hdr.zxid;
         q->err = says_late(w, t) ? ZK_BADARGUMENTS
@@ -148,9 +161,8 @@ static void on_request(struct check_tree *c, struct world *w, const struct txn *
         }
         return;
     }
-    if ((says_late(w, t) && may_have_moved(w, q)) ||
-        (says_moved(t, s->closed) && (may_have_moved(w, q) || q->by_master))) {
-        on_late_request(w, q, t, s);
+    if (is_void(w, q, t, s)) {
+        on_void(w, q, t, s);
         return;
     }
     if (t->hdr.zxid <= q->after_zxid) {
