@@ -144,8 +144,7 @@ static void on_offer(struct learner_feed *f, struct feed *x, const struct disk_a
         runs[i] = (struct sync_run){r->first, r->last, r->joined, r->bytes};
     }
     ev->tag = x->role_tag;
-    ev->disk = (struct sync_ask){.force_snapshot = f->cfg->force_snapshot_sync,
-                                 .disk = runs,
+    ev->disk = (struct sync_ask){.disk = runs,
                                  .disk_n = a->ranges_n,
                                  .size_factor = f->cfg->snapshot_size_factor,
                                  .snapshot_bytes = a->snapshot_bytes,

@@ -73,6 +73,7 @@ static void begin_role(struct node *n, enum run run, int64_t leader)
                                        .observer = run == RUN_OBSERVING,
                                        .no_log = no_log,
                                        .oracle = n->oracle.path != NULL,
+                                       .force_snapshot = n->cfg->force_snapshot_sync,
                                        .wants_snapshot = n->storage.wants_snapshot,
                                        .blank = disk_is_blank(n->storage.disk),
                                        .committed = m->committed,

@@ -29,7 +29,8 @@ void observer_master_begin(struct observer_master *o, struct history *h, int64_t
                                    .sync_limit = o->cfg->sync_limit,
                                    .epoch = epoch,
                                    .committed = committed,
-                                   .config_version = config_version};
+                                   .config_version = config_version,
+                                   .force_snapshot = o->cfg->force_snapshot_sync};
     o->core = obsmaster_new(&s, h);
     o->listen_again = (struct mono){0};
     try_to_listen(o);

@@ -58,6 +58,12 @@ static bool wants_snapshot(const struct catchup_source *s, const struct catchup 
     return c->last_zxid == 0 && s->committed != 0;
 }
 
+// A leader that does not serve yet should write no snapshot (docs/decisions/0002).
+static bool is_forced(const struct catchup_source *s)
+{
+    return s->force_snapshot && s->serving && s->committed != 0;
+}
+
 static struct sync_plan make_plan(const struct catchup_source *s, const struct catchup *c,
                                   const struct sync_ask *disk)
 {
@@ -75,7 +81,7 @@ static struct sync_plan make_plan(const struct catchup_source *s, const struct c
     q.wants_log = c->wants_log;
     q.committed = s->committed;
     q.serving = s->serving;
-    q.force_snapshot = wants_snapshot(s, c);
+    q.force_snapshot = wants_snapshot(s, c) || is_forced(s);
     int64_t own = zxid_of_epoch(s->epoch);
     q.last_processed = q.serving && own > s->committed ? own : s->committed;
     q.memory = runs;
@@ -89,7 +95,7 @@ enum catchup_result catchup_begin(const struct catchup_source *s, struct catchup
 {
     struct sync_ask nothing = {.size_factor = -1, .snapshot_zxid = -1};
     struct sync_plan plan = make_plan(s, c, &nothing);
-    if (c->last_zxid == s->committed) {
+    if (c->last_zxid == s->committed && !is_forced(s)) {
         plan = (struct sync_plan){.open = SYNC_DIFF, .zxid = c->last_zxid, .after = c->last_zxid};
     }
     if (plan.open == SYNC_SNAP) {
@@ -104,7 +110,8 @@ enum catchup_result catchup_on_disk(const struct catchup_source *s, struct catch
     struct sync_ask disk = ev->disk;
     disk.final = true;
     struct sync_plan plan = make_plan(s, c, &disk);
-    if (plan.open == SYNC_SNAP && !plan.from_file && !c->fresh) {
+    bool lacks_file = plan.open == SYNC_SNAP ? !plan.from_file : is_forced(s);
+    if (lacks_file && !c->fresh) {
         c->fresh = true;
         return ask(s, c, ROLE_ASK_DISK, c->last_zxid);
     }

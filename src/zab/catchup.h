@@ -21,10 +21,11 @@
 struct catchup_source {
     struct acts *acts;
     const struct history *history;
-    int64_t sid;       // the learner
-    int64_t committed; // the end of the history
-    int64_t epoch;     // the epoch of the leader
-    bool serving;      // the epoch is established
+    int64_t sid;         // the learner
+    int64_t committed;   // the end of the history
+    int64_t epoch;       // the epoch of the leader
+    bool serving;        // the epoch is established
+    bool force_snapshot; // forceSnapshotSync
     uint64_t *questions;
 };
 

@@ -12,6 +12,7 @@ static struct catchup_source source(struct leader *l, const struct peer *p)
                                    .committed = l->proposals.committed,
                                    .epoch = l->epoch.epoch,
                                    .serving = l->phase == LEADER_BROADCAST,
+                                   .force_snapshot = l->s.force_snapshot,
                                    .questions = &l->questions};
 }
 

@@ -89,6 +89,7 @@ static struct catchup_source source(struct obsmaster *o, const struct observer *
                                    .committed = o->s.committed,
                                    .epoch = o->s.epoch,
                                    .serving = true,
+                                   .force_snapshot = o->s.force_snapshot,
                                    .questions = &o->questions};
 }
 

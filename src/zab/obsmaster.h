@@ -33,6 +33,7 @@ struct obsmaster_settings {
     int64_t epoch;                  // the leader's epoch
     int64_t committed;              // the end of the history
     int64_t config_version;         // version of the active membership
+    bool force_snapshot;            // forceSnapshotSync
 };
 
 // The history is the learner's. The learner appends each entry before COMMITTED names it.

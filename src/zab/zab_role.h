@@ -90,9 +90,10 @@ struct role_settings {
     int64_t tick_ms;
     int64_t init_limit, sync_limit; // ticks
     bool observer;
-    bool no_log; // observer: it appends nothing, so what it applies is never durable
-    bool alone;  // leader: standalone; all other settings are ignored
-    bool oracle; // leader: two voters have an oracle (zab/leader_oracle.c)
+    bool no_log;         // observer: it appends nothing, so what it applies is never durable
+    bool alone;          // leader: standalone; all other settings are ignored
+    bool oracle;         // leader: two voters have an oracle (zab/leader_oracle.c)
+    bool force_snapshot; // leader: forceSnapshotSync
     // learner: its log cannot be truncated as far as a TRUNC asked. It reports zxid 0 and accepts
     // only SNAP as the opening packet.
     bool wants_snapshot;

@@ -177,6 +177,29 @@ static void the_learner_goes_in_the_middle(void **state)
     nrig_free(&r);
 }
 
+static void a_snapshot_is_forced_on_a_learner_that_lacks_little_or_nothing(void **state)
+{
+    (void)state;
+    for (int has = 1; has <= 2; has++) {
+        struct nrig *r = nrig_new(1, 3, 1, "forceSnapshotSync=true\n");
+        uint32_t two = nrig_lead(r, 2);
+        for (int i = 1; i <= 2; i++) {
+            struct buf b = {0};
+            rig_put_create(&b, i, OP_CREATE, i == 1 ? "/a" : "/b", SLICE_NULL, 0);
+            nrig_ask(r, OP_CREATE, slice_skip(buf_slice(&b), 12));
+            nrig_send(r, two, QPACKET_ACK, zxid_of_epoch(1) + i, SLICE_NULL);
+            buf_fini(&b);
+        }
+        uint32_t conn = nrig_accept(r, NRIG_QUORUM + 1);
+        nrig_info(r, conn, QPACKET_FOLLOWERINFO, 3);
+        nrig_expect(r, conn, QPACKET_LEADERINFO, NULL);
+        nrig_send_record(r, conn, QPACKET_ACKEPOCH, zxid_of_epoch(1) + has, &record_ack_epoch,
+                         &(struct ack_epoch){1}, SLICE_NULL);
+        nrig_expect(r, conn, QPACKET_SNAP, NULL);
+        nrig_free(&r);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -185,6 +208,7 @@ int main(void)
         cmocka_unit_test(an_observer_waits_for_its_turn),
         cmocka_unit_test(the_role_ends_in_the_middle),
         cmocka_unit_test(the_learner_goes_in_the_middle),
+        cmocka_unit_test(a_snapshot_is_forced_on_a_learner_that_lacks_little_or_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
