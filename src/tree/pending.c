@@ -53,6 +53,18 @@ void pending_set_tree_limit(struct pending *p, int64_t bytes)
     p->tree_limit = bytes;
 }
 
+// Locks and elections must go on in a full tree. The tree may also be far above a limit that is new
+// or lowered. Then the number of nodes with an owner bounds what the reserve has given.
+bool pending_fits_lock_reserve(const struct pending *p)
+{
+    enum { LOCK_BYTES = 2048, RESERVE_DIVISOR = 64 };
+    int64_t reserve = p->tree_limit / RESERVE_DIVISOR / LOCK_BYTES * LOCK_BYTES;
+    int64_t room = reserve - p->queued_growth - p->growth;
+    return p->growth <= p->lock_growth && p->lock_growth <= LOCK_BYTES &&
+           (tree_bytes(p->t) - p->tree_limit <= room ||
+            (int64_t)p->t->owners.items.live * LOCK_BYTES <= room);
+}
+
 int64_t pending_refusals(const struct pending *p)
 {
     return p->refusals;
@@ -261,6 +273,10 @@ uint32_t pending_make(struct pending *p, uint32_t parent, struct slice path, str
     rec_at(p, h)->n.owner = owner;
     p->growth += bytes_of(p, rec_at(p, h), rec_at(p, parent));
     pending_set_data(p, h, data);
+    enum node_kind kind = owner_kind(&p->t->cfg, owner);
+    if (kind == NODE_EPHEMERAL || kind == NODE_CONTAINER) {
+        p->lock_growth += bytes_of(p, rec_at(p, h), rec_at(p, parent));
+    }
     return h;
 }
 
@@ -268,6 +284,7 @@ void pending_set_data(struct pending *p, uint32_t h, struct slice data)
 {
     struct rec *r = rec_at(p, h);
     p->growth += (int64_t)data.n - r->n.data_len;
+    p->lock_growth = data.n < r->n.data_len ? 0 : p->lock_growth; // it may be the new node
     r->n.data_len = (uint32_t)data.n;
     if (p->t->cfg.digest_enabled && !r->hidden) {
         r->n.crc = digest_crc(slice_of(r->path, r->path_len), data);
@@ -305,6 +322,7 @@ void pending_delete(struct pending *p, struct slice path, int64_t zxid)
     uint32_t up = leave_parent(p, path, zxid);
     uint32_t h = pending_touch(p, path, NULL);
     p->growth -= bytes_of(p, rec_at(p, h), rec_at(p, up));
+    p->lock_growth = 0; // it may be the new node
     rec_at(p, h)->n.deleted = true;
     pending_done(p, h);
 }
@@ -528,7 +546,7 @@ void pending_begin(struct pending *p)
         p->digest = p->t->digest;
     }
     p->digest_undo = p->digest;
-    p->growth = 0;
+    p->growth = p->lock_growth = 0;
 }
 
 static void drop_rec(struct pending *p, uint32_t h)

@@ -83,6 +83,7 @@ struct pending {
     size_t undo_n, undo_cap;
     uint64_t digest_undo;
     int64_t growth;        // of tree_bytes() by the current request
+    int64_t lock_growth;   // the part of it that new ephemeral nodes and containers cause
     int64_t queued_growth; // by all in the queue; ACL lists and sessions that go are not subtracted
     size_t entry_bytes;    // of all in the queue
     int64_t tree_limit, refusals;
@@ -100,10 +101,13 @@ void pending_commit(struct pending *p, int64_t zxid);
 void pending_rollback(struct pending *p);
 void pending_end(struct pending *p, int64_t zxid, size_t entry_bytes); // after either of the two
 
+bool pending_fits_lock_reserve(const struct pending *p);
+
 // Whether the changes of the current request so far must be refused.
 static inline bool pending_is_too_large(const struct pending *p)
 {
-    return p->growth > 0 && tree_bytes(p->t) + p->queued_growth + p->growth > p->tree_limit;
+    return p->growth > 0 && tree_bytes(p->t) + p->queued_growth + p->growth > p->tree_limit &&
+           !pending_fits_lock_reserve(p);
 }
 
 // Gets the future state of a node, from the overlay or the tree. False: it will not exist.

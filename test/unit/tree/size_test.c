@@ -109,6 +109,33 @@ static void writes_in_flight_count_exactly(void **state)
     assert_int_equal(tree_bytes(k->t), before);
 }
 
+static int take_all_locks(struct kit *k)
+{
+    enum { SEQUENTIAL = 2 };
+    int n = 0;
+    while (n < 1000 && kit_create(k, "/a/lock-", "host", EPHEMERAL | SEQUENTIAL) == ZK_OK) {
+        n++;
+    }
+    return n;
+}
+
+static void a_full_tree_has_a_reserve_for_locks(void **state)
+{
+    static char data[600 * 1000];
+    struct kit *k = *state;
+    memset(data, 'x', sizeof(data) - 1);
+    assert_int_equal(kit_create(k, "/large", data, 0), ZK_OK);
+    int64_t full = tree_bytes(k->t);
+    pending_set_tree_limit(k->p, full / 2);
+    assert_int_equal(take_all_locks(k), 2);
+    pending_set_tree_limit(k->p, full);
+    data[3000] = '\0';
+    assert_int_equal(kit_create(k, "/b", data, EPHEMERAL), ZK_SYSTEMERROR);
+    assert_int_equal(kit_create(k, "/b", "", 0), ZK_SYSTEMERROR);
+    assert_true(take_all_locks(k) > 20);
+    assert_true(tree_bytes(k->t) <= full + full / 64);
+}
+
 static const struct apply_result *move_node(struct kit *k, const char *to)
 {
     kit_multi_begin(k);
@@ -160,6 +187,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(writes_in_flight_count_exactly, setup, teardown),
         cmocka_unit_test_setup_teardown(a_list_stops_counting_with_its_last_node, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_full_tree_has_a_reserve_for_locks, setup, teardown),
         cmocka_unit_test_setup_teardown(a_multi_counts_as_a_whole, setup, teardown),
         cmocka_unit_test_setup_teardown(a_walk_does_not_keep_a_deleted_tree, setup, teardown),
     };
