@@ -8,9 +8,7 @@
 
 #include "base/must.h"
 
-enum { HUGE_PAGE = 2 * 1024 * 1024 };
-
-void (*mem_want_huge)(void *p, size_t n);
+void *(*mem_get_huge)(size_t n);
 
 static _Noreturn void die(size_t n)
 {
@@ -48,12 +46,9 @@ void *mem_realloc(void *p, size_t n)
 
 void *mem_alloc_huge(size_t n)
 {
-    void *p = aligned_alloc(HUGE_PAGE, (n + HUGE_PAGE - 1) / HUGE_PAGE * HUGE_PAGE);
+    void *p = mem_get_huge ? mem_get_huge(n) : malloc(n);
     if (!p) {
         die(n);
-    }
-    if (mem_want_huge) {
-        mem_want_huge(p, n);
     }
     return p;
 }

@@ -18,7 +18,8 @@ char *mem_text(struct slice s); // a copy that ends with a zero byte
 // the processor then finds the pages without a walk through the page tables.
 void *mem_alloc_huge(size_t n);
 // How to ask the system for them. A server's program sets it at its start; NULL: nobody asks.
-extern void (*mem_want_huge)(void *p, size_t n);
+// It returns a block for free(), or NULL.
+extern void *(*mem_get_huge)(size_t n);
 void mem_free(void *p); // for all of these
 
 void mem_enlarge(void **v, size_t *cap, size_t need, size_t size); // for mem_grow()

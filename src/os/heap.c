@@ -18,6 +18,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 
 #include "base/mem.h"
 
@@ -108,6 +109,27 @@ static void want_huge(void *p, size_t n)
     pthread_mutex_unlock(&heap.mutex);
 }
 
+static bool has_limit(int resource)
+{
+    struct rlimit limit;
+    return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
+}
+
+// In a mapping of its own, the 2 MB that aligning takes are never used, but count against
+// `ulimit -d` and `-v`. In the heap, malloc gives them to others.
+static void *get_huge(size_t n)
+{
+    void *p;
+    mallopt(M_MMAP_MAX, has_limit(RLIMIT_DATA) || has_limit(RLIMIT_AS) ? 0 : MMAP_MAX);
+    int error = posix_memalign(&p, HUGE_PAGE, n);
+    mallopt(M_MMAP_MAX, MMAP_MAX);
+    if (error) {
+        return NULL;
+    }
+    want_huge(p, n);
+    return p;
+}
+
 void heap_prepare(void)
 {
     // One heap: jobs allocate little, and each heap would keep its own free memory.
@@ -120,7 +142,7 @@ void heap_prepare(void)
     // resident that an idle server never uses.
     mallopt(M_TOP_PAD, 0);
     heap.starting = true;
-    mem_want_huge = want_huge;
+    mem_get_huge = get_huge;
 }
 
 void heap_settle(void)

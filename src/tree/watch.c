@@ -121,6 +121,8 @@ struct watches *watches_new(uint64_t seed)
     slab_init(&w->entries, sizeof(struct entry));
     slab_init(&w->paths, sizeof(struct path));
     slab_init(&w->watchers, sizeof(struct watcher));
+    // The gaps between large blocks would take nearly as much again as watch_bytes() counts.
+    w->entries.fills_gaps = w->paths.fills_gaps = true;
     index_init(&w->by_key, &w->entries, offsetof(struct entry, link));
     index_init(&w->by_path, &w->paths, offsetof(struct path, link));
     return w;
