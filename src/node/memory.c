@@ -1,13 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/memory.h"
 
+#include <stdlib.h>
+
 #include "base/mem.h"
 #include "limits.h"
 #include "zab/history.h"
 
 #define MB ((int64_t)1 << 20)
 
-enum { PROBE_MS = 1000 };
+enum {
+    PROBE_MS = 1000,
+    PROGRAM_MB = 16,  // stacks, and buffers of a fixed size
+    BASE_MIN_MB = 32, // its shares still pass a request of the default size
+    HEADROOM_MIN_MB = 80
+};
 
 static int64_t lesser(int64_t a, int64_t b)
 {
@@ -21,7 +28,12 @@ static int64_t greater(int64_t a, int64_t b)
 
 // ---- shares -------------------------------------------------------------------------------------
 
-// Most other shares have an upper bound, so the tree gets more than half of a large memory.
+// What a full tree leaves.
+static int64_t headroom(int64_t total)
+{
+    return greater(total / 4, lesser(total / 2, HEADROOM_MIN_MB * MB));
+}
+
 static int64_t share_of_tree(const struct memory_settings *s)
 {
     if (s->tree_max) {
@@ -30,20 +42,16 @@ static int64_t share_of_tree(const struct memory_settings *s)
     if (!s->total || s->embedded) {
         return MEMORY_NO_LIMIT;
     }
-    return s->total / 2 + greater(0, s->total - 2048 * MB) / 4;
+    return s->total - headroom(s->total);
 }
 
 void memory_init(struct memory *m, const struct memory_settings *s)
 {
-    int64_t own = s->total ? greater(s->total / (s->embedded ? 4 : 1), 64 * MB) : INT64_MAX;
     *m = (struct memory){.s = *s,
-                         .queue_max = (size_t)lesser(own / 32, LIMIT_IN_PROCESS_BYTES),
-                         .history_max = (size_t)lesser(own / 32, HISTORY_BYTES_MAX),
-                         .log_max = (size_t)lesser(own / 16, LIMIT_LOG_BACKLOG),
-                         .learners_max = (size_t)lesser(own / 8, 1024 * MB),
                          .tree_share = share_of_tree(s),
                          .tree_limit = share_of_tree(s),
                          .left_mark = INT64_MAX};
+    memory_divide(m, 0, 0);
 }
 
 void memory_fini(struct memory *m)
@@ -57,18 +65,55 @@ size_t memory_in_flight(const struct memory *m, size_t learners)
     return each < m->queue_max ? each : m->queue_max;
 }
 
-size_t memory_for_watches(const struct memory *m, int64_t tree_bytes)
+// Watches leave half of the headroom to the buffers.
+static int64_t share_of_watches(const struct memory *m)
 {
-    int64_t quarter = m->s.total ? greater(m->s.total / 4, 8 * MB) : 512 * MB;
-    return (size_t)(m->s.embedded ? quarter : greater(quarter, m->s.total / 8 * 3 - tree_bytes));
+    int64_t total = m->s.total;
+    if (!total || m->s.embedded) {
+        return total ? total / 4 : 512 * MB;
+    }
+    int64_t left = total - headroom(total) / 2 - m->tree_bytes - m->uncounted;
+    return greater(lesser(left, total / 8 * 3), total / 32);
 }
 
-// ---- the process --------------------------------------------------------------------------------
+// The shares of all buffers add up to 19/32 of this, which is 3/4 of what is left. The last quarter
+// is for the unused ends of buffers.
+static int64_t base_of_buffers(const struct memory *m)
+{
+    int64_t total = m->s.total;
+    if (!total || m->s.embedded) {
+        return total ? greater(total / 4, 64 * MB) : INT64_MAX;
+    }
+    int64_t left = total - PROGRAM_MB * MB - m->tree_bytes - m->watch_peak - m->uncounted;
+    return greater(lesser(left / 4 * 5, total), BASE_MIN_MB * MB);
+}
+
+void memory_divide(struct memory *m, int64_t tree_bytes, int64_t watch_bytes)
+{
+    m->tree_bytes = tree_bytes;
+    m->watch_bytes = watch_bytes;
+    m->watches_max = (size_t)greater(share_of_watches(m), 8 * MB);
+    m->watch_peak = lesser(greater(m->watch_peak, watch_bytes), (int64_t)m->watches_max);
+    int64_t base = base_of_buffers(m);
+    m->base = (size_t)base;
+    m->queue_max = (size_t)lesser(base / 32, LIMIT_IN_PROCESS_BYTES);
+    m->history_max = (size_t)lesser(base / 32, HISTORY_BYTES_MAX);
+    m->log_max = (size_t)lesser(base / 16, LIMIT_LOG_BACKLOG);
+    m->learners_max = (size_t)lesser(base / 8, 1024 * MB);
+}
 
 static int64_t step(const struct memory *m)
 {
     return m->s.total / 128;
 }
+
+bool memory_wants_division(const struct memory *m, int64_t tree_bytes, int64_t watch_bytes)
+{
+    return m->s.total &&
+           llabs(tree_bytes - m->tree_bytes) + llabs(watch_bytes - m->watch_bytes) > step(m);
+}
+
+// ---- the process --------------------------------------------------------------------------------
 
 bool memory_wants_probe(struct memory *m, int64_t tree_bytes, struct mono now)
 {
@@ -83,21 +128,24 @@ bool memory_wants_probe(struct memory *m, int64_t tree_bytes, struct mono now)
 // The allocator keeps what is freed, so little may be left although the tree has much room. So the
 // tree is stopped only when its growth is seen to take from the reserve. It may then fill again
 // what deletions free. If the new nodes do not fit into those gaps, the reserve shrinks further,
-// and its last quarter is not given away.
+// and its last quarter is not given away. The reserve is more than the watches must leave, so the
+// tree stops before it displaces them.
 void memory_on_probe(struct memory *m, int64_t tree_bytes, int64_t left, struct mono now)
 {
-    int64_t reserve = lesser(m->s.total / 4, 512 * MB + m->s.total / 16);
+    int64_t reserve = headroom(m->s.total) / 4 * 3;
     bool has_grown = tree_bytes - m->tree_low >= step(m);
     m->tree_low = has_grown ? tree_bytes : m->tree_low;
     m->next_probe = mono_add_ms(now, PROBE_MS);
     if (left >= reserve) {
         m->tree_limit = m->tree_share;
         m->left_mark = INT64_MAX;
+        m->uncounted = 0;
     } else if (m->left_mark == INT64_MAX) {
         m->left_mark = left;
     } else if (has_grown && left < m->left_mark - step(m)) {
         int64_t limit = left < reserve / 4 ? 0 : tree_bytes;
         m->tree_limit = greater(lesser(limit, m->tree_limit), m->tree_share / 4);
+        m->uncounted = greater(0, m->s.total - reserve - tree_bytes - m->watch_peak);
         m->left_mark = left;
     } else if (left > m->left_mark + reserve / 4) { // buffers had taken it, and are free again
         m->tree_limit = lesser(greater(m->tree_limit, tree_bytes), m->tree_share);

@@ -7,6 +7,8 @@
 // - the size that the tree had when the process came close to its own limit;
 // - the limits of the learners, which they report in MEMORY packets.
 //
+// The watches get a part of what the tree leaves, and the buffers divide what both leave.
+//
 // It does no I/O. node_memory.c connects it to the other parts.
 #pragma once
 
@@ -32,6 +34,11 @@ struct memory_peer {
 
 struct memory {
     struct memory_settings s;
+    int64_t tree_bytes, watch_bytes; // at the last memory_divide()
+    int64_t watch_peak;              // the tables of watches keep their memory
+    int64_t uncounted;               // gaps in the heap, as estimated when the limit was lowered
+    size_t watches_max;
+    size_t base;         // the shares of all buffers are fractions of it
     size_t queue_max;    // for each of: requests in process, proposals in flight
     size_t history_max;  // for the last committed transactions
     size_t log_max;      // for transactions that wait for the disk
@@ -54,9 +61,11 @@ struct memory {
 void memory_init(struct memory *m, const struct memory_settings *s);
 void memory_fini(struct memory *m);
 
+// Sets the shares of watches and buffers. It is due when either size has changed much.
+void memory_divide(struct memory *m, int64_t tree_bytes, int64_t watch_bytes);
+bool memory_wants_division(const struct memory *m, int64_t tree_bytes, int64_t watch_bytes);
 // The bytes that a leader may have in flight. They fill half of learners_max.
 size_t memory_in_flight(const struct memory *m, size_t learners);
-size_t memory_for_watches(const struct memory *m, int64_t tree_bytes);
 
 // Whether memory_on_probe() is due, with the number of bytes that the process can still take.
 bool memory_wants_probe(struct memory *m, int64_t tree_bytes, struct mono now);

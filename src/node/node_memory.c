@@ -79,6 +79,24 @@ static void forget(struct node *n, int64_t sid)
     memory_on_leave(&n->memory, sid, n->role.leader && member && !member->observer);
 }
 
+// The replacement of a vacated tree is being built, and is about as large.
+static int64_t bytes_of_tree(const struct node *n)
+{
+    return tree_is_vacated(n->storage.tree) ? n->memory.tree_bytes : tree_bytes(n->storage.tree);
+}
+
+static void divide(struct node *n)
+{
+    struct memory *m = &n->memory;
+    memory_divide(m, bytes_of_tree(n), (int64_t)serve_watch_bytes(n->clients.serve));
+    n->role.history.bytes_max = m->history_max;
+    n->quorum_port.learners_max = m->learners_max;
+    if (m->s.total && !m->s.embedded) {
+        serve_set_buffer_base(n->clients.serve, m->base);
+        tree_set_buffer_base(n->storage.tree, m->base);
+    }
+}
+
 void node_memory_share(struct node *n)
 {
     struct memory *m = &n->memory;
@@ -87,17 +105,18 @@ void node_memory_share(struct node *n)
             forget(n, m->peers[i].sid);
         }
     }
-    int64_t sid, bytes = tree_bytes(n->storage.tree);
+    divide(n);
+    int64_t sid;
     struct memory_limits up = limits(n, false, &sid), all = limits(n, true, &sid);
     int64_t in_flight = (int64_t)memory_in_flight(m, n->quorum_port.peers.n);
     all.in_process = in_flight < all.in_process ? in_flight : all.in_process;
     n->quorum_port.in_flight_max = (size_t)in_flight;
     pending_set_tree_limit(n->proposer.pending, all.tree_limit);
-    serve_set_shares(n->clients.serve, (size_t)all.in_process, memory_for_watches(m, bytes));
+    serve_set_shares(n->clients.serve, (size_t)all.in_process, m->watches_max);
     for (size_t i = 0; i < m->peers_n; i++) {
         tell(n, &m->peers[i], m->peers[i].is_master ? &up : &all);
     }
-    warn(n, bytes, all.tree_limit, sid);
+    warn(n, m->tree_bytes, all.tree_limit, sid);
 }
 
 void node_memory_begin(struct node *n)
@@ -107,8 +126,6 @@ void node_memory_begin(struct node *n)
     memory_init(&n->memory, &(struct memory_settings){.total = sys.mem_limit,
                                                       .tree_max = n->cfg->tree_memory_kb * 1024,
                                                       .embedded = n->cfg->embedded != NULL});
-    n->role.history.bytes_max = n->memory.history_max;
-    n->quorum_port.learners_max = n->memory.learners_max;
     node_memory_share(n);
 }
 
@@ -148,9 +165,12 @@ void node_memory_hold_proposals(struct node *n)
 void node_memory_turn(struct node *n)
 {
     struct memory *m = &n->memory;
-    int64_t bytes = tree_bytes(n->storage.tree);
+    int64_t bytes = bytes_of_tree(n);
     if (n->env->ops->memory_left && memory_wants_probe(m, bytes, n->env->now)) {
-        memory_on_probe(m, bytes, n->env->ops->memory_left(n->env), n->env->now);
+        int64_t left = n->env->ops->memory_left(n->env) - tree_closing_bytes(n->storage.tree);
+        memory_on_probe(m, bytes, left, n->env->now);
+        node_memory_share(n);
+    } else if (memory_wants_division(m, bytes, (int64_t)serve_watch_bytes(n->clients.serve))) {
         node_memory_share(n);
     }
     node_memory_hold_proposals(n);

@@ -260,11 +260,11 @@ static bool answer_read(struct serve *s, struct conn *c, const struct request *r
     enum zkerr e = read_any(s, c, r, &t, &c->out);
     size_t n = c->out.n - at;
     pace_charge(s, c, 1, n);
-    if (!is_plain(r->op)) {
+    if (!is_plain(r->op) || e == ZK_SYSTEMERROR) {
         pace_measure(s, c);
-        if (e && n == REPLY_HEAD && c->out.cap > 4 * (size_t)LIMIT_CONN_UNSENT_PAUSE) {
-            take_back(c, c->out.n); // a result that has grown beyond its limit
-        }
+    }
+    if (e && n == REPLY_HEAD && c->out.cap > 4 * (size_t)LIMIT_CONN_UNSENT_PAUSE) {
+        take_back(c, c->out.n); // a result that has grown beyond its limit
     }
     if (n > BUDGET_SMALL && !keep_large(s, c, r->op, at)) {
         buf_fini(&t.watches);

@@ -147,13 +147,23 @@ void serve_on_turn(struct serve *s, struct mono now, struct wall wall)
     conn_input_resume_throttled(s);
 }
 
-// Large requests that were begun before the limit was reached are still received.
 void serve_set_shares(struct serve *s, size_t in_process, size_t watches)
 {
     s->throttle.in_process_bytes_max = (int64_t)in_process;
     s->budget.watches_max = watches;
 }
 
+void serve_set_buffer_base(struct serve *s, size_t bytes)
+{
+    s->budget.max = budget_max(bytes);
+}
+
+size_t serve_watch_bytes(const struct serve *s)
+{
+    return watch_bytes(s->watches);
+}
+
+// Large requests that were begun before the limit was reached are still received.
 size_t serve_in_process_max(const struct serve *s)
 {
     return LIMIT_IN_PROCESS_BYTES + s->budget.max / 2;

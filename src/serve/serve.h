@@ -294,6 +294,9 @@ void serve_hold_writes(struct serve *s, bool hold);
 size_t serve_in_process_max(const struct serve *s);
 // Sets the bytes for requests in process, at most LIMIT_IN_PROCESS_BYTES, and for watches.
 void serve_set_shares(struct serve *s, size_t in_process, size_t watches);
+// Replaces memory_limit as the number of which the budget is a quarter.
+void serve_set_buffer_base(struct serve *s, size_t bytes);
+size_t serve_watch_bytes(const struct serve *s);
 
 // Changes which clients are served, when the role changes. Leaving FULL or READ_ONLY closes every
 // connection that has a session or has asked for one, after its output is sent. Everything

@@ -21,3 +21,12 @@ enum zkerr cost_refuse(const struct tree *t, const char *request)
              request);
     return ZK_SYSTEMERROR;
 }
+
+enum zkerr cost_refuse_names(const struct tree *t)
+{
+    log_some(&t->log, LOG_WARN, LOG_ONE, 0,
+             "a list of children is refused with SystemError, because there is memory for only %zu "
+             "bytes of names; read it in pages, as the shell does, or give the server more memory",
+             cost_names_max(t));
+    return ZK_SYSTEMERROR;
+}

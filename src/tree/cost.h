@@ -36,12 +36,22 @@ uint64_t cost_limit(const struct tree *t, size_t request_bytes);
 // Logs that a request is refused because of its cost, and returns the error for it.
 enum zkerr cost_refuse(const struct tree *t, const char *request);
 
-// A limit on the size of a result, as the configuration has lowered it.
+// A limit on the size of a result, as the configuration and the free memory have lowered it.
 static inline size_t cost_bytes_max(const struct tree *t, size_t limit)
 {
     size_t lower = t->cfg.result_bytes_max;
+    limit = t->buffer_base / 8 < limit ? t->buffer_base / 8 : limit;
     return lower && lower < limit ? lower : limit;
 }
+
+// The names of one list. A client cannot ask for less, so they may exceed the share of responses.
+static inline size_t cost_names_max(const struct tree *t)
+{
+    return t->buffer_base / 4;
+}
+
+// Logs that a list is above that, and returns the error for it.
+enum zkerr cost_refuse_names(const struct tree *t);
 
 // Whether the work so far and `more` are above the limit.
 static inline bool cost_exceeds(const struct tree *t, uint64_t limit, uint64_t more)

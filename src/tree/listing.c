@@ -184,7 +184,7 @@ static bool has_room(const struct tree *t, const struct listings *ls, uint32_t r
            ls->n * (t->nodes.next / 8) <= cost_bytes_max(t, LIMIT_LIST_BYTES);
 }
 
-void listing_first(const struct tree *t, uint32_t reader, uint32_t node, struct buf *out)
+bool listing_first(const struct tree *t, uint32_t reader, uint32_t node, struct buf *out)
 {
     struct listings *ls = tree_listings(t);
     struct listing l = {
@@ -198,10 +198,14 @@ void listing_first(const struct tree *t, uint32_t reader, uint32_t node, struct 
         mem_grow((void **)&ls->v, &ls->cap, ls->n + 1, sizeof(l));
         ls->v[ls->n++] = l;
     } else {
-        p.full = SIZE_MAX;
-        put_siblings(t, rest, &p);
+        p.full = p.begin + cost_names_max(t);
+        if (put_siblings(t, rest, &p)) {
+            out->n = p.begin;
+            return false;
+        }
     }
     end_page(&p, &l.stat, l.cursor);
+    return true;
 }
 
 static struct listing *find(struct listings *ls, uint32_t reader, int64_t cursor)

@@ -31,8 +31,9 @@ struct listings *tree_listings(const struct tree *t);
 // A page is a vector of names, the stat that the node had at the first page, and the cursor for the
 // next page, which is 0 in the last one.
 //
-// Appends the first page. If too many listings are open, it has the whole list.
-void listing_first(const struct tree *t, uint32_t reader, uint32_t node, struct buf *out);
+// Appends the first page. If too many listings are open, it has the whole list. False: that is too
+// long for the memory, and nothing is appended.
+bool listing_first(const struct tree *t, uint32_t reader, uint32_t node, struct buf *out);
 // Appends the next page; with `stop` an empty last one. False: this reader has no such listing, or
 // it was ended because all listings together kept more than LIMIT_LIST_BYTES of deleted names,
 // or because one transaction deleted very many nodes while very many listings were open.

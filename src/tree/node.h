@@ -133,6 +133,7 @@ struct tree {
     int64_t zxid;
     int64_t data_size;
     int64_t node_bytes; // the sum of node_bytes()
+    size_t buffer_base; // see size.h
     bool is_vacated;
     uint64_t digest;
     // Lists whose last node was removed by the last transaction. They are kept until the

@@ -45,14 +45,20 @@ static inline void put_data(const struct tree *t, uint32_t h, struct buf *out)
     put_stat(t, h, out);
 }
 
-static void put_children(const struct tree *t, uint32_t h, struct buf *out)
+static enum zkerr put_children(const struct tree *t, uint32_t h, struct buf *out)
 {
     const struct node *n = node_at(t, h);
     tree_charge(t, (uint64_t)n->children * WORK_VISIT);
+    size_t begin = out->n, full = begin + cost_names_max(t);
     buf_put_i32(out, (int32_t)n->children);
     for (uint32_t c = n->first_child; c; c = node_at(t, c)->next) {
         jute_put_bytes(out, node_name(node_at(t, c)));
+        if (out->n > full) {
+            out->n = begin;
+            return cost_refuse_names(t);
+        }
     }
+    return ZK_OK;
 }
 
 struct survey read_survey_begin(const struct tree *t, const struct auth *who, size_t request_bytes,
@@ -166,11 +172,11 @@ enum zkerr read_children(const struct tree *t, const struct auth *who, struct sl
     if (e) {
         return e;
     }
-    put_children(t, h, out);
-    if (with_stat) {
+    e = put_children(t, h, out);
+    if (!e && with_stat) {
         put_stat(t, h, out);
     }
-    return ZK_OK;
+    return e;
 }
 
 enum zkerr read_first_page(const struct tree *t, const struct auth *who, struct slice path,
@@ -178,8 +184,8 @@ enum zkerr read_first_page(const struct tree *t, const struct auth *who, struct 
 {
     uint32_t h;
     enum zkerr e = find(t, who, NULL, path, PERM_READ, &h);
-    if (!e) {
-        listing_first(t, reader, h, out);
+    if (!e && !listing_first(t, reader, h, out)) {
+        return cost_refuse_names(t);
     }
     return e;
 }
@@ -209,7 +215,7 @@ static enum zkerr select_children(struct survey *s, const struct node *parent,
         return cost_refuse(t, "filteredList");
     }
     tree_charge(t, work);
-    size_t bytes = s->out->n - s->begin;
+    size_t bytes = s->out->n - s->begin, names = 0;
     for (uint32_t c = parent->first_child; c; c = node_at(t, c)->next) {
         const struct node *n = node_at(t, c);
         if (!is_listed(n, q->filter)) {
@@ -222,7 +228,11 @@ static enum zkerr select_children(struct survey *s, const struct node *parent,
             return cost_refuse(t, "filteredList");
         }
         bytes += (q->with_stat ? JUTE_STAT_LEN : 0) + (q->with_data ? 4 + node_data_len(n) : 0);
+        names += 4 + node_name(n).n;
         buf_put(listed, &c, sizeof(c));
+    }
+    if (names > cost_names_max(t)) {
+        return cost_refuse_names(t);
     }
     return bytes > cost_bytes_max(t, LIMIT_LIST_BYTES) ? cost_refuse(t, "filteredList") : ZK_OK;
 }
@@ -255,7 +265,7 @@ static enum zkerr put_list(struct survey *s, uint32_t h, const struct list_detai
     enum zkerr e = ZK_OK;
     struct buf listed = {0};
     if (q->filter == LIST_ALL && !q->with_stat && !q->with_data) {
-        put_children(t, h, out);
+        e = put_children(t, h, out);
     } else {
         e = select_children(s, node_at(t, h), q, &listed);
         put_column(t, &listed, COLUMN_NAME, !e, out);
@@ -332,8 +342,7 @@ static enum zkerr put_part(struct survey *s, const struct read_part *p, uint32_t
         put_data(s->t, h, s->out);
         return ZK_OK;
     case OP_GET_CHILDREN:
-        put_children(s->t, h, s->out);
-        return ZK_OK;
+        return put_children(s->t, h, s->out);
     case OP_LIST_RECURSIVE:
         return put_descendants(s, h, p->limit);
     default:

@@ -9,6 +9,12 @@
 // Nodes and ACL lists, with what a snapshot and the end of a session need for them. Sessions do not
 // count.
 int64_t tree_bytes(const struct tree *t);
+// The part of it that is allocated only when sessions end, without the paths.
+int64_t tree_closing_bytes(const struct tree *t);
+
+// Responses and the bytes that wait for a snapshot get fractions of this. At first it is
+// tree_config.memory.
+void tree_set_buffer_base(struct tree *t, size_t bytes);
 
 // Frees the nodes of a tree that is about to be replaced. It keeps its zxid and sessions, and must
 // be neither served nor written to a snapshot until tree_swap().

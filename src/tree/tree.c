@@ -63,6 +63,7 @@ static void init(struct tree *t)
     t->digest = 0;
     t->data_size = 1; // Apache's table counts the root twice, also as "/"
     t->node_bytes = 0;
+    t->buffer_base = t->cfg.memory ? (size_t)t->cfg.memory : SIZE_MAX;
     t->acl_dropped_n = 0;
     t->points_n = t->points_at = 0;
     t->may_be_fuzzy = t->differs = false;
@@ -124,6 +125,7 @@ void tree_swap(struct tree *a, struct tree *b)
     *b = was;
     b->work = a->work;
     a->work = was.work;
+    a->buffer_base = was.buffer_base;
     listings_succeed(a->listings, b->listings);
     point_home(a);
     point_home(b);
@@ -133,6 +135,11 @@ void tree_empty(struct tree *t)
 {
     fini(t);
     init(t);
+}
+
+void tree_set_buffer_base(struct tree *t, size_t bytes)
+{
+    t->buffer_base = bytes;
 }
 
 void tree_vacate(struct tree *t)
@@ -316,4 +323,9 @@ int64_t tree_data_size(const struct tree *t)
 int64_t tree_bytes(const struct tree *t)
 {
     return t->node_bytes + acl_table_bytes(t->acls);
+}
+
+int64_t tree_closing_bytes(const struct tree *t)
+{
+    return (int64_t)tree_ephemeral_count(t) * CLOSING_BYTES;
 }

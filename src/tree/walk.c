@@ -117,12 +117,11 @@ bool tree_walk_overflowed(const struct tree *t)
     return t->walk.overflowed;
 }
 
-// The bytes that may wait: a quarter of what the tree leaves of three quarters of the memory. The
-// disk works on a second buffer, and each may be half empty. A slice alone never reaches this.
+// The bytes that may wait. The disk works on a second buffer, and each may be half empty. A slice
+// alone never reaches this.
 static size_t waiting_max(const struct tree *t)
 {
-    int64_t spare = (t->cfg.memory / 4 * 3 - tree_bytes(t)) / 4, least = t->cfg.memory / 16;
-    size_t share = (size_t)(spare > least ? spare : least);
+    size_t share = t->buffer_base / 16;
     size_t slice = 2 * (size_t)LIMIT_SNAP_BACKLOG + t->cfg.bytes_max;
     return share > 2 * slice ? share - slice : slice;
 }

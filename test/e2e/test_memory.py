@@ -78,7 +78,7 @@ def test_the_smallest_server_limits_the_tree(make_ensemble):
                                    {"data": bytes(1_000_000)}, {"acl_bytes": 50_000}],
                          ids=["tiny", "ephemeral", "large", "acl"])
 def test_a_full_server_restarts_and_takes_writes_after_deletions(make_server, kind, shape):
-    server = make_server({"snapCount": 40, "forceSync": "no"}, launcher=limit(128, kind))
+    server = make_server({"snapCount": 40, "forceSync": "no"}, launcher=limit(320, kind))
     with zk.Conn(server.port) as c:
         paths = fill(c, **shape)
     server.restart(kill=True)
@@ -97,6 +97,48 @@ def test_gaps_that_no_node_fits_into_end_no_server(make_server):
     assert "short of memory" in server.stderr_text()
 
 
+def test_a_list_that_does_not_fit_is_refused(make_server):
+    server = make_server({"forceSync": "no"}, launcher=limit(128))
+    with zk.Conn(server.port) as c:
+        paths = fill(c, "/" + "n" * 50_000)
+        assert c.err(zk.GET_CHILDREN, zk.ustr("/") + zk.boolean(False)) == SYSTEMERROR
+        for path in paths[10:]:
+            c.delete(path)
+        assert len(c.children("/")) == 11
+
+
+def watch_missing_nodes(conn, prefix, count):
+    with contextlib.suppress(OSError, zk.Closed):
+        for at in range(0, count, 4000):
+            paths = zk.vec([f"{prefix}-{i:0100}" for i in range(at, at + 4000)], zk.ustr)
+            conn.call(zk.SET_WATCHES, zk.i64(0) + zk.i32(0) + paths + zk.i32(0))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("watches_first", [False, True])
+def test_a_full_tree_with_watches_and_slow_readers_ends_no_server(make_server, watches_first):
+    server = make_server({"forceSync": "no", "maxClientCnxns": 0, "snapCount": 100,
+                          "maxSessionTimeout": 300_000}, launcher=limit(320))
+    c, *others = [zk.Conn(server.port, timeout_ms=300_000) for _ in range(200)]
+    data = bytes(500_000)
+    if not watches_first:
+        assert len(fill(c, data=data)) * len(data) > 0.7 * 320 * MB
+    for i, watcher in enumerate(others[:20]):
+        watch_missing_nodes(watcher, f"/w{i}", 20_000)
+    if watches_first:
+        fill(c, data=data)
+        for watcher in others[:20]:
+            watcher.ping()
+    for reader in others[20:]:
+        for _ in range(30):
+            reader.send(zk.GET_DATA, zk.ustr("/0") + zk.boolean(False))
+    for i in range(200):
+        c.set(f"/{i}", data)
+    c.create("/lock", flags=zk.EPHEMERAL)
+    for conn in [c, *others]:
+        conn.drop()
+
+
 def flood(conn, path):
     """Writes without waiting for responses, until the server stops reading."""
     conn.sock.settimeout(3)
@@ -108,7 +150,7 @@ def flood(conn, path):
 @pytest.mark.long
 @pytest.mark.parametrize("stopped", [[], [1], [1, 4, 5], [1, 2], [3]], ids=str)
 def test_stopped_servers_end_no_other_one_with_a_full_tree(make_ensemble, stopped):
-    e = start(make_ensemble, [192] * 5, "RRRRoRo")
+    e = start(make_ensemble, [320] * 5, "RRRRoRo")
     with ensemble.connect(e[3]) as c:
         path = fill(c, data=bytes(500_000))[0]
     conns = [ensemble.connect(m) for m in e if m.sid not in stopped]
@@ -146,4 +188,4 @@ def test_a_snapshot_reuses_the_memory_of_the_tree_that_it_replaces(make_ensemble
     e[1].start()
     e.wait_serving(timeout_s=120)
     assert "received and installed" in e[1].stderr_text()
-    assert e[1].status_kb("VmHWM") < 192 * 1024
+    assert e[1].status_kb("VmHWM") < (176 + 64) * 1024       # the tree and the buffers

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "serve/budget.h"
 #include "test/support/node_rig.h"
 #include "test/support/serve_rig.h"
 #include "tree/size.h"
@@ -17,18 +18,19 @@
 
 #define MB ((int64_t)1 << 20)
 
-enum { DATA = 256 * 1024 };
+enum { DATA = 128 * 1024 };
 
-static void has_64_mb(struct env *e, struct env_sysinfo *info)
+// So little that the buffers have their least shares, whatever the tree takes.
+static void has_32_mb(struct env *e, struct env_sysinfo *info)
 {
     (void)e;
-    *info = (struct env_sysinfo){.max_fds = 1 << 20, .mem_limit = 64 * MB};
+    *info = (struct env_sysinfo){.max_fds = 1 << 20, .mem_limit = 32 * MB};
 }
 
 static struct nrig *small_server(const char *lines)
 {
     struct fake_env *f = fake_env_new(7);
-    f->ops.sysinfo = has_64_mb;
+    f->ops.sysinfo = has_32_mb;
     return nrig_new_on(f, 1, 3, 1, lines);
 }
 
@@ -87,7 +89,7 @@ static void a_leader_waits_for_its_quorum_instead_of_dropping_it(void **state)
     for (int i = 1; i <= 40; i++) {
         create(r, i);
     }
-    assert_int_equal(leader_in_flight(r->n->role.leader), 2 * MB / DATA);
+    assert_int_equal(leader_in_flight(r->n->role.leader), MB / DATA);
     nrig_slow(r, two, false);
     for (int i = 1; i <= 40; i++) {
         nrig_send(r, two, QPACKET_ACK, nth(i), SLICE_NULL);
@@ -109,8 +111,8 @@ static void the_smallest_member_limits_the_tree(void **state)
     uint32_t two = nrig_lead(r, 2), three = nrig_learner(r, 3, false, 0);
     report(r, nrig_learner(r, 9, true, 0), 1, 1); // no member
     report(r, two, -1, -1);
-    assert_int_equal(node_tree_limit(r->n), 32 * MB);
-    report(r, three, 4 * MB, 2 * MB);
+    assert_int_equal(node_tree_limit(r->n), 16 * MB);
+    report(r, three, 4 * MB, MB);
     commit(r, two, 1, 7);
     nrig_pass(r, 100);
     assert_true(fake_env_logged(r->f, "nearly full"));
@@ -121,7 +123,7 @@ static void the_smallest_member_limits_the_tree(void **state)
     nrig_pass(r, 100);
     assert_int_equal(node_tree_limit(r->n), 4 * MB);
     nrig_learner(r, 3, false, nth(8)); // as another program, which reports nothing
-    assert_int_equal(node_tree_limit(r->n), 32 * MB);
+    assert_int_equal(node_tree_limit(r->n), 16 * MB);
     nrig_free(&r);
 }
 
@@ -130,16 +132,16 @@ static void a_snapshot_that_changes_overtake_is_written_again(void **state)
     (void)state;
     struct nrig *r = small_server("syncLimit=100\nsuspicionTimeout=0\n");
     uint32_t two = nrig_lead(r, 2), three = nrig_learner(r, 3, false, 0);
-    commit(r, two, 1, 48);
+    commit(r, two, 1, 96);
     r->hold_jobs = true;
     disk_snapshot_soon(r->n->storage.disk);
-    for (int i = 1; i <= 48; i++) {
+    for (int i = 1; i <= 96; i++) {
         struct buf b = {0};
         struct delete_request d = {slice_str(arena_fmt(&r->arena, "/%d", i)), -1};
         jute_put_record(&b, &record_delete_request, &d);
         nrig_ask(r, OP_DELETE, buf_slice(&b));
-        nrig_send(r, two, QPACKET_ACK, nth(48 + i), SLICE_NULL);
-        nrig_send(r, three, QPACKET_ACK, nth(48 + i), SLICE_NULL);
+        nrig_send(r, two, QPACKET_ACK, nth(96 + i), SLICE_NULL);
+        nrig_send(r, three, QPACKET_ACK, nth(96 + i), SLICE_NULL);
         buf_fini(&b);
     }
     r->hold_jobs = false;
@@ -149,7 +151,7 @@ static void a_snapshot_that_changes_overtake_is_written_again(void **state)
     disk_get_stats(r->n->storage.disk, &stats);
     assert_true(fake_env_logged(r->f, "is given up"));
     assert_int_equal(stats.snap_count, 1);
-    assert_int_equal(stats.last_snap_zxid, nth(96));
+    assert_int_equal(stats.last_snap_zxid, nth(192));
     nrig_free(&r);
 }
 
@@ -176,7 +178,7 @@ static void a_follower_reads_no_faster_than_its_disk_writes(void **state)
     struct nrig *r = small_server(NULL);
     uint32_t leader = nrig_follow(r, 3);
     r->hold_jobs = true;
-    for (int i = 1; i <= 4 * MB / DATA; i++) {
+    for (int i = 1; i <= 2 * MB / DATA; i++) {
         assert_false(r->f->net.conns[leader].paused);
         replicate(r, leader, i);
     }
@@ -188,7 +190,7 @@ static void a_follower_reads_no_faster_than_its_disk_writes(void **state)
     nrig_free(&r);
 }
 
-// A follower with a tree of 10 MB is told by its next leader to cut its log.
+// A follower with a tree of 5 MB is told by its next leader to cut its log.
 static struct nrig *truncated(int64_t zxid)
 {
     struct nrig *r = small_server(NULL);
@@ -245,16 +247,36 @@ static void a_tree_stops_when_it_takes_from_the_reserve(void **state)
     struct memory m;
     memory_init(&m, &(struct memory_settings){.total = 1024 * MB});
     assert_false(memory_wants_probe(&m, MB, m.next_probe));
-    assert_int_equal(probe(&m, 200, 250), 512);
-    assert_int_equal(probe(&m, 300, 250), 512); // it grows into memory that was freed
-    assert_int_equal(probe(&m, 310, 240), 310);
-    assert_int_equal(probe(&m, 200, 240), 310); // deletions make room
-    assert_int_equal(probe(&m, 210, 230), 210); // but new nodes do not fit there
-    assert_int_equal(probe(&m, 150, 70), 210);
-    assert_int_equal(probe(&m, 160, 60), 128);
-    assert_int_equal(probe(&m, 160, 200), 160);
-    assert_int_equal(probe(&m, 160, 300), 512);
+    assert_int_equal(probe(&m, 200, 190), 768);
+    assert_int_equal(probe(&m, 300, 190), 768); // it grows into memory that was freed
+    assert_int_equal(probe(&m, 310, 180), 310);
+    assert_int_equal(probe(&m, 200, 180), 310); // deletions make room
+    assert_int_equal(probe(&m, 210, 170), 210); // but new nodes do not fit there
+    assert_int_equal(probe(&m, 190, 50), 210);
+    assert_int_equal(probe(&m, 200, 40), 192);
+    assert_int_equal(probe(&m, 200, 150), 200);
+    assert_int_equal(probe(&m, 200, 300), 768);
     memory_fini(&m);
+}
+
+static void the_shares_never_add_up_to_more_than_the_memory(void **state)
+{
+    (void)state;
+    for (int64_t total = 256 * MB; total <= 65536 * MB; total *= 2) {
+        for (int64_t eighths = 0; eighths <= 8; eighths++) {
+            struct memory m;
+            memory_init(&m, &(struct memory_settings){.total = total});
+            assert_true(m.tree_share >= (total > 256 * MB ? total / 4 * 3 : 176 * MB));
+            int64_t tree = m.tree_share / 8 * eighths;
+            for (int64_t watches = 0; watches <= (int64_t)m.watches_max; watches += total / 64) {
+                memory_divide(&m, tree, watches);
+                size_t buffers = budget_max(m.base) + m.base / 16 + m.learners_max + m.log_max +
+                                 2 * m.queue_max + m.history_max;
+                assert_true(tree + m.tree_share / 64 + watches + (int64_t)buffers <
+                            total - 16 * MB);
+            }
+        }
+    }
 }
 
 static void a_set_limit_and_a_broker_ignore_the_process(void **state)
@@ -280,6 +302,7 @@ int main(void)
         cmocka_unit_test(a_large_tree_makes_room_for_its_replacement),
         cmocka_unit_test(it_is_read_again_if_the_replacement_fails),
         cmocka_unit_test(a_tree_stops_when_it_takes_from_the_reserve),
+        cmocka_unit_test(the_shares_never_add_up_to_more_than_the_memory),
         cmocka_unit_test(a_set_limit_and_a_broker_ignore_the_process),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
