@@ -39,7 +39,7 @@ import time
 DIAL_RETRY_S = 1.0
 CHUNK = 65536
 QUEUE_CHUNKS = 64
-NEWLEADER, LEADERINFO, SNAP, LEASE = 10, 17, 15, 1001
+NEWLEADER, LEADERINFO, SNAP, FIRST_OF_REEVE = 10, 17, 15, 1001
 PACKET_NAMES = {2: "PROPOSAL", 4: "COMMIT", 8: "INFORM", 9: "COMMITANDACTIVATE", 10: "NEWLEADER",
                 12: "UPTODATE", 13: "DIFF", 14: "TRUNC", 15: "SNAP", 17: "LEADERINFO",
                 19: "INFORMANDACTIVATE", 5: "PING"}
@@ -67,7 +67,7 @@ class Relay:
 
     def syncs(self):
         """Returns (learner, leader, [(packet name, zxid)...]) for each quorum connection so far,
-        oldest first. The packets end with NEWLEADER or SNAP, without LEADERINFO and LEASE."""
+        oldest first. The packets end with NEWLEADER or SNAP, without LEADERINFO and Reeve's own."""
         return [(s["learner"], s["leader"], [tuple(p) for p in s["packets"]])
                 for s in self.ask({"do": "syncs"})["syncs"]]
 
@@ -129,7 +129,7 @@ class Sniffer:
         if len(self.data) < end + 4:
             return False
         ids = struct.unpack_from(">i", self.data, end)[0]
-        if kind not in (LEADERINFO, LEASE):
+        if kind != LEADERINFO and kind < FIRST_OF_REEVE:
             self.packets.append((PACKET_NAMES.get(kind, str(kind)), zxid))
         # A leader sends no identities. This code cannot decode a stream that has them.
         self.done = kind in (NEWLEADER, SNAP) or ids > 0
