@@ -18,8 +18,12 @@ LIBS_rel := $(if $(filter /%,$(STDCXX)),$(subst -lsnappy,-static-libgcc -Wl$(COM
 LIBS_san := $(LIBS)
 LIBS_pic := -lpthread
 HARDEN   := -fstack-protector-strong -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
+# On x86, gcc clears a struct of more than 80 bytes with `rep stos`, which takes long to start. A
+# write passes dozens of such events and actions. With this flag gcc uses plain stores, like clang.
+STORES   := -mstringop-strategy=libcall
+STORES   := $(shell $(CC) -Werror $(STORES) -E -x c /dev/null >/dev/null 2>&1 && echo $(STORES))
 
-CFLAGS_rel   = -O2 -g -fno-omit-frame-pointer $(HARDEN) $(CFLAGS)
+CFLAGS_rel   = -O2 -g -fno-omit-frame-pointer $(STORES) $(HARDEN) $(CFLAGS)
 LDFLAGS_rel  = -Wl,-z,relro,-z,now $(LDFLAGS)
 CFLAGS_pic   = $(CFLAGS_rel) -fPIC -fvisibility=hidden -ffunction-sections -fdata-sections
 LDFLAGS_pic  = $(LDFLAGS_rel) -Wl,-z,defs
