@@ -156,8 +156,8 @@ def sync_nothing(e, x):
         last = x.zxid()
         leave(e, x)
         packets = sync_back(e, x)
-        # A session of an earlier test may have expired in the meantime. Then try again.
-        if kinds(packets) == ["DIFF", "NEWLEADER"]:
+        # An earlier session may have expired or been evicted, before or after the kill.
+        if kinds(packets) == ["DIFF", "NEWLEADER"] and packets[0][1] == last:
             break
     assert kinds(packets) == ["DIFF", "NEWLEADER"], packets
     assert packets[0][1] == last

@@ -259,7 +259,8 @@ class Ensemble:
         may_differ = any(m.log_files() for m in first)
         for m in first:
             m.start()
-        if self.wait_serving(first) is not self[sid] and may_differ:
+        self.wait_serving(first)
+        if may_differ and self.wait_leader() is not self[sid]:
             # Another one had logged more when they were killed. Now their histories are equal.
             for m in first:
                 m.kill()
@@ -334,7 +335,6 @@ class Ensemble:
 
         harness.poll_until(serving, timeout_s, lambda: f"{members} serve\n" + self.words(),
                            every_s=0.05)
-        return self.leader()
 
     def words(self):
         """Returns the mode of each member and the last lines of its log."""

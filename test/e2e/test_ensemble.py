@@ -64,7 +64,7 @@ def test_words_tell_the_role(quad):
 def test_epoch_files_agree(quad):
     epochs = {m.epoch_file(name) for m in quad for name in ("currentEpoch", "acceptedEpoch")}
     assert len(epochs) == 1
-    with ensemble.connect(quad.leader()) as c:
+    with ensemble.connect(quad.wait_leader()) as c:
         assert c.ping() >> 32 == epochs.pop()
 
 
@@ -425,11 +425,19 @@ def test_garbage_on_the_ports_of_the_ensemble(quad, port):
 
 # ---- synchronisation
 
-@pytest.mark.parametrize("case", [cases.sync_nothing, cases.sync_diff, cases.sync_far_behind,
-                                  cases.sync_empty, cases.sync_trunc, cases.sync_trunc_diff],
+@pytest.mark.parametrize("case", [cases.sync_far_behind, cases.sync_empty],
                          ids=lambda f: f.__name__)
 def test_synchronisation(quad, case):
     case(quad, quad[3])
+
+
+@pytest.mark.parametrize("case", [cases.sync_nothing, cases.sync_diff, cases.sync_trunc,
+                                  cases.sync_trunc_diff], ids=lambda f: f.__name__)
+def test_packets_of_a_synchronisation(make_ensemble, case):
+    """No other transaction may come in between. In `quad` the sessions of earlier tests expire, and
+    those of a killed server are evicted after its short syncLimit."""
+    e = make_ensemble("RRRRo", relays=True, config={"snapshotSizeFactor": 0, "syncLimit": 120})
+    case(e.start(leader=3), e[3])
 
 
 def test_observer_comes_back_with_an_empty_disk(quad):
@@ -478,10 +486,10 @@ def test_local_sessions_become_global_with_their_first_ephemeral(make_ensemble):
                                      "localSessionsUpgradingEnabled": "true"})
     e.start(leader=3)
     for m in e:
-        before = e.leader().zxid()
+        before = e.wait_leader().zxid()
         c = ensemble.connect(m)
         c.sync("/")
-        assert e.leader().zxid() == before, "a local session made a transaction"
+        assert e.wait_leader().zxid() == before, "a local session made a transaction"
         c.create(f"/local-{m.sid}")
         other = next(x for x in e if x is not m)
         c.create(f"/local-{m.sid}/e", flags=zk.EPHEMERAL)

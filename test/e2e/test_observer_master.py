@@ -50,7 +50,7 @@ def test_an_observer_hangs_on_a_follower(with_master):
     e = with_master
     observer = e[4]
     master = master_of(e, observer)
-    assert e.leader().mntr()["zk_synced_observers"] == "0"
+    assert e.wait_leader().mntr()["zk_synced_observers"] == "0"
     cases.write_everywhere(e, "first")
     cases.ephemerals_follow_the_session(e, "first")
     renews_its_session(master, observer)
@@ -99,7 +99,7 @@ def test_a_session_lives_on_by_what_the_observer_hears(with_master):
 def test_the_leader_changes(with_master):
     e = with_master
     master_of(e, e[4])
-    old = e.leader()
+    old = e.wait_leader()
     old.kill()
     new = e.wait_leader(e.others(old))
     old.start()

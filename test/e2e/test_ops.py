@@ -367,7 +367,7 @@ def test_leadership_is_handed_over(make_ensemble):
     """Another server leads, the old leader follows, and a client loses no write."""
     ports = {sid: {"admin.serverPort": harness.free_port()} for sid in (1, 2, 3)}
     servers = make_ensemble("RRR", config={"admin.enableServer": "true"}, per_member=ports)
-    leader = servers.start(leader=3).leader()
+    leader = servers.start(leader=3).wait_leader()
     client = kazoo_of(*servers)
     client.create("/n")
 
@@ -379,7 +379,8 @@ def test_leadership_is_handed_over(make_ensemble):
     admin("resign", leader)
     client.retry(client.set, "/n", b"1")
     harness.poll_until(lambda: leader.mode() == "follower", what="the old leader follows")
-    assert servers.wait_serving() in (servers[1], servers[2])  # a leader that drains needs both
+    servers.wait_serving()  # a leader that drains needs both
+    assert servers.wait_leader() in (servers[1], servers[2])
     assert client.retry(client.get, "/n")[0] == b"1"
     client.stop()
     client.close()

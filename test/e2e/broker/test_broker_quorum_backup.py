@@ -17,7 +17,8 @@ from test_broker_quorum import QUICK, check_records, produce, wait_in_sync
 
 OF_ZOOKEEPER = re.compile(r"(?i)zookeeper|znode|coordination|:2181\b")
 OF_DELAYS = re.compile("has been silent for|have had no leader for|no controller has been ready for"
-                       "|no connection to the controllers|writing the transaction log took")
+                       "|no connection to the controllers|writing the transaction log took"
+                       "|this server still cannot serve")
 
 
 def reeve(*args, code=0):
