@@ -26,7 +26,9 @@ struct peer {
     uint8_t tries;        // how often the last SEND may be retried; 0 once the
                           // peer has sent something
     bool retry;           // dial again at retry_at unless it is up by then
-    struct mono retry_at;
+    bool retry_is_quick;  // it is not counted in `tries`
+    bool heard;           // on its present connection
+    struct mono retry_at, quick_until;
     struct buf next, last;
 };
 
@@ -267,7 +269,8 @@ static void dial(struct links *l, struct peer *p, struct target t, struct mono n
 static void retry_later(struct peer *p, struct mono now)
 {
     p->retry = p->tries > 0;
-    p->retry_at = mono_add_ms(now, LINKS_RETRY_MS);
+    p->retry_is_quick = now.ns < p->quick_until.ns;
+    p->retry_at = mono_add_ms(now, p->retry_is_quick ? LINKS_QUICK_RETRY_MS : LINKS_RETRY_MS);
 }
 
 static void dial_failed(struct links *l, struct peer *p)
@@ -306,7 +309,7 @@ static void write_next(struct links *l, struct peer *p)
 static void come_up(struct links *l, struct peer *p, uint32_t conn)
 {
     disconnect(l, p);
-    p->retry = false;
+    p->retry = p->heard = false;
     p->up = true;
     p->conn = conn;
     p->busy = false;
@@ -455,6 +458,7 @@ static void read_frames(struct links *l, uint32_t id)
         struct peer *p = find_peer(l, c->sid);
         if (p) {
             p->tries = 0;
+            p->heard = true;
         }
         rest = slice_skip(rest, bytes);
     }
@@ -505,7 +509,6 @@ static void on_drained(struct links *l, uint32_t id)
 
 static void try_again(struct links *l, struct peer *p, struct mono now)
 {
-    p->tries--;
     if (!p->waits) {
         buf_clear(&p->next);
         buf_put_slice(&p->next, buf_slice(&p->last));
@@ -519,11 +522,14 @@ static void try_again(struct links *l, struct peer *p, struct mono now)
 // A message that was sent on a broken connection may be lost, so it is sent again on a new one at
 // once. When a leader dies, its followers notice it on the quorum port and send votes to each
 // other and to the dead leader at the same moment. Only the new dial then shows that the leader is
-// down. A second retry follows after LINKS_RETRY_MS, because the dying process may still have
-// accepted the first one.
+// down. More retries follow, because the dying process may still have accepted the first one.
 static void mend(struct links *l, struct peer *p, struct mono now)
 {
+    if (p->heard) {
+        p->quick_until = mono_add_ms(now, LINKS_RETRY_MS);
+    }
     if (p->tries == 2) {
+        p->tries--;
         try_again(l, p, now);
     } else {
         retry_later(p, now);
@@ -619,6 +625,7 @@ static void on_timer(struct links *l, struct mono now)
         if (p->retry && p->retry_at.ns <= now.ns) {
             p->retry = false;
             if (p->tries) {
+                p->tries = (uint8_t)(p->tries - !p->retry_is_quick);
                 try_again(l, p, now);
             }
         }

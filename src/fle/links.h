@@ -20,6 +20,9 @@
 // lost. It is then sent again on a new connection: at once, and a second time after LINKS_RETRY_MS,
 // because a dying process may have accepted the first retry. A server with a smaller sid also dials
 // again if the larger one does not dial back. In all other cases the next SEND dials.
+//
+// A process takes milliseconds to close its sockets, and the election waits for its port to refuse.
+// So for LINKS_RETRY_MS after a working connection has broken, there are further, quick retries.
 #pragma once
 
 #include "base/mtime.h"
@@ -33,6 +36,7 @@ enum {
     LINKS_STRANGER_DIALS_MAX = 32,     // in flight to servers that are no members;
                                        // anybody can cause them
     LINKS_RETRY_MS = 50, // enough for a living server to dial back; a dead one refuses
+    LINKS_QUICK_RETRY_MS = 8,
     LINKS_DIAL_ADDRS_MAX = 2 * MEMBERS_ADDRS_MAX
 };
 

@@ -223,6 +223,28 @@ static void a_knock_that_nobody_answers_is_repeated_once(void **state)
     links_free(&r.links);
 }
 
+// Its connection is closed, but its port stays open for a moment, or even for good.
+static void a_dying_server_is_dialed_again_soon_but_not_for_ever(void **state)
+{
+    (void)state;
+    struct rig r;
+    open_rig(&r, 1);
+    accept(&r, 5);
+    hello_from(&r, 5, 2, "h2:21842");
+    data(&r, 5, SLICE_LIT("\0\0\0\1x"));
+    send(&r, 2, "one");
+    conn_event(&r, LINKS_CLOSED, 5);
+    dialed(&r, check_dial(&r, 0, 2, "h2", 21842), 6);
+    assert_true(links_next(r.links, &r.now));
+    assert_int_equal(mono_diff_ms(r.now, (struct mono){0}), LINKS_QUICK_RETRY_MS);
+    for (uint32_t conn = 7; links_next(r.links, &r.now); conn++) {
+        assert_true(mono_diff_ms(r.now, (struct mono){0}) / LINKS_RETRY_MS < 3);
+        step(&r, (struct links_event){.type = LINKS_TIMER});
+        dialed(&r, check_dial(&r, 0, 2, "h2", 21842), conn);
+    }
+    links_free(&r.links);
+}
+
 static void a_smaller_one_that_knocks_is_dialed_where_it_says(void **state)
 {
     (void)state;
@@ -753,6 +775,7 @@ int main(void)
         cmocka_unit_test(the_larger_keeps_what_it_dialed),
         cmocka_unit_test(the_smaller_knocks_and_is_dialed_back),
         cmocka_unit_test(a_knock_that_nobody_answers_is_repeated_once),
+        cmocka_unit_test(a_dying_server_is_dialed_again_soon_but_not_for_ever),
         cmocka_unit_test(a_smaller_one_that_knocks_is_dialed_where_it_says),
         cmocka_unit_test(strangers),
         cmocka_unit_test(any_cut_of_the_bytes_is_the_same),
