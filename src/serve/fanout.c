@@ -172,7 +172,7 @@ static void push(struct serve *s, struct fanout_queue *q, const struct fanout_de
     struct fanout_debt *tail = q->n ? &q->debts[q->n - 1] : NULL;
     struct fanout_batch *b = d->batch;
     b->refs++;
-    if (tail && !d->before && b->charged && d->mask == all_of(b) &&
+    if (q->n && !d->before && b->charged && d->mask == all_of(b) &&
         end_of(tail->last) == b->position) {
         tail->last->next = b;
         tail->last = b;

@@ -2,9 +2,8 @@
 """Clients keep their connections through an election, with their writes and watches."""
 import contextlib
 
-import pytest
-
 import ensemble
+import pytest
 import zk
 
 pytestmark = pytest.mark.reeve_only(reason="Apache closes all connections at an election")

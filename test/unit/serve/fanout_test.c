@@ -287,7 +287,7 @@ static void an_event_may_have_more_groups_than_a_batch(void **state)
     struct rig *r = *state;
     char path[4 * NOTIFY_GROUPS + 1] = "";
     for (size_t n = 0; n < sizeof(path) - 1; n += 2) {
-        memcpy(path + n, "/a", 2);
+        memcpy(path + n, "/a", sizeof("/a"));
         rig_put_create(&requests, 1, OP_CREATE, path, SLICE_LIT(""), 0);
         rig_put_int(&requests, 2, OP_ADD_WATCH, path, 1);
         send(r, n == sizeof(path) - 5 ? OTHER : OWNER); // the parent's group is the last one
