@@ -188,7 +188,7 @@ FUZZED   := $(SUPPORT) $(addprefix broker/,format auth metadata config group ass
             broker/kraft broker/share_state broker/wire broker/base \
             $(filter-out broker/% offline recipes src/node src/fle src/os $(LIB_TLS) \
             $(LIB_GSS),$(LAYERS))
-ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk \
+ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk src/node/window \
             $(addprefix broker/quorum/,founding nodes status) broker/takeover/folders \
             $(addprefix broker/manage/,fetched record_json)) \
             $(call archives,fuzz,$(FUZZED))
