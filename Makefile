@@ -41,7 +41,7 @@ say      = $(if $(filter 1,$(V)),@:,@printf '  %-5s %s\n' $(1) $(2))
 FOLDERS  := $(foreach d,$(shell sed -n 's/^| `\([^`]*\)`.*/\1/p' docs/folders.md | tac),\
             $(if $(wildcard $(d)/*.c),$(d)))
 # These get no archive: see more_sim, the rules for examples and reeve-decode, and bench/.
-FOLDERS  := $(filter-out sim/% examples bench/clients bench/kbench broker/decode/main,$(FOLDERS))
+FOLDERS  := $(filter-out sim/% examples bench/clients bench/kbench %/decode/main,$(FOLDERS))
 # Folders of programs. Their files except main.c also go into archives, so that tests can link them.
 PROGDIRS := daemon cli bench sim broker/main
 parts     = $(filter $(1) $(addsuffix /%,$(1)),$(FOLDERS))
@@ -101,7 +101,7 @@ $(foreach f,rel pic san fuzz,$(eval $(call flavour_rules,$(f))))
 embedder = $(foreach f,rel san fuzz,$(BUILD)/$(f)/obj/$(1).o)
 $(call embedder,src/web/files): $(wildcard src/web/*.js src/web/*.css)
 $(call embedder,src/admin/console_files): $(wildcard src/admin/console/*)
-$(call embedder,broker/console/page): $(wildcard broker/console/page/*)
+$(call embedder,broker/operate/console/page): $(wildcard broker/operate/console/page/*)
 
 # $(1): flavour, $(2): folder. The folder itself is a prerequisite: its modification time changes
 # when a file is added or removed, and then the archive is rebuilt. The path is written as ./folder,
@@ -188,7 +188,7 @@ $(BUILD)/examples/%: examples/%.c $(BUILD)/libreeve.a
 
 # The load and the bare server of bench/broker. It is not installed.
 $(BUILD)/kbench: $(patsubst %.c,$(BUILD)/rel/obj/%.o,$(wildcard bench/kbench/*.c)) \
-                 $(call archives,rel,broker/log broker/wire src/base)
+                 $(call archives,rel,broker/storage/log broker/wire src/base)
 	$(call say,LINK,$@)
 	$(Q)$(cc_rel) $(LDFLAGS_rel) $^ $(LIBS_rel) -o $@
 
@@ -204,8 +204,9 @@ $(BUILD)/rel/obj/%.o: %.cc tools/flags.mk
 	$(Q)mkdir -p $(@D)
 	$(Q)$(CXX) -std=c++17 -Wall -Wextra $(WERROR) $(filter-out -Isrc,$(CPPFLAGS)) -O2 \
 	    $(HARDEN) $(CXXFLAGS) -c $< -o $@
-$(BUILD)/reeve-decode: $(patsubst %,$(BUILD)/rel/obj/%.o,broker/decode/datum broker/base/names \
-                       $(basename $(wildcard broker/decode/main/*.c broker/decode/main/*.cc))) \
+$(BUILD)/reeve-decode: $(patsubst %,$(BUILD)/rel/obj/%.o,broker/outbound/decode/datum \
+                       $(basename $(wildcard $(addprefix broker/outbound/decode/main/*.,c cc))) \
+                       broker/base/names) \
                        $(call archives,rel,src/base)
 	$(call say,LINK,$@)
 	$(Q)$(CXX) $(LDFLAGS_rel) $^ -lavro -lprotobuf -ljansson -ldeflate -o $@
@@ -213,13 +214,15 @@ $(BUILD)/reeve-decode: $(patsubst %,$(BUILD)/rel/obj/%.o,broker/decode/datum bro
 ALL_SAN  := $(call archives,san,$(SUPPORT) $(FOLDERS))
 
 # Clang takes half a second for each object, so layers that no fuzzer uses are left out.
-FUZZED   := $(SUPPORT) $(addprefix broker/,format auth metadata config group assign coord log) \
-            broker/decode broker/kraft broker/share_state broker/wire broker/base \
+FUZZED   := $(SUPPORT) $(addprefix broker/,cluster/format cluster/kraft outbound/decode \
+            $(addprefix coordination/,group share_state assign frame) storage/log \
+            auth metadata config wire base) \
             $(filter-out broker/% offline recipes src/node src/fle src/os $(LIB_TLS) \
             $(LIB_GSS),$(LAYERS))
 ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk src/node/window \
-            $(addprefix broker/quorum/,founding nodes status) broker/takeover/folders \
-            $(addprefix broker/manage/,fetched record_json kcat_json)) \
+            $(addprefix broker/cluster/quorum/,founding nodes status) \
+            broker/cluster/takeover/folders \
+            $(addprefix broker/operate/manage/,fetched record_json kcat_json)) \
             $(call archives,fuzz,$(FUZZED))
 
 # Each *_test.c is a program. It runs in the top folder of the repository.
@@ -348,7 +351,7 @@ model: ## only the model of elections, with spin
 lint: ## only clang-tidy, ruff, mypy and shellcheck
 	@$(SETUP_TEST)
 	@$(RINGS) lint
-unit: ## only the unit tests (ONLY=word or ONLY=broker/log picks some)
+unit: ## only the unit tests (ONLY=word or ONLY=broker/storage/log picks some)
 	@$(SETUP_TEST)
 	@$(RINGS) unit
 golden: ## only the golden tests

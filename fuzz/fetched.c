@@ -2,7 +2,7 @@
 //
 // Any bytes as the records of a Fetch response, with right checksums, and as the JSON of a record.
 // Offsets must rise, and each record must come back from its JSON byte for byte.
-#include "broker/manage/fetched.h"
+#include "broker/operate/manage/fetched.h"
 #include "base/must.h"
 #include "test/support/batch_sums.h"
 

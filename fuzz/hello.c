@@ -5,7 +5,7 @@
 //
 // Input: a byte of flags, the text of the file up to a NUL, and then requests or responses.
 #include "base/mem.h"
-#include "broker/quorum/parts.h"
+#include "broker/cluster/quorum/parts.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,7 +5,7 @@
 #include <jansson.h>
 
 #include "base/must.h"
-#include "broker/decode/internal.h"
+#include "broker/outbound/decode/internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,8 +5,8 @@
 //
 // Input: the snapshot. Its checksums are corrected first, so that changed records are decoded.
 #include "base/must.h"
-#include "broker/format/arguments.h"
-#include "broker/format/snapshot.h"
+#include "broker/cluster/format/arguments.h"
+#include "broker/cluster/format/snapshot.h"
 #include "broker/wire/batch.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

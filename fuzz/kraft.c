@@ -5,8 +5,8 @@
 //
 // Input: record batches. Their checksums and offsets are corrected first, so that changed records
 // are decoded, and batches can change places.
-#include "broker/kraft/replay.h"
-#include "broker/kraft/snapshot.h"
+#include "broker/cluster/kraft/replay.h"
+#include "broker/cluster/kraft/snapshot.h"
 #include "test/support/kraft_kit.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -3,8 +3,8 @@
 // Any bytes as the key of a share partition, and as records of __share_group_state: keys and
 // values, each behind a length of one byte. The share coordinator's invariants hold after it has
 // loaded them, and while it renews their snapshots and prunes the log.
-#include "broker/share_state/kshare_state.h"
-#include "broker/share_state/wire.h"
+#include "broker/coordination/share_state/kshare_state.h"
+#include "broker/coordination/share_state/wire.h"
 #include "broker/wire/batch.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -5,7 +5,7 @@
 //
 //   sessions               end, so that each running broker examines the metadata again
 //   generations            get an era: a running broker stops, and a starting one lets the logs of
-//                          all replicas be compared (broker/zk/identity.c)
+//                          all replicas be compared (broker/cluster/zk/identity.c)
 //   leader epochs          rise above those that clients and logs have seen
 //   producer ids           skip those that have been given out
 //   deletions of topics    are cancelled, because a later topic may have the name

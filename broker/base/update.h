@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The contract between the broker and its source of metadata: broker/zk, or broker/observer under
-// the controllers of Apache Kafka. "KRaft" marks what only the latter has.
+// The contract between the broker and its source of metadata: broker/cluster/zk, or
+// broker/cluster/observer under the controllers of Apache Kafka. "KRaft" marks what only the latter
+// has.
 //
 //   broker --- struct kcluster_change, through struct kcluster_port ---> source
 //   broker <-- struct kcluster_update, as ENV_JOB_DONE of its env ------ source
@@ -311,9 +312,9 @@ void kcluster_update_free(struct kcluster_update **update);
 // ---- from the broker to the source
 
 // Each comment begins with the fields of struct kcluster_change that are set. The types up to
-// KCLUSTER_DELETE change the metadata and have a result; broker/zk relies on this order.
+// KCLUSTER_DELETE change the metadata and have a result; broker/cluster/zk relies on this order.
 //
-// broker/observer takes ALTER_ISR, PRODUCER_IDS, RESIGN, LEAVE and the types marked KRaft.
+// broker/cluster/observer takes ALTER_ISR, PRODUCER_IDS, RESIGN, LEAVE and the types marked KRaft.
 // It drops the other types that have no result, and refuses the rest.
 enum kcluster_change_type {
     KCLUSTER_CREATE, // topic: name, settings and replicas. The source chooses the id

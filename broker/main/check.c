@@ -9,16 +9,16 @@
 #include <unistd.h>
 
 #include "broker/auth/auth.h"
+#include "broker/cluster/format/format.h"
+#include "broker/cluster/takeover/back.h"
 #include "broker/config/listeners.h"
-#include "broker/format/format.h"
-#include "broker/log/owner.h"
 #include "broker/main/check_access.h"
 #include "broker/main/check_kraft.h"
 #include "broker/main/embedded.h"
 #include "broker/main/program.h"
 #include "broker/main/service.h"
-#include "broker/os/listeners_tls.h"
-#include "broker/takeover/back.h"
+#include "broker/outbound/os/listeners_tls.h"
+#include "broker/storage/log/owner.h"
 #include "os/env_uv.h"
 #include "reeve/reeve.h"
 

@@ -4,11 +4,11 @@
 #include <unistd.h>
 
 #include "broker/auth/auth.h"
+#include "broker/cluster/kraft/dir.h"
 #include "broker/config/listeners.h"
 #include "broker/config/principal_rules.h"
-#include "broker/kraft/dir.h"
-#include "broker/os/java_options.h"
-#include "broker/os/listeners_tls.h"
+#include "broker/outbound/os/java_options.h"
+#include "broker/outbound/os/listeners_tls.h"
 
 static bool is_super(const struct ksettings *s, const char *user)
 {

@@ -3,9 +3,9 @@
 
 #include <time.h>
 
-#include "broker/kraft/dir.h"
-#include "broker/takeover/import.h"
-#include "broker/takeover/obstacles.h"
+#include "broker/cluster/kraft/dir.h"
+#include "broker/cluster/takeover/import.h"
+#include "broker/cluster/takeover/obstacles.h"
 
 // A running Kafka may delete or truncate a file between two reads, so a failure is tried again.
 static enum err load(struct env *env, const char *folder, struct kraft_image *m, struct buf *why)

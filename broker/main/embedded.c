@@ -11,11 +11,11 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "broker/format/adopt.h"
-#include "broker/log/names.h"
-#include "broker/os/listeners_tls.h"
-#include "broker/takeover/takeover.h"
-#include "broker/zk/source.h"
+#include "broker/cluster/format/adopt.h"
+#include "broker/cluster/takeover/takeover.h"
+#include "broker/cluster/zk/source.h"
+#include "broker/outbound/os/listeners_tls.h"
+#include "broker/storage/log/names.h"
 #include "client/connector.h"
 #include "config/config.h"
 #include "disk/names.h"

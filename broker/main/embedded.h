@@ -8,8 +8,8 @@
 // The observer of Kafka's controllers takes its place, and runs in the same way.
 #pragma once
 
-#include "broker/observer/observer.h"
-#include "broker/quorum/quorum.h"
+#include "broker/cluster/observer/observer.h"
+#include "broker/cluster/quorum/quorum.h"
 
 struct embedded;
 struct reeve;

@@ -5,9 +5,9 @@
 #include <openssl/rand.h>
 #include <stdio.h>
 
-#include "broker/format/arguments.h"
-#include "broker/format/levels.h"
-#include "broker/format/prepare.h"
+#include "broker/cluster/format/arguments.h"
+#include "broker/cluster/format/levels.h"
+#include "broker/cluster/format/prepare.h"
 #include "broker/main/options.h"
 #include "broker/wire/kid.h"
 #include "os/env_uv.h"

@@ -8,18 +8,18 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "broker/cluster/takeover/back.h"
+#include "broker/cluster/takeover/takeover.h"
 #include "broker/main/check.h"
 #include "broker/main/embedded.h"
 #include "broker/main/format.h"
-#include "broker/main/init.h"
-#include "broker/main/move.h"
+#include "broker/main/init/init.h"
+#include "broker/main/move/move.h"
 #include "broker/main/options.h"
 #include "broker/main/program.h"
 #include "broker/main/service.h"
 #include "broker/main/sides.h"
-#include "broker/os/listeners_tls.h"
-#include "broker/takeover/back.h"
-#include "broker/takeover/takeover.h"
+#include "broker/outbound/os/listeners_tls.h"
 #include "os/cores.h"
 #include "os/env_uv.h"
 #include "os/process.h"

@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "base/commit.h"
-#include "broker/log/names.h"
-#include "broker/os/java_options.h"
-#include "broker/os/providers.h"
+#include "broker/outbound/os/java_options.h"
+#include "broker/outbound/os/providers.h"
+#include "broker/storage/log/names.h"
 #include "limits.h"
 #include "node/version.h"
 #include "os/cgroup.h"

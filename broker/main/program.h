@@ -4,9 +4,9 @@
 // uses only its env and libreeve, so the simulator starts a broker with the same code as main.c.
 #pragma once
 
-#include "broker/observer/observer.h"
+#include "broker/cluster/observer/observer.h"
+#include "broker/cluster/zk/source.h"
 #include "broker/server/broker.h"
-#include "broker/zk/source.h"
 
 struct kprogram {
     // Set by the caller.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/main/secure.h"
 
-#include "broker/os/listeners_tls.h"
+#include "broker/outbound/os/listeners_tls.h"
 #include "client_tls/cipher_tls.h"
 #include "os/env_uv.h"
 

@@ -7,7 +7,7 @@
 #include "broker/main/options.h"
 #include "broker/main/secure.h"
 #include "broker/main/sides.h"
-#include "broker/os/java_options.h"
+#include "broker/outbound/os/java_options.h"
 #include "reeve/kerberos.h"
 #include "sasl/login.h"
 

@@ -5,10 +5,10 @@
 #include <stdatomic.h>
 
 #include "base/mem.h"
+#include "broker/cluster/zk/fence.h"
+#include "broker/cluster/zk/znodes.h"
 #include "broker/main/embedded.h"
 #include "broker/main/service.h"
-#include "broker/zk/fence.h"
-#include "broker/zk/znodes.h"
 #include "client/connector.h"
 
 enum { PROBE_MS = 100, FOLLOW_MS = 20 };

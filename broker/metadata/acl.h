@@ -64,7 +64,7 @@ void kacl_apply(struct kacl_case *c, const struct kacl *rules, int32_t n);
 // `everyone` is the result for a resource without ACLs.
 bool kacl_decide(const struct kacl_case *c, bool everyone);
 
-// An ACL as broker/zk delivers it: the principal, and a text such as "Allow Read *".
+// An ACL as broker/cluster/zk delivers it: the principal, and a text such as "Allow Read *".
 bool kacl_read(struct slice principal, struct slice text, struct kacl *to);
 struct slice kacl_fmt(const struct kacl *a, struct arena *mem); // returns the text
 

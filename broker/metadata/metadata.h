@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kmetadata: what this broker knows of the cluster. Updates come from broker/zk. Applying
-// an update returns what has changed, and broker/server passes that to the other parts.
+// struct kmetadata: what this broker knows of the cluster. Updates come from broker/cluster/zk.
+// Applying an update returns what has changed, and broker/server passes that to the other parts.
 #pragma once
 
 #include "broker/base/loop.h"

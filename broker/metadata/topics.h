@@ -35,7 +35,8 @@ enum kreplica_state {
 
 // What this broker knows of a partition beyond the topic's update.
 struct ktopic_partition {
-    enum kreplica_state state; // of the replica on this broker, as broker/replica reports it
+    enum kreplica_state
+        state; // of the replica on this broker, as broker/replication/replica reports it
     // From a controller of Apache Kafka: see leaders.h.
     struct kcluster_partition *requested; // LeaderAndIsr; NULL: none
     bool stopped;                         // StopReplica: not served here in epochs up to `until`
@@ -51,7 +52,7 @@ struct ktopic {
     const struct kcluster_topic *image; // the topic in that update
     struct ktopic_conf conf;
     struct ktopic_partition *partitions;
-    struct kreplica **replicas; // one for each partition; they belong to broker/replica
+    struct kreplica **replicas; // one for each partition; they belong to broker/replication/replica
     int32_t partitions_n, replicas_n;
     int32_t replicas_here;          // partitions with a replica on this broker
     LIST_ENTRY(ktopic) folded_link; // of the topics with the same folded name

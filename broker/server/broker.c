@@ -3,12 +3,12 @@
 
 #include "base/log_rate.h"
 #include "base/mem.h"
-#include "broker/admin/to_brokers.h"
-#include "broker/api/query.h"
-#include "broker/api/totals.h"
 #include "broker/config/log_dirs.h"
+#include "broker/inbound/api/query.h"
+#include "broker/inbound/api/totals.h"
 #include "broker/metadata/rules.h"
-#include "broker/replica/removals.h"
+#include "broker/outbound/changes/to_brokers.h"
+#include "broker/replication/replica/removals.h"
 #include "broker/server/parts.h"
 
 enum {

@@ -2,7 +2,7 @@
 //
 // struct kbroker: a Kafka broker without an operating system and without the coordination service.
 // It gets the events of env and the updates of the cluster, and acts through env and kcluster_port.
-// Everything but the jobs of broker/store and broker/auth runs on the event loop.
+// Everything but the jobs of broker/storage/store and broker/auth runs on the event loop.
 //
 // The broker listens from the start, so that a port in use is noticed at once. It reads requests
 // and begins handshakes of TLS only after the update KCLUSTER_READY.
@@ -10,8 +10,8 @@
 
 #include "broker/base/update.h"
 #include "broker/config/settings.h"
-#include "broker/log/plog.h"
 #include "broker/metadata/metadata.h"
+#include "broker/storage/log/plog.h"
 #include "env.h"
 
 struct kbroker;

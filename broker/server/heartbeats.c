@@ -3,11 +3,11 @@
 
 #include "base/log_rate.h"
 #include "base/mem.h"
-#include "broker/api/query.h"
-#include "broker/health/detector.h"
+#include "broker/cluster/health/detector.h"
+#include "broker/inbound/api/query.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/rules.h"
-#include "broker/peer/conn.h"
+#include "broker/outbound/peer/conn.h"
 #include "broker/server/parts.h"
 
 enum {

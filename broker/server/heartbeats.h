@@ -5,8 +5,8 @@
 // has nobody to watch does none of this. docs/decisions/0023 has the design.
 #pragma once
 
-#include "broker/admin/change.h"
 #include "broker/base/timers.h"
+#include "broker/outbound/changes/change.h"
 
 struct kbroker;
 

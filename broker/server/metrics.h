@@ -6,8 +6,8 @@
 #pragma once
 
 #include "broker/base/update.h"
-#include "broker/monitor/monitor.h"
-#include "broker/net/request_metrics.h"
+#include "broker/inbound/monitor/monitor.h"
+#include "broker/inbound/net/request_metrics.h"
 
 struct kbroker;
 

@@ -2,14 +2,14 @@
 //
 // The text of /metrics. docs/broker/monitoring.md lists the names.
 #include "base/prometheus.h"
-#include "broker/api/query.h"
-#include "broker/group/kgroup.h"
+#include "broker/coordination/group/kgroup.h"
+#include "broker/coordination/share_state/kshare_state.h"
+#include "broker/coordination/txn/ktxn.h"
+#include "broker/inbound/api/query.h"
+#include "broker/inbound/monitor/node_metrics.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/rules.h"
-#include "broker/monitor/node_metrics.h"
 #include "broker/server/parts.h"
-#include "broker/share_state/kshare_state.h"
-#include "broker/txn/ktxn.h"
 
 struct page {
     struct prom prom;

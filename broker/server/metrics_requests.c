@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The part of /metrics that is about requests: their number, times and errors.
-#include "broker/net/net.h"
+#include "broker/inbound/net/net.h"
 #include "broker/server/metrics.h"
 
 // "list_offsets" is "ListOffsets" in Kafka's metrics.

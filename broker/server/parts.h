@@ -4,19 +4,19 @@
 // and tests include this file.
 #pragma once
 
-#include "broker/admin/admin.h"
-#include "broker/api/handlers.h"
 #include "broker/auth/auth.h"
-#include "broker/console/console.h"
-#include "broker/coord_runtime/coordinators.h"
-#include "broker/coord_runtime/lag.h"
-#include "broker/net/net.h"
-#include "broker/replica/manager.h"
+#include "broker/coordination/runtime/coordinators.h"
+#include "broker/coordination/runtime/lag.h"
+#include "broker/coordination/share_fetch/shares.h"
+#include "broker/inbound/api/handlers.h"
+#include "broker/inbound/net/net.h"
+#include "broker/operate/console/console.h"
+#include "broker/outbound/changes/admin.h"
+#include "broker/replication/replica/manager.h"
 #include "broker/server/broker.h"
 #include "broker/server/heartbeats.h"
 #include "broker/server/metrics.h"
 #include "broker/server/succession.h"
-#include "broker/share_fetch/shares.h"
 
 struct kbroker {
     struct env *env;

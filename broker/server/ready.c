@@ -6,7 +6,7 @@
 //   broker can take over from any other.
 // - A load balancer sends no client to a broker that is not ready. So after the start only faults
 //   of this broker count. A loss of the controllers would hit all brokers at once.
-#include "broker/api/query.h"
+#include "broker/inbound/api/query.h"
 #include "broker/metadata/brokers.h"
 #include "broker/server/parts.h"
 

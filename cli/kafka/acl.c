@@ -7,7 +7,7 @@
 #include <ctype.h>
 
 #include "base/mem.h"
-#include "broker/manage/acls.h"
+#include "broker/operate/manage/acls.h"
 #include "cli/kafka/kshell.h"
 
 #define OP(name) (1U << KACL_##name)

@@ -5,10 +5,10 @@
 //   list -> compare with the replicas -> plan -> delete empty topics -> rename -> write metadata
 //
 // No step deletes a folder, so a run that fails can be repeated.
-#include "broker/manage/adoption.h"
-#include "broker/manage/cluster.h"
-#include "broker/manage/topic_changes.h"
 #include "broker/metadata/topics.h"
+#include "broker/operate/manage/adoption.h"
+#include "broker/operate/manage/cluster.h"
+#include "broker/operate/manage/topic_changes.h"
 #include "cli/kafka/kshell.h"
 
 enum { POLL_MS = 100, PARTITIONS_PER_REQUEST = 500 }; // which is one transaction of the metadata

@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/os/java_options.h"
-#include "broker/os/own_client.h"
+#include "broker/outbound/os/java_options.h"
+#include "broker/outbound/os/own_client.h"
 #include "cli/kafka/rows.h"
 #include "cli/kafka/target.h"
 

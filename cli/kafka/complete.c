@@ -4,7 +4,7 @@
 #include <glob.h>
 #include <stdlib.h>
 
-#include "broker/manage/manage.h"
+#include "broker/operate/manage/manage.h"
 #include "cli/complete.h"
 #include "cli/kafka/program.h"
 #include "cli/kafka/rows.h"

@@ -8,8 +8,8 @@
 #include <inttypes.h>
 
 #include "base/properties.h"
-#include "broker/manage/setting_value.h"
-#include "broker/manage/topics.h"
+#include "broker/operate/manage/setting_value.h"
+#include "broker/operate/manage/topics.h"
 #include "cli/decode.h"
 #include "cli/spelling.h"
 

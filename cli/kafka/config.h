@@ -3,7 +3,7 @@
 // Settings as users write and read them, for the commands `config` and `topic`.
 #pragma once
 
-#include "broker/manage/configs.h"
+#include "broker/operate/manage/configs.h"
 #include "cli/kafka/kshell.h"
 
 // Reads KEY=VALUE, KEY+=VALUE or KEY-=VALUE, with units and lists. False: return CLI_USAGE.

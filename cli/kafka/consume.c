@@ -10,7 +10,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "broker/manage/record_csv.h"
+#include "broker/operate/manage/record_csv.h"
 #include "cli/bytes.h"
 #include "cli/kafka/backlog.h"
 #include "cli/kafka/member.h"

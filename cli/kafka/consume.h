@@ -3,7 +3,7 @@
 // What the options and the client's keys ask of `consume`.
 #pragma once
 
-#include "broker/manage/read.h"
+#include "broker/operate/manage/read.h"
 #include "cli/kafka/record_text.h"
 
 enum kconsume_reset { KCONSUME_EARLIEST, KCONSUME_LATEST, KCONSUME_FAIL };

@@ -7,7 +7,7 @@
 #include <strings.h>
 
 #include "broker/base/names.h"
-#include "broker/manage/groups.h"
+#include "broker/operate/manage/groups.h"
 #include "cli/kafka/kshell.h"
 
 enum { NOTES_MAX = 5, TOPICS_SHOWN_MAX = 3 };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The commands `group delete` and `group delete-offsets`.
-#include "broker/manage/group_removal.h"
+#include "broker/operate/manage/group_removal.h"
 #include "cli/kafka/kshell.h"
 
 int kcmd_group_delete(struct kshell *k)

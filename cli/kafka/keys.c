@@ -4,7 +4,7 @@
 // value, which may be a password.
 #include <inttypes.h>
 
-#include "broker/os/own_client.h"
+#include "broker/outbound/os/own_client.h"
 #include "cli/kafka/rows.h"
 #include "cli/kafka/target.h"
 #include "cli/spelling.h"

@@ -3,15 +3,16 @@
 // The interface that the commands of `reeve kafka` are written against.
 //
 // A command is a row of commands.def and a function `int kcmd_NOUN_VERB(struct kshell *k)` that
-// returns an enum cli_exit. It is written sequentially: it begins an operation of broker/manage,
-// and kshell_wait() runs the event loop until that is done. A process runs one command.
+// returns an enum cli_exit. It is written sequentially: it begins an operation of
+// broker/operate/manage, and kshell_wait() runs the event loop until that is done. A process runs
+// one command.
 //
 // Each function here that reports a failure has printed the reason. After Ctrl-C nothing is
 // printed, and the exit code is CLI_INTERRUPTED.
 #pragma once
 
 #include "base/json.h"
-#include "broker/manage/manage.h"
+#include "broker/operate/manage/manage.h"
 #include "cli/cli.h"
 #include "cli/table.h"
 

@@ -8,7 +8,7 @@
 // coordinator as long as a session lasts.
 #pragma once
 
-#include "broker/manage/assignment.h"
+#include "broker/operate/manage/assignment.h"
 #include "cli/kafka/kshell.h"
 
 enum { KMEMBER_STRATEGIES = 4 };

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/base/names.h"
-#include "broker/manage/manage.h"
+#include "broker/operate/manage/manage.h"
 
 // -1: it is none.
 static int32_t id_of(const json_t *j)

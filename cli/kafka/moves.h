@@ -7,9 +7,9 @@
 // that the controller lists, plans the rest anew, and knows its throttles by their spelling.
 #pragma once
 
-#include "broker/balance/balance.h"
-#include "broker/manage/cluster.h"
-#include "broker/manage/reassignments.h"
+#include "broker/operate/balance/balance.h"
+#include "broker/operate/manage/cluster.h"
+#include "broker/operate/manage/reassignments.h"
 #include "cli/kafka/kshell.h"
 #include "cli/kafka/move_file.h"
 

@@ -6,7 +6,7 @@
 // have the same separator and number of fields.
 #pragma once
 
-#include "broker/manage/reset.h"
+#include "broker/operate/manage/reset.h"
 
 // Sets the targets of `op`, and counts the lines of other groups. The topics point into `text`.
 // Returns NULL, or what is wrong.

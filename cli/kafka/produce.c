@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/units.h"
-#include "broker/manage/write.h"
+#include "broker/operate/manage/write.h"
 #include "cli/kafka/record_input.h"
 #include "cli/kafka/record_text.h"
 

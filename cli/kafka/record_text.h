@@ -3,7 +3,7 @@
 // Records as text: the options that `produce` and `consume` share, and the formats of `consume`.
 #pragma once
 
-#include "broker/manage/record_json.h"
+#include "broker/operate/manage/record_json.h"
 #include "cli/kafka/kshell.h"
 
 // The value of an option in which \n, \t, \\ and \xNN stand for bytes. It is not empty. *bytes

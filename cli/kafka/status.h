@@ -3,7 +3,7 @@
 // The tables of `status`, which the commands for brokers, the quorum and topics show, too.
 #pragma once
 
-#include "broker/manage/cluster.h"
+#include "broker/operate/manage/cluster.h"
 #include "cli/kafka/kshell.h"
 
 void kshell_print_brokers(struct kshell *k, const struct kmanage_cluster *c);

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 #include "broker/config/client.h"
-#include "broker/os/own_client.h"
+#include "broker/outbound/os/own_client.h"
 #include "broker/wire/message.h"
 #include "cli/kafka/rows.h"
 #include "cli/spelling.h"

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "broker/base/text.h"
-#include "broker/manage/topic_changes.h"
+#include "broker/operate/manage/topic_changes.h"
 #include "cli/kafka/config.h"
 #include "cli/kinds.h"
 #include "env.h"

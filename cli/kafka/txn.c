@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <strings.h>
 
-#include "broker/manage/coordinators.h"
+#include "broker/operate/manage/coordinators.h"
 
 enum { RETRY_MS = 100 };
 

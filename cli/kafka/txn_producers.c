@@ -9,8 +9,8 @@
 #include <stdlib.h>
 
 #include "base/must.h"
-#include "broker/manage/lag.h"
-#include "broker/manage/topics.h"
+#include "broker/operate/manage/lag.h"
+#include "broker/operate/manage/topics.h"
 #include "cli/kafka/txn.h"
 
 enum {

@@ -8,7 +8,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "broker/manage/users.h"
+#include "broker/operate/manage/users.h"
 #include "cli/bytes.h"
 #include "cli/kafka/kshell.h"
 

@@ -7,7 +7,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "broker/os/own_client.h"
+#include "broker/outbound/os/own_client.h"
 #include "cli/kafka/rows.h"
 #include "cli/kafka/target.h"
 #include "cli/signals.h"

@@ -8,7 +8,7 @@
 // - It has lost unsynced data as the last in-sync replica, in a cluster that may be without ELR.
 #include <inttypes.h>
 
-#include "broker/replica/replica.h"
+#include "broker/replication/replica/replica.h"
 #include "broker/wire/kid.h"
 #include "sim/broker/cluster.h"
 #include "sim/kafka/controllers.h"

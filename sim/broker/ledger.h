@@ -9,7 +9,7 @@
 // - A majority of the voters that elect a leader have regained all that they had lost.
 #pragma once
 
-#include "broker/quorum/parts.h"
+#include "broker/cluster/quorum/parts.h"
 #include "sim/world.h"
 
 struct ledger_node {

@@ -4,7 +4,7 @@
 // struct kobserver.
 #pragma once
 
-#include "broker/observer/observer.h"
+#include "broker/cluster/observer/observer.h"
 #include "sim/broker/loop.h"
 
 struct observer_loop {

@@ -2,9 +2,9 @@
 //
 // The planted bugs that reach into a broker from outside: they change its news, its state or its
 // tasks. Those of the users change a request or an answer, and are where that is made.
-#include "broker/log/names.h"
+#include "broker/cluster/zk/source_internal.h"
 #include "broker/server/parts.h"
-#include "broker/zk/source_internal.h"
+#include "broker/storage/log/names.h"
 #include "sim/broker/cluster.h"
 
 static void plant_in_update(enum plant plant, struct kcluster_update *u)

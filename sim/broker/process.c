@@ -2,11 +2,11 @@
 //
 // reeve-broker as the program of a host. It starts and ends as in broker/main/main.c, and its
 // replicas are checked after every event.
-#include "broker/group/kgroup.h"
+#include "broker/cluster/zk/source_internal.h"
+#include "broker/coordination/group/kgroup.h"
+#include "broker/coordination/share_state/kshare_state.h"
+#include "broker/coordination/txn/ktxn.h"
 #include "broker/server/parts.h"
-#include "broker/share_state/kshare_state.h"
-#include "broker/txn/ktxn.h"
-#include "broker/zk/source_internal.h"
 #include "sim/broker/cluster.h"
 #include "sim/broker/ledger.h"
 

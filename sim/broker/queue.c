@@ -2,8 +2,8 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "broker/coordination/share_fetch/partition.h"
 #include "broker/server/parts.h"
-#include "broker/share_fetch/partition.h"
 #include "sim/broker/user.h"
 
 void queue_fini(struct queue *q)

@@ -7,7 +7,7 @@
 // The socket pair of the node's libreeve client is a connection to PORT_CLIENT of its own host.
 #pragma once
 
-#include "broker/quorum/quorum.h"
+#include "broker/cluster/quorum/quorum.h"
 #include "sim/broker/loop.h"
 
 enum { PORT_CONTROLLER = 9093 };

@@ -11,9 +11,9 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
-#include "broker/log/dir.h"
-#include "broker/log/log.h"
 #include "broker/server/parts.h"
+#include "broker/storage/log/dir.h"
+#include "broker/storage/log/log.h"
 #include "sim/broker/user.h"
 
 bool truth_has_intact(const struct partition *p, unsigned among)

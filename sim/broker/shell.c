@@ -4,12 +4,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "broker/client/client.h"
-#include "broker/manage/cluster.h"
-#include "broker/manage/read.h"
-#include "broker/manage/reset.h"
-#include "broker/manage/topic_changes.h"
-#include "broker/manage/write.h"
+#include "broker/operate/manage/cluster.h"
+#include "broker/operate/manage/read.h"
+#include "broker/operate/manage/reset.h"
+#include "broker/operate/manage/topic_changes.h"
+#include "broker/operate/manage/write.h"
+#include "broker/outbound/client/client.h"
 #include "sim/broker/user.h"
 
 enum { TIMEOUT_MS = 4000, ROUNDS_MAX = 3 };

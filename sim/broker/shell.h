@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct shell: `reeve kafka` on a host of its own, with the real code of broker/manage. Each
-// command is a process, and its call runs the world until that process has ended.
+// struct shell: `reeve kafka` on a host of its own, with the real code of broker/operate/manage.
+// Each command is a process, and its call runs the world until that process has ended.
 #pragma once
 
 #include "broker/auth/auth.h"
-#include "broker/peer/pool.h"
+#include "broker/outbound/peer/pool.h"
 #include "sim/broker/cluster.h"
 
 enum { SHELL_TEXT_MAX = 2048 };

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "broker/replica/replica.h"
+#include "broker/replication/replica/replica.h"
 #include "sim/broker/cluster.h"
 
 void truth_fini(struct truth *truth)

@@ -14,8 +14,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "broker/replica/replica.h"
-#include "broker/share/kshare.h"
+#include "broker/coordination/share/kshare.h"
+#include "broker/replication/replica/replica.h"
 #include "sim/broker/user.h"
 
 enum { VERSION = 2, OFFSETS = 16, RECORDS = 4, WAIT_MS = 500 };

@@ -14,7 +14,7 @@
 #include <inttypes.h>
 
 #include "broker/base/text.h"
-#include "broker/replica/replica.h"
+#include "broker/replication/replica/replica.h"
 #include "sim/broker/sender.h"
 
 enum { TIMEOUT_MS = 20000, RIVAL = 2 };

@@ -4,8 +4,8 @@
 // of followers outlast the deadlines, so only the heartbeats can meet them.
 #include <inttypes.h>
 
+#include "broker/cluster/zk/source_internal.h"
 #include "broker/server/parts.h"
-#include "broker/zk/source_internal.h"
 #include "sim/broker/user.h"
 
 enum {

@@ -15,7 +15,7 @@
 // rest. A leader that is cut off goes on for a while, and commits nothing.
 #pragma once
 
-#include "broker/kraft/image.h"
+#include "broker/cluster/kraft/image.h"
 #include "broker/wire/api.h"
 #include "sim/host.h"
 #include "sim/world.h"

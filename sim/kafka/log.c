@@ -3,8 +3,8 @@
 // The shared log. Disks of controllers lose nothing, but a slow or stuck one delays the commits.
 #include <inttypes.h>
 
-#include "broker/kraft/replay.h"
-#include "broker/kraft/snapshot.h"
+#include "broker/cluster/kraft/replay.h"
+#include "broker/cluster/kraft/snapshot.h"
 #include "sim/kafka/controllers.h"
 
 enum { LOOK_MS = 250, IDLE_MS = 500, FETCH_TIMEOUT_MS = 1000, RESIGN_MS = 3000 };

@@ -10,8 +10,8 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "broker/kraft/replay.h"
-#include "broker/kraft/snapshot.h"
+#include "broker/cluster/kraft/replay.h"
+#include "broker/cluster/kraft/snapshot.h"
 #include "test/support/disk_kit.h"
 #include "test/support/kraft_kit.h"
 

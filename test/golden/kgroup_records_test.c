@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "broker/group/coord.h"
+#include "broker/coordination/group/coord.h"
 #include "test/support/kgroup_rig.h"
 
 #define GOLDEN "test/golden/kafka/groups"

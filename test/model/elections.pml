@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * The rules for the ISR, the ELR and elections after crashes, for one partition with three
- * replicas. broker/controller has their code, and docs/broker/cluster.md the promises that the
+ * replicas. broker/cluster/controller has their code, and docs/broker/cluster.md the promises that the
  * assertions check. `run` sets MIN (min.insync.replicas), RECORDS and FAULTS, and can take out a rule.
  *
  * A set of replicas is a mask of three bits. So is a log: there are up to three records, each is written
@@ -180,7 +180,7 @@ inline commit() {
 #define sets_aside(r) false
 #endif
 
-/* Code: broker/replica/fetcher_apply.c and claim.c */
+/* Code: broker/replication/replica/fetcher_apply.c and claim.c */
 inline fetch(r) {
     if
     :: !leads || r == leader || !has(up & ~incomplete, r)

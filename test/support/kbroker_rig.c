@@ -8,9 +8,9 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "broker/log/duplicates.h"
-#include "broker/log/owner.h"
 #include "broker/server/parts.h"
+#include "broker/storage/log/duplicates.h"
+#include "broker/storage/log/owner.h"
 #include "broker/wire/batch.h"
 
 enum { BROKER = 7, PORT = 9092 };

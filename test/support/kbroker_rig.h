@@ -4,7 +4,7 @@
 // and out as structs of broker/wire/kmsg.h, through their real bytes.
 #pragma once
 
-#include "broker/api/query.h"
+#include "broker/inbound/api/query.h"
 #include "broker/server/broker.h"
 #include "broker/wire/api.h"
 #include "test/support/fake_env.h"

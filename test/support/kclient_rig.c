@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "broker/client/job.h"
+#include "broker/outbound/client/job.h"
 
 #define MAKE(type, n) ((struct type *)kmsg_make(mem, &kmsg_##type, n))
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A client of broker/client among three scripted nodes, on a fake env whose clock jumps to the next
-// timer. Node N listens on port 9000 + N. Each topic has two partitions, except `missing`.
+// A client of broker/outbound/client among three scripted nodes, on a fake env whose clock jumps to
+// the next timer. Node N listens on port 9000 + N. Each topic has two partitions, except `missing`.
 #pragma once
 
 #include "broker/auth/auth.h"
-#include "broker/client/client.h"
-#include "broker/peer/pool.h"
+#include "broker/outbound/client/client.h"
+#include "broker/outbound/peer/pool.h"
 #include "test/support/fake_env.h"
 
 enum { KRIG_NODES = 4, KRIG_PORT = 9000, KRIG_KEYS = 100 }; // there is no node 0

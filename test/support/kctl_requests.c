@@ -41,7 +41,7 @@ static int32_t minimum_of(int broker)
     return broker ? KW_MIN_INSYNC : 1;
 }
 
-// As broker/replica/isr.c does it.
+// As broker/replication/replica/isr.c does it.
 static void change_elr(const struct kw *w, int broker, const struct kw_replica *r,
                        struct kw_state *to)
 {

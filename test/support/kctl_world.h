@@ -15,7 +15,7 @@
 #pragma once
 
 #include "base/rng.h"
-#include "broker/controller/kctl.h"
+#include "broker/cluster/controller/kctl.h"
 
 enum {
     KW_NODES = 4,

@@ -5,7 +5,7 @@
 // answer, so that the sanitizer finds who looks at it later.
 #pragma once
 
-#include "broker/group/kgroup.h"
+#include "broker/coordination/group/kgroup.h"
 
 enum { KGROUP_RIG_PARTS = 3 };
 

@@ -10,7 +10,7 @@
 #pragma once
 
 #include "base/rng.h"
-#include "broker/partition/kpart.h"
+#include "broker/replication/partition/kpart.h"
 
 enum {
     KPNET_NODES = 3,

@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-#include "broker/kraft/snapshot.h"
+#include "broker/cluster/kraft/snapshot.h"
 
 struct subject {
     struct kname name;

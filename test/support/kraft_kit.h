@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Shared by the tests and the fuzzer of broker/kraft: what must hold for every image.
+// Shared by the tests and the fuzzer of broker/cluster/kraft: what must hold for every image.
 #pragma once
 
-#include "broker/kraft/publish.h"
+#include "broker/cluster/kraft/publish.h"
 
 // What a broker knows from the updates of a publisher: the latest update of each subject.
 struct kraft_mirror {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The nodes of a stopped KRaft cluster, each with a crash disk and the real broker/quorum, on a
-// network without delays. A node runs up to the point at which its broker would start.
+// The nodes of a stopped KRaft cluster, each with a crash disk and the real broker/cluster/quorum,
+// on a network without delays. A node runs up to the point at which its broker would start.
 //
 // Node N has /m as its metadata.log.dir. A broker has the log directories /a and /b, and a replica
 // of t-0 in /a. All logs end at offset 90 of epoch 7, where t-0 has the leader epoch 41.
@@ -9,7 +9,7 @@
 // Each step checks that brokers are served by one history only.
 #pragma once
 
-#include "broker/quorum/parts.h"
+#include "broker/cluster/quorum/parts.h"
 #include "test/support/fake_env.h"
 
 #define KTRIG_CLUSTER "SurWGDQZREKoD2cnhL6DJQ"

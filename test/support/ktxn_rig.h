@@ -5,7 +5,7 @@
 // its answer, so that the sanitizer finds who looks at it later.
 #pragma once
 
-#include "broker/txn/ktxn.h"
+#include "broker/coordination/txn/ktxn.h"
 
 enum { KTXN_RIG_PARTS = 2, KTXN_RIG_BROKERS = 3 };
 

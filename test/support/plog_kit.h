@@ -4,7 +4,7 @@
 // env, and batches to append.
 #pragma once
 
-#include "broker/log/plog.h"
+#include "broker/storage/log/plog.h"
 #include "test/support/fake_env.h"
 
 #define PKIT_DIR "/kafka"

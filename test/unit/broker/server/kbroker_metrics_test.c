@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "broker/api/totals.h"
+#include "broker/inbound/api/totals.h"
 #include "broker/limits.h"
 #include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "broker/manage/acls.h"
+#include "broker/operate/manage/acls.h"
 #include "cli/kafka/config.h"
 #include "cli/kafka/move_file.h"
 #include "cli/kafka/rows.h"

@@ -1,0 +1,289 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The brokers' reports on their replicas, and the election by a comparison of logs. That election
+// is held when every live member of the ISR may have lost records, or when a replica that was
+// absent claims to have more. The partition first gets an epoch without a leader, in which no log
+// changes, and its replicas report where their logs end. test/model has a model of these rules.
+#include "base/mem.h"
+#include "broker/cluster/controller/state.h"
+
+// ---- reports
+
+static const struct kctl_report *find(const struct kctl_partition *p, int32_t id)
+{
+    for (int32_t i = 0; i < p->reports_n; i++) {
+        if (p->reports[i].broker == id) {
+            return &p->reports[i];
+        }
+    }
+    return NULL;
+}
+
+void kctl_drop_reports(struct kctl *c, struct kctl_broker *b)
+{
+    for (struct kctl_topic *t = TAILQ_FIRST(&c->all); t && b->has_reports;
+         t = TAILQ_NEXT(t, link)) {
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            struct kctl_partition *p = &t->partitions[i];
+            const struct kctl_report *r = find(p, b->id);
+            if (r) {
+                p->reports[r - p->reports] = p->reports[--p->reports_n];
+                kctl_mark(c, t);
+            }
+        }
+    }
+    b->has_reports = false;
+}
+
+void kctl_on_conditions(struct kctl *c, const struct kctl_event *ev)
+{
+    struct kctl_broker *b = kctl_find_broker(c, ev->conditions.broker);
+    if (!b || b->epoch != ev->conditions.epoch) {
+        return;
+    }
+    kctl_drop_reports(c, b);
+    b->waits = ev->conditions.waits;
+    for (int32_t i = 0; i < ev->conditions.replicas_n; i++) {
+        const struct kcluster_condition *condition = &ev->conditions.replicas[i];
+        struct kctl_topic *t = kctl_find_topic(c, condition->topic);
+        if (!t || condition->partition < 0 || condition->partition >= t->partitions_n ||
+            find(&t->partitions[condition->partition], b->id)) {
+            continue;
+        }
+        struct kctl_partition *p = &t->partitions[condition->partition];
+        p->reports = mem_realloc(p->reports, ((size_t)p->reports_n + 1) * sizeof(*p->reports));
+        p->reports[p->reports_n] = (struct kctl_report){.broker = b->id, .condition = *condition};
+        p->reports[p->reports_n++].condition.topic = t->name.name;
+        b->has_reports = true;
+        kctl_mark(c, t);
+    }
+}
+
+bool kctl_reports_incomplete(const struct kctl_partition *p, int32_t id)
+{
+    const struct kctl_report *r = find(p, id);
+    return r && r->condition.flaw == KFLAW_INCOMPLETE;
+}
+
+// The report of a forced leader is ignored until that leader has seen the new epoch.
+enum kflaw kctl_flaw(const struct kctl_partition *p, int32_t id)
+{
+    const struct kctl_report *r = find(p, id);
+    if (!r) {
+        return KFLAW_NONE;
+    }
+    bool is_overruled = r->condition.flaw == KFLAW_INCOMPLETE && p->state.forced &&
+                        p->state.leader == id && r->condition.leader_epoch < p->state.epoch;
+    return is_overruled ? KFLAW_NONE : r->condition.flaw;
+}
+
+// ---- the comparison
+
+static bool is_online(const struct kctl *c, const struct kctl_partition *p, int32_t id)
+{
+    return kctl_find_broker(c, id) && !klist_has(p->offline, id);
+}
+
+// Whether a report of the replica is worth waiting for.
+static bool will_report(const struct kctl *c, const struct kctl_partition *p, int32_t id)
+{
+    const struct kctl_broker *b = kctl_find_broker(c, id);
+    return is_online(c, p, id) && b->reports && !b->is_suspect && !b->is_deaf;
+}
+
+// Returns the end of a replica's log, or NULL if the replica has not reported it in this epoch.
+static const struct kcluster_condition *log_of(const struct kctl *c, const struct kctl_partition *p,
+                                               int32_t id)
+{
+    const struct kctl_report *r = is_online(c, p, id) ? find(p, id) : NULL;
+    return r && p->state.leader < 0 && r->condition.leader_epoch == p->state.epoch &&
+                   r->condition.end >= 0
+               ? &r->condition
+               : NULL;
+}
+
+// A log has no epoch if all its records were deleted or are in formats 0 and 1. Such a log may end
+// in records of a deposed leader, so only its committed records count against a log with an epoch.
+static bool is_better(const struct kcluster_condition *a, const struct kcluster_condition *b)
+{
+    if (a->log_epoch != b->log_epoch) {
+        return a->log_epoch < 0   ? a->high_watermark > b->end
+               : b->log_epoch < 0 ? b->high_watermark <= a->end
+                                  : a->log_epoch > b->log_epoch;
+    }
+    return a->end == b->end ? a->flaw < b->flaw : a->end > b->end;
+}
+
+// A later epoch alone does not beat a log that may be complete, because the other log may end in
+// records of a deposed leader that were never committed.
+static bool surpasses(const struct kcluster_condition *a, const struct kcluster_condition *in_sync)
+{
+    return is_better(a, in_sync) &&
+           (a->log_epoch == in_sync->log_epoch || a->high_watermark > in_sync->end);
+}
+
+static bool may_be_complete(const struct kctl_partition *p, int32_t id)
+{
+    return (klist_has(p->state.isr, id) || klist_has(p->state.elr, id)) &&
+           kctl_flaw(p, id) != KFLAW_INCOMPLETE;
+}
+
+// Both logs have had all committed records. So one that reaches as far as a damaged one has no
+// fewer of them, even if the damaged one has begun a later epoch.
+static bool is_more_complete(const struct kcluster_condition *a, const struct kcluster_condition *b)
+{
+    bool is_a_damaged = a->flaw == KFLAW_DAMAGED, is_b_damaged = b->flaw == KFLAW_DAMAGED;
+    if (is_a_damaged != is_b_damaged && (is_a_damaged ? b->end >= a->end : a->end >= b->end)) {
+        return is_b_damaged;
+    }
+    return is_better(a, b);
+}
+
+// Whether `a` has all records of `b`, and more. Logs with a record of the same epoch at the same
+// offset are equal up to there.
+static bool continues(const struct kcluster_condition *a, const struct kcluster_condition *b)
+{
+    bool has_last = b->end == 0;
+    for (int32_t i = 0; i < a->tail_n && b->tail_n; i++) {
+        has_last |= a->tail[i].epoch == b->tail[0].epoch && a->tail[i].end >= b->end;
+    }
+    return has_last && a->end > b->end && a->flaw != KFLAW_DAMAGED;
+}
+
+// An epoch without records says nothing about the records, so it does not count here.
+static bool has_later_records(const struct kcluster_condition *a,
+                              const struct kcluster_condition *b)
+{
+    struct kcluster_condition x = *a, y = *b;
+    x.log_epoch = a->tail_n ? a->tail[0].epoch : a->log_epoch;
+    y.log_epoch = b->tail_n ? b->tail[0].epoch : b->log_epoch;
+    return is_better(&x, &y);
+}
+
+// Returns the best of the logs that may be complete, or of the others; -1: there is none.
+static int32_t best_among(const struct kctl *c, const struct kctl_partition *p,
+                          const struct klist *of, bool complete)
+{
+    int32_t id = -1;
+    for (int32_t i = 0; i < klist_n(of); i++) {
+        const struct kcluster_condition *log = log_of(c, p, of->id[i]);
+        if (log && may_be_complete(p, of->id[i]) == complete &&
+            (id < 0 || (complete ? is_more_complete : is_better)(log, log_of(c, p, id)))) {
+            id = of->id[i];
+        }
+    }
+    return id;
+}
+
+int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, const struct klist *of)
+{
+    int32_t id = best_among(c, p, of, true);
+    id = id >= 0 ? id : best_among(c, p, of, false);
+    const struct kcluster_condition *base = log_of(c, p, id), *best = NULL;
+    for (int32_t i = 0; base && i < klist_n(of); i++) {
+        const struct kcluster_condition *log = log_of(c, p, of->id[i]);
+        bool has_more = log && (continues(log, base) ||
+                                (!may_be_complete(p, of->id[i]) && surpasses(log, base)));
+        if (has_more && (!best || has_later_records(log, best))) {
+            best = log;
+            id = of->id[i];
+        }
+    }
+    return id;
+}
+
+bool kctl_are_all_blank(const struct kctl *c, const struct kctl_partition *p,
+                        const struct klist *of)
+{
+    bool are = klist_n(of) > 0;
+    for (int32_t i = 0; are && i < klist_n(of); i++) {
+        const struct kcluster_condition *log = log_of(c, p, of->id[i]);
+        are = log && log->is_blank;
+    }
+    return are;
+}
+
+bool kctl_can_compare(const struct kctl *c, const struct kctl_partition *p, const struct klist *of)
+{
+    int32_t n = 0;
+    for (int32_t i = 0; i < klist_n(of); i++) {
+        const struct kctl_broker *b = kctl_find_broker(c, of->id[i]);
+        bool in_sync = klist_has(p->state.isr, of->id[i]);
+        if (in_sync && b && !b->reports) {
+            return false;
+        }
+        n += in_sync || (b ? is_online(c, p, b->id) && b->reports : c->all_report);
+    }
+    return n > 1;
+}
+
+bool kctl_all_have_reported(const struct kctl *c, const struct kctl_partition *p,
+                            const struct klist *of, bool only_running)
+{
+    for (int32_t i = 0; i < klist_n(of); i++) {
+        if (!log_of(c, p, of->id[i]) && (!only_running || is_online(c, p, of->id[i]))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+// A replica outside of the ISR is awaited, too: it may have left it after the last sync of the
+// others.
+bool kctl_awaits_reports(const struct kctl *c, const struct kctl_partition *p,
+                         const struct klist *of)
+{
+    bool is_patient = true, lacks_one = false;
+    for (int32_t i = 0; i < klist_n(of); i++) {
+        int32_t id = of->id[i];
+        if (log_of(c, p, id)) {
+            is_patient &= kctl_find_broker(c, id)->waits || !may_be_complete(p, id);
+        } else if (will_report(c, p, id)) {
+            return true;
+        } else if (c->all_report || klist_has(p->state.isr, id)) {
+            lacks_one |= !klist_has(p->offline, id);
+        }
+    }
+    return !kctl_all_have_reported(c, p, p->state.isr, true) ||
+           !kctl_all_have_reported(c, p, p->state.elr, true) || (lacks_one && is_patient);
+}
+
+// ---- claims
+
+// A claim is made under a leader, and is repeated in the epoch without a leader that follows.
+static bool has_claim(const struct kctl *c, const struct kctl_partition *p, int32_t id)
+{
+    const struct kctl_report *r = find(p, id);
+    return r && r->condition.claims && will_report(c, p, id) &&
+           r->condition.leader_epoch >= p->state.epoch - (p->state.leader < 0);
+}
+
+// A claim fails if the leader has taken further records before it has stepped down.
+bool kctl_hear_claims(const struct kctl *c, const struct kctl_partition *p, const struct klist *of,
+                      const struct klist *isr, int32_t *leader)
+{
+    bool is_pending = false, has_any = false;
+    int64_t end = -1;
+    for (int32_t i = 0; p->reports_n && i < klist_n(isr); i++) {
+        const struct kcluster_condition *log = log_of(c, p, isr->id[i]);
+        if (!will_report(c, p, isr->id[i])) {
+            return false;
+        }
+        is_pending |= !log;
+        end = log && log->end > end ? log->end : end;
+    }
+    int32_t best = -1;
+    for (int32_t i = 0; i < klist_n(of); i++) {
+        if (!has_claim(c, p, of->id[i])) {
+            continue;
+        }
+        const struct kcluster_condition *log = log_of(c, p, of->id[i]);
+        has_any = true;
+        is_pending |= !log;
+        if (log && end <= log->claim && (best < 0 || has_later_records(log, log_of(c, p, best)))) {
+            best = of->id[i];
+        }
+    }
+    *leader = is_pending ? -1 : best;
+    return has_any && (is_pending || best >= 0);
+}

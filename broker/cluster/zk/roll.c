@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The roll call tells a live broker from a registration that has outlived its process
+// (docs/decisions/0039). Each change of /brokers/ids is a call. A broker answers with the report
+// E-present of reports.c, which names the registrations that it sees:
+//
+//   VERSION SUM
+//
+// VERSION is that of /brokers/ids, which each start raises. SUM is the sum of the brokers' epochs.
+#include <stdlib.h>
+
+#include "broker/cluster/zk/source_internal.h"
+
+const char *kzk_answer_path(const struct kzk *k, struct arena *a, int64_t epoch)
+{
+    return kzk_path(k, a, KZK_REPORTS "/%lld-present", (long long)epoch);
+}
+
+// Brokers that stay without a session are left out, because each broker has its own view of them.
+struct slice kzk_answer(const struct kzk *k, struct arena *a)
+{
+    unsigned long long sum = 0;
+    for (int32_t i = 0; i < k->brokers_n; i++) {
+        struct reeve_stat stat;
+        const char *path = kzk_path(k, a, "/brokers/ids/%d", k->brokers[i].id);
+        sum += kzk_node(k, KZK_BROKERS, path, NULL, NULL, &stat) ? (uint64_t)stat.czxid : 0;
+    }
+    return slice_str(arena_fmt(a, "%d %llu\n", k->brokers_version, sum));
+}
+
+// A deaf broker cannot answer, but its heartbeats show that it runs.
+bool kzk_is_silent(const struct kzk *k, const struct kcluster_broker *b, struct slice answer,
+                   struct arena *a)
+{
+    if (!b->answers || k->has_kafka_brokers || b->id == k->self.id ||
+        (b->health.is_deaf && !b->health.verdict)) {
+        return false;
+    }
+    struct slice given;
+    return !kzk_node(k, KZK_ADMIN, kzk_answer_path(k, a, b->epoch), a, &given, NULL) ||
+           !slice_eq(given, answer);
+}
+
+// ---- a call for the holder of this broker's id
+
+enum { ANSWER_MS = 3000 };
+
+static void on_called(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    k->call = (struct kzk_call){
+        .is_open = !r->error, .version = r->stat.version, .looked_ms = reeve_now_ms(k->zk)};
+}
+
+// A broker that has just registered answers only when it has read all topics.
+enum kzk_life kzk_call(struct kzk *k, int64_t epoch, struct arena *a)
+{
+    struct slice given;
+    if (!kzk_node(k, KZK_ADMIN, kzk_answer_path(k, a, epoch), a, &given, NULL)) {
+        return KZK_UNKNOWN;
+    }
+    if (!k->call.is_open) {
+        struct reeve_request q =
+            reeve_request_set(kzk_path(k, a, "/brokers/ids"), NULL, 0, REEVE_ANY_VERSION);
+        reeve_submit(k->zk, &q, on_called, k);
+        return KZK_UNKNOWN;
+    }
+    // Each look follows a read. While the service holds that read, as during an election, the
+    // holder cannot answer either, so that time does not count.
+    int64_t passed_ms = reeve_now_ms(k->zk) - k->call.looked_ms;
+    k->call.looked_ms += passed_ms;
+    k->call.waited_ms += passed_ms < KZK_RETRY_MS ? passed_ms : KZK_RETRY_MS;
+    bool is_over = k->call.waited_ms >= ANSWER_MS;
+    k->call.is_open = !is_over;
+    if (strtol(arena_fmt(a, "%.*s", SLICE_ARG(given)), NULL, 10) >= k->call.version) {
+        return KZK_ALIVE;
+    }
+    return is_over && reeve_cache_in_sync(k->caches[KZK_ADMIN]) ? KZK_DEAD : KZK_UNKNOWN;
+}

@@ -1,0 +1,385 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The controller's writes. Many writes share one transaction, which first checks the controller
+// epoch, as in Kafka. So a controller that has lost its session without noticing changes nothing.
+// If one write has a conflict, the others are submitted again.
+//
+// A transaction with states also checks the version of /brokers/ids, which a broker raises when it
+// starts. Otherwise a delayed write could elect that broker as if it still had all its records.
+//
+// The service processes a session's requests in order, so only a few transactions are in flight. A
+// long queue would delay the reads of the caches, and the session would seem lost. A new controller
+// also checks the version of each state that it does not change. Writes go before these checks.
+#include "base/mem.h"
+#include "broker/cluster/zk/source_internal.h"
+#include "broker/cluster/zk/znodes.h"
+
+// The operations of one transaction take about 250 KB, well below jute.maxbuffer.
+enum { PARTS_MAX = 900, IN_FLIGHT_MAX = 4 * PARTS_MAX };
+enum { PART_EPOCH, PART_BROKERS, PARTS_FIXED };
+
+// One write of the controller, or an auxiliary step whose result the controller does not get.
+struct entry {
+    bool is_step;
+    struct kctl_write write;
+    size_t parts_n;
+};
+
+struct kzk_batch {
+    struct kzk *k;
+    int64_t term;
+    TAILQ_ENTRY(kzk_batch) link;
+    struct arena mem;
+    struct reeve_request *parts; // the two checks come first
+    size_t parts_n, parts_cap;
+    struct entry *entries;
+    size_t entries_n, entries_cap;
+    struct slice topic; // the topic whose `partitions` znode this transaction creates
+};
+
+struct kzk_batch *kzk_batch_new(struct kzk *k)
+{
+    struct kzk_batch *b = mem_zalloc(sizeof(*b));
+    b->k = k;
+    b->term = k->terms;
+    mem_grow((void **)&b->parts, &b->parts_cap, PARTS_FIXED, sizeof(*b->parts));
+    b->parts[PART_EPOCH] =
+        kzk_versioned(REEVE_OP_CHECK, kzk_path(k, &b->mem, "/controller_epoch"), k->epoch_version);
+    b->parts[PART_BROKERS] =
+        kzk_versioned(REEVE_OP_CHECK, kzk_path(k, &b->mem, "/brokers/ids"), REEVE_ANY_VERSION);
+    b->parts_n = PARTS_FIXED;
+    return b;
+}
+
+static void free_batch(struct kzk_batch *b)
+{
+    arena_fini(&b->mem);
+    mem_free(b->parts);
+    mem_free(b->entries);
+    mem_free(b);
+}
+
+// ---- building a batch
+
+static void add_part(struct kzk_batch *b, struct reeve_request q)
+{
+    mem_grow((void **)&b->parts, &b->parts_cap, b->parts_n + 1, sizeof(*b->parts));
+    b->parts[b->parts_n++] = q;
+    b->entries[b->entries_n - 1].parts_n++;
+}
+
+static void begin_entry(struct kzk_batch **bp, struct entry e)
+{
+    struct kzk_batch *b = *bp;
+    if (b->parts_n >= PARTS_MAX) {
+        *bp = kzk_batch_new(b->k);
+        (*bp)->term = b->term;
+        kzk_batch_submit(b);
+        b = *bp;
+    }
+    mem_grow((void **)&b->entries, &b->entries_cap, b->entries_n + 1, sizeof(*b->entries));
+    b->entries[b->entries_n++] = e;
+}
+
+static void set_or_create(struct kzk_batch *b, const char *path, const struct buf *text,
+                          int32_t version)
+{
+    struct slice s = arena_copy(&b->mem, buf_slice(text));
+    add_part(b, version < 0 ? kzk_create(b->k, path, s.p, s.n, REEVE_PERSISTENT)
+                            : reeve_request_set(path, s.p, s.n, version));
+}
+
+static void add_state(struct kzk_batch **bp, const struct kctl_write *w)
+{
+    struct kzk *k = (*bp)->k;
+    struct arena a = {0};
+    const char *all = kzk_path(k, &a, "/brokers/topics/%.*s/partitions", SLICE_ARG(w->topic));
+    if (w->version < 0 && !slice_eq((*bp)->topic, w->topic) &&
+        !kzk_node(k, KZK_BROKERS, all, NULL, NULL, NULL)) {
+        begin_entry(bp, (struct entry){.is_step = true});
+        (*bp)->topic = arena_copy(&(*bp)->mem, w->topic);
+        add_part(*bp, kzk_create(k, arena_fmt(&(*bp)->mem, "%s", all), NULL, 0, REEVE_PERSISTENT));
+    }
+    begin_entry(bp, (struct entry){.write = *w});
+    struct kzk_batch *b = *bp;
+    const char *one = arena_fmt(&b->mem, "%s/%d", all, w->partition);
+    const char *path = arena_fmt(&b->mem, "%s/state", one);
+    if (w->version < 0 && !kzk_node(k, KZK_BROKERS, one, NULL, NULL, NULL)) {
+        add_part(b, kzk_create(b->k, one, NULL, 0, REEVE_PERSISTENT));
+    }
+    if (w->type == KCTL_CHECK) {
+        add_part(b, kzk_versioned(REEVE_OP_CHECK, path, w->version));
+    } else {
+        struct buf json = {0};
+        b->parts[PART_BROKERS].version = k->brokers_version;
+        kznode_put_state(&json, &w->state, k->epoch);
+        set_or_create(b, path, &json, w->version);
+        buf_fini(&json);
+    }
+    arena_fini(&a);
+}
+
+static void add_delete(struct kzk_batch *b, const char *path, int32_t version)
+{
+    add_part(b, kzk_versioned(REEVE_OP_DELETE, arena_fmt(&b->mem, "%s", path), version));
+}
+
+void kzk_batch_delete(struct kzk_batch **bp, const char *path)
+{
+    begin_entry(bp, (struct entry){.is_step = true});
+    add_delete(*bp, path, REEVE_ANY_VERSION);
+}
+
+// Deletes the descendants of a znode, the leaves first.
+static void delete_below(struct kzk_batch **bp, enum kzk_cache cache, const char *path)
+{
+    struct reeve_result r;
+    struct arena a = {0};
+    reeve_cache_children((*bp)->k->caches[cache], path, &r);
+    for (size_t i = 0; i < r.children_n; i++) {
+        const char *child = arena_fmt(&a, "%s/%s", path, r.children[i]);
+        delete_below(bp, cache, child);
+        kzk_batch_delete(bp, child);
+    }
+    reeve_result_fini(&r);
+    arena_fini(&a);
+}
+
+// The removals belong to the entry of the write, so they take effect with it or not at all.
+static void add_removals(struct kzk_batch *b, const struct kctl_write *w)
+{
+    for (int32_t i = 0; i < w->removals_n; i++) {
+        struct buf json = {0};
+        kznode_put_removal(&json, &w->removals[i]);
+        set_or_create(b, kzk_removal_path(b->k, &b->mem, &w->removals[i]), &json, -1);
+        buf_fini(&json);
+    }
+}
+
+static void add_deletion(struct kzk_batch **bp, const struct kctl_write *w)
+{
+    struct kzk *k = (*bp)->k;
+    struct arena a = {0};
+    const char *path = kzk_path(k, &a, "/brokers/topics/%.*s", SLICE_ARG(w->topic));
+    const char *conf = kzk_path(k, &a, "/config/topics/%.*s", SLICE_ARG(w->topic));
+    const char *request = kzk_path(k, &a, "/admin/delete_topics/%.*s", SLICE_ARG(w->topic));
+    delete_below(bp, KZK_BROKERS, path);
+    delete_below(bp, KZK_ADMIN, request);
+    begin_entry(bp, (struct entry){.write = *w});
+    add_delete(*bp, path, w->version);
+    if (kzk_node(k, KZK_CONFIGS, conf, NULL, NULL, NULL)) {
+        add_delete(*bp, conf, REEVE_ANY_VERSION);
+    }
+    if (kzk_node(k, KZK_ADMIN, request, NULL, NULL, NULL)) {
+        add_delete(*bp, request, REEVE_ANY_VERSION);
+    }
+    add_removals(*bp, w);
+    if (w->skips_brokers) { // see alter_isr() in changes.c
+        const char *topics = kzk_path(k, &(*bp)->mem, "/brokers/topics");
+        add_part(*bp, reeve_request_set(topics, NULL, 0, REEVE_ANY_VERSION));
+    }
+    arena_fini(&a);
+}
+
+static void add_assignment(struct kzk_batch **bp, const struct kctl_write *w)
+{
+    begin_entry(bp, (struct entry){.write = *w});
+    struct buf json = {0};
+    kznode_put_topic(&json, w->assignment);
+    set_or_create(*bp, kzk_path((*bp)->k, &(*bp)->mem, "/brokers/topics/%.*s", SLICE_ARG(w->topic)),
+                  &json, w->version);
+    add_removals(*bp, w);
+    buf_fini(&json);
+}
+
+// The version is checked, because a newer znode has targets that the controller has not seen.
+static void add_admin_delete(struct kzk_batch **bp, const struct kctl_write *w, const char *path,
+                             int32_t version)
+{
+    begin_entry(bp, (struct entry){.write = *w});
+    add_delete(*bp, kzk_path((*bp)->k, &(*bp)->mem, "%s", path), version);
+}
+
+static void check_later(struct kzk *k, const struct kctl_write *w)
+{
+    mem_grow((void **)&k->checks, &k->checks_cap, k->checks_n + 1, sizeof(*k->checks));
+    k->checks[k->checks_n++] = *w;
+}
+
+void kzk_batch_add(struct kzk_batch **bp, const struct kctl_write *w)
+{
+    switch (w->type) {
+    case KCTL_STATE:
+        add_state(bp, w);
+        break;
+    case KCTL_CHECK:
+        check_later((*bp)->k, w);
+        break;
+    case KCTL_ASSIGNMENT:
+        add_assignment(bp, w);
+        break;
+    case KCTL_REMOVE:
+        add_deletion(bp, w);
+        break;
+    case KCTL_REASSIGNED:
+        add_admin_delete(bp, w, "/admin/reassign_partitions", (*bp)->k->reassign_version);
+        break;
+    case KCTL_PREFERRED:
+        add_admin_delete(bp, w, "/admin/preferred_replica_election", (*bp)->k->prefer_version);
+        break;
+    }
+}
+
+// ---- results
+
+// Gives the controller the outcome of all writes in the batch, and frees the batch.
+static void report(struct kzk_batch *b, enum kctl_outcome outcome)
+{
+    struct kctl_write *all = mem_alloc((b->entries_n + 1) * sizeof(*all));
+    size_t n = 0;
+    for (size_t i = 0; i < b->entries_n; i++) {
+        if (!b->entries[i].is_step) {
+            all[n++] = b->entries[i].write;
+        }
+    }
+    struct kzk *k = b->k;
+    if (k->controller && b->term == k->terms) {
+        for (size_t i = 0; i < n; i++) {
+            // After a failure the controller needs the stored state. After a success a new topic
+            // may be ready to be published.
+            if (all[i].owner) {
+                kzk_mark_topic(k, all[i].topic);
+            }
+            if (all[i].is_unclean && outcome == KCTL_DONE) {
+                log_warn(&k->log, "%.*s-%d: broker %d leads after an unclean election",
+                         SLICE_ARG(all[i].topic), all[i].partition, all[i].state.leader);
+            }
+        }
+        kzk_control(
+            k, &(struct kctl_event){.type = KCTL_WRITTEN,
+                                    .written = {.writes = all, .writes_n = n, .outcome = outcome}});
+        kzk_reconcile_soon(k);
+    }
+    mem_free(all);
+    free_batch(b);
+}
+
+static void report_unknown(void *ctx)
+{
+    report(ctx, KCTL_UNKNOWN);
+}
+
+// Removes the entry of a failed operation, and submits the others again.
+static void resubmit_without(struct kzk_batch *b, size_t part, enum reeve_error e)
+{
+    size_t i = 0, from = PARTS_FIXED;
+    while (part >= from + b->entries[i].parts_n) {
+        from += b->entries[i++].parts_n;
+        must(i < b->entries_n);
+    }
+    struct kzk_batch *alone = kzk_batch_new(b->k);
+    alone->term = b->term;
+    begin_entry(&alone, b->entries[i]);
+    size_t n = b->entries[i].parts_n;
+    b->parts_n -= n;
+    b->entries_n--;
+    memmove(&b->parts[from], &b->parts[from + n], (b->parts_n - from) * sizeof(*b->parts));
+    memmove(&b->entries[i], &b->entries[i + 1], (b->entries_n - i) * sizeof(*b->entries));
+    // A write without a topic is a deletion, so a missing znode counts as success.
+    bool done = e == REEVE_NO_NODE && !alone->entries[0].write.owner;
+    kzk_batch_submit(b);
+    report(alone, done ? KCTL_DONE : KCTL_CONFLICT);
+}
+
+static void run_batches(struct kzk *k);
+
+static void on_result(void *ctx, const struct reeve_result *r)
+{
+    struct kzk_batch *b = ctx;
+    struct kzk *k = b->k;
+    size_t failed = 0;
+    k->in_flight -= b->parts_n;
+    while (failed < r->parts_n && !r->parts[failed].error) {
+        failed++;
+    }
+    if (!r->error || r->parts_n || !k->controller) {
+        k->lost_writes_ms = 0;
+    } else if (!k->lost_writes_ms) {
+        k->lost_writes_ms = reeve_now_ms(k->zk);
+    }
+    if (!k->controller || b->term != k->terms) {
+        free_batch(b);
+    } else if (!r->error) {
+        report(b, KCTL_DONE);
+    } else if (r->parts_n && failed == PART_EPOCH) {
+        free_batch(b);
+        kzk_on_deposed(k);
+    } else if (r->parts_n && failed == PART_BROKERS) {
+        report(b, KCTL_CONFLICT);
+    } else if (failed < r->parts_n) {
+        resubmit_without(b, failed, r->parts[failed].error);
+    } else if (reeve_after(k->zk, KZK_RETRY_MS, report_unknown, b)) {
+        free_batch(b); // the client is closed
+    }
+    run_batches(k);
+}
+
+// ---- the queue
+
+static void drop_checks(struct kzk *k)
+{
+    mem_free(k->checks);
+    k->checks = NULL;
+    k->checks_n = k->checks_cap = 0;
+}
+
+// Returns NULL if nothing may be submitted yet.
+static struct kzk_batch *next_batch(struct kzk *k)
+{
+    struct kzk_batch *b = k->in_flight < IN_FLIGHT_MAX ? TAILQ_FIRST(&k->batches) : NULL;
+    if (b) {
+        TAILQ_REMOVE(&k->batches, b, link);
+    } else if (k->checks_n && k->in_flight < PARTS_MAX) {
+        b = kzk_batch_new(k);
+        while (k->checks_n && b->parts_n < PARTS_MAX) {
+            add_state(&b, &k->checks[--k->checks_n]);
+        }
+        if (!k->checks_n) {
+            drop_checks(k);
+        }
+    }
+    return b;
+}
+
+static void run_batches(struct kzk *k)
+{
+    for (struct kzk_batch *b; (b = next_batch(k));) {
+        struct reeve_request q = kzk_multi(b->parts, b->parts_n);
+        if (!reeve_submit(k->zk, &q, on_result, b)) {
+            k->in_flight += b->parts_n;
+        } else if (reeve_after(k->zk, KZK_RETRY_MS, report_unknown, b)) {
+            free_batch(b);
+        }
+    }
+}
+
+void kzk_batch_submit(struct kzk_batch *b)
+{
+    struct kzk *k = b->k;
+    if (b->entries_n) {
+        TAILQ_INSERT_TAIL(&k->batches, b, link);
+    } else {
+        free_batch(b);
+    }
+    run_batches(k);
+}
+
+void kzk_batches_drop(struct kzk *k)
+{
+    for (struct kzk_batch *b = TAILQ_FIRST(&k->batches), *next; b; b = next) {
+        next = TAILQ_NEXT(b, link);
+        free_batch(b);
+    }
+    TAILQ_INIT(&k->batches);
+    drop_checks(k);
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// kgroup: the coordinator of classic groups, consumer groups and share groups as a pure function:
+// event in, actions out. One struct kgroup_coord serves the groups of all partitions of
+// __consumer_offsets that this broker leads.
+//
+//   runtime                          kgroup
+//     REQUEST (a decoded message) ->
+//                                 <- RESPOND, in this step or in a later one
+//                                 <- WRITE (a batch for a partition of __consumer_offsets)
+//     WRITTEN ->
+//                                 <- RESPOND to the request that had to be durable first
+//     LOAD, RECORDS ..., LOADED ->   this broker leads the partition
+//     UNLOAD ->                      its leadership has ended
+//                                 <- RESPOND NOT_COORDINATOR to waiting members; commits get the
+//                                    result of their write
+//                                 <- RELOAD after a failed write of a consumer group
+//     TOPIC, TOPIC_GONE ->           each topic of the cluster, and each change of it
+//     FEATURES ->                    without group.version, consumer groups become classic ones
+//                                 <- SHARE_STATE: initialize or delete the state of a share group
+//     SHARE_STATE (the results) ->
+//     TICK at the deadline ->        only a TICK ends a session or a rebalance
+//
+// It serves the requests in the table of step.c, in all versions of broker/wire/api.def; also
+// version 0 of OffsetCommit and OffsetFetch, whose offsets Kafka keeps in ZooKeeper.
+#pragma once
+
+#include "broker/base/features.h"
+#include "broker/base/group_config.h"
+#include "broker/coordination/frame/step.h"
+
+// What the coordinator reads of its broker during a step. These functions change nothing.
+struct kgroup_view {
+    const void *of; // their first argument
+    const struct kfeatures *features;
+    struct kgroup_config (*config)(const void *of, struct slice group_id);
+    // Returns the largest batch that a partition of __consumer_offsets takes, or 0 if it takes none
+    // now, because it has too few replicas in sync or its disk is full.
+    size_t (*batch_max)(const void *of, int32_t partition);
+    bool (*may_describe)(const void *of, const char *user, const char *host, struct slice topic);
+};
+
+struct kgroup_settings {
+    uint64_t seed; // random: for tables
+    uint64_t salt; // random: member ids follow from both, so they do not give the seed away
+    int32_t session_min_ms;     // group.min.session.timeout.ms
+    int32_t session_max_ms;     // group.max.session.timeout.ms
+    int32_t initial_delay_ms;   // group.initial.rebalance.delay.ms
+    int32_t members_max;        // group.max.size
+    int32_t metadata_max;       // offset.metadata.max.bytes, which counts UTF-16 units
+    int64_t retention_ms;       // offsets.retention.minutes
+    int64_t retention_check_ms; // offsets.retention.check.interval.ms
+    int64_t pattern_refresh_ms; // group.consumer.regex.refresh.interval.ms
+    int64_t share_repair_ms;    // group.share.initialize.retry.interval.ms
+    struct kgroup_view view;
+    size_t memory_limit; // for kbudget_share()
+};
+
+struct kgroup_coord;
+
+struct kgroup_coord *kgroup_new(const struct kgroup_settings *s);
+void kgroup_free(struct kgroup_coord **c); // waiting requests get no response: UNLOAD first
+void kgroup_step(struct kgroup_coord *c, const struct kcoord_event *ev, struct kcoord_out *out);
+void kgroup_check(const struct kgroup_coord *c);        // invariants, after every step in tests
+void kgroup_check_owners(const struct kgroup_coord *c); // no partition has two owners
+
+struct kgroup_stats {
+    size_t classic, consumer, share;              // groups
+    size_t empty, assigning, reconciling, stable; // consumer groups
+    size_t members_bytes;
+    uint64_t assignments, reloads; // since the start
+};
+
+struct kgroup_stats kgroup_stats(const struct kgroup_coord *c); // visits all groups
+
+// A partition that a group reads.
+struct kgroup_position {
+    struct slice group, topic;
+    int32_t partition;
+    int64_t offset;                       // that is committed, unless:
+    const struct kmsg_uuid *shared_topic; // a share coordinator has the position
+};
+
+typedef void kgroup_position_fn(void *ctx, const struct kgroup_position *p);
+
+// Visits the groups of a partition of __consumer_offsets one after the other, if it is loaded.
+// Returns false if there is no such partition.
+bool kgroup_visit_positions(const struct kgroup_coord *c, int32_t partition,
+                            kgroup_position_fn *visit, void *ctx);

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// ConsumerGroupHeartbeat and ConsumerGroupDescribe. Beside its rights on the group, a client needs
+// DESCRIBE on the topics that it subscribes to by name, or that a description would show.
+#include "broker/inbound/api/groups.h"
+
+void kserve_consumer_group_heartbeat(struct khandlers *h, struct krequest *r)
+{
+    const struct consumer_group_heartbeat_request *q = r->msg;
+    for (int32_t i = 0; i < q->subscribed_topic_names_n; i++) {
+        if (!krequest_authorize(r, KACL_TOPIC, q->subscribed_topic_names[i], KACL_DESCRIBE)) {
+            struct consumer_group_heartbeat_response *out =
+                krequest_make(r, &kmsg_consumer_group_heartbeat_response, 1);
+            out->error_code = KERR_TOPIC_AUTHORIZATION_FAILED;
+            krequest_respond(r, out);
+            return;
+        }
+    }
+    kgroup_request_serve(h, r, NULL);
+}
+
+void kserve_consumer_group_describe(struct khandlers *h, struct krequest *r)
+{
+    kgroup_request_serve(h, r, NULL);
+}
+
+static bool may_see(struct krequest *r, const struct consumer_group_describe_response_assignment *a)
+{
+    bool may = true;
+    for (int32_t i = 0; may && i < a->topic_partitions_n; i++) {
+        may = krequest_may(r, KACL_TOPIC, a->topic_partitions[i].topic_name, KACL_DESCRIBE);
+    }
+    return may;
+}
+
+void kfilter_consumer_group_describe(struct krequest *r, void *response)
+{
+    struct consumer_group_describe_response *out = response;
+    for (int32_t i = 0; i < out->groups_n; i++) {
+        struct consumer_group_describe_response_group *g = &out->groups[i];
+        bool may = true;
+        for (int32_t k = 0; may && k < g->members_n; k++) {
+            may = may_see(r, &g->members[k].assignment) &&
+                  may_see(r, &g->members[k].target_assignment);
+        }
+        if (!may) {
+            struct slice id = g->group_id;
+            kmsg_init(&kmsg_consumer_group_describe_response_group, g);
+            g->group_id = id;
+            g->error_code = KERR_TOPIC_AUTHORIZATION_FAILED;
+            g->error_message = SLICE_LIT(
+                "The group has described topic(s) that the client is not authorized to describe.");
+        } else if (g->authorized_operations > 0) {
+            g->authorized_operations =
+                krequest_operations(r, KACL_GROUP, g->group_id, g->authorized_operations);
+        }
+    }
+}

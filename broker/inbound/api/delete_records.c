@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// DeleteRecords: raises the start offset of logs, and waits until the ISR has done the same.
+#include "broker/inbound/api/log_task.h"
+
+enum { TO_HIGH_WATERMARK = -1 }; // a special offset
+
+// The error code that a partition would get now. Until the whole ISR has deleted the records, they
+// could return with a new leader.
+static int16_t deletion_result(const struct khandlers *h, struct slice topic,
+                               const struct delete_records_response_partition *item)
+{
+    if (item->error_code) {
+        return item->error_code;
+    }
+    int16_t error;
+    const struct kreplica *p =
+        kreplica_find_open(ktopics_get(&h->meta->topics, topic), item->partition_index, &error);
+    if (!p) {
+        return error;
+    }
+    for (int32_t i = 0; p->core.role == KPART_LEADER && i < p->core.replicas_n; i++) {
+        const struct kpart_replica *r = &p->core.replicas[i];
+        if (r->in_sync && r->id != h->meta->self.id && r->start < item->low_watermark) {
+            return KERR_REQUEST_TIMED_OUT;
+        }
+    }
+    return kpart_check_epoch(&p->core, -1);
+}
+
+static bool followers_have_deleted(void *owner)
+{
+    const struct klog_task *task = owner;
+    const struct khandlers *h = krequest_of(task->task.owner)->handlers;
+    const struct delete_records_response *all = task->response;
+    for (int32_t i = 0; i < all->topics_n; i++) {
+        const struct delete_records_response_topic *t = &all->topics[i];
+        for (int32_t k = 0; k < t->partitions_n; k++) {
+            if (deletion_result(h, t->name, &t->partitions[k]) == KERR_REQUEST_TIMED_OUT) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static void finish(void *owner)
+{
+    const struct klog_task *task = owner;
+    struct khandlers *h = krequest_of(task->task.owner)->handlers;
+    const struct delete_records_response *all = task->response;
+    for (int32_t i = 0; i < all->topics_n; i++) {
+        const struct delete_records_response_topic *t = &all->topics[i];
+        for (int32_t k = 0; k < t->partitions_n; k++) {
+            t->partitions[k].error_code = deletion_result(h, t->name, &t->partitions[k]);
+        }
+    }
+    krequest_respond(task->task.owner, all);
+}
+
+static void await_followers(struct klog_task *task)
+{
+    struct krequest *r = task->task.owner;
+    const struct delete_records_request *q = r->msg;
+    struct kdelayed *d = arena_alloc(&r->mem, sizeof(*d));
+    *d = (struct kdelayed){.is_complete = followers_have_deleted, .done = finish, .owner = task};
+    if (!kdelayed_begin(&r->handlers->replicas->waits, d, q->timeout_ms > 0 ? q->timeout_ms : 0)) {
+        finish(task);
+    }
+}
+
+static void put_result(struct krequest *r, struct kwork *w, void *item)
+{
+    (void)r;
+    struct delete_records_response_partition *to = item;
+    kreplica_on_work(w, 0);
+    to->error_code = w->error;
+    to->low_watermark = w->error ? -1 : w->state.start;
+}
+
+void kserve_delete_records(struct khandlers *h, struct krequest *r)
+{
+    const struct delete_records_request *q = r->msg;
+    struct delete_records_response *out = krequest_make(r, &kmsg_delete_records_response, 1);
+    struct klog_task *task = klog_task_new(r, KSTORE_DELETE_RECORDS,
+                                           KLIST_TOTAL(q->topics, partitions), out, put_result);
+    task->done = await_followers;
+    KLIST_MAKE(r, out->topics, delete_records_response_topic, q->topics_n);
+    for (int32_t i = 0; i < q->topics_n; i++) {
+        const struct delete_records_request_topic *from = &q->topics[i];
+        struct delete_records_response_topic *to = &out->topics[i];
+        to->name = from->name;
+        KLIST_MAKE(r, to->partitions, delete_records_response_partition, from->partitions_n);
+        for (int32_t k = 0; k < from->partitions_n; k++) {
+            const struct delete_records_request_partition *p = &from->partitions[k];
+            to->partitions[k].partition_index = p->partition_index;
+            to->partitions[k].low_watermark = -1;
+            int16_t *error = &to->partitions[k].error_code;
+            struct kreplica *at =
+                kreplica_find(h->replicas, from->name, p->partition_index, -1, error);
+            if (at && !(at->topic->conf.cleanup & KCLEANUP_DELETE)) {
+                *error = KERR_POLICY_VIOLATION; // a compacted topic keeps each key
+            } else if (at && p->offset < TO_HIGH_WATERMARK) {
+                *error = KERR_OFFSET_OUT_OF_RANGE;
+            } else if (at) {
+                int64_t before = p->offset < 0 ? at->core.high_watermark : p->offset;
+                klog_task_add(task, (struct kwork){.log = &at->log, .delete_before = before},
+                              &to->partitions[k]);
+            }
+        }
+    }
+    klog_task_serve(task);
+}

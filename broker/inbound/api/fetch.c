@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Fetch: begins a fetch operation (replica/fetch.h), and sends the records that it has found.
+#include "broker/replication/replica/fetch.h"
+#include "broker/inbound/api/handlers.h"
+#include "broker/inbound/api/redirect.h"
+#include "broker/inbound/net/conn.h"
+
+static bool may_read(void *owner, struct slice topic)
+{
+    return krequest_authorize(owner, KACL_TOPIC, topic, KACL_READ);
+}
+
+static void respond(struct kfetch *f, const struct fetch_response *response)
+{
+    struct krequest *r = f->owner;
+    r->waited_ns = f->waited_ns;
+    r->files = f->files;
+    r->files_n = f->files_n;
+    struct fetch_response out = *response;
+    kredirect_consumer(r->handlers, r, &out);
+    krequest_respond(r, &out);
+}
+
+static void cancel(struct krequest *r)
+{
+    kfetch_cancel(r->operation);
+}
+
+// A follower reads beyond the high watermark and changes the ISR, so READ on topics is not enough.
+enum kaccess kprecheck_fetch(struct krequest *r)
+{
+    if (!krequest_is_follower_fetch(r)) {
+        return KACCESS_BY_RULES;
+    }
+    return krequest_may_cluster(r, KACL_CLUSTER_ACTION) ? KACCESS_GRANTED : KACCESS_DENIED;
+}
+
+void kserve_fetch(struct khandlers *h, struct krequest *r)
+{
+    struct kfetch *f = arena_alloc(&r->mem, sizeof(*f));
+    *f = (struct kfetch){.request = r->msg,
+                         .version = r->head.version,
+                         .mem = &r->mem,
+                         .cache = &r->conn->session,
+                         .user = krequest_principal(r).user,
+                         .quota_bytes = kquotas_room(r),
+                         .is_partial = r->denied != NULL,
+                         .copies_files = !kconn_sends_files(r->conn),
+                         .may_read = may_read,
+                         .done = respond,
+                         .owner = r};
+    r->operation = f;
+    r->cancel = cancel;
+    r->conn->on_close = khandlers_on_close;
+    int16_t error = kfetch_begin(h->replicas, f);
+    if (error) {
+        krequest_respond(r, &(struct fetch_response){.error_code = error});
+    }
+}

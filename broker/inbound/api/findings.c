@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/inbound/api/findings.h"
+
+#include "broker/replication/replica/leaderless.h"
+#include "broker/replication/replica/removals.h"
+#include "broker/replication/replica/unclaimed.h"
+#include "broker/storage/store/aside.h"
+
+void kfindings_of_disks(struct kstore *store, struct kfindings *to)
+{
+    kaside_find(store, to);
+    kunclaimed_find_strays(store, to);
+}
+
+static void kfindings_of_state(const struct khandlers *h, struct kfindings *to)
+{
+    kunclaimed_find(h->replicas, to);
+    kleaderless_find(h->replicas, to);
+    kremovals_find(h->replicas, to);
+    kbroker_config_find(h->meta, to);
+}
+
+void kfindings_put(struct krequest *r, struct kfindings *all,
+                   struct describe_log_dirs_response *out)
+{
+    kfindings_of_state(r->handlers, all);
+    KLIST_MAKE(r, out->findings, describe_log_dirs_response_finding, all->n);
+    for (int32_t i = 0; i < all->n; i++) {
+        out->findings[i] = (struct describe_log_dirs_response_finding){
+            .kind = slice_str(all->v[i].kind),
+            .severity = (int8_t)all->v[i].severity,
+            .text = arena_copy(&r->mem, slice_str(all->v[i].text))};
+    }
+    arena_fini(&all->mem);
+}

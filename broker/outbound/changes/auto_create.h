@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Creates topics because a client names them (auto.create.topics.enable).
+//
+// Kafka responds to such a Metadata request with LEADER_NOT_AVAILABLE, and some clients retry only
+// after a second. Here the first response waits until the topic exists, which takes milliseconds.
+// If the coordination service is unreachable no request waits, since it would delay the later
+// requests of its connection. Nor does the first request for a topic wait in the seconds after a
+// deletion: that client is probably checking that the topic no longer exists.
+#pragma once
+
+#include "broker/base/purgatory.h"
+#include "broker/outbound/changes/forward.h"
+#include "broker/outbound/changes/internal_topics.h"
+#include "broker/wire/api.h"
+
+struct kauto_create {
+    struct knames creations;       // in progress, by the folded names of their topics
+    int64_t replicas_here;         // of those topics, on this broker
+    bool is_slow;                  // the last response had to be sent before its topic existed
+    struct kcreation_batch *batch; // the latest request for Kafka's controllers, or NULL
+    struct mono deleted_until;     // a while after topics have been deleted
+};
+
+void kauto_create_fini(struct kauto_create *a);
+// Creates a topic with a valid name and the default settings. False: its creation is already in
+// progress, the name collides with another, or there are too few brokers or open files.
+bool kauto_create_topic(struct kadmin *admin, struct slice name);
+// The same for a client. Kafka's controllers then apply her ACLs and quotas, not the broker's.
+bool kauto_create_topic_for(struct kadmin *admin, struct slice name, struct ksender client);
+// The same with settings, whose texts must be constants.
+bool kauto_create_topic_with(struct kadmin *admin, struct slice name,
+                             const struct kcluster_setting *settings, int32_t settings_n);
+// The error for a Metadata request that names a topic which may be created, and does not exist.
+int16_t kauto_create_error(const struct kadmin *admin, struct slice name);
+// Waits until the topics that a Metadata request names are created. `is_first`: the request has
+// begun one of the creations. False: it does not wait, and `done` is not called.
+must_check bool kauto_create_wait(struct kadmin *admin, const struct metadata_request *q,
+                                  bool is_first, struct arena *mem, void (*done)(void *owner),
+                                  void *owner);
+void kauto_create_on_delete(struct kadmin *admin); // topics have been deleted for a client
+void kauto_create_check(struct kadmin *admin);     // after topics have changed

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kclient: a client of a Kafka cluster, on the broker's own codec and connections
+// (docs/decisions/0031). It knows the nodes, leaders and coordinators, and which versions each node
+// speaks. task.h has the requests.
+//
+// A connection carries one request at a time. The client opens more of them when requests wait, so
+// a slow request holds up no other. Fetch requests have connections of their own.
+#pragma once
+
+#include "broker/outbound/client/task.h"
+
+struct kpeers;
+
+struct kclient_options {
+    // Gives the loop, the dial ids, and the TLS and login of its inter-broker listener.
+    struct kpeers *peers;
+    // Where the client asks for the nodes. It is copied. A broker names its own listener.
+    const struct env_target *bootstrap;
+    size_t bootstrap_n;
+    const char *client_id; // it is copied
+    int32_t timeout_ms;    // the default of tasks
+};
+
+struct kclient *kclient_new(const struct kclient_options *o); // connects when it is first used
+// For a client that may be outside of the cluster's network. It then checks who answers at an
+// address (identity.c). With routes, it reaches only the brokers that have one. Each is an
+// advertised address with a `via`, and must outlive the client.
+void kclient_set_routes(struct kclient *c, const struct env_target *routes, size_t n);
+void kclient_free(struct kclient **c); // after ktask_fini() of all tasks, and once it is closed
+// Offer it each event of a dial or a connection. False: the event belongs to another part. All
+// other work happens in timers of the loop.
+bool kclient_on_event(struct kclient *c, const struct env_event *ev);
+void kclient_close(struct kclient *c); // All calls fail from now on.
+bool kclient_is_closed(const struct kclient *c);
+struct kloop *kclient_loop(const struct kclient *c);

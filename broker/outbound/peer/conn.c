@@ -1,0 +1,360 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/outbound/peer/conn.h"
+
+#include "base/hash.h"
+#include "base/log_rate.h"
+#include "broker/auth/auth.h"
+#include "broker/metadata/brokers.h"
+#include "broker/outbound/peer/pool.h"
+
+enum {
+    RESPONSE_MAX = 256 * 1024 * 1024, // A Fetch response may have a batch above all limits.
+    DIAL_MS = 5000
+};
+
+void kpeer_fini(struct kpeer *p)
+{
+    must(!p->conn);
+    buf_fini(&p->in);
+    buf_fini(&p->held);
+    ksasl_client_fini(&p->login);
+}
+
+// Returns where the broker accepts other brokers, or port 0 if it is not registered. Its plaintext
+// listener may have another name than ours.
+static struct env_target target_of(const struct kpeer *p)
+{
+    const struct kcluster_broker *to = p->to.port ? NULL : kbrokers_find(p->peers->meta, p->id);
+    if (!to || !to->endpoints_n) {
+        return p->to;
+    }
+    const struct kcluster_endpoint *e = kbrokers_endpoint(p->peers->meta, to, p->peers->set->inter);
+    e = e ? e : &to->endpoints[0];
+    return (struct env_target){.host = e->host, .port = (uint16_t)e->port};
+}
+
+// Logs a sentence that has the name of the peer between `before` and `after`.
+static void warn(const struct kpeer *p, const char *before, const char *after, struct slice why)
+{
+    struct arena mem = {0};
+    const char *name =
+        p->to.port ? arena_fmt(&mem, "the controller at %.*s:%u", SLICE_ARG(p->to.host), p->to.port)
+                   : arena_fmt(&mem, "broker %d", p->id);
+    log_some(&p->peers->env->log, LOG_WARN, LOG_ONE, hash_bytes(strlen(after), slice_str(name)),
+             "%s%s %s%.*s", before, name, after, SLICE_ARG(why));
+    arena_fini(&mem);
+}
+
+// Returns false if the owner does not keep the reason. The first reason counts.
+static bool note_loss(const struct kpeer *p, enum kpeer_loss_kind kind, struct slice detail)
+{
+    if (p->loss && p->loss->kind == KPEER_CLOSED) {
+        p->loss->kind = kind;
+        buf_put_slice(&p->loss->detail, detail);
+    }
+    return p->loss != NULL;
+}
+
+void kpeer_dial(struct kpeers *peers, struct kpeer *p)
+{
+    p->peers = peers;
+    struct env_target at = target_of(p);
+    size_t inter = peers->set->inter;
+    at.security = peers->set->listeners[inter].tls.is_on ? env_numbered_tls(inter) : ENV_PLAIN;
+    if (at.port) {
+        p->dial = ++peers->dials;
+        peers->env->ops->dial(peers->env, p->dial, &at, 1, DIAL_MS);
+    }
+}
+
+bool kpeer_is_free(const struct kpeer *p)
+{
+    return p->conn && p->is_ready && p->pending_key < 0 && !p->closing;
+}
+
+bool kpeer_logs_in(const struct kpeer *p)
+{
+    return !p->is_ready || p->held.n;
+}
+
+void kpeer_encode(struct buf *frame, int16_t key, int16_t version, const void *msg)
+{
+    struct kapi_header h = {key, version, 0, SLICE_LIT("broker")};
+    buf_put_i32(frame, 0);
+    kapi_put_header(frame, &h);
+    kmsg_encode(frame, kapi_request_form(kapi_find(key), version), msg);
+    be32_put(frame->p, (uint32_t)(frame->n - 4));
+}
+
+static void send_and_free(struct kpeer *p, struct buf *out)
+{
+    p->peers->env->ops->send(p->peers->env, p->conn, out);
+    buf_fini(out);
+}
+
+static void begin_login(void *peer);
+
+void kpeer_send(struct kpeer *p, struct buf *frame)
+{
+    enum { KEY_AT = 4, VERSION_AT = 6, CORRELATION_AT = 8 };
+    must(kpeer_is_free(p));
+    p->pending_key = (int16_t)be16_get(frame->p + KEY_AT);
+    p->version = (int16_t)be16_get(frame->p + VERSION_AT);
+    be32_put(frame->p + CORRELATION_AT, (uint32_t)++p->correlation);
+    if (p->login_due.ns && p->peers->env->now.ns >= p->login_due.ns) {
+        p->held = *frame;
+        *frame = (struct buf){0};
+        begin_login(p);
+    } else {
+        send_and_free(p, frame);
+    }
+}
+
+void kpeer_request(struct kpeer *p, int16_t key, int16_t version, const void *msg)
+{
+    struct buf frame = {0};
+    kpeer_encode(&frame, key, version, msg);
+    kpeer_send(p, &frame);
+}
+
+static bool take_response(struct kpeer *p, struct slice frame)
+{
+    int16_t key = p->pending_key;
+    if (p->on_frame) {
+        p->pending_key = -1;
+        return frame.n >= 4 && be32_get(frame.p) == (uint32_t)p->correlation &&
+               p->on_frame(p, slice_skip(frame, 4));
+    }
+    struct kmsg_form form = kapi_response_form(kapi_find(key), p->version);
+    struct arena mem = {0};
+    void *msg = arena_zalloc(&mem, form.type->size);
+    struct kin in = kin_of(frame);
+    bool has_tags = form.flexible && key != KAPI_api_versions;
+    bool ok = kin_i32(&in) == p->correlation && (!has_tags || kin_i8(&in) == 0);
+    if (ok) {
+        kmsg_decode(&in, form, RESPONSE_MAX, &mem, msg);
+    }
+    p->pending_key = -1;
+    ok = ok && !in.err && p->on_response(p, key, msg);
+    arena_fini(&mem);
+    return ok;
+}
+
+// ---- authentication
+
+static void begin_login(void *peer)
+{
+    struct kpeer *p = peer;
+    struct kissuer *own = p->peers->auth->issuers[KAUTH_OWN_TOKEN];
+    if (p->closing) {
+        return;
+    }
+    if (own && !own->now.token.p && own->failures && p->loss) {
+        note_loss(p, KPEER_LOGIN_FAILED, SLICE_LIT("sasl.oauthbearer.token.endpoint.url: "));
+        buf_fmt(&p->loss->detail, "%s", own->failure);
+        kpeer_close(p);
+        return;
+    }
+    if (own && !own->now.token.p) {
+        p->token = (struct kissuer_wait){.done = begin_login, .owner = p};
+        if (!kissuer_await(own, &p->token)) {
+            kpeer_close(p);
+        }
+        return;
+    }
+    char nonce[DIGEST_NONCE];
+    struct buf out = {0};
+    kauth_nonce(p->peers->auth, nonce);
+    ksasl_client_begin(&p->login, &p->peers->set->listeners[p->peers->set->inter].sasl,
+                       own ? own->now.token : slice_of(nonce, sizeof(nonce)), &out);
+    send_and_free(p, &out);
+}
+
+// A node renews its token after 80 % of its life, so the next login has the new one.
+static void end_login(struct kpeer *p)
+{
+    const int64_t year_ms = INT64_C(365) * 86400 * 1000;
+    int64_t ms = p->login.session_ms < year_ms ? p->login.session_ms : year_ms;
+    p->login_due = ms > 0 ? mono_add_ms(p->peers->env->now, ms * 85 / 100) : (struct mono){0};
+    p->is_ready = true;
+    if (p->held.n) {
+        send_and_free(p, &p->held);
+    }
+}
+
+static void on_kerberos(void *owner, const struct kerberos_answer *a)
+{
+    struct kpeer *p = owner;
+    if (a->result == ENV_GSS_FAILED) {
+        if (!note_loss(p, KPEER_LOGIN_FAILED, a->text)) {
+            warn(p, "cannot log in at ", "with Kerberos: ", a->text);
+        }
+        kpeer_close(p);
+    } else if (!p->closing) {
+        struct buf out = {0};
+        ksasl_client_on_kerberos(&p->login, a->text, a->result == ENV_GSS_DONE, &out);
+        send_and_free(p, &out);
+    }
+}
+
+// Returns false if the broker has left the cluster.
+static bool step_kerberos(struct kpeer *p)
+{
+    struct env_target at = target_of(p);
+    if (at.port) {
+        p->kerberos = (struct kgssapi_step){p->conn, on_kerberos, p};
+        kgssapi_initiate(p->peers->auth, &p->kerberos, at.host, buf_slice(&p->login.token));
+    }
+    return at.port != 0;
+}
+
+static bool take_login(struct kpeer *p, struct slice frame)
+{
+    struct buf out = {0}, why = {0};
+    bool ok = ksasl_client_step(&p->login, frame, &out, &why);
+    p->is_refused = !ok;
+    if (!ok) {
+        if (!note_loss(p, KPEER_LOGIN_FAILED, buf_slice(&why))) {
+            warn(p, "", "refuses the login of this one: ", buf_slice(&why));
+        }
+    } else if (p->login.state == KSASL_CLIENT_KERBEROS) {
+        ok = step_kerberos(p);
+    } else if (out.n) {
+        send_and_free(p, &out);
+    }
+    if (ok && p->login.state == KSASL_CLIENT_DONE) {
+        end_login(p);
+    } else if (!ok && p->peers->auth->issuers[KAUTH_OWN_TOKEN]) {
+        kissuer_want(p->peers->auth->issuers[KAUTH_OWN_TOKEN]); // its key may have been withdrawn
+    }
+    buf_fini(&out);
+    buf_fini(&why);
+    return ok;
+}
+
+// ---- events
+
+static bool take_frame(struct kpeer *p, struct slice frame)
+{
+    if (kpeer_logs_in(p)) {
+        return p->login.as && take_login(p, frame); // nothing may come before the first request
+    }
+    bool ok = p->pending_key >= 0 && take_response(p, frame);
+    if (!ok && !p->loss) {
+        warn(p, "", "answers a request with something else", SLICE_LIT(""));
+    }
+    return ok;
+}
+
+void kpeer_keep_response(struct kpeer *p, struct buf *to)
+{
+    struct buf spare = *to;
+    *to = p->in;
+    p->in = spare;
+}
+
+static bool is_tls(const uint8_t *start)
+{
+    enum { TLS_ALERT = 21, TLS_HANDSHAKE = 22, TLS_MAJOR = 3 };
+    return (start[0] == TLS_ALERT || start[0] == TLS_HANDSHAKE) && start[1] == TLS_MAJOR;
+}
+
+// What the first four bytes of something that is no response say about the other side.
+static const char *confusion_of(const uint8_t *start)
+{
+    if (is_tls(start)) {
+        return "speaks TLS; set security.protocol=SSL or SASL_SSL";
+    }
+    return memcmp(start, "HTTP", 4) == 0 ? "speaks HTTP; use the port of a Kafka listener"
+           : be32_get(start) > RESPONSE_MAX
+               ? "does not speak Kafka's protocol, or sends a response of more than 256 MiB"
+               : "does not answer in Kafka's protocol; check the port";
+}
+
+// Only one request is in flight, so no bytes may follow a response. env reads the rest of a long
+// response directly into the buffer.
+static void on_data(struct kpeer *p, struct slice data)
+{
+    if (p->in.n && data.p == p->in.p + p->in.n) {
+        p->in.n += data.n;
+    } else {
+        buf_put_slice(&p->in, data);
+    }
+    if (p->in.n < 4 || p->closing) {
+        return;
+    }
+    size_t n = be32_get(p->in.p), got = p->in.n - 4;
+    if (got < n && n <= RESPONSE_MAX) {
+        buf_grow(&p->in, n - got);
+        p->peers->env->ops->offer(p->peers->env, p->conn, p->in.p + p->in.n, n - got);
+        return;
+    }
+    const char *confusion = p->loss ? confusion_of(p->in.p) : "";
+    if (got != n && !p->loss) {
+        warn(p, "",
+             is_tls(p->in.p) ? "speaks TLS; compare listener.security.protocol.map on both nodes"
+                             : "does not answer in Kafka's protocol",
+             SLICE_LIT(""));
+    }
+    if (got != n || !take_frame(p, slice_of(p->in.p + 4, n))) {
+        note_loss(p, KPEER_CONFUSED, slice_str(confusion));
+        kpeer_close(p);
+    }
+    buf_clear(&p->in);
+}
+
+bool kpeer_on_event(struct kpeer *p, const struct env_event *ev)
+{
+    bool dialed = ev->type == ENV_DIALED || ev->type == ENV_DIAL_FAILED;
+    if (dialed ? p->dial != ev->dialed.dial : !p->conn || p->conn != ev->conn) {
+        return false;
+    }
+    if (ev->type == ENV_DIALED) {
+        p->dial = 0;
+        p->conn = ev->conn;
+        p->peers->env->ops->watch(p->peers->env, p->conn, true, 0);
+        const struct ksasl *as = &p->peers->set->listeners[p->peers->set->inter].sasl;
+        p->is_ready = !as->is_on;
+        if (as->is_on) {
+            begin_login(p);
+        }
+    } else if (ev->type == ENV_DATA) {
+        on_data(p, ev->data);
+    } else if (ev->type != ENV_DRAINED) {
+        if (dialed) {
+            const char *detail = ev->dialed.detail;
+            note_loss(p, KPEER_UNREACHED, slice_str(detail ? detail : err_text(ev->dialed.why)));
+        }
+        kgssapi_on_closed(p->peers->auth, p->conn);
+        kissuer_cancel(&p->token);
+        ksasl_client_fini(&p->login);
+        buf_fini(&p->held);
+        p->login_due = (struct mono){0};
+        p->dial = p->conn = 0;
+        p->pending_key = -1;
+        p->closing = p->is_ready = false;
+        p->in.n = 0;
+        p->on_lost(p);
+    }
+    return true;
+}
+
+void kpeer_close(struct kpeer *p)
+{
+    if (p->dial) {
+        p->peers->env->ops->undial(p->peers->env, p->dial);
+        p->dial = 0;
+    }
+    if (p->conn && !p->closing) {
+        p->closing = true;
+        p->peers->env->ops->close(p->peers->env, p->conn);
+    }
+}
+
+void kpeer_abort(struct kpeer *p)
+{
+    kpeer_close(p);
+    if (p->conn && p->peers->env->ops->cut) {
+        p->peers->env->ops->cut(p->peers->env, p->conn);
+    }
+}

@@ -1,0 +1,280 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/outbound/peer/pool.h"
+
+#include "base/log_rate.h"
+#include "base/mem.h"
+#include "broker/metadata/brokers.h"
+#include "broker/outbound/peer/conn.h"
+
+enum {
+    RESPONSE_TIMEOUT_MS = 30000, // request.timeout.ms
+    RETRY_MS = 200,              // after a failure
+    SHARED_CALLS_MAX = 256       // in one request
+};
+
+struct kpeers_conn {
+    struct kpeer peer; // first
+    LIST_ENTRY(kpeers_conn) link;
+    enum kpeers_use use;
+    int64_t epoch; // the broker epoch; -1: not registered
+    struct kpeers_calls queued, sent;
+    const struct kpeers_shared *shared; // NULL: each call is a request
+    bool knows_version;                 // of shared requests on this connection
+    int16_t version;
+    // The delay before the next dial, or the timeout of the request in flight.
+    struct ktimer timer;
+};
+
+static void complete_calls(struct kpeers_calls *calls, const void *response)
+{
+    struct kpeers_calls all = TAILQ_HEAD_INITIALIZER(all);
+    TAILQ_CONCAT(&all, calls, link);
+    for (struct kpeers_call *c; (c = TAILQ_FIRST(&all));) {
+        TAILQ_REMOVE(&all, c, link);
+        buf_fini(&c->frame);
+        c->done(c, response); // It may begin a new call.
+    }
+}
+
+static void fail_calls(struct kpeers_conn *conn)
+{
+    TAILQ_CONCAT(&conn->sent, &conn->queued, link);
+    complete_calls(&conn->sent, NULL);
+}
+
+static void take_versions(struct kpeers_conn *conn, const struct api_versions_response *a)
+{
+    for (int32_t i = 0; i < a->api_keys_n; i++) {
+        int16_t last = a->api_keys[i].max_version;
+        if (a->api_keys[i].api_key == conn->shared->key && last >= conn->shared->first_version) {
+            conn->version = last < conn->shared->last_version ? last : conn->shared->last_version;
+            conn->knows_version = true;
+            return;
+        }
+    }
+    struct kpeers_call *c;
+    TAILQ_FOREACH (c, &conn->queued, link) {
+        c->unsupported = !a->error_code;
+    }
+    complete_calls(&conn->queued, NULL);
+}
+
+static bool on_response(struct kpeer *p, int16_t key, const void *msg)
+{
+    struct kpeers_conn *conn = (struct kpeers_conn *)p;
+    kloop_cancel(p->peers->loop, &conn->timer);
+    if (conn->shared && key == KAPI_api_versions) {
+        take_versions(conn, msg);
+    } else {
+        complete_calls(&conn->sent, msg);
+    }
+    return true;
+}
+
+static void on_lost(struct kpeer *p)
+{
+    struct kpeers_conn *conn = (struct kpeers_conn *)p;
+    conn->knows_version = false;
+    kloop_after(p->peers->loop, &conn->timer, RETRY_MS);
+    fail_calls(conn);
+}
+
+static void on_timer(void *owner)
+{
+    struct kpeers_conn *conn = owner;
+    struct kpeers *peers = conn->peer.peers;
+    if (conn->peer.pending_key >= 0) {
+        log_some(&peers->env->log, LOG_WARN, LOG_ONE, 0, "broker %d does not answer",
+                 conn->peer.id);
+        kpeer_close(&conn->peer);
+    } else if (!conn->peer.conn && !conn->peer.dial && !TAILQ_EMPTY(&conn->queued)) {
+        kpeer_dial(peers, &conn->peer);
+        if (!conn->peer.dial) {
+            fail_calls(conn); // The broker has left the cluster.
+        }
+    }
+}
+
+static struct kpeers_conn *find(struct kpeers *peers, int32_t id, enum kpeers_use use)
+{
+    struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        if (conn->peer.id == id && conn->use == use) {
+            return conn;
+        }
+    }
+    conn = mem_zalloc(sizeof(*conn));
+    conn->peer = (struct kpeer){.peers = peers,
+                                .id = id,
+                                .pending_key = -1,
+                                .on_response = on_response,
+                                .on_lost = on_lost};
+    conn->use = use;
+    conn->epoch = kbrokers_epoch_of(peers->meta, id);
+    ktimer_init(&conn->timer, on_timer, conn);
+    TAILQ_INIT(&conn->queued);
+    TAILQ_INIT(&conn->sent);
+    LIST_INSERT_HEAD(&peers->conns, conn, link);
+    return conn;
+}
+
+void kpeers_fini(struct kpeers *peers)
+{
+    for (struct kpeers_conn *conn; (conn = LIST_FIRST(&peers->conns));) {
+        must(TAILQ_EMPTY(&conn->sent));
+        must(TAILQ_EMPTY(&conn->queued));
+        kloop_cancel(peers->loop, &conn->timer);
+        LIST_REMOVE(conn, link);
+        kpeer_fini(&conn->peer);
+        mem_free(conn);
+    }
+}
+
+void kpeers_request(struct kpeers *peers, int32_t broker, int16_t key, int16_t version,
+                    const void *msg, struct kpeers_call *c)
+{
+    struct kpeers_conn *conn = find(peers, broker, c->use);
+    c->frame = (struct buf){0};
+    kpeer_encode(&c->frame, key, version, msg);
+    TAILQ_INSERT_TAIL(&conn->queued, c, link);
+}
+
+void kpeers_share(struct kpeers *peers, int32_t broker, const struct kpeers_shared *kind,
+                  struct kpeers_call *c)
+{
+    struct kpeers_conn *conn = find(peers, broker, kind->use);
+    conn->shared = kind;
+    c->frame = (struct buf){0};
+    c->unsupported = false;
+    TAILQ_INSERT_TAIL(&conn->queued, c, link);
+}
+
+bool kpeers_on_event(struct kpeers *peers, const struct env_event *ev)
+{
+    struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        if (kpeer_on_event(&conn->peer, ev)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct kpeers_call *take_next(struct kpeers_conn *conn)
+{
+    struct kpeers_call *c = TAILQ_FIRST(&conn->queued);
+    TAILQ_REMOVE(&conn->queued, c, link);
+    TAILQ_INSERT_TAIL(&conn->sent, c, link);
+    return c;
+}
+
+static bool fits(struct kpeers_call *const *calls, int32_t n, const struct kpeers_call *next)
+{
+    int32_t partitions = next->partitions;
+    for (int32_t i = 0; i < n; i++) {
+        partitions += calls[i]->partitions;
+        if (calls[i]->subject == next->subject || partitions > KPEERS_PARTITIONS_MAX) {
+            return false;
+        }
+    }
+    return n < SHARED_CALLS_MAX;
+}
+
+static void send_shared(struct kpeers_conn *conn)
+{
+    struct kpeers_call *calls[SHARED_CALLS_MAX];
+    struct arena mem = {0};
+    int32_t n = 0;
+    while (!TAILQ_EMPTY(&conn->queued) && fits(calls, n, TAILQ_FIRST(&conn->queued))) {
+        calls[n++] = take_next(conn);
+    }
+    kpeer_request(&conn->peer, conn->shared->key, conn->version,
+                  conn->shared->make(&mem, calls, n));
+    arena_fini(&mem);
+}
+
+static void send_next(struct kpeers *peers, struct kpeers_conn *conn)
+{
+    if (!conn->shared) {
+        kpeer_send(&conn->peer, &take_next(conn)->frame);
+    } else if (!conn->knows_version) { // The broker may be an older Apache Kafka.
+        kpeer_request(&conn->peer, KAPI_api_versions, 0, &(struct api_versions_request){0});
+    } else {
+        send_shared(conn);
+    }
+    kloop_after(peers->loop, &conn->timer, RESPONSE_TIMEOUT_MS);
+}
+
+void kpeers_run(struct kpeers *peers)
+{
+    struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        if (TAILQ_EMPTY(&conn->queued)) {
+            continue;
+        }
+        if (kloop_is_stopping(peers->loop)) {
+            fail_calls(conn);
+        } else if (kpeer_is_free(&conn->peer)) {
+            send_next(peers, conn);
+        } else if (!conn->peer.conn && !conn->peer.dial && !conn->timer.place) {
+            kpeer_dial(peers, &conn->peer);
+            if (!conn->peer.dial) {
+                kloop_after(peers->loop, &conn->timer, RETRY_MS);
+            }
+        }
+    }
+}
+
+static void disconnect(struct kpeers_conn *conn)
+{
+    kpeer_close(&conn->peer);
+    if (!conn->peer.conn) {
+        fail_calls(conn);
+    }
+}
+
+void kpeers_disconnect(struct kpeers *peers, int32_t broker, enum kpeers_use use)
+{
+    disconnect(find(peers, broker, use));
+}
+
+void kpeers_disconnect_all(struct kpeers *peers, int32_t broker)
+{
+    struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        if (conn->peer.id == broker) {
+            disconnect(conn);
+        }
+    }
+}
+
+void kpeers_on_brokers(struct kpeers *peers)
+{
+    struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        int64_t before = conn->epoch;
+        conn->epoch = kbrokers_epoch_of(peers->meta, conn->peer.id);
+        if (before >= 0 && before != conn->epoch) {
+            disconnect(conn);
+        }
+    }
+}
+
+void kpeers_close(struct kpeers *peers)
+{
+    struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        disconnect(conn);
+    }
+}
+
+bool kpeers_are_closed(const struct kpeers *peers)
+{
+    const struct kpeers_conn *conn;
+    LIST_FOREACH (conn, &peers->conns, link) {
+        if (conn->peer.conn || !TAILQ_EMPTY(&conn->queued)) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,380 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replication/replica/condition.h"
+
+#include <stdatomic.h>
+
+#include "base/mem.h"
+#include "broker/metadata/brokers.h"
+#include "broker/metadata/leaders.h"
+#include "broker/metadata/rules.h"
+#include "broker/replication/partition/fitness.h"
+#include "broker/replication/replica/manager.h"
+#include "broker/storage/log/incomplete.h"
+#include "broker/storage/log/salvage.h"
+
+enum {
+    REPORT_PAUSE_MS = 20,       // changes within this time share a report, which lists all replicas
+    REPORT_BYTES_PER_MS = 1000, // a large report makes that time longer
+    REPORT_NUMBERS_BYTES = 30,  // of a replica, beside the name of its topic
+    WITHHOLD_MS = 5000          // the time for the controller to replace a damaged replica
+};
+
+// Returns the latest leader and ISR, even of a closed replica, or NULL if the topic is deleted.
+static const struct kcluster_partition *latest_state(const struct kreplica *p)
+{
+    const struct kcluster_topic *t = p->topic ? p->topic->image : NULL;
+    return t && !t->deleting && p->index < t->partitions_n ? kleaders_latest(p->topic, p->index)
+                                                           : NULL;
+}
+
+static bool is_in_isr(const struct kreplicas *rm, const struct kcluster_partition *state)
+{
+    return state && kcluster_ids_have(state->isr, state->isr_n, rm->self);
+}
+
+static enum kflaw flaw_of(const struct kreplica *p)
+{
+    if (p->condition.is_incomplete) {
+        return KFLAW_INCOMPLETE;
+    }
+    if (p->condition.is_damaged) {
+        return KFLAW_DAMAGED;
+    }
+    return p->log.state.segments && p->rm->store->dirs_full[atomic_load(&p->log.dir)] ? KFLAW_FULL
+                                                                                      : KFLAW_NONE;
+}
+
+// Without a state, the replica may do nothing, and nobody relies on it.
+static struct kfitness judge(const struct kreplica *p, const struct kcluster_partition *state)
+{
+    if (!state) {
+        return (struct kfitness){0};
+    }
+    struct kfitness_case c = {.controller = krules_of(p->rm->meta)->kind,
+                              .self = p->rm->self,
+                              .state = state,
+                              .allows_unclean = p->topic->conf.unclean_election,
+                              .flaw = flaw_of(p),
+                              .is_full = p->rm->store->dirs_full[atomic_load(&p->log.dir)],
+                              .has_records = p->log.state.end > 0,
+                              .is_blank = p->condition.is_blank,
+                              .incomplete_in = p->condition.incomplete_in,
+                              .has_followed = p->condition.has_followed};
+    return kfitness_judge(&c);
+}
+
+bool kcondition_may_have_lost(const struct kreplica *p, int32_t epoch)
+{
+    const struct kcluster_partition *state = latest_state(p);
+    return state && state->lossy_epoch > 0 && state->lossy_epoch > epoch;
+}
+
+// ---- small tasks for the log
+
+struct log_task {
+    struct kstore_task task; // first
+    struct kwork work;
+};
+
+static void free_task(struct kstore_task *task)
+{
+    mem_free(task);
+}
+
+static void begin_task(struct kreplica *p, void (*run)(struct kstore *s, struct kstore_task *task))
+{
+    struct log_task *c = mem_zalloc(sizeof(*c));
+    c->task = (struct kstore_task){
+        .op = KSTORE_RUN, .work = &c->work, .work_n = 1, .run = run, .done = free_task};
+    c->work = (struct kwork){.log = &p->log, .truncate = p->condition.repaired_at};
+    kstore_put(p->rm->store, &c->task);
+}
+
+static void unmark(struct kstore *s, struct kstore_task *task)
+{
+    (void)s;
+    plog_unmark(task->work->log->plog);
+}
+
+static void unmark_blank(struct kstore *s, struct kstore_task *task)
+{
+    (void)s;
+    plog_unmark_blank(task->work->log->plog);
+}
+
+static void drop_salvage(struct kstore *s, struct kstore_task *task)
+{
+    (void)s;
+    (void)!plog_salvage_drop(task->work->log->plog, task->work->truncate);
+}
+
+static void end_repair(struct kreplica *p)
+{
+    struct kcondition *c = &p->condition;
+    struct slice topic = p->topic->image->name;
+    c->drops_salvage = c->was_repaired = false;
+    if (kcondition_may_have_lost(p, c->salvaged_epoch) && !p->topic->conf.unclean_election) {
+        log_warn(&p->rm->env->log,
+                 "%.*s-%d is repaired, but from a leader that may have lost records; the files "
+                 "*.log.damaged-%lld are kept until you delete them",
+                 SLICE_ARG(topic), p->index, (long long)c->repaired_at);
+    } else {
+        log_info(&p->rm->env->log, "%.*s-%d is repaired", SLICE_ARG(topic), p->index);
+        begin_task(p, drop_salvage);
+    }
+}
+
+// ---- incomplete replicas
+
+bool kcondition_may_have_had_log(const struct kreplica *p)
+{
+    return (p->log.state.segments && !p->removed) ||
+           p->topic->image->partitions[p->index].before_start || p->is_initial;
+}
+
+bool kcondition_is_relied_on(const struct kreplica *p)
+{
+    return kcondition_may_have_had_log(p) && judge(p, latest_state(p)).is_electable;
+}
+
+void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
+{
+    const struct kcluster_partition *state = latest_state(p);
+    p->condition.is_incomplete = state && is_incomplete;
+    p->condition.has_followed = false;
+    p->condition.incomplete_in = state ? state->leader_epoch : -1;
+    struct kfitness fitness = judge(p, state);
+    if (!is_incomplete || !fitness.is_electable || fitness.is_last_resort) {
+        return;
+    }
+    struct slice topic = p->topic->image->name;
+    log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
+             "%.*s-%d: the log is missing, cut short or an old copy, so this replica does not "
+             "lead. If the partition has no leader, start all of its replicas. If one is lost for "
+             "good, run `reeve kafka topic elect %.*s --partition %d --unclean`, "
+             "and accept the loss of what only that one had",
+             SLICE_ARG(topic), p->index, SLICE_ARG(topic), p->index);
+}
+
+void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state)
+{
+    struct kcondition *c = &p->condition;
+    struct kfitness fitness = judge(p, state);
+    c->has_followed |= fitness.catches_up;
+    if (fitness.cure) {
+        if (fitness.cure == KCURE_LEADS_ANYWAY) {
+            log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
+                     "%.*s-%d: this replica may have lost records, and leads because no other "
+                     "has more; its log ends at offset %lld",
+                     SLICE_ARG(p->topic->image->name), p->index, (long long)p->log.state.end);
+        }
+        c->is_incomplete = false;
+        begin_task(p, unmark);
+    }
+    if (c->is_blank && !c->is_incomplete && state->leader >= 0 && is_in_isr(p->rm, state)) {
+        c->is_blank = false;
+        begin_task(p, unmark_blank);
+    }
+    if (fitness.needs_restart && c->is_damaged && c->is_offline && !c->has_advised) {
+        c->has_advised = true;
+        log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
+                 "%.*s-%d is damaged, and does not lead while another replica is in sync. To "
+                 "repair it, restart this broker while min.insync.replicas others are in sync",
+                 SLICE_ARG(p->topic->image->name), p->index);
+    }
+    if (c->drops_salvage && is_in_isr(p->rm, state)) {
+        end_repair(p);
+    }
+}
+
+int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partition *state)
+{
+    return judge(p, state).takes_role ? state->leader : -1;
+}
+
+bool kcondition_pauses(const struct kreplica *p, const struct kcluster_partition *state)
+{
+    return judge(p, state).is_paused;
+}
+
+// ---- damaged replicas
+
+// The damage is remembered here, because a log that is opened again may not find it by itself. If a
+// repair has fetched the same gap again, the other replicas have the gap, too.
+void kcondition_on_log(struct kreplica *p)
+{
+    struct kcondition *c = &p->condition;
+    bool was_damaged = c->is_damaged;
+    if (p->log.state.damaged >= 0) {
+        c->damaged_at = p->log.state.damaged;
+        c->is_damaged = !c->was_repaired || c->repaired_at != c->damaged_at;
+    } else if (c->damaged_at < p->log.state.start || c->damaged_at >= p->log.state.end) {
+        c->is_damaged = false;
+    }
+    if (c->is_damaged != was_damaged) {
+        c->damaged_since = p->rm->env->now;
+        kcondition_review(p);
+    }
+}
+
+static void warn_of_wait(const struct kreplica *p, const struct kcluster_partition *state)
+{
+    struct slice topic = p->topic->image->name;
+    bool waits = state->leader < 0 && is_in_isr(p->rm, state) && !p->topic->conf.unclean_election &&
+                 (state->before_crash || p->condition.is_incomplete || p->condition.is_damaged);
+    for (int32_t i = 0; waits && i < state->elr_n; i++) {
+        const struct kcluster_broker *b = kbrokers_find(p->rm->meta, state->elr[i]);
+        if (!b || b->health.verdict || b->health.is_deaf) {
+            log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
+                     "%.*s-%d: this replica may have lost records that broker %d has, so the "
+                     "partition waits for that broker. If it is lost for good, run "
+                     "`reeve kafka topic elect %.*s --partition %d --unclean`",
+                     SLICE_ARG(topic), p->index, state->elr[i], SLICE_ARG(topic), p->index);
+        }
+    }
+}
+
+// A leader that has received a fetch of this replica may be adding it to the ISR. So a repair,
+// which shortens the log, begins only before the first fetch of an epoch.
+void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *state)
+{
+    struct kcondition *c = &p->condition;
+    bool has_fetched = !c->repairs && state->leader_epoch < c->unfetched_from;
+    c->repairs = c->is_damaged && !has_fetched && !judge(p, state).is_electable;
+    c->is_paused = kcondition_pauses(p, state);
+    if (kcondition_leader(p, state) >= 0 && !c->is_paused) {
+        c->unfetched_from = state->leader_epoch + 1;
+    }
+    warn_of_wait(p, state);
+}
+
+bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p)
+{
+    if (p->condition.is_incomplete) { // OFFSET_OUT_OF_RANGE would reset a consumer's position
+        return true;
+    }
+    const struct kcluster_partition *state = p->condition.is_damaged ? latest_state(p) : NULL;
+    return state && (state->isr_n + state->elr_n > 1 || !is_in_isr(rm, state)) &&
+           mono_diff_ms(rm->env->now, p->condition.damaged_since) < WITHHOLD_MS;
+}
+
+// ---- reports
+
+bool kcondition_is_offline(const struct kreplica *p)
+{
+    return judge(p, latest_state(p)).is_offline;
+}
+
+static void put_tail(const struct kreplica *p, struct kcluster_condition *to)
+{
+    int64_t end = p->log.state.end;
+    for (size_t i = p->epochs.n; i-- > 0 && to->tail_n < KCLUSTER_TAIL_EPOCHS;) {
+        if (p->epochs.v[i].start < end) {
+            to->tail[to->tail_n++] = (struct kcluster_epoch_end){p->epochs.v[i].epoch, end};
+            end = p->epochs.v[i].start;
+        }
+    }
+}
+
+void kcondition_review(struct kreplica *p)
+{
+    struct kcondition *c = &p->condition;
+    const struct kcluster_partition *state = latest_state(p);
+    struct kfitness fitness = judge(p, state);
+    bool reports_end = state && state->leader < 0 && state->version >= 0 &&
+                       p->state == KREPLICA_OPEN && p->core.epoch == state->leader_epoch;
+    struct kcluster_condition now = {.partition = p->index,
+                                     .flaw = reports_end || fitness.is_electable ? flaw_of(p)
+                                                                                 : KFLAW_NONE,
+                                     .leader_epoch = state ? state->leader_epoch : -1,
+                                     .log_epoch = reports_end ? p->log.state.leader_epoch : -1,
+                                     .end = reports_end ? p->log.state.end : -1,
+                                     .high_watermark = reports_end ? p->core.high_watermark : -1,
+                                     .is_blank = c->is_blank && !p->log.state.end,
+                                     .claims = kclaim_holds(p, state),
+                                     .claim = p->claim.at};
+    if (reports_end) {
+        put_tail(p, &now);
+    }
+    bool is_reported = reports_end || now.flaw != KFLAW_NONE || now.claims;
+    bool differs = now.flaw != c->report.flaw || now.leader_epoch != c->report.leader_epoch ||
+                   now.end != c->report.end || now.claims != c->report.claims;
+    p->rm->conditions.changed |= is_reported != c->is_reported || (is_reported && differs);
+    c->is_reported = is_reported;
+    c->report = now;
+    p->rm->conditions.offline_changed |= fitness.is_offline != c->is_offline;
+    c->is_offline = fitness.is_offline;
+    kdirectories_review(p);
+}
+
+// Copies the reports to `to`, unless it is NULL, and returns their number.
+static int32_t collect(const struct kreplicas *rm, struct kcluster_condition *to, struct arena *mem)
+{
+    int32_t n = 0;
+    size_t at = 0;
+    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
+        struct slice name = SLICE_NULL;
+        for (int32_t i = 0; i < t->replicas_n; i++) {
+            const struct kcondition *c = &t->replicas[i]->condition;
+            if (c->is_reported && to) {
+                name = name.p ? name : arena_copy(mem, t->image->name);
+                to[n] = c->report;
+                to[n].topic = name;
+            }
+            n += c->is_reported;
+        }
+    }
+    return n;
+}
+
+static void pause_after(struct kreplicas *rm, struct ktimer *pause, size_t bytes)
+{
+    kloop_after(rm->loop, pause, REPORT_PAUSE_MS + (int64_t)bytes / REPORT_BYTES_PER_MS);
+}
+
+static void report_conditions(struct kreplicas *rm)
+{
+    struct kcluster_change *change = kcluster_change_new(KCLUSTER_CONDITIONS, 0);
+    size_t n = (size_t)collect(rm, NULL, NULL);
+    change->conditions = arena_alloc(&change->mem, (n + 1) * sizeof(*change->conditions));
+    change->conditions_n = collect(rm, change->conditions, &change->mem);
+    rm->conditions.reported_n = change->conditions_n;
+    size_t bytes = 0;
+    for (size_t i = 0; i < n; i++) {
+        bytes += change->conditions[i].topic.n + REPORT_NUMBERS_BYTES;
+    }
+    pause_after(rm, &rm->conditions.pause, bytes);
+    kchange_send(rm->admin, change);
+}
+
+// The replicas of a topic that is being deleted are left out, so that they do not delay it.
+static void report_offline(struct kreplicas *rm)
+{
+    struct kcluster_change *change = kcluster_change_new(KCLUSTER_OFFLINE, 0);
+    size_t at = 0, bytes = 0;
+    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
+        for (int32_t i = 0; i < t->replicas_n && !t->image->deleting; i++) {
+            const struct kreplica *p = t->replicas[i];
+            if (p->state == KREPLICA_OFFLINE || p->no_space || p->condition.is_offline) {
+                kcluster_change_add_target(change, t->image->name, i);
+                bytes += t->image->name.n + REPORT_NUMBERS_BYTES;
+            }
+        }
+    }
+    rm->conditions.offline_n = change->targets_n;
+    pause_after(rm, &rm->conditions.offline_pause, bytes);
+    kchange_send(rm->admin, change);
+}
+
+void kconditions_run(struct kreplicas *rm)
+{
+    struct kconditions *all = &rm->conditions;
+    if (all->changed && !all->pause.place && !kloop_is_stopping(rm->loop)) {
+        all->changed = false;
+        report_conditions(rm);
+    }
+    if (all->offline_changed && !all->offline_pause.place && !kloop_is_stopping(rm->loop)) {
+        all->offline_changed = false;
+        report_offline(rm);
+    }
+}

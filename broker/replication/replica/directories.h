@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Under Kafka's controllers: tells the controller which directory has each replica of this broker,
+// and which directories have failed or are cordoned (KIP-858). A replica that must not be elected
+// is assigned to the directory "lost", which also takes it out of the ISR.
+//
+// At the start, the broker asks to be unfenced when its logs are open, and when the controller
+// knows which of them must not be elected. Kafka: AssignmentsManager, BrokerLifecycleManager.
+#pragma once
+
+#include "broker/base/timers.h"
+#include "broker/outbound/changes/change.h"
+
+struct kreplica;
+struct kreplicas;
+
+// The last assignment that was sent for a replica.
+struct kassignment {
+    struct kcluster_dir dir; // all zero: none
+    int32_t version;         // of the partition at that time
+};
+
+struct kdirectories {
+    enum { KDIRECTORIES_LOADING, KDIRECTORIES_OPENING, KDIRECTORIES_RECOVERED } phase;
+    bool are_assignments_due, is_report_due;
+    struct kchange assignment;
+    struct ktimer pause; // while it is set, no assignment is sent
+};
+
+void kdirectories_init(struct kreplicas *rm);
+void kdirectories_on_loaded(struct kreplicas *rm); // the broker has the initial metadata
+void kdirectories_review(struct kreplica *p);      // the replica or its partition has changed
+void kdirectories_run(struct kreplicas *rm);       // ends a round: sends what is due
+void kdirectories_fini(struct kreplicas *rm);

@@ -1,0 +1,320 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// How a fetch gets its bytes. The steps, from the bottom of this file to its top:
+//
+//   kfetch_begin   finds the session, which has a slot for each partition, and queues the fetch
+//   examine        finds the slots with readable records (fetch_slot.c)
+//   begin_read     gives one task to the store, which copies the records or finds their ranges in
+//                  the files (store/read.c)
+//   on_read        responds if there are min_bytes (fetch_response.c), and else calls begin_wait
+//   end_wait       queues the fetch for its last read, after enough appends or after max_wait_ms
+#include "broker/replication/replica/fetch.h"
+#include "broker/replication/replica/manager.h"
+
+enum {
+    // One fetch reads at most so many partitions of a session. The next one begins with the others.
+    READS_MAX = 1024,
+    SHORT_READ_BYTES = 256 * 1024, // the limit of a read while other reads hold much memory
+    HOLD_MIN_MS = 2                // see kfetches_on_epoch()
+};
+
+void kfetches_init(struct kreplicas *rm)
+{
+    ksessions_init(rm);
+    TAILQ_INIT(&rm->fetches.due);
+    TAILQ_INIT(&rm->fetches.followers);
+}
+
+// ---- waiting
+
+static void set_state(struct kfetch *f, enum kfetch_state to)
+{
+    bool follows = f->session->replica_id >= 0;
+    if (f->state == KFETCH_DUE) {
+        TAILQ_REMOVE(&f->rm->fetches.due, f, link);
+    } else if (f->state == KFETCH_WAITING && follows) {
+        TAILQ_REMOVE(&f->rm->fetches.followers, f, link);
+    }
+    f->state = to;
+    if (to == KFETCH_DUE) {
+        TAILQ_INSERT_TAIL(&f->rm->fetches.due, f, link);
+    } else if (to == KFETCH_WAITING && follows) {
+        TAILQ_INSERT_TAIL(&f->rm->fetches.followers, f, link);
+    }
+}
+
+static void end_wait(struct kfetch *f)
+{
+    f->must_respond = true;
+    if (f->state == KFETCH_WAITING) {
+        struct mono now = f->rm->env->now, end = now.ns < f->deadline.ns ? now : f->deadline;
+        f->waited_ns += end.ns > f->wait_began.ns ? end.ns - f->wait_began.ns : 0;
+        kloop_cancel(f->rm->loop, &f->timer);
+        set_state(f, KFETCH_DUE);
+    }
+}
+
+static void on_timer(void *owner)
+{
+    end_wait(owner);
+}
+
+static void begin_wait(struct kfetch *f)
+{
+    ktimer_init(&f->timer, on_timer, f);
+    kloop_at(f->rm->loop, &f->timer, f->deadline);
+    f->has_waited = true;
+    f->wait_began = f->rm->env->now;
+    set_state(f, KFETCH_WAITING);
+    if (f->available >= f->min_bytes) {
+        end_wait(f);
+    }
+}
+
+static void wait_at_most(struct kfetch *f, int64_t ms)
+{
+    struct mono at = mono_add_ms(f->rm->env->now, ms);
+    f->deadline = at.ns < f->deadline.ns ? at : f->deadline;
+}
+
+void kfetch_cancel(struct kfetch *f)
+{
+    f->is_cancelled = true;
+    end_wait(f);
+}
+
+// Only the bytes are counted here. The records are read when there are enough of them.
+void kfetches_on_change(struct kreplica *p)
+{
+    struct kslot *x;
+    TAILQ_FOREACH (x, &p->slots, replica_link) {
+        struct kfetch *f = x->session->fetch;
+        int64_t added = kslot_take_new_bytes(x);
+        kslot_set_dirty(x, true);
+        if (!f || f->state == KFETCH_DUE) {
+            continue;
+        }
+        f->available += added;
+        if ((f->state == KFETCH_WAITING && f->available >= f->min_bytes) ||
+            kslot_is_urgent(p->rm, x)) {
+            end_wait(f);
+        }
+    }
+}
+
+void kfetches_on_stop(struct kreplica *p)
+{
+    for (struct kslot *x; (x = TAILQ_FIRST(&p->slots));) {
+        kslot_attach(x, NULL);
+        kslot_set_dirty(x, true);
+        x->found.error = KERR_NOT_LEADER_OR_FOLLOWER; // for a read that is in flight
+        if (x->session->fetch) {
+            end_wait(x->session->fetch);
+        }
+    }
+}
+
+// A follower cannot add a partition to its session while its fetch waits here, and producers wait
+// for that follower. It learns of the epoch at about the same time as this broker. So the fetches
+// of followers return at once now, and wait longer as the epoch gets older.
+void kfetches_on_epoch(struct kreplicas *rm)
+{
+    rm->fetches.led_since = rm->env->now;
+    for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.followers));) {
+        end_wait(f);
+    }
+}
+
+// ---- reading
+
+// Whether the budget has room for the records that would stay in memory until they are sent.
+static bool has_memory(const struct kfetch *f)
+{
+    const struct kstore_task *t = &f->task;
+    bool copies_files = f->copies_files && !f->is_cancelled;
+    size_t bytes = t->data.n;
+    for (int32_t i = 0; copies_files && i < t->work_n; i++) {
+        bytes += t->work[i].read.range.file ? t->work[i].read.n : 0;
+    }
+    return f->session->replica_id >= 0 || bytes <= KBUDGET_SMALL ||
+           !kbudget_responses_are_short(&f->rm->loop->budget);
+}
+
+static void on_read(struct kstore_task *t)
+{
+    struct kfetch *f = t->owner;
+    bool may_send = has_memory(f);
+    int64_t bytes = 0;
+    f->rm->loop->budget.excess -= t->excess;
+    f->rm->loop->budget.reads -= f->reserved;
+    for (int32_t i = 0; i < t->work_n; i++) {
+        struct kwork *w = &t->work[i];
+        w->read.n = may_send ? w->read.n : 0;
+        bytes += (int64_t)w->read.n;
+        f->must_respond |= w->error != KERR_NONE;
+    }
+    if (f->must_respond || bytes >= f->min_bytes) {
+        kfetch_respond(f);
+        return;
+    }
+    kfetch_forget_records(f);
+    f->available += bytes;
+    begin_wait(f);
+}
+
+// Reserves memory for a consumer's read, and shortens the read if memory is scarce. All records
+// count, because only the read shows which of them can be sent from their files.
+static void reserve(struct kfetch *f)
+{
+    struct kstore_task *t = &f->task;
+    size_t bytes = 0;
+    for (int32_t i = 0; i < t->work_n && bytes < t->room; i++) {
+        bytes += t->work[i].read.max;
+    }
+    bytes = bytes < t->room ? bytes : t->room;
+    size_t max = kbudget_responses_max(&f->rm->loop->budget);
+    bool is_short = f->rm->loop->budget.reads > max / 2;
+    f->reserved = is_short && bytes > SHORT_READ_BYTES ? SHORT_READ_BYTES : bytes;
+    f->rm->loop->budget.reads += f->reserved;
+    t->all_excess = &f->rm->loop->budget.excess;
+    t->all_excess_max = max / 4;
+    t->room = f->reserved < bytes ? f->reserved : t->room;
+}
+
+// Reads the first n slots that have records. The store calls on_read() when it has finished.
+static void begin_read(struct kfetch *f, int32_t n)
+{
+    struct kstore_task *t = &f->task;
+    *t = (struct kstore_task){.op = KSTORE_READ,
+                              .converts = f->version < KFETCH_VERSION_FORMAT_2,
+                              .format = (int8_t)(f->version >= KFETCH_VERSION_FORMAT_1),
+                              .work = arena_alloc(f->mem, (size_t)n * sizeof(*t->work)),
+                              .owner = f,
+                              .done = on_read,
+                              .on_work = kreplica_on_search,
+                              .room = f->room,
+                              .committed = f->session->committed,
+                              .from_files = f->version >= KFETCH_VERSION_FORMAT_2};
+    for (struct kslot *x = TAILQ_FIRST(&f->session->dirty); x && t->work_n < n;
+         x = TAILQ_NEXT(x, dirty_link)) {
+        int32_t max = x->request.partition_max_bytes;
+        if (x->found.has_records) {
+            x->found.read = &t->work[t->work_n++];
+            *x->found.read = (struct kwork){.log = &x->replica->log,
+                                            .read = {.offset = x->request.fetch_offset,
+                                                     .limit = x->limit,
+                                                     .max = max > 0 ? (size_t)max : 0}};
+        }
+    }
+    if (f->session->replica_id < 0) {
+        reserve(f);
+    }
+    kstore_put(f->rm->store, t);
+}
+
+// ---- examining
+
+static void throttle(struct kfetch *f, struct kslot *x)
+{
+    struct kthrottle *rate = &f->rm->fetchers.sent;
+    int64_t ms = kthrottle_wait_ms(rate, f->rm->env->now);
+    if (ms) {
+        x->found.has_records = false;
+        wait_at_most(f, ms);
+    } else {
+        f->room = kthrottle_room(rate, f->room);
+    }
+}
+
+// A request without a cached session can name a partition many times. The slots of one request are
+// attached one after the other.
+static bool is_repeated(const struct kslot *x)
+{
+    const struct kslot *before = x->replica ? TAILQ_PREV(x, kslots, replica_link) : NULL;
+    return before && before->session == x->session;
+}
+
+// A consumer of one partition waits for its log, as with Kafka. It may take an empty response for
+// the end of the records.
+static bool is_alone(const struct kslot *x)
+{
+    const struct ksession *s = x->session;
+    return s->replica_id < 0 && TAILQ_EMPTY(&s->clean) && TAILQ_FIRST(&s->dirty) == x &&
+           !TAILQ_NEXT(x, dirty_link);
+}
+
+// Examines the dirty slots. An error or a redirect ends the wait, because the client must act.
+static void examine(struct kfetch *f)
+{
+    struct kslot *x;
+    int32_t n = 0;
+    TAILQ_FOREACH (x, &f->session->dirty, dirty_link) {
+        kslot_examine(f->rm, x);
+        if (is_repeated(x)) {
+            x->found.has_records = false;
+            f->must_respond = true;
+        }
+        if (x->found.has_records && kslot_is_throttled(x)) {
+            throttle(f, x);
+        }
+        if (x->found.has_records && kstore_is_held(&x->replica->log) && !is_alone(x)) {
+            x->found.has_records = false; // the other partitions must not wait for it
+            wait_at_most(f, KREPLICA_HELD_MS);
+        }
+        n += x->found.has_records;
+        f->must_respond |= x->found.error || x->found.preferred >= 0 ||
+                           x->found.diverging.epoch >= 0 || kslot_is_urgent(f->rm, x);
+    }
+    if (n > READS_MAX && f->session->cache) {
+        n = READS_MAX;
+        f->must_respond = true;
+    }
+    if (f->session->replica_id >= 0) {
+        wait_at_most(f, HOLD_MIN_MS + mono_diff_ms(f->rm->env->now, f->rm->fetches.led_since) / 4);
+    }
+    f->available = 0;
+    set_state(f, KFETCH_READING);
+    if (n && !f->is_cancelled) {
+        begin_read(f, n);
+    } else if (f->must_respond) {
+        kfetch_respond(f);
+    } else {
+        begin_wait(f);
+    }
+}
+
+void kfetches_run(struct kreplicas *rm)
+{
+    for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.due));) {
+        examine(f);
+    }
+}
+
+bool kfetches_are_due(const struct kreplicas *rm)
+{
+    return !TAILQ_EMPTY(&rm->fetches.due);
+}
+
+// ---- beginning
+
+int16_t kfetch_begin(struct kreplicas *rm, struct kfetch *f)
+{
+    const struct fetch_request *q = f->request;
+    int16_t error;
+    must(f->done);
+    f->rm = rm;
+    struct ksession *s = f->session = ksession_begin(f, &error);
+    if (!s) {
+        return error;
+    }
+    int64_t room = q->max_bytes < rm->set->fetch_max ? q->max_bytes : rm->set->fetch_max;
+    room = room < f->quota_bytes ? room : f->quota_bytes;
+    bool is_empty = TAILQ_EMPTY(&s->dirty) && TAILQ_EMPTY(&s->clean);
+    f->state = KFETCH_DUE;
+    f->deadline = mono_add_ms(rm->env->now, q->max_wait_ms);
+    f->min_bytes = q->min_bytes;
+    f->must_respond = q->max_wait_ms <= 0 || q->min_bytes <= 0 || is_empty;
+    f->room = room > KLIMIT_FETCH_BYTES ? KLIMIT_FETCH_BYTES : room > 0 ? (size_t)room : 0;
+    TAILQ_INSERT_TAIL(&rm->fetches.due, f, link);
+    return KERR_NONE;
+}

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Builds the response to a fetch. A full response has all partitions in the order of the request.
+// An incremental one has the partitions with records, an error, or offsets that have changed.
+#include "base/mem.h"
+#include "broker/replication/replica/manager.h"
+#include "broker/wire/batch.h"
+
+// ---- records
+
+// Returns the offset after the last whole batch.
+static int64_t end_of(struct slice records)
+{
+    int64_t end = INT64_MAX; // records that stay in a file are not parsed
+    struct kbatch batch;
+    while (records.p && !kbatch_next(&records, &batch)) {
+        end = kbatch_last_offset(&batch) + 1;
+    }
+    return end;
+}
+
+// Lists the aborted transactions that may have records in what was read.
+static void put_aborted(const struct kfetch *f, const struct kwork *w,
+                        struct fetch_response_partition *to)
+{
+    int64_t end = end_of(to->records);
+    to->aborted_transactions =
+        kmsg_make(f->mem, &kmsg_fetch_response_aborted, (int32_t)w->read.aborted_n);
+    for (size_t i = 0; i < w->read.aborted_n; i++) {
+        if (w->read.aborted[i].first_offset < end) {
+            to->aborted_transactions[to->aborted_transactions_n++] =
+                (struct fetch_response_aborted){w->read.aborted[i].producer_id,
+                                                w->read.aborted[i].first_offset};
+        }
+    }
+}
+
+static void put_records(struct kfetch *f, const struct kslot *x,
+                        struct fetch_response_partition *to)
+{
+    struct kwork *w = x->found.read;
+    if (w->read.range.file) {
+        f->files[f->files_n++] = w->read.range;
+        w->read.range.file = NULL;
+        to->records = (struct slice){NULL, w->read.n};
+    } else {
+        to->records = slice_of(f->task.data.p + w->read.at, w->read.n);
+    }
+    if (w->read.aborted_n) {
+        put_aborted(f, w, to);
+    }
+    if (f->session->replica_id < 0) {
+        kreplica_count(x->replica, KTRAFFIC_BYTES_OUT, (int64_t)w->read.n);
+    } else if (x->replica->throttles_leader) {
+        kthrottle_add(&f->rm->fetchers.sent, f->rm->env->now, w->read.n);
+    }
+}
+
+void kfetch_forget_records(struct kfetch *f)
+{
+    for (int32_t i = 0; i < f->task.work_n; i++) {
+        kreads_close(&f->rm->store->reads, &f->task.work[i].read.range);
+        mem_free(f->task.work[i].read.aborted);
+    }
+    f->task.work_n = 0;
+    buf_fini(&f->task.data);
+}
+
+// ---- partitions
+
+// Returns whether the partition has anything that the client does not know yet.
+static bool put_partition(struct kfetch *f, struct kslot *x, struct fetch_response_partition *to)
+{
+    const struct kfetch_finding *found = &x->found;
+    int16_t error = found->error;
+    if (!error && found->read) {
+        error = found->read->error;
+    }
+    struct kfetch_offsets before = x->sent;
+    x->sent = found->error ? KFETCH_NO_OFFSETS : kslot_offsets(x);
+    *to = (struct fetch_response_partition){
+        .partition_index = x->request.partition,
+        .error_code = error,
+        .high_watermark = x->sent.high_watermark,
+        .last_stable_offset = x->sent.stable,
+        .log_start_offset = x->sent.start,
+        .preferred_read_replica = found->preferred,
+        .records = SLICE_LIT(""), // clients do not accept null
+        .diverging_epoch = {found->diverging.epoch, found->diverging.end},
+        .current_leader = {-1, -1},
+        .snapshot_id = {-1, -1}};
+    if (f->session->committed || error == KERR_UNKNOWN_TOPIC_OR_PARTITION ||
+        error == KERR_UNKNOWN_TOPIC_ID) {
+        to->aborted_transactions = kmsg_make(f->mem, &kmsg_fetch_response_aborted, 0);
+    }
+    if (error == KERR_OFFSET_OUT_OF_RANGE && f->session->replica_id >= 0) {
+        to->log_start_offset = x->replica->core.log.start; // a follower continues from there
+    }
+    if (!error && found->read && found->read->read.n) {
+        put_records(f, x, to);
+    }
+    bool repeats = error || found->preferred >= 0 || found->diverging.epoch >= 0;
+    if (to->records.n) { // this puts the slot last, so the next fetch reads the others first
+        kslot_set_dirty(x, false);
+    }
+    kslot_set_dirty(x, repeats || !kslot_is_settled(x));
+    if (repeats) { // the client ignores the offsets of such a response
+        x->sent = KFETCH_NO_OFFSETS;
+    }
+    return repeats || to->records.n || memcmp(&before, &x->sent, sizeof(before)) != 0;
+}
+
+static struct fetch_response_topic topic_of(const struct kslot *x,
+                                            struct fetch_response_partition *first)
+{
+    struct fetch_response_topic t = {.topic = x->topic, .partitions = first};
+    if (x->session->by_id) {
+        memcpy(t.topic_id.bytes, x->topic.p, sizeof(t.topic_id.bytes));
+    }
+    return t;
+}
+
+// Slots that have become dirty during a read come after the examined ones. They are left to the
+// next fetch.
+static void put_topics(struct kfetch *f, struct fetch_response *out)
+{
+    bool is_full = f->request->session_epoch <= 0;
+    struct kslot *x, *next;
+    size_t n = 0;
+    TAILQ_FOREACH (x, &f->session->dirty, dirty_link) {
+        n += x->found.is_valid;
+    }
+    struct fetch_response_partition *to = arena_alloc(f->mem, n * sizeof(*to));
+    out->responses = arena_alloc(f->mem, n * sizeof(*out->responses));
+    for (x = TAILQ_FIRST(&f->session->dirty); x && x->found.is_valid; x = next) {
+        next = TAILQ_NEXT(x, dirty_link);
+        x->found.is_valid = false;
+        if (!put_partition(f, x, to) && !is_full) {
+            continue;
+        }
+        if (!out->responses_n || !slice_eq(out->responses[out->responses_n - 1].topic, x->topic)) {
+            out->responses[out->responses_n++] = topic_of(x, to);
+        }
+        out->responses[out->responses_n - 1].partitions_n++;
+        to++;
+    }
+}
+
+void kfetch_respond(struct kfetch *f)
+{
+    struct kreplicas *rm = f->rm; // `done` may free the fetch
+    struct ksession *s = f->session;
+    struct fetch_response out = {.session_id = s->cache ? s->id : 0};
+    f->files = arena_alloc(f->mem, (size_t)f->task.work_n * sizeof(*f->files));
+    put_topics(f, &out);
+    struct buf data = f->task.data; // the response points into it, and into the session
+    f->task.data = (struct buf){0};
+    kfetch_forget_records(f);
+    f->done(f, &out);
+    buf_fini(&data);
+    ksession_end(rm, s);
+}

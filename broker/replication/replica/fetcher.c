@@ -1,0 +1,522 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Sends a follower's requests to its leaders. The next fetch acknowledges what the follower has
+// stored, so it is not sent while a log is being changed. A leader without new records would hold
+// an earlier fetch, and the acknowledgement would have to wait behind it.
+#include "broker/replication/replica/fetcher.h"
+
+#include "base/mem.h"
+#include "broker/metadata/brokers.h"
+#include "broker/metadata/rules.h"
+#include "broker/replication/replica/manager.h"
+#include "broker/storage/log/names.h"
+
+enum {
+    FETCH_VERSION = 12,     // the first version with the diverging epoch
+    FETCH_VERSION_IDS = 15, // with topic ids, and with the follower's broker epoch
+    OFFSETS_VERSION = 5,    // of ListOffsets; every leader with this Fetch has it
+    RETRY_MIN_MS = 2,
+    RETRY_MAX_MS = 200
+};
+
+static bool on_response(struct kpeer *p, int16_t key, const void *msg);
+static void on_lost(struct kpeer *p);
+static void on_timer(void *owner);
+
+static struct kfetcher *find(struct kreplicas *rm, int32_t id, bool syncs)
+{
+    struct kfetcher *f;
+    LIST_FOREACH (f, &rm->fetchers.leaders, link) {
+        if (f->peer.id == id && f->syncs == syncs) {
+            return f;
+        }
+    }
+    f = mem_zalloc(sizeof(*f));
+    f->peer =
+        (struct kpeer){.id = id, .pending_key = -1, .on_response = on_response, .on_lost = on_lost};
+    f->rm = rm;
+    f->syncs = syncs;
+    f->retry = f->timeout = (struct ktimer){.fire = on_timer, .owner = f};
+    for (int i = 0; i < KFOLLOW_STATES; i++) {
+        TAILQ_INIT(&f->partitions[i]);
+    }
+    LIST_INSERT_HEAD(&rm->fetchers.leaders, f, link);
+    return f;
+}
+
+void kfetchers_configure(struct kreplicas *rm)
+{
+    kthrottle_set(&rm->fetchers.sent, rm->env->now, rm->set->leader_rate);
+    kthrottle_set(&rm->fetchers.fetched, rm->env->now, rm->set->follower_rate);
+}
+
+void kfetchers_fini(struct kreplicas *rm)
+{
+    for (struct kfetcher *f = LIST_FIRST(&rm->fetchers.leaders), *next; f; f = next) {
+        next = LIST_NEXT(f, link);
+        for (int i = 0; i < KFOLLOW_STATES; i++) {
+            must(TAILQ_EMPTY(&f->partitions[i]));
+        }
+        kloop_cancel(rm->loop, &f->retry);
+        kloop_cancel(rm->loop, &f->timeout);
+        kpeer_fini(&f->peer);
+        arena_fini(&f->mem);
+        buf_fini(&f->response);
+        mem_free(f->forgotten);
+        mem_free(f->append.work);
+        mem_free(f);
+    }
+}
+
+// ---- the states of a partition
+
+static struct kmsg_uuid id_of(const struct ktopic *t)
+{
+    struct kmsg_uuid id;
+    memcpy(id.bytes, t->image->id, sizeof(id.bytes));
+    return id;
+}
+
+static void leave_session(struct kfetcher *f, struct kreplica *p)
+{
+    p->follow.in_session = false;
+    if (!p->topic) {
+        f->session_is_stale = true;
+        return;
+    }
+    int32_t *index = arena_alloc(&f->mem, sizeof(*index));
+    *index = p->index;
+    mem_grow((void **)&f->forgotten, &f->forgotten_cap, f->forgotten_n + 1, sizeof(*f->forgotten));
+    f->forgotten[f->forgotten_n++] =
+        (struct fetch_request_forgotten_topic){.topic = arena_copy(&f->mem, p->topic->image->name),
+                                               .topic_id = id_of(p->topic),
+                                               .partitions = index,
+                                               .partitions_n = 1};
+}
+
+void kfetcher_set_state(struct kreplica *p, enum kfollow_state to)
+{
+    struct kfetcher *f = p->follow.fetcher;
+    if (p->follow.state != KFOLLOW_NONE) {
+        TAILQ_REMOVE(&f->partitions[p->follow.state], p, follow.link);
+    }
+    p->follow.state = to;
+    p->follow.was_delayed |= to == KFOLLOW_DELAYED;
+    if (to != KFOLLOW_NONE) {
+        TAILQ_INSERT_TAIL(&f->partitions[to], p, follow.link);
+    }
+    if (p->follow.in_session && (to == KFOLLOW_NONE || to == KFOLLOW_DELAYED)) {
+        leave_session(f, p);
+    }
+}
+
+static bool has(const struct kfetcher *f, enum kfollow_state state)
+{
+    return !TAILQ_EMPTY(&f->partitions[state]);
+}
+
+static size_t count(const struct kfetcher *f, enum kfollow_state state)
+{
+    const struct kreplica *p;
+    size_t n = 0;
+    TAILQ_FOREACH (p, &f->partitions[state], follow.link) {
+        n++;
+    }
+    return n;
+}
+
+// These partitions have waited longer than those that are due already, so they come first.
+static void make_due(struct kfetcher *f, enum kfollow_state from)
+{
+    struct kreplica *p;
+    TAILQ_FOREACH (p, &f->partitions[from], follow.link) {
+        p->follow.state = KFOLLOW_DUE;
+    }
+    TAILQ_CONCAT(&f->partitions[from], &f->partitions[KFOLLOW_DUE], follow.link);
+    TAILQ_CONCAT(&f->partitions[KFOLLOW_DUE], &f->partitions[from], follow.link);
+}
+
+struct kreplica *kfetcher_find(const struct kfetcher *f, const struct ktopic *t, int32_t index,
+                               enum kfollow_state state)
+{
+    struct kreplica *p = t && index >= 0 && index < t->replicas_n ? t->replicas[index] : NULL;
+    return p && p->follow.state == state && p->follow.fetcher == f ? p : NULL;
+}
+
+static bool syncs(const struct kreplica *p)
+{
+    return p->topic->conf.flush_messages != INT64_MAX;
+}
+
+// In any other state the session has the partition's position, or gets it after the log's change.
+void kfetchers_fetch(struct kreplica *p)
+{
+    if (p->follow.state == KFOLLOW_NONE) {
+        p->follow = (struct kfollow){.fetcher = find(p->rm, p->core.leader, syncs(p))};
+        p->follow.fetcher->followed_since = p->rm->env->now;
+        kfetcher_set_state(p, KFOLLOW_DUE);
+    }
+}
+
+void kfetcher_resume(struct kreplica *p)
+{
+    if (p->follow.fetcher->syncs == syncs(p)) {
+        kfetcher_set_state(p, KFOLLOW_DUE);
+    } else { // flush.messages has changed
+        kfetcher_set_state(p, KFOLLOW_NONE);
+        kfetchers_fetch(p);
+    }
+}
+
+// ---- waiting
+
+static void wake_within(struct kfetcher *f, int64_t ms)
+{
+    struct mono at = mono_add_ms(f->rm->env->now, ms);
+    if (!f->retry.place || at.ns < f->retry.at.ns) {
+        kloop_at(f->rm->loop, &f->retry, at);
+    }
+}
+
+// Right after an election, an error means that the leader does not know of it yet, and producers
+// wait for the retry. So the backoff grows with the time since the election.
+static void back_off(struct kfetcher *f)
+{
+    int64_t ms = RETRY_MIN_MS + mono_diff_ms(f->rm->env->now, f->followed_since) / 2;
+    wake_within(f, ms < RETRY_MAX_MS ? ms : RETRY_MAX_MS);
+}
+
+void kfetcher_retry(struct kreplica *p)
+{
+    kfetcher_set_state(p, KFOLLOW_DELAYED);
+    back_off(p->follow.fetcher);
+}
+
+void kfetcher_delay(struct kreplica *p, int64_t ms)
+{
+    kfetcher_set_state(p, KFOLLOW_DELAYED);
+    wake_within(p->follow.fetcher, ms);
+}
+
+static void expect_response(struct kfetcher *f, bool expects_response)
+{
+    int64_t ms = f->rm->set->replica_timeout_ms + f->rm->set->replica_wait_ms;
+    f->expects_response = expects_response;
+    if (expects_response) {
+        kloop_after(f->rm->loop, &f->timeout, ms);
+    } else {
+        kloop_cancel(f->rm->loop, &f->timeout);
+    }
+}
+
+static void on_timer(void *owner)
+{
+    struct kfetcher *f = owner;
+    if (!f->retry.place) {
+        make_due(f, KFOLLOW_DELAYED);
+    }
+    if (f->expects_response && !f->timeout.place) {
+        f->expects_response = false;
+        kpeer_close(&f->peer);
+    }
+}
+
+// Delays the throttled partitions that have to wait. Returns max_bytes for the fetch.
+static size_t throttle(struct kfetcher *f)
+{
+    struct kthrottle *rate = &f->rm->fetchers.fetched;
+    size_t room = (size_t)f->rm->set->replica_answer_max;
+    int64_t ms = kthrottle_wait_ms(rate, f->rm->env->now);
+    bool any = false;
+    for (int state = KFOLLOW_REQUESTED; rate->is_on && state >= KFOLLOW_DUE; state--) {
+        if (state == KFOLLOW_REQUESTED && !f->has_throttled) {
+            continue;
+        }
+        for (struct kreplica *p = TAILQ_FIRST(&f->partitions[state]), *next; p; p = next) {
+            next = TAILQ_NEXT(p, follow.link);
+            if (!p->throttles_follower || kreplica_is_in_sync(p)) {
+                continue;
+            }
+            any = true;
+            if (ms) {
+                kfetcher_delay(p, ms);
+            }
+        }
+    }
+    f->has_throttled = any && !ms;
+    return f->has_throttled ? kthrottle_room(rate, room) : room;
+}
+
+// ---- requests
+
+// Sends ListOffsets for the partitions whose fetch offset was outside of the leader's log.
+static void send_list_offsets(struct kfetcher *f)
+{
+    struct arena mem = {0};
+    size_t n = count(f, KFOLLOW_OUT_OF_RANGE);
+    struct list_offsets_request_partition *to = arena_alloc(&mem, n * sizeof(*to));
+    struct list_offsets_request q = {.replica_id = f->rm->self,
+                                     .topics = arena_alloc(&mem, n * sizeof(*q.topics))};
+    for (struct kreplica *p; (p = TAILQ_FIRST(&f->partitions[KFOLLOW_OUT_OF_RANGE])); to++) {
+        *to = (struct list_offsets_request_partition){
+            .partition_index = p->index,
+            .current_leader_epoch = p->core.epoch,
+            .timestamp = p->follow.seek == KSEEK_START ? PLOG_EARLIEST : PLOG_LATEST};
+        q.topics[q.topics_n++] = (struct list_offsets_request_topic){
+            .name = p->topic->image->name, .partitions = to, .partitions_n = 1};
+        kfetcher_set_state(p, KFOLLOW_SEEKING);
+    }
+    kpeer_request(&f->peer, KAPI_list_offsets, OFFSETS_VERSION, &q);
+    expect_response(f, true);
+    arena_fini(&mem);
+}
+
+static void put_due(struct kfetcher *f, struct fetch_request *q)
+{
+    size_t n = count(f, KFOLLOW_DUE);
+    struct fetch_request_partition *to = arena_alloc(&f->mem, n * sizeof(*to));
+    const struct ktopic *last = NULL;
+    q->topics = arena_alloc(&f->mem, n * sizeof(*q->topics));
+    for (struct kreplica *p; (p = TAILQ_FIRST(&f->partitions[KFOLLOW_DUE])); to++) {
+        if (!last || p->topic != last) {
+            last = p->topic;
+            q->topics[q->topics_n++] = (struct fetch_request_topic){
+                .topic = last->image->name, .topic_id = id_of(last), .partitions = to};
+        }
+        q->topics[q->topics_n - 1].partitions_n++;
+        int64_t offset = p->condition.is_paused ? PLOG_OFFSET_MAX : p->core.log.end;
+        *to = (struct fetch_request_partition){.partition = p->index,
+                                               .current_leader_epoch = p->core.epoch,
+                                               .fetch_offset = offset,
+                                               .last_fetched_epoch = p->log.state.leader_epoch,
+                                               .log_start_offset = p->core.log.start,
+                                               .partition_max_bytes =
+                                                   (int32_t)f->rm->set->replica_partition_max};
+        p->follow.in_session = true;
+        kfetcher_set_state(p, KFOLLOW_REQUESTED);
+    }
+}
+
+// Lists the partitions that have left the session, unless they have come back. In KRaft a replica
+// can stop and follow again within one leader epoch. It may have missed a response meanwhile, and
+// the leader repeats that high watermark only in a new session.
+static void put_forgotten(struct kfetcher *f, struct fetch_request *q)
+{
+    q->forgotten_topics_data = f->forgotten;
+    for (size_t i = 0; f->session_epoch && i < f->forgotten_n; i++) {
+        struct fetch_request_forgotten_topic x = f->forgotten[i];
+        const struct ktopic *t = f->by_id ? ktopics_get_id(&f->rm->meta->topics, &x.topic_id)
+                                          : ktopics_get(&f->rm->meta->topics, x.topic);
+        const struct kreplica *p = kfetcher_find(f, t, x.partitions[0], KFOLLOW_REQUESTED);
+        if (!p) {
+            q->forgotten_topics_data[q->forgotten_topics_data_n++] = x;
+        }
+        f->session_is_stale |=
+            p && !p->follow.was_delayed && krules_of(f->rm->meta)->keeps_leader_epoch;
+    }
+    f->forgotten_n = 0;
+}
+
+// Makes the next request a full one. It carries the id of the old session, which the leader ends.
+static void end_session(struct kfetcher *f)
+{
+    f->session_epoch = 0;
+    f->session_is_stale = false;
+    make_due(f, KFOLLOW_REQUESTED);
+}
+
+static bool due_have_ids(const struct kfetcher *f)
+{
+    const struct kreplica *p;
+    TAILQ_FOREACH (p, &f->partitions[KFOLLOW_DUE], follow.link) {
+        if (!p->topic->has_id) {
+            return false;
+        }
+    }
+    return true;
+}
+
+// With topic names, a follower that has missed a topic's deletion would acknowledge records of the
+// next topic of that name, and put them into the old log. Kafka accepts ids only from 3.1 on,
+// but each metadata.version that this broker has allows FETCH_VERSION_IDS.
+static void choose_naming(struct kfetcher *f)
+{
+    if (f->session_is_stale || (f->by_id && !due_have_ids(f))) {
+        end_session(f);
+    }
+    if (!f->session_epoch) {
+        const struct kcluster_broker *to = kbrokers_find(f->rm->meta, f->peer.id);
+        bool takes_ids =
+            krules_of(f->rm->meta)->always_has_topic_ids || (to ? to->is_reeve : f->by_id);
+        f->by_id = takes_ids && due_have_ids(f);
+    }
+}
+
+// Without an epoch nothing diverges. A leader that takes no topic ids may be an old Kafka, which is
+// not trusted to ignore the offset of a fetch that diverges.
+static void delay_paused(struct kfetcher *f)
+{
+    const struct kcluster_broker *to = kbrokers_find(f->rm->meta, f->peer.id);
+    bool is_trusted = f->by_id || (to && to->is_reeve);
+    for (struct kreplica *p = TAILQ_FIRST(&f->partitions[KFOLLOW_DUE]), *next; p; p = next) {
+        next = TAILQ_NEXT(p, follow.link);
+        if (p->condition.is_paused && (!is_trusted || p->log.state.leader_epoch < 0)) {
+            kfetcher_delay(p, KFETCHER_PAUSE_MS);
+        }
+    }
+}
+
+static void send_fetch(struct kfetcher *f)
+{
+    choose_naming(f);
+    delay_paused(f);
+    size_t room = throttle(f);
+    if (!has(f, KFOLLOW_DUE) && !has(f, KFOLLOW_REQUESTED)) {
+        return;
+    }
+    int64_t wait_ms = f->rm->set->replica_wait_ms;
+    if (has(f, KFOLLOW_DELAYED) && mono_diff_ms(f->retry.at, f->rm->env->now) < wait_ms) {
+        wait_ms = mono_diff_ms(f->retry.at, f->rm->env->now) + 1;
+    }
+    int64_t epoch = kbrokers_epoch_of(f->rm->meta, f->rm->self);
+    struct fetch_request q = {.replica_id = f->rm->self,
+                              .max_wait_ms = wait_ms > 0 ? (int32_t)wait_ms : 1,
+                              .min_bytes = 1,
+                              .max_bytes = (int32_t)room,
+                              .session_id = f->session_id,
+                              .session_epoch = f->session_epoch,
+                              .rack_id = SLICE_LIT(""),
+                              .replica_state = {-1, -1}};
+    if (f->by_id) {
+        q.replica_state.replica_id = f->rm->self;
+        q.replica_state.replica_epoch = epoch >= 0 ? epoch : 0; // -1 would not be checked
+    }
+    put_due(f, &q);
+    put_forgotten(f, &q);
+    kpeer_request(&f->peer, KAPI_fetch, f->by_id ? FETCH_VERSION_IDS : FETCH_VERSION, &q);
+    expect_response(f, true);
+    arena_reset(&f->mem);
+}
+
+static void dial(struct kfetcher *f)
+{
+    const struct kcluster_broker *to = kbrokers_find(f->rm->meta, f->peer.id);
+    if (to) {
+        f->registration = to->epoch;
+        kpeer_dial(f->rm->peers, &f->peer);
+        expect_response(f, true); // the timeout covers the login, too
+    }
+}
+
+// A damaged replica keeps its records until the leader has shown that it leads. A fetch would show
+// that, too, but could bring the replica into the ISR.
+static void divert_repairs(struct kfetcher *f)
+{
+    for (struct kreplica *p = TAILQ_FIRST(&f->partitions[KFOLLOW_DUE]), *next; p; p = next) {
+        next = TAILQ_NEXT(p, follow.link);
+        if (p->condition.repairs && !p->condition.is_paused) {
+            p->follow.seek = KSEEK_END;
+            kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);
+        }
+    }
+}
+
+void kfetchers_run(struct kreplicas *rm)
+{
+    struct kfetcher *f;
+    LIST_FOREACH (f, &rm->fetchers.leaders, link) {
+        bool has_work =
+            has(f, KFOLLOW_DUE) || has(f, KFOLLOW_REQUESTED) || has(f, KFOLLOW_OUT_OF_RANGE);
+        if (!has_work || has(f, KFOLLOW_BUSY) || f->append.work_n || kloop_is_stopping(rm->loop)) {
+            continue;
+        }
+        if (kpeer_is_free(&f->peer)) {
+            divert_repairs(f);
+        }
+        if (!f->peer.conn && !f->peer.dial && !f->retry.place) {
+            dial(f);
+        } else if (kpeer_is_free(&f->peer) && has(f, KFOLLOW_OUT_OF_RANGE)) {
+            send_list_offsets(f);
+        } else if (kpeer_is_free(&f->peer)) {
+            send_fetch(f);
+        }
+    }
+}
+
+// ---- responses
+
+static bool on_response(struct kpeer *p, int16_t key, const void *msg)
+{
+    struct kfetcher *f = (struct kfetcher *)p;
+    expect_response(f, false);
+    if (key == KAPI_list_offsets) {
+        kfetcher_take_offsets(f, msg);
+        return true;
+    }
+    const struct fetch_response *response = msg;
+    if (response->error_code) { // the leader may have evicted the session
+        bool was_incremental = f->session_epoch > 0;
+        end_session(f);
+        return was_incremental;
+    }
+    kfetcher_take_records(f, response);
+    f->session_id = response->session_id;
+    f->session_epoch = ksession_next_epoch(f->session_epoch);
+    if (!response->session_id) {
+        end_session(f);
+    }
+    return true;
+}
+
+// ---- connections
+
+static void on_lost(struct kpeer *p)
+{
+    struct kfetcher *f = (struct kfetcher *)p;
+    expect_response(f, false);
+    end_session(f);
+    make_due(f, KFOLLOW_SEEKING);
+    back_off(f);
+}
+
+// A machine that has lost its power does not close its connections.
+void kfetchers_on_brokers(struct kreplicas *rm)
+{
+    struct kfetcher *f;
+    LIST_FOREACH (f, &rm->fetchers.leaders, link) {
+        const struct kcluster_broker *broker = kbrokers_find(rm->meta, f->peer.id);
+        if (broker && broker->epoch != f->registration) {
+            kpeer_close(&f->peer);
+        }
+    }
+}
+
+bool kfetchers_on_event(struct kreplicas *rm, const struct env_event *ev)
+{
+    struct kfetcher *f;
+    LIST_FOREACH (f, &rm->fetchers.leaders, link) {
+        if (kpeer_on_event(&f->peer, ev)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void kfetchers_close(struct kreplicas *rm)
+{
+    struct kfetcher *f;
+    LIST_FOREACH (f, &rm->fetchers.leaders, link) {
+        kpeer_close(&f->peer);
+    }
+}
+
+bool kfetchers_are_closed(const struct kreplicas *rm)
+{
+    const struct kfetcher *f;
+    LIST_FOREACH (f, &rm->fetchers.leaders, link) {
+        if (f->peer.conn) {
+            return false;
+        }
+    }
+    return true;
+}

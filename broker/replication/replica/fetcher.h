@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kfetcher: a connection to one leader, over which this broker fetches the partitions that
+// it follows there. Those with flush.messages have a second one, so that the others do not wait for
+// their syncs. fetcher.c sends the requests, and fetcher_apply.c applies the responses to the logs.
+// enum kfollow_state has the states of a partition. Kafka: ReplicaFetcherThread.
+//
+//   DUE -> REQUESTED -> BUSY -> DUE
+//              |-> DELAYED -> DUE
+//              '-> OUT_OF_RANGE -> SEEKING -> BUSY
+#pragma once
+#include "broker/outbound/peer/conn.h"
+#include "broker/replication/replica/replica.h"
+#include "broker/replication/replica/throttle.h"
+
+// A follower with a full disk must not join the ISR, but needs the leader's log start and high
+// watermark to delete anything. So it fetches from beyond any end, at this interval. The leader
+// takes that for a divergence: it counts nothing, and says where the follower's last epoch ends.
+enum { KFETCHER_PAUSE_MS = 1000 };
+
+struct kfetcher {
+    struct kpeer peer; // first
+    struct kreplicas *rm;
+    LIST_ENTRY(kfetcher) link;
+    bool syncs;           // it has the partitions with flush.messages
+    int64_t registration; // the leader's broker epoch when it was dialed
+    TAILQ_HEAD(kfollowed, kreplica) partitions[KFOLLOW_STATES]; // by state
+    struct mono followed_since; // when the latest epoch of one of them began here
+    struct ktimer retry;        // when it fires, DELAYED partitions are DUE, and a dial is allowed
+    struct ktimer timeout;      // runs while a response is expected
+    bool expects_response;
+    bool has_throttled; // one of the REQUESTED partitions is throttled
+
+    // The fetch session.
+    int32_t session_id, session_epoch; // of the next request; epoch 0 makes it a full one
+    bool session_is_stale;             // the session has a partition whose topic was removed
+    bool by_id;                        // the session names topics by their ids
+    struct fetch_request_forgotten_topic *forgotten; // each has one partition
+    size_t forgotten_n, forgotten_cap;
+    struct arena mem; // of the next request
+
+    // One task appends the records of the last response, directly from its buffer.
+    struct kstore_task append;
+    size_t append_cap;
+    struct buf response;
+    struct slice records; // of the present KPART_RECEIVED event
+};
+
+struct kfetchers {
+    LIST_HEAD(, kfetcher) leaders;
+    struct kthrottle sent, fetched; // of throttled replicas
+};
+
+void kfetchers_configure(struct kreplicas *rm); // at the start, and after the settings have changed
+// All connections must be closed, and no partition may be followed.
+void kfetchers_fini(struct kreplicas *rm);
+void kfetchers_close(struct kreplicas *rm);
+bool kfetchers_are_closed(const struct kreplicas *rm);
+
+// These carry out the actions of a follower's core.
+void kfetchers_fetch(struct kreplica *p);
+void kfetchers_append(struct kreplica *p);
+void kfetchers_truncate(struct kreplica *p, int64_t offset);
+
+// Returns false if the event belongs to another part.
+bool kfetchers_on_event(struct kreplicas *rm, const struct env_event *ev);
+void kfetchers_on_brokers(struct kreplicas *rm); // the registrations of brokers have changed
+void kfetchers_run(struct kreplicas *rm);        // ends a round: sends what is due
+
+// ---- fetcher.c, for fetcher_apply.c
+void kfetcher_set_state(struct kreplica *p, enum kfollow_state to);
+void kfetcher_retry(struct kreplica *p); // after an error
+void kfetcher_delay(struct kreplica *p, int64_t ms);
+void kfetcher_resume(struct kreplica *p); // after a change of its log
+// Returns the replica if it is followed at this leader and is in this state, or NULL.
+struct kreplica *kfetcher_find(const struct kfetcher *f, const struct ktopic *t, int32_t index,
+                               enum kfollow_state state);
+
+// ---- fetcher_apply.c, for fetcher.c
+void kfetcher_take_records(struct kfetcher *f, const struct fetch_response *response);
+void kfetcher_take_offsets(struct kfetcher *f, const struct list_offsets_response *response);

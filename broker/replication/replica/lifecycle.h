@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Opens, configures, closes and deletes the log of a replica as the metadata require.
+//
+//   ELSEWHERE -> OPENING <-> OPEN -> CLOSING -> ELSEWHERE
+//                   '-> OFFLINE <-------'       the log cannot be opened, or its directory failed
+//
+// A replica changes its role by way of OPENING, so that the tasks of the former role end first.
+#pragma once
+#include "broker/replication/replica/replica.h"
+
+// Begins the next change of state that the latest leader and ISR require, if there is one.
+void kreplica_update(struct kreplica *p);
+void kreplica_configure(struct kreplica *p); // the same, after an update of the topic
+bool kreplica_is_in_sync(const struct kreplica *p);
+void kreplica_free(struct kreplica *p); // its log must be closed
+// Retries the logs that could not be opened for lack of space.
+void kreplicas_reopen(struct kreplicas *rm);
+// Takes the replicas from a topic that was removed. Each is freed when its log is closed.
+void kreplicas_abandon(struct ktopic *t);
+// Reports a topic that is being deleted to the cluster when none of its logs is left here.
+void kreplicas_report_deleted(struct kreplicas *rm, struct ktopic *t);

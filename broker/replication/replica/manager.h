@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kreplicas: the replicas that this broker leads or follows, one struct kreplica for each
+// partition of each topic. The manager passes metadata updates to them, and in each round of the
+// loop continues the work of the other files of this folder. Kafka: ReplicaManager.
+#pragma once
+#include "broker/base/purgatory.h"
+#include "broker/metadata/metadata.h"
+#include "broker/replication/replica/fetch.h"
+#include "broker/replication/replica/fetcher.h"
+#include "broker/replication/replica/from_controller.h"
+#include "broker/replication/replica/isr.h"
+#include "broker/replication/replica/lifecycle.h"
+#include "broker/replication/replica/to_controller.h"
+#include "broker/replication/replica/unclaimed.h"
+
+struct kreplicas {
+    struct env *env;
+    struct kloop *loop;
+    const struct ksettings *set;
+    struct kmetadata *meta;
+    struct kstore *store;
+    struct kpeers *peers;
+    struct kadmin *admin;
+    int32_t self; // this broker's id
+    struct kreplica_listener *listeners;
+    struct kpart_out part_out; // of the present kreplica_step()
+    struct kfetches fetches;
+    struct kfetchers fetchers;
+    struct kisr isr;
+    struct kunclaimed unclaimed;
+    struct kconditions conditions;
+    struct kdirectories directories;
+    int32_t controller_epoch; // the highest in any request of a controller
+    struct kto_controller to_controller;
+    struct kpurgatory waits; // requests that wait for replicas to stop or to delete records
+    bool waits_are_due;
+    int64_t traffic[KTRAFFIC_N]; // also of topics that are deleted
+};
+
+void kreplicas_init(struct kreplicas *rm); // the caller has set all members up to `admin`
+void kreplicas_fini(struct kreplicas *rm); // all logs must be closed
+void kreplicas_listen(struct kreplicas *rm, struct kreplica_listener *l); // before any update
+void kreplicas_run(struct kreplicas *rm);       // in each round: continues the operations that wait
+void kreplicas_end_round(struct kreplicas *rm); // sends what is due to leaders and the controller
+void kreplicas_on_metadata(struct kreplicas *rm, const struct kmetadata_delta *d);
+// Updates all replicas, because the broker stops or the state of a directory has changed.
+void kreplicas_update(struct kreplicas *rm);
+
+// Returns a replica that this broker leads, or NULL and the error for the client. `epoch` is the
+// leader epoch that the client has sent, or -1.
+struct kreplica *kreplica_find(struct kreplicas *rm, struct slice topic, int32_t index,
+                               int32_t epoch, int16_t *error);
+// The same for an open replica in any role. `t` may be NULL.
+struct kreplica *kreplica_find_open(const struct ktopic *t, int32_t index, int16_t *error);
+// Returns a replica in any state, or NULL if the metadata do not have the partition.
+struct kreplica *kreplica_get(const struct kreplicas *rm, struct slice topic, int32_t index);

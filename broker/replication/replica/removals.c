@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replication/replica/removals.h"
+
+#include "base/mem.h"
+#include "broker/metadata/brokers.h"
+#include "broker/replication/replica/manager.h"
+#include "broker/storage/log/dir.h"
+#include "broker/storage/log/purge.h"
+
+struct removals {
+    struct kstore_task task; // first
+    struct kwork work;
+    struct kstore_log log; // it is never opened
+    struct kcluster_update *update;
+    size_t folders; // that were deleted
+    bool has_failed;
+};
+
+static struct plog_id id_of(const struct kcluster_removal *r, int32_t i)
+{
+    struct plog_id id = {.topic = r->topic, .partition = r->partitions[i]};
+    memcpy(id.topic_id, r->topic_id, sizeof(id.topic_id));
+    return id;
+}
+
+// ---- in the job
+
+static bool is_deleted(void *update, const uint8_t topic_id[16])
+{
+    const struct kcluster_update *u = update;
+    for (const struct kcluster_removal *r = u->removals; r < u->removals + u->removals_n; r++) {
+        if (r->version < 0 && memcmp(r->topic_id, topic_id, sizeof(r->topic_id)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// A broker that was only cut off may have seen the next topic of the name first, and has then
+// renamed the folders.
+static enum err purge_dir(struct removals *x, struct plog_dir *d)
+{
+    const struct kcluster_update *u = x->update;
+    enum err first = ERR_OK;
+    bool has_deletions = false;
+    for (const struct kcluster_removal *r = u->removals; r < u->removals + u->removals_n; r++) {
+        has_deletions |= r->version < 0;
+        for (int32_t i = 0; i < r->partitions_n; i++) {
+            struct plog_id id = id_of(r, i);
+            bool was_there = false;
+            enum err e = r->version < 0 ? ERR_OK : plog_keep_aside(d, &id);
+            e = e ? e : plog_purge(d, &id, &was_there);
+            first = first ? first : e;
+            x->folders += was_there && !e;
+        }
+    }
+    return first || !has_deletions ? first : plog_purge_strays(d, is_deleted, x->update);
+}
+
+static void run(struct kstore *s, struct kstore_task *task)
+{
+    struct removals *x = (struct removals *)task;
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        enum err e = purge_dir(x, s->dirs[i]);
+        if (e) {
+            log_warn(&s->env->log,
+                     "%s: the folders of deleted or moved replicas stay until the next start: %s",
+                     s->dirs[i]->path, err_text(e));
+            x->has_failed = true;
+        }
+    }
+}
+
+// ---- on the loop
+
+static void on_done(struct kstore_task *task)
+{
+    struct removals *x = (struct removals *)task;
+    struct kreplicas *rm = task->owner;
+    if (x->folders) {
+        log_info(&rm->env->log,
+                 "deleted the folders of replicas that were deleted or moved while this broker "
+                 "was away (%zu)",
+                 x->folders);
+    }
+    for (int32_t i = 0; i < x->update->removals_n && !x->has_failed; i++) {
+        struct kcluster_change *change = kcluster_change_new(KCLUSTER_REMOVED, 0);
+        memcpy(change->topic.id, x->update->removals[i].topic_id, sizeof(change->topic.id));
+        change->topic.version = x->update->removals[i].version;
+        kchange_send(rm->admin, change);
+    }
+    kcluster_update_free(&x->update);
+    mem_free(x);
+}
+
+void kremovals_begin(struct kreplicas *rm, struct kcluster_update *update)
+{
+    if (kloop_is_closing(rm->loop)) {
+        kcluster_update_free(&update);
+        return;
+    }
+    for (int32_t k = 0; k < update->removals_n; k++) {
+        for (int32_t i = 0; i < update->removals[k].partitions_n; i++) {
+            struct plog_id id = id_of(&update->removals[k], i);
+            kmoves_on_purge(rm->store, &id);
+        }
+    }
+    struct removals *x = mem_zalloc(sizeof(*x));
+    x->update = update;
+    x->work = (struct kwork){.log = &x->log, .open.id.topic = SLICE_LIT("")};
+    x->task = (struct kstore_task){.op = KSTORE_DELETE,
+                                   .work = &x->work,
+                                   .work_n = 1,
+                                   .owner = rm,
+                                   .run = run,
+                                   .done = on_done};
+    kstore_put(rm->store, &x->task);
+}
+
+// ---- for `reeve kafka status`
+
+static int32_t awaited_broker(const struct kmetadata *meta, const struct ktopic *t)
+{
+    for (int32_t i = 0; t->image->deleting && i < t->image->partitions_n; i++) {
+        const struct kcluster_partition *p = &t->image->partitions[i];
+        for (int32_t k = 0; k < p->replicas_n; k++) {
+            const struct kcluster_broker *b = kbrokers_member(meta, p->replicas[k]);
+            if (!kbrokers_find(meta, p->replicas[k]) && !(b && b->cleans_up && t->has_id)) {
+                return p->replicas[k];
+            }
+        }
+    }
+    return -1;
+}
+
+void kremovals_find(const struct kreplicas *rm, struct kfindings *to)
+{
+    size_t at = 0;
+    bool controls = rm->meta->controller == rm->self;
+    for (const struct ktopic *t; controls && (t = ktopics_next(&rm->meta->topics, &at));) {
+        int32_t id = awaited_broker(rm->meta, t);
+        if (id >= 0) {
+            kfindings_add(to, "deletion_waits", KFINDING_DEGRADED,
+                          "the deletion of topic %.*s waits for broker %d; start a broker with "
+                          "that id, on an empty disk if it is lost",
+                          SLICE_ARG(t->image->name), id);
+        }
+    }
+}

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kreplica: the replica of a partition on this broker. It joins the partition's core, which
+// decides, with the log in the store. Kafka: Partition.
+#pragma once
+
+#include "broker/metadata/topics.h"
+#include "broker/outbound/changes/change.h"
+#include "broker/replication/partition/kpart.h"
+#include "broker/replication/replica/claim.h"
+#include "broker/replication/replica/condition.h"
+#include "broker/replication/replica/directories.h"
+#include "broker/replication/replica/txn_guard.h"
+#include "broker/storage/store/store.h"
+
+// Waits until a record is committed: see kreplica_await_commit().
+struct kcommit_wait {
+    struct kpart_producer producer; // first
+    void (*done)(struct kcommit_wait *w, int16_t error);
+};
+
+// The states of a partition that this broker follows: see fetcher.h.
+enum kfollow_state {
+    KFOLLOW_NONE,
+    KFOLLOW_DUE,          // the next fetch names it
+    KFOLLOW_REQUESTED,    // the leader's fetch session has its position
+    KFOLLOW_BUSY,         // a task changes its log
+    KFOLLOW_DELAYED,      // it waits because of an error or a throttle
+    KFOLLOW_OUT_OF_RANGE, // its fetch offset is outside of the leader's log
+    KFOLLOW_SEEKING,      // a ListOffsets request is in flight
+    KFOLLOW_STATES
+};
+
+// A leader of Kafka does not send its offsets with OFFSET_OUT_OF_RANGE. So the follower requests
+// the end of the leader's log, and then its start. A claim needs the end, too.
+enum kfollow_seek { KSEEK_END, KSEEK_START, KSEEK_CLAIM };
+
+struct kfollow {
+    enum kfollow_state state;
+    enum kfollow_seek seek;
+    struct kfetcher *fetcher; // unless the state is NONE
+    bool in_session;          // the leader's fetch session has it
+    int64_t leader_start;     // of the leader's log
+    TAILQ_ENTRY(kreplica) link;
+    bool was_delayed; // at any time since it began to follow
+};
+
+// A proposed change of the ISR: see isr.h.
+struct kproposal {
+    // These three are for metadata in znodes (to_znodes.h).
+    int32_t untried;         // the first version of the partition for which nothing was proposed
+    uint64_t sent;           // the change that was last sent to the controller
+    int32_t brokers_version; // of the list of brokers when the open proposal was made
+
+    int64_t joiner_epoch; // the broker epoch with which the joining replica has caught up
+    // In KRaft: an attempt has got no response, and so may still reach the controller. If a later
+    // one is refused, only a new version of the partition ends the proposal.
+    bool is_in_doubt, needs_version;
+    struct kchange change;
+    struct kproposals *list; // NULL: none is open
+    TAILQ_ENTRY(kreplica) link;
+};
+
+// Receives the events of the replicas of one internal topic.
+struct kreplica_listener {
+    const char *topic;
+    void (*on_lead)(struct kreplica_listener *l, struct kreplica *p);
+    void (*on_resign)(struct kreplica_listener *l, struct kreplica *p);
+    void (*on_marker)(struct kreplica_listener *l, int32_t partition,
+                      const struct plog_txn *txn); // the marker is committed
+    struct kreplica_listener *next;
+};
+
+// Receives the events of one replica: an offset, the epoch or the ISR has changed, or the role has
+// ended. It may remove itself, and must do so in the last case.
+struct kreplica_watch {
+    void (*on_event)(void *owner, bool has_stopped);
+    void *owner;
+    LIST_ENTRY(kreplica_watch) link;
+};
+
+enum { KREPLICA_HELD_MS = 5 };       // after which a log that kstore_is_held() is tried again
+enum { KREPLICA_NOT_DIVERGED = -2 }; // an epoch; -1 means that the leader does not know the epoch
+
+struct kreplica {
+    struct kstore_log log; // first
+    struct kreplicas *rm;
+    struct ktopic *topic; // NULL: the topic was removed
+    int32_t index;
+    enum kreplica_state state;
+    struct kpart core;    // who leads, what is committed, who waits for it
+    bool no_space;        // the log could not be opened for lack of space
+    bool is_initial;      // in KRaft: its partition was in the first metadata of this process
+    bool keeps_log;       // it was taken away after a gap in the metadata, so it becomes a stray
+    bool removed;         // its log was deleted
+    bool needs_configure; // the topic has changed since its settings were given to the log
+    const struct kstore_task
+        *last_task;                     // the newest one in flight that opens, configures or closes
+    struct kreplica_listener *listener; // NULL for an ordinary topic
+    bool coordinates;                   // the listener has had on_lead, and no on_resign since
+    struct ktxn_guards txn_guards;      // producers with a transaction here
+    struct kclaim claim;
+    struct kcondition condition; // what is wrong with the replica
+    struct kfollow follow;
+    TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
+    LIST_HEAD(, kreplica_watch) watches;
+    struct plog_epochs epochs; // a copy of the log's, so that a fetch needs no job for them
+    bool throttles_leader, throttles_follower; // its topic lists it as throttled
+    struct kpart_epoch_end diverging;          // the result of the last KPART_FETCHED
+    struct kproposal proposal;
+    struct kassignment assignment;
+};
+
+static inline struct kreplica *kreplica_of(const struct kwork *w)
+{
+    return (struct kreplica *)w->log;
+}
+
+static inline bool kreplica_is_closed(const struct kreplica *p)
+{
+    return p->state == KREPLICA_ELSEWHERE || p->state == KREPLICA_OFFLINE;
+}
+
+// Gives an event to the partition's core, and carries out the actions that result.
+void kreplica_step(struct kreplica *p, struct kpart_event ev);
+// Calls w->done when the high watermark passes `offset` or the leadership ends. Unlike the `done`
+// of an operation, it may run inside this call.
+void kreplica_await_commit(struct kreplica *p, int64_t offset, struct kcommit_wait *w);
+void kreplica_set_minimum(struct kreplica *p); // gives min.insync.replicas to the core
+// Whether the state lists an ELR that forbids commits. Kafka's controller makes that list for the
+// same minimum that the leader has, so the minimum alone protects it.
+bool kreplica_has_elr(const struct kreplica *p, const struct kcluster_partition *state);
+// Begins to lead or follow. The log must be open, and a leader must begin the epoch in it.
+void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state);
+void kreplica_stop(struct kreplica *p); // ends the role, and all that waits for the replica
+
+// Takes over the state of the log after a work, which has added `appended` bytes to it.
+void kreplica_on_work(const struct kwork *w, size_t appended);
+void kreplica_on_search(struct kstore_task *t, struct kwork *w); // the same as `on_work` of a read
+void kreplica_on_no_space(const struct kreplica *p);             // the disk has refused a write
+void kreplica_count(struct kreplica *p, int what, int64_t n);    // `what` is a KTRAFFIC_*

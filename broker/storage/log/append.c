@@ -1,0 +1,450 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Appends. A leader checks and changes what a producer has sent; a follower takes the leader's
+// bytes as they are. Both end in write_batches(), after which the batches are part of the log.
+#include "broker/storage/log/log.h"
+#include "broker/storage/log/old_format.h"
+#include "broker/storage/log/txnindex.h"
+#include "broker/storage/log/validate.h"
+
+enum {
+    UNSYNCED_MAX = 8,
+    COPIED_MAX = 8 * 1024, // of a batch
+    GATHERED_MAX = 256,
+    // The indexes of the active segment are in memory. This is Kafka's default for their size.
+    INDEX_BYTES_MAX = 10 * 1024 * 1024
+};
+
+// ---- the next segment
+
+enum err plog_add_segment(struct plog *log, int64_t base)
+{
+    struct plog_segment s = {.base = base, .first_ms = -1, .latest = {-1, -1}};
+    s.latest_known = true;
+    enum err e = plog_segment_open(&s, log->env, log->path, true);
+    if (e) {
+        return e;
+    }
+    mem_grow((void **)&log->segments, &log->segments_cap, log->segments_n + 1,
+             sizeof(*log->segments));
+    log->old_bytes += log->segments_n ? plog_active(log)->size : 0;
+    log->segments[log->segments_n++] = s;
+    log->names_changed = true;
+    return ERR_OK;
+}
+
+// Bounds how many ended segments wait for a sync with an open file.
+static enum err sync_oldest(struct plog *log)
+{
+    struct plog_segment *oldest =
+        log->segments_n > UNSYNCED_MAX ? plog_active(log) - UNSYNCED_MAX : NULL;
+    if (!oldest || !oldest->written) {
+        return ERR_OK;
+    }
+    enum err e = log->env->ops->file_sync(log->env, oldest->written->fd);
+    // Later syncs skip segments below the recovery point, so their rebuilt indexes are synced here.
+    bool below = plog_segment_end(log, (size_t)(oldest - log->segments)) <= log->recovery_point;
+    for (int kind = PLOG_KIND_INDEX; below && kind < PLOG_KINDS && !e; kind++) {
+        e = plog_name_sync(log->env, log->path, oldest->base, (enum plog_kind)kind);
+    }
+    plog_file_drop(&oldest->written);
+    return e;
+}
+
+static enum err roll_at(struct plog *log, int64_t base)
+{
+    struct plog_segment *old = plog_active(log);
+    must(old->base < base);
+    must(log->end <= base);
+    enum err e = sync_oldest(log);
+    e = e ? e : plog_prepare_roll(log);
+    // If a power cut took only the first file, the log would look as if retention had removed it.
+    if (!e && log->segments_n == 1 && log->recovery_point <= old->base) {
+        e = log->env->ops->sync_dir(log->env, log->path);
+    }
+    e = e ? e : plog_txnindex_write(log, old->base);
+    e = e || !plog_snapshot_is_due(log) ? e : plog_write_snapshot(log, base);
+    e = e ? e : plog_segment_write_indexes(old, log->env, log->path);
+    e = e ? e : plog_add_segment(log, base);
+    if (!e) {
+        // Kept open until it is synced, or a failed write of the kernel might go unnoticed.
+        old = &log->segments[log->segments_n - 2];
+        old->written = plog_file_ref(old->file);
+        plog_segment_retire(old);
+        log->end = base;
+    }
+    return e;
+}
+
+enum err plog_roll(struct plog *log)
+{
+    return roll_at(log, log->end);
+}
+
+// Begins a segment for a batch. Its offsets must fit into the indexes, so after a wide gap, which
+// compaction may have left in the leader's log, the segment begins with the batch.
+static enum err roll_for(struct plog *log, const struct kbatch *b)
+{
+    int64_t least = kbatch_last_offset(b) - INT32_MAX;
+    if (least <= log->end) {
+        return plog_roll(log);
+    }
+    int64_t first = plog_first_offset(b);
+    return roll_at(log, first > least ? first : least);
+}
+
+// Returns the leading batches that fit into the active segment, behind `before` other bytes. *b is
+// the first that does not.
+// Kafka: LogSegment.shouldRoll.
+static struct slice fitting(const struct plog *log, uint64_t before, struct slice batches,
+                            struct wall now, struct kbatch *b)
+{
+    const struct plog_segment *s = plog_active(log);
+    uint64_t size = s->size + before;
+    int64_t first_ms = s->first_ms, since_ms = size ? log->active_since.ms : now.ms;
+    for (struct slice in = batches; in.n && kbatch_next(&in, b) == ERR_OK; size += b->bytes.n) {
+        kbatch_guess_time(b);
+        first_ms = size ? first_ms : b->max_timestamp;
+        int64_t age_ms = first_ms < 0                  ? now.ms - since_ms
+                         : b->max_timestamp > first_ms ? b->max_timestamp - first_ms
+                                                       : 0;
+        bool full = size + b->bytes.n > (uint64_t)log->conf.segment_bytes ||
+                    s->index.n >= INDEX_BYTES_MAX || s->times.n >= INDEX_BYTES_MAX;
+        if (kbatch_last_offset(b) - s->base > INT32_MAX ||
+            (size && (full || age_ms > log->conf.segment_ms))) {
+            break;
+        }
+    }
+    return slice_head(batches, (size_t)(size - s->size - before));
+}
+
+// ---- writing
+
+// Updates the indexes, epochs, end offset and producer state for a batch that was written.
+static void note(struct plog *log, const struct kbatch *b, uint64_t at)
+{
+    plog_segment_note(plog_active(log), b, at, log->conf.index_interval_bytes);
+    if (b->leader_epoch > plog_epochs_latest(&log->epochs)) {
+        plog_epochs_assign(&log->epochs, b->leader_epoch, b->base_offset);
+    }
+    log->end = kbatch_last_offset(b) + 1;
+    log->unsaved_bytes += b->bytes.n;
+    if (b->attributes & KBATCH_CONTROL) {
+        plog_txn_end(log, b, false);
+    } else {
+        plog_producers_note(&log->producers, b);
+    }
+}
+
+// Writes batches into the active segment. After ERR_NOSPACE the log is as before.
+static enum err write_run(struct plog *log, const struct slice *pieces, size_t n, struct wall now)
+{
+    struct plog_segment *s = plog_active(log);
+    const struct env_ops *ops = log->env->ops;
+    enum err e = plog_file_write(s->file, s->size, pieces, n);
+    if (e) {
+        return e == ERR_NOSPACE && ops->file_truncate(log->env, s->file->fd, s->size) ? ERR_IO : e;
+    }
+    log->active_since = s->size ? log->active_since : now;
+    log->producers.now_ms = now.ms;
+    struct kbatch b;
+    for (size_t i = 0; i < n; i++) {
+        for (struct slice in = pieces[i]; in.n && kbatch_next(&in, &b) == ERR_OK;) {
+            kbatch_guess_time(&b);
+            note(log, &b, s->size);
+        }
+    }
+    e = plog_txnindex_write(log, s->base);
+    return e == ERR_NOSPACE ? ERR_OK : e;
+}
+
+// How many whole pieces fit into the active segment. An empty one has no age yet, so none count.
+static size_t count_fitting(const struct plog *log, const struct slice *pieces, size_t n,
+                            struct wall now)
+{
+    struct kbatch next;
+    size_t i = 0;
+    for (uint64_t before = 0; i < n && plog_active(log)->size; before += pieces[i++].n) {
+        if (fitting(log, before, pieces[i], now, &next).n < pieces[i].n) {
+            break;
+        }
+    }
+    return i;
+}
+
+static enum err write_piece(struct plog *log, struct slice batches, struct wall now)
+{
+    enum err e = ERR_OK;
+    while (!e && batches.n) {
+        struct kbatch next;
+        struct slice run = fitting(log, 0, batches, now, &next);
+        e = run.n ? write_run(log, &run, 1, now) : roll_for(log, &next);
+        batches = slice_skip(batches, run.n);
+    }
+    return e;
+}
+
+// Writes pieces of whole batches behind the log's end, into as many segments as they need. After an
+// error, log->end tells which of them are stored.
+static int16_t write_batches(struct plog *log, const struct slice *pieces, size_t n,
+                             struct wall now)
+{
+    enum err e = log->failed ? ERR_IO : plog_txnindex_write(log, plog_active(log)->base);
+    e = !e && log->dir->refuses_appends ? ERR_NOSPACE : e;
+    for (size_t i = 0, k; i < n && !e; i += k ? k : 1) {
+        k = n - i > 1 ? count_fitting(log, pieces + i, n - i, now) : 0;
+        e = k ? write_run(log, pieces + i, k, now) : write_piece(log, pieces[i], now);
+    }
+    if (e && e != ERR_NOSPACE) { // without space, they may fit later
+        plog_fail(log, e, "an append");
+    }
+    return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+}
+
+// ---- a leader, whose batches share a write
+
+static int64_t next_offset(const struct plog *log)
+{
+    return log->gathered.n ? log->gathered.end : log->end;
+}
+
+void plog_append_end(struct plog *log)
+{
+    struct plog_gathered *g = &log->gathered;
+    if (g->n == 0) {
+        return;
+    }
+    struct slice pieces[ENV_PIECES_MAX];
+    size_t n = g->bytes.n ? 1 : g->n;
+    for (size_t i = 0; i < n; i++) {
+        pieces[i] = g->bytes.n ? buf_slice(&g->bytes) : g->v[i].bytes;
+    }
+    int16_t error = write_batches(log, pieces, n, g->now);
+    for (size_t i = 0; i < g->n; i++) {
+        bool stored = g->v[i].result->last_offset < log->end && !log->failed;
+        g->v[i].result->error = stored ? KERR_NONE : error;
+    }
+    g->n = 0;
+    buf_clear(&g->bytes);
+}
+
+static void gather(struct plog *log, const struct kbatch *b, struct wall now,
+                   struct plog_appended *r)
+{
+    struct plog_gathered *g = &log->gathered;
+    g->now = now;
+    g->end = r->last_offset + 1;
+    bool is_small = b->bytes.n <= COPIED_MAX;
+    if (is_small) {
+        buf_put_slice(&g->bytes, b->bytes);
+    }
+    mem_grow((void **)&g->v, &g->cap, g->n + 1, sizeof(*g->v));
+    g->v[g->n++] =
+        (struct plog_gathered_batch){.bytes = is_small ? SLICE_NULL : b->bytes,
+                                     .producer_id = b->producer_id,
+                                     .next_sequence = (int64_t)b->base_sequence + b->last_delta + 1,
+                                     .epoch = b->producer_epoch,
+                                     .attributes = b->attributes,
+                                     .result = r};
+}
+
+static const struct plog_gathered_batch *last_gathered(const struct plog *log, int64_t producer_id)
+{
+    for (size_t i = log->gathered.n; i-- > 0;) {
+        if (log->gathered.v[i].producer_id == producer_id) {
+            return &log->gathered.v[i];
+        }
+    }
+    return NULL;
+}
+
+static bool directly_follows(const struct kbatch *b, const struct plog_gathered_batch *before)
+{
+    return b->base_sequence > 0 && b->base_sequence == before->next_sequence &&
+           b->producer_epoch == before->epoch &&
+           !((b->attributes ^ before->attributes) & KBATCH_TRANSACTIONAL);
+}
+
+// Writes what is gathered, unless the batch can share that write.
+static void make_room(struct plog *log, const struct kbatch *b)
+{
+    const struct plog_gathered *g = &log->gathered;
+    bool is_small = b->bytes.n <= COPIED_MAX;
+    if (is_small != (g->bytes.n > 0) || g->n == (is_small ? GATHERED_MAX : ENV_PIECES_MAX)) {
+        plog_append_end(log);
+    }
+}
+
+static void append(struct plog *log, const struct kbatch *b, int32_t leader_epoch, struct wall now,
+                   struct plog_appended *r)
+{
+    r->base_offset = next_offset(log);
+    r->last_offset = r->base_offset + b->last_delta;
+    r->append_time_ms = log->conf.log_append_time ? b->max_timestamp : -1;
+    kbatch_assign_offset((uint8_t *)(uintptr_t)b->bytes.p, r->base_offset, leader_epoch);
+    gather(log, b, now, r);
+}
+
+// Returns whether the batch is its producer's next one. Otherwise *r has the outcome.
+static bool is_next(struct plog *log, const struct kbatch *b, bool continues,
+                    struct plog_appended *r)
+{
+    if (b->producer_id < 0) {
+        return true;
+    }
+    // If the write of the batch before it fails, so does that of this one.
+    const struct plog_gathered_batch *before = last_gathered(log, b->producer_id);
+    if (before && directly_follows(b, before)) {
+        return true;
+    }
+    if (before) {
+        plog_append_end(log); // the producer's state must have it
+    }
+    const struct plog_batch_meta *sent = NULL;
+    r->error = continues && !plog_producers_find(&log->producers, b->producer_id)
+                   ? KERR_OUT_OF_ORDER_SEQUENCE_NUMBER
+                   : plog_producers_check(&log->producers, b, &sent);
+    if (sent) {
+        r->duplicate = true;
+        r->last_offset = sent->last_offset;
+        r->base_offset = sent->last_offset - sent->offset_delta;
+        r->append_time_ms = sent->timestamp_ms;
+    }
+    return !r->error && !sent;
+}
+
+static int64_t append_valid(struct plog *log, const struct kbatch *b, int32_t leader_epoch,
+                            bool continues, struct wall now, struct plog_appended *r)
+{
+    if (!r->error && log->failed) {
+        r->error = KERR_KAFKA_STORAGE_ERROR;
+    }
+    if (!r->error) {
+        make_room(log, b);
+    }
+    if (!r->error && is_next(log, b, continues, r)) {
+        append(log, b, leader_epoch, now, r);
+    }
+    return next_offset(log);
+}
+
+int64_t plog_append_checked(struct plog *log, struct slice batch, int32_t leader_epoch,
+                            bool continues, struct wall now, struct plog_appended *r)
+{
+    struct kbatch b = {0};
+    must(r->error || kbatch_peek(batch, &b) == ERR_OK);
+    return append_valid(log, &b, leader_epoch, continues, now, r);
+}
+
+int64_t plog_append_later(struct plog *log, struct plog_validator *v, uint8_t *batch, size_t n,
+                          int32_t leader_epoch, bool continues, struct wall now,
+                          struct plog_appended *r)
+{
+    *r = PLOG_NOT_APPENDED;
+    struct kbatch b;
+    struct buf remade = {0};
+    r->error = plog_validate(v, &log->conf, batch, n, now, &b, &remade, r);
+    int64_t end = append_valid(log, &b, leader_epoch, continues, now, r);
+    if (remade.p) {
+        plog_append_end(log);
+        buf_fini(&remade);
+    }
+    return end;
+}
+
+void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch, struct wall now,
+                 struct plog_appended *r)
+{
+    struct plog_validator *v = plog_validator_new();
+    plog_append_later(log, v, batch, n, leader_epoch, false, now, r);
+    plog_append_end(log);
+    plog_validator_free(&v);
+}
+
+// In version 2 the next transaction has the epoch of this marker, and a late copy of the marker
+// must not end it. The last epoch has no next transaction. Kafka:
+// ProducerAppendInfo.checkProducerEpoch
+static bool is_late(const struct plog_txn *t, const struct plog_producer *p)
+{
+    enum { VERSION_NEW_EPOCH = 2 };
+    return t->producer_epoch < p->epoch ||
+           (t->version >= VERSION_NEW_EPOCH && t->producer_epoch == p->epoch && p->txn_start >= 0 &&
+            p->epoch < INT16_MAX);
+}
+
+// Kafka: ProducerAppendInfo.checkCoordinatorEpoch, EndTransactionMarker.
+void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epoch, struct wall now,
+                  struct plog_appended *r)
+{
+    *r = PLOG_NOT_APPENDED;
+    const struct plog_producer *p = plog_producers_find(&log->producers, t->producer_id);
+    if (log->failed) {
+        r->error = KERR_KAFKA_STORAGE_ERROR;
+    } else if (p && is_late(t, p)) {
+        r->error = KERR_INVALID_PRODUCER_EPOCH;
+    } else if (p && t->coordinator_epoch < p->coordinator_epoch) {
+        r->error = KERR_TRANSACTION_COORDINATOR_FENCED;
+    }
+    if (r->error) {
+        return;
+    }
+    uint8_t key[4] = {0}, value[6] = {0}; // both begin with a version
+    be16_put(key + 2, t->commit);
+    be32_put(value + 2, (uint32_t)t->coordinator_epoch);
+    struct buf b = {0};
+    struct kbatch_builder m;
+    kbatch_begin(&m, &b, KBATCH_CONTROL | KBATCH_TRANSACTIONAL, now.ms);
+    kbatch_set_producer(&m, t->producer_id, t->producer_epoch, -1);
+    kbatch_put(&m, slice_of(key, sizeof(key)), slice_of(value, sizeof(value)), now.ms);
+    kbatch_end(&m);
+    kbatch_assign_offset(b.p, log->end, leader_epoch);
+    r->base_offset = r->last_offset = log->end;
+    r->error = write_batches(log, &(struct slice){b.p, b.n}, 1, now);
+    buf_fini(&b);
+}
+
+// ---- a follower
+
+// An empty log begins where its leader's does, which DeleteRecords may have put inside a batch.
+// Kafka: Partition.appendRecordsToFollowerOrFutureReplica
+static enum err begin_with(struct plog *log, struct slice batches)
+{
+    struct kbatch b;
+    bool inside = log->start == log->end && kbatch_next(&batches, &b) == ERR_OK &&
+                  b.base_offset >= 0 && b.base_offset < log->end &&
+                  kbatch_last_offset(&b) >= log->end;
+    return inside ? plog_reset(log, b.base_offset) : ERR_OK;
+}
+
+void plog_append_as_follower(struct plog *log, struct slice batches, struct wall now,
+                             struct plog_appended *r)
+{
+    *r = PLOG_NOT_APPENDED;
+    if (log->failed || begin_with(log, batches)) {
+        r->error = KERR_KAFKA_STORAGE_ERROR;
+        return;
+    }
+    struct slice in = batches;
+    int64_t next = log->end;
+    struct kbatch b;
+    enum err e = ERR_OK;
+    while (in.n && !(e = kbatch_next(&in, &b))) {
+        if (b.base_offset < next || b.base_offset > PLOG_OFFSET_MAX || b.last_delta < 0 ||
+            !kbatch_crc_is_valid(&b)) {
+            e = ERR_MALFORMED;
+            break;
+        }
+        plog_correct_epochs(log, b.leader_epoch);
+        r->base_offset = r->base_offset < 0 ? b.base_offset : r->base_offset;
+        r->last_offset = kbatch_last_offset(&b);
+        next = r->last_offset + 1;
+    }
+    if (e && e != ERR_CUT) {
+        r->error = KERR_CORRUPT_MESSAGE;
+        return;
+    }
+    batches.n -= in.n;
+    if (batches.n) {
+        r->error = write_batches(log, &batches, 1, now);
+    }
+}

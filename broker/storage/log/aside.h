@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Data that recovery takes out of a log stays in the log's folder, in files whose names end in
+// .aside. Neither this broker nor Kafka reads or removes them, and a log line names each one.
+#pragma once
+
+#include "broker/storage/log/log.h"
+#include "broker/storage/log/survey.h"
+
+// `ending` is PLOG_ASIDE or PLOG_ASIDE_COMMITTED.
+must_check enum err plog_aside_file(struct plog *log, const struct plog_name *name,
+                                    const char *ending);
+// Takes segment `from` and all later ones out of the log.
+must_check enum err plog_aside_segments(struct plog *log, size_t from);
+
+// Whether the bytes of an open segment from position `at` on are what an interrupted write leaves:
+// zeros, or the beginning of a single batch.
+must_check enum err plog_tail_is_torn(const struct plog_segment *s, uint64_t at, bool *torn);
+// Copies the bytes of an open segment from position `at` on into a file of their own, durably.
+must_check enum err plog_aside_tail(struct plog *log, const struct plog_segment *s, uint64_t at,
+                                    const char *ending);
+// Removes these bytes from the segment, durably.
+must_check enum err plog_cut_tail(struct plog_segment *s, uint64_t at);

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Truncation, and the removal of whole segments at either end of a log.
+#include "broker/storage/log/listing.h"
+#include "broker/storage/log/log.h"
+#include "broker/storage/log/old_format.h"
+#include "broker/storage/log/start.h"
+#include "broker/storage/log/txnindex.h"
+
+// The .log file is removed first, because recovery deletes orphaned indexes. *gone: it was removed.
+static enum err remove_one(struct plog *log, struct plog_segment *s, bool sync, bool *gone)
+{
+    struct plog_name name = {s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE};
+    enum err e = plog_listed_remove(log->env, log->path, &name);
+    e = e || !sync ? e : log->env->ops->sync_dir(log->env, log->path);
+    *gone = !e;
+    if (*gone) {
+        plog_segment_fini(s);
+    }
+    for (name.kind = PLOG_KIND_INDEX; name.kind < PLOG_KINDS && !e; name.kind++) {
+        e = plog_listed_remove(log->env, log->path, &name);
+    }
+    return e;
+}
+
+enum err plog_remove_segments(struct plog *log, size_t from, size_t to)
+{
+    bool from_back = to == log->segments_n, takes_first = from == 0 && to > 0;
+    bool in_order =
+        from == to || plog_segment_end(log, to - 1) > plog_checkpointed(log, PLOG_LOG_START);
+    enum err e = takes_first ? plog_start_unmark(log) : ERR_OK;
+    // Newer segments must be durable first, because the last one's name holds the next offset.
+    e = e ? e : log->env->ops->sync_dir(log->env, log->path);
+    size_t n = 0;
+    for (bool gone; n < to - from && !e; n += gone) {
+        e = remove_one(log, &log->segments[from_back ? to - 1 - n : from + n], in_order, &gone);
+    }
+    e = e || in_order ? e : log->env->ops->sync_dir(log->env, log->path);
+    if (!from_back) {
+        memmove(log->segments + from, log->segments + from + n,
+                (log->segments_n - from - n) * sizeof(*log->segments));
+    }
+    log->segments_n -= n;
+    if (!e && takes_first && log->segments_n > 1) {
+        plog_start_mark(log);
+    }
+    plog_txnindex_forget_below(log, log->segments_n ? log->segments[0].base : INT64_MAX);
+    log->cuts++;
+    log->old_bytes = 0;
+    for (size_t i = 0; i + 1 < log->segments_n; i++) {
+        log->old_bytes += log->segments[i].size;
+    }
+    return e;
+}
+
+// ---- truncation
+
+static void clamp(struct plog *log, int64_t end)
+{
+    plog_note_rewritten(log, plog_active(log)->base);
+    plog_forget_damage(log, end);
+    log->end = end;
+    log->start = log->start < end ? log->start : end;
+    log->high_watermark = log->high_watermark < end ? log->high_watermark : end;
+    log->recovery_point = log->recovery_point < end ? log->recovery_point : end;
+    if (log->entry->offsets[PLOG_FIRST_DIRTY] > end) {
+        log->entry->offsets[PLOG_FIRST_DIRTY] = end;
+    }
+    plog_sync_limit(log, end);
+}
+
+// Finds the first batch that reaches `offset`. An error of plog_walk_is_damage(): a damaged one
+// comes before it. *end is where the log ends without the batch that was found.
+static enum err find_cut(const struct plog_segment *s, int64_t offset, uint64_t *at, int64_t *end)
+{
+    struct plog_walk w;
+    struct kbatch b;
+    enum err e;
+    int64_t next = s->base;
+    plog_walk_init(&w, s->file, 0, s->size, false);
+    while (!(e = plog_walk_peek(&w, false, &b)) && kbatch_last_offset(&b) < offset) {
+        if (!plog_batch_follows(&b, w.at, next, PLOG_OFFSET_MAX)) {
+            e = ERR_CORRUPT;
+            break;
+        }
+        next = kbatch_last_offset(&b) + 1;
+        plog_walk_skip(&w, &b);
+    }
+    if (!e && b.magic < KBATCH_MAGIC) {
+        e = plog_walk_peek(&w, true, &b);
+    }
+    int64_t first = !e ? plog_first_offset(&b) : e == ERR_NOTFOUND ? offset : next;
+    *end = first > offset ? offset : first > next ? first : next;
+    *at = w.at;
+    plog_walk_fini(&w);
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
+static void cut_epochs(struct plog *log)
+{
+    int32_t latest = plog_epochs_latest(&log->epochs);
+    plog_epochs_cut(&log->epochs, log->start, log->end);
+    if (plog_epochs_latest(&log->epochs) != latest && latest > log->cut_epoch) {
+        log->cut_epoch = latest;
+    }
+}
+
+// After a crash, this broker takes the newest epochs from the batches, but Kafka trusts the file,
+// and would count records of an earlier epoch to the one that was cut off. The epochs stay dirty,
+// so the next sync makes up for a failure. While a sync may be writing the file, the next batch
+// tries again.
+void plog_correct_epochs(struct plog *log, int32_t next)
+{
+    if (log->cut_epoch && next < log->cut_epoch && !log->sync) {
+        struct buf text = {0};
+        plog_epochs_fmt(&log->epochs, &text);
+        (void)!plog_small_replace(log->env, log->path, PLOG_EPOCHS_FILE, buf_slice(&text));
+        buf_fini(&text);
+        log->cut_epoch = 0;
+    }
+}
+
+// Cuts the last segment before the first batch that reaches `offset`, and makes it active again.
+static enum err cut_last(struct plog *log, int64_t offset)
+{
+    struct plog_segment *s = plog_active(log);
+    struct env *env = log->env;
+    enum err e = plog_segment_open(s, env, log->path, false);
+    if (e) {
+        return e;
+    }
+    uint64_t at;
+    int64_t end;
+    e = find_cut(s, offset, &at, &end);
+    bool loses = plog_walk_is_damage(e) && end < offset;
+    e = e && !plog_walk_is_damage(e) ? e : plog_lower_recovery(log->dir, log->entry, end);
+    if (e) {
+        return e;
+    }
+    // A log that ends below the start it had is taken for one that lost its end.
+    bool starts_above = log->start > end || plog_checkpointed(log, PLOG_LOG_START) > end;
+    e = starts_above ? plog_dir_set_start(log->dir, log->entry, end) : ERR_OK;
+    // Durable before anything is appended: what was cut off could look like a part of the log.
+    e = e ? e : env->ops->file_truncate(env, s->file->fd, at);
+    e = e ? e : env->ops->file_sync(env, s->file->fd);
+    if (e) {
+        return e;
+    }
+    s->size = at;
+    log->cuts++;
+    clamp(log, end);
+    plog_publish(log);
+    if (loses) {
+        plog_note_damage(log, end, offset);
+    }
+    cut_epochs(log);
+    plog_correct_epochs(log, -1);
+    uint64_t good;
+    int64_t next;
+    return plog_rebuild(log, s, INT64_MAX, &good, &next);
+}
+
+enum err plog_truncate(struct plog *log, int64_t offset)
+{
+    if (log->failed) {
+        return ERR_IO;
+    }
+    if (offset >= log->end) { // an epoch may have begun there, without a record
+        plog_forget_damage(log, log->end);
+        cut_epochs(log); // idle partitions come here at each change, so the file can wait
+        return ERR_OK;
+    }
+    if (offset < plog_first_base(log)) {
+        return plog_reset(log, offset);
+    }
+    enum err e = plog_journal_leave(log);
+    e = e ? e : plog_lower_recovery(log->dir, log->entry, offset);
+    if (e) {
+        return e;
+    }
+    size_t keep = log->segments_n;
+    while (keep > 1 && log->segments[keep - 1].base >= offset) {
+        keep--;
+    }
+    e = plog_remove_segments(log, keep, log->segments_n);
+    e = e ? e : cut_last(log, offset);
+    e = e ? e
+          : plog_load_producers(log, plog_active(log)->base, (struct wall){log->producers.now_ms});
+    return e ? plog_fail(log, e, "a truncation") : ERR_OK;
+}
+
+enum err plog_reset(struct plog *log, int64_t offset)
+{
+    if (log->failed) {
+        return ERR_IO;
+    }
+    enum err e = plog_journal_leave(log);
+    e = e ? e : plog_lower_recovery(log->dir, log->entry, offset < log->end ? offset : log->end);
+    // While there is no segment, the checkpointed log start holds the next offset.
+    e = e ? e : plog_dir_set_start(log->dir, log->entry, offset);
+    if (e == ERR_NOSPACE) {
+        return e; // nothing has changed, so the caller may retry
+    }
+    e = e ? e : plog_remove_segments(log, 0, log->segments_n);
+    e = e ? e : plog_add_segment(log, offset);
+    e = e ? e : log->env->ops->sync_dir(log->env, log->path);
+    if (e) {
+        return plog_fail(log, e, "a truncation");
+    }
+    plog_forget_damage(log, 0);
+    clamp(log, offset);
+    log->start = log->high_watermark = log->recovery_point = offset;
+    plog_publish(log);
+    plog_epochs_cut(&log->epochs, offset, offset);
+    plog_producers_clear(&log->producers);
+    log->unindexed_aborts.n = 0;
+    log->unsaved_bytes = 0;
+    e = plog_trim_snapshots(log, -1);
+    return e ? plog_fail(log, e, "a truncation") : ERR_OK;
+}
+
+int16_t plog_delete_records(struct plog *log, int64_t offset)
+{
+    if (offset > log->high_watermark || offset < 0) {
+        return KERR_OFFSET_OUT_OF_RANGE;
+    }
+    if (offset > log->start) {
+        log->start = offset;
+        plog_publish(log);
+        plog_epochs_cut(&log->epochs, offset, log->end);
+    }
+    return KERR_NONE;
+}
+
+void plog_set_high_watermark(struct plog *log, int64_t offset)
+{
+    offset = offset > log->start ? offset : log->start;
+    log->high_watermark = offset < log->end ? offset : log->end;
+    plog_publish(log);
+}

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/storage/log/incomplete.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "broker/storage/log/checkpoint.h"
+#include "broker/storage/log/folder.h"
+#include "broker/storage/log/log.h"
+#include "broker/storage/log/names.h"
+
+// ---- the mark
+
+static enum err mark(struct env *env, const char *folder)
+{
+    enum err e = plog_small_write(env, folder, PLOG_INCOMPLETE_FILE, SLICE_LIT(""));
+    return e ? e : env->ops->sync_dir(env, folder);
+}
+
+bool plog_may_be_lost(struct plog_dir *const *dirs, size_t n, const struct plog_id *id)
+{
+    bool may = false;
+    for (size_t i = 0; i < n; i++) {
+        const struct plog_entry *e = plog_dir_entry(dirs[i], id->topic, id->partition, false);
+        may |= dirs[i]->is_doubted || (e && e->offsets[PLOG_RECOVERY_POINT] > 0);
+    }
+    return may;
+}
+
+enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id, bool is_incomplete,
+                           bool is_blank)
+{
+    if (!is_incomplete && !is_blank) {
+        return ERR_OK;
+    }
+    char folder[PLOG_PATH_MAX];
+    struct plog_entry *entry = plog_dir_entry(d, id->topic, id->partition, true);
+    plog_dir_path(d, entry, folder);
+    enum err e = plog_dir_renew(d, entry);
+    e = e ? e : d->env->ops->make_dir(d->env, folder);
+    e = e || !is_incomplete ? e : mark(d->env, folder);
+    return e || !is_blank ? e : plog_small_write(d->env, folder, PLOG_BLANK_FILE, SLICE_LIT(""));
+}
+
+struct marking {
+    struct plog_dir *dir;
+    enum err error;
+};
+
+static void mark_one(void *ctx, struct slice topic, int32_t partition)
+{
+    struct marking *m = ctx;
+    char folder[PLOG_PATH_MAX];
+    bool exists = false;
+    plog_dir_path(m->dir, plog_dir_entry(m->dir, topic, partition, false), folder);
+    m->error = m->error ? m->error : plog_folder_probe(m->dir->env, folder, &exists);
+    if (!m->error && exists) {
+        m->error = mark(m->dir->env, folder);
+    }
+}
+
+enum err plog_mark_all(struct plog_dir *d)
+{
+    struct marking m = {.dir = d};
+    d->is_doubted = true;
+    plog_dir_each(d, mark_one, &m);
+    return m.error;
+}
+
+// A mark that cannot be read counts, too.
+static bool is_marked(const struct plog *log, const char *file)
+{
+    struct buf content = {0};
+    enum err e = plog_small_load(log->env, log->path, file, &content);
+    buf_fini(&content);
+    return e != ERR_NOTFOUND;
+}
+
+bool plog_is_incomplete(struct plog *log, bool is_relied_on)
+{
+    bool lost_end = plog_state(log).damaged == log->end;
+    if (lost_end) {
+        plog_forget_damage(log, log->end); // there is no hole to repair
+    }
+    if (!is_relied_on) {
+        plog_unmark(log);
+        return false;
+    }
+    if (lost_end || log->entry->offsets[PLOG_HIGH_WATERMARK] > log->end) {
+        (void)!mark(log->env, log->path); // on failure, only this run of the broker knows
+        return true;
+    }
+    return is_marked(log, PLOG_INCOMPLETE_FILE);
+}
+
+// A mark that stays by mistake costs only a comparison of the replicas after the next start.
+void plog_unmark(struct plog *log)
+{
+    if (is_marked(log, PLOG_INCOMPLETE_FILE) &&
+        !plog_small_remove(log->env, log->path, PLOG_INCOMPLETE_FILE)) {
+        (void)!log->env->ops->sync_dir(log->env, log->path);
+    }
+}
+
+bool plog_is_blank(const struct plog *log)
+{
+    return is_marked(log, PLOG_BLANK_FILE);
+}
+
+void plog_unmark_blank(struct plog *log)
+{
+    (void)!plog_small_remove(log->env, log->path, PLOG_BLANK_FILE);
+}
+
+// ---- generations
+
+static void note_generation(void *ctx, const char *name, uint64_t size)
+{
+    (void)size;
+    int64_t *latest = ctx, generation;
+    struct slice text = slice_str(name), prefix = SLICE_LIT(PLOG_GENERATION_PREFIX);
+    if (slice_has_prefix(text, prefix) && plog_number(slice_skip(text, prefix.n), &generation) &&
+        generation > *latest && generation < INT64_MAX / 2) {
+        *latest = generation;
+    }
+}
+
+enum err plog_dir_generation(const struct plog_dir *d, int64_t *generation)
+{
+    *generation = 0;
+    return d->env->ops->list(d->env, d->path, note_generation, generation);
+}
+
+static void generation_path(const struct plog_dir *d, int64_t generation, char path[PLOG_PATH_MAX])
+{
+    char number[24];
+    snprintf(number, sizeof(number), "%" PRId64, generation);
+    plog_path(path, d->path, PLOG_GENERATION_PREFIX, number);
+}
+
+enum err plog_dir_set_generation(struct plog_dir *d, int64_t generation)
+{
+    char from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
+    int64_t old;
+    enum err e = plog_dir_generation(d, &old);
+    generation_path(d, old, from);
+    generation_path(d, generation, to);
+    if (!e && !old) {
+        e = plog_small_write(d->env, d->path, PLOG_GENERATION_PREFIX "0", SLICE_LIT(""));
+    }
+    e = e ? e : d->env->ops->rename(d->env, from, to);
+    return e ? e : d->env->ops->sync_dir(d->env, d->path);
+}

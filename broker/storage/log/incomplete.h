@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// How a broker knows that a log may lack records that it has acknowledged.
+//
+// An empty file in the log's folder marks such a log. It is written before the evidence is gone,
+// and stays until the cluster no longer relies on those records, so a restart does not make the log
+// trusted.
+//
+// A log directory has a generation, a number that the coordination service also stores. A directory
+// whose generation is lower was restored from a copy.
+//
+// All calls wait for the disk.
+#pragma once
+
+#include "broker/storage/log/plog.h"
+
+#define PLOG_INCOMPLETE_FILE "reeve-incomplete"
+#define PLOG_BLANK_FILE      "reeve-blank"
+
+// Whether a log that no directory has may have existed. A crash can also come before its creation.
+bool plog_may_be_lost(struct plog_dir *const *dirs, size_t n, const struct plog_id *id);
+// Creates the folder of a log that does not exist with these marks, if there are any.
+must_check enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id,
+                                      bool is_incomplete, bool is_blank);
+// Marks every log of a directory, before any of them is open.
+must_check enum err plog_mark_all(struct plog_dir *d);
+// Right after plog_open(): whether the log is marked, or ends below its checkpointed offsets. In
+// that case it is marked. If the cluster does not rely on the log, the result is false and the mark
+// is removed.
+bool plog_is_incomplete(struct plog *log, bool is_relied_on);
+void plog_unmark(struct plog *log);
+// Whether the log was created in the place of a lost one, and has not been in sync since. If it is
+// empty, that does not show that the partition is.
+bool plog_is_blank(const struct plog *log);
+void plog_unmark_blank(struct plog *log);
+
+must_check enum err plog_dir_generation(const struct plog_dir *d, int64_t *generation); // 0: none
+must_check enum err plog_dir_set_generation(struct plog_dir *d, int64_t generation);

@@ -1,0 +1,282 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/storage/log/log.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "broker/storage/log/folder.h"
+#include "broker/storage/log/settle.h"
+#include "broker/storage/log/topicid.h"
+
+struct plog_conf plog_conf_default(void)
+{
+    const int64_t day = 24 * 3600 * 1000;
+    return (struct plog_conf){
+        .segment_bytes = 1 << 30,
+        .segment_ms = 7 * day,
+        .retention_bytes = -1,
+        .retention_ms = 7 * day,
+        .index_interval_bytes = 4096,
+        .max_message_bytes = 1048588,
+        .record_plain_max = INT32_MAX,
+        .producer_expiration_ms = day,
+        .timestamp_before_max_ms = INT64_MAX,
+        .timestamp_after_max_ms = INT64_MAX,
+        .delete_retention_ms = day,
+        .max_compaction_lag_ms = INT64_MAX,
+        .min_cleanable_dirty_ratio = 0.5,
+        .cleanup_delete = true,
+        .codec = -1,
+    };
+}
+
+void plog_configure(struct plog *log, const struct plog_conf *conf)
+{
+    log->conf = *conf;
+    if (conf->cleanup_compact && conf->max_compaction_lag_ms < conf->segment_ms) {
+        log->conf.segment_ms = conf->max_compaction_lag_ms; // the active segment is not compacted
+    }
+    if (conf->segment_bytes < 1 || conf->segment_bytes > INT32_MAX) {
+        log->conf.segment_bytes = INT32_MAX; // what an index can point into
+    }
+}
+
+size_t plog_count_below(const int64_t *ascending, size_t n, int64_t value)
+{
+    size_t low = 0;
+    while (low < n) {
+        size_t middle = low + (n - low) / 2;
+        if (ascending[middle] < value) {
+            low = middle + 1;
+        } else {
+            n = middle;
+        }
+    }
+    return low;
+}
+
+size_t plog_segment_of(const struct plog *log, int64_t offset)
+{
+    size_t low = 0, high = log->segments_n;
+    while (low + 1 < high) {
+        size_t middle = low + (high - low) / 2;
+        if (log->segments[middle].base <= offset) {
+            low = middle;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+int64_t plog_first_base(const struct plog *log)
+{
+    return log->segments_n ? log->segments[0].base : log->start; // none: a reset has failed
+}
+
+void plog_check(const struct plog *log)
+{
+    must(log->segments_n > 0);
+    must(log->start <= log->high_watermark);
+    must(log->high_watermark <= log->end);
+    must(log->recovery_point <= log->end);
+    must(log->entry->offsets[PLOG_RECOVERY_POINT] <= log->recovery_point);
+    must(plog_active(log)->file);
+    must(plog_active(log)->base <= log->end);
+    for (size_t i = 1; i < log->segments_n; i++) {
+        must(log->segments[i - 1].base < log->segments[i].base);
+    }
+}
+
+enum err plog_fail(struct plog *log, enum err e, const char *doing)
+{
+    if (!log->failed) {
+        log_error(&log->env->log,
+                  "%s: %s failed (%s): it takes no more records until the next "
+                  "start",
+                  log->path, doing, err_text(e));
+    }
+    log->failed = true;
+    return e;
+}
+
+void plog_note_damage(struct plog *log, int64_t from, int64_t to)
+{
+    must(from < to);
+    if (log->damaged_from == log->damaged_to || from < log->damaged_from) {
+        log->damaged_from = from;
+    }
+    log->damaged_to = to > log->damaged_to ? to : log->damaged_to;
+}
+
+void plog_report_damage(struct plog *log, size_t i)
+{
+    int64_t base = log->segments[i].base, end = plog_segment_end(log, i);
+    log_error(&log->env->log,
+              "%s: a batch in segment %" PRId64 " is cut or damaged; later records are served",
+              log->path, base);
+    plog_note_damage(log, base, end > base ? end : base + 1);
+}
+
+void plog_forget_damage(struct plog *log, int64_t end)
+{
+    if (end <= log->damaged_from || end <= log->start) {
+        log->damaged_from = log->damaged_to = 0;
+    }
+}
+
+// Records below the log start offset are not missed.
+static int64_t first_damaged(const struct plog *log)
+{
+    int64_t from = log->damaged_from > log->start ? log->damaged_from : log->start;
+    return from < log->damaged_to ? from : -1;
+}
+
+struct plog_state plog_state(const struct plog *log)
+{
+    struct plog_state s = {
+        .start = log->start,
+        .end = log->end,
+        .high_watermark = log->high_watermark,
+        .recovery_point = log->recovery_point,
+        .open_txn = plog_producers_open_txn(&log->producers),
+        .segments = (int64_t)log->segments_n,
+        .damaged = first_damaged(log),
+        .leader_epoch = plog_epochs_latest(&log->epochs),
+        .failed = log->failed,
+    };
+    if (log->segments_n) {
+        s.bytes = (int64_t)(log->old_bytes + plog_active(log)->size);
+        s.active_base = plog_active(log)->base;
+    }
+    memcpy(s.topic_id, log->topic_id, sizeof(s.topic_id));
+    return s;
+}
+
+size_t plog_list_producers(const struct plog *log, struct plog_producer_info **v)
+{
+    size_t n = log->producers.n;
+    *v = mem_alloc(n * sizeof(**v));
+    for (size_t i = 0; i < n; i++) {
+        const struct plog_producer *p = &log->producers.v[i];
+        (*v)[i] = (struct plog_producer_info){
+            .id = p->id,
+            .last_ms = p->last_ms,
+            .txn_start = p->txn_start,
+            .last_sequence = p->sent_n ? p->sent[p->sent_n - 1].last_sequence : -1,
+            .coordinator_epoch = p->coordinator_epoch,
+            .epoch = p->epoch,
+        };
+    }
+    return n;
+}
+
+static void free_log(struct plog **lp)
+{
+    struct plog *log = *lp;
+    *lp = NULL;
+    must(!log->sync);
+    must(!log->compaction);
+    must(log->gathered.n == 0);
+    buf_fini(&log->gathered.bytes);
+    mem_free(log->gathered.v);
+    mem_free(log->unindexed_aborts.v);
+    mem_free(log->aborts.v);
+    mem_free(log->peaks.ms);
+    for (size_t i = 0; i < log->segments_n; i++) {
+        plog_segment_fini(&log->segments[i]);
+    }
+    mem_free(log->segments);
+    plog_epochs_fini(&log->epochs);
+    plog_producers_fini(&log->producers);
+    mem_free(log->path);
+    mem_free(log);
+}
+
+// Finds or creates the log's folder. A new folder gets its topic id before anything else.
+static enum err enter(struct plog *log, const struct plog_id *id, enum plog_open_mode mode)
+{
+    bool exists;
+    enum err e = plog_folder_probe(log->env, log->path, &exists);
+    if (!e && !exists) {
+        if (mode == PLOG_OPEN_EXISTING) {
+            return ERR_NOTFOUND;
+        }
+        e = plog_dir_renew(log->dir, log->entry);
+        e = e ? e : log->env->ops->make_dir(log->env, log->path);
+    }
+    return e ? e : plog_topic_id_check(log->env, log->path, id->topic_id, log->topic_id);
+}
+
+enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct plog_conf *conf,
+                   enum plog_open_mode mode, struct wall now, struct plog **out)
+{
+    if (!plog_topic_is_valid(id->topic) || id->partition < 0) {
+        return ERR_INVALID;
+    }
+    const struct plog_entry *known = plog_dir_entry(d, id->topic, id->partition, false);
+    if (known && known->is_shunned) {
+        return mode == PLOG_OPEN_EXISTING ? ERR_NOTFOUND : ERR_EXISTS;
+    }
+    struct plog *log = mem_zalloc(sizeof(*log));
+    log->env = d->env;
+    log->dir = d;
+    log->active_since = now;
+    log->rewritten = INT64_MAX;
+    log->entry = plog_dir_entry(d, id->topic, id->partition, true);
+    must(!log->entry->is_open);
+    plog_configure(log, conf);
+    char path[PLOG_PATH_MAX];
+    plog_dir_path(d, log->entry, path);
+    log->path = mem_strdup(path);
+    enum err e = enter(log, id, mode);
+    e = e ? e : plog_recover(log, now);
+    if (e) {
+        struct plog_entry *entry = log->entry;
+        free_log(&log);
+        if (!known || e == ERR_NOTFOUND) {
+            plog_dir_forget(d, entry);
+        }
+        return e;
+    }
+    plog_dir_on_open(log);
+    plog_check(log);
+    *out = log;
+    return ERR_OK;
+}
+
+enum err plog_close(struct plog **lp, bool clean)
+{
+    struct plog *log = *lp;
+    enum err e = clean && !log->failed ? plog_journal_leave(log) : ERR_OK;
+    e = clean && !log->failed ? plog_settle(log) : e;
+    plog_dir_on_close(log, clean && !log->failed && !e);
+    free_log(lp);
+    return e;
+}
+
+enum err plog_close_as_stray(struct plog **lp)
+{
+    struct plog_dir *d = (*lp)->dir;
+    const struct plog_entry *entry = (*lp)->entry;
+    enum err e = plog_close(lp, true);
+    return e ? e : plog_make_stray(d, slice_str(entry->topic), entry->partition);
+}
+
+enum err plog_delete(struct plog **lp)
+{
+    struct plog *log = *lp;
+    struct plog_dir *d = log->dir;
+    struct plog_entry *entry = log->entry;
+    char *path = log->path;
+    entry->is_open = false;
+    log->path = NULL;
+    free_log(lp);
+    enum err e = plog_folder_remove(d, path);
+    mem_free(path);
+    if (!e) {
+        plog_dir_forget(d, entry);
+    }
+    return e;
+}

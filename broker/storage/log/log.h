@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The state of a log that these files share:
+//   log.c      opening, closing, state          append.c     appends and segment rolls
+//   recover.c  recovery at startup              read.c       lookups by offset and timestamp
+//   cut.c      truncation, removal of segments  retention.c  deletion by time and size
+//   sync.c     syncs and the recovery point     snapshot.c   producer state snapshots
+//   verify.c   checks of synced segments        aside.c      data that recovery sets aside
+//   compact.c  the last record of each key      filter.c     what compaction leaves of a batch
+//
+// Invariants: there is at least one segment; bases ascend, and a segment's offsets are below the
+// next one's base; start <= high_watermark <= end; recovery_point <= end, and all below it is
+// durable; the recovery point in the checkpoint file is never above the one here.
+#pragma once
+
+#include "broker/storage/log/dir.h"
+#include "broker/storage/log/epochs.h"
+#include "broker/storage/log/journal.h"
+#include "broker/storage/log/producers.h"
+#include "broker/storage/log/segment.h"
+
+// Batches that have their offsets, and go to the file in one write. Either all are small, and are
+// copied, or all are large.
+struct plog_gathered_batch {
+    struct slice bytes; // null: in plog_gathered.bytes
+    int64_t producer_id;
+    int64_t next_sequence;
+    int16_t epoch, attributes;
+    struct plog_appended *result;
+};
+
+struct plog_gathered {
+    struct buf bytes;
+    struct plog_gathered_batch *v;
+    size_t n, cap;
+    int64_t end; // the offset after the last batch
+    struct wall now;
+};
+
+struct plog_aborted {
+    int64_t producer_id;
+    int64_t first, last; // offsets; the last is the marker's
+    int64_t stable;      // last stable offset behind the marker
+};
+
+struct plog_aborted_list {
+    struct plog_aborted *v;
+    size_t n, cap;
+};
+
+// One offset for each segment with a transaction index, ascending: an upper bound of the markers in
+// that index. Offsets stay valid when compaction merges segments, unlike segment numbers.
+struct plog_abort_marks {
+    int64_t *v;
+    size_t n, cap;
+};
+
+// For the first n segments, the greatest timestamp in each and in all before it. It ascends, so a
+// search by time finds its first segment quickly. It is filled as far as searches need it.
+struct plog_peaks {
+    int64_t *ms;
+    size_t n, cap;
+    uint64_t cuts; // the array is stale if this differs from plog.cuts
+};
+
+struct plog {
+    struct env *env;
+    struct plog_dir *dir;
+    struct plog_entry *entry; // of the directory's table
+    char *path;               // the log's folder
+    uint8_t topic_id[16];
+    struct plog_conf conf;
+    struct plog_segment *segments; // the last one is active
+    size_t segments_n, segments_cap;
+    uint64_t old_bytes; // of all segments but the active one
+    int64_t start, end, high_watermark, recovery_point;
+    int64_t damaged_from, damaged_to; // all missing records are in between; equal: none are missing
+    struct plog_epochs epochs;
+    int32_t cut_epoch; // the greatest one that was cut off, and that their file may still have
+    struct plog_producers producers;
+    struct plog_gathered gathered;
+    struct plog_covered covered;
+    // Aborted transactions that the active segment's index lacks, because the disk is full. Readers
+    // find them here, and nothing is appended or compacted until they are written.
+    struct plog_aborted_list unindexed_aborts;
+    struct plog_abort_marks aborts;
+    struct plog_peaks peaks;
+    uint64_t unsaved_bytes;   // of the batches behind the latest snapshot of the producers
+    struct wall active_since; // the active segment got its first batch, or the log was opened
+    struct plog_sync *sync;   // in progress, or NULL
+    struct plog_compaction *compaction; // in progress, or NULL
+    struct wall compact_from;           // earliest retry after a failed compaction
+    uint64_t cuts;                      // counts changes and removals of old segments
+    // The base of the first segment whose files have changed in another way than by appends, since
+    // a move has last looked. INT64_MAX: there is none.
+    int64_t rewritten;
+    bool names_changed; // the folder has unsynced entries
+    bool failed;
+    bool compacted;       // at least once since it was opened
+    bool rolled;          // the folder has the file that plog_prepare_roll() makes
+    bool is_checkpointed; // the checkpoint file is known to have a recovery point for the log
+    bool closing;         // the next sync includes the active segment's indexes
+    int64_t clean_end;    // end offset at opening after a clean stop; else -1
+};
+
+static inline struct plog_segment *plog_active(const struct plog *log)
+{
+    return &log->segments[log->segments_n - 1];
+}
+
+// The offset behind the last one that segment i may hold.
+static inline int64_t plog_segment_end(const struct plog *log, size_t i)
+{
+    return i + 1 < log->segments_n ? log->segments[i + 1].base : log->end;
+}
+
+size_t plog_count_below(const int64_t *ascending, size_t n, int64_t value);
+// The segment that an offset lies in, or in the gap behind it. 0 for an offset below all.
+size_t plog_segment_of(const struct plog *log, int64_t offset);
+// Recovery creates what is missing of such a log, so it is closed without waiting for the disk.
+static inline bool plog_never_had_records(const struct plog *log)
+{
+    return log->end == 0 && log->cuts == 0;
+}
+
+static inline void plog_note_rewritten(struct plog *log, int64_t base)
+{
+    log->rewritten = base < log->rewritten ? base : log->rewritten;
+}
+
+int64_t plog_first_base(const struct plog *log);
+void plog_check(const struct plog *log); // the invariants
+
+// Writes fail from now on. Returns e.
+enum err plog_fail(struct plog *log, enum err e, const char *doing);
+
+// Records from offset `from` on and below `to` are missing: see plog_state.damaged.
+void plog_note_damage(struct plog *log, int64_t from, int64_t to);
+// Logs and records that segment i has an incomplete or corrupt batch.
+void plog_report_damage(struct plog *log, size_t i);
+// The log is about to end at `end`. What was missing from there on will be appended again.
+void plog_forget_damage(struct plog *log, int64_t end);
+
+// Finds the files of the folder and leaves the log ready for appends.
+must_check enum err plog_recover(struct plog *log, struct wall now);
+// Before a roll: writes what recovery needs to tell a power cut from other causes of a gap.
+must_check enum err plog_prepare_roll(struct plog *log);
+must_check enum err plog_forget_rolls(struct plog *log); // when all is synced for a clean stop
+// Walks over a segment, builds its indexes in memory, and adds its epochs. Checksums are compared
+// from offset `check_from` on. *good: how many bytes are whole batches; *next: the offset behind
+// them.
+must_check enum err plog_rebuild(struct plog *log, struct plog_segment *s, int64_t check_from,
+                                 uint64_t *good, int64_t *next);
+// Takes the producers' state of the log's end from the latest snapshot and the batches behind it.
+// Aborted transactions are entered again into the indexes of segments from base `rebuilt` on.
+must_check enum err plog_load_producers(struct plog *log, int64_t rebuilt, struct wall now);
+
+must_check enum err plog_write_snapshot(struct plog *log, int64_t offset); // of the producers
+// Whether a new segment gets a snapshot. Snapshots must not outgrow the records between them.
+bool plog_snapshot_is_due(const struct plog *log);
+must_check enum err plog_trim_snapshots(struct plog *log, int64_t above); // removes those above
+
+// Adds a segment behind the others and makes it the active one.
+must_check enum err plog_add_segment(struct plog *log, int64_t base);
+// Ends the active segment and begins the next at log->end.
+must_check enum err plog_roll(struct plog *log);
+
+// Removes the files of segments [from, to) durably and in such an order that a crash leaves no gap:
+// the first ones from the front, the last ones from the back. Below the log start offset of the
+// checkpoint file a gap does no harm, and one sync serves for all.
+must_check enum err plog_remove_segments(struct plog *log, size_t from, size_t to);
+
+// Before a follower appends a batch of that epoch.
+void plog_correct_epochs(struct plog *log, int32_t next);
+
+// After a truncation: keeps a sync in progress from raising the recovery point above `end`.
+void plog_sync_limit(struct plog *log, int64_t end);

@@ -1,0 +1,415 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// From offsets and timestamps to places in files. A lookup reads an index entry or a few and walks
+// the headers of a few batches; the records themselves are read by whoever has the range.
+#include "base/mem.h"
+#include "broker/limits.h"
+#include "broker/storage/log/log.h"
+#include "broker/storage/log/old_format.h"
+#include "broker/storage/log/scan.h"
+#include "broker/storage/log/txnindex.h"
+
+static int16_t failed(const struct plog *log, enum err e, int64_t offset)
+{
+    log_error(&log->env->log, "%s: reading at offset %lld failed: %s", log->path, (long long)offset,
+              err_text(e));
+    return KERR_KAFKA_STORAGE_ERROR;
+}
+
+// ---- ranges
+
+static enum err search_index(struct plog_seek *s)
+{
+    enum err e = plog_index_find(&s->index, s->base, s->offset, &s->from);
+    if (!e && s->limit < INT64_MAX) {
+        e = plog_index_find(&s->index, s->base, s->limit, &s->limit_from);
+    }
+    return e;
+}
+
+// The index of the active segment is in memory and changes. The index files of other segments are
+// searched by plog_seek_end().
+static enum err begin(struct plog *log, size_t i, struct plog_seek *s)
+{
+    const struct plog_segment *g = &log->segments[i];
+    enum err e = plog_segment_file(g, log->env, log->path, &s->file);
+    e = e ? e : plog_segment_index(g, log->env, log->path, PLOG_KIND_INDEX, &s->index);
+    if (e) {
+        plog_file_drop(&s->file);
+        return e;
+    }
+    s->base = g->base;
+    s->size = g->size;
+    s->indexed = s->index.env != NULL;
+    if (i + 1 < log->segments_n) {
+        s->next_base = log->segments[i + 1].base;
+    }
+    s->limit = s->limit < plog_segment_end(log, i) ? s->limit : INT64_MAX;
+    if (!s->indexed) {
+        e = search_index(s);
+        must(e == ERR_OK); // it is in memory, or empty
+    }
+    return ERR_OK;
+}
+
+int16_t plog_seek_begin(struct plog *log, int64_t offset, int64_t limit, struct plog_seek *s)
+{
+    limit = limit < log->end ? limit : log->end;
+    *s = (struct plog_seek){.offset = offset, .limit = limit, .next_base = -1, .cuts = log->cuts};
+    if (offset < log->start || offset > log->end) {
+        return KERR_OFFSET_OUT_OF_RANGE;
+    }
+    enum err e = offset < limit ? begin(log, plog_segment_of(log, offset), s) : ERR_OK;
+    return e ? failed(log, e, offset) : KERR_NONE;
+}
+
+// Lowers the limit to an index entry that lies beyond what max_bytes can reach. The aborted
+// transactions are then those of one response, not of a whole segment.
+static enum err narrow(struct plog_seek *s, size_t max_bytes)
+{
+    uint64_t at;
+    int64_t offset = -1;
+    enum err e = plog_index_find(&s->index, s->base, s->offset, &at);
+    e = e ? e : plog_index_find_behind(&s->index, s->base, at, &offset, &at);
+    if (!e && offset >= 0) {
+        e = plog_index_find_behind(&s->index, s->base, at + max_bytes, &offset, &at);
+    }
+    if (!e && offset >= s->offset && offset < s->limit - 1 && at < s->size) {
+        s->limit = offset + 1;
+        s->limit_from = at;
+    }
+    return e;
+}
+
+int16_t plog_seek_aborted(struct plog *log, struct plog_seek *s, size_t max_bytes,
+                          void (*each)(void *ctx, int64_t producer_id, int64_t first_offset),
+                          void *ctx)
+{
+    if (!s->file || !plog_aborts_reach(log, s->offset)) {
+        return KERR_NONE;
+    }
+    enum err e = narrow(s, max_bytes);
+    int64_t end = s->next_base >= 0 ? s->next_base : log->end;
+    e = e ? e : plog_each_aborted(log, s->offset, s->limit < end ? s->limit : end, each, ctx);
+    if (e) {
+        plog_index_close(&s->index);
+        plog_file_drop(&s->file);
+    }
+    return e ? failed(log, e, s->offset) : KERR_NONE;
+}
+
+// Bytes within this distance of the end of a file were written a moment ago, and are in the page
+// cache.
+enum { NEW_BYTES = 4 * 1024 * 1024 };
+
+bool plog_seek_is_cold(const struct plog_seek *s, size_t max_bytes)
+{
+    if (!s->file || (!s->indexed && s->size - s->from <= NEW_BYTES)) {
+        return false;
+    }
+    uint64_t left = s->size - s->from;
+    return s->indexed || !s->file->env->ops->file_is_warm(s->file->env, s->file->fd, s->from,
+                                                          left < max_bytes ? left : max_bytes);
+}
+
+static enum err search(struct plog_seek *s, size_t max_bytes, bool first_whole,
+                       struct plog_range *r, int64_t *next)
+{
+    enum err e = s->indexed ? search_index(s) : ERR_OK;
+    uint64_t at, end = s->size;
+    struct kbatch b, beyond;
+    e = e ? e : plog_segment_walk(s->file, s->size, s->from, s->offset, &at, &b);
+    if (e == ERR_NOTFOUND) { // compaction has left nothing from here to the next segment
+        *next = s->next_base;
+        return ERR_OK;
+    }
+    if (plog_walk_is_damage(e)) {
+        s->damaged = true;
+        *next = s->offset;
+        return ERR_OK;
+    }
+    if (e || b.base_offset >= s->limit) {
+        return e;
+    }
+    if (s->limit < INT64_MAX) {
+        e = plog_segment_walk(s->file, s->size, s->limit_from, s->limit, &end, &beyond);
+        if (plog_walk_is_damage(e)) { // somewhere between this batch and the limit
+            end = kbatch_last_offset(&b) < s->limit ? at + b.bytes.n : at;
+        } else if (e && e != ERR_NOTFOUND) {
+            return e;
+        }
+    }
+    size_t most = first_whole && max_bytes < b.bytes.n ? b.bytes.n : max_bytes;
+    uint64_t n = end - at < most ? end - at : most;
+    if (n >= b.bytes.n) { // else not even one batch
+        *r = (struct plog_range){.file = plog_file_ref(s->file),
+                                 .fd = s->file->fd,
+                                 .at = at,
+                                 .n = (size_t)n,
+                                 .empty = kbatch_is_empty(&b)};
+    }
+    return ERR_OK;
+}
+
+int16_t plog_seek_end(struct plog_seek *s, size_t max_bytes, bool first_whole, struct plog_range *r,
+                      int64_t *next)
+{
+    *r = (struct plog_range){.fd = -1};
+    *next = -1;
+    enum err e = s->file ? search(s, max_bytes, first_whole, r, next) : ERR_OK;
+    if (e) {
+        log_error(&s->file->env->log, "%s: reading at offset %lld failed: %s", s->file->path,
+                  (long long)s->offset, err_text(e));
+    }
+    plog_index_close(&s->index);
+    plog_file_drop(&s->file);
+    return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+}
+
+// The offset of the first index entry behind `offset` that points to a whole batch; else the end of
+// the segment.
+static enum err find_whole(struct plog *log, size_t i, int64_t offset, int64_t *next)
+{
+    const struct plog_segment *g = &log->segments[i];
+    struct plog_file *f = NULL;
+    struct plog_index x = {0};
+    uint64_t at = 0;
+    enum err e = plog_segment_file(g, log->env, log->path, &f);
+    e = e ? e : plog_segment_index(g, log->env, log->path, PLOG_KIND_INDEX, &x);
+    e = e ? e : plog_index_find(&x, g->base, offset, &at);
+    struct plog_walk w;
+    plog_walk_init(&w, f, at, g->size, true);
+    *next = plog_segment_end(log, i);
+    int64_t entry;
+    while (!e && !(e = plog_index_find_behind(&x, g->base, w.at, &entry, &w.at)) && entry >= 0) {
+        struct kbatch b;
+        if (!plog_walk_peek(&w, false, &b) && kbatch_last_offset(&b) == entry && entry > offset &&
+            entry < *next) {
+            *next = entry;
+            break;
+        }
+    }
+    plog_walk_fini(&w);
+    plog_index_close(&x);
+    plog_file_drop(&f);
+    return e;
+}
+
+int16_t plog_seek_pass_damage(struct plog *log, const struct plog_seek *s, int64_t *next)
+{
+    *next = s->offset;
+    if (s->cuts != log->cuts) {
+        return KERR_NONE; // the file may have been truncated during the search
+    }
+    size_t i = plog_segment_of(log, s->offset);
+    if (s->base < log->damaged_from || s->offset >= log->damaged_to) {
+        plog_report_damage(log, i);
+        return KERR_KAFKA_STORAGE_ERROR;
+    }
+    enum err e = find_whole(log, i, s->offset, next);
+    return e ? failed(log, e, s->offset) : KERR_NONE;
+}
+
+int16_t plog_find(struct plog *log, int64_t offset, int64_t limit, size_t max_bytes,
+                  bool first_whole, struct plog_range *r)
+{
+    int16_t error;
+    int64_t next = offset;
+    *r = (struct plog_range){.fd = -1};
+    do {
+        struct plog_seek s;
+        error = plog_seek_begin(log, next, limit, &s);
+        error = error ? error : plog_seek_end(&s, max_bytes, first_whole, r, &next);
+        error = error || !s.damaged ? error : plog_seek_pass_damage(log, &s, &next);
+    } while (next >= 0 && !error);
+    return error;
+}
+
+enum err plog_range_read(const struct plog_range *r, uint8_t *p, size_t *got)
+{
+    *got = 0;
+    if (r->n == 0) {
+        return ERR_OK;
+    }
+    size_t n;
+    enum err e = r->file->env->ops->file_read(r->file->env, r->fd, r->at, p, r->n, &n);
+    struct slice in = slice_of(p, e ? 0 : n);
+    struct kbatch b;
+    while (in.n && kbatch_next(&in, &b) == ERR_OK) {
+        *got += b.bytes.n;
+    }
+    return e;
+}
+
+enum err plog_range_warm(const struct plog_range *r)
+{
+    return r->n ? r->file->env->ops->file_warm(r->file->env, r->fd, r->at, r->n) : ERR_OK;
+}
+
+void plog_range_free(struct plog_range *r)
+{
+    plog_file_drop(&r->file);
+    *r = (struct plog_range){.fd = -1};
+}
+
+bool plog_range_try_free(struct plog_range *r)
+{
+    return !r->file || plog_file_try_drop(&r->file);
+}
+
+// ---- timestamps
+
+static enum err scan_for(const struct kbatch *b, int64_t ms, int64_t from,
+                         struct plog_timestamp_offset *spot)
+{
+    struct plog_scan scan = {0};
+    struct plog_scanned r;
+    bool found = false;
+    plog_scan_begin(&scan, b, KLIMIT_REQUEST_PLAIN_BYTES);
+    for (int32_t i = 0; i < b->count && !found && plog_scan_next(&scan, &r); i++) {
+        struct krecord record = {.timestamp_delta = r.timestamp_delta,
+                                 .offset_delta = r.offset_delta};
+        spot->offset = krecord_offset(b, &record);
+        spot->timestamp_ms =
+            b->attributes & KBATCH_APPEND_TIME ? b->max_timestamp : krecord_time(b, &record);
+        found = spot->timestamp_ms >= ms && spot->offset >= from;
+    }
+    enum err e = found ? ERR_OK : scan.in.err ? scan.in.err : ERR_NOTFOUND;
+    plog_scan_fini(&scan);
+    return e;
+}
+
+// The first record of the batch, from offset `from` on, that is not older than ms; false: there is
+// none, for the batch's greatest timestamp may belong to a record that is deleted.
+static bool find_record(const struct kbatch *b, int64_t ms, int64_t from,
+                        struct plog_timestamp_offset *spot)
+{
+    struct buf upgraded = {0};
+    struct kbatch readable = *b;
+    enum err e = ERR_OK;
+    if (b->magic < KBATCH_MAGIC) {
+        e = plog_upgrade(b, &upgraded);
+        e = e ? e : kbatch_peek(buf_slice(&upgraded), &readable);
+    }
+    e = e ? e : scan_for(&readable, ms, from, spot);
+    buf_fini(&upgraded);
+    spot->leader_epoch = b->leader_epoch;
+    if (e == ERR_NOTFOUND) {
+        *spot = (struct plog_timestamp_offset){-1, -1, -1};
+    } else if (e) { // the batch as a whole is all that is known
+        spot->offset = b->base_offset > from ? b->base_offset : from;
+        spot->timestamp_ms = b->max_timestamp;
+    }
+    return e != ERR_NOTFOUND;
+}
+
+static enum err find_in_segment(struct plog *log, struct plog_segment *s, int64_t ms,
+                                struct plog_timestamp_offset *spot)
+{
+    struct plog_file *f;
+    enum err e = plog_segment_file(s, log->env, log->path, &f);
+    if (e) {
+        return e;
+    }
+    uint64_t at = 0;
+    e = plog_segment_find_time(s, f, log->path, ms, &at);
+    struct plog_walk w;
+    struct kbatch b;
+    plog_walk_init(&w, f, at, s->size, true);
+    while (!e && !(e = plog_walk_peek(&w, false, &b))) {
+        if (b.max_timestamp >= ms && kbatch_last_offset(&b) >= log->start) {
+            e = plog_walk_peek(&w, true, &b);
+            if (e || find_record(&b, ms, log->start, spot)) {
+                break;
+            }
+        }
+        plog_walk_skip(&w, &b);
+    }
+    plog_walk_fini(&w);
+    plog_file_drop(&f);
+    return plog_walk_is_damage(e) ? ERR_NOTFOUND : e;
+}
+
+// Adds ended segments to log->peaks until one has reached ms. *peak: the greatest time in them.
+static enum err extend_peaks(struct plog *log, int64_t ms, int64_t *peak)
+{
+    struct plog_peaks *p = &log->peaks;
+    p->n = p->cuts == log->cuts ? p->n : 0;
+    p->cuts = log->cuts;
+    *peak = p->n ? p->ms[p->n - 1] : -1;
+    while (*peak < ms && p->n + 1 < log->segments_n) {
+        struct plog_segment *s = &log->segments[p->n];
+        enum err e = plog_segment_latest(s, log->env, log->path);
+        if (e) {
+            return e;
+        }
+        *peak = s->latest.ms > *peak ? s->latest.ms : *peak;
+        mem_grow((void **)&p->ms, &p->cap, p->n + 1, sizeof(*p->ms));
+        p->ms[p->n++] = *peak;
+    }
+    return ERR_OK;
+}
+
+// A negative ms finds the record with the greatest timestamp.
+static enum err find_time(struct plog *log, int64_t ms, struct plog_timestamp_offset *spot)
+{
+    int64_t peak;
+    enum err e = extend_peaks(log, ms < 0 ? INT64_MAX : ms, &peak);
+    if (ms < 0) {
+        ms = plog_active(log)->latest.ms > peak ? plog_active(log)->latest.ms : peak;
+    }
+    size_t i = plog_count_below(log->peaks.ms, log->peaks.n, ms);
+    for (; i < log->segments_n && ms >= 0 && spot->offset < 0 && !e; i++) {
+        struct plog_segment *s = &log->segments[i];
+        e = plog_segment_latest(s, log->env, log->path);
+        if (!e && s->latest.ms >= ms && plog_segment_end(log, i) > log->start) {
+            e = find_in_segment(log, s, ms, spot);
+            e = e == ERR_NOTFOUND ? ERR_OK : e;
+        }
+    }
+    return e;
+}
+
+int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit,
+                       struct plog_timestamp_offset *s)
+{
+    *s = (struct plog_timestamp_offset){-1, -1, -1};
+    if (timestamp_ms == PLOG_LATEST || timestamp_ms == PLOG_EARLIEST) {
+        s->offset = timestamp_ms == PLOG_LATEST ? limit : log->start;
+        s->leader_epoch = timestamp_ms == PLOG_LATEST ? plog_epochs_latest(&log->epochs)
+                                                      : plog_epochs_at(&log->epochs, s->offset);
+        return KERR_NONE;
+    }
+    if (timestamp_ms < 0 && timestamp_ms != PLOG_MAX_TIMESTAMP) {
+        return KERR_UNSUPPORTED_VERSION;
+    }
+    enum err e = find_time(log, timestamp_ms, s);
+    if (e) {
+        return failed(log, e, log->start);
+    }
+    if (s->offset >= limit) {
+        *s = (struct plog_timestamp_offset){-1, -1, -1};
+    }
+    return KERR_NONE;
+}
+
+struct plog_epoch_end plog_epoch_end(const struct plog *log, int32_t epoch)
+{
+    struct plog_epoch end = plog_epochs_end(&log->epochs, epoch, log->end);
+    return (struct plog_epoch_end){end.epoch, end.start};
+}
+
+void plog_copy_epochs(const struct plog *log, struct plog_epochs *to)
+{
+    mem_grow((void **)&to->v, &to->cap, log->epochs.n, sizeof(*to->v));
+    for (to->n = 0; to->n < log->epochs.n; to->n++) {
+        to->v[to->n] = log->epochs.v[to->n];
+    }
+}
+
+void plog_begin_epoch(struct plog *log, int32_t epoch)
+{
+    if (epoch > plog_epochs_latest(&log->epochs)) {
+        plog_epochs_assign(&log->epochs, epoch, log->end);
+    }
+}

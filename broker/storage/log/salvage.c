@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/storage/log/salvage.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/storage/log/aside.h"
+
+enum { SUFFIX_MAX = 32 };
+
+// For what a segment has from `offset` on.
+static const char *ending_of(const struct plog *log, int64_t offset)
+{
+    bool is_committed = offset < log->high_watermark && log->start < log->high_watermark;
+    return is_committed ? PLOG_ASIDE_COMMITTED : PLOG_ASIDE;
+}
+
+// Copies a segment from the batch that holds `offset` on, or from damage that comes before it.
+static enum err copy_tail(struct plog *log, struct plog_segment *s, int64_t offset)
+{
+    enum err e = plog_segment_open(s, log->env, log->path, false);
+    if (e) {
+        return e;
+    }
+    struct plog_walk w;
+    struct kbatch batch;
+    plog_walk_init(&w, s->file, 0, s->size, false);
+    while (!plog_walk_peek(&w, false, &batch) && kbatch_last_offset(&batch) < offset) {
+        plog_walk_skip(&w, &batch);
+    }
+    e = w.at < s->size ? plog_aside_tail(log, s, w.at, ending_of(log, offset)) : ERR_OK;
+    plog_walk_fini(&w);
+    if (s != plog_active(log)) {
+        plog_segment_retire(s);
+    }
+    return e;
+}
+
+// A NULL suffix selects the names of aside.h.
+static enum err rename_segment(struct plog *log, const struct plog_segment *s, const char *suffix)
+{
+    if (!suffix) {
+        struct plog_name name = {s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE};
+        return s->size ? plog_aside_file(log, &name, ending_of(log, s->base)) : ERR_OK;
+    }
+    char name[PLOG_NAME_MAX], from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
+    plog_name_fmt(name, s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
+    plog_path(from, log->path, name, "");
+    plog_path(to, log->path, name, suffix);
+    return log->env->ops->rename(log->env, from, to);
+}
+
+// The last segment is renamed first, so that a crash leaves no gap.
+static enum err rename_segments(struct plog *log, size_t first, const char *suffix)
+{
+    enum err e = log->env->ops->sync_dir(log->env, log->path);
+    for (size_t i = log->segments_n; i > first && !e; i--) {
+        e = rename_segment(log, &log->segments[i - 1], suffix);
+        e = e && e != ERR_NOTFOUND ? e : log->env->ops->sync_dir(log->env, log->path);
+    }
+    return e;
+}
+
+// The first segment whose base is not below the offset.
+static size_t first_from(const struct plog *log, int64_t offset)
+{
+    size_t first = log->segments_n;
+    while (first > 0 && log->segments[first - 1].base >= offset) {
+        first--;
+    }
+    return first;
+}
+
+// Segments from `first` on are renamed whole, and the log then ends at `offset`.
+static enum err salvage(struct plog *log, size_t first, int64_t offset, const char *suffix)
+{
+    // Whatever needs space comes before the first change.
+    enum err e = log->failed ? ERR_IO : plog_journal_leave(log);
+    e = e ? e : plog_lower_recovery(log->dir, log->entry, offset);
+    if (!e && first == 0) {
+        e = plog_dir_set_start(log->dir, log->entry, offset);
+    } else if (!e && plog_segment_end(log, first - 1) > offset) {
+        e = copy_tail(log, &log->segments[first - 1], offset);
+    }
+    if (e) {
+        return e;
+    }
+    e = rename_segments(log, first, suffix);
+    plog_survey_watch(log->dir, log->path);
+    e = e ? e : first == 0 ? plog_reset(log, offset) : plog_truncate(log, offset);
+    return e ? plog_fail(log, e, "a truncation") : ERR_OK;
+}
+
+enum err plog_salvage_from(struct plog *log, int64_t offset)
+{
+    return offset < log->end ? salvage(log, first_from(log, offset), offset, NULL)
+                             : plog_truncate(log, offset);
+}
+
+// ---- damage
+
+// The files that were set aside for one damage.
+struct salvaged {
+    int64_t damaged;
+    char suffix[SUFFIX_MAX];
+    struct buf names; // each with its NUL
+    bool has_damage;  // the damaged segment, which is renamed last, is among them
+};
+
+static void collect(void *ctx, const char *name, uint64_t size)
+{
+    (void)size;
+    struct salvaged *files = ctx;
+    const char *dot = strrchr(name, '.');
+    if (dot && strcmp(dot, files->suffix) == 0) {
+        buf_put(&files->names, name, strlen(name) + 1);
+        files->has_damage |= strtoll(name, NULL, 10) <= files->damaged;
+    }
+}
+
+static enum err find_salvaged(struct plog *log, int64_t damaged, struct salvaged *files)
+{
+    *files = (struct salvaged){.damaged = damaged};
+    snprintf(files->suffix, sizeof(files->suffix), PLOG_ASIDE_DAMAGED "%" PRId64, damaged);
+    return log->env->ops->list(log->env, log->path, collect, files);
+}
+
+enum err plog_salvage_damaged(struct plog *log, int64_t damaged)
+{
+    struct salvaged files;
+    enum err e = find_salvaged(log, damaged, &files);
+    e = e || !files.has_damage ? e : ERR_EXISTS;
+    buf_fini(&files.names);
+    if (e) {
+        return e;
+    }
+    size_t next = first_from(log, damaged + 1);
+    if (next <= 1 || log->segments[next - 1].base <= log->start) {
+        return salvage(log, 0, log->start, files.suffix);
+    }
+    return salvage(log, next - 1, log->segments[next - 1].base, files.suffix);
+}
+
+enum err plog_salvage_drop(struct plog *log, int64_t damaged)
+{
+    struct salvaged files;
+    enum err e = find_salvaged(log, damaged, &files);
+    const char *names = (const char *)files.names.p;
+    for (size_t at = 0; at < files.names.n && !e; at += strlen(names + at) + 1) {
+        e = plog_small_remove(log->env, log->path, names + at);
+    }
+    buf_fini(&files.names);
+    return e ? e : log->env->ops->sync_dir(log->env, log->path);
+}

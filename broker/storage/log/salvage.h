@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Truncation that destroys nothing. The batches that leave the log stay in its folder, in files
+// named as in aside.h, or <offset>.log.damaged-<offset of the damage> during a repair. Neither this
+// broker nor Kafka reads them, and they are deleted with the replica. All calls wait for the disk.
+#pragma once
+
+#include "broker/storage/log/plog.h"
+
+// As plog_truncate(). ERR_NOSPACE: the log has not changed.
+must_check enum err plog_salvage_from(struct plog *log, int64_t offset);
+// The same from the start of a damaged segment on, which copies nothing. ERR_EXISTS: this was done
+// before for the same damage, and the log has not changed.
+must_check enum err plog_salvage_damaged(struct plog *log, int64_t damaged);
+// Deletes the files that were set aside for this damage.
+must_check enum err plog_salvage_drop(struct plog *log, int64_t damaged);

@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The files <offset>.snapshot hold the producers' state before that offset. One is written at a
+// clean stop, and when a segment begins unless it is large for the records since the last one.
+// Recovery takes the latest that it can trust and reads on from there, headers only. If there is
+// none, it reads the whole log, because any batch may belong to an open transaction. Kafka:
+// UnifiedLog.rebuildProducerState.
+#include <inttypes.h>
+
+#include "broker/storage/log/listing.h"
+#include "broker/storage/log/log.h"
+#include "broker/storage/log/txnindex.h"
+
+enum { SMALL_SNAPSHOT = 16 * 1024 }; // costs little more than the file itself
+
+bool plog_snapshot_is_due(const struct plog *log)
+{
+    uint64_t size = plog_producers_encoded_max(&log->producers);
+    return size <= SMALL_SNAPSHOT || size <= log->unsaved_bytes;
+}
+
+enum err plog_write_snapshot(struct plog *log, int64_t offset)
+{
+    struct buf b = {0};
+    plog_producers_encode(&log->producers, &b);
+    char name[PLOG_NAME_MAX];
+    plog_name_fmt(name, offset, PLOG_KIND_SNAPSHOT, PLOG_STAGE_LIVE);
+    enum err e = plog_small_write(log->env, log->path, name, buf_slice(&b));
+    buf_fini(&b);
+    log->names_changed = true;
+    log->unsaved_bytes = e ? log->unsaved_bytes : 0;
+    return e;
+}
+
+enum err plog_trim_snapshots(struct plog *log, int64_t above)
+{
+    struct plog_listing l = {0};
+    enum err e = plog_listing_read(&l, log->env, log->path);
+    for (size_t i = 0; i < l.n && !e; i++) {
+        if (l.v[i].name.kind == PLOG_KIND_SNAPSHOT && l.v[i].name.offset > above) {
+            e = plog_listed_remove(log->env, log->path, &l.v[i].name);
+        }
+    }
+    plog_listing_fini(&l);
+    return e;
+}
+
+// ---- loading a snapshot
+
+// A snapshot may have any size, so its header is checked before the rest is read.
+static enum err read_whole(struct plog *log, const struct plog_listed *l, struct buf *b)
+{
+    char path[PLOG_PATH_MAX];
+    plog_name_path(path, log->path, l->name.offset, l->name.kind, l->name.stage);
+    struct plog_file *f;
+    enum err e = plog_file_open(log->env, path, ENV_OPEN_READ, &f);
+    if (e) {
+        return e;
+    }
+    uint8_t head[16];
+    size_t got;
+    e = log->env->ops->file_read(log->env, f->fd, 0, head, sizeof(head), &got);
+    if (!e && !plog_producers_may_decode(slice_of(head, got), l->size)) {
+        e = ERR_CORRUPT;
+    }
+    if (!e) {
+        buf_grow(b, (size_t)l->size);
+        e = log->env->ops->file_read(log->env, f->fd, 0, b->p, (size_t)l->size, &b->n);
+    }
+    plog_file_drop(&f);
+    return e;
+}
+
+// ERR_CORRUPT: the snapshot cannot be used.
+static enum err load_one(struct plog *log, const struct plog_listed *l)
+{
+    struct plog_producers *p = &log->producers;
+    struct buf b = {0};
+    enum err e = read_whole(log, l, &b);
+    e = e ? e : plog_producers_decode(p, buf_slice(&b));
+    buf_fini(&b);
+    if (e == ERR_CORRUPT || (!e && !plog_producers_are_below(p, l->name.offset))) {
+        log_warn(&log->env->log,
+                 "%s: the snapshot of the producers at offset %" PRId64
+                 " is damaged; their state is read from the records",
+                 log->path, l->name.offset);
+        e = ERR_CORRUPT;
+    }
+    // Compaction may have removed the marker of a transaction that is open in it.
+    if (!e && plog_producers_open_txn(p) >= 0 &&
+        l->name.offset < log->entry->offsets[PLOG_FIRST_DIRTY]) {
+        e = ERR_CORRUPT;
+    }
+    if (e) {
+        plog_producers_clear(p);
+    }
+    return e;
+}
+
+// Loads the latest usable snapshot that is not above `limit`, and sets *from to its offset, or to
+// -1. Removes the later ones, and older ones that do not belong to a segment. One from before the
+// first segment is of no use, because the batches behind it are gone.
+static enum err load_latest(struct plog *log, const struct plog_listing *l, int64_t limit,
+                            int64_t *from)
+{
+    enum err e = ERR_OK;
+    *from = -1;
+    for (size_t i = l->n; i-- > 0 && !e;) {
+        const struct plog_name *n = &l->v[i].name;
+        if (n->kind != PLOG_KIND_SNAPSHOT || n->stage != PLOG_STAGE_LIVE) {
+            continue;
+        }
+        bool keep = n->offset <= limit && n->offset >= plog_first_base(log);
+        if (keep && *from < 0) {
+            e = load_one(log, &l->v[i]);
+            keep = !e;
+            *from = keep ? n->offset : -1;
+            e = e == ERR_CORRUPT ? ERR_OK : e;
+        } else if (keep) {
+            keep = log->segments[plog_segment_of(log, n->offset)].base == n->offset;
+        }
+        if (!keep && !e) {
+            e = plog_listed_remove(log->env, log->path, n);
+        }
+    }
+    return e;
+}
+
+// ---- replaying the batches after the snapshot
+
+static enum err begins_with_old_format(struct plog *log, const struct plog_segment *s, bool *old)
+{
+    struct plog_file *f;
+    enum err e = plog_segment_file(s, log->env, log->path, &f);
+    if (e) {
+        return e;
+    }
+    uint64_t at;
+    struct kbatch b;
+    e = plog_segment_walk(f, s->size, 0, 0, &at, &b);
+    *old = !e && b.magic < KBATCH_MAGIC;
+    plog_file_drop(&f);
+    return e == ERR_NOTFOUND || plog_walk_is_damage(e) ? ERR_OK : e;
+}
+
+// Where to begin without a snapshot. Formats 0 and 1 know no producers, so a log from before Kafka
+// 0.11, which has no snapshots, need not be read as a whole.
+static enum err find_first_producers(struct plog *log, int64_t limit, int64_t *from)
+{
+    size_t i = plog_segment_of(log, limit);
+    enum err e = ERR_OK;
+    bool old = false;
+    while (i > 0 && !(e = begins_with_old_format(log, &log->segments[i], &old)) && !old) {
+        i--;
+    }
+    *from = log->segments[i].base;
+    return e;
+}
+
+// listed: the segment's aborted transactions are in its index.
+static enum err replay_batch(struct plog *log, struct plog_walk *w, bool listed)
+{
+    struct kbatch b;
+    enum err e = plog_walk_peek(w, false, &b);
+    if (!e && (b.attributes & KBATCH_CONTROL)) {
+        e = plog_walk_peek(w, true, &b);
+    }
+    if (e) {
+        return e;
+    }
+    if (b.attributes & KBATCH_CONTROL) {
+        plog_txn_end(log, &b, listed);
+    } else {
+        plog_producers_note(&log->producers, &b);
+    }
+    log->unsaved_bytes += b.bytes.n;
+    plog_walk_skip(w, &b);
+    return ERR_OK;
+}
+
+static enum err replay_batches(struct plog *log, size_t i, int64_t from, bool listed)
+{
+    struct plog_segment *s = &log->segments[i];
+    struct plog_file *f;
+    enum err e = plog_segment_file(s, log->env, log->path, &f);
+    if (e) {
+        return e;
+    }
+    uint64_t at = 0;
+    struct kbatch b;
+    e = from > s->base ? plog_segment_find(s, f, log->path, from, &at, &b) : ERR_OK;
+    struct plog_walk w;
+    plog_walk_init(&w, f, at, s->size, false);
+    while (!e) {
+        e = replay_batch(log, &w, listed);
+    }
+    plog_walk_fini(&w);
+    plog_file_drop(&f);
+    if (plog_walk_is_damage(e)) {
+        plog_report_damage(log, i);
+    }
+    return e == ERR_NOTFOUND || plog_walk_is_damage(e) ? ERR_OK : e;
+}
+
+// The index of aborted transactions is made anew from base `rebuilt` on, and where it is missing.
+static enum err replay(struct plog *log, size_t i, int64_t from, int64_t rebuilt)
+{
+    const struct plog_segment *s = &log->segments[i];
+    bool is_active = s == plog_active(log);
+    struct plog_name index = {s->base, PLOG_KIND_TXNINDEX, PLOG_STAGE_LIVE};
+    enum err e = s->base >= rebuilt ? plog_listed_remove(log->env, log->path, &index) : ERR_OK;
+    if (!e && s->base > from && (s->base >= rebuilt || is_active) && plog_snapshot_is_due(log)) {
+        e = plog_write_snapshot(log, s->base);
+        e = e == ERR_NOSPACE ? ERR_OK : e; // a snapshot only speeds up recovery
+    }
+    e = e ? e : replay_batches(log, i, from, s->base < rebuilt && plog_txnindex_exists(log, i));
+    bool restored = s->base < rebuilt && log->unindexed_aborts.n;
+    e = e ? e : plog_txnindex_write(log, s->base);
+    if (!e && restored) { // later syncs skip this segment
+        e = plog_name_sync(log->env, log->path, s->base, index.kind);
+    }
+    return e == ERR_NOSPACE && log->unindexed_aborts.n && is_active ? ERR_OK : e;
+}
+
+static void find_txnindexes(struct plog *log, const struct plog_listing *l, int64_t rebuilt)
+{
+    log->aborts.n = 0;
+    for (size_t i = 0; i < l->n; i++) {
+        const struct plog_name *n = &l->v[i].name;
+        size_t k = plog_segment_of(log, n->offset);
+        if (n->kind == PLOG_KIND_TXNINDEX && n->stage == PLOG_STAGE_LIVE && n->offset < rebuilt &&
+            n->offset == log->segments[k].base && n->offset < plog_segment_end(log, k)) {
+            plog_txnindex_mark(log, plog_segment_end(log, k) - 1);
+        }
+    }
+}
+
+enum err plog_load_producers(struct plog *log, int64_t rebuilt, struct wall now)
+{
+    plog_producers_clear(&log->producers);
+    log->producers.seed = log->env->seed;
+    log->producers.now_ms = now.ms;
+    log->unindexed_aborts.n = 0;
+    log->unsaved_bytes = 0;
+    int64_t from = -1, limit = rebuilt < log->end ? rebuilt : log->end;
+    struct plog_listing l = {0};
+    enum err e = plog_listing_read(&l, log->env, log->path);
+    find_txnindexes(log, &l, rebuilt);
+    e = e ? e : load_latest(log, &l, limit, &from);
+    plog_listing_fini(&l);
+    if (!e && from < 0) {
+        e = find_first_producers(log, limit, &from);
+    }
+    for (size_t i = plog_segment_of(log, from); i < log->segments_n && !e; i++) {
+        // An empty segment may have the index of aborted transactions from before it was cut.
+        if (plog_segment_end(log, i) > from || log->segments[i].base >= rebuilt) {
+            e = replay(log, i, from, rebuilt);
+        }
+    }
+    return e;
+}

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Syncs a log concurrently with its other calls. plog_sync_begin() lists the files to sync; a file
+// that is removed before its turn is skipped.
+#include "base/mem.h"
+#include "broker/storage/log/log.h"
+
+struct plog_sync {
+    struct plog *log;
+    char *path;
+    int64_t upto; // offset below which all is durable afterwards
+    struct old {
+        int64_t base;
+        struct plog_file *file; // NULL: to be opened
+    } *old;                     // segments that have ended since the recovery point
+    size_t old_n;
+    int64_t base; // of the active segment
+    struct plog_file *active;
+    struct plog_covered covered; // afterwards
+    struct buf epochs;
+    bool write_epochs, sync_dir, closing;
+    enum err err;
+    bool broken; // an fsync has failed, so the content of the disk is unknown
+};
+
+struct plog_sync *plog_sync_begin(struct plog *log)
+{
+    must(!log->sync);
+    bool behind = log->recovery_point < log->end;
+    if (log->failed || plog_never_had_records(log) ||
+        !(behind || log->epochs.dirty || log->names_changed)) {
+        return NULL;
+    }
+    struct plog_sync *s = mem_zalloc(sizeof(*s));
+    s->log = log;
+    s->path = mem_strdup(log->path);
+    s->upto = log->end;
+    s->active = plog_file_ref(plog_active(log)->file);
+    s->base = plog_active(log)->base;
+    s->covered = (struct plog_covered){log->covered.mark, s->base, plog_active(log)->size};
+    s->old = mem_alloc(log->segments_n * sizeof(*s->old));
+    for (size_t i = 0; i + 1 < log->segments_n; i++) {
+        const struct plog_segment *g = &log->segments[i];
+        if (g->written || plog_segment_end(log, i) > log->recovery_point) {
+            struct plog_file *f = g->written ? plog_file_ref(g->written) : NULL;
+            s->old[s->old_n++] = (struct old){g->base, f};
+        }
+    }
+    s->write_epochs = log->epochs.dirty;
+    if (s->write_epochs) {
+        plog_epochs_fmt(&log->epochs, &s->epochs);
+    }
+    s->sync_dir = log->names_changed;
+    s->closing = log->closing;
+    log->epochs.dirty = log->names_changed = false;
+    log->sync = s;
+    return s;
+}
+
+static enum err sync_kind(const struct plog_sync *s, int64_t offset, enum plog_kind kind)
+{
+    return plog_name_sync(s->log->env, s->path, offset, kind);
+}
+
+static enum err sync_file(const struct plog_sync *s, struct plog_file *f)
+{
+    return s->log->env->ops->file_sync(s->log->env, f->fd);
+}
+
+static enum err sync_old(const struct plog_sync *s, const struct old *o)
+{
+    enum err e = o->file ? sync_file(s, o->file) : sync_kind(s, o->base, PLOG_KIND_LOG);
+    for (int kind = PLOG_KIND_INDEX; kind < PLOG_KINDS && !e; kind++) {
+        e = sync_kind(s, o->base, (enum plog_kind)kind);
+    }
+    return e;
+}
+
+void plog_sync_run(struct plog_sync *s)
+{
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < s->old_n && !e; i++) {
+        e = sync_old(s, &s->old[i]);
+    }
+    e = e ? e : sync_file(s, s->active);
+    if (!e && s->sync_dir) { // a write to these two sets names_changed
+        e = sync_kind(s, s->base, PLOG_KIND_TXNINDEX);
+        e = e ? e : sync_kind(s, s->base, PLOG_KIND_SNAPSHOT);
+    }
+    if (!e && s->closing) { // zeros at the end of a time index would make Kafka delete the segment
+        e = sync_kind(s, s->base, PLOG_KIND_INDEX);
+        e = e ? e : sync_kind(s, s->base, PLOG_KIND_TIMEINDEX);
+        e = e ? e : sync_kind(s, s->upto, PLOG_KIND_SNAPSHOT);
+    }
+    if (!e && s->sync_dir) {
+        e = s->log->env->ops->sync_dir(s->log->env, s->path);
+    }
+    s->broken = e != ERR_OK;
+    if (!e && s->write_epochs) {
+        e = plog_small_replace(s->log->env, s->path, PLOG_EPOCHS_FILE, buf_slice(&s->epochs));
+    }
+    s->err = e;
+}
+
+enum err plog_sync_end(struct plog_sync **sp)
+{
+    struct plog_sync *s = *sp;
+    struct plog *log = s->log;
+    *sp = log->sync = NULL;
+    // Another sync of the same file may have got the error that this one should have got.
+    enum err e = log->failed ? ERR_IO : s->err;
+    if (!e) {
+        for (size_t i = 0; i + 1 < log->segments_n && plog_segment_end(log, i) <= s->upto; i++) {
+            plog_file_drop(&log->segments[i].written);
+        }
+        log->recovery_point = s->upto > log->recovery_point ? s->upto : log->recovery_point;
+        plog_publish(log);
+        plog_journal_on_synced(log, s->covered);
+    } else if (s->broken) {
+        plog_fail(log, e, "a sync");
+    } else {
+        log->epochs.dirty = true;
+    }
+    for (size_t i = 0; i < s->old_n; i++) {
+        plog_file_drop(&s->old[i].file);
+    }
+    plog_file_drop(&s->active);
+    buf_fini(&s->epochs);
+    mem_free(s->old);
+    mem_free(s->path);
+    mem_free(s);
+    return e;
+}
+
+void plog_sync_limit(struct plog *log, int64_t end)
+{
+    if (log->sync && log->sync->upto > end) {
+        log->sync->upto = end;
+    }
+}
+
+enum err plog_flush(struct plog *log)
+{
+    struct plog_sync *s = plog_sync_begin(log);
+    if (!s) {
+        return log->failed ? ERR_IO : ERR_OK;
+    }
+    plog_sync_run(s);
+    return plog_sync_end(&s);
+}

@@ -1,0 +1,323 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The parts of struct kstore, and the calls between the files of this folder.
+#pragma once
+
+#include "broker/storage/log/stamp.h"
+#include "broker/storage/store/task.h"
+
+enum { KWORK_WEIGHT = 2048 }; // of one work, beside its bytes: see env_job.weight
+
+// ---- store.c
+
+// Both count the job until its `done` is called.
+void kstore_spawn(struct kstore *s, enum env_work kind, struct kstore_job *j);
+void kstore_put_on_lane(struct kstore *s, enum env_lane lane, struct kstore_job *j);
+void kstore_note_state(struct kstore *s, const struct kstore_log *l,
+                       const struct plog_state *state);
+void kstore_fail_dir(struct kstore *s, size_t dir); // A job may call it, too.
+void kstore_end_work(struct kstore *s, struct kwork *w);
+void kstore_end_task(struct kstore *s, struct kstore_task *t); // may free it
+
+static inline struct kstore_task *kstore_task_of_job(struct kstore_job *j)
+{
+    return (struct kstore_task *)((char *)j - offsetof(struct kstore_task, job));
+}
+
+static inline bool kstore_task_appends(const struct kstore_task *t)
+{
+    return t->op == KSTORE_APPEND || t->op == KSTORE_END_TXN || t->op == KSTORE_FOLLOW;
+}
+
+// ---- queue.c
+
+// What the store knows of one log.
+struct kqueue {
+    struct kstore *store;
+    struct kstore_log *log;
+    struct kworks reads, ordered; // wait for a job
+    struct kworks written;        // have run, and wait for a sync or for a work before them
+    bool searches;                // `reads` has a search by time
+    struct klog_job *job;         // that has the log, or NULL
+    bool is_due;                  // in kqueues.due
+    STAILQ_ENTRY(kqueue) due_link;
+    int32_t users;          // works that have not completed, and the cleaner; the log stays open
+    int32_t holders;        // those of them for which kstore_is_held() is true
+    int32_t openers;        // tasks of opener.c
+    bool closes;            // one of those closes the log
+    bool is_listed;         // in kstore.logs
+    size_t index;           // there
+    int64_t high_watermark; // for the next job; -1: it has not changed
+    // After two jobs in a row have overrun, the next ones are not taken for short. A single one may
+    // just have waited for a core.
+    bool has_overrun;
+    struct mono slow_until;
+
+    bool checks;         // a job of check.c has the works before `ordered`
+    uint64_t cost_ratio; // of the last checks, to the size of their batches
+
+    enum { KSYNC_NONE, KSYNC_RUNS, KSYNC_HAS_RUN } sync_state;
+    bool wants_sync;
+    uint64_t syncs_begun, syncs_ended;
+    struct kworks sync_works; // of KSTORE_SYNC
+    struct plog_sync *sync;
+    struct kstore_job sync_job;
+    struct ktimer flush_timer; // of flush.ms
+    struct plog_state state;   // after the last job
+    int64_t durable_end;       // while `written` has works: the offset of their first record
+
+    // The earliest laps of the journal with an entry of the log that no sync has covered, and that
+    // no sync in progress will cover. 0: there is none.
+    uint64_t lap, next_lap;
+    uint64_t journal_write; // the last one with an entry of the log
+    bool retracts;          // the journal had no room for the last entry
+
+    bool compacts;             // cleanup.policy has compact
+    bool has_unsynced_segment; // other than the active one
+    double dirty_ratio;        // when the cleaner last looked; 0: no compaction is due
+
+    struct kmove *move; // to another directory, or NULL
+    bool is_copied;     // for that move, so it is not compacted
+    bool changes_dir;   // the last step of a move is in flight, which may be a cancelled one
+
+    // Only for the job that has the log.
+    int64_t flush_messages;
+    int64_t unsynced; // records since the last sync began
+};
+
+// One turn of a log. It takes these steps in order.
+struct klog_job {
+    struct kstore_job job; // first
+    struct kqueue *queue;
+    struct wall now;
+    int64_t high_watermark;
+    struct plog_sync *ended; // a sync that has run, or NULL
+    struct kworks works;     // reads, and then either appends and lookups, or one other work
+    bool may_sync, wants_sync;
+    bool configures;
+    bool journals, retracts;
+    struct plog_validator *validator;
+
+    bool follows;    // it appends records from another broker
+    bool is_awaited; // it counts in kjournal.appends
+
+    // The results.
+    bool must_sync; // the appends complete when they are durable
+    bool has_entry; // for the journal, so they need no sync
+    struct buf entry;
+    bool has_synced; // `ended` has succeeded
+    bool began_sync; // and `begun` is NULL if all is durable already
+    struct plog_sync *begun;
+    struct plog_state state;
+    SLIST_ENTRY(klog_job) link;
+};
+
+struct kqueues {
+    STAILQ_HEAD(, kqueue) due; // these may be able to start a job
+    SLIST_HEAD(, klog_job) spare;
+    size_t spare_n;
+    struct kworks searches; // by time, which wait until fewer of them run
+    size_t searching;
+};
+
+void kqueues_init(struct kqueues *all);
+void kqueues_fini(struct kqueues *all);
+void kqueues_turn(struct kstore *s);
+struct kqueue *kqueue_of(struct kstore *s, struct kstore_log *l); // makes it if there is none
+void kqueue_free(struct kstore_log *l);
+void kqueue_put(struct kstore *s, struct kwork *w);
+void kqueue_set_due(struct kqueue *q);
+void kqueue_on_journal(struct kqueue *q); // a write of the journal has ended, or has failed
+bool kqueue_is_idle(const struct kqueue *q);
+
+// ---- run.c
+
+void klog_job_run(struct env_job *job);
+
+// ---- check.c
+
+enum { KCHECKS_VALIDATORS = 64 };
+
+struct kchecks {
+    struct plog_validator
+        *_Atomic spare[KCHECKS_VALIDATORS]; // the jobs take them and put them back
+};
+
+void kchecks_trim(struct kchecks *c);         // frees the spare validators
+bool kcheck_is_needed(const struct kwork *w); // before a job of the log can take it
+void kcheck_begin(struct kqueue *q);          // for the first works of q->ordered
+
+// ---- opener.c
+
+struct kopener {
+    struct kstore_job job; // first; on the log lane
+    struct kstore_tasks next, running;
+    bool closes_all;           // no client waits, so the logs of the job share their syncs
+    int64_t room;              // the job may open so many more logs
+    bool lacked_files;         // the system has refused the job a descriptor
+    struct ktimer retry;       // of the logs that failed for that reason
+    _Atomic size_t *dirs_used; // the number of logs in each directory
+};
+
+void kopener_init(struct kstore *s);
+void kopener_put(struct kstore *s, struct kstore_task *t); // OPEN, CLOSE or DELETE
+void kopener_turn(struct kstore *s);
+
+// ---- read.c
+
+struct kreads {
+    struct kstore_job job;             // first; on the read lane
+    struct kstore_tasks next, running; // these convert to an old format
+    bool runs;
+    struct kranges {
+        struct plog_range *v;
+        size_t n, cap;
+    } to_close, closing; // by the next job, and by the running job
+};
+
+void kreads_init(struct kreads *r);
+void kreads_fini(struct kreads *r);
+bool kreads_is_idle(const struct kreads *r);
+void kreads_search(struct kwork *w);                           // in a job of its log
+void kreads_on_found(struct kstore *s, struct kstore_task *t); // all its searches have run
+void kreads_turn(struct kstore *s);
+
+// ---- tour.c
+
+enum { KTOUR_VISITS = 4 }; // at a time
+
+// Gives each open log a task, a few at a time.
+struct ktour {
+    // Set by the owner.
+    struct kstore_task visit;              // the model of these tasks
+    bool (*wants)(const struct kqueue *q); // optional
+    void (*done)(struct kstore *s);        // optional
+
+    bool runs;
+    size_t left; // it has yet to visit so many of kstore.logs
+    struct kvisit {
+        struct kstore_task task; // first
+        struct kwork work;
+        bool runs;
+    } visits[KTOUR_VISITS];
+};
+
+void ktour_begin(struct ktour *t); // unless it runs
+void ktour_turn(struct kstore *s, struct ktour *t);
+
+// ---- journal.c
+
+enum { KJOURNAL_ENTRY_MAX = 64 * 1024 }; // more bytes are not worth writing twice
+
+// Entries for one write, and the logs that wait for it.
+struct kjournal_batch {
+    struct buf entries;
+    struct kqueue **queues;
+    size_t queues_n, queues_cap;
+    bool follows; // an entry has records from another broker
+};
+
+// Of one directory.
+struct kjournal {
+    struct kstore_job job; // first
+    struct plog_dir *dir;
+    enum { KJOURNAL_ABSENT, KJOURNAL_WANTED, KJOURNAL_READY, KJOURNAL_FAILED } state;
+    bool runs;
+    struct mono retry_at; // of its creation
+    uint64_t half_bytes;
+    uint64_t lap, used; // each lap fills one half
+    size_t logs[2];     // by the half of their kqueue.lap
+    uint64_t writes_begun, writes_ended;
+    struct kjournal_batch next, running;
+    size_t appends;           // the running jobs that will probably bring an entry
+    bool gathers, has_waited; // the next write may wait for those, and has begun to
+    struct ktimer gather_timer;
+    uint64_t at;  // of the running write
+    enum err err; // its result
+};
+
+struct kjournals {
+    struct kjournal *v; // for each of log.dirs
+    struct ktour tour;  // syncs the logs that keep a half from being used again
+    bool tour_is_due;
+};
+
+void kjournals_init(struct kstore *s);
+void kjournals_fini(struct kstore *s);
+void kjournals_turn(struct kstore *s);
+struct kjournal *kjournal_of(const struct kqueue *q);
+// Returns the number of the write that makes the entry durable. 0: the log must be synced instead.
+uint64_t kjournal_add(struct kqueue *q, struct slice entry, bool follows);
+void kjournal_want(struct kqueue *q); // a log has been synced for its appends
+void kjournal_set_lap(struct kqueue *q, uint64_t lap);
+
+// ---- sync.c
+
+struct ksyncs {
+    struct ktimer timer;
+    struct ktour tour;
+    struct kstore_task checkpoint;
+    bool in_round;
+    bool round_due; // a round of all logs follows this round
+};
+
+void ksyncs_init(struct kstore *s);
+// for_compaction: it takes only the logs that are to be compacted next.
+void ksyncs_begin_round(struct ksyncs *y, bool for_compaction); // unless a round is in progress
+// Sets the log's timer for flush.ms, after a job that has left it in this state.
+void ksyncs_watch(struct kqueue *q, const struct plog_state *state);
+
+// ---- cleaner.c
+
+struct kcleaner {
+    enum kcleaner_state {
+        KCLEANER_IDLE,
+        KCLEANER_SYNCING, // closed segments must be durable first
+        KCLEANER_MEASURING,
+        KCLEANER_COMPACTING
+    } state;
+    struct ktimer timer;
+    int64_t backoff_ms; // of the timer; -1: it is not set
+    struct ktour tour;
+    bool has_compacted; // since the last tour
+    struct kstore_task task;
+    struct kwork work;     // on the log that is being compacted
+    struct kstore_job job; // on the background lane
+    struct plog_compaction *compaction;
+    bool more; // work is left
+};
+
+void kcleaner_init(struct kstore *s);
+void kcleaner_configure(struct kstore *s);
+void kcleaner_on_synced(struct kstore *s);
+
+// ---- stamps.c
+
+struct kstamps {
+    struct kstore_job job; // first
+    bool runs;
+    struct plog_stamp latest, running; // the era stays while the broker runs
+    struct plog_stamp *stored;         // in each directory; only for the job
+};
+
+// ---- space.c
+
+struct kspace {
+    struct kstore_task probe;
+    struct kspace_dir {
+        uint64_t needed;         // bytes that a refused write may have needed; 0: none was refused
+        struct plog_space space; // for metrics, from the last probe
+        // Of the running probe.
+        struct plog_space measured;
+        const char *path;
+        uint64_t wanted;
+        bool has_space, has_reserve;
+    } *dirs;
+    uint64_t reserve; // bytes in each directory; 0: none
+    size_t full_n;    // directories that are full
+    bool probes, is_due;
+    bool measures;       // the free space, for metrics; it is set before the first probe
+    bool syncs;          // the running probe also tries a sync
+    struct mono since;   // of the running probe
+    struct ktimer pause; // while it is set, only a refused write begins a probe
+};

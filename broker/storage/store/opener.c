@@ -1,0 +1,315 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Opens, closes and deletes logs on the log lane, in the order of the tasks. So the log of a
+// deleted topic is gone before a new topic of that name opens the same folder. A log is closed when
+// all its other works have completed.
+#include "base/mem.h"
+#include "broker/storage/log/dir.h"
+#include "broker/storage/log/incomplete.h"
+#include "broker/storage/log/journal.h"
+#include "broker/storage/log/settle.h"
+#include "broker/storage/store/store.h"
+
+enum { TASKS_MAX = 4 }; // in a job: each may sync some files
+enum { RETRY_MS = 2000 };
+
+static int16_t error_of(enum err e)
+{
+    return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+}
+
+// ---- in the job
+
+// A broker that was down, or whose disk had failed, may have missed the deletion of a topic.
+static enum err open_existing(struct plog_dir *d, struct kwork *w, struct wall now)
+{
+    struct plog **log = &w->log->plog;
+    enum err e = plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING, now, log);
+    if (e != ERR_EXISTS) {
+        return e;
+    }
+    e = plog_set_aside(d, &w->open.id);
+    return e ? e : plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING, now, log);
+}
+
+// Lower is better. A cordoned directory is used only if all others have failed.
+static int rank_of(const struct kstore *s, size_t i, size_t wanted)
+{
+    return 8 * s->dirs_failed[i] + 4 * s->dirs_cordoned[i] + 2 * s->dirs_full[i] + (i != wanted);
+}
+
+static bool is_better_dir(const struct kstore *s, size_t i, size_t than, size_t wanted)
+{
+    int a = rank_of(s, i, wanted), b = rank_of(s, than, wanted);
+    return a == b ? s->opener.dirs_used[i] < s->opener.dirs_used[than] : a < b;
+}
+
+// Uses the directory that has the log, or else the best one with the fewest logs.
+static enum err open_log(struct kstore *s, struct kwork *w)
+{
+    struct kstore_log *l = w->log;
+    enum err e = ERR_NOTFOUND;
+    size_t best = 0;
+    for (size_t i = 0; i < s->dirs_n && e == ERR_NOTFOUND; i++) {
+        if (is_better_dir(s, i, best, w->open.wanted_dir)) {
+            best = i;
+        }
+        if (s->dirs_failed[i] && w->open.is_new) {
+            continue;
+        }
+        e = open_existing(s->dirs[i], w, w->task->now);
+        l->dir = i;
+    }
+    if (e == ERR_NOTFOUND) {
+        l->dir = best;
+        bool is_lost = w->open.had_log && plog_may_be_lost(s->dirs, s->dirs_n, &w->open.id);
+        e = plog_mark_missing(s->dirs[best], &w->open.id, w->open.is_relied_on, is_lost);
+        e = e ? e
+              : plog_open(s->dirs[best], &w->open.id, &w->open.conf, PLOG_OPEN_OR_CREATE,
+                          w->task->now, &l->plog);
+    }
+    return e;
+}
+
+static void ignore_file(void *ctx, const char *name, uint64_t size)
+{
+    (void)ctx, (void)name, (void)size;
+}
+
+// No write shows that a directory is broken while its logs are idle. Every new log is looked for
+// in it, so none could be created until it counts as failed.
+static enum err open_or_fail_dir(struct kstore *s, struct kwork *w)
+{
+    enum err e = open_log(s, w);
+    while (e == ERR_IO && !s->dirs_failed[w->log->dir] &&
+           s->env->ops->list(s->env, s->dirs[w->log->dir]->path, ignore_file, NULL) == ERR_IO) {
+        kstore_fail_dir(s, w->log->dir);
+        e = w->open.is_new ? open_log(s, w) : e;
+    }
+    return e;
+}
+
+static void do_open(struct kstore *s, struct kwork *w)
+{
+    struct kstore_log *l = w->log;
+    w->open.no_files = s->opener.room <= 0;
+    enum err e = w->open.no_files ? ERR_NOSPACE : open_or_fail_dir(s, w);
+    w->error = error_of(e);
+    w->open.no_space = e == ERR_NOSPACE || e == ERR_NOFILES;
+    s->opener.lacked_files |= e == ERR_NOFILES;
+    if (e && !w->open.no_files) {
+        log_error(&s->env->log, "%.*s-%d: cannot open the log: %s", SLICE_ARG(w->open.id.topic),
+                  w->open.id.partition, err_text(e));
+    }
+    if (e) {
+        return;
+    }
+    w->open.is_blank = w->open.had_log && plog_is_blank(l->plog);
+    w->open.is_incomplete = plog_is_incomplete(l->plog, w->open.is_relied_on);
+    s->opener.dirs_used[l->dir]++;
+    s->opener.room--;
+    l->queue->flush_messages = w->open.flush_messages;
+    if (w->epoch >= 0 && !w->open.is_incomplete) {
+        plog_begin_epoch(l->plog, w->epoch);
+    }
+    if (w->open.flush_messages != INT64_MAX) {
+        // After a crash of the process the last records may be in the page cache only. They must be
+        // durable before a consumer reads them or a producer's retry is acknowledged.
+        (void)!plog_flush(l->plog); // plog_state() reports a failure
+    }
+    w->state = plog_state(l->plog);
+}
+
+// A log is never opened if its topic was already being deleted when this broker started. A folder
+// with the id of another topic stays.
+static void delete_unopened(struct kstore *s, struct kwork *w)
+{
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        struct plog *log;
+        enum err failure = plog_open(s->dirs[i], &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING,
+                                     w->task->now, &log);
+        failure = failure ? failure : plog_delete(&log);
+        e = failure && failure != ERR_NOTFOUND && failure != ERR_EXISTS ? failure : e;
+    }
+    w->error = error_of(e);
+}
+
+static void do_close(struct kstore *s, struct kwork *w, bool delete)
+{
+    struct kstore_log *l = w->log;
+    if (l->plog && delete && w->open.is_reassigned && !w->open.keeps_log) {
+        w->open.keeps_log = plog_keep_aside(s->dirs[l->dir], &w->open.id) != ERR_OK;
+    }
+    if (l->plog) {
+        s->opener.dirs_used[l->dir]--;
+        s->opener.room++;
+        w->open.is_durable = !delete && !plog_state(l->plog).failed && !plog_journal_leave(l->plog);
+        enum err e = !delete             ? plog_close(&l->plog, true)
+                     : w->open.keeps_log ? plog_close_as_stray(&l->plog)
+                                         : plog_delete(&l->plog);
+        w->error = error_of(e);
+    } else if (delete && w->open.id.topic.n) {
+        delete_unopened(s, w);
+    }
+}
+
+// The logs of this task and of the CLOSE tasks that directly follow it share their syncs.
+static void settle_closing(struct kstore *s, const struct kstore_task *t)
+{
+    struct plog **logs = NULL;
+    size_t n = 0, cap = 0;
+    for (; t && t->op == KSTORE_CLOSE; t = TAILQ_NEXT(t, link)) {
+        if (t->work->log->plog) {
+            mem_grow((void **)&logs, &cap, n + 1, sizeof(struct plog *));
+            logs[n++] = t->work->log->plog;
+        }
+    }
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        plog_settle_many(s->dirs[i], logs, n);
+    }
+    mem_free((void *)logs);
+}
+
+static void run(struct env_job *job)
+{
+    struct kstore *s = job->owner;
+    const struct kstore_task *t, *before = NULL;
+    TAILQ_FOREACH (t, &s->opener.running, link) {
+        if (t->op == KSTORE_CLOSE && s->opener.closes_all && !(before && before->op == t->op)) {
+            settle_closing(s, t);
+        }
+        if (t->op == KSTORE_OPEN) {
+            do_open(s, t->work);
+        } else if (t->run) {
+            t->run(s, t->work->task);
+        } else {
+            do_close(s, t->work, t->op == KSTORE_DELETE);
+        }
+        before = t;
+    }
+}
+
+// ---- on the loop
+
+static void on_opened(struct kstore *s, const struct kwork *w)
+{
+    struct kqueue *q = w->log->queue;
+    if (w->open.no_files) {
+        log_some(&s->env->log, LOG_ERROR, LOG_MANY, 0, "%.*s-%d stays offline: " KOPEN_FILES_TEXT,
+                 SLICE_ARG(w->open.id.topic), w->open.id.partition, (long long)s->loop->files.max,
+                 (long long)kopen_files_logs_max(s->loop->files.max));
+    }
+    if (!w->error) {
+        mem_grow((void **)&s->logs, &s->logs_cap, s->logs_n + 1, sizeof(struct kstore_log *));
+        q->index = s->logs_n++;
+        q->is_listed = true;
+        q->state = w->state;
+        q->compacts = w->open.conf.cleanup_compact;
+        s->logs[q->index] = w->log;
+        kstore_note_state(s, w->log, &w->state);
+        ksyncs_watch(q, &w->state);
+    }
+    if (!w->error && q->openers == 1) {
+        kmoves_on_opened(s, w);
+    }
+}
+
+static void unlist(struct kstore *s, struct kqueue *q)
+{
+    s->logs[q->index] = s->logs[--s->logs_n];
+    s->logs[q->index]->queue->index = q->index;
+    q->is_listed = false;
+}
+
+static void on_retry(void *store)
+{
+    ((struct kstore *)store)->may_open_more = true;
+}
+
+static void on_job(struct kstore *s, struct kstore_job *j)
+{
+    (void)j;
+    if (s->opener.lacked_files) {
+        s->opener.lacked_files = false;
+        kloop_after(s->loop, &s->opener.retry, RETRY_MS);
+    }
+    for (struct kstore_task *t; (t = TAILQ_FIRST(&s->opener.running));) {
+        struct kqueue *q = t->work->log->queue;
+        TAILQ_REMOVE(&s->opener.running, t, link);
+        if (t->op == KSTORE_OPEN) {
+            on_opened(s, t->work);
+        } else if (t->work->open.is_durable || (t->op == KSTORE_DELETE && !t->work->error)) {
+            kjournal_set_lap(q, 0);
+        }
+        if (--q->openers == 0 && !q->is_listed) {
+            kqueue_free(t->work->log);
+        }
+        kstore_end_task(s, t);
+    }
+}
+
+void kopener_init(struct kstore *s)
+{
+    s->opener = (struct kopener){.job = {.job.run = run, .done = on_job},
+                                 .dirs_used = mem_zalloc((s->dirs_n + 1) * sizeof(size_t))};
+    ktimer_init(&s->opener.retry, on_retry, s);
+    TAILQ_INIT(&s->opener.next);
+    TAILQ_INIT(&s->opener.running);
+}
+
+void kopener_put(struct kstore *s, struct kstore_task *t)
+{
+    struct kqueue *q = kqueue_of(s, t->work->log);
+    t->work->task = t;
+    q->openers++;
+    q->closes = t->op != KSTORE_OPEN;
+    kloop_cancel(s->loop, &q->flush_timer);
+    if (q->closes) {
+        kmoves_on_closing(s, t->work);
+    }
+    TAILQ_INSERT_TAIL(&s->opener.next, t, link);
+}
+
+bool kopener_is_idle(const struct kstore *s)
+{
+    return TAILQ_EMPTY(&s->opener.next) && TAILQ_EMPTY(&s->opener.running);
+}
+
+// A log that is being opened has no index in kstore.logs yet, so it is closed by a later job.
+static bool may_begin(const struct kstore_task *t, bool is_first)
+{
+    const struct kqueue *q = t->work->log->queue;
+    return kqueue_is_idle(q) && (t->op == KSTORE_OPEN || is_first || q->openers == 1);
+}
+
+void kopener_turn(struct kstore *s)
+{
+    struct kopener *o = &s->opener;
+    if (TAILQ_EMPTY(&o->next) || !TAILQ_EMPTY(&o->running)) {
+        return;
+    }
+    o->closes_all = kloop_is_closing(s->loop);
+    o->room = kopen_files_logs_max(s->loop->files.max) - (int64_t)s->logs_n;
+    struct kstore_task *t;
+    for (int n = 0; (t = TAILQ_FIRST(&o->next)) && (n < TASKS_MAX || o->closes_all); n++) {
+        struct kstore_log *l = t->work->log;
+        if (!may_begin(t, n == 0)) {
+            break;
+        }
+        if (l->queue->is_listed && l->queue->high_watermark >= 0) {
+            plog_set_high_watermark(l->plog, l->queue->high_watermark);
+        }
+        if (l->queue->is_listed) {
+            unlist(s, l->queue);
+        }
+        if (t->op == KSTORE_OPEN) {
+            t->work->open.wanted_dir = kmoves_wanted_dir(s, &t->work->open.id);
+        }
+        TAILQ_REMOVE(&o->next, t, link);
+        TAILQ_INSERT_TAIL(&o->running, t, link);
+    }
+    if (!TAILQ_EMPTY(&o->running)) {
+        kstore_put_on_lane(s, ENV_LANE_LOG, &o->job);
+    }
+}

@@ -1,0 +1,416 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The queue of one log, on the loop: it chooses the works of the log's next job, and completes
+// them.
+//
+//   ordered -> a check, if the batch is compressed -> the log's job -> written -> complete
+//
+// With flush.messages, an append stays in `written` until it is durable. So no producer gets a
+// response and no follower acknowledges its records before that. A leader's followers fetch them at
+// once, so that all replicas sync at the same time. Small appends are made durable by the
+// directory's journal, and others by a sync of the log. A sync runs beside the log's jobs, which
+// begin and end it, and all appends that arrive meanwhile share the next one.
+#include "base/mem.h"
+#include "broker/storage/store/store.h"
+
+enum {
+    JOB_WEIGHT = 1024 * 1024, // a job takes no further append beyond it
+    SLOW_MS = 100,            // see kqueue.slow_until
+    SEARCHES_MAX = 2,         // a search by time may read and decompress a lot
+    SPARE_MAX = 128
+};
+
+void kqueues_init(struct kqueues *all)
+{
+    *all = (struct kqueues){0};
+    STAILQ_INIT(&all->due);
+    STAILQ_INIT(&all->searches);
+}
+
+static void free_job(struct klog_job *j)
+{
+    plog_validator_free(&j->validator);
+    buf_fini(&j->entry);
+    mem_free(j);
+}
+
+void kqueues_fini(struct kqueues *all)
+{
+    for (struct klog_job *j; (j = SLIST_FIRST(&all->spare));) {
+        SLIST_REMOVE_HEAD(&all->spare, link);
+        free_job(j);
+    }
+}
+
+struct kqueue *kqueue_of(struct kstore *s, struct kstore_log *l)
+{
+    if (!l->queue) {
+        struct kqueue *q = l->queue = mem_alloc(sizeof(*q));
+        *q = (struct kqueue){.store = s, .log = l, .high_watermark = -1};
+        STAILQ_INIT(&q->reads);
+        STAILQ_INIT(&q->ordered);
+        STAILQ_INIT(&q->written);
+        STAILQ_INIT(&q->sync_works);
+    }
+    return l->queue;
+}
+
+bool kqueue_is_idle(const struct kqueue *q)
+{
+    return !q->users && !q->job && !q->is_due && q->sync_state == KSYNC_NONE;
+}
+
+void kqueue_free(struct kstore_log *l)
+{
+    must(kqueue_is_idle(l->queue));
+    kloop_cancel(l->queue->store->loop, &l->queue->flush_timer);
+    mem_free(l->queue);
+    l->queue = NULL;
+}
+
+// ---- works that arrive
+
+void kqueue_set_due(struct kqueue *q)
+{
+    if (!q->is_due) {
+        q->is_due = true;
+        STAILQ_INSERT_TAIL(&q->store->queues.due, q, due_link);
+    }
+}
+
+static bool is_search(const struct kwork *w)
+{
+    return w->task->op == KSTORE_FIND_TIME && w->time.wanted != PLOG_LATEST &&
+           w->time.wanted != PLOG_EARLIEST;
+}
+
+// It needs no disk, and changes nothing. One request can have many for the same log.
+static bool is_lookup(const struct kwork *w)
+{
+    enum kstore_task_op op = w->task->op;
+    return op == KSTORE_FIND_EPOCH || op == KSTORE_LIST_PRODUCERS ||
+           (op == KSTORE_FIND_TIME && !is_search(w));
+}
+
+static bool holds_log(const struct kstore_task *t)
+{
+    return t->op == KSTORE_TRUNCATE || (t->op == KSTORE_RUN && !t->is_short);
+}
+
+bool kstore_is_open(const struct kstore_log *l)
+{
+    return l->queue && l->queue->is_listed && !l->queue->openers;
+}
+
+bool kstore_is_held(const struct kstore_log *l)
+{
+    return l->queue && l->queue->holders;
+}
+
+void kstore_set_high_watermark(struct kstore_log *l, int64_t offset)
+{
+    l->queue->high_watermark = offset;
+}
+
+void kqueue_put(struct kstore *s, struct kwork *w)
+{
+    struct kqueue *q = w->log->queue;
+    must(q->is_listed);
+    if (is_search(w)) {
+        STAILQ_INSERT_TAIL(&s->queues.searches, w, link);
+        return;
+    }
+    if (w->task->op == KSTORE_SYNC) {
+        STAILQ_INSERT_TAIL(&q->sync_works, w, link);
+        q->wants_sync = true;
+        w->durable.sync = UINT64_MAX; // until a job takes wants_sync
+    } else {
+        STAILQ_INSERT_TAIL(w->task->op == KSTORE_READ ? &q->reads : &q->ordered, w, link);
+    }
+    q->holders += holds_log(w->task);
+    kqueue_set_due(q);
+}
+
+// ---- a job has run
+
+static void run_sync(struct env_job *job)
+{
+    plog_sync_run(((struct kqueue *)((char *)job - offsetof(struct kqueue, sync_job)))->sync);
+}
+
+static void on_synced(struct kstore *s, struct kstore_job *j)
+{
+    (void)s;
+    struct kqueue *q = (struct kqueue *)((char *)j - offsetof(struct kqueue, sync_job));
+    q->sync_state = KSYNC_HAS_RUN;
+    kqueue_set_due(q);
+}
+
+static void follow_syncs(struct kstore *s, struct kqueue *q, const struct klog_job *j)
+{
+    q->syncs_ended += j->ended != NULL;
+    if (j->has_synced) {
+        kjournal_set_lap(q, q->next_lap);
+    }
+    q->syncs_begun += j->began_sync;
+    q->next_lap = j->began_sync ? 0 : q->next_lap;
+    if (j->begun) {
+        q->sync = j->begun;
+        q->sync_state = KSYNC_RUNS;
+        q->sync_job = (struct kstore_job){.job.run = run_sync, .done = on_synced};
+        kstore_spawn(s, ENV_WORK_WAIT, &q->sync_job);
+    } else if (j->began_sync) {
+        q->syncs_ended++;
+        kjournal_set_lap(q, j->state.failed ? q->lap : 0);
+    }
+}
+
+// Sets what the job's appends wait for.
+static void make_durable(struct kqueue *q, const struct klog_job *j, struct kdurable *durable)
+{
+    if (j->has_entry && !j->entry.n) {
+        return; // the works before them wait for these records
+    }
+    durable->journal_write = j->has_entry ? kjournal_add(q, buf_slice(&j->entry), j->follows) : 0;
+    if (!durable->journal_write) {
+        durable->sync = q->syncs_begun + !j->began_sync;
+        q->wants_sync |= !j->began_sync;
+        q->retracts = j->has_entry;
+        kjournal_want(q);
+    }
+}
+
+static bool is_durable(const struct kqueue *q, const struct kwork *w)
+{
+    return w->durable.sync <= q->syncs_ended &&
+           w->durable.journal_write <= kjournal_of(q)->writes_ended;
+}
+
+// A work that has waited reports the latest state, but no records that still wait.
+static void update_state(struct kqueue *q, struct kwork *w)
+{
+    q->durable_end = w->state.end;
+    if (w->task->on_unsynced) {
+        w->state = q->state;
+        w->state.unsynced = q->state.end - q->durable_end;
+    } else {
+        w->state.damaged = q->state.damaged;
+        w->state.failed = q->state.failed;
+    }
+    if (q->state.failed && !w->error) {
+        w->error = KERR_KAFKA_STORAGE_ERROR;
+    }
+}
+
+static void end_written(struct kqueue *q)
+{
+    for (struct kwork *w; (w = STAILQ_FIRST(&q->written)) && is_durable(q, w);) {
+        STAILQ_REMOVE_HEAD(&q->written, link);
+        if (w->durable.is_needed) {
+            update_state(q, w);
+        }
+        q->holders -= holds_log(w->task);
+        kstore_end_work(q->store, w);
+    }
+    for (struct kwork *w; (w = STAILQ_FIRST(&q->sync_works)) && is_durable(q, w);) {
+        STAILQ_REMOVE_HEAD(&q->sync_works, link);
+        kstore_end_work(q->store, w);
+    }
+    kqueue_set_due(q);
+}
+
+void kqueue_on_journal(struct kqueue *q)
+{
+    const struct kjournal *journal = kjournal_of(q);
+    struct kwork *w = journal->state == KJOURNAL_FAILED ? STAILQ_FIRST(&q->written) : NULL;
+    for (; w; w = STAILQ_NEXT(w, link)) {
+        if (w->durable.journal_write > journal->writes_ended) {
+            w->durable.journal_write = 0;
+            w->durable.sync = q->syncs_begun + 1;
+            q->wants_sync = true;
+        }
+    }
+    if (!q->job) { // or else the end of that job does it
+        end_written(q);
+    }
+}
+
+static void add_written(struct kqueue *q, struct kwork *w, struct kdurable durable)
+{
+    w->durable = durable;
+    STAILQ_INSERT_TAIL(&q->written, w, link);
+    if (durable.is_needed && w->task->on_unsynced) {
+        w->state.unsynced = w->state.end - q->durable_end;
+        w->task->on_unsynced(w->task, w);
+    }
+}
+
+static void on_job(struct kstore *s, struct kstore_job *job)
+{
+    struct klog_job *j = (struct klog_job *)job;
+    struct kqueue *q = j->queue;
+    bool has_waited = !STAILQ_EMPTY(&q->written);
+    // A duplicate has no records of its own, but is not acknowledged if the first one is lost.
+    struct kdurable durable = {.is_needed = j->must_sync || has_waited};
+    q->job = NULL;
+    kjournal_of(q)->appends -= j->is_awaited;
+    q->durable_end = has_waited ? q->durable_end : q->state.end;
+    q->state = j->state;
+    if (job->job.overran) {
+        s->overruns++;
+        q->slow_until = q->has_overrun ? mono_add_ms(s->env->now, SLOW_MS) : q->slow_until;
+    }
+    q->has_overrun = job->job.overran;
+    kstore_note_state(s, q->log, &j->state);
+    follow_syncs(s, q, j);
+    if (j->must_sync) {
+        make_durable(q, j, &durable);
+    }
+    ksyncs_watch(q, &j->state);
+    for (struct kwork *w; (w = STAILQ_FIRST(&j->works));) {
+        STAILQ_REMOVE_HEAD(&j->works, link);
+        if (w->task->op == KSTORE_READ || is_search(w) || (is_lookup(w) && durable.is_needed)) {
+            w->state.segments = durable.is_needed ? 0 : w->state.segments; // it may be unsynced
+            s->queues.searching -= is_search(w);
+            kstore_end_work(s, w);
+        } else {
+            add_written(q, w, durable);
+        }
+    }
+    end_written(q);
+    if (s->queues.spare_n < SPARE_MAX) {
+        s->queues.spare_n++;
+        SLIST_INSERT_HEAD(&s->queues.spare, j, link);
+    } else {
+        free_job(j);
+    }
+}
+
+// ---- the next job
+
+static size_t weight_of(const struct kwork *w)
+{
+    enum kstore_task_op op = w->task->op;
+    return KWORK_WEIGHT + (op == KSTORE_APPEND   ? w->append.n
+                           : op == KSTORE_FOLLOW ? w->follow.n
+                                                 : 0);
+}
+
+static bool mixes(const struct kwork *w)
+{
+    return kstore_task_appends(w->task) || is_lookup(w);
+}
+
+// Returns the first ordered work if a job can take it now. Other works than appends and lookups
+// wait until the appends before them are durable. One that holds the log lets reads go first. It
+// may void the log's entries in the journal, so it must know whether a sync of them has failed.
+static struct kwork *next_ordered(const struct kqueue *q)
+{
+    struct kwork *w = q->checks ? NULL : STAILQ_FIRST(&q->ordered);
+    if (!w || mixes(w)) {
+        return w && !kcheck_is_needed(w) ? w : NULL;
+    }
+    bool must_wait = !STAILQ_EMPTY(&q->reads) ||
+                     ((q->lap || w->task->excludes_syncs) && q->sync_state == KSYNC_RUNS);
+    return STAILQ_EMPTY(&q->written) && !(holds_log(w->task) && must_wait) ? w : NULL;
+}
+
+static bool may_share_job(const struct kwork *first, const struct kwork *w)
+{
+    return mixes(first)
+               ? mixes(w)
+               : first->task->op == KSTORE_DELETE_RECORDS && w->task->op == first->task->op;
+}
+
+static enum env_work take_works(struct kqueue *q, struct klog_job *j)
+{
+    struct kwork *first = next_ordered(q), *w = first;
+    size_t *weight = &j->job.job.weight;
+    STAILQ_INIT(&j->works);
+    STAILQ_CONCAT(&j->works, &q->reads);
+    for (; w && *weight < JOB_WEIGHT && (w == first || may_share_job(first, w));
+         w = next_ordered(q)) {
+        STAILQ_REMOVE_HEAD(&q->ordered, link);
+        STAILQ_INSERT_TAIL(&j->works, w, link);
+        *weight += weight_of(w);
+    }
+    j->configures = first && first->task->op == KSTORE_CONFIGURE;
+    q->compacts = j->configures ? first->open.conf.cleanup_compact : q->compacts;
+    bool waits = q->searches || (first && holds_log(first->task)) ||
+                 q->store->env->now.ns < q->slow_until.ns;
+    q->searches = false;
+    j->follows = first && first->task->op == KSTORE_FOLLOW;
+    j->is_awaited = first && kstore_task_appends(first->task) && q->lap && !waits;
+    kjournal_of(q)->appends += j->is_awaited;
+    return waits ? ENV_WORK_WAIT : env_work_of(*weight);
+}
+
+static struct klog_job *new_job(struct kqueues *all)
+{
+    struct klog_job *j = SLIST_FIRST(&all->spare);
+    if (j) {
+        SLIST_REMOVE_HEAD(&all->spare, link);
+        all->spare_n--;
+        return j;
+    }
+    j = mem_zalloc(sizeof(*j));
+    j->validator = plog_validator_new();
+    return j;
+}
+
+static void begin_job(struct kstore *s, struct kqueue *q)
+{
+    struct klog_job *j = q->job = new_job(&s->queues);
+    *j = (struct klog_job){.job = {.job.run = klog_job_run, .done = on_job},
+                           .queue = q,
+                           .now = s->env->wall,
+                           .high_watermark = q->high_watermark,
+                           .may_sync = q->sync_state != KSYNC_RUNS,
+                           .journals = kjournal_of(q)->state == KJOURNAL_READY,
+                           .retracts = q->retracts,
+                           .validator = j->validator,
+                           .entry = j->entry};
+    q->high_watermark = -1;
+    q->retracts = false;
+    if (j->may_sync) {
+        j->ended = q->sync;
+        j->wants_sync = q->wants_sync;
+        q->sync = NULL;
+        q->sync_state = KSYNC_NONE;
+        q->wants_sync = false;
+    }
+    for (struct kwork *w = STAILQ_FIRST(&q->sync_works); w && j->wants_sync;
+         w = STAILQ_NEXT(w, link)) {
+        w->durable.sync = w->durable.sync < UINT64_MAX ? w->durable.sync : q->syncs_begun + 1;
+    }
+    kstore_spawn(s, take_works(q, j), &j->job);
+}
+
+static bool has_work(const struct kqueue *q)
+{
+    return !STAILQ_EMPTY(&q->reads) || next_ordered(q) || q->sync_state == KSYNC_HAS_RUN ||
+           (q->wants_sync && q->sync_state == KSYNC_NONE);
+}
+
+void kqueues_turn(struct kstore *s)
+{
+    struct kqueues *all = &s->queues;
+    for (struct kwork *w; all->searching < SEARCHES_MAX && (w = STAILQ_FIRST(&all->searches));) {
+        STAILQ_REMOVE_HEAD(&all->searches, link);
+        all->searching++;
+        STAILQ_INSERT_TAIL(&w->log->queue->reads, w, link);
+        w->log->queue->searches = true;
+        kqueue_set_due(w->log->queue);
+    }
+    for (struct kqueue *q; (q = STAILQ_FIRST(&all->due));) {
+        STAILQ_REMOVE_HEAD(&all->due, due_link);
+        q->is_due = false;
+        if (!q->job && has_work(q)) {
+            begin_job(s, q);
+        }
+        const struct kwork *w = STAILQ_FIRST(&q->ordered);
+        if (w && !q->checks && !(q->job && q->job->configures) && kcheck_is_needed(w)) {
+            kcheck_begin(q);
+        }
+    }
+}

@@ -1,0 +1,276 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// How a fetch gets its bytes: tasks of type KSTORE_READ. Each partition is read in two steps.
+//
+//   1. kreads_search(), in a job of the log, finds the segment that has the offset.
+//   2. read_partition() finds the batches in that segment. It leaves a large range in its file, to
+//      be sent from there, and copies a small range into the task.
+//
+// Step 2 is one job for all partitions of the task, which does not have their logs. It is short if
+// they are in the page cache. Conversions to old formats need much memory, so they run on the read
+// lane, one at a time. If a search has to continue in the next segment, it returns to step 1.
+#include "base/mem.h"
+#include "broker/storage/log/old_format.h"
+#include "broker/storage/store/store.h"
+#include "broker/wire/batch.h"
+
+enum {
+    READ_MIN = 64 * 1024,   // of a task's buffer
+    READ_WEIGHT = 8 * 1024, // of one partition
+    FILE_MIN = 16 * 1024    // fewer bytes are copied, which costs less than one more system call
+};
+
+static size_t smaller(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
+static bool is_pending(const struct kwork *w)
+{
+    return !w->read.found && !w->error;
+}
+
+// ---- step 1
+
+static void add_aborted(void *ctx, int64_t producer_id, int64_t first_offset)
+{
+    struct kwork *w = ctx;
+    mem_grow((void **)&w->read.aborted, &w->read.aborted_cap, w->read.aborted_n + 1,
+             sizeof(*w->read.aborted));
+    w->read.aborted[w->read.aborted_n++] = (struct kaborted){producer_id, first_offset};
+}
+
+static int16_t begin_search(const struct kstore_task *t, struct kwork *w)
+{
+    struct plog *log = w->log->plog;
+    struct plog_seek *s = &w->read.seek;
+    int16_t error = s->damaged ? plog_seek_pass_damage(log, s, &w->read.next) : KERR_NONE;
+    int64_t from = w->read.next > w->read.offset ? w->read.next : w->read.offset;
+    error = error ? error : plog_seek_begin(log, from, w->read.limit, s);
+    w->read.aborted_n = 0;
+    if (error || !t->committed) {
+        return error;
+    }
+    return plog_seek_aborted(log, s, smaller(w->read.max, t->room), add_aborted, w);
+}
+
+void kreads_search(struct kwork *w)
+{
+    w->error = begin_search(w->task, w);
+    w->read.cold = !w->error && plog_seek_is_cold(&w->read.seek, w->read.max);
+}
+
+// ---- step 2
+
+// Returns the offset after the batches if compaction has removed all their records, and else -1.
+static int64_t end_of_empty(struct slice in)
+{
+    int64_t end = -1;
+    struct kbatch b;
+    while (in.n && kbatch_peek(in, &b) == ERR_OK && b.bytes.n <= in.n) {
+        if (!kbatch_is_empty(&b)) {
+            return -1;
+        }
+        end = kbatch_last_offset(&b) + 1;
+        in = slice_skip(in, b.bytes.n);
+    }
+    return end;
+}
+
+// Replaces the batches that were just copied by messages of an old format. Decompressed bytes count
+// against the task's room, too, which bounds the work for one request.
+static int16_t convert(struct kstore_task *t, struct kwork *w, size_t max)
+{
+    struct slice batches = slice_of(t->data.p + w->read.at, w->read.n);
+    struct buf messages = {0};
+    size_t unpacked;
+    enum err e = plog_to_old(batches, t->format, w->read.offset, max, &messages, &unpacked);
+    t->room -= smaller(unpacked, t->room);
+    w->read.next = -1;
+    struct kbatch b;
+    while (!e && !messages.n && kbatch_next(&batches, &b) == ERR_OK) {
+        w->read.next = kbatch_last_offset(&b) + 1; // or the consumer fetches these markers for ever
+    }
+    t->data.n = w->read.at;
+    w->read.n = messages.n;
+    buf_put_slice(&t->data, buf_slice(&messages));
+    buf_fini(&messages);
+    t->has_records |= e && unpacked; // no further batch is decompressed without room
+    return e ? KERR_CORRUPT_MESSAGE : KERR_NONE;
+}
+
+// The search continues after batches without records. librdkafka takes a response that has only
+// such batches for a response whose first record did not fit.
+static void copy_range(struct kstore_task *t, struct kwork *w, const struct plog_range *r,
+                       size_t max)
+{
+    bool may_exceed = t->all_excess && (r->n > max || t->converts);
+    if (may_exceed && *t->all_excess >= t->all_excess_max) {
+        w->read.n = 0; // memory is short, so a later fetch gets these records
+        return;
+    }
+    size_t at = t->data.n, n;
+    buf_grow(&t->data, r->n > READ_MIN ? r->n : READ_MIN);
+    if (plog_range_read(r, t->data.p + at, &n)) {
+        w->error = KERR_KAFKA_STORAGE_ERROR;
+        return;
+    }
+    if (n) {
+        t->data.n = at + n;
+        w->read.at = at;
+        w->read.n = n;
+        w->read.next = end_of_empty(slice_of(t->data.p + at, n));
+    }
+    if (w->read.n && t->converts) {
+        w->error = convert(t, w, max);
+    }
+    if (t->all_excess && t->data.n > at + max) {
+        t->excess += t->data.n - at - max;
+        *t->all_excess += t->data.n - at - max;
+    }
+}
+
+static void read_partition(struct kstore_task *t, struct kwork *w)
+{
+    struct plog_range r;
+    size_t max = smaller(w->read.max, t->room);
+    w->error = plog_seek_end(&w->read.seek, max, !t->has_records, &r, &w->read.next);
+    if (t->take_range && r.n) {
+        w->error = t->take_range(t, w, &r) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+    } else if (t->from_files && !r.empty && r.n >= FILE_MIN && !w->read.aborted_n) {
+        // A response with aborted transactions needs the last offset, which only the batches have.
+        if (plog_range_warm(&r)) {
+            w->error = KERR_KAFKA_STORAGE_ERROR;
+        } else {
+            w->read.n = r.n;
+            w->read.range = r;
+            r = (struct plog_range){.fd = -1};
+        }
+    } else if (r.n) {
+        copy_range(t, w, &r, max);
+    }
+    plog_range_free(&r);
+    w->read.found = w->read.next < 0;
+    if (w->read.found) {
+        t->has_records |= w->read.n > 0;
+        t->room -= smaller(w->read.n, t->room);
+    }
+}
+
+static void read_pending(struct kstore_task *t)
+{
+    for (int32_t i = 0; i < t->work_n; i++) {
+        if (is_pending(&t->work[i])) {
+            read_partition(t, &t->work[i]);
+        }
+    }
+}
+
+static void run_task(struct env_job *job)
+{
+    read_pending(kstore_task_of_job((struct kstore_job *)job));
+}
+
+static void run_lane(struct env_job *job)
+{
+    struct kreads *r = (struct kreads *)job;
+    struct kstore_task *t;
+    for (size_t i = 0; i < r->closing.n; i++) {
+        plog_range_free(&r->closing.v[i]);
+    }
+    r->closing.n = 0;
+    TAILQ_FOREACH (t, &r->running, link) {
+        read_pending(t);
+    }
+}
+
+// ---- on the loop
+
+static void on_read(struct kstore *s, struct kstore_task *t)
+{
+    for (struct kwork *w = t->work; w < t->work + t->work_n; w++) {
+        if (is_pending(w)) {
+            t->left++;
+            kqueue_put(s, w);
+        }
+    }
+    if (t->left) {
+        return;
+    }
+    for (struct kwork *w = t->work; w < t->work + t->work_n; w++) {
+        w->log->queue->users--;
+    }
+    kstore_end_task(s, t);
+}
+
+static void on_task_job(struct kstore *s, struct kstore_job *j)
+{
+    on_read(s, kstore_task_of_job(j));
+}
+
+void kreads_on_found(struct kstore *s, struct kstore_task *t)
+{
+    if (t->converts) {
+        TAILQ_INSERT_TAIL(&s->reads.next, t, link);
+        return;
+    }
+    bool is_cold = false;
+    for (int32_t i = 0; i < t->work_n; i++) {
+        is_cold |= is_pending(&t->work[i]) && t->work[i].read.cold;
+    }
+    t->job = (struct kstore_job){
+        .job = {.run = run_task, .weight = (size_t)t->work_n * READ_WEIGHT}, .done = on_task_job};
+    kstore_spawn(s, is_cold ? ENV_WORK_READ : env_work_of(t->job.job.weight), &t->job);
+}
+
+static void on_lane_job(struct kstore *s, struct kstore_job *j)
+{
+    (void)j;
+    for (struct kstore_task *t; (t = TAILQ_FIRST(&s->reads.running));) {
+        TAILQ_REMOVE(&s->reads.running, t, link);
+        on_read(s, t);
+    }
+    s->reads.runs = false;
+}
+
+void kreads_init(struct kreads *r)
+{
+    *r = (struct kreads){.job = {.job.run = run_lane, .done = on_lane_job}};
+    TAILQ_INIT(&r->next);
+    TAILQ_INIT(&r->running);
+}
+
+void kreads_fini(struct kreads *r)
+{
+    mem_free(r->closing.v);
+    mem_free(r->to_close.v);
+}
+
+bool kreads_is_idle(const struct kreads *r)
+{
+    return !r->runs && TAILQ_EMPTY(&r->next) && r->to_close.n == 0;
+}
+
+void kreads_close(struct kreads *r, struct plog_range *range)
+{
+    struct kranges *to = &r->to_close;
+    if (!plog_range_try_free(range)) {
+        mem_grow((void **)&to->v, &to->cap, to->n + 1, sizeof(*to->v));
+        to->v[to->n++] = *range;
+        *range = (struct plog_range){.fd = -1};
+    }
+}
+
+void kreads_turn(struct kstore *s)
+{
+    struct kreads *r = &s->reads;
+    if (r->runs || kreads_is_idle(r)) {
+        return;
+    }
+    struct kranges empty = r->closing;
+    r->closing = r->to_close;
+    r->to_close = empty;
+    TAILQ_CONCAT(&r->running, &r->next, link);
+    r->runs = true;
+    kstore_put_on_lane(s, ENV_LANE_READ, &r->job);
+}

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The job of one log: runs its works in order, as calls of broker/storage/log.
+#include "broker/storage/log/journal.h"
+#include "broker/storage/store/store.h"
+
+// ---- appends
+
+// Consecutive appends are made in two steps, so that their batches share a write.
+static void begin_append(struct klog_job *j, struct kwork *w)
+{
+    struct plog *log = w->log->plog;
+    if (w->append.is_checked) {
+        w->state.end = plog_append_checked(log, w->append.checked.batch, w->epoch,
+                                           w->append.continues, j->now, &w->append.out);
+    } else {
+        plog_validator_use(j->validator, &w->task->budget);
+        w->state.end = plog_append_later(log, j->validator, w->append.batch, w->append.n, w->epoch,
+                                         w->append.continues, j->now, &w->append.out);
+    }
+}
+
+// Returns the first work behind the appends.
+static struct kwork *run_appends(struct klog_job *j, struct kwork *first)
+{
+    struct kwork *behind = first;
+    for (; behind && behind->task->op == KSTORE_APPEND; behind = STAILQ_NEXT(behind, link)) {
+        begin_append(j, behind);
+    }
+    plog_append_end(first->log->plog);
+    struct plog_state state = plog_state(first->log->plog);
+    for (struct kwork *w = first; w != behind; w = STAILQ_NEXT(w, link)) {
+        int64_t end = w->state.end;
+        buf_fini(&w->append.checked.remade);
+        w->error = w->append.out.error;
+        w->state = state;
+        w->state.end = state.end < end ? state.end : end; // without later appends
+    }
+    return behind;
+}
+
+// ---- other works
+
+static void configure(struct kqueue *q, const struct kwork *w)
+{
+    struct plog *log = w->log->plog;
+    plog_configure(log, &w->open.conf);
+    q->flush_messages = w->open.flush_messages;
+    if (w->epoch > plog_state(log).leader_epoch) {
+        plog_begin_epoch(log, w->epoch);
+    }
+}
+
+static int16_t follow(struct plog *log, struct slice batches, struct wall now)
+{
+    struct plog_appended out;
+    plog_append_as_follower(log, batches, now, &out);
+    return out.error;
+}
+
+static int16_t truncate_at(struct plog *log, int64_t offset)
+{
+    enum err e =
+        offset > plog_state(log).end ? plog_reset(log, offset) : plog_truncate(log, offset);
+    return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+}
+
+static void run_work(struct klog_job *j, struct kwork *w)
+{
+    struct plog *log = w->log->plog;
+    switch (w->task->op) {
+    case KSTORE_CONFIGURE:
+        configure(j->queue, w);
+        break;
+    case KSTORE_READ:
+        kreads_search(w);
+        break;
+    case KSTORE_FIND_TIME:
+        w->error = plog_find_time(log, w->time.wanted, w->time.limit, &w->time.out);
+        break;
+    case KSTORE_FIND_EPOCH:
+        w->epoch_end.out = plog_epoch_end(log, w->epoch_end.wanted);
+        break;
+    case KSTORE_LIST_PRODUCERS:
+        w->producers.n = plog_list_producers(log, &w->producers.v);
+        break;
+    case KSTORE_DELETE_RECORDS:
+        w->error = plog_delete_records(log, w->delete_before);
+        break;
+    case KSTORE_END_TXN:
+        plog_end_txn(log, &w->append.txn, w->epoch, j->now, &w->append.out);
+        w->error = w->append.out.error;
+        break;
+    case KSTORE_FOLLOW:
+        w->error = follow(log, w->follow, j->now);
+        break;
+    case KSTORE_TRUNCATE:
+        w->error = truncate_at(log, w->truncate);
+        break;
+    default:
+        must(w->task->op == KSTORE_RUN);
+        w->task->run(j->queue->store, w->task);
+    }
+    w->state = plog_state(log);
+}
+
+// ---- the job
+
+// broker/storage/log logs a sync that fails, and plog_state() reports it.
+void klog_job_run(struct env_job *job)
+{
+    struct klog_job *j = (struct klog_job *)job;
+    struct kqueue *q = j->queue;
+    struct plog *log = q->log->plog;
+    if (j->high_watermark >= 0) {
+        plog_set_high_watermark(log, j->high_watermark);
+    }
+    if (j->retracts) {
+        plog_journal_retract(log);
+    }
+    j->has_synced = j->ended && plog_sync_end(&(struct plog_sync *){j->ended}) == ERR_OK;
+    int64_t end = plog_state(log).end;
+    bool appends = false;
+    for (struct kwork *w = STAILQ_FIRST(&j->works); w;) {
+        appends |= kstore_task_appends(w->task);
+        if (w->task->op == KSTORE_APPEND) {
+            w = run_appends(j, w);
+        } else {
+            run_work(j, w);
+            w = STAILQ_NEXT(w, link);
+        }
+    }
+    j->state = plog_state(log);
+    if (appends) {
+        q->unsynced += j->state.end - end;
+        j->must_sync = q->unsynced >= q->flush_messages;
+    }
+    // An entry is made only if no sync begins, which would cover the same records.
+    bool syncs = j->may_sync && j->wants_sync;
+    j->has_entry = j->must_sync && j->journals && !syncs &&
+                   plog_journal_copy(log, KJOURNAL_ENTRY_MAX, &j->entry);
+    j->began_sync = syncs || (j->may_sync && j->must_sync && !j->has_entry);
+    j->begun = j->began_sync ? plog_sync_begin(log) : NULL;
+    q->unsynced = j->began_sync || j->has_entry ? 0 : q->unsynced;
+}

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds the directories of log.dirs that are full. A probe reads the free space and writes a file,
+// so that quotas and a lack of inodes count, too. It runs after a write has failed, and twice a
+// second in a cluster, for metrics, or while a directory is full. While an append is late, the
+// probe also syncs its file, which tells a disk that hangs from a broker that is only busy.
+//
+// Records fill the disks of all replicas at the same time, and a controller needs space to let a
+// topic be deleted. So on a controller each directory has a file in reserve. When the disk is full,
+// that file is removed, and appends are refused until it can be written again.
+#include "base/mem.h"
+#include "broker/storage/log/file.h"
+#include "broker/storage/store/store.h"
+
+#define PROBE_FILE   "reeve-probe"
+#define RESERVE_FILE "reeve-reserve"
+
+enum {
+    PAUSE_MS = 500,
+    BLOCK_BYTES = 4096,
+    // A full directory has space again when the largest batch fits, within these bounds.
+    NEEDED_MIN = 1 << 20,
+    NEEDED_MAX = 128 << 20,
+    RESERVE_MAX = 16 << 20, // or the size of a segment, if that is less
+    RESERVE_PIECE = 64 << 10
+};
+
+// ---- in a job
+
+// Errors other than a lack of space are for the logs to find.
+static bool can_write(struct env *env, const char *dir, size_t n)
+{
+    uint8_t *zeros = mem_zalloc(n);
+    enum err e = plog_small_write(env, dir, PROBE_FILE, slice_of(zeros, n));
+    mem_free(zeros);
+    (void)!plog_small_remove(env, dir, PROBE_FILE);
+    return e != ERR_NOSPACE;
+}
+
+// `wanted` is 0 if no write was refused. The file is then written only if no block is free, because
+// a privileged process may still have some.
+static bool has_space(struct env *env, const char *dir, uint64_t wanted)
+{
+    uint64_t bytes;
+    if (env->ops->free_space(env, dir, &bytes)) {
+        bytes = UINT64_MAX;
+    }
+    if (!wanted) {
+        return bytes >= BLOCK_BYTES || can_write(env, dir, BLOCK_BYTES);
+    }
+    return bytes >= wanted && can_write(env, dir, NEEDED_MIN);
+}
+
+static bool make_reserve(struct env *env, const char *dir, uint64_t bytes)
+{
+    static const uint8_t zeros[RESERVE_PIECE];
+    char path[PLOG_PATH_MAX];
+    uint64_t at = 0, free_bytes = UINT64_MAX;
+    int fd;
+    plog_path(path, dir, RESERVE_FILE, "");
+    enum err e = env->ops->file_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &fd);
+    if (e) {
+        return e != ERR_NOSPACE;
+    }
+    e = env->ops->file_size(env, fd, &at);
+    if (!e && at < bytes && !env->ops->free_space(env, dir, &free_bytes) &&
+        free_bytes < 2 * bytes) {
+        e = ERR_NOSPACE;
+    }
+    for (; !e && at < bytes; at += RESERVE_PIECE) {
+        e = env->ops->file_write(env, fd, at, zeros, RESERVE_PIECE);
+    }
+    env->ops->file_close(env, fd);
+    return e != ERR_NOSPACE;
+}
+
+static void keep_reserve(struct kstore *store, size_t i)
+{
+    struct kspace_dir *d = &store->space.dirs[i];
+    d->has_space =
+        d->has_space && (d->has_reserve || make_reserve(store->env, d->path, store->space.reserve));
+    d->has_reserve = d->has_space;
+    plog_dir_refuse_appends(store->dirs[i], !d->has_space);
+    if (!d->has_space) {
+        (void)!plog_small_remove(store->env, d->path, RESERVE_FILE);
+    }
+}
+
+static void probe(struct kstore *store, struct kstore_task *task)
+{
+    (void)task;
+    for (size_t i = 0; i < store->dirs_n; i++) {
+        struct kspace_dir *d = &store->space.dirs[i];
+        d->has_space = store->dirs_failed[i] || has_space(store->env, d->path, d->wanted);
+        bool measures = store->space.measures && !store->dirs_failed[i];
+        d->measured = measures ? plog_dir_space(store->dirs[i]) : (struct plog_space){-1, -1};
+        if (store->space.syncs && !store->dirs_failed[i]) {
+            (void)!plog_small_write(store->env, d->path, PROBE_FILE, SLICE_LIT("probe"));
+            (void)!plog_small_sync(store->env, d->path, PROBE_FILE);
+            (void)!plog_small_remove(store->env, d->path, PROBE_FILE);
+        }
+        if (store->space.reserve && !store->dirs_failed[i]) {
+            keep_reserve(store, i);
+        }
+    }
+}
+
+// ---- on the loop
+
+static void on_probed(struct kstore_task *task)
+{
+    struct kstore *store = task->owner;
+    struct kspace *s = &store->space;
+    s->probes = false;
+    for (size_t i = 0; i < store->dirs_n; i++) {
+        struct kspace_dir *d = &s->dirs[i];
+        d->space = d->measured;
+        if (d->has_space && d->wanted && !s->is_due) {
+            d->needed = 0;
+        }
+        if (d->has_space != store->dirs_full[i]) {
+            continue;
+        }
+        store->dirs_full[i] = !d->has_space;
+        store->dirs_changed = true;
+        if (d->has_space) {
+            s->full_n--;
+            store->may_open_more = true;
+            log_some(&store->env->log, LOG_INFO, LOG_MANY, i, "log.dirs: %s has space again",
+                     d->path);
+        } else {
+            s->full_n++;
+            d->needed = d->needed ? d->needed : NEEDED_MIN;
+            d->needed = d->needed > 2 * s->reserve ? d->needed : 2 * s->reserve;
+            log_some(&store->env->log, LOG_ERROR, LOG_MANY, i,
+                     "no space left in log.dirs: %s; its replicas give way where others are in "
+                     "sync, and return when %llu bytes are free",
+                     d->path, (unsigned long long)d->needed);
+        }
+    }
+}
+
+void kspace_on_refused(struct kstore *store, size_t dir, int64_t bytes)
+{
+    struct kspace_dir *d = &store->space.dirs[dir];
+    bytes = bytes > store->set->replica_partition_max ? bytes : store->set->replica_partition_max;
+    bytes = bytes < NEEDED_MIN ? NEEDED_MIN : bytes > NEEDED_MAX ? NEEDED_MAX : bytes;
+    d->needed = d->needed > (uint64_t)bytes ? d->needed : (uint64_t)bytes;
+    store->space.is_due |= !store->dirs_full[dir];
+}
+
+// Whether an append has waited for so many suspicion timeouts.
+static bool is_late(const struct kstore *store, int64_t timeouts)
+{
+    const struct kstore_task *oldest = TAILQ_FIRST(&store->appends);
+    return oldest && store->set->suspicion_ms &&
+           mono_diff_ms(store->env->now, oldest->since) >= timeouts * store->set->suspicion_ms;
+}
+
+bool kspace_disk_hangs(const struct kstore *store)
+{
+    return is_late(store, 3) && store->space.probes &&
+           mono_diff_ms(store->env->now, store->space.since) >= store->set->suspicion_ms * 3 / 2;
+}
+
+void kspace_run(struct kstore *store, bool is_in_cluster)
+{
+    struct kspace *s = &store->space;
+    bool watches = s->full_n || is_in_cluster || store->set->is_controller || s->measures;
+    if (s->probes || kloop_is_stopping(store->loop) ||
+        !(s->is_due || (watches && !s->pause.place))) {
+        return;
+    }
+    for (size_t i = 0; i < store->dirs_n; i++) {
+        s->dirs[i].path = store->set->dirs[i];
+        s->dirs[i].wanted = s->dirs[i].needed;
+    }
+    int64_t segment = store->set->topic.segment_bytes;
+    s->reserve =
+        store->set->is_controller ? (uint64_t)(segment < RESERVE_MAX ? segment : RESERVE_MAX) : 0;
+    s->is_due = false;
+    s->probes = true;
+    s->syncs = is_in_cluster && is_late(store, 1);
+    s->since = store->env->now;
+    s->probe =
+        (struct kstore_task){.op = KSTORE_RUN, .owner = store, .run = probe, .done = on_probed};
+    kstore_put(store, &s->probe);
+    kloop_after(store->loop, &s->pause, PAUSE_MS);
+}

@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/storage/store/store.h"
+
+#include "base/mem.h"
+#include "broker/config/log_dirs.h"
+#include "broker/storage/log/dir.h"
+
+// ---- retention
+
+// broker/storage/log logs a failure, and the next round retries.
+static void apply_retention(struct kstore *s, struct kstore_task *t)
+{
+    struct kstore_log *l = t->work->log;
+    (void)!(s->dirs_full[l->dir] ? plog_make_room(l->plog, t->now)
+                                 : plog_apply_retention(l->plog, t->now));
+}
+
+static void on_retention_timer(void *owner)
+{
+    struct kstore *s = owner;
+    ktour_begin(&s->retention.tour);
+    kloop_after(s->loop, &s->retention.timer, s->set->retention_check_ms);
+}
+
+static void expire_producers(struct kstore *s, struct kstore_task *t)
+{
+    (void)s;
+    plog_expire_producers(t->work->log->plog, t->now);
+}
+
+static void on_producers_timer(void *owner)
+{
+    struct kstore *s = owner;
+    ktour_begin(&s->producers.tour);
+    kloop_after(s->loop, &s->producers.timer, s->set->producer_check_ms);
+}
+
+// ---- life
+
+void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *set,
+                 struct plog_dir **dirs, size_t dirs_n)
+{
+    *s = (struct kstore){.env = loop->env,
+                         .loop = loop,
+                         .set = set,
+                         .dirs = dirs,
+                         .dirs_n = dirs_n,
+                         .dirs_failed = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_failed)),
+                         .dirs_full = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_full)),
+                         .dirs_cordoned = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_cordoned)),
+                         .space.dirs = mem_zalloc((dirs_n + 1) * sizeof(struct kspace_dir)),
+                         .retention.tour.visit = {.op = KSTORE_RUN, .run = apply_retention}};
+    s->stamps.stored = mem_zalloc((dirs_n + 1) * sizeof(*s->stamps.stored));
+    TAILQ_INIT(&s->appends);
+    kqueues_init(&s->queues);
+    kopener_init(s);
+    kreads_init(&s->reads);
+    ksyncs_init(s);
+    kjournals_init(s);
+    ktimer_init(&s->retention.timer, on_retention_timer, s);
+    kloop_after(loop, &s->retention.timer, set->retention_check_ms);
+    s->producers.tour.visit =
+        (struct kstore_task){.op = KSTORE_RUN, .run = expire_producers, .is_short = true};
+    ktimer_init(&s->producers.timer, on_producers_timer, s);
+    kloop_after(loop, &s->producers.timer, set->producer_check_ms);
+    kcleaner_init(s);
+    kmoves_init(s);
+    kstore_configure(s);
+}
+
+void kstore_configure(struct kstore *s)
+{
+    kcleaner_configure(s);
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        s->dirs_cordoned[i] = klog_dirs_is_cordoned(s->set, i);
+    }
+}
+
+void kstore_fini(struct kstore *s)
+{
+    must(kstore_is_idle(s));
+    must(s->logs_n == 0);
+    kmoves_fini(s);
+    kreads_fini(&s->reads);
+    kjournals_fini(s);
+    kchecks_trim(&s->checks);
+    kqueues_fini(&s->queues);
+    mem_free(s->space.dirs);
+    mem_free(s->stamps.stored);
+    mem_free((void *)s->opener.dirs_used);
+    mem_free((void *)s->dirs_cordoned);
+    mem_free((void *)s->dirs_failed);
+    mem_free((void *)s->dirs_full);
+    mem_free((void *)s->logs);
+}
+
+bool kstore_is_idle(const struct kstore *s)
+{
+    return !s->tasks && !s->jobs && !s->syncs.in_round && s->cleaner.state == KCLEANER_IDLE &&
+           kreads_is_idle(&s->reads) && kmoves_are_idle(s);
+}
+
+// ---- jobs
+
+void kstore_spawn(struct kstore *s, enum env_work kind, struct kstore_job *j)
+{
+    j->job.owner = s;
+    s->jobs++;
+    s->env->ops->spawn(s->env, kind, &j->job);
+}
+
+void kstore_put_on_lane(struct kstore *s, enum env_lane lane, struct kstore_job *j)
+{
+    j->job.owner = s;
+    s->jobs++;
+    s->env->ops->job(s->env, lane, &j->job);
+}
+
+bool kstore_on_job(struct kstore *s, struct env_job *job)
+{
+    if (job->owner != s) {
+        return false;
+    }
+    struct kstore_job *j = (struct kstore_job *)job;
+    s->jobs--;
+    j->done(s, j);
+    return true;
+}
+
+void kstore_turn(struct kstore *s)
+{
+    ktour_turn(s, &s->retention.tour);
+    ktour_turn(s, &s->producers.tour);
+    ktour_turn(s, &s->syncs.tour);
+    ktour_turn(s, &s->cleaner.tour);
+    kmoves_turn(s);
+    kqueues_turn(s); // so that the journals know of the appends that begin
+    kjournals_turn(s);
+    kqueues_turn(s);
+    kopener_turn(s);
+    kreads_turn(s);
+}
+
+// ---- tasks
+
+static void run_without_log(struct env_job *job)
+{
+    struct kstore_task *t = kstore_task_of_job((struct kstore_job *)job);
+    t->run(job->owner, t);
+}
+
+static void on_run_without_log(struct kstore *s, struct kstore_job *j)
+{
+    kstore_end_task(s, kstore_task_of_job(j));
+}
+
+void kstore_put(struct kstore *s, struct kstore_task *t)
+{
+    must(t->done);
+    s->tasks++;
+    t->now = s->env->wall;
+    t->left = t->work_n;
+    if (kstore_task_appends(t)) {
+        t->since = s->env->now;
+        TAILQ_INSERT_TAIL(&s->appends, t, appends_link);
+    }
+    if (t->op == KSTORE_OPEN || t->op == KSTORE_CLOSE || t->op == KSTORE_DELETE) {
+        kopener_put(s, t);
+    } else if (t->work_n == 0) {
+        must(t->op == KSTORE_RUN);
+        t->job = (struct kstore_job){.job.run = run_without_log, .done = on_run_without_log};
+        kstore_spawn(s, ENV_WORK_WAIT, &t->job);
+    } else {
+        for (struct kwork *w = t->work; w < t->work + t->work_n; w++) {
+            w->task = t;
+            kqueue_of(s, w->log)->users++;
+            kqueue_put(s, w);
+        }
+    }
+}
+
+void kstore_fail_dir(struct kstore *s, size_t dir)
+{
+    if (!s->dirs_failed[dir]) {
+        s->dirs_failed[dir] = true;
+        s->dirs_changed = true;
+        log_error(&s->env->log,
+                  "log.dirs: %s has failed; its replicas go offline where others are in sync. "
+                  "Repair or replace it, and restart this broker",
+                  s->dirs[dir]->path);
+    }
+}
+
+void kstore_note_state(struct kstore *s, const struct kstore_log *l, const struct plog_state *state)
+{
+    if (state->failed) {
+        kstore_fail_dir(s, l->dir);
+    }
+}
+
+void kstore_end_task(struct kstore *s, struct kstore_task *t)
+{
+    s->tasks--;
+    if (kstore_task_appends(t)) {
+        TAILQ_REMOVE(&s->appends, t, appends_link);
+    }
+    t->done(t);
+}
+
+void kstore_end_work(struct kstore *s, struct kwork *w)
+{
+    struct kstore_task *t = w->task;
+    w->log->queue->users -= t->op != KSTORE_READ; // a read may have to search again
+    if (t->on_work) {
+        t->on_work(t, w);
+    }
+    if (--t->left) {
+        return;
+    }
+    if (t->op == KSTORE_READ) {
+        kreads_on_found(s, t);
+    } else {
+        kstore_end_task(s, t);
+    }
+}

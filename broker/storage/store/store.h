@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kstore: the logs of this broker's partitions. Its users pass it tasks: read task.h first.
+//
+//   kstore_put() -> the queue of each log (queue.c) -> kstore_turn() -> a job for each log (run.c)
+//                -> task->on_work for each log, then task->done, on the loop
+//
+// Each log has its own queue and its own jobs. So logs use all cores, and none waits for another.
+// One job at a time has a log, and meanwhile works gather for its next job. What takes long runs
+// beside that job: the check of compressed batches (check.c), the second step of a read (read.c), a
+// sync (queue.c), a write of the journal (journal.c) and compaction (cleaner.c).
+//
+// The loop knows the state that a log's last work has reported. The high watermark travels the
+// other way, with the next job.
+#pragma once
+
+#include "base/log_rate.h"
+#include "broker/base/loop.h"
+#include "broker/config/settings.h"
+#include "broker/storage/store/internal.h"
+#include "broker/storage/store/moves.h"
+
+struct kstore {
+    struct env *env;
+    struct kloop *loop;
+    const struct ksettings *set; // not for jobs, because the loop replaces it
+    struct plog_dir **dirs;      // of log.dirs
+    size_t dirs_n;
+    _Atomic bool *dirs_failed, *dirs_full, *dirs_cordoned; // for each one; jobs read them, too
+    // For broker/replication/replica, which clears them.
+    _Atomic bool dirs_changed; // a directory has failed, is full, or has space again
+    bool may_open_more;        // logs for which there was no space should be retried
+    bool logs_have_moved;      // to another directory
+
+    struct kstore_log **logs; // that are open
+    size_t logs_n, logs_cap;
+    size_t tasks, jobs;                // that are not done
+    TAILQ_HEAD(, kstore_task) appends; // the tasks that append, oldest first
+    int64_t overruns;                  // jobs of a log that have taken much longer than they should
+    struct kqueues queues;
+    struct kchecks checks;
+    struct kopener opener;
+    struct kreads reads;
+    struct ksyncs syncs;
+    struct kjournals journals;
+    struct kcleaner cleaner;
+    struct kspace space;
+    struct kstamps stamps;
+    struct kmoves moves;
+    struct {
+        struct ktimer timer;
+        struct ktour tour;
+    } retention, producers;
+};
+
+// The directories are open and locked, and the caller keeps them.
+void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *set,
+                 struct plog_dir **dirs, size_t dirs_n);
+void kstore_fini(struct kstore *s);      // when the store is idle
+void kstore_configure(struct kstore *s); // after the settings have changed
+bool kstore_is_idle(const struct kstore *s);
+
+void kstore_put(struct kstore *s, struct kstore_task *task);
+void kstore_set_high_watermark(struct kstore_log *l, int64_t offset);
+bool kstore_is_open(const struct kstore_log *l); // and no task is about to close it
+// Whether retention, a truncation or the like has the log, so that other works would wait long.
+bool kstore_is_held(const struct kstore_log *l);
+// Ends a round of the loop: starts the jobs that can begin.
+void kstore_turn(struct kstore *s);
+// Completes the job's works. Returns false if the job is not the store's.
+bool kstore_on_job(struct kstore *s, struct env_job *job);
+void kstore_sync(struct kstore *s);                // begins to sync all logs in the background
+void kstamps_put(struct kstore *s, int64_t count); // begins to stamp the directories
+
+// Renames to -stray the folder of each log that `belongs` denies. Call it once, at the start.
+typedef bool kstrays_filter(void *owner, struct slice topic, int32_t partition);
+void kstrays_set_aside(struct kstore *s, kstrays_filter *belongs, void *owner);
+bool kopener_is_idle(const struct kstore *s); // no log is being opened, closed or deleted
+
+// Frees a range that a task has read. Closing a deleted file is slow, so the read lane does that.
+void kreads_close(struct kreads *r, struct plog_range *range);
+
+// A write of at most `bytes` has got KAFKA_STORAGE_ERROR in a directory that has not failed.
+void kspace_on_refused(struct kstore *store, size_t dir, int64_t bytes);
+void kspace_run(struct kstore *store, bool is_in_cluster); // in each round: begins a due probe
+// Whether an append has waited for long, and the probe shows that the disk is the reason.
+bool kspace_disk_hangs(const struct kstore *store);

@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What users of the store hold: a handle for each log, and tasks. A task is one operation on the
+// logs of any number of partitions. Its owner fills it in and passes it to kstore_put().
+#pragma once
+
+#include <sys/queue.h>
+
+#include "broker/base/timers.h"
+#include "broker/storage/log/epochs.h"
+#include "broker/storage/log/plog.h"
+
+struct kstore;
+STAILQ_HEAD(kworks, kwork);
+
+// A job of any file of this folder.
+struct kstore_job {
+    struct env_job job; // first; its owner is the store
+    void (*done)(struct kstore *s, struct kstore_job *j);
+};
+
+// The owner zeroes the handle, and keeps it until the log is closed.
+struct kstore_log {
+    struct plog_state state; // the owner copies it from each work that completes
+    int64_t flush_ms;        // flush.ms; set by the owner
+    _Atomic size_t dir;      // index in log.dirs; the opener's job changes it until the log is open
+    struct plog *plog;       // only for jobs, and for kstore_task.on_work
+    struct kqueue *queue;    // the store's, from the log's first task until it is closed
+};
+
+enum kstore_task_op {
+    KSTORE_OPEN,
+    KSTORE_CONFIGURE,
+    KSTORE_CLOSE,
+    KSTORE_DELETE,
+    KSTORE_APPEND,
+    KSTORE_READ,
+    KSTORE_FIND_TIME,
+    KSTORE_FIND_EPOCH,
+    KSTORE_LIST_PRODUCERS,
+    KSTORE_DELETE_RECORDS,
+    KSTORE_END_TXN,
+    KSTORE_FOLLOW, // appends the batches that the leader has sent
+    KSTORE_TRUNCATE,
+    KSTORE_SYNC, // only for the store's own use
+    KSTORE_RUN   // calls the task's own function
+};
+
+// An aborted transaction, for consumers with isolation.level=read_committed.
+struct kaborted {
+    int64_t producer_id, first_offset;
+};
+
+// One partition's part of a task. Results are marked "out", and the owner frees their memory.
+struct kwork {
+    struct kstore_log *log;
+    void *item;               // for the owner
+    struct kstore_task *task; // this and the next two are the store's
+    STAILQ_ENTRY(kwork) link;
+    struct kdurable {
+        bool is_needed;
+        uint64_t sync, journal_write; // it waits for those with these numbers
+    } durable;
+    int32_t epoch;           // of the leader: OPEN, CONFIGURE, APPEND, END_TXN
+    int16_t error;           // out
+    struct plog_state state; // out: the log after this work; no segments: unknown
+    union {
+        struct { // OPEN, CONFIGURE, CLOSE, DELETE
+            struct plog_id id;
+            struct plog_conf conf;
+            int64_t flush_messages;
+            size_t wanted_dir;  // for a log that is created; the store's
+            bool is_new;        // so the log cannot be in a directory that has failed
+            bool had_log;       // the partition is older than this opening
+            bool is_relied_on;  // the cluster counts on the records of this replica
+            bool keeps_log;     // DELETE: its folder is only renamed to -stray
+            bool is_blank;      // out: see plog_is_blank()
+            bool is_reassigned; // DELETE: its topic goes on
+            bool is_incomplete; // out: the log may have lost some of those records
+            bool no_space;      // out: the error is a lack of disk space or of open files
+            bool is_durable;    // CLOSE, out: the log does not need the journal any more
+            bool no_files;      // out: it is the latter
+        } open;
+        struct {                 // APPEND, END_TXN
+            struct plog_txn txn; // END_TXN
+            uint8_t *batch;
+            size_t n;
+            bool continues; // see plog_append_later()
+            struct plog_appended out;
+            // Only for check.c.
+            bool is_checked;
+            uint64_t least_cost;
+            struct plog_checked checked;
+        } append;
+        struct {
+            int64_t offset, limit;   // records at and above the limit are not read
+            size_t max;              // bytes for this partition
+            size_t at, n;            // out: n bytes, at this position in kstore_task.data
+            struct plog_range range; // out: or in this file; see kreads_close()
+            struct kaborted
+                *aborted; // out, with kstore_task.committed: those that may overlap the bytes
+            size_t aborted_n, aborted_cap;
+            // Only for read.c.
+            struct plog_seek seek;
+            int64_t next; // the offset at which the search continues
+            bool found, cold;
+        } read;
+        struct {
+            int64_t wanted, limit; // a timestamp, and the offset below which it is searched
+            struct plog_timestamp_offset out;
+        } time;
+        struct {
+            int32_t wanted;
+            struct plog_epoch_end out;
+        } epoch_end;
+        struct { // LIST_PRODUCERS, out
+            struct plog_producer_info *v;
+            size_t n;
+        } producers;
+        struct slice follow;   // FOLLOW: the batches
+        int64_t delete_before; // DELETE_RECORDS
+        int64_t truncate;      // TRUNCATE: the new end; above the present end, it empties the log
+        double dirty_ratio;    // of the cleaner, out
+    };
+};
+
+// The works on one log run and complete in the order of their tasks, except that reads and searches
+// by time are not ordered. The works on different logs do not wait for each other.
+struct kstore_task {
+    TAILQ_ENTRY(kstore_task) link;
+    enum kstore_task_op op;
+    struct kwork *work; // OPEN, CONFIGURE, CLOSE and DELETE have exactly one, RUN at most one
+    int32_t work_n;
+    void *owner;
+    // Optional. A work has completed, and no job has its log. A read calls it after each search.
+    void (*on_work)(struct kstore_task *task, struct kwork *w);
+    // Optional. An append is in the log, and waits until it is durable. Without this function,
+    // nobody learns of its records before that.
+    void (*on_unsynced)(struct kstore_task *task, struct kwork *w);
+    // All works have completed. If there are several, their logs may be closed by now.
+    void (*done)(struct kstore_task *task);
+    // RUN: in a job. A DELETE without an open log may have it, too, and then does nothing else.
+    void (*run)(struct kstore *s, struct kstore_task *task);
+    bool is_short; // RUN: it does not wait for the disk
+
+    // The store's.
+    bool excludes_syncs; // RUN: it waits until no sync of its log runs
+    int32_t left;        // works that have not completed
+    struct wall now;
+    struct mono since; // if it appends: it is in kstore.appends from then on
+    TAILQ_ENTRY(kstore_task) appends_link;
+    struct kstore_job job;      // if the task as a whole is a job
+    struct plog_budget budget;  // APPEND
+    struct kcheck *last_costly; // APPEND: see check.c
+
+    // The rest is for READ.
+    size_t room;     // bytes for all partitions; the first batch is read whole even if it is larger
+    struct buf data; // out: the batches that were copied
+    // Bytes copied beyond the limits: by all consumers' tasks (NULL: a follower), and by this task.
+    _Atomic size_t *all_excess;
+    size_t excess, all_excess_max;
+    bool from_files; // a large range may stay in its file, and be sent from there
+    bool committed;  // lists the aborted transactions
+    bool converts;   // the consumer knows only message formats up to `format`
+    int8_t format;
+    bool has_records; // so far
+    // Optional. It gets the batches that were found, in a job, instead of the store's own copy or
+    // range. It sets w->read.n, and may take *r. With `converts` it runs on the read lane.
+    enum err (*take_range)(struct kstore_task *task, struct kwork *w, struct plog_range *r);
+};
+TAILQ_HEAD(kstore_tasks, kstore_task);
