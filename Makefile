@@ -188,7 +188,7 @@ $(BUILD)/examples/%: examples/%.c $(BUILD)/libreeve.a
 
 # The load and the bare server of bench/broker. It is not installed.
 $(BUILD)/kbench: $(patsubst %.c,$(BUILD)/rel/obj/%.o,$(wildcard bench/kbench/*.c)) \
-                 $(call archives,rel,broker/storage/log broker/wire src/base)
+                 $(call archives,rel,broker/storage/batch broker/wire src/base)
 	$(call say,LINK,$@)
 	$(Q)$(cc_rel) $(LDFLAGS_rel) $^ $(LIBS_rel) -o $@
 
@@ -215,7 +215,8 @@ ALL_SAN  := $(call archives,san,$(SUPPORT) $(FOLDERS))
 
 # Clang takes half a second for each object, so layers that no fuzzer uses are left out.
 FUZZED   := $(SUPPORT) $(addprefix broker/,cluster/format cluster/kraft outbound/decode \
-            $(addprefix coordination/,group share_state assign frame) storage/log \
+            $(addprefix coordination/,group share_state assign frame) \
+            $(addprefix storage/,compact log producers segment files batch) \
             auth metadata config wire base) \
             $(filter-out broker/% offline recipes src/node src/fle src/os $(LIB_TLS) \
             $(LIB_GSS),$(LAYERS))

@@ -2,9 +2,9 @@
 //
 // Any bytes as what a producer sends, in any message format, with right checksums. What a leader
 // accepts must be a batch whose header agrees with its records, and must convert to old messages.
-#include "broker/storage/log/old_format.h"
+#include "broker/storage/batch/old_format.h"
 #include "base/must.h"
-#include "broker/storage/log/codec.h"
+#include "broker/storage/batch/codec.h"
 #include "broker/storage/log/validate.h"
 #include "test/support/batch_sums.h"
 

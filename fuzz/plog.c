@@ -6,10 +6,10 @@
 #include "base/crc32c.h"
 #include "base/must.h"
 #include "broker/limits.h"
-#include "broker/storage/log/checkpoint.h"
-#include "broker/storage/log/codec.h"
-#include "broker/storage/log/epochs.h"
-#include "broker/storage/log/producers.h"
+#include "broker/storage/batch/codec.h"
+#include "broker/storage/files/checkpoint.h"
+#include "broker/storage/files/epochs.h"
+#include "broker/storage/producers/producers.h"
 #include "test/support/plog_kit.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "base/rng.h"
-#include "broker/storage/log/codec.h"
+#include "broker/storage/batch/codec.h"
 #include "fatal.h"
 
 // The defaults of Kafka's clients.

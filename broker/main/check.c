@@ -18,7 +18,7 @@
 #include "broker/main/program.h"
 #include "broker/main/service.h"
 #include "broker/outbound/os/listeners_tls.h"
-#include "broker/storage/log/owner.h"
+#include "broker/storage/files/owner.h"
 #include "os/env_uv.h"
 #include "reeve/reeve.h"
 

@@ -15,7 +15,7 @@
 #include "broker/cluster/takeover/takeover.h"
 #include "broker/cluster/zk/source.h"
 #include "broker/outbound/os/listeners_tls.h"
-#include "broker/storage/log/names.h"
+#include "broker/storage/files/names.h"
 #include "client/connector.h"
 #include "config/config.h"
 #include "disk/names.h"

@@ -11,7 +11,7 @@
 #include "base/commit.h"
 #include "broker/outbound/os/java_options.h"
 #include "broker/outbound/os/providers.h"
-#include "broker/storage/log/names.h"
+#include "broker/storage/files/names.h"
 #include "limits.h"
 #include "node/version.h"
 #include "os/cgroup.h"

@@ -6,11 +6,11 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "broker/config/roles.h"
-#include "broker/storage/log/duplicates.h"
+#include "broker/storage/files/owner.h"
+#include "broker/storage/files/stamp.h"
+#include "broker/storage/folders/duplicates.h"
 #include "broker/storage/log/incomplete.h"
-#include "broker/storage/log/owner.h"
-#include "broker/storage/log/retries.h"
-#include "broker/storage/log/stamp.h"
+#include "broker/storage/producers/retries.h"
 #include "disk/names.h"
 
 static enum err log_dir_failure(const struct kprogram *p, size_t i, enum err e)

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/storage/log/file.h"
+#include "broker/storage/files/file.h"
 #include "sim/broker/image.h"
 #include "sim/broker/ledger.h"
 #include "sim/broker/user.h"

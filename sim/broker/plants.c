@@ -4,7 +4,7 @@
 // tasks. Those of the users change a request or an answer, and are where that is made.
 #include "broker/cluster/zk/source_internal.h"
 #include "broker/server/parts.h"
-#include "broker/storage/log/names.h"
+#include "broker/storage/files/names.h"
 #include "sim/broker/cluster.h"
 
 static void plant_in_update(enum plant plant, struct kcluster_update *u)

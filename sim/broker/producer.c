@@ -2,7 +2,7 @@
 //
 // Two producers without transactions, each with up to five requests in flight. The plain one sends
 // each batch once, with acks=1 or all. The idempotent one leaves its batches to a struct sender.
-#include "broker/storage/log/codec.h"
+#include "broker/storage/batch/codec.h"
 #include "sim/broker/sender.h"
 
 int32_t outgoing_records(size_t sent)

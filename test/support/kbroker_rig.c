@@ -9,8 +9,8 @@
 
 #include "base/mem.h"
 #include "broker/server/parts.h"
-#include "broker/storage/log/duplicates.h"
-#include "broker/storage/log/owner.h"
+#include "broker/storage/files/owner.h"
+#include "broker/storage/folders/duplicates.h"
 #include "broker/wire/batch.h"
 
 enum { BROKER = 7, PORT = 9092 };

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "broker/cluster/kraft/snapshot.h"
-#include "broker/storage/log/owner.h"
+#include "broker/storage/files/owner.h"
 
 enum { STEP_MS = 50, BUSY_STEP_MS = 5, SETTLE_STEPS = 400, PORT = 9000, TOPIC = 9 };
 

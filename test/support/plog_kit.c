@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 #include "base/hash.h"
-#include "broker/storage/log/codec.h"
-#include "broker/storage/log/old_format.h"
+#include "broker/storage/batch/codec.h"
+#include "broker/storage/batch/old_format.h"
 #include "broker/wire/batch.h"
 
 void pkit_init(struct pkit *k, uint64_t seed)

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "broker/storage/log/codec.h"
-#include "broker/storage/log/plain.h"
+#include "broker/storage/batch/codec.h"
+#include "broker/storage/batch/plain.h"
 
 struct record {
     int64_t offset;

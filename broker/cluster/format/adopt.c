@@ -2,7 +2,7 @@
 #include "broker/cluster/format/adopt.h"
 
 #include "base/mem.h"
-#include "broker/storage/log/names.h"
+#include "broker/storage/files/names.h"
 #include "disk/names.h"
 
 #define MARK_FILE "adopting"

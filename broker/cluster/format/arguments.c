@@ -6,7 +6,7 @@
 #include "base/base64.h"
 #include "broker/auth/scram.h"
 #include "broker/limits.h"
-#include "broker/storage/log/checkpoint.h"
+#include "broker/storage/files/checkpoint.h"
 #include "broker/storage/log/plog.h"
 #include "broker/wire/kid.h"
 

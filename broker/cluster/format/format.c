@@ -4,8 +4,8 @@
 #include <inttypes.h>
 
 #include "broker/cluster/format/snapshot.h"
-#include "broker/storage/log/file.h"
-#include "broker/storage/log/owner.h"
+#include "broker/storage/files/file.h"
+#include "broker/storage/files/owner.h"
 
 struct reading {
     struct env *env;

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "broker/cluster/format/snapshot.h"
-#include "broker/storage/log/owner.h"
+#include "broker/storage/files/owner.h"
 #include "broker/wire/kid.h"
 
 struct preparing {

@@ -4,7 +4,7 @@
 // keeps.
 #include "broker/cluster/quorum/parts.h"
 #include "broker/cluster/zk/znodes.h"
-#include "broker/storage/log/checkpoint.h"
+#include "broker/storage/files/checkpoint.h"
 #include "tree/tree.h"
 #include "wire/jute.h"
 #include "wire/ops.h"

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "broker/cluster/quorum/parts.h"
 #include "broker/cluster/takeover/guard.h"
-#include "broker/storage/log/file.h"
+#include "broker/storage/files/file.h"
 #include "disk/names.h"
 #include "wire/members.h"
 

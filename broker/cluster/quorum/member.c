@@ -4,7 +4,7 @@
 // and it dials the host `node-7` by a call to that node's controller listener. So its membership
 // stays the same when addresses change.
 #include "broker/cluster/quorum/parts.h"
-#include "broker/storage/log/checkpoint.h"
+#include "broker/storage/files/checkpoint.h"
 #include "wire/members.h"
 
 static struct kmember *member_of(struct env *env)

@@ -6,7 +6,7 @@
 
 #include "base/properties.h"
 #include "broker/config/settings.h"
-#include "broker/storage/log/checkpoint.h"
+#include "broker/storage/files/checkpoint.h"
 
 #define STARTED_MS_MAX (INT64_MAX / 2)
 

@@ -16,8 +16,8 @@
 #include "broker/cluster/quorum/parts.h"
 #include "broker/cluster/takeover/guard.h"
 #include "broker/cluster/takeover/origin.h"
-#include "broker/storage/log/checkpoint.h"
-#include "broker/storage/log/names.h"
+#include "broker/storage/files/checkpoint.h"
+#include "broker/storage/files/names.h"
 
 // A waiting node says Hello twice a second. After a silence Kafka may run there again.
 enum { REPORT_MS = 5000 };

@@ -8,8 +8,8 @@
 #include "broker/cluster/kraft/dir.h"
 #include "broker/cluster/kraft/snapshot.h"
 #include "broker/cluster/takeover/guard.h"
-#include "broker/storage/log/checkpoint.h"
-#include "broker/storage/log/owner.h"
+#include "broker/storage/files/checkpoint.h"
+#include "broker/storage/files/owner.h"
 #include "disk/names.h"
 
 #define COMMITTED_FILE "back"

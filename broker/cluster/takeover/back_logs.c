@@ -5,12 +5,12 @@
 #include <inttypes.h>
 
 #include "broker/cluster/takeover/back.h"
-#include "broker/storage/log/checkpoint.h"
-#include "broker/storage/log/duplicates.h"
+#include "broker/storage/files/checkpoint.h"
+#include "broker/storage/files/owner.h"
+#include "broker/storage/files/topicid.h"
+#include "broker/storage/folders/duplicates.h"
 #include "broker/storage/log/incomplete.h"
-#include "broker/storage/log/owner.h"
-#include "broker/storage/log/retries.h"
-#include "broker/storage/log/topicid.h"
+#include "broker/storage/producers/retries.h"
 #include "disk/names.h"
 
 #define CLEAN_FILE   ".kafka_cleanshutdown"

@@ -7,7 +7,7 @@
 #include "base/hash.h"
 #include "broker/cluster/takeover/origin.h"
 #include "broker/cluster/zk/znodes.h"
-#include "broker/storage/log/checkpoint.h"
+#include "broker/storage/files/checkpoint.h"
 
 enum {
     // The former controllers may have had elections, and brokers records, beyond the imported log.

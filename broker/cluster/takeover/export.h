@@ -10,7 +10,7 @@
 #include "broker/cluster/kraft/image.h"
 #include "broker/cluster/takeover/roll.h"
 #include "broker/config/settings.h"
-#include "broker/storage/log/stamp.h"
+#include "broker/storage/files/stamp.h"
 #include "tree/tree.h"
 
 struct kexport {

@@ -13,7 +13,7 @@
 #include "broker/cluster/zk/znodes.h"
 #include "broker/metadata/acl.h"
 #include "broker/metadata/entities.h"
-#include "broker/storage/log/checkpoint.h"
+#include "broker/storage/files/checkpoint.h"
 
 #define MIN_INSYNC        "min.insync.replicas"
 #define SEGMENT_BYTES_MIN "1048576" // in Kafka 4 (KIP-1030)

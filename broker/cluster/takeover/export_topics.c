@@ -6,7 +6,7 @@
 
 #include "broker/cluster/takeover/export.h"
 #include "broker/cluster/zk/znodes.h"
-#include "broker/storage/log/checkpoint.h"
+#include "broker/storage/files/checkpoint.h"
 
 struct exporting {
     struct kexport *x;

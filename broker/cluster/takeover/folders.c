@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/cluster/takeover/folders.h"
 
-#include "broker/storage/log/epochs.h"
-#include "broker/storage/log/names.h"
-#include "broker/storage/log/topicid.h"
+#include "broker/storage/files/epochs.h"
+#include "broker/storage/files/names.h"
+#include "broker/storage/files/topicid.h"
 #include "broker/wire/kid.h"
 
 // The id, the partition and the epoch. So many of them are well below the limits of a request.

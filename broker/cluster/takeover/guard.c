@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "broker/storage/log/owner.h"
-#include "broker/storage/log/stamp.h"
+#include "broker/storage/files/owner.h"
+#include "broker/storage/files/stamp.h"
 
 const char *ktakeover_dir(const struct ksettings *s, size_t i)
 {

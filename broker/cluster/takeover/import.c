@@ -10,7 +10,7 @@
 #include "broker/cluster/takeover/origin.h"
 #include "broker/cluster/zk/znodes.h"
 #include "broker/metadata/acl.h"
-#include "broker/storage/log/names.h"
+#include "broker/storage/files/names.h"
 #include "disk/snapfile.h"
 #include "limits.h"
 #include "tree/load.h"

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "broker/config/settings.h"
-#include "broker/storage/log/checkpoint.h"
+#include "broker/storage/files/checkpoint.h"
 
 #define FEATURE "feature."
 

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "broker/config/setting_table.h"
-#include "broker/storage/log/checkpoint.h"
+#include "broker/storage/files/checkpoint.h"
 #include "broker/wire/kid.h"
 
 // A report has one field in each line, and ends with the text, which may have several.

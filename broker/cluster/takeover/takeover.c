@@ -7,8 +7,9 @@
 #include "broker/cluster/kraft/entities.h"
 #include "broker/cluster/takeover/guard.h"
 #include "broker/cluster/takeover/obstacles.h"
-#include "broker/storage/log/checkpoint.h"
-#include "broker/storage/log/owner.h"
+#include "broker/storage/files/checkpoint.h"
+#include "broker/storage/files/owner.h"
+#include "broker/storage/log/plog.h"
 #include "disk/names.h"
 
 // Beside the import, for the transaction log and the small files.

@@ -47,7 +47,7 @@ must_check enum err kzk_new_broker_id(struct kzk *k, int32_t *id);
 // What the metadata know of a broker's past.
 struct kzk_past {
     int64_t generation; // the lowest that its log directories may have; 0: none
-    int64_t era, count; // its stamp (broker/storage/log/stamp.h)
+    int64_t era, count; // its stamp (broker/storage/files/stamp.h)
     bool is_restored;   // the broker has registered before a restore, and not since
 };
 

@@ -3,7 +3,7 @@
 // Reads a partition of a coordinator's topic when this broker begins to lead it.
 #include "broker/coordination/runtime/coordinators.h"
 #include "broker/replication/replica/manager.h"
-#include "broker/storage/log/plain.h"
+#include "broker/storage/batch/plain.h"
 
 enum { LOAD_BYTES = 1024 * 1024 }; // read at a time
 

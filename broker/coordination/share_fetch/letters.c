@@ -10,8 +10,8 @@
 #include "broker/outbound/changes/admin.h"
 #include "broker/outbound/peer/pool.h"
 #include "broker/replication/replica/append.h"
-#include "broker/storage/log/codec.h"
-#include "broker/storage/log/old_format.h"
+#include "broker/storage/batch/codec.h"
+#include "broker/storage/batch/old_format.h"
 
 enum {
     IN_FLIGHT_MAX = 64, // batches, of all share partitions

@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "broker/coordination/share_fetch/partition.h"
-#include "broker/storage/log/walk.h"
+#include "broker/storage/segment/walk.h"
 
 enum {
     // A listing ends at the first of these. The last is a multiple of the records in flight.

@@ -12,7 +12,7 @@
 #include "broker/main/check.h"
 #include "broker/main/move/back_agree.h"
 #include "broker/main/options.h"
-#include "broker/storage/log/checkpoint.h"
+#include "broker/storage/files/checkpoint.h"
 #include "disk/names.h"
 #include "os/env_uv.h"
 #include "os/process.h"

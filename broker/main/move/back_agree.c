@@ -11,7 +11,7 @@
 #include "broker/main/embedded.h"
 #include "broker/main/move/tree_copy.h"
 #include "broker/main/options.h"
-#include "broker/storage/log/checkpoint.h"
+#include "broker/storage/files/checkpoint.h"
 
 #define REPORTS "/cluster/back"
 

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "broker/limits.h"
-#include "broker/storage/log/codec.h"
-#include "broker/storage/log/old_format.h"
+#include "broker/storage/batch/codec.h"
+#include "broker/storage/batch/old_format.h"
 
 struct kfetched_abort {
     int64_t producer_id, first_offset;

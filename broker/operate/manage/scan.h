@@ -7,7 +7,7 @@
 #include "broker/operate/manage/decode.h"
 #include "broker/operate/manage/fetched.h"
 #include "broker/operate/manage/filter.h"
-#include "broker/storage/log/unpack.h"
+#include "broker/storage/batch/unpack.h"
 
 struct kscan_source {
     struct kfetched fetched;

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #include "broker/outbound/client/client.h"
-#include "broker/storage/log/codec.h"
+#include "broker/storage/batch/codec.h"
 
 enum {
     BATCH_BYTES = 512 * 1024, // half of the default of max.message.bytes

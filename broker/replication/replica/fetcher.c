@@ -9,7 +9,7 @@
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/replica/manager.h"
-#include "broker/storage/log/names.h"
+#include "broker/storage/files/names.h"
 
 enum {
     FETCH_VERSION = 12,     // the first version with the diverging epoch

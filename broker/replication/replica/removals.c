@@ -4,8 +4,8 @@
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/storage/folders/purge.h"
 #include "broker/storage/log/dir.h"
-#include "broker/storage/log/purge.h"
 
 struct removals {
     struct kstore_task task; // first

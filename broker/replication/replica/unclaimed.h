@@ -6,7 +6,7 @@
 #pragma once
 
 #include "broker/base/findings.h"
-#include "broker/storage/log/unserved.h"
+#include "broker/storage/folders/unserved.h"
 #include "broker/storage/store/store.h"
 
 struct kreplicas;

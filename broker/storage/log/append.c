@@ -2,8 +2,8 @@
 //
 // Appends. A leader checks and changes what a producer has sent; a follower takes the leader's
 // bytes as they are. Both end in write_batches(), after which the batches are part of the log.
+#include "broker/storage/batch/old_format.h"
 #include "broker/storage/log/log.h"
-#include "broker/storage/log/old_format.h"
 #include "broker/storage/log/txnindex.h"
 #include "broker/storage/log/validate.h"
 

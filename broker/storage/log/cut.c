@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Truncation, and the removal of whole segments at either end of a log.
-#include "broker/storage/log/listing.h"
+#include "broker/storage/batch/old_format.h"
+#include "broker/storage/files/listing.h"
 #include "broker/storage/log/log.h"
-#include "broker/storage/log/old_format.h"
 #include "broker/storage/log/start.h"
 #include "broker/storage/log/txnindex.h"
 

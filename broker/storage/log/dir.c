@@ -6,11 +6,11 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "broker/storage/log/checkpoint.h"
-#include "broker/storage/log/file.h"
+#include "broker/storage/files/checkpoint.h"
+#include "broker/storage/files/file.h"
+#include "broker/storage/files/owner.h"
 #include "broker/storage/log/folder.h"
 #include "broker/storage/log/log.h"
-#include "broker/storage/log/owner.h"
 
 #define CLEAN_FILE ".kafka_cleanshutdown"
 

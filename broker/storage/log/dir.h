@@ -12,7 +12,7 @@
 
 #include <pthread.h>
 
-#include "broker/storage/log/names.h"
+#include "broker/storage/files/names.h"
 #include "broker/storage/log/plog.h"
 
 enum plog_checkpoint {

@@ -5,10 +5,10 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "broker/storage/log/file.h"
-#include "broker/storage/log/names.h"
+#include "broker/storage/files/file.h"
+#include "broker/storage/files/names.h"
+#include "broker/storage/files/topicid.h"
 #include "broker/storage/log/survey.h"
-#include "broker/storage/log/topicid.h"
 
 #define DELETED_FILE ".deleted"
 #define STRAY_ADVICE "If the metadata were restored, that may be the only copy of newer records"

@@ -4,10 +4,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "broker/storage/log/checkpoint.h"
+#include "broker/storage/files/checkpoint.h"
+#include "broker/storage/files/names.h"
 #include "broker/storage/log/folder.h"
 #include "broker/storage/log/log.h"
-#include "broker/storage/log/names.h"
 
 // ---- the mark
 

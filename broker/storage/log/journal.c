@@ -7,7 +7,7 @@
 
 #include "base/crc32c.h"
 #include "base/hash.h"
-#include "broker/storage/log/listing.h"
+#include "broker/storage/files/listing.h"
 #include "broker/storage/log/log.h"
 
 #define JOURNAL_FILE "reeve-journal"

@@ -12,7 +12,7 @@
 // The caller chooses the places in the file. It overwrites an entry only after a sync of that log.
 #pragma once
 
-#include "broker/storage/log/file.h"
+#include "broker/storage/files/file.h"
 #include "broker/storage/log/plog.h"
 
 // ---- the file. These calls may run on any thread, one at a time.

@@ -5,9 +5,9 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "broker/storage/files/topicid.h"
 #include "broker/storage/log/folder.h"
 #include "broker/storage/log/settle.h"
-#include "broker/storage/log/topicid.h"
 
 struct plog_conf plog_conf_default(void)
 {

@@ -6,18 +6,17 @@
 //   cut.c      truncation, removal of segments  retention.c  deletion by time and size
 //   sync.c     syncs and the recovery point     snapshot.c   producer state snapshots
 //   verify.c   checks of synced segments        aside.c      data that recovery sets aside
-//   compact.c  the last record of each key      filter.c     what compaction leaves of a batch
 //
 // Invariants: there is at least one segment; bases ascend, and a segment's offsets are below the
 // next one's base; start <= high_watermark <= end; recovery_point <= end, and all below it is
 // durable; the recovery point in the checkpoint file is never above the one here.
 #pragma once
 
+#include "broker/storage/files/epochs.h"
 #include "broker/storage/log/dir.h"
-#include "broker/storage/log/epochs.h"
 #include "broker/storage/log/journal.h"
-#include "broker/storage/log/producers.h"
-#include "broker/storage/log/segment.h"
+#include "broker/storage/producers/producers.h"
+#include "broker/storage/segment/segment.h"
 
 // Batches that have their offsets, and go to the file in one write. Either all are small, and are
 // copied, or all are large.

@@ -23,11 +23,10 @@
 
 #include <stdbool.h>
 
-#include "broker/storage/log/index.h"
+#include "broker/storage/files/owner.h"
+#include "broker/storage/segment/index.h"
 #include "broker/wire/api.h"
 #include "env.h"
-
-enum { PLOG_TOPIC_MAX = 249, PLOG_CLUSTER_ID_MAX = 64 };
 
 // ---- a log directory ----------------------------------------------------------------------------
 
@@ -38,12 +37,6 @@ struct plog_dir;
 must_check enum err plog_dir_open(struct env *env, const char *path, struct plog_dir **d);
 // The same for a folder that this env has locked already. [disk]
 must_check enum err plog_dir_open_locked(struct env *env, const char *path, struct plog_dir **d);
-
-// The owner in meta.properties. broker_id -1 and an empty cluster_id: no owner yet.
-struct plog_owner {
-    int32_t broker_id;
-    char cluster_id[PLOG_CLUSTER_ID_MAX];
-};
 
 const struct plog_owner *plog_dir_owner(const struct plog_dir *d); // [memory]
 // Records the owner if there is none. ERR_INVALID: the directory belongs to another broker or

@@ -4,9 +4,9 @@
 // the headers of a few batches; the records themselves are read by whoever has the range.
 #include "base/mem.h"
 #include "broker/limits.h"
+#include "broker/storage/batch/old_format.h"
+#include "broker/storage/batch/scan.h"
 #include "broker/storage/log/log.h"
-#include "broker/storage/log/old_format.h"
-#include "broker/storage/log/scan.h"
 #include "broker/storage/log/txnindex.h"
 
 static int16_t failed(const struct plog *log, enum err e, int64_t offset)

@@ -10,8 +10,8 @@
 // and is reported. Only the torn end of a single write is deleted; all else is kept aside.
 #include <inttypes.h>
 
+#include "broker/storage/files/listing.h"
 #include "broker/storage/log/aside.h"
-#include "broker/storage/log/listing.h"
 #include "broker/storage/log/start.h"
 #include "broker/storage/log/swap.h"
 #include "broker/storage/log/txnindex.h"

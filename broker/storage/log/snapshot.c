@@ -7,7 +7,7 @@
 // UnifiedLog.rebuildProducerState.
 #include <inttypes.h>
 
-#include "broker/storage/log/listing.h"
+#include "broker/storage/files/listing.h"
 #include "broker/storage/log/log.h"
 #include "broker/storage/log/txnindex.h"
 

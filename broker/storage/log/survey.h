@@ -4,7 +4,7 @@
 // removes them, so each survey looks at the disk. It lists just the folders that may have some.
 #pragma once
 
-#include "broker/storage/log/names.h"
+#include "broker/storage/files/names.h"
 
 struct plog_dir;
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/log/swap.h"
 
+#include "broker/storage/files/listing.h"
 #include "broker/storage/log/aside.h"
-#include "broker/storage/log/listing.h"
 
 static enum err rename_stage(struct plog *log, int64_t offset, enum plog_kind kind,
                              enum plog_stage from, enum plog_stage to)

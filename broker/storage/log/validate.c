@@ -7,10 +7,10 @@
 #include "broker/storage/log/validate.h"
 
 #include "broker/limits.h"
-#include "broker/storage/log/codec.h"
+#include "broker/storage/batch/codec.h"
+#include "broker/storage/batch/old_format.h"
+#include "broker/storage/batch/scan.h"
 #include "broker/storage/log/log.h"
-#include "broker/storage/log/old_format.h"
-#include "broker/storage/log/scan.h"
 
 // Compressing costs much more than decompressing, and a client can cause it by wrong offsets.
 enum { COMPRESS_WEIGHT = 16, MAGIC_AT = 16, OLD_ATTRIBUTES_AT = 17, ATTRIBUTES_AT = 22 };

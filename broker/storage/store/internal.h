@@ -3,7 +3,7 @@
 // The parts of struct kstore, and the calls between the files of this folder.
 #pragma once
 
-#include "broker/storage/log/stamp.h"
+#include "broker/storage/files/stamp.h"
 #include "broker/storage/store/task.h"
 
 enum { KWORK_WEIGHT = 2048 }; // of one work, beside its bytes: see env_job.weight

@@ -2,11 +2,11 @@
 //
 // struct kmoves: the partitions that are wanted in another directory of log.dirs. A move belongs to
 // the partition's name, so it also exists while the log is closed or not yet created. It runs while
-// the log is open (broker/storage/log/move.h). Kafka: ReplicaAlterLogDirsManager.
+// the log is open (broker/storage/folders/move.h). Kafka: ReplicaAlterLogDirsManager.
 #pragma once
 
 #include "broker/base/rate.h"
-#include "broker/storage/log/move.h"
+#include "broker/storage/folders/move.h"
 #include "broker/storage/store/task.h"
 
 TAILQ_HEAD(kmove_list, kmove);

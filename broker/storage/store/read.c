@@ -10,7 +10,7 @@
 // they are in the page cache. Conversions to old formats need much memory, so they run on the read
 // lane, one at a time. If a search has to continue in the next segment, it returns to step 1.
 #include "base/mem.h"
-#include "broker/storage/log/old_format.h"
+#include "broker/storage/batch/old_format.h"
 #include "broker/storage/store/store.h"
 #include "broker/wire/batch.h"
 

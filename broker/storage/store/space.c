@@ -9,7 +9,7 @@
 // topic be deleted. So on a controller each directory has a file in reserve. When the disk is full,
 // that file is removed, and appends are refused until it can be written again.
 #include "base/mem.h"
-#include "broker/storage/log/file.h"
+#include "broker/storage/files/file.h"
 #include "broker/storage/store/store.h"
 
 #define PROBE_FILE   "reeve-probe"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Writes the latest stamp of the metadata (broker/storage/log/stamp.h) to all log directories. A
+// Writes the latest stamp of the metadata (broker/storage/files/stamp.h) to all log directories. A
 // write that fails leaves a lower stamp, which raises no false alarm.
 #include "broker/storage/log/dir.h"
 #include "broker/storage/store/store.h"

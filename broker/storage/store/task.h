@@ -7,7 +7,7 @@
 #include <sys/queue.h>
 
 #include "broker/base/timers.h"
-#include "broker/storage/log/epochs.h"
+#include "broker/storage/files/epochs.h"
 #include "broker/storage/log/plog.h"
 
 struct kstore;

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "broker/storage/log/owner.h"
+#include "broker/storage/files/owner.h"
 #include "test/support/ktakeover_rig.h"
 
 #define S(text) SLICE_LIT(text)

@@ -10,7 +10,7 @@
 #include "broker/auth/sealed.h"
 #include "broker/cluster/kraft/snapshot.h"
 #include "broker/cluster/takeover/guard.h"
-#include "broker/storage/log/owner.h"
+#include "broker/storage/files/owner.h"
 #include "broker/wire/kid.h"
 #include "test/support/fake_env.h"
 #include "test/support/tree_kit.h"

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "broker/storage/log/old_format.h"
+#include "broker/storage/batch/old_format.h"
 #include "broker/wire/batch.h"
 #include "test/support/kbroker_rig.h"
 #include "test/support/plog_kit.h"

@@ -13,7 +13,7 @@
 #include "broker/limits.h"
 #include "broker/operate/manage/fetched.h"
 #include "broker/operate/manage/newest.h"
-#include "broker/storage/log/codec.h"
+#include "broker/storage/batch/codec.h"
 
 // ---- batches
 

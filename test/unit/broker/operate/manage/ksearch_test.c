@@ -11,7 +11,7 @@
 
 #include "base/rng.h"
 #include "broker/operate/manage/read.h"
-#include "broker/storage/log/codec.h"
+#include "broker/storage/batch/codec.h"
 #include "test/support/kclient_rig.h"
 
 // ---- filters

@@ -12,8 +12,8 @@
 #include <cmocka.h>
 
 #include "broker/server/parts.h"
+#include "broker/storage/files/names.h"
 #include "broker/storage/log/log.h"
-#include "broker/storage/log/names.h"
 #include "test/support/kbroker_rig.h"
 
 #define SEGMENT "/00000000000000000000.log"

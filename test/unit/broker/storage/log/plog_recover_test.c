@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "broker/storage/log/duplicates.h"
+#include "broker/storage/folders/duplicates.h"
 #include "test/support/plog_plant.h"
 
 enum { BATCH = 70 }; // bytes of a batch with one record like "1:a=x"

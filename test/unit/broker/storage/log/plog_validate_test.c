@@ -10,8 +10,8 @@
 #include <cmocka.h>
 
 #include "broker/limits.h"
-#include "broker/storage/log/codec.h"
-#include "broker/storage/log/unpack.h"
+#include "broker/storage/batch/codec.h"
+#include "broker/storage/batch/unpack.h"
 #include "broker/storage/log/validate.h"
 #include "test/support/plog_kit.h"
 

@@ -11,8 +11,8 @@
 #include <cmocka.h>
 
 #include "broker/server/parts.h"
+#include "broker/storage/files/names.h"
 #include "broker/storage/log/incomplete.h"
-#include "broker/storage/log/names.h"
 #include "test/support/kbroker_rig.h"
 
 #define DIRS   "log.dirs=/a,/b,/c\nlog.segment.bytes=2000\n"

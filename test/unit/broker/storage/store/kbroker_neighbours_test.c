@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "broker/server/parts.h"
-#include "broker/storage/log/codec.h"
+#include "broker/storage/batch/codec.h"
 #include "broker/wire/batch.h"
 #include "test/support/kbroker_rig.h"
 

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/storage/segment/walk.h"
+
+enum { CHUNK = 256 * 1024, SHORT_CHUNK = 8 * 1024 };
+
+void plog_walk_init(struct plog_walk *w, struct plog_file *file, uint64_t at, uint64_t end,
+                    bool is_short)
+{
+    *w = (struct plog_walk){
+        .file = file, .at = at, .end = end, .chunk = is_short ? SHORT_CHUNK : CHUNK};
+}
+
+void plog_walk_fini(struct plog_walk *w)
+{
+    buf_fini(&w->window);
+}
+
+// The bytes from w->at on that the window holds.
+static struct slice held(const struct plog_walk *w)
+{
+    if (w->at < w->window_at || w->at >= w->window_at + w->window.n) {
+        return slice_of(w->window.p, 0);
+    }
+    return slice_skip(buf_slice(&w->window), (size_t)(w->at - w->window_at));
+}
+
+// Makes the window hold n bytes from w->at on, if the file has them.
+static enum err fill(struct plog_walk *w, size_t n)
+{
+    if (held(w).n >= n) {
+        return ERR_OK;
+    }
+    uint64_t left = w->end - w->at;
+    size_t want = n > w->chunk ? n : w->chunk;
+    want = want < left ? want : (size_t)left;
+    buf_clear(&w->window);
+    struct env *env = w->file->env;
+    size_t got;
+    enum err e =
+        env->ops->file_read(env, w->file->fd, w->at, buf_reserve(&w->window, want), want, &got);
+    w->window.n = e ? 0 : got;
+    w->window_at = w->at;
+    return e;
+}
+
+enum err plog_walk_peek(struct plog_walk *w, bool whole, struct kbatch *b)
+{
+    if (w->at >= w->end) {
+        return ERR_NOTFOUND;
+    }
+    enum err e = fill(w, KBATCH_HEADER);
+    e = e ? e : kbatch_peek(held(w), b);
+    if (e) {
+        return e;
+    }
+    if (b->bytes.n > w->end - w->at) {
+        return ERR_CUT;
+    }
+    if (whole) {
+        e = fill(w, b->bytes.n);
+        struct slice bytes = held(w);
+        e = e ? e : kbatch_next(&bytes, b);
+    }
+    kbatch_guess_time(b);
+    return e;
+}
