@@ -370,14 +370,14 @@ e2e-long: all ## storms of TIME=60 seconds on real ensembles; ONLY=word: other t
 	@$(SETUP_TEST)
 	@REEVE_E2E_LONG=$(or $(TIME),60) REEVE_BIN=$(abspath $(BUILD))/reeved PYTHONDONTWRITEBYTECODE=1 \
 	    REEVE_CACHE=$(abspath $(BUILD))/cache $(PYTHON) -m pytest -q -s -p no:cacheprovider \
-	    $(if $(ONLY),-k '$(ONLY)' test/e2e,test/e2e/test_linear.py)
+	    $(if $(ONLY),-k '$(ONLY)' test/e2e,test/e2e/reeved/ensemble/test_linear.py)
 
 releases: all ## directories and ensembles shared with each release of Apache's server (long)
 	@$(SETUP_TEST)
 	@for r in $(or $(ONLY),$$(tools/apache-release --list)); do echo "Apache ZooKeeper $$r" && \
 	    REEVE_E2E_APACHE=$$r REEVE_BIN=$(abspath $(BUILD))/reeved PYTHONDONTWRITEBYTECODE=1 \
 	    REEVE_CACHE=$(abspath $(BUILD))/cache $(PYTHON) -m pytest -q -p no:cacheprovider \
-	    $(addprefix test/e2e/test_,takeover.py mixed.py datadir.py reconfig.py) || exit 1; done
+	    $(patsubst %,test/e2e/reeved/*/test_%.py,takeover mixed datadir reconfig) || exit 1; done
 
 kafka-suites: all ## test suites of Kafka clients, from checkouts: FRANZ_GO= LIBRDKAFKA= SARAMA=
 	@tools/kafka-suites '$(BUILD)' '$(FRANZ_GO)' '$(LIBRDKAFKA)' '$(SARAMA)'
@@ -464,7 +464,7 @@ races: ## the broker's end-to-end tests and loads under ThreadSanitizer (ONLY=wo
 	@TSAN_OPTIONS=log_path=$(RACES)/report:suppressions=$(abspath test/races.supp) \
 	    REEVE_BIN=$(RACES)/reeved PYTHONDONTWRITEBYTECODE=1 \
 	    REEVE_CACHE=$(abspath $(BUILD))/cache setarch -R $(PYTHON) -m pytest -q -p no:cacheprovider \
-	    -n 6 $(if $(ONLY),-k '$(ONLY)') $(RACES_TESTS:%=test/e2e/broker/test_broker_%.py)
+	    -n 6 $(if $(ONLY),-k '$(ONLY)') $(RACES_TESTS:%=test/e2e/broker/*/test_broker_%.py)
 	@! cat $(RACES)/report.* 2>/dev/null
 
 tidy: pure-archives ## the gates: layers, sizes, layout, banned functions, purity of the cores

@@ -13,7 +13,7 @@ import traceback
 from collections.abc import Callable
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path += [os.path.join(TOP, folder) for folder in ("bench", "test/e2e", "test/e2e/broker")]
+sys.path += [os.path.join(TOP, name) for name in ("bench", "test/e2e/lib", "test/e2e/lib/broker")]
 
 import harness
 import kafka

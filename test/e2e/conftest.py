@@ -7,9 +7,9 @@ Run all of them against build/reeved (pytest comes from the package python3-pyte
 
 Run one file, run one test, run another binary:
 
-    /usr/bin/python3 -m pytest test/e2e/test_watch.py
-    /usr/bin/python3 -m pytest test/e2e/test_golden.py -k 'watch-005'
-    REEVE_BIN=/tmp/asan/reeved /usr/bin/python3 -m pytest test/e2e/test_crash.py -x
+    /usr/bin/python3 -m pytest test/e2e/reeved/protocol/test_watch.py
+    /usr/bin/python3 -m pytest test/e2e/reeved/protocol/test_golden.py -k 'watch-005'
+    REEVE_BIN=/tmp/asan/reeved /usr/bin/python3 -m pytest test/e2e/reeved/storage/test_crash.py -x
 
 Run them against Debian's Apache ZooKeeper 3.8 to prove that a test describes Apache's behaviour
 (packages zookeeper libzookeeper-java default-jre-headless):
@@ -43,7 +43,10 @@ import sys
 
 import pytest
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "lib"), os.path.join(HERE, "lib", "broker")]
+# Some tests import from test files in other folders.
+sys.path += [top for top, _, names in os.walk(HERE) if any(n.startswith("test_") for n in names)]
 
 import ensemble  # noqa: E402
 import harness  # noqa: E402

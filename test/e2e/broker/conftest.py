@@ -1,15 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fixtures for the broker: `broker` is shared by a file, make_broker(...) gives one of its own."""
 import itertools
-import os
-import sys
-
-import pytest
-
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import brokers
 import kafka_java
+import pytest
 
 
 @pytest.fixture(scope="module")

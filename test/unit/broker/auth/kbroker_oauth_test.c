@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Logins with tokens on a clock that the test sets: when keys are fetched, what waits for them, and
-// when a session ends. test/e2e/broker/test_broker_oauth.py has the verdicts on tokens.
+// when a session ends. test/e2e/broker/security/test_broker_oauth.py has the verdicts on tokens.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -11,7 +11,7 @@ import pytest
 import timeouts
 from harness import poll_until
 
-TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
+TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "..")
 POLICY_VIOLATION = 44
 
 

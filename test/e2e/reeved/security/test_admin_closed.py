@@ -15,7 +15,7 @@ import zk
 from certificates import Authority
 from test_admin import DIGEST, Admin
 
-PACKAGING = pathlib.Path(__file__).parents[2] / "packaging"
+PACKAGING = pathlib.Path(__file__).parents[4] / "packaging"
 HOSTS = ["localhost", "127.0.0.1"]
 BY_ADDRESS = {"Authorization": "ip"}
 

@@ -6,7 +6,7 @@ import subprocess
 
 from harness import REEVE_BIN
 
-TOOL = pathlib.Path(__file__).resolve().parents[2] / "tools" / "reference"
+TOOL = pathlib.Path(__file__).resolve().parents[3] / "tools" / "reference"
 
 
 def test_no_reference_page_is_stale():

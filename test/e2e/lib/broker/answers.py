@@ -24,7 +24,7 @@ import kwire
 import timeouts
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-GOLDEN = os.path.join(HERE, "..", "..", "golden", "kafka")
+GOLDEN = os.path.join(HERE, "..", "..", "..", "golden", "kafka")
 SETTINGS = {"broker.id": "0", "offsets.topic.num.partitions": "1", "log.cleaner.enable": "false",
             "group.initial.rebalance.delay.ms": "0", "num.partitions": "1",
             "transaction.state.log.num.partitions": "1", "transaction.state.log.min.isr": "1",

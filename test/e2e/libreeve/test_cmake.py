@@ -6,7 +6,7 @@ import subprocess
 
 import harness
 
-TOP = pathlib.Path(__file__).parents[2]
+TOP = pathlib.Path(__file__).parents[3]
 PROGRAM = """
 #include <reeve/reeve.h>
 int main(void)

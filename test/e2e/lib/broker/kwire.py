@@ -11,7 +11,7 @@ import socket
 import struct
 import zlib
 
-WIRE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "broker", "wire")
+WIRE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../../broker/wire")
 LAST = 999
 NUMBERS = {"BOOL": ">b", "I8": ">b", "I16": ">h", "I32": ">i", "I64": ">q", "F64": ">d"}
 EMPTY = {"STR": "", "BYTES": b"", "RECORDS": b"", "UUID": bytes(16)}

@@ -9,7 +9,7 @@ import brokers
 import kwire
 import pytest
 
-TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
+TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "..")
 BUILD = os.path.dirname(brokers.BIN)
 
 

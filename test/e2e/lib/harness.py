@@ -24,7 +24,7 @@ import pytest
 import timeouts
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-REPO = os.path.dirname(os.path.dirname(HERE))
+REPO = os.path.normpath(os.path.join(HERE, "..", "..", ".."))
 GOLDEN = os.path.join(REPO, "test", "golden")
 
 KIND = os.environ.get("REEVE_E2E_SERVER", "reeve")
