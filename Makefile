@@ -2,7 +2,7 @@
 #
 # The build of Reeve. `make help` lists what it can do. The compiler's flags are in tools/flags.mk.
 #
-# The build finds the sources. The C files of each folder in the table of docs/folders.md become an
+# The build finds the sources. The C files of each folder of docs/internals/folders.md become an
 # archive. A folder with a main.c (daemon/ cli/ broker/main/ ...) becomes a program, together with
 # its subfolders, and is linked with all layers. There are four flavours, each in its own folder:
 #
@@ -38,7 +38,7 @@ say      = $(if $(filter 1,$(V)),@:,@printf '  %-5s %s\n' $(1) $(2))
 # ---- sources ------------------------------------------------------------------------------------
 
 # The folders that have C files, highest first, because the linker resolves archives in this order.
-FOLDERS  := $(foreach d,$(shell sed -n 's/^| `\([^`]*\)`.*/\1/p' docs/folders.md | tac),\
+FOLDERS  := $(foreach d,$(shell sed -n 's/^| `\([^`]*\)`.*/\1/p' docs/internals/folders.md | tac),\
             $(if $(wildcard $(d)/*.c),$(d)))
 # These get no archive: see more_sim, the rules for examples and reeve-decode, and bench/.
 FOLDERS  := $(filter-out sim/% examples bench/clients bench/kbench %/decode/main,$(FOLDERS))
@@ -288,7 +288,7 @@ MAKE_ON_ALL_CORES = $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS))
 # Makes the server of a target and the shell, unless no source has changed since the last time. For
 # make to find that out takes almost as long as the start of a server with a million nodes.
 SOURCES := $(sort $(foreach d,$(FOLDERS),$(firstword $(subst /, ,$(d))))) include Makefile \
-           tools/flags.mk tools/setup.sh docs/folders.md
+           tools/flags.mk tools/setup.sh docs/internals/folders.md
 SERVER  := $(if $(filter run-broker%,$(MAKECMDGOALS)),reeve-broker,reeved)
 TO_RUN  := $(BUILD)/$(SERVER) $(BUILD)/reeve
 # An earlier run-broker-cluster has kept its metadata on separate servers.

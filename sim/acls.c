@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The ACL lists of simulated clients, and a second, simple implementation of the rules:
-// docs/protocol/client.md#acl-lists
+// docs/internals/protocol/client.md#acl-lists
 #include "sim/ask.h"
 
 #include "base/must.h"

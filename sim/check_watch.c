@@ -148,7 +148,7 @@ static void set_watch_event(struct watcher *w, size_t *at, int32_t type, struct 
                 type, SLICE_ARG(path));
 }
 
-// docs/protocol/client.md#setting-watches-again
+// docs/internals/protocol/client.md#setting-watches-again
 static void set_watches(struct watcher *w, const struct model *m, const struct ask *q, int64_t zxid,
                         struct report *r)
 {
@@ -190,7 +190,7 @@ static void set_watches(struct watcher *w, const struct model *m, const struct a
     w->made_n = 0;
 }
 
-// docs/protocol/client.md#checking-and-removing-watches
+// docs/internals/protocol/client.md#checking-and-removing-watches
 static int32_t remove_watches(struct watcher *w, const struct ask *q)
 {
     bool really = q->type == OP_REMOVE_WATCHES, any = false;

@@ -3,7 +3,7 @@
 // struct watcher: the notifications that one connection must get, and their place among its
 // replies. It has the watches of the connection and applies the model's changes to them. All
 // notifications of a change come once and in order, before any reply or notification that shows
-// this or a later change. No others come. docs/protocol/client.md#watches
+// this or a later change. No others come. docs/internals/protocol/client.md#watches
 #pragma once
 
 #include "sim/model.h"

@@ -71,7 +71,7 @@ static void compare_node(struct check_tree *c, struct host *h, struct slice path
     }
 }
 
-// docs/protocol/files.md#the-digest-of-the-tree
+// docs/internals/protocol/files.md#the-digest-of-the-tree
 static uint64_t digest_of(struct slice path, const struct model_version *v)
 {
     uint8_t tail[60];

@@ -228,7 +228,8 @@ static int32_t set_acl(struct doing *d, const struct ask *q)
     return ZK_OK;
 }
 
-// ---- ClickHouse Keeper's operations: docs/protocol/client.md -------------------------------
+// ---- ClickHouse Keeper's operations: docs/internals/protocol/client.md
+// -------------------------------
 
 static int32_t check_not_exists(struct doing *d, const struct ask *q)
 {

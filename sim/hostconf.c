@@ -116,7 +116,7 @@ static void set_auth(struct host *h)
     }
 }
 
-// The steps in which docs/ops/security.md turns TLS on in a running ensemble.
+// The steps in which docs/operate/reeved/security.md turns TLS on in a running ensemble.
 static void set_tls(struct host *h)
 {
     uint32_t step = h->index % 2 ? h->w->conf.tls_step : h->w->conf.tls_step_next;

@@ -169,7 +169,7 @@ bool model_path_is_valid(struct slice path)
     return true;
 }
 
-// The tree of a new server: docs/protocol/client.md#a-fresh-tree
+// The tree of a new server: docs/internals/protocol/client.md#a-fresh-tree
 struct model *model_new(void)
 {
     static struct acl open = {PERM_ALL,

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads the table of docs/folders.md for tools/tidy and tools/purity."""
+"""Reads the table of docs/internals/folders.md for tools/tidy and tools/purity."""
 import os
 import re
 from typing import NamedTuple
 
-PAGE = "docs/folders.md"
+PAGE = "docs/internals/folders.md"
 
 
 class Folder(NamedTuple):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # An image of the broker, made of the Debian packages. It takes the variables of the images
-# apache/kafka, confluentinc/cp-kafka and bitnami/kafka; see docs/broker/containers.md.
+# apache/kafka, confluentinc/cp-kafka and bitnami/kafka; see docs/operate/broker/containers.md.
 #
 #   docker build -f packaging/broker/Dockerfile -t reeve-broker .
 #   docker run -p 127.0.0.1:9092:9092 -v kafka:/var/lib/kafka/data reeve-broker

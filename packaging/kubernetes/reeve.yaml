@@ -5,7 +5,7 @@
 #   kubectl apply -f packaging/kubernetes/reeve.yaml
 #
 # For five servers, change `replicas` and add the two server lines before the first start. A running
-# ensemble may grow only by one server at a time; see docs/ops/ensemble.md.
+# ensemble may grow only by one server at a time; see docs/operate/reeved/ensemble.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:

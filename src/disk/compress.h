@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Compresses and decompresses snapshots: one gzip stream, or snappy blocks in the framing of
-// snappy-java (docs/protocol/files.md#compression-of-snapshots). Pure, without file calls. Used in
-// a job or before the event loop.
+// snappy-java (docs/internals/protocol/files.md#compression-of-snapshots). Pure, without file
+// calls. Used in a job or before the event loop.
 #pragma once
 
 #include "base/buf.h"

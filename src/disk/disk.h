@@ -8,8 +8,8 @@
 //   snapshot:  walk of the tree -> bytes -> jobs: write, fsync, rename, purge -> DISK_SNAPPED
 //
 // One batch is in flight at a time. Entries that are appended meanwhile form the next batch
-// (group commit). docs/protocol/files.md describes the formats, and docs/COMPAT.md where Reeve is
-// stricter than Apache's server.
+// (group commit). docs/internals/protocol/files.md describes the formats, and
+// docs/reference/reeved/compatibility.md where Reeve is stricter than Apache's server.
 #pragma once
 
 #include "base/histogram.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The epoch files of a member: <dataDir>/version-2/acceptedEpoch and currentEpoch, in Apache's
-// format (docs/protocol/files.md#epoch-files).
+// format (docs/internals/protocol/files.md#epoch-files).
 //
 // acceptedEpoch is a promise: this server follows no leader of an earlier epoch, and accepts no
 // second leader for this one. If the promise is lost, an epoch can have two leaders. If the number

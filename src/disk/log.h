@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct log: writes the transaction log (docs/protocol/files.md#the-transaction-log).
+// struct log: writes the transaction log (docs/internals/protocol/files.md#the-transaction-log).
 //
 //   append -> batch -+-> job on the log lane: one write, one sync -+-> LOGGED
 //                    '-> env's write_direct() ---------------------'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Truncates the log: removes all transactions above a zxid, and the snapshots that contain them
-// (ZOOKEEPER-1549). See docs/protocol/files.md#truncation.
+// (ZOOKEEPER-1549). See docs/internals/protocol/files.md#truncation.
 //
 //   look:    loads the newest good snapshot that has nothing above zxid and replays the log
 //            after it, which gives the tree at zxid. This changes no file: if anything is wrong,

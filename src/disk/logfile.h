@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The format of a transaction log file (docs/protocol/files.md#the-transaction-log). Pure, without
-// file calls.
+// The format of a transaction log file (docs/internals/protocol/files.md#the-transaction-log).
+// Pure, without file calls.
 #pragma once
 
 #include "base/buf.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The names of files in a data directory (docs/protocol/files.md#folders): log.<zxid> and
+// The names of files in a data directory (docs/internals/protocol/files.md#folders): log.<zxid> and
 // snapshot.<zxid>[.gz|.snappy], with the zxid in lower-case hex. Apache's server splits a name at
 // its dots and looks only at the first two parts. So the name of an unfinished file must not begin
 // with "log" or "snapshot"; Reeve's begin with "tmp.". Apache's server also ignores the files that

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Removes the files that no start needs (docs/protocol/files.md#purge). The newest `retain` good
-// snapshots stay, and every log that may have a record above the oldest of them. A snapshot is good
-// if all of it can be read and its seals are right. If there are fewer good ones, nothing is
-// removed. Files of Apache's server are kept longer: see apache_files.h.
+// Removes the files that no start needs (docs/internals/protocol/files.md#purge). The newest
+// `retain` good snapshots stay, and every log that may have a record above the oldest of them. A
+// snapshot is good if all of it can be read and its seals are right. If there are fewer good ones,
+// nothing is removed. Files of Apache's server are kept longer: see apache_files.h.
 //
 // This is a job of the background lane. It starts only when the newest snapshot is durable.
 #pragma once

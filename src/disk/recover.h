@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Builds the tree from the files of a data directory (docs/protocol/files.md#start). Blocking,
-// before the event loop. The steps:
+// Builds the tree from the files of a data directory (docs/internals/protocol/files.md#start).
+// Blocking, before the event loop. The steps:
 //
 // 1. Remove unfinished files.
 // 2. Finish a truncation or an installation that was decided.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Replays the log at a start (docs/protocol/files.md#start): reads all files that may have a record
-// above the tree's zxid, and applies every such record, committed or not.
+// Replays the log at a start (docs/internals/protocol/files.md#start): reads all files that may
+// have a record above the tree's zxid, and applies every such record, committed or not.
 //
 // A bad record in the last file has two possible causes. A crash may have interrupted the write of
 // a batch that was never answered. Then it is cut off. Or records that were answered are damaged.

@@ -2,7 +2,7 @@
 //
 // struct snap_reader reads the body of a snapshot file in parts, in the form in which it is sent to
 // a learner: without the file header, the seals and the sections after them
-// (docs/protocol/files.md#snapshots). It answers disk_snap_read_begin().
+// (docs/internals/protocol/files.md#snapshots). It answers disk_snap_read_begin().
 //
 // The end of the body is found by parsing it. This works for the files of every writer and verifies
 // the checksums: the last part is returned only after the seals have been checked, so a damaged

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The format of a snapshot file without compression (docs/protocol/files.md#snapshots). Pure,
-// without file calls.
+// The format of a snapshot file without compression (docs/internals/protocol/files.md#snapshots).
+// Pure, without file calls.
 //
 //   FileHeader, sessions, ACL map, nodes, seal 1 [, digest, seal 2] [, last zxid, seal 3]
 //

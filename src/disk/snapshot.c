@@ -29,7 +29,7 @@ void snap_writer_init(struct snap_writer *w, struct env *env, const struct disk_
 {
     // The digest and the last zxid are written together or not at all. Every version of Apache's
     // server can read a file without both, with any settings. Most cannot read one that has only
-    // the last zxid (docs/protocol/files.md#sections-behind-the-nodes).
+    // the last zxid (docs/internals/protocol/files.md#sections-behind-the-nodes).
     *w = (struct snap_writer){.env = env,
                               .dir = dir,
                               .packed = (enum disk_compression)cfg->compression,

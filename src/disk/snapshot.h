@@ -2,7 +2,7 @@
 //
 // Writes snapshots. A file gets a temporary name, is synced and renamed, and the directory is
 // synced. So a snapshot file is either complete or missing
-// (docs/protocol/files.md#writing-a-snapshot).
+// (docs/internals/protocol/files.md#writing-a-snapshot).
 //
 //   tree/walk -> bytes -> jobs of the background lane: compress, checksum, write -> seals -> rename
 //

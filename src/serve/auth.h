@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The identities of a connection (docs/protocol/client.md#identities). A list of identities is one
-// immutable block of memory, and an auth packet creates a new list. So a request that is still in
-// process keeps the list that it arrived with.
+// The identities of a connection (docs/internals/protocol/client.md#identities). A list of
+// identities is one immutable block of memory, and an auth packet creates a new list. So a request
+// that is still in process keeps the list that it arrived with.
 #pragma once
 
 #include "base/buf.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The four letter words. The answer is plain text, and it ends the connection
-// (docs/protocol/client.md#four-letter-words). Java: org.apache.zookeeper.server.command.
+// (docs/internals/protocol/client.md#four-letter-words). Java: org.apache.zookeeper.server.command.
 #include <inttypes.h>
 #include <stdlib.h>
 

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Answers a ConnectRequest with a new or renewed session (docs/protocol/client.md#handshake). Java:
-// ZooKeeperServer.processConnectRequest, finishSessionInit. On Apache's server a client with a
-// wrong password can close the connection that has the session; here it cannot.
+// Answers a ConnectRequest with a new or renewed session
+// (docs/internals/protocol/client.md#handshake). Java: ZooKeeperServer.processConnectRequest,
+// finishSessionInit. On Apache's server a client with a wrong password can close the connection
+// that has the session; here it cannot.
 #include <inttypes.h>
 
 #include "serve/reply.h"

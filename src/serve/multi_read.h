@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// ClickHouse Keeper's form of multiRead (docs/protocol/client.md#two-forms-of-multiread). It has
-// the opcode of Apache's form, and the requests can be the same. But a failed operation is encoded
-// differently, and neither client can read the other encoding. So the connection decides.
+// ClickHouse Keeper's form of multiRead (docs/internals/protocol/client.md#two-forms-of-multiread).
+// It has the opcode of Apache's form, and the requests can be the same. But a failed operation is
+// encoded differently, and neither client can read the other encoding. So the connection decides.
 #pragma once
 
 #include "serve/serve_internal.h"

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct notify: finds out who hears of each change (docs/protocol/client.md#notifications). Java:
-// WatchManager.triggerWatch, NIOServerCnxn.process.
+// struct notify: finds out who hears of each change
+// (docs/internals/protocol/client.md#notifications). Java: WatchManager.triggerWatch,
+// NIOServerCnxn.process.
 //
 // Each event is encoded once, into the open batch, and is a bit in masks from then on. The
 // persistent watchers of a path form a group with one mask. So a watcher is visited twice for each

@@ -99,7 +99,7 @@ static void put_multi_header(struct buf *b, int32_t type, bool done, int32_t err
     jute_put_record(b, &record_multi_header, &(struct multi_header){type, done, err});
 }
 
-// Appends the result of one operation of a multi (docs/protocol/client.md#multi).
+// Appends the result of one operation of a multi (docs/internals/protocol/client.md#multi).
 static void put_part(struct buf *b, const struct apply_result *r, bool with_stat)
 {
     switch (r->type == OP_CREATE && with_stat ? OP_CREATE2 : r->type) {

@@ -16,7 +16,7 @@
 #include "tree/session.h"
 #include "wire/records.h"
 
-// The kinds of a SESSIONS packet (docs/protocol/quorum.md#sessions).
+// The kinds of a SESSIONS packet (docs/internals/protocol/quorum.md#sessions).
 enum roster_kind {
     ROSTER_ASK = 1,
     ROSTER_REPORT,

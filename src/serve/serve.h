@@ -16,7 +16,7 @@
 //
 // The replies of a connection are sent in the order of its requests, as Apache's CommitProcessor
 // does. A read waits for the unanswered writes, syncs and renewals before it on its own connection.
-// A write is submitted at once. See docs/protocol/client.md#order.
+// A write is submitted at once. See docs/internals/protocol/client.md#order.
 #pragma once
 
 #include "base/arena.h"

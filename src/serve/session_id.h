@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Session ids and their passwords (docs/protocol/client.md#session-ids-and-passwords). Java:
-// SessionTrackerImpl.initializeNextSessionId, ZooKeeperServer.generatePasswd.
+// Session ids and their passwords (docs/internals/protocol/client.md#session-ids-and-passwords).
+// Java: SessionTrackerImpl.initializeNextSessionId, ZooKeeperServer.generatePasswd.
 #pragma once
 
 #include "base/mtime.h"

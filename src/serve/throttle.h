@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Limits that protect the server from overload (docs/ops/limits.md): connections per
+// Limits that protect the server from overload (docs/reference/reeved/limits.md): connections per
 // address, new sessions per time (the token bucket of Java's BlueThrottle), requests in process,
 // and bytes of large requests in process.
 #pragma once

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The requests that set, check and remove watches (docs/protocol/client.md#setting-watches-again
-// and docs/protocol/client.md#checking-and-removing-watches). Java: DataTree.setWatches,
+// The requests that set, check and remove watches
+// (docs/internals/protocol/client.md#setting-watches-again and
+// docs/internals/protocol/client.md#checking-and-removing-watches). Java: DataTree.setWatches,
 // FinalRequestProcessor, and the modes of WatcherOrBitSet in 3.9.
 #include "serve/serve_internal.h"
 #include "wire/jute.h"

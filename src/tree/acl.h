@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // ACLs: the table of distinct lists (a node holds a small id), the permission check, and the
-// conversion of a client's list to the stored one: docs/protocol/client.md#acl-lists. Java:
-// PrepRequestProcessor.fixupACL, ZooKeeperServer.checkACL.
+// conversion of a client's list to the stored one: docs/internals/protocol/client.md#acl-lists.
+// Java: PrepRequestProcessor.fixupACL, ZooKeeperServer.checkACL.
 #pragma once
 
 #include "base/arena.h"

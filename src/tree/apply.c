@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // DataTree.processTxn. In a replay over a fuzzy snapshot the tree may already include the
-// transaction or later ones. The rule for each case: docs/protocol/files.md#applying-a-transaction
+// transaction or later ones. The rule for each case:
+// docs/internals/protocol/files.md#applying-a-transaction
 #include "tree/apply.h"
 
 #include "base/give_way.h"

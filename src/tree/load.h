@@ -20,7 +20,7 @@ must_check enum err tree_load_end(struct tree *t, int64_t zxid);
 // After tree_load_end(): the digest that the snapshot has for its own zxid.
 void tree_load_digest(struct tree *t, uint64_t digest);
 // Every transaction that the snapshot may include has been applied. A digest that still differs is
-// reported now: docs/protocol/files.md#the-digest-of-the-tree
+// reported now: docs/internals/protocol/files.md#the-digest-of-the-tree
 void tree_caught_up(struct tree *t);
 // After the replay of the log: recounts quotas and removes unused ACL lists.
 void tree_replay_end(struct tree *t);

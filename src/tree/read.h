@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Reads: a request against a const tree becomes the body of a reply. Each function appends to `out`
-// only if it returns ZK_OK. The caller registers watches. docs/protocol/client.md has the rules.
-// Reads of many nodes fail with SYSTEMERROR above LIMIT_REQUEST_WORK.
+// only if it returns ZK_OK. The caller registers watches. docs/internals/protocol/client.md has the
+// rules. Reads of many nodes fail with SYSTEMERROR above LIMIT_REQUEST_WORK.
 #pragma once
 
 #include "base/buf.h"

@@ -105,7 +105,7 @@ int64_t tree_digest_mismatches(const struct tree *t);
 // Finds containers and TTL nodes that can be deleted, and copies up to `max` of their paths to the
 // arena. never_used_ms 0: containers that never had children stay. One call looks at a limited
 // number of nodes: *cursor starts at 0, and is 0 again when it has seen all.
-// docs/protocol/client.md#containers-and-ttl-nodes
+// docs/internals/protocol/client.md#containers-and-ttl-nodes
 struct slice_vec tree_reapable(const struct tree *t, uint32_t *cursor, int64_t wall_ms,
                                int64_t never_used_ms, int32_t max, struct arena *a);
 

@@ -8,7 +8,7 @@
 // first, after its unwritten ancestors. Nodes created after the begin are left out. So the bytes
 // are exactly the tree at the begin.
 //
-// The bytes are sessions, ACL lists and nodes as in docs/protocol/files.md#snapshots.
+// The bytes are sessions, ACL lists and nodes as in docs/internals/protocol/files.md#snapshots.
 // disk/snapfile.h adds the file header and the seals.
 #pragma once
 

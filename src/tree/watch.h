@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct watches: the watches of this server's clients. They are not replicated. Watchers are
-// connection numbers. The rules are those of Apache 3.9: docs/protocol/client.md#watches
+// connection numbers. The rules are those of Apache 3.9: docs/internals/protocol/client.md#watches
 #pragma once
 
 #include <stdbool.h>

@@ -79,7 +79,7 @@ must_check enum err qpacket_get_learner_info(struct slice data, struct learner_i
 // The suspicionTimeout that follows a learner_info. 0: there is none.
 int32_t qpacket_get_suspicion_ms(struct slice data);
 
-// Reeve's own flags (docs/protocol/quorum.md#flags).
+// Reeve's own flags (docs/internals/protocol/quorum.md#flags).
 enum qpacket_flag {
     QPACKET_KNOWS_FLAGS = 1, // of a learner: UPTODATE may have flags
     QPACKET_WANTS_LOG = 2,   // of a learner: a snapshot would cost its clients their connections

@@ -52,7 +52,7 @@ int64_t leader_designated(const struct leader *l);
 const struct members *leader_members(const struct leader *l);
 const struct quorum *leader_quorum(const struct leader *l); // that decides new proposals
 // Whether this server and the followers that are synchronised are a quorum of m. The caller
-// proposes m only then: docs/protocol/quorum.md#reconfiguration
+// proposes m only then: docs/internals/protocol/quorum.md#reconfiguration
 bool leader_has_quorum(const struct leader *l, const struct members *m);
 
 enum learner_figure { LEARNER_JOINS, LEARNER_SYNCS, LEARNER_IS_LIVE };

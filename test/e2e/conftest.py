@@ -31,8 +31,8 @@ harness.py runs servers. zk.py is a client of the raw protocol that can also sen
 would send. The other files are tests. Tests with the fixture `server` share one process and use
 only their own `root` path. Tests that kill, configure or starve a server get their own from
 `make_server`. Where 3.9 (Reeve's target) and 3.8 (Debian's Apache) differ, the expectation asks
-`server.is_apache`. Where Reeve is meant to do better than Apache (see docs/COMPAT.md), the test has
-the mark `reeve_only` with the reason.
+`server.is_apache`. Where Reeve is meant to do better than Apache (see
+docs/reference/reeved/compatibility.md), the test has the mark `reeve_only` with the reason.
 """
 import itertools
 import json

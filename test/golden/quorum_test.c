@@ -3,7 +3,7 @@
 // Tests the protocol of the quorum port with captures of Apache's servers. Every packet of the raw
 // and of the annotated streams must be decoded, and encoded again to the same bytes. Its data must
 // be valid for its type. Each kind of synchronisation must follow
-// docs/protocol/quorum.md#synchronisation.
+// docs/internals/protocol/quorum.md#synchronisation.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -15,7 +15,8 @@ enum {
     DATA_MAX = 1000000, // what jute.maxbuffer has room for
     ITEMS_MAX = 100000,
     IDENTITIES = 400, // fit into LIMIT_AUTH_BYTES
-    // Of one call. The end of a session cannot be split, and docs/ops/limits.md says what it costs.
+    // Of one call. The end of a session cannot be split, and docs/reference/reeved/limits.md says
+    // what it costs.
     EPHEMERALS = 30000,
     // The tree.
     WIDE = 500000,
@@ -478,7 +479,8 @@ void zgenerate_series(struct zgenerate *g, int32_t op, struct buf *words)
 }
 
 // Whether one transaction of the series may change tens of thousands of nodes. Its notifications
-// are not divided (docs/ops/limits.md), so only a few sessions get watches that fire repeatedly.
+// are not divided (docs/reference/reeved/limits.md), so only a few sessions get watches that fire
+// repeatedly.
 static bool changes_many_nodes(const struct zshape *s)
 {
     bool removes = s->inner[0] == OP_REMOVE_RECURSIVE || s->inner[1] == OP_REMOVE_RECURSIVE;

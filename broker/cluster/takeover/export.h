@@ -4,7 +4,7 @@
 // give equal images, so each node computes the snapshot by itself.
 //
 // All brokers are fenced, and no partition has a leader. Kafka elects the leaders as after a stop
-// of its own, in higher epochs. docs/broker/back.md lists what is carried and what is refused.
+// of its own, in higher epochs. docs/migrate/to-kraft.md lists what is carried and what is refused.
 #pragma once
 
 #include "broker/cluster/kraft/image.h"

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Values that are marked as fixed cannot change after the installation. See
-# docs/broker/kubernetes.md.
+# docs/operate/broker/kubernetes.md.
 
 # The name of the service for clients, and the start of all other names. By default it is that of
 # the release. Fixed.

@@ -219,7 +219,8 @@ static void renewal(void **state)
     static const uint8_t invalid[41] = {[3] = 37, [23] = 16};
     assert_true(slice_eq(rig_rest(r, thief), slice_of(invalid, sizeof(invalid))));
     assert_true(rig_eof(r, thief));
-    assert_false(rig_eof(r, first)); // unlike Apache's server, see docs/COMPAT.md
+    assert_false(
+        rig_eof(r, first)); // unlike Apache's server, see docs/reference/reeved/compatibility.md
 
     uint32_t second = rig_accept(r, 1);
     connect(r, second, 5000, session, slice_of(passwd, 16));

@@ -644,7 +644,7 @@ static void a_leader_that_the_last_seen_one_removes_hands_over_at_once(void **st
     end();
 }
 
-// docs/protocol/quorum.md#the-first-version-of-a-membership
+// docs/internals/protocol/quorum.md#the-first-version-of-a-membership
 static void the_first_version_is_of_the_first_leader(void **state)
 {
     (void)state;

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows docs/broker/migrate.md with its own commands, on three combined nodes of Kafka 4.4 with
-its default features and timeouts, while the clients of traffic.py run.
+"""Follows docs/migrate/from-kraft.md with its own commands, on three combined nodes of Kafka 4.4
+with its default features and timeouts, while the clients of traffic.py run.
 
 Maven has Kafka's classes without its scripts, so kraft.py stands in for those.
 """
@@ -18,7 +18,7 @@ import pytest
 from kraft import KAFKA, REEVE
 from traffic import Traffic
 
-PAGE = pathlib.Path(harness.REPO, "docs/broker/migrate.md")
+PAGE = pathlib.Path(harness.REPO, "docs/migrate/from-kraft.md")
 DEFAULTS = {"broker.session.timeout.ms": None, "broker.heartbeat.interval.ms": None}
 
 

@@ -201,7 +201,7 @@ def test_a_failed_directory(make_cluster, kinds):
     c.check_replicas()
 
 
-# ---- docs/broker/migrate-zookeeper.md
+# ---- docs/migrate/from-kafka-3.md
 
 @pytest.mark.long
 def test_migration_in_place(make_cluster):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fills a cluster with what the console's page shows. As a program, it makes the README's picture:
 
-    /usr/bin/python3 test/e2e/lib/broker/scene.py docs/broker/console.png
+    /usr/bin/python3 test/e2e/lib/broker/scene.py docs/operate/broker/console.png
 """
 import contextlib
 import math

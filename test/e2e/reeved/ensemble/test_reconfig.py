@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Changes of the membership while the ensemble runs (docs/protocol/quorum.md#reconfiguration).
+"""Changes of the membership while the ensemble runs
+(docs/internals/protocol/quorum.md#reconfiguration).
 
 Each test also holds for Apache's servers (REEVE_E2E_SERVER=apache) and for mixed ensembles. With
 REEVE_E2E_LONG every test also runs with mixed ones.

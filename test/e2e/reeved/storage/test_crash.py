@@ -166,7 +166,7 @@ def used_length(path):
 
 def last_record(path):
     """Returns the offset of the last record of a log; see
-    docs/protocol/files.md#the-transaction-log."""
+    docs/internals/protocol/files.md#the-transaction-log."""
     with open(path, "rb") as f:
         data = f.read()
     at, last = 16, None
