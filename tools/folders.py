@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads the table of docs/internals/folders.md for tools/tidy and tools/purity."""
+"""Reads the tables of docs/internals/folders.md for tools/tidy and tools/purity."""
 import os
 import re
 from typing import NamedTuple
@@ -19,8 +19,14 @@ class Folder(NamedTuple):
         return re.sub(r"^(src|include)/", "", self.path)
 
 
+def expand(word: str) -> list[str]:
+    """The paths that a word names: a/{b,c} stands for a/b and a/c."""
+    braces = re.fullmatch(r"(.*)\{(.*)\}(.*)", word)
+    return [braces[1] + part + braces[3] for part in braces[2].split(",")] if braces else [word]
+
+
 def read_folders(top: str) -> list[Folder]:
-    """The rows of the table, lowest first."""
+    """The rows of the tables, lowest first."""
     folders = []
     with open(os.path.join(top, PAGE), encoding="utf-8") as file:
         for number, line in enumerate(file, 1):
@@ -28,5 +34,6 @@ def read_folders(top: str) -> list[Folder]:
                 cells = [cell.strip() for cell in line.split("|")[1:-1]]
                 if len(cells) != 5 or not re.fullmatch(r"no|yes(, except .*)?", cells[4]):
                     raise SystemExit(f"{PAGE}:{number}: want five columns, the last yes or no")
-                folders.append(Folder(cells[0].strip("`"), number, cells[3].split(), cells[4]))
+                includes = [path for word in cells[3].split() for path in expand(word)]
+                folders.append(Folder(cells[0].strip("`"), number, includes, cells[4]))
     return folders
