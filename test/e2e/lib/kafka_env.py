@@ -10,6 +10,7 @@ The jars come from the npm package kafka-please. They are downloaded once into $
 started here ends with the test run (setpriv --pdeathsig), and every wait polls with a deadline.
 """
 
+import collections
 import base64
 import hashlib
 import json
@@ -346,3 +347,23 @@ class Consumer:
         if self.process.poll() is None:
             self.process.kill()
             self.process.wait(10)
+
+
+def numbered(start, count):
+    return [f"k{n}:message {n}" for n in range(start, start + count)]
+
+
+def assert_all_there(cluster, topic, messages):
+    """Every acknowledged message is there, and there is no unknown one. A retry may appear
+    twice."""
+    counts = collections.Counter(cluster.consume(topic))
+    missing = [m for m in messages if m not in counts]
+    assert not missing, f"{len(missing)} lost, the first {missing[:3]}"
+    assert set(counts) == set(messages)
+
+
+def owners(cluster, group, topic):
+    """Returns {consumer: number of its partitions}, without members that have none."""
+    found = [cluster.get(f"/consumers/{group}/owners/{topic}/{n}")
+             for n in cluster.children(f"/consumers/{group}/owners/{topic}")]
+    return collections.Counter(f[0].decode().rsplit("-", 1)[0] for f in found if f)

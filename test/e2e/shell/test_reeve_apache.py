@@ -28,8 +28,8 @@ SAME = [
 
 @pytest.fixture(scope="module")
 def apaches_shell(any_server):
-    import test_shell
-    sh = test_shell.Shell(any_server.port)
+    import apache_shell
+    sh = apache_shell.Shell(any_server.port)
     yield sh
     sh.close()
 

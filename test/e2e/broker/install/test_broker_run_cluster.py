@@ -10,7 +10,7 @@ import pytest
 from churn import Churn
 from harness import REEVE_BIN, REPO, free_port, poll_until
 from stream import Stream
-from test_run_ensemble import TOOL, Tool
+from ensemble_tool import TOOL, Tool
 from traffic import Traffic
 
 

@@ -1,22 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests with Apache's C client (libzookeeper_mt). cclient/cclient.c has one scenario per test."""
-import os
 import subprocess
 
 import pytest
 
-import harness
 import zk
 
-SOURCE = os.path.join(harness.HERE, "cclient", "cclient.c")
-
-
-@pytest.fixture(scope="session")
-def program(tmp_path_factory):
-    binary = tmp_path_factory.mktemp("cclient") / "cclient"
-    subprocess.run([os.environ.get("CC", "cc"), "-std=gnu11", "-Wall", "-Wextra", "-O1", "-g",
-                    "-DTHREADED", SOURCE, "-o", binary, "-lzookeeper_mt", "-lpthread"], check=True)
-    return binary
 
 
 @pytest.mark.parametrize("scenario", ["crud", "types", "watches", "multi", "acl", "session",

@@ -7,49 +7,20 @@ because starting a JVM for each test would take longer than the tests. A scenari
 the server is killed and restarted.
 """
 
-import re
 import shutil
 import subprocess
 import threading
-from pathlib import Path
 
 import pytest
 
 import harness
 import kafka_env
-import recipes
 import timeouts
+from curator_scenarios import NAMES, RUN_S, compile_scenarios, run_scenarios
 
-SOURCES = Path(harness.HERE, "curator")
-RUN_S = 450
 # Other waits of the scenarios are checks of data.
 TIMEOUTS = ("not done within", "java.util.concurrent.TimeoutException",
             "java.lang.AssertionError: never: a new session")
-NAMES = re.findall(r'all\.put\("(\w+)"', "".join(
-    p.read_text(encoding="utf-8") for p in sorted(SOURCES.glob("*.java"))))
-
-
-def compile_scenarios(into):
-    kafka_env.need_programs(setpriv="util-linux")
-    return recipes.java_class_path(sorted(SOURCES.glob("*.java")), into, recipes.CURATOR_JARS)
-
-
-def run_scenarios(process, server):
-    """Reads the program's output to its end and does what it requests. Returns {name: "" or the
-    reason of the failure}."""
-    found = {}
-    for line in process.stdout:
-        word, _, rest = line.rstrip("\n").partition(" ")
-        if word == "ok":
-            found[rest] = ""
-        elif word == "FAIL":
-            name, _, why = rest.partition(" ")
-            found[name] = why
-        elif (word, rest) == ("ask", "restart"):
-            server.restart(kill=True)
-            process.stdin.write("done\n")
-            process.stdin.flush()
-    return found
 
 
 @pytest.fixture(scope="module")

@@ -16,12 +16,10 @@ import ensemble
 import harness
 import kafka_env
 import reconfig
-import test_curator
+import curator_scenarios
 import timeouts
-from test_cclient import program      # noqa: F401  (a fixture)
-from test_java import command         # noqa: F401  (a fixture)
-from test_kafka import assert_all_there, numbered
-from test_shell import Shell
+from kafka_env import assert_all_there, numbered
+from apache_shell import Shell
 
 TROUBLE_S = harness.LONG_S or 6.0
 COMPOSITIONS = pytest.mark.parametrize("members", ["RRR", *harness.long("ARR", "AAR", "RRA")])
@@ -313,9 +311,9 @@ def test_curator_recipes(make_ensemble, tmp_path):
     """Runs scenarios with clients of all three servers. If a scenario requests a restart, the
     leader is killed."""
     e = make_ensemble(config={"znode.container.checkIntervalMs": 200}).start(leader=3)
-    names = [n for n in test_curator.NAMES if harness.LONG_S or any(r in n for r in RECIPES)]
+    names = [n for n in curator_scenarios.NAMES if harness.LONG_S or any(r in n for r in RECIPES)]
     assert len(names) > 5
-    class_path = test_curator.compile_scenarios(tmp_path / "classes")
+    class_path = curator_scenarios.compile_scenarios(tmp_path / "classes")
     log = tmp_path / "scenarios.log"
 
     class Leader:
@@ -336,10 +334,10 @@ def test_curator_recipes(make_ensemble, tmp_path):
              "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", class_path, "Scenarios",
              hosts(e), *names],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=err, text=True)
-    watchdog = threading.Timer(test_curator.RUN_S, process.kill)
+    watchdog = threading.Timer(curator_scenarios.RUN_S, process.kill)
     watchdog.start()
     try:
-        found = test_curator.run_scenarios(process, Leader)
+        found = curator_scenarios.run_scenarios(process, Leader)
     finally:
         watchdog.cancel()
         process.kill()

@@ -1,24 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests with Apache's Java client. java/JavaClient.java runs all scenarios in one JVM, with one
 test for each."""
-import os
 import subprocess
 
 import pytest
 
-import harness
 import zk
 
-SOURCE = os.path.join(harness.HERE, "java", "JavaClient.java")
 SCENARIOS = ["crud", "modes", "async", "multi", "acl", "watches", "session"]
-
-
-@pytest.fixture(scope="session")
-def command(tmp_path_factory):
-    classes = tmp_path_factory.mktemp("java")
-    subprocess.run(["javac", "-cp", harness.CLASSPATH, "-d", classes, SOURCE], check=True)
-    return harness.JAVA + ["-cp", f"{classes}:{harness.CLASSPATH}",
-                           "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "JavaClient"]
 
 
 @pytest.fixture(scope="module")

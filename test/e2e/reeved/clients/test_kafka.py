@@ -5,7 +5,6 @@ One cluster serves all tests of this file. Each test uses its own topics and fir
 earlier test has killed, so each can also run alone.
 """
 
-import collections
 import signal
 
 import pytest
@@ -13,6 +12,7 @@ import pytest
 import harness
 import kafka_env
 from kafka_env import wait_for
+from kafka_env import assert_all_there, numbered, owners
 
 
 @pytest.fixture(scope="module")
@@ -39,19 +39,6 @@ def shared_cluster(tmp_path_factory):
 def cluster(shared_cluster):
     shared_cluster.all_up()
     return shared_cluster
-
-
-def numbered(start, count):
-    return [f"k{n}:message {n}" for n in range(start, start + count)]
-
-
-def assert_all_there(cluster, topic, messages):
-    """Every acknowledged message is there, and there is no unknown one. A retry may appear
-    twice."""
-    counts = collections.Counter(cluster.consume(topic))
-    missing = [m for m in messages if m not in counts]
-    assert not missing, f"{len(missing)} lost, the first {missing[:3]}"
-    assert set(counts) == set(messages)
 
 
 def test_brokers_register_and_elect_a_controller(cluster):
@@ -107,13 +94,6 @@ def test_topic_is_deleted(cluster):
 def offsets(cluster, group, topic, partitions):
     found = [cluster.get(f"/consumers/{group}/offsets/{topic}/{n}") for n in range(partitions)]
     return sum(int(f[0]) for f in found if f)
-
-
-def owners(cluster, group, topic):
-    """Returns {consumer: number of its partitions}, without members that have none."""
-    found = [cluster.get(f"/consumers/{group}/owners/{topic}/{n}")
-             for n in cluster.children(f"/consumers/{group}/owners/{topic}")]
-    return collections.Counter(f[0].decode().rsplit("-", 1)[0] for f in found if f)
 
 
 def test_consumer_group_shares_work_and_keeps_offsets(cluster):

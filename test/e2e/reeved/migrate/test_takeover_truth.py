@@ -13,7 +13,7 @@ import harness
 import pytest
 import timeouts
 import zk
-from test_reeve_monitor import NO, OK, Terminal, reeve
+from monitor_shell import NO, OK, Terminal, reeve
 
 
 @contextlib.contextmanager

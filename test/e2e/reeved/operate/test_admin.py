@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The admin server over HTTP: its answers beside those of Apache's server, bad requests, ports."""
 import concurrent.futures
-import http.client
 import json
 import os
 import re
@@ -12,30 +11,9 @@ import harness
 import pytest
 import timeouts
 import zk
+from admin_client import DIGEST, SETTINGS, Admin, restore
 
 APACHE = "apache:3.9.6"
-DIGEST = {"Authorization": "digest a:b"}
-SETTINGS = {"admin.enableServer": "true", "admin.rateLimiterIntervalInMS": 1}
-
-
-class Admin:
-    """The admin server of a server."""
-
-    def __init__(self, server):
-        self.port = int(server.config["admin.serverPort"])
-
-    def get(self, path, headers=None, method="GET", body=None):
-        conn = http.client.HTTPConnection("127.0.0.1", self.port, timeout=20)
-        try:
-            conn.request(method, path, body, headers or {})
-            answer = conn.getresponse()
-            return answer.status, dict(answer.getheaders()), answer.read()
-        finally:
-            conn.close()
-
-    def command(self, name):
-        status, _, body = self.get(f"/commands/{name}")
-        return status, json.loads(body)
 
 
 @pytest.fixture
@@ -166,11 +144,6 @@ def test_snapshots(make_admin):
     other_admin = Admin(other)
     assert other_admin.get("/commands/snapshot", DIGEST)[0] == 403
     assert again["last_zxid"] == headers["last_zxid"]
-
-
-def restore(admin, snapshot):
-    status, _, body = admin.get("/commands/restore", DIGEST, "POST", snapshot)
-    return status, json.loads(body)
 
 
 def test_restore(make_admin):

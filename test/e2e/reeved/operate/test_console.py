@@ -6,7 +6,7 @@ import browser
 import harness
 import pytest
 import zk
-from test_admin import SETTINGS, Admin
+from admin_client import SETTINGS, Admin
 
 CONSOLE = {"X-Reeve-Console": "1"}
 

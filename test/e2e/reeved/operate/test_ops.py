@@ -17,10 +17,9 @@ import kazoo.client
 import kazoo.handlers.threading
 import pytest
 import zk
+from backups import SHELL, backups_of_nodes, data_of, kazoo_of, restored, run
 
 pytestmark = pytest.mark.reeve_only(reason="Apache's server has nothing of this")
-BUILD = os.path.dirname(harness.REEVE_BIN)
-SHELL = os.path.join(BUILD, "reeve")
 
 
 def reeved(folder, *options, **more):
@@ -112,26 +111,9 @@ def test_completion(server, words, found):
 
 # -- backup and restore ---------------------------------------------------------------------------
 
-def run(*words, code=0, stdin=None, text=True):
-    done = subprocess.run([SHELL, *map(str, words)], capture_output=True, check=False, input=stdin,
-                          text=text)
-    assert done.returncode == code, f"{words}: {done.stdout}{done.stderr}"
-    return done.stdout + done.stderr if text else done.stdout
-
 
 def backup(server, to):
     return json.loads(run("--json", "backup", server.data_dir, to))
-
-
-def data_of(folder, path):
-    nodes = json.loads(run("snapshot", "--replay", "--json", folder))["nodes"]
-    return next((node["data"] for node in nodes if node["path"] == path), None)
-
-
-def kazoo_of(*servers, timeout_s=30):
-    client = kazoo.client.KazooClient(",".join(server.hosts for server in servers))
-    client.start(timeout_s)
-    return client
 
 
 class Writer(threading.Thread):
@@ -217,25 +199,6 @@ def test_backup_that_was_cut_off_or_damaged(make_server, tmp_path):
     assert "does not have the content" in run("backup", "--check", to, code=1)
     assert "does not have the content" in run("restore", "--replace", to, target, code=1)
     assert data_of(target, "/a") == "1"
-
-
-def backups_of_nodes(server, to, full=()):
-    """Five runs, each after the creation of a node. Returns the zxid of each."""
-    client, zxids = kazoo_of(server), {}
-    for number in range(1, 6):
-        zxids[number] = hex(client.create(f"/{number}", include_data=True)[1].czxid)
-        run("backup", *(["--full"] if number in full else []), server.data_dir, to)
-    client.stop()
-    client.close()
-    return zxids
-
-
-def restored(backups, target, *options):
-    """The nodes of backups_of_nodes() that a restore brings back."""
-    target.mkdir(exist_ok=True)
-    run("restore", "--replace", *options, backups, target)
-    assert all(path.stat().st_mode & 0o007 == 0 for path in target.glob("version-2/snapshot.*"))
-    return [number for number in range(1, 6) if data_of(target, f"/{number}") is not None]
 
 
 def test_a_damaged_backup_costs_only_the_moments_that_need_it(make_server, tmp_path):

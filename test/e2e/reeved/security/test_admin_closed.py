@@ -12,8 +12,8 @@ import harness
 import pytest
 import reconfig
 import zk
+from admin_client import DIGEST, Admin
 from certificates import Authority
-from test_admin import DIGEST, Admin
 
 PACKAGING = pathlib.Path(__file__).parents[4] / "packaging"
 HOSTS = ["localhost", "127.0.0.1"]

@@ -10,7 +10,7 @@ import harness
 import pytest
 import timeouts
 import zk
-from test_admin import DIGEST, Admin, restore
+from admin_client import DIGEST, Admin, restore
 
 pytestmark = pytest.mark.reeve_only(reason="Apache's server restores one member")
 

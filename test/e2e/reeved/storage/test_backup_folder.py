@@ -14,7 +14,7 @@ from pathlib import Path
 import harness
 import pytest
 import zk
-from test_ops import SHELL, backups_of_nodes, restored, run
+from backups import SHELL, backups_of_nodes, restored, run
 
 pytestmark = pytest.mark.reeve_only(reason="Apache's server has nothing of this")
 DAY_MS = 24 * 60 * 60 * 1000
