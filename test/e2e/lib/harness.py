@@ -35,7 +35,11 @@ CLASSPATH = ":".join(os.path.join(JAVA_DIR, j) for j in ("zookeeper.jar", "slf4j
 ONLY_RELEASE = os.environ.get("REEVE_E2E_APACHE")
 USUAL_RELEASE = "3.8.0"
 # These options start a short-lived JVM fastest: one compiler tier and the serial collector.
-JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-Xmx512m"]
+# Most JVMs of the tests live for seconds, so the time of their start counts.
+JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData",
+       "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"]
+JAVA = ["java", *JVM, "-Xmx512m"]
+JAVAC = ["javac", *("-J" + option for option in JVM)]
 
 # Keys that Apache's QuorumPeerConfig reads itself. All others become system properties.
 ZOO_CFG_KEYS = {

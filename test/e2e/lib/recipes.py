@@ -48,7 +48,7 @@ def java_class_path(sources, into, jars):
         if not Path(harness.JAVA_DIR, jar).exists():
             kafka_env.lacking(f"{jar} not found: apt-get install {package}")
     class_path = ":".join(str(Path(harness.JAVA_DIR, jar)) for jar in jars)
-    done = subprocess.run(["javac", "-Xlint:-path", "-cp", class_path, "-d", str(into),
+    done = subprocess.run([*harness.JAVAC, "-Xlint:-path", "-cp", class_path, "-d", str(into),
                            *map(str, sources)],
                           capture_output=True, text=True, timeout=90, check=False)
     assert done.returncode == 0, done.stderr

@@ -20,6 +20,6 @@ def program(tmp_path_factory):
 def command(tmp_path_factory):
     source = os.path.join(harness.HERE, "java", "JavaClient.java")
     classes = tmp_path_factory.mktemp("java")
-    subprocess.run(["javac", "-cp", harness.CLASSPATH, "-d", classes, source], check=True)
+    subprocess.run([*harness.JAVAC, "-cp", harness.CLASSPATH, "-d", classes, source], check=True)
     return harness.JAVA + ["-cp", f"{classes}:{harness.CLASSPATH}",
                            "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "JavaClient"]
