@@ -331,9 +331,9 @@ RINGS = $(PYTHON) tools/test.py --build $(BUILD) --cc '$(CC)' --clang '$(CLANG)'
         $(if $(ONLY),--only '$(ONLY)') $(if $(TIME),--time $(TIME)) $(if $(SEEDS),--seeds $(SEEDS))
 SETUP_TEST = tools/setup.sh test || { echo '0 passed, 1 failed, 0 skipped'; exit 1; }
 
-test: ## install what the tests need and run all but the long ones
+test: ## install what the tests need and run those for every day
 	@$(SETUP_TEST)
-	@$(RINGS) all
+	@$(RINGS) gates unit golden sim-quick e2e
 
 test-all: ## all tests, for hours; resumes where it stopped (PARTS='broker_kraft* unit')
 	@tools/setup.sh test-all
@@ -342,7 +342,7 @@ test-all: ## all tests, for hours; resumes where it stopped (PARTS='broker_kraft
 
 check: ## before a commit: the gates, the quick unit and golden tests, a few simulator seeds
 	@$(SETUP_TEST)
-	@$(RINGS) --quick gates unit golden sim
+	@$(RINGS) --quick gates unit golden sim-quick
 
 gates: ## only the tidy and purity gates, as `make test` runs them
 	@$(RINGS) gates

@@ -13,15 +13,15 @@ A ring is one of
     sim        reeve-sim with sanitizers, once per line of test/seeds.txt: a seed and options
     lint       tools/lint, after its self-test
     e2e        pytest in test/e2e, with the programs in the build folder
-    all        the above in this order
-or a long run, which `all` does not include:
+    all        the above
+or one that `all` does not include:
+    sim-quick  a few seeds of each world, without sanitizers
     e2e-long   e2e with the long tests, whose storms last --time seconds (60); --tests names some
     fuzz-long  every fuzzer for --time seconds (60)
     sim-long   reeve-sim with --seeds new seeds (100), or for --time seconds
 
---quick leaves out the unit tests that run many random histories, and gives the simulator only a few
-seeds, without sanitizers. With --strict a skipped end-to-end test fails, unless its reason begins
-with "does not apply".
+--quick leaves out the unit tests that run many random histories. With --strict a skipped end-to-end
+test fails, unless its reason begins with "does not apply".
 
 A ring continues after a failure. It prints each failed test with the end of its output, and
 <build>/test-logs has the whole output. A ring without files has no tests. A program that cannot be
@@ -55,11 +55,11 @@ import xml.etree.ElementTree
 TOP = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 PYTHON = "/usr/bin/python3"
 RINGS = ["gates", "model", "unit", "golden", "fuzz", "sim", "lint", "e2e"]
-LONG_RINGS = ["e2e-long", "fuzz-long", "sim-long"]
+MORE_RINGS = ["sim-quick", "e2e-long", "fuzz-long", "sim-long"]
 
-# The simulator only computes, and the end-to-end tests mostly wait. So if both run, they run at the
-# same time, and the simulator gets what the tests leave. Linux can give each session the same share
-# of the processors, so the session needs the low priority, too. The linters follow the simulator.
+# The end-to-end tests mostly wait, and the other rings compute. So both run at the same time, and
+# the others get what the end-to-end tests leave. Linux can give each session the same share of the
+# processors, so the session needs the low priority, too.
 BESIDE = ["sh", "-c", "echo 10 2>/dev/null >/proc/self/autogroup; exec nice -n 10 \"$@\"", "sh"]
 
 # Timeouts in seconds.
@@ -76,10 +76,10 @@ CHANCE_MOST = 3
 # The number of seeds for each process of the simulator, and a phrase of its summary.
 SIM_BLOCK = 20
 SIM_TOTAL = "simulated hours"
-# What --quick leaves out of the unit tests, and the seeds that it simulates.
+# What --quick leaves out of the unit tests, and the seeds of sim-quick.
 LONG_TESTS = re.compile(r"_(chaos|crash|net|search|sim|walk)_test\.c$")
 QUICK_SEEDS = ["8", "3001 --servers 5", "2022 --guests 2 --servers 1", "1 --brokers 0",
-               "2 --brokers 0", "1 --backups"]
+               "2 --brokers 0", "1 --kraft", "1 --quorum", "1 --backups"]
 
 
 class Result:
@@ -107,11 +107,11 @@ class Runner:
     def __init__(self, args):
         self.args = args
         self.build = os.path.abspath(args.build)
-        self.logs = os.path.join(self.build, "test-logs")
+        self.logs = os.path.abspath(args.logs or os.path.join(self.build, "test-logs"))
         self.jobs = os.cpu_count() or 1
         self.unsteady = {}  # cause -> ([test...], text of the failure)
         self.skips = []  # a line for each skipped test, with the reason
-        self.beside = []  # what starts the simulator
+        self.beside = []  # what starts the programs beside the end-to-end tests
         self.running = set()
         os.makedirs(self.logs, exist_ok=True)
         for number in (signal.SIGINT, signal.SIGTERM):
@@ -139,6 +139,8 @@ class Runner:
             "UBSAN_OPTIONS": "print_stacktrace=1:halt_on_error=1",
         })
         full.update(env or {})
+        if self.beside and not name.startswith("e2e"):
+            argv, timeout = [*self.beside, *argv], timeout * 2
         path = os.path.join(self.logs, re.sub(r"[^A-Za-z0-9_.-]+", "_", name) + ".log")
         with open(path, "wb") as log:
             try:
@@ -230,7 +232,7 @@ class Runner:
 
     def ring_lint(self, result):
         for words in (["lint", "--self-test"], ["lint"]):
-            argv = [*self.beside, PYTHON, "tools/lint", *words[1:]]
+            argv = [PYTHON, "tools/lint", *words[1:]]
             code, output = self.run(" ".join(words), argv, BUILD_TIMEOUT)
             result.add(" ".join(words), int(code == 0), int(code != 0), output)
 
@@ -289,23 +291,25 @@ class Runner:
 
     def ring_sim(self, result):
         shipped = f"{self.args.build}/reeve-sim"
-        usual = shipped if self.args.quick else f"{self.args.build}/san/reeve-sim"
+        is_quick = result.ring == "sim-quick"
+        usual = shipped if is_quick else f"{self.args.build}/san/reeve-sim"
         programs = sorted({shipped, usual})
         if self.built(result, programs) != programs:
             return
         with open(TOP + "/test/seeds.txt", encoding="utf-8") as file:
-            seeds = QUICK_SEEDS if self.args.quick else file
+            seeds = QUICK_SEEDS if is_quick else file
             lines = [line.split("#")[0].split() for line in seeds]
 
         def one(words):
             name = "-".join(words)
             # Planted bugs test the checkers. That takes many seeds, and no sanitizer.
             program = os.path.abspath(shipped if "--plants" in words else usual)
-            return name, *self.run("sim-" + name, [*self.beside, program, "--seed", *words],
-                                   SEED_TIMEOUT)
+            return name, *self.run("sim-" + name, [program, "--seed", *words], SEED_TIMEOUT)
 
         for name, code, output in self.each(one, [words for words in lines if words]):
             result.add("seed " + name, int(code == 0), int(code != 0), output)
+
+    ring_sim_quick = ring_sim
 
     def ring_sim_long(self, result):
         if not self.built(result, [f"{self.args.build}/reeve-sim"]):
@@ -425,15 +429,15 @@ class Runner:
             result.add(test, 0, 1, f["text"])
 
     def rings(self, names):
-        if not {"sim", "e2e"} <= set(names):
+        waiting = [name for name in names if name.startswith("e2e")]
+        computing = [name for name in names if name not in waiting]
+        if not waiting or not computing:
             return [self.ring(name) for name in names]
-        results = [self.ring(name) for name in names if name not in ("sim", "lint", "e2e")]
-        # Two builds at a time would disturb each other.
-        self.make("programs", ["all", f"{self.args.build}/san/reeve-sim"])
-        self.beside = BESIDE
+        self.make("programs", ["all"])  # so that the two threads never build the same file
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            beside = pool.map(self.ring, [name for name in names if name in ("sim", "lint")])
-            return [*results, self.ring("e2e"), *beside]
+            self.beside = BESIDE
+            beside = pool.map(self.ring, computing)
+            return [*map(self.ring, waiting), *beside]
 
     def ring(self, name):
         result = Result(name)
@@ -530,6 +534,7 @@ def count_junit(path):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--build", default="build")
+    parser.add_argument("--logs", help="another folder than BUILD/test-logs")
     parser.add_argument("--cc", default="cc")
     parser.add_argument("--clang", default="clang")
     parser.add_argument("--emulator", nargs=1, default=[], help="runs the unit and golden tests")
@@ -547,7 +552,7 @@ def main():
                         help="sim-long runs the controllers of process.roles alone")
     parser.add_argument("--backups", action="store_const", dest="world", const=["--backups"],
                         help="sim-long runs backups and restores")
-    parser.add_argument("rings", nargs="+", choices=RINGS + LONG_RINGS + ["all"], metavar="RING")
+    parser.add_argument("rings", nargs="+", choices=RINGS + MORE_RINGS + ["all"], metavar="RING")
     args = parser.parse_args()
     os.chdir(TOP)
     if shutil.which("make") is None:
