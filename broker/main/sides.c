@@ -5,8 +5,8 @@
 #include <stdatomic.h>
 
 #include "base/mem.h"
-#include "broker/cluster/zk/fence.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/fence.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/main/embedded.h"
 #include "broker/main/service.h"
 #include "client/connector.h"

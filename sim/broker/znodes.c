@@ -2,7 +2,7 @@
 //
 // Reads the state of the cluster from the tree of the server that has applied the most. This
 // happens before any broker can hear of a change.
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 #include "node/node.h"
 #include "sim/broker/cluster.h"

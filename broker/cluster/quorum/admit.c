@@ -17,7 +17,7 @@
 #include <stdio.h>
 
 #include "broker/cluster/quorum/parts.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/config/jaas.h"
 #include "broker/config/listeners.h"
 #include "broker/config/principal_rules.h"

@@ -3,7 +3,7 @@
 // The controllers' answers about the members of the cluster, which broker/cluster/zk/members.c
 // keeps.
 #include "broker/cluster/quorum/parts.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/storage/files/checkpoint.h"
 #include "tree/tree.h"
 #include "wire/jute.h"

@@ -4,7 +4,7 @@
 // the voters in one znode, where the brokers read it. A voter that is down keeps its line, so no
 // setting changes with an election.
 #include "broker/cluster/quorum/parts.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/config/roles.h"
 
 enum { PROPOSE_AGAIN_MS = 200 };

@@ -11,7 +11,7 @@
 #include "base/rng.h"
 #include "broker/cluster/quorum/parts.h"
 #include "broker/cluster/takeover/origin.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "tree/tree.h"
 #include "wire/jute.h"
 #include "wire/ops.h"

@@ -3,7 +3,7 @@
 // The controller listener reads SCRAM credentials and ACLs from the member's tree. It cannot use
 // the broker's metadata, because it serves before the broker does, and on nodes without one.
 #include "broker/cluster/quorum/parts.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "tree/tree.h"
 
 struct slice ktree_credential(const struct kquorum *q, struct slice user, const char *mechanism,

@@ -6,7 +6,7 @@
 
 #include "base/hash.h"
 #include "broker/cluster/takeover/origin.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/storage/files/checkpoint.h"
 
 enum {

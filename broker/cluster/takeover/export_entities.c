@@ -10,7 +10,7 @@
 #include "broker/auth/sealed.h"
 #include "broker/base/common.h"
 #include "broker/cluster/takeover/export.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/metadata/acl.h"
 #include "broker/metadata/entities.h"
 #include "broker/storage/files/checkpoint.h"

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 
 #include "broker/cluster/takeover/export.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/storage/files/checkpoint.h"
 
 struct exporting {

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "broker/cluster/kraft/publish.h"
 #include "broker/cluster/takeover/origin.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/metadata/acl.h"
 #include "broker/storage/files/names.h"
 #include "disk/snapfile.h"

@@ -11,7 +11,7 @@
 #pragma once
 
 #include "broker/cluster/kraft/image.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 #define KTAKEOVER_ORIGIN         KZK_KRAFT
 #define KTAKEOVER_VOTERS         KZK_KRAFT "/voters"

@@ -8,7 +8,7 @@
 // Each step can be repeated, and each transaction checks that the era has not begun. So several
 // brokers can do this at once, and a crash leaves metadata that still count as old.
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 #define PLAN "/cluster/next_era"
 

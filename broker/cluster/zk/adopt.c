@@ -9,7 +9,7 @@
 
 #include "broker/base/text.h"
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/api.h"
 
 enum { EPOCHS_SKIPPED = 10000 }; // clients may have seen epochs in which no record was written

@@ -5,7 +5,7 @@
 
 #include "broker/base/text.h"
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/api.h"
 
 static struct kzk *kzk_of(const struct kcluster_change *c)

@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 struct files {
     struct kcommon_file *v;

@@ -10,7 +10,7 @@
 
 #include "base/mem.h"
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 enum {
     NODE_BYTES = KZK_NODE_MAX / 2,

@@ -3,7 +3,7 @@
 // Publishes and changes ACLs, and the settings in /config of all entities but topics.
 #include "base/mem.h"
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/api.h"
 
 // Maps the prefix of an entity's name to the prefix of its znode's path.

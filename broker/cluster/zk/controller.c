@@ -11,7 +11,7 @@
 
 #include "base/mem.h"
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 static void free_send(struct kzk_send *t)
 {

@@ -7,7 +7,7 @@
 // write takes the wall clock as the epoch, unless the previous epoch is higher. So the epoch also
 // exceeds those that clients have seen before a restore, or from a cluster of Kafka.
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/api.h"
 
 enum { ABSENT = -2 }; // as the version of the znode

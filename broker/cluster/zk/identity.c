@@ -12,9 +12,9 @@
 // metadata are then older than the logs. A broker stops if it runs, and has its logs compared with
 // those of the others when it starts. It also stops if the metadata lack its last stamp (stamps.c).
 // An old copy of the servers can have the broker's session, so each connection checks both.
-#include "broker/cluster/zk/fence.h"
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/fence.h"
+#include "broker/cluster/znodes/znodes.h"
 
 enum { LOG_INTERVAL_MS = 60000 };
 

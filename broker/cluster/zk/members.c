@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/api.h"
 
 // ---- the copies

@@ -6,7 +6,7 @@
 // controller.
 #include "base/mem.h"
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 enum {
     ISR_MS = 100,               // the ISR changes of this interval share a notification

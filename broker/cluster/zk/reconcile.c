@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 static const struct kcluster_broker *read_brokers(struct kzk *k, struct arena *a, int32_t *n)
 {

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 static void read_controller(struct kzk *k);
 

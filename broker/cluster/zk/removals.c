@@ -11,7 +11,7 @@
 
 #include "base/mem.h"
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/kid.h"
 
 const char *kzk_removal_path(const struct kzk *k, struct arena *a, const struct kcluster_removal *r)

@@ -12,7 +12,7 @@
 //
 // The broker compares these znodes with the desired reports, so it need not remember a lost write.
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 static const char *removed_path(const struct kzk *k, struct arena *a, int64_t epoch,
                                 const struct kzk_topic *t)

@@ -6,9 +6,9 @@
 #include <time.h>
 
 #include "base/mem.h"
-#include "broker/cluster/zk/fence.h"
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/fence.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/kid.h"
 
 // The znodes that Kafka creates at its start and that tools expect, and the parents of those of

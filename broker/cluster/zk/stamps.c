@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 // The pause between two stamps grows with the cluster, which so writes at most 100 in a second.
 enum { PAUSE_PER_BROKER_MS = 10 };

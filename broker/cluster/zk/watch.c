@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 // The limit of reads in flight. The death of a broker changes the state of each of its partitions.
 enum { READS_MAX = 1000 };

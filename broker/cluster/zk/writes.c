@@ -12,7 +12,7 @@
 // also checks the version of each state that it does not change. Writes go before these checks.
 #include "base/mem.h"
 #include "broker/cluster/zk/source_internal.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 // The operations of one transaction take about 250 KB, well below jute.maxbuffer.
 enum { PARTS_MAX = 900, IN_FLIGHT_MAX = 4 * PARTS_MAX };

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "broker/cluster/zk/fence.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/fence.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/main/embedded.h"
 #include "broker/main/move/tree_copy.h"
 #include "broker/main/options.h"

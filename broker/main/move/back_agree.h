@@ -5,7 +5,7 @@
 //
 //   report (takeover/roll.h) -> all nodes are there, and no other broker is registered
 //     -> read the tree, stage the snapshot, report its id
-//     -> all have the same id: any node raises the fence (zk/fence.h) -> each commits its files
+//     -> all have the same id: any node raises the fence (znodes/fence.h) -> each commits its files
 //
 // The fence is raised only if no report has changed and no broker has started since the tree was
 // read. Before it, a command that ends leaves the cluster as it was.

@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/cluster/zk/fence.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/fence.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/main/check.h"
 #include "broker/main/embedded.h"
 #include "broker/main/move/back.h"

@@ -3,7 +3,7 @@
 // reeve-broker move: moves the metadata of a running cluster from the service at zookeeper.connect
 // to the controllers, or back.
 //
-//   every broker can follow (sides.h) -> fence the source (broker/cluster/zk/fence.h)
+//   every broker can follow (sides.h) -> fence the source (broker/cluster/znodes/fence.h)
 //     -> wait until the brokers have stopped writing -> copy (tree_copy.h) -> deliver a snapshot
 //
 // At most one tree has no fence, so there are never two live histories. The copy for the

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/main/move/tree_copy.h"
 
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 #include "broker/main/sides.h"
 #include "offline/snap_stream.h"
 #include "tree/load.h"

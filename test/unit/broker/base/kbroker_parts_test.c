@@ -12,7 +12,7 @@
 #include "base/rng.h"
 #include "broker/base/names.h"
 #include "broker/base/timers.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 static void test_names(void **state)
 {

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "broker/cluster/zk/parsed.h"
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 // A space in front of the text makes the general parser read it.
 static void assert_parsers_agree(struct slice text)

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/cluster/zk/znodes.h"
+#include "broker/cluster/znodes/znodes.h"
 
 #include <stdlib.h>
 
 #include <jansson.h>
 
-#include "broker/cluster/zk/fence.h"
+#include "broker/cluster/znodes/fence.h"
 #include "broker/wire/kid.h"
 
 static json_t *parse(struct slice text)
