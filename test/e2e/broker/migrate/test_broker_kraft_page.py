@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows docs/migrate/from-kraft.md with its own commands, on three combined nodes of Kafka 4.4
-with its default features and timeouts, while the clients of traffic.py run.
+"""Follows docs/migrate/from-kraft.md and to-kraft.md with their own commands, on three combined
+nodes of Kafka 4.4 with its default features and timeouts, while the clients of traffic.py run.
 
 Maven has Kafka's classes without its scripts, so kraft.py stands in for those.
 """
@@ -18,14 +18,15 @@ import pytest
 from kraft import KAFKA, REEVE
 from traffic import Traffic
 
-PAGE = pathlib.Path(harness.REPO, "docs/migrate/from-kraft.md")
+PAGES = [pathlib.Path(harness.REPO, f"docs/migrate/{way}-kraft.md") for way in ("from", "to")]
 DEFAULTS = {"broker.session.timeout.ms": None, "broker.heartbeat.interval.ms": None}
 
 
 class Operator:
     def __init__(self, cluster):
         self.cluster, self.halves = cluster, {}
-        parts = re.split(r"^#+ (.*)\n", PAGE.read_text(), flags=re.MULTILINE)[1:]
+        pages = "".join(page.read_text() for page in PAGES)
+        parts = re.split(r"^#+ (.*)\n", pages, flags=re.MULTILINE)[1:]
         self.blocks = {title: re.findall(r"```\n(.*?)\n *```", text, re.DOTALL)
                        for title, text in zip(parts[::2], parts[1::2], strict=True)}
         self.unused = {(title, i) for title, some in self.blocks.items() for i in range(len(some))}
