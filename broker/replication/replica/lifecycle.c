@@ -262,7 +262,7 @@ static void check_epoch(const struct kreplica *p, int32_t of_log)
     if (of_log > known) {
         log_some(&p->rm->env->log, LOG_ERROR, LOG_MANY, 0,
                  "%.*s-%d has reached leader epoch %d, but the controllers are at %d. If they were "
-                 "restored from a backup, see docs/operate/broker/tuning.md",
+                 "restored from a backup, see docs/migrate/under-kafka.md",
                  SLICE_ARG(p->topic->image->name), p->index, of_log, known);
     }
 }
