@@ -3,6 +3,7 @@
 // Reads a partition of a coordinator's topic when this broker begins to lead it.
 #include "broker/coordination/runtime/coordinators.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/replication/replica/read.h"
 #include "broker/storage/batch/plain.h"
 
 enum { LOAD_BYTES = 1024 * 1024 }; // read at a time
@@ -23,16 +24,10 @@ static void on_read(struct kstore_task *t);
 static void read_from(struct kcoordinator_load *l, int64_t offset)
 {
     struct kreplica *p = l->replica;
-    l->work = (struct kwork){
-        .log = &p->log, .read = {.offset = offset, .limit = p->core.log.end, .max = LOAD_BYTES}};
-    l->task = (struct kstore_task){.op = KSTORE_READ,
-                                   .work = &l->work,
-                                   .work_n = 1,
-                                   .owner = l,
-                                   .done = on_read,
-                                   .on_work = kreplica_on_search,
-                                   .room = LOAD_BYTES};
-    kstore_put(l->coordinator->rt->store, &l->task);
+    l->task =
+        (struct kstore_task){.work = &l->work, .owner = l, .done = on_read, .room = LOAD_BYTES};
+    kreplica_read_add(&l->task, p, offset, p->core.log.end, LOAD_BYTES);
+    kreplica_read_begin(p->rm, &l->task);
 }
 
 static void drop(struct kcoordinator_load *l)

@@ -10,6 +10,7 @@
 #include "broker/outbound/changes/admin.h"
 #include "broker/outbound/peer/pool.h"
 #include "broker/replication/replica/append.h"
+#include "broker/replication/replica/read.h"
 #include "broker/storage/batch/codec.h"
 #include "broker/storage/batch/old_format.h"
 
@@ -296,18 +297,13 @@ static void on_read(struct kstore_task *t)
 
 static void begin_read(struct kletters *l, struct kreplica *replica)
 {
-    l->task = (struct kstore_task){.op = KSTORE_READ,
-                                   .work = &l->work,
-                                   .work_n = 1,
-                                   .on_work = kreplica_on_search,
+    l->task = (struct kstore_task){.work = &l->work,
                                    .done = on_read,
                                    .take_range = take_range,
                                    .room = READ_BYTES,
                                    .converts = true};
-    l->work = (struct kwork){
-        .log = &replica->log,
-        .read = {.offset = l->next, .limit = replica->core.high_watermark, .max = READ_BYTES}};
-    kstore_put(replica->rm->store, &l->task);
+    kreplica_read_add(&l->task, replica, l->next, replica->core.high_watermark, READ_BYTES);
+    kreplica_read_begin(replica->rm, &l->task);
 }
 
 static void begin(struct kshare_partition *p, const struct ktopic *t)

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "broker/coordination/share_fetch/partition.h"
+#include "broker/replication/replica/read.h"
 #include "broker/storage/segment/walk.h"
 
 enum {
@@ -164,24 +165,19 @@ void klisting_begin(struct kshare_partition *p, int64_t offset)
 {
     must(!p->reading);
     struct klisting *l = p->reading = mem_alloc(sizeof(*l));
-    *l = (struct klisting){
-        .task = {.op = KSTORE_READ,
-                 .work = &l->work,
-                 .work_n = 1,
-                 .on_work = kreplica_on_search,
-                 .done = on_read,
-                 .take_range = take_range,
-                 .room = BYTES_MAX,
-                 .committed = p->config.reads_committed},
-        .work = {.log = &p->replica->log,
-                 .read = {.offset = offset, .limit = kshare_partition_limit(p), .max = BYTES_MAX}},
-        .rt = p->rt,
-        .partition = p,
-        .began = p->rt->env->now,
-        .records_max = WINDOWS_MAX * p->config.locks_max,
-        .from = offset,
-        .end = offset};
-    kstore_put(p->rt->replicas->store, &l->task);
+    *l = (struct klisting){.task = {.work = &l->work,
+                                    .done = on_read,
+                                    .take_range = take_range,
+                                    .room = BYTES_MAX,
+                                    .committed = p->config.reads_committed},
+                           .rt = p->rt,
+                           .partition = p,
+                           .began = p->rt->env->now,
+                           .records_max = WINDOWS_MAX * p->config.locks_max,
+                           .from = offset,
+                           .end = offset};
+    kreplica_read_add(&l->task, p->replica, offset, kshare_partition_limit(p), BYTES_MAX);
+    kreplica_read_begin(p->rt->replicas, &l->task);
 }
 
 void klisting_drop(struct kshare_partition *p)

@@ -4,12 +4,13 @@
 //
 //   kfetch_begin   finds the session, which has a slot for each partition, and queues the fetch
 //   examine        finds the slots with readable records (fetch_slot.c)
-//   begin_read     gives one task to the store, which copies the records or finds their ranges in
-//                  the files (store/read.c)
+//   begin_read     begins one read (read.h). The store copies the records or finds their ranges
+//                  in the files (store/read.c)
 //   on_read        responds if there are min_bytes (fetch_response.c), and else calls begin_wait
 //   end_wait       queues the fetch for its last read, after enough appends or after max_wait_ms
 #include "broker/replication/replica/fetch.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/replication/replica/read.h"
 
 enum {
     // One fetch reads at most so many partitions of a session. The next one begins with the others.
@@ -185,13 +186,11 @@ static void reserve(struct kfetch *f)
 static void begin_read(struct kfetch *f, int32_t n)
 {
     struct kstore_task *t = &f->task;
-    *t = (struct kstore_task){.op = KSTORE_READ,
-                              .converts = f->version < KFETCH_VERSION_FORMAT_2,
+    *t = (struct kstore_task){.converts = f->version < KFETCH_VERSION_FORMAT_2,
                               .format = (int8_t)(f->version >= KFETCH_VERSION_FORMAT_1),
                               .work = arena_alloc(f->mem, (size_t)n * sizeof(*t->work)),
                               .owner = f,
                               .done = on_read,
-                              .on_work = kreplica_on_search,
                               .room = f->room,
                               .committed = f->session->committed,
                               .from_files = f->version >= KFETCH_VERSION_FORMAT_2};
@@ -199,17 +198,14 @@ static void begin_read(struct kfetch *f, int32_t n)
          x = TAILQ_NEXT(x, dirty_link)) {
         int32_t max = x->request.partition_max_bytes;
         if (x->found.has_records) {
-            x->found.read = &t->work[t->work_n++];
-            *x->found.read = (struct kwork){.log = &x->replica->log,
-                                            .read = {.offset = x->request.fetch_offset,
-                                                     .limit = x->limit,
-                                                     .max = max > 0 ? (size_t)max : 0}};
+            x->found.read = kreplica_read_add(t, x->replica, x->request.fetch_offset, x->limit,
+                                              max > 0 ? (size_t)max : 0);
         }
     }
     if (f->session->replica_id < 0) {
         reserve(f);
     }
-    kstore_put(f->rm->store, t);
+    kreplica_read_begin(f->rm, t);
 }
 
 // ---- examining

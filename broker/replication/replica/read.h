@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The operation that reads batches from the replicas of this broker. Fetches, share partitions and
+// coordinators all read through it, so one function decides where the bytes come from.
+//
+// Its struct is a task. The caller sets `done`, `room` and any options for reads (store/task.h),
+// and points `work` to memory for the parts. Kafka: ReplicaManager.readFromLog.
+#pragma once
+#include "broker/replication/replica/replica.h"
+
+// Adds a part for about `max` bytes, from `offset` to below `limit`. The part gets the result.
+static inline struct kwork *kreplica_read_add(struct kstore_task *t, struct kreplica *p,
+                                              int64_t offset, int64_t limit, size_t max)
+{
+    struct kwork *w = &t->work[t->work_n++];
+    *w = (struct kwork){.log = &p->log, .read = {.offset = offset, .limit = limit, .max = max}};
+    return w;
+}
+
+void kreplica_read_begin(struct kreplicas *rm, struct kstore_task *t);
