@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // reeve-sim: runs the server in simulated worlds. The seed determines the output. The exit code is
-// 0 if all checks passed. See docs/internals/TESTING.md
+// 0 if all checks passed. See docs/internals/simulator.md
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
