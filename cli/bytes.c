@@ -6,39 +6,12 @@
 #include <string.h>
 
 #include "base/base64.h"
-
-// The length of the UTF-8 character at p. 0: it is invalid.
-static size_t utf8_len(const unsigned char *p, size_t n)
-{
-    if (p[0] < 0x80) {
-        return 1;
-    }
-    size_t len = p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
-    if (p[0] < 0xc2 || p[0] > 0xf4 || n < len) {
-        return 0;
-    }
-    uint32_t c = p[0] & (0xffu >> (len + 1));
-    for (size_t i = 1; i < len; i++) {
-        if ((p[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-        c = c << 6 | (p[i] & 0x3fu);
-    }
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-    return c < least[len] || c > 0x10ffff || (c >= 0xd800 && c < 0xe000) ? 0 : len;
-}
+#include "base/hex.h"
+#include "base/utf8.h"
 
 bool bytes_are_utf8(const void *p, size_t n)
 {
-    const unsigned char *at = p, *end = at + n;
-    while (at < end) {
-        size_t len = utf8_len(at, (size_t)(end - at));
-        if (len == 0) {
-            return false;
-        }
-        at += len;
-    }
-    return true;
+    return utf8_is_valid(slice_of(p, n));
 }
 
 static bool is_control(unsigned char c)
@@ -73,7 +46,7 @@ void bytes_escape(struct string *t, const void *p, size_t n)
     const unsigned char *at = p, *end = at + n;
     string_add_n(t, "", 0);
     while (at < end) {
-        size_t len = utf8_len(at, (size_t)(end - at));
+        size_t len = utf8_len(slice_of(at, (size_t)(end - at)));
         if (len == 0 || is_control(*at) || is_obeyed(at, len)) {
             len = len ? len : 1;
             for (size_t i = 0; i < len; i++) {
@@ -88,14 +61,6 @@ void bytes_escape(struct string *t, const void *p, size_t n)
     }
 }
 
-static int hex_digit(char c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
-}
-
 // Decodes the escape after a backslash and moves *s past it. -1: it is unknown.
 static int from_escape(const char **s)
 {
@@ -105,9 +70,9 @@ static int from_escape(const char **s)
         ++*s;
         return (unsigned char)values[at - letters];
     }
-    int high = **s == 'x' ? hex_digit((*s)[1]) : -1, low = high >= 0 ? hex_digit((*s)[2]) : -1;
-    *s += low >= 0 ? 3 : 0;
-    return low >= 0 ? high * 16 + low : -1;
+    int byte = **s == 'x' ? hex_prefix(slice_of(*s + 1, strnlen(*s + 1, 2)), 2) : -1;
+    *s += byte >= 0 ? 3 : 0;
+    return byte;
 }
 
 bool bytes_from_escaped(struct string *t, const char *s)
@@ -131,7 +96,7 @@ void bytes_escape_json(struct string *t, const char *json)
     const unsigned char *at = (const unsigned char *)json, *end = at + strlen(json);
     string_add_n(t, "", 0);
     while (at < end) {
-        size_t len = utf8_len(at, (size_t)(end - at));
+        size_t len = utf8_len(slice_of(at, (size_t)(end - at)));
         len = len ? len : 1;
         if (*at == 0x7f) {
             string_add(t, "\\u007f");

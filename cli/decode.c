@@ -6,20 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/utf8.h"
+
 static void add_char(struct string *out, uint32_t c)
 {
-    char s[4];
-    size_t n = 0;
-    if (c < 0x80) {
-        s[n++] = (char)c;
-    } else {
-        int more = c < 0x800 ? 1 : c < 0x10000 ? 2 : 3;
-        s[n++] = (char)((0xff00 >> (more + 1) & 0xff) | c >> 6 * more);
-        while (more-- > 0) {
-            s[n++] = (char)(0x80 | (c >> 6 * more & 0x3f));
-        }
-    }
-    string_add_n(out, s, n);
+    uint8_t bytes[4];
+    string_add_n(out, bytes, utf8_encode(bytes, c));
 }
 
 // Half of a surrogate pair without the other half is invalid.

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "cli/bytes.h"
 
 json_t *dump_encode(const char *path, const struct reeve_result *data,
@@ -21,25 +22,6 @@ json_t *dump_encode(const char *path, const struct reeve_result *data,
     }
     json_object_set_new(v, "stat", out_json_stat(&data->stat));
     return v;
-}
-
-static int hex_digit(char c)
-{
-    static const char digits[] = "0123456789abcdef";
-    const char *at = c ? strchr(digits, tolower((unsigned char)c)) : NULL;
-    return at ? (int)(at - digits) : -1;
-}
-
-static bool from_hex(struct string *t, const char *s, size_t n)
-{
-    for (size_t i = 0; i + 1 < n; i += 2) {
-        int high = hex_digit(s[i]), low = hex_digit(s[i + 1]);
-        if (high < 0 || low < 0) {
-            return false;
-        }
-        string_add_char(t, (char)(high * 16 + low));
-    }
-    return n % 2 == 0;
 }
 
 static bool decode_data(const json_t *v, struct dump_node *n)
@@ -63,7 +45,9 @@ static bool decode_data(const json_t *v, struct dump_node *n)
     } else if (strcmp(encoding, "base64") == 0) {
         good = strlen(s) == len && bytes_from_base64(&t, s);
     } else if (strcmp(encoding, "hex") == 0) {
-        good = from_hex(&t, s, len);
+        size_t bytes_n;
+        string_add_n(&t, s, len / 2); // makes room
+        good = hex_decode((uint8_t *)t.s, &bytes_n, slice_of(s, len));
     }
     n->data = t.s;
     n->data_len = t.len;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "disk/file_window.h"
 
 #define LIST_FORMAT "backup-%06" PRIu32 ".sha256"
@@ -48,9 +49,8 @@ static enum err sum_of(struct backup_set *s, const char *name, char sum[BACKUP_S
     must(EVP_DigestFinal_ex(ctx, md, NULL));
     EVP_MD_CTX_free(ctx);
     file_window_close(&w);
-    for (int i = 0; i < BACKUP_SUM_LEN / 2; i++) {
-        snprintf(sum + 2 * i, 3, "%02x", md[i]);
-    }
+    hex_encode(sum, slice_of(md, BACKUP_SUM_LEN / 2));
+    sum[BACKUP_SUM_LEN] = '\0';
     return e;
 }
 

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/base64.h"
+#include "base/utf8.h"
 
 void offline_time(struct buf *b, int64_t wall_ms)
 {
@@ -37,49 +38,6 @@ void offline_size(struct buf *b, uint64_t bytes)
         unit++;
     }
     buf_fmt(b, "%.1f%c", v, units[unit]);
-}
-
-void offline_base64(struct buf *b, struct slice s)
-{
-    base64_encode((char *)buf_reserve(b, base64_len(s.n)), s);
-}
-
-// The length of the UTF-8 character at the start. 0: it is invalid, such as a surrogate or an
-// overlong form.
-static size_t utf8_len(struct slice s)
-{
-    uint8_t c = s.p[0];
-    if (c < 0x80) {
-        return 1;
-    }
-    size_t n = c >= 0xf0 && c <= 0xf4  ? 4
-               : c >= 0xe0 && c < 0xf0 ? 3
-               : c >= 0xc2 && c < 0xe0 ? 2
-                                       : 0;
-    if (n == 0 || s.n < n) {
-        return 0;
-    }
-    for (size_t i = 1; i < n; i++) {
-        if ((s.p[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-    }
-    uint8_t d = s.p[1];
-    bool bad = (c == 0xe0 && d < 0xa0) || (c == 0xed && d > 0x9f) || (c == 0xf0 && d < 0x90) ||
-               (c == 0xf4 && d > 0x8f);
-    return bad ? 0 : n;
-}
-
-static bool is_utf8(struct slice s)
-{
-    while (s.n) {
-        size_t n = utf8_len(s);
-        if (n == 0) {
-            return false;
-        }
-        s = slice_skip(s, n);
-    }
-    return true;
 }
 
 void offline_escaped(struct buf *b, struct slice s)
@@ -118,7 +76,7 @@ static void put_json(struct buf *b, struct slice s)
 void offline_json(struct buf *b, struct slice s)
 {
     struct buf escaped = {0};
-    if (!is_utf8(s)) {
+    if (!utf8_is_valid(s)) {
         offline_escaped(&escaped, s);
         s = buf_slice(&escaped);
     }
@@ -134,12 +92,12 @@ void offline_json_data(struct buf *b, struct slice s)
         buf_fmt(b, "\"data\":null,\"encoding\":\"null\"");
         return;
     }
-    bool text = is_utf8(s);
+    bool text = utf8_is_valid(s);
     buf_fmt(b, "\"data\":\"");
     if (text) {
         put_json(b, s);
     } else {
-        offline_base64(b, s);
+        base64_put(b, s);
     }
     buf_fmt(b, "\",\"encoding\":\"%s\"", text ? "utf-8" : "base64");
 }

@@ -14,7 +14,6 @@ void offline_size(struct buf *b, uint64_t bytes);
 
 // Appends printable characters as they are, and others as \n, \t, \\ or \xNN.
 void offline_escaped(struct buf *b, struct slice s);
-void offline_base64(struct buf *b, struct slice s);
 // "world:anyone:cdrwa,..."
 void offline_acl(struct buf *b, const struct acl_vec *v);
 

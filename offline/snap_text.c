@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "offline/offline_text.h"
 #include "tree/node.h"
 
@@ -66,7 +67,7 @@ void snap_text_node(struct buf *b, const struct snap_walk *w, bool data)
     }
     if (data) {
         buf_fmt(b, " data=");
-        offline_base64(b, d.data);
+        base64_put(b, d.data);
     }
     buf_fmt(b, "\n");
 }

@@ -23,3 +23,10 @@ void text_json(struct text *t, const char *s);
 // Returns the text, to be freed with kit_free(), or NULL after a lack of memory. t is empty
 // afterwards.
 char *text_take(struct text *t);
+
+// -1: the character is no hexadecimal digit.
+static inline int text_hex_digit(char c)
+{
+    int lower = c | 0x20;
+    return c >= '0' && c <= '9' ? c - '0' : lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
+}

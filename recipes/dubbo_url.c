@@ -36,22 +36,14 @@ void url_encode(struct text *t, const char *s)
     }
 }
 
-static int digit(char c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
-}
-
 bool url_decode(char *s)
 {
     char *to = s;
     for (; *s; s++) {
         char c = *s;
         if (c == '%') {
-            int high = digit(s[1]);
-            int low = high < 0 ? -1 : digit(s[2]);
+            int high = text_hex_digit(s[1]);
+            int low = high < 0 ? -1 : text_hex_digit(s[2]);
             if (low < 0 || high * 16 + low == 0) {
                 return false;
             }

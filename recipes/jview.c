@@ -6,6 +6,8 @@
 
 #include <string.h>
 
+#include "recipes/discovery_text.h"
+
 // ---- checking -----------------------------------------------------------------------------------
 
 struct scan {
@@ -17,15 +19,6 @@ struct scan {
 static bool is_space(char c)
 {
     return c == ' ' || c == '\t' || c == '\n' || c == '\r';
-}
-
-static int hex(char c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 static void skip_space(struct scan *s)
@@ -85,7 +78,7 @@ static bool take_escape(struct scan *s)
         return c && strchr("\"\\/bfnrt", c);
     }
     for (int i = 0; i < 4; i++, s->p++) {
-        if (s->p == s->end || hex((char)*s->p) < 0) {
+        if (s->p == s->end || text_hex_digit((char)*s->p) < 0) {
             return false;
         }
     }
@@ -331,7 +324,7 @@ static uint32_t code_unit(const char *digits)
 {
     uint32_t c = 0;
     for (int i = 0; i < 4; i++) {
-        c = c << 4 | (uint32_t)hex(digits[i]);
+        c = c << 4 | (uint32_t)text_hex_digit(digits[i]);
     }
     return c;
 }

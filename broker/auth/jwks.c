@@ -15,6 +15,7 @@
 #include <openssl/rsa.h>
 
 #include "base/base64.h"
+#include "base/hex.h"
 #include "base/utf8.h"
 #include "broker/limits.h"
 
@@ -59,23 +60,17 @@ static const struct algorithm *find_algorithm(const char *name)
 
 struct slice jwks_decode(struct slice text, struct arena *mem)
 {
-    uint8_t *copy = arena_alloc(mem, text.n + 1), *bytes = arena_alloc(mem, text.n / 4 * 3 + 2);
+    uint8_t *copy = arena_alloc(mem, text.n + 1);
     for (size_t i = 0; i < text.n; i++) {
         copy[i] = text.p[i] == '-' ? '+' : text.p[i] == '_' ? '/' : text.p[i];
     }
-    size_t n;
-    return base64_decode(bytes, &n, slice_of(copy, text.n)) ? slice_of(bytes, n) : SLICE_NULL;
+    return base64_bytes(slice_of(copy, text.n), mem);
 }
 
 // The value of the escape \uXXXX with which the text begins, or -1.
 static long escaped_unit(struct slice text)
 {
-    char digits[5] = "";
-    if (text.n < 6 || !slice_has_prefix(text, SLICE_LIT("\\u"))) {
-        return -1;
-    }
-    memcpy(digits, text.p + 2, 4);
-    return strspn(digits, "0123456789abcdefABCDEF") == 4 ? strtol(digits, NULL, 16) : -1;
+    return slice_has_prefix(text, SLICE_LIT("\\u")) ? hex_prefix(slice_skip(text, 2), 4) : -1;
 }
 
 // The length of the character or escape with which the text begins.

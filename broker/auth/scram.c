@@ -66,7 +66,7 @@ static bool read_key(enum scram_digest d, struct slice text, uint8_t to[SCRAM_KE
 
 static void put_base64(struct buf *b, const uint8_t *p, size_t n)
 {
-    base64_encode((char *)buf_reserve(b, base64_len(n)), slice_of(p, n));
+    base64_put(b, slice_of(p, n));
 }
 
 bool scram_keys_read(struct scram_keys *k, enum scram_digest digest, struct slice text)

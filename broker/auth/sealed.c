@@ -67,13 +67,6 @@ static struct slice transform(const char *secret, const struct parameters *p, st
     return good ? slice_of(out, (size_t)n + (size_t)last) : SLICE_NULL;
 }
 
-static const char *base64_of(struct slice bytes, struct arena *mem)
-{
-    char *text = arena_zalloc(mem, base64_len(bytes.n) + 1);
-    base64_encode(text, bytes);
-    return text;
-}
-
 // Each salt gives another key, so the first block needs no secret of its own.
 struct slice ksealed_make(const char *secret, struct slice plain, struct slice salt,
                           struct arena *mem)
@@ -91,8 +84,9 @@ struct slice ksealed_make(const char *secret, struct slice plain, struct slice s
                                "encryptedPassword:%s,keyLength:%d,cipherAlgorithm:" CIPHER
                                ",initializationVector:%s,keyFactoryAlgorithm:" KDF
                                "%s,salt:%s,iterations:%d,passwordLength:%lld",
-                               base64_of(bytes, mem), KEY_BITS, base64_of(p.iv, mem), p.digest,
-                               base64_of(p.salt, mem), ITERATIONS, (long long)java_length(plain)));
+                               base64_text(bytes, mem), KEY_BITS, base64_text(p.iv, mem), p.digest,
+                               base64_text(p.salt, mem), ITERATIONS,
+                               (long long)java_length(plain)));
 }
 
 struct slice ksealed_open(const char *secret, struct slice text, struct arena *mem)

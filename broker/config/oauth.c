@@ -271,9 +271,7 @@ static enum err read_credentials(const struct reading *r)
         return ERR_INVALID;
     }
     struct slice pair = slice_str(arena_fmt(&r->s->mem, "%s:%s", id, secret));
-    char *text = arena_zalloc(&r->s->mem, base64_len(pair.n) + 1);
-    base64_encode(text, pair);
-    o->authorization = arena_fmt(&r->s->mem, "Basic %s", text);
+    o->authorization = arena_fmt(&r->s->mem, "Basic %s", base64_text(pair, &r->s->mem));
     o->form = form_of(r->s, *v->oauth_scope ? v->oauth_scope : o->scope);
     return ERR_OK;
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/base64.h"
+#include "base/hex.h"
 #include "broker/config/tls.h"
 
 static const char *take(struct ksettings *s, const char *key)
@@ -43,13 +44,7 @@ static void refuse(struct ksettings *s, struct kregistry_settings *r, const char
 
 static const char *unescape(char *text)
 {
-    char *to = text;
-    for (const char *c = text; *c; c++) {
-        bool is_escape = *c == '%' && strspn(c + 1, "0123456789abcdefABCDEF") >= 2;
-        *to++ = (char)(is_escape ? strtol((char[]){c[1], c[2], 0}, NULL, 16) : *c);
-        c += is_escape ? 2 : 0;
-    }
-    *to = '\0';
+    text[hex_unescape(text, slice_str(text), false)] = '\0';
     return text;
 }
 
@@ -105,9 +100,7 @@ static void read_login(struct ksettings *s, struct kregistry_settings *r, const 
     } else if (*token) {
         r->authorization = arena_fmt(&s->mem, "Bearer %s", token);
     } else if (strchr(login, ':')) {
-        char *text = arena_zalloc(&s->mem, base64_len(strlen(login)) + 1);
-        base64_encode(text, slice_str(login));
-        r->authorization = arena_fmt(&s->mem, "Basic %s", text);
+        r->authorization = arena_fmt(&s->mem, "Basic %s", base64_text(slice_str(login), &s->mem));
     } else if (*login) {
         refuse(s, r, "basic.auth.user.info", "must be USER:PASSWORD");
     }

@@ -102,19 +102,6 @@ void ksettings_set(struct ksettings *s, struct slice key, struct slice value)
     add_given(s, key, value, "command line");
 }
 
-static bool is_utf8(struct slice s)
-{
-    while (s.n) {
-        unsigned c;
-        size_t n = utf8_decode(s, &c);
-        if (!n) {
-            return false;
-        }
-        s = slice_skip(s, n);
-    }
-    return true;
-}
-
 enum err ksettings_parse(struct ksettings *s, const char *name, struct slice text, struct buf *why)
 {
     struct buf what = {0};
@@ -133,7 +120,8 @@ enum err ksettings_parse(struct ksettings *s, const char *name, struct slice tex
     p.line_max = LIMIT_CONFIG_FILE;
     while (properties_next(&p, &e)) {
         // Java reads the file as ISO-8859-1, and people save it as UTF-8.
-        struct slice value = buf_slice(is_utf8(buf_slice(&p.value)) ? &p.value : &p.java_value);
+        struct slice value =
+            buf_slice(utf8_is_decodable(buf_slice(&p.value)) ? &p.value : &p.java_value);
         const char *where = arena_fmt(&s->mem, "%s:%u", name, p.line);
         add_given(s, buf_slice(&p.key), value, where)->is_in_file = true;
     }

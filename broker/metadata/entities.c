@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/metadata/entities.h"
 
+#include "base/hex.h"
 #include "base/mem.h"
 #include "broker/metadata/acl.h"
 #include "broker/metadata/group_config.h"
@@ -137,26 +138,13 @@ struct slice kentity_encode(struct slice name, struct arena *a)
     return slice_of(to, n);
 }
 
-static int digit(uint8_t c)
-{
-    uint8_t letter = c | 0x20;
-    return c >= '0' && c <= '9' ? c - '0' : letter >= 'a' && letter <= 'f' ? letter - 'a' + 10 : -1;
-}
-
 struct slice kentity_decode(struct slice part, struct arena *a)
 {
     if (slice_eq_str(part, DEFAULTS)) {
         return SLICE_NULL;
     }
     uint8_t *to = arena_alloc(a, part.n + 1);
-    size_t n = 0;
-    for (size_t i = 0; i < part.n; i++) {
-        bool coded = part.p[i] == '%' && i + 2 < part.n && digit(part.p[i + 1]) >= 0 &&
-                     digit(part.p[i + 2]) >= 0;
-        to[n++] = coded ? (uint8_t)(digit(part.p[i + 1]) * 16 + digit(part.p[i + 2])) : part.p[i];
-        i += coded ? 2 : 0;
-    }
-    return slice_of(to, n);
+    return slice_of(to, hex_unescape(to, part, false));
 }
 
 struct slice kentity_path(const struct slice *user, const struct slice *client, struct arena *a)

@@ -5,11 +5,11 @@
 //
 // It reads the subtree down to the instances, with many requests at a time. The library's own
 // functions decode what it finds.
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "cli/cli.h"
 #include "cli/subtree.h"
 #include "reeve/discovery.h"
@@ -129,26 +129,11 @@ static void list_instance(struct listing *l, const struct subtree_node *service,
 
 // ---- Dubbo --------------------------------------------------------------------------------------
 
-static int hex_digit(char c)
-{
-    static const char digits[] = "0123456789abcdef";
-    const char *at = c ? strchr(digits, tolower((unsigned char)c)) : NULL;
-    return at ? (int)(at - digits) : -1;
-}
-
 // Decodes like Java's URLDecoder. Free the result.
 static char *url_decode(const char *s)
 {
-    char *text = cli_alloc(strlen(s) + 1), *to = text;
-    for (; *s; s++) {
-        int high = *s == '%' ? hex_digit(s[1]) : -1, low = high >= 0 ? hex_digit(s[2]) : -1;
-        if (low >= 0) {
-            *to++ = (char)(high * 16 + low);
-            s += 2;
-        } else {
-            *to++ = *s == '+' ? ' ' : *s;
-        }
-    }
+    char *text = cli_dup(s);
+    text[hex_unescape(text, slice_str(text), true)] = '\0';
     return text;
 }
 

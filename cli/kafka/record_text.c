@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/base64.h"
+#include "base/hex.h"
 #include "cli/bytes.h"
 
 bool ktext_option(struct kshell *k, const char *name, struct slice *bytes)
@@ -75,12 +76,9 @@ static void put_bytes(struct buf *b, const struct ktext_format *f, struct slice 
     if (s.n == 0) {
         buf_put_slice(b, s.p ? s : f->null);
     } else if (e == BASE64) {
-        base64_encode((char *)buf_reserve(b, base64_len(s.n)), s);
+        base64_put(b, s);
     } else if (e == HEX) {
-        for (size_t i = 0; i < s.n; i++) {
-            buf_put_u8(b, (uint8_t)"0123456789abcdef"[s.p[i] >> 4]);
-            buf_put_u8(b, (uint8_t)"0123456789abcdef"[s.p[i] & 15]);
-        }
+        hex_encode((char *)buf_reserve(b, 2 * s.n), s);
     } else if (f->escapes && (!bytes_are_utf8(s.p, s.n) || bytes_have_control(s.p, s.n) ||
                               memchr(s.p, '\n', s.n))) {
         put_escaped(b, s);

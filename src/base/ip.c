@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/ip.h"
 
+#include "base/hex.h"
+
 enum { NUMBER_MAX = 100000 };
 
 // Parses decimal digits. -1: the text has other characters, or the number is above `max`.
@@ -42,22 +44,7 @@ static bool parse_v4(struct slice s, uint8_t *ip)
 
 static int hex_group(struct slice s)
 {
-    int v = 0;
-    if (s.n == 0 || s.n > 4) {
-        return -1;
-    }
-    for (size_t i = 0; i < s.n; i++) {
-        int c = s.p[i];
-        int d = c >= '0' && c <= '9'   ? c - '0'
-                : c >= 'a' && c <= 'f' ? c - 'a' + 10
-                : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                       : -1;
-        if (d < 0) {
-            return -1;
-        }
-        v = v * 16 + d;
-    }
-    return v;
+    return s.n > 4 ? -1 : (int)hex_number(s);
 }
 
 // Parses groups separated by ':' into ip. Returns their number, or -1 if they are malformed.

@@ -5,27 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-// The length of the UTF-8 character at the start of s; 0: there is none.
-static size_t utf8_len(struct slice s)
-{
-    uint8_t c = s.p[0];
-    size_t n = c < 0x80 ? 1 : c >= 0xc2 && c < 0xe0 ? 2 : c >= 0xe0 && c < 0xf0 ? 3 : 4;
-    if (n == 1) {
-        return 1;
-    }
-    if (c < 0xc2 || c > 0xf4 || s.n < n) {
-        return 0;
-    }
-    for (size_t i = 1; i < n; i++) {
-        if ((s.p[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-    }
-    // Longer forms than necessary, surrogates, and what is beyond Unicode.
-    bool bad = (c == 0xe0 && s.p[1] < 0xa0) || (c == 0xed && s.p[1] > 0x9f) ||
-               (c == 0xf0 && s.p[1] < 0x90) || (c == 0xf4 && s.p[1] > 0x8f);
-    return bad ? 0 : n;
-}
+#include "base/utf8.h"
 
 static void put_ascii(struct buf *b, uint8_t c)
 {

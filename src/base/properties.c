@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/properties.h"
 
+#include "base/hex.h"
 #include "base/utf8.h"
 #include "limits.h"
 
@@ -83,45 +84,10 @@ static bool continues(struct slice line)
     return n % 2 == 1;
 }
 
-static int hex_digit(uint8_t c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
-}
-
 static void put_utf8(struct buf *b, unsigned c)
 {
-    if (c < 0x80) {
-        buf_put_u8(b, (uint8_t)c);
-    } else if (c < 0x800) {
-        buf_put_u8(b, (uint8_t)(0xc0 | c >> 6));
-        buf_put_u8(b, (uint8_t)(0x80 | (c & 0x3f)));
-    } else if (c < 0x10000) {
-        buf_put_u8(b, (uint8_t)(0xe0 | c >> 12));
-        buf_put_u8(b, (uint8_t)(0x80 | (c >> 6 & 0x3f)));
-        buf_put_u8(b, (uint8_t)(0x80 | (c & 0x3f)));
-    } else {
-        buf_put_u8(b, (uint8_t)(0xf0 | c >> 18));
-        buf_put_u8(b, (uint8_t)(0x80 | (c >> 12 & 0x3f)));
-        buf_put_u8(b, (uint8_t)(0x80 | (c >> 6 & 0x3f)));
-        buf_put_u8(b, (uint8_t)(0x80 | (c & 0x3f)));
-    }
-}
-
-// Parses the XXXX of \uXXXX at the start of s. -1: it is malformed.
-static int hex4(struct slice s)
-{
-    int c = 0;
-    for (size_t i = 0; i < 4; i++) {
-        int d = i < s.n ? hex_digit(s.p[i]) : -1;
-        if (d < 0) {
-            return -1;
-        }
-        c = c << 4 | d;
-    }
-    return c;
+    uint8_t bytes[4];
+    buf_put(b, bytes, utf8_encode(bytes, c));
 }
 
 // Appends the character of an escape. `s` begins after the backslash. Returns the length of the
@@ -129,11 +95,12 @@ static int hex4(struct slice s)
 static size_t unescape(struct slice s, struct buf *b)
 {
     static const char from[] = "tnrf", to[] = "\t\n\r\f";
-    int c = s.p[0] == 'u' ? hex4(slice_skip(s, 1)) : -1;
+    int c = s.p[0] == 'u' ? hex_prefix(slice_skip(s, 1), 4) : -1;
     if (c >= 0) {
         bool high = c >= 0xd800 && c < 0xdc00;
-        int low =
-            high && s.n >= 11 && s.p[5] == '\\' && s.p[6] == 'u' ? hex4(slice_skip(s, 7)) : -1;
+        int low = high && s.n >= 11 && s.p[5] == '\\' && s.p[6] == 'u'
+                      ? hex_prefix(slice_skip(s, 7), 4)
+                      : -1;
         if (low >= 0xdc00 && low < 0xe000) {
             put_utf8(b, 0x10000 + ((unsigned)(c - 0xd800) << 10 | (unsigned)(low - 0xdc00)));
             return 11;

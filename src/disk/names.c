@@ -5,33 +5,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "base/mem.h"
 
 // Parses 1 to 16 hex digits at *s and moves *s past them. False: there are none, or the value is
 // negative.
 static bool parse_zxid(const char **s, int64_t *zxid)
 {
-    uint64_t v = 0;
-    int digits = 0;
-    for (;; digits++, (*s)++) {
-        char c = **s;
-        unsigned d;
-        if (c >= '0' && c <= '9') {
-            d = (unsigned)(c - '0');
-        } else if (c >= 'a' && c <= 'f') {
-            d = (unsigned)(c - 'a' + 10);
-        } else if (c >= 'A' && c <= 'F') {
-            d = (unsigned)(c - 'A' + 10);
-        } else {
-            break;
-        }
-        if (digits == 16) {
-            return false;
-        }
-        v = v << 4 | d;
-    }
-    *zxid = (int64_t)v;
-    return digits > 0 && *zxid >= 0;
+    size_t n = strspn(*s, "0123456789abcdefABCDEF");
+    *zxid = hex_number(slice_of(*s, n));
+    *s += n;
+    return n <= 16 && *zxid >= 0;
 }
 
 static enum disk_name_kind snapshot_suffix(const char *s, enum disk_compression *packed)

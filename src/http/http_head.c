@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/hex.h"
+
 enum { CHUNK_LINE_MAX = 256, CHUNK_DIGITS_MAX = 15 };
 
 static bool is_token(uint8_t c)
@@ -236,14 +238,6 @@ int http_head_parse(struct slice in, struct http_head *h)
 
 // ---- chunks -------------------------------------------------------------------------------------
 
-static int hex_digit(uint8_t c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
-}
-
 // The size of a chunk; what follows a ';' is ignored.
 static bool parse_size(struct slice line, uint64_t *size)
 {
@@ -301,10 +295,11 @@ bool http_unescape(struct slice text, bool plus, struct buf *to)
     for (size_t i = 0; i < text.n; i++) {
         uint8_t c = text.p[i];
         if (c == '%') {
-            if (text.n - i < 3 || hex_digit(text.p[i + 1]) < 0 || hex_digit(text.p[i + 2]) < 0) {
+            int byte = hex_prefix(slice_skip(text, i + 1), 2);
+            if (byte < 0) {
                 return false;
             }
-            c = (uint8_t)(hex_digit(text.p[i + 1]) << 4 | hex_digit(text.p[i + 2]));
+            c = (uint8_t)byte;
             i += 2;
         } else if (c == '+' && plus) {
             c = ' ';

@@ -146,17 +146,6 @@ static enum err take_quoted(struct reader *r, uint8_t quote)
     return ERR_OK;
 }
 
-static bool is_utf8(struct slice s)
-{
-    unsigned c;
-    size_t n = 1;
-    while (s.n && n) {
-        n = utf8_decode(s, &c);
-        s = slice_skip(s, n);
-    }
-    return s.n == 0;
-}
-
 // Moves to the next token. The word of the one before stays valid.
 static enum err next(struct reader *r)
 {
@@ -224,7 +213,7 @@ static enum err take_word(struct reader *r, struct slice *word, const char *what
     if (r->token != TOKEN_WORD) {
         return expected(r, what);
     }
-    if (!is_utf8(r->word)) {
+    if (!utf8_is_decodable(r->word)) {
         return wrong(r, "this text is not in UTF-8; save the file as UTF-8");
     }
     *word = r->word;

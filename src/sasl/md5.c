@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sasl/md5.h"
 
+#include "base/hex.h"
+
 // Round constants: the integer parts of 2^32 * abs(sin(i + 1)).
 static const uint32_t sines[64] = {
     0xd76aa478, 0xe8c7b756, 0x242070db, 0xc1bdceee, 0xf57c0faf, 0x4787c62a, 0xa8304613, 0xfd469501,
@@ -96,8 +98,5 @@ void md5_end_hex(struct md5 *m, char hex[MD5_HEX])
 {
     uint8_t digest[MD5_BYTES];
     md5_end(m, digest);
-    for (unsigned i = 0; i < MD5_BYTES; i++) {
-        hex[2 * i] = "0123456789abcdef"[digest[i] >> 4];
-        hex[2 * i + 1] = "0123456789abcdef"[digest[i] & 15];
-    }
+    hex_encode(hex, slice_of(digest, MD5_BYTES));
 }

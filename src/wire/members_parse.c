@@ -2,6 +2,7 @@
 //
 // Parses a membership: Java's QuorumPeerConfig.parseDynamicConfig, the address string of
 // QuorumServer, QuorumMaj and QuorumHierarchical. The text comes from files and from peers.
+#include "base/hex.h"
 #include "base/properties.h"
 #include "wire/members.h"
 
@@ -20,23 +21,6 @@ bool members_parse_number(struct slice s, int64_t max, int64_t *value)
         v = v * 10 + (s.p[i] - '0');
     }
     *value = v;
-    return s.n > 0;
-}
-
-static bool parse_hex(struct slice s, int64_t *value)
-{
-    uint64_t v = 0;
-    for (size_t i = 0; i < s.n; i++) {
-        uint8_t c = s.p[i] | 0x20;
-        unsigned digit = s.p[i] >= '0' && s.p[i] <= '9' ? (unsigned)(s.p[i] - '0')
-                         : c >= 'a' && c <= 'f'         ? (unsigned)(c - 'a' + 10)
-                                                        : 16;
-        if (digit == 16 || v > (uint64_t)INT64_MAX >> 4) {
-            return false;
-        }
-        v = v << 4 | digit;
-    }
-    *value = (int64_t)v;
     return s.n > 0;
 }
 
@@ -303,7 +287,9 @@ enum err members_put(struct members *m, struct slice key, struct slice value)
         return ERR_UNSUPPORTED;
     }
     if (is_version(key)) {
-        return parse_hex(value, &m->version) ? ERR_OK : ERR_INVALID;
+        int64_t version = hex_number(value);
+        m->version = version < 0 ? m->version : version;
+        return version < 0 ? ERR_INVALID : ERR_OK;
     }
     struct slice id_text = key;
     struct slice word = take_until(&id_text, '.');

@@ -8,21 +8,14 @@
 #include <stdint.h>
 
 #include "base/endian.h"
+#include "base/utf8.h"
 
 // Decodes the multi-byte character at s. 0: it is malformed or outside the BMP.
 static uint32_t decode(struct slice s, size_t *len)
 {
-    uint8_t c = s.p[0];
-    if (c >= 0xc2 && c <= 0xdf && s.n >= 2 && (s.p[1] & 0xc0) == 0x80) {
-        *len = 2;
-        return (uint32_t)(c & 0x1f) << 6 | (s.p[1] & 0x3f);
-    }
-    if ((c & 0xf0) == 0xe0 && s.n >= 3 && (s.p[1] & 0xc0) == 0x80 && (s.p[2] & 0xc0) == 0x80) {
-        uint32_t u = (uint32_t)(c & 0x0f) << 12 | (uint32_t)(s.p[1] & 0x3f) << 6 | (s.p[2] & 0x3f);
-        *len = 3;
-        return u >= 0x800 ? u : 0;
-    }
-    return 0;
+    unsigned c = 0;
+    *len = utf8_decode(s, &c);
+    return *len && c <= 0xffff ? c : 0;
 }
 
 static bool char_is_refused(uint32_t u)

@@ -121,11 +121,8 @@ static const char *split_fields(struct slice text, struct slice fields[FIELDS])
 
 static bool decode(struct slice *text, struct arena *mem)
 {
-    uint8_t *bytes = arena_alloc(mem, text->n + 3);
-    size_t n = 0;
-    bool is_valid = text->n && base64_decode(bytes, &n, *text);
-    *text = slice_of(bytes, n);
-    return is_valid && n;
+    *text = base64_bytes(*text, mem);
+    return text->n > 0;
 }
 
 static const char *check_fields(struct slice f[FIELDS], struct arena *mem, int64_t *iterations)

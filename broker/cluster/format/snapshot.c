@@ -116,13 +116,13 @@ static struct kraft_record user_of(const struct kformat_user *user, struct arena
     struct scram_keys *keys = arena_zalloc(a, sizeof(*keys));
     bool is_valid =
         scram_keys_read(keys, is_256 ? SCRAM_SHA_256 : SCRAM_SHA_512, slice_str(user->credential));
-    uint8_t *salt = arena_alloc(a, keys->salt.n + 3);
-    size_t salt_n = 0, key_n = is_256 ? 32 : 64;
-    is_valid = is_valid && base64_decode(salt, &salt_n, keys->salt);
     must(is_valid);
+    struct slice salt = base64_bytes(keys->salt, a);
+    must(salt.p);
+    size_t key_n = is_256 ? 32 : 64;
     return (struct kraft_record){.type = KRAFT_SCRAM_RECORD,
-                                 .scram = {slice_str(user->name), is_256 ? 1 : 2,
-                                           slice_of(salt, salt_n), slice_of(keys->stored, key_n),
+                                 .scram = {slice_str(user->name), is_256 ? 1 : 2, salt,
+                                           slice_of(keys->stored, key_n),
                                            slice_of(keys->server, key_n), keys->iterations}};
 }
 

@@ -21,18 +21,11 @@ const char *kraft_scram_mechanism(int8_t mechanism)
     return mechanism == 1 ? "SCRAM-SHA-256" : "SCRAM-SHA-512";
 }
 
-static const char *in_base64(struct slice bytes, struct arena *a)
-{
-    char *text = arena_zalloc(a, base64_len(bytes.n) + 1);
-    base64_encode(text, bytes);
-    return text;
-}
-
 char *kraft_scram_fmt(const struct scram_record *r, struct arena *a)
 {
     return arena_fmt(a, "salt=%s,stored_key=%s,server_key=%s,iterations=%" PRId32,
-                     in_base64(r->salt, a), in_base64(r->stored_key, a),
-                     in_base64(r->server_key, a), r->iterations);
+                     base64_text(r->salt, a), base64_text(r->stored_key, a),
+                     base64_text(r->server_key, a), r->iterations);
 }
 
 // The shortest text that is read back as the same number. Whole numbers have no exponent.

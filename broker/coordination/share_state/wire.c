@@ -3,26 +3,23 @@
 
 #include <stdio.h>
 
-#include "base/base64.h"
 #include "broker/base/text.h"
 #include "broker/wire/api.h"
+#include "broker/wire/kid.h"
 
 // ---- keys
 
-enum { ID_CHARS = 22, NUMBER_CHARS = 11 }; // a topic id in base64 for URLs, and an int32
+enum { NUMBER_CHARS = 11 }; // of an int32
 
 struct slice kshare_state_key_fmt(struct arena *mem, const struct share_state_key *key)
 {
-    char *text = arena_alloc(mem, key->group_id.n + ID_CHARS + NUMBER_CHARS + 3);
+    char *text = arena_alloc(mem, key->group_id.n + KID_TEXT + NUMBER_CHARS + 3);
     char *id = text + key->group_id.n + 1;
     memcpy(text, key->group_id.n ? key->group_id.p : (const void *)"", key->group_id.n);
     id[-1] = ':';
-    base64_encode(id, slice_of(&key->topic_id, sizeof(key->topic_id)));
-    for (char *c = id; c < id + ID_CHARS; c++) {
-        *c = (char)(*c == '+' ? '-' : *c == '/' ? '_' : *c);
-    }
-    int n = snprintf(id + ID_CHARS, NUMBER_CHARS + 2, ":%d", key->partition);
-    return slice_of(text, key->group_id.n + 1 + ID_CHARS + (size_t)n);
+    kid_fmt(key->topic_id.bytes, id);
+    int n = snprintf(id + KID_TEXT, NUMBER_CHARS + 2, ":%d", key->partition);
+    return slice_of(text, key->group_id.n + 1 + KID_TEXT + (size_t)n);
 }
 
 // Removes the last colon and what follows it from *text, and returns the latter.
@@ -39,20 +36,8 @@ static struct slice take_last(struct slice *text)
 
 static bool parse_id(struct slice text, struct kmsg_uuid *id)
 {
-    uint8_t plain[ID_CHARS + 2], bytes[sizeof(plain)]; // the padding is optional
-    if (text.n > sizeof(plain)) {
-        return false;
-    }
-    for (size_t i = 0; i < text.n; i++) {
-        uint8_t c = text.p[i];
-        plain[i] = c == '-' ? '+' : c == '_' ? '/' : c == '+' || c == '/' ? '?' : c;
-    }
-    size_t n;
-    if (!base64_decode(bytes, &n, slice_of(plain, text.n)) || n != sizeof(*id)) {
-        return false;
-    }
-    memcpy(id, bytes, n);
-    return true;
+    bool is_padded = text.n > KID_TEXT && slice_eq_str(slice_skip(text, KID_TEXT), "==");
+    return kid_parse(is_padded ? slice_head(text, KID_TEXT) : text, id->bytes);
 }
 
 static bool parse_number(struct slice text, int32_t *to)

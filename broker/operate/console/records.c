@@ -82,12 +82,7 @@ void kconsole_get_records(struct kweb_request *x)
 static struct slice read_sought(struct kweb_request *x)
 {
     struct slice text = kweb_text(x, "text");
-    if (!kweb_number(x, "base64", 0, 0, 1)) {
-        return text;
-    }
-    uint8_t *bytes = arena_alloc(&x->task.mem, text.n + 2);
-    size_t n = 0;
-    return base64_decode(bytes, &n, text) ? slice_of(bytes, n) : SLICE_NULL;
+    return kweb_number(x, "base64", 0, 0, 1) ? base64_bytes(text, &x->task.mem) : text;
 }
 
 static const struct kfilter *read_filter(struct kweb_request *x)

@@ -30,10 +30,8 @@ static bool widen(struct slice text, struct buf *to)
             return false;
         }
         is_escaped = !is_escaped && c == '\\';
-        if (c >= 0x80) {
-            buf_put_u8(to, (uint8_t)(0xc0 | c >> 6));
-        }
-        buf_put_u8(to, c >= 0x80 ? c & 0xbf : c);
+        uint8_t bytes[4];
+        buf_put(to, bytes, utf8_encode(bytes, c));
     }
     return true;
 }

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/calendar.h"
+#include "base/hex.h"
 #include "base/utf8.h"
 
 static bool is_among(unsigned c, const char *all)
@@ -15,8 +16,8 @@ static bool is_text(struct slice s)
 {
     for (size_t n = 0; s.n > 0; s = slice_skip(s, n)) {
         unsigned c = s.p[0];
-        n = c < 0x80 ? 1 : utf8_decode(s, &c);
-        if (n == 0 || (c >= 0xd800 && c < 0xe000) || (c < ' ' && !is_among(c, "\t\n\r"))) {
+        n = utf8_len(s);
+        if (n == 0 || (c < ' ' && !is_among(c, "\t\n\r"))) {
             return false;
         }
     }
@@ -34,11 +35,7 @@ static const char *put_bytes(struct buf *b, struct slice s)
         return "";
     }
     buf_put(b, "0x", 2);
-    uint8_t *to = buf_reserve(b, 2 * s.n);
-    for (size_t i = 0; i < s.n; i++) {
-        *to++ = (uint8_t)"0123456789abcdef"[s.p[i] >> 4];
-        *to++ = (uint8_t)"0123456789abcdef"[s.p[i] & 15];
-    }
+    hex_encode((char *)buf_reserve(b, 2 * s.n), s);
     return "hex";
 }
 

@@ -4,6 +4,7 @@
 #include <jansson.h>
 
 #include "base/base64.h"
+#include "base/hex.h"
 #include "base/utf8.h"
 #include "broker/operate/manage/kcat_json.h"
 
@@ -40,9 +41,8 @@ void kmanage_header_put(struct buf *headers, struct kmanage_header h)
 static bool is_text(struct slice s, size_t max, size_t *n)
 {
     for (*n = 0; *n < max;) {
-        unsigned c = s.p[*n];
-        size_t len = c < 0x80 ? 1 : utf8_decode(slice_skip(s, *n), &c);
-        if (len == 0 || (c >= 0xd800 && c < 0xe000)) {
+        size_t len = utf8_len(slice_skip(s, *n));
+        if (len == 0) {
             return false;
         }
         if (*n + len > max) {
@@ -128,24 +128,6 @@ static struct slice text_of(const json_t *v)
 static bool is_absent(const json_t *v)
 {
     return !v || json_is_null(v);
-}
-
-static int hex_digit(uint8_t c)
-{
-    int lower = c | 0x20;
-    return c >= '0' && c <= '9' ? c - '0' : lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
-}
-
-static bool hex_decode(uint8_t *to, size_t *n, struct slice text)
-{
-    for (*n = 0; *n < text.n / 2; ++*n) {
-        int high = hex_digit(text.p[2 * *n]), low = hex_digit(text.p[2 * *n + 1]);
-        if (high < 0 || low < 0) {
-            return false;
-        }
-        to[*n] = (uint8_t)(high << 4 | low);
-    }
-    return text.n % 2 == 0;
 }
 
 static const char *get_bytes(const json_t *object, const struct names *names, struct arena *a,

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "base/base64.h"
 #include "offline/log_text.h"
 #include "offline/offline_text.h"
 #include "wire/ops.h"
@@ -36,7 +37,7 @@ static void bytes_become_text(void **state)
     expect_text(&b, "\"data\":\"//4=\",\"encoding\":\"base64\"");
     uint8_t many[10000];
     memset(many, 0, sizeof(many));
-    offline_base64(&b, slice_of(many, sizeof(many)));
+    base64_put(&b, slice_of(many, sizeof(many)));
     assert_int_equal(b.n, (sizeof(many) + 2) / 3 * 4);
     buf_clear(&b);
     offline_time(&b, -1);
