@@ -5,6 +5,9 @@ import itertools
 import brokers
 import kafka_java
 import pytest
+import znodes
+from certificates import Authority
+from harness import free_port
 
 
 @pytest.fixture(scope="module")
@@ -36,3 +39,19 @@ def kafka4(tmp_path_factory):
         yield kafka.start()
     finally:
         kafka.kill()
+
+
+@pytest.fixture
+def service(make_server, tmp_path, monkeypatch):
+    """A server with a user for brokers and a port for TLS. `guest` is a client without a login."""
+    ca, jaas, port = Authority(tmp_path / "ca"), tmp_path / "jaas.conf", free_port()
+    jaas.write_text(znodes.JAAS)
+    monkeypatch.setenv("KAFKA_OPTS", f"-Djava.security.auth.login.config={jaas}")
+    s = make_server({
+        "java.security.auth.login.config": jaas, "secureClientPort": port,
+        "authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
+        "secureClientPortAddress": "127.0.0.1", "ssl.trustStore.location": ca.trust,
+        "ssl.keyStore.location": ca.issue("service", hosts=["127.0.0.1"])})
+    s.ca, s.jaas, s.tls = ca, jaas, f"127.0.0.1:{port}"
+    with znodes.session(s.hosts) as s.guest:
+        yield s

@@ -117,3 +117,10 @@ class Authority:
                .add_revoked_certificate(entry).sign(self.key, hashes.SHA256()))
         return self._write("ca-crl.pem",
                            self._pem(self.cert) + crl.public_bytes(serialization.Encoding.PEM))
+
+
+def in_one_line(path, begin):
+    """The PEM blocks of a kind as they stand in a line of server.properties."""
+    with open(path, encoding="ascii") as file:
+        blocks = file.read().split("-----BEGIN ")
+    return " ".join(("-----BEGIN " + b).replace("\n", " ") for b in blocks if begin in b[:30])

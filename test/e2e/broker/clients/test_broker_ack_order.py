@@ -20,15 +20,15 @@ import kclient
 import kraft
 import kwire
 import pytest
-from brokers import kcat
 from harness import free_port
+from kcat_steps import consume
 
 PRODUCE = b"\0\0"
 WAIT_S = 240
 
 
 def forward(frame, port):
-    with contextlib.closing(kwire.Conn(port, timeout_s=WAIT_S)) as conn:
+    with kwire.Conn(port, timeout_s=WAIT_S) as conn:
         conn.send(frame)
         response = conn.receive()
     return struct.pack(">i", len(response)) + response
@@ -106,4 +106,4 @@ def test_a_new_batch_is_acknowledged_before_a_retry(tmp_path, program):
         gate.is_open = True
         conn.shutdown(socket.SHUT_RDWR)
         assert java.communicate(timeout=WAIT_S)[0] == b"first at 1\n"
-        assert kcat(new, "-C", "-q", "-e", "-t", "t").split() == ["zero", "first", "second"]
+        assert consume(new, "t").split() == ["zero", "first", "second"]

@@ -10,7 +10,7 @@ import nodes
 import pytest
 from brokers import kcat
 from harness import free_port, poll_until
-from test_broker_share_consumers import ask
+from kcat_steps import consume
 
 pytestmark = pytest.mark.long
 SETTINGS = {"offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3,
@@ -53,7 +53,7 @@ def program(folder, main, settings):
 
 
 def create(node, topic, replicas, **configs):
-    made = ask(node, "create_topics", 4, timeout_ms=30000, topics=[{
+    made = node.ask("create_topics", 4, timeout_ms=30000, topics=[{
         "name": topic, "num_partitions": 1, "replication_factor": replicas,
         "configs": [{"name": k, "value": v} for k, v in configs.items()]}])
     assert not made["topics"][0]["error_code"]
@@ -63,8 +63,7 @@ def records(node, topic):
     """Those of committed transactions."""
     if topic not in [t["topic"] for t in node.metadata()["topics"]]:
         return []
-    return kcat(node, "-C", "-q", "-e", "-o", "beginning", "-t", topic, "-X",
-                "fetch.wait.max.ms=10").splitlines()
+    return consume(node, topic, "-X", "fetch.wait.max.ms=10").splitlines()
 
 
 def test_connect_copies_a_file_while_brokers_are_killed(tmp_path):
@@ -107,19 +106,19 @@ def test_connect_copies_a_file_while_brokers_are_killed(tmp_path):
             assert records(c.nodes[0], "t") == lines
             assert set(sink.read_text().splitlines()) == set(lines)
             types = {g["group_id"]: g["group_type"].lower() for node in c.nodes
-                     for g in ask(node, "list_groups", 5)["groups"]}
+                     for g in node.ask("list_groups", 5)["groups"]}
             assert types == {"workers": "classic", "connect-sink": "consumer"}
         c.stop()
 
 
 def test_mirror_maker_copies_records_settings_and_offsets(tmp_path):
     def retention():
-        return ask(to, "describe_configs", 1, resources=[{
+        return to.ask("describe_configs", 1, resources=[{
             "resource_type": TOPIC, "resource_name": "a.t",
             "configuration_keys": ["retention.ms"]}])["results"][0]["configs"][0]["value"]
 
     def offset():
-        found = ask(to, "offset_fetch", 7, group_id="g", topics=None)["topics"]
+        found = to.ask("offset_fetch", 7, group_id="g", topics=None)["topics"]
         return [(t["name"], p["committed_offset"] >= 100) for t in found for p in t["partitions"]]
 
     lines = [f"line {n}" for n in range(200)]

@@ -6,14 +6,11 @@ import time
 
 from brokers import kcat
 from harness import free_port, poll_until
+from kcat_steps import consume
 
 
 def lines(n, tag="line"):
     return "".join(f"{tag} {i}\n" for i in range(n))
-
-
-def consume(broker, topic, *more):
-    return kcat(broker, "-C", "-q", "-e", "-o", "beginning", "-t", topic, *more)
 
 
 def test_list(broker):

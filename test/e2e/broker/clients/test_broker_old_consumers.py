@@ -7,7 +7,7 @@ import kafka_java
 import pytest
 from brokers import kcat
 from harness import poll_until
-from test_broker_cluster import wait_for
+from kcat_steps import wait_for
 from test_kafka import owners
 
 

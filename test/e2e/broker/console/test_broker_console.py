@@ -16,10 +16,9 @@ from certificates import Authority
 from console_client import Browser
 from harness import free_port, poll_until
 from issuer import Key, key_set
-from test_broker_oauth import serving
-from test_broker_quorum_logins import set_password
+from logins import PLAIN, set_password
+from token_listener import serving
 
-PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required "
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 TOPIC, GROUP = 2, 3
 READ, DESCRIBE = 3, 8
@@ -207,7 +206,7 @@ def secured(tmp_path_factory):
         c.console = c.nodes[0].console
         c.admin = Browser(c.console).ready().log_in(user="admin", password="admin-secret")
         poll_until(lambda: len(c.admin.get("cluster")["brokers"]) == 2, 20, c.logs)
-        with contextlib.closing(kwire.Conn(c.nodes[0].port)) as c.conn:
+        with kwire.Conn(c.nodes[0].port) as c.conn:
             yield c
         for node in reversed(c.nodes):  # the controller is needed to the end
             node.stop()

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The consumer protocol (KIP-848) with real clients, with ACLs, and beside Kafka's coordinator."""
 import base64
-import contextlib
 import importlib
 import json
 import os
@@ -18,9 +17,10 @@ import kafka_java
 import nodes
 import pytest
 import secured
+from answers import player
 from cases_consumers import Classic, Member
 from harness import lacking, poll_until
-from test_broker_old_files import plant_znodes
+from znodes import plant_znodes
 
 CONFLUENT_KAFKA = "2.16.2"
 OFFSETS = "__consumer_offsets"
@@ -28,10 +28,6 @@ SETTINGS = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partit
             "group.initial.rebalance.delay.ms": 0, "group.consumer.assignment.interval.ms": 0,
             "group.consumer.heartbeat.interval.ms": 200,
             "group.consumer.min.heartbeat.interval.ms": 200}
-
-
-def player(port):
-    return contextlib.closing(answers.Player(port, "", 60, is_of_4=True))
 
 
 def kill_coordinator(cluster, group):

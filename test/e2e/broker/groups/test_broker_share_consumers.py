@@ -11,7 +11,6 @@ import time
 
 import harness
 import kafka_java
-import kwire
 import nodes
 import pytest
 import secured
@@ -19,11 +18,6 @@ from harness import poll_until
 from kafka_java import RELEASE_4
 
 NAME, LETTERS, GROUP = "jobs", "dlq.jobs", 32
-
-
-def ask(node, api, version, **values):
-    with contextlib.closing(kwire.Conn(node.port)) as conn:
-        return conn.ask(api, version, values)
 
 
 @contextlib.contextmanager
@@ -41,12 +35,12 @@ def queue(folder, count, is_secured=False):
              "errors.deadletterqueue.copy.record.enable": "true"}
     with nodes.cluster(folder, ["broker,controller"] * count, settings) as c:
         options, first = secured.start(c, is_secured), c.nodes[0]
-        poll_until(lambda: len(ask(first, "metadata", 9, topics=[])["brokers"]) == count, 60)
-        made = ask(first, "create_topics", 4, timeout_ms=30000, topics=[
+        poll_until(lambda: len(first.ask("metadata", 9, topics=[])["brokers"]) == count, 60)
+        made = first.ask("create_topics", 4, timeout_ms=30000, topics=[
             {"name": NAME, "num_partitions": count, "replication_factor": count},
             {"name": LETTERS, "num_partitions": 1, "replication_factor": count,
              "configs": [{"name": "errors.deadletterqueue.group.enable", "value": "true"}]}])
-        altered = ask(first, "incremental_alter_configs", 1, resources=[
+        altered = first.ask("incremental_alter_configs", 1, resources=[
             {"resource_type": GROUP, "resource_name": NAME,
              "configs": [{"name": k, "value": v} for k, v in group.items()]}])
         assert not any(x["error_code"] for x in made["topics"] + altered["responses"])
@@ -92,8 +86,8 @@ class Workers:
 
 def lag_of(node):
     """None while the node cannot tell."""
-    group = ask(node, "describe_share_group_offsets", 1,
-                groups=[{"group_id": NAME, "topics": None}])["groups"][0]
+    group = node.ask("describe_share_group_offsets", 1,
+                     groups=[{"group_id": NAME, "topics": None}])["groups"][0]
     lags = [p["lag"] for t in group["topics"] for p in t["partitions"]]
     return sum(lags) if lags and min(lags) >= 0 else None
 
@@ -120,7 +114,7 @@ def test_no_record_is_lost_while_brokers_are_killed(tmp_path, is_secured):
             workers.advance()
             victim.start()
             poll_until(lambda: all(
-                len(p["isr_nodes"]) == 3 for t in ask(c.nodes[0], "metadata", 9, topics=None)[
+                len(p["isr_nodes"]) == 3 for t in c.nodes[0].ask("metadata", 9, topics=None)[
                     "topics"] for p in t["partitions"]), 120, c.logs)
             workers.advance()
         got = workers.finish()

@@ -10,12 +10,12 @@ import harness
 import kafka_java
 import nodes
 import pytest
+from answers import player
 from cases_records import data
 from cases_share_groups import ACKNOWLEDGED, AVAILABLE, Member, State, batches
 from harness import poll_until
 from kwire import batch
-from test_broker_consumers import player
-from test_broker_old_files import plant_znodes
+from znodes import plant_znodes
 
 SETTINGS = {"offsets.topic.num.partitions": 1, "share.coordinator.state.topic.num.partitions": 5,
             "group.share.assignment.interval.ms": 0}

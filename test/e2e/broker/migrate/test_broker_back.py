@@ -11,15 +11,15 @@ import kraft
 import kwire
 import pytest
 from brokers import BIN, kcat
+from coordinators import new_producer_id
 from harness import poll_until
+from kcat_steps import consume
 from kraft import KAFKA, REEVE, RELEASE_3, RELEASE_4
+from logins import AUTHORIZER
+from nodes import QUICK
 from smalldisk import SmallDisk
-from test_broker_quorum import QUICK
-from test_broker_quorum_backup import new_producer_id
 
 COMBINED = "broker,controller"
-AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-              "super.users": "User:ANONYMOUS"}
 CONFIGS = "kafka-configs.sh"
 
 
@@ -180,7 +180,7 @@ def state(c, names):
     shown["acls"] = c.tool("kafka-acls.sh", "--list")
     for name in names:
         shown[name] = c.tool(CONFIGS, "--describe", "--topic", name)
-        shown[name] += kcat(node, "-C", "-t", name, "-e", "-q", "-f", "%p:%o:%s\n")
+        shown[name] += consume(node, name, "-f", "%p:%o:%s\n")
         if c.release == RELEASE_4:
             shown[name] += c.tool(CONFIGS, "--describe", "--group", name)
         offsets = c.tool("kafka-consumer-groups.sh", "--describe", "--group", name)
@@ -297,6 +297,6 @@ def test_a_cluster_that_began_here_goes_to_kafka_with_a_reassignment(tmp_path):
         before["replicas"]["moving", 0] = [3]
         before["brokers"] |= {"min.insync.replicas=2"}
         c.wait(lambda: state(c, ["first"]) == before, lambda: (before, state(c, ["first"])))
-        assert kcat(c.nodes[0], "-C", "-t", "moving", "-e", "-q") == records
+        assert consume(c.nodes[0], "moving") == records
         status = c.tool("kafka-metadata-quorum.sh", "describe", "--status")
         assert all(n.controller_address in status.split("CurrentVoters")[1] for n in c.nodes)

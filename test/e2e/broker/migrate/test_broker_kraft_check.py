@@ -2,11 +2,12 @@
 """--check-config on a node of Kafka 4.4: it names each obstacle, and its commands remove them."""
 import pathlib
 import re
-import shlex
 import zlib
 
 import kraft
 import pytest
+from kraft_steps import obstacles, remove_obstacles
+from logins import PLAIN
 
 CONFIGS = "kafka-configs.sh"
 
@@ -14,17 +15,6 @@ CONFIGS = "kafka-configs.sh"
 def files(node):
     return {f: f.is_dir() or zlib.crc32(f.read_bytes()) for f in pathlib.Path(node.data).rglob("*")
             if f.name != ".lock"}
-
-
-def obstacles(node):
-    return re.findall(r"obstacle: (.*)", node.command("--check-config").stderr)
-
-
-def remove_obstacles(c, node, expected):
-    c.wait(lambda: len(obstacles(node)) == expected, lambda: obstacles(node))
-    for line in obstacles(node):
-        c.tools.check(*shlex.split(line[line.rindex(": kafka-") + 2:]))
-    c.wait(lambda: not obstacles(node), lambda: obstacles(node))
 
 
 @pytest.mark.long
@@ -80,7 +70,7 @@ def test_tiered_topics_and_tokens(tmp_path):
         (tmp_path / "login").write_text(
             f"security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nssl.truststore.type=PEM\n"
             f"ssl.truststore.location={c.common['ssl.truststore.location']}\n"
-            f'sasl.jaas.config={kraft.PLAIN}username="node" password="secret";\n')
+            f'sasl.jaas.config={PLAIN}username="node" password="secret";\n')
         tokens = ["kafka-delegation-tokens.sh", "--command-config", tmp_path / "login",
                   "--bootstrap-server", broker.properties["listeners"].split("//")[-1]]
         made = c.tools.check(*tokens, "--create", "--max-life-time-period", -1)

@@ -6,26 +6,8 @@
 import kraft
 import pytest
 from kraft import KAFKA, REEVE, RELEASE_3, RELEASE_4
+from kraft_steps import begin, go_back, replace, take_over
 from traffic import Traffic
-
-
-def begin(c):
-    """Share groups are a preview in 4.1, and streams groups are on from 4.2."""
-    return c.format(*["--feature", "share.version=1"] * c.release.startswith("4.1."),
-                    *["--feature", "streams.version=0"] * (c.release >= "4.2")).start()
-
-
-def replace(t, node, program, kill=False):
-    step = f"{'kill' if kill else 'stop'} of {node.program} {node.id}"
-    if kill:
-        node.kill()
-        t.goes_on(step)
-    else:
-        node.stop()
-    node.start(program)
-    t.cluster.settle()
-    t.cluster.prefer_leaders()
-    t.goes_on(f"{step}, start of {program}")
 
 
 def kill_the_leading_controller(t):
@@ -38,25 +20,6 @@ def kill_the_leading_controller(t):
     leader.kill()
     t.goes_on(f"kill of controller {leader.id}")
     leader.start()
-
-
-def take_over(t, kill=False):
-    c = t.cluster
-    if kill:
-        c.kill()
-    else:
-        t.prepare_outage()
-        c.stop()
-    c.start(program=REEVE).settle()
-    t.goes_on(f"{'kill' if kill else 'stop'} of the cluster, start of {REEVE}")
-
-
-def go_back(t):
-    t.prepare_outage()
-    t.cluster.stop()
-    t.cluster.run_everywhere("move", "back")
-    t.cluster.start(program=KAFKA).settle()
-    t.goes_on("the way back")
 
 
 def test_short(tmp_path):

@@ -1,19 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """What depends on the release of Kafka: the versions of requests between brokers, the records of
 groups, the keys of previews, and its own faults. `make e2e-long ONLY=kraft_releases` runs this."""
-import contextlib
 import signal
 
 import kraft
 import pytest
 from cases_records import TRANSACTIONAL
+from coordinators import GROUP, TRANSACTION, coordinator, delete_group, key_at, succeed
 from harness import freeze
 from kafka_java import RELEASES_BETWEEN
 from kraft import KAFKA, REEVE
+from kraft_steps import NOW, begin, go_back, remove_obstacles, replace, take_over
 from kwire import Conn, batch
-from test_broker_kraft_check import remove_obstacles
-from test_broker_kraft_journey import begin, go_back, replace, take_over
-from test_broker_kraft_replicas import GROUP, NOW, TRANSACTION, key_at, succeed
 from traffic import Traffic
 
 pytestmark = pytest.mark.long
@@ -66,15 +64,6 @@ def make_groups(t, prefix):
             delete_group(c, node, names[1])
             kept[names[0]] = kind
     return kept
-
-
-def delete_group(c, node, name):
-    succeed(c, lambda: node.ask("delete_groups", 2, groups_names=[name])["results"][0])
-
-
-def coordinator(c, key, key_type=GROUP):
-    found = succeed(c, lambda: c.nodes[-1].ask("find_coordinator", 3, key=key, key_type=key_type))
-    return c.nodes[found["node_id"] - 1]
 
 
 def check_groups(t, expected):
@@ -136,7 +125,7 @@ def test_a_deposed_coordinator_refuses_a_commit_only_if_it_is_kafka(tmp_path):
             begin_transaction(c, successor, commit)
             freeze(controller.process.pid)
             deposed.process.send_signal(signal.SIGCONT)
-            with contextlib.closing(Conn(deposed.port, timeout_s=kraft.WAIT_S)) as conn:
+            with Conn(deposed.port, timeout_s=kraft.WAIT_S) as conn:
                 conn.send(conn.frame("end_txn", 5, commit))
                 if program == REEVE:  # it responds when it knows more
                     known = deposed.ask("describe_transactions", 0, transactional_ids=[name])

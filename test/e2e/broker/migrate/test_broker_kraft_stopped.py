@@ -12,11 +12,11 @@ import kwire
 import pytest
 from brokers import kcat
 from harness import freeze
+from kcat_steps import consume
 from kraft import KAFKA, REEVE, RELEASE_3, RELEASE_4
 from kshell import Shell
+from logins import AUTHORIZER
 
-AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-              "super.users": "User:ANONYMOUS"}
 GUARD = "taken-over-by-reeve-broker"
 KRAFT_LOG = "__cluster_metadata-0"
 
@@ -32,7 +32,7 @@ def contents(node):
 
 
 def read(node, topic):
-    return kcat(node, "-C", "-q", "-e", "-t", topic).split()
+    return consume(node, topic).split()
 
 
 def wait_logged(c, node, text):

@@ -5,10 +5,9 @@ import contextlib
 
 import kraft
 import pytest
+from coordinators import coordinator, delete_group, succeed
 from kraft import KAFKA, REEVE
 from kwire import Conn
-from test_broker_kraft_releases import coordinator, delete_group
-from test_broker_kraft_replicas import succeed
 
 pytestmark = pytest.mark.long
 OFFSETS = "__consumer_offsets"
@@ -29,7 +28,7 @@ def committed(c, group):
 
 
 def make_streams_group(c, name, has_member):
-    with contextlib.closing(Conn(coordinator(c, name).port)) as conn:
+    with Conn(coordinator(c, name).port) as conn:
         commit(c, name)
         assert conn.streams_heartbeat(name, "t", 0) == 0
         assert has_member or conn.streams_heartbeat(name, "t", -1) == 0

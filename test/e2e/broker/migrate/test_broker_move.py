@@ -16,9 +16,10 @@ from brokers import BIN, kcat
 from harness import poll_until
 from kafka_env import LAUNCHER
 from kazoo.client import KazooClient
+from kcat_steps import consume
 from kshell import NO, Shell
 from stream import Stream
-from test_broker_mixed_secure import check_znodes, service  # noqa: F401
+from znodes import check_znodes
 
 REEVE = os.path.join(os.path.dirname(BIN), "reeve")
 TOPICS = {"default.replication.factor": 3, "min.insync.replicas": 2, "num.partitions": 3,
@@ -102,7 +103,7 @@ class Moving:
         """Each broker can change the metadata, all see the changes, and records flow."""
         made = {next(self.topics) for _ in self.nodes}
         for node, name in zip(self.nodes, made, strict=True):
-            with contextlib.closing(kwire.Conn(node.port)) as conn:
+            with kwire.Conn(node.port) as conn:
                 topic = {"name": name, "num_partitions": 1, "replication_factor": 3}
                 response = conn.ask("create_topics", 1, {"topics": [topic], "timeout_ms": 30000})
             assert response["topics"][0]["error_code"] == 0, self.cluster.logs()
@@ -157,7 +158,7 @@ def test_in_and_back(tmp_path, kind, path):
 
 
 @pytest.mark.long
-def test_a_secured_service(service, tmp_path):  # noqa: F811
+def test_a_secured_service(service, tmp_path):
     keys = {"zookeeper.connect": f"{service.tls}/kafka", "zookeeper.set.acl": "true",
             "zookeeper.ssl.client.enable": "true",
             "zookeeper.ssl.truststore.location": service.ca.trust,
@@ -305,7 +306,7 @@ def test_a_formatted_cluster_moves_out(make_server, tmp_path):
                 command.kill()
         node.properties = {"broker.id": 1, "log.dirs": node.data, "zookeeper.connect": server.hosts,
                            "listeners": f"PLAINTEXT://{node.address}"}
-        assert kcat(node.restart(), "-C", "-t", "t", "-e", "-q") == "kept\n"
+        assert consume(node.restart(), "t") == "kept\n"
 
 
 def killer(call, count):
@@ -352,7 +353,7 @@ def test_an_embedded_broker_grows_into_three_nodes(tmp_path):
         first.properties, first.launcher = roles, []
         c.start(others + [first])
         poll_until(lambda: first.quorum()[2] == [1, 2, 3], 10, c.logs)
-        assert kcat(others[0], "-C", "-t", "t", "-e", "-q") == "kept\n"
+        assert consume(others[0], "t") == "kept\n"
         first.stop()
         kcat(c.leader(), "-P", "-t", "other", stdin="without the first")
         first.properties, first.launcher = embedded

@@ -9,6 +9,7 @@ import zk
 from brokers import Broker, kcat
 from harness import poll_until
 from kafka_java import Kafka
+from kcat_steps import consume
 
 # Small segments and many index entries.
 LOGS = {"broker.id": "7", "log.segment.bytes": "3000", "log.index.interval.bytes": "300",
@@ -51,7 +52,7 @@ def leads(broker):
 def everything(broker):
     # After a crash the next broker waits until the coordination service forgets the last one.
     poll_until(lambda: leads(broker), 30, broker.log)
-    return kcat(broker, "-C", "-q", "-e", "-o", "beginning", "-t", "shared")
+    return consume(broker, "shared")
 
 
 def test_there_and_back(pair):

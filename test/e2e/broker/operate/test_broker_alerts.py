@@ -11,10 +11,10 @@ import urllib.request
 from pathlib import Path
 
 import brokers
-import kwire
 import nodes
 import yaml
 from harness import REPO, free_port, poll_until
+from metrics_port import await_ready, get, readiness
 
 RULES = Path(REPO, "packaging/monitoring/reeve-broker-alerts.yml")
 DASHBOARD = Path(REPO, "packaging/monitoring/reeve-broker-dashboard.json")
@@ -29,27 +29,6 @@ SETTINGS = {"metrics.group.lag.interval.ms": 100, "num.partitions": 2,
 def rules():
     return [rule for group in yaml.safe_load(RULES.read_text())["groups"]
             for rule in group["rules"]]
-
-
-def get(address, path):
-    """Returns the status and the body. The status is 0 if nobody listens."""
-    client = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    try:
-        with client.open(address + path, timeout=30) as response:
-            return response.status, response.read().decode()
-    except urllib.error.HTTPError as refusal:
-        return refusal.code, refusal.read().decode()
-    except OSError:
-        return 0, ""
-
-
-def readiness(node):
-    return get(node.properties["metrics.listener"], "/readyz")
-
-
-def await_ready(*some):
-    for node in some:
-        poll_until(lambda n=node: readiness(n)[0] == 200, 30, lambda n=node: readiness(n)[1])
 
 
 @contextlib.contextmanager
@@ -97,18 +76,13 @@ class Prometheus(contextlib.AbstractContextManager):
         return {labels["alertname"]: labels["alertstate"] for labels, _ in self.query("ALERTS")}
 
 
-def ask(node, name, version, **values):
-    with contextlib.closing(kwire.Conn(node.port)) as conn:
-        return conn.ask(name, version, values)
-
-
 def at_coordinator(c, group, name, version, **values):
     """Repeats a request until the group's coordinator takes it. Returns the response."""
     def attempt():
-        found = ask(c.nodes[-1], "find_coordinator", 2, key=group)
+        found = c.nodes[-1].ask("find_coordinator", 2, key=group)
         if found["error_code"]:
             return None
-        response = ask(c.nodes[found["node_id"] - 1], name, version, group_id=group, **values)
+        response = c.nodes[found["node_id"] - 1].ask(name, version, group_id=group, **values)
         return None if re.search(r"'error_code': -?[1-9]", str(response)) else response
 
     return poll_until(attempt, 30, f"{name} of {group}")
@@ -132,11 +106,11 @@ def make_groups(c):
 
 
 def create_topic(node, name, *replicas):
-    poll_until(lambda: len(ask(node, "metadata", 1, topics=[])["brokers"]) == 2, 30, node.log)
+    poll_until(lambda: len(node.ask("metadata", 1, topics=[])["brokers"]) == 2, 30, node.log)
     assignments = [{"partition_index": i, "broker_ids": ids} for i, ids in enumerate(replicas)]
     topic = {"name": name, "num_partitions": -1, "replication_factor": -1,
              "assignments": assignments}
-    response = ask(node, "create_topics", 5, topics=[topic], timeout_ms=30000)
+    response = node.ask("create_topics", 5, topics=[topic], timeout_ms=30000)
     assert not response["topics"][0]["error_code"]
 
 
@@ -171,10 +145,10 @@ def check_dashboard(prometheus, node):
 
 def share_fetches_are_quick(node):
     """Adds one that waits 300 ms for more bytes than there are. That is no latency."""
-    topic_id = ask(node, "metadata", 12, topics=[{"name": "t"}])["topics"][0]["topic_id"]
-    ask(node, "share_fetch", 1, group_id="share", member_id="m", max_wait_ms=300,
-        min_bytes=1 << 20, max_bytes=1 << 20, max_records=100, batch_size=100,
-        topics=[{"topic_id": topic_id, "partitions": [{"partition_index": 1}]}])
+    topic_id = node.ask("metadata", 12, topics=[{"name": "t"}])["topics"][0]["topic_id"]
+    node.ask("share_fetch", 1, group_id="share", member_id="m", max_wait_ms=300,
+             min_bytes=1 << 20, max_bytes=1 << 20, max_records=100, batch_size=100,
+             topics=[{"topic_id": topic_id, "partitions": [{"partition_index": 1}]}])
     text = get(node.properties["metrics.listener"], "/metrics")[1]
     assert float(re.search(r'totaltimems\{request="ShareFetch".*0.999.* (.*)', text)[1]) >= 290
     return float(re.search(r'bucket\{request="ShareFetch",le="0.25".* (.*)', text)[1]) > 0
@@ -190,7 +164,7 @@ def test_prometheus_watches_a_cluster(tmp_path):
         for partition in range(2):
             brokers.kcat(survivor, "-P", "-t", "t", "-p", partition, stdin="v\n" * 5)
         make_groups(c)
-        ask(survivor, "metadata", 1, topics=[{"name": "?"}])  # an error
+        survivor.ask("metadata", 1, topics=[{"name": "?"}])  # an error
         lags = {"classic": 4 + 3, "consumer": 4, "share": 3 + 2}
         poll_until(lambda: prometheus.lags() == lags, 30, prometheus.lags, every_s=0.1)
         check_dashboard(prometheus, survivor)
@@ -208,7 +182,7 @@ def test_prometheus_watches_a_cluster(tmp_path):
         prometheus.await_data("absent(reeve_broker_group_lag)")
 
         await_ready(victim.start())
-        busy, = ask(victim, "metadata", 1, topics=[{"name": "busy"}])["topics"]
+        busy, = victim.ask("metadata", 1, topics=[{"name": "busy"}])["topics"]
         assert victim.id in busy["partitions"][0]["isr_nodes"]
         for node in (victim, survivor, controller):
             node.stop()

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tools of `make bench-broker` work. No test here looks at a time or needs Apache Kafka."""
-import contextlib
 import json
 import os
 import subprocess
@@ -27,7 +26,7 @@ def result_of(done):
 @pytest.fixture(name="broker")
 def broker_with_a_topic(make_broker):
     broker = make_broker()
-    with contextlib.closing(kwire.Conn(broker.port)) as conn:
+    with kwire.Conn(broker.port) as conn:
         topic = {"name": "bench", "num_partitions": 1, "replication_factor": 1}
         conn.ask("create_topics", 4, {"topics": [topic], "timeout_ms": 30000})
     return broker

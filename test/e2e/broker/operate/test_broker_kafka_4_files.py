@@ -155,7 +155,7 @@ def test_relative_directories_are_known_by_their_absolute_paths(tmp_path, monkey
     with nodes.cluster(tmp_path, ["broker,controller"], {"log.dirs": "a,./b/"}) as c:
         port = c.start().nodes[0].port
         administer.create(port, "t")
-        dirs = administer.ask(port, "describe_log_dirs", 2)["results"]
+        dirs = kwire.ask(port, "describe_log_dirs", 2)["results"]
         assert [d["log_dir"] for d in dirs] == [f"{tmp_path}/a", f"{tmp_path}/b"]
         for path, error in [(f"{tmp_path}/b", "NONE"), (f"{tmp_path}/./b", "NONE"),
                             ("./b/", "NONE"), ("/b", "LOG_DIR_NOT_FOUND")]:

@@ -12,8 +12,8 @@ from certificates import Authority
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import pkcs12
 from harness import free_port
+from logins import PLAIN
 
-PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required "
 PROVIDERS = "config.providers=env,file,dir,vault\nconfig.providers.vault.class=a.Vault\n"
 PROVIDERS += "".join(
     f"config.providers.{name}.class=org.apache.kafka.common.config.provider.{kind}ConfigProvider\n"

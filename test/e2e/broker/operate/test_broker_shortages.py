@@ -39,7 +39,7 @@ def test_connections_count_from_their_accept(tmp_path):
                 poll_until(lambda: count() == 5, 5, c.logs)
 
         def serves_the_address():
-            with (contextlib.closing(kwire.Conn(node.port, source="127.0.0.7")) as conn,
+            with (kwire.Conn(node.port, source="127.0.0.7") as conn,
                   contextlib.suppress(kwire.Closed)):
                 return conn.ask("api_versions", 0, {})
 
@@ -63,14 +63,14 @@ def test_nodes_do_not_count(tmp_path):
         port = c.start().leader().controller_port
         with contextlib.ExitStack() as stack:
             for _ in range(6):
-                conn = stack.enter_context(contextlib.closing(kwire.Conn(port, source="127.0.0.7")))
+                conn = stack.enter_context(kwire.Conn(port, source="127.0.0.7"))
                 hello = {"status": {"node_id": 99, "standing": 1}, "question": {}}
                 assert conn.ask("hello", 0, hello)["error_code"] == 0
 
 
 def test_logs_are_opened_when_there_are_descriptors_again(tmp_path):
     with (nodes.cluster(tmp_path, ["broker,controller"]) as c,
-          contextlib.closing(kwire.Conn(c.start().nodes[0].port)) as conn):
+          kwire.Conn(c.start().nodes[0].port) as conn):
         node, pid = c.nodes[0], c.nodes[0].process.pid
         conn.ask("api_versions", 0, {})
         limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
@@ -87,7 +87,7 @@ def test_logs_are_opened_when_there_are_descriptors_again(tmp_path):
 @pytest.mark.long
 def test_many_offline_replicas_take_little_memory(tmp_path):
     with (nodes.cluster(tmp_path, ["broker,controller"]) as c,
-          contextlib.closing(kwire.Conn(c.start().nodes[0].port)) as conn):
+          kwire.Conn(c.start().nodes[0].port) as conn):
         node, pid, topic = c.nodes[0], c.nodes[0].process.pid, "t" * 240
         conn.ask("api_versions", 0, {})
         files = len(os.listdir(f"/proc/{pid}/fd")) + 8

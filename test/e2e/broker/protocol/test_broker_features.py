@@ -140,18 +140,18 @@ def test_the_settings_of_a_group_survive_a_kill(make_broker):
     b = make_broker()
     resource = {"resource_type": 32, "resource_name": "a/b"}
     key = "share.auto.offset.reset"
-    answer = features.ask(b.port, "incremental_alter_configs", 1, resources=[
+    answer = b.ask("incremental_alter_configs", 1, resources=[
         {**resource, "configs": [{"name": key, "value": "earliest"}]}])
     assert answer["responses"][0]["error_code"] == 0
-    answer = features.ask(b.restart(kill=True).port, "describe_configs", 4,
-                          resources=[{**resource, "configuration_keys": [key]}])
+    answer = b.restart(kill=True).ask("describe_configs", 4,
+                                      resources=[{**resource, "configuration_keys": [key]}])
     assert [c["value"] for c in answer["results"][0]["configs"]] == ["earliest"]
 
 
 def alter_groups(port, names, value):
     """Sets or deletes one key, and returns the errors."""
     config = {"name": "share.auto.offset.reset", "value": value, "config_operation": value is None}
-    answer = features.ask(port, "incremental_alter_configs", 1, resources=[
+    answer = kwire.ask(port, "incremental_alter_configs", 1, resources=[
         {"resource_type": 32, "resource_name": name, "configs": [config]} for name in names])
     return [kwire.error_names()[r["error_code"]] for r in answer["responses"]]
 
@@ -180,7 +180,7 @@ def test_topics_without_an_id_or_partitions(make_server, make_broker):
         return [last[key] for key in (0, 8, 9, 28)]
 
     def listed():
-        page = features.ask(b.port, "describe_topic_partitions", 0, response_partition_limit=1)
+        page = b.ask("describe_topic_partitions", 0, response_partition_limit=1)
         return [t["name"] for t in page["topics"]]
 
     zk = make_server({"tickTime": 500})
@@ -196,6 +196,6 @@ def test_topics_without_an_id_or_partitions(make_server, make_broker):
     poll_until(lambda: listed() == names, 30, b.log)
     assert last_versions() == [12, 9, 9, 5]
     with pytest.raises(kwire.Closed):  # so the producer asks for the versions again
-        features.ask(b.port, "produce", 13, acks=1, topic_data=[{}])
+        b.ask("produce", 13, acks=1, topic_data=[{}])
     assert features.update(b.port, highest) is None
     poll_until(lambda: last_versions() == [13, 10, 10, 6], 30, b.log)

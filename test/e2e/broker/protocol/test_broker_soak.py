@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Objects of each kind are created and deleted, always with new names. Afterwards the nodes have
 the same znodes and files, and no more open files or memory. `pytest -s` shows the growth."""
-import contextlib
 import itertools
 import json
 import os
@@ -121,12 +120,12 @@ def settings(_, k, name):
 def connections(_, k, name):
     """They end after a response, before it, and in the middle of a request."""
     for broker in k.brokers:
-        with contextlib.closing(kwire.Conn(broker.port, name)) as conn:
+        with kwire.Conn(broker.port, name) as conn:
             conn.ask("api_versions", 3, {"client_software_name": name,
                                          "client_software_version": "1"})
-        with contextlib.closing(kwire.Conn(broker.port, name)) as conn:
+        with kwire.Conn(broker.port, name) as conn:
             conn.send(conn.frame("metadata", 1, {}))
-        with contextlib.closing(kwire.Conn(broker.port, name)) as conn:
+        with kwire.Conn(broker.port, name) as conn:
             conn.socket.sendall(struct.pack(">ih", 10000, 0))
 
 

@@ -59,7 +59,7 @@ class Site:
         return self.shell.json("topic", "describe", topic)["topics"][0]["partitions"][0]
 
     def move(self, topic, replicas):
-        with contextlib.closing(kwire.Conn(self.nodes[0].port)) as conn:
+        with kwire.Conn(self.nodes[0].port) as conn:
             conn.ask("alter_partition_reassignments", 0, {"timeout_ms": 30000, "topics": [
                 {"name": topic, "partitions": [{"partition_index": 0, "replicas": replicas}]}]})
         poll_until(lambda: replicas == [n.id for n in self.nodes

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Metadata from an old copy stop the brokers, and the way out that they name loses nothing."""
-import contextlib
 import pathlib
 import re
 import shutil
@@ -38,7 +37,7 @@ def change_metadata(members, topic):
 
 def counters(broker):
     """A new producer id, and the leader epoch of the topic t."""
-    with contextlib.closing(kwire.Conn(broker.port)) as conn:
+    with kwire.Conn(broker.port) as conn:
         producer = conn.ask("init_producer_id", 1, {"transactional_id": None})["producer_id"]
         topic = conn.ask("metadata", 7, {"topics": [{"name": "t"}]})["topics"][0]
     return producer, topic["partitions"][0]["leader_epoch"]

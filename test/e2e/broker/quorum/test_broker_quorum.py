@@ -8,44 +8,11 @@ import socket
 import struct
 import subprocess
 
-import kwire
 import nodes
-import timeouts
-from brokers import kcat
 from harness import free_port, freeze, poll_until
+from kcat_steps import check_records, consume, produce, wait_in_sync
+from nodes import QUICK
 from smalldisk import SmallDisk
-
-QUICK = {"default.replication.factor": 3, "min.insync.replicas": 2,
-         "broker.session.timeout.ms": 2000}
-
-
-def produce(node, text, topic="t"):
-    """Without -E, kcat gives up when a broker closes its connection after a leader has died."""
-    kcat(node, "-P", "-E", "-t", topic, "-X", "acks=all", "-X", "enable.idempotence=true",
-         stdin=text)
-
-
-def consume(node, topic="t"):
-    return kcat(node, "-C", "-E", "-t", topic, "-e", "-q").split()
-
-
-@timeouts.verdict()
-def check_records(node, wanted, topic="t"):
-    """A new leader shows the last records only when its followers have fetched from it."""
-    def are_all_shown():
-        found = consume(node, topic)
-        assert found == wanted[:len(found)]
-        return found == wanted
-
-    poll_until(are_all_shown, 10, lambda: f"{consume(node, topic)}\n{node.log()}")
-
-
-def wait_in_sync(node, count):
-    def is_reached():
-        return all(len(p["isrs"]) == count
-                   for t in node.metadata()["topics"] for p in t["partitions"])
-
-    poll_until(is_reached, 30, node.log)
 
 
 def has_founded(node):
@@ -55,13 +22,13 @@ def has_founded(node):
 def test_three_nodes_survive_the_loss_of_each_disk_and_of_all_processes(tmp_path):
     with nodes.cluster(tmp_path, properties=QUICK) as c:
         c.start().leader()
-        produce(c.nodes[0], "0")
+        produce(c.nodes[0], "t", "0")
         for node, other in zip(c.nodes, c.nodes[1:] + c.nodes[:1]):
             node.wipe()
             node.start()
             assert "founding" not in node.log()
             node.wait_logged("leads the controllers")  # only then does it vote again
-            produce(other, str(node.id))
+            produce(other, "t", str(node.id))
             wait_in_sync(other, 3)
         c.kill()
         c.start()
@@ -87,7 +54,7 @@ def test_empty_nodes_wait_for_the_one_that_has_the_data(tmp_path):
 def test_a_broker_refuses_a_new_cluster_with_the_old_id(tmp_path):
     with nodes.cluster(tmp_path, ["controller", "broker"]) as c:
         controller, broker = c.start().nodes
-        produce(broker, "kept")
+        produce(broker, "t", "kept")
         controller.wipe()
         os.makedirs(controller.data)
         with open(os.path.join(broker.data, "meta.properties"), encoding="utf-8") as file:
@@ -96,13 +63,13 @@ def test_a_broker_refuses_a_new_cluster_with_the_old_id(tmp_path):
             file.write(f"version=1\nnode.id=1\n{cluster_id}")
         controller.start()
         broker.wait_logged("were founded separately")
-        assert consume(broker) == ["kept"]
+        assert consume(broker, "t").split() == ["kept"]
 
 
 def test_logs_without_metadata_found_no_cluster(tmp_path):
     with nodes.cluster(tmp_path, ["broker,controller"]) as c:
         node = c.start().nodes[0]
-        produce(node, "kept")
+        produce(node, "t", "kept")
         node.stop()
         quorum, aside = os.path.join(node.data, "reeve-quorum"), tmp_path / "aside"
         shutil.move(quorum, aside)
@@ -110,13 +77,13 @@ def test_logs_without_metadata_found_no_cluster(tmp_path):
         node.stop()
         shutil.rmtree(quorum)
         shutil.move(aside, quorum)
-        assert consume(node.start()) == ["kept"]
+        assert consume(node.start(), "t").split() == ["kept"]
 
 
 def test_one_node_grows_into_three_that_change_their_addresses(tmp_path):
     with nodes.cluster(tmp_path, ["broker,controller"]) as c:
         first = c.start().nodes[0]
-        produce(first, "before")
+        produce(first, "t", "before")
         c.name_bootstrap_servers([first])
         c.set({"controller.quorum.auto.join.enable": "true"})
         c.start([c.add(node_id=0), c.add(node_id=3000)])
@@ -129,9 +96,9 @@ def test_one_node_grows_into_three_that_change_their_addresses(tmp_path):
         c.name_bootstrap_servers([first])
         c.set(QUICK)
         c.start()
-        assert consume(first) == ["before"]
+        assert consume(first, "t").split() == ["before"]
         first.kill()
-        produce(c.leader(), "after", "other")
+        produce(c.leader(), "other", "after")
 
 
 def test_bootstrap_servers_found_a_cluster_whose_listener_serves_no_records(tmp_path):
@@ -144,14 +111,6 @@ def test_bootstrap_servers_found_a_cluster_whose_listener_serves_no_records(tmp_
             fetch = struct.pack(">hhihiiii", 1, 0, 7, 0, -1, 0, 0, 0)
             s.sendall(struct.pack(">i", len(fetch)) + fetch)
             assert s.recv(100) == b""
-
-
-def ask(node, name, version, **values):
-    conn = kwire.Conn(node.port)
-    try:
-        return conn.ask(name, version, values)
-    finally:
-        conn.close()
 
 
 def fill(node):
@@ -170,13 +129,13 @@ def test_a_topic_that_has_filled_all_disks_can_be_deleted(tmp_path):
             for node, disk in zip(c.nodes, disks, strict=True):
                 node.launcher, node.properties["log.dirs"] = disk.launcher, disk.path
             first = c.start().nodes[0]
-            produce(first, "kept", "small")
+            produce(first, "small", "kept")
             poll_until(lambda: fill(first), 60, first.log)
             c.kill()  # a start needs space, too
             c.start()
-            response = ask(first, "delete_topics", 1, topic_names=["large"], timeout_ms=30000)
+            response = first.ask("delete_topics", 1, topic_names=["large"], timeout_ms=30000)
             assert response["responses"][0]["error_code"] == 0, c.logs()
-            produce(first, "new", "small")
+            produce(first, "small", "new")
             check_records(first, ["kept", "new"], "small")
     finally:
         for disk in disks:
@@ -208,7 +167,7 @@ def test_a_broker_leaves_a_frozen_controller(tmp_path):
         for controller in sorted(c.controllers, key=lambda n: n is leader):
             c.leader()
             freeze(controller.process.pid)
-            produce(broker, "record", f"without-{controller.id}")
+            produce(broker, f"without-{controller.id}", "record")
             controller.process.send_signal(signal.SIGCONT)
             if f"controller {controller.id} has been silent" in broker.log(0):
                 return

@@ -14,20 +14,13 @@ import nodes
 import pytest
 import timeouts
 from harness import free_port, poll_until
+from kwire import ask
 from stream import Stream
 
 QUICK = {"default.replication.factor": 3, "min.insync.replicas": 2,
          "offsets.topic.num.partitions": 1, "group.initial.rebalance.delay.ms": 0,
          "broker.session.timeout.ms": 3000}
 METADATA_LOG = [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]
-
-
-def ask(port, name, version=0, **values):
-    conn = kwire.Conn(port)
-    try:
-        return conn.ask(name, version, values)
-    finally:
-        conn.close()
 
 
 def error_of(port, name, version=0, **values):

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """`reeve backup` and `reeve restore` for nodes with process.roles, and what such nodes log."""
-import contextlib
 import os
 import pathlib
 import re
@@ -8,12 +7,13 @@ import shutil
 import subprocess
 
 import features
-import kwire
 import nodes
 import timeouts
 from brokers import BIN
+from coordinators import new_producer_id
 from harness import poll_until
-from test_broker_quorum import QUICK, check_records, produce, wait_in_sync
+from kcat_steps import check_records, produce, wait_in_sync
+from nodes import QUICK
 
 OF_ZOOKEEPER = re.compile(r"(?i)zookeeper|znode|coordination|:2181\b")
 OF_DELAYS = re.compile("has been silent for|have had no leader for|no controller has been ready for"
@@ -32,33 +32,22 @@ def quorum_dir(node):
     return pathlib.Path(node.data, "reeve-quorum")
 
 
-def new_producer_id(node):
-    def ask():
-        with contextlib.closing(kwire.Conn(node.port)) as conn:
-            ids.append(conn.ask("init_producer_id", 1, {"transactional_id": None})["producer_id"])
-        return ids[-1] >= 0
-
-    ids = []
-    poll_until(ask, 30, node.log)
-    return ids[-1]
-
-
 def test_restored_metadata_lose_no_record_of_newer_logs(tmp_path):
     backup = tmp_path / "backup"
     with nodes.cluster(tmp_path, ["controller"] * 3 + ["broker"] * 3, QUICK) as c:
         controllers, brokers = c.start().nodes[:3], c.nodes[3:]
-        produce(brokers[0], "1")
+        produce(brokers[0], "t", "1")
         wait_in_sync(brokers[0], 3)
         reeve("backup", c.leader().file, backup)
         assert "without the role controller" in reeve("backup", brokers[0].file, backup, code=1)
         assert "stop the server" in reeve("restore", "--replace", backup, c.nodes[0].file, code=1)
 
         leader_id = brokers[0].metadata()["topics"][0]["partitions"][0]["leader"]
-        produce(brokers[0], "its topic is not in the backup", "later")
+        produce(brokers[0], "later", "its topic is not in the backup")
         behind = c.nodes[leader_id - 1]  # it leads in the backup
         running = [n for n in brokers if n is not behind]
         behind.stop()
-        produce(running[0], "2")
+        produce(running[0], "t", "2")
         used = max(map(new_producer_id, running))
         assert features.update(running[0].port, {"group.version": 0}, features.DOWNGRADE) is None
         epoch = features.epoch(running[0].port)
@@ -76,7 +65,7 @@ def test_restored_metadata_lose_no_record_of_newer_logs(tmp_path):
         c.start(running)
         assert new_producer_id(behind) > used + 1000
         assert features.epoch(behind.port) > epoch
-        produce(behind, "3")
+        produce(behind, "t", "3")
         wait_in_sync(behind, 3)
         check_records(behind, ["1", "2", "3"])
         poll_until(lambda: c.leader().quorum()[2] == [1, 2, 3], 10, c.logs)
@@ -91,7 +80,7 @@ def test_the_cluster_goes_on_from_one_surviving_voter(tmp_path):
     with nodes.cluster(tmp_path, properties=QUICK) as c:
         *lost, survivor = c.start().nodes
         c.leader()  # the survivor's own controller has caught up
-        produce(survivor, "1")
+        produce(survivor, "t", "1")
         wait_in_sync(survivor, 3)
         for node in lost:
             node.wipe()
@@ -106,7 +95,7 @@ def test_the_cluster_goes_on_from_one_surviving_voter(tmp_path):
         for node in lost:
             shutil.rmtree(quorum_dir(node))
         c.start()
-        produce(lost[0], "2")
+        produce(lost[0], "t", "2")
         wait_in_sync(survivor, 3)
         poll_until(lambda: survivor.quorum()[2] == [1, 2, 3], 10, c.logs)
         survivor.kill()
@@ -116,11 +105,11 @@ def test_the_cluster_goes_on_from_one_surviving_voter(tmp_path):
 def test_an_election_is_no_reason_for_warnings(tmp_path):
     with nodes.cluster(tmp_path, ["controller"] * 3 + ["broker"]) as c:
         broker = c.start().nodes[3]
-        produce(broker, "1")
+        produce(broker, "t", "1")
         leader = c.leader()
         leader.kill()
         c.leader()
-        produce(broker, "2", "other")
+        produce(broker, "other", "2")
         assert not OF_ZOOKEEPER.search(c.logs())
         warnings = [(re.findall("WARN.*", n.log(0)), 0 if n is broker else 1) for n in c.nodes]
         for lines, most in warnings:

@@ -9,22 +9,26 @@ import subprocess
 
 import brokers
 import kdc
+import kerberos_login
 import kwire
 import nodes
 import pytest
 from certificates import Authority
 from harness import free_port, long, poll_until
-from test_broker_kerberos import log_in as log_in_with_kerberos
+from logins import (
+    ALLOW,
+    AUTHORIZER,
+    DENIED,
+    DENY,
+    PLAIN,
+    SCRAM,
+    is_admitted,
+    set_password,
+)
 
-PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required "
-SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required "
-AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-              "super.users": "User:ANONYMOUS"}
 EVERYONE = {**AUTHORIZER, "super.users": None, "allow.everyone.if.no.acl.found": "true"}
 ALL_ROLES = ["broker,controller", "controller", "broker"]
-DENIED = 31
 ALTER, DESCRIBE, CLUSTER_ACTION = 7, 8, 9
-DENY, ALLOW = 2, 3
 
 
 def protocol(name):
@@ -48,8 +52,7 @@ PLAIN_USERS = sasl("PLAIN", PLAIN + 'username="node" password="node-secret" '
 @pytest.fixture
 def connect():
     with contextlib.ExitStack() as stack:
-        yield lambda port, source=None: stack.enter_context(
-            contextlib.closing(kwire.Conn(port, source=source)))
+        yield lambda port, source=None: stack.enter_context(kwire.Conn(port, source=source))
 
 
 def authenticate(conn, token):
@@ -80,14 +83,6 @@ def with_scram(conn, user, password=None):
     return None if authenticate(conn, last.encode() + b",p=" + proof)["error_code"] else conn
 
 
-def set_password(conn, user, password):
-    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), b"salt", 4096)
-    response = conn.ask("alter_user_scram_credentials", 0, {"upsertions": [
-        {"name": user, "mechanism": 1, "iterations": 4096, "salt": b"salt",
-         "salted_password": salted}]})
-    assert response["results"][0]["error_code"] == 0
-
-
 def add_acl(conn, operation, permission=ALLOW, user="alice", host="*"):
     response = conn.ask("create_acls", 1, {"creations": [
         {"resource_type": 4, "resource_name": "kafka-cluster", "resource_pattern_type": 3,
@@ -102,17 +97,6 @@ def delete_acls(conn, user):
          "principal_filter": "User:" + user, "host_filter": None, "operation": CLUSTER_ACTION,
          "permission_type": 1}]})
     assert response["filter_results"][0]["matching_acls"]
-
-
-def is_admitted(conn, node_id=99):
-    """Asks for a broker's session."""
-    response = conn.ask("hello", 0, {"channel": 3, "status": {"node_id": node_id, "standing": 1},
-                                     "question": {}})
-    if response["error_code"]:
-        assert response["error_code"] == DENIED and "super.users" in response["error_message"]
-        assert not response["status"]["cluster_id"] and not response["status"]["addresses"]
-        assert conn.ask("api_versions", 0, {})["error_code"] == 0  # it has become no channel
-    return not response["error_code"]
 
 
 def denied_requests(conn):
@@ -378,7 +362,7 @@ def test_kerberos(tmp_path, connect):
                ",".join(f"{n.id}@localhost:{n.controller_port}" for n in c.controllers)})
         c.nodes[2].properties.update(sasl("GSSAPI", realm.module("kafka/broker.example.com")))
         alice = connect(c.start().nodes[0].controller_port)
-        assert log_in_with_kerberos(realm, alice, "alice") == 0
+        assert kerberos_login.log_in(realm, alice, "alice") == 0
         assert not is_admitted(alice)
 
 

@@ -9,6 +9,7 @@ import pytest
 import timeouts
 from certificates import Authority
 from harness import poll_until
+from kcat_steps import wait_in_sync
 from stream import Stream
 
 WHY_NOT = netns.why_not()
@@ -55,13 +56,6 @@ def open_ports(node):
     return {int(port) for port in re.findall(r":(\d+) ", listing)}
 
 
-def wait_in_sync(node):
-    def is_reached():
-        return all(len(p["isrs"]) == 3 for t in node.metadata()["topics"] for p in t["partitions"])
-
-    poll_until(is_reached, 30, node.log)
-
-
 @pytest.mark.parametrize("is_secure", [False, True], ids=["plain", "tls-and-sasl"])
 def test_clients_go_on_through_restarts_and_a_cut_off_leader(tmp_path, network, cluster, is_secure):
     if is_secure:
@@ -74,7 +68,7 @@ def test_clients_go_on_through_restarts_and_a_cut_off_leader(tmp_path, network, 
         for node in cluster.nodes:
             stream.send()
             node.restart()
-            wait_in_sync(node)
+            wait_in_sync(node, 3)
         stream.flows()
         leader = cluster.leader()
         one, other = (n for n in cluster.nodes if n is not leader)
@@ -85,5 +79,5 @@ def test_clients_go_on_through_restarts_and_a_cut_off_leader(tmp_path, network, 
         with timeouts.verdict():  # its broker may have heard that from the other controller
             poll_until(lambda: one.quorum()[1] != leader.id, 10, cluster.logs)
         network.heal()
-        wait_in_sync(one)
+        wait_in_sync(one, 3)
         stream.flows()

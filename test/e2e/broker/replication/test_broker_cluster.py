@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Several brokers of ours in one cluster, while they die and return."""
-import contextlib
 import json
 import os
 import pathlib
-import re
 import socket
 import struct
 import subprocess
@@ -15,6 +13,7 @@ from brokers import kcat
 from harness import poll_until
 from kafka_java import RELEASE, tool
 from kazoo.client import KazooClient
+from kcat_steps import everything, partitions, put, wait_for
 
 
 @pytest.fixture
@@ -26,30 +25,6 @@ def pair(make_server, make_broker):
                         group_initial_rebalance_delay_ms=0, zookeeper_session_timeout_ms=3000,
                         leader_imbalance_check_interval_seconds=2)
             for i in (1, 2)]
-
-
-def partitions(broker, topic):
-    """Leader and in-sync replicas of each partition."""
-    text = kcat(broker, "-L", "-t", topic)
-    found = re.findall(r"leader (-?\d+), replicas: [\d,]+, isrs: ([\d,]*\d)", text)
-    return [(int(leader), sorted(map(int, isr.split(",")))) for leader, isr in found]
-
-
-def wait_for(broker, topic, leaders, isr):
-    def is_so():
-        now = partitions(broker, topic)
-        return now and all(one in leaders and who == isr for one, who in now)
-    poll_until(is_so, 30, lambda: f"{partitions(broker, topic)}\n{broker.log()}", every_s=0.2)
-
-
-def put(broker, topic, tag, n=1000):
-    lines = [f"{tag} {i}" for i in range(n)]
-    kcat(broker, "-P", "-t", topic, stdin="\n".join(lines) + "\n")
-    return lines
-
-
-def everything(broker, topic):
-    return sorted(kcat(broker, "-C", "-q", "-e", "-o", "beginning", "-t", topic).split("\n")[:-1])
 
 
 def test_a_broker_dies_and_returns(pair):
@@ -250,7 +225,7 @@ def test_unclean_elections_are_allowed_at_run_time(pair):
     second.stop()
     first.start()
     wait_for(first, "t", [-1], [2])
-    with contextlib.closing(kwire.Conn(first.port)) as conn:
+    with kwire.Conn(first.port) as conn:
         answer = conn.ask("incremental_alter_configs", 0, {"resources": [{
             "resource_type": 4, "resource_name": "",
             "configs": [{"name": "unclean.leader.election.enable", "value": "true"}]}]})

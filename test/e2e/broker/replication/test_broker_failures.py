@@ -16,8 +16,8 @@ from brokers import kcat
 from harness import free_port, poll_until
 from kazoo.client import KazooClient
 from machines import topic_of
+from metrics_port import await_ready, readiness
 from prometheus_client.parser import text_string_to_metric_families
-from test_broker_alerts import await_ready, readiness
 
 WHY_NOT = netns.why_not()
 pytestmark = pytest.mark.skipif(WHY_NOT is not None, reason=str(WHY_NOT))

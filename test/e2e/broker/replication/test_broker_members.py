@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A broker that is down stays a member: it gets replicas, and cleans up when it returns."""
-import contextlib
 import os
 import signal
 
@@ -19,19 +18,14 @@ INTERNAL = ("__consumer_offsets", "__transaction_state", "__share_group_state")
 REMOVALS = "/admin/reeve_removals"
 
 
-def ask(broker, api, version, **values):
-    with contextlib.closing(kwire.Conn(broker.port)) as conn:
-        return conn.ask(api, version, values)
-
-
 def partitions(broker, topic):
-    return ask(broker, "metadata", 9, topics=[{"name": topic}],
-               allow_auto_topic_creation=False)["topics"][0]["partitions"]
+    return broker.ask("metadata", 9, topics=[{"name": topic}],
+                      allow_auto_topic_creation=False)["topics"][0]["partitions"]
 
 
 def members(broker):
     """Whether each member is fenced."""
-    found = ask(broker, "describe_cluster", 2, endpoint_type=1, include_fenced_brokers=True)
+    found = broker.ask("describe_cluster", 2, endpoint_type=1, include_fenced_brokers=True)
     return {b["broker_id"]: bool(b["is_fenced"]) for b in found["brokers"]}
 
 
@@ -54,8 +48,8 @@ def create(shell, topic, assignment, record="old"):
 
 
 def reassign(broker, topic, replicas):
-    ask(broker, "alter_partition_reassignments", 0, timeout_ms=30000,
-        topics=[{"name": topic, "partitions": [{"partition_index": 0, "replicas": replicas}]}])
+    broker.ask("alter_partition_reassignments", 0, timeout_ms=30000, topics=[
+        {"name": topic, "partitions": [{"partition_index": 0, "replicas": replicas}]}])
     poll_until(lambda: partitions(broker, topic)[0]["replica_nodes"] == replicas, 30, broker.log)
 
 
@@ -102,8 +96,8 @@ def test_the_cluster_is_administered_without_one_node(cluster, how):
     reassign(first, "back", [1, 2])
     reassign(first, "back", [1, 2, 3])
     for key_type, topic in enumerate(INTERNAL):
-        poll_until(lambda k=key_type: not ask(
-            first, "find_coordinator", 6, key_type=k,
+        poll_until(lambda k=key_type: not first.ask(
+            "find_coordinator", 6, key_type=k,
             coordinator_keys=["g:AAAAAAAAAAAAAAAAAAAAAg:0"])["coordinators"][0]["error_code"], 30)
         state = partitions(first, topic)[0]
         assert (len(state["replica_nodes"]), sorted(state["isr_nodes"])) == (3, [1, 2])
@@ -126,7 +120,7 @@ def test_removals_last_until_a_broker_returns_or_is_unregistered(on_zookeeper):
     shell = connect([first, returning, lost])
     for topic in ("deleted", "forgotten"):
         create(shell, topic, "1:2:3")
-    assert ask(first, "unregister_broker", 0, broker_id=3)["error_code"] == 42  # INVALID_REQUEST
+    assert first.ask("unregister_broker", 0, broker_id=3)["error_code"] == 42  # INVALID_REQUEST
     returning.stop()
     lost.stop()
     zk.delete("/brokers/topics/forgotten", recursive=True)  # no user has deleted this one
@@ -163,7 +157,7 @@ def test_offsets_do_not_count_for_the_next_topic_of_the_name(cluster):
         create(shell, topic, "1")
         commit = {"group_id": "g", "generation_id_or_member_epoch": -1, "topics": [
             {"name": topic, "partitions": [{"partition_index": 0, "committed_offset": 1}]}]}
-        poll_until(lambda c=commit: not ask(coordinator, "offset_commit", 8, **c)
+        poll_until(lambda c=commit: not coordinator.ask("offset_commit", 8, **c)
                    ["topics"][0]["partitions"][0]["error_code"], 30)
     coordinator.stop()
     shell.ok("topic", "delete", "again", "--yes")
@@ -171,7 +165,7 @@ def test_offsets_do_not_count_for_the_next_topic_of_the_name(cluster):
     coordinator.start()
 
     def offsets(topics):
-        found = ask(coordinator, "offset_fetch", 7, group_id="g", topics=topics)["topics"]
+        found = coordinator.ask("offset_fetch", 7, group_id="g", topics=topics)["topics"]
         return {t["name"]: t["partitions"][0]["committed_offset"] for t in found}
 
     poll_until(lambda: offsets(None), 30, coordinator.log)
@@ -202,8 +196,7 @@ def test_administrators_stay_connected_when_a_broker_dies(tmp_path):
         create(connect(made.nodes[:3]), "t", "3:1:2")
         harness.freeze(controller.process.pid)
         dying.kill()
-        with (contextlib.closing(kwire.Conn(first.port)) as admin,
-              contextlib.closing(kwire.Conn(first.port, "reeve")) as shell):
+        with kwire.Conn(first.port) as admin, kwire.Conn(first.port, "reeve") as shell:
             for conn in (admin, shell):
                 conn.ask("metadata", 9, {"topics": None})
             admin.send(admin.frame("delete_topics", 5, {"topic_names": ["t"], "timeout_ms": 30000}))

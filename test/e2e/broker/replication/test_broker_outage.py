@@ -11,8 +11,8 @@ import pytest
 from brokers import kcat
 from harness import free_port, poll_until
 from kazoo.client import KazooClient
+from kcat_steps import everything, put, wait_for
 from stream import Stream
-from test_broker_cluster import everything, put, wait_for
 
 AWAY_S = harness.LONG_S or 6
 ALL = [1, 2, 3]

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Brokers whose disks are full, wiped, restored or damaged give way, and are repaired."""
-import contextlib
 import os
 import shutil
 import signal
@@ -11,8 +10,8 @@ import timeouts
 from brokers import Broker, kcat
 from harness import freeze, poll_until
 from kazoo.client import KazooClient
+from kcat_steps import everything, partitions, put, wait_for
 from smalldisk import SmallDisk
-from test_broker_cluster import everything, partitions, put, wait_for
 
 
 class Trio:
@@ -98,7 +97,7 @@ def test_the_last_replica_loses_records(trio, mishap):
 
 
 def leaders_and_eligible(broker):
-    with contextlib.closing(kwire.Conn(broker.port)) as conn:
+    with kwire.Conn(broker.port) as conn:
         found = conn.ask("describe_topic_partitions", 0,
                          {"topics": [{"name": "t"}], "response_partition_limit": 10})
     return {(p["leader_id"], *p["eligible_leader_replicas"])

@@ -6,7 +6,7 @@ import kwire
 import pytest
 from brokers import kcat
 from harness import poll_until
-from test_broker_cluster import wait_for
+from kcat_steps import wait_for
 
 SESSION_NOT_FOUND, WRONG_SESSION_EPOCH, NOT_LEADER, INVALID_REQUEST = 70, 71, 6, 42
 TOPIC, BROKER = 2, 4

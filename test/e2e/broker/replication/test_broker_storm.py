@@ -10,7 +10,7 @@ import harness
 import kclient
 from brokers import kcat
 from harness import poll_until
-from test_broker_cluster import everything, wait_for
+from kcat_steps import everything, wait_for
 
 STORM_S = harness.LONG_S or 8
 LINES = 1500

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A client that asks for the leaders just when a broker has died is not left with the dead one."""
-import contextlib
 import socket
 
 import kclient
@@ -8,7 +7,7 @@ import kwire
 import nodes
 from brokers import kcat
 from harness import poll_until
-from test_broker_quorum import wait_in_sync
+from kcat_steps import wait_in_sync
 
 PREFERRED_NOT_AVAILABLE = 80
 
@@ -41,7 +40,7 @@ def test_the_election_of_a_failed_broker_is_refused_at_once(tmp_path):
     with nodes.cluster(tmp_path, properties={"min.insync.replicas": 3}) as c:
         live = c.start().leader()
         dead, other = (n for n in c.nodes if n is not live)
-        with contextlib.closing(kwire.Conn(live.port)) as conn:
+        with kwire.Conn(live.port) as conn:
             poll_until(lambda: len(live.metadata()["brokers"]) == 3, 20, c.logs)
             conn.ask("create_topics", 5, {"timeout_ms": 20000, "topics": [{
                 "name": "t", "num_partitions": -1, "replication_factor": -1, "assignments": [
@@ -59,7 +58,7 @@ def test_a_share_consumer_is_told_that_a_failed_broker_has_gone(tmp_path):
         live = c.start().leader()
         dead = next(n for n in c.nodes if n is not live)
         poll_until(lambda: len(live.metadata()["brokers"]) == 3, 20, c.logs)
-        with contextlib.closing(kwire.Conn(live.port)) as conn:
+        with kwire.Conn(live.port) as conn:
             def lists_dead(topic):
                 answer = conn.ask("metadata", 9, {"topics": [{"name": topic}]})
                 return dead.id in [b["node_id"] for b in answer["brokers"]]

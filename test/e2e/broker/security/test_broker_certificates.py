@@ -11,10 +11,9 @@ import kwire
 import nodes
 import pytest
 from brokers import Broker, kcat
-from certificates import Authority, name_of
+from certificates import Authority, in_one_line, name_of
 from harness import free_port, poll_until
 from kafka_java import RELEASE_4, java
-from test_broker_security import in_one_line
 
 BROKER, SET, DELETE = 4, 0, 1
 HOSTS = ["127.0.0.1", "localhost"]
@@ -61,7 +60,7 @@ def alter(b, listener, values, name="0", only=False):
     configs = [{"name": f"listener.name.{listener}.{key}" if listener else key, "value": value,
                 "config_operation": DELETE if value is None else SET}
                for key, value in values.items()]
-    with contextlib.closing(kwire.Conn(b.port)) as conn:
+    with kwire.Conn(b.port) as conn:
         result = conn.ask("incremental_alter_configs", 1, {"validate_only": only, "resources": [
             {"resource_type": BROKER, "resource_name": name, "configs": configs}]})["responses"][0]
     assert bool(result["error_code"]) == bool(result["error_message"])
@@ -253,7 +252,7 @@ def test_nodes_move_to_another_issuer(tmp_path, ca):
         assert shown(one.controller_port, other) == certificate_in(other.first)
         two.properties.update({LOCATION: other.first, TRUST: other.trust})
         two.restart()
-        with contextlib.closing(kwire.Conn(one.port)) as conn:
+        with kwire.Conn(one.port) as conn:
             poll_until(lambda: len(one.metadata()["brokers"]) == 2, 10, c.logs)
             made = conn.ask("create_topics", 4, {"timeout_ms": 30000, "topics": [
                 {"name": "t", "num_partitions": -1, "replication_factor": -1,

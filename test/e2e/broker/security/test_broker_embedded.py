@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from brokers import kcat
+from kcat_steps import consume
 
 LISTENING = "0A"
 
@@ -40,7 +41,7 @@ def test_it_has_no_port(make_broker):
     assert listening(b.process.pid) == {b.port}
     b.settings["zookeeper_set_acl"] = "true"
     b.restart()
-    assert kcat(b, "-C", "-q", "-e", "-t", "t") == "kept\n"
+    assert consume(b, "t") == "kept\n"
     b.stop()
 
 

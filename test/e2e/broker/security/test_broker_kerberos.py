@@ -6,15 +6,14 @@ import signal
 import subprocess
 import time
 
-import gssapi
 import kdc
 import kwire
 import pytest
 from harness import free_port, poll_until
 from kafka_java import Kafka, java
 from kazoo.client import KazooClient
+from kerberos_login import SERVICE, last_token, log_in
 
-SERVICE = "kafka/localhost"
 AUTHENTICATION_FAILED = 58
 
 
@@ -50,24 +49,6 @@ def cat(realm, broker, user, *args, stdin=""):
         capture_output=True, timeout=60, check=False)
 
 
-def last_token(realm, user, exchange):
-    """Authenticates up to the last token, which it returns. exchange(token) gives the answer."""
-    own = gssapi.Credentials(usage="initiate", store={"ccache": realm.tickets(user)})
-    to = gssapi.Name(SERVICE, gssapi.NameType.kerberos_principal)
-    context = gssapi.SecurityContext(name=to, creds=own, usage="initiate")
-    context.step(exchange(context.step()))
-    assert context.unwrap(exchange(b"")).message == b"\1\0\0\0"
-    return context.wrap(b"\1\0\0\0", False).message
-
-
-def log_in(realm, conn, user):
-    def ask(token):
-        return conn.ask("sasl_authenticate", 1, {"auth_bytes": token})
-
-    assert conn.ask("sasl_handshake", 1, {"mechanism": "GSSAPI"})["error_code"] == 0
-    return ask(last_token(realm, user, lambda token: ask(token)["auth_bytes"]))["error_code"]
-
-
 def test_rules_name_the_users(realm, start):
     b = start(authorizer_class_name="kafka.security.authorizer.AclAuthorizer",
               super_users="User:app",
@@ -76,7 +57,7 @@ def test_rules_name_the_users(realm, start):
     assert cat(realm, b, "App/host1", "-P", "-t", "t", stdin="one\n").returncode == 0, b.log()
     assert cat(realm, b, "App/host1", "-C", "-e", "-t", "t").stdout == "one\n"
     assert "authorization failed" in cat(realm, b, "bob", "-C", "-e", "-t", "t").stderr
-    with contextlib.closing(kwire.Conn(b.port)) as conn:
+    with kwire.Conn(b.port) as conn:
         assert log_in(realm, conn, "carol") == AUTHENTICATION_FAILED
     b.wait_logged(f"gives it no name (GSSAPI, user carol@{kdc.REALM})")
     b.stop()
@@ -105,7 +86,7 @@ def test_tokens_without_requests(realm, start, handshake):
 
     b = start()
     for good in (True, False):
-        with contextlib.closing(kwire.Conn(b.port)) as conn:
+        with kwire.Conn(b.port) as conn:
             if handshake:
                 conn.ask("sasl_handshake", 0, {"mechanism": "GSSAPI"})
             token = last_token(realm, "bob", exchange)
@@ -118,7 +99,7 @@ def test_tokens_without_requests(realm, start, handshake):
 
 def test_authenticating_again(realm, start):
     b = start(connections_max_reauth_ms=600000)
-    with contextlib.closing(kwire.Conn(b.port)) as conn:
+    with kwire.Conn(b.port) as conn:
         assert [log_in(realm, conn, user) for user in ("bob", "bob", "carol")] == [
             0, 0, AUTHENTICATION_FAILED]
     b.stop()
@@ -127,12 +108,12 @@ def test_authenticating_again(realm, start):
 def test_bad_tokens_and_clients_that_leave(realm, start):
     b = start()
     for number, token in enumerate([b"", b"\x60" * 100, bytes(range(256)) * 200] * 10):
-        with contextlib.closing(kwire.Conn(b.port)) as conn:
+        with kwire.Conn(b.port) as conn:
             conn.ask("sasl_handshake", 1, {"mechanism": "GSSAPI"})
             conn.send(conn.frame("sasl_authenticate", 1, {"auth_bytes": token}))
             if number % 2:
                 assert conn.answer("sasl_authenticate", 1)["error_code"] == AUTHENTICATION_FAILED
-    with contextlib.closing(kwire.Conn(b.port)) as conn:
+    with kwire.Conn(b.port) as conn:
         assert log_in(realm, conn, "bob") == 0
     b.stop()
 

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """OAUTHBEARER: verdicts on tokens, keys from files and issuers, and tokens between nodes."""
-import contextlib
 import hmac
 import json
 import subprocess
@@ -11,17 +10,16 @@ import kwire
 import nodes
 import pytest
 import timeouts
-from brokers import BIN, Broker, kcat
+from brokers import BIN, kcat
 from certificates import Authority
 from cryptography.hazmat.primitives import serialization
 from harness import free_port, poll_until
 from issuer import AUDIENCE, MISSING, NAME, Issuer, Key, claims, encode, key_set, number
 from kafka_java import RELEASE_4, Kafka4, java
-from test_broker_quorum_logins import is_admitted
+from kcat_steps import consume
+from logins import is_admitted
+from token_listener import MODULE, OWN, PACKAGE, serving, settings_of
 
-PACKAGE = "org.apache.kafka.common.security.oauthbearer."
-MODULE = PACKAGE + "OAuthBearerLoginModule required "
-OWN = "listener.name.token.oauthbearer."
 INVALID = '{"status":"invalid_token"}'
 FAILED = 58
 
@@ -38,32 +36,6 @@ def ca(tmp_path_factory):
     return a
 
 
-def settings_of(url, options=""):
-    """For the listener TOKEN, as Kafka wants them."""
-    return {"listener.security.protocol.map":
-            "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,TOKEN:SASL_PLAINTEXT",
-            "listener.name.token.sasl.enabled.mechanisms": "OAUTHBEARER",
-            OWN + "sasl.jaas.config": MODULE + options + ";",
-            OWN + "sasl.server.callback.handler.class":
-            PACKAGE + "OAuthBearerValidatorCallbackHandler",
-            OWN + "sasl.oauthbearer.jwks.endpoint.url": url,
-            "listener.name.token.sasl.oauthbearer.expected.issuer": NAME,
-            "sasl.oauthbearer.expected.audience": f"other, {AUDIENCE}"}
-
-
-@contextlib.contextmanager
-def serving(folder, url, options="", **more):
-    b = Broker(folder, **settings_of(url, options), **more)
-    b.token_port = free_port()
-    b.settings["listeners"] = f"PLAINTEXT://{b.address},TOKEN://127.0.0.1:{b.token_port}"
-    try:
-        yield b.start()
-        b.stop()
-        assert "eyJ" not in b.log(0) and "-secret" not in b.log(0)
-    finally:
-        b.kill()
-
-
 def message(token, user="", more=""):
     return f"n,{user},\1auth=Bearer {token}\1{more}\1"
 
@@ -75,7 +47,7 @@ def log_in(conn, text):
 
 def verdict(port, text):
     """`text` is a message or a token."""
-    with contextlib.closing(kwire.Conn(port)) as conn:
+    with kwire.Conn(port) as conn:
         try:
             first = log_in(conn, text if "\1" in text else message(text))
             if first["error_code"]:
@@ -262,13 +234,13 @@ def topic_error(conn):
 
 def test_a_session_ends_with_its_token(with_file):
     denied = 29
-    with contextlib.closing(kwire.Conn(with_file.token_port)) as conn:
+    with kwire.Conn(with_file.token_port) as conn:
         assert 590000 < log_in(conn, message(P256.token()))["session_lifetime_ms"] < 610000
         assert topic_error(conn) != denied
         late = P256.token(life_s=-10, iat=0)
         assert 0 < log_in(conn, message(late))["session_lifetime_ms"] < 30000
         assert log_in(conn, message(P256.token(sub="bob")))["error_code"] == FAILED
-    with contextlib.closing(kwire.Conn(with_file.token_port)) as conn:
+    with kwire.Conn(with_file.token_port) as conn:
         log_in(conn, message(P256.token(sub="bob")))
         assert topic_error(conn) == denied
 
@@ -303,8 +275,7 @@ def test_keys_change_and_the_issuer_fails(tmp_path, ca):
 def test_a_key_that_is_published_during_a_fetch(tmp_path):
     with Issuer([P256]) as issuer:
         issuer.may_respond.clear()
-        with (serving(tmp_path, issuer.url + "/keys") as b,
-              contextlib.closing(kwire.Conn(b.token_port)) as conn):
+        with serving(tmp_path, issuer.url + "/keys") as b, kwire.Conn(b.token_port) as conn:
             poll_until(lambda: issuer.requests, 10, b.log)
             issuer.keys = [P384]
             conn.ask("sasl_handshake", 1, {"mechanism": "OAUTHBEARER"})
@@ -427,9 +398,9 @@ def test_nodes_log_in_with_tokens(tmp_path):
         tokens = len(issuer.forms)
         poll_until(lambda: len(issuer.forms) >= tokens + 8, 30, c.logs)  # two for each of 4 logins
         kcat(c.nodes[0], "-P", "-t", "t", "-X", "acks=all", stdin="second\n")
-        assert kcat(c.nodes[1], "-C", "-q", "-e", "-t", "t") == "first\nsecond\n"
+        assert consume(c.nodes[1], "t") == "first\nsecond\n"
         assert issuer.forms[-1]["scope"] == ["a b"]
-        with contextlib.closing(kwire.Conn(c.nodes[0].controller_port)) as conn:
+        with kwire.Conn(c.nodes[0].controller_port) as conn:
             log_in(conn, message(P256.token()))
             assert not is_admitted(conn)
         for node in reversed(c.nodes):
@@ -483,7 +454,7 @@ def test_nodes_are_killed_while_the_keys_change(tmp_path):
             kcat(other, "-P", "-t", "t", "-X", "acks=all", stdin="after\n")
             victim.start()
         poll_until(all_in_sync, 60, c.logs)
-        assert kcat(c.nodes[0], "-C", "-q", "-e", "-t", "t") == "before\nafter\n" * 3
+        assert consume(c.nodes[0], "t") == "before\nafter\n" * 3
         assert "refused 127" not in "".join(node.log(0) for node in c.nodes), c.logs()
 
 

@@ -4,12 +4,11 @@ import subprocess
 
 import pytest
 from brokers import BIN, Broker, kcat
-from certificates import Authority
+from certificates import Authority, in_one_line
 from harness import free_port, poll_until
 from kafka_java import RELEASE, java
+from logins import PLAIN, SCRAM
 
-PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required "
-SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required "
 USERS = PLAIN + 'user_alice="alice-secret" user_bob="bob-secret";'
 MAP = "PLAINTEXT:PLAINTEXT,CERT:SSL,LOGIN:SASL_SSL,OPEN:SASL_PLAINTEXT"
 
@@ -20,13 +19,6 @@ def ca(tmp_path_factory):
     a.server = a.issue("server", hosts=["localhost", "127.0.0.1"])
     a.client = a.issue("client")
     return a
-
-
-def in_one_line(path, begin):
-    """The PEM blocks of a kind as they stand in a line of server.properties."""
-    with open(path, encoding="ascii") as file:
-        blocks = file.read().split("-----BEGIN ")
-    return " ".join(("-----BEGIN " + b).replace("\n", " ") for b in blocks if begin in b[:30])
 
 
 @pytest.fixture(scope="module")

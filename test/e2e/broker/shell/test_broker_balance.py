@@ -2,24 +2,32 @@
 """`reeve kafka balance`, `drain` and `topic replicas` on real clusters. The tests of the shared
 cluster run in their order: it grows to four brokers, and loses two of them."""
 import collections
-import contextlib
 import json
 import re
 import signal
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import kafka_java
 import kwire
 import nodes
 import pytest
+from balancing import (
+    CRAWL,
+    RATE,
+    begin_slowly,
+    create,
+    fill,
+    is_even,
+    layout,
+    ongoing,
+    own_settings,
+    replicas,
+)
 from harness import free_port, poll_until
 from kshell import INTERRUPTED, NO, OK, USAGE, WAIT_S, Shell
 from stream import Stream
 
 LEADERS, FOLLOWERS = (f"{side}.replication.throttled.replicas" for side in ("leader", "follower"))
-RATE = "leader.replication.throttled.rate"
-CRAWL = ("--yes", "--throttle", "1k")  # a move of what fill() writes takes an hour
 
 
 @pytest.fixture(scope="module")
@@ -35,53 +43,6 @@ def cluster(tmp_path_factory):
 @pytest.fixture(scope="module")
 def shell(cluster):
     return Shell(cluster.nodes[0].address)
-
-
-def kcat(shell, *args, **more):
-    return subprocess.check_output(["kcat", "-b", shell.env["REEVE_KAFKA_SERVER"], *args],
-                                   timeout=WAIT_S, **more)
-
-
-def layout(shell, topic=None):
-    """The leader and the replicas of each partition, as another client sees them."""
-    return [(p["leader"], [r["id"] for r in p["replicas"]])
-            for t in json.loads(kcat(shell, "-L", "-J"))["topics"] for p in t["partitions"]
-            if topic in (None, t["topic"])]
-
-
-def replicas(shell, topic=None):
-    return collections.Counter(b for _, ids in layout(shell, topic) for b in ids)
-
-
-def is_even(counts, brokers):
-    return len(counts) == brokers and max(counts.values()) - min(counts.values()) <= 1
-
-
-def create(shell, topic, *assignment):
-    shell.ok("topic", "create", topic, "--replica-assignment", ",".join(assignment))
-
-
-def fill(shell, topic):
-    for partition in range(len(layout(shell, topic))):
-        kcat(shell, "-P", "-t", topic, "-p", str(partition), "-X", "batch.size=100000",
-             input=(b"x" * 9999 + b"\n") * 800)
-
-
-def own_settings(shell, kind, name):
-    settings = shell.json("config", "get", f"--{kind}", name)["resources"][0]["settings"]
-    return {s["name"]: s["value"] for s in settings if s["own"] and "throttled" in s["name"]}
-
-
-def ongoing(shell):
-    return shell.json("balance", "--status")["reassignments"]
-
-
-def begin_slowly(shell, *command):
-    """Returns the process when it has begun to copy."""
-    process = shell.start(*command, *CRAWL)
-    poll_until(lambda: ongoing(shell) or process.poll() is not None, 60)
-    assert process.poll() is None, process.communicate()
-    return process
 
 
 def balance_and_drain(shell, folder, brokers, start_last, stop_second):
@@ -281,7 +242,7 @@ def test_a_drain_fails_if_a_topic_is_hidden_from_its_user(tmp_path):
     with nodes.cluster(tmp_path, ("broker,controller",), settings) as alone:
         shell = Shell(alone.start().nodes[0].address)
         create(shell, "secret", "1")
-        with contextlib.closing(kwire.Conn(alone.nodes[0].port)) as conn:
+        with kwire.Conn(alone.nodes[0].port) as conn:
             conn.ask("create_acls", 1, {"creations": [  # only another user may read the topic
                 {"resource_type": 2, "resource_name": "secret", "resource_pattern_type": 3,
                  "principal": "User:other", "host": "*", "operation": 3, "permission_type": 3}]})

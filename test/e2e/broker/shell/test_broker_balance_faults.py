@@ -7,10 +7,7 @@ import signal
 
 import nodes
 import pytest
-from harness import poll_until
-from kshell import NO, OK, WAIT_S, Shell
-from smalldisk import SmallDisk
-from test_broker_balance import (
+from balancing import (
     RATE,
     begin_slowly,
     create,
@@ -21,6 +18,9 @@ from test_broker_balance import (
     own_settings,
     replicas,
 )
+from harness import poll_until
+from kshell import NO, OK, WAIT_S, Shell
+from smalldisk import SmallDisk
 
 pytestmark = pytest.mark.long
 RATES = (RATE, RATE.replace("leader", "follower"))

@@ -2,7 +2,6 @@
 """reeve kafka: status, topic, config, broker, quorum and feature. The tests with `shell` run
 against reeve-broker, and the long way also against Apache Kafka."""
 
-import contextlib
 import itertools
 import json
 
@@ -276,7 +275,7 @@ def test_a_user_with_few_rights_sees_the_rest(tmp_path):
             "operation": 2,
             "permission_type": 3,
         }
-        with contextlib.closing(kwire.Conn(node.port)) as conn:
+        with kwire.Conn(node.port) as conn:
             conn.ask(
                 "create_acls",
                 1,

@@ -253,7 +253,7 @@ def test_the_coordinator_fails(tmp_path, how):
         with site.member(topic) as member:
             printed = take(member, 30)
             poll_until(lambda: site.committed(topic) == 30, WAIT_S)
-            with contextlib.closing(kwire.Conn(site.server.port)) as conn:
+            with kwire.Conn(site.server.port) as conn:
                 port = conn.ask("find_coordinator", 1, {"key": topic})["port"]
             victim, survivor, _ = sorted(cluster.nodes, key=lambda node: node.port != port)
             victim.process.send_signal(how)

@@ -13,12 +13,12 @@ import harness
 import kwire
 import nodes
 import pytest
+from answers import player
 from cases_records import data
 from cases_share_groups import Member
 from harness import free_port
 from kshell import Shell
 from kwire import batch
-from test_broker_consumers import player
 
 SETTINGS = {"offsets.topic.num.partitions": 2, "transaction.state.log.num.partitions": 2,
             "share.coordinator.state.topic.num.partitions": 1,
@@ -265,8 +265,7 @@ class Front(socketserver.BaseRequestHandler):
     def handle(self):
         front, requests = self.server, self.request.makefile("rb")
         names = {api.key: name for name, api in kwire.tables()[1].items()}
-        with contextlib.closing(kwire.Conn(front.behind)) as conn, \
-                contextlib.suppress(OSError, kwire.Closed):
+        with kwire.Conn(front.behind) as conn, contextlib.suppress(OSError, kwire.Closed):
             while size := requests.read(4):
                 frame = requests.read(int.from_bytes(size, "big"))
                 key, version = struct.unpack_from(">hh", frame)

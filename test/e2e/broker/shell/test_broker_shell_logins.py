@@ -9,8 +9,8 @@ from certificates import Authority
 from harness import free_port
 from issuer import AUDIENCE, NAME, Issuer, Key
 from kshell import NO_CONNECTION, OK, USAGE, Shell
+from logins import PLAIN
 
-PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required "
 OAUTH = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required "
 PROTOCOLS = {"OPEN": "PLAINTEXT", "TLS": "SSL", "LOGIN": "SASL_PLAINTEXT", "BOTH": "SASL_SSL",
              "HIDDEN": "PLAINTEXT"}

@@ -30,7 +30,7 @@ class Site(Shell):
         self.server = server
 
     def ask(self, name, version, **values):
-        with contextlib.closing(kwire.Conn(self.server.port)) as conn:
+        with kwire.Conn(self.server.port) as conn:
             return conn.ask(name, version, values)
 
     def topic(self, partitions=1, replicas=1, settings=None):

@@ -5,12 +5,13 @@ import os
 
 from brokers import kcat
 from harness import poll_until
+from kcat_steps import consume
 
 SOON = {"log_cleaner_backoff_ms": 100, "log_flush_interval_messages": 1}
 
 
 def read(broker, topic):
-    return kcat(broker, "-C", "-q", "-e", "-o", "beginning", "-t", topic, "-f", "%k=%s\n")
+    return consume(broker, topic, "-f", "%k=%s\n")
 
 
 def size(broker, topic):

@@ -3,9 +3,9 @@
 import subprocess
 
 import pytest
+from administer import move_logs
 from brokers import Broker, kcat
 from smalldisk import SmallDisk
-from test_broker_log_dirs import move
 
 
 @pytest.fixture
@@ -55,9 +55,9 @@ def test_a_partition_moves_away_from_a_full_disk_but_not_to_one(small_disk, tmp_
             producer.stdin.write(late)
             producer.stdin.close()
             b.wait_logged("no space left in log.dirs")
-            assert move(b, large, [0])
+            assert move_logs(b.port, large, [0])
             assert producer.wait(30) == 0
-        assert move(b, small, [0])
+        assert move_logs(b.port, small, [0])
         b.wait_logged("t-0 cannot be moved")
         b.restart(kill=True)
         read = kcat(b, "-C", "-q", "-e", "-o", "0", "-t", "t")

@@ -39,14 +39,14 @@ def test_partitions_and_connections_share_the_open_files(tmp_path):
     broker.launcher = ["prlimit", "--nofile=256"]
     with contextlib.ExitStack() as stack:
         stack.callback(broker.kill)
-        conn = stack.enter_context(contextlib.closing(kwire.Conn(broker.start().port)))
+        conn = stack.enter_context(kwire.Conn(broker.start().port))
         refused = create(conn, "wide", 300)
         assert refused["error_code"] == POLICY_VIOLATION
         assert "limit of 256 open files" in refused["error_message"]
         assert create(conn, "t", 100)["error_code"] == 0
         with pytest.raises(kwire.Closed):
             for _ in range(256):
-                other = stack.enter_context(contextlib.closing(kwire.Conn(broker.port)))
+                other = stack.enter_context(kwire.Conn(broker.port))
                 other.ask("api_versions", 0, {})
         broker.wait_logged("limit of open files, ulimit -n=256")
         broker.stop()  # which writes files
@@ -61,7 +61,7 @@ def test_offsets_topic_of_the_first_broker_gets_three_replicas(make_server, make
 
     settings = {"zookeeper": make_server().hosts, "offsets_topic_num_partitions": 3}
     first = make_broker(broker_id=1, **settings)
-    with contextlib.closing(kwire.Conn(first.port)) as conn:
+    with kwire.Conn(first.port) as conn:
         poll_until(lambda: in_sync() == [[1]] * 3, 30, first.log)
         for broker_id in (2, 3):
             make_broker(broker_id=broker_id, **settings)

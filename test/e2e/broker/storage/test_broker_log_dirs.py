@@ -8,30 +8,17 @@ import subprocess
 import time
 
 import harness
-import kwire
 import nodes
 import pytest
+from administer import move_logs
 from brokers import Broker, kcat
 from harness import poll_until
 from kafka_java import RELEASE_4, Kafka, tool
+from kcat_steps import consume
 from smalldisk import SmallDisk
 from stream import Stream
 
 RATE = "replica.alter.log.dirs.io.max.bytes.per.second"
-
-
-def ask(broker, api, version, **values):
-    conn = kwire.Conn(broker.port)
-    try:
-        return conn.ask(api, version, values)
-    finally:
-        conn.close()
-
-
-def move(broker, folder, partitions, topic="t"):
-    answer = ask(broker, "alter_replica_log_dirs", 2, dirs=[
-        {"path": str(folder), "topics": [{"name": topic, "partitions": list(partitions)}]}])
-    return not any(p["error_code"] for p in answer["results"][0]["partitions"])
 
 
 def folders(folder, prefix="t-"):
@@ -45,7 +32,7 @@ def test_a_move_goes_on_after_a_kill(make_broker, tmp_path):
                          **{RATE: 1})
     with Stream(tmp_path, broker.address, batch_bytes=1500) as stream:  # a batch fits a segment
         stream.flows()
-        assert move(broker, two, (0, 1))
+        assert move_logs(broker.port, two, (0, 1))
         poll_until(lambda: any(n.endswith("-future") for n in folders(two)), 20, broker.log)
         del broker.settings[RATE]
         broker.restart(kill=True)
@@ -56,12 +43,12 @@ def test_a_move_goes_on_after_a_kill(make_broker, tmp_path):
 def test_new_partitions_avoid_an_idle_folder_that_has_broken(make_broker, tmp_path):
     one, two = tmp_path / "one", tmp_path / "two"
     broker = make_broker(log_dirs=f"{one},{two}", num_partitions=2)
-    ask(broker, "metadata", 1, topics=[])  # it is answered when the start is complete
+    broker.ask("metadata", 1, topics=[])  # it is answered when the start is complete
     one.rename(tmp_path / "gone")
     one.touch()
     kcat(broker, "-P", "-t", "t", stdin="record\n")
     poll_until(lambda: folders(two) == ["t-0", "t-1"], 20, broker.log)
-    described = ask(broker, "describe_log_dirs", 2, topics=None)["results"]
+    described = broker.ask("describe_log_dirs", 2, topics=None)["results"]
     assert [bool(d["error_code"]) for d in described] == [True, False]
     one.unlink()
     (tmp_path / "gone").rename(one)
@@ -75,10 +62,10 @@ def test_a_partition_whose_folder_is_a_link(make_broker, tmp_path):
     (one / "t-0").rename(other)
     (one / "t-0").symlink_to(other)
     broker.start()
-    poll_until(lambda: move(broker, two, [0]), 20, broker.log)
+    poll_until(lambda: move_logs(broker.port, two, [0]), 20, broker.log)
     poll_until(lambda: (folders(one), folders(two)) == ([], ["t-0"]), 20, broker.log)
     broker.restart()
-    assert kcat(broker, "-C", "-q", "-e", "-t", "t") == "record\n"
+    assert consume(broker, "t") == "record\n"
     assert not os.listdir(other)
 
 
@@ -100,18 +87,18 @@ def mounted(tmp_path):
 
 
 def test_a_mount_point_is_not_moved(mounted, tmp_path):
-    poll_until(lambda: move(mounted, tmp_path / "two", [0]), 20, mounted.log)
+    poll_until(lambda: move_logs(mounted.port, tmp_path / "two", [0]), 20, mounted.log)
     mounted.wait_logged("stays where it is: its folder, or the one of its name there, is a mount")
     poll_until(lambda: not folders(tmp_path / "two"), 20, mounted.log)
     kcat(mounted, "-P", "-t", "t", stdin="second\n")
-    assert kcat(mounted.restart(), "-C", "-q", "-e", "-t", "t") == "first\nsecond\n"
+    assert consume(mounted.restart(), "t") == "first\nsecond\n"
 
 
 def test_a_mount_point_outlives_its_topic(mounted):
-    answer = ask(mounted, "delete_topics", 1, topic_names=["t"], timeout_ms=20000)
+    answer = mounted.ask("delete_topics", 1, topic_names=["t"], timeout_ms=20000)
     assert answer["responses"][0]["error_code"] == 0
     kcat(mounted.restart(), "-P", "-t", "t", stdin="new\n")
-    assert kcat(mounted, "-C", "-q", "-e", "-t", "t") == "new\n"
+    assert consume(mounted, "t") == "new\n"
     assert "ERROR" not in mounted.log(0)
 
 
@@ -165,13 +152,14 @@ def test_kafkas_tools_and_kills(tmp_path):
             while time.monotonic() < end:
                 node = random.choice(cluster.nodes)
                 stream.send()
-                move(node, random.choice(dirs[node]), range(3))
+                move_logs(node.port, random.choice(dirs[node]), range(3))
                 time.sleep(random.random() * 0.05)  # where in the moves it is killed
                 node.kill()
                 assert "is missing, cut short" not in node.log(0)
                 node.start()
                 stream.flows()
-            poll_until(lambda: all(move(n, dirs[n][0], range(3)) for n in cluster.nodes) and
+            poll_until(lambda: all(move_logs(n.port, dirs[n][0], range(3))
+                                   for n in cluster.nodes) and
                        are_all_in(0), 60, cluster.logs)
         cluster.stop()
 
@@ -179,19 +167,19 @@ def test_kafkas_tools_and_kills(tmp_path):
 @pytest.mark.long
 def test_each_program_finishes_the_move_of_the_other(make_server, tmp_path):
     def begin_move(broker, folder):
-        poll_until(lambda: move(broker, folder, [0]), 60, broker.log)
+        poll_until(lambda: move_logs(broker.port, folder, [0]), 60, broker.log)
         poll_until(lambda: sum(f.stat().st_size for f in folder.glob("*-future/*.log")) > 100000,
                    60, broker.log)
 
     def set_rate(broker, operation, value):
-        ask(broker, "incremental_alter_configs", 1, resources=[
+        broker.ask("incremental_alter_configs", 1, resources=[
             {"resource_type": 4, "resource_name": "7",
              "configs": [{"name": RATE, "config_operation": operation, "value": value}]}])
 
     def finish_move(broker, folder):
         set_rate(broker, 1, None)
         poll_until(lambda: folders(folder) == ["t-0"], 90, broker.log)
-        assert kcat(broker, "-C", "-q", "-e", "-t", "t") == text
+        assert consume(broker, "t") == text
         set_rate(broker, 0, "100000")
 
     one, two = tmp_path / "one", tmp_path / "two"

@@ -45,7 +45,7 @@ def take_lease(stack, path):
 def test_other_partitions_are_served(make_broker, tmp_path, threads):
     logs = tmp_path / "logs"
     broker = make_broker(log_dirs=logs, log_segment_bytes=1024, num_threads=threads)
-    with contextlib.closing(kwire.Conn(broker.port)) as conn:
+    with kwire.Conn(broker.port) as conn:
         topic = {"name": "t", "num_partitions": STALLED, "replication_factor": 1}
         conn.ask("create_topics", 4, {"topics": [topic], "timeout_ms": 30000})
         assert offsets_of(conn.ask("produce", 8, produce_to_all())) == {(0, 0)}

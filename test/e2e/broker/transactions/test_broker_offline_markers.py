@@ -8,7 +8,7 @@ avoids it. Both can stop doing so for a release that passes this test as reeve-b
 import kclient
 import kraft
 import pytest
-from brokers import kcat
+from kcat_steps import consume
 
 
 @pytest.mark.long
@@ -32,5 +32,4 @@ def test_a_commit_while_a_partition_is_offline(tmp_path, program, expected):
         k.end_transaction(me, commits=False)
         k.producer("writer")  # waits for the marker
         k.produce("t", "last", k.producer())
-        assert kcat(stays, "-C", "-q", "-e", "-t", "t",
-                    "-X", "isolation.level=read_committed").split() == expected
+        assert consume(stays, "t", "-X", "isolation.level=read_committed").split() == expected

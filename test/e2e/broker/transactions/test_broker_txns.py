@@ -6,6 +6,7 @@ import re
 from brokers import kcat
 from harness import poll_until
 from kafka_java import java, tool
+from kcat_steps import consume
 
 RECORDS = 500
 
@@ -17,8 +18,8 @@ def transfer(broker, folder):
                options=[f"-Dbootstrap.servers={broker.address}"])
     assert sorted(got.splitlines()) == lines
     # The aborted records are there for whoever wants them.
-    assert len(kcat(broker, "-C", "-q", "-e", "-o", "beginning", "-t", "to", "-X",
-                    "isolation.level=read_uncommitted").splitlines()) > RECORDS
+    assert len(consume(broker, "to", "-X",
+                       "isolation.level=read_uncommitted").splitlines()) > RECORDS
 
 
 def test_exactly_once(make_broker, tmp_path):
@@ -63,8 +64,7 @@ def test_a_broker_dies(make_server, make_broker, tmp_path):
     def committed():
         if done.done():
             done.result()  # a failure of the copy is no timeout
-        return len(kcat(first, "-C", "-q", "-e", "-o", "beginning", "-t", "to", "-X",
-                        "fetch.wait.max.ms=10").splitlines())
+        return len(consume(first, "to", "-X", "fetch.wait.max.ms=10").splitlines())
 
     feed(0)
     with concurrent.futures.ThreadPoolExecutor() as pool:

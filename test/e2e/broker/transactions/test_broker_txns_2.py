@@ -15,9 +15,11 @@ import kwire
 import nodes
 import pytest
 import secured
+from answers import player
 from brokers import kcat
 from harness import poll_until
 from kafka_java import RELEASE_4, Kafka4, java, tool
+from kcat_steps import consume
 
 LAST_EPOCH = 32766  # that a producer can have
 UPGRADE, SAFE_DOWNGRADE = 1, 2
@@ -45,13 +47,9 @@ def java_producer(broker, name, classes):
             process.kill()
 
 
-def player(broker):
-    return contextlib.closing(answers.Player(broker.port, "", 30, is_of_4=True))
-
-
 def ended(broker, name):
     """Waits for the markers, and returns the producer id and the epoch."""
-    with player(broker) as p:
+    with player(broker.port) as p:
         answer = p.until(lambda a: "Complete" in a["transaction_states"][0]["transaction_state"],
                          "describe_transactions", 0, transactional_ids=[name])
     state = answer["transaction_states"][0]
@@ -61,16 +59,15 @@ def ended(broker, name):
 def committed(broker, name):
     """The records and the offset of a Java producer."""
     ended(broker, name)
-    with player(broker) as p:
+    with player(broker.port) as p:
         offset = p.until(lambda a: not a["error_code"], "offset_fetch", 7, group_id=name, topics=[
             {"name": name, "partition_indexes": [0]}])["topics"][0]["partitions"][0]
-    lines = kcat(broker, "-C", "-q", "-e", "-o", "beginning", "-t", name,
-                 "-X", "fetch.wait.max.ms=10")
+    lines = consume(broker, name, "-X", "fetch.wait.max.ms=10")
     return list(map(int, lines.split())), offset["committed_offset"]
 
 
 def set_level(broker, level, upgrade_type):
-    with player(broker) as p:
+    with player(broker.port) as p:
         assert not p.quiet("update_features", 2, feature_updates=[{
             "feature": "transaction.version", "max_version_level": level,
             "upgrade_type": upgrade_type}])["error_code"]
@@ -109,7 +106,7 @@ def test_the_level_changes_under_a_running_producer(make_broker, classes):
 @pytest.mark.long
 def test_java_passes_the_last_epoch(make_broker, classes):
     broker = make_broker()
-    with player(broker) as p:
+    with player(broker.port) as p:
         p.topic("t")
         first = cases_txns.Producer(p, "t")
         use_up_epochs(p, first, LAST_EPOCH - 2)
@@ -131,8 +128,7 @@ def test_exactly_once_while_brokers_are_killed(tmp_path, classes, protocol, is_s
     """Each part of the records is copied while one node is killed, so all roles move."""
     def copied(node):
         assert not done.done() or done.result()
-        return len(kcat(node, "-C", "-q", "-e", "-o", "beginning", "-t", "to", "-X",
-                        "fetch.wait.max.ms=10").splitlines())
+        return len(consume(node, "to", "-X", "fetch.wait.max.ms=10").splitlines())
 
     def is_in_sync(node):
         return all(len(p["isrs"]) == 3 for t in node.metadata()["topics"] for p in t["partitions"])
@@ -180,7 +176,7 @@ def move_logs(source, target, topics):
 
 def commit_last(broker, name, epoch):
     """Returns a request that has ended a transaction, and its response."""
-    with player(broker) as p:
+    with player(broker.port) as p:
         producer = cases_txns_2.Producer(p, name)
         use_up_epochs(p, producer, epoch)
         producer.send("")
@@ -192,7 +188,7 @@ def commit_last(broker, name, epoch):
 
 def assert_repeats(broker, request, response):
     ended(broker, request["transactional_id"])
-    with contextlib.closing(kwire.Conn(broker.port)) as conn:
+    with kwire.Conn(broker.port) as conn:
         assert conn.ask("end_txn", 5, request) == response
 
 
@@ -203,7 +199,7 @@ def test_a_producer_goes_from_kafka_4_to_reeve_and_back(tmp_path, classes):
     kafka = Kafka4(tmp_path, answers.SETTINGS_4)
     with nodes.cluster(tmp_path, ["broker,controller"], answers.SETTINGS_4) as c:
         ours, their_logs = c.nodes[0], tmp_path / "logs"
-        with player(ours.start()) as p:
+        with player(ours.start().port) as p:
             p.topic("t")
             cases_txns_2.Producer(p, "last")
             p.until(lambda a: not a["error_code"], "find_coordinator", 1, key="t")

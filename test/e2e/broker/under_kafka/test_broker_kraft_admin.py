@@ -13,6 +13,7 @@ from certificates import name_of
 from console_client import Browser
 from harness import free_port, poll_until
 from kshell import NO, Shell
+from logins import PLAIN
 
 pytestmark = pytest.mark.long
 
@@ -39,7 +40,7 @@ def c(tmp_path_factory):
             "listener.name.users.scram-sha-256.sasl.jaas.config":
                 "org.apache.kafka.common.security.scram.ScramLoginModule required;",
             "listener.name.users.plain.sasl.jaas.config":
-                kraft.PLAIN + " ".join(f'user_{u}="secret"' for u in USERS) + ";"})
+                PLAIN + " ".join(f'user_{u}="secret"' for u in USERS) + ";"})
         made.reeve.properties["metrics.listener"] = f"http://127.0.0.1:{free_port()}"
         made.console = free_port()
         made.reeve.properties["console.listener"] = f"http://127.0.0.1:{made.console}"
@@ -120,7 +121,7 @@ def test_the_cluster_looks_the_same_from_both(c):
 
 
 def test_a_client_finds_what_it_has_changed(c):
-    with contextlib.closing(kwire.Conn(c.reeve.port)) as conn:
+    with kwire.Conn(c.reeve.port) as conn:
         def look(name, creates=False):
             return conn.ask("metadata", 9, {"topics": [{"name": name}],
                                             "allow_auto_topic_creation": creates})["topics"][0]

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A reeve-broker under Kafka's controllers: how it finds, follows, outlives and refuses them."""
-import contextlib
 import os
 import pathlib
 import re
@@ -8,28 +7,15 @@ import shutil
 import signal
 
 import kraft
-import kwire
 import nodes
 import pytest
-from brokers import kcat
 from harness import poll_until
 from kafka_java import RELEASE_4
+from kcat_steps import consume, produce
 from kraft import REEVE
+from kraft_steps import NO_STREAMS, SNAPSHOTS, followed
 
 pytestmark = pytest.mark.long
-
-NO_STREAMS = ("--feature", "streams.version=0")
-SNAPSHOTS = {"metadata.log.max.record.bytes.between.snapshots": 2000}
-
-
-def ask(controller, name, version, **values):
-    with contextlib.closing(kwire.Conn(controller.controller_port)) as conn:
-        return conn.ask(name, version, values)
-
-
-def followed(c, broker):
-    port = re.findall(r"following Apache Kafka's controller at .*:(\d+),", broker.log(0))[-1]
-    return next(n for n in c.controllers if n.controller_port == int(port))
 
 
 def stored(node):
@@ -42,10 +28,6 @@ def refusal(node):
     assert node.launch(REEVE).process.wait(60) == 1, node.log()
     assert stored(node) == before
     return node.log(0)
-
-
-def produce(broker, topic, text):
-    kcat(broker, "-P", "-t", topic, "-X", "enable.idempotence=true", stdin=text)
 
 
 def has_snapshot(controller):
@@ -82,7 +64,7 @@ def test_it_follows_three_controllers_that_freeze_and_die(tmp_path, dynamic):
         produce(broker, "first", "alone\n")
         c.start(c.controllers[1:])
         c.create("back", [[4]])
-        assert kcat(broker, "-C", "-t", "first", "-e", "-q") == "alone\n"
+        assert consume(broker, "first") == "alone\n"
         broker.stop()
 
 
@@ -98,17 +80,18 @@ def test_it_is_fenced_replaced_and_refuses_a_history_that_is_not_its_own(tmp_pat
         produce(broker, "t", "kept\n")
 
         broker.process.send_signal(signal.SIGSTOP)
-        c.wait(lambda: ask(controller, "create_topics", 7, validate_only=True, timeout_ms=5000,
-                           topics=[{"name": "x", "num_partitions": 1, "replication_factor": 1}]
-                           )["topics"][0]["error_code"], "the broker is fenced")
+        topics = [{"name": "x", "num_partitions": 1, "replication_factor": 1}]
+        c.wait(lambda: controller.ask("create_topics", 7, validate_only=True, timeout_ms=5000,
+                                      topics=topics)["topics"][0]["error_code"],
+               "the broker is fenced")
         broker.process.send_signal(signal.SIGCONT)
         c.wait(lambda: broker.partitions()["t", 0]["leader_epoch"], "it has seen the change")
         c.settle()
 
         c.wait(lambda: has_snapshot(controller), "a snapshot")
         broker.replace(REEVE, kill=True)
-        assert kcat(broker, "-C", "-t", "t", "-e", "-q") == "kept\n"
-        assert ask(controller, "unregister_broker", 0, broker_id=2)["error_code"] == 0
+        assert consume(broker, "t") == "kept\n"
+        assert controller.ask("unregister_broker", 0, broker_id=2)["error_code"] == 0
         assert broker.process.wait(60) == 1
         assert "no longer have the registration of this process" in broker.log()
         broker.start(REEVE)
@@ -168,23 +151,23 @@ def test_a_large_snapshot_replaces_the_metadata_of_a_running_broker(tmp_path):
         for topic in ("kept", "gone"):
             c.create(topic, [[2]])
             produce(broker, topic, topic + "\n")
-        features = ask(controller, "api_versions", 4, client_software_name="test",
-                       client_software_version="1")["supported_features"]
-        other = ask(controller, "broker_registration", 4, broker_id=9, cluster_id=kraft.CLUSTER_ID,
-                    incarnation_id=b"9" * 16, log_dirs=[b"d" * 16], rack=None, features=[
-                        {"name": f["name"], "min_supported_version": f["min_version"],
-                         "max_supported_version": f["max_version"]} for f in features])
+        features = controller.ask("api_versions", 4, client_software_name="test",
+                                  client_software_version="1")["supported_features"]
+        other = controller.ask("broker_registration", 4, broker_id=9, cluster_id=kraft.CLUSTER_ID,
+                               incarnation_id=b"9" * 16, log_dirs=[b"d" * 16], rack=None, features=[
+                                   {"name": f["name"], "min_supported_version": f["min_version"],
+                                    "max_supported_version": f["max_version"]} for f in features])
         assert other["error_code"] == 0
-        ask(controller, "broker_heartbeat", 1, broker_id=9, broker_epoch=other["broker_epoch"],
-            current_metadata_offset=1 << 40)
+        controller.ask("broker_heartbeat", 1, broker_id=9, broker_epoch=other["broker_epoch"],
+                       current_metadata_offset=1 << 40)
 
         broker.process.send_signal(signal.SIGSTOP)
         for i in range(100):
-            (made,) = ask(controller, "create_topics", 7, timeout_ms=60000, topics=[{
+            (made,) = controller.ask("create_topics", 7, timeout_ms=60000, topics=[{
                 "name": f"t{i}", "num_partitions": -1, "replication_factor": -1, "assignments": [
                     {"partition_index": p, "broker_ids": [9]} for p in range(1000)]}])["topics"]
             assert made["error_code"] == 0, made
-        ask(controller, "delete_topics", 5, topic_names=["gone"], timeout_ms=60000)
+        controller.ask("delete_topics", 5, topic_names=["gone"], timeout_ms=60000)
         first = pathlib.Path(controller.data, "__cluster_metadata-0", "0" * 20 + ".log")
         poll_until(lambda: not first.exists(), 150, c.logs, every_s=0.5)
         broker.process.send_signal(signal.SIGCONT)
@@ -194,7 +177,7 @@ def test_a_large_snapshot_replaces_the_metadata_of_a_running_broker(tmp_path):
             return [t["error_code"] for t in broker.ask(
                 "metadata", 9, topics=topics, allow_auto_topic_creation=False)["topics"]]
         c.wait(lambda: errors() == [0, 3, 0], errors)
-        assert kcat(broker, "-C", "-t", "kept", "-e", "-q") == "kept\n"
+        assert consume(broker, "kept") == "kept\n"
         c.wait(lambda: not os.path.exists(os.path.join(broker.data, "gone-0")), "no folder")
         broker.stop()
 
@@ -207,14 +190,14 @@ def test_it_serves_at_each_metadata_version(tmp_path):
         c.start(c.brokers, REEVE)
         c.create("t", [[2, 3], [3, 2]])
         for level in range(22, 34):
-            answer = ask(controller, "update_features", 1, timeout_ms=30000, feature_updates=[
+            answer = controller.ask("update_features", 1, timeout_ms=30000, feature_updates=[
                 {"feature": "metadata.version", "max_version_level": level, "upgrade_type": 1}])
             assert not any(x["error_code"] for x in [answer, *answer["results"]]), answer
             (first, second)[level % 2].replace(REEVE)
             c.settle()
             c.create(f"t{level}", [[2, 3]])
             produce(first, "t", f"{level}\n")
-        read = kcat(first, "-C", "-t", "t", "-e", "-q").split()
+        read = consume(first, "t").split()
         assert sorted(map(int, read)) == [*range(22, 34)]
         c.check_replicas()
 
@@ -239,7 +222,7 @@ def test_it_refuses_a_backup_that_lacks_its_last_registration(tmp_path):
         controller.start()
         assert broker.process.wait(60) == 1
         topics = [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]
-        c.wait(lambda: ask(controller, "describe_quorum", 0, topics=topics)["topics"][0][
+        c.wait(lambda: controller.ask("describe_quorum", 0, topics=topics)["topics"][0][
             "partitions"][0]["high_watermark"] > epoch, "the idle log has passed that epoch")
         assert "have older metadata" in refusal(broker)
 

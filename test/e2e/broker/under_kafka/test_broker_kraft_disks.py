@@ -19,12 +19,13 @@ import time
 import kraft
 import kwire
 import pytest
+from administer import UNCLEAN
+from coordinators import succeed
 from harness import freeze
 from kafka_java import RELEASE_4
 from kraft import REEVE
+from kraft_steps import NO_STREAMS
 from smalldisk import SmallDisk
-from test_broker_kraft_controllers import NO_STREAMS, ask
-from test_broker_kraft_replicas import UNCLEAN, folders, succeed
 
 pytestmark = pytest.mark.long
 
@@ -107,11 +108,11 @@ def partition(c):
         if node.properties != file:
             node.kill()
             node.properties, node.launcher = file, []
-    c.wait(lambda: not any(folders(n, "t-0") for n in c.live()), "the topic is deleted")
+    c.wait(lambda: not any(n.folders("t-0") for n in c.live()), "the topic is deleted")
 
 
 def folder(node):
-    (found,) = folders(node, "t-0")
+    (found,) = node.folders("t-0")
     return found
 
 
@@ -219,7 +220,7 @@ def test_the_last_leader_has_lost_records_at_a_clean_stop(c, p, tmp_path, mishap
     p.write()
     p.stop(other, last)
     mishap(last, tmp_path / "copy")
-    is_empty = not folders(last, "t-0")
+    is_empty = not last.folders("t-0")
     last.start()
     other.start()
     if c.release != RELEASE_4 and not is_empty:  # No other replica is eligible.
@@ -342,7 +343,7 @@ class Detour(socketserver.ThreadingTCPServer):
 
     def finish_request(self, request, client_address):
         with (contextlib.suppress(OSError, kwire.Closed), request.makefile("rb") as source,
-              contextlib.closing(kwire.Conn(self.port)) as controller):
+              kwire.Conn(self.port) as controller):
             while head := source.read(4):
                 frame = source.read(*struct.unpack(">i", head))
                 if struct.unpack_from(">h", frame)[0] == ALTER_PARTITION:
@@ -355,7 +356,7 @@ class Detour(socketserver.ThreadingTCPServer):
                 request.sendall(struct.pack(">i", len(response)) + response)
 
     def deliver(self):
-        with contextlib.closing(kwire.Conn(self.port)) as conn:
+        with kwire.Conn(self.port) as conn:
             conn.send(self.kept)
             conn.sent = struct.unpack_from(">i", self.kept, 4)[0]
             return conn.answer("alter_partition", 3)["topics"][0]["partitions"][0]["error_code"]
@@ -380,8 +381,8 @@ def test_a_late_proposal_adds_no_replica_that_lacks_records(c, p):
         detour.passes.set()  # The controller refuses the repetition.
         p.write()
         epoch = int(re.findall(r"with broker epoch (\d+)", follower.log())[-1])
-        assert not ask(controller, "broker_heartbeat", 1, broker_id=follower.id, broker_epoch=epoch,
-                       current_metadata_offset=1 << 40)["is_fenced"]
+        assert not controller.ask("broker_heartbeat", 1, broker_id=follower.id, broker_epoch=epoch,
+                                  current_metadata_offset=1 << 40)["is_fenced"]
         error = detour.deliver()
         follower.process.send_signal(signal.SIGCONT)
         assert error == INVALID_UPDATE_VERSION

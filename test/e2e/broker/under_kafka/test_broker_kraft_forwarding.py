@@ -9,10 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 import kraft
 import kwire
 import pytest
-from brokers import kcat
 from harness import freeze
+from kcat_steps import consume, produce
 from kraft import REEVE
-from test_broker_kraft_controllers import NO_STREAMS, followed, produce
+from kraft_steps import NO_STREAMS, followed
 
 pytestmark = pytest.mark.long
 
@@ -65,7 +65,7 @@ def test_all_voters_are_replaced_through_it(tmp_path):
             node.kill()
         c.start(new)
         c.create("restarted", [[2]])
-        assert kcat(broker, "-C", "-t", "before", "-e", "-q") == "kept\n"
+        assert consume(broker, "before") == "kept\n"
         broker.stop()
 
 
@@ -82,7 +82,7 @@ def test_large_requests_wait_for_frozen_controllers_in_little_memory(tmp_path):
             for i in range(count)]}
 
     def send(frame):
-        with contextlib.closing(kwire.Conn(broker.port, timeout_s=120)) as conn:
+        with kwire.Conn(broker.port, timeout_s=120) as conn:
             conn.sent = 1
             with contextlib.suppress(kwire.Closed):
                 conn.send(frame)
@@ -96,7 +96,7 @@ def test_large_requests_wait_for_frozen_controllers_in_little_memory(tmp_path):
         c.format(*NO_STREAMS).start(c.controllers)
         broker.start(REEVE).wait_logged(f"allows {LIMIT_MB} MB of memory")
         c.create("served", [[4]])
-        with contextlib.closing(kwire.Conn(broker.port)) as conn:
+        with kwire.Conn(broker.port) as conn:
             long = conn.frame("create_topics", 7, topics(
                 500, configs=[{"name": "cleanup.policy", "value": "x" * 30000}]))
             many = conn.frame("create_topics", 7, topics(10000))  # with a large response
@@ -114,5 +114,5 @@ def test_large_requests_wait_for_frozen_controllers_in_little_memory(tmp_path):
             c.create("afterwards", [[4]])
             sizes = [r.result() for r in results]
         assert any(sizes) and peak_mb(broker) < LIMIT_MB // 2
-        assert kcat(broker, "-C", "-t", "served", "-e", "-q") == "meanwhile\n"
+        assert consume(broker, "served") == "meanwhile\n"
         broker.stop()

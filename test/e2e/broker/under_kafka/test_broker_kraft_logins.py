@@ -10,8 +10,8 @@ from certificates import Authority
 from harness import free_port
 from issuer import AUDIENCE, NAME, Issuer, Key
 from kraft import REEVE
-from test_broker_oauth import MODULE, PACKAGE
-from test_broker_quorum_logins import SCRAM
+from logins import PLAIN, SCRAM
+from token_listener import MODULE, PACKAGE
 
 pytestmark = pytest.mark.long
 
@@ -37,7 +37,7 @@ def secure(c, realm, issuer):
         "sasl.kerberos.service.name": "kafka",
         **{f"listener.name.{name.lower()}.sasl.enabled.mechanisms": mechanism
            for name, mechanism in MECHANISMS.items()},
-        key_of("PLAIN"): kraft.PLAIN + 'username="kafka" password="secret" user_kafka="secret" '
+        key_of("PLAIN"): PLAIN + 'username="kafka" password="secret" user_kafka="secret" '
                                        'user_ann="secret";',
         key_of("SCRAM"): SCRAM + 'username="kafka" password="secret";',
         key_of("KERBEROS"): realm.module("kafka/localhost"),
@@ -123,7 +123,7 @@ def old_keytab(c):
 
 
 def login(listener, options):
-    module = {"PLAIN": kraft.PLAIN, "SCRAM": SCRAM, "TOKEN": MODULE}[listener]
+    module = {"PLAIN": PLAIN, "SCRAM": SCRAM, "TOKEN": MODULE}[listener]
     return lambda _: {key_of(listener): module + options + ";"}
 
 

@@ -6,19 +6,20 @@ import pathlib
 import re
 import shutil
 import signal
-import time
 
 import kraft
 import pytest
+from administer import UNCLEAN
 from cases_records import TRANSACTIONAL
+from coordinators import GROUP, TRANSACTION, key_at, succeed
 from harness import freeze
 from kraft import KAFKA, REEVE
+from kraft_steps import NOW
 from kwire import Conn, batch
 
 pytestmark = pytest.mark.long
-GROUP, TRANSACTION, ACCEPT, UNCLEAN = 0, 1, 1, 1
+ACCEPT = 1
 GUARD = "start-and-stop-reeve-broker-to-apply-its-journal"
-NOW = int(time.time() * 1000)  # older records would have segments of their own
 
 
 @pytest.fixture(scope="module", name="c")
@@ -37,18 +38,6 @@ def leader(c, topic, index=0):
     return c.nodes[found - 1] if found > 0 else None
 
 
-def folders(node, pattern):
-    dirs = node.properties["log.dirs"].split(",")
-    return [f for d in dirs for f in pathlib.Path(d).glob(pattern)]
-
-
-def succeed(c, ask):
-    """Repeats a request until its answer, or the part of it that `ask` returns, has no error."""
-    answers = []
-    c.wait(lambda: answers.append(ask()) or not answers[-1]["error_code"], lambda: answers[-1])
-    return answers[-1]
-
-
 def produce(c, topic, index, records, version=9, **more):
     data = [{"name": topic, "partition_data": [{"index": index, "records": records}]}]
     succeed(c, lambda: leader(c, topic, index).ask(
@@ -63,17 +52,6 @@ def fetch(c, topic, index=0, **more):
         **more)["responses"][0]["partitions"][0])
 
 
-def key_at(c, node, key_type, prefix):
-    """A name that this node coordinates."""
-    def coordinator(key):
-        return succeed(c, lambda: node.ask("find_coordinator", 3, key=key, key_type=key_type))
-    coordinator(prefix)
-    c.settle()
-    c.prefer_leaders()
-    keys = (f"{prefix}-{i}" for i in range(100))
-    return next(key for key in keys if coordinator(key)["node_id"] == node.id)
-
-
 def elect_unclean(c, topic):
     c.nodes[0].ask("elect_leaders", 2, election_type=UNCLEAN, timeout_ms=5000,
                    topic_partitions=[{"topic": topic, "partitions": [0]}])
@@ -84,7 +62,7 @@ def directory_id(folder):
 
 
 def metadata_log(c):
-    (segment,) = folders(c.nodes[0], "__cluster_metadata-0/*.log")
+    (segment,) = c.nodes[0].folders("__cluster_metadata-0/*.log")
     return c.tools.check("kafka-dump-log.sh", "--cluster-metadata-decoder", "--files", segment)
 
 
@@ -220,7 +198,7 @@ def test_reassignments(c):
         c.nodes[0].ask("alter_partition_reassignments", 0, timeout_ms=30000, topics=[
             {"name": "moved", "partitions": [{"partition_index": 0, "replicas": replicas}]}])
         c.wait(lambda to=replicas: c.nodes[0].partitions()["moved", 0]["replica_nodes"] == to and
-               {n.id for n in c.nodes if folders(n, "moved-0")} == set(to), replicas)
+               {n.id for n in c.nodes if n.folders("moved-0")} == set(to), replicas)
         c.settle()
         produce(c, "moved", 0, batch([b"x"], time=NOW))
     assert fetch(c, "moved")["high_watermark"] == 5
@@ -258,14 +236,14 @@ def test_deleted_topics(c):
         c.create(topic, [[2, 1]])
         produce(c, topic, 0, batch([b"old"], time=NOW))
     c.nodes[0].ask("delete_topics", 5, topic_names=["seen"], timeout_ms=30000)
-    c.wait(lambda: not folders(ours, "seen-0*"), "the folder is deleted")
+    c.wait(lambda: not ours.folders("seen-0*"), "the folder is deleted")
     ours.stop()
     c.nodes[0].ask("delete_topics", 5, topic_names=["missed", "again"], timeout_ms=30000)
     c.create("again", [[1, 2]])
     ours.start()
     c.settle()
-    assert [len(folders(ours, f"{topic}-0.*-stray")) for topic in ("missed", "again")] == [1, 1]
-    assert not folders(ours, "missed-0") and not ours.replica("again", 0)
+    assert [len(ours.folders(f"{topic}-0.*-stray")) for topic in ("missed", "again")] == [1, 1]
+    assert not ours.folders("missed-0") and not ours.replica("again", 0)
 
 
 def test_a_last_leader_without_its_log_is_not_elected(c):
@@ -275,7 +253,7 @@ def test_a_last_leader_without_its_log_is_not_elected(c):
         produce(c, topic, 0, batch([b"precious"], time=NOW))
     other.stop()
     last.kill()
-    for folder in folders(last, "kept-0") + folders(last, "given-up-0"):
+    for folder in last.folders("kept-0") + last.folders("given-up-0"):
         shutil.rmtree(folder)
     last.start()
     assert leader(c, "kept") is None and leader(c, "given-up") is None
@@ -304,7 +282,7 @@ def test_kafka_returns_after_a_clean_stop_and_after_a_kill(c):
     for _ in range(3):
         produce(c, "strict", 0, batch([b"x"], time=NOW))
     node.kill()
-    assert folders(node, GUARD)
+    assert node.folders(GUARD)
     assert node.launch(KAFKA).process.wait(kraft.WAIT_S) == 1 and GUARD in node.log(0)
     node.start(REEVE).replace(KAFKA)
     node.replace(REEVE, kill=True)

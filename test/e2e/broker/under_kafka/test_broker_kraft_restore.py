@@ -6,10 +6,10 @@ import signal
 
 import kraft
 import pytest
-from brokers import kcat
 from harness import poll_until
+from kcat_steps import consume, produce
 from kraft import REEVE
-from test_broker_kraft_controllers import NO_STREAMS, SNAPSHOTS, ask, produce
+from kraft_steps import NO_STREAMS, SNAPSHOTS
 
 pytestmark = pytest.mark.long
 
@@ -18,7 +18,7 @@ LONG_SESSIONS = {"broker.session.timeout.ms": 600_000}
 
 def metadata_log(controller):
     topics = [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]
-    return ask(controller, "describe_quorum", 0, topics=topics)["topics"][0]["partitions"][0]
+    return controller.ask("describe_quorum", 0, topics=topics)["topics"][0]["partitions"][0]
 
 
 def snapshots(controller):
@@ -37,8 +37,8 @@ def write_past(controller, offset):
     def has_passed():
         end = metadata_log(controller)["high_watermark"]
         setting = {"name": "retention.ms", "config_operation": 0, "value": str(10**9 + end)}
-        ask(controller, "incremental_alter_configs", 1,
-            resources=[{"resource_type": 2, "resource_name": "old", "configs": [setting]}])
+        controller.ask("incremental_alter_configs", 1, resources=[
+            {"resource_type": 2, "resource_name": "old", "configs": [setting]}])
         return end > offset
 
     poll_until(has_passed, 60, f"the log has passed {offset}")
@@ -87,7 +87,7 @@ def test_a_running_broker_keeps_what_a_later_snapshot_lacks(tmp_path):
         (stray,) = pathlib.Path(broker.data).glob("new-0.*-stray/*.log")
         assert b"kept" in stray.read_bytes()
         produce(broker, "old", "later\n")
-        assert kcat(broker, "-C", "-t", "old", "-e", "-q") == "later\n"
+        assert consume(broker, "old") == "later\n"
 
 
 @pytest.mark.parametrize("kill", [False, True])
@@ -103,7 +103,7 @@ def test_starting_brokers_keep_their_records_under_earlier_leader_epochs(tmp_pat
         produce(first, "new", "kept\n")
         for i in range(8):
             for order in ([3], [3, 2]) if i % 2 == 0 else ([2], [2, 3]):
-                ask(controller, "alter_partition_reassignments", 0, timeout_ms=5000, topics=[
+                controller.ask("alter_partition_reassignments", 0, timeout_ms=5000, topics=[
                     {"name": "old", "partitions": [{"partition_index": 0, "replicas": order}]}])
                 c.wait(lambda order=order: first.partitions()["old", 0]["replica_nodes"] == order,
                        "the reassignment")
@@ -118,7 +118,7 @@ def test_starting_brokers_keep_their_records_under_earlier_leader_epochs(tmp_pat
         second.stop()
         produce(first, "old", "8\n")
         second.start(REEVE)
-        assert kcat(first, "-C", "-t", "old", "-e", "-q").split() == [*map(str, range(9))]
+        assert consume(first, "old").split() == [*map(str, range(9))]
         c.settle()
         c.check_replicas()
         for broker in c.brokers:

@@ -11,6 +11,7 @@ import time
 import harness
 import pytest
 from brokers import kcat
+from kcat_steps import consume
 from kmixed import EVERYBODY, SERVICE, Cluster, Load
 
 NOT_CONTROLLER = 41
@@ -42,10 +43,6 @@ def move(member, topic, replicas):
     return answer["error_code"]
 
 
-def read(member, topic):
-    return kcat(member, "-C", "-q", "-e", "-o", "beginning", "-t", topic)
-
-
 def life_of_a_topic(c):
     """It is created at one member, moves to the other one and back, and is deleted."""
     c.create("brief", [[1]])
@@ -54,7 +51,7 @@ def life_of_a_topic(c):
         assert move(c.controller(), "brief", [to.id]) == 0
         c.wait(lambda away=away: not away.folders("brief"), "the old replica is deleted")
         c.settle()
-        assert read(to, "brief") == "only\n"
+        assert consume(to, "brief") == "only\n"
     assert move(c.controller(), "brief", [1, 2]) == 0
     c.delete("brief")
 
@@ -189,7 +186,7 @@ def test_a_failed_directory(make_cluster, kinds):
     c.wait(lambda: m.partitions()["t", 0]["isr_nodes"] == [1], m.partitions)
     assert m.partitions()["t", 0]["offline_replicas"] == [2]
     assert m.partitions()["t", 1]["leader_id"] == 2
-    assert read(controller, "t") == "before\nafter\n"
+    assert consume(controller, "t") == "before\nafter\n"
     c.wait(lambda: not c.zk.get_children("/log_dir_event_notification"), "the note is deleted")
     controller.ask("create_topics", 5, timeout_ms=60000, topics=[
         {"name": "new", "num_partitions": 2, "replication_factor": 2}])

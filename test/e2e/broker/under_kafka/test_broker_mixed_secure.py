@@ -1,67 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster that is secured throughout: the coordination service, its znodes, and the requests
 between brokers."""
-import contextlib
 import signal
 
 import kwire
 import pytest
 from brokers import kcat
-from certificates import Authority
 from harness import free_port, poll_until
 from kafka_java import Kafka
-from kazoo.client import KazooClient
-from kazoo.exceptions import NoAuthError
+from kcat_steps import consume
+from kwire import ask
+from znodes import JAAS, check_znodes
 
-DIGEST = "org.apache.zookeeper.server.auth.DigestLoginModule required"
-JAAS = f"""
-Server {{ {DIGEST} user_kafka="zk-secret"; }};
-Client {{ {DIGEST} username="kafka" password="zk-secret"; }};
-KafkaServer {{ org.apache.kafka.common.security.plain.PlainLoginModule required
-    username="broker" password="b-secret" user_broker="b-secret"; }};
-"""
 TOPIC, CLUSTER, TRANSACTIONAL_ID = 2, 4, 5
 LITERAL, PREFIXED = 3, 4
 WRITE, CLUSTER_ACTION = 4, 9
 ALLOW = 3
-
-
-@pytest.fixture
-def service(make_server, tmp_path, monkeypatch):
-    """A server with a user for brokers and a port for TLS. `guest` is a client without a login."""
-    ca, jaas, port = Authority(tmp_path / "ca"), tmp_path / "jaas.conf", free_port()
-    jaas.write_text(JAAS)
-    monkeypatch.setenv("KAFKA_OPTS", f"-Djava.security.auth.login.config={jaas}")
-    s = make_server({
-        "java.security.auth.login.config": jaas, "secureClientPort": port,
-        "authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
-        "secureClientPortAddress": "127.0.0.1", "ssl.trustStore.location": ca.trust,
-        "ssl.keyStore.location": ca.issue("service", hosts=["127.0.0.1"])})
-    s.ca, s.jaas, s.tls = ca, jaas, f"127.0.0.1:{port}"
-    s.guest = KazooClient(s.hosts, timeout=40)
-    s.guest.start(60)
-    yield s
-    s.guest.stop()
-    s.guest.close()
-
-
-def open_to_guests(guest, path):
-    """The nodes that a guest can read, and whether it can change each."""
-    try:
-        found = {path: any(a.id.scheme == "world" and a.perms != 1
-                           for a in guest.get_acls(path)[0])}
-        for child in guest.get_children(path):
-            found |= open_to_guests(guest, f"{path}/{child}")
-    except NoAuthError:
-        return {}
-    return found
-
-
-def check_znodes(guest):
-    found = open_to_guests(guest, "/kafka")
-    assert [path for path, writable in found.items() if writable] == ["/kafka/consumers"]
-    assert "/kafka/brokers/topics/t/partitions/0/state" in found
-    assert "/kafka/config/users" not in found
 
 
 @pytest.mark.parametrize("proof", ["login", "certificate"])
@@ -76,7 +30,7 @@ def test_protected_znodes(service, make_broker, monkeypatch, proof):
     kcat(b, "-P", "-t", "t", stdin="one\n")
     check_znodes(service.guest)
     b.restart(kill=True)
-    assert kcat(b, "-C", "-q", "-e", "-o", "beginning", "-t", "t") == "one\n"
+    assert consume(b, "t") == "one\n"
     b.stop()
 
 
@@ -89,13 +43,8 @@ def test_a_wrong_or_missing_login(service, make_broker, monkeypatch):
         make_broker(zookeeper=service.hosts, zookeeper_set_acl="true")
 
 
-def ask(broker, name, version, **values):
-    with contextlib.closing(kwire.Conn(broker.port)) as conn:
-        return conn.ask(name, version, values)
-
-
 def allow(broker, resource, name, pattern, operation):
-    (result,) = ask(broker, "create_acls", 2, creations=[{
+    (result,) = ask(broker.port, "create_acls", 2, creations=[{
         "resource_type": resource, "resource_name": name, "resource_pattern_type": pattern,
         "principal": "User:broker", "host": "*", "operation": operation,
         "permission_type": ALLOW}])["results"]
@@ -105,10 +54,10 @@ def allow(broker, resource, name, pattern, operation):
 def changes_arrive(source, other, tag):
     """Access rules and settings that one broker changes hold at the other one."""
     def is_known():
-        rules = ask(other, "describe_acls", 2, resource_type_filter=1, resource_name_filter=tag,
-                    pattern_type_filter=1, principal_filter=None, host_filter=None, operation=1,
-                    permission_type=1)["resources"]
-        big = ask(other, "produce", 7, acks=1, timeout_ms=30000, topic_data=[
+        rules = ask(other.port, "describe_acls", 2, resource_type_filter=1,
+                    resource_name_filter=tag, pattern_type_filter=1, principal_filter=None,
+                    host_filter=None, operation=1, permission_type=1)["resources"]
+        big = ask(other.port, "produce", 7, acks=1, timeout_ms=30000, topic_data=[
             {"name": "t", "partition_data": [{"index": i, "records": kwire.batch([b"x" * int(tag)])}
                                              for i in (0, 1)]}])["responses"][0]
         errors = {kwire.error_names()[p["error_code"]] for p in big["partition_responses"]}
@@ -116,7 +65,7 @@ def changes_arrive(source, other, tag):
 
     allow(source, TRANSACTIONAL_ID, tag, LITERAL, WRITE)
     allow(source, TRANSACTIONAL_ID, tag, PREFIXED, WRITE)
-    ask(source, "alter_configs", 1, resources=[{
+    ask(source.port, "alter_configs", 1, resources=[{
         "resource_type": TOPIC, "resource_name": "t",
         "configs": [{"name": "max.message.bytes", "value": tag}]}])
     poll_until(is_known, 20, other.log, every_s=0.2)

@@ -11,7 +11,8 @@ import pytest
 import releases
 from brokers import kcat
 from harness import poll_until
-from kazoo.client import KazooClient
+from kcat_steps import consume
+from znodes import plant_znodes
 
 GZIP = 1
 ONE_PARTITION = {"offsets_topic_num_partitions": 1, "transaction_state_log_num_partitions": 1}
@@ -24,7 +25,7 @@ def segments(broker, folder):
 def ask(broker, request, version, **values):
     """Repeats a request until its coordinator has loaded."""
     def attempt():
-        with contextlib.closing(kwire.Conn(broker.port)) as conn:
+        with kwire.Conn(broker.port) as conn:
             answers.append(conn.ask(request, version, values))
         return not answers[-1]["error_code"]
     answers = []
@@ -101,8 +102,8 @@ def test_damage_inside_a_segment_of_offsets_leaves_the_other_groups(make_broker)
 
 
 def read(broker, topic, first):
-    return kcat(broker, "-C", "-q", "-e", "-t", topic, "-o", first, "-f", "%k=%s\n",
-                "-X", "fetch.wait.max.ms=10").split()
+    return consume(broker, topic, "-o", first, "-f", "%k=%s\n",
+                   "-X", "fetch.wait.max.ms=10").split()
 
 
 def put(broker, topic, values):
@@ -139,15 +140,6 @@ def test_a_directory_with_batches_that_are_refused_now(make_broker, kill):
     assert "t-0" not in b.log(0)[said:]
 
 
-def plant_znodes(server, znodes):
-    client = KazooClient(server.hosts)
-    client.start()
-    for path, data in znodes.items():
-        client.create(path, data, makepath=True)
-    client.stop()
-    client.close()
-
-
 def test_a_topic_whose_settings_cannot_be_read_keeps_its_records(make_server, make_broker):
     server = make_server()
     plant_znodes(server, {"/brokers/topics/t": b'{"version":1,"partitions":{"0":[0]}}',
@@ -155,7 +147,7 @@ def test_a_topic_whose_settings_cannot_be_read_keeps_its_records(make_server, ma
     b = make_broker(zookeeper=server.hosts, broker_id=0)
     b.wait_logged("/config/topics/t is not what Kafka writes there")
     put(b, "t", [0])
-    with contextlib.closing(kwire.Conn(b.port)) as conn:
+    with kwire.Conn(b.port) as conn:
         answer = conn.ask("describe_configs", 1, {"resources": [
             {"resource_type": 2, "resource_name": "t", "configuration_keys": ["retention.ms"]}]})
     assert answer["results"][0]["configs"][0]["value"] == "-1"

@@ -1,15 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Single requests that describe and change a cluster, each on a connection of its own."""
-import contextlib
 
 import kwire
+from kwire import ask
 
 TOPIC, BROKER, GROUP = 2, 4, 32  # the resources that have settings
-
-
-def ask(port, name, version, **values):
-    with contextlib.closing(kwire.Conn(port)) as conn:
-        return conn.ask(name, version, values)
+UNCLEAN = 1  # a type of election
 
 
 def first_code(response):
@@ -53,3 +49,10 @@ def produce(port, name):
     """Writes a record to partition 0 with acks=all. Returns the name of the error."""
     return error(port, "produce", 9, acks=-1, timeout_ms=5000, topic_data=[
         {"name": name, "partition_data": [{"records": kwire.batch([b"x" * 600])}]}])
+
+
+def move_logs(port, folder, indexes, topic="t"):
+    """Returns whether the broker begins to move these partitions into a folder of log.dirs."""
+    answer = ask(port, "alter_replica_log_dirs", 2, dirs=[
+        {"path": str(folder), "topics": [{"name": topic, "partitions": list(indexes)}]}])
+    return not any(p["error_code"] for p in answer["results"][0]["partitions"])

@@ -10,6 +10,7 @@ The files of FILES are played to Kafka 3.9, and share answers.txt. Each other ca
 played to a new node of Kafka 4, with the module's SETTINGS and FILES if it has any. Its answers
 are in answers-4/NAME.txt, and its intended differences in answers-4/NAME-differences.txt.
 """
+import contextlib
 import fnmatch
 import glob
 import gzip
@@ -288,6 +289,10 @@ class Player:
                 out.append(f"(format {magic} {base} {data[12:12 + size].hex()})")
             data = data[12 + size:]
         return "".join(out) or "none"
+
+
+def player(port):
+    return contextlib.closing(Player(port, "", 60, is_of_4=True))
 
 
 def files_of_4():

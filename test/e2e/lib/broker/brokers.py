@@ -5,6 +5,7 @@ import signal
 import subprocess
 
 import harness
+import kwire
 import timeouts
 from harness import free_port, poll_until
 
@@ -20,7 +21,7 @@ class Broker:
 
     def __init__(self, directory, zookeeper=None, binary=None, **settings):
         self.directory, self.zookeeper = str(directory), zookeeper
-        self.port = free_port()
+        self.host, self.port = "127.0.0.1", free_port()
         self.settings = settings
         self.binary = binary  # of an earlier release
         self.stderr = os.path.join(self.directory, "stderr")
@@ -29,7 +30,7 @@ class Broker:
 
     @property
     def address(self):
-        return f"127.0.0.1:{self.port}"
+        return f"{self.host}:{self.port}"
 
     def start(self):
         os.makedirs(self.directory, exist_ok=True)
@@ -71,6 +72,9 @@ class Broker:
         else:
             self.stop()
         return self.start()
+
+    def ask(self, name, version, /, **values):
+        return kwire.ask(self.port, name, version, self.host, **values)
 
     def wait_logged(self, text, timeout_s=10.0):
         poll_until(lambda: text in self.log(0), timeout_s, lambda: f"{text!r} in\n{self.log()}")

@@ -1,17 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reading and changing the features of a cluster, through the port of one of its nodes."""
-import contextlib
 
-import kwire
 from harness import poll_until
+from kwire import ask
 
 UPGRADE, DOWNGRADE = 1, 2
 OF_KRAFT = ("metadata.version", "kraft.version")
-
-
-def ask(port, name, version, **values):
-    with contextlib.closing(kwire.Conn(port)) as conn:
-        return conn.ask(name, version, values)
 
 
 def versions(port):

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A small client on kwire.py. It finds leaders and coordinators, and retries as real clients do.
 It reads and writes only partition 0 of a topic."""
-import contextlib
 import time
 
 import kwire
@@ -50,7 +49,7 @@ class Client:
             nonlocal last
             try:
                 port = (to or self.anybody)()
-                with contextlib.closing(kwire.Conn(port, self.name, 4 * WAIT_S)) as conn:
+                with kwire.Conn(port, self.name, 4 * WAIT_S) as conn:
                     last = conn.ask(request, version, values)
             except (ConnectionError, kwire.Closed) as why:
                 last = repr(why)
@@ -181,7 +180,7 @@ class Client:
                     for r in p["acquired_records"]]
 
         topic_id = self.topic_id(topic)
-        with contextlib.closing(kwire.Conn(self.leader(topic)(), self.name)) as conn:
+        with kwire.Conn(self.leader(topic)(), self.name) as conn:
             offset = self.wait(acquire, f"a record for {group}")[0]
             assert not errors(ask("share_acknowledge", -1, [
                 {"first_offset": offset, "last_offset": offset, "acknowledge_types": [ACCEPT]}]))

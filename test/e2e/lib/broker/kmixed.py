@@ -1,17 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster of reeve-broker (R) and Apache Kafka (K), and Kafka's own clients as its load."""
-import contextlib
 import json
 import signal
 import subprocess
 
 import kwire
 import timeouts
-from brokers import Broker, kcat
+from brokers import Broker
 from harness import free_port, poll_until
 from kafka_java import JAVA, RELEASE, Kafka, class_path, classes, tool
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoNodeError
+from kcat_steps import consume
 from relay import Relay
 
 WAIT_S = 60
@@ -63,7 +63,7 @@ class Member:
             assert "Controlled shutdown request returned successfully" in self.log(0), self.log()
 
     def ask(self, name, version, **values):
-        with contextlib.closing(kwire.Conn(self.port, timeout_s=2 * WAIT_S)) as conn:
+        with kwire.Conn(self.port, timeout_s=2 * WAIT_S) as conn:
             return conn.ask(name, version, values)
 
     def partitions(self):
@@ -263,8 +263,7 @@ class Load:
         self.cluster.wait(lambda: not stuck(), lambda: f"stuck: {stuck()}{self.complaints()}")
 
     def stored(self, topic):
-        text = kcat(self.cluster.live()[0], "-C", "-q", "-e", "-o", "beginning", "-t", topic,
-                    "-f", "%p %o %s\n")
+        text = consume(self.cluster.live()[0], topic, "-f", "%p %o %s\n")
         return {(int(p), int(o), value) for p, o, value in map(str.split, text.splitlines())}
 
     @timeouts.verdict()

@@ -27,6 +27,7 @@ from certificates import Authority
 from harness import free_port, poll_until
 from kafka_env import LAUNCHER, cache_dir
 from kafka_java import RELEASE_4
+from logins import PLAIN
 
 KAFKA, REEVE = "Kafka", "reeve-broker"
 RELEASE_3 = kafka_java.RELEASE + "-server"
@@ -47,7 +48,6 @@ SCRIPTS = {"kafka-storage.sh": "kafka.tools.StorageTool",
                "reassign-partitions": "reassign.ReassignPartitionsCommand",
                "share-groups": "consumer.group.ShareGroupCommand", "topics": "TopicCommand",
                "transactions": "TransactionsCommand"}.items()}}
-PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required "
 
 
 class Tools:
@@ -155,18 +155,17 @@ class Node(nodes.Node):
         return subprocess.run([brokers.BIN, *map(str, args), self.file], text=True,
                               capture_output=True, timeout=4 * WAIT_S, check=False)
 
-    def ask(self, name, version, **values):
-        with contextlib.closing(kwire.Conn(self.port, timeout_s=2 * WAIT_S)) as conn:
-            return conn.ask(name, version, values)
-
     def partitions(self):
         """What it tells clients, by (topic, partition)."""
         return {(t["name"], p["partition_index"]): p
                 for t in self.ask("metadata", 9, topics=None)["topics"] for p in t["partitions"]}
 
+    def folders(self, pattern):
+        return [f for d in str(self.properties["log.dirs"]).split(",")
+                for f in pathlib.Path(d).glob(pattern)]
+
     def replica(self, topic, partition):
-        (folder,) = [f for d in self.properties["log.dirs"].split(",")
-                     for f in pathlib.Path(d).glob(f"{topic}-{partition}")]
+        (folder,) = self.folders(f"{topic}-{partition}")
         return b"".join(f.read_bytes() for f in sorted(folder.glob("*.log")))
 
 

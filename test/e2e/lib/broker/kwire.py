@@ -199,6 +199,12 @@ class Conn:
         self.socket = socket.create_connection((host, port), timeout_s, source and (source, 0))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
+
     def close(self):
         self.socket.close()
 
@@ -261,6 +267,12 @@ class Conn:
                   (topology + b"\1\1\1" if epoch == 0 else b"\xff" + bytes(3)) +
                   text("p") + b"\xff" + bytes(5))
         return int.from_bytes(self.receive()[9:11], "big", signed=True)
+
+
+def ask(port, name, version=0, /, host="127.0.0.1", **values):
+    """Sends one request on a connection of its own, and returns the response."""
+    with Conn(port, timeout_s=120, host=host) as conn:
+        return conn.ask(name, version, values)
 
 
 # ---- records

@@ -18,7 +18,7 @@ TOPIC_ALREADY_EXISTS = 36
 
 
 def connect(node, timeout_s=120.0):
-    return contextlib.closing(kwire.Conn(node.port, timeout_s=timeout_s, host=node.host))
+    return kwire.Conn(node.port, timeout_s=timeout_s, host=node.host)
 
 
 def ask(node, name, version, values):

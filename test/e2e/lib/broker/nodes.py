@@ -13,6 +13,8 @@ import kwire
 from harness import free_port, poll_until
 
 START_S = 30
+QUICK = {"default.replication.factor": 3, "min.insync.replicas": 2,
+         "broker.session.timeout.ms": 2000}
 
 
 class Node(brokers.Broker):
@@ -76,6 +78,10 @@ class Node(brokers.Broker):
         leader, epoch, voters = found[-1] if found else (-1, -1, "")
         return int(epoch), int(leader), [int(v) for v in voters.split(", ") if v]
 
+    def ask(self, name, version, /, **values):
+        port = self.port if "broker" in self.roles else self.controller_port
+        return kwire.ask(port, name, version, self.host, **values)
+
     def metadata(self):
         return json.loads(brokers.kcat(self, "-L", "-J"))
 
@@ -134,7 +140,7 @@ class Cluster:
     def wait_brokers_known(self):
         """Waits until each broker lists all brokers. Their listeners must have no login."""
         def knows_all(node):
-            with contextlib.closing(kwire.Conn(node.port, host=node.host)) as conn:
+            with kwire.Conn(node.port, host=node.host) as conn:
                 return len(conn.ask("metadata", 1, {"topics": []})["brokers"]) == len(wanted)
 
         wanted = [n for n in self.nodes if "broker" in n.roles]

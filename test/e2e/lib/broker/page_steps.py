@@ -11,9 +11,9 @@ import browser
 import harness
 import pytest
 from harness import free_port
+from logins import PLAIN
 from scene import staged
 
-PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required "
 EVIL = "<img src=x onerror=document.title='evil'>"
 ENTER, ESCAPE = "\ue007", "\ue00c"
 LOGINS = {

@@ -4,12 +4,11 @@
 If it is secured, nodes and Java's clients use only SASL_SSL, and log in again every few seconds.
 The clients have no right on the cluster. The plaintext listener stays for the test's own requests.
 """
-import contextlib
 
 import kwire
 from certificates import Authority
 from harness import free_port, poll_until
-from test_broker_quorum_logins import ALLOW, AUTHORIZER, PLAIN, SCRAM, set_password
+from logins import ALLOW, AUTHORIZER, PLAIN, SCRAM, set_password
 
 TOPIC, GROUP, TRANSACTIONAL_ID = 2, 3, 5
 READ, WRITE, CREATE = 3, 4, 5
@@ -25,14 +24,14 @@ def add_user(cluster):
         return (not user["results"][0]["error_code"] and
                 sum(len(r["acls"]) for r in found["resources"]) == len(RIGHTS))
 
-    with contextlib.closing(kwire.Conn(cluster.nodes[0].port)) as conn:
+    with kwire.Conn(cluster.nodes[0].port) as conn:
         set_password(conn, "alice", "secret")
         conn.ask("create_acls", 1, {"creations": [
             {"resource_type": kind, "resource_name": "*", "resource_pattern_type": 3,
              "principal": "User:alice", "host": "*", "operation": operation,
              "permission_type": ALLOW} for kind, operation in RIGHTS]})
     for node in cluster.nodes:
-        with contextlib.closing(kwire.Conn(node.port)) as conn:
+        with kwire.Conn(node.port) as conn:
             poll_until(is_known, 60, cluster.logs)
 
 

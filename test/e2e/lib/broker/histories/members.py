@@ -57,8 +57,7 @@ class Group:
         self.description()
         port = self.h.cluster.brokers[self.h.cluster.coordinator(GROUP, self.name)].port
         with contextlib.ExitStack() as stack:
-            conns = [stack.enter_context(contextlib.closing(kwire.Conn(port)))
-                     for _ in self.members]
+            conns = [stack.enter_context(kwire.Conn(port)) for _ in self.members]
             for conn, member in zip(conns[::-1], self.members[::-1]):
                 conn.send(conn.frame("join_group", version, self.join_request(member)))
                 wait(lambda: len(self.description()["members"]) == len(conns), "the new member")
