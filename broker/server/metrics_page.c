@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The text of /metrics. docs/operate/broker/monitoring.md lists the names.
+// The text of /metrics. docs/reference/broker/metrics.md lists the names.
 #include "base/prometheus.h"
 #include "broker/coordination/group/kgroup.h"
 #include "broker/coordination/share_state/kshare_state.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * The rules for the ISR, the ELR and elections after crashes, for one partition with three
- * replicas. broker/cluster/controller has their code, and docs/operate/broker/cluster.md the promises that the
+ * replicas. broker/cluster/controller has their code, and docs/operate/broker/failures.md the promises that the
  * assertions check. `run` sets MIN (min.insync.replicas), RECORDS and FAULTS, and can take out a rule.
  *
  * A set of replicas is a mask of three bits. So is a log: there are up to three records, each is written

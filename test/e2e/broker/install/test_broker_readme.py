@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Does what the README's section on Kafka says, in its order and with its own commands.
+"""Does what the tour of docs/start/broker.md says, in its order and with its own commands.
 
 The walk runs in a network namespace, so that it has the default ports. REEVE_SCREENSHOTS=FOLDER
 keeps a picture of the console, and `pytest -s` shows the second terminal.
@@ -102,8 +102,8 @@ def type_into(cluster, command):
 
 
 def walk(folder):
-    readme = pathlib.Path(harness.REPO, "README.md").read_text(encoding="utf-8")
-    section = re.search(r"^## A Kafka cluster.*?^## ", readme, re.MULTILINE | re.DOTALL)[0]
+    page = pathlib.Path(harness.REPO, "docs/start/broker.md").read_text(encoding="utf-8")
+    section = re.search(r"^## A tour.*?^## ", page, re.MULTILINE | re.DOTALL)[0]
     (folder / "build").symlink_to(BUILD)
     shown = []
     with contextlib.ExitStack() as stack:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fills a cluster with what the console's page shows. As a program, it makes the README's picture:
+"""Fills a cluster with what the console's page shows. As a program, it makes the manual's picture:
 
     /usr/bin/python3 test/e2e/lib/broker/scene.py docs/operate/broker/console.png
 """
