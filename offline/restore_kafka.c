@@ -4,13 +4,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "broker/cluster/znodes/znodes.h"
 #include "tree/apply.h"
-
-enum {
-    EPOCHS_SKIPPED_MIN = 10000,
-    AGE_MAX_S = 10 * 366 * 24 * 3600, // if a clock is wrong
-    PRODUCER_IDS_PER_EPOCH = 1000000
-};
 
 struct editing {
     struct tree *tree;
@@ -22,12 +17,12 @@ struct editing {
 
 bool restore_kafka_has_cluster(const struct tree *t)
 {
-    return tree_find(t, SLICE_LIT("/cluster/id"));
+    return tree_find(t, slice_str(KZ_CLUSTER_ID));
 }
 
 bool restore_kafka_is_of_controllers(const struct tree *t)
 {
-    return tree_find(t, SLICE_LIT("/cluster/founding_id"));
+    return tree_find(t, slice_str(KZ_FOUNDING_ID));
 }
 
 // ---- the tree
@@ -42,10 +37,10 @@ static uint32_t first_child(const struct editing *e, uint32_t node)
     return node ? tree_first_child(e->tree, node) : 0;
 }
 
-static uint32_t child(const struct editing *e, uint32_t node, const char *name)
+static uint32_t child(const struct editing *e, uint32_t node, const char *step)
 {
     uint32_t c = first_child(e, node);
-    while (c && !slice_eq_str(tree_node_name(e->tree, c), name)) {
+    while (c && !slice_eq_str(tree_node_name(e->tree, c), step + 1)) { // without its slash
         c = tree_next_sibling(e->tree, c);
     }
     return c;
@@ -74,14 +69,13 @@ static void apply(struct editing *e, int64_t session, struct txn_body body)
     apply_txn(e->tree, &txn, &e->mem, &out);
 }
 
-static void set_text(struct editing *e, uint32_t node, const char *text)
+static void set_data(struct editing *e, uint32_t node, struct slice text)
 {
     struct node_stat stat;
     tree_node_stat(e->tree, node, &stat);
     int32_t version = (int32_t)((uint32_t)stat.version + 1);
     apply(e, 0,
-          (struct txn_body){.type = OP_SET_DATA,
-                            .set_data = {path_of(e, node), slice_str(text), version}});
+          (struct txn_body){.type = OP_SET_DATA, .set_data = {path_of(e, node), text, version}});
 }
 
 // ---- the changes
@@ -95,49 +89,28 @@ static void end_sessions(struct editing *e)
     }
 }
 
-// Adds to the number that follows `key` in the znode's JSON. False: there is none.
-static bool raise_number(struct editing *e, uint32_t node, const char *key, int64_t by,
-                         int64_t most)
+static void raise_counter(struct editing *e, uint32_t node,
+                          void (*raise)(struct buf *, struct slice, int64_t))
 {
-    const char *text = text_of(e, node), *at = strstr(text, key);
-    if (!at) {
-        return false;
+    struct buf json = {0};
+    if (node) {
+        raise(&json, tree_node_data(e->tree, node), e->skipped);
     }
-    char *end;
-    at += strlen(key);
-    at += strspn(at, ": \"");
-    int64_t number = strtoll(at, &end, 10);
-    if (end != at && number < most - by) {
-        set_text(e, node,
-                 arena_fmt(&e->mem, "%.*s%" PRId64 "%s", (int)(at - text), text, number + by, end));
+    if (json.n) {
+        set_data(e, node, buf_slice(&json));
     }
-    return true;
+    buf_fini(&json);
 }
 
 static void raise_leader_epochs(struct editing *e)
 {
     const struct tree *t = e->tree;
-    for (uint32_t topic = first_child(e, find(e, "/brokers/topics")); topic;
+    for (uint32_t topic = first_child(e, find(e, KZ_TOPICS)); topic;
          topic = tree_next_sibling(t, topic)) {
-        for (uint32_t p = first_child(e, child(e, topic, "partitions")); p;
+        for (uint32_t p = first_child(e, child(e, topic, KZ_PARTITIONS)); p;
              p = tree_next_sibling(t, p)) {
-            raise_number(e, child(e, p, "state"), "\"leader_epoch\"", e->skipped,
-                         INT32_MAX / 4 * 3);
+            raise_counter(e, child(e, p, KZ_STATE), kznode_raise_leader_epoch);
         }
-    }
-}
-
-static void skip_producer_ids(struct editing *e)
-{
-    uint32_t block = find(e, "/latest_producer_id_block");
-    int64_t skipped = e->skipped * PRODUCER_IDS_PER_EPOCH;
-    if (block && !raise_number(e, block, "\"block_end\"", skipped, INT64_MAX)) {
-        set_text(
-            e, block,
-            arena_fmt(&e->mem,
-                      "{\"version\":1,\"broker\":0,\"block_start\":\"0\",\"block_end\":\"%" PRId64
-                      "\"}",
-                      skipped));
     }
 }
 
@@ -154,7 +127,7 @@ static void delete_children(struct editing *e, const char *path)
 static struct editing begin(struct tree *t)
 {
     struct editing e = {.tree = t, .root = ""};
-    e.root = text_of(&e, find(&e, "/cluster/root"));
+    e.root = text_of(&e, find(&e, KZ_ROOT));
     return e;
 }
 
@@ -163,16 +136,12 @@ int64_t restore_kafka_epoch(struct tree *t, int64_t now_ms)
 {
     struct editing e = begin(t);
     struct node_stat stat = {.mtime = now_ms};
-    uint32_t brokers = find(&e, "/brokers/ids");
+    uint32_t brokers = find(&e, KZ_BROKER_IDS);
     if (brokers) {
         tree_node_stat(t, brokers, &stat);
     }
     arena_fini(&e.mem);
-    int64_t age_s = now_ms / 1000 - stat.mtime / 1000;
-    return (tree_zxid(t) >> 32) + EPOCHS_SKIPPED_MIN +
-           (age_s < 0           ? 0
-            : age_s < AGE_MAX_S ? age_s
-                                : AGE_MAX_S);
+    return (tree_zxid(t) >> 32) + kznode_epochs_skipped(now_ms / 1000 - stat.mtime / 1000);
 }
 
 void restore_kafka_prepare(struct tree *t, int64_t zxid)
@@ -181,15 +150,18 @@ void restore_kafka_prepare(struct tree *t, int64_t zxid)
     e.zxid = zxid;
     e.skipped = (zxid >> 32) - (tree_zxid(t) >> 32);
     end_sessions(&e);
-    uint32_t generations = find(&e, "/admin/reeve_generations");
+    uint32_t generations = find(&e, KZ_GENERATIONS);
     if (generations) {
         int64_t era = strtoll(text_of(&e, generations), NULL, 10);
         era = era > 0 && era < INT32_MAX ? era : 0;
-        set_text(&e, generations, arena_fmt(&e.mem, "%" PRId64, era + e.skipped));
+        set_data(&e, generations, slice_str(arena_fmt(&e.mem, "%" PRId64, era + e.skipped)));
     }
     raise_leader_epochs(&e);
-    skip_producer_ids(&e);
-    delete_children(&e, "/admin/delete_topics");
-    delete_children(&e, "/admin/reeve_removals"); // a replica may have moved back since the backup
+    raise_counter(&e, find(&e, KZ_PRODUCER_IDS), kznode_raise_producer_ids);
+    for (const struct kznode_kind *z = kznode_kinds; z->path; z++) {
+        if (z->restore == KZNODE_EMPTIED) {
+            delete_children(&e, z->path);
+        }
+    }
     arena_fini(&e.mem);
 }

@@ -98,7 +98,7 @@ bool sides_have_metadata(struct sides *s)
 
 static const char *ready_path(const struct sides *s, struct arena *mem)
 {
-    return arena_fmt(mem, "%s/cluster/" SIDES_READY_PREFIX "%" PRIx64, s->root, s->session);
+    return arena_fmt(mem, "%s%s%" PRIx64, s->root, KZ_READY, s->session);
 }
 
 static void direct(struct sides *s, enum service_side side)
@@ -226,8 +226,8 @@ enum err sides_new(struct kprogram *p, const char *cluster_id, struct sides **to
     s->program = p;
     s->cluster_id = cluster_id;
     s->root = kzk_root_of(p->set->zookeeper_connect, &s->mem);
-    s->id_path = arena_fmt(&s->mem, "%s/cluster/id", s->root);
-    s->brokers_path = arena_fmt(&s->mem, "%s/brokers/ids", s->root);
+    s->id_path = arena_fmt(&s->mem, "%s%s", s->root, KZ_CLUSTER_ID);
+    s->brokers_path = arena_fmt(&s->mem, "%s%s", s->root, KZ_BROKER_IDS);
     s->is_searching = true;
     enum err e = ERR_OK;
     for (int side = 0; side < SERVICE_SIDES && !e; side++) {

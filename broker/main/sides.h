@@ -17,8 +17,6 @@
 
 #include "broker/main/program.h"
 
-#define SIDES_READY_PREFIX "ready-" // below /cluster; the session id follows in hex
-
 struct sides;
 struct reeve;
 

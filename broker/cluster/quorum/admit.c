@@ -138,8 +138,8 @@ void kadmit_on_metadata(struct kquorum *q)
 static bool is_member(struct kquorum *q, int32_t id, struct arena *mem)
 {
     return knodes_find(&q->nodes, id) || (id == INT32_MAX && *q->set->zookeeper_connect) ||
-           ktree_data(q, arena_fmt(mem, "%s" KZK_BROKER_COPIES "/%d", ktree_root(q, mem), id)).p ||
-           ktree_data(q, arena_fmt(mem, KZK_BROKER_COPIES "/%d", id)).p;
+           ktree_data(q, arena_fmt(mem, "%s%s/%d", ktree_root(q, mem), KZ_MEMBERS, id)).p ||
+           ktree_data(q, arena_fmt(mem, "%s/%d", KZ_MEMBERS, id)).p;
 }
 
 static bool allows_own(struct kquorum *q, const struct kapplicant *who, const char *user,

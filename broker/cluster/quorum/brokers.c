@@ -11,12 +11,12 @@
 
 static const char *members_path(const struct kquorum *q, struct arena *mem)
 {
-    return arena_fmt(mem, "%s" KZK_BROKER_COPIES, ktree_root(q, mem));
+    return arena_fmt(mem, "%s%s", ktree_root(q, mem), KZ_MEMBERS);
 }
 
 static const char *running_path(const struct kquorum *q, struct arena *mem)
 {
-    return arena_fmt(mem, "%s/brokers/ids", ktree_root(q, mem));
+    return arena_fmt(mem, "%s%s", ktree_root(q, mem), KZ_BROKER_IDS);
 }
 
 // Null: the broker has no session.
@@ -94,7 +94,7 @@ bool ktree_unregister_broker(struct kinquiry *i, struct quorum_answer *a, struct
         return true;
     }
     if (!ktree_data(i->q, copy).p) { // earlier releases kept their copies outside of the root
-        copy = arena_fmt(mem, KZK_BROKER_COPIES "/%d", id);
+        copy = arena_fmt(mem, "%s/%d", KZ_MEMBERS, id);
     }
     if (!ktree_data(i->q, copy).p) {
         if (!i->question->is_repeated) {

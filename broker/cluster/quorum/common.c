@@ -44,7 +44,7 @@ void ktree_store_files(struct kquorum *q)
     }
     struct arena mem = {0};
     struct buf lines = {0};
-    const char *path = arena_fmt(&mem, "%s" KZK_VOTERS_FILES, ktree_root(q, &mem));
+    const char *path = arena_fmt(&mem, "%s%s", ktree_root(q, &mem), KZ_VOTERS_FILES);
     struct slice stored = ktree_data(q, path);
     for (size_t i = 0; i < q->member.voters.n; i++) {
         struct kcommon_file f = file_of(q, q->member.voters.ids[i], stored);

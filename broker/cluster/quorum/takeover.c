@@ -241,7 +241,7 @@ bool ktaking_awaits_voters(struct kquorum *q)
 {
     size_t all = 0, joined = 0;
     int64_t id;
-    for (struct slice rest = ktree_data(q, KTAKEOVER_VOTERS);
+    for (struct slice rest = ktree_data(q, KZ_KRAFT_VOTERS);
          rest.n && plog_number(ksetting_next_word(&rest, ','), &id); all++) {
         struct knode *n = knodes_find(&q->nodes, (int32_t)id);
         if (kvoters_have(&q->member.voters, (int32_t)id)) {
@@ -266,8 +266,8 @@ bool ktaking_awaits_voters(struct kquorum *q)
 // The import has not waited for such a broker, so nobody has compared its folders.
 bool ktaking_disowns(const struct kquorum *q, const struct hello_status *broker)
 {
-    char path[sizeof(KZK_KRAFT) + 16];
-    snprintf(path, sizeof(path), KZK_KRAFT "/%" PRId32, broker->node_id);
+    char path[sizeof(KZ_KRAFT) + 16];
+    snprintf(path, sizeof(path), "%s/%" PRId32, KZ_KRAFT, broker->node_id);
     return broker->standing == KSTANDING_BROKER && broker->kraft_folders.n && q->is_seeded &&
            !ktree_data(q, path).p;
 }

@@ -16,9 +16,6 @@
 #include "wire/jute.h"
 #include "wire/ops.h"
 
-#define CLUSTER_ID  "/cluster/id"
-#define FOUNDING_ID "/cluster/founding_id"
-
 enum { PROPOSE_AGAIN_MS = 200 };
 
 static void put_create_request(struct buf *to, const char *path, struct slice data)
@@ -38,13 +35,13 @@ struct slice ktree_data(const struct kquorum *q, const char *path)
 
 const char *ktree_root(const struct kquorum *q, struct arena *mem)
 {
-    struct slice root = ktree_data(q, KZK_ROOT_NODE);
+    struct slice root = ktree_data(q, KZ_ROOT);
     return root.n ? arena_fmt(mem, "%.*s", SLICE_ARG(root)) : "";
 }
 
 bool ktree_has_metadata(const struct kquorum *q)
 {
-    return q->member.node && ktree_data(q, CLUSTER_ID).p;
+    return q->member.node && ktree_data(q, KZ_CLUSTER_ID).p;
 }
 
 struct kfeatures ktree_features(const struct kquorum *q)
@@ -52,7 +49,7 @@ struct kfeatures ktree_features(const struct kquorum *q)
     struct kfeatures f = {0};
     struct arena mem = {0};
     if (q->member.node) {
-        const char *path = arena_fmt(&mem, "%s" KZK_FEATURES, ktree_root(q, &mem));
+        const char *path = arena_fmt(&mem, "%s%s", ktree_root(q, &mem), KZ_FEATURES);
         (void)kznode_get_features(ktree_data(q, path), &f);
     }
     arena_fini(&mem);
@@ -75,7 +72,7 @@ void ktree_write(struct kquorum *q, const char *path, struct slice data)
 
 void ktree_probe(struct kquorum *q)
 {
-    ktree_write(q, FOUNDING_ID, ktree_data(q, FOUNDING_ID));
+    ktree_write(q, KZ_FOUNDING_ID, ktree_data(q, KZ_FOUNDING_ID));
 }
 
 // ---- the first transaction
@@ -108,7 +105,7 @@ static void put_user(const struct kquorum *q, struct buf *multi, size_t first, s
     struct buf json = {0};
     struct slice name = kentity_encode(slice_str(f->users[first].name), mem);
     kznode_put_settings(&json, &entity);
-    put_create(q, multi, arena_fmt(mem, "/config/users/%.*s", SLICE_ARG(name)), buf_slice(&json));
+    put_create(q, multi, arena_fmt(mem, "%s/%.*s", KZ_USERS, SLICE_ARG(name)), buf_slice(&json));
     buf_fini(&json);
 }
 
@@ -119,8 +116,8 @@ static void put_features(const struct kquorum *q, struct buf *multi)
     struct buf json = {0};
     kfeatures_limit(&f, &kfeatures_supported);
     kznode_put_features(&json, &f);
-    put_create(q, multi, "/admin", SLICE_NULL);
-    put_create(q, multi, KZK_FEATURES, buf_slice(&json));
+    put_create(q, multi, KZ_ADMIN, SLICE_NULL);
+    put_create(q, multi, KZ_FEATURES, buf_slice(&json));
     buf_fini(&json);
 }
 
@@ -156,16 +153,16 @@ static void seed(struct kquorum *q)
     struct rng rng = {.state = q->env->salt};
     struct arena mem = {0};
     struct buf multi = {0}, json = {0};
-    if (!ktree_data(q, CLUSTER_ID).p) {
+    if (!ktree_data(q, KZ_CLUSTER_ID).p) {
         const char *id = choose_cluster_id(q, &rng, &mem);
         if (!id) {
             return;
         }
         kznode_put_cluster_id(&json, id);
-        put_create(q, &multi, "/cluster", SLICE_NULL);
-        put_create(q, &multi, CLUSTER_ID, buf_slice(&json));
-        put_create(q, &multi, "/config", SLICE_NULL);
-        put_create(q, &multi, "/config/users", SLICE_NULL);
+        put_create(q, &multi, KZ_CLUSTER, SLICE_NULL);
+        put_create(q, &multi, KZ_CLUSTER_ID, buf_slice(&json));
+        put_create(q, &multi, KZ_CONFIG, SLICE_NULL);
+        put_create(q, &multi, KZ_USERS, SLICE_NULL);
         for (size_t i = 0; i < q->format->users_n; i++) {
             put_user(q, &multi, i, &mem);
         }
@@ -174,11 +171,11 @@ static void seed(struct kquorum *q)
         }
     }
     const char *known = q->nodes.founding_id;
-    put_create(q, &multi, FOUNDING_ID, slice_str(*known ? known : random_id(&rng, &mem)));
-    if (ktree_data(q, KTAKEOVER_VOTERS).p) { // or a copy of the tree would wait for them again
+    put_create(q, &multi, KZ_FOUNDING_ID, slice_str(*known ? known : random_id(&rng, &mem)));
+    if (ktree_data(q, KZ_KRAFT_VOTERS).p) { // or a copy of the tree would wait for them again
         jute_put_record(&multi, &record_multi_header, &(struct multi_header){OP_DELETE, false, -1});
         jute_put_record(&multi, &record_delete_request,
-                        &(struct delete_request){SLICE_LIT(KTAKEOVER_VOTERS), -1});
+                        &(struct delete_request){slice_str(KZ_KRAFT_VOTERS), -1});
     }
     jute_put_record(&multi, &record_multi_header, &(struct multi_header){-1, true, -1});
     node_submit(q->member.node, OP_MULTI, buf_slice(&multi));
@@ -190,14 +187,14 @@ static void seed(struct kquorum *q)
 static void read_ids(struct kquorum *q)
 {
     struct arena mem = {0};
-    struct slice id = kznode_get_cluster_id(ktree_data(q, CLUSTER_ID), &mem);
+    struct slice id = kznode_get_cluster_id(ktree_data(q, KZ_CLUSTER_ID), &mem);
     if (*q->cluster_id && id.n && !slice_eq_str(id, q->cluster_id)) {
         log_error(&q->log, "%s has the metadata of cluster %.*s, but the directories belong to %s",
                   q->set->quorum_dir, SLICE_ARG(id), q->cluster_id);
         q->has_failed = true;
-    } else if (ktree_data(q, FOUNDING_ID).p) {
+    } else if (ktree_data(q, KZ_FOUNDING_ID).p) {
         snprintf(q->cluster_id, sizeof(q->cluster_id), "%.*s", SLICE_ARG(id));
-        knodes_set_founding_id(&q->nodes, ktree_data(q, FOUNDING_ID));
+        knodes_set_founding_id(&q->nodes, ktree_data(q, KZ_FOUNDING_ID));
         q->is_seeded = q->is_found = true;
     }
     arena_fini(&mem);

@@ -9,7 +9,7 @@
 struct slice ktree_credential(const struct kquorum *q, struct slice user, const char *mechanism,
                               struct arena *mem)
 {
-    const char *path = arena_fmt(mem, "%s/config/users/%.*s", ktree_root(q, mem),
+    const char *path = arena_fmt(mem, "%s%s/%.*s", ktree_root(q, mem), KZ_USERS,
                                  SLICE_ARG(kentity_encode(user, mem)));
     struct slice data = ktree_data(q, path);
     struct kcluster_topic entity = {0};
@@ -50,14 +50,14 @@ void ktree_apply_acls(void *quorum, enum kacl_resource type, struct slice name, 
     }
     struct arena mem = {0};
     const char *root = ktree_root(q, &mem), *kind = kacl_resource_name((int8_t)type);
-    apply_acls(ktree_data(q, arena_fmt(&mem, "%s/kafka-acl/%s/*", root, kind)), c, &mem);
+    apply_acls(ktree_data(q, arena_fmt(&mem, "%s%s/%s/*", root, KZ_ACLS, kind)), c, &mem);
     if (name.n && !memchr(name.p, 0, name.n)) {
-        const char *path = arena_fmt(&mem, "%s/kafka-acl/%s/%.*s", root, kind, SLICE_ARG(name));
+        const char *path = arena_fmt(&mem, "%s%s/%s/%.*s", root, KZ_ACLS, kind, SLICE_ARG(name));
         apply_acls(ktree_data(q, path), c, &mem);
     }
     const struct tree *t = node_tree(q->member.node);
     uint32_t prefixes =
-        tree_find(t, slice_str(arena_fmt(&mem, "%s/kafka-acl-extended/prefixed/%s", root, kind)));
+        tree_find(t, slice_str(arena_fmt(&mem, "%s%s/%s", root, KZ_PREFIXED_ACLS, kind)));
     for (uint32_t at = prefixes ? tree_first_child(t, prefixes) : 0; at;
          at = tree_next_sibling(t, at)) {
         if (slice_has_prefix(name, tree_node_name(t, at))) {

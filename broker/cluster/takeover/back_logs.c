@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "broker/cluster/takeover/back.h"
+#include "broker/cluster/znodes/layout.h"
 #include "broker/storage/files/checkpoint.h"
 #include "broker/storage/files/owner.h"
 #include "broker/storage/files/topicid.h"
@@ -180,7 +181,7 @@ static enum err check_topic(struct kback *b, struct kexport *x, const struct kra
         bool is_relied_on =
             kcluster_ids_have(p->isr, p->isr_n, self) || kcluster_ids_have(p->elr, p->elr_n, self);
         if (!e && is_relied_on && (!f.exists || f.is_incomplete) &&
-            kexport_find(x, "/brokers/topics/%.*s/partitions/%d/state", SLICE_ARG(t->name), i)) {
+            kexport_find(x, "%s/%.*s" KZ_STATE_OF, KZ_TOPICS, SLICE_ARG(t->name), i)) {
             kexport_refuse(
                 x,
                 "the replica of %.*s-%d on broker %d %s, but counts as in sync; start "

@@ -16,8 +16,6 @@ enum {
     REFUSALS_SHOWN = 20
 };
 
-#define GENERATIONS "/admin/reeve_generations"
-
 // ---- helpers
 
 uint32_t kexport_find(struct kexport *x, const char *fmt, ...)
@@ -130,11 +128,11 @@ static void put_header(struct kexport *x)
 {
     struct ktakeover_origin origin = {0};
     struct kfeatures features = {0};
-    uint32_t node = tree_find(x->tree, SLICE_LIT(KTAKEOVER_ORIGIN));
+    uint32_t node = tree_find(x->tree, slice_str(KZ_KRAFT));
     if (node && !ktakeover_origin_decode(data_of(x, node), &x->mem, &origin)) {
         kexport_refuse(x, "the record of the takeover is malformed");
     }
-    node = kexport_find(x, KZK_FEATURES);
+    node = kexport_find(x, KZ_FEATURES);
     if (node && !kznode_get_features(data_of(x, node), &features)) {
         kexport_refuse(x, "the levels of the features are malformed");
     }
@@ -185,7 +183,7 @@ static void put_voters(struct kexport *x)
 static void set_endpoints(struct kexport *x, struct register_broker_record *r)
 {
     static const char *const protocols[] = {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"};
-    const char *path = arena_fmt(&x->mem, KZK_BROKER_COPIES "/%d", r->broker_id);
+    const char *path = arena_fmt(&x->mem, "%s/%d", KZ_MEMBERS, r->broker_id);
     uint32_t copy = kexport_find(x, "%s", path);
     copy = copy ? copy : tree_find(x->tree, slice_str(path)); // earlier releases ignore the root
     struct kcluster_broker b = {0};
@@ -229,7 +227,7 @@ static void put_producer_ids(struct kexport *x)
     struct kraft_record r = kraft_record_of(KRAFT_PRODUCER_IDS_RECORD);
     r.producer_ids.broker_id = -1;
     r.producer_ids.next_producer_id =
-        kznode_get_producer_ids(data_of(x, kexport_find(x, "/latest_producer_id_block")));
+        kznode_get_producer_ids(data_of(x, kexport_find(x, KZ_PRODUCER_IDS)));
     if (r.producer_ids.next_producer_id < 0) {
         kexport_refuse(x, "the last block of producer ids is malformed");
     } else if (r.producer_ids.next_producer_id) {
@@ -240,14 +238,14 @@ static void put_producer_ids(struct kexport *x)
 int64_t kexport_generation(struct kexport *x, int32_t broker)
 {
     int64_t generation;
-    struct slice text = data_of(x, kexport_find(x, GENERATIONS "/%d", broker));
+    struct slice text = data_of(x, kexport_find(x, "%s/%d", KZ_GENERATIONS, broker));
     return plog_number(text, &generation) ? generation : 0;
 }
 
 struct plog_stamp kexport_stamp(struct kexport *x, int32_t broker)
 {
-    struct slice era = data_of(x, kexport_find(x, GENERATIONS));
-    struct slice count = data_of(x, kexport_find(x, KZK_STAMPS "/%d", broker));
+    struct slice era = data_of(x, kexport_find(x, KZ_GENERATIONS));
+    struct slice count = data_of(x, kexport_find(x, "%s/%d", KZ_STAMPS, broker));
     struct plog_stamp stamp;
     stamp.era = plog_number(era, &stamp.era) ? stamp.era : era.n > 0; // as in kzk_era_of()
     stamp.count = plog_number(count, &stamp.count) ? stamp.count : 0;
@@ -257,7 +255,8 @@ struct plog_stamp kexport_stamp(struct kexport *x, int32_t broker)
 // See broker/cluster/zk/identity.c. The ISRs of a backup say nothing about the logs.
 static void check_not_restored(struct kexport *x, int32_t broker)
 {
-    uint32_t all = kexport_find(x, GENERATIONS), own = kexport_find(x, GENERATIONS "/%d", broker);
+    uint32_t all = kexport_find(x, KZ_GENERATIONS),
+             own = kexport_find(x, "%s/%d", KZ_GENERATIONS, broker);
     struct node_stat restore, start;
     if (own && data_of(x, all).n) {
         tree_node_stat(x->tree, all, &restore);
@@ -274,9 +273,9 @@ static void check_not_restored(struct kexport *x, int32_t broker)
 enum err kexport_run(struct kexport *x)
 {
     kraft_image_init(&x->image, 1);
-    struct slice root = data_of(x, tree_find(x->tree, SLICE_LIT(KZK_ROOT_NODE)));
+    struct slice root = data_of(x, tree_find(x->tree, slice_str(KZ_ROOT)));
     x->root = arena_fmt(&x->mem, "%.*s", SLICE_ARG(root));
-    struct slice id = kznode_get_cluster_id(data_of(x, kexport_find(x, "/cluster/id")), &x->mem);
+    struct slice id = kznode_get_cluster_id(data_of(x, kexport_find(x, KZ_CLUSTER_ID)), &x->mem);
     x->cluster_id = arena_fmt(&x->mem, "%.*s", SLICE_ARG(id));
     put_header(x);
     if (!kraft_level_name(x->level)) {
@@ -289,7 +288,7 @@ enum err kexport_run(struct kexport *x)
             check_not_restored(x, node->id);
             // The mark of a broker that has not served since the takeover is Kafka's.
             node->is_clean &=
-                kexport_generation(x, node->id) || !kexport_find(x, KZK_KRAFT "/%d", node->id);
+                kexport_generation(x, node->id) || !kexport_find(x, "%s/%d", KZ_KRAFT, node->id);
         }
     }
     put_producer_ids(x);

@@ -24,8 +24,8 @@ static const char *path_of(struct kexport *x, uint32_t node)
     tree_path(x->tree, node, &path);
     const char *text = arena_fmt(&x->mem, "%.*s", SLICE_ARG(buf_slice(&path)));
     buf_fini(&path);
-    const char *config = strstr(text + strlen(x->root), "/config/");
-    return config ? config + strlen("/config/") : text;
+    const char *config = strstr(text + strlen(x->root), arena_fmt(&x->mem, "%s/", KZ_CONFIG));
+    return config ? kznode_below(config, KZ_CONFIG) : text;
 }
 
 static void note(struct kexport *x, uint32_t node, struct slice key, const char *what)
@@ -132,7 +132,7 @@ static struct slice name_of(struct kexport *x, uint32_t node)
 
 static void put_resources(struct kexport *x, const char *folder, enum kraft_resource_type type)
 {
-    for (uint32_t node = kexport_first(x, kexport_find(x, "/config/%s", folder)); node;
+    for (uint32_t node = kexport_first(x, kexport_find(x, "%s", folder)); node;
          node = tree_next_sibling(x->tree, node)) {
         struct slice name = name_of(x, node);
         kexport_settings(x, node, type, name.p ? name : SLICE_LIT(""));
@@ -249,7 +249,7 @@ static void put_clients(struct kexport *x, uint32_t folder, struct quota_record_
 
 static void put_entities(struct kexport *x, const char *folder, const char *type)
 {
-    for (uint32_t node = kexport_first(x, kexport_find(x, "/config/%s", folder)); node;
+    for (uint32_t node = kexport_first(x, kexport_find(x, "%s", folder)); node;
          node = tree_next_sibling(x->tree, node)) {
         struct quota_record_entity entity[2] = {{slice_str(type), name_of(x, node)}};
         put_quotas(x, node, entity, 1);
@@ -329,13 +329,13 @@ static void put_patterns(struct kexport *x, const char *folder, enum kacl_patter
 
 void kexport_entities(struct kexport *x)
 {
-    put_resources(x, "brokers", KRAFT_OF_BROKER);
-    put_resources(x, "groups", KRAFT_OF_GROUP);
-    put_resources(x, "client-metrics", KRAFT_OF_CLIENT_METRICS);
+    put_resources(x, KZ_BROKER_CONFIGS, KRAFT_OF_BROKER);
+    put_resources(x, KZ_GROUPS, KRAFT_OF_GROUP);
+    put_resources(x, KZ_CLIENT_METRICS, KRAFT_OF_CLIENT_METRICS);
     settle_minimum(x);
-    put_entities(x, "users", "user");
-    put_entities(x, "clients", "client-id");
-    put_entities(x, "ips", "ip");
-    put_patterns(x, "/kafka-acl", KACL_LITERAL);
-    put_patterns(x, "/kafka-acl-extended/prefixed", KACL_PREFIXED);
+    put_entities(x, KZ_USERS, "user");
+    put_entities(x, KZ_CLIENTS, "client-id");
+    put_entities(x, KZ_IPS, "ip");
+    put_patterns(x, KZ_ACLS, KACL_LITERAL);
+    put_patterns(x, KZ_PREFIXED_ACLS, KACL_PREFIXED);
 }

@@ -74,8 +74,7 @@ static void put_partition(struct exporting *e, int32_t index, struct kmsg_uuid t
     struct kexport *x = e->x;
     struct slice name = e->topic.name;
     struct kcluster_partition p = e->topic.partitions[index];
-    uint32_t node =
-        kexport_find(x, "/brokers/topics/%.*s/partitions/%d/state", SLICE_ARG(name), index);
+    uint32_t node = kexport_find(x, "%s/%.*s" KZ_STATE_OF, KZ_TOPICS, SLICE_ARG(name), index);
     struct node_stat stat = {0};
     if (!node) { // it has never had a leader
         p.isr = p.replicas;
@@ -145,7 +144,7 @@ static bool is_deleted(struct exporting *e)
     for (size_t i = 0; i < e->x->roll->n; i++) {
         deletes &= !e->x->roll->v[i].keeps_topics;
     }
-    return deletes && kexport_find(e->x, "/admin/delete_topics/%.*s", SLICE_ARG(e->topic.name));
+    return deletes && kexport_find(e->x, "%s/%.*s", KZ_DELETIONS, SLICE_ARG(e->topic.name));
 }
 
 // A topic from a Kafka before 2.8 has no id.
@@ -175,7 +174,7 @@ static void put_topic(struct exporting *e, uint32_t node)
         kexport_refuse(x, "the assignment of topic %.*s is malformed", SLICE_ARG(name));
         return;
     }
-    uint32_t config = kexport_find(x, "/config/topics/%.*s", SLICE_ARG(name));
+    uint32_t config = kexport_find(x, "%s/%.*s", KZ_TOPIC_CONFIGS, SLICE_ARG(name));
     struct node_stat stat, config_stat = {.czxid = -1};
     tree_node_stat(x->tree, node, &stat);
     if (config) {
@@ -199,7 +198,7 @@ static void put_topic(struct exporting *e, uint32_t node)
 static void check_reassignments(struct exporting *e)
 {
     struct kexport *x = e->x;
-    uint32_t node = kexport_find(x, "/admin/reassign_partitions");
+    uint32_t node = kexport_find(x, KZ_REASSIGN);
     int32_t n = 0;
     const struct kcluster_target *all =
         node ? kznode_get_targets(tree_node_data(x->tree, node), &e->mem, &n) : NULL;
@@ -227,7 +226,7 @@ void kexport_topics(struct kexport *x)
 {
     struct exporting e = {.x = x};
     e.has_elr = kraft_image_feature(&x->image, slice_str(kfeature_name(KFEATURE_ELR))) > 0;
-    for (uint32_t node = kexport_first(x, kexport_find(x, "/brokers/topics")); node;
+    for (uint32_t node = kexport_first(x, kexport_find(x, KZ_TOPICS)); node;
          node = tree_next_sibling(x->tree, node)) {
         put_topic(&e, node);
         arena_reset(&e.mem);

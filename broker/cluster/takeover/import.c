@@ -138,7 +138,7 @@ static bool refill_isr(const struct partition_record *r, struct kcluster_partiti
 
 static const char *epoch_path(int32_t broker, struct arena *mem)
 {
-    return arena_fmt(mem, KZK_KRAFT "/%" PRId32, broker);
+    return arena_fmt(mem, "%s/%" PRId32, KZ_KRAFT, broker);
 }
 
 // The broker's znode stays without an epoch, so no clean stop matches it.
@@ -174,13 +174,13 @@ static struct kcluster_partition convert(struct importing *x, const struct parti
 
 static void put_assignment(struct importing *x, const struct kcluster_topic *t, struct arena *mem)
 {
-    const char *path = arena_fmt(mem, "/brokers/topics/%.*s", SLICE_ARG(t->name));
+    const char *path = arena_fmt(mem, "%s/%.*s", KZ_TOPICS, SLICE_ARG(t->name));
     kznode_put_topic(&x->data, t);
     check_size(x, path);
     load(x, slice_str(path), buf_slice(&x->data), x->zxid);
-    load(x, slice_str(arena_fmt(mem, "%s/partitions", path)), SLICE_NULL, x->zxid);
+    load(x, slice_str(arena_fmt(mem, "%s" KZ_PARTITIONS, path)), SLICE_NULL, x->zxid);
     for (int32_t i = 0; i < t->partitions_n; i++) {
-        struct slice state = slice_str(arena_fmt(mem, "%s/partitions/%d/state", path, i));
+        struct slice state = slice_str(arena_fmt(mem, "%s" KZ_STATE_OF, path, i));
         buf_clear(&x->data);
         kznode_put_state(&x->data, &t->partitions[i], 0);
         load(x, path_parent(state), SLICE_NULL, x->zxid);
@@ -191,7 +191,7 @@ static void put_assignment(struct importing *x, const struct kcluster_topic *t, 
 
 static void put_topic(struct importing *x, const struct kraft_topic *from, struct arena *mem)
 {
-    const char *path = arena_fmt(&x->mem, "/config/topics/%.*s", SLICE_ARG(from->name));
+    const char *path = arena_fmt(&x->mem, "%s/%.*s", KZ_TOPIC_CONFIGS, SLICE_ARG(from->name));
     if (!plog_topic_is_valid(from->name)) {
         refuse(x, path, "that is not the name of a topic");
         return;
@@ -216,7 +216,7 @@ static void put_topics(struct importing *x)
 {
     struct arena mem = {0};
     const void **topics = kraft_image_sorted(x->image, KRAFT_TOPICS, &x->mem);
-    put(x, "/brokers/topics");
+    put(x, KZ_TOPICS);
     for (size_t i = 0; i < x->image->tables[KRAFT_TOPICS].n; i++) {
         put_topic(x, topics[i], &mem);
         arena_reset(&mem);
@@ -248,12 +248,12 @@ static void put_entity(struct importing *x, const struct kcluster_topic *t)
 {
     struct kacl_target of;
     if (!kacl_read_path(t->name, &of)) {
-        put_settings(x, arena_fmt(&x->mem, "/config/%.*s", SLICE_ARG(t->name)), t, false);
+        put_settings(x, arena_fmt(&x->mem, "%s/%.*s", KZ_CONFIG, SLICE_ARG(t->name)), t, false);
         return;
     }
-    const char *path = arena_fmt(&x->mem, "/kafka-acl%s/%s/%.*s",
-                                 of.pattern == KACL_PREFIXED ? "-extended/prefixed" : "",
-                                 kacl_resource_name(of.type), SLICE_ARG(of.name));
+    const char *path =
+        arena_fmt(&x->mem, "%s/%s/%.*s", of.pattern == KACL_PREFIXED ? KZ_PREFIXED_ACLS : KZ_ACLS,
+                  kacl_resource_name(of.type), SLICE_ARG(of.name));
     if (memchr(of.name.p, '/', of.name.n) || path_has_nul(of.name)) {
         refuse(x, path, "the name in an ACL has a slash or a zero byte");
     } else {
@@ -294,7 +294,7 @@ static void put_registration(struct importing *x, const struct register_broker_r
     }
     if (b.endpoints_n) {
         kznode_put_broker(&x->data, &b, x->env->wall.ms);
-        put(x, arena_fmt(&x->mem, KZK_BROKER_COPIES "/%" PRId32, b.id));
+        put(x, arena_fmt(&x->mem, "%s/%" PRId32, KZ_MEMBERS, b.id));
     }
 }
 
@@ -367,25 +367,25 @@ static void put_features(struct importing *x)
         f.levels[i] = kraft_image_feature(x->image, slice_str(kfeature_name(i)));
     }
     kznode_put_features(&x->data, &f);
-    put(x, KZK_FEATURES);
+    put(x, KZ_FEATURES);
 }
 
 static void put_cluster(struct importing *x, const struct kimport_cluster *c)
 {
     put(x, "/zookeeper/quota");
-    put(x, "/brokers/ids");
+    put(x, KZ_BROKER_IDS);
     kznode_put_cluster_id(&x->data, c->id);
-    put(x, "/cluster/id");
+    put(x, KZ_CLUSTER_ID);
     ktakeover_origin_encode(&x->data, x->image);
-    put(x, KTAKEOVER_ORIGIN);
+    put(x, KZ_KRAFT);
     for (size_t i = 0; i < c->voters_n; i++) {
         buf_fmt(&x->data, "%s%" PRId32, i ? "," : "", c->voters[i]);
     }
-    put(x, KTAKEOVER_VOTERS);
+    put(x, KZ_KRAFT_VOTERS);
     if (x->image->next_producer_id > 0) {
         kznode_put_producer_ids(&x->data, 0, x->image->next_producer_id - KCLUSTER_PRODUCER_BLOCK);
     }
-    put(x, "/latest_producer_id_block");
+    put(x, KZ_PRODUCER_IDS);
     put_features(x);
 }
 

@@ -13,10 +13,6 @@
 #include "broker/cluster/kraft/image.h"
 #include "broker/cluster/znodes/znodes.h"
 
-#define KTAKEOVER_ORIGIN         KZK_KRAFT
-#define KTAKEOVER_VOTERS         KZK_KRAFT "/voters"
-#define KTAKEOVER_CLIENT_METRICS "/config/client-metrics"
-
 struct ktakeover_level {
     struct slice name;
     int16_t level;

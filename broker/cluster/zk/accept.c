@@ -3,20 +3,15 @@
 // Makes old metadata fit for newer logs, on the operator's order. The changes are those of
 // offline/restore_kafka.h. They are made as a client, so they work with any coordination service.
 //
-//   choose the era, in PLAN -> raise all leader epochs to it -> begin the era, and delete PLAN
+//   store the era in KZ_NEXT_ERA -> raise all leader epochs to it -> begin it, delete that znode
 //
 // Each step can be repeated, and each transaction checks that the era has not begun. So several
 // brokers can do this at once, and a crash leaves metadata that still count as old.
 #include "broker/cluster/zk/source_internal.h"
 #include "broker/cluster/znodes/znodes.h"
 
-#define PLAN "/cluster/next_era"
-
 enum {
-    EPOCHS_SKIPPED_MIN = 10000,
-    AGE_MAX_S = 10 * 366 * 24 * 3600, // if a clock is wrong
-    ERA_MAX = INT32_MAX / 4 * 3,
-    PRODUCER_IDS_PER_EPOCH = 1000000,
+
     PARTS_MAX = 500, // of a transaction
     ATTEMPTS = 100
 };
@@ -101,7 +96,7 @@ static void note_epoch(struct attempt *a, const char *partition)
 {
     struct reeve_result r;
     struct kcluster_partition p;
-    if (read_state(a, arena_fmt(&a->mem, "%s/state", partition), &r, &p)) {
+    if (read_state(a, arena_fmt(&a->mem, "%s" KZ_STATE, partition), &r, &p)) {
         a->era = p.leader_epoch > a->era ? p.leader_epoch : a->era;
     }
     reeve_result_fini(&r);
@@ -109,12 +104,12 @@ static void note_epoch(struct attempt *a, const char *partition)
 
 static void note_epochs(struct attempt *a, const char *topic)
 {
-    visit_children(a, arena_fmt(&a->mem, "%s/partitions", topic), note_epoch);
+    visit_children(a, arena_fmt(&a->mem, "%s" KZ_PARTITIONS, topic), note_epoch);
 }
 
 static void raise_epoch(struct attempt *a, const char *partition)
 {
-    const char *path = arena_fmt(&a->mem, "%s/state", partition);
+    const char *path = arena_fmt(&a->mem, "%s" KZ_STATE, partition);
     struct reeve_result r;
     struct kcluster_partition p;
     if (read_state(a, path, &r, &p) && p.leader_epoch < a->era) {
@@ -128,7 +123,7 @@ static void raise_epoch(struct attempt *a, const char *partition)
 
 static void raise_epochs(struct attempt *a, const char *topic)
 {
-    visit_children(a, arena_fmt(&a->mem, "%s/partitions", topic), raise_epoch);
+    visit_children(a, arena_fmt(&a->mem, "%s" KZ_PARTITIONS, topic), raise_epoch);
 }
 
 // ---- the steps
@@ -137,25 +132,24 @@ static void raise_epochs(struct attempt *a, const char *topic)
 static int64_t age_s(struct attempt *a)
 {
     struct reeve_result r;
-    ask(a, REEVE_OP_EXISTS, kzk_path(a->k, &a->mem, "/brokers/ids"), &r);
+    ask(a, REEVE_OP_EXISTS, kzk_path(a->k, &a->mem, KZ_BROKER_IDS), &r);
     int64_t s = (a->k->env->wall.ms - r.stat.mtime_ms) / 1000;
     reeve_result_fini(&r);
-    return s < 0 ? 0 : s < AGE_MAX_S ? s : AGE_MAX_S;
+    return s;
 }
 
-// Nothing tells how far the counters have come, but no cluster uses an epoch in each second.
 static void choose_era(struct attempt *a, int64_t above)
 {
-    const char *path = kzk_path(a->k, &a->mem, PLAN);
+    const char *path = kzk_path(a->k, &a->mem, KZ_NEXT_ERA);
     struct reeve_result plan;
     ask(a, REEVE_OP_GET, path, &plan);
     a->era = kzk_number_of(&plan);
-    if (a->era <= above || a->era > ERA_MAX) {
+    if (a->era <= above || a->era > KZNODE_EPOCH_MAX) {
         struct buf text = {0};
         a->era = above;
-        visit_children(a, kzk_path(a->k, &a->mem, "/brokers/topics"), note_epochs);
-        a->era += EPOCHS_SKIPPED_MIN + age_s(a);
-        a->error = a->era > ERA_MAX ? REEVE_BAD_ARGUMENTS : a->error;
+        visit_children(a, kzk_path(a->k, &a->mem, KZ_TOPICS), note_epochs);
+        a->era += kznode_epochs_skipped(age_s(a));
+        a->error = a->era > KZNODE_EPOCH_MAX ? REEVE_BAD_ARGUMENTS : a->error;
         buf_fmt(&text, "%lld", (long long)a->era);
         replace(a, path, &plan, &text);
         commit(a);
@@ -165,12 +159,12 @@ static void choose_era(struct attempt *a, int64_t above)
 
 static void skip_producer_ids(struct attempt *a, int64_t epochs)
 {
-    const char *path = kzk_path(a->k, &a->mem, "/latest_producer_id_block");
+    const char *path = kzk_path(a->k, &a->mem, KZ_PRODUCER_IDS);
     struct reeve_result r;
     struct buf json = {0};
     ask(a, REEVE_OP_GET, path, &r);
     int64_t next = kznode_get_producer_ids(slice_of(r.data, r.data_len));
-    kznode_put_producer_ids(&json, 0, next + epochs * PRODUCER_IDS_PER_EPOCH);
+    kznode_put_producer_ids(&json, 0, next + epochs * KZNODE_IDS_PER_EPOCH);
     replace(a, path, &r, &json);
     reeve_result_fini(&r);
 }
@@ -178,20 +172,26 @@ static void skip_producer_ids(struct attempt *a, int64_t epochs)
 static void run(struct attempt *a, int64_t era_of_logs)
 {
     struct kzk *k = a->k;
-    const char *path = kzk_path(k, &a->mem, KZK_GENERATIONS);
+    const char *path = kzk_path(k, &a->mem, KZ_GENERATIONS);
     struct reeve_result present;
     if (ask(a, REEVE_OP_GET, path, &present) && kzk_era_of(&present) <= era_of_logs) {
         struct buf text = {0};
         add(a, kzk_versioned(REEVE_OP_CHECK, path, present.stat.version));
         choose_era(a, era_of_logs);
-        visit_children(a, kzk_path(k, &a->mem, "/admin/delete_topics"), drop);
-        visit_children(a, kzk_path(k, &a->mem, KZK_REMOVALS), drop);
-        visit_children(a, kzk_path(k, &a->mem, "/brokers/topics"), raise_epochs);
+        for (const struct kznode_kind *z = kznode_kinds; z->path; z++) {
+            if (z->restore == KZNODE_EMPTIED) {
+                visit_children(a, kzk_path(k, &a->mem, "%s", z->path), drop);
+            }
+        }
+        visit_children(a, kzk_path(k, &a->mem, KZ_TOPICS), raise_epochs);
         commit(a);
         skip_producer_ids(a, a->era - kzk_era_of(&present));
-        visit_children(a, kzk_path(k, &a->mem, "/brokers/ids"), drop);
-        drop(a, kzk_path(k, &a->mem, "/controller"));
-        drop(a, kzk_path(k, &a->mem, PLAN));
+        visit_children(a, kzk_path(k, &a->mem, KZ_BROKER_IDS), drop);
+        for (const struct kznode_kind *z = kznode_kinds; z->path; z++) {
+            if (z->restore == KZNODE_DELETED) {
+                drop(a, kzk_path(k, &a->mem, "%s", z->path));
+            }
+        }
         buf_fmt(&text, "%lld", (long long)a->era);
         replace(a, path, &present, &text);
         commit(a);

@@ -40,7 +40,7 @@ void kzk_on_unclaimed(struct kzk *k, struct kcluster_change *c)
 
 const char *kzk_unclaimed_path(const struct kzk *k, struct arena *a, int64_t epoch)
 {
-    return kzk_path(k, a, KZK_REPORTS "/%lld-unclaimed", (long long)epoch);
+    return kzk_path(k, a, "%s/%lld-unclaimed", KZ_REPORTS, (long long)epoch);
 }
 
 bool kzk_is_unclaimed(const struct kzk *k, struct slice topic)
@@ -90,8 +90,8 @@ static void put_parent(struct adoption *a, const char *path)
 
 static void put_state(struct adoption *a, const struct kctl_item *item)
 {
-    const char *parent = arena_fmt(a->mem, "%s/partitions/%d", a->path, item->partition);
-    const char *path = arena_fmt(a->mem, "%s/state", parent);
+    const char *parent = arena_fmt(a->mem, "%s" KZ_PARTITIONS "/%d", a->path, item->partition);
+    const char *path = arena_fmt(a->mem, "%s" KZ_STATE, parent);
     struct kcluster_partition old = {0};
     struct slice text;
     (void)kzk_node(a->k, KZK_BROKERS, path, a->mem, &text, NULL);
@@ -114,7 +114,7 @@ static void put_state(struct adoption *a, const struct kctl_item *item)
 // check makes the transaction fail without them.
 static void put_settings(struct adoption *a, const struct kcluster_topic *t)
 {
-    const char *path = kzk_path(a->k, a->mem, "/config/topics/%.*s", SLICE_ARG(t->name));
+    const char *path = kzk_path(a->k, a->mem, "%s/%.*s", KZ_TOPIC_CONFIGS, SLICE_ARG(t->name));
     struct buf json = {0};
     kznode_put_settings(&json, t);
     put(a, KZK_CONFIGS, path, &json);
@@ -161,7 +161,7 @@ void kzk_adopt(struct kzk *k, struct kcluster_change *c)
     struct adoption a = {.k = k, .mem = &c->mem};
     struct kcluster_topic old = c->topic;
     struct slice text;
-    a.path = kzk_path(k, a.mem, "/brokers/topics/%.*s", SLICE_ARG(c->topic.name));
+    a.path = kzk_path(k, a.mem, "%s/%.*s", KZ_TOPICS, SLICE_ARG(c->topic.name));
     bool exists = kzk_node(k, KZK_BROKERS, a.path, a.mem, &text, NULL);
     if (k->has_kafka_brokers) { // their controller would not read the states
         kzk_complete(k, c, KERR_INVALID_REQUEST, "stop the brokers of Apache Kafka first", 0);
@@ -178,7 +178,7 @@ void kzk_adopt(struct kzk *k, struct kcluster_change *c)
         put_settings(&a, &c->topic);
         put(&a, KZK_BROKERS, a.path, &assignment);
     }
-    put_parent(&a, arena_fmt(a.mem, "%s/partitions", a.path));
+    put_parent(&a, arena_fmt(a.mem, "%s" KZ_PARTITIONS, a.path));
     for (int32_t i = 0; i < c->items_n; i++) {
         put_state(&a, &c->items[i]);
     }

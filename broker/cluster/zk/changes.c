@@ -73,8 +73,8 @@ static void submit(struct kcluster_change *c, struct reeve_request q)
 static void create_topic(struct kzk *k, struct kcluster_change *c)
 {
     struct buf topic = {0}, settings = {0};
-    const char *path = kzk_path(k, &c->mem, "/brokers/topics/%.*s", SLICE_ARG(c->topic.name));
-    const char *conf = kzk_path(k, &c->mem, "/config/topics/%.*s", SLICE_ARG(c->topic.name));
+    const char *path = kzk_path(k, &c->mem, "%s/%.*s", KZ_TOPICS, SLICE_ARG(c->topic.name));
+    const char *conf = kzk_path(k, &c->mem, "%s/%.*s", KZ_TOPIC_CONFIGS, SLICE_ARG(c->topic.name));
     if (kzk_node(k, KZK_BROKERS, path, &c->mem, NULL, NULL)) {
         kzk_complete(k, c, KERR_TOPIC_ALREADY_EXISTS, NULL, 0);
         return;
@@ -109,7 +109,7 @@ static void grow_topic(struct kzk *k, struct kcluster_change *c)
     struct slice data;
     struct reeve_stat stat;
     struct kcluster_topic old = {0}, all = c->topic;
-    const char *path = kzk_path(k, &c->mem, "/brokers/topics/%.*s", SLICE_ARG(c->topic.name));
+    const char *path = kzk_path(k, &c->mem, "%s/%.*s", KZ_TOPICS, SLICE_ARG(c->topic.name));
     if (kzk_node(k, KZK_BROKERS, path, &c->mem, &data, &stat)) {
         (void)kznode_get_topic(data, &c->mem, &old);
     }
@@ -132,7 +132,7 @@ static void configure_topic(struct kzk *k, struct kcluster_change *c)
 {
     struct buf settings = {0};
     kznode_put_settings(&settings, &c->topic);
-    const char *path = kzk_path(k, &c->mem, "/config/topics/%.*s", SLICE_ARG(c->topic.name));
+    const char *path = kzk_path(k, &c->mem, "%s/%.*s", KZ_TOPIC_CONFIGS, SLICE_ARG(c->topic.name));
     bool exists = kzk_node(k, KZK_CONFIGS, path, &c->mem, NULL, NULL);
     submit(c, exists ? reeve_request_set(path, settings.p, settings.n, REEVE_ANY_VERSION)
                      : kzk_create(k, path, settings.p, settings.n, REEVE_PERSISTENT));
@@ -160,13 +160,13 @@ static void alter_isr(struct kzk *k, struct kcluster_change *c)
     struct buf json = {0};
     struct slice old;
     const struct kcluster_partition *state = c->topic.partitions;
-    const char *path = kzk_path(k, &c->mem, "/brokers/topics/%.*s/partitions/%d/state",
+    const char *path = kzk_path(k, &c->mem, "%s/%.*s" KZ_STATE_OF, KZ_TOPICS,
                                 SLICE_ARG(c->topic.name), c->partition);
     (void)kzk_node(k, KZK_BROKERS, path, &c->mem, &old, NULL);
     kznode_put_state(&json, state, kznode_get_controller_epoch(old));
-    const char *topic = kzk_path(k, &c->mem, "/brokers/topics/%.*s", SLICE_ARG(c->topic.name));
-    const char *brokers = kzk_path(k, &c->mem, "/brokers/ids");
-    const char *topics = kzk_path(k, &c->mem, "/brokers/topics");
+    const char *topic = kzk_path(k, &c->mem, "%s/%.*s", KZ_TOPICS, SLICE_ARG(c->topic.name));
+    const char *brokers = kzk_path(k, &c->mem, KZ_BROKER_IDS);
+    const char *topics = kzk_path(k, &c->mem, KZ_TOPICS);
     int32_t version = c->brokers_version < 0 ? REEVE_ANY_VERSION : c->brokers_version;
     struct reeve_request parts[] = {kzk_versioned(REEVE_OP_CHECK, topic, c->topic.version),
                                     kzk_versioned(REEVE_OP_CHECK, brokers, version),
@@ -178,7 +178,7 @@ static void alter_isr(struct kzk *k, struct kcluster_change *c)
 
 static void delete_topic(struct kzk *k, struct kcluster_change *c)
 {
-    const char *path = kzk_path(k, &c->mem, "/admin/delete_topics/%.*s", SLICE_ARG(c->topic.name));
+    const char *path = kzk_path(k, &c->mem, "%s/%.*s", KZ_DELETIONS, SLICE_ARG(c->topic.name));
     submit(c, kzk_create(k, path, NULL, 0, REEVE_PERSISTENT));
 }
 
@@ -242,9 +242,8 @@ static void on_targets_read(void *ctx, const struct reeve_result *r)
 
 static void add_targets(struct kcluster_change *c)
 {
-    const char *name =
-        c->type == KCLUSTER_REASSIGN ? "reassign_partitions" : "preferred_replica_election";
-    if (reeve_get_async(kzk_of(c)->zk, kzk_path(kzk_of(c), &c->mem, "/admin/%s", name), NULL,
+    const char *path = c->type == KCLUSTER_REASSIGN ? KZ_REASSIGN : KZ_PREFER;
+    if (reeve_get_async(kzk_of(c)->zk, kzk_path(kzk_of(c), &c->mem, "%s", path), NULL,
                         on_targets_read, c)) {
         finish(c, NULL);
     }
@@ -284,7 +283,7 @@ static void on_last_block(void *ctx, const struct reeve_result *r)
 
 static void allocate_producer_ids(struct kcluster_change *c)
 {
-    const char *path = kzk_path(kzk_of(c), &c->mem, "/latest_producer_id_block");
+    const char *path = kzk_path(kzk_of(c), &c->mem, KZ_PRODUCER_IDS);
     if (reeve_get_async(kzk_of(c)->zk, path, NULL, on_last_block, c)) {
         finish(c, NULL);
     }

@@ -49,7 +49,7 @@ static struct files gather(const struct kzk *k, const struct kcluster_update *br
     struct arena a = {0};
     struct slice voters;
     if (kzk_is_inside(k) &&
-        kzk_node(k, KZK_CONFIGS, kzk_path(k, &a, KZK_VOTERS_FILES), &a, &voters, NULL)) {
+        kzk_node(k, KZK_CONFIGS, kzk_path(k, &a, KZ_VOTERS_FILES), &a, &voters, NULL)) {
         add_lines(&all, voters);
     }
     arena_fini(&a);
@@ -168,8 +168,8 @@ void kzk_announce_deletions(struct kzk *k)
     struct buf json = {0};
     kznode_put_controller(&json, k->self.id, k->common.keeps_topics, kzk_wall_ms());
     struct reeve_request parts[] = {
-        kzk_versioned(REEVE_OP_CHECK, kzk_path(k, &a, "/controller_epoch"), k->epoch_version),
-        reeve_request_set(kzk_path(k, &a, "/controller"), json.p, json.n, REEVE_ANY_VERSION)};
+        kzk_versioned(REEVE_OP_CHECK, kzk_path(k, &a, KZ_CONTROLLER_EPOCH), k->epoch_version),
+        reeve_request_set(kzk_path(k, &a, KZ_CONTROLLER), json.p, json.n, REEVE_ANY_VERSION)};
     struct reeve_request q = kzk_multi(parts, 2);
     k->common.is_writing = !reeve_submit(k->zk, &q, on_announced, k);
     buf_fini(&json);

@@ -24,7 +24,7 @@ enum {
 
 const char *kzk_conditions_path(const struct kzk *k, struct arena *a, int64_t epoch, int32_t part)
 {
-    return kzk_path(k, a, KZK_REPORTS "/%lld-conditions-%d", (long long)epoch, part);
+    return kzk_path(k, a, "%s/%lld-conditions-%d", KZ_REPORTS, (long long)epoch, part);
 }
 
 // ---- the broker

@@ -6,15 +6,15 @@
 #include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/api.h"
 
-// Maps the prefix of an entity's name to the prefix of its znode's path.
+// Maps the prefix of an entity's name to the znode that such entities are below.
 static const struct place {
     const char *name, *path;
     enum kzk_cache cache;
     bool of_acls;
 } places[] = {
-    {"acls/literal/", "/kafka-acl/", KZK_ACLS, true},
-    {"acls/prefixed/", "/kafka-acl-extended/prefixed/", KZK_PREFIXED_ACLS, true},
-    {"", "/config/", KZK_CONFIGS, false}, // must be last, because it matches every name
+    {"acls/literal/", KZ_ACLS, KZK_ACLS, true},
+    {"acls/prefixed/", KZ_PREFIXED_ACLS, KZK_PREFIXED_ACLS, true},
+    {"", KZ_CONFIG, KZK_CONFIGS, false}, // must be last, because it matches every name
 };
 enum { PLACES = sizeof(places) / sizeof(*places) };
 
@@ -45,7 +45,7 @@ static void note_if_empty(struct kzk *k, const struct place *at, struct slice na
     struct slice data;
     struct reeve_stat stat;
     struct kcluster_topic t = {0};
-    const char *path = kzk_path(k, &a, "%s%.*s", at->path, SLICE_ARG(name));
+    const char *path = kzk_path(k, &a, "%s/%.*s", at->path, SLICE_ARG(name));
     kzk_sweep_del(k, path);
     if (kzk_node(k, at->cache, path, &a, &data, &stat) && read_entity(at, data, &a, &t) &&
         !t.settings_n) {
@@ -81,20 +81,21 @@ static void note_with_parent(struct kzk *k, const struct place *at, const char *
 void kzk_publish_entity(struct kzk *k, const char *path)
 {
     const struct place *at = places;
-    while (at < places + PLACES && strncmp(path, at->path, strlen(at->path)) != 0) {
+    const char *name = NULL;
+    while (at < places + PLACES && !(name = kznode_below(path, at->path))) {
         at++;
     }
-    if (at == places + PLACES || !is_in_folder_of_entities(path + strlen(at->path))) {
+    if (!name || !is_in_folder_of_entities(name)) {
         return;
     }
-    note_with_parent(k, at, path + strlen(at->path));
-    if (!is_entity(path + strlen(at->path))) {
+    note_with_parent(k, at, name);
+    if (!is_entity(name)) {
         return;
     }
     struct kcluster_update *update = kcluster_update_new(KCLUSTER_ENTITY);
     struct kcluster_topic *t = arena_zalloc(&update->mem, sizeof(*t));
     struct reeve_result r;
-    t->name = slice_str(arena_fmt(&update->mem, "%s%s", at->name, path + strlen(at->path)));
+    t->name = slice_str(arena_fmt(&update->mem, "%s%s", at->name, name));
     if (!reeve_cache_get(k->caches[at->cache], kzk_path(k, &update->mem, "%s", path), &r)) {
         // ACLs that cannot be read may deny something, so they count as one malformed ACL for all.
         static const struct kcluster_setting malformed = {SLICE_LIT("User:*"), SLICE_LIT("")};
@@ -261,7 +262,7 @@ static void on_written(void *ctx, const struct reeve_result *r)
     if (r->error == REEVE_BAD_VERSION || r->error == REEVE_NODE_EXISTS) {
         run_next(c);
     } else if (r->error == REEVE_NO_NODE) {
-        c->made = strlen(c->place->path) - 1;
+        c->made = strlen(c->place->path);
         make_parent(c);
     } else if (r->error) {
         fail(c, r);
@@ -378,7 +379,7 @@ static void on_read(void *ctx, const struct reeve_result *r)
     } else if (slice_eq(data, buf_slice(&json))) {
         await_cache(c, r->stat.mzxid);
     } else {
-        const char *sweeps = kzk_path(c->k, &c->queue[c->done]->mem, KZK_SWEEPS);
+        const char *sweeps = kzk_path(c->k, &c->queue[c->done]->mem, KZ_USERS);
         struct reeve_request parts[] = {kzk_versioned(REEVE_OP_CHECK, sweeps, c->sweep_version),
                                         reeve_request_set(path, json.p, json.n, r->stat.version)};
         submit(c, c->sweep_version == REEVE_ANY_VERSION ? parts[1] : kzk_multi(parts, 2),
@@ -396,7 +397,7 @@ void kzk_change_entity(struct kzk *k, struct kcluster_change *change)
         *c = (struct changes){.k = k, .place = place_of(change)};
         c->name.name = arena_copy(&c->mem, change->topic.name);
         struct slice rest = slice_skip(change->topic.name, strlen(c->place->name));
-        c->path = arena_fmt(&c->mem, "%s%.*s", c->place->path, SLICE_ARG(rest));
+        c->path = arena_fmt(&c->mem, "%s/%.*s", c->place->path, SLICE_ARG(rest));
         knames_put(&k->entity_changes, &c->name);
     }
     mem_grow((void **)&c->queue, &c->queue_cap, c->queue_n + 1, sizeof(struct kcluster_change *));

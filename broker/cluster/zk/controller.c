@@ -164,7 +164,7 @@ static bool has_self(const struct kzk *k)
 {
     struct arena a = {0};
     struct reeve_stat stat;
-    const char *path = kzk_path(k, &a, "/brokers/ids/%d", k->self.id);
+    const char *path = kzk_path(k, &a, "%s/%d", KZ_BROKER_IDS, k->self.id);
     bool exists =
         kzk_node(k, KZK_BROKERS, path, NULL, NULL, &stat) && stat.ephemeral_owner == k->session;
     arena_fini(&a);
@@ -216,8 +216,8 @@ static void read_settings(const struct kcluster_topic *of, struct kctl_event *to
 void kzk_read_defaults(struct kzk *k)
 {
     struct arena a = {0};
-    const char *paths[] = {kzk_path(k, &a, "/config/brokers/<default>"),
-                           kzk_path(k, &a, "/config/brokers/%d", k->self.id)};
+    const char *paths[] = {kzk_path(k, &a, "%s/<default>", KZ_BROKER_CONFIGS),
+                           kzk_path(k, &a, "%s/%d", KZ_BROKER_CONFIGS, k->self.id)};
     struct kctl_event ev = {.unclean = k->common.unclean, .min_insync = k->common.min_insync};
     for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++) {
         struct slice data;
@@ -263,8 +263,8 @@ static void feed_admin_znode(struct kzk *k, enum kctl_event_type type, const cha
 
 void kzk_feed_admin_znodes(struct kzk *k)
 {
-    feed_admin_znode(k, KCTL_REASSIGN, "/admin/reassign_partitions", &k->reassign_version);
-    feed_admin_znode(k, KCTL_PREFER, "/admin/preferred_replica_election", &k->prefer_version);
+    feed_admin_znode(k, KCTL_REASSIGN, KZ_REASSIGN, &k->reassign_version);
+    feed_admin_znode(k, KCTL_PREFER, KZ_PREFER, &k->prefer_version);
 }
 
 // Every broker counts the rounds, so that a new controller knows who has failed of late.

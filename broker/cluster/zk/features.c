@@ -23,7 +23,7 @@ static enum reeve_error store(struct kzk *k, struct kfeatures *f, int32_t versio
 {
     struct arena a = {0};
     struct buf json = {0};
-    const char *path = kzk_path(k, &a, KZK_FEATURES);
+    const char *path = kzk_path(k, &a, KZ_FEATURES);
     f->epoch = higher(higher(f->epoch, k->features.epoch_min) + 1, kzk_wall_ms());
     kznode_put_features(&json, f);
     struct reeve_request q = version == ABSENT
@@ -65,7 +65,7 @@ static void on_renewed(void *ctx, const struct reeve_result *r)
 static bool has_had_brokers(const struct kzk *k, struct arena *a)
 {
     struct reeve_stat stat;
-    (void)kzk_node(k, KZK_BROKERS, kzk_path(k, a, "/brokers/ids"), NULL, NULL, &stat);
+    (void)kzk_node(k, KZK_BROKERS, kzk_path(k, a, KZ_BROKER_IDS), NULL, NULL, &stat);
     return stat.cversion || stat.version || k->brokers_n || k->topics.n;
 }
 
@@ -75,7 +75,7 @@ static int32_t read_cached(const struct kzk *k, struct kfeatures *f)
     struct arena a = {0};
     struct slice data;
     struct reeve_stat stat;
-    bool exists = kzk_node(k, KZK_ADMIN, kzk_path(k, &a, KZK_FEATURES), &a, &data, &stat);
+    bool exists = kzk_node(k, KZK_ADMIN, kzk_path(k, &a, KZ_FEATURES), &a, &data, &stat);
     if (!kznode_get_features(data, f)) {
         *f = has_had_brokers(k, &a) ? k->features.in_force : k->self.supported;
         f->epoch = 0;
@@ -203,9 +203,9 @@ void kzk_give_topic_id(struct kzk *k, const struct kcluster_topic *topic)
     struct kcluster_topic with_id = *topic;
     kzk_random_id(k, with_id.id);
     kznode_put_topic(&json, &with_id);
-    const char *path = kzk_path(k, &a, "/brokers/topics/%.*s", SLICE_ARG(topic->name));
+    const char *path = kzk_path(k, &a, "%s/%.*s", KZ_TOPICS, SLICE_ARG(topic->name));
     struct reeve_request parts[] = {
-        kzk_versioned(REEVE_OP_CHECK, kzk_path(k, &a, "/controller_epoch"), k->epoch_version),
+        kzk_versioned(REEVE_OP_CHECK, kzk_path(k, &a, KZ_CONTROLLER_EPOCH), k->epoch_version),
         reeve_request_set(path, json.p, json.n, topic->version)};
     struct reeve_request q = kzk_multi(parts, 2);
     if (reeve_submit(k->zk, &q, on_id_given, k)) {
@@ -251,7 +251,7 @@ static void on_read(void *ctx, const struct reeve_result *r)
 void kzk_set_features(struct kzk *k, struct kcluster_change *c)
 {
     enum reeve_error e =
-        reeve_get_async(k->zk, kzk_path(k, &c->mem, KZK_FEATURES), NULL, on_read, c);
+        reeve_get_async(k->zk, kzk_path(k, &c->mem, KZ_FEATURES), NULL, on_read, c);
     if (e) {
         fail(c, e);
     }

@@ -125,7 +125,7 @@ static void on_generations(void *ctx, const struct reeve_result *r)
 static void read_history(struct kzk *k)
 {
     struct arena a = {0};
-    reeve_get_async(k->zk, kzk_path(k, &a, KZK_GENERATIONS), NULL, on_generations, k);
+    reeve_get_async(k->zk, kzk_path(k, &a, KZ_GENERATIONS), NULL, on_generations, k);
     arena_fini(&a);
 }
 
@@ -161,7 +161,7 @@ void kzk_verify(void *kzk)
     k->is_verified = false;
     reeve_cancel(k->zk, kzk_verify, k);
     reeve_sync_async(k->zk, "/", NULL, NULL); // a server that lags is no old copy
-    reeve_get_async(k->zk, kzk_path(k, &a, "/cluster/id"), NULL, on_cluster_id, k);
+    reeve_get_async(k->zk, kzk_path(k, &a, KZ_CLUSTER_ID), NULL, on_cluster_id, k);
     arena_fini(&a);
 }
 
@@ -178,9 +178,9 @@ enum err kzk_read_past(struct kzk *k, int32_t broker, struct kzk_past *past)
     struct arena a = {0};
     struct reeve_result own, all = {0}, stamp = {0};
     reeve_sync_async(k->zk, "/", NULL, NULL);
-    enum err e = read_optional(k, kzk_path(k, &a, KZK_GENERATIONS "/%d", broker), &own);
-    e = e ? e : read_optional(k, kzk_path(k, &a, KZK_GENERATIONS), &all);
-    e = e ? e : read_optional(k, kzk_path(k, &a, KZK_STAMPS "/%d", broker), &stamp);
+    enum err e = read_optional(k, kzk_path(k, &a, "%s/%d", KZ_GENERATIONS, broker), &own);
+    e = e ? e : read_optional(k, kzk_path(k, &a, KZ_GENERATIONS), &all);
+    e = e ? e : read_optional(k, kzk_path(k, &a, "%s/%d", KZ_STAMPS, broker), &stamp);
     past->generation = kzk_number_of(&own);
     past->era = k->stamp.era = kzk_era_of(&all);
     past->count = k->stamp.count = kzk_number_of(&stamp);
@@ -196,7 +196,7 @@ enum err kzk_doubts_kraft_epoch(struct kzk *k, int32_t broker, int64_t epoch, bo
 {
     struct arena a = {0};
     struct reeve_result r;
-    enum err e = read_optional(k, kzk_path(k, &a, KZK_KRAFT "/%d", broker), &r);
+    enum err e = read_optional(k, kzk_path(k, &a, "%s/%d", KZ_KRAFT, broker), &r);
     *doubts = !r.error &&
               !slice_eq_str(slice_of(r.data, r.data_len), arena_fmt(&a, "%lld", (long long)epoch));
     reeve_result_fini(&r);
@@ -208,7 +208,7 @@ enum err kzk_doubts_kraft_epoch(struct kzk *k, int32_t broker, int64_t epoch, bo
 void kzk_store_generation(struct kzk *k, int64_t generation)
 {
     struct arena a = {0};
-    const char *path = kzk_path(k, &a, KZK_GENERATIONS "/%d", k->self.id);
+    const char *path = kzk_path(k, &a, "%s/%d", KZ_GENERATIONS, k->self.id);
     const char *text = arena_fmt(&a, "%lld", (long long)generation);
     struct reeve_request q = reeve_request_set(path, text, strlen(text), REEVE_ANY_VERSION);
     reeve_submit(k->zk, &q, NULL, NULL);

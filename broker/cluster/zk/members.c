@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A broker is a member of the cluster until it is unregistered (docs/decisions/0036). Its znode in
-// /brokers/ids ends with its session, so a copy is kept below KZK_BROKER_COPIES. A broker copies
+// /brokers/ids ends with its session, so a copy is kept below KZ_MEMBERS. A broker copies
 // its own registration, and those of the brokers that do not: Kafka's, and earlier releases.
 #include <stdlib.h>
 
@@ -30,8 +30,8 @@ static void on_copied(void *ctx, const struct reeve_result *r)
 // The check keeps a broker with a late cache from undoing an unregistration.
 static void copy_registration(struct kzk *k, int32_t id, struct arena *a)
 {
-    const char *from = kzk_path(k, a, "/brokers/ids/%d", id);
-    const char *to = kzk_path(k, a, KZK_BROKER_COPIES "/%d", id);
+    const char *from = kzk_path(k, a, "%s/%d", KZ_BROKER_IDS, id);
+    const char *to = kzk_path(k, a, "%s/%d", KZ_MEMBERS, id);
     struct slice data;
     struct reeve_stat original, copy;
     bool has_copy = kzk_node(k, KZK_MEMBERS, to, NULL, NULL, &copy);
@@ -67,7 +67,7 @@ void kzk_read_members(struct kzk *k, struct kcluster_update *update)
 {
     struct arena *a = &k->brokers_mem;
     struct reeve_result r;
-    reeve_cache_children(k->caches[KZK_MEMBERS], kzk_path(k, a, KZK_BROKER_COPIES), &r);
+    reeve_cache_children(k->caches[KZK_MEMBERS], kzk_path(k, a, KZ_MEMBERS), &r);
     struct kcluster_broker *all =
         arena_alloc(a, (r.children_n + (size_t)k->brokers_n + 1) * sizeof(*all));
     struct kcluster_broker *fenced = arena_alloc(&update->mem, (r.children_n + 1) * sizeof(*all));
@@ -76,7 +76,7 @@ void kzk_read_members(struct kzk *k, struct kcluster_update *update)
     update->fenced = fenced;
     for (size_t i = 0; i < r.children_n; i++) {
         struct kcluster_broker b = {.id = (int32_t)strtol(r.children[i], NULL, 10), .epoch = -1};
-        const char *path = kzk_path(k, a, KZK_BROKER_COPIES "/%d", b.id);
+        const char *path = kzk_path(k, a, "%s/%d", KZ_MEMBERS, b.id);
         struct slice data;
         if (kzk_member(k, b.id) || !kzk_node(k, KZK_MEMBERS, path, a, &data, NULL) ||
             !kznode_get_broker(data, a, &b)) {
@@ -126,7 +126,7 @@ static void on_unregistered(void *ctx, const struct reeve_result *r)
 
 void kzk_unregister(struct kzk *k, struct kcluster_change *c)
 {
-    const char *path = kzk_path(k, &c->mem, KZK_BROKER_COPIES "/%d", c->party.id);
+    const char *path = kzk_path(k, &c->mem, "%s/%d", KZ_MEMBERS, c->party.id);
     if (kzk_broker(k, c->party.id)) {
         kzk_complete(k, c, KERR_INVALID_REQUEST,
                      arena_fmt(&c->mem,

@@ -15,7 +15,7 @@ enum {
 
 struct notification {
     struct kzk *k;
-    const char *path; // without the sequence number
+    const char *parent, *name; // without the sequence number
     struct buf data;
 };
 
@@ -42,26 +42,25 @@ static void write_notification(void *ctx)
 {
     struct notification *n = ctx;
     struct arena a = {0};
-    struct reeve_request q =
-        kzk_create(n->k, kzk_path(n->k, &a, "%s", n->path), n->data.p, n->data.n, REEVE_SEQUENTIAL);
+    const char *path = kzk_path(n->k, &a, "%s/%s", n->parent, n->name);
+    struct reeve_request q = kzk_create(n->k, path, n->data.p, n->data.n, REEVE_SEQUENTIAL);
     if (reeve_submit(n->k->zk, &q, on_written, n)) {
         free_notification(n); // the client is closed
     }
     arena_fini(&a);
 }
 
-static struct notification *new_notification(struct kzk *k, const char *path)
+static struct notification *new_notification(struct kzk *k, const char *parent, const char *name)
 {
     struct notification *n = mem_zalloc(sizeof(*n));
-    n->k = k;
-    n->path = path;
+    *n = (struct notification){.k = k, .parent = parent, .name = name};
     return n;
 }
 
 void kzk_notify_config(struct kzk *k, const char *kind, struct slice name)
 {
     if (k->has_kafka_brokers) {
-        struct notification *n = new_notification(k, "/config/changes/config_change_");
+        struct notification *n = new_notification(k, KZ_CONFIG_CHANGES, "config_change_");
         kznode_put_config_change(&n->data, kind, name);
         write_notification(n);
     }
@@ -71,8 +70,7 @@ void kzk_notify_acls(struct kzk *k, bool prefixed, struct slice name)
 {
     if (k->has_kafka_brokers) {
         struct notification *n =
-            new_notification(k, prefixed ? "/kafka-acl-extended-changes/acl_changes_"
-                                         : "/kafka-acl-changes/acl_changes_");
+            new_notification(k, prefixed ? KZ_PREFIXED_CHANGES : KZ_ACL_CHANGES, "acl_changes_");
         kznode_put_acls_change(&n->data, prefixed, name);
         write_notification(n);
     }
@@ -82,7 +80,7 @@ static void write_isr(void *ctx)
 {
     struct kzk *k = ctx;
     if (k->isr_changes.n) {
-        struct notification *n = new_notification(k, "/isr_change_notification/isr_change_");
+        struct notification *n = new_notification(k, KZ_ISR_CHANGES, "isr_change_");
         kznode_put_isr_changes(&n->data, buf_slice(&k->isr_changes));
         k->isr_changes.n = 0;
         write_notification(n);
@@ -105,7 +103,7 @@ void kzk_notify_isr(struct kzk *k, struct slice topic, int32_t partition)
 void kzk_notify_offline(struct kzk *k)
 {
     if (k->has_kafka_brokers) {
-        struct notification *n = new_notification(k, "/log_dir_event_notification/log_dir_event_");
+        struct notification *n = new_notification(k, KZ_DIR_EVENTS, "log_dir_event_");
         kznode_put_dir_event(&n->data, k->self.id);
         write_notification(n);
     }
@@ -135,6 +133,6 @@ static void consume(struct kzk *k, enum kzk_cache cache, const char *folder)
 
 void kzk_consume_notifications(struct kzk *k)
 {
-    consume(k, KZK_ISR_CHANGES, "/isr_change_notification"); // the caches show these changes
-    consume(k, KZK_DIR_EVENTS, "/log_dir_event_notification");
+    consume(k, KZK_ISR_CHANGES, KZ_ISR_CHANGES); // the caches show these changes
+    consume(k, KZK_DIR_EVENTS, KZ_DIR_EVENTS);
 }

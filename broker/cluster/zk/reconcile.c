@@ -10,7 +10,7 @@
 static const struct kcluster_broker *read_brokers(struct kzk *k, struct arena *a, int32_t *n)
 {
     struct reeve_result r;
-    reeve_cache_children(k->caches[KZK_BROKERS], kzk_path(k, a, "/brokers/ids"), &r);
+    reeve_cache_children(k->caches[KZK_BROKERS], kzk_path(k, a, KZ_BROKER_IDS), &r);
     struct kcluster_broker *all =
         arena_zalloc(a, (r.children_n + (size_t)k->brokers_n + 1) * sizeof(*all));
     *n = 0;
@@ -18,7 +18,7 @@ static const struct kcluster_broker *read_brokers(struct kzk *k, struct arena *a
         struct slice data;
         struct reeve_stat stat;
         struct kcluster_broker *to = &all[*n];
-        const char *path = kzk_path(k, a, "/brokers/ids/%s", r.children[i]);
+        const char *path = kzk_path(k, a, "%s/%s", KZ_BROKER_IDS, r.children[i]);
         to->id = (int32_t)strtol(r.children[i], NULL, 10);
         if (kzk_node(k, KZK_BROKERS, path, a, &data, &stat) && kznode_get_broker(data, a, to)) {
             to->epoch = stat.czxid;
@@ -74,7 +74,7 @@ static void publish_brokers(struct kzk *k)
     k->brokers = own;
     k->brokers_n = update->brokers_n;
     struct reeve_stat stat;
-    (void)kzk_node(k, KZK_BROKERS, kzk_path(k, &k->brokers_mem, "/brokers/ids"), NULL, NULL, &stat);
+    (void)kzk_node(k, KZK_BROKERS, kzk_path(k, &k->brokers_mem, KZ_BROKER_IDS), NULL, NULL, &stat);
     k->brokers_version = stat.version;
     k->has_kafka_brokers = false;
     for (int32_t i = 0; i < k->brokers_n; i++) {
@@ -94,7 +94,7 @@ static void mark_deletions(struct kzk *k)
 {
     struct arena a = {0};
     struct reeve_result r;
-    reeve_cache_children(k->caches[KZK_ADMIN], kzk_path(k, &a, "/admin/delete_topics"), &r);
+    reeve_cache_children(k->caches[KZK_ADMIN], kzk_path(k, &a, KZ_DELETIONS), &r);
     for (size_t i = 0; i < r.children_n; i++) {
         kzk_mark_topic(k, slice_str(r.children[i]));
     }
@@ -106,7 +106,7 @@ static void refuse_kraft(struct kzk *k)
 {
     struct arena a = {0};
     struct slice data;
-    if (kzk_node(k, KZK_CONTROLLER, kzk_path(k, &a, "/controller"), &a, &data, NULL) &&
+    if (kzk_node(k, KZK_CONTROLLER, kzk_path(k, &a, KZ_CONTROLLER), &a, &data, NULL) &&
         kznode_is_kraft(data)) {
         refuse_cluster(k, "/controller names a controller of KRaft: this cluster is being migrated "
                           "away from ZooKeeper, and reeve-broker cannot be a part of it");
@@ -119,7 +119,7 @@ static void publish_controller(struct kzk *k)
     struct arena a = {0};
     struct slice data;
     int32_t id = -1;
-    if (kzk_node(k, KZK_CONTROLLER, kzk_path(k, &a, "/controller"), &a, &data, NULL)) {
+    if (kzk_node(k, KZK_CONTROLLER, kzk_path(k, &a, KZ_CONTROLLER), &a, &data, NULL)) {
         kznode_get_controller(data, &id);
     }
     // An election whose response was lost can take effect after the next attempt has ended.
@@ -138,7 +138,7 @@ static void publish_controller(struct kzk *k)
 // and may first finish a reassignment.
 static bool is_deleting(struct kzk *k, struct kzk_topic *t, int64_t created, struct arena *a)
 {
-    const char *path = kzk_path(k, a, "/admin/delete_topics/%.*s", SLICE_ARG(t->name.name));
+    const char *path = kzk_path(k, a, "%s/%.*s", KZ_DELETIONS, SLICE_ARG(t->name.name));
     const struct kcluster_broker *controller = kzk_broker(k, k->controller_id);
     bool deletes = k->elected ? !k->common.keeps_topics
                               : controller && controller->is_reeve && !k->controller_keeps_topics;
@@ -181,7 +181,7 @@ static struct kcluster_topic *read_topic(struct kzk *k, struct kzk_topic *of, st
     struct kcluster_topic *t = arena_alloc(a, sizeof(*t));
     *t = of->parsed.topic;
     t->name = arena_copy(a, of->name.name);
-    const char *path = kzk_path(k, a, "/config/topics/%.*s", SLICE_ARG(t->name));
+    const char *path = kzk_path(k, a, "%s/%.*s", KZ_TOPIC_CONFIGS, SLICE_ARG(t->name));
     if (kzk_node(k, KZK_CONFIGS, path, a, &data, &stat)) {
         t->settings_version = stat.version + 1; // 0: there are none
         t->created_at_once = stat.czxid == t->created;
@@ -196,7 +196,7 @@ static struct kcluster_topic *read_topic(struct kzk *k, struct kzk_topic *of, st
 // Removes the request to delete a topic. Returns false if there is none, or outside a term.
 static bool drop_deletion(struct kzk *k, const struct kzk_topic *t, struct arena *a)
 {
-    const char *path = kzk_path(k, a, "/admin/delete_topics/%.*s", SLICE_ARG(t->name.name));
+    const char *path = kzk_path(k, a, "%s/%.*s", KZ_DELETIONS, SLICE_ARG(t->name.name));
     if (!k->controller || !kzk_node(k, KZK_ADMIN, path, NULL, NULL, NULL)) {
         return false;
     }
@@ -294,7 +294,7 @@ static void reconcile_topics(struct kzk *k)
 {
     struct arena a = {0};
     struct reeve_stat stat;
-    (void)kzk_node(k, KZK_BROKERS, kzk_path(k, &a, "/brokers/topics"), NULL, NULL, &stat);
+    (void)kzk_node(k, KZK_BROKERS, kzk_path(k, &a, KZ_TOPICS), NULL, NULL, &stat);
     arena_fini(&a);
     k->topics_version = stat.version;
     kzk_reconcile_removals(k);
@@ -348,7 +348,7 @@ static void visit_topics(struct kzk *k)
     struct arena a = {0};
     struct slice data;
     int32_t n = 0;
-    const char *path = kzk_path(k, &a, "/admin/reassign_partitions");
+    const char *path = kzk_path(k, &a, KZ_REASSIGN);
     bool waits = k->controller_id < 0 && kzk_node(k, KZK_ADMIN, path, &a, &data, NULL);
     const struct kcluster_target *requested = waits ? kznode_get_targets(data, &a, &n) : NULL;
     for (struct kzk_topic *t; (t = TAILQ_FIRST(&k->dirty));) {

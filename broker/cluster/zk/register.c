@@ -56,14 +56,14 @@ static void do_register(struct kzk *k)
     struct buf json = {0};
     k->self.born = k->born;
     kznode_put_broker(&json, &k->self, kzk_wall_ms());
-    const char *path = kzk_path(k, &a, "/brokers/ids/%d", k->self.id);
+    const char *path = kzk_path(k, &a, "%s/%d", KZ_BROKER_IDS, k->self.id);
     // Kafka creates the znode without data and then sets it. Its czxid is the broker's epoch.
     struct reeve_request parts[] = {
         kzk_create(k, path, NULL, 0, REEVE_EPHEMERAL),
         reeve_request_set(path, json.p, json.n, 0),
         // A new process may have lost records, so no write that was decided before its start may
         // take effect. See writes.c, and alter_isr() in changes.c.
-        reeve_request_set(kzk_path(k, &a, "/brokers/ids"), NULL, 0, REEVE_ANY_VERSION),
+        reeve_request_set(kzk_path(k, &a, KZ_BROKER_IDS), NULL, 0, REEVE_ANY_VERSION),
     };
     struct reeve_request q = kzk_multi(parts, k->born ? 2 : 3);
     reeve_submit(k->zk, &q, on_registered, k);
@@ -159,8 +159,8 @@ static void on_registered(void *ctx, const struct reeve_result *r)
     struct kzk *k = ctx;
     struct arena a = {0};
     if (r->error == REEVE_NODE_EXISTS) {
-        reeve_get_async(k->zk, kzk_path(k, &a, "/brokers/ids/%d", k->self.id), NULL, on_existing,
-                        k);
+        reeve_get_async(k->zk, kzk_path(k, &a, "%s/%d", KZ_BROKER_IDS, k->self.id), NULL,
+                        on_existing, k);
     } else if (r->error == REEVE_NO_AUTH || r->error == REEVE_INVALID_ACL) {
         kzk_fail_unauthorized(k, r->error);
     } else if (r->error) {
@@ -195,7 +195,7 @@ static bool would_lead_alone(const struct kzk *k)
             struct kcluster_partition p;
             arena_reset(&a);
             const char *path =
-                kzk_path(k, &a, "/brokers/topics/%.*s/partitions/%d/state", SLICE_ARG(x->name), i);
+                kzk_path(k, &a, "%s/%.*s" KZ_STATE_OF, KZ_TOPICS, SLICE_ARG(x->name), i);
             if (!kzk_node(k, KZK_BROKERS, path, &a, &data, NULL)) {
                 break;
             }
@@ -278,8 +278,9 @@ void kzk_resign(struct kzk *k)
     k->resigned = true;
     k->registered = false;
     kzk_end_term(k);
-    reeve_get_async(k->zk, kzk_path(k, &a, "/brokers/ids/%d", k->self.id), NULL, delete_if_own, k);
-    reeve_get_async(k->zk, kzk_path(k, &a, "/controller"), NULL, delete_if_own, k);
+    reeve_get_async(k->zk, kzk_path(k, &a, "%s/%d", KZ_BROKER_IDS, k->self.id), NULL, delete_if_own,
+                    k);
+    reeve_get_async(k->zk, kzk_path(k, &a, KZ_CONTROLLER), NULL, delete_if_own, k);
     arena_fini(&a);
 }
 
@@ -326,7 +327,7 @@ static void on_epoch(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
     struct arena a = {0};
-    const char *path = kzk_path(k, &a, "/controller_epoch");
+    const char *path = kzk_path(k, &a, KZ_CONTROLLER_EPOCH);
     if (r->error == REEVE_NO_NODE) {
         struct reeve_request q = kzk_create(k, path, "0", 1, REEVE_PERSISTENT);
         reeve_submit(k->zk, &q, on_prepared, k);
@@ -338,7 +339,7 @@ static void on_epoch(void *ctx, const struct reeve_result *r)
         k->epoch = r->data ? (int32_t)strtol(r->data, NULL, 10) : 0;
         const char *next = arena_fmt(&a, "%d", k->epoch + 1);
         kznode_put_controller(&json, k->self.id, k->common.keeps_topics, kzk_wall_ms());
-        const char *controller = kzk_path(k, &a, "/controller");
+        const char *controller = kzk_path(k, &a, KZ_CONTROLLER);
         struct reeve_request parts[] = {
             kzk_versioned(REEVE_OP_DELETE, controller, REEVE_ANY_VERSION),
             kzk_create(k, controller, json.p, json.n, REEVE_EPHEMERAL),
@@ -359,7 +360,7 @@ static void on_controller(void *ctx, const struct reeve_result *r)
     k->deposes = !r->error && kzk_may_depose(k, id) ? r->stat.czxid : 0;
     if (k->deposes || (r->error == REEVE_NO_NODE && !k->options.abstains && k->registered)) {
         struct arena a = {0};
-        reeve_get_async(k->zk, kzk_path(k, &a, "/controller_epoch"), NULL, on_epoch, k);
+        reeve_get_async(k->zk, kzk_path(k, &a, KZ_CONTROLLER_EPOCH), NULL, on_epoch, k);
         arena_fini(&a);
         return;
     }
@@ -379,7 +380,7 @@ static void read_controller(struct kzk *k)
 {
     struct arena a = {0};
     k->electing = true;
-    reeve_get_async(k->zk, kzk_path(k, &a, "/controller"), NULL, on_controller, k);
+    reeve_get_async(k->zk, kzk_path(k, &a, KZ_CONTROLLER), NULL, on_controller, k);
     arena_fini(&a);
 }
 

@@ -18,7 +18,7 @@ const char *kzk_removal_path(const struct kzk *k, struct arena *a, const struct 
 {
     char id[KID_TEXT + 1];
     kid_fmt(r->topic_id, id);
-    return kzk_path(k, a, KZK_REMOVALS "/%d-%s-%s", r->broker, id,
+    return kzk_path(k, a, "%s/%d-%s-%s", KZ_REMOVALS, r->broker, id,
                     r->version < 0 ? "deleted" : arena_fmt(a, "%d", r->version));
 }
 
@@ -52,7 +52,7 @@ static bool is_due(const struct kzk *k, struct kcluster_removal *r, struct arena
     if ((t && t->published && t->dirty) || (r->version >= 0 && !k->ready)) {
         return false;
     }
-    const char *path = kzk_path(k, a, "/brokers/topics/%.*s", SLICE_ARG(r->topic));
+    const char *path = kzk_path(k, a, "%s/%.*s", KZ_TOPICS, SLICE_ARG(r->topic));
     if (!kzk_node(k, KZK_BROKERS, path, NULL, NULL, NULL)) {
         return true;
     }
@@ -98,12 +98,12 @@ void kzk_reconcile_removals(struct kzk *k)
     struct kcluster_update *update = kcluster_update_new(KCLUSTER_REMOVALS);
     struct arena *a = &update->mem;
     struct reeve_result r;
-    reeve_cache_children(k->caches[KZK_ADMIN], kzk_path(k, a, KZK_REMOVALS), &r);
+    reeve_cache_children(k->caches[KZK_ADMIN], kzk_path(k, a, KZ_REMOVALS), &r);
     struct kcluster_removal *due = arena_alloc(a, (r.children_n + 1) * sizeof(*due));
     struct kzk_batch *orphans = kzk_batch_new(k);
     for (size_t i = 0; i < r.children_n; i++) {
         int32_t broker = (int32_t)strtol(r.children[i], NULL, 10);
-        const char *path = kzk_path(k, a, KZK_REMOVALS "/%s", r.children[i]);
+        const char *path = kzk_path(k, a, "%s/%s", KZ_REMOVALS, r.children[i]);
         if (broker == k->self.id) {
             update->removals_n += take(k, path, &due[update->removals_n], a);
         } else if (k->controller && !kzk_member(k, broker)) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A reeve-broker gets no requests from a controller that is a reeve-broker. So it writes what
-// Kafka's responses contain to ephemeral znodes below KZK_REPORTS. E is the broker's epoch:
+// Kafka's responses contain to ephemeral znodes below KZ_REPORTS. E is the broker's epoch:
 //
 //   E-removed-C-T  the broker has deleted its logs of the topic T, whose znode has the czxid C
 //   E-offline      its offline replicas
@@ -17,13 +17,13 @@
 static const char *removed_path(const struct kzk *k, struct arena *a, int64_t epoch,
                                 const struct kzk_topic *t)
 {
-    return kzk_path(k, a, KZK_REPORTS "/%lld-removed-%lld-%.*s", (long long)epoch,
+    return kzk_path(k, a, "%s/%lld-removed-%lld-%.*s", KZ_REPORTS, (long long)epoch,
                     (long long)t->deleting, SLICE_ARG(t->name.name));
 }
 
 static const char *offline_path(const struct kzk *k, struct arena *a, int64_t epoch)
 {
-    return kzk_path(k, a, KZK_REPORTS "/%lld-offline", (long long)epoch);
+    return kzk_path(k, a, "%s/%lld-offline", KZ_REPORTS, (long long)epoch);
 }
 
 // ---- the broker
@@ -106,10 +106,10 @@ static void want(struct kzk *k, struct knames *wanted, struct arena *a, const ch
 static void delete_others(struct kzk *k, const struct knames *wanted, struct arena *a)
 {
     struct reeve_result r;
-    reeve_cache_children(k->caches[KZK_ADMIN], kzk_path(k, a, KZK_REPORTS), &r);
+    reeve_cache_children(k->caches[KZK_ADMIN], kzk_path(k, a, KZ_REPORTS), &r);
     for (size_t i = 0; i < r.children_n; i++) {
         struct reeve_stat stat;
-        const char *path = kzk_path(k, a, KZK_REPORTS "/%s", r.children[i]);
+        const char *path = kzk_path(k, a, "%s/%s", KZ_REPORTS, r.children[i]);
         if (!knames_get(wanted, slice_str(path)) &&
             kzk_node(k, KZK_ADMIN, path, NULL, NULL, &stat) && stat.ephemeral_owner == k->session) {
             submit(k, kzk_versioned(REEVE_OP_DELETE, path, REEVE_ANY_VERSION));

@@ -13,7 +13,7 @@
 
 const char *kzk_answer_path(const struct kzk *k, struct arena *a, int64_t epoch)
 {
-    return kzk_path(k, a, KZK_REPORTS "/%lld-present", (long long)epoch);
+    return kzk_path(k, a, "%s/%lld-present", KZ_REPORTS, (long long)epoch);
 }
 
 // Brokers that stay without a session are left out, because each broker has its own view of them.
@@ -22,7 +22,7 @@ struct slice kzk_answer(const struct kzk *k, struct arena *a)
     unsigned long long sum = 0;
     for (int32_t i = 0; i < k->brokers_n; i++) {
         struct reeve_stat stat;
-        const char *path = kzk_path(k, a, "/brokers/ids/%d", k->brokers[i].id);
+        const char *path = kzk_path(k, a, "%s/%d", KZ_BROKER_IDS, k->brokers[i].id);
         sum += kzk_node(k, KZK_BROKERS, path, NULL, NULL, &stat) ? (uint64_t)stat.czxid : 0;
     }
     return slice_str(arena_fmt(a, "%d %llu\n", k->brokers_version, sum));
@@ -61,7 +61,7 @@ enum kzk_life kzk_call(struct kzk *k, int64_t epoch, struct arena *a)
     }
     if (!k->call.is_open) {
         struct reeve_request q =
-            reeve_request_set(kzk_path(k, a, "/brokers/ids"), NULL, 0, REEVE_ANY_VERSION);
+            reeve_request_set(kzk_path(k, a, KZ_BROKER_IDS), NULL, 0, REEVE_ANY_VERSION);
         reeve_submit(k->zk, &q, on_called, k);
         return KZK_UNKNOWN;
     }

@@ -11,32 +11,6 @@
 #include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/kid.h"
 
-// The znodes that Kafka creates at its start and that tools expect, and the parents of those of
-// this program.
-static const char *const base_paths[] = {
-    "/consumers",
-    "/brokers/ids",
-    "/brokers/topics",
-    "/brokers/seqid",
-    "/config/topics",
-    "/config/clients",
-    "/config/users",
-    "/config/brokers",
-    "/config/ips",
-    "/config/changes",
-    "/admin/delete_topics",
-    KZK_REPORTS,
-    KZK_GENERATIONS,
-    KZK_STAMPS,
-    KZK_REMOVALS,
-    KZK_BROKER_COPIES,
-    "/kafka-acl",
-    "/kafka-acl-extended/prefixed",
-    "/isr_change_notification",
-    "/latest_producer_id_block",
-    "/log_dir_event_notification",
-};
-
 char *kzk_path(const struct kzk *k, struct arena *a, const char *fmt, ...)
 {
     va_list ap;
@@ -50,8 +24,6 @@ char *kzk_path(const struct kzk *k, struct arena *a, const char *fmt, ...)
     return path;
 }
 
-// Kafka: ZkData.defaultAcls. Old consumers write below /consumers, and the settings of users and
-// brokers have secrets.
 struct reeve_request kzk_create(const struct kzk *k, const char *path, const void *data, size_t n,
                                 uint32_t flags)
 {
@@ -59,11 +31,10 @@ struct reeve_request kzk_create(const struct kzk *k, const char *path, const voi
                                            {REEVE_PERM_READ, "world", "anyone"}};
     struct reeve_request q = reeve_request_create(path, data, n, flags);
     struct slice rest = slice_str(path + strnlen(path, strlen(k->root)));
-    if (k->options.protects && !kzk_is_inside(k) && !slice_eq_str(rest, "/consumers")) {
-        bool secret = slice_has_prefix(rest, SLICE_LIT("/config/users")) ||
-                      slice_has_prefix(rest, SLICE_LIT("/config/brokers"));
+    const struct kznode_kind *z = k->options.protects ? kznode_kind_of(rest) : NULL;
+    if (z && z->access != KZNODE_OPEN && !kzk_is_inside(k)) {
         q.acl = acl;
-        q.acl_n = secret ? 1 : 2;
+        q.acl_n = z->access == KZNODE_SECRET ? 1 : 2;
     }
     return q;
 }
@@ -200,9 +171,12 @@ static enum err make_base_paths(struct kzk *k)
 {
     struct arena a = {0};
     enum err e = ERR_OK;
-    for (size_t i = 0; i < sizeof(base_paths) / sizeof(*base_paths) && e == ERR_OK; i++) {
+    for (const struct kznode_kind *z = kznode_kinds; z->path && e == ERR_OK; z++) {
+        if (!z->is_made_at_start) {
+            continue;
+        }
         struct reeve_result r;
-        const char *path = kzk_path(k, &a, "%s", base_paths[i]);
+        const char *path = kzk_path(k, &a, "%s", z->path);
         // After the first start all these znodes exist, so one read of each is enough.
         if (reeve_exists(k->zk, path, NULL, &r)) {
             e = r.error == REEVE_NO_NODE ? make_node(k, path) : kzk_log_failure(k, &r);
@@ -227,7 +201,7 @@ static enum err read_cluster_id(struct kzk *k, const char *expected)
     struct arena a = {0};
     struct buf json = {0};
     struct reeve_result r;
-    const char *path = kzk_path(k, &a, "/cluster/id");
+    const char *path = kzk_path(k, &a, KZ_CLUSTER_ID);
     enum err e = ERR_OK;
     if (reeve_get(k->zk, path, NULL, &r) == REEVE_NO_NODE && !expected) {
         reeve_result_fini(&r);
@@ -236,7 +210,7 @@ static enum err read_cluster_id(struct kzk *k, const char *expected)
         kzk_random_id(k, id);
         kid_fmt(id, id_text);
         kznode_put_cluster_id(&json, id_text);
-        e = make_node(k, kzk_path(k, &a, "/cluster"));
+        e = make_node(k, kzk_path(k, &a, KZ_CLUSTER));
         // If another broker is faster, its id is used.
         struct reeve_request q = kzk_create(k, path, json.p, json.n, REEVE_PERSISTENT);
         reeve_call(k->zk, &q, NULL);
@@ -302,7 +276,7 @@ static enum err start_client(struct kzk *k, const struct kzk_options *how)
 static enum err find_root(struct kzk *k)
 {
     struct reeve_result r;
-    enum reeve_error re = reeve_get(k->zk, KZK_ROOT_NODE, NULL, &r);
+    enum reeve_error re = reeve_get(k->zk, KZ_ROOT, NULL, &r);
     enum err e = re && re != REEVE_NO_NODE ? kzk_log_failure(k, &r) : ERR_OK;
     if (!re && r.data) {
         k->root = kzk_root_of(r.data, &k->mem);
@@ -356,7 +330,7 @@ enum err kzk_new_broker_id(struct kzk *k, int32_t *id)
     struct arena a = {0};
     struct reeve_result r;
     enum err e = ERR_OK;
-    if (reeve_set(k->zk, kzk_path(k, &a, "/brokers/seqid"), NULL, 0, REEVE_ANY_VERSION, &r)) {
+    if (reeve_set(k->zk, kzk_path(k, &a, KZ_SEQID), NULL, 0, REEVE_ANY_VERSION, &r)) {
         e = kzk_log_failure(k, &r);
     }
     *id = RESERVED_MAX + r.stat.version;

@@ -15,12 +15,10 @@
 #include "broker/cluster/health/backoff.h"
 #include "broker/cluster/zk/parsed.h"
 #include "broker/cluster/zk/source.h"
+#include "broker/cluster/znodes/layout.h"
 #include "reeve/cache.h"
 
 enum { KZK_RETRY_MS = 500 }; // the delay before a failed operation is retried
-
-#define KZK_REPORTS     "/admin/reeve_reports"
-#define KZK_GENERATIONS "/admin/reeve_generations"
 
 struct kzk_topic {
     struct kname name;     // first
@@ -291,7 +289,6 @@ void kzk_publish_entity(struct kzk *k, const char *path); // ignores paths that 
 void kzk_change_entity(struct kzk *k, struct kcluster_change *change); // takes ownership
 
 // sweep.c: deletes the znodes of entities without settings
-#define KZK_SWEEPS "/config/users" // its version counts the sweeps
 int32_t kzk_sweep_version(const struct kzk *k, struct arena *a);
 void kzk_sweep_put(struct kzk *k, enum kzk_cache cache, const char *path, int32_t version);
 void kzk_sweep_del(struct kzk *k, const char *path); // it need not have been put

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// After each change of the metadata, a broker raises the count in its znode below KZK_STAMPS, and
+// After each change of the metadata, a broker raises the count in its znode below KZ_STAMPS, and
 // then in its log directories (docs/decisions/0038). Nobody else writes that znode, so old
 // controllers never catch up with the directories, however long they run.
 #include <stdlib.h>
@@ -27,7 +27,7 @@ int64_t kzk_era_of(const struct reeve_result *generations)
 void kzk_get_stamp(struct kzk *k, reeve_done_fn *done)
 {
     struct arena a = {0};
-    reeve_get_async(k->zk, kzk_path(k, &a, KZK_STAMPS "/%d", k->self.id), NULL, done, k);
+    reeve_get_async(k->zk, kzk_path(k, &a, "%s/%d", KZ_STAMPS, k->self.id), NULL, done, k);
     arena_fini(&a);
 }
 
@@ -36,7 +36,7 @@ void kzk_note_history(struct kzk *k, const struct reeve_cache_event *ev)
     const struct reeve_cache_node *node = ev->node ? ev->node : ev->old;
     k->stamp.is_due |= !node->stat.ephemeral_owner;
     if (ev->type == REEVE_CACHE_CHANGED && !k->is_visitor &&
-        strcmp(ev->path + strlen(k->root), KZK_GENERATIONS) == 0) {
+        strcmp(ev->path + strlen(k->root), KZ_GENERATIONS) == 0) {
         kzk_verify(k); // another broker has accepted old metadata
     }
 }

@@ -27,7 +27,7 @@ void kzk_on_sightings(struct kzk *k, struct kcluster_change *change)
 
 const char *kzk_suspects_path(const struct kzk *k, struct arena *a, int64_t epoch)
 {
-    return kzk_path(k, a, KZK_REPORTS "/%lld-suspects", (long long)epoch);
+    return kzk_path(k, a, "%s/%lld-suspects", KZ_REPORTS, (long long)epoch);
 }
 
 // The two ends of a bad link do not recover at the same moment. The first one keeps its line
@@ -71,7 +71,7 @@ static void on_probed(void *ctx, const struct reeve_result *r)
 void kzk_probe(struct kzk *k, struct kcluster_change *change)
 {
     struct arena a = {0};
-    const char *path = kzk_path(k, &a, "/brokers/ids/%d", k->self.id);
+    const char *path = kzk_path(k, &a, "%s/%d", KZ_BROKER_IDS, k->self.id);
     if (!k->connected || reeve_exists_async(k->zk, path, NULL, on_probed, change)) {
         kzk_complete(k, change, KERR_REQUEST_TIMED_OUT, NULL, 0);
     }

@@ -26,8 +26,7 @@ struct empty {
 int32_t kzk_sweep_version(const struct kzk *k, struct arena *a)
 {
     struct reeve_stat stat;
-    bool exists =
-        !k->left && kzk_node(k, KZK_CONFIGS, kzk_path(k, a, KZK_SWEEPS), NULL, NULL, &stat);
+    bool exists = !k->left && kzk_node(k, KZK_CONFIGS, kzk_path(k, a, KZ_USERS), NULL, NULL, &stat);
     return exists ? stat.version : REEVE_ANY_VERSION;
 }
 
@@ -103,7 +102,7 @@ static void sweep(void *kzk)
     }
     struct arena a = {0};
     struct reeve_request *parts = arena_alloc(&a, (SWEEP_NODES_MAX + 1) * sizeof(*parts));
-    parts[0] = reeve_request_set(kzk_path(k, &a, KZK_SWEEPS), NULL, 0, kzk_sweep_version(k, &a));
+    parts[0] = reeve_request_set(kzk_path(k, &a, KZ_USERS), NULL, 0, kzk_sweep_version(k, &a));
     size_t n = 1, bytes = 0, at = 0;
     const struct empty *e;
     while (n <= SWEEP_NODES_MAX && bytes < SWEEP_BYTES_MAX &&

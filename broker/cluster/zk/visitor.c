@@ -9,8 +9,7 @@ enum { CLOSE_MS = 100 }; // its session owns no znodes, so a stop of the node ne
 // No broker may have run yet. /brokers stays absent, because it tells that one has.
 static void on_session(void *kzk, const struct reeve_session *s)
 {
-    static const char *const parents[] = {"/admin", "/kafka-acl", "/kafka-acl-extended",
-                                          "/kafka-acl-extended/prefixed"};
+    static const char *const parents[] = {KZ_ADMIN, KZ_ACLS, KZ_EXTENDED_ACLS, KZ_PREFIXED_ACLS};
     struct kzk *k = kzk;
     struct arena a = {0};
     for (size_t i = 0; s->state == REEVE_STATE_CONNECTED && i < sizeof(parents) / sizeof(*parents);

@@ -11,16 +11,16 @@
 enum { READS_MAX = 1000 };
 
 static const char *const cached[KZK_CACHES] = {
-    [KZK_BROKERS] = "/brokers",
-    [KZK_CONFIGS] = "/config",
-    [KZK_ADMIN] = "/admin",
-    [KZK_CONTROLLER] = "/controller",
-    [KZK_ACLS] = "/kafka-acl",
-    [KZK_PREFIXED_ACLS] = "/kafka-acl-extended",
-    [KZK_ISR_CHANGES] = "/isr_change_notification",
-    [KZK_DIR_EVENTS] = "/log_dir_event_notification",
-    [KZK_PRODUCER_IDS] = "/latest_producer_id_block",
-    [KZK_MEMBERS] = KZK_BROKER_COPIES,
+    [KZK_BROKERS] = KZ_BROKERS,
+    [KZK_CONFIGS] = KZ_CONFIG,
+    [KZK_ADMIN] = KZ_ADMIN,
+    [KZK_CONTROLLER] = KZ_CONTROLLER,
+    [KZK_ACLS] = KZ_ACLS,
+    [KZK_PREFIXED_ACLS] = KZ_EXTENDED_ACLS,
+    [KZK_ISR_CHANGES] = KZ_ISR_CHANGES,
+    [KZK_DIR_EVENTS] = KZ_DIR_EVENTS,
+    [KZK_PRODUCER_IDS] = KZ_PRODUCER_IDS,
+    [KZK_MEMBERS] = KZ_MEMBERS,
 };
 
 bool kzk_node(const struct kzk *k, enum kzk_cache cache, const char *path, struct arena *a,
@@ -69,12 +69,11 @@ void kzk_mark_all(struct kzk *k)
     kzk_reconcile_soon(k);
 }
 
-// Returns the component of the path that follows `prefix`, or an empty slice if the prefix differs.
-static struct slice name_after(const char *path, const char *prefix)
+// Returns the component of the path that follows `parent`, or an empty slice if there is none.
+static struct slice name_after(const char *path, const char *parent)
 {
-    size_t n = strlen(prefix);
-    return strncmp(path, prefix, n) == 0 ? slice_of(path + n, strcspn(path + n, "/"))
-                                         : SLICE_LIT("");
+    const char *rest = kznode_below(path, parent);
+    return rest ? slice_of(rest, strcspn(rest, "/")) : SLICE_LIT("");
 }
 
 // An ephemeral znode of the live session was deleted, by an operator or by a new controller.
@@ -115,7 +114,7 @@ bool kzk_parse_topic(const struct kzk *k, struct kzk_topic *t, struct arena *a)
 {
     struct slice data;
     struct reeve_stat stat;
-    const char *path = kzk_path(k, a, "/brokers/topics/%.*s", SLICE_ARG(t->name.name));
+    const char *path = kzk_path(k, a, "%s/%.*s", KZ_TOPICS, SLICE_ARG(t->name.name));
     if (!kzk_node(k, KZK_BROKERS, path, a, &data, &stat)) {
         return false;
     }
@@ -126,7 +125,7 @@ bool kzk_parse_topic(const struct kzk *k, struct kzk_topic *t, struct arena *a)
     }
     kparsed_init(&t->parsed, &topic);
     for (int32_t i = 0; i < topic.partitions_n; i++) {
-        const char *state = arena_fmt(a, "%s/partitions/%d/state", path, i);
+        const char *state = arena_fmt(a, "%s" KZ_STATE_OF, path, i);
         if (kzk_node(k, KZK_BROKERS, state, a, &data, &stat)) {
             parse_state(k, t, i, &(struct reeve_cache_node){(const void *)data.p, data.n, stat});
         }
@@ -165,15 +164,15 @@ static void on_report(struct kzk *k, const char *name, const struct reeve_stat *
 static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
 {
     const char *path = ev->path + strlen(k->root);
-    struct slice topic = name_after(path, "/brokers/topics/");
+    struct slice topic = name_after(path, KZ_TOPICS);
     if (topic.n) {
         struct kzk_topic *t = kzk_mark_topic(k, topic);
         t->changed = true;
         on_topic_node(k, t, (const char *)topic.p + topic.n, ev->node);
         return;
     }
-    topic = name_after(path, "/config/topics/");
-    topic = topic.n ? topic : name_after(path, "/admin/delete_topics/");
+    topic = name_after(path, KZ_TOPIC_CONFIGS);
+    topic = topic.n ? topic : name_after(path, KZ_DELETIONS);
     if (topic.n) {
         kzk_mark_topic(k, topic)->changed = true;
     }
@@ -182,31 +181,30 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
     } else {
         buf_put(&k->deferred_entities, path, strlen(path) + 1);
     }
-    if (k->controller && name_after(path, "/config/brokers/").n) {
+    if (k->controller && name_after(path, KZ_BROKER_CONFIGS).n) {
         kzk_read_defaults(k);
     }
     bool controller = strcmp(path, cached[KZK_CONTROLLER]) == 0;
-    bool registration = name_after(path, "/brokers/ids/").n > 0;
+    bool registration = name_after(path, KZ_BROKER_IDS).n > 0;
     k->controller_dirty |= controller;
-    k->features.is_dirty |= strcmp(path, KZK_FEATURES) == 0;
-    k->brokers_dirty |= strcmp(path, KZK_VOTERS_FILES) == 0;
-    k->brokers_dirty |= registration || strcmp(path, "/brokers/ids") == 0;
-    k->brokers_dirty |= name_after(path, KZK_BROKER_COPIES "/").n > 0;
-    struct slice removal = name_after(path, KZK_REMOVALS "/");
+    k->features.is_dirty |= strcmp(path, KZ_FEATURES) == 0;
+    k->brokers_dirty |= strcmp(path, KZ_VOTERS_FILES) == 0;
+    k->brokers_dirty |= registration || strcmp(path, KZ_BROKER_IDS) == 0;
+    k->brokers_dirty |= name_after(path, KZ_MEMBERS).n > 0;
+    struct slice removal = name_after(path, KZ_REMOVALS);
     if (removal.n && ev->node) {
         int32_t broker = (int32_t)strtol((const char *)removal.p, NULL, 10);
         k->removals_dirty |= broker == k->self.id || !kzk_member(k, broker);
     }
-    k->admin_dirty |= strcmp(path, "/admin/reassign_partitions") == 0 ||
-                      strcmp(path, "/admin/preferred_replica_election") == 0;
-    struct slice report = name_after(path, KZK_REPORTS "/");
+    k->admin_dirty |= strcmp(path, KZ_REASSIGN) == 0 || strcmp(path, KZ_PREFER) == 0;
+    struct slice report = name_after(path, KZ_REPORTS);
     if (report.n) {
         on_report(k, (const char *)report.p, ev->node ? &ev->node->stat : &ev->old->stat);
     }
     k->reports_due |= k->brokers_dirty;
     k->notifications_dirty |=
-        ev->type == REEVE_CACHE_CREATED && (name_after(path, "/isr_change_notification/").n ||
-                                            name_after(path, "/log_dir_event_notification/").n);
+        ev->type == REEVE_CACHE_CREATED &&
+        (name_after(path, KZ_ISR_CHANGES).n || name_after(path, KZ_DIR_EVENTS).n);
     bool is_lost = ev->old && ev->old->stat.ephemeral_owner == k->session &&
                    (!ev->node || ev->node->stat.ephemeral_owner != k->session);
     if (is_lost && k->session && ((controller && k->elected) || (registration && k->registered))) {

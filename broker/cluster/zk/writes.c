@@ -44,9 +44,9 @@ struct kzk_batch *kzk_batch_new(struct kzk *k)
     b->term = k->terms;
     mem_grow((void **)&b->parts, &b->parts_cap, PARTS_FIXED, sizeof(*b->parts));
     b->parts[PART_EPOCH] =
-        kzk_versioned(REEVE_OP_CHECK, kzk_path(k, &b->mem, "/controller_epoch"), k->epoch_version);
+        kzk_versioned(REEVE_OP_CHECK, kzk_path(k, &b->mem, KZ_CONTROLLER_EPOCH), k->epoch_version);
     b->parts[PART_BROKERS] =
-        kzk_versioned(REEVE_OP_CHECK, kzk_path(k, &b->mem, "/brokers/ids"), REEVE_ANY_VERSION);
+        kzk_versioned(REEVE_OP_CHECK, kzk_path(k, &b->mem, KZ_BROKER_IDS), REEVE_ANY_VERSION);
     b->parts_n = PARTS_FIXED;
     return b;
 }
@@ -93,7 +93,7 @@ static void add_state(struct kzk_batch **bp, const struct kctl_write *w)
 {
     struct kzk *k = (*bp)->k;
     struct arena a = {0};
-    const char *all = kzk_path(k, &a, "/brokers/topics/%.*s/partitions", SLICE_ARG(w->topic));
+    const char *all = kzk_path(k, &a, "%s/%.*s" KZ_PARTITIONS, KZ_TOPICS, SLICE_ARG(w->topic));
     if (w->version < 0 && !slice_eq((*bp)->topic, w->topic) &&
         !kzk_node(k, KZK_BROKERS, all, NULL, NULL, NULL)) {
         begin_entry(bp, (struct entry){.is_step = true});
@@ -103,7 +103,7 @@ static void add_state(struct kzk_batch **bp, const struct kctl_write *w)
     begin_entry(bp, (struct entry){.write = *w});
     struct kzk_batch *b = *bp;
     const char *one = arena_fmt(&b->mem, "%s/%d", all, w->partition);
-    const char *path = arena_fmt(&b->mem, "%s/state", one);
+    const char *path = arena_fmt(&b->mem, "%s" KZ_STATE, one);
     if (w->version < 0 && !kzk_node(k, KZK_BROKERS, one, NULL, NULL, NULL)) {
         add_part(b, kzk_create(b->k, one, NULL, 0, REEVE_PERSISTENT));
     }
@@ -160,9 +160,9 @@ static void add_deletion(struct kzk_batch **bp, const struct kctl_write *w)
 {
     struct kzk *k = (*bp)->k;
     struct arena a = {0};
-    const char *path = kzk_path(k, &a, "/brokers/topics/%.*s", SLICE_ARG(w->topic));
-    const char *conf = kzk_path(k, &a, "/config/topics/%.*s", SLICE_ARG(w->topic));
-    const char *request = kzk_path(k, &a, "/admin/delete_topics/%.*s", SLICE_ARG(w->topic));
+    const char *path = kzk_path(k, &a, "%s/%.*s", KZ_TOPICS, SLICE_ARG(w->topic));
+    const char *conf = kzk_path(k, &a, "%s/%.*s", KZ_TOPIC_CONFIGS, SLICE_ARG(w->topic));
+    const char *request = kzk_path(k, &a, "%s/%.*s", KZ_DELETIONS, SLICE_ARG(w->topic));
     delete_below(bp, KZK_BROKERS, path);
     delete_below(bp, KZK_ADMIN, request);
     begin_entry(bp, (struct entry){.write = *w});
@@ -175,7 +175,7 @@ static void add_deletion(struct kzk_batch **bp, const struct kctl_write *w)
     }
     add_removals(*bp, w);
     if (w->skips_brokers) { // see alter_isr() in changes.c
-        const char *topics = kzk_path(k, &(*bp)->mem, "/brokers/topics");
+        const char *topics = kzk_path(k, &(*bp)->mem, KZ_TOPICS);
         add_part(*bp, reeve_request_set(topics, NULL, 0, REEVE_ANY_VERSION));
     }
     arena_fini(&a);
@@ -186,7 +186,7 @@ static void add_assignment(struct kzk_batch **bp, const struct kctl_write *w)
     begin_entry(bp, (struct entry){.write = *w});
     struct buf json = {0};
     kznode_put_topic(&json, w->assignment);
-    set_or_create(*bp, kzk_path((*bp)->k, &(*bp)->mem, "/brokers/topics/%.*s", SLICE_ARG(w->topic)),
+    set_or_create(*bp, kzk_path((*bp)->k, &(*bp)->mem, "%s/%.*s", KZ_TOPICS, SLICE_ARG(w->topic)),
                   &json, w->version);
     add_removals(*bp, w);
     buf_fini(&json);
@@ -222,10 +222,10 @@ void kzk_batch_add(struct kzk_batch **bp, const struct kctl_write *w)
         add_deletion(bp, w);
         break;
     case KCTL_REASSIGNED:
-        add_admin_delete(bp, w, "/admin/reassign_partitions", (*bp)->k->reassign_version);
+        add_admin_delete(bp, w, KZ_REASSIGN, (*bp)->k->reassign_version);
         break;
     case KCTL_PREFERRED:
-        add_admin_delete(bp, w, "/admin/preferred_replica_election", (*bp)->k->prefer_version);
+        add_admin_delete(bp, w, KZ_PREFER, (*bp)->k->prefer_version);
         break;
     }
 }

@@ -263,7 +263,7 @@ int32_t kznode_state_index(const char *below)
 {
     struct slice rest = slice_str(below);
     int32_t i;
-    return take_number(&rest, "/partitions/", &i) && slice_eq_str(rest, "/state") ? i : -1;
+    return take_number(&rest, KZ_PARTITIONS "/", &i) && slice_eq_str(rest, KZ_STATE) ? i : -1;
 }
 
 // A failover changes thousands of states at once, so the form that kznode_put_state() writes is
@@ -711,4 +711,40 @@ void kznode_put_producer_ids(struct buf *b, int32_t broker, int64_t first)
 {
     buf_fmt(b, "{\"version\":1,\"broker\":%d,\"block_start\":\"%lld\",\"block_end\":\"%lld\"}",
             broker, (long long)first, (long long)(first + KCLUSTER_PRODUCER_BLOCK - 1));
+}
+
+// ---- old metadata for newer logs
+
+int64_t kznode_epochs_skipped(int64_t age_s)
+{
+    enum { SKIPPED_MIN = 10000, AGE_MAX_S = 10 * 366 * 24 * 3600 }; // a clock may be wrong
+    return SKIPPED_MIN + (age_s < 0 ? 0 : age_s < AGE_MAX_S ? age_s : AGE_MAX_S);
+}
+
+static void raise_number(struct buf *b, struct slice text, const char *key, int64_t by,
+                         int64_t most)
+{
+    json_t *j = parse(text), *old = json_object_get(j, key);
+    long long n = number_of(old, most);
+    if (n < most - by) {
+        json_t *raised = json_is_string(old) ? json_sprintf("%lld", n + by) : json_integer(n + by);
+        char *all = json_object_set_new(j, key, raised) ? NULL : json_dumps(j, JSON_COMPACT);
+        must(all);
+        buf_put_slice(b, slice_str(all));
+        free(all);
+    }
+    json_decref(j);
+}
+
+void kznode_raise_leader_epoch(struct buf *b, struct slice state, int64_t epochs)
+{
+    raise_number(b, state, "leader_epoch", epochs, KZNODE_EPOCH_MAX);
+}
+
+void kznode_raise_producer_ids(struct buf *b, struct slice block, int64_t epochs)
+{
+    if (number_in(block, "block_end", -1) < 0) {
+        block = SLICE_LIT("{\"version\":1,\"broker\":0,\"block_start\":\"0\",\"block_end\":\"0\"}");
+    }
+    raise_number(b, block, "block_end", epochs * KZNODE_IDS_PER_EPOCH, INT64_MAX);
 }

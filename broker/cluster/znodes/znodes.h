@@ -8,15 +8,9 @@
 
 #include "base/buf.h"
 #include "broker/base/update.h"
+#include "broker/cluster/znodes/layout.h"
 
 enum { KZK_NODE_MAX = 1000 * 1000 }; // bytes of a znode, a little below jute.maxbuffer
-
-// Below it is the last registration of each member of the cluster (members.c).
-#define KZK_BROKER_COPIES "/cluster/brokers"
-#define KZK_KRAFT         "/cluster/kraft" // see broker/cluster/takeover/origin.h
-
-// The stamp of each broker (stamps.c). No cache has it, so a write wakes no other broker.
-#define KZK_STAMPS "/cluster/stamps"
 
 // /brokers/topics/T: the replicas of each partition, its reassignment, and the topic's id.
 bool kznode_get_topic(struct slice text, struct arena *a, struct kcluster_topic *t);
@@ -34,17 +28,12 @@ bool kznode_get_broker(struct slice text, struct arena *a, struct kcluster_broke
 void kznode_put_broker(struct buf *b, const struct kcluster_broker *of, int64_t now_ms);
 
 // The levels of the features and their epoch. Kafka's own znode, /feature, is left alone.
-#define KZK_FEATURES "/admin/reeve_features"
 bool kznode_get_features(struct slice text, struct kfeatures *f);
 void kznode_put_features(struct buf *b, const struct kfeatures *f);
 
-// The children of this znode have the names BROKER-TOPICID-VERSION (removals.c).
-#define KZK_REMOVALS "/admin/reeve_removals"
+// /admin/reeve_removals/R (zk/removals.c)
 bool kznode_get_removal(struct slice text, struct arena *a, struct kcluster_removal *r);
 void kznode_put_removal(struct buf *b, const struct kcluster_removal *r);
-
-// A line of broker/base/common.h for each voter. It counts only while the controllers serve it.
-#define KZK_VOTERS_FILES "/config/reeve_controllers"
 
 // /controller
 bool kznode_get_controller(struct slice text, int32_t *id);
@@ -83,10 +72,19 @@ struct slice kznode_get_stored_id(struct slice text, struct arena *a);
 void kznode_put_cluster_id(struct buf *b, const char *id);
 
 // The path at the end of zookeeper.connect; "" if there is none. A cluster that has moved to the
-// controllers keeps it, and they have it in this znode.
-#define KZK_ROOT_NODE "/cluster/root"
+// controllers keeps it, and they have it in KZ_ROOT.
 char *kzk_root_of(const char *connect, struct arena *a);
 
 // /latest_producer_id_block: the first id that is not allocated.
 int64_t kznode_get_producer_ids(struct slice text); // -1: malformed
 void kznode_put_producer_ids(struct buf *b, int32_t broker, int64_t first);
+
+// ---- old metadata for newer logs
+
+enum { KZNODE_EPOCH_MAX = INT32_MAX / 4 * 3, KZNODE_IDS_PER_EPOCH = 1000000 }; // ids of producers
+
+// Nothing tells how far the counters have come, but no cluster uses an epoch in each second.
+int64_t kznode_epochs_skipped(int64_t age_s);
+// These keep all other members, also unknown ones. They write nothing if the znode must stay.
+void kznode_raise_leader_epoch(struct buf *b, struct slice state, int64_t epochs);
+void kznode_raise_producer_ids(struct buf *b, struct slice block, int64_t epochs);

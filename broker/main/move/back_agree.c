@@ -13,8 +13,6 @@
 #include "broker/main/options.h"
 #include "broker/storage/files/checkpoint.h"
 
-#define REPORTS "/cluster/back"
-
 enum { POLL_MS = 50, HINT_MS = 3000, HINT_AGAIN_MS = 30000, LEAVE_MS = 20000, CLOSE_MS = 200 };
 enum { LEAVE_REQUEST_MS = 2000 };
 enum { HASH_KAFKA = 1, HASH_FORMER }; // coordinator.hash
@@ -78,9 +76,9 @@ static bool read_id(struct agreement *a)
     struct view *v = &a->view;
     struct reeve_result r;
     const char *json = "";
-    bool good = ask(a, REEVE_OP_SYNC, "/", &r) &&
-                get_text(a, KZK_ROOT_NODE, &v->root, &v->id_version) &&
-                get_text(a, arena_fmt(&v->mem, "%s/cluster/id", v->root), &json, &v->id_version);
+    bool good =
+        ask(a, REEVE_OP_SYNC, "/", &r) && get_text(a, KZ_ROOT, &v->root, &v->id_version) &&
+        get_text(a, arena_fmt(&v->mem, "%s%s", v->root, KZ_CLUSTER_ID), &json, &v->id_version);
     reeve_result_fini(&r);
     v->stored_id =
         arena_fmt(&v->mem, "%.*s", SLICE_ARG(kznode_get_stored_id(slice_str(json), &v->mem)));
@@ -99,11 +97,11 @@ static bool read_reports(struct agreement *a)
 {
     struct view *v = &a->view;
     struct reeve_result r;
-    bool good = ask(a, REEVE_OP_CHILDREN, REPORTS, &r);
+    bool good = ask(a, REEVE_OP_CHILDREN, KZ_BACK, &r);
     size_t n = r.children_n;
     const char **paths = arena_alloc(&v->mem, (n + 1) * sizeof(*paths));
     for (size_t i = 0; i < n; i++) {
-        paths[i] = arena_fmt(&v->mem, REPORTS "/%s", r.children[i]);
+        paths[i] = arena_fmt(&v->mem, "%s/%s", KZ_BACK, r.children[i]);
     }
     reeve_result_fini(&r);
     qsort((void *)paths, n, sizeof(*paths), compare_names);
@@ -170,13 +168,13 @@ static void expect_successors(const struct kroll *roll, struct kvoters *missing)
 // Earlier releases keep the members at the top, also in a cluster that has a root.
 static bool list_members(struct agreement *a, struct reeve_result *r)
 {
-    const char *path = arena_fmt(&a->view.mem, "%s" KZK_BROKER_COPIES, a->view.root);
+    const char *path = arena_fmt(&a->view.mem, "%s%s", a->view.root, KZ_MEMBERS);
     bool good = ask(a, REEVE_OP_CHILDREN, path, r);
     if (!good || r->children_n) {
         return good;
     }
     reeve_result_fini(r);
-    return ask(a, REEVE_OP_CHILDREN, KZK_BROKER_COPIES, r);
+    return ask(a, REEVE_OP_CHILDREN, KZ_MEMBERS, r);
 }
 
 // The nodes to wait for are the voters, and all brokers that are not unregistered.
@@ -185,8 +183,9 @@ static bool find_obstacle(struct agreement *a)
     struct view *v = &a->view;
     struct kvoters missing = {0};
     struct reeve_result known = {0}, running = {0};
-    bool good = expect_voters(a, &missing) && list_members(a, &known) &&
-                ask(a, REEVE_OP_CHILDREN, arena_fmt(&v->mem, "%s/brokers/ids", v->root), &running);
+    bool good =
+        expect_voters(a, &missing) && list_members(a, &known) &&
+        ask(a, REEVE_OP_CHILDREN, arena_fmt(&v->mem, "%s%s", v->root, KZ_BROKER_IDS), &running);
     for (size_t i = 0; i < known.children_n; i++) {
         expect(a, strtol(known.children[i], NULL, 10), &missing);
     }
@@ -240,9 +239,9 @@ static void send_report(struct agreement *a)
         call(a, &q, NULL);
     } else {
         struct reeve_result r;
-        struct reeve_request q = reeve_request_create(REPORTS, NULL, 0, REEVE_PERSISTENT);
+        struct reeve_request q = reeve_request_create(KZ_BACK, NULL, 0, REEVE_PERSISTENT);
         call(a, &q, NULL);
-        q = reeve_request_create(arena_fmt(&a->view.mem, REPORTS "/%010d-", a->self.id), text.p,
+        q = reeve_request_create(arena_fmt(&a->view.mem, "%s/%010d-", KZ_BACK, a->self.id), text.p,
                                  text.n, REEVE_EPHEMERAL | REEVE_SEQUENTIAL);
         a->report = call(a, &q, &r) ? NULL : arena_fmt(&a->b->mem, "%s", r.created);
         reeve_result_fini(&r);
@@ -356,11 +355,11 @@ static void raise_fence(struct agreement *a)
     size_t n = v->roll.n;
     if (v->brokers_version >= 0) {
         v->checks[n] =
-            reeve_request_of(REEVE_OP_CHECK, arena_fmt(&v->mem, "%s/brokers/ids", v->root));
+            reeve_request_of(REEVE_OP_CHECK, arena_fmt(&v->mem, "%s%s", v->root, KZ_BROKER_IDS));
         v->checks[n++].version = v->brokers_version;
     }
-    v->checks[n++] = reeve_request_set(arena_fmt(&v->mem, "%s/cluster/id", v->root), json.p, json.n,
-                                       v->id_version);
+    v->checks[n++] = reeve_request_set(arena_fmt(&v->mem, "%s%s", v->root, KZ_CLUSTER_ID), json.p,
+                                       json.n, v->id_version);
     multi.parts = v->checks;
     multi.parts_n = n;
     call(a, &multi, NULL);

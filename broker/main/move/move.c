@@ -101,7 +101,7 @@ static enum err examine(struct move *m, struct side *s, int64_t patience_ms)
     struct reeve_result r = {0};
     struct reeve_request sync = reeve_request_of(REEVE_OP_SYNC, "/");
     re = reeve_call(s->zk, &sync, NULL);
-    re = re ? re : reeve_get(s->zk, path_of(m, "/cluster/id"), NULL, &r);
+    re = re ? re : reeve_get(s->zk, path_of(m, KZ_CLUSTER_ID), NULL, &r);
     if (!re || re == REEVE_NO_NODE) {
         struct slice id = kznode_get_stored_id(slice_of(r.data, r.data_len), &m->mem);
         s->state = !id.n ? EMPTY : kfence_is_up(id) ? FENCED : LIVE;
@@ -147,8 +147,8 @@ static enum err set_id(struct move *m, struct side *s, const char *id, int32_t b
     struct buf json = {0};
     kznode_put_cluster_id(&json, id);
     struct reeve_request parts[] = {
-        reeve_request_of(REEVE_OP_CHECK, path_of(m, "/brokers/ids")),
-        reeve_request_set(path_of(m, "/cluster/id"), json.p, json.n, s->version)};
+        reeve_request_of(REEVE_OP_CHECK, path_of(m, KZ_BROKER_IDS)),
+        reeve_request_set(path_of(m, KZ_CLUSTER_ID), json.p, json.n, s->version)};
     parts[0].version = brokers_version;
     struct reeve_request multi = reeve_request_of(REEVE_OP_MULTI, "/");
     multi.parts = parts;
@@ -174,14 +174,14 @@ static enum err find_unready(struct move *m, const struct side *s, const char **
                              int32_t *brokers_version)
 {
     struct reeve_result ids, r;
-    enum err e = list(m, s, "/brokers/ids", &ids);
+    enum err e = list(m, s, KZ_BROKER_IDS, &ids);
     *broker = NULL;
     *brokers_version = ids.stat.version;
     for (size_t i = 0; !e && !*broker && i < ids.children_n; i++) {
         const char *id = arena_fmt(&m->mem, "%s", ids.children[i]);
         reeve_exists(s->zk, arena_fmt(&m->mem, "%s/%s", ids.path, id), NULL, &r);
-        const char *ready = arena_fmt(&m->mem, "%s/cluster/" SIDES_READY_PREFIX "%" PRIx64, m->root,
-                                      r.stat.ephemeral_owner);
+        const char *ready =
+            arena_fmt(&m->mem, "%s%s%" PRIx64, m->root, KZ_READY, r.stat.ephemeral_owner);
         *broker = reeve_exists(s->zk, ready, NULL, NULL) ? id : NULL;
         reeve_result_fini(&r);
     }
@@ -191,13 +191,14 @@ static enum err find_unready(struct move *m, const struct side *s, const char **
 
 static enum err wait_until_left(struct move *m, const struct side *s)
 {
+    struct slice ready = slice_str(kznode_below(KZ_READY, KZ_CLUSTER));
     enum err e = ERR_OK;
     for (bool is_there = true; is_there && !e;) {
         struct reeve_result r;
-        e = list(m, s, "/cluster", &r);
+        e = list(m, s, KZ_CLUSTER, &r);
         is_there = false;
         for (size_t i = 0; !e && i < r.children_n; i++) {
-            is_there |= slice_has_prefix(slice_str(r.children[i]), SLICE_LIT(SIDES_READY_PREFIX));
+            is_there |= slice_has_prefix(slice_str(r.children[i]), ready);
         }
         reeve_result_fini(&r);
         e = e || !is_there ? e : pause_briefly(m);
@@ -384,7 +385,7 @@ static enum err find_owners(struct move *m, const struct side *s, struct reeve_r
 {
     static const struct reeve_acl creator = {REEVE_PERM_ALL, "auth", ""};
     struct reeve_request q =
-        reeve_request_create("/reeve-move-", NULL, 0, REEVE_EPHEMERAL | REEVE_SEQUENTIAL);
+        reeve_request_create(KZ_MOVE_PROBE, NULL, 0, REEVE_EPHEMERAL | REEVE_SEQUENTIAL);
     q.acl = &creator;
     q.acl_n = 1;
     struct reeve_result made;

@@ -2,7 +2,6 @@
 #include "broker/main/move/tree_copy.h"
 
 #include "broker/cluster/znodes/znodes.h"
-#include "broker/main/sides.h"
 #include "offline/snap_stream.h"
 #include "tree/load.h"
 
@@ -11,24 +10,6 @@
 enum { EPOCHS_SKIPPED = 1000 };
 
 enum acl_id { OPEN = -1, READABLE = 1, SECRET = 2 };
-
-// Kafka: ZkData.SecureRootPaths, and the two that it leaves open.
-static const char *const tops[] = {"admin",
-                                   "brokers",
-                                   "cluster",
-                                   "config",
-                                   "consumers",
-                                   "controller",
-                                   "controller_epoch",
-                                   "delegation_token",
-                                   "feature",
-                                   "isr_change_notification",
-                                   "kafka-acl",
-                                   "kafka-acl-changes",
-                                   "kafka-acl-extended",
-                                   "kafka-acl-extended-changes",
-                                   "latest_producer_id_block",
-                                   "log_dir_event_notification"};
 
 // While requests are pending, only the client's thread uses it.
 struct copying {
@@ -42,16 +23,11 @@ struct copying {
 
 // ---- the tree
 
-// Kafka: ZkData.defaultAcls.
 static enum acl_id acl_of(const struct copying *c, struct slice below_root)
 {
-    if (!c->order->owners_n || slice_has_prefix(below_root, SLICE_LIT("/consumers"))) {
-        return OPEN;
-    }
-    bool is_secret = slice_has_prefix(below_root, SLICE_LIT("/config/users")) ||
-                     slice_has_prefix(below_root, SLICE_LIT("/config/brokers")) ||
-                     slice_has_prefix(below_root, SLICE_LIT("/delegation_token"));
-    return is_secret ? SECRET : READABLE;
+    static const enum acl_id ids[] = {
+        [KZNODE_OPEN] = OPEN, [KZNODE_READABLE] = READABLE, [KZNODE_SECRET] = SECRET};
+    return c->order->owners_n ? ids[kznode_kind_of(below_root)->access] : OPEN;
 }
 
 static void load_acls(struct copying *c, struct arena *mem)
@@ -97,11 +73,11 @@ static void load_frame(struct copying *c)
         }
     }
     if (*root && c->order->is_for_controllers) {
-        if (strncmp(root, "/cluster/", strlen("/cluster/")) != 0 && strcmp(root, "/cluster") != 0) {
-            load_new(c, SLICE_LIT("/cluster"), SLICE_NULL, OPEN);
+        if (!kznode_below(root, KZ_CLUSTER) && strcmp(root, KZ_CLUSTER) != 0) {
+            load_new(c, slice_str(KZ_CLUSTER), SLICE_NULL, OPEN);
         }
-        load_new(c, SLICE_LIT("/cluster/id"), buf_slice(&c->id), OPEN);
-        load_new(c, SLICE_LIT(KZK_ROOT_NODE), slice_str(root), OPEN);
+        load_new(c, slice_str(KZ_CLUSTER_ID), buf_slice(&c->id), OPEN);
+        load_new(c, slice_str(KZ_ROOT), slice_str(root), OPEN);
     }
 }
 
@@ -120,7 +96,7 @@ static void load_result(struct copying *c, const struct reeve_result *r, struct 
                              .cversion = (int32_t)(((int64_t)s->cversion + s->num_children) / 2),
                              .aversion = s->aversion,
                              .ephemeral_owner = s->ephemeral_owner};
-    if (slice_eq_str(below_root, "/cluster/id")) {
+    if (slice_eq_str(below_root, KZ_CLUSTER_ID)) {
         node.data = buf_slice(&c->id);
         node.mzxid = c->order->zxid;
         node.version++;
@@ -187,9 +163,7 @@ static void on_data(void *copying, const struct reeve_result *r)
 {
     struct copying *c = copying;
     struct slice below_root = slice_str(r->path + strlen(c->order->root));
-    bool is_of_side = slice_eq_str(below_root, "/cluster/founding_id") ||
-                      slice_has_prefix(below_root, SLICE_LIT("/cluster/" SIDES_READY_PREFIX));
-    if (is_usable(c, r) && !is_of_side) {
+    if (is_usable(c, r) && kznode_kind_of(below_root)->is_moved) {
         load_result(c, r, below_root);
         if (r->stat.num_children) {
             ask(c, REEVE_OP_CHILDREN, r->path, on_children);
@@ -198,13 +172,20 @@ static void on_data(void *copying, const struct reeve_result *r)
     end_request(c);
 }
 
+static bool is_top(const struct kznode_kind *z)
+{
+    return z->is_moved && !strchr(z->path + 1, '/');
+}
+
 static void begin(void *copying)
 {
     struct copying *c = copying;
     struct arena mem = {0};
     c->pending = 1;
-    for (size_t i = 0; i < sizeof(tops) / sizeof(*tops); i++) {
-        ask(c, REEVE_OP_GET, arena_fmt(&mem, "%s/%s", c->order->root, tops[i]), on_data);
+    for (const struct kznode_kind *z = kznode_kinds; z->path; z++) {
+        if (is_top(z)) {
+            ask(c, REEVE_OP_GET, arena_fmt(&mem, "%s%s", c->order->root, z->path), on_data);
+        }
     }
     if (c->order->other_top) {
         ask(c, REEVE_OP_GET, arena_fmt(&mem, "/%s", c->order->other_top), on_data);
@@ -218,8 +199,8 @@ bool tree_copy_has_top(const char *root, const char *name)
     if (*root) {
         return slice_eq_str(slice_of(root + 1, strcspn(root + 1, "/")), name);
     }
-    for (size_t i = 0; i < sizeof(tops) / sizeof(*tops); i++) {
-        if (strcmp(tops[i], name) == 0) {
+    for (const struct kznode_kind *z = kznode_kinds; z->path; z++) {
+        if (is_top(z) && strcmp(z->path + 1, name) == 0) {
             return true;
         }
     }

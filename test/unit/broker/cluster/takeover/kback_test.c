@@ -10,6 +10,7 @@
 #include "broker/auth/sealed.h"
 #include "broker/cluster/kraft/snapshot.h"
 #include "broker/cluster/takeover/guard.h"
+#include "broker/cluster/znodes/layout.h"
 #include "broker/storage/files/owner.h"
 #include "broker/wire/kid.h"
 #include "test/support/fake_env.h"
@@ -256,6 +257,37 @@ static void test_what_kafka_cannot_take_is_refused(void **state)
     }
 }
 
+// All that the way back makes of a cluster with other data at and below this path.
+static const char *outcome(const char *path, struct arena *mem)
+{
+    static const char *const below[] = {"/1", "/t", "/Topic/t", ""};
+    struct rig r;
+    begin(&r, 1);
+    for (size_t i = 0; i < sizeof(below) / sizeof(*below); i++) {
+        put(&r, arena_fmt(mem, "%s%s", path, below[i]),
+            "{\"partitions\":[{\"topic\":\"t\",\"partition\":0}],\"endpoints\":[\"A://h:1\"]}");
+    }
+    enum err e = run_export(&r, 0);
+    e = e ? e : kback_stage(&r.b, &r.x, r.id);
+    const char *all =
+        e ? "refused" : arena_fmt(mem, "%s %s %zu", r.id, r.x.cluster_id, r.x.notes.n);
+    end(&r);
+    return all;
+}
+
+static void test_the_way_back_reads_what_the_table_says(void **state)
+{
+    (void)state;
+    struct arena mem = {0};
+    const char *usual = outcome("/other", &mem);
+    for (const struct kznode_kind *z = kznode_kinds; z->path; z++) {
+        if ((strcmp(outcome(z->path, &mem), usual) != 0) != z->is_exported) {
+            fail_msg("the way back and the table disagree about %s", z->path);
+        }
+    }
+    arena_fini(&mem);
+}
+
 static void put_acl(struct rig *r, const char *permission, const char *operation, const char *host)
 {
     char json[200];
@@ -470,6 +502,7 @@ int main(void)
         cmocka_unit_test(test_kafka_gets_the_replicas_that_are_whole),
         cmocka_unit_test(test_settings_fit_the_release),
         cmocka_unit_test(test_what_kafka_cannot_take_is_refused),
+        cmocka_unit_test(test_the_way_back_reads_what_the_table_says),
         cmocka_unit_test(test_no_denial_is_lost_on_an_older_kafka),
         cmocka_unit_test(test_folders_that_kafka_cannot_take_are_refused),
         cmocka_unit_test(test_a_fault_at_every_file_call),

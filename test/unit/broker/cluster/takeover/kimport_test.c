@@ -135,10 +135,10 @@ static void counters_go_on_above_kafkas(void **state)
     APPLY(PRODUCER_IDS, producer_ids, .next_producer_id = 5000);
     assert_int_equal(import(), ERR_OK);
     assert_int_equal(kznode_get_producer_ids(znode("/latest_producer_id_block").data), 5000);
-    expect(KZK_FEATURES, "'epoch':91,'levels':{'group.version':0,'transaction.version':2,");
+    expect(KZ_FEATURES, "'epoch':91,'levels':{'group.version':0,'transaction.version':2,");
     struct arena mem = {0};
     struct ktakeover_origin o;
-    assert_true(ktakeover_origin_decode(znode(KTAKEOVER_ORIGIN).data, &mem, &o));
+    assert_true(ktakeover_origin_decode(znode(KZ_KRAFT).data, &mem, &o));
     assert_int_equal(kraft_position_compare(o.end, image.end), 0);
     assert_int_equal(o.levels_n, 2);
     assert_int_equal(o.levels[0].level, KRAFT_LEVEL_MAX);
@@ -190,6 +190,36 @@ static void what_has_no_znode_is_an_obstacle(void **state)
     assert_true(fake_env_logged(f, "/config/topics/t cannot be stored"));
 }
 
+static bool has_kind(const struct kznode_kind *z)
+{
+    struct snapfile_parser p;
+    struct snapfile_value v;
+    snapfile_init(&p, made.snapshot.n);
+    snapfile_feed(&p, buf_slice(&made.snapshot));
+    bool has = false;
+    for (enum snapfile_item item; !has && (item = snapfile_next(&p, &v)) != SNAPFILE_MORE;) {
+        assert_true(item != SNAPFILE_BAD);
+        has = item == SNAPFILE_NODE && kznode_kind_of(v.path) == z;
+    }
+    snapfile_fini(&p);
+    return has;
+}
+
+static void a_takeover_makes_what_the_table_says(void **state)
+{
+    the_records_of_an_entity_share_its_znode(state);
+    struct quota_record_entity client = {S("client-id"), S("c")};
+    APPLY(QUOTA, quota, &client, 1, S("request_percentage"), 1, false);
+    APPLY(CONFIG, config, KRAFT_OF_CLIENT_METRICS, S("m"), S("k"), S("v"));
+    register_broker(1);
+    assert_int_equal(import(), ERR_OK);
+    for (const struct kznode_kind *z = kznode_kinds; z->path; z++) {
+        if (has_kind(z) != z->is_imported) {
+            fail_msg("the takeover and the table disagree about %s", z->path);
+        }
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -199,6 +229,7 @@ int main(void)
         TEST(counters_go_on_above_kafkas),
         TEST(the_records_of_an_entity_share_its_znode),
         TEST(what_has_no_znode_is_an_obstacle),
+        TEST(a_takeover_makes_what_the_table_says),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,7 +17,7 @@ static void a_pause_of_the_service_is_no_silence_of_the_holder(void **state)
     struct arena a = {0};
     char root[] = "";
     struct kzk k = {.zk = crig_client(w, NULL), .root = root};
-    const char *paths[] = {"/brokers", "/brokers/ids", "/admin", KZK_REPORTS,
+    const char *paths[] = {"/brokers", "/brokers/ids", "/admin", KZ_REPORTS,
                            kzk_answer_path(&k, &a, 7)};
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
         assert_int_equal(reeve_create(k.zk, paths[i], "0", 1, 0, NULL), REEVE_OK);

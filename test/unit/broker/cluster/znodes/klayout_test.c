@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/cluster/znodes/layout.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+static void a_znode_has_the_rules_of_its_nearest_row(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *path;
+        int access;
+        bool is_moved;
+    } cases[] = {{"", KZNODE_READABLE, true},
+                 {"/config", KZNODE_READABLE, true},
+                 {"/config/topics/users", KZNODE_READABLE, true},
+                 {"/config/users/a/clients/b", KZNODE_SECRET, true},
+                 {"/config/brokers", KZNODE_SECRET, true},
+                 {"/delegation_token/tokens/a", KZNODE_SECRET, true},
+                 {"/consumers/g/offsets", KZNODE_OPEN, true},
+                 {"/cluster/of_a_later_release", KZNODE_READABLE, true},
+                 {"/cluster/founding_id", KZNODE_READABLE, false},
+                 {"/cluster/ready-1a", KZNODE_READABLE, false}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        const struct kznode_kind *z = kznode_kind_of(slice_str(cases[i].path));
+        assert_int_equal(z->access, cases[i].access);
+        assert_int_equal(z->is_moved, cases[i].is_moved);
+    }
+}
+
+// A move walks down from the rows at the top.
+static void a_move_reaches_each_row(void **state)
+{
+    (void)state;
+    for (const struct kznode_kind *z = kznode_kinds; z->path; z++) {
+        struct slice parent = slice_of(z->path, (size_t)(strrchr(z->path, '/') - z->path));
+        const struct kznode_kind *above = kznode_kind_of(parent);
+        assert_ptr_equal(kznode_kind_of(slice_str(z->path)), z);
+        if (parent.n && !(above->path && slice_eq_str(parent, above->path) && above->is_moved)) {
+            fail_msg("the parent of %s has no row, or is not moved", z->path);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_znode_has_the_rules_of_its_nearest_row),
+        cmocka_unit_test(a_move_reaches_each_row),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
