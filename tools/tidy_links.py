@@ -2,7 +2,10 @@
 """Checks references to the project's own pages: the file and the heading must exist.
 
 There are two forms: `[text](page.md#heading)` in Markdown, relative to the page, and
-`docs/page.md#heading` anywhere else, relative to the top of the repository."""
+`docs/page.md#heading` anywhere else, relative to the top of the repository.
+
+The index of the manual must link to each page. The decisions have an index of their own."""
+import glob
 import os
 import re
 from collections.abc import Iterator
@@ -10,6 +13,8 @@ from collections.abc import Iterator
 MARKDOWN = re.compile(r"\]\(([^)\s]+)\)")
 PLAIN = re.compile(r"(?<![\w/.-])(docs/[\w/.-]+\.md(?:#[\w-]+)?)")
 HEADING = re.compile(r"#+ +(.+)")
+INDEX = "docs/README.md"
+DECISIONS = "docs/decisions/README.md"
 
 
 def anchors(text: str) -> set[str]:
@@ -42,6 +47,12 @@ def references(path: str, text: str) -> Iterator[tuple[int, str]]:
                 yield number, target
 
 
+def index_of(page: str) -> str:
+    """The index that has to list a page of the manual."""
+    is_decision = page != DECISIONS and os.path.dirname(page) == os.path.dirname(DECISIONS)
+    return DECISIONS if is_decision else INDEX
+
+
 class Links:
     """Checks references, and reads each page once."""
 
@@ -60,8 +71,16 @@ class Links:
                 self.pages[page] = set()
         return self.pages[page]
 
+    def _unlisted(self, index: str, text: str) -> list[str]:
+        listed = {index} | {target.partition("#")[0] for _, target in references(index, text)}
+        pages = glob.glob("docs/**/*.md", root_dir=self.top, recursive=True)
+        return sorted(page for page in pages if index_of(page) == index and page not in listed)
+
     def broken(self, path: str, text: str) -> Iterator[tuple[int, str]]:
-        """Line and message for each broken reference in the file."""
+        """Line and message for each broken reference in the file, or missing one in an index."""
+        if path in (INDEX, DECISIONS):
+            for page in self._unlisted(path, text):
+                yield 1, f"{page} is not listed"
         for number, target in references(path, text):
             page, _, heading = target.partition("#")
             known = self._anchors(page)
