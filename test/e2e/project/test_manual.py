@@ -10,6 +10,7 @@ The fence of such a block is "```properties" and one of these labels:
     foreign                   for another program, and not checked
 
 The hosts of example.com, ports and paths are replaced with those of the test.
+A program's output that only looks like settings has the fence "```text".
 """
 import collections
 import os
@@ -140,7 +141,7 @@ def test_a_wrong_key_or_value_is_noticed(machine, label, line):
 
 def test_each_block_of_settings_has_a_label():
     assert [block.place for block in BLOCKS if KEY.search(block.text)
-            and not block.fence.startswith(("properties", "python"))
+            and not block.fence.startswith(("properties", "python", "text"))
             and not block.text.startswith("$ ")] == []
 
 
