@@ -5,6 +5,7 @@
 //
 // Input: a byte of flags, the text of the file up to a NUL, and then requests or responses.
 #include "base/mem.h"
+#include "base/slice_text.h"
 #include "broker/cluster/quorum/parts.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -71,7 +72,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (!size) {
         return 0;
     }
-    struct slice rest = slice_of(data + 1, size - 1), file = kauth_next_field(&rest, 0);
+    struct slice rest = slice_of(data + 1, size - 1), file = slice_cut(&rest, 0);
     set.is_controller = data[0] & IS_CONTROLLER;
     q = (struct kquorum){.env = &env, .set = &set, .id = SELF};
     q.cluster_id[0] = data[0] & HAS_CLUSTER_ID ? 'c' : 0;

@@ -6,6 +6,7 @@
 // first message of a client. c: claims, which get a right signature. s: an encrypted setting.
 #include "broker/auth/jwt.h"
 #include "base/must.h"
+#include "base/slice_text.h"
 #include "broker/auth/auth.h"
 #include "broker/auth/sealed.h"
 #include "test/support/token_kit.h"
@@ -58,7 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     } else if (kind == 's') {
         ksealed_open("secret", rest, &mem);
     } else {
-        struct slice keys = kauth_next_field(&rest, '\n');
+        struct slice keys = slice_cut(&rest, '\n');
         check(keys, rest, &mem);
     }
     arena_fini(&mem);

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/slice_text.h"
 #include "broker/auth/auth.h"
 #include "broker/metadata/rules.h"
 
@@ -71,7 +72,7 @@ bool kauthorizer_is_standard(const struct kauth *auth)
 bool kauthorizer_is_super(const struct kauth *auth, const char *user)
 {
     for (struct slice rest = slice_str(auth->set->super_users); rest.n;) {
-        struct slice one = slice_trim(kauth_next_field(&rest, ';'));
+        struct slice one = slice_trim(slice_cut(&rest, ';'));
         if (slice_has_prefix(one, SLICE_LIT("User:")) && slice_eq_str(slice_skip(one, 5), user)) {
             return true;
         }

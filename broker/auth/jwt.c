@@ -3,6 +3,7 @@
 
 #include <jansson.h>
 
+#include "base/slice_text.h"
 #include "broker/auth/auth.h"
 #include "broker/limits.h"
 
@@ -27,8 +28,8 @@ static const char *split(struct slice token, struct parts *p)
         return "the token is too large (" KLIMIT_NAME(TOKEN_BYTES) ")";
     }
     p->signature = token;
-    p->header = kauth_next_field(&p->signature, '.');
-    p->claims = kauth_next_field(&p->signature, '.');
+    p->header = slice_cut(&p->signature, '.');
+    p->claims = slice_cut(&p->signature, '.');
     if (!p->header.n || !p->claims.n ||
         (p->signature.n && memchr(p->signature.p, '.', p->signature.n))) {
         return "the token is no signed JWT; the issuer may give opaque or encrypted ones";
@@ -256,19 +257,19 @@ static bool is_pair(struct slice key, struct slice value)
 bool jwt_message_read(struct slice text, struct jwt_message *m, struct arena *mem)
 {
     struct slice auth = SLICE_NULL;
-    if (!slice_eq_str(kauth_next_field(&text, ','), "n") ||
-        !read_acts_as(kauth_next_field(&text, ','), &m->acts_as, mem) || text.n < 3 ||
-        text.p[0] != 1 || text.p[text.n - 2] != 1 || text.p[text.n - 1] != 1) {
+    if (!slice_eq_str(slice_cut(&text, ','), "n") ||
+        !read_acts_as(slice_cut(&text, ','), &m->acts_as, mem) || text.n < 3 || text.p[0] != 1 ||
+        text.p[text.n - 2] != 1 || text.p[text.n - 1] != 1) {
         return false;
     }
     for (struct slice pairs = slice_of(text.p + 1, text.n - 2); pairs.n;) {
-        struct slice value = kauth_next_field(&pairs, 1), key = kauth_next_field(&value, '=');
+        struct slice value = slice_cut(&pairs, 1), key = slice_cut(&value, '=');
         if (!is_pair(key, value) || (auth.p && slice_eq_str(key, "auth"))) {
             return false;
         }
         auth = slice_eq_str(key, "auth") ? value : auth;
     }
-    if (!auth.p || !ksetting_same_word(kauth_next_field(&auth, ' '), SLICE_LIT("Bearer"))) {
+    if (!auth.p || !ksetting_same_word(slice_cut(&auth, ' '), SLICE_LIT("Bearer"))) {
         return false;
     }
     while (auth.n && auth.p[0] == ' ') {

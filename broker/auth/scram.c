@@ -5,6 +5,7 @@
 #include <openssl/evp.h>
 
 #include "base/base64.h"
+#include "base/slice_text.h"
 #include "broker/auth/auth.h"
 
 enum { ITERATIONS_MAX = 1000000 }; // The most that a server may demand; it takes about a second.
@@ -37,7 +38,7 @@ static struct slice take_attribute(struct slice *rest, uint8_t name)
     if (rest->n < 2 || rest->p[0] != name || rest->p[1] != '=') {
         return SLICE_NULL;
     }
-    return slice_skip(kauth_next_field(rest, ','), 2);
+    return slice_skip(slice_cut(rest, ','), 2);
 }
 
 static int32_t read_number(struct slice s)
@@ -74,7 +75,7 @@ bool scram_keys_read(struct scram_keys *k, enum scram_digest digest, struct slic
     struct slice stored = SLICE_NULL, server = SLICE_NULL;
     *k = (struct scram_keys){0};
     while (text.n) {
-        struct slice value = kauth_next_field(&text, ','), name = kauth_next_field(&value, '=');
+        struct slice value = slice_cut(&text, ','), name = slice_cut(&value, '=');
         if (slice_eq_str(name, "salt")) {
             k->salt = value;
         } else if (slice_eq_str(name, "stored_key")) {

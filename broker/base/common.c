@@ -3,6 +3,8 @@
 
 #include <inttypes.h>
 
+#include "base/slice_text.h"
+
 enum kind { NUMBER, FLAG, OWN_NUMBER, OWN_FLAG, OWN_PRESENCE };
 enum { ALL_ROLES = KCOMMON_BROKER | KCOMMON_CONTROLLER, VALUES_SHOWN = 5, NODES_SHOWN = 10 };
 
@@ -37,23 +39,12 @@ void kcommon_encode(struct buf *b, const struct kcommon_file *f)
     }
 }
 
-static struct slice take_until(struct slice *text, uint8_t separator)
-{
-    size_t n = 0;
-    while (n < text->n && text->p[n] != separator) {
-        n++;
-    }
-    struct slice head = slice_of(text->p, n);
-    *text = n < text->n ? slice_skip(*text, n + 1) : SLICE_NULL;
-    return head;
-}
-
 // A number above INT32_MAX counts as that.
 static int64_t find_number(struct slice line, const char *name)
 {
     while (line.n) {
-        struct slice digits = take_until(&line, ',');
-        bool is_found = slice_eq_str(take_until(&digits, '='), name) && digits.n;
+        struct slice digits = slice_cut(&line, ',');
+        bool is_found = slice_eq_str(slice_cut(&digits, '='), name) && digits.n;
         int64_t number = 0;
         for (size_t i = 0; is_found && i < digits.n; i++) {
             is_found = digits.p[i] >= '0' && digits.p[i] <= '9';
@@ -69,7 +60,7 @@ static int64_t find_number(struct slice line, const char *name)
 
 struct kcommon_file kcommon_decode(struct slice *lines)
 {
-    struct slice line = take_until(lines, '\n');
+    struct slice line = slice_cut(lines, '\n');
     int64_t id = find_number(line, "node"), roles = find_number(line, "roles");
     struct kcommon_file f = {.id = (int32_t)id,
                              .roles = id < 0 || roles < 0 ? 0 : (int32_t)roles & ALL_ROLES};

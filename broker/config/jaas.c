@@ -6,6 +6,7 @@
 // Kafka ignores sasl.jaas.config without a mechanism. This broker uses it as the last resort.
 #include "broker/config/jaas.h"
 
+#include "base/slice_text.h"
 #include "broker/config/listeners.h"
 #include "broker/config/oauth.h"
 #include "broker/limits.h"
@@ -53,12 +54,6 @@ struct slice ksasl_password(const struct ksasl *s, struct slice user)
 
 // ---- login modules
 
-static bool ends_with(struct slice s, const char *end)
-{
-    size_t n = strlen(end);
-    return s.n >= n && memcmp(s.p + s.n - n, end, n) == 0;
-}
-
 static void read_plain_users(struct ksettings *s, struct ksasl *to, const struct jaas_module *m)
 {
     static const struct slice prefix = SLICE_LIT("user_");
@@ -91,7 +86,7 @@ static bool read_section(struct ksettings *s, struct ksasl *to, enum ksasl_mecha
     bool any = false;
     for (size_t i = 0; section && i < section->n; i++) {
         const struct jaas_module *module = &section->modules[i];
-        if (!ends_with(module->class, mechanisms[m].module)) {
+        if (!slice_ends_with(module->class, mechanisms[m].module)) {
             continue;
         }
         any = true;

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/base64.h"
+#include "base/slice_text.h"
 #include "broker/config/listeners.h"
 #include "broker/config/tls.h"
 
@@ -16,12 +17,6 @@
 enum { REFRESH_MIN_MS = 1000, REFRESH_MAX_MS = 7 * 86400 * 1000 };
 
 static const char handler_key[] = "oauthbearer.sasl.server.callback.handler.class";
-
-static bool ends_with(const char *text, const char *end)
-{
-    size_t n = strlen(text), end_n = strlen(end);
-    return n >= end_n && strcmp(text + n - end_n, end) == 0;
-}
 
 // Until 3.3 the classes were in the package `secured`.
 static bool is_class(const char *value, const char *name)
@@ -39,7 +34,7 @@ bool koauth_is_named(const struct ksettings *s)
 {
     for (size_t i = 0; i < s->given_n; i++) {
         const struct kgiven *g = s->given[i];
-        bool lists = ends_with(g->key, "sasl.enabled.mechanisms") ||
+        bool lists = slice_ends_with(slice_str(g->key), "sasl.enabled.mechanisms") ||
                      slice_has_prefix(g->name.name, SLICE_LIT("sasl.mechanism."));
         if (lists && !g->later && strstr(g->value, "OAUTHBEARER")) {
             return true;
@@ -50,7 +45,7 @@ bool koauth_is_named(const struct ksettings *s)
 
 bool koauth_is_validator(const struct kgiven *g)
 {
-    return ends_with(g->key, handler_key) &&
+    return slice_ends_with(slice_str(g->key), handler_key) &&
            is_class(g->value, "OAuthBearerValidatorCallbackHandler");
 }
 

@@ -5,6 +5,7 @@
 #include <float.h>
 #include <stdlib.h>
 
+#include "base/slice_text.h"
 #include "broker/config/settings.h"
 
 // For a CHOICE, the column max holds the list of words instead of a number.
@@ -138,11 +139,7 @@ static bool read_real(struct slice text, double *v)
 
 struct slice ksetting_next_word(struct slice *list, char separator)
 {
-    const uint8_t *end = list->n ? memchr(list->p, separator, list->n) : NULL;
-    size_t n = end ? (size_t)(end - list->p) : list->n;
-    struct slice word = slice_trim(slice_head(*list, n));
-    *list = slice_skip(*list, n + (end != NULL));
-    return word;
+    return slice_trim(slice_cut(list, separator));
 }
 
 bool ksetting_same_word(struct slice a, struct slice b)
@@ -195,14 +192,9 @@ bool ksetting_is_host(struct slice text)
 
 static bool read_port(struct slice text, uint16_t *port)
 {
-    unsigned v = 0;
-    for (size_t i = 0; i < text.n; i++) {
-        if (!is_digit(text.p[i]) || (v = v * 10 + text.p[i] - '0') > UINT16_MAX) {
-            return false;
-        }
-    }
-    *port = (uint16_t)v;
-    return text.n > 0;
+    int64_t v = slice_number_or(text, UINT16_MAX, -1);
+    *port = (uint16_t)(v < 0 ? 0 : v);
+    return v >= 0;
 }
 
 bool ksetting_read_address(struct slice text, struct slice *scheme, struct slice *host,

@@ -2,6 +2,7 @@
 #include "broker/metadata/acl.h"
 
 #include "base/ip.h"
+#include "base/slice_text.h"
 
 static const char *const resources[KACL_RESOURCES] = {
     [KACL_TOPIC] = "Topic",           [KACL_GROUP] = "Group",
@@ -99,18 +100,9 @@ bool kacl_decide(const struct kacl_case *c, bool everyone)
 
 // ---- text
 
-// Returns the text before the first separator, and leaves the text after it in *rest.
-static struct slice cut(struct slice *rest, char separator)
-{
-    const uint8_t *end = rest->n ? memchr(rest->p, separator, rest->n) : NULL;
-    struct slice word = slice_head(*rest, end ? (size_t)(end - rest->p) : rest->n);
-    *rest = slice_skip(*rest, word.n + (end != NULL));
-    return word;
-}
-
 bool kacl_read(struct slice principal, struct slice text, struct kacl *to)
 {
-    struct slice permission = cut(&text, ' '), operation = cut(&text, ' ');
+    struct slice permission = slice_cut(&text, ' '), operation = slice_cut(&text, ' ');
     *to = (struct kacl){.principal = principal, .host = text};
     to->permission = slice_eq_str(permission, "Allow")  ? KACL_ALLOW
                      : slice_eq_str(permission, "Deny") ? KACL_DENY
@@ -150,7 +142,7 @@ bool kacl_read_path(struct slice path, struct kacl_target *t)
     }
     struct slice rest = slice_skip(path, is_prefixed ? prefixed.n : literal.n);
     bool has_name = memchr(rest.p, '/', rest.n);
-    struct slice type = cut(&rest, '/');
+    struct slice type = slice_cut(&rest, '/');
     *t = (struct kacl_target){0, is_prefixed ? KACL_PREFIXED : KACL_LITERAL, rest};
     for (int i = KACL_TOPIC; i < KACL_RESOURCES; i++) {
         if (slice_eq_str(type, kacl_resource_name((int8_t)i))) {

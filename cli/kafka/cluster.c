@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/slice_text.h"
 #include "broker/outbound/os/java_options.h"
 #include "broker/outbound/os/own_client.h"
 #include "cli/kafka/rows.h"
@@ -44,15 +45,12 @@ static bool is_name(const char *name)
     return n > 0 && n <= NAME_LEN_MAX && !name[n];
 }
 
-static bool ends_with(const char *text, const char *end)
-{
-    return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
-}
-
 static const char *without_suffix(struct kshell *k, const char *file)
 {
-    return arena_fmt(&k->mem, "%.*s",
-                     (int)(strlen(file) - (ends_with(file, SUFFIX) ? strlen(SUFFIX) : 0)), file);
+    return arena_fmt(
+        &k->mem, "%.*s",
+        (int)(strlen(file) - (slice_ends_with(slice_str(file), SUFFIX) ? strlen(SUFFIX) : 0)),
+        file);
 }
 
 static int fail(struct kshell *k, const char *path)
@@ -97,7 +95,7 @@ const char **kclusters_names(struct kshell *k)
     const char **names = arena_zalloc(&k->mem, (size_t)(n + 2) * sizeof(*names)), **end = names;
     for (int i = 0; i < n; i++) {
         const char *name = without_suffix(k, files[i]->d_name);
-        if (ends_with(files[i]->d_name, SUFFIX) && is_name(name)) {
+        if (slice_ends_with(slice_str(files[i]->d_name), SUFFIX) && is_name(name)) {
             *end++ = name;
         }
         free(files[i]);
@@ -143,7 +141,8 @@ static const char *saved_value(struct kshell *k, const struct kgiven *g)
 {
     char here[PATH_MAX];
     const char *v = g->written;
-    bool is_path = ends_with(g->key, ".location") || ends_with(g->key, ".keytab");
+    bool is_path = slice_ends_with(slice_str(g->key), ".location") ||
+                   slice_ends_with(slice_str(g->key), ".keytab");
     bool is_relative = is_path && *v && *v != '/' && *v != '$' && strcmp(v, "probe") != 0;
     return is_relative && getcwd(here, sizeof(here)) ? arena_fmt(&k->mem, "%s/%s", here, v) : v;
 }
@@ -158,7 +157,7 @@ static int put_settings(struct kshell *k, struct buf *text)
             continue;
         }
         if (slice_trim(slice_str(g->written)).n < strlen(g->written) &&
-            ends_with(g->key, "password")) {
+            slice_ends_with(slice_str(g->key), "password")) {
             return kshell_refuse(k, "a file cannot hold the blanks around %s", g->key);
         }
         put_escaped(text, g->key, "\\ :=#!");

@@ -8,17 +8,13 @@
 #include <inttypes.h>
 
 #include "base/properties.h"
+#include "base/slice_text.h"
 #include "broker/operate/manage/setting_value.h"
 #include "broker/operate/manage/topics.h"
 #include "cli/decode.h"
 #include "cli/spelling.h"
 
 enum { FILE_BYTES_MAX = 1 << 20 };
-
-static bool ends_with(struct slice s, const char *end)
-{
-    return s.n >= strlen(end) && slice_eq_str(slice_skip(s, s.n - strlen(end)), end);
-}
 
 bool kshell_is_default(const struct kmanage_setting *s)
 {
@@ -30,9 +26,9 @@ const char *kshell_value_text(struct kshell *k, const struct kmanage_setting *s)
     const char *text = s->is_sensitive ? "(secret)" : kshell_text(k, s->value), *plain = NULL;
     int64_t v;
     if (parse_i64(text, 1024, INT64_MAX - 1, &v)) {
-        plain = ends_with(s->name, ".ms")      ? kshell_duration_text(k, v)
-                : ends_with(s->name, ".bytes") ? kshell_bytes_text(k, v)
-                                               : NULL;
+        plain = slice_ends_with(s->name, ".ms")      ? kshell_duration_text(k, v)
+                : slice_ends_with(s->name, ".bytes") ? kshell_bytes_text(k, v)
+                                                     : NULL;
     }
     return plain ? arena_fmt(&k->mem, "%s (%s)", text, plain) : text;
 }
@@ -45,7 +41,7 @@ static bool read_value(struct kshell *k, struct kmanage_edit *e)
         kshell_usage(k, "%s", why);
     } else if (given.n == 0) {
         out_note(&k->out, "%s gets an empty value, and not its default", name);
-    } else if (ends_with(e->name, "retention.ms") && ends_with(given, "m")) {
+    } else if (slice_ends_with(e->name, "retention.ms") && slice_ends_with(given, "m")) {
         out_note(&k->out, "%s=%s is in minutes, and not in months", name, kshell_text(k, given));
     }
     return !why;

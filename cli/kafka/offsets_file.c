@@ -3,6 +3,8 @@
 
 #include <strings.h>
 
+#include "base/slice_text.h"
+
 static struct slice take_line(struct slice *text)
 {
     size_t n = 0;
@@ -48,20 +50,6 @@ static bool is_group(struct slice field, struct slice group)
     return n == group.n;
 }
 
-// -1: it is no number between 0 and `max`.
-static int64_t number_of(struct slice s, int64_t max)
-{
-    int64_t v = s.n > 0 ? 0 : -1;
-    for (size_t i = 0; i < s.n; i++) {
-        int digit = s.p[i] - '0';
-        if (digit < 0 || digit > 9 || v > (max - digit) / 10) {
-            return -1;
-        }
-        v = v * 10 + digit;
-    }
-    return v;
-}
-
 struct row {
     uint8_t separator;
     struct slice group, topic; // the group is null if there are three fields
@@ -75,9 +63,9 @@ static struct row split(struct slice line)
     for (size_t i = 0; i < line.n; i++) {
         r.separator = strchr(",;\t", line.p[i]) ? line.p[i] : r.separator;
     }
-    r.offset = number_of(take_field(&line, r.separator), INT64_MAX);
+    r.offset = slice_number_or(take_field(&line, r.separator), INT64_MAX, -1);
     struct slice second = take_field(&line, r.separator);
-    r.partition = number_of(second, INT32_MAX);
+    r.partition = slice_number_or(second, INT32_MAX, -1);
     r.topic = take_field(&line, r.separator);
     r.group = slice_trim(line);
     r.is_title =

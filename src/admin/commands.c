@@ -7,6 +7,7 @@
 
 #include "admin/command_members.h"
 #include "base/json.h"
+#include "base/slice_text.h"
 #include "http/http_head.h"
 
 struct answer {
@@ -124,7 +125,7 @@ static void put_set_trace_mask(struct answer *a)
     struct slice given = buf_slice(&text);
     bool minus = given.n && given.p[0] == '-';
     int64_t mask;
-    if (members_parse_number(slice_skip(given, minus), INT64_MAX, &mask)) {
+    if (slice_number(slice_skip(given, minus), INT64_MAX, &mask)) {
         serve_set_trace_mask(a->v->serve, minus ? -mask : mask);
         put_get_trace_mask(a);
     } else {

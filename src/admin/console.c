@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/json.h"
+#include "base/slice_text.h"
 #include "config/address.h"
 #include "serve/auth.h"
 #include "tree/read.h"
@@ -178,7 +179,7 @@ static void put_status(const struct admin_view *v, const struct admin_history *h
     struct buf after = {0};
     int64_t from = 0;
     if (http_param(r->query, "after", &after)) {
-        (void)members_parse_number(buf_slice(&after), INT64_MAX, &from);
+        (void)slice_number(buf_slice(&after), INT64_MAX, &from);
     }
     buf_fini(&after);
     json_begin_object(j, NULL);
@@ -378,7 +379,7 @@ static int64_t number(struct slice query, const char *name, int64_t most, int64_
 {
     struct buf text = {0};
     int64_t n = otherwise;
-    if (!http_param(query, name, &text) || !members_parse_number(buf_slice(&text), most, &n)) {
+    if (!http_param(query, name, &text) || !slice_number(buf_slice(&text), most, &n)) {
         n = otherwise;
     }
     buf_fini(&text);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "admin/console_talk.h"
 
+#include "base/slice_text.h"
 #include "wire/jute.h"
 #include "wire/ops.h"
 
@@ -85,15 +86,8 @@ struct wish {
 
 static bool parse_version(struct slice s, int32_t *version)
 {
-    int64_t v = 0;
-    for (size_t i = 0; i < s.n; i++) {
-        if (s.p[i] < '0' || s.p[i] > '9' || v > INT32_MAX) {
-            return false;
-        }
-        v = v * 10 + s.p[i] - '0';
-    }
-    *version = s.n ? (int32_t)v : -1;
-    return v <= INT32_MAX;
+    *version = (int32_t)slice_number_or(s, INT32_MAX, -1);
+    return *version >= 0 || !s.n;
 }
 
 static const char *put_wish(struct slice what, const struct wish *w, struct buf *b)

@@ -2,21 +2,7 @@
 #include "base/ip.h"
 
 #include "base/hex.h"
-
-enum { NUMBER_MAX = 100000 };
-
-// Parses decimal digits. -1: the text has other characters, or the number is above `max`.
-static int number(struct slice s, int max)
-{
-    int v = 0;
-    for (size_t i = 0; i < s.n; i++) {
-        if (s.p[i] < '0' || s.p[i] > '9' || v > NUMBER_MAX) {
-            return -1;
-        }
-        v = v * 10 + (s.p[i] - '0');
-    }
-    return s.n && v <= max ? v : -1;
-}
+#include "base/slice_text.h"
 
 // Returns the text before the first c. *rest becomes the text after it, or null if there is none.
 static struct slice cut(struct slice *rest, char c)
@@ -33,7 +19,7 @@ static bool parse_v4(struct slice s, uint8_t *ip)
         if (!s.p) {
             return false;
         }
-        int v = number(cut(&s, '.'), 255);
+        int v = (int)slice_number_or(cut(&s, '.'), 255, -1);
         if (v < 0) {
             return false;
         }
@@ -103,7 +89,7 @@ bool ip_parse_net(struct slice text, struct ip_net *out)
         return false;
     }
     if (bits.p) {
-        out->bits = number(bits, out->len * 8);
+        out->bits = (int)slice_number_or(bits, out->len * 8, -1);
     }
     return out->bits >= 0;
 }

@@ -7,6 +7,7 @@
 
 #include "base/must.h"
 #include "base/slice.h"
+#include "base/slice_text.h"
 #include "wire/path.h"
 
 static enum reeve_error bad(char *why, size_t why_n, const char *what, struct slice s)
@@ -18,15 +19,8 @@ static enum reeve_error bad(char *why, size_t why_n, const char *what, struct sl
 
 static bool parse_port(struct slice s, uint16_t *port)
 {
-    uint32_t v = 0;
-    for (size_t i = 0; i < s.n; i++) {
-        if (s.p[i] < '0' || s.p[i] > '9' || v > UINT16_MAX) {
-            return false;
-        }
-        v = v * 10 + (uint32_t)(s.p[i] - '0');
-    }
-    *port = (uint16_t)v;
-    return s.n && v >= 1 && v <= UINT16_MAX;
+    *port = (uint16_t)slice_number_or(s, UINT16_MAX, 0);
+    return *port != 0;
 }
 
 static const uint8_t *find(struct slice s, char c)
@@ -74,20 +68,11 @@ static const char *parse_host(struct slice s, struct host *h)
     return NULL;
 }
 
-static struct slice cut_item(struct slice *rest)
-{
-    const uint8_t *comma = find(*rest, ',');
-    size_t n = comma ? (size_t)(comma - rest->p) : rest->n;
-    struct slice item = slice_trim(slice_head(*rest, n));
-    *rest = slice_skip(*rest, comma ? n + 1 : n);
-    return item;
-}
-
 static size_t count_items(struct slice s)
 {
     size_t n = 0;
     while (s.n) {
-        n += cut_item(&s).n != 0;
+        n += slice_trim(slice_cut(&s, ',')).n != 0;
     }
     return n;
 }
@@ -116,7 +101,7 @@ static enum reeve_error parse_list(struct hosts *h, struct slice s, struct host 
     }
     *n = 0;
     while (s.n) {
-        struct slice item = cut_item(&s);
+        struct slice item = slice_trim(slice_cut(&s, ','));
         const char *wrong = item.n ? parse_host(item, &list[*n]) : NULL;
         if (wrong) {
             alloc_put(&h->allocator, list);

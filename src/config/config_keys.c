@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/slice_text.h"
+
 #define ANY INT64_MIN
 
 #define NUMBER(def, min, max)          .num = (def), .lo = (min), .hi = (max)
@@ -106,54 +108,16 @@ const struct config_key *config_key_of_property(struct slice property)
 
 // ---- the most similar key
 
-static uint8_t lower(uint8_t c)
-{
-    return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 32) : c;
-}
-
-static size_t min3(size_t a, size_t b, size_t c)
-{
-    size_t m = a < b ? a : b;
-    return m < c ? m : c;
-}
-
-enum { KEY_MAX = 64 };
-
-// The number of letters to change, add, drop or swap to get from one key to the other, ignoring
-// case.
-static size_t distance(struct slice a, const char *key)
-{
-    size_t n = strlen(key);
-    size_t d[3][KEY_MAX + 1];
-    must(n <= KEY_MAX);
-    for (size_t j = 0; j <= n; j++) {
-        d[0][j] = j;
-    }
-    for (size_t i = 1; i <= a.n; i++) {
-        size_t *now = d[i % 3], *up = d[(i + 2) % 3], *up2 = d[(i + 1) % 3];
-        now[0] = i;
-        for (size_t j = 1; j <= n; j++) {
-            uint8_t x = lower(a.p[i - 1]), y = lower((uint8_t)key[j - 1]);
-            now[j] = min3(up[j] + 1, now[j - 1] + 1, up[j - 1] + (x != y));
-            if (i > 1 && j > 1 && x == lower((uint8_t)key[j - 2]) && lower(a.p[i - 2]) == y &&
-                up2[j - 2] + 1 < now[j]) {
-                now[j] = up2[j - 2] + 1;
-            }
-        }
-    }
-    return d[a.n % 3][n];
-}
-
 const char *config_key_nearest(struct slice key)
 {
     const char *best = NULL;
     size_t best_d = 2 + key.n / 4;
-    for (size_t i = 0; i < config_keys_n && key.n <= KEY_MAX; i++) {
+    for (size_t i = 0; i < config_keys_n && key.n <= SLICE_NAME_MAX; i++) {
         size_t n = strlen(config_keys[i].key);
         if ((n > key.n ? n - key.n : key.n - n) >= best_d) {
             continue; // too long or too short, whatever the letters are
         }
-        size_t d = distance(key, config_keys[i].key);
+        size_t d = slice_distance(key, config_keys[i].key);
         if (d < best_d) {
             best_d = d;
             best = config_keys[i].key;

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "base/properties.h"
+#include "base/slice_text.h"
 #include "config/config_internal.h"
 #include "config/dynconfig.h"
 #include "config/dynconfig_internal.h"
@@ -83,7 +84,7 @@ static struct slice first_line(const struct load *l, const char *path, struct sl
 static enum err parse_myid(const struct load *l, const char *path, struct slice text)
 {
     struct slice line = first_line(l, path, text);
-    if (!members_parse_number(line, INT64_MAX, &l->s->sid)) {
+    if (!slice_number(line, INT64_MAX, &l->s->sid)) {
         size_t shown = line.n < 40 ? line.n : 40;
         buf_fmt(l->why,
                 "%s: its first line is \"%.*s\"; it must be this server's number, the N "

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/hex.h"
+#include "base/slice_text.h"
 
 enum { CHUNK_LINE_MAX = 256, CHUNK_DIGITS_MAX = 15 };
 
@@ -177,14 +178,10 @@ static bool lists(struct slice list, const char *word)
 
 static bool parse_length(struct slice s, uint64_t *length)
 {
-    *length = 0;
-    for (size_t i = 0; i < s.n; i++) {
-        if (s.p[i] < '0' || s.p[i] > '9') {
-            return false;
-        }
-        *length = *length * 10 + (uint64_t)(s.p[i] - '0');
-    }
-    return s.n > 0 && s.n <= 18;
+    int64_t n = 0;
+    bool is_valid = s.n <= 18 && slice_number(s, INT64_MAX, &n);
+    *length = (uint64_t)n;
+    return is_valid;
 }
 
 static int check_fields(struct http_head *h)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/buf.h"
+#include "base/slice_text.h"
 
 static enum err put_line(struct members *m, struct slice line)
 {
@@ -43,7 +44,7 @@ static enum err put_known(struct members *m, struct slice line)
 static enum err leave(struct members *m, struct slice sid)
 {
     int64_t id;
-    if (!members_parse_number(sid, INT64_MAX, &id)) {
+    if (!slice_number(sid, INT64_MAX, &id)) {
         return ERR_INVALID;
     }
     members_remove(m, id);

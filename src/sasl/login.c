@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "base/slice_text.h"
+
 static const char digest_class[] = "org.apache.zookeeper.server.auth.DigestLoginModule";
 
 static void set(char **at, const struct jaas_module *m, const char *key)
@@ -12,12 +14,6 @@ static void set(char **at, const struct jaas_module *m, const char *key)
         mem_free(*at);
         *at = mem_text(value);
     }
-}
-
-static bool ends_with(struct slice s, const char *end)
-{
-    size_t n = strlen(end);
-    return s.n >= n && memcmp(s.p + s.n - n, end, n) == 0;
 }
 
 static void add_users(struct login *l, const struct jaas_module *m)
@@ -53,12 +49,12 @@ static enum err read_module(struct login *l, const struct jaas *j, const struct 
 {
     add_users(l, m); // of every module, as Apache's server does
     // Guides for Kafka often have its class here. Apache reads only the options.
-    if (slice_eq_str(m->class, digest_class) || ends_with(m->class, ".PlainLoginModule")) {
+    if (slice_eq_str(m->class, digest_class) || slice_ends_with(m->class, ".PlainLoginModule")) {
         set(&l->self.name, m, "username");
         set(&l->self.password, m, "password");
         return ERR_OK;
     }
-    if (ends_with(m->class, ".Krb5LoginModule")) { // Oracle's and IBM's classes
+    if (slice_ends_with(m->class, ".Krb5LoginModule")) { // Oracle's and IBM's classes
         read_kerberos(l, m);
         return ERR_OK;
     }

@@ -113,8 +113,6 @@ bool members_is_quorum(const struct members *m, uint64_t voters);
 // Java's equals: the same version, or the same servers, addresses, types, groups and weights.
 bool members_equal(const struct members *a, const struct members *b);
 
-// Parses a decimal number as Java's Long.parseLong does, without a sign and at most `max`.
-bool members_parse_number(struct slice s, int64_t max, int64_t *value);
 // Splits "host:part:part" or "[v6]:part" at its colons, as Java's ConfigUtils.getHostAndPort:
 // brackets are removed and empty parts at the end are dropped. Returns the number of parts, or 0 if
 // the brackets are broken. Parts beyond `max` are counted but not stored.

@@ -4,34 +4,13 @@
 // QuorumServer, QuorumMaj and QuorumHierarchical. The text comes from files and from peers.
 #include "base/hex.h"
 #include "base/properties.h"
+#include "base/slice_text.h"
 #include "wire/members.h"
 
 enum {
     ADDRESS_PARTS = 4, // host:quorum:election:type
     WEIGHT_MAX = 1 << 30
 };
-
-bool members_parse_number(struct slice s, int64_t max, int64_t *value)
-{
-    int64_t v = 0;
-    for (size_t i = 0; i < s.n; i++) {
-        if (s.p[i] < '0' || s.p[i] > '9' || v > (max - (s.p[i] - '0')) / 10) {
-            return false;
-        }
-        v = v * 10 + (s.p[i] - '0');
-    }
-    *value = v;
-    return s.n > 0;
-}
-
-// Returns the text before the next `sep` and removes both from *rest.
-static struct slice take_until(struct slice *rest, char sep)
-{
-    const uint8_t *at = rest->n ? memchr(rest->p, sep, rest->n) : NULL;
-    struct slice part = slice_head(*rest, at ? (size_t)(at - rest->p) : rest->n);
-    *rest = slice_skip(*rest, part.n + (at ? 1 : 0));
-    return part;
-}
 
 static struct slice trim_end(struct slice s, char c)
 {
@@ -62,7 +41,7 @@ size_t members_split_address(struct slice s, struct slice *parts, size_t max)
     }
     s = trim_end(s, ':');
     while (s.n) {
-        struct slice part = take_until(&s, ':');
+        struct slice part = slice_cut(&s, ':');
         if (n < max) {
             parts[n] = part;
         }
@@ -74,7 +53,7 @@ size_t members_split_address(struct slice s, struct slice *parts, size_t max)
 static bool parse_port(struct slice s, uint16_t *port)
 {
     int64_t v;
-    bool ok = members_parse_number(s, UINT16_MAX, &v);
+    bool ok = slice_number(s, UINT16_MAX, &v);
     *port = ok ? (uint16_t)v : 0;
     return ok;
 }
@@ -156,12 +135,12 @@ static void add_addr(struct member *s, struct member_addr a)
 static enum err parse_server(struct members *m, struct slice value, struct member *s)
 {
     struct slice rest = trim_end(value, ';');
-    struct slice addresses = trim_end(take_until(&rest, ';'), '|');
+    struct slice addresses = trim_end(slice_cut(&rest, ';'), '|');
     struct slice type = SLICE_NULL;
     s->addrs = arena_alloc(&m->arena, MEMBERS_ADDRS_MAX * sizeof(*s->addrs));
     while (addresses.n) {
         struct member_addr a;
-        if (!parse_addr(take_until(&addresses, '|'), &a, &type)) {
+        if (!parse_addr(slice_cut(&addresses, '|'), &a, &type)) {
             return ERR_INVALID;
         }
         if (s->addrs_n == MEMBERS_ADDRS_MAX) {
@@ -176,7 +155,7 @@ static enum err parse_server(struct members *m, struct slice value, struct membe
     }
     struct member_client *to[] = {&s->client, &s->secure};
     for (size_t i = 0; rest.n; i++) {
-        if (i == 2 || !parse_client(&m->arena, take_until(&rest, ';'), to[i])) {
+        if (i == 2 || !parse_client(&m->arena, slice_cut(&rest, ';'), to[i])) {
             return ERR_INVALID;
         }
     }
@@ -257,7 +236,7 @@ static enum err put_group(struct members *m, int64_t id, struct slice value)
     }
     while (value.n) {
         struct members_pair p = {.value = id};
-        if (!members_parse_number(take_until(&value, ':'), INT64_MAX, &p.sid) ||
+        if (!slice_number(slice_cut(&value, ':'), INT64_MAX, &p.sid) ||
             find_pair(m->grouped, m->grouped_n, p.sid)) {
             return ERR_INVALID;
         }
@@ -292,9 +271,9 @@ enum err members_put(struct members *m, struct slice key, struct slice value)
         return version < 0 ? ERR_INVALID : ERR_OK;
     }
     struct slice id_text = key;
-    struct slice word = take_until(&id_text, '.');
+    struct slice word = slice_cut(&id_text, '.');
     int64_t id;
-    if (!members_parse_number(id_text, INT64_MAX, &id)) {
+    if (!slice_number(id_text, INT64_MAX, &id)) {
         return ERR_INVALID;
     }
     if (slice_eq_str(word, "server")) {
@@ -305,7 +284,7 @@ enum err members_put(struct members *m, struct slice key, struct slice value)
         return put_group(m, id, value);
     }
     struct members_pair w = {.sid = id};
-    if (!members_parse_number(value, WEIGHT_MAX, &w.value)) {
+    if (!slice_number(value, WEIGHT_MAX, &w.value)) {
         return ERR_INVALID;
     }
     return put_pair(&m->weights, &m->weights_n, &m->weights_cap, w);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/must.h"
+#include "base/slice_text.h"
 #include "wire/members.h"
 
 enum {
@@ -38,7 +39,7 @@ static bool parse_addresses(struct slice text, struct note_hello *h)
         struct slice parts[2];
         int64_t port;
         if (members_split_address(one, parts, 2) != 2 ||
-            !members_parse_number(parts[1], UINT16_MAX, &port)) {
+            !slice_number(parts[1], UINT16_MAX, &port)) {
             return false;
         }
         if (!is_wildcard(parts[0]) && h->addrs_n < NOTE_ADDRS_MAX) {

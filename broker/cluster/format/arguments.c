@@ -4,6 +4,7 @@
 #include "broker/cluster/format/arguments.h"
 
 #include "base/base64.h"
+#include "base/slice_text.h"
 #include "broker/auth/scram.h"
 #include "broker/limits.h"
 #include "broker/storage/files/checkpoint.h"
@@ -25,31 +26,22 @@ bool kformat_cluster_id_check(const char *id, struct buf *why)
     return is_valid;
 }
 
-// Takes the text before the next `end`, unchanged, and moves *rest behind that character.
-static struct slice take_until(struct slice *rest, uint8_t end)
-{
-    const uint8_t *at = memchr(rest->p, end, rest->n);
-    struct slice head = slice_head(*rest, at ? (size_t)(at - rest->p) : rest->n);
-    *rest = slice_skip(*rest, head.n + (at != NULL));
-    return head;
-}
-
 // ---- voters
 
 static bool parse_voter(struct slice text, struct arena *mem, struct kcontroller *voter,
                         uint8_t directory_id[16])
 {
     int64_t id, port;
-    if (!plog_number(take_until(&text, '@'), &id) || id > INT32_MAX) {
+    if (!plog_number(slice_cut(&text, '@'), &id) || id > INT32_MAX) {
         return false;
     }
     bool has_brackets = slice_has_prefix(text, SLICE_LIT("["));
-    struct slice host = take_until(&text, has_brackets ? ']' : ':');
-    if (has_brackets && take_until(&text, ':').n) {
+    struct slice host = slice_cut(&text, has_brackets ? ']' : ':');
+    if (has_brackets && slice_cut(&text, ':').n) {
         return false;
     }
     host = slice_skip(host, has_brackets);
-    if (!host.n || memchr(host.p, '\0', host.n) || !plog_number(take_until(&text, ':'), &port) ||
+    if (!host.n || memchr(host.p, '\0', host.n) || !plog_number(slice_cut(&text, ':'), &port) ||
         !port || port > UINT16_MAX) {
         return false;
     }
@@ -104,7 +96,7 @@ static const char *split_fields(struct slice text, struct slice fields[FIELDS])
         return "must be MECHANISM=[name=NAME,password=PASSWORD]";
     }
     for (struct slice rest = slice_of(text.p + 1, text.n - 2); rest.n;) {
-        struct slice value = take_until(&rest, ','), key = ksetting_next_word(&value, '=');
+        struct slice value = slice_cut(&rest, ','), key = ksetting_next_word(&value, '=');
         int k = 0;
         while (k < FIELDS && !slice_eq_str(key, keys[k])) {
             k++;

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/slice_text.h"
 #include "broker/cluster/quorum/parts.h"
 #include "broker/cluster/takeover/guard.h"
 #include "broker/storage/files/file.h"
@@ -116,8 +117,7 @@ static enum err check_id(struct kquorum *q, struct buf *why)
     struct buf text = {0};
     int64_t id = -1;
     enum err e = log_failure(q, "myid", plog_small_load(q->env, q->set->quorum_dir, "myid", &text));
-    if (!e &&
-        (!members_parse_number(slice_trim(buf_slice(&text)), INT32_MAX, &id) || id != q->id)) {
+    if (!e && (!slice_number(slice_trim(buf_slice(&text)), INT32_MAX, &id) || id != q->id)) {
         buf_fmt(why, "it belongs to node %" PRId64 ", but node.id is %d", id, q->id);
         e = ERR_INVALID;
     }

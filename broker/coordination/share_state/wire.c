@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/slice_text.h"
 #include "broker/base/text.h"
 #include "broker/wire/api.h"
 #include "broker/wire/kid.h"
@@ -42,17 +43,11 @@ static bool parse_id(struct slice text, struct kmsg_uuid *id)
 
 static bool parse_number(struct slice text, int32_t *to)
 {
-    size_t first = text.n && (text.p[0] == '-' || text.p[0] == '+');
-    int64_t n = 0;
-    for (size_t i = first; i < text.n; i++) {
-        if (text.p[i] < '0' || text.p[i] > '9' || n > INT32_MAX) {
-            return false;
-        }
-        n = 10 * n + (text.p[i] - '0');
-    }
-    n = first && text.p[0] == '-' ? -n : n;
-    *to = (int32_t)n;
-    return text.n > first && n == *to;
+    bool is_negative = text.n && text.p[0] == '-';
+    text = slice_skip(text, is_negative || (text.n && text.p[0] == '+'));
+    int64_t n = slice_number_or(text, (int64_t)INT32_MAX + is_negative, -1);
+    *to = (int32_t)(is_negative ? -n : n);
+    return n >= 0;
 }
 
 bool kshare_state_key_parse(struct slice text, struct share_state_key *key)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/slice_text.h"
 #include "broker/inbound/api/handlers.h"
 
 // The entity of a quota is a user, a client, a user's client, or an address.
@@ -69,21 +70,12 @@ static struct slice path_of(const struct entity *w, struct arena *mem)
                         w->has[CLIENT] ? &w->name[CLIENT] : NULL, mem);
 }
 
-static struct slice next_part(struct slice *path)
-{
-    const uint8_t *end = path->n ? memchr(path->p, '/', path->n) : NULL;
-    size_t n = end ? (size_t)(end - path->p) : path->n;
-    struct slice part = slice_head(*path, n);
-    *path = slice_skip(*path, n + (end != NULL));
-    return part;
-}
-
 // Returns false for the path of an entity that has no quotas, such as a broker.
 static bool read_path(struct slice path, struct arena *mem, struct entity *w)
 {
     *w = (struct entity){0};
     while (path.n) {
-        struct slice type = next_part(&path);
+        struct slice type = slice_cut(&path, '/');
         int k = slice_eq_str(type, "users")     ? USER
                 : slice_eq_str(type, "clients") ? CLIENT
                 : slice_eq_str(type, "ips")     ? ADDRESS
@@ -92,7 +84,7 @@ static bool read_path(struct slice path, struct arena *mem, struct entity *w)
             return false;
         }
         w->has[k] = true;
-        w->name[k] = kentity_decode(next_part(&path), mem);
+        w->name[k] = kentity_decode(slice_cut(&path, '/'), mem);
     }
     return true;
 }

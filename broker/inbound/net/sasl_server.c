@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/log_rate.h"
 #include "base/mem.h"
+#include "base/slice_text.h"
 #include "broker/config/jaas.h"
 #include "broker/config/principal_rules.h"
 #include "broker/inbound/net/net.h"
@@ -98,7 +99,7 @@ void klogin_on_certificate(struct kconn *c, struct slice subject)
 static enum result step_plain(struct kconn *c, struct slice token, const char **why)
 {
     struct slice given = token;
-    struct slice acts_as = kauth_next_field(&given, 0), user = kauth_next_field(&given, 0);
+    struct slice acts_as = slice_cut(&given, 0), user = slice_cut(&given, 0);
     if (token.n < acts_as.n + user.n + 2) {
         *why = "its message for PLAIN is malformed";
         return REFUSED;

@@ -5,6 +5,7 @@
 #include <ctype.h>
 
 #include "base/properties.h"
+#include "base/slice_text.h"
 #include "broker/config/setting_table.h"
 #include "broker/main/init/authority.h"
 
@@ -28,14 +29,7 @@ static bool has_only(struct slice text, const char *allowed)
 
 int init_plan_read_number(struct slice text, int max)
 {
-    if (!has_only(text, DIGITS)) {
-        return 0;
-    }
-    int number = 0;
-    for (size_t i = 0; i < text.n && number <= max; i++) {
-        number = number * 10 + (text.p[i] - '0');
-    }
-    return number <= max ? number : 0;
+    return (int)slice_number_or(text, max, 0);
 }
 
 // Java accepts only the names of RFC 1123 in TLS. A name that ends in a number is a mistyped

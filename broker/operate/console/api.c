@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "base/slice_text.h"
 #include "broker/operate/console/accounts.h"
 #include "broker/operate/console/parts.h"
 #include "broker/operate/console/records.h"
@@ -218,7 +219,7 @@ static void create_topic(struct kweb_request *x)
     struct kmanage_edit *settings = KMANAGE_ARRAY(&x->task, struct kmanage_edit, op->settings_n);
     for (int32_t i = 0; i < op->settings_n; i++) {
         settings[i].value = v[i];
-        settings[i].name = slice_trim(kauth_next_field(&settings[i].value, '='));
+        settings[i].name = slice_trim(slice_cut(&settings[i].value, '='));
         read_edit(x, &settings[i]);
     }
     op->settings = settings;
@@ -414,9 +415,9 @@ static struct kmanage_reset_target *read_listed(struct kweb_request *x, int32_t 
     bool is_right = *n > 0;
     for (int32_t i = 0; i < *n && is_right; i++) {
         int64_t partition = 0;
-        v[i].topic = kauth_next_field(&texts[i], ':');
+        v[i].topic = slice_cut(&texts[i], ':');
         is_right = v[i].topic.n && v[i].topic.n <= INT16_MAX &&
-                   ksetting_read_rate(kauth_next_field(&texts[i], ':'), &partition) &&
+                   ksetting_read_rate(slice_cut(&texts[i], ':'), &partition) &&
                    partition <= INT32_MAX && ksetting_read_rate(texts[i], &v[i].offset);
         v[i].partition = (int32_t)partition;
     }

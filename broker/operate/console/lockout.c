@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/operate/console/lockout.h"
 
+#include "base/slice_text.h"
+
 enum { BROKERS_MAX = 256 }; // principals that are checked, which bounds the time
 
 static void warn(struct klockout *l, const char *text)
@@ -129,7 +131,7 @@ static void check_brokers(struct klockout *l, const struct rules *r, const struc
     const char *own = own_user(l, at);
     const char *who = own ? arena_fmt(l->mem, "The brokers, which log in as %.200s,", own)
                           : "Brokers that are no super users and have no ACL of their own";
-    struct slice range = changed->host, address = kauth_next_field(&range, '/');
+    struct slice range = changed->host, address = slice_cut(&range, '/');
     const struct slice hosts[] = {address, SLICE_NULL, SLICE_LIT("*")};
     for (size_t i = 0; i < sizeof(hosts) / sizeof(*hosts); i++) {
         check_broker(l, r, own ? own : "*", hosts[i], who);

@@ -4,6 +4,7 @@
 // the user has seen, and spares a newer topic of that name and newer records.
 #include "broker/operate/console/removals.h"
 
+#include "base/slice_text.h"
 #include "broker/operate/console/parts.h"
 #include "broker/operate/manage/group_removal.h"
 #include "broker/operate/manage/topic_changes.h"
@@ -146,7 +147,7 @@ void kconsole_empty_topic(struct kweb_request *x)
     bool is_right = n > 0; // No partition would stand for all.
     for (int32_t i = 0; i < n && is_right; i++) {
         int64_t p = 0;
-        is_right = ksetting_read_rate(kauth_next_field(&texts[i], ':'), &p) && p <= INT32_MAX &&
+        is_right = ksetting_read_rate(slice_cut(&texts[i], ':'), &p) && p <= INT32_MAX &&
                    (!i || p > partitions[i - 1]) && ksetting_read_rate(texts[i], &op->ends[i]);
         partitions[i] = (int32_t)p;
     }

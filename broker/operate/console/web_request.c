@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/log_rate.h"
+#include "base/slice_text.h"
 #include "broker/base/budget.h"
 #include "broker/inbound/net/admission.h"
 #include "broker/limits.h"
@@ -157,7 +158,7 @@ static void begin(struct kweb_request *x)
 static bool has_too_many_parameters(struct slice form)
 {
     for (int n = 0; form.n && n < PARAMETERS_MAX; n++) {
-        kauth_next_field(&form, '&');
+        slice_cut(&form, '&');
     }
     return form.n > 0;
 }
@@ -236,8 +237,8 @@ void kweb_queue_cancel(struct kconsole *c)
 static struct slice next_value(struct kweb_request *x, struct slice *rest, const char *name)
 {
     while (rest->n) {
-        struct slice value = kauth_next_field(rest, '&');
-        if (slice_eq_str(kauth_next_field(&value, '='), name)) {
+        struct slice value = slice_cut(rest, '&');
+        if (slice_eq_str(slice_cut(&value, '='), name)) {
             struct buf text = {0};
             if (!http_unescape(value, true, &text) && x->is_running) {
                 ktask_fail(&x->task, KERR_INVALID_REQUEST, "%s has an invalid escape", name);

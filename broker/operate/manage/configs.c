@@ -6,6 +6,8 @@
 
 #include <stdlib.h>
 
+#include "base/slice_text.h"
+
 enum { BATCH = 2000 };
 
 // Kafka: DescribeConfigsResponse.ConfigSource
@@ -49,18 +51,6 @@ bool kmanage_config_kind_find(struct slice name, enum kmanage_config_kind *kind)
     return false;
 }
 
-static bool parse_number(struct slice s, int64_t *v)
-{
-    *v = 0;
-    for (size_t i = 0; i < s.n; i++) {
-        if (s.p[i] < '0' || s.p[i] > '9' || *v > (INT64_MAX - (s.p[i] - '0')) / 10) {
-            return false;
-        }
-        *v = *v * 10 + (s.p[i] - '0');
-    }
-    return s.n > 0;
-}
-
 static int32_t batch_of(enum kmanage_config_kind kind)
 {
     return kind == KMANAGE_CONFIG_BROKER || kind == KMANAGE_CONFIG_LOGGER ? 1 : BATCH;
@@ -70,7 +60,7 @@ static int32_t batch_of(enum kmanage_config_kind kind)
 static struct kto server_of(enum kmanage_config_kind kind, struct slice name)
 {
     int64_t id;
-    bool is_node = batch_of(kind) == 1 && parse_number(name, &id) && id <= INT32_MAX;
+    bool is_node = batch_of(kind) == 1 && slice_number(name, INT32_MAX, &id);
     return is_node ? kto_node((int32_t)id) : kto_any();
 }
 
@@ -160,8 +150,7 @@ int64_t kmanage_config_number(const struct kmanage_config *c, const char *key, i
 {
     const struct kmanage_setting *s =
         c ? kmanage_find(c->settings, c->settings_n, sizeof(*s), slice_str(key)) : NULL;
-    int64_t v;
-    return s && parse_number(s->value, &v) ? v : otherwise;
+    return s ? slice_number_or(s->value, INT64_MAX, otherwise) : otherwise;
 }
 
 void kmanage_settings_json(struct json *j, const char *key, const struct kmanage_config *c)

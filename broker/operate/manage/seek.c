@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/slice_text.h"
 #include "broker/operate/manage/newest.h"
 
 enum { LATEST = -1, EARLIEST = -2 }; // as timestamps of ListOffsets
@@ -174,28 +175,12 @@ void kreader_fmt_position(struct buf *b, const struct kreader *r)
     }
 }
 
-// Takes digits, and the character behind them unless the text ends. -1: it is malformed.
-static int64_t take_number(struct slice *text, uint8_t behind, int64_t max)
-{
-    int64_t v = 0;
-    size_t n = 0;
-    for (; n < text->n && text->p[n] != behind; n++) {
-        int digit = text->p[n] - '0';
-        if (digit < 0 || digit > 9 || v > (max - digit) / 10) {
-            return -1;
-        }
-        v = v * 10 + digit;
-    }
-    *text = slice_skip(*text, n + (n < text->n));
-    return n > 0 ? v : -1;
-}
-
 // Sets `next` of the partitions that the text names.
 static bool read_position(struct kreader *r, struct ktask *t)
 {
     for (struct slice text = r->from.position; text.n > 0;) {
-        int64_t index = take_number(&text, ':', INT32_MAX);
-        int64_t offset = take_number(&text, ',', INT64_MAX);
+        int64_t index = slice_number_or(slice_cut(&text, ':'), INT32_MAX, -1);
+        int64_t offset = slice_number_or(slice_cut(&text, ','), INT64_MAX, -1);
         if (index < 0 || offset < 0) {
             ktask_fail(t, KERR_INVALID_REQUEST, "a position must be like 0:15,1:20");
             return false;

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/slice_text.h"
 #include "base/units.h"
 
 static const struct unit {
@@ -10,11 +11,6 @@ static const struct unit {
     int64_t ms; // 0: bytes
 } units[] = {{".ms", 1},    {".seconds", 1000},       {".minutes", 60000},    {".hours", 3600000},
              {".bytes", 0}, {".bytes.per.second", 0}, {".throttled.rate", 0}, {".buffer.size", 0}};
-
-static bool ends_with(struct slice s, const char *end)
-{
-    return s.n >= strlen(end) && slice_eq_str(slice_skip(s, s.n - strlen(end)), end);
-}
 
 static const char *convert(struct arena *mem, const struct unit *u, struct kmanage_edit *e)
 {
@@ -38,7 +34,7 @@ static bool is_list(const struct kmanage_edit *e)
 {
     struct slice s = e->value;
     return s.n >= 2 && s.p[0] == '[' && memchr(s.p, ']', s.n) == s.p + s.n - 1 &&
-           !ends_with(e->name, "password") && !ends_with(e->name, "secret");
+           !slice_ends_with(e->name, "password") && !slice_ends_with(e->name, "secret");
 }
 
 const char *kmanage_edit_read(struct arena *mem, struct kmanage_edit *e)
@@ -47,7 +43,7 @@ const char *kmanage_edit_read(struct arena *mem, struct kmanage_edit *e)
         e->value = slice_of(e->value.p + 1, e->value.n - 2);
     }
     for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
-        if (ends_with(e->name, units[i].suffix)) {
+        if (slice_ends_with(e->name, units[i].suffix)) {
             return convert(mem, &units[i], e);
         }
     }

@@ -1,17 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/files/checkpoint.h"
 
+#include "base/slice_text.h"
+
 bool plog_number(struct slice s, int64_t *n)
 {
-    uint64_t v = 0;
-    for (size_t i = 0; i < s.n; i++) {
-        if (s.p[i] < '0' || s.p[i] > '9' || v > INT64_MAX / 10) {
-            return false;
-        }
-        v = v * 10 + (uint64_t)(s.p[i] - '0');
-    }
-    *n = (int64_t)v;
-    return s.n > 0 && v <= INT64_MAX;
+    return slice_number(s, INT64_MAX, n);
 }
 
 static struct slice next_line(struct plog_lines *in)

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/slice_text.h"
 #include "broker/storage/files/checkpoint.h"
 
 enum { DIGITS = 20 };
@@ -35,14 +36,8 @@ enum err plog_name_sync(struct env *env, const char *dir, int64_t offset, enum p
 
 bool plog_name_parse(const char *name, struct plog_name *n)
 {
-    uint64_t offset = 0;
-    for (int i = 0; i < DIGITS; i++) {
-        if (name[i] < '0' || name[i] > '9' || offset > INT64_MAX / 10) {
-            return false;
-        }
-        offset = offset * 10 + (uint64_t)(name[i] - '0');
-    }
-    if (offset > PLOG_OFFSET_MAX) {
+    int64_t offset;
+    if (strlen(name) < DIGITS || !slice_number(slice_of(name, DIGITS), PLOG_OFFSET_MAX, &offset)) {
         return false;
     }
     for (int k = 0; k < PLOG_KINDS; k++) {
@@ -52,7 +47,7 @@ bool plog_name_parse(const char *name, struct plog_name *n)
         }
         for (int s = 0; s < PLOG_STAGES; s++) {
             if (strcmp(name + DIGITS + len, stages[s]) == 0) {
-                *n = (struct plog_name){(int64_t)offset, (enum plog_kind)k, (enum plog_stage)s};
+                *n = (struct plog_name){offset, (enum plog_kind)k, (enum plog_stage)s};
                 return true;
             }
         }

@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/slice_text.h"
 #include "broker/storage/files/file.h"
 #include "broker/storage/files/names.h"
 #include "broker/storage/files/topicid.h"
@@ -317,18 +318,13 @@ bool plog_folder_note_future(struct plog_dir *d, const char *name)
     return true;
 }
 
-static bool ends_with(const char *text, const char *end)
-{
-    size_t n = strlen(text), m = strlen(end);
-    return n >= m && strcmp(text + n - m, end) == 0;
-}
-
 static void warn_unknown(struct plog_dir *d, const char *path)
 {
-    if (!ends_with(path, "/lost+found")) {
+    if (!slice_ends_with(slice_str(path), "/lost+found")) {
         log_warn(&d->env->log, "%s is left alone and not served: %s", path,
-                 ends_with(path, PLOG_STRAY) ? "it has records of another topic or of a move"
-                                             : "it is not the folder of a partition");
+                 slice_ends_with(slice_str(path), PLOG_STRAY)
+                     ? "it has records of another topic or of a move"
+                     : "it is not the folder of a partition");
     }
 }
 
@@ -354,7 +350,7 @@ static enum err take(struct plog_dir *d, const char *name)
     }
     if (!plog_folder_parse(name, &topic, &partition)) {
         warn_unknown(d, path);
-        if (ends_with(name, PLOG_STRAY)) {
+        if (slice_ends_with(slice_str(name), PLOG_STRAY)) {
             plog_survey_watch(d, path);
         }
         return ERR_OK;

@@ -1,17 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/log/survey.h"
 
+#include "base/slice_text.h"
 #include "broker/storage/log/dir.h"
-
-static bool ends_with(const char *name, const char *end)
-{
-    size_t n = strlen(name), m = strlen(end);
-    return n >= m && strcmp(name + n - m, end) == 0;
-}
 
 bool plog_is_aside(const char *name)
 {
-    return ends_with(name, PLOG_ASIDE) || strstr(name, PLOG_ASIDE_DAMAGED);
+    return slice_ends_with(slice_str(name), PLOG_ASIDE) || strstr(name, PLOG_ASIDE_DAMAGED);
 }
 
 static bool has(const struct buf *paths, const char *path)
@@ -47,8 +42,9 @@ static void count(void *ctx, const char *name, uint64_t size)
     if (!plog_is_aside(name)) {
         return;
     }
-    struct plog_tally *t =
-        ends_with(name, PLOG_ASIDE_COMMITTED) ? &f->survey->committed : &f->survey->others;
+    struct plog_tally *t = slice_ends_with(slice_str(name), PLOG_ASIDE_COMMITTED)
+                               ? &f->survey->committed
+                               : &f->survey->others;
     if (t->files++ == 0) {
         plog_path(t->example, f->path, name, "");
     }

@@ -16,6 +16,7 @@
 
 #include <cmocka.h>
 
+#include "base/slice_text.h"
 #include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
 #include "test/support/kgenerate.h"
@@ -318,7 +319,7 @@ static struct slice make_token(struct world *w, enum user u, enum flaw flaw, str
         token.n = below(w, token.n);
     } else if (flaw == ODD_HEADER) { // {"alg":"EdDSA","kid":[ and then [[[ or {}, again and again
         const char *filler = repeated(w, below(w, 2) ? "W1tb" : "e30s", mem);
-        kauth_next_field(&token, '.');
+        slice_cut(&token, '.');
         token = slice_str(arena_fmt(mem, "eyJhbGciOiJFZERTQSIsImtpZCI6ICBb%se31dfQ.%.*s", filler,
                                     SLICE_ARG(token)));
     }
