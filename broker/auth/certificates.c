@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "broker/auth/auth.h"
 #include "broker/auth/sealed.h"
+#include "broker/config/roles.h"
 #include "broker/config/tls.h"
 #include "broker/metadata/rules.h"
 
@@ -260,14 +261,6 @@ static void begin(struct kauth *auth, struct job *j)
     auth->env->ops->job(auth->env, ENV_LANE_READ, &j->job);
 }
 
-// Whether only nodes can read the metadata. An embedded service has no port.
-static bool has_private_metadata(const struct ksettings *s)
-{
-    const struct klistener *l = s->quorum ? &s->quorum->listeners[0] : NULL;
-    return !*s->zookeeper_connect &&
-           (!l || l->sasl.is_on || (l->tls.is_on && l->tls.asks_certificates));
-}
-
 // Returns why a value cannot be set, or NULL.
 static const char *check_key(const struct kmetadata *meta, const struct kconfig_change *c,
                              bool is_for_all)
@@ -289,15 +282,10 @@ static const char *check_key(const struct kmetadata *meta, const struct kconfig_
         return is_same ? NULL : "it can only be set for one broker (--entity-name)";
     }
     bool is_secret = k.is_hidden && k.key != KTLS_CHAIN && k.key != KTLS_ISSUERS && c->value.n;
-    if (!is_secret || krules_of(meta)->stores_in_clear || *file->encoder_secret ||
-        has_private_metadata(file)) {
+    if (!is_secret || krules_of(meta)->stores_in_clear || *file->encoder_secret) {
         return NULL;
     }
-    return file->quorum && !*file->zookeeper_connect
-               ? "whoever connects to the controller listener could read it; give that listener a "
-                 "login, or set password.encoder.secret, which encrypts it"
-               : "clients of zookeeper.connect could read it; set password.encoder.secret, which "
-                 "encrypts it";
+    return kroles_check_secret(file);
 }
 
 bool kcertificates_check(struct kauth *auth, struct krenewal *r, struct slice path)

@@ -3,6 +3,8 @@
 // Kafka: KafkaConfig.validateValues(), QuorumConfig.parseVoterConnections().
 #include "broker/config/roles.h"
 
+#include "broker/config/setting_rules.h"
+
 static const char voters_key[] = "controller.quorum.voters";
 static const char bootstrap_key[] = "controller.quorum.bootstrap.servers";
 
@@ -224,4 +226,43 @@ bool kroles_is_of_controllers(const struct ksetting *k)
         is |= slice_has_prefix(slice_str(k->key), slice_str(prefixes[i]));
     }
     return is;
+}
+
+// ---- what depends on the mode
+
+// Consoles choose by metadata.version what they offer, so a cluster without one tells the highest.
+struct kfeatures kroles_features(const struct ksettings *s, struct kfeatures stored)
+{
+    if (!*s->roles_text) {
+        stored.metadata_version = stored.kraft_version = 0;
+        return stored;
+    }
+    stored.metadata_version =
+        stored.metadata_version ? stored.metadata_version : KMETADATA_VERSION_MAX;
+    stored.kraft_version = stored.kraft_version || !*s->voters_text;
+    return stored;
+}
+
+bool kroles_allow_segment_bytes(const struct ksettings *s, int64_t bytes)
+{
+    return !*s->roles_text || bytes >= KSEGMENT_BYTES_MIN;
+}
+
+const struct klistener *kroles_controller_login(const struct ksettings *s)
+{
+    return s->quorum ? s->quorum->listeners : &s->listeners[s->inter];
+}
+
+const char *kroles_check_secret(const struct ksettings *s)
+{
+    if (*s->zookeeper_connect) {
+        return "clients of zookeeper.connect could read it; set password.encoder.secret, which "
+               "encrypts it";
+    }
+    const struct klistener *l = s->quorum ? s->quorum->listeners : NULL;
+    if (!l || l->sasl.is_on || (l->tls.is_on && l->tls.asks_certificates)) {
+        return NULL; // an embedded service has no port
+    }
+    return "whoever connects to the controller listener could read it; give that listener a "
+           "login, or set password.encoder.secret, which encrypts it";
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "broker/base/common.h"
+#include "broker/base/features.h"
 #include "broker/config/settings.h"
 
 // Fills the roles, the lists of controllers and the directories of the quorum, and creates
@@ -21,3 +22,13 @@ bool kcontroller_parse(struct slice text, bool has_id, struct arena *mem, struct
 struct kcommon_file kroles_common(const struct ksettings *s);
 // Whether a node without the role broker has a use for a key that has an effect on brokers.
 bool kroles_is_of_controllers(const struct ksetting *k);
+
+// ---- What depends on the mode. The parts that serve clients ask here, and do not test the keys.
+
+// Sets metadata.version and kraft.version as clients are told them, where neither has an effect.
+struct kfeatures kroles_features(const struct ksettings *s, struct kfeatures stored);
+bool kroles_allow_segment_bytes(const struct ksettings *s, int64_t bytes); // for a topic
+// The listener that has this node's login at the active controller.
+const struct klistener *kroles_controller_login(const struct ksettings *s);
+// Why the metadata must not have a secret in clear. NULL: only nodes can read them.
+const char *kroles_check_secret(const struct ksettings *s);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/metadata/topic_config.h"
 
+#include "broker/config/roles.h"
 #include "broker/config/setting_rules.h"
 #include "broker/metadata/metadata.h"
 
@@ -147,7 +148,7 @@ bool kconfig_check_all(const struct kmetadata *meta, struct kconfig c,
                 (long long)conf.min_compaction_lag_ms, (long long)conf.max_compaction_lag_ms);
         return false;
     }
-    if (*meta->set->roles_text && conf.segment_bytes < KSEGMENT_BYTES_MIN &&
+    if (!kroles_allow_segment_bytes(meta->set, conf.segment_bytes) &&
         conf.segment_bytes != old->segment_bytes &&
         conf.segment_bytes != meta->set->topic.segment_bytes) {
         buf_fmt(why, "segment.bytes=%lld: must be at least %d", (long long)conf.segment_bytes,

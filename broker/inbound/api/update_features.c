@@ -3,6 +3,7 @@
 // UpdateFeatures: raises and lowers the levels of features, all or none of them. Any broker serves
 // it. Version 1 added validate_only and the type of the update, and version 2 has only one error.
 // Kafka: FeatureControlManager.
+#include "broker/config/roles.h"
 #include "broker/inbound/api/features.h"
 #include "broker/inbound/api/handlers.h"
 #include "broker/metadata/brokers.h"
@@ -11,20 +12,10 @@
 
 enum update_type { UPGRADE = 1, SAFE_DOWNGRADE, UNSAFE_DOWNGRADE }; // on the wire
 
-// Consoles choose by metadata.version what they offer, so a cluster without one tells the highest.
 struct kfeatures kfeatures_told(const struct kmetadata *meta)
 {
-    struct kfeatures f = meta->features;
-    if (krules_of(meta)->has_metadata_version) {
-        return f;
-    }
-    if (!*meta->set->roles_text) {
-        f.metadata_version = f.kraft_version = 0;
-        return f;
-    }
-    f.metadata_version = f.metadata_version ? f.metadata_version : KMETADATA_VERSION_MAX;
-    f.kraft_version = f.kraft_version || !*meta->set->voters_text;
-    return f;
+    return krules_of(meta)->has_metadata_version ? meta->features
+                                                 : kroles_features(meta->set, meta->features);
 }
 
 static int8_t type_of(const struct krequest *r,

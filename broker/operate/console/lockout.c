@@ -2,6 +2,7 @@
 #include "broker/operate/console/lockout.h"
 
 #include "base/slice_text.h"
+#include "broker/config/roles.h"
 
 enum { BROKERS_MAX = 256 }; // principals that are checked, which bounds the time
 
@@ -23,15 +24,10 @@ static bool logs_in_with_scram(const struct klistener *l)
                              l->sasl.own_mechanism == KSASL_SCRAM_SHA_512);
 }
 
-// These have the logins of this broker at other brokers, and at the controllers.
+// It has the login of this broker at other brokers.
 static const struct klistener *to_brokers(const struct klockout *l)
 {
     return &l->auth->set->listeners[l->auth->set->inter];
-}
-
-static const struct klistener *to_controllers(const struct klockout *l)
-{
-    return l->auth->set->quorum ? l->auth->set->quorum->listeners : to_brokers(l);
 }
 
 // NULL: it is unknown.
@@ -171,7 +167,8 @@ void klockout_check_acls(struct klockout *l, const struct klockout_acls *change)
     for (size_t i = 0; i < n; i++) {
         if (covers(&changed_at(change, i)->target, &cluster)) {
             check_brokers(l, &r, &changed_at(change, i)->acl, to_brokers(l));
-            check_brokers(l, &r, &changed_at(change, i)->acl, to_controllers(l));
+            check_brokers(l, &r, &changed_at(change, i)->acl,
+                          kroles_controller_login(l->auth->set));
         }
     }
     for (size_t i = 0; i < n && l->auth->set->everyone; i++) {
@@ -190,7 +187,7 @@ void klockout_check_acls(struct klockout *l, const struct klockout_acls *change)
 
 void klockout_check_user(struct klockout *l, const char *user, bool is_deleted)
 {
-    const struct klistener *a = to_brokers(l), *b = to_controllers(l);
+    const struct klistener *a = to_brokers(l), *b = kroles_controller_login(l->auth->set);
     if (strcmp(user, l->author.user) == 0) {
         warn(l, is_deleted
                     ? "This is your own user. You could not log in with its password again."
