@@ -24,8 +24,8 @@ static const char *path_of(struct kexport *x, uint32_t node)
     tree_path(x->tree, node, &path);
     const char *text = arena_fmt(&x->mem, "%.*s", SLICE_ARG(buf_slice(&path)));
     buf_fini(&path);
-    const char *config = strstr(text + strlen(x->root), arena_fmt(&x->mem, "%s/", KZ_CONFIG));
-    return config ? kznode_below(config, KZ_CONFIG) : text;
+    const char *entity = kznode_below(text + strlen(x->root), KZ_CONFIG);
+    return entity ? entity : text;
 }
 
 static void note(struct kexport *x, uint32_t node, struct slice key, const char *what)

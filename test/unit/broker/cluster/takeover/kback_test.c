@@ -298,6 +298,20 @@ static void put_acl(struct rig *r, const char *permission, const char *operation
     put(r, "/kafka-acl/Topic/t", json);
 }
 
+static void test_acls_of_similar_names_get_different_ids(void **state)
+{
+    (void)state;
+    static const char acl[] = "{\"acls\":[{\"principal\":\"User:a\",\"permissionType\":\"Deny\","
+                              "\"operation\":\"Read\",\"host\":\"*\"}]}";
+    struct rig r;
+    begin(&r, 1);
+    put(&r, "/kafka-acl/Group/a/config/g", acl);
+    put(&r, "/kafka-acl/Group/b/config/g", acl);
+    assert_int_equal(run_export(&r, 0), ERR_OK);
+    assert_int_equal(r.x.image.tables[KRAFT_ACLS].n, 2);
+    end(&r);
+}
+
 static void test_no_denial_is_lost_on_an_older_kafka(void **state)
 {
     (void)state;
@@ -503,6 +517,7 @@ int main(void)
         cmocka_unit_test(test_settings_fit_the_release),
         cmocka_unit_test(test_what_kafka_cannot_take_is_refused),
         cmocka_unit_test(test_the_way_back_reads_what_the_table_says),
+        cmocka_unit_test(test_acls_of_similar_names_get_different_ids),
         cmocka_unit_test(test_no_denial_is_lost_on_an_older_kafka),
         cmocka_unit_test(test_folders_that_kafka_cannot_take_are_refused),
         cmocka_unit_test(test_a_fault_at_every_file_call),
