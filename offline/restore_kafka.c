@@ -114,13 +114,18 @@ static void raise_leader_epochs(struct editing *e)
     }
 }
 
+static void delete_leaf(struct editing *e, uint32_t node)
+{
+    if (node && !first_child(e, node)) {
+        apply(e, 0, (struct txn_body){.type = OP_DELETE, .del = {path_of(e, node)}});
+    }
+}
+
 static void delete_children(struct editing *e, const char *path)
 {
     for (uint32_t node = first_child(e, find(e, path)), next; node; node = next) {
         next = tree_next_sibling(e->tree, node);
-        if (!first_child(e, node)) {
-            apply(e, 0, (struct txn_body){.type = OP_DELETE, .del = {path_of(e, node)}});
-        }
+        delete_leaf(e, node);
     }
 }
 
@@ -161,6 +166,8 @@ void restore_kafka_prepare(struct tree *t, int64_t zxid)
     for (const struct kznode_kind *z = kznode_kinds; z->path; z++) {
         if (z->restore == KZNODE_EMPTIED) {
             delete_children(&e, z->path);
+        } else if (z->restore == KZNODE_DELETED) {
+            delete_leaf(&e, find(&e, z->path));
         }
     }
     arena_fini(&e.mem);

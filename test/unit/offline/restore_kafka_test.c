@@ -60,7 +60,7 @@ static void a_restore_does_what_the_table_says(void **state)
         const char *deep = restored(arena_fmt(&mem, "%s" STATE, z->path), data, &mem);
         bool is_raised = (own && strcmp(own, data) != 0) || (deep && strcmp(deep, data) != 0);
         if (is_raised != (z->restore == KZNODE_RAISED) ||
-            !child != (z->restore == KZNODE_EMPTIED)) {
+            !child != (z->restore == KZNODE_EMPTIED) || !own != (z->restore == KZNODE_DELETED)) {
             fail_msg("a restore and the table disagree about %s", z->path);
         }
     }
