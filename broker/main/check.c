@@ -199,7 +199,7 @@ static enum err check_quorum(struct env *env, const struct ksettings *s)
     e = e ? e : kback_check_start(env, s);
     e = e ? e : kformat_read(env, s, &mem, &format);
     arena_fini(&mem);
-    return e || !*s->zookeeper_connect ? e : check_service(env, s);
+    return e;
 }
 
 static enum err check_unsafe_keys(struct env *env, const struct ksettings *s)
@@ -221,16 +221,16 @@ enum err check_start(struct env *env, const struct options *o)
     check_access(&env->log, s);
     e = e ? e : check_listeners(env, s);
     e = e || !s->is_broker ? e : check_log_dirs(env, s);
-    if (s->quorum) {
-        e = e ? e : check_quorum(env, s);
-        enum err of_cluster = check_kraft(env, s, e == ERR_OK);
-        return e ? e : of_cluster;
+    if (o->mode == KMODE_EMBEDDED) {
+        return e ? e : check_dir(env, "coordination service", o->coordination);
     }
-    if (e) {
-        return e;
+    if (o->mode == KMODE_ZOOKEEPER) {
+        return e ? e : check_service(env, s);
     }
-    return o->embedded ? check_dir(env, "coordination service", o->coordination)
-                       : check_service(env, s);
+    e = e ? e : check_quorum(env, s);
+    e = e || o->mode != KMODE_MOVING ? e : check_service(env, s);
+    enum err of_cluster = check_kraft(env, s, e == ERR_OK);
+    return e ? e : of_cluster;
 }
 
 void check_log_to_stderr(void *ctx, enum log_level level, const char *line)

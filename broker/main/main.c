@@ -158,6 +158,7 @@ static enum err identify_controllers(struct program *p)
     struct kobserver *observer = embedded_observer(p->run.embedded);
     enum kfinding finding = kobserver_finding(observer);
     if (finding == KFINDING_KAFKA) {
+        p->run.mode = KMODE_KRAFT;
         p->run.observer = observer;
         return ERR_OK;
     }
@@ -165,25 +166,58 @@ static enum err identify_controllers(struct program *p)
     return finding == KFINDING_REEVE ? ERR_OK : ERR_INVALID;
 }
 
+// ---- the modes: each start opens the directories, and makes the metadata reachable
+
+// Until a takeover begins, Kafka can go on, so its directories must stay as they are.
+static enum err start_with_controllers(struct program *p)
+{
+    bool takes_over = ktakeover_is_due(&p->format);
+    enum err e = takes_over ? ERR_OK : kprogram_open(&p->run);
+    e = e ? e : start_quorum(p);
+    e = e ? e : p->run.mode == KMODE_MOVING ? wait_for_sides(p) : wait_for_quorum(p);
+    return e || !takes_over ? e : kprogram_open(&p->run);
+}
+
+static enum err start_as_client(struct program *p)
+{
+    return kprogram_open(&p->run);
+}
+
+static enum err start_embedded(struct program *p)
+{
+    enum err e = kprogram_open(&p->run);
+    return e ? e : embedded_start(p->options->coordination, &p->run.embedded);
+}
+
+static const struct {
+    const char *name;
+    enum err (*start)(struct program *p);
+} modes[] = {
+    [KMODE_QUORUM] = {"quorum", start_with_controllers},
+    [KMODE_MOVING] = {"moving", start_with_controllers},
+    [KMODE_KRAFT] = {"KRaft", start_as_client},
+    [KMODE_ZOOKEEPER] = {"ZooKeeper", start_as_client},
+    [KMODE_EMBEDDED] = {"embedded", start_embedded},
+};
+
+static enum err start_mode(struct program *p)
+{
+    log_info(&p->env->log, "this node runs in %s mode", modes[p->run.mode].name);
+    return p->run.set->is_broker ? modes[p->run.mode].start(p) : start_quorum(p);
+}
+
+// ---- the program
+
 static enum err start_broker(struct program *p)
 {
     const struct ksettings *s = &p->options->settings;
     size_t threads = (size_t)s->threads;
     enum err e = env_uv_use_threads(p->env, threads ? threads : cores_usable());
     e = e ? e : secure_listeners(p->env, s);
-    if (e == ERR_OK && s->quorum && !s->is_controller && !*s->zookeeper_connect) {
+    if (e == ERR_OK && p->run.mode == KMODE_QUORUM && !s->is_controller) {
         e = identify_controllers(p);
     }
-    // Until a takeover begins, Kafka can go on, so its directories must stay as they are.
-    bool takes_over = !p->run.observer && ktakeover_is_due(&p->format);
-    e = e || takes_over ? e : kprogram_open(&p->run);
-    if (e == ERR_OK && s->quorum && !p->run.observer) {
-        e = start_quorum(p);
-        e = e ? e : *s->zookeeper_connect ? wait_for_sides(p) : wait_for_quorum(p);
-        e = e || !takes_over ? e : kprogram_open(&p->run);
-    } else if (e == ERR_OK && p->options->embedded) {
-        e = embedded_start(p->options->coordination, &p->run.embedded);
-    }
+    e = e ? e : start_mode(p);
     e = e ? e : kprogram_join(&p->run);
     if (e) {
         return e;
@@ -208,7 +242,7 @@ static void run_broker(struct program *p)
     }
     // A broker that gives up on Kafka's controllers has closed its logs. The next start needs the
     // epoch in the mark to refuse older metadata, and Kafka cannot start while a journal is left.
-    bool is_clean = e ? p->run.was_clean : !p->failed || p->run.observer;
+    bool is_clean = e ? p->run.was_clean : !p->failed || p->run.mode == KMODE_KRAFT;
     p->failed |= e && e != ERR_CLOSED;
     p->failed |= kprogram_end(&p->run, is_clean) != ERR_OK;
     sides_free(&p->run.sides);
@@ -216,7 +250,7 @@ static void run_broker(struct program *p)
 
 static void run_controller(struct program *p)
 {
-    p->failed = start_quorum(p) != ERR_OK;
+    p->failed = start_mode(p) != ERR_OK;
     if (!p->failed) {
         printf("reeve-broker runs as controller %d.\n", (int)p->options->settings.broker_id);
         fflush(stdout);
@@ -236,8 +270,11 @@ static int serve(const struct options *o, const struct buf *warnings)
     log_lines(&p.env->log, buf_slice(warnings));
     const struct ksettings *s = &o->settings;
     options_find_host_name(s, p.host_name, sizeof(p.host_name));
-    p.run = (struct kprogram){
-        .env = p.env, .set = s, .host_name = p.host_name, .secure = service_secure};
+    p.run = (struct kprogram){.env = p.env,
+                              .set = s,
+                              .mode = o->mode,
+                              .host_name = p.host_name,
+                              .secure = service_secure};
     if (s->quorum && (kback_check_start(p.env, s) || kformat_read(p.env, s, &p.mem, &p.format))) {
         p.failed = true;
     } else if (s->is_broker) {

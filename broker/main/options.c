@@ -174,6 +174,27 @@ static void read_client_properties(struct options *o)
     }
 }
 
+static enum err choose_mode(struct options *o, struct buf *warnings, struct buf *why)
+{
+    o->mode = kmode_of(&o->settings, o->embedded, o->file != NULL);
+    if (o->mode == KMODE_NONE) {
+        buf_fmt(why, o->embedded ? "--embedded does not go with process.roles; leave it out"
+                                 : "zookeeper.connect is not set, nor is process.roles; --embedded "
+                                   "runs the coordination service here");
+        return ERR_INVALID;
+    }
+    if (o->embedded && *o->settings.zookeeper_connect) {
+        buf_fmt(warnings, "zookeeper.connect has no effect: --embedded is given\n");
+    }
+    // The folder is outside log.dirs, because Kafka does not start with a foreign folder in them.
+    if (o->mode == KMODE_EMBEDDED) {
+        snprintf(o->coordination, sizeof(o->coordination), "%s%s",
+                 o->data_dir ? o->data_dir : o->settings.dirs[0],
+                 o->data_dir ? "/coordination" : "-coordination");
+    }
+    return ERR_OK;
+}
+
 static enum err finish(struct options *o, const struct pair *sets, size_t sets_n,
                        struct buf *warnings, struct buf *why)
 {
@@ -198,28 +219,7 @@ static enum err finish(struct options *o, const struct pair *sets, size_t sets_n
     o->settings.is_only_checked = o->only_check;
     e = e ? e : providers_resolve(&o->settings, warnings, why);
     e = e ? e : ksettings_finish(&o->settings, warnings, why);
-    if (e == ERR_OK && o->settings.quorum) {
-        if (o->embedded) {
-            buf_fmt(why, "--embedded does not go with process.roles; leave it out");
-        }
-        return o->embedded ? ERR_INVALID : ERR_OK;
-    }
-    if (o->embedded && *o->settings.zookeeper_connect) {
-        buf_fmt(warnings, "zookeeper.connect has no effect: --embedded is given\n");
-    }
-    o->embedded |= !o->file && !*o->settings.zookeeper_connect;
-    if (e == ERR_OK && !o->embedded && !*o->settings.zookeeper_connect) {
-        buf_fmt(why, "zookeeper.connect is not set, nor is process.roles; --embedded runs the "
-                     "coordination service here");
-        e = ERR_INVALID;
-    }
-    // The folder is outside log.dirs, because Kafka does not start with a foreign folder in them.
-    if (e == ERR_OK) {
-        snprintf(o->coordination, sizeof(o->coordination), "%s%s",
-                 o->data_dir ? o->data_dir : o->settings.dirs[0],
-                 o->data_dir ? "/coordination" : "-coordination");
-    }
-    return e;
+    return e ? e : choose_mode(o, warnings, why);
 }
 
 static bool take_file(struct options *o, char **rest, int n)

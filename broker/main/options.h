@@ -3,10 +3,11 @@
 // The command line of reeve-broker, and the settings that it and server.properties give.
 #pragma once
 
-#include "broker/config/settings.h"
+#include "broker/config/mode.h"
 
 struct options {
     struct ksettings settings;
+    enum kmode mode;
     const char *file;     // server.properties; NULL: none
     const char *data_dir; // NULL: not given
     bool embedded, single_node, only_check;

@@ -176,15 +176,15 @@ static const char *cluster_of_dirs(const struct kprogram *p)
 
 static bool is_alone(const struct kprogram *p)
 {
-    return p->embedded && !p->set->quorum;
+    return p->mode == KMODE_EMBEDDED;
 }
 
 static enum err connect_cluster(struct kprogram *p)
 {
     const struct ksettings *s = p->set;
     int64_t protocol = ksetting_version(slice_str(s->protocol_version));
-    bool is_inside = (p->embedded || s->quorum) && !p->sides;
-    p->uses_controllers = s->quorum && is_inside;
+    bool is_inside = p->mode == KMODE_QUORUM || p->mode == KMODE_EMBEDDED;
+    p->uses_controllers = p->mode == KMODE_QUORUM;
     struct kzk_options o = {.env = p->env,
                             .connect = is_inside ? "127.0.0.1" : s->zookeeper_connect,
                             .cluster_id = cluster_of_dirs(p),
@@ -194,7 +194,7 @@ static enum err connect_cluster(struct kprogram *p)
                             .abstains = !s->eligible,
                             .protects = s->zk_set_acl && !is_inside, // there are no other clients
                             .uses_controllers = s->quorum ? &p->uses_controllers : NULL,
-                            .finds_root = s->quorum && is_inside,
+                            .finds_root = p->mode == KMODE_QUORUM,
                             .secure = p->secure,
                             .secure_ctx = p,
                             .no_topic_ids = protocol < KPROTOCOL_TOPIC_IDS,
@@ -321,7 +321,7 @@ static enum err join_kafka(struct kprogram *p)
 
 enum err kprogram_join(struct kprogram *p)
 {
-    return p->observer ? join_kafka(p) : join_znodes(p);
+    return p->mode == KMODE_KRAFT ? join_kafka(p) : join_znodes(p);
 }
 
 enum err kprogram_end(struct kprogram *p, bool clean)

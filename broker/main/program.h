@@ -6,20 +6,22 @@
 
 #include "broker/cluster/observer/observer.h"
 #include "broker/cluster/zk/source.h"
+#include "broker/config/mode.h"
 #include "broker/server/broker.h"
 
 struct kprogram {
     // Set by the caller.
     struct env *env;
     const struct ksettings *set;
+    enum kmode mode;
     const char *host_name;
     kzk_secure_fn *secure; // gets this struct as its context; may be NULL
     // The coordination service inside this process, to which `secure` connects the client.
     // NULL: the broker uses zookeeper.connect.
     struct embedded *embedded;
-    struct sides *sides;         // with both process.roles and zookeeper.connect; else NULL
+    struct sides *sides;         // only in KMODE_MOVING
     struct kquorum_port *quorum; // NULL: the broker does not serve requests about controllers
-    struct kobserver *observer;  // it has found Kafka's controllers; NULL: the metadata are znodes
+    struct kobserver *observer;  // only in KMODE_KRAFT
     bool has_locks;              // a takeover has locked the directories
 
     struct plog_dir **dirs;

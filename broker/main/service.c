@@ -90,12 +90,12 @@ static enum err secure_outside(const struct kprogram *p, struct reeve *zk)
 enum err service_secure(void *program, struct reeve *zk)
 {
     const struct kprogram *p = program;
-    if (p->embedded && !p->sides) {
+    if (p->mode == KMODE_QUORUM || p->mode == KMODE_EMBEDDED) {
         embedded_admit(p->embedded, zk);
         return ERR_OK;
     }
     enum err e = secure_outside(p, zk);
-    return e || !p->sides ? e : sides_admit(p->sides, zk);
+    return e || p->mode != KMODE_MOVING ? e : sides_admit(p->sides, zk);
 }
 
 enum err service_connect(const struct kprogram *p, enum service_side side, struct reeve **zk)

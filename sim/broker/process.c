@@ -38,8 +38,10 @@ static enum err open_dirs(struct broker *b)
 {
     struct host *h = b->host;
     struct truth *truth = &h->w->cluster->truth;
+    enum kmode mode = h->w->kafka ? KMODE_KRAFT : kmode_of(&b->settings, false, true);
     b->run = (struct kprogram){.env = &h->env,
                                .set = &b->settings,
+                               .mode = mode,
                                .host_name = "unused",
                                .observer = b->observing.observer};
     enum err e = kprogram_open(&b->run);

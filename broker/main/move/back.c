@@ -61,10 +61,10 @@ static int take_options(struct command *c, int argc, char **argv)
 }
 
 // Returns NULL, or what is wrong.
-static const char *read_values(struct command *c, const struct ksettings *s)
+static const char *read_values(struct command *c, const struct ksettings *s, enum kmode mode)
 {
     struct back_order *o = &c->order;
-    if (!s->quorum || *s->zookeeper_connect) {
+    if (mode != KMODE_QUORUM) {
         return "move back needs the file of a node with process.roles and without "
                "zookeeper.connect";
     }
@@ -155,9 +155,9 @@ static enum err go_back(struct kback *b, struct command *c)
     return e;
 }
 
-static int run(const struct ksettings *s, struct command *c)
+static int run(const struct ksettings *s, enum kmode mode, struct command *c)
 {
-    const char *fault = read_values(c, s);
+    const char *fault = read_values(c, s, mode);
     if (fault) {
         fprintf(stderr, "reeve-broker: %s\n", fault);
         return 2;
@@ -193,7 +193,7 @@ int back_main(int argc, char **argv)
     struct buf warnings = {0}; // the node has shown them
     ksettings_init(&o.settings);
     int code = options_read(argc, argv, &o, &warnings);
-    code = code < 0 ? run(&o.settings, &c) : code;
+    code = code < 0 ? run(&o.settings, o.mode, &c) : code;
     buf_fini(&warnings);
     options_fini(&o);
     return code;

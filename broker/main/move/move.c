@@ -529,7 +529,7 @@ static enum err prepare(struct move *m)
 {
     const struct ksettings *s = m->set;
     struct env *env = m->program.env;
-    if (!s->is_controller || !*s->zookeeper_connect) {
+    if (!s->is_controller || m->program.mode != KMODE_MOVING) {
         return refuse(m, "move needs the file of a controller that has zookeeper.connect, too");
     }
     m->root = kzk_root_of(s->zookeeper_connect, &m->mem);
@@ -547,9 +547,9 @@ static enum err prepare(struct move *m)
     return e ? e : connect_sides(m);
 }
 
-static int run(const struct ksettings *s, const char *verb, const char *path)
+static int run(const struct options *o, const char *verb, const char *path)
 {
-    struct move m = {.set = s, .program.set = s};
+    struct move m = {.set = &o->settings, .program = {.set = &o->settings, .mode = o->mode}};
     if (env_uv_new(LOG_WARN, &m.program.env)) {
         return 1;
     }
@@ -590,7 +590,7 @@ int move_main(int argc, char **argv)
     struct buf warnings = {0}; // the node has shown them
     ksettings_init(&o.settings);
     int code = options_read(argc - skipped, argv + skipped, &o, &warnings);
-    code = code < 0 ? run(&o.settings, verb, is_out ? argv[2] : NULL) : code;
+    code = code < 0 ? run(&o, verb, is_out ? argv[2] : NULL) : code;
     buf_fini(&warnings);
     options_fini(&o);
     return code;

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "broker/config/jaas.h"
+#include "broker/config/mode.h"
 #include "broker/config/roles.h"
 
 #define NODE       "node.id=1\ncontroller.listener.names=CONTROLLER\n"
@@ -51,6 +52,28 @@ static void reading_fini(struct reading *r)
     ksettings_fini(&r->s);
     buf_fini(&r->warnings);
     buf_fini(&r->why);
+}
+
+static void the_keys_and_the_flag_decide_the_mode(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        enum kmode with_file, without_file, with_flag;
+    } cases[] = {{"", KMODE_NONE, KMODE_EMBEDDED, KMODE_EMBEDDED},
+                 {"zookeeper.connect=z\n", KMODE_ZOOKEEPER, KMODE_ZOOKEEPER, KMODE_EMBEDDED},
+                 {BROKER, KMODE_QUORUM, KMODE_QUORUM, KMODE_NONE},
+                 {CONTROLLER, KMODE_QUORUM, KMODE_QUORUM, KMODE_NONE},
+                 {COMBINED "zookeeper.connect=z\n", KMODE_MOVING, KMODE_MOVING, KMODE_NONE}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        struct reading r;
+        assert_int_equal(read_with(&r, cases[i].text, ""), ERR_OK);
+        assert_int_equal(kmode_of(&r.s, false, true), cases[i].with_file);
+        assert_int_equal(kmode_of(&r.s, false, false), cases[i].without_file);
+        assert_int_equal(kmode_of(&r.s, true, true), cases[i].with_flag);
+        assert_int_equal(kmode_of(&r.s, true, false), cases[i].with_flag);
+        reading_fini(&r);
+    }
 }
 
 static void a_combined_node_has_two_sets_of_listeners(void **state)
@@ -190,6 +213,7 @@ static void contradictions_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_keys_and_the_flag_decide_the_mode),
         cmocka_unit_test(a_combined_node_has_two_sets_of_listeners),
         cmocka_unit_test(a_controller_has_its_own_tls_and_login),
         cmocka_unit_test(a_broker_needs_only_a_login_at_controllers),
