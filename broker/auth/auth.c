@@ -27,7 +27,17 @@ enum err kauth_init(struct kauth *auth, struct kloop *loop, const struct kmetada
 {
     *auth = (struct kauth){.env = meta->env, .set = meta->set, .meta = meta};
     enum err e = kgssapi_open(auth);
-    return e ? e : open_issuers(auth, loop);
+    e = e ? e : open_issuers(auth, loop);
+    size_t inter = auth->set->inter;
+    const struct klistener *l = &auth->set->listeners[inter];
+    auth->own =
+        (struct kdial_profile){.security = l->tls.is_on ? env_numbered_tls(inter) : ENV_PLAIN,
+                               .login = l->sasl.is_on ? &l->sasl : NULL,
+                               .tokens = auth->issuers[KAUTH_OWN_TOKEN],
+                               .kerberos = auth->gssapi.listeners[inter].key,
+                               .client_id = SLICE_LIT("broker"),
+                               .is_outsider = auth->set->is_client};
+    return e;
 }
 
 void kauth_fini(struct kauth *auth)

@@ -30,6 +30,7 @@ struct kauth {
     struct kgssapi gssapi;
     // For OAUTHBEARER: the keys of each listener, and then this node's own token. NULL: not needed.
     struct kissuer *issuers[KAUTH_ISSUERS];
+    struct kdial_profile own; // for the connections that the settings describe
     struct kcertificates certificates;
     uint64_t failed_logins; // of clients
     uint64_t nonces;        // how many have been made

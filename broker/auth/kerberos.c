@@ -56,13 +56,13 @@ void kgssapi_accept(struct kauth *auth, struct kgssapi_step *step, size_t listen
 
 // The principal of the other broker is SERVICE/host, in the realm of this broker. A client may be
 // in another realm, so krb5.conf decides for it.
-void kgssapi_initiate(struct kauth *auth, struct kgssapi_step *step, struct slice host,
-                      struct slice token)
+void kgssapi_initiate(struct kauth *auth, struct kgssapi_step *step, const struct kdial_profile *as,
+                      struct slice host, struct slice token)
 {
-    const struct ksasl_kerberos *k = &auth->set->listeners[auth->set->inter].sasl.kerberos;
-    const char *realm = auth->set->is_client ? NULL : strchr(k->principal, '@');
+    const struct ksasl_kerberos *k = &as->login->kerberos;
+    const char *realm = as->is_outsider ? NULL : strchr(k->principal, '@');
     struct buf to = {0};
-    buf_fmt(&to, "%s%c", k->service, auth->set->is_client ? '@' : '/');
+    buf_fmt(&to, "%s%c", k->service, as->is_outsider ? '@' : '/');
     for (size_t i = 0; i < host.n; i++) {
         uint8_t c = host.p[i];
         buf_put_u8(&to, c >= 'A' && c <= 'Z' ? (uint8_t)(c - 'A' + 'a') : c);
@@ -71,7 +71,7 @@ void kgssapi_initiate(struct kauth *auth, struct kgssapi_step *step, struct slic
     buf_put_u8(&to, 0);
     struct kerberos_ask a = {.conn = step->conn,
                              .owner = step,
-                             .gss = auth->gssapi.listeners[auth->set->inter].key,
+                             .gss = as->kerberos,
                              .to = (const char *)to.p,
                              .token = token};
     kerberos_step(&auth->gssapi.talks, &a);

@@ -4,6 +4,7 @@
 // login at other brokers. Each token is handled in a job (sasl/kerberos.h).
 #pragma once
 
+#include "broker/auth/profile.h"
 #include "broker/config/settings.h"
 #include "sasl/kerberos.h"
 #include "sasl/principal.h"
@@ -34,8 +35,8 @@ void kgssapi_fini(struct kauth *auth);
 void kgssapi_accept(struct kauth *auth, struct kgssapi_step *step, size_t listener,
                     struct slice token);
 // Takes a token of the broker at `host`; the first one is empty.
-void kgssapi_initiate(struct kauth *auth, struct kgssapi_step *step, struct slice host,
-                      struct slice token);
+void kgssapi_initiate(struct kauth *auth, struct kgssapi_step *step, const struct kdial_profile *as,
+                      struct slice host, struct slice token);
 // Returns false if the job belongs to another part.
 bool kgssapi_on_job(struct kauth *auth, struct env_job *job);
 void kgssapi_on_closed(struct kauth *auth, uint32_t conn);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Reads client.properties, in the spelling of Java's clients or of librdkafka. The result is a
-// struct ksettings with one listener, which stands for the inter-broker listener: a client connects
-// and logs in with the same code as a broker does at its peers.
+// struct ksettings with one listener, so the readers of TLS, JAAS and OAuth are those of the broker.
+// kauth_init() makes the profile of the client's connections from it.
 //
 //   ksettings_init -> ksettings_parse -> ksettings_set -> kclient_settings_finish
 #pragma once

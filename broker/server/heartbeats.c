@@ -86,7 +86,7 @@ static void send_heartbeat(struct kbroker *b, struct kwatch *w)
     } else if (!w->peer.conn && !w->peer.dial && w->dials_left) {
         w->dials_left = w->sighting.evidence ? 0 : w->dials_left - 1;
         w->waited_ticks = 0;
-        kpeer_dial(&b->peers, &w->peer);
+        kpeer_dial(&w->peer);
     }
 }
 
@@ -324,12 +324,12 @@ static struct kwatch *watch_of(struct kbroker *b, const struct kcluster_broker *
         }
     }
     w = mem_alloc(sizeof(*w));
-    *w = (struct kwatch){
-        .peer = {.id = of->id, .pending_key = -1, .on_response = on_response, .on_lost = on_lost},
-        .detector = kdetector_of(of->id, of->process),
-        .is_due = true,
-        .dials_left = DIALS_IN_A_TICK};
+    *w = (struct kwatch){.peer = {.id = of->id, .on_response = on_response, .on_lost = on_lost},
+                         .detector = kdetector_of(of->id, of->process),
+                         .is_due = true,
+                         .dials_left = DIALS_IN_A_TICK};
     w->sighting = kdetector_sighting(&w->detector);
+    kpeer_init(&w->peer, &b->peers);
     LIST_INSERT_HEAD(&b->heartbeats.watches, w, link);
     if (!b->heartbeats.tick.place) {
         set_timer(b);

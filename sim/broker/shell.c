@@ -32,9 +32,10 @@ static enum err start(struct host *h)
     }
     s->loop = (struct kloop){.env = &h->env};
     s->auth.env = &h->env;
-    s->peers =
-        (struct kpeers){.env = &h->env, .loop = &s->loop, .set = &s->settings, .auth = &s->auth};
-    s->client = kclient_new(&(struct kclient_options){&s->peers, to, n, "operator", TIMEOUT_MS});
+    s->peers = (struct kpeers){.env = &h->env, .loop = &s->loop, .auth = &s->auth};
+    const struct kdial_profile as = {.is_outsider = true};
+    s->client =
+        kclient_new(&(struct kclient_options){&s->peers, &as, to, n, "operator", TIMEOUT_MS});
     arena_fini(&mem);
     return ERR_OK;
 }
@@ -76,8 +77,7 @@ void shell_init(struct shell *s, struct cluster *c)
 {
     static const struct program program = {
         .start = start, .step = step, .turn = turn, .drop = drop};
-    *s = (struct shell){
-        .cluster = c, .host = world_add_host(c->w, &program), .settings.is_client = true};
+    *s = (struct shell){.cluster = c, .host = world_add_host(c->w, &program)};
     s->host->boot++; // cancels the first boot
     c->shell = s;
 }

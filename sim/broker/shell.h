@@ -17,7 +17,6 @@ struct shell {
 
     // The process.
     struct kloop loop;
-    struct ksettings settings;
     struct kauth auth;
     struct kpeers peers;
     struct kclient *client;

@@ -259,7 +259,8 @@ struct kclient_rig *kclient_rig_new(const char *bootstrap)
         to[n] = (struct env_target){.host = SLICE_LIT("h"),
                                     .port = (uint16_t)(KRIG_PORT + bootstrap[n] - '0')};
     }
-    r->client = kclient_new(&(struct kclient_options){&r->peers, to, n, "test", 15000});
+    const struct kdial_profile as = {.is_outsider = true};
+    r->client = kclient_new(&(struct kclient_options){&r->peers, &as, to, n, "test", 15000});
     return r;
 }
 

@@ -92,9 +92,9 @@ bool klink_on_event(struct klink *l, const struct env_event *ev)
 
 void klink_init(struct klink *l, struct kobserver *ob)
 {
-    *l = (struct klink){
-        .peer = {.id = -1, .pending_key = -1, .on_response = on_response, .on_lost = on_lost},
-        .ob = ob};
+    *l = (struct klink){.peer = {.id = -1, .on_response = on_response, .on_lost = on_lost},
+                        .ob = ob};
+    kpeer_init(&l->peer, &ob->peers);
     ktimer_init(&l->silence, on_silence, l);
 }
 
@@ -124,7 +124,7 @@ bool klink_reach(struct klink *l, const struct kscout_address *to)
         l->to = *to;
         l->peer.to = (struct env_target){.host = slice_str(l->to.host), .port = to->port};
         expect(l, l->ob->scout.patience_ms);
-        kpeer_dial(&l->ob->peers, &l->peer);
+        kpeer_dial(&l->peer);
     }
     if (!l->apis && kpeer_is_free(&l->peer)) {
         struct api_versions_request q = {.client_software_name = SLICE_LIT("reeve-broker"),
@@ -163,10 +163,8 @@ void klink_send_bytes(struct klink *l, int16_t key, int16_t version, struct slic
                       int64_t timeout_ms)
 {
     struct buf frame = {0};
-    buf_put_i32(&frame, 0);
-    kapi_put_header(&frame, &(struct kapi_header){key, version, 0, SLICE_LIT("broker")});
+    kpeer_encode_header(&l->peer, &frame, key, version);
     buf_put_slice(&frame, body);
-    be32_put(frame.p, (uint32_t)(frame.n - 4));
     l->peer.on_frame = on_frame;
     expect(l, timeout_ms);
     kpeer_send(&l->peer, &frame);

@@ -84,20 +84,20 @@ struct kcall *kcall_begin(struct kquorum *q, struct env_target to, int32_t to_id
                           enum kchannel channel, int64_t timeout_ms)
 {
     struct kcall *c = mem_alloc(sizeof(*c));
-    *c = (struct kcall){
-        .peer = {.id = to_id, .pending_key = -1, .on_response = on_response, .on_lost = on_lost},
-        .q = q,
-        .channel = channel,
-        .to_id = to_id,
-        .failure = KCALL_FAILED};
+    *c = (struct kcall){.peer = {.id = to_id, .on_response = on_response, .on_lost = on_lost},
+                        .q = q,
+                        .channel = channel,
+                        .to_id = to_id,
+                        .failure = KCALL_FAILED};
     snprintf(c->host, sizeof(c->host), "%.*s", SLICE_ARG(to.host));
     c->peer.to = (struct env_target){.host = slice_str(c->host), .port = to.port};
+    kpeer_init(&c->peer, &q->peers);
     LIST_INSERT_HEAD(&q->calls, c, link);
     bool can_dial = to.port && !kloop_is_stopping(&q->loop);
     ktimer_init(&c->timer, on_timeout, c);
     kloop_after(&q->loop, &c->timer, can_dial ? timeout_ms : 1);
     if (can_dial) {
-        kpeer_dial(&q->peers, &c->peer);
+        kpeer_dial(&c->peer);
     }
     return c;
 }

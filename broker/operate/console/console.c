@@ -52,6 +52,7 @@ static void make_client(struct kconsole *c)
     const struct kcluster_endpoint *at = kbrokers_endpoint(c->meta, self, c->set->inter);
     struct env_target own = {.host = at->host, .port = (uint16_t)at->port};
     c->client = kclient_new(&(struct kclient_options){.peers = c->peers,
+                                                      .as = &c->auth->own,
                                                       .bootstrap = &own,
                                                       .bootstrap_n = 1,
                                                       .client_id = "reeve-console",

@@ -9,6 +9,8 @@ struct kclient *kclient_new(const struct kclient_options *o)
     c->peers = o->peers;
     c->loop = o->peers->loop;
     c->id = mem_strdup(o->client_id);
+    c->as = *o->as;
+    c->as.client_id = slice_str(c->id);
     c->timeout_ms = o->timeout_ms;
     TAILQ_INIT(&c->jobs);
     klinks_init(c);

@@ -13,12 +13,12 @@
 struct kpeers;
 
 struct kclient_options {
-    // Gives the loop, the dial ids, and the TLS and login of its inter-broker listener.
-    struct kpeers *peers;
+    struct kpeers *peers;           // of the loop
+    const struct kdial_profile *as; // it is copied
     // Where the client asks for the nodes. It is copied. A broker names its own listener.
     const struct env_target *bootstrap;
     size_t bootstrap_n;
-    const char *client_id; // it is copied
+    const char *client_id; // replaces that of the profile, and is copied
     int32_t timeout_ms;    // the default of tasks
 };
 

@@ -131,24 +131,24 @@ static void advise(const struct kclient *c, const struct kstation *s, struct kex
 // The usual mistakes show only as a closed connection, so the message names the likely ones.
 static void explain_close(const struct klink *l, const char *name, struct kexchange *f)
 {
-    const struct ksettings *set = l->client->peers->set;
-    const struct klistener *as = &set->listeners[set->inter];
-    bool is_new = !l->client->links.has_answered && set->is_client;
+    const struct kdial_profile *as = l->peer.as;
+    bool has_tls = as->security != ENV_PLAIN;
+    bool is_new = !l->client->links.has_answered && as->is_outsider;
     buf_fmt(&f->why, "%s has closed the connection", name);
     if (l->station->at.via && l->state != READY && !l->asked) {
         buf_fmt(
             &f->why,
             "; check that the broker runs, where the port is forwarded to, and security.protocol");
-    } else if (is_new && (l->state == READY || l->asked) && !as->sasl.is_on) {
+    } else if (is_new && (l->state == READY || l->asked) && !as->login) {
         f->is_final = true;
         buf_fmt(&f->why,
                 " at the first request; if it wants a login, set security.protocol=SASL_%s",
-                as->tls.is_on ? "SSL" : "PLAINTEXT");
-    } else if (is_new && l->state != READY && !as->tls.is_on) {
+                has_tls ? "SSL" : "PLAINTEXT");
+    } else if (is_new && l->state != READY && !has_tls) {
         buf_fmt(&f->why,
                 " without an answer; check that it is Kafka's port, and if it has TLS, "
                 "set security.protocol=%sSSL",
-                as->sasl.is_on ? "SASL_" : "");
+                as->login ? "SASL_" : "");
     } else if (is_new && l->state != READY) {
         buf_fmt(&f->why, " after the TLS handshake; check that it is Kafka's port, and whether it "
                          "wants a client certificate that it trusts (ssl.keystore.location)");
@@ -334,7 +334,7 @@ static void open_link(struct kclient *c, struct kstation *s, enum klane lane)
     s->at.via = kidentity_via(c, s);
     *l = (struct klink){.peer = {.id = s->node,
                                  .to = s->at,
-                                 .pending_key = -1,
+                                 .as = &c->as,
                                  .on_frame = on_frame,
                                  .on_lost = on_lost,
                                  .loss = &l->loss},
@@ -344,7 +344,8 @@ static void open_link(struct kclient *c, struct kstation *s, enum klane lane)
                         .due = mono_add_ms(now(c), OPEN_MS)};
     LIST_INSERT_HEAD(&s->links, l, in_station);
     LIST_INSERT_HEAD(&c->links.all, l, in_client);
-    kpeer_dial(c->peers, &l->peer);
+    kpeer_init(&l->peer, c->peers);
+    kpeer_dial(&l->peer);
     run_at(c, l->due);
 }
 

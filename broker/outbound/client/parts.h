@@ -13,6 +13,7 @@
 
 #include "broker/base/names.h"
 #include "broker/outbound/client/client.h"
+#include "broker/outbound/peer/conn.h"
 
 #define KFAILURE_CANCELLED ((struct kfailure){KERR_REQUEST_TIMED_OUT, "the request was cancelled"})
 
@@ -202,7 +203,8 @@ void kdecoding_free(struct kdecoding **d);
 struct kclient {
     struct kpeers *peers;
     struct kloop *loop;
-    char *id;
+    struct kdial_profile as;
+    char *id; // the memory of as.client_id
     int32_t timeout_ms;
     bool is_closing;
     TAILQ_HEAD(, kjob) jobs;

@@ -171,9 +171,9 @@ static enum err set_up(struct kown_client *c, int32_t timeout_ms)
     e = kauth_init(&c->auth, &c->loop, &c->meta);
     e = e ? e : secure_listeners(env, s);
     timeout_ms = timeout_ms ? timeout_ms : own.timeout_ms;
-    c->client = kclient_new(&(struct kclient_options){&c->peers, own.bootstrap, own.bootstrap_n,
-                                                      own.client_id ? own.client_id : "reeve",
-                                                      timeout_ms ? timeout_ms : TIMEOUT_MS});
+    c->client = kclient_new(&(struct kclient_options){
+        &c->peers, &c->auth.own, own.bootstrap, own.bootstrap_n,
+        own.client_id ? own.client_id : "reeve", timeout_ms ? timeout_ms : TIMEOUT_MS});
     kclient_set_routes(c->client, own.routes, own.routes_n);
     return e;
 }

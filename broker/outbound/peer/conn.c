@@ -12,6 +12,13 @@ enum {
     DIAL_MS = 5000
 };
 
+void kpeer_init(struct kpeer *p, struct kpeers *peers)
+{
+    p->peers = peers;
+    p->as = p->as ? p->as : &peers->auth->own;
+    p->pending_key = -1;
+}
+
 void kpeer_fini(struct kpeer *p)
 {
     must(!p->conn);
@@ -55,12 +62,11 @@ static bool note_loss(const struct kpeer *p, enum kpeer_loss_kind kind, struct s
     return p->loss != NULL;
 }
 
-void kpeer_dial(struct kpeers *peers, struct kpeer *p)
+void kpeer_dial(struct kpeer *p)
 {
-    p->peers = peers;
+    struct kpeers *peers = p->peers;
     struct env_target at = target_of(p);
-    size_t inter = peers->set->inter;
-    at.security = peers->set->listeners[inter].tls.is_on ? env_numbered_tls(inter) : ENV_PLAIN;
+    at.security = p->as->security;
     if (at.port) {
         p->dial = ++peers->dials;
         peers->env->ops->dial(peers->env, p->dial, &at, 1, DIAL_MS);
@@ -77,13 +83,17 @@ bool kpeer_logs_in(const struct kpeer *p)
     return !p->is_ready || p->held.n;
 }
 
-void kpeer_encode(struct buf *frame, int16_t key, int16_t version, const void *msg)
+void kpeer_encode_header(const struct kpeer *p, struct buf *frame, int16_t key, int16_t version)
 {
-    struct kapi_header h = {key, version, 0, SLICE_LIT("broker")};
     buf_put_i32(frame, 0);
-    kapi_put_header(frame, &h);
+    kapi_put_header(frame, &(struct kapi_header){key, version, 0, p->as->client_id});
+}
+
+void kpeer_encode(const struct kpeer *p, struct buf *frame, int16_t key, int16_t version,
+                  const void *msg)
+{
+    kpeer_encode_header(p, frame, key, version);
     kmsg_encode(frame, kapi_request_form(kapi_find(key), version), msg);
-    be32_put(frame->p, (uint32_t)(frame->n - 4));
 }
 
 static void send_and_free(struct kpeer *p, struct buf *out)
@@ -100,6 +110,7 @@ void kpeer_send(struct kpeer *p, struct buf *frame)
     must(kpeer_is_free(p));
     p->pending_key = (int16_t)be16_get(frame->p + KEY_AT);
     p->version = (int16_t)be16_get(frame->p + VERSION_AT);
+    be32_put(frame->p, (uint32_t)(frame->n - 4));
     be32_put(frame->p + CORRELATION_AT, (uint32_t)++p->correlation);
     if (p->login_due.ns && p->peers->env->now.ns >= p->login_due.ns) {
         p->held = *frame;
@@ -113,7 +124,7 @@ void kpeer_send(struct kpeer *p, struct buf *frame)
 void kpeer_request(struct kpeer *p, int16_t key, int16_t version, const void *msg)
 {
     struct buf frame = {0};
-    kpeer_encode(&frame, key, version, msg);
+    kpeer_encode(p, &frame, key, version, msg);
     kpeer_send(p, &frame);
 }
 
@@ -145,7 +156,7 @@ static bool take_response(struct kpeer *p, struct slice frame)
 static void begin_login(void *peer)
 {
     struct kpeer *p = peer;
-    struct kissuer *own = p->peers->auth->issuers[KAUTH_OWN_TOKEN];
+    struct kissuer *own = p->as->tokens;
     if (p->closing) {
         return;
     }
@@ -165,7 +176,7 @@ static void begin_login(void *peer)
     char nonce[DIGEST_NONCE];
     struct buf out = {0};
     kauth_nonce(p->peers->auth, nonce);
-    ksasl_client_begin(&p->login, &p->peers->set->listeners[p->peers->set->inter].sasl,
+    ksasl_client_begin(&p->login, p->as->login,
                        own ? own->now.token : slice_of(nonce, sizeof(nonce)), &out);
     send_and_free(p, &out);
 }
@@ -203,7 +214,7 @@ static bool step_kerberos(struct kpeer *p)
     struct env_target at = target_of(p);
     if (at.port) {
         p->kerberos = (struct kgssapi_step){p->conn, on_kerberos, p};
-        kgssapi_initiate(p->peers->auth, &p->kerberos, at.host, buf_slice(&p->login.token));
+        kgssapi_initiate(p->peers->auth, &p->kerberos, p->as, at.host, buf_slice(&p->login.token));
     }
     return at.port != 0;
 }
@@ -224,8 +235,8 @@ static bool take_login(struct kpeer *p, struct slice frame)
     }
     if (ok && p->login.state == KSASL_CLIENT_DONE) {
         end_login(p);
-    } else if (!ok && p->peers->auth->issuers[KAUTH_OWN_TOKEN]) {
-        kissuer_want(p->peers->auth->issuers[KAUTH_OWN_TOKEN]); // its key may have been withdrawn
+    } else if (!ok && p->as->tokens) {
+        kissuer_want(p->as->tokens); // its key may have been withdrawn
     }
     buf_fini(&out);
     buf_fini(&why);
@@ -313,9 +324,8 @@ bool kpeer_on_event(struct kpeer *p, const struct env_event *ev)
         p->dial = 0;
         p->conn = ev->conn;
         p->peers->env->ops->watch(p->peers->env, p->conn, true, 0);
-        const struct ksasl *as = &p->peers->set->listeners[p->peers->set->inter].sasl;
-        p->is_ready = !as->is_on;
-        if (as->is_on) {
+        p->is_ready = !p->as->login;
+        if (p->as->login) {
             begin_login(p);
         }
     } else if (ev->type == ENV_DATA) {

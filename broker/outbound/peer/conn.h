@@ -21,7 +21,8 @@ struct kpeer_loss {
 };
 
 struct kpeer {
-    struct kpeers *peers; // set by kpeer_dial()
+    struct kpeers *peers;
+    const struct kdial_profile *as; // NULL: that of this node
     int32_t id;
     struct env_target to; // an address; port 0: the broker `id`
     uint64_t dial;        // the id of the pending dial; 0: none
@@ -48,16 +49,19 @@ struct kpeer {
     void (*on_lost)(struct kpeer *p);
 };
 
+void kpeer_init(struct kpeer *p, struct kpeers *peers); // after the owner has set its fields
 void kpeer_fini(struct kpeer *p);
 // Begins to connect to the broker `id`, unless it is not in the cluster.
-void kpeer_dial(struct kpeers *peers, struct kpeer *p);
+void kpeer_dial(struct kpeer *p);
 // Whether the connection is ready and has no request in flight.
 bool kpeer_is_free(const struct kpeer *p);
 // Whether what arrives belongs to a login, which may be a repeated one.
 bool kpeer_logs_in(const struct kpeer *p);
 void kpeer_request(struct kpeer *p, int16_t key, int16_t version, const void *msg);
 // The same in two steps, for a request that has to wait.
-void kpeer_encode(struct buf *frame, int16_t key, int16_t version, const void *msg);
+void kpeer_encode(const struct kpeer *p, struct buf *frame, int16_t key, int16_t version,
+                  const void *msg);
+void kpeer_encode_header(const struct kpeer *p, struct buf *frame, int16_t key, int16_t version);
 void kpeer_send(struct kpeer *p, struct buf *frame); // frees the frame
 // Inside on_response: moves the bytes of the response to *to, and reuses the memory that *to had.
 void kpeer_keep_response(struct kpeer *p, struct buf *to);

@@ -88,7 +88,7 @@ static void on_timer(void *owner)
                  conn->peer.id);
         kpeer_close(&conn->peer);
     } else if (!conn->peer.conn && !conn->peer.dial && !TAILQ_EMPTY(&conn->queued)) {
-        kpeer_dial(peers, &conn->peer);
+        kpeer_dial(&conn->peer);
         if (!conn->peer.dial) {
             fail_calls(conn); // The broker has left the cluster.
         }
@@ -104,11 +104,8 @@ static struct kpeers_conn *find(struct kpeers *peers, int32_t id, enum kpeers_us
         }
     }
     conn = mem_zalloc(sizeof(*conn));
-    conn->peer = (struct kpeer){.peers = peers,
-                                .id = id,
-                                .pending_key = -1,
-                                .on_response = on_response,
-                                .on_lost = on_lost};
+    conn->peer = (struct kpeer){.id = id, .on_response = on_response, .on_lost = on_lost};
+    kpeer_init(&conn->peer, peers);
     conn->use = use;
     conn->epoch = kbrokers_epoch_of(peers->meta, id);
     ktimer_init(&conn->timer, on_timer, conn);
@@ -135,7 +132,7 @@ void kpeers_request(struct kpeers *peers, int32_t broker, int16_t key, int16_t v
 {
     struct kpeers_conn *conn = find(peers, broker, c->use);
     c->frame = (struct buf){0};
-    kpeer_encode(&c->frame, key, version, msg);
+    kpeer_encode(&conn->peer, &c->frame, key, version, msg);
     TAILQ_INSERT_TAIL(&conn->queued, c, link);
 }
 
@@ -217,7 +214,7 @@ void kpeers_run(struct kpeers *peers)
         } else if (kpeer_is_free(&conn->peer)) {
             send_next(peers, conn);
         } else if (!conn->peer.conn && !conn->peer.dial && !conn->timer.place) {
-            kpeer_dial(peers, &conn->peer);
+            kpeer_dial(&conn->peer);
             if (!conn->peer.dial) {
                 kloop_after(peers->loop, &conn->timer, RETRY_MS);
             }

@@ -32,8 +32,8 @@ static struct kfetcher *find(struct kreplicas *rm, int32_t id, bool syncs)
         }
     }
     f = mem_zalloc(sizeof(*f));
-    f->peer =
-        (struct kpeer){.id = id, .pending_key = -1, .on_response = on_response, .on_lost = on_lost};
+    f->peer = (struct kpeer){.id = id, .on_response = on_response, .on_lost = on_lost};
+    kpeer_init(&f->peer, rm->peers);
     f->rm = rm;
     f->syncs = syncs;
     f->retry = f->timeout = (struct ktimer){.fire = on_timer, .owner = f};
@@ -403,7 +403,7 @@ static void dial(struct kfetcher *f)
     const struct kcluster_broker *to = kbrokers_find(f->rm->meta, f->peer.id);
     if (to) {
         f->registration = to->epoch;
-        kpeer_dial(f->rm->peers, &f->peer);
+        kpeer_dial(&f->peer);
         expect_response(f, true); // the timeout covers the login, too
     }
 }
