@@ -191,7 +191,6 @@ static void stop(void *owner)
         kauth_stop(&b->auth);
         kmetrics_close(b);
         kconsole_close(b->console);
-        kfetchers_close(&b->replicas);
         kpeers_close(&b->peers);
     }
 }
@@ -219,8 +218,8 @@ static void continue_stop(struct kbroker *b)
         stop(b);
     }
     if (b->loop.phase == KPHASE_DISCONNECTING && b->loop.files.connections == 0 &&
-        kfetchers_are_closed(&b->replicas) && kpeers_are_closed(&b->peers) &&
-        kconsole_is_closed(b->console) && kheartbeats_are_closed(b) && kmetrics_are_closed(b)) {
+        kpeers_are_closed(&b->peers) && kconsole_is_closed(b->console) &&
+        kheartbeats_are_closed(b) && kmetrics_are_closed(b)) {
         b->loop.phase = KPHASE_CLOSING;
         kpurgatory_check(&b->admin.waits);
         kpurgatory_check(&b->replicas.waits);
@@ -323,19 +322,12 @@ static void release_tls(struct kbroker *b)
     }
 }
 
-// False: the event is not about a connection that this broker has made.
-static bool deliver_to_peers(struct kbroker *b, const struct env_event *ev)
-{
-    return kfetchers_on_event(&b->replicas, ev) || kpeers_on_event(&b->peers, ev) ||
-           kheartbeats_on_event(b, ev);
-}
-
 void kbroker_step(struct kbroker *b, const struct env_event *ev)
 {
     b->log_rate.now = ev->now;
     bool of_conn = ev->type == ENV_DATA || ev->type == ENV_DRAINED || ev->type == ENV_CLOSED;
     if (kmetrics_on_event(b, ev) || kconsole_on_event(b->console, ev) ||
-        (of_conn && deliver_to_peers(b, ev))) {
+        (of_conn && kpeers_on_event(&b->peers, ev))) {
         return;
     }
     switch (ev->type) {
@@ -363,7 +355,7 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         break;
     case ENV_DIALED:
     case ENV_DIAL_FAILED:
-        must(deliver_to_peers(b, ev));
+        must(kpeers_on_event(&b->peers, ev));
         break;
     case ENV_LOOKED_UP:
         kadmission_on_looked_up(&b->net, ev);

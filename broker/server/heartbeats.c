@@ -21,6 +21,7 @@ enum {
 
 struct kwatch {
     struct kpeer peer; // first
+    struct kbroker *broker;
     LIST_ENTRY(kwatch) link;
     struct kdetector detector;
     struct kcluster_sighting sighting; // the latest
@@ -51,30 +52,20 @@ static void on_lost(struct kpeer *p)
     ((struct kwatch *)p)->is_due = true;
 }
 
-bool kheartbeats_on_event(struct kbroker *b, const struct env_event *ev)
+static void before_event(struct kpeer *p, const struct env_event *ev)
 {
-    struct kwatch *w;
-    LIST_FOREACH (w, &b->heartbeats.watches, link) {
-        bool logs_in = kpeer_logs_in(&w->peer);
-        bool was_well =
-            w->peer.is_ready && !w->peer.closing && !w->has_ended && !w->sighting.evidence;
-        if (!kpeer_on_event(&w->peer, ev)) {
-            continue;
-        }
-        if (ev->type == ENV_DATA && logs_in) {
-            kdetector_on_login(&w->detector);
-        } else if (ev->type == ENV_DATA) {
-            ksuccession_cancel(b, w->peer.id);
-        } else if (ev->type == ENV_CLOSED && was_well) {
-            ksuccession_begin(b, w->peer.id);
-        }
-        if (ev->type == ENV_DIAL_FAILED && ev->dialed.why == ERR_REFUSED) {
-            kdetector_on_refused(&w->detector);
-            w->dials_left = 0;
-        }
-        return true;
+    struct kwatch *w = (struct kwatch *)p;
+    bool is_well = p->is_ready && !p->closing && !w->has_ended && !w->sighting.evidence;
+    if (ev->type == ENV_DATA && kpeer_logs_in(p)) {
+        kdetector_on_login(&w->detector);
+    } else if (ev->type == ENV_DATA) {
+        ksuccession_cancel(w->broker, p->id);
+    } else if (ev->type == ENV_CLOSED && is_well) {
+        ksuccession_begin(w->broker, p->id);
+    } else if (ev->type == ENV_DIAL_FAILED && ev->dialed.why == ERR_REFUSED) {
+        kdetector_on_refused(&w->detector);
+        w->dials_left = 0;
     }
-    return false;
 }
 
 static void send_heartbeat(struct kbroker *b, struct kwatch *w)
@@ -324,7 +315,11 @@ static struct kwatch *watch_of(struct kbroker *b, const struct kcluster_broker *
         }
     }
     w = mem_alloc(sizeof(*w));
-    *w = (struct kwatch){.peer = {.id = of->id, .on_response = on_response, .on_lost = on_lost},
+    *w = (struct kwatch){.peer = {.id = of->id,
+                                  .on_response = on_response,
+                                  .on_lost = on_lost,
+                                  .before_event = before_event},
+                         .broker = b,
                          .detector = kdetector_of(of->id, of->process),
                          .is_due = true,
                          .dials_left = DIALS_IN_A_TICK};

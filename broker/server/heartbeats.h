@@ -26,9 +26,8 @@ void kheartbeats_init(struct kbroker *b);
 void kheartbeats_fini(struct kbroker *b);
 void kheartbeats_on_brokers(struct kbroker *b); // the brokers or the controller have changed
 void kheartbeats_on_session(struct kbroker *b, enum kcluster_session state);
-bool kheartbeats_on_event(struct kbroker *b, const struct env_event *ev); // false: not theirs
-void kheartbeats_run(struct kbroker *b);                                  // at the end of a turn
-bool kheartbeats_are_closed(const struct kbroker *b);                     // during a stop
+void kheartbeats_run(struct kbroker *b);               // at the end of a turn
+bool kheartbeats_are_closed(const struct kbroker *b);  // during a stop
 bool kheartbeats_is_stranded(const struct kbroker *b); // so it sends its clients away
 // Whether this broker's own heartbeats do not reach that one.
 bool kheartbeats_miss(const struct kbroker *b, int32_t id);

@@ -43,7 +43,7 @@ static enum err start(struct host *h)
 static void step(struct host *h, const struct env_event *ev)
 {
     if (ev->type != ENV_TIMER) {
-        (void)kclient_on_event(((struct shell *)h->process)->client, ev);
+        (void)kpeers_on_event(&((struct shell *)h->process)->peers, ev);
     }
 }
 

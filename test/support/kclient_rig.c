@@ -156,7 +156,7 @@ static int16_t respond(struct kclient_rig *r, int32_t id, struct slice request, 
 
 static void deliver(struct kclient_rig *r, struct env_event ev)
 {
-    must(kclient_on_event(r->client, &ev));
+    must(kpeers_on_event(&r->peers, &ev));
 }
 
 // Returns whether anything has happened.

@@ -77,22 +77,25 @@ static bool on_frame(struct kpeer *p, struct slice rest)
     return on_response(p, -1, &rest);
 }
 
-bool klink_on_event(struct klink *l, const struct env_event *ev)
+static void before_event(struct kpeer *p, const struct env_event *ev)
 {
-    if (ev->type == ENV_DATA && ev->conn == l->peer.conn && l->silence.place) {
+    struct klink *l = (struct klink *)p;
+    if (ev->type == ENV_DATA && l->silence.place) {
         expect(l, l->timeout_ms); // a long response may take long
     }
-    if (ev->type == ENV_CLOSED && ev->conn == l->peer.conn) {
+    if (ev->type == ENV_CLOSED) {
         l->was_dropped = !l->peer.closing && l->silence.place;
     }
-    return kpeer_on_event(&l->peer, ev);
 }
 
 // ---- life
 
 void klink_init(struct klink *l, struct kobserver *ob)
 {
-    *l = (struct klink){.peer = {.id = -1, .on_response = on_response, .on_lost = on_lost},
+    *l = (struct klink){.peer = {.id = -1,
+                                 .on_response = on_response,
+                                 .on_lost = on_lost,
+                                 .before_event = before_event},
                         .ob = ob};
     kpeer_init(&l->peer, &ob->peers);
     ktimer_init(&l->silence, on_silence, l);

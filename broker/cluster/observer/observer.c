@@ -247,8 +247,7 @@ void kobserver_free(struct kobserver **obp)
 bool kobserver_has_stopped(const struct kobserver *ob)
 {
     return kloop_is_stopping(&ob->loop) && kauth_is_idle(&ob->auth) &&
-           !ob->fetcher.link.peer.conn && !ob->membership.link.peer.conn &&
-           !ob->requests.link.peer.conn && !ob->asks.link.peer.conn;
+           kpeers_are_closed(&ob->peers);
 }
 
 // ---- events
@@ -263,8 +262,7 @@ void kobserver_step(struct kobserver *ob, const struct env_event *ev)
         kauth_stop(&ob->auth);
         end(ob);
     } else if (ev->type != ENV_JOB_DONE) {
-        for (size_t i = 0; i < LINKS && !klink_on_event(link_at(ob, i), ev); i++) {
-        }
+        kpeers_on_event(&ob->peers, ev);
     } else if (ev->job == &ob->join) {
         on_join(ob);
     } else if (ev->job->owner == ob) {

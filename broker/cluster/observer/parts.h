@@ -51,7 +51,6 @@ void klink_leave_other(struct klink *l, const struct kscout_address *to);
 void klink_pause(struct klink *l, int64_t ms); // klink_reach() does nothing for so long
 void klink_close(struct klink *l);             // without on_lost
 void klink_lose(struct klink *l);              // with it, if the link is open
-bool klink_on_event(struct klink *l, const struct env_event *ev);
 bool klink_serves(const struct klink *l, int16_t key);
 // Uses the highest version up to `last` that the controller has. The link is lost after
 // `timeout_ms` without a byte.

@@ -36,7 +36,7 @@ static void on_lost(struct kpeer *p)
     if (p->is_refused) {
         c->q->port.is_refused = true;
     }
-    end(c, c->failure, 0, NULL);
+    end(c, p->dial_error == ERR_REFUSED ? KCALL_REFUSED : KCALL_FAILED, 0, NULL);
 }
 
 static void on_timeout(void *owner)
@@ -87,8 +87,7 @@ struct kcall *kcall_begin(struct kquorum *q, struct env_target to, int32_t to_id
     *c = (struct kcall){.peer = {.id = to_id, .on_response = on_response, .on_lost = on_lost},
                         .q = q,
                         .channel = channel,
-                        .to_id = to_id,
-                        .failure = KCALL_FAILED};
+                        .to_id = to_id};
     snprintf(c->host, sizeof(c->host), "%.*s", SLICE_ARG(to.host));
     c->peer.to = (struct env_target){.host = slice_str(c->host), .port = to.port};
     kpeer_init(&c->peer, &q->peers);
@@ -100,20 +99,6 @@ struct kcall *kcall_begin(struct kquorum *q, struct env_target to, int32_t to_id
         kpeer_dial(&c->peer);
     }
     return c;
-}
-
-void kcalls_on_event(struct kquorum *q, const struct env_event *ev)
-{
-    struct kcall *c;
-    LIST_FOREACH (c, &q->calls, link) {
-        if (ev->type == ENV_DIAL_FAILED && ev->dialed.dial == c->peer.dial &&
-            ev->dialed.why == ERR_REFUSED) {
-            c->failure = KCALL_REFUSED;
-        }
-        if (kpeer_on_event(&c->peer, ev)) {
-            return;
-        }
-    }
 }
 
 static void ask(struct kcall *c)

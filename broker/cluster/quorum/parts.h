@@ -74,7 +74,6 @@ struct kcall {
     struct quorum_question question;    // the caller may set one if the call has no channel
     const struct quorum_answer *answer; // during `done` with KCALL_OPEN
     struct ktimer timer;
-    enum kcall_result failure;
     bool has_asked;
     // The caller may set this if the call has no channel. A response is then reported here and does
     // not end the call, and kcall_repeat() asks again.
@@ -86,7 +85,6 @@ struct kcall *kcall_begin(struct kquorum *q, struct env_target to, int32_t to_id
                           enum kchannel channel, int64_t timeout_ms);
 void kcall_cancel(struct kcall *c);
 void kcall_repeat(struct kcall *c); // unless a response is outstanding
-void kcalls_on_event(struct kquorum *q, const struct env_event *ev);
 void kcalls_run(struct kquorum *q);
 
 // ---- hello.c

@@ -268,7 +268,7 @@ static void on_conn(struct kquorum *q, const struct env_event *ev)
     } else if (owner == KOWNER_RELAY) {
         krelays_on_event(q, ev);
     } else if (owner == KOWNER_CALL) {
-        kcalls_on_event(q, ev);
+        kpeers_on_event(&q->peers, ev);
     } else if (owner == KOWNER_LISTENER) {
         knet_on_conn(&q->net, ev);
     }
@@ -288,10 +288,10 @@ void kquorum_step(struct kquorum *q, const struct env_event *ev)
         break;
     case ENV_DIALED:
         kquorum_set_owner(q, ev->conn, KOWNER_CALL);
-        kcalls_on_event(q, ev);
+        kpeers_on_event(&q->peers, ev);
         break;
     case ENV_DIAL_FAILED:
-        kcalls_on_event(q, ev);
+        kpeers_on_event(&q->peers, ev);
         break;
     case ENV_DATA:
     case ENV_DRAINED:

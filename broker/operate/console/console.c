@@ -193,8 +193,7 @@ bool kconsole_on_event(struct kconsole *c, const struct env_event *ev)
     bool of_conn = ev->type == ENV_DATA || ev->type == ENV_DRAINED || ev->type == ENV_CLOSED;
     if (ev->type == ENV_ACCEPT ? !http_listens(c->http, ev->accept.listener)
                                : !of_conn || !http_has(c->http, ev->conn)) {
-        return c->client && (of_conn || ev->type == ENV_DIALED || ev->type == ENV_DIAL_FAILED) &&
-               kclient_on_event(c->client, ev);
+        return false;
     }
     http_on_env(c->http, ev);
     run(c);

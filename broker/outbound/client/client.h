@@ -13,7 +13,7 @@
 struct kpeers;
 
 struct kclient_options {
-    struct kpeers *peers;           // of the loop
+    struct kpeers *peers; // delivers the events; all other work happens in timers of its loop
     const struct kdial_profile *as; // it is copied
     // Where the client asks for the nodes. It is copied. A broker names its own listener.
     const struct env_target *bootstrap;
@@ -28,9 +28,6 @@ struct kclient *kclient_new(const struct kclient_options *o); // connects when i
 // advertised address with a `via`, and must outlive the client.
 void kclient_set_routes(struct kclient *c, const struct env_target *routes, size_t n);
 void kclient_free(struct kclient **c); // after ktask_fini() of all tasks, and once it is closed
-// Offer it each event of a dial or a connection. False: the event belongs to another part. All
-// other work happens in timers of the loop.
-bool kclient_on_event(struct kclient *c, const struct env_event *ev);
 void kclient_close(struct kclient *c); // All calls fail from now on.
 bool kclient_is_closed(const struct kclient *c);
 struct kloop *kclient_loop(const struct kclient *c);

@@ -312,18 +312,13 @@ static void greet(struct klink *l)
     }
 }
 
-bool kclient_on_event(struct kclient *c, const struct env_event *ev)
+static void before_event(struct kpeer *p, const struct env_event *ev)
 {
-    struct klink *l;
-    LIST_FOREACH (l, &c->links.all, in_client) {
-        if (kpeer_on_event(&l->peer, ev)) {
-            break;
-        }
+    (void)ev;
+    struct klink *l = (struct klink *)p;
+    if (l->state != READY) {
+        run_at(l->client, now(l->client));
     }
-    if (l && l->state <= GREETING && kpeer_is_free(&l->peer)) {
-        greet(l);
-    }
-    return l != NULL;
 }
 
 // ---- sending
@@ -337,6 +332,7 @@ static void open_link(struct kclient *c, struct kstation *s, enum klane lane)
                                  .as = &c->as,
                                  .on_frame = on_frame,
                                  .on_lost = on_lost,
+                                 .before_event = before_event,
                                  .loss = &l->loss},
                         .client = c,
                         .station = s,
@@ -394,6 +390,9 @@ static void run_link(struct klink *l)
         say_silent(c, l->station, OPEN_MS, &f);
         fail_link(l, &f);
         buf_fini(&f.why);
+    }
+    if (l->state <= GREETING && kpeer_is_free(&l->peer)) {
+        greet(l);
     }
     if (l->state == READY) {
         send_from(l, &l->station->queues[l->lane]);

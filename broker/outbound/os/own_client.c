@@ -49,7 +49,7 @@ static void step(void *ctx, const struct env_event *ev)
             kauth_on_job(&c->auth, ev->job);
         }
     } else if (ev->type != ENV_TIMER) {
-        kclient_on_event(c->client, ev);
+        kpeers_on_event(&c->peers, ev);
     }
 }
 

@@ -17,11 +17,13 @@ void kpeer_init(struct kpeer *p, struct kpeers *peers)
     p->peers = peers;
     p->as = p->as ? p->as : &peers->auth->own;
     p->pending_key = -1;
+    LIST_INSERT_HEAD(&peers->all, p, link);
 }
 
 void kpeer_fini(struct kpeer *p)
 {
     must(!p->conn);
+    LIST_REMOVE(p, link);
     buf_fini(&p->in);
     buf_fini(&p->held);
     ksasl_client_fini(&p->login);
@@ -314,11 +316,10 @@ static void on_data(struct kpeer *p, struct slice data)
     buf_clear(&p->in);
 }
 
-bool kpeer_on_event(struct kpeer *p, const struct env_event *ev)
+void kpeer_on_event(struct kpeer *p, const struct env_event *ev)
 {
-    bool dialed = ev->type == ENV_DIALED || ev->type == ENV_DIAL_FAILED;
-    if (dialed ? p->dial != ev->dialed.dial : !p->conn || p->conn != ev->conn) {
-        return false;
+    if (p->before_event) {
+        p->before_event(p, ev);
     }
     if (ev->type == ENV_DIALED) {
         p->dial = 0;
@@ -331,7 +332,8 @@ bool kpeer_on_event(struct kpeer *p, const struct env_event *ev)
     } else if (ev->type == ENV_DATA) {
         on_data(p, ev->data);
     } else if (ev->type != ENV_DRAINED) {
-        if (dialed) {
+        if (ev->type == ENV_DIAL_FAILED) {
+            p->dial_error = ev->dialed.why;
             const char *detail = ev->dialed.detail;
             note_loss(p, KPEER_UNREACHED, slice_str(detail ? detail : err_text(ev->dialed.why)));
         }
@@ -346,7 +348,6 @@ bool kpeer_on_event(struct kpeer *p, const struct env_event *ev)
         p->in.n = 0;
         p->on_lost(p);
     }
-    return true;
 }
 
 void kpeer_close(struct kpeer *p)

@@ -23,10 +23,12 @@ struct kpeer_loss {
 struct kpeer {
     struct kpeers *peers;
     const struct kdial_profile *as; // NULL: that of this node
+    LIST_ENTRY(kpeer) link;
     int32_t id;
     struct env_target to; // an address; port 0: the broker `id`
     uint64_t dial;        // the id of the pending dial; 0: none
     uint32_t conn;        // 0: none
+    enum err dial_error;
     bool closing;
     bool is_ready;   // connected, and authenticated if that is required
     bool is_refused; // the last login
@@ -47,6 +49,7 @@ struct kpeer {
     struct kpeer_loss *loss; // if it is set, failures go there and not to the log
     // The connection has closed, or the dial has failed. A request in flight gets no response.
     void (*on_lost)(struct kpeer *p);
+    void (*before_event)(struct kpeer *p, const struct env_event *ev); // optional
 };
 
 void kpeer_init(struct kpeer *p, struct kpeers *peers); // after the owner has set its fields
@@ -65,8 +68,7 @@ void kpeer_encode_header(const struct kpeer *p, struct buf *frame, int16_t key, 
 void kpeer_send(struct kpeer *p, struct buf *frame); // frees the frame
 // Inside on_response: moves the bytes of the response to *to, and reuses the memory that *to had.
 void kpeer_keep_response(struct kpeer *p, struct buf *to);
-// Returns false if the event belongs to another connection.
-bool kpeer_on_event(struct kpeer *p, const struct env_event *ev);
+void kpeer_on_event(struct kpeer *p, const struct env_event *ev); // for kpeers_on_event()
 // Begins to close the connection. `conn` becomes 0 when it is closed.
 void kpeer_close(struct kpeer *p);
 void kpeer_abort(struct kpeer *p); // the same, without sending what is left

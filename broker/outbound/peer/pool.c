@@ -146,17 +146,6 @@ void kpeers_share(struct kpeers *peers, int32_t broker, const struct kpeers_shar
     TAILQ_INSERT_TAIL(&conn->queued, c, link);
 }
 
-bool kpeers_on_event(struct kpeers *peers, const struct env_event *ev)
-{
-    struct kpeers_conn *conn;
-    LIST_FOREACH (conn, &peers->conns, link) {
-        if (kpeer_on_event(&conn->peer, ev)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static struct kpeers_call *take_next(struct kpeers_conn *conn)
 {
     struct kpeers_call *c = TAILQ_FIRST(&conn->queued);
@@ -257,19 +246,43 @@ void kpeers_on_brokers(struct kpeers *peers)
     }
 }
 
+// ---- all connections of the loop
+
+bool kpeers_on_event(struct kpeers *peers, const struct env_event *ev)
+{
+    bool is_of_dial = ev->type == ENV_DIALED || ev->type == ENV_DIAL_FAILED;
+    struct kpeer *p;
+    LIST_FOREACH (p, &peers->all, link) {
+        if (is_of_dial ? p->dial == ev->dialed.dial : p->conn && p->conn == ev->conn) {
+            kpeer_on_event(p, ev);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_pooled(const struct kpeer *p)
+{
+    return p->on_lost == on_lost;
+}
+
 void kpeers_close(struct kpeers *peers)
 {
-    struct kpeers_conn *conn;
-    LIST_FOREACH (conn, &peers->conns, link) {
-        disconnect(conn);
+    struct kpeer *p;
+    LIST_FOREACH (p, &peers->all, link) {
+        if (is_pooled(p)) {
+            disconnect((struct kpeers_conn *)p);
+        } else {
+            kpeer_close(p);
+        }
     }
 }
 
 bool kpeers_are_closed(const struct kpeers *peers)
 {
-    const struct kpeers_conn *conn;
-    LIST_FOREACH (conn, &peers->conns, link) {
-        if (conn->peer.conn || !TAILQ_EMPTY(&conn->queued)) {
+    const struct kpeer *p;
+    LIST_FOREACH (p, &peers->all, link) {
+        if (p->conn || (is_pooled(p) && !TAILQ_EMPTY(&((const struct kpeers_conn *)p)->queued))) {
             return false;
         }
     }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kpeers: requests to other brokers. The pool opens one connection for each broker and use
-// when it is first needed, and sends one request at a time on it. Followers fetch over their own
-// connections (replica/fetchers.h).
+// struct kpeers: all outgoing connections of a loop (conn.h). It delivers their events and closes
+// them. It also has a pool for requests to other brokers, which opens one connection for each broker
+// and use when it is first needed.
 #pragma once
 
 #include <sys/queue.h>
@@ -57,8 +57,9 @@ struct kpeers {
     const struct ksettings *set;
     const struct kmetadata *meta;
     struct kauth *auth;
-    LIST_HEAD(, kpeers_conn) conns;
-    uint64_t dials; // how many dials have begun
+    LIST_HEAD(, kpeer) all;
+    LIST_HEAD(, kpeers_conn) conns; // of the pool
+    uint64_t dials;                 // how many dials have begun
 };
 
 void kpeers_fini(struct kpeers *peers); // after all connections are closed
@@ -74,6 +75,6 @@ void kpeers_disconnect_all(struct kpeers *peers, int32_t broker);
 // Disconnects each broker whose registration has ended, because its machine may have vanished.
 void kpeers_on_brokers(struct kpeers *peers);
 void kpeers_run(struct kpeers *peers);                                  // at the end of a turn
-bool kpeers_on_event(struct kpeers *peers, const struct env_event *ev); // false: not for the pool
+bool kpeers_on_event(struct kpeers *peers, const struct env_event *ev); // false: not theirs
 void kpeers_close(struct kpeers *peers);
 bool kpeers_are_closed(const struct kpeers *peers);

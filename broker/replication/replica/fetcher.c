@@ -490,33 +490,3 @@ void kfetchers_on_brokers(struct kreplicas *rm)
         }
     }
 }
-
-bool kfetchers_on_event(struct kreplicas *rm, const struct env_event *ev)
-{
-    struct kfetcher *f;
-    LIST_FOREACH (f, &rm->fetchers.leaders, link) {
-        if (kpeer_on_event(&f->peer, ev)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-void kfetchers_close(struct kreplicas *rm)
-{
-    struct kfetcher *f;
-    LIST_FOREACH (f, &rm->fetchers.leaders, link) {
-        kpeer_close(&f->peer);
-    }
-}
-
-bool kfetchers_are_closed(const struct kreplicas *rm)
-{
-    const struct kfetcher *f;
-    LIST_FOREACH (f, &rm->fetchers.leaders, link) {
-        if (f->peer.conn) {
-            return false;
-        }
-    }
-    return true;
-}

@@ -54,16 +54,12 @@ struct kfetchers {
 void kfetchers_configure(struct kreplicas *rm); // at the start, and after the settings have changed
 // All connections must be closed, and no partition may be followed.
 void kfetchers_fini(struct kreplicas *rm);
-void kfetchers_close(struct kreplicas *rm);
-bool kfetchers_are_closed(const struct kreplicas *rm);
 
 // These carry out the actions of a follower's core.
 void kfetchers_fetch(struct kreplica *p);
 void kfetchers_append(struct kreplica *p);
 void kfetchers_truncate(struct kreplica *p, int64_t offset);
 
-// Returns false if the event belongs to another part.
-bool kfetchers_on_event(struct kreplicas *rm, const struct env_event *ev);
 void kfetchers_on_brokers(struct kreplicas *rm); // the registrations of brokers have changed
 void kfetchers_run(struct kreplicas *rm);        // ends a round: sends what is due
 
