@@ -74,10 +74,10 @@ static void send_heartbeat(struct kbroker *b, struct kwatch *w)
         w->is_due = false;
         kpeer_request(&w->peer, KAPI_peer_heartbeat, 0,
                       &(struct peer_heartbeat_request){.broker_id = b->meta.self.id});
-    } else if (!w->peer.conn && !w->peer.dial && w->dials_left) {
+    } else if (kpeer_may_dial(&w->peer) && w->dials_left) {
         w->dials_left = w->sighting.evidence ? 0 : w->dials_left - 1;
         w->waited_ticks = 0;
-        kpeer_dial(&w->peer);
+        kpeer_dial(&w->peer, KPEER_FOREVER); // on_tick() counts the time
     }
 }
 

@@ -127,7 +127,7 @@ bool klink_reach(struct klink *l, const struct kscout_address *to)
         l->to = *to;
         l->peer.to = (struct env_target){.host = slice_str(l->to.host), .port = to->port};
         expect(l, l->ob->scout.patience_ms);
-        kpeer_dial(&l->peer);
+        kpeer_dial(&l->peer, KPEER_FOREVER);
     }
     if (!l->apis && kpeer_is_free(&l->peer)) {
         struct api_versions_request q = {.client_software_name = SLICE_LIT("reeve-broker"),

@@ -96,7 +96,7 @@ struct kcall *kcall_begin(struct kquorum *q, struct env_target to, int32_t to_id
     ktimer_init(&c->timer, on_timeout, c);
     kloop_after(&q->loop, &c->timer, can_dial ? timeout_ms : 1);
     if (can_dial) {
-        kpeer_dial(&c->peer);
+        kpeer_dial(&c->peer, KPEER_FOREVER);
     }
     return c;
 }

@@ -38,7 +38,6 @@ struct klink {
     enum kproof asked;
     struct buf question; // of identity.c, until it is sent
     struct kexchange *exchange;
-    struct kpeer_loss loss;
 };
 
 static struct mono now(const struct kclient *c)
@@ -159,11 +158,11 @@ static void explain(const struct klink *l, struct kexchange *f)
 {
     char name[WHO_MAX];
     const struct kstation *s = l->station;
-    struct slice detail = buf_slice(&l->loss.detail);
+    struct slice detail = buf_slice(&l->peer.why);
     who(s, name);
-    f->code = l->loss.kind == KPEER_LOGIN_FAILED ? KERR_SASL_AUTHENTICATION_FAILED
+    f->code = l->peer.loss == KPEER_LOGIN_FAILED ? KERR_SASL_AUTHENTICATION_FAILED
                                                  : KERR_NETWORK_EXCEPTION;
-    if (l->loss.kind == KPEER_UNREACHED) {
+    if (l->peer.loss == KPEER_UNREACHED) {
         buf_fmt(&f->why, "cannot connect to %s: %.*s", name, SLICE_ARG(detail));
         static const struct slice hung_up = SLICE_LIT("no TLS connection: it has ");
         if (slice_has_prefix(detail, hung_up) && !l->client->links.was_reached) {
@@ -173,10 +172,10 @@ static void explain(const struct klink *l, struct kexchange *f)
                              "that does not work from here");
             advise(l->client, s, f);
         }
-    } else if (l->loss.kind == KPEER_LOGIN_FAILED) {
+    } else if (l->peer.loss == KPEER_LOGIN_FAILED) {
         f->is_final = true;
         buf_fmt(&f->why, "cannot log in at %s: %.*s", name, KCLIENT_SHOWN(detail));
-    } else if (l->loss.kind == KPEER_CONFUSED) {
+    } else if (l->peer.loss == KPEER_CONFUSED) {
         f->is_final = true;
         buf_fmt(&f->why, "%s %.*s", name, SLICE_ARG(detail));
     } else {
@@ -202,7 +201,7 @@ static void fail_link(struct klink *l, const struct kexchange *f)
         s->failure = ++all->failures;
         fail_all(&s->queues[l->lane], f);
         all->search_at = now(l->client);
-        bool says_more = !all->search.code || l->loss.kind != KPEER_UNREACHED;
+        bool says_more = !all->search.code || l->peer.loss != KPEER_UNREACHED;
         if (says_more && (s->is_bootstrap || s->node >= 0)) {
             copy_failure(&all->search, f);
         }
@@ -275,8 +274,8 @@ static bool on_frame(struct kpeer *p, struct slice body)
         return false;
     }
     if (l->state == GREETING) {
-        kidentity_step(c, l->station, &l->asked, body, &l->question, &l->loss.detail);
-        if (l->question.n || l->loss.detail.n) {
+        kidentity_step(c, l->station, &l->asked, body, &l->question, &l->peer.why);
+        if (l->question.n || l->peer.why.n) {
             return true; // greet() goes on
         }
     }
@@ -307,7 +306,7 @@ static void greet(struct klink *l)
     if (l->question.n) {
         kpeer_send(&l->peer, &l->question);
     } else {
-        l->loss.kind = KPEER_CONFUSED;
+        l->peer.loss = KPEER_CONFUSED;
         on_lost(&l->peer);
     }
 }
@@ -333,7 +332,7 @@ static void open_link(struct kclient *c, struct kstation *s, enum klane lane)
                                  .on_frame = on_frame,
                                  .on_lost = on_lost,
                                  .before_event = before_event,
-                                 .loss = &l->loss},
+                                 .is_quiet = true},
                         .client = c,
                         .station = s,
                         .lane = lane,
@@ -341,7 +340,7 @@ static void open_link(struct kclient *c, struct kstation *s, enum klane lane)
     LIST_INSERT_HEAD(&s->links, l, in_station);
     LIST_INSERT_HEAD(&c->links.all, l, in_client);
     kpeer_init(&l->peer, c->peers);
-    kpeer_dial(&l->peer);
+    kpeer_dial(&l->peer, KPEER_FOREVER);
     run_at(c, l->due);
 }
 
@@ -350,7 +349,6 @@ static void free_link(struct klink *l)
     LIST_REMOVE(l, in_station);
     LIST_REMOVE(l, in_client);
     kpeer_fini(&l->peer);
-    buf_fini(&l->loss.detail);
     buf_fini(&l->question);
     mem_free(l->versions.v);
     mem_free(l);

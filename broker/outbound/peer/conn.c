@@ -3,20 +3,27 @@
 
 #include "base/hash.h"
 #include "base/log_rate.h"
+#include "base/mem.h"
 #include "broker/auth/auth.h"
 #include "broker/metadata/brokers.h"
 #include "broker/outbound/peer/pool.h"
+#include "broker/wire/message.h"
+#include "reeve/release.h"
 
 enum {
     RESPONSE_MAX = 256 * 1024 * 1024, // A Fetch response may have a batch above all limits.
+    VERSIONS_MAX = 1 << 20,           // bytes of the arrays of ApiVersions
     DIAL_MS = 5000
 };
+
+static void on_deadline(void *peer);
 
 void kpeer_init(struct kpeer *p, struct kpeers *peers)
 {
     p->peers = peers;
     p->as = p->as ? p->as : &peers->auth->own;
     p->pending_key = -1;
+    ktimer_init(&p->deadline, on_deadline, p);
     LIST_INSERT_HEAD(&peers->all, p, link);
 }
 
@@ -24,6 +31,10 @@ void kpeer_fini(struct kpeer *p)
 {
     must(!p->conn);
     LIST_REMOVE(p, link);
+    kloop_cancel(p->peers->loop, &p->deadline);
+    kloop_cancel(p->peers->loop, &p->pause);
+    mem_free(p->apis);
+    buf_fini(&p->why);
     buf_fini(&p->in);
     buf_fini(&p->held);
     ksasl_client_fini(&p->login);
@@ -45,6 +56,9 @@ static struct env_target target_of(const struct kpeer *p)
 // Logs a sentence that has the name of the peer between `before` and `after`.
 static void warn(const struct kpeer *p, const char *before, const char *after, struct slice why)
 {
+    if (p->is_quiet) {
+        return;
+    }
     struct arena mem = {0};
     const char *name =
         p->to.port ? arena_fmt(&mem, "the controller at %.*s:%u", SLICE_ARG(p->to.host), p->to.port)
@@ -54,25 +68,49 @@ static void warn(const struct kpeer *p, const char *before, const char *after, s
     arena_fini(&mem);
 }
 
-// Returns false if the owner does not keep the reason. The first reason counts.
-static bool note_loss(const struct kpeer *p, enum kpeer_loss_kind kind, struct slice detail)
+// The first reason counts.
+static void note_loss(struct kpeer *p, enum kpeer_loss loss, struct slice why)
 {
-    if (p->loss && p->loss->kind == KPEER_CLOSED) {
-        p->loss->kind = kind;
-        buf_put_slice(&p->loss->detail, detail);
+    if (p->loss == KPEER_CLOSED) {
+        p->loss = loss;
+        buf_put_slice(&p->why, why);
     }
-    return p->loss != NULL;
 }
 
-void kpeer_dial(struct kpeer *p)
+bool kpeer_may_dial(const struct kpeer *p)
 {
-    struct kpeers *peers = p->peers;
+    return !p->conn && !p->dial && !p->pause.place;
+}
+
+bool kpeer_dial(struct kpeer *p, int64_t timeout_ms)
+{
     struct env_target at = target_of(p);
     at.security = p->as->security;
     if (at.port) {
-        p->dial = ++peers->dials;
-        peers->env->ops->dial(peers->env, p->dial, &at, 1, DIAL_MS);
+        p->is_open = true;
+        p->loss = KPEER_CLOSED;
+        p->dial_error = ERR_OK;
+        buf_clear(&p->why);
+        kpeer_expect(p, timeout_ms);
+        p->dial = ++p->peers->dials;
+        p->peers->env->ops->dial(p->peers->env, p->dial, &at, 1, DIAL_MS);
     }
+    return at.port != 0;
+}
+
+void kpeer_expect(struct kpeer *p, int64_t timeout_ms)
+{
+    p->timeout_ms = timeout_ms;
+    if (timeout_ms == KPEER_FOREVER) {
+        kloop_cancel(p->peers->loop, &p->deadline);
+    } else {
+        kloop_after(p->peers->loop, &p->deadline, timeout_ms);
+    }
+}
+
+void kpeer_pause(struct kpeer *p, int64_t ms)
+{
+    kloop_after(p->peers->loop, &p->pause, ms);
 }
 
 bool kpeer_is_free(const struct kpeer *p)
@@ -84,6 +122,44 @@ bool kpeer_logs_in(const struct kpeer *p)
 {
     return !p->is_ready || p->held.n;
 }
+
+// ---- versions
+
+void kpeer_greet(struct kpeer *p)
+{
+    const struct api_versions_request q = {.client_software_name = SLICE_LIT("reeve-broker"),
+                                           .client_software_version = SLICE_LIT(REEVE_VERSION)};
+    kpeer_request(p, KAPI_api_versions, p->greeting == KPEER_WITH_RELEASE ? 3 : 0, &q);
+}
+
+static bool take_versions(struct kpeer *p, const struct api_versions_response *a)
+{
+    mem_free(p->apis);
+    p->apis = mem_alloc(((size_t)a->api_keys_n + 1) * sizeof(*p->apis));
+    for (p->apis_n = 0; p->apis_n < a->api_keys_n; p->apis_n++) {
+        const struct api_versions_response_api_key *k = &a->api_keys[p->apis_n];
+        p->apis[p->apis_n] = (struct kcluster_api){k->api_key, k->min_version, k->max_version};
+    }
+    return !a->error_code && (!p->on_versions || p->on_versions(p));
+}
+
+const struct kcluster_api *kpeer_api(const struct kpeer *p, int16_t key)
+{
+    for (int32_t i = 0; i < p->apis_n; i++) {
+        if (p->apis[i].key == key) {
+            return &p->apis[i];
+        }
+    }
+    return NULL;
+}
+
+int16_t kpeer_version(const struct kpeer *p, int16_t key, int16_t last)
+{
+    const struct kcluster_api *api = kpeer_api(p, key);
+    return api && api->last >= 0 && api->last < last ? api->last : last;
+}
+
+// ---- requests
 
 void kpeer_encode_header(const struct kpeer *p, struct buf *frame, int16_t key, int16_t version)
 {
@@ -112,6 +188,7 @@ void kpeer_send(struct kpeer *p, struct buf *frame)
     must(kpeer_is_free(p));
     p->pending_key = (int16_t)be16_get(frame->p + KEY_AT);
     p->version = (int16_t)be16_get(frame->p + VERSION_AT);
+    p->wants_frame = p->on_frame != NULL;
     be32_put(frame->p, (uint32_t)(frame->n - 4));
     be32_put(frame->p + CORRELATION_AT, (uint32_t)++p->correlation);
     if (p->login_due.ns && p->peers->env->now.ns >= p->login_due.ns) {
@@ -123,32 +200,31 @@ void kpeer_send(struct kpeer *p, struct buf *frame)
     }
 }
 
-void kpeer_request(struct kpeer *p, int16_t key, int16_t version, const void *msg)
+void kpeer_request(struct kpeer *p, int16_t key, int16_t last, const void *msg)
 {
     struct buf frame = {0};
-    kpeer_encode(p, &frame, key, version, msg);
+    kpeer_encode(p, &frame, key, kpeer_version(p, key, last), msg);
     kpeer_send(p, &frame);
+    p->wants_frame = false;
 }
 
 static bool take_response(struct kpeer *p, struct slice frame)
 {
     int16_t key = p->pending_key;
-    if (p->on_frame) {
-        p->pending_key = -1;
-        return frame.n >= 4 && be32_get(frame.p) == (uint32_t)p->correlation &&
-               p->on_frame(p, slice_skip(frame, 4));
-    }
-    struct kmsg_form form = kapi_response_form(kapi_find(key), p->version);
-    struct arena mem = {0};
-    void *msg = arena_zalloc(&mem, form.type->size);
     struct kin in = kin_of(frame);
-    bool has_tags = form.flexible && key != KAPI_api_versions;
-    bool ok = kin_i32(&in) == p->correlation && (!has_tags || kin_i8(&in) == 0);
-    if (ok) {
-        kmsg_decode(&in, form, RESPONSE_MAX, &mem, msg);
+    if (key < 0 || kin_i32(&in) != p->correlation || in.err) {
+        return false;
     }
     p->pending_key = -1;
-    ok = ok && !in.err && p->on_response(p, key, msg);
+    kpeer_expect(p, KPEER_FOREVER);
+    if (p->wants_frame) {
+        return p->on_frame(p, slice_skip(frame, 4));
+    }
+    struct arena mem = {0};
+    bool greets = p->greeting && key == KAPI_api_versions;
+    const void *msg =
+        kmessage_get_response(&in, key, p->version, greets ? VERSIONS_MAX : RESPONSE_MAX, &mem);
+    bool ok = msg && (greets ? take_versions(p, msg) : p->on_response(p, key, msg));
     arena_fini(&mem);
     return ok;
 }
@@ -162,9 +238,9 @@ static void begin_login(void *peer)
     if (p->closing) {
         return;
     }
-    if (own && !own->now.token.p && own->failures && p->loss) {
+    if (own && !own->now.token.p && own->failures && p->is_quiet) {
         note_loss(p, KPEER_LOGIN_FAILED, SLICE_LIT("sasl.oauthbearer.token.endpoint.url: "));
-        buf_fmt(&p->loss->detail, "%s", own->failure);
+        buf_fmt(&p->why, "%s", own->failure);
         kpeer_close(p);
         return;
     }
@@ -192,6 +268,8 @@ static void end_login(struct kpeer *p)
     p->is_ready = true;
     if (p->held.n) {
         send_and_free(p, &p->held);
+    } else if (p->greeting) {
+        kpeer_greet(p);
     }
 }
 
@@ -199,9 +277,8 @@ static void on_kerberos(void *owner, const struct kerberos_answer *a)
 {
     struct kpeer *p = owner;
     if (a->result == ENV_GSS_FAILED) {
-        if (!note_loss(p, KPEER_LOGIN_FAILED, a->text)) {
-            warn(p, "cannot log in at ", "with Kerberos: ", a->text);
-        }
+        note_loss(p, KPEER_LOGIN_FAILED, a->text);
+        warn(p, "cannot log in at ", "with Kerberos: ", a->text);
         kpeer_close(p);
     } else if (!p->closing) {
         struct buf out = {0};
@@ -227,9 +304,8 @@ static bool take_login(struct kpeer *p, struct slice frame)
     bool ok = ksasl_client_step(&p->login, frame, &out, &why);
     p->is_refused = !ok;
     if (!ok) {
-        if (!note_loss(p, KPEER_LOGIN_FAILED, buf_slice(&why))) {
-            warn(p, "", "refuses the login of this one: ", buf_slice(&why));
-        }
+        note_loss(p, KPEER_LOGIN_FAILED, buf_slice(&why));
+        warn(p, "", "refuses the login of this one: ", buf_slice(&why));
     } else if (p->login.state == KSASL_CLIENT_KERBEROS) {
         ok = step_kerberos(p);
     } else if (out.n) {
@@ -252,8 +328,8 @@ static bool take_frame(struct kpeer *p, struct slice frame)
     if (kpeer_logs_in(p)) {
         return p->login.as && take_login(p, frame); // nothing may come before the first request
     }
-    bool ok = p->pending_key >= 0 && take_response(p, frame);
-    if (!ok && !p->loss) {
+    bool ok = take_response(p, frame);
+    if (!ok) {
         warn(p, "", "answers a request with something else", SLICE_LIT(""));
     }
     return ok;
@@ -302,8 +378,8 @@ static void on_data(struct kpeer *p, struct slice data)
         p->peers->env->ops->offer(p->peers->env, p->conn, p->in.p + p->in.n, n - got);
         return;
     }
-    const char *confusion = p->loss ? confusion_of(p->in.p) : "";
-    if (got != n && !p->loss) {
+    const char *confusion = confusion_of(p->in.p);
+    if (got != n) {
         warn(p, "",
              is_tls(p->in.p) ? "speaks TLS; compare listener.security.protocol.map on both nodes"
                              : "does not answer in Kafka's protocol",
@@ -316,39 +392,68 @@ static void on_data(struct kpeer *p, struct slice data)
     buf_clear(&p->in);
 }
 
+static void report_loss(struct kpeer *p)
+{
+    kpeer_abort(p);
+    if (p->retry_ms) {
+        kpeer_pause(p, p->retry_ms);
+    }
+    p->on_lost(p);
+}
+
+static void on_deadline(void *peer)
+{
+    note_loss(peer, KPEER_SILENT, SLICE_LIT(""));
+    report_loss(peer);
+}
+
+static void on_closed(struct kpeer *p, const struct env_event *ev)
+{
+    if (ev->type == ENV_DIAL_FAILED) {
+        const char *detail = ev->dialed.detail;
+        p->dial_error = ev->dialed.why;
+        note_loss(p, KPEER_UNREACHED, slice_str(detail ? detail : err_text(ev->dialed.why)));
+    } else if (!p->closing && p->deadline.place) {
+        note_loss(p, KPEER_DROPPED, SLICE_LIT(""));
+    }
+    kgssapi_on_closed(p->peers->auth, p->conn);
+    kissuer_cancel(&p->token);
+    ksasl_client_fini(&p->login);
+    buf_fini(&p->held);
+    p->login_due = (struct mono){0};
+    p->dial = p->conn = 0;
+    p->pending_key = -1;
+    p->closing = p->is_ready = false;
+    p->in.n = 0;
+    p->apis_n = 0;
+    kpeer_lose(p);
+}
+
 void kpeer_on_event(struct kpeer *p, const struct env_event *ev)
 {
     if (p->before_event) {
         p->before_event(p, ev);
     }
+    if (p->is_patient && p->deadline.place) {
+        kpeer_expect(p, p->timeout_ms);
+    }
     if (ev->type == ENV_DIALED) {
         p->dial = 0;
         p->conn = ev->conn;
         p->peers->env->ops->watch(p->peers->env, p->conn, true, 0);
-        p->is_ready = !p->as->login;
         if (p->as->login) {
             begin_login(p);
+        } else {
+            end_login(p);
         }
     } else if (ev->type == ENV_DATA) {
         on_data(p, ev->data);
     } else if (ev->type != ENV_DRAINED) {
-        if (ev->type == ENV_DIAL_FAILED) {
-            p->dial_error = ev->dialed.why;
-            const char *detail = ev->dialed.detail;
-            note_loss(p, KPEER_UNREACHED, slice_str(detail ? detail : err_text(ev->dialed.why)));
-        }
-        kgssapi_on_closed(p->peers->auth, p->conn);
-        kissuer_cancel(&p->token);
-        ksasl_client_fini(&p->login);
-        buf_fini(&p->held);
-        p->login_due = (struct mono){0};
-        p->dial = p->conn = 0;
-        p->pending_key = -1;
-        p->closing = p->is_ready = false;
-        p->in.n = 0;
-        p->on_lost(p);
+        on_closed(p, ev);
     }
 }
+
+// ---- closing
 
 void kpeer_close(struct kpeer *p)
 {
@@ -356,7 +461,10 @@ void kpeer_close(struct kpeer *p)
         p->peers->env->ops->undial(p->peers->env, p->dial);
         p->dial = 0;
     }
-    if (p->conn && !p->closing) {
+    if (!p->conn) {
+        p->is_open = false;
+        kpeer_expect(p, KPEER_FOREVER);
+    } else if (!p->closing) {
         p->closing = true;
         p->peers->env->ops->close(p->peers->env, p->conn);
     }
@@ -365,7 +473,16 @@ void kpeer_close(struct kpeer *p)
 void kpeer_abort(struct kpeer *p)
 {
     kpeer_close(p);
+    p->is_open = false;
+    kpeer_expect(p, KPEER_FOREVER);
     if (p->conn && p->peers->env->ops->cut) {
         p->peers->env->ops->cut(p->peers->env, p->conn);
+    }
+}
+
+void kpeer_lose(struct kpeer *p)
+{
+    if (p->is_open) {
+        report_loss(p);
     }
 }

@@ -19,10 +19,6 @@ struct kpeers_conn {
     int64_t epoch; // the broker epoch; -1: not registered
     struct kpeers_calls queued, sent;
     const struct kpeers_shared *shared; // NULL: each call is a request
-    bool knows_version;                 // of shared requests on this connection
-    int16_t version;
-    // The delay before the next dial, or the timeout of the request in flight.
-    struct ktimer timer;
 };
 
 static void complete_calls(struct kpeers_calls *calls, const void *response)
@@ -42,56 +38,47 @@ static void fail_calls(struct kpeers_conn *conn)
     complete_calls(&conn->sent, NULL);
 }
 
-static void take_versions(struct kpeers_conn *conn, const struct api_versions_response *a)
+// The broker may be an older Apache Kafka.
+static bool takes_shared(const struct kpeers_conn *conn)
 {
-    for (int32_t i = 0; i < a->api_keys_n; i++) {
-        int16_t last = a->api_keys[i].max_version;
-        if (a->api_keys[i].api_key == conn->shared->key && last >= conn->shared->first_version) {
-            conn->version = last < conn->shared->last_version ? last : conn->shared->last_version;
-            conn->knows_version = true;
-            return;
+    const struct kcluster_api *api = kpeer_api(&conn->peer, conn->shared->key);
+    return api && api->last >= conn->shared->first_version;
+}
+
+static bool on_versions(struct kpeer *p)
+{
+    struct kpeers_conn *conn = (struct kpeers_conn *)p;
+    if (!takes_shared(conn)) {
+        struct kpeers_call *c;
+        TAILQ_FOREACH (c, &conn->queued, link) {
+            c->unsupported = true;
         }
+        fail_calls(conn);
     }
-    struct kpeers_call *c;
-    TAILQ_FOREACH (c, &conn->queued, link) {
-        c->unsupported = !a->error_code;
-    }
-    complete_calls(&conn->queued, NULL);
+    return true;
 }
 
 static bool on_response(struct kpeer *p, int16_t key, const void *msg)
 {
-    struct kpeers_conn *conn = (struct kpeers_conn *)p;
-    kloop_cancel(p->peers->loop, &conn->timer);
-    if (conn->shared && key == KAPI_api_versions) {
-        take_versions(conn, msg);
-    } else {
-        complete_calls(&conn->sent, msg);
-    }
+    (void)key;
+    complete_calls(&((struct kpeers_conn *)p)->sent, msg);
     return true;
 }
 
 static void on_lost(struct kpeer *p)
 {
-    struct kpeers_conn *conn = (struct kpeers_conn *)p;
-    conn->knows_version = false;
-    kloop_after(p->peers->loop, &conn->timer, RETRY_MS);
-    fail_calls(conn);
+    if (p->loss == KPEER_SILENT) {
+        log_some(&p->peers->env->log, LOG_WARN, LOG_ONE, 0, "broker %d does not answer", p->id);
+    }
+    fail_calls((struct kpeers_conn *)p);
 }
 
-static void on_timer(void *owner)
+static void after_pause(void *owner)
 {
     struct kpeers_conn *conn = owner;
-    struct kpeers *peers = conn->peer.peers;
-    if (conn->peer.pending_key >= 0) {
-        log_some(&peers->env->log, LOG_WARN, LOG_ONE, 0, "broker %d does not answer",
-                 conn->peer.id);
-        kpeer_close(&conn->peer);
-    } else if (!conn->peer.conn && !conn->peer.dial && !TAILQ_EMPTY(&conn->queued)) {
-        kpeer_dial(&conn->peer);
-        if (!conn->peer.dial) {
-            fail_calls(conn); // The broker has left the cluster.
-        }
+    if (!TAILQ_EMPTY(&conn->queued) && kpeer_may_dial(&conn->peer) &&
+        !kpeer_dial(&conn->peer, RESPONSE_TIMEOUT_MS)) {
+        fail_calls(conn); // The broker has left the cluster.
     }
 }
 
@@ -104,11 +91,15 @@ static struct kpeers_conn *find(struct kpeers *peers, int32_t id, enum kpeers_us
         }
     }
     conn = mem_zalloc(sizeof(*conn));
-    conn->peer = (struct kpeer){.id = id, .on_response = on_response, .on_lost = on_lost};
+    conn->peer = (struct kpeer){.id = id,
+                                .retry_ms = RETRY_MS,
+                                .pause = {.fire = after_pause, .owner = conn},
+                                .on_versions = on_versions,
+                                .on_response = on_response,
+                                .on_lost = on_lost};
     kpeer_init(&conn->peer, peers);
     conn->use = use;
     conn->epoch = kbrokers_epoch_of(peers->meta, id);
-    ktimer_init(&conn->timer, on_timer, conn);
     TAILQ_INIT(&conn->queued);
     TAILQ_INIT(&conn->sent);
     LIST_INSERT_HEAD(&peers->conns, conn, link);
@@ -120,7 +111,6 @@ void kpeers_fini(struct kpeers *peers)
     for (struct kpeers_conn *conn; (conn = LIST_FIRST(&peers->conns));) {
         must(TAILQ_EMPTY(&conn->sent));
         must(TAILQ_EMPTY(&conn->queued));
-        kloop_cancel(peers->loop, &conn->timer);
         LIST_REMOVE(conn, link);
         kpeer_fini(&conn->peer);
         mem_free(conn);
@@ -141,6 +131,7 @@ void kpeers_share(struct kpeers *peers, int32_t broker, const struct kpeers_shar
 {
     struct kpeers_conn *conn = find(peers, broker, kind->use);
     conn->shared = kind;
+    conn->peer.greeting = KPEER_ANONYMOUS;
     c->frame = (struct buf){0};
     c->unsupported = false;
     TAILQ_INSERT_TAIL(&conn->queued, c, link);
@@ -174,21 +165,21 @@ static void send_shared(struct kpeers_conn *conn)
     while (!TAILQ_EMPTY(&conn->queued) && fits(calls, n, TAILQ_FIRST(&conn->queued))) {
         calls[n++] = take_next(conn);
     }
-    kpeer_request(&conn->peer, conn->shared->key, conn->version,
+    kpeer_request(&conn->peer, conn->shared->key, conn->shared->last_version,
                   conn->shared->make(&mem, calls, n));
     arena_fini(&mem);
 }
 
-static void send_next(struct kpeers *peers, struct kpeers_conn *conn)
+static void send_next(struct kpeers_conn *conn)
 {
     if (!conn->shared) {
         kpeer_send(&conn->peer, &take_next(conn)->frame);
-    } else if (!conn->knows_version) { // The broker may be an older Apache Kafka.
-        kpeer_request(&conn->peer, KAPI_api_versions, 0, &(struct api_versions_request){0});
+    } else if (!takes_shared(conn)) {
+        kpeer_greet(&conn->peer); // so that the calls do not end at the end of a turn
     } else {
         send_shared(conn);
     }
-    kloop_after(peers->loop, &conn->timer, RESPONSE_TIMEOUT_MS);
+    kpeer_expect(&conn->peer, RESPONSE_TIMEOUT_MS);
 }
 
 void kpeers_run(struct kpeers *peers)
@@ -201,12 +192,9 @@ void kpeers_run(struct kpeers *peers)
         if (kloop_is_stopping(peers->loop)) {
             fail_calls(conn);
         } else if (kpeer_is_free(&conn->peer)) {
-            send_next(peers, conn);
-        } else if (!conn->peer.conn && !conn->peer.dial && !conn->timer.place) {
-            kpeer_dial(&conn->peer);
-            if (!conn->peer.dial) {
-                kloop_after(peers->loop, &conn->timer, RETRY_MS);
-            }
+            send_next(conn);
+        } else if (kpeer_may_dial(&conn->peer) && !kpeer_dial(&conn->peer, RESPONSE_TIMEOUT_MS)) {
+            kpeer_pause(&conn->peer, RETRY_MS);
         }
     }
 }

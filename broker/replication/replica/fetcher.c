@@ -403,7 +403,7 @@ static void dial(struct kfetcher *f)
     const struct kcluster_broker *to = kbrokers_find(f->rm->meta, f->peer.id);
     if (to) {
         f->registration = to->epoch;
-        kpeer_dial(&f->peer);
+        kpeer_dial(&f->peer, KPEER_FOREVER);
         expect_response(f, true); // the timeout covers the login, too
     }
 }
