@@ -21,7 +21,7 @@ enum {
 
 static bool on_response(struct kpeer *p, int16_t key, const void *msg);
 static void on_lost(struct kpeer *p);
-static void on_timer(void *owner);
+static void after_pause(void *fetcher);
 
 static struct kfetcher *find(struct kreplicas *rm, int32_t id, bool syncs)
 {
@@ -36,7 +36,7 @@ static struct kfetcher *find(struct kreplicas *rm, int32_t id, bool syncs)
     kpeer_init(&f->peer, rm->peers);
     f->rm = rm;
     f->syncs = syncs;
-    f->retry = f->timeout = (struct ktimer){.fire = on_timer, .owner = f};
+    ktimer_init(&f->peer.pause, after_pause, f);
     for (int i = 0; i < KFOLLOW_STATES; i++) {
         TAILQ_INIT(&f->partitions[i]);
     }
@@ -57,8 +57,6 @@ void kfetchers_fini(struct kreplicas *rm)
         for (int i = 0; i < KFOLLOW_STATES; i++) {
             must(TAILQ_EMPTY(&f->partitions[i]));
         }
-        kloop_cancel(rm->loop, &f->retry);
-        kloop_cancel(rm->loop, &f->timeout);
         kpeer_fini(&f->peer);
         arena_fini(&f->mem);
         buf_fini(&f->response);
@@ -173,8 +171,8 @@ void kfetcher_resume(struct kreplica *p)
 static void wake_within(struct kfetcher *f, int64_t ms)
 {
     struct mono at = mono_add_ms(f->rm->env->now, ms);
-    if (!f->retry.place || at.ns < f->retry.at.ns) {
-        kloop_at(f->rm->loop, &f->retry, at);
+    if (!f->peer.pause.place || at.ns < f->peer.pause.at.ns) {
+        kpeer_pause(&f->peer, ms);
     }
 }
 
@@ -198,27 +196,14 @@ void kfetcher_delay(struct kreplica *p, int64_t ms)
     wake_within(p->follow.fetcher, ms);
 }
 
-static void expect_response(struct kfetcher *f, bool expects_response)
+static int64_t timeout_ms(const struct kfetcher *f)
 {
-    int64_t ms = f->rm->set->replica_timeout_ms + f->rm->set->replica_wait_ms;
-    f->expects_response = expects_response;
-    if (expects_response) {
-        kloop_after(f->rm->loop, &f->timeout, ms);
-    } else {
-        kloop_cancel(f->rm->loop, &f->timeout);
-    }
+    return f->rm->set->replica_timeout_ms + f->rm->set->replica_wait_ms;
 }
 
-static void on_timer(void *owner)
+static void after_pause(void *fetcher)
 {
-    struct kfetcher *f = owner;
-    if (!f->retry.place) {
-        make_due(f, KFOLLOW_DELAYED);
-    }
-    if (f->expects_response && !f->timeout.place) {
-        f->expects_response = false;
-        kpeer_close(&f->peer);
-    }
+    make_due(fetcher, KFOLLOW_DELAYED);
 }
 
 // Delays the throttled partitions that have to wait. Returns max_bytes for the fetch.
@@ -267,7 +252,7 @@ static void send_list_offsets(struct kfetcher *f)
         kfetcher_set_state(p, KFOLLOW_SEEKING);
     }
     kpeer_request(&f->peer, KAPI_list_offsets, OFFSETS_VERSION, &q);
-    expect_response(f, true);
+    kpeer_expect(&f->peer, timeout_ms(f));
     arena_fini(&mem);
 }
 
@@ -375,8 +360,8 @@ static void send_fetch(struct kfetcher *f)
         return;
     }
     int64_t wait_ms = f->rm->set->replica_wait_ms;
-    if (has(f, KFOLLOW_DELAYED) && mono_diff_ms(f->retry.at, f->rm->env->now) < wait_ms) {
-        wait_ms = mono_diff_ms(f->retry.at, f->rm->env->now) + 1;
+    if (has(f, KFOLLOW_DELAYED) && mono_diff_ms(f->peer.pause.at, f->rm->env->now) < wait_ms) {
+        wait_ms = mono_diff_ms(f->peer.pause.at, f->rm->env->now) + 1;
     }
     int64_t epoch = kbrokers_epoch_of(f->rm->meta, f->rm->self);
     struct fetch_request q = {.replica_id = f->rm->self,
@@ -394,18 +379,8 @@ static void send_fetch(struct kfetcher *f)
     put_due(f, &q);
     put_forgotten(f, &q);
     kpeer_request(&f->peer, KAPI_fetch, f->by_id ? FETCH_VERSION_IDS : FETCH_VERSION, &q);
-    expect_response(f, true);
+    kpeer_expect(&f->peer, timeout_ms(f));
     arena_reset(&f->mem);
-}
-
-static void dial(struct kfetcher *f)
-{
-    const struct kcluster_broker *to = kbrokers_find(f->rm->meta, f->peer.id);
-    if (to) {
-        f->registration = to->epoch;
-        kpeer_dial(&f->peer, KPEER_FOREVER);
-        expect_response(f, true); // the timeout covers the login, too
-    }
 }
 
 // A damaged replica keeps its records until the leader has shown that it leads. A fetch would show
@@ -433,8 +408,9 @@ void kfetchers_run(struct kreplicas *rm)
         if (kpeer_is_free(&f->peer)) {
             divert_repairs(f);
         }
-        if (!f->peer.conn && !f->peer.dial && !f->retry.place) {
-            dial(f);
+        if (kpeer_may_dial(&f->peer)) {
+            f->registration = kbrokers_epoch_of(rm->meta, f->peer.id);
+            kpeer_dial(&f->peer, timeout_ms(f));
         } else if (kpeer_is_free(&f->peer) && has(f, KFOLLOW_OUT_OF_RANGE)) {
             send_list_offsets(f);
         } else if (kpeer_is_free(&f->peer)) {
@@ -448,7 +424,6 @@ void kfetchers_run(struct kreplicas *rm)
 static bool on_response(struct kpeer *p, int16_t key, const void *msg)
 {
     struct kfetcher *f = (struct kfetcher *)p;
-    expect_response(f, false);
     if (key == KAPI_list_offsets) {
         kfetcher_take_offsets(f, msg);
         return true;
@@ -473,7 +448,6 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg)
 static void on_lost(struct kpeer *p)
 {
     struct kfetcher *f = (struct kfetcher *)p;
-    expect_response(f, false);
     end_session(f);
     make_due(f, KFOLLOW_SEEKING);
     back_off(f);

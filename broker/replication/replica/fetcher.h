@@ -19,17 +19,14 @@
 enum { KFETCHER_PAUSE_MS = 1000 };
 
 struct kfetcher {
-    struct kpeer peer; // first
+    struct kpeer peer; // first; at the end of its pause, DELAYED partitions are DUE
     struct kreplicas *rm;
     LIST_ENTRY(kfetcher) link;
     bool syncs;           // it has the partitions with flush.messages
     int64_t registration; // the leader's broker epoch when it was dialed
     TAILQ_HEAD(kfollowed, kreplica) partitions[KFOLLOW_STATES]; // by state
     struct mono followed_since; // when the latest epoch of one of them began here
-    struct ktimer retry;        // when it fires, DELAYED partitions are DUE, and a dial is allowed
-    struct ktimer timeout;      // runs while a response is expected
-    bool expects_response;
-    bool has_throttled; // one of the REQUESTED partitions is throttled
+    bool has_throttled;         // one of the REQUESTED partitions is throttled
 
     // The fetch session.
     int32_t session_id, session_epoch; // of the next request; epoch 0 makes it a full one
