@@ -12,7 +12,6 @@ static void end(struct kcall *c, enum kcall_result result, uint32_t conn,
 {
     __typeof__(c->done) done = c->done;
     c->done = NULL;
-    kloop_cancel(&c->q->loop, &c->timer);
     kpeer_close(&c->peer);
     if (done) {
         done(c, result, conn, status);
@@ -39,11 +38,6 @@ static void on_lost(struct kpeer *p)
     end(c, p->dial_error == ERR_REFUSED ? KCALL_REFUSED : KCALL_FAILED, 0, NULL);
 }
 
-static void on_timeout(void *owner)
-{
-    end(owner, KCALL_FAILED, 0, NULL);
-}
-
 static bool on_response(struct kpeer *p, int16_t key, const void *msg)
 {
     (void)key;
@@ -67,7 +61,6 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg)
         kgssapi_on_closed(&c->q->auth, conn);
     }
     if (!why && c->answered && c->done) {
-        kloop_cancel(&c->q->loop, &c->timer);
         c->answered(c, &a->status);
     } else {
         end(c,
@@ -92,11 +85,10 @@ struct kcall *kcall_begin(struct kquorum *q, struct env_target to, int32_t to_id
     c->peer.to = (struct env_target){.host = slice_str(c->host), .port = to.port};
     kpeer_init(&c->peer, &q->peers);
     LIST_INSERT_HEAD(&q->calls, c, link);
-    bool can_dial = to.port && !kloop_is_stopping(&q->loop);
-    ktimer_init(&c->timer, on_timeout, c);
-    kloop_after(&q->loop, &c->timer, can_dial ? timeout_ms : 1);
-    if (can_dial) {
-        kpeer_dial(&c->peer, KPEER_FOREVER);
+    if (to.port && !kloop_is_stopping(&q->loop)) {
+        kpeer_dial(&c->peer, timeout_ms);
+    } else {
+        kpeer_expect(&c->peer, 1); // it fails after the caller has set `done`
     }
     return c;
 }

@@ -73,7 +73,6 @@ struct kcall {
     uint64_t tag;                       // for the owner
     struct quorum_question question;    // the caller may set one if the call has no channel
     const struct quorum_answer *answer; // during `done` with KCALL_OPEN
-    struct ktimer timer;
     bool has_asked;
     // The caller may set this if the call has no channel. A response is then reported here and does
     // not end the call, and kcall_repeat() asks again.
