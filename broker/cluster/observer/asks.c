@@ -41,7 +41,7 @@ static void on_deadline(void *errand)
     bool is_in_flight = e->list == &a->sent;
     finish(e);
     if (is_in_flight) {
-        klink_lose(&a->link);
+        kpeer_lose(&a->link.peer);
     }
 }
 
@@ -53,9 +53,9 @@ void kasks_take(struct kobserver *ob, struct kerrand *e)
     kloop_after(&ob->loop, &e->deadline, e->change->ask.timeout_ms);
 }
 
-static void on_lost(struct klink *l, bool was_silent)
+static void on_lost(struct kpeer *peer)
 {
-    (void)was_silent;
+    struct klink *l = (struct klink *)peer;
     struct kasks *a = &l->ob->asks;
     move_all(&a->queued, &a->sent);
     move_all(&a->sent, &a->queued);
@@ -64,13 +64,16 @@ static void on_lost(struct klink *l, bool was_silent)
 
 static bool retry(struct klink *l)
 {
-    on_lost(l, false);
-    klink_pause(l, KOBSERVER_RETRY_MS);
+    on_lost(&l->peer);
+    kpeer_pause(&l->peer, KOBSERVER_RETRY_MS);
     return true;
 }
 
-static bool on_end(struct klink *l, int64_t end)
+static bool on_end(struct kpeer *peer, int16_t key, const void *response)
 {
+    must(key == KAPI_fetch);
+    struct klink *l = (struct klink *)peer;
+    int64_t end = kfetcher_end_of(response);
     struct kasks *a = &l->ob->asks;
     if (end < 0) {
         return retry(l);
@@ -83,8 +86,9 @@ static bool on_end(struct klink *l, int64_t end)
 }
 
 // A request other than an Envelope may have its errors anywhere, and they are the caller's matter.
-static bool on_bytes(struct klink *l, struct slice frame)
+static bool on_bytes(struct kpeer *peer, struct slice frame)
 {
+    struct klink *l = (struct klink *)peer;
     struct kasks *a = &l->ob->asks;
     struct kerrand *e = TAILQ_FIRST(&a->sent);
     struct kmsg_form form =
@@ -113,12 +117,6 @@ static bool on_bytes(struct klink *l, struct slice frame)
     return true;
 }
 
-static bool on_response(struct klink *l, int16_t key, const void *response)
-{
-    return key == KAPI_fetch ? on_end(l, kfetcher_end_of(response))
-                             : on_bytes(l, *(const struct slice *)response);
-}
-
 void kasks_run(struct kobserver *ob)
 {
     struct kasks *a = &ob->asks;
@@ -137,7 +135,11 @@ void kasks_run(struct kobserver *ob)
     } else {
         const struct kcluster_change *c = e->change;
         move(e, &a->sent);
-        klink_send_bytes(&a->link, c->ask.key, c->ask.version, c->ask.request, c->ask.timeout_ms);
+        struct buf frame = {0};
+        kpeer_encode_header(&a->link.peer, &frame, c->ask.key, c->ask.version);
+        buf_put_slice(&frame, c->ask.request);
+        kpeer_expect(&a->link.peer, c->ask.timeout_ms);
+        kpeer_send(&a->link.peer, &frame);
     }
 }
 
@@ -145,8 +147,9 @@ void kasks_init(struct kobserver *ob)
 {
     struct kasks *a = &ob->asks;
     klink_init(&a->link, ob);
-    a->link.on_response = on_response;
-    a->link.on_lost = on_lost;
+    a->link.peer.on_response = on_end;
+    a->link.peer.on_frame = on_bytes;
+    a->link.peer.on_lost = on_lost;
     TAILQ_INIT(&a->queued);
     TAILQ_INIT(&a->sent);
     TAILQ_INIT(&a->answered);
@@ -163,5 +166,5 @@ void kasks_fini(struct kobserver *ob)
             finish(TAILQ_FIRST(lists[i]));
         }
     }
-    klink_fini(&a->link);
+    kpeer_fini(&a->link.peer);
 }

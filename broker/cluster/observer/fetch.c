@@ -48,7 +48,7 @@ static void explain(struct kobserver *ob)
                  mono_diff_ms(ob->env->now, f->since) / 1000,
                  ob->membership.life.state == KLIFE_SERVING
                      ? "this broker goes on with the metadata that it has"
-                 : f->link.was_dropped
+                 : f->link.peer.loss == KPEER_DROPPED
                      ? "one closes the connection, so compare listener.security.protocol.map on "
                        "both nodes"
                  : ob->set->voters_n ? "check controller.quorum.voters"
@@ -89,15 +89,17 @@ static void move_on(struct kobserver *ob, struct kscout_event ev)
     f->checks_history = f->ends_with_batch;
     disconnect(ob);
     if (ev.outcome != KSCOUT_KAFKA || !kscout_is_same(&f->link.to, &ob->scout.at)) {
-        klink_close(&f->link);
+        kpeer_abort(&f->link.peer);
     }
-    klink_pause(&f->link, ob->scout.pause_ms);
+    kpeer_pause(&f->link.peer, ob->scout.pause_ms);
     explain(ob);
 }
 
-static void on_lost(struct klink *l, bool was_silent)
+static void on_lost(struct kpeer *peer)
 {
-    move_on(l->ob, (struct kscout_event){.outcome = was_silent ? KSCOUT_SILENT : KSCOUT_FAILED});
+    struct klink *l = (struct klink *)peer;
+    move_on(l->ob, (struct kscout_event){.outcome = peer->loss == KPEER_SILENT ? KSCOUT_SILENT
+                                                                               : KSCOUT_FAILED});
 }
 
 static int32_t count_voters(const struct kobserver *ob)
@@ -110,9 +112,9 @@ static void post_versions(struct kobserver *ob, int32_t leader)
 {
     const struct klink *l = &ob->fetcher.link;
     struct kcluster_update *u = kcluster_update_new(KCLUSTER_VERSIONS);
-    size_t size = (size_t)l->apis_n * sizeof(*l->apis);
-    u->apis = memcpy(arena_alloc(&u->mem, size), l->apis, size);
-    u->apis_n = l->apis_n;
+    size_t size = (size_t)l->peer.apis_n * sizeof(*l->peer.apis);
+    u->apis = memcpy(arena_alloc(&u->mem, size), l->peer.apis, size);
+    u->apis_n = l->peer.apis_n;
     u->party = (struct kcluster_party){.id = leader, .epoch = ob->scout.epoch};
     u->number = ob->fetcher.posted_voters = count_voters(ob);
     kobserver_post(ob, u);
@@ -270,7 +272,7 @@ static bool on_snapshot(struct kobserver *ob, const struct fetch_snapshot_respon
     }
     kobserver_complain(&ob->fetcher.link, "FetchSnapshot", error);
     drop_snapshot(&ob->fetcher);
-    klink_pause(&ob->fetcher.link, KOBSERVER_RETRY_MS);
+    kpeer_pause(&ob->fetcher.link.peer, KOBSERVER_RETRY_MS);
     return true;
 }
 
@@ -301,7 +303,7 @@ static bool check_history(struct kobserver *ob, struct slice records)
     if (h == KHISTORY_OTHER) {
         fail_diverged(ob);
     } else if (h == KHISTORY_UNKNOWN) {
-        klink_pause(&f->link, KOBSERVER_RETRY_MS);
+        kpeer_pause(&f->link.peer, KOBSERVER_RETRY_MS);
     }
     return h == KHISTORY_SAME;
 }
@@ -323,7 +325,7 @@ static void take_records(struct kobserver *ob, const struct fetch_response_parti
                         : f->commit_wait_ms < COMMIT_WAIT_MAX_MS ? f->commit_wait_ms * 3 / 2 + 1
                                                                  : f->commit_wait_ms;
     if (f->commit_wait_ms) {
-        klink_pause(&f->link, f->commit_wait_ms);
+        kpeer_pause(&f->link.peer, f->commit_wait_ms);
     }
     bool is_current = p->high_watermark >= 0 && f->image.end.offset >= p->high_watermark &&
                       f->image.level && !f->image.in_transaction;
@@ -382,8 +384,9 @@ static bool on_fetched(struct kobserver *ob, const struct fetch_response *a)
     return true;
 }
 
-static bool on_response(struct klink *l, int16_t key, const void *response)
+static bool on_response(struct kpeer *peer, int16_t key, const void *response)
 {
+    struct klink *l = (struct klink *)peer;
     return key == KAPI_fetch ? on_fetched(l->ob, response) : on_snapshot(l->ob, response);
 }
 
@@ -428,9 +431,9 @@ static bool identify(struct kobserver *ob)
 {
     struct klink *l = &ob->fetcher.link;
     struct kscout_event ev = {.outcome = KSCOUT_KAFKA, .epoch = -1};
-    if (klink_serves(l, KAPI_hello)) {
+    if (kpeer_api(&l->peer, KAPI_hello)) {
         ev.outcome = KSCOUT_REEVE;
-    } else if (!klink_serves(l, KAPI_broker_registration)) {
+    } else if (!kpeer_api(&l->peer, KAPI_broker_registration)) {
         ev.outcome = KSCOUT_FAILED;
         log_some(&ob->log, LOG_ERROR, LOG_ONE, hash_bytes(l->to.port, slice_str(l->to.host)),
                  "%s:%u is a listener for clients, not that of a controller", l->to.host,
@@ -477,9 +480,9 @@ void kfetcher_init(struct kobserver *ob)
     struct kfetcher *f = &ob->fetcher;
     const struct ksettings *s = ob->set;
     klink_init(&f->link, ob);
-    f->link.on_response = on_response;
-    f->link.on_lost = on_lost;
-    klink_pause(&f->link, 0);
+    f->link.peer.on_response = on_response;
+    f->link.peer.on_lost = on_lost;
+    kpeer_pause(&f->link.peer, 0);
     kraft_image_init(&f->image, ob->env->seed);
     f->since = ob->env->now;
     f->say_at = mono_add_ms(f->since, FIRST_WARNING_MS);
@@ -496,5 +499,5 @@ void kfetcher_fini(struct kobserver *ob)
 {
     drop_snapshot(&ob->fetcher);
     kraft_image_fini(&ob->fetcher.image);
-    klink_fini(&ob->fetcher.link);
+    kpeer_fini(&ob->fetcher.link.peer);
 }

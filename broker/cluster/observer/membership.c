@@ -84,8 +84,9 @@ static void send_heartbeat(struct kobserver *ob, const struct klife_out *out)
     arena_fini(&mem);
 }
 
-static bool on_response(struct klink *l, int16_t key, const void *response)
+static bool on_response(struct kpeer *peer, int16_t key, const void *response)
 {
+    struct klink *l = (struct klink *)peer;
     struct kobserver *ob = l->ob;
     struct klife_event ev = {.type = KLIFE_ANSWER};
     if (key == KAPI_broker_registration) {
@@ -112,9 +113,9 @@ static bool on_response(struct klink *l, int16_t key, const void *response)
     return true;
 }
 
-static void on_lost(struct klink *l, bool was_silent)
+static void on_lost(struct kpeer *peer)
 {
-    (void)was_silent;
+    struct klink *l = (struct klink *)peer;
     if (l->ob->membership.life.in_flight) {
         kmembership_step(l->ob, (struct klife_event){.type = KLIFE_ANSWER,
                                                      .answer.error = KERR_NETWORK_EXCEPTION});
@@ -285,8 +286,8 @@ void kmembership_init(struct kobserver *ob)
 {
     struct kmembership *m = &ob->membership;
     klink_init(&m->link, ob);
-    m->link.on_response = on_response;
-    m->link.on_lost = on_lost;
+    m->link.peer.on_response = on_response;
+    m->link.peer.on_lost = on_lost;
     m->life = (struct klife){.heartbeat_ms = ob->set->broker_heartbeat_ms,
                              .patience_ms = ob->set->registration_ms};
     m->publisher = (struct kraft_publisher){.post = post, .ctx = ob};
@@ -299,5 +300,5 @@ void kmembership_fini(struct kobserver *ob)
 {
     kcluster_change_free(&ob->membership.dirs);
     kcluster_change_free(&ob->membership.resignation);
-    klink_fini(&ob->membership.link);
+    kpeer_fini(&ob->membership.link.peer);
 }

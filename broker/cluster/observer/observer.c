@@ -6,14 +6,7 @@
 #include "base/mem.h"
 #include "broker/cluster/observer/parts.h"
 
-enum { LOG_TICK_MS = 10000, LINKS = 4, FAILURE_MAX = 1024 };
-
-static struct klink *link_at(struct kobserver *ob, size_t i)
-{
-    struct klink *links[LINKS] = {&ob->fetcher.link, &ob->membership.link, &ob->requests.link,
-                                  &ob->asks.link};
-    return links[i];
-}
+enum { LOG_TICK_MS = 10000, FAILURE_MAX = 1024 };
 
 // ---- to the broker
 
@@ -50,8 +43,9 @@ struct kcluster_update *kobserver_result(const struct kcluster_change *change, i
 static void end(struct kobserver *ob)
 {
     kmembership_step(ob, (struct klife_event){.type = KLIFE_END});
-    for (size_t i = 0; i < LINKS; i++) {
-        klink_close(link_at(ob, i));
+    struct kpeer *p;
+    LIST_FOREACH (p, &ob->peers.all, link) {
+        kpeer_abort(p);
     }
 }
 

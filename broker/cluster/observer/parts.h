@@ -4,7 +4,7 @@
 // decide.
 //
 //   observer.c    makes the parts, delivers events and changes, stops
-//   link.c        one connection to a controller: dial, login, versions, timeouts
+//   link.c        a connection that follows the controller that is to be asked
 //   fetch.c       finds the leader, and reads its snapshot and its log
 //   membership.c  registration and heartbeats; shows the metadata to the broker
 //   requests.c    AlterPartition, AllocateProducerIds and AssignReplicasToDirs
@@ -30,33 +30,16 @@ struct klink {
     struct kpeer peer; // first
     struct kobserver *ob;
     struct kscout_address to;
-    bool is_open;              // from the dial to the loss
-    bool was_dropped;          // the controller has closed the last connection during a request
-    struct kcluster_api *apis; // NULL: it has not answered ApiVersions yet
-    int32_t apis_n;
-    int64_t timeout_ms;
-    struct ktimer silence, pause;
-    // `response` is a struct of kmsg.h, or after klink_send_bytes() a slice with what follows the
-    // correlation id. False: it is invalid, and the link is lost.
-    bool (*on_response)(struct klink *l, int16_t key, const void *response);
-    // The link is closed, and a request in flight gets no response.
-    void (*on_lost)(struct klink *l, bool was_silent);
 };
 
-void klink_init(struct klink *l, struct kobserver *ob); // the caller then sets the two functions
-void klink_fini(struct klink *l);
-// Connects as far as needed, and leaves any other address. Returns true if a request can be sent.
+void klink_init(struct klink *l, struct kobserver *ob); // the caller then sets the callbacks
+// Connects as far as needed, and leaves any other address. Returns true if a request can be sent,
+// which is never during a pause.
 bool klink_reach(struct klink *l, const struct kscout_address *to);
 void klink_leave_other(struct klink *l, const struct kscout_address *to);
-void klink_pause(struct klink *l, int64_t ms); // klink_reach() does nothing for so long
-void klink_close(struct klink *l);             // without on_lost
-void klink_lose(struct klink *l);              // with it, if the link is open
-bool klink_serves(const struct klink *l, int16_t key);
 // Uses the highest version up to `last` that the controller has. The link is lost after
 // `timeout_ms` without a byte.
 void klink_send(struct klink *l, int16_t key, int16_t last, const void *msg, int64_t timeout_ms);
-void klink_send_bytes(struct klink *l, int16_t key, int16_t version, struct slice body,
-                      int64_t timeout_ms);
 
 // ---- fetch.c
 

@@ -22,9 +22,9 @@ static void finish(struct kobserver *ob, struct kcluster_update *result)
     kerrand_free(&e);
 }
 
-static void on_lost(struct klink *l, bool was_silent)
+static void on_lost(struct kpeer *peer)
 {
-    (void)was_silent;
+    struct klink *l = (struct klink *)peer;
     struct krequests *r = &l->ob->requests;
     struct kerrand *e;
     TAILQ_FOREACH (e, &r->sent, link) {
@@ -39,8 +39,8 @@ static bool on_error(struct kobserver *ob, const char *request, int16_t error)
     struct krequests *r = &ob->requests;
     kobserver_complain(&r->link, request, error);
     if (kobserver_passes(error)) {
-        on_lost(&r->link, false);
-        klink_pause(&r->link, KOBSERVER_RETRY_MS);
+        on_lost(&r->link.peer);
+        kpeer_pause(&r->link.peer, KOBSERVER_RETRY_MS);
     }
     while (!TAILQ_EMPTY(&r->sent)) {
         finish(ob, kobserver_result(TAILQ_FIRST(&r->sent)->change, error));
@@ -223,8 +223,9 @@ static bool on_assigned(struct kobserver *ob, const struct assign_replicas_to_di
 
 // ---- life
 
-static bool on_response(struct klink *l, int16_t key, const void *response)
+static bool on_response(struct kpeer *peer, int16_t key, const void *response)
 {
+    struct klink *l = (struct klink *)peer;
     return key == KAPI_alter_partition         ? on_altered(l->ob, response)
            : key == KAPI_allocate_producer_ids ? on_allocated(l->ob, response)
                                                : on_assigned(l->ob, response);
@@ -254,8 +255,8 @@ void krequests_init(struct kobserver *ob)
 {
     struct krequests *r = &ob->requests;
     klink_init(&r->link, ob);
-    r->link.on_response = on_response;
-    r->link.on_lost = on_lost;
+    r->link.peer.on_response = on_response;
+    r->link.peer.on_lost = on_lost;
     TAILQ_INIT(&r->queued);
     TAILQ_INIT(&r->sent);
 }
@@ -268,5 +269,5 @@ void krequests_fini(struct kobserver *ob)
         TAILQ_REMOVE(&r->queued, e, link);
         kerrand_free(&e);
     }
-    klink_fini(&r->link);
+    kpeer_fini(&r->link.peer);
 }

@@ -93,8 +93,8 @@ static void send_response(struct klink *l, int16_t key, const void *msg)
 // Fails unless the link has asked with this key.
 static void respond(struct klink *l, int16_t key, const void *msg)
 {
-    pass(l->pause.place ? KOBSERVER_RETRY_MS : 0);
-    if (!l->apis) {
+    pass(l->peer.pause.place ? KOBSERVER_RETRY_MS : 0);
+    if (!l->peer.apis_n) {
         struct api_versions_response_api_key api = {KAPI_broker_registration, 0, 4};
         send_response(l, KAPI_api_versions,
                       &(struct api_versions_response){.api_keys = &api, .api_keys_n = 1});
@@ -258,7 +258,7 @@ static void test_an_older_snapshot_stops_it(void **state)
 // Another controller leads from now on.
 static void change_leader(void)
 {
-    klink_lose(&ob->fetcher.link);
+    kpeer_lose(&ob->fetcher.link.peer);
     forget_updates();
     pass(ASK_MS);
     give(&ob->fetcher.link, SLICE_NULL, log_end);
@@ -381,7 +381,7 @@ static void test_controllers_in_an_earlier_epoch_get_no_requests(void **state)
     for (int i = 0; i < 5; i++) {
         pass(ASK_MS);
         respond_fetch(&ob->fetcher.link, p);
-        assert_false(ob->membership.link.is_open);
+        assert_false(ob->membership.link.peer.is_open);
     }
     assert_true(fake_env_logged(f, "is in epoch 0, but the metadata have reached epoch 1"));
 }
