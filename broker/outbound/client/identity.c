@@ -65,8 +65,14 @@ static bool is_in_doubt(const struct kclient *c, const struct kstation *s)
     return c->identity.routes_n > 0 || (c->identity.is_checked && !is_direct);
 }
 
-static void ask_for_node(const struct kclient *c, int32_t id, struct arena *mem,
-                         struct buf *request)
+static void ask(struct kpeer *p, int16_t key, int16_t version, const void *msg)
+{
+    struct buf frame = {0};
+    kpeer_encode(p, &frame, key, version, msg);
+    kpeer_send(p, &frame);
+}
+
+static void ask_for_node(struct kpeer *p, int32_t id, struct arena *mem)
 {
     struct slice key = SLICE_LIT("broker.id");
     struct describe_configs_request_resource node = {.resource_type = KCONFIG_OF_BROKER,
@@ -74,27 +80,25 @@ static void ask_for_node(const struct kclient *c, int32_t id, struct arena *mem,
                                                          slice_str(arena_fmt(mem, "%d", id)),
                                                      .configuration_keys = &key,
                                                      .configuration_keys_n = 1};
-    kexchange_put_frame(c, KAPI_describe_configs, CONFIGS_VERSION,
-                        &(struct describe_configs_request){.resources = &node, .resources_n = 1},
-                        request);
+    ask(p, KAPI_describe_configs, CONFIGS_VERSION,
+        &(struct describe_configs_request){.resources = &node, .resources_n = 1});
 }
 
 static void on_cluster(struct kclient *c, const struct kstation *s,
-                       const struct metadata_response *r, struct arena *mem, struct buf *request,
-                       struct buf *why)
+                       const struct metadata_response *r, struct arena *mem, struct kpeer *p)
 {
     bool has_route = kidentity_via(c, s) != NULL;
     if (!kidentity_learn(c, r->cluster_id)) {
-        buf_fmt(why, "leads to another cluster from here (%.*s, not %.*s)",
+        buf_fmt(&p->why, "leads to another cluster from here (%.*s, not %.*s)",
                 KCLIENT_SHOWN(r->cluster_id), KCLIENT_SHOWN(buf_slice(&c->identity.cluster_id)));
         if (!has_route) {
-            kidentity_advise(s, why);
+            kidentity_advise(s, &p->why);
         }
         return;
     }
-    for (int32_t i = 0; has_route && i < r->brokers_n && !request->n; i++) {
+    for (int32_t i = 0; has_route && i < r->brokers_n && kpeer_is_free(p); i++) {
         if (is_at(s, r->brokers[i].host, r->brokers[i].port)) {
-            ask_for_node(c, r->brokers[i].node_id, mem, request);
+            ask_for_node(p, r->brokers[i].node_id, mem);
         }
     }
 }
@@ -107,13 +111,12 @@ static void on_node(const struct describe_configs_response *r, struct buf *why)
 }
 
 void kidentity_step(struct kclient *c, const struct kstation *s, enum kproof *asked,
-                    struct slice body, struct buf *request, struct buf *why)
+                    struct slice body, struct kpeer *p)
 {
     if (*asked == KPROOF_NONE) {
         if (is_in_doubt(c, s)) {
             *asked = KPROOF_CLUSTER;
-            kexchange_put_frame(c, KAPI_metadata, METADATA_VERSION, &(struct metadata_request){0},
-                                request);
+            ask(p, KAPI_metadata, METADATA_VERSION, &(struct metadata_request){0});
         }
         return;
     }
@@ -125,11 +128,11 @@ void kidentity_step(struct kclient *c, const struct kstation *s, enum kproof *as
                               is_of_node ? CONFIGS_VERSION : METADATA_VERSION, DECODED_MAX, &mem);
     *asked = KPROOF_NODE;
     if (!r) {
-        buf_fmt(why, "has sent a response that is malformed");
+        buf_fmt(&p->why, "has sent a response that is malformed");
     } else if (is_of_node) {
-        on_node(r, why);
+        on_node(r, &p->why);
     } else {
-        on_cluster(c, s, r, &mem, request, why);
+        on_cluster(c, s, r, &mem, p);
     }
     arena_fini(&mem);
 }

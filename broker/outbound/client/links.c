@@ -1,19 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A link is a connection to a station. It dials, logs in, asks for the versions, and then carries
-// one exchange at a time. Exchanges wait in the queue of their station and lane, or in the queue
-// for any node. One timer does all that can be done: it sends, opens links, and closes idle ones.
+// A link is a connection to a station. After the check of identity.c, it carries one exchange at a
+// time. Exchanges wait in the queue of their station and lane, or in the queue for any node. One
+// timer does all that can be done: it sends, opens links, and frees closed ones.
 //
 // The end of an exchange only releases a task, so no other part runs inside this file.
 #include <stdio.h>
 
 #include "base/mem.h"
 #include "broker/outbound/client/parts.h"
-#include "broker/outbound/peer/conn.h"
-#include "broker/outbound/peer/pool.h"
 
 enum {
-    OPEN_MS = 10000,   // for the dial, the login and the versions
+    OPEN_MS = 10000,   // for the dial, the login and the versions, and for each later check
     IDLE_MS = 60000,   // far below the time after which brokers and firewalls drop a connection
     WIDEN_MS = 20,     // an exchange waits so long for a busy link before another is opened
     SEARCH_MS = 250,   // a search tries the next station after this time (RFC 8305)
@@ -24,7 +22,7 @@ enum {
 
 static const size_t links_max[KLANES] = {[KLANE_ORDINARY] = 16, [KLANE_FETCH] = 64};
 
-enum state { OPENING, GREETING, READY, GONE };
+enum state { OPENING, READY, GONE };
 
 struct klink {
     struct kpeer peer; // first
@@ -33,10 +31,7 @@ struct klink {
     LIST_ENTRY(klink) in_station, in_client;
     enum klane lane;
     enum state state;
-    struct mono due; // the end of OPEN_MS, or of IDLE_MS
-    struct kversions versions;
     enum kproof asked;
-    struct buf question; // of identity.c, until it is sent
     struct kexchange *exchange;
 };
 
@@ -110,12 +105,12 @@ static void drop(struct klink *l)
     run_at(l->client, now(l->client));
 }
 
-static size_t count(const struct kstation *s, enum klane lane, enum state first, enum state last)
+static size_t count(const struct kstation *s, enum klane lane, enum state state)
 {
     size_t n = 0;
     const struct klink *l;
     LIST_FOREACH (l, &s->links, in_station) {
-        n += l->lane == lane && l->state >= first && l->state <= last;
+        n += l->lane == lane && l->state == state;
     }
     return n;
 }
@@ -124,6 +119,21 @@ static void advise(const struct kclient *c, const struct kstation *s, struct kex
 {
     if (c->identity.is_checked && !s->is_bootstrap && s->node >= 0 && !s->at.via) {
         kidentity_advise(s, &f->why);
+    }
+}
+
+static void say_silent(const struct kclient *c, const struct kstation *s, int64_t ms,
+                       struct kexchange *f)
+{
+    char name[WHO_MAX];
+    f->code = KERR_REQUEST_TIMED_OUT;
+    buf_fmt(&f->why, "%s has not answered within %g s", s ? who(s, name) : "the cluster",
+            (double)(ms - ms % 100) / 1000);
+    if (s && !s->was_reached) {
+        buf_fmt(&f->why, "; check that it runs, and that this is %s",
+                s->is_bootstrap || s->node < 0 ? "Kafka's port"
+                                               : "the right address (advertised.listeners)");
+        advise(c, s, f);
     }
 }
 
@@ -178,6 +188,8 @@ static void explain(const struct klink *l, struct kexchange *f)
     } else if (l->peer.loss == KPEER_CONFUSED) {
         f->is_final = true;
         buf_fmt(&f->why, "%s %.*s", name, SLICE_ARG(detail));
+    } else if (l->peer.loss == KPEER_SILENT) {
+        say_silent(l->client, s, OPEN_MS, f);
     } else {
         explain_close(l, name, f);
     }
@@ -195,7 +207,7 @@ static void fail_link(struct klink *l, const struct kexchange *f)
         s->failure = ++all->failures;
         copy_failure(l->exchange, f);
         complete(l->exchange);
-    } else if (!was_ready && count(s, l->lane, READY, READY)) {
+    } else if (!was_ready && count(s, l->lane, READY)) {
         s->opens_at = mono_add_ms(now(l->client), REFUSED_MS);
     } else if (!was_ready) {
         s->failure = ++all->failures;
@@ -212,27 +224,9 @@ static void on_lost(struct kpeer *p)
 {
     struct klink *l = (struct klink *)p;
     struct kexchange f = {0};
-    if (l->state != GONE) {
-        explain(l, &f);
-        fail_link(l, &f);
-    }
-    run_at(l->client, now(l->client));
+    explain(l, &f);
+    fail_link(l, &f);
     buf_fini(&f.why);
-}
-
-static void say_silent(const struct kclient *c, const struct kstation *s, int64_t ms,
-                       struct kexchange *f)
-{
-    char name[WHO_MAX];
-    f->code = KERR_REQUEST_TIMED_OUT;
-    buf_fmt(&f->why, "%s has not answered within %g s", s ? who(s, name) : "the cluster",
-            (double)(ms - ms % 100) / 1000);
-    if (s && !s->was_reached) {
-        buf_fmt(&f->why, "; check that it runs, and that this is %s",
-                s->is_bootstrap || s->node < 0 ? "Kafka's port"
-                                               : "the right address (advertised.listeners)");
-        advise(c, s, f);
-    }
 }
 
 static void on_timeout(void *exchange)
@@ -270,13 +264,16 @@ static bool on_frame(struct kpeer *p, struct slice body)
     struct klink *l = (struct klink *)p;
     struct kclient *c = l->client;
     char name[WHO_MAX];
-    if (l->state == GREETING && !l->asked && !kversions_take(&l->versions, body)) {
-        return false;
-    }
-    if (l->state == GREETING) {
-        kidentity_step(c, l->station, &l->asked, body, &l->question, &l->peer.why);
-        if (l->question.n || l->peer.why.n) {
-            return true; // greet() goes on
+    if (l->state == OPENING) {
+        kidentity_step(c, l->station, &l->asked, body, p);
+        if (p->why.n) {
+            p->loss = KPEER_CONFUSED;
+            kpeer_lose(p);
+            return false;
+        }
+        if (!kpeer_is_free(p)) {
+            kpeer_expect(p, OPEN_MS);
+            return true;
         }
     }
     if (l->exchange) {
@@ -290,33 +287,23 @@ static bool on_frame(struct kpeer *p, struct slice body)
         buf_fini(&large);
     }
     l->state = READY;
-    l->due = mono_add_ms(now(c), IDLE_MS);
+    kpeer_expect(p, IDLE_MS);
     l->station->failure = 0;
     l->station->was_reached = c->links.was_reached = true;
     run_at(c, now(c));
     return true;
 }
 
-static void greet(struct klink *l)
+static bool on_versions(struct kpeer *p)
 {
-    if (l->state == OPENING) {
-        l->state = GREETING;
-        kversions_ask(l->client, &l->question);
-    }
-    if (l->question.n) {
-        kpeer_send(&l->peer, &l->question);
-    } else {
-        l->peer.loss = KPEER_CONFUSED;
-        on_lost(&l->peer);
-    }
+    return p->apis_n > 0 && on_frame(p, SLICE_NULL);
 }
 
 static void before_event(struct kpeer *p, const struct env_event *ev)
 {
-    (void)ev;
-    struct klink *l = (struct klink *)p;
-    if (l->state != READY) {
-        run_at(l->client, now(l->client));
+    struct kclient *c = ((struct klink *)p)->client;
+    if (ev->type == ENV_CLOSED) {
+        run_at(c, now(c)); // to free the link
     }
 }
 
@@ -329,19 +316,19 @@ static void open_link(struct kclient *c, struct kstation *s, enum klane lane)
     *l = (struct klink){.peer = {.id = s->node,
                                  .to = s->at,
                                  .as = &c->as,
+                                 .greeting = KPEER_ANONYMOUS,
+                                 .on_versions = on_versions,
                                  .on_frame = on_frame,
                                  .on_lost = on_lost,
                                  .before_event = before_event,
                                  .is_quiet = true},
                         .client = c,
                         .station = s,
-                        .lane = lane,
-                        .due = mono_add_ms(now(c), OPEN_MS)};
+                        .lane = lane};
     LIST_INSERT_HEAD(&s->links, l, in_station);
     LIST_INSERT_HEAD(&c->links.all, l, in_client);
     kpeer_init(&l->peer, c->peers);
-    kpeer_dial(&l->peer, KPEER_FOREVER);
-    run_at(c, l->due);
+    kpeer_dial(&l->peer, OPEN_MS);
 }
 
 static void free_link(struct klink *l)
@@ -349,8 +336,6 @@ static void free_link(struct klink *l)
     LIST_REMOVE(l, in_station);
     LIST_REMOVE(l, in_client);
     kpeer_fini(&l->peer);
-    buf_fini(&l->question);
-    mem_free(l->versions.v);
     mem_free(l);
 }
 
@@ -362,7 +347,7 @@ static void send_from(struct klink *l, struct kexchanges *queue)
         struct buf frame = {0};
         next = TAILQ_NEXT(x, in_queue);
         x->call->node = l->station->node;
-        if (!kexchange_encode(x, &l->versions, who(l->station, name), &frame)) {
+        if (!kexchange_encode(x, &l->peer, who(l->station, name), &frame)) {
             complete(x);
             continue;
         }
@@ -371,6 +356,7 @@ static void send_from(struct klink *l, struct kexchanges *queue)
         x->link = l;
         x->was_sent = true;
         l->exchange = x;
+        kpeer_expect(&l->peer, KPEER_FOREVER); // the timer of the exchange runs since it was queued
         kpeer_send(&l->peer, &frame);
     }
 }
@@ -383,15 +369,6 @@ static bool serves_any(const struct kstation *s)
 static void run_link(struct klink *l)
 {
     struct kclient *c = l->client;
-    if (l->state != GONE && !l->exchange && l->due.ns <= now(c).ns) {
-        struct kexchange f = {.is_final = !c->links.was_reached && l->station->is_bootstrap};
-        say_silent(c, l->station, OPEN_MS, &f);
-        fail_link(l, &f);
-        buf_fini(&f.why);
-    }
-    if (l->state <= GREETING && kpeer_is_free(&l->peer)) {
-        greet(l);
-    }
     if (l->state == READY) {
         send_from(l, &l->station->queues[l->lane]);
     }
@@ -401,14 +378,12 @@ static void run_link(struct klink *l)
     }
     if (l->state == GONE && !l->peer.conn) {
         free_link(l);
-    } else if (l->state != GONE && !l->exchange) {
-        run_at(c, l->due);
     }
 }
 
 static bool has_room(const struct kstation *s, enum klane lane)
 {
-    return !count(s, lane, OPENING, GREETING) && count(s, lane, READY, READY) < links_max[lane];
+    return !count(s, lane, OPENING) && count(s, lane, READY) < links_max[lane];
 }
 
 // Whether the time has come. If not, the timer is set for it.
@@ -436,7 +411,7 @@ static void widen(struct kclient *c, struct kstation *s, enum klane lane)
     if (x && kidentity_lacks_route(c, s)) {
         fail_unrouted(s, &s->queues[lane]);
     } else if (x && has_room(s, lane) &&
-               (!count(s, lane, READY, READY) ||
+               (!count(s, lane, READY) ||
                 (is_due(c, mono_add_ms(x->since, WIDEN_MS)) && is_due(c, s->opens_at)))) {
         open_link(c, s, lane);
     }
@@ -450,8 +425,8 @@ static void search(struct kclient *c)
     size_t ready = 0, opening = 0;
     TAILQ_FOREACH (s, &all->stations, in_client) {
         if (serves_any(s) && !kidentity_lacks_route(c, s)) {
-            ready += s->failure ? 0 : count(s, KLANE_ORDINARY, READY, READY);
-            opening += count(s, KLANE_ORDINARY, OPENING, GREETING);
+            ready += s->failure ? 0 : count(s, KLANE_ORDINARY, READY);
+            opening += count(s, KLANE_ORDINARY, OPENING);
             bool is_better = !best || s->failure < best->failure;
             bool may = s->failure <= all->search_from && s->opens_at.ns <= now(c).ns;
             best = is_better && may && has_room(s, KLANE_ORDINARY) ? s : best;

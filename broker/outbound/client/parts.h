@@ -30,11 +30,6 @@ void ktask_release(struct ktask *t);
 
 // ---- exchange.c
 
-struct kversions {
-    struct api_versions_response_api_key *v; // only the requests that the codec knows
-    size_t n;
-};
-
 TAILQ_HEAD(kexchanges, kexchange);
 
 // One attempt of a call. It sets the call's version and response.
@@ -58,12 +53,8 @@ struct kexchange {
     struct ktimer timer;
 };
 
-void kexchange_put_frame(const struct kclient *c, int16_t key, int16_t version, const void *msg,
-                         struct buf *frame);
-void kversions_ask(const struct kclient *c, struct buf *frame);
-must_check bool kversions_take(struct kversions *v, struct slice body); // false: it is malformed
 // `who` names the node. False: the versions do not match, and x->code and x->why say so.
-must_check bool kexchange_encode(struct kexchange *x, const struct kversions *v, const char *who,
+must_check bool kexchange_encode(struct kexchange *x, const struct kpeer *p, const char *who,
                                  struct buf *frame);
 // Takes what follows the correlation id. Sets the response, or else x->code and x->why.
 void kexchange_decode(struct kexchange *x, struct slice body, const char *who);
@@ -87,10 +78,10 @@ const struct env_target *kidentity_via(const struct kclient *c,
 bool kidentity_lacks_route(const struct kclient *c, const struct kstation *s);
 void kidentity_advise(const struct kstation *s, struct buf *why);
 bool kidentity_learn(struct kclient *c, struct slice cluster_id); // false: it is another cluster
-// Takes a response of a new connection, beginning with ApiVersions. It fills `request` if the check
-// goes on, and `why` if it has failed. That is a sentence without its subject.
+// Takes a response of a new connection, beginning with ApiVersions. It sends a request if the check
+// goes on, and fills p->why if it has failed.
 void kidentity_step(struct kclient *c, const struct kstation *s, enum kproof *asked,
-                    struct slice body, struct buf *request, struct buf *why);
+                    struct slice body, struct kpeer *p);
 
 // ---- links.c
 
