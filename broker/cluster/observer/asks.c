@@ -55,14 +55,14 @@ void kasks_take(struct kobserver *ob, struct kerrand *e)
 
 static void on_lost(struct kpeer *peer)
 {
-    struct klink *l = (struct klink *)peer;
+    struct kuplink *l = (struct kuplink *)peer;
     struct kasks *a = &l->ob->asks;
     move_all(&a->queued, &a->sent);
     move_all(&a->sent, &a->queued);
     move_all(&a->measured, &a->answered);
 }
 
-static bool retry(struct klink *l)
+static bool retry(struct kuplink *l)
 {
     on_lost(&l->peer);
     kpeer_pause(&l->peer, KOBSERVER_RETRY_MS);
@@ -72,8 +72,8 @@ static bool retry(struct klink *l)
 static bool on_end(struct kpeer *peer, int16_t key, const void *response)
 {
     must(key == KAPI_fetch);
-    struct klink *l = (struct klink *)peer;
-    int64_t end = kfetcher_end_of(response);
+    struct kuplink *l = (struct kuplink *)peer;
+    int64_t end = kmeta_fetcher_end_of(response);
     struct kasks *a = &l->ob->asks;
     if (end < 0) {
         return retry(l);
@@ -88,7 +88,7 @@ static bool on_end(struct kpeer *peer, int16_t key, const void *response)
 // A request other than an Envelope may have its errors anywhere, and they are the caller's matter.
 static bool on_bytes(struct kpeer *peer, struct slice frame)
 {
-    struct klink *l = (struct klink *)peer;
+    struct kuplink *l = (struct kuplink *)peer;
     struct kasks *a = &l->ob->asks;
     struct kerrand *e = TAILQ_FIRST(&a->sent);
     struct kmsg_form form =
@@ -124,14 +124,14 @@ void kasks_run(struct kobserver *ob)
     while ((e = TAILQ_FIRST(&a->waiting)) && e->awaited <= ob->membership.shown) {
         finish(e);
     }
-    klink_leave_other(&a->link, &ob->scout.leader);
+    kuplink_leave_other(&a->link, &ob->scout.leader);
     e = TAILQ_FIRST(&a->queued);
-    if ((!e && TAILQ_EMPTY(&a->answered)) || !klink_reach(&a->link, &ob->scout.leader)) {
+    if ((!e && TAILQ_EMPTY(&a->answered)) || !kuplink_reach(&a->link, &ob->scout.leader)) {
         return;
     }
     if (!TAILQ_EMPTY(&a->answered)) {
         move_all(&a->answered, &a->measured);
-        kfetcher_ask_end(ob, &a->link);
+        kmeta_fetcher_ask_end(ob, &a->link);
     } else {
         const struct kcluster_change *c = e->change;
         move(e, &a->sent);
@@ -146,7 +146,7 @@ void kasks_run(struct kobserver *ob)
 void kasks_init(struct kobserver *ob)
 {
     struct kasks *a = &ob->asks;
-    klink_init(&a->link, ob);
+    kuplink_init(&a->link, ob);
     a->link.peer.on_response = on_end;
     a->link.peer.on_frame = on_bytes;
     a->link.peer.on_lost = on_lost;

@@ -30,7 +30,7 @@ static const struct kmsg_uuid log_id = {.bytes[15] = 1};
 
 static void disconnect(struct kobserver *ob)
 {
-    struct kfetcher *f = &ob->fetcher;
+    struct kmeta_fetcher *f = &ob->fetcher;
     if (f->is_connected) {
         f->is_connected = false;
         f->since = ob->env->now;
@@ -41,7 +41,7 @@ static void disconnect(struct kobserver *ob)
 
 static void explain(struct kobserver *ob)
 {
-    struct kfetcher *f = &ob->fetcher;
+    struct kmeta_fetcher *f = &ob->fetcher;
     if (ob->env->now.ns >= f->say_at.ns) {
         f->say_at = mono_add_ms(ob->env->now, WARNING_MS);
         log_warn(&ob->log, "no controller has been ready for %" PRId64 " s; %s",
@@ -58,7 +58,7 @@ static void explain(struct kobserver *ob)
 
 static void explain_epoch(struct kobserver *ob, struct fetch_response_current_leader named)
 {
-    const struct kfetcher *f = &ob->fetcher;
+    const struct kmeta_fetcher *f = &ob->fetcher;
     if (named.leader_id >= 0 && named.leader_epoch < f->image.end.epoch && !f->is_connected &&
         mono_diff_ms(ob->env->now, f->since) >= FIRST_WARNING_MS) {
         log_some(&ob->log, LOG_WARN, LOG_ONE, 0,
@@ -69,7 +69,7 @@ static void explain_epoch(struct kobserver *ob, struct fetch_response_current_le
     }
 }
 
-static void drop_snapshot(struct kfetcher *f)
+static void drop_snapshot(struct kmeta_fetcher *f)
 {
     if (f->next) {
         kraft_loader_fini(&f->loader);
@@ -82,7 +82,7 @@ static void drop_snapshot(struct kfetcher *f)
 // The controller that was asked is of no use at present.
 static void move_on(struct kobserver *ob, struct kscout_event ev)
 {
-    struct kfetcher *f = &ob->fetcher;
+    struct kmeta_fetcher *f = &ob->fetcher;
     ev.now = ob->env->now;
     kscout_step(&ob->scout, &ev);
     drop_snapshot(f); // another controller may have other bytes under the same id
@@ -97,7 +97,7 @@ static void move_on(struct kobserver *ob, struct kscout_event ev)
 
 static void on_lost(struct kpeer *peer)
 {
-    struct klink *l = (struct klink *)peer;
+    struct kuplink *l = (struct kuplink *)peer;
     move_on(l->ob, (struct kscout_event){.outcome = peer->loss == KPEER_SILENT ? KSCOUT_SILENT
                                                                                : KSCOUT_FAILED});
 }
@@ -110,7 +110,7 @@ static int32_t count_voters(const struct kobserver *ob)
 
 static void post_versions(struct kobserver *ob, int32_t leader)
 {
-    const struct klink *l = &ob->fetcher.link;
+    const struct kuplink *l = &ob->fetcher.link;
     struct kcluster_update *u = kcluster_update_new(KCLUSTER_VERSIONS);
     size_t size = (size_t)l->peer.apis_n * sizeof(*l->peer.apis);
     u->apis = memcpy(arena_alloc(&u->mem, size), l->peer.apis, size);
@@ -122,7 +122,7 @@ static void post_versions(struct kobserver *ob, int32_t leader)
 
 static void on_leader(struct kobserver *ob, int32_t leader)
 {
-    struct kfetcher *f = &ob->fetcher;
+    struct kmeta_fetcher *f = &ob->fetcher;
     kscout_step(&ob->scout, &(struct kscout_event){.outcome = KSCOUT_LEADS, .now = ob->env->now});
     if (!f->is_connected && ob->has_joined) {
         f->is_connected = true;
@@ -138,7 +138,7 @@ static void on_leader(struct kobserver *ob, int32_t leader)
 
 static void on_refusal(struct kobserver *ob, int16_t error)
 {
-    const struct klink *l = &ob->fetcher.link;
+    const struct kuplink *l = &ob->fetcher.link;
     bool is_foreign = error == KERR_INCONSISTENT_CLUSTER_ID;
     if (is_foreign) {
         log_some(&ob->log, LOG_ERROR, LOG_ONE, hash_bytes(l->to.port, slice_str(l->to.host)),
@@ -201,7 +201,7 @@ static void fail_reading(struct kobserver *ob, struct buf *why)
 
 static void fail_diverged(struct kobserver *ob)
 {
-    const struct kfetcher *f = &ob->fetcher;
+    const struct kmeta_fetcher *f = &ob->fetcher;
     kobserver_fail(ob,
                    "the controller at %s:%u lacks metadata that were committed up to offset "
                    "%" PRId64 ". The controllers have lost their data, or were restored from a "
@@ -211,7 +211,7 @@ static void fail_diverged(struct kobserver *ob)
 
 static void begin_snapshot(struct kobserver *ob, struct kraft_position id)
 {
-    struct kfetcher *f = &ob->fetcher;
+    struct kmeta_fetcher *f = &ob->fetcher;
     bool is_ahead =
         id.offset >= f->image.end.offset && kraft_position_compare(id, f->image.end) > 0;
     bool was_checking = f->checks_history;
@@ -231,7 +231,7 @@ static void begin_snapshot(struct kobserver *ob, struct kraft_position id)
 
 static bool take_piece(struct kobserver *ob, const struct fetch_snapshot_response_partition *p)
 {
-    struct kfetcher *f = &ob->fetcher;
+    struct kmeta_fetcher *f = &ob->fetcher;
     int64_t n = (int64_t)p->unaligned_records.n;
     if (p->snapshot_id.end_offset != f->next->end.offset || p->position != f->position || !n ||
         p->size < f->position + n) {
@@ -278,7 +278,7 @@ static bool on_snapshot(struct kobserver *ob, const struct fetch_snapshot_respon
 
 static void fetch_piece(struct kobserver *ob)
 {
-    struct kfetcher *f = &ob->fetcher;
+    struct kmeta_fetcher *f = &ob->fetcher;
     struct fetch_snapshot_request_partition p = {
         .current_leader_epoch = ob->scout.epoch,
         .snapshot_id = {f->next->end.offset, f->next->end.epoch},
@@ -289,7 +289,7 @@ static void fetch_piece(struct kobserver *ob)
                                            &(struct fetch_snapshot_request_topic){LOG_NAME, &p, 1},
                                        .topics_n = 1,
                                        .cluster_id = slice_str(ob->format->cluster_id)};
-    klink_send(&f->link, KAPI_fetch_snapshot, SNAPSHOT_VERSION, &q, ob->scout.timeout_ms);
+    kuplink_send(&f->link, KAPI_fetch_snapshot, SNAPSHOT_VERSION, &q, ob->scout.timeout_ms);
 }
 
 // ---- the log
@@ -297,7 +297,7 @@ static void fetch_piece(struct kobserver *ob)
 // Returns true if the records may be applied.
 static bool check_history(struct kobserver *ob, struct slice records)
 {
-    struct kfetcher *f = &ob->fetcher;
+    struct kmeta_fetcher *f = &ob->fetcher;
     enum khistory h = f->checks_history ? khistory_of_log(&f->image, records) : KHISTORY_SAME;
     f->checks_history = h != KHISTORY_SAME;
     if (h == KHISTORY_OTHER) {
@@ -311,7 +311,7 @@ static bool check_history(struct kobserver *ob, struct slice records)
 // The leader answers at once while it has records beyond the offset, even if none is committed.
 static void take_records(struct kobserver *ob, const struct fetch_response_partition *p)
 {
-    struct kfetcher *f = &ob->fetcher;
+    struct kmeta_fetcher *f = &ob->fetcher;
     struct slice rest = p->records;
     struct buf why = {0};
     int64_t before = f->image.end.offset;
@@ -386,13 +386,14 @@ static bool on_fetched(struct kobserver *ob, const struct fetch_response *a)
 
 static bool on_response(struct kpeer *peer, int16_t key, const void *response)
 {
-    struct klink *l = (struct klink *)peer;
+    struct kuplink *l = (struct kuplink *)peer;
     return key == KAPI_fetch ? on_fetched(l->ob, response) : on_snapshot(l->ob, response);
 }
 
-static void fetch(struct kobserver *ob, struct klink *l, int32_t as, int32_t wait_ms, int32_t bytes)
+static void fetch(struct kobserver *ob, struct kuplink *l, int32_t as, int32_t wait_ms,
+                  int32_t bytes)
 {
-    const struct kfetcher *f = &ob->fetcher;
+    const struct kmeta_fetcher *f = &ob->fetcher;
     struct fetch_request_partition p = {.current_leader_epoch = ob->scout.epoch,
                                         .fetch_offset = f->image.end.offset - f->checks_history,
                                         .last_fetched_epoch = f->image.end.epoch,
@@ -410,15 +411,15 @@ static void fetch(struct kobserver *ob, struct klink *l, int32_t as, int32_t wai
                               .topics = &(struct fetch_request_topic){LOG_NAME, log_id, &p, 1},
                               .topics_n = 1,
                               .cluster_id = cluster_id ? slice_str(cluster_id) : SLICE_NULL};
-    klink_send(l, KAPI_fetch, FETCH_VERSION, &q, wait_ms + ob->scout.timeout_ms);
+    kuplink_send(l, KAPI_fetch, FETCH_VERSION, &q, wait_ms + ob->scout.timeout_ms);
 }
 
-void kfetcher_ask_end(struct kobserver *ob, struct klink *l)
+void kmeta_fetcher_ask_end(struct kobserver *ob, struct kuplink *l)
 {
     fetch(ob, l, -1, 0, 1);
 }
 
-int64_t kfetcher_end_of(const struct fetch_response *a)
+int64_t kmeta_fetcher_end_of(const struct fetch_response *a)
 {
     const struct fetch_response_partition *p = partition_of(a);
     return p && !p->error_code ? p->high_watermark : -1;
@@ -429,7 +430,7 @@ int64_t kfetcher_end_of(const struct fetch_response *a)
 // Returns true if the controller is one of Kafka's that may be asked.
 static bool identify(struct kobserver *ob)
 {
-    struct klink *l = &ob->fetcher.link;
+    struct kuplink *l = &ob->fetcher.link;
     struct kscout_event ev = {.outcome = KSCOUT_KAFKA, .epoch = -1};
     if (kpeer_api(&l->peer, KAPI_hello)) {
         ev.outcome = KSCOUT_REEVE;
@@ -451,11 +452,11 @@ static bool identify(struct kobserver *ob)
     return false;
 }
 
-void kfetcher_run(struct kobserver *ob)
+void kmeta_fetcher_run(struct kobserver *ob)
 {
-    struct kfetcher *f = &ob->fetcher;
+    struct kmeta_fetcher *f = &ob->fetcher;
     bool is_needed = ob->has_joined ? kobserver_is_active(ob) : !ob->scout.finding;
-    if (!is_needed || !klink_reach(&f->link, &ob->scout.at) || !identify(ob)) {
+    if (!is_needed || !kuplink_reach(&f->link, &ob->scout.at) || !identify(ob)) {
         return;
     }
     if (f->next) {
@@ -475,11 +476,11 @@ static void add_configured(struct kobserver *ob, const struct kcontroller *all, 
     }
 }
 
-void kfetcher_init(struct kobserver *ob)
+void kmeta_fetcher_init(struct kobserver *ob)
 {
-    struct kfetcher *f = &ob->fetcher;
+    struct kmeta_fetcher *f = &ob->fetcher;
     const struct ksettings *s = ob->set;
-    klink_init(&f->link, ob);
+    kuplink_init(&f->link, ob);
     f->link.peer.on_response = on_response;
     f->link.peer.on_lost = on_lost;
     kpeer_pause(&f->link.peer, 0);
@@ -495,7 +496,7 @@ void kfetcher_init(struct kobserver *ob)
     add_configured(ob, s->bootstrap, s->bootstrap_n);
 }
 
-void kfetcher_fini(struct kobserver *ob)
+void kmeta_fetcher_fini(struct kobserver *ob)
 {
     drop_snapshot(&ob->fetcher);
     kraft_image_fini(&ob->fetcher.image);

@@ -61,7 +61,8 @@ static void send_registration(struct kobserver *ob)
         q.listeners[i] = (struct broker_registration_request_listener){
             e->listener, e->host, (int16_t)e->port, protocol_number(e->protocol)};
     }
-    klink_send(&m->link, KAPI_broker_registration, REGISTRATION_VERSION, &q, ob->scout.timeout_ms);
+    kuplink_send(&m->link, KAPI_broker_registration, REGISTRATION_VERSION, &q,
+                 ob->scout.timeout_ms);
     arena_fini(&mem);
 }
 
@@ -80,13 +81,13 @@ static void send_heartbeat(struct kobserver *ob, const struct klife_out *out)
         q.cordoned_log_dirs = uuids_of(&mem, m->dirs->cordoned, m->dirs->cordoned_n);
         q.cordoned_log_dirs_n = m->dirs->cordoned_n;
     }
-    klink_send(&m->link, KAPI_broker_heartbeat, HEARTBEAT_VERSION, &q, ob->scout.timeout_ms);
+    kuplink_send(&m->link, KAPI_broker_heartbeat, HEARTBEAT_VERSION, &q, ob->scout.timeout_ms);
     arena_fini(&mem);
 }
 
 static bool on_response(struct kpeer *peer, int16_t key, const void *response)
 {
-    struct klink *l = (struct klink *)peer;
+    struct kuplink *l = (struct kuplink *)peer;
     struct kobserver *ob = l->ob;
     struct klife_event ev = {.type = KLIFE_ANSWER};
     if (key == KAPI_broker_registration) {
@@ -115,7 +116,7 @@ static bool on_response(struct kpeer *peer, int16_t key, const void *response)
 
 static void on_lost(struct kpeer *peer)
 {
-    struct klink *l = (struct klink *)peer;
+    struct kuplink *l = (struct kuplink *)peer;
     if (l->ob->membership.life.in_flight) {
         kmembership_step(l->ob, (struct klife_event){.type = KLIFE_ANSWER,
                                                      .answer.error = KERR_NETWORK_EXCEPTION});
@@ -271,9 +272,9 @@ void kmembership_step(struct kobserver *ob, struct klife_event ev)
 void kmembership_run(struct kobserver *ob)
 {
     struct kmembership *m = &ob->membership;
-    klink_leave_other(&m->link, &ob->scout.leader);
+    kuplink_leave_other(&m->link, &ob->scout.leader);
     kmembership_step(ob, (struct klife_event){.type = KLIFE_TICK});
-    if (klife_wants_to_send(&m->life, ob->env->now) && klink_reach(&m->link, &ob->scout.leader)) {
+    if (klife_wants_to_send(&m->life, ob->env->now) && kuplink_reach(&m->link, &ob->scout.leader)) {
         kmembership_step(ob, (struct klife_event){.type = KLIFE_MAY_SEND});
     }
     struct mono at;
@@ -285,7 +286,7 @@ void kmembership_run(struct kobserver *ob)
 void kmembership_init(struct kobserver *ob)
 {
     struct kmembership *m = &ob->membership;
-    klink_init(&m->link, ob);
+    kuplink_init(&m->link, ob);
     m->link.peer.on_response = on_response;
     m->link.peer.on_lost = on_lost;
     m->life = (struct klife){.heartbeat_ms = ob->set->broker_heartbeat_ms,

@@ -70,7 +70,7 @@ bool kobserver_passes(int16_t error)
            error == KERR_SNAPSHOT_NOT_FOUND;
 }
 
-void kobserver_complain(struct klink *l, const char *request, int16_t error)
+void kobserver_complain(struct kuplink *l, const char *request, int16_t error)
 {
     if (!kobserver_passes(error)) {
         log_some(&l->ob->log, LOG_WARN, LOG_ONE, hash_bytes((uint64_t)error, slice_str(request)),
@@ -210,7 +210,7 @@ enum err kobserver_new(struct env *env, const struct kobserver_options *o, struc
                    (struct kbroker_self){.id = ob->id, .cluster_id = "", .host_name = ""});
     ob->peers = (struct kpeers){
         .env = env, .loop = &ob->loop, .set = ob->meta.set, .meta = &ob->meta, .auth = &ob->auth};
-    kfetcher_init(ob);
+    kmeta_fetcher_init(ob);
     kmembership_init(ob);
     krequests_init(ob);
     kasks_init(ob);
@@ -230,7 +230,7 @@ void kobserver_free(struct kobserver **obp)
     kasks_fini(ob);
     krequests_fini(ob);
     kmembership_fini(ob);
-    kfetcher_fini(ob);
+    kmeta_fetcher_fini(ob);
     kauth_fini(&ob->auth);
     kmetadata_fini(&ob->meta);
     ktimers_fini(&ob->loop.timers);
@@ -285,7 +285,7 @@ static enum kfinding judge_directories(const struct kobserver *ob)
 void kobserver_turn(struct kobserver *ob)
 {
     if (!kloop_is_stopping(&ob->loop)) {
-        kfetcher_run(ob);
+        kmeta_fetcher_run(ob);
     }
     if (!ob->finding && ob->scout.finding) {
         ob->finding =

@@ -26,25 +26,26 @@
 
 // ---- link.c
 
-struct klink {
+struct kuplink {
     struct kpeer peer; // first
     struct kobserver *ob;
     struct kscout_address to;
 };
 
-void klink_init(struct klink *l, struct kobserver *ob); // the caller then sets the callbacks
+void kuplink_init(struct kuplink *l, struct kobserver *ob); // the caller then sets the callbacks
 // Connects as far as needed, and leaves any other address. Returns true if a request can be sent,
 // which is never during a pause.
-bool klink_reach(struct klink *l, const struct kscout_address *to);
-void klink_leave_other(struct klink *l, const struct kscout_address *to);
+bool kuplink_reach(struct kuplink *l, const struct kscout_address *to);
+void kuplink_leave_other(struct kuplink *l, const struct kscout_address *to);
 // Uses the highest version up to `last` that the controller has. The link is lost after
 // `timeout_ms` without a byte.
-void klink_send(struct klink *l, int16_t key, int16_t last, const void *msg, int64_t timeout_ms);
+void kuplink_send(struct kuplink *l, int16_t key, int16_t last, const void *msg,
+                  int64_t timeout_ms);
 
 // ---- fetch.c
 
-struct kfetcher {
-    struct klink link;
+struct kmeta_fetcher {
+    struct kuplink link;
     struct kraft_image image;
     struct kraft_image *next; // what a snapshot fills; NULL: the log is being read
     struct kraft_loader loader;
@@ -59,17 +60,17 @@ struct kfetcher {
     struct mono since, say_at; // it is not connected
 };
 
-void kfetcher_init(struct kobserver *ob);
-void kfetcher_fini(struct kobserver *ob);
-void kfetcher_run(struct kobserver *ob);
+void kmeta_fetcher_init(struct kobserver *ob);
+void kmeta_fetcher_fini(struct kobserver *ob);
+void kmeta_fetcher_run(struct kobserver *ob);
 // Sends a Fetch that does not wait, and finds the high watermark in its response, or -1.
-void kfetcher_ask_end(struct kobserver *ob, struct klink *l);
-int64_t kfetcher_end_of(const struct fetch_response *a);
+void kmeta_fetcher_ask_end(struct kobserver *ob, struct kuplink *l);
+int64_t kmeta_fetcher_end_of(const struct fetch_response *a);
 
 // ---- membership.c
 
 struct kmembership {
-    struct klink link;
+    struct kuplink link;
     struct klife life;
     struct ktimer timer;
     struct kmsg_uuid incarnation;
@@ -103,7 +104,7 @@ struct kerrand {
 TAILQ_HEAD(kerrands, kerrand);
 
 struct krequests {
-    struct klink link;
+    struct kuplink link;
     struct kerrands queued, sent;
 };
 
@@ -112,9 +113,9 @@ void krequests_fini(struct kobserver *ob);
 void krequests_run(struct kobserver *ob);
 
 struct kasks {
-    struct klink link;
+    struct kuplink link;
     struct kerrands queued, sent;
-    struct kerrands answered, measured, waiting; // before, during and after kfetcher_ask_end()
+    struct kerrands answered, measured, waiting; // before, during and after kmeta_fetcher_ask_end()
 };
 
 void kasks_init(struct kobserver *ob);
@@ -147,7 +148,7 @@ struct kobserver {
     struct kauth auth;
     struct kpeers peers;
     struct kscout scout;
-    struct kfetcher fetcher;
+    struct kmeta_fetcher fetcher;
     struct kmembership membership;
     struct krequests requests;
     struct kasks asks;
@@ -163,6 +164,6 @@ struct kcluster_update *kobserver_result(const struct kcluster_change *change, i
 void kobserver_fail(struct kobserver *ob, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 // Logs an error of a controller, but not one that only means a change of the leader.
-void kobserver_complain(struct klink *l, const char *request, int16_t error);
+void kobserver_complain(struct kuplink *l, const char *request, int16_t error);
 bool kobserver_passes(int16_t error); // whether it is such an error
 void kerrand_free(struct kerrand **e);

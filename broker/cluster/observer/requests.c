@@ -24,7 +24,7 @@ static void finish(struct kobserver *ob, struct kcluster_update *result)
 
 static void on_lost(struct kpeer *peer)
 {
-    struct klink *l = (struct klink *)peer;
+    struct kuplink *l = (struct kuplink *)peer;
     struct krequests *r = &l->ob->requests;
     struct kerrand *e;
     TAILQ_FOREACH (e, &r->sent, link) {
@@ -121,7 +121,7 @@ static void send_proposals(struct kobserver *ob, struct arena *mem)
         }
         t[q.topics_n - 1].partitions_n++;
     }
-    klink_send(&r->link, KAPI_alter_partition, ALTER_VERSION, &q, TIMEOUT_MS);
+    kuplink_send(&r->link, KAPI_alter_partition, ALTER_VERSION, &q, TIMEOUT_MS);
 }
 
 static struct kcluster_update *result_of(const struct kcluster_change *c,
@@ -200,7 +200,7 @@ static void send_assignments(struct kobserver *ob, const struct kcluster_change 
         }
         d[q.directories_n - 1].topics_n++;
     }
-    klink_send(&ob->requests.link, KAPI_assign_replicas_to_dirs, 0, &q, TIMEOUT_MS);
+    kuplink_send(&ob->requests.link, KAPI_assign_replicas_to_dirs, 0, &q, TIMEOUT_MS);
 }
 
 static bool on_assigned(struct kobserver *ob, const struct assign_replicas_to_dirs_response *a)
@@ -225,7 +225,7 @@ static bool on_assigned(struct kobserver *ob, const struct assign_replicas_to_di
 
 static bool on_response(struct kpeer *peer, int16_t key, const void *response)
 {
-    struct klink *l = (struct klink *)peer;
+    struct kuplink *l = (struct kuplink *)peer;
     return key == KAPI_alter_partition         ? on_altered(l->ob, response)
            : key == KAPI_allocate_producer_ids ? on_allocated(l->ob, response)
                                                : on_assigned(l->ob, response);
@@ -234,8 +234,8 @@ static bool on_response(struct kpeer *peer, int16_t key, const void *response)
 void krequests_run(struct kobserver *ob)
 {
     struct krequests *r = &ob->requests;
-    klink_leave_other(&r->link, &ob->scout.leader);
-    if (TAILQ_EMPTY(&r->queued) || ob->epoch < 0 || !klink_reach(&r->link, &ob->scout.leader)) {
+    kuplink_leave_other(&r->link, &ob->scout.leader);
+    if (TAILQ_EMPTY(&r->queued) || ob->epoch < 0 || !kuplink_reach(&r->link, &ob->scout.leader)) {
         return;
     }
     struct arena mem = {0};
@@ -245,8 +245,8 @@ void krequests_run(struct kobserver *ob)
     } else if (take(r, e)->type == KCLUSTER_ASSIGN_DIRS) {
         send_assignments(ob, e->change, &mem);
     } else {
-        klink_send(&r->link, KAPI_allocate_producer_ids, 0,
-                   &(struct allocate_producer_ids_request){ob->id, ob->epoch}, TIMEOUT_MS);
+        kuplink_send(&r->link, KAPI_allocate_producer_ids, 0,
+                     &(struct allocate_producer_ids_request){ob->id, ob->epoch}, TIMEOUT_MS);
     }
     arena_fini(&mem);
 }
@@ -254,7 +254,7 @@ void krequests_run(struct kobserver *ob)
 void krequests_init(struct kobserver *ob)
 {
     struct krequests *r = &ob->requests;
-    klink_init(&r->link, ob);
+    kuplink_init(&r->link, ob);
     r->link.peer.on_response = on_response;
     r->link.peer.on_lost = on_lost;
     TAILQ_INIT(&r->queued);

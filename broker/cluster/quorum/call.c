@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "broker/cluster/quorum/parts.h"
 
-static void end(struct kcall *c, enum kcall_result result, uint32_t conn,
+static void end(struct kqcall *c, enum kqcall_result result, uint32_t conn,
                 const struct hello_status *status)
 {
     __typeof__(c->done) done = c->done;
@@ -18,30 +18,30 @@ static void end(struct kcall *c, enum kcall_result result, uint32_t conn,
     }
 }
 
-void kcall_cancel(struct kcall *c)
+void kqcall_cancel(struct kqcall *c)
 {
     c->done = NULL;
-    end(c, KCALL_FAILED, 0, NULL);
+    end(c, KQCALL_FAILED, 0, NULL);
 }
 
-void kcall_repeat(struct kcall *c)
+void kqcall_repeat(struct kqcall *c)
 {
     c->has_asked = c->has_asked && !kpeer_is_free(&c->peer);
 }
 
 static void on_lost(struct kpeer *p)
 {
-    struct kcall *c = (struct kcall *)p;
+    struct kqcall *c = (struct kqcall *)p;
     if (p->is_refused) {
         c->q->port.is_refused = true;
     }
-    end(c, p->dial_error == ERR_REFUSED ? KCALL_REFUSED : KCALL_FAILED, 0, NULL);
+    end(c, p->dial_error == ERR_REFUSED ? KQCALL_REFUSED : KQCALL_FAILED, 0, NULL);
 }
 
 static bool on_response(struct kpeer *p, int16_t key, const void *msg)
 {
     (void)key;
-    struct kcall *c = (struct kcall *)p;
+    struct kqcall *c = (struct kqcall *)p;
     const struct hello_response *a = msg;
     struct arena mem = {0};
     bool is_answer = !a->error_code || a->error_code == KERR_BROKER_NOT_AVAILABLE;
@@ -64,23 +64,23 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg)
         c->answered(c, &a->status);
     } else {
         end(c,
-            why             ? KCALL_FAILED
-            : a->error_code ? KCALL_REFUSED
-                            : KCALL_OPEN,
+            why             ? KQCALL_FAILED
+            : a->error_code ? KQCALL_REFUSED
+                            : KQCALL_OPEN,
             conn, why ? NULL : &a->status);
     }
     arena_fini(&mem);
     return true;
 }
 
-struct kcall *kcall_begin(struct kquorum *q, struct env_target to, int32_t to_id,
-                          enum kchannel channel, int64_t timeout_ms)
+struct kqcall *kqcall_begin(struct kquorum *q, struct env_target to, int32_t to_id,
+                            enum kchannel channel, int64_t timeout_ms)
 {
-    struct kcall *c = mem_alloc(sizeof(*c));
-    *c = (struct kcall){.peer = {.id = to_id, .on_response = on_response, .on_lost = on_lost},
-                        .q = q,
-                        .channel = channel,
-                        .to_id = to_id};
+    struct kqcall *c = mem_alloc(sizeof(*c));
+    *c = (struct kqcall){.peer = {.id = to_id, .on_response = on_response, .on_lost = on_lost},
+                         .q = q,
+                         .channel = channel,
+                         .to_id = to_id};
     snprintf(c->host, sizeof(c->host), "%.*s", SLICE_ARG(to.host));
     c->peer.to = (struct env_target){.host = slice_str(c->host), .port = to.port};
     kpeer_init(&c->peer, &q->peers);
@@ -93,7 +93,7 @@ struct kcall *kcall_begin(struct kquorum *q, struct env_target to, int32_t to_id
     return c;
 }
 
-static void ask(struct kcall *c)
+static void ask(struct kqcall *c)
 {
     struct arena mem = {0};
     struct hello_request hello = {.channel = (int8_t)c->channel,
@@ -105,9 +105,9 @@ static void ask(struct kcall *c)
     arena_fini(&mem);
 }
 
-void kcalls_run(struct kquorum *q)
+void kqcalls_run(struct kquorum *q)
 {
-    for (struct kcall *c = LIST_FIRST(&q->calls), *next; c; c = next) {
+    for (struct kqcall *c = LIST_FIRST(&q->calls), *next; c; c = next) {
         next = LIST_NEXT(c, link);
         if (c->done && !c->has_asked && kpeer_is_free(&c->peer)) {
             ask(c);

@@ -30,8 +30,8 @@ struct kdialed {
     struct kquorum *q;
     uint32_t conn;
     int32_t node_id;
-    struct ktimer due;  // for the next login
-    struct kcall *call; // or NULL
+    struct ktimer due;   // for the next login
+    struct kqcall *call; // or NULL
 };
 
 // ---- the side that has accepted
@@ -157,21 +157,21 @@ void kchannels_run(struct kquorum *q)
 static void free_dialed(struct kdialed *r)
 {
     if (r->call && !kloop_is_stopping(&r->q->loop)) { // a stop cancels all calls
-        kcall_cancel(r->call);
+        kqcall_cancel(r->call);
     }
     kloop_cancel(&r->q->loop, &r->due);
     LIST_REMOVE(r, link);
     mem_free(r);
 }
 
-static void on_renewed(struct kcall *c, enum kcall_result result, uint32_t conn,
+static void on_renewed(struct kqcall *c, enum kqcall_result result, uint32_t conn,
                        const struct hello_status *status)
 {
     (void)conn, (void)status;
     struct kdialed *r = c->owner;
     struct mono soon = mono_add_ms(r->q->env->now, RENEW_AGAIN_MS), due = c->peer.login_due;
     r->call = NULL;
-    kloop_at(&r->q->loop, &r->due, result == KCALL_OPEN && due.ns > soon.ns ? due : soon);
+    kloop_at(&r->q->loop, &r->due, result == KQCALL_OPEN && due.ns > soon.ns ? due : soon);
 }
 
 static void renew(void *dialed)
@@ -179,8 +179,8 @@ static void renew(void *dialed)
     struct kdialed *r = dialed;
     const struct knode *node = knodes_find(&r->q->nodes, r->node_id);
     if (node && !kloop_is_stopping(&r->q->loop)) {
-        r->call = kcall_begin(r->q, knode_target(node), r->node_id, KCHANNEL_NONE,
-                              r->q->set->quorum_timeout_ms);
+        r->call = kqcall_begin(r->q, knode_target(node), r->node_id, KCHANNEL_NONE,
+                               r->q->set->quorum_timeout_ms);
         r->call->done = on_renewed;
         r->call->owner = r;
     }

@@ -66,25 +66,25 @@ static void finish(struct kinquiry *i, const struct quorum_answer *a)
 
 // ---- asking the leader
 
-static void on_called(struct kcall *c, enum kcall_result result, uint32_t conn,
+static void on_called(struct kqcall *c, enum kqcall_result result, uint32_t conn,
                       const struct hello_status *status)
 {
     (void)conn, (void)status;
     struct kinquiry *i = c->owner;
     i->call = NULL;
-    if (result == KCALL_OPEN && c->answer->error_code != KERR_NOT_CONTROLLER) {
+    if (result == KQCALL_OPEN && c->answer->error_code != KERR_NOT_CONTROLLER) {
         finish(i, c->answer);
         return;
     }
-    i->question->is_repeated |= result != KCALL_OPEN && c->has_asked;
+    i->question->is_repeated |= result != KQCALL_OPEN && c->has_asked;
     kloop_after(&c->q->loop, &i->pause, ASK_AGAIN_MS);
 }
 
 static void call_leader(struct kinquiry *i, int32_t leader, int64_t left_ms)
 {
     const struct knode *n = knodes_find(&i->q->nodes, leader);
-    i->call = kcall_begin(i->q, n ? knode_target(n) : (struct env_target){0}, leader, KCHANNEL_NONE,
-                          left_ms + RESPONSE_MS);
+    i->call = kqcall_begin(i->q, n ? knode_target(n) : (struct env_target){0}, leader,
+                           KCHANNEL_NONE, left_ms + RESPONSE_MS);
     i->call->done = on_called;
     i->call->owner = i;
     i->call->question = *i->question;
@@ -94,7 +94,7 @@ static void call_leader(struct kinquiry *i, int32_t leader, int64_t left_ms)
 static void cancel_call(struct kinquiry *i)
 {
     i->question->is_repeated |= i->call->has_asked;
-    kcall_cancel(i->call);
+    kqcall_cancel(i->call);
     i->call = NULL;
 }
 

@@ -65,18 +65,18 @@ void kmember_accept(struct kmember *m, enum kchannel channel, uint32_t conn, str
 
 // ---- dials
 
-static void on_called(struct kcall *c, enum kcall_result result, uint32_t conn,
+static void on_called(struct kqcall *c, enum kqcall_result result, uint32_t conn,
                       const struct hello_status *status)
 {
     (void)status;
-    if (result == KCALL_OPEN) {
+    if (result == KQCALL_OPEN) {
         kquorum_set_owner(c->q, conn, KOWNER_MEMBER);
     }
     kmember_step(c->owner, &(struct env_event){
-                               .type = result == KCALL_OPEN ? ENV_DIALED : ENV_DIAL_FAILED,
+                               .type = result == KQCALL_OPEN ? ENV_DIALED : ENV_DIAL_FAILED,
                                .conn = conn,
                                .dialed = {.dial = c->tag,
-                                          .why = result == KCALL_REFUSED ? ERR_REFUSED : ERR_IO}});
+                                          .why = result == KQCALL_REFUSED ? ERR_REFUSED : ERR_IO}});
 }
 
 static void dial(struct env *env, uint64_t id, const struct env_target *to, size_t n,
@@ -89,9 +89,9 @@ static void dial(struct env *env, uint64_t id, const struct env_target *to, size
                     to->port && plog_number(slice_skip(to->host, prefix.n), &node_id) &&
                     node_id <= INT32_MAX;
     const struct knode *node = is_valid ? knodes_find(&q->nodes, (int32_t)node_id) : NULL;
-    struct kcall *c =
-        kcall_begin(q, node ? knode_target(node) : (struct env_target){0}, (int32_t)node_id,
-                    node ? to->port : KCHANNEL_NONE, timeout_ms < most_ms ? timeout_ms : most_ms);
+    struct kqcall *c =
+        kqcall_begin(q, node ? knode_target(node) : (struct env_target){0}, (int32_t)node_id,
+                     node ? to->port : KCHANNEL_NONE, timeout_ms < most_ms ? timeout_ms : most_ms);
     c->done = on_called;
     c->owner = env;
     c->tag = id;
@@ -99,10 +99,10 @@ static void dial(struct env *env, uint64_t id, const struct env_target *to, size
 
 static void undial(struct env *env, uint64_t id)
 {
-    struct kcall *c;
+    struct kqcall *c;
     LIST_FOREACH (c, &member_of(env)->q->calls, link) {
         if (c->done == on_called && c->tag == id) {
-            kcall_cancel(c);
+            kqcall_cancel(c);
         }
     }
 }
@@ -189,10 +189,10 @@ static void end(struct kmember *m, bool failed)
     m->has_ended = true;
     m->view.serving = m->view.has_lease = m->view.leading = false;
     kloop_cancel(&q->loop, &m->timer);
-    struct kcall *c;
+    struct kqcall *c;
     LIST_FOREACH (c, &q->calls, link) {
         if (c->done == on_called) {
-            kcall_cancel(c);
+            kqcall_cancel(c);
         }
     }
     for (uint32_t conn = 0; conn < q->owners_cap; conn++) {

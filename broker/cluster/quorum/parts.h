@@ -52,39 +52,39 @@ enum kconn_owner { KOWNER_NOBODY, KOWNER_LISTENER, KOWNER_CALL, KOWNER_MEMBER, K
 
 // ---- call.c
 
-enum kcall_result {
-    KCALL_OPEN,    // the channel is open, or there is a response if the call has no channel
-    KCALL_REFUSED, // the node is down, or does not offer the channel now
-    KCALL_FAILED
+enum kqcall_result {
+    KQCALL_OPEN,    // the channel is open, or there is a response if the call has no channel
+    KQCALL_REFUSED, // the node is down, or does not offer the channel now
+    KQCALL_FAILED
 };
 
-// An operation. The call frees itself after `done` or kcall_cancel().
-struct kcall {
+// An operation. The call frees itself after `done` or kqcall_cancel().
+struct kqcall {
     struct kpeer peer; // first
     struct kquorum *q;
-    LIST_ENTRY(kcall) link;
+    LIST_ENTRY(kqcall) link;
     char host[KHOST_MAX + 1];
     enum kchannel channel;
     int32_t to_id; // -1: any node
     // With a channel, `conn` now belongs to the owner. `status` is NULL without a response.
-    void (*done)(struct kcall *c, enum kcall_result result, uint32_t conn,
+    void (*done)(struct kqcall *c, enum kqcall_result result, uint32_t conn,
                  const struct hello_status *status);
     void *owner;
     uint64_t tag;                       // for the owner
     struct quorum_question question;    // the caller may set one if the call has no channel
-    const struct quorum_answer *answer; // during `done` with KCALL_OPEN
+    const struct quorum_answer *answer; // during `done` with KQCALL_OPEN
     bool has_asked;
     // The caller may set this if the call has no channel. A response is then reported here and does
-    // not end the call, and kcall_repeat() asks again.
-    void (*answered)(struct kcall *c, const struct hello_status *status);
+    // not end the call, and kqcall_repeat() asks again.
+    void (*answered)(struct kqcall *c, const struct hello_status *status);
 };
 
 // The caller sets `done` and `owner` of the result. An address without a port fails.
-struct kcall *kcall_begin(struct kquorum *q, struct env_target to, int32_t to_id,
-                          enum kchannel channel, int64_t timeout_ms);
-void kcall_cancel(struct kcall *c);
-void kcall_repeat(struct kcall *c); // unless a response is outstanding
-void kcalls_run(struct kquorum *q);
+struct kqcall *kqcall_begin(struct kquorum *q, struct env_target to, int32_t to_id,
+                            enum kchannel channel, int64_t timeout_ms);
+void kqcall_cancel(struct kqcall *c);
+void kqcall_repeat(struct kqcall *c); // unless a response is outstanding
+void kqcalls_run(struct kquorum *q);
 
 // ---- hello.c
 
@@ -287,8 +287,8 @@ struct kinquiry {
     struct quorum_question *question;
     struct mono deadline;
     struct ktimer pause;
-    struct kcall *call; // to the leader
-    bool has_proposed;  // on this node
+    struct kqcall *call; // to the leader
+    bool has_proposed;   // on this node
     struct mono write_at;
     int64_t since_zxid; // no later proposal was acknowledged before the question came; 0: not set
 };
@@ -300,7 +300,7 @@ struct kinquiry {
 typedef bool kanswer_fn(struct kinquiry *i, struct quorum_answer *a, struct arena *mem);
 
 void kinquiries_take(struct kquorum *q, struct kquery *query);
-void kinquiries_run(struct kquorum *q); // before kcalls_run()
+void kinquiries_run(struct kquorum *q); // before kqcalls_run()
 // The member may drop a write, so it is repeated. Returns true if it is time for the next attempt.
 bool kinquiry_may_write(struct kinquiry *i);
 void kanswer_set_error(struct quorum_answer *a, int16_t error, const char *message);
@@ -386,7 +386,7 @@ struct kquorum {
     struct kchannels channels;
 
     struct knodes nodes;
-    LIST_HEAD(, kcall) calls;
+    LIST_HEAD(, kqcall) calls;
     LIST_HEAD(, krelay) relays;
     size_t relay_cursor;
     struct ksearch search;

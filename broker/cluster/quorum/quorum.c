@@ -169,9 +169,9 @@ static void stop(struct kquorum *q)
     kmonitor_close(&q->metrics.monitor);
     krelays_close(q);
     kloop_cancel(&q->loop, &q->search.timer);
-    struct kcall *c;
+    struct kqcall *c;
     LIST_FOREACH (c, &q->calls, link) {
-        kcall_cancel(c);
+        kqcall_cancel(c);
     }
     if (q->member.node) {
         kmember_step(&q->member, &(struct env_event){.type = ENV_STOP});
@@ -369,7 +369,7 @@ void kquorum_turn(struct kquorum *q)
     krelays_run(q);
     kmember_turn(&q->member); // for what the other parts have given it
     kchannels_run(q);
-    kcalls_run(q);
+    kqcalls_run(q);
     kquorum_admin_run(q);
     if (q->set->is_controller) {
         publish(q);

@@ -30,8 +30,8 @@ struct krelay {
 
     // While `outer` is open.
     int32_t server;
-    struct kcall *watch; // asks the server for its status in each tick
-    bool is_watched;     // that call has had a response
+    struct kqcall *watch; // asks the server for its status in each tick
+    bool is_watched;      // that call has had a response
     int64_t ticks, silent_ticks;
     int64_t member_ticks; // for so long this node's member has served
     struct ktimer tick;
@@ -41,10 +41,10 @@ static void on_tick(void *relay);
 
 static void cancel_calls(struct krelay *r)
 {
-    struct kcall *c;
+    struct kqcall *c;
     LIST_FOREACH (c, &r->q->calls, link) {
         if (c->done && c->owner == r) {
-            kcall_cancel(c);
+            kqcall_cancel(c);
         }
     }
     r->watch = NULL;
@@ -117,7 +117,7 @@ void krelays_on_event(struct kquorum *q, const struct env_event *ev)
 
 // ---- the controller that has the session
 
-static void on_status(struct kcall *c, const struct hello_status *status)
+static void on_status(struct kqcall *c, const struct hello_status *status)
 {
     (void)status;
     struct krelay *r = c->owner;
@@ -125,7 +125,7 @@ static void on_status(struct kcall *c, const struct hello_status *status)
     r->silent_ticks = 0;
 }
 
-static void on_watch_lost(struct kcall *c, enum kcall_result result, uint32_t conn,
+static void on_watch_lost(struct kqcall *c, enum kqcall_result result, uint32_t conn,
                           const struct hello_status *status)
 {
     (void)result, (void)conn, (void)status;
@@ -139,10 +139,10 @@ static void watch(struct krelay *r)
 {
     const struct knode *node = knodes_find(&r->q->nodes, r->server);
     if (r->watch) {
-        kcall_repeat(r->watch);
+        kqcall_repeat(r->watch);
     } else if (node && r->ticks % SILENT_TICKS == 0) {
-        r->watch = kcall_begin(r->q, knode_target(node), r->server, KCHANNEL_NONE,
-                               2 * r->q->set->quorum_timeout_ms);
+        r->watch = kqcall_begin(r->q, knode_target(node), r->server, KCHANNEL_NONE,
+                                2 * r->q->set->quorum_timeout_ms);
         r->watch->answered = on_status;
         r->watch->done = on_watch_lost;
         r->watch->owner = r;
@@ -178,11 +178,11 @@ static void on_tick(void *relay)
 
 // ---- finding a server
 
-static void on_called(struct kcall *c, enum kcall_result result, uint32_t conn,
+static void on_called(struct kqcall *c, enum kqcall_result result, uint32_t conn,
                       const struct hello_status *status)
 {
     struct krelay *r = c->owner;
-    if (result != KCALL_OPEN) {
+    if (result != KQCALL_OPEN) {
         if (r->tried) { // otherwise the pause is that between two rounds
             kloop_cancel(&r->q->loop, &r->pause);
         }
@@ -200,7 +200,7 @@ static void on_called(struct kcall *c, enum kcall_result result, uint32_t conn,
 
 static bool is_calling(const struct krelay *r, struct env_target to)
 {
-    const struct kcall *c;
+    const struct kqcall *c;
     LIST_FOREACH (c, &r->q->calls, link) {
         if (c->done && c->owner == r && c->peer.to.port == to.port &&
             slice_eq(c->peer.to.host, to.host)) {
@@ -225,7 +225,7 @@ static void call_next(struct krelay *r)
         int32_t id;
         struct env_target to = ksearch_target(q, q->relay_cursor++ % ksearch_count(q), &id);
         if (to.port && !is_calling(r, to)) {
-            struct kcall *c = kcall_begin(q, to, id, KCHANNEL_SESSION, q->set->quorum_timeout_ms);
+            struct kqcall *c = kqcall_begin(q, to, id, KCHANNEL_SESSION, q->set->quorum_timeout_ms);
             c->done = on_called;
             c->owner = r;
             kloop_after(&q->loop, &r->pause, NEXT_CALL_MS);

@@ -118,7 +118,7 @@ static struct knode *find_restarted(struct kquorum *q, const struct kseed *seed)
 }
 
 // A node is dialed at its bootstrap server, as long as it is found there.
-static void on_status(struct kcall *c, enum kcall_result result, uint32_t conn,
+static void on_status(struct kqcall *c, enum kqcall_result result, uint32_t conn,
                       const struct hello_status *status)
 {
     (void)result, (void)conn;
@@ -150,7 +150,7 @@ static void on_status(struct kcall *c, enum kcall_result result, uint32_t conn,
 
 static bool is_being_asked(const struct kquorum *q, const struct kseed *seed, int32_t id)
 {
-    const struct kcall *c;
+    const struct kqcall *c;
     LIST_FOREACH (c, &q->calls, link) {
         if (c->done == on_status && c->owner == seed && c->to_id == id) {
             return true;
@@ -165,7 +165,7 @@ static void ask(struct kquorum *q, size_t i)
     struct env_target to = ksearch_target(q, i, &id);
     struct kseed *seed = i < q->search.seeds_n ? &q->search.seeds[i] : NULL;
     if (to.port && !is_being_asked(q, seed, id)) {
-        struct kcall *c = kcall_begin(q, to, id, KCHANNEL_NONE, 2 * q->set->quorum_timeout_ms);
+        struct kqcall *c = kqcall_begin(q, to, id, KCHANNEL_NONE, 2 * q->set->quorum_timeout_ms);
         c->done = on_status;
         c->owner = seed;
     }

@@ -78,7 +78,7 @@ static void pass(int64_t ms)
     }
 }
 
-static void send_response(struct klink *l, int16_t key, const void *msg)
+static void send_response(struct kuplink *l, int16_t key, const void *msg)
 {
     assert_int_equal(l->peer.pending_key, key);
     struct buf b = {0};
@@ -91,7 +91,7 @@ static void send_response(struct klink *l, int16_t key, const void *msg)
 }
 
 // Fails unless the link has asked with this key.
-static void respond(struct klink *l, int16_t key, const void *msg)
+static void respond(struct kuplink *l, int16_t key, const void *msg)
 {
     pass(l->peer.pause.place ? KOBSERVER_RETRY_MS : 0);
     if (!l->peer.apis_n) {
@@ -102,13 +102,13 @@ static void respond(struct klink *l, int16_t key, const void *msg)
     send_response(l, key, msg);
 }
 
-static void respond_fetch(struct klink *l, struct fetch_response_partition *p)
+static void respond_fetch(struct kuplink *l, struct fetch_response_partition *p)
 {
     struct fetch_response_topic topic = {.partitions = p, .partitions_n = 1};
     respond(l, KAPI_fetch, &(struct fetch_response){.responses = &topic, .responses_n = 1});
 }
 
-static void give(struct klink *l, struct slice records, int64_t high_watermark)
+static void give(struct kuplink *l, struct slice records, int64_t high_watermark)
 {
     struct fetch_response_partition *p = MAKE(fetch_response_partition);
     p->records = records;
