@@ -91,8 +91,8 @@ static void dial(struct env *e, uint64_t id, const struct env_target *to, size_t
         must(i + 1 < FAKE_DIALS);
     }
     to = to->via ? to->via : to;
-    n->dials[i] =
-        (struct fake_dial){.open = true, .dial = id, .port = to[0].port, .targets = targets};
+    n->dials[i] = (struct fake_dial){
+        .open = true, .dial = id, .port = to[0].port, .targets = targets, .security = to->security};
     snprintf(n->dials[i].host, sizeof(n->dials[i].host), "%.*s", SLICE_ARG(to[0].host));
     n->dialed++;
 }

@@ -45,6 +45,7 @@ struct fake_dial {
     char host[64]; // of its first target
     uint16_t port;
     size_t targets;
+    enum env_security security;
 };
 
 struct fake_lookup {
