@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Reads client.properties, in the spelling of Java's clients or of librdkafka. The result is a
-// struct ksettings with one listener, so the readers of TLS, JAAS and OAuth are those of the broker.
+// struct ksettings with one listener, so the readers of TLS, JAAS and OAuth are the broker's.
 // kauth_init() makes the profile of the client's connections from it.
 //
 //   ksettings_init -> ksettings_parse -> ksettings_set -> kclient_settings_finish

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct kpeers: all outgoing connections of a loop (conn.h). It delivers their events and closes
-// them. It also has a pool for requests to other brokers, which opens one connection for each broker
-// and use when it is first needed.
+// them. It also has a pool for requests to other brokers, which opens one connection for each
+// broker and use when it is first needed.
 #pragma once
 
 #include <sys/queue.h>
