@@ -33,10 +33,6 @@ class Cluster(machines.Machines):
         super().__init__(directory, **options)
         self.jvm = jvm
 
-    @property
-    def addresses(self) -> str:
-        return ",".join(node.address for node in self.nodes)
-
     def group_at(self, node: Node) -> str:
         """Returns a group that this node coordinates."""
         with Connection(node.port, host=node.host) as c:
@@ -75,7 +71,7 @@ class Cluster(machines.Machines):
     def add_many_partitions(self) -> None:
         spread = [[(p + k * (1 + p // 3 % 2)) % 3 + 1 for k in range(3)]
                   for p in range(MANY_TOPICS * MANY_PARTITIONS)]
-        self.create({f"many{t}": spread[t::MANY_TOPICS] for t in range(MANY_TOPICS)})
+        self.create_all({f"many{t}": spread[t::MANY_TOPICS] for t in range(MANY_TOPICS)})
         self.settle()
 
     def suffer(self, failure: "Failure", results: Results) -> None:
@@ -93,7 +89,7 @@ class KafkaNode(nodes.Node):
         return [*self.launcher, *kafka.JAVA, "-Xms1G", "-Xmx1G", "-cp", kafka.class_path(),
                 *arguments, self.file]
 
-    def launch(self) -> Self:
+    def launch(self, _program: str | None = None) -> Self:
         if not os.path.exists(self.file):
             self.write_file()
             subprocess.run(self.java("-XX:TieredStopAtLevel=1", "kafka.tools.StorageTool", "format",

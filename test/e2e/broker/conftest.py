@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fixtures for the broker: `broker` is shared by a file, make_broker(...) gives one of its own."""
+import contextlib
 import itertools
 
 import brokers
@@ -7,6 +8,7 @@ import kafka_java
 import pytest
 import znodes
 from certificates import Authority
+from cluster import ZOOKEEPER, Cluster
 from harness import free_port
 
 
@@ -55,3 +57,16 @@ def service(make_server, tmp_path, monkeypatch):
     s.ca, s.jaas, s.tls = ca, jaas, f"127.0.0.1:{port}"
     with znodes.session(s.hosts) as s.guest:
         yield s
+
+
+@pytest.fixture
+def on_service(make_server, tmp_path):
+    """on_service(count, properties) gives a Cluster in ZooKeeper mode, with a service of its own.
+    Unless `start` is false, its brokers run and know each other."""
+    def make(count, properties=None, start=True, tick_ms=500):
+        c = stack.enter_context(Cluster(tmp_path, ["broker"] * count, properties, mode=ZOOKEEPER,
+                                        service=make_server({"tickTime": tick_ms})))
+        return c.start().wait_brokers_known() if start else c
+
+    with contextlib.ExitStack() as stack:
+        yield make

@@ -17,11 +17,14 @@ import threading
 
 import kafka_java
 import kclient
-import kraft
 import kwire
 import pytest
+from cluster import KRAFT, Cluster
 from harness import free_port
+from kafka_java import BACKGROUND_JAVA, RELEASE_4
 from kcat_steps import consume
+from nodes import KAFKA
+from releases import REEVE
 
 PRODUCE = b"\0\0"
 WAIT_S = 240
@@ -59,7 +62,7 @@ def until_produce(gate, word):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("program", [kraft.KAFKA, kraft.REEVE])
+@pytest.mark.parametrize("program", [KAFKA, REEVE])
 def test_a_new_batch_is_acknowledged_before_a_retry(tmp_path, program):
     with contextlib.ExitStack() as stack:
         gate = stack.enter_context(socketserver.ThreadingTCPServer(("127.0.0.1", 0), Gate))
@@ -67,21 +70,22 @@ def test_a_new_batch_is_acknowledged_before_a_retry(tmp_path, program):
         gate.is_open = False
         threading.Thread(target=gate.serve_forever, daemon=True).start()
         stack.callback(gate.shutdown)
-        c = stack.enter_context(kraft.cluster(tmp_path, ["broker,controller", "broker"], {
+        c = stack.enter_context(Cluster(tmp_path, ["broker,controller", "broker"], {
             "broker.session.timeout.ms": 60000, "listener.security.protocol.map":
-                "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,JAVA:PLAINTEXT"}))
+                "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,JAVA:PLAINTEXT"}, mode=KRAFT))
         (old, new), new_port = c.nodes, free_port()
         old.properties["listeners"] += f",JAVA://127.0.0.1:{gate.target}"
         old.properties["advertised.listeners"] = (
             f"PLAINTEXT://{old.address},JAVA://127.0.0.1:{gate.server_address[1]}")
         new.properties["listeners"] += f",JAVA://127.0.0.1:{new_port}"
-        (c.format() if program == kraft.KAFKA else c).start(program=program).settle()
+        (c.format() if program == KAFKA else c).start(program=program).settle()
         c.create("t", [[old.id, new.id]])
         k = kclient.Client(c.nodes)
         k.produce("t", "zero", k.producer())
         java = stack.enter_context(subprocess.Popen(
-            [*kraft.JAVA, f"-Dbootstrap.servers=127.0.0.1:{new_port}", "-Drequest.timeout.ms=99000",
-             "-cp", kafka_java.class_path(kraft.RELEASE_4),
+            [*BACKGROUND_JAVA, f"-Dbootstrap.servers=127.0.0.1:{new_port}",
+             "-Drequest.timeout.ms=99000",
+             "-cp", kafka_java.class_path(RELEASE_4),
              os.path.join(kafka_java.HERE, "java4", "Acks.java")],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0))
         stack.callback(java.kill)

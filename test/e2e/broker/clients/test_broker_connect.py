@@ -6,9 +6,9 @@ import subprocess
 import urllib.request
 
 import kafka_java
-import nodes
 import pytest
 from brokers import kcat
+from cluster import Cluster
 from harness import free_port, poll_until
 from kcat_steps import consume
 
@@ -81,7 +81,7 @@ def test_connect_copies_a_file_while_brokers_are_killed(tmp_path):
     sink.touch()
     url = f"http://127.0.0.1:{free_port()}"
     strings = "org.apache.kafka.connect.storage.StringConverter"
-    with nodes.cluster(tmp_path, properties={**SETTINGS, "min.insync.replicas": 2}) as c:
+    with Cluster(tmp_path, properties={**SETTINGS, "min.insync.replicas": 2}) as c:
         create(c.start().nodes[0], "t", 3)
         with program(tmp_path, "cli.ConnectDistributed", {
                 **WORKER, "bootstrap.servers": ",".join(n.address for n in c.nodes),
@@ -122,8 +122,8 @@ def test_mirror_maker_copies_records_settings_and_offsets(tmp_path):
         return [(t["name"], p["committed_offset"] >= 100) for t in found for p in t["partitions"]]
 
     lines = [f"line {n}" for n in range(200)]
-    with nodes.cluster(tmp_path / "a", ["broker,controller"], SETTINGS) as a, \
-            nodes.cluster(tmp_path / "b", ["broker,controller"], SETTINGS) as b:
+    with Cluster(tmp_path / "a", ["broker,controller"], SETTINGS) as a, \
+            Cluster(tmp_path / "b", ["broker,controller"], SETTINGS) as b:
         source, to = a.start().nodes[0], b.start().nodes[0]
         create(source, "t", 1, **{"retention.ms": "9999999"})
         kcat(source, "-P", "-t", "t", stdin="\n".join(lines[:100]) + "\n")

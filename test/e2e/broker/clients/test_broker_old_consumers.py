@@ -7,8 +7,8 @@ import kafka_java
 import pytest
 from brokers import kcat
 from harness import poll_until
+from kafka_env import owners
 from kcat_steps import wait_for
-from test_kafka import owners
 
 
 @pytest.fixture

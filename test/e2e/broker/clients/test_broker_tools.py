@@ -11,9 +11,10 @@ import shlex
 import subprocess
 
 import kafka_java
-import nodes
+import kafka_tools
 import pytest
 from brokers import kcat
+from cluster import Cluster
 from harness import poll_until
 
 pytestmark = pytest.mark.long
@@ -47,8 +48,8 @@ def test_every_tool(tmp_path):
                 "group.initial.rebalance.delay.ms": 0, "super.users": "User:ANONYMOUS",
                 "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
     write_files(tmp_path)
-    with nodes.cluster(tmp_path, properties=settings) as c, \
-            kafka_java.tools(subprocess.STDOUT) as run:
+    with Cluster(tmp_path, properties=settings) as c, \
+            kafka_tools.by_short_name(subprocess.STDOUT) as run:
         node = c.start().nodes[0]
         wrong = list(failures(run, {"$B": f"--bootstrap-server {node.address}",
                                     "$C": f"--bootstrap-controller {node.controller_address}",
@@ -60,7 +61,7 @@ def test_every_tool(tmp_path):
 def test_replica_verification(tmp_path):
     """The tool reads from followers, too, and never ends."""
     log = tmp_path / "tool.log"
-    with nodes.cluster(tmp_path, properties={"default.replication.factor": 3}) as c:
+    with Cluster(tmp_path, properties={"default.replication.factor": 3}) as c:
         node = c.start().nodes[0]
         kcat(node, "-P", "-t", "t", stdin="a\nb\nc\n")
         argv = [*kafka_java.JAVA, "-cp", kafka_java.class_path(kafka_java.RELEASE_4),

@@ -9,10 +9,10 @@ import ssl
 import urllib.parse
 
 import kwire
-import nodes
 import pytest
 from brokers import Broker, kcat
 from certificates import Authority
+from cluster import Cluster
 from console_client import Browser
 from harness import free_port, poll_until
 from issuer import Key, key_set
@@ -191,7 +191,7 @@ def allow(conn, user, kind, name, operation, host="*"):
 @pytest.fixture(scope="module")
 def secured(tmp_path_factory):
     """Two brokers. Between them ANONYMOUS is a super user, which no browser may become."""
-    with nodes.cluster(tmp_path_factory.mktemp("secured"), ("broker,controller", "broker"), {
+    with Cluster(tmp_path_factory.mktemp("secured"), ("broker,controller", "broker"), {
             "listener.security.protocol.map":
             "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT",
             "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",

@@ -338,7 +338,7 @@ def test_the_plots_have_all_brokers_or_say_which_they_lack(page, tmp_path):
 def test_beside_an_earlier_release(page, tmp_path):
     def prepare(cluster):
         add_listener(cluster)
-        cluster.nodes[1].binary = releases.binary(releases.V0_2)
+        cluster.nodes[1].program = releases.V0_2
 
     with staged(page, tmp_path, ["broker,controller", "broker"], SETTINGS, prepare) as scene:
         scene.admin = api(scene)

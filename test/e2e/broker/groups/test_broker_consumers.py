@@ -14,11 +14,11 @@ import answers
 import cases_consumers
 import kafka_env
 import kafka_java
-import nodes
 import pytest
 import secured
 from answers import player
 from cases_consumers import Classic, Member
+from cluster import Cluster
 from harness import lacking, poll_until
 from znodes import plant_znodes
 
@@ -49,7 +49,7 @@ def kill_coordinator(cluster, group):
     (1, False), pytest.param(3, False, marks=pytest.mark.long),
     pytest.param(3, True, marks=pytest.mark.long)])
 def test_java_members_change_their_protocol(tmp_path, brokers, is_secured):
-    with nodes.cluster(tmp_path, ("broker,controller",) * brokers, SETTINGS) as c:
+    with Cluster(tmp_path, ("broker,controller",) * brokers, SETTINGS) as c:
         argv = [*kafka_java.JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
                 *secured.start(c, is_secured), "-cp", kafka_java.class_path(kafka_java.RELEASE_4),
                 os.path.join(kafka_java.HERE, "java4", "Migration.java"), str(brokers)]
@@ -126,7 +126,7 @@ def client(monkeypatch):
 def test_librdkafka_members_change_their_protocol(tmp_path, client):
     classic = {"partition.assignment.strategy": "cooperative-sticky", "heartbeat.interval.ms": 200}
     consumer = {"group.protocol": "consumer"}
-    with nodes.cluster(tmp_path, properties=SETTINGS) as c:
+    with Cluster(tmp_path, properties=SETTINGS) as c:
         with player(c.start().nodes[0].port) as p:
             p.quiet("create_topics", 4, timeout_ms=30000,
                     topics=[{"name": "t", "num_partitions": 6, "replication_factor": 3}])

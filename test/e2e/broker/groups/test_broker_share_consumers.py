@@ -11,9 +11,9 @@ import time
 
 import harness
 import kafka_java
-import nodes
 import pytest
 import secured
+from cluster import Cluster
 from harness import poll_until
 from kafka_java import RELEASE_4
 
@@ -33,7 +33,7 @@ def queue(folder, count, is_secured=False):
                 "group.share.heartbeat.interval.ms": 200}
     group = {"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": LETTERS,
              "errors.deadletterqueue.copy.record.enable": "true"}
-    with nodes.cluster(folder, ["broker,controller"] * count, settings) as c:
+    with Cluster(folder, ["broker,controller"] * count, settings) as c:
         options, first = secured.start(c, is_secured), c.nodes[0]
         poll_until(lambda: len(first.ask("metadata", 9, topics=[])["brokers"]) == count, 60)
         made = first.ask("create_topics", 4, timeout_ms=30000, topics=[

@@ -8,11 +8,11 @@ import struct
 import answers
 import harness
 import kafka_java
-import nodes
 import pytest
 from answers import player
 from cases_records import data
 from cases_share_groups import ACKNOWLEDGED, AVAILABLE, Member, State, batches
+from cluster import Cluster
 from harness import poll_until
 from kwire import batch
 from znodes import plant_znodes
@@ -71,7 +71,7 @@ def fill(cluster):
 
 
 def test_offsets_outlast_each_broker(tmp_path):
-    with nodes.cluster(tmp_path, properties=SETTINGS) as c:
+    with Cluster(tmp_path, properties=SETTINGS) as c:
         fill(c.start())
         starts = list(range(PARTITIONS))
         assert alter(c, starts) == {0}
@@ -101,7 +101,7 @@ def test_kafka_share_groups(tmp_path):
                               release=kafka_java.RELEASE_4)
         return [line.split() for line in out.splitlines() if line.strip()]
 
-    with nodes.cluster(tmp_path, properties=SETTINGS) as c:
+    with Cluster(tmp_path, properties=SETTINGS) as c:
         fill(c.start())
         with player(coordinator(c, "g").port) as p:
             m = Member(p, "g", "m")

@@ -4,13 +4,14 @@ import os
 import re
 import subprocess
 
-import kraft
 import kshell
+import nodes
 import pytest
 from churn import Churn
+from cluster import Cluster
+from ensemble_tool import TOOL, Tool
 from harness import REEVE_BIN, REPO, free_port, poll_until
 from stream import Stream
-from ensemble_tool import TOOL, Tool
 from traffic import Traffic
 
 
@@ -57,7 +58,7 @@ def test_a_producer_goes_on_while_each_kind_of_process_is_killed(tmp_path, serve
         process.wait()
 
 
-class Node(kraft.Node):
+class Node(nodes.Node):
     """A node whose process belongs to the tool."""
 
     def __init__(self, tool, number, port):
@@ -82,7 +83,7 @@ def test_java_goes_on_through_a_rolling_restart_and_a_crash_of_all(tmp_path):
             churn.goes_on()
             c.settle()
 
-    tool, c, port = Tool(tmp_path), kraft.Cluster(tmp_path, []), poll_until(seven_ports)
+    tool, c, port = Tool(tmp_path), Cluster(tmp_path, []), poll_until(seven_ports)
     with open(tool.output, "wb") as out:
         tool.proc = subprocess.Popen(
             ["make", "-C", REPO, "run-broker-cluster", "--old-file=runnable", f"DATA={tool.data}",

@@ -11,9 +11,10 @@ import time
 import containers
 import harness
 import kafka_java
+import kafka_tools
 import kshell
-import nodes
 import pytest
+from cluster import Cluster
 
 SETTINGS = {"offsets.topic.num.partitions": 1, "group.initial.rebalance.delay.ms": 0,
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -35,11 +36,11 @@ def stand_ins(folder, stderr=None):
 
 @pytest.mark.parametrize("whose", ["ours", *harness.long("kafka")])
 def test_the_steps(tmp_path, whose):
-    tools = (kafka_java.tools() if whose == "kafka" else
+    tools = (kafka_tools.by_short_name() if whose == "kafka" else
              contextlib.nullcontext(stand_ins(tmp_path / "root")))
     steps = pathlib.Path(kafka_java.HERE, "stand-in-steps.txt").read_text().splitlines()
     wrong = []
-    with nodes.cluster(tmp_path, ["broker,controller"], SETTINGS) as cluster, tools as run:
+    with Cluster(tmp_path, ["broker,controller"], SETTINGS) as cluster, tools as run:
         node, = cluster.start().nodes
         for step in (line for line in steps if not line.startswith("#")):
             command, _, pattern = step.lstrip("! ").partition(" | ")

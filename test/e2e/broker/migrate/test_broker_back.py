@@ -7,16 +7,17 @@ import shutil
 import subprocess
 import time
 
-import kraft
 import kwire
 import pytest
 from brokers import BIN, kcat
+from cluster import KRAFT, QUICK, Cluster
 from coordinators import new_producer_id
 from harness import poll_until
+from kafka_java import RELEASE_3, RELEASE_4
 from kcat_steps import consume
-from kraft import KAFKA, REEVE, RELEASE_3, RELEASE_4
 from logins import AUTHORIZER
-from nodes import QUICK
+from nodes import KAFKA, WAIT_S
+from releases import REEVE
 from smalldisk import SmallDisk
 
 COMBINED = "broker,controller"
@@ -33,7 +34,7 @@ def launch(node, *options):
 
 
 def outputs(group, code=0):
-    codes = [n.process.wait(kraft.WAIT_S) for n in group]
+    codes = [n.process.wait(WAIT_S) for n in group]
     assert codes == [code] * len(group), "\n".join(n.log() for n in group)
     return [n.log(0) for n in group]
 
@@ -52,19 +53,20 @@ def metadata_files(node):
 @pytest.mark.long
 def test_the_commands_end_together(tmp_path):
     """A refusal ends as a commit does, and can be repeated until a read meets the quorum's end."""
-    with kraft.cluster(tmp_path, [COMBINED] * 3, {"broker.session.timeout.ms": 30000}) as c:
+    with Cluster(tmp_path, [COMBINED] * 3, {"broker.session.timeout.ms": 30000}, mode=KRAFT) as c:
         c.start(program=REEVE).stop()
         for _ in range(40):
             for node in c.nodes:
                 launch(node)
-            poll_until(lambda: not all(n.alive() for n in c.nodes), kraft.WAIT_S, c.logs)
+            poll_until(lambda: not all(n.alive() for n in c.nodes), WAIT_S, c.logs)
             first_end = time.monotonic()
             outputs(c.nodes, code=1)
             assert time.monotonic() - first_end < 8, c.logs()
 
 
 def test_all_controllers_get_one_snapshot_or_none(tmp_path):
-    with kraft.cluster(tmp_path, [COMBINED, "controller", "controller", "broker"], QUICK) as c:
+    with Cluster(tmp_path, [COMBINED, "controller", "controller", "broker"], QUICK,
+                 mode=KRAFT) as c:
         first, _, behind, _ = c.start(program=REEVE).wait_brokers_known().nodes
         assert "stop the node first" in first.command("move", "back").stderr
         behind.stop()
@@ -95,7 +97,7 @@ def test_all_controllers_get_one_snapshot_or_none(tmp_path):
 
 
 def test_a_lost_node_is_left_out_unless_it_has_the_only_replica(tmp_path):
-    with kraft.cluster(tmp_path, [COMBINED, "broker"], QUICK) as c:
+    with Cluster(tmp_path, [COMBINED, "broker"], QUICK, mode=KRAFT) as c:
         kept, lost = c.start(program=REEVE).wait_brokers_known().nodes
         c.create("lonely", [[2]])
         c.settle()
@@ -110,7 +112,7 @@ def test_a_lost_node_is_left_out_unless_it_has_the_only_replica(tmp_path):
 
 
 def test_a_stamp_that_an_earlier_release_has_left_stops_no_takeover(tmp_path):
-    with kraft.cluster(tmp_path, [COMBINED], QUICK) as c:
+    with Cluster(tmp_path, [COMBINED], QUICK, mode=KRAFT) as c:
         (node,) = c.start(program=REEVE).nodes
         c.create("t", [[1]])
         c.settle()
@@ -123,7 +125,7 @@ def test_a_stamp_that_an_earlier_release_has_left_stops_no_takeover(tmp_path):
 
 
 def test_the_controllers_cannot_be_left_out(tmp_path):
-    with kraft.cluster(tmp_path, ["controller", "broker"], QUICK, dynamic=True) as c:
+    with Cluster(tmp_path, ["controller", "broker"], QUICK, dynamic=True, mode=KRAFT) as c:
         running, broker = c.start(program=REEVE).nodes
         broker.stop()
         (out,) = go_back([broker], "--release", "4.4", "--without", running.id, code=1)
@@ -133,7 +135,7 @@ def test_the_controllers_cannot_be_left_out(tmp_path):
 
 def test_a_full_disk_is_found_while_the_cluster_can_still_start(tmp_path):
     with contextlib.closing(SmallDisk(tmp_path / "disk", 8 * 1024)) as disk, \
-            kraft.cluster(tmp_path, ["controller", "broker"], QUICK) as c:
+            Cluster(tmp_path, ["controller", "broker"], QUICK, mode=KRAFT) as c:
         (broker,) = c.brokers
         broker.properties["log.dirs"], broker.launcher = disk.path, disk.launcher
         c.start(program=REEVE).stop()
@@ -225,7 +227,7 @@ def hand_over(c, names, program, *options, kill=False):
     pytest.param(RELEASE_3, ["controller", "broker", "broker"], True, True,
                  id="3.9-apart-dynamic-killed")])
 def test_there_and_back_and_there_again(tmp_path, release, roles, dynamic, kill):
-    with kraft.cluster(tmp_path, roles, AUTHORIZER, release, dynamic) as c:
+    with Cluster(tmp_path, roles, AUTHORIZER, release, dynamic, mode=KRAFT) as c:
         c.format(*["--feature", "streams.version=0"] * (release == RELEASE_4)).start()
         levels = c.tool("kafka-features.sh", "describe")
         change(c, "first")
@@ -242,7 +244,7 @@ def test_there_and_back_and_there_again(tmp_path, release, roles, dynamic, kill)
 @pytest.mark.long
 @pytest.mark.parametrize("first", [KAFKA, REEVE], ids=["from-kafka", "to-kafka"])
 def test_batches_in_flight_are_not_stored_twice(tmp_path, first):
-    with kraft.cluster(tmp_path, [COMBINED]) as c:
+    with Cluster(tmp_path, [COMBINED], mode=KRAFT) as c:
         (node,) = c.format("--feature", "streams.version=0").start().nodes
         c.create("t", [[1]])
         c.stop()
@@ -272,7 +274,7 @@ def test_batches_in_flight_are_not_stored_twice(tmp_path, first):
 
 @pytest.mark.long
 def test_a_cluster_that_began_here_goes_to_kafka_with_a_reassignment(tmp_path):
-    with kraft.cluster(tmp_path, [COMBINED] * 3, AUTHORIZER, dynamic=True) as c:
+    with Cluster(tmp_path, [COMBINED] * 3, AUTHORIZER, dynamic=True, mode=KRAFT) as c:
         for node in c.nodes:
             node.properties.update({"log.dirs": f"{node.data},{node.data}2",
                                     "metadata.log.dir": f"{node.data}-metadata"})

@@ -6,11 +6,11 @@ import subprocess
 import features
 import harness
 import kafka_java
-import nodes
 import pytest
 from brokers import kcat
+from cluster import Cluster
+from kafka_java import CLUSTER_ID
 
-CLUSTER_ID = "SurWGDQZREKoD2cnhL6DJQ"
 DIRECTORY_IDS = ["JEXY6aqzQY-32P5TStzaFg", "MvDxzVmcRsaTz33bUuRU6A", "07R5amHmR32VDA6jHkGbTA"]
 
 
@@ -33,7 +33,7 @@ def kafka_storage(java, node, *args):
 
 
 def test_the_format_gives_the_id_the_users_the_features_and_the_first_voters(java, tmp_path):
-    with nodes.cluster(tmp_path, ["controller", "controller", "broker"]) as c:
+    with Cluster(tmp_path, ["controller", "controller", "broker"]) as c:
         one, two, broker = c.nodes
         c.name_bootstrap_servers([one])
         voters = ",".join(f"{n.id}@{n.controller_address}:{directory_id}"

@@ -4,8 +4,8 @@ import pathlib
 import re
 import zlib
 
-import kraft
 import pytest
+from cluster import KRAFT, Cluster
 from kraft_steps import obstacles, remove_obstacles
 from logins import PLAIN
 
@@ -19,7 +19,7 @@ def files(node):
 
 @pytest.mark.long
 def test_the_commands_remove_the_obstacles(tmp_path):
-    with kraft.cluster(tmp_path, ["controller", "broker"]) as c:
+    with Cluster(tmp_path, ["controller", "broker"], mode=KRAFT) as c:
         controller, broker = c.format().start().nodes
         c.create("t", [[2]], {"preallocate": "true"})
         c.tool(CONFIGS, "--alter", "--broker", 2, "--add-config",
@@ -58,8 +58,8 @@ def test_the_commands_remove_the_obstacles(tmp_path):
 @pytest.mark.long
 def test_tiered_topics_and_tokens(tmp_path):
     """Only the controller has tiered storage on, because a broker would need a class for it."""
-    with kraft.cluster(tmp_path, ["controller", "broker"],
-                       {"delegation.token.secret.key": "secret"}) as c:
+    with Cluster(tmp_path, ["controller", "broker"],
+                 {"delegation.token.secret.key": "secret"}, mode=KRAFT) as c:
         controller, broker = c.secure().nodes
         controller.properties["remote.log.storage.system.enable"] = "true"
         c.format("--feature", "streams.version=0").start()

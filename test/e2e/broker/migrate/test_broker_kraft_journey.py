@@ -3,10 +3,12 @@
 
 `pytest -s` shows how long each client has paused at each step.
 """
-import kraft
 import pytest
-from kraft import KAFKA, REEVE, RELEASE_3, RELEASE_4
+from cluster import KRAFT, Cluster
+from kafka_java import RELEASE_3, RELEASE_4
 from kraft_steps import begin, go_back, replace, take_over
+from nodes import KAFKA
+from releases import REEVE
 from traffic import Traffic
 
 
@@ -23,7 +25,8 @@ def kill_the_leading_controller(t):
 
 
 def test_short(tmp_path):
-    with kraft.cluster(tmp_path, ["broker,controller", "broker"]) as c, Traffic(begin(c)) as t:
+    with Cluster(tmp_path, ["broker,controller", "broker"],
+                 mode=KRAFT) as c, Traffic(begin(c)) as t:
         t.goes_on("the start")
         replace(t, c.nodes[1], REEVE)
         take_over(t)
@@ -35,7 +38,7 @@ def test_short(tmp_path):
 @pytest.mark.parametrize(("release", "is_secured"), [(RELEASE_4, True), (RELEASE_3, False)])
 def test_one_by_one(tmp_path, release, is_secured):
     roles = ["controller"] * 3 + ["broker"] * 3
-    with (kraft.cluster(tmp_path, roles, release=release, dynamic=is_secured) as c,
+    with (Cluster(tmp_path, roles, release=release, dynamic=is_secured, mode=KRAFT) as c,
           Traffic(begin(c.secure() if is_secured else c)) as t):
         t.goes_on("the start")
         first, second, third = c.brokers
@@ -61,7 +64,7 @@ def test_one_by_one(tmp_path, release, is_secured):
 @pytest.mark.long
 @pytest.mark.parametrize(("release", "kill"), [(RELEASE_4, False), (RELEASE_3, True)])
 def test_combined_nodes(tmp_path, release, kill):
-    with kraft.cluster(tmp_path, release=release, dynamic=kill) as c, Traffic(begin(c)) as t:
+    with Cluster(tmp_path, release=release, dynamic=kill, mode=KRAFT) as c, Traffic(begin(c)) as t:
         t.goes_on("the start")
         take_over(t, kill)
         replace(t, c.leader(), REEVE, kill=True)

@@ -2,7 +2,7 @@
 """Follows docs/migrate/from-kraft.md and to-kraft.md with their own commands, on three combined
 nodes of Kafka 4.4 with its default features and timeouts, while the clients of traffic.py run.
 
-Maven has Kafka's classes without its scripts, so kraft.py stands in for those.
+Maven has Kafka's classes without its scripts, so kafka_tools.py stands in for those.
 """
 import os
 import pathlib
@@ -13,9 +13,11 @@ import subprocess
 
 import brokers
 import harness
-import kraft
 import pytest
-from kraft import KAFKA, REEVE
+from cluster import KRAFT, Cluster
+from kafka_tools import SCRIPTS
+from nodes import KAFKA, WAIT_S, Node
+from releases import REEVE
 from traffic import Traffic
 
 PAGES = [pathlib.Path(harness.REPO, f"docs/migrate/{way}-kraft.md") for way in ("from", "to")]
@@ -34,7 +36,7 @@ class Operator:
     def write_halves(self, node):
         """The broker stays the same object, so that the cluster's checks reach it."""
         broker, controller = node.properties["listeners"].split(",")
-        half = kraft.Node(node.directory, node.id, "controller")
+        half = Node(node.directory, node.id, "controller")
         half.file, half.stderr = f"{node.directory}/controller.properties", node.stderr + ".half"
         half.properties = {**node.properties, "process.roles": "controller",
                            "listeners": controller, "log.dirs": f"{node.directory}/new"}
@@ -58,12 +60,12 @@ class Operator:
             assert os.path.basename(started.file) == words[-1]
             started.launch(REEVE if words[0] == REEVE else KAFKA)
             return lambda: (started.wait_ready() and 0, "")
-        if words[0] in kraft.SCRIPTS:
+        if words[0] in SCRIPTS:
             return lambda: self.cluster.tools.run(*words)
         path = os.path.dirname(brokers.BIN) + os.pathsep + os.environ["PATH"]
         process = subprocess.Popen(words, cwd=node.directory, env={**os.environ, "PATH": path},
                                    text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        return lambda: (process.wait(4 * kraft.WAIT_S), process.communicate()[0])
+        return lambda: (process.wait(4 * WAIT_S), process.communicate()[0])
 
     def run(self, title, block, nodes, codes=(0,)):
         """Runs each line of a block on all these nodes at once, and returns the last outputs."""
@@ -105,7 +107,7 @@ def replace_all(operator, c):
 
 @pytest.mark.long
 def test_the_page(tmp_path):
-    with kraft.cluster(tmp_path, properties=DEFAULTS) as c, Traffic(c.format().start()) as t:
+    with Cluster(tmp_path, properties=DEFAULTS, mode=KRAFT) as c, Traffic(c.format().start()) as t:
         operator = Operator(c)
         try:
             t.goes_on("the start")

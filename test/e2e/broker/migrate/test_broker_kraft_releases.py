@@ -3,15 +3,16 @@
 groups, the keys of previews, and its own faults. `make e2e-long ONLY=kraft_releases` runs this."""
 import signal
 
-import kraft
 import pytest
 from cases_records import TRANSACTIONAL
+from cluster import KRAFT, Cluster
 from coordinators import GROUP, TRANSACTION, coordinator, delete_group, key_at, succeed
 from harness import freeze
-from kafka_java import RELEASES_BETWEEN
-from kraft import KAFKA, REEVE
+from kafka_java import CLUSTER_ID, RELEASES_BETWEEN
 from kraft_steps import NOW, begin, go_back, remove_obstacles, replace, take_over
 from kwire import Conn, batch
+from nodes import KAFKA, WAIT_S
+from releases import REEVE
 from traffic import Traffic
 
 pytestmark = pytest.mark.long
@@ -79,7 +80,7 @@ def test_beside_it_and_after_it(tmp_path, release):
     """The journeys have the first and the last release."""
     quick = {f"group.{kind}.{key}": 200 for kind in ("consumer", "share")
              for key in ("heartbeat.interval.ms", "min.heartbeat.interval.ms")}
-    with (kraft.cluster(tmp_path, ["broker,controller", "broker"], quick, release) as c,
+    with (Cluster(tmp_path, ["broker,controller", "broker"], quick, release, mode=KRAFT) as c,
           Traffic(begin(c)) as t):
         t.goes_on("the start")
         replace(t, c.nodes[1], REEVE)
@@ -100,17 +101,17 @@ def test_beside_it_and_after_it(tmp_path, release):
 @pytest.mark.parametrize("release", RELEASES_BETWEEN[:2])
 def test_share_groups_without_their_feature(tmp_path, release):
     keys = {"group.share.enable": "true", "unstable.api.versions.enable": "true"}
-    with kraft.cluster(tmp_path, ["broker,controller"], keys, release) as c:
+    with Cluster(tmp_path, ["broker,controller"], keys, release, mode=KRAFT) as c:
         (node,) = c.format().start().nodes
         assert node.command("--check-config").returncode == 0
         node.ask("find_coordinator", 6, key_type=SHARE_STATE,  # creates the topic of the states
-                 coordinator_keys=[f"g:{kraft.CLUSTER_ID}:0"])
+                 coordinator_keys=[f"g:{CLUSTER_ID}:0"])
         remove_obstacles(c, node, 1)
 
 
 def test_a_deposed_coordinator_refuses_a_commit_only_if_it_is_kafka(tmp_path):
     """This is the error that traffic.py tolerates. In the first round all nodes run Kafka."""
-    with kraft.cluster(tmp_path, ["controller", "broker", "broker"]) as c:
+    with Cluster(tmp_path, ["controller", "broker", "broker"], mode=KRAFT) as c:
         controller, deposed, successor = begin(c).nodes
         c.create("t", [[successor.id]])
         for program, error in (KAFKA, INVALID_TXN_STATE), (REEVE, NOT_COORDINATOR):
@@ -125,7 +126,7 @@ def test_a_deposed_coordinator_refuses_a_commit_only_if_it_is_kafka(tmp_path):
             begin_transaction(c, successor, commit)
             freeze(controller.process.pid)
             deposed.process.send_signal(signal.SIGCONT)
-            with Conn(deposed.port, timeout_s=kraft.WAIT_S) as conn:
+            with Conn(deposed.port, timeout_s=WAIT_S) as conn:
                 conn.send(conn.frame("end_txn", 5, commit))
                 if program == REEVE:  # it responds when it knows more
                     known = deposed.ask("describe_transactions", 0, transactional_ids=[name])

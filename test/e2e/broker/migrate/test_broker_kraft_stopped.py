@@ -7,15 +7,18 @@ import shutil
 import time
 
 import features
-import kraft
 import kwire
 import pytest
 from brokers import kcat
+from cluster import KRAFT, Cluster
 from harness import freeze
+from kafka_java import CLUSTER_ID, RELEASE_3, RELEASE_4
+from kafka_tools import Tools
 from kcat_steps import consume
-from kraft import KAFKA, REEVE, RELEASE_3, RELEASE_4
 from kshell import Shell
 from logins import AUTHORIZER
+from nodes import KAFKA, WAIT_S
+from releases import REEVE
 
 GUARD = "taken-over-by-reeve-broker"
 KRAFT_LOG = "__cluster_metadata-0"
@@ -104,17 +107,17 @@ def open_transaction(c, node):
 
 def check_kafka_stays_away(c, node):
     before = contents(node)
-    with contextlib.closing(kraft.Tools(c.release)) as tools:
+    with contextlib.closing(Tools(c.release)) as tools:
         tools.run("kafka-storage.sh", "format", "--ignore-formatted", "-c", node.file,
-                  "-t", kraft.CLUSTER_ID, *["--standalone"] * (c.dynamic and node in c.controllers))
-    assert node.launch(KAFKA).process.wait(kraft.WAIT_S) == 1
+                  "-t", CLUSTER_ID, *["--standalone"] * (c.dynamic and node in c.controllers))
+    assert node.launch(KAFKA).process.wait(WAIT_S) == 1
     assert GUARD in node.log(0)
     assert contents(node) == before
 
 
 @pytest.mark.parametrize("release", [RELEASE_4, pytest.param(RELEASE_3, marks=pytest.mark.long)])
 def test_one_killed_node_keeps_everything(tmp_path, release):
-    with kraft.cluster(tmp_path, ["broker,controller"], AUTHORIZER, release) as c:
+    with Cluster(tmp_path, ["broker,controller"], AUTHORIZER, release, mode=KRAFT) as c:
         (node,) = c.nodes
         begin(c, "--add-scram", "SCRAM-SHA-512=[name=alice,password=secret]")
         c.create("t", [[1]], {"retention.ms": -1})
@@ -141,7 +144,8 @@ def test_one_killed_node_keeps_everything(tmp_path, release):
 @pytest.mark.long
 @pytest.mark.parametrize("release", [RELEASE_4, RELEASE_3])
 def test_kafka_starts_on_no_node(tmp_path, release):
-    with kraft.cluster(tmp_path, ["controller", "broker"], release=release, dynamic=True) as c:
+    with Cluster(tmp_path, ["controller", "broker"], release=release, dynamic=True,
+                 mode=KRAFT) as c:
         controller, broker = c.nodes
         broker.properties["log.dirs"] = f"{broker.data}/a,{broker.data}/b"
         begin(c)
@@ -167,7 +171,7 @@ def test_kafka_starts_on_no_node(tmp_path, release):
 
 @pytest.mark.long
 def test_the_newest_log_counts_and_a_lost_node_can_be_left_out(tmp_path):
-    with kraft.cluster(tmp_path, dynamic=True) as c:
+    with Cluster(tmp_path, dynamic=True, mode=KRAFT) as c:
         behind, second, third = c.nodes
         begin(c)
         for topic in ("gone", "again"):
@@ -214,8 +218,8 @@ def test_the_newest_log_counts_and_a_lost_node_can_be_left_out(tmp_path):
 
 @pytest.mark.long
 def test_a_replica_that_has_lost_records_does_not_lead(tmp_path):
-    with kraft.cluster(tmp_path, ["controller", "broker", "broker"],
-                       {"broker.session.timeout.ms": 600000}) as c:
+    with Cluster(tmp_path, ["controller", "broker", "broker"],
+                 {"broker.session.timeout.ms": 600000}, mode=KRAFT) as c:
         _, leader, follower = c.nodes
         begin(c)
         c.create("t", [[2, 3]])
@@ -243,7 +247,7 @@ def test_a_replica_that_has_lost_records_does_not_lead(tmp_path):
 
 @pytest.mark.long
 def test_a_broker_refuses_controllers_without_kafkas_metadata(tmp_path):
-    with kraft.cluster(tmp_path, ["controller", "broker"]) as c:
+    with Cluster(tmp_path, ["controller", "broker"], mode=KRAFT) as c:
         controller, broker = c.nodes
         begin(c)
         c.create("t", [[2]])
@@ -258,7 +262,7 @@ def test_a_broker_refuses_controllers_without_kafkas_metadata(tmp_path):
         controller.wipe()
         c.format(only=[controller])
         controller.start(REEVE)
-        assert broker.launch(REEVE).process.wait(kraft.WAIT_S) == 1
+        assert broker.launch(REEVE).process.wait(WAIT_S) == 1
         assert "metadata that were not taken over from Kafka" in broker.log(0)
 
         controller.wipe()
@@ -271,7 +275,7 @@ def test_a_broker_refuses_controllers_without_kafkas_metadata(tmp_path):
 
 @pytest.mark.long
 def test_a_broker_without_a_copy_of_the_log_notices_an_old_controller(tmp_path):
-    with kraft.cluster(tmp_path, ["controller", "broker"]) as c:
+    with Cluster(tmp_path, ["controller", "broker"], mode=KRAFT) as c:
         controller, broker = c.secure().format("--feature", "streams.version=0").nodes
         data, other = pathlib.Path(controller.data), tmp_path / "other"
         controller.start().stop()
@@ -287,7 +291,7 @@ def test_a_broker_without_a_copy_of_the_log_notices_an_old_controller(tmp_path):
         newest = data.rename(tmp_path / "newest")
         other.rename(data)
         wait_logged(c, controller.launch(REEVE), "imported Kafka's metadata")
-        assert broker.launch().process.wait(kraft.WAIT_S) == 1
+        assert broker.launch().process.wait(WAIT_S) == 1
         assert "metadata that give it no replica" in broker.log(0)
         controller.stop()
         data.rename(other)
@@ -298,8 +302,8 @@ def test_a_broker_without_a_copy_of_the_log_notices_an_old_controller(tmp_path):
 
 @pytest.mark.long
 def test_a_partition_with_an_empty_isr_gets_an_eligible_leader(tmp_path):
-    with kraft.cluster(tmp_path, ["controller", "broker", "broker"],
-                       {"min.insync.replicas": 2}) as c:
+    with Cluster(tmp_path, ["controller", "broker", "broker"],
+                 {"min.insync.replicas": 2}, mode=KRAFT) as c:
         _, first, last = c.nodes
         last.properties["log.dirs"] = f"{last.data}/a,{last.data}/b"
         begin(c)

@@ -3,11 +3,12 @@
 partition. `make e2e-long ONLY=kraft_streams` runs this."""
 import contextlib
 
-import kraft
 import pytest
+from cluster import KRAFT, Cluster
 from coordinators import coordinator, delete_group, succeed
-from kraft import KAFKA, REEVE
 from kwire import Conn
+from nodes import KAFKA
+from releases import REEVE
 
 pytestmark = pytest.mark.long
 OFFSETS = "__consumer_offsets"
@@ -63,7 +64,7 @@ def compact(c, node):
 @pytest.mark.parametrize("is_compacted", [False, True])
 def test_kafka_loads_what_has_followed_a_streams_group(tmp_path, is_compacted):
     keys = {"offsets.topic.num.partitions": 1, "log.cleaner.backoff.ms": 100}
-    with kraft.cluster(tmp_path, ["broker,controller"], keys) as c:
+    with Cluster(tmp_path, ["broker,controller"], keys, mode=KRAFT) as c:
         (node,) = c.format().start().nodes
         c.create("t", [[node.id]])
         for name in *TYPES, "deleted":

@@ -9,14 +9,14 @@ import subprocess
 
 import harness
 import kwire
-import nodes
 import pytest
 import releases
+import znodes
 from brokers import BIN, kcat
+from cluster import Cluster
 from harness import poll_until
 from kafka_env import LAUNCHER
-from kazoo.client import KazooClient
-from kcat_steps import consume
+from kcat_steps import consume, wait_in_sync
 from kshell import NO, Shell
 from stream import Stream
 from znodes import check_znodes
@@ -39,7 +39,7 @@ class Moving:
 
     def __init__(self, stack, folder, server, keys):
         self.folder, self.server, self.keys = folder, server, keys
-        self.cluster = stack.enter_context(nodes.cluster(folder, properties=TOPICS))
+        self.cluster = stack.enter_context(Cluster(folder, properties=TOPICS))
         self.nodes = self.cluster.nodes
         self.inside = {node: dict(node.properties) for node in self.nodes}
         self.topics = (f"new{n}" for n in itertools.count())
@@ -48,12 +48,11 @@ class Moving:
         for node in self.nodes:
             node.properties = self.outside(node)
         self.cluster.start()
-        self.stream = stack.enter_context(Stream(folder, ",".join(n.address for n in self.nodes)))
+        self.stream = stack.enter_context(Stream(folder, self.cluster.addresses))
         self.stream.flows()
 
     def outside(self, node):
-        return {**TOPICS, **self.keys, "broker.id": node.id, "log.dirs": node.data,
-                "listeners": f"PLAINTEXT://{node.address}"}
+        return {**TOPICS, **self.keys, **node.without_roles()}
 
     def both(self, node):
         return {**self.inside[node], **self.keys}
@@ -64,13 +63,8 @@ class Moving:
             node.stop()
             node.properties = properties_of(node)
             node.start()
-            poll_until(lambda node=node: self.states(node, "isrs", len) == {3}, 30,
-                       self.cluster.logs)
+            wait_in_sync(node, 3)
         self.stream.flows()
-
-    @staticmethod
-    def states(node, field, of):
-        return {of(p[field]) for t in node.metadata()["topics"] for p in t["partitions"]}
 
     def begin(self, *words, node=0, launcher=()):
         self.stream.send()
@@ -170,19 +164,19 @@ def test_a_secured_service(service, tmp_path):
 
 
 @contextlib.contextmanager
-def moved_below_a_root(folder, keys, binary=BIN):
+def moved_below_a_root(folder, keys, program=releases.REEVE):
     """A stopped cluster of a combined node and a broker, whose metadata came from /kafka."""
     server = harness.Server("reeve", folder / "service")
     try:
         keys = {**keys, "zookeeper.connect": server.start().hosts + "/kafka"}
-        with nodes.cluster(folder, ["broker,controller", "broker"], keys) as c:
+        with Cluster(folder, ["broker,controller", "broker"], keys) as c:
             broker, both = c.nodes[1], c.nodes[1].properties
-            c.nodes[0].binary = broker.binary = binary
-            broker.properties = {**keys, "broker.id": broker.id, "log.dirs": broker.data,
-                                 "listeners": both["listeners"]}
+            c.nodes[0].program = broker.program = program
+            broker.properties = {**keys, **broker.without_roles()}
             broker.start().stop()
             broker.properties = both
-            subprocess.run([binary, "move", "in", c.start().nodes[0].file], check=True, timeout=30)
+            subprocess.run([releases.binary(program), "move", "in", c.start().nodes[0].file],
+                           check=True, timeout=30)
             c.stop()
             c.set({"zookeeper.connect": None})
             yield c
@@ -198,7 +192,7 @@ def test_the_command_and_the_members_need_no_acl(tmp_path):
 
 @pytest.mark.long
 def test_a_broker_that_has_missed_the_upgrade_can_be_unregistered(tmp_path):
-    with moved_below_a_root(tmp_path, {}, releases.binary(releases.V0_2)) as c:
+    with moved_below_a_root(tmp_path, {}, releases.V0_2) as c:
         node, broker = c.start().nodes
         shell = Shell(node.address)
         broker.stop()
@@ -208,9 +202,7 @@ def test_a_broker_that_has_missed_the_upgrade_can_be_unregistered(tmp_path):
             return broker.address in shell.ok("broker", "list")
 
         poll_until(is_remembered, 30, c.logs)
-        node.stop()
-        node.binary = BIN
-        node.start()
+        node.replace(releases.REEVE)
         shell.ok("broker", "unregister", "2")
         assert "not in the cluster" in shell.fails(NO, "broker", "unregister", "2")
 
@@ -249,12 +241,10 @@ def interrupt(m, tmp_path):
     assert "the metadata are with the controllers" in two.log(0)
     m.works()
 
-    with contextlib.closing(KazooClient(m.server.hosts)) as zk:
-        zk.start(60)
+    with znodes.session(m.server.hosts) as zk:
         zk.create("/hbase")
         m.run("out", tmp_path / "snapshot", says="has /hbase of another program", code=1)
         zk.delete("/hbase")
-        zk.stop()
     assert "has the metadata" in m.begin("out", tmp_path / "snapshot").stdout.readline()
     m.kill()
     restore(m.server, tmp_path / "snapshot")
@@ -287,7 +277,7 @@ def test_the_node_of_a_move_loses_its_disk(make_server, tmp_path):
 
 def test_a_formatted_cluster_moves_out(make_server, tmp_path):
     server, snapshot = make_server(), tmp_path / "snapshot"
-    with nodes.cluster(tmp_path, ["broker,controller"]) as c:
+    with Cluster(tmp_path, ["broker,controller"]) as c:
         node = c.nodes[0]
         c.name_bootstrap_servers([node])
         node.write_file()
@@ -304,8 +294,7 @@ def test_a_formatted_cluster_moves_out(make_server, tmp_path):
                 assert command.wait(60) == 0
             finally:
                 command.kill()
-        node.properties = {"broker.id": 1, "log.dirs": node.data, "zookeeper.connect": server.hosts,
-                           "listeners": f"PLAINTEXT://{node.address}"}
+        node.properties = {**node.without_roles(), "zookeeper.connect": server.hosts}
         assert consume(node.restart(), "t") == "kept\n"
 
 
@@ -341,20 +330,19 @@ def test_a_kill_at_each_step(make_server, tmp_path, call, count):
 
 
 def test_an_embedded_broker_grows_into_three_nodes(tmp_path):
-    with nodes.cluster(tmp_path) as c:
+    with Cluster(tmp_path) as c:
         first, *others = c.nodes
         roles = first.properties
-        first.properties = {"broker.id": 1, "log.dirs": first.data,
-                            "listeners": f"PLAINTEXT://{first.address}"}
-        first.launcher = ["sh", "-c", 'exec "$0" --embedded "$1"']
+        first.properties = first.without_roles()
+        first.options = ["--embedded"]
         kcat(first.start(), "-P", "-t", "t", stdin="kept")
         first.stop()
-        embedded = first.properties, first.launcher
-        first.properties, first.launcher = roles, []
+        embedded = first.properties, first.options
+        first.properties, first.options = roles, []
         c.start(others + [first])
         poll_until(lambda: first.quorum()[2] == [1, 2, 3], 10, c.logs)
         assert consume(others[0], "t") == "kept\n"
         first.stop()
         kcat(c.leader(), "-P", "-t", "other", stdin="without the first")
-        first.properties, first.launcher = embedded
+        first.properties, first.options = embedded
         assert first.launch().process.wait(30) == 1, "it goes on with outdated metadata"

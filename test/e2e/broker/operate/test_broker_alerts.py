@@ -11,8 +11,8 @@ import urllib.request
 from pathlib import Path
 
 import brokers
-import nodes
 import yaml
+from cluster import Cluster
 from harness import REPO, free_port, poll_until
 from metrics_port import await_ready, get, readiness
 
@@ -33,7 +33,7 @@ def rules():
 
 @contextlib.contextmanager
 def cluster(directory, roles):
-    with nodes.cluster(directory, roles, SETTINGS) as made:
+    with Cluster(directory, roles, SETTINGS) as made:
         for node in made.nodes:
             node.properties["metrics.listener"] = f"http://127.0.0.1:{free_port()}"
         yield made

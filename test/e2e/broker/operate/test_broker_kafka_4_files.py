@@ -8,8 +8,8 @@ import subprocess
 import administer
 import harness
 import kwire
-import nodes
 from brokers import BIN
+from cluster import Cluster
 
 GOLDEN = pathlib.Path(harness.REPO, "test/golden/kafka/configs")
 CASES = runpy.run_path(GOLDEN / "config_cases.py")
@@ -109,7 +109,7 @@ def create(conn, name, **settings):
 
 
 def test_a_node_has_the_keys_and_defaults_of_kafka_4(tmp_path):
-    with nodes.cluster(tmp_path, ["broker,controller"]) as cluster:
+    with Cluster(tmp_path, ["broker,controller"]) as cluster:
         conn = kwire.Conn(cluster.start().nodes[0].port)
         created = create(conn, "t", remote_copy_lag_ms="0")
         ours = {"broker": describe(conn, BROKER, "1"), "topic": describe(conn, TOPIC, "t")}
@@ -136,7 +136,7 @@ def test_a_node_has_the_keys_and_defaults_of_kafka_4(tmp_path):
 def test_the_standard_authorizer(tmp_path):
     authorizer = {"authorizer.class.name":
                   "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
-    with nodes.cluster(tmp_path, ["broker,controller"], authorizer) as cluster:
+    with Cluster(tmp_path, ["broker,controller"], authorizer) as cluster:
         for super_users, code in ((None, TOPIC_AUTHORIZATION_FAILED), ("User:ANONYMOUS", 0)):
             cluster.set({"super.users": super_users})
             conn = kwire.Conn(cluster.start().nodes[0].port)
@@ -152,7 +152,7 @@ def test_a_leftover_zookeeper_connect_is_named_at_once(tmp_path):
 
 def test_relative_directories_are_known_by_their_absolute_paths(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    with nodes.cluster(tmp_path, ["broker,controller"], {"log.dirs": "a,./b/"}) as c:
+    with Cluster(tmp_path, ["broker,controller"], {"log.dirs": "a,./b/"}) as c:
         port = c.start().nodes[0].port
         administer.create(port, "t")
         dirs = kwire.ask(port, "describe_log_dirs", 2)["results"]
@@ -164,7 +164,7 @@ def test_relative_directories_are_known_by_their_absolute_paths(tmp_path, monkey
 
 
 def test_internal_segment_bytes_gives_small_segments(tmp_path):
-    with nodes.cluster(tmp_path, ["broker,controller"]) as c:
+    with Cluster(tmp_path, ["broker,controller"]) as c:
         node, key = c.start().nodes[0], "internal.segment.bytes"
         administer.create(node.port, "t")
         assert key not in administer.settings(node.port, administer.TOPIC, "t")

@@ -8,10 +8,10 @@ import socket
 from pathlib import Path
 
 import kwire
-import nodes
 import pytest
 from brokers import kcat
 from certificates import Authority
+from cluster import Cluster
 from harness import free_port, lacking, poll_until
 
 
@@ -30,7 +30,7 @@ def test_connections_count_from_their_accept(tmp_path):
     settings = {"max.connections.per.ip": 5,
                 "ssl.keystore.location": Authority(tmp_path / "ca").issue("node"),
                 "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,C:SSL"}
-    with nodes.cluster(tmp_path, ["broker,controller"], settings) as c:
+    with Cluster(tmp_path, ["broker,controller"], settings) as c:
         node, tls_port = c.nodes[0], free_port()
         node.properties["listeners"] += f",C://127.0.0.1:{tls_port}"
         node.start()
@@ -47,7 +47,7 @@ def test_connections_count_from_their_accept(tmp_path):
 
 
 def test_strangers_neither_take_all_files_nor_keep_nodes_out(tmp_path):
-    with nodes.cluster(tmp_path, ["broker,controller", "broker"], {"num.partitions": 100}) as c:
+    with Cluster(tmp_path, ["broker,controller", "broker"], {"num.partitions": 100}) as c:
         node, broker = c.nodes
         node.launcher = ["prlimit", "--nofile=512"]
         node.start()
@@ -59,7 +59,7 @@ def test_strangers_neither_take_all_files_nor_keep_nodes_out(tmp_path):
 
 
 def test_nodes_do_not_count(tmp_path):
-    with nodes.cluster(tmp_path, ["controller"] * 3, {"max.connections.per.ip": 3}) as c:
+    with Cluster(tmp_path, ["controller"] * 3, {"max.connections.per.ip": 3}) as c:
         port = c.start().leader().controller_port
         with contextlib.ExitStack() as stack:
             for _ in range(6):
@@ -69,7 +69,7 @@ def test_nodes_do_not_count(tmp_path):
 
 
 def test_logs_are_opened_when_there_are_descriptors_again(tmp_path):
-    with (nodes.cluster(tmp_path, ["broker,controller"]) as c,
+    with (Cluster(tmp_path, ["broker,controller"]) as c,
           kwire.Conn(c.start().nodes[0].port) as conn):
         node, pid = c.nodes[0], c.nodes[0].process.pid
         conn.ask("api_versions", 0, {})
@@ -86,7 +86,7 @@ def test_logs_are_opened_when_there_are_descriptors_again(tmp_path):
 
 @pytest.mark.long
 def test_many_offline_replicas_take_little_memory(tmp_path):
-    with (nodes.cluster(tmp_path, ["broker,controller"]) as c,
+    with (Cluster(tmp_path, ["broker,controller"]) as c,
           kwire.Conn(c.start().nodes[0].port) as conn):
         node, pid, topic = c.nodes[0], c.nodes[0].process.pid, "t" * 240
         conn.ask("api_versions", 0, {})
@@ -114,7 +114,7 @@ def test_a_new_address_is_known_before_the_resolver_fails(tmp_path):
     sources.write_text("hosts: files\n")
     script = (f"mount --bind {hosts} /etc/hosts && mount --bind {sources} /etc/nsswitch.conf && "
               'exec "$@"')
-    with nodes.cluster(tmp_path, []) as c:
+    with Cluster(tmp_path, []) as c:
         for name in "n1", "n2", "n3":
             c.add("controller", host=name).launcher = ["unshare", "-m", "sh", "-c", script, "sh"]
         c.name_voters(c.nodes)

@@ -7,8 +7,8 @@ those with the intended differences and their reasons.
 import os
 
 import answers
-import nodes
 import pytest
+from cluster import Cluster
 
 
 def check(ours, recorded, differences):
@@ -28,7 +28,7 @@ def test_same_answers(make_broker):
 @pytest.mark.parametrize("file", answers.files_of_4())
 def test_same_answers_as_kafka_4(tmp_path, file):
     settings = answers.settings_of_4(file)
-    with nodes.cluster(tmp_path, [], settings) as c:
+    with Cluster(tmp_path, [], settings) as c:
         c.name_voters([c.add(node_id=int(settings["node.id"]))])
         ours = answers.play(c.start().nodes[0].port, file_of_4=file)
         c.stop()

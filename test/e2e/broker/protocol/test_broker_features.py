@@ -11,9 +11,9 @@ import brokers
 import features
 import kshell
 import kwire
-import nodes
 import pytest
 from brokers import kcat
+from cluster import Cluster
 from harness import poll_until
 from kazoo.client import KazooClient
 
@@ -104,7 +104,7 @@ def reeve_format(node, *options):
     (["-r", "4.0.1", "--feature", f"{GROUP}=0", "-f", "streams.version=1"], {TXN: 2}),
     (["-f", f"{TXN}=1", "-f", "metadata.version=21"], {TXN: 1})])
 def test_a_format_chooses_the_first_levels(tmp_path, options, levels):
-    with nodes.cluster(tmp_path, ["broker,controller"]) as c:
+    with Cluster(tmp_path, ["broker,controller"]) as c:
         node = c.nodes[0]
         node.write_file()
         for wrong in (["-r", "3.2"], ["-r", "new"], ["-f", TXN], ["-f", f"{TXN}=3"], ["-f", "x=1"]):
@@ -118,7 +118,7 @@ def test_a_format_chooses_the_first_levels(tmp_path, options, levels):
 
 def test_a_cluster_with_roles_keeps_the_levels_of_kraft(tmp_path):
     metadata, kraft = features.OF_KRAFT
-    with nodes.cluster(tmp_path, ["broker,controller"]) as c:
+    with Cluster(tmp_path, ["broker,controller"]) as c:
         node = c.start().nodes[0]
         others = features.in_force(node.port)
         assert features.in_force(node.port, of_kraft=True) == {metadata: 33}

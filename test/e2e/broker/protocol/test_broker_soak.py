@@ -13,12 +13,12 @@ from collections import Counter
 
 import harness
 import kclient
-import kraft
 import kshell
 import kwire
 import pytest
 import timeouts
 from brokers import preloading
+from cluster import Cluster, kraft_defaults
 
 PREFIXED = 4
 EXPIRY_MS = 1000
@@ -130,7 +130,7 @@ def connections(_, k, name):
 
 
 def brokers(c, k, _):
-    node = c.add("broker", next(numbers)).start(kraft.REEVE)
+    node = c.add("broker", next(numbers)).start()
     c.wait_brokers_known()  # it becomes a member when it sees its own registration
     node.stop()
     c.nodes.remove(node)
@@ -146,11 +146,11 @@ KINDS = [topics_and_partitions, classic_groups, consumer_groups, share_groups, o
 def c(tmp_path_factory):
     folder = tmp_path_factory.mktemp("soak")
     launcher = preloading("heap", folder)
-    with kraft.cluster(folder, properties=SETTINGS) as cluster:
+    with Cluster(folder, properties=kraft_defaults() | SETTINGS) as cluster:
         for node in cluster.nodes:
             node.launcher = [*launcher, f"HEAP_PORT={node.port}",
                              "GLIBC_TUNABLES=glibc.malloc.tcache_count=0"]
-        cluster.start(program=kraft.REEVE).settle()
+        cluster.start().settle()
         k = kclient.Client(cluster.live())
         k.create("t")
         producers(cluster, k, "first")

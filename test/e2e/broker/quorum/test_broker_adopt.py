@@ -6,9 +6,9 @@ import subprocess
 
 import kshell
 import kwire
-import nodes
 import pytest
 import timeouts
+from cluster import Cluster
 from harness import poll_until
 
 SETTINGS = {"console.listener": "off", "offsets.topic.num.partitions": 2}
@@ -69,7 +69,7 @@ class Site:
 
 @contextlib.contextmanager
 def site(folder, brokers):
-    with nodes.cluster(folder, ["broker,controller"] + ["broker"] * (brokers - 1), SETTINGS) as c:
+    with Cluster(folder, ["broker,controller"] + ["broker"] * (brokers - 1), SETTINGS) as c:
         yield Site(c)
 
 

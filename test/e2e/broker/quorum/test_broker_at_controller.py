@@ -2,7 +2,6 @@
 """What a controller listener serves to Kafka's tools, whether or not brokers run."""
 import os
 
-import nodes
 import pytest
 from administer import (
     BROKER,
@@ -15,6 +14,7 @@ from administer import (
     partitions,
     settings,
 )
+from cluster import Cluster
 from harness import poll_until
 
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -47,7 +47,7 @@ def moves(port):
 
 
 def test_changes_before_the_first_broker_reach_it(tmp_path):
-    with nodes.cluster(tmp_path, ["controller", "controller", "broker"], AUTHORIZER) as c:
+    with Cluster(tmp_path, ["controller", "controller", "broker"], AUTHORIZER) as c:
         c.start(c.controllers)
         one, two, broker = c.nodes[0].controller_port, c.nodes[1].controller_port, c.nodes[2]
         assert configure(one, BROKER, broker.id, "message.max.bytes", "4321") == "NONE"
@@ -81,7 +81,7 @@ def test_changes_before_the_first_broker_reach_it(tmp_path):
 
 
 def test_partitions_are_moved_with_and_without_brokers(tmp_path):
-    with nodes.cluster(tmp_path, ["controller", "broker", "broker"]) as c:
+    with Cluster(tmp_path, ["controller", "broker", "broker"]) as c:
         port, (one, two) = c.start().nodes[0].controller_port, c.nodes[1:]
         poll_until(lambda: len(ask(one.port, "metadata", 9, topics=[])["brokers"]) == 2)
         create(one.port, "t", [one.id, two.id])
@@ -103,7 +103,7 @@ def test_partitions_are_moved_with_and_without_brokers(tmp_path):
 
 
 def test_each_request_needs_its_acl(tmp_path):
-    with nodes.cluster(tmp_path, ["broker,controller"], AUTHORIZER) as c:
+    with Cluster(tmp_path, ["broker,controller"], AUTHORIZER) as c:
         port = c.start().nodes[0].controller_port
         for name in "open", "closed", "pre.x":
             create(port, name)
@@ -131,7 +131,7 @@ def test_each_request_needs_its_acl(tmp_path):
 
 
 def test_a_topic_that_is_named_by_its_id_needs_its_acl(tmp_path):
-    with nodes.cluster(tmp_path, ["broker,controller"], AUTHORIZER) as c:
+    with Cluster(tmp_path, ["broker,controller"], AUTHORIZER) as c:
         node = c.start().nodes[0]
         create(node.port, "t")
         topic_id = ask(node.port, "metadata", 12, topics=None)["topics"][0]["topic_id"]
@@ -149,7 +149,7 @@ def test_a_topic_that_is_named_by_its_id_needs_its_acl(tmp_path):
 
 @pytest.mark.long
 def test_an_idle_controller_closes_its_source_and_opens_it_again(tmp_path):
-    with nodes.cluster(tmp_path, ["controller"]) as c:
+    with Cluster(tmp_path, ["controller"]) as c:
         node = c.start().nodes[0]
         assert configure(node.controller_port, BROKER, "", "log.retention.ms", "9") == "NONE"
         files = f"/proc/{node.process.pid}/fd"

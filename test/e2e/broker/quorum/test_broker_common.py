@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The settings of which a cluster has one value, from the files of controllers or brokers."""
 import kshell
-import nodes
 from administer import BROKER, TOPIC, create, error, partitions, produce, settings
+from cluster import Cluster
 from harness import poll_until
 
 ROLES = ["controller", "broker", "broker"]
@@ -24,7 +24,7 @@ def test_the_file_of_a_controller_counts(tmp_path):
     file = {"num.partitions": "3", "default.replication.factor": "2", "min.insync.replicas": "2",
             "delete.topic.enable": "false", "leader.imbalance.check.interval.seconds": "1",
             "broker.session.timeout.ms": "7000"}
-    with nodes.cluster(tmp_path, ROLES) as c:
+    with Cluster(tmp_path, ROLES) as c:
         controller, one, two = c.nodes
         controller.properties.update({**file, "log.retention.ms": 5000})
         c.start().wait_brokers_known()
@@ -55,7 +55,7 @@ def test_the_file_of_a_controller_counts(tmp_path):
 
 
 def test_brokers_whose_files_disagree_take_one_value_and_are_named(tmp_path):
-    with nodes.cluster(tmp_path, ROLES) as c:
+    with Cluster(tmp_path, ROLES) as c:
         _, one, two = c.nodes
         one.properties["num.partitions"] = 2
         two.properties.update({"num.partitions": 4, "delete.topic.enable": "false"})
@@ -75,7 +75,7 @@ def test_brokers_whose_files_disagree_take_one_value_and_are_named(tmp_path):
 
 
 def test_the_file_of_a_voter_counts_until_it_is_removed(tmp_path):
-    with nodes.cluster(tmp_path, ["controller"] * 3 + ["broker"]) as c:
+    with Cluster(tmp_path, ["controller"] * 3 + ["broker"]) as c:
         strict, broker = c.nodes[0], c.nodes[3]
         strict.properties["min.insync.replicas"] = 2
         c.start()

@@ -10,8 +10,8 @@ import brokers
 import harness
 import kshell
 import kwire
-import nodes
 import pytest
+from cluster import Cluster
 from harness import poll_until
 
 QUICK = {"broker.session.timeout.ms": 3000, "console.listener": "off"}
@@ -76,7 +76,7 @@ def follow_advice(log):
 
 @pytest.mark.parametrize("keeps_running", [False, True])
 def test_an_image_of_running_controllers(tmp_path, keeps_running):
-    with nodes.cluster(tmp_path, ["controller", "broker", "broker"], QUICK) as c:
+    with Cluster(tmp_path, ["controller", "broker", "broker"], QUICK) as c:
         controller, *members = c.start().wait_brokers_known().nodes
         shell = shell_of(members)
         shell.ok("topic", "create", "t", "-r", 2)
@@ -104,7 +104,7 @@ def test_an_image_of_running_controllers(tmp_path, keeps_running):
 
 
 def test_combined_nodes_accept_together_and_keep_the_longest_log(tmp_path):
-    with nodes.cluster(tmp_path, properties=QUICK) as c:
+    with Cluster(tmp_path, properties=QUICK) as c:
         behind, *others = c.start().wait_brokers_known().nodes
         c.leader()  # each image must have metadata
         shell = shell_of(c.nodes)
@@ -154,7 +154,7 @@ def test_an_old_directory_of_the_coordination_service(make_server, make_broker, 
 
 
 def test_metadata_in_another_directory(tmp_path):
-    with nodes.cluster(tmp_path, ["broker,controller"], QUICK) as c:
+    with Cluster(tmp_path, ["broker,controller"], QUICK) as c:
         node, disk = c.start().nodes[0], tmp_path / "disk"
         shell_of([node]).ok("topic", "create", "t")
         node.stop()

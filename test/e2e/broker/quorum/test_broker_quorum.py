@@ -8,10 +8,9 @@ import socket
 import struct
 import subprocess
 
-import nodes
+from cluster import QUICK, Cluster
 from harness import free_port, freeze, poll_until
 from kcat_steps import check_records, consume, produce, wait_in_sync
-from nodes import QUICK
 from smalldisk import SmallDisk
 
 
@@ -20,7 +19,7 @@ def has_founded(node):
 
 
 def test_three_nodes_survive_the_loss_of_each_disk_and_of_all_processes(tmp_path):
-    with nodes.cluster(tmp_path, properties=QUICK) as c:
+    with Cluster(tmp_path, properties=QUICK) as c:
         c.start().leader()
         produce(c.nodes[0], "t", "0")
         for node, other in zip(c.nodes, c.nodes[1:] + c.nodes[:1]):
@@ -37,7 +36,7 @@ def test_three_nodes_survive_the_loss_of_each_disk_and_of_all_processes(tmp_path
 
 
 def test_empty_nodes_wait_for_the_one_that_has_the_data(tmp_path):
-    with nodes.cluster(tmp_path, ["controller"] * 3) as c:
+    with Cluster(tmp_path, ["controller"] * 3) as c:
         one, two, three = c.start().nodes
         three.kill()
         one.wipe()
@@ -52,7 +51,7 @@ def test_empty_nodes_wait_for_the_one_that_has_the_data(tmp_path):
 
 
 def test_a_broker_refuses_a_new_cluster_with_the_old_id(tmp_path):
-    with nodes.cluster(tmp_path, ["controller", "broker"]) as c:
+    with Cluster(tmp_path, ["controller", "broker"]) as c:
         controller, broker = c.start().nodes
         produce(broker, "t", "kept")
         controller.wipe()
@@ -67,7 +66,7 @@ def test_a_broker_refuses_a_new_cluster_with_the_old_id(tmp_path):
 
 
 def test_logs_without_metadata_found_no_cluster(tmp_path):
-    with nodes.cluster(tmp_path, ["broker,controller"]) as c:
+    with Cluster(tmp_path, ["broker,controller"]) as c:
         node = c.start().nodes[0]
         produce(node, "t", "kept")
         node.stop()
@@ -81,7 +80,7 @@ def test_logs_without_metadata_found_no_cluster(tmp_path):
 
 
 def test_one_node_grows_into_three_that_change_their_addresses(tmp_path):
-    with nodes.cluster(tmp_path, ["broker,controller"]) as c:
+    with Cluster(tmp_path, ["broker,controller"]) as c:
         first = c.start().nodes[0]
         produce(first, "t", "before")
         c.name_bootstrap_servers([first])
@@ -102,7 +101,7 @@ def test_one_node_grows_into_three_that_change_their_addresses(tmp_path):
 
 
 def test_bootstrap_servers_found_a_cluster_whose_listener_serves_no_records(tmp_path):
-    with nodes.cluster(tmp_path, ["controller", "controller", "broker,controller", "broker"]) as c:
+    with Cluster(tmp_path, ["controller", "controller", "broker,controller", "broker"]) as c:
         c.name_bootstrap_servers(c.controllers)
         c.start().wait_brokers_known()
         assert c.leader().quorum()[2] == [1, 2, 3]
@@ -125,7 +124,7 @@ def fill(node):
 def test_a_topic_that_has_filled_all_disks_can_be_deleted(tmp_path):
     disks = [SmallDisk(tmp_path / f"disk{i}", 64 * 1024) for i in range(3)]
     try:
-        with nodes.cluster(tmp_path, properties={**QUICK, "log.segment.delete.delay.ms": 0}) as c:
+        with Cluster(tmp_path, properties={**QUICK, "log.segment.delete.delay.ms": 0}) as c:
             for node, disk in zip(c.nodes, disks, strict=True):
                 node.launcher, node.properties["log.dirs"] = disk.launcher, disk.path
             first = c.start().nodes[0]
@@ -143,7 +142,7 @@ def test_a_topic_that_has_filled_all_disks_can_be_deleted(tmp_path):
 
 
 def test_clients_that_take_all_open_files_leave_the_controller_its_own(tmp_path):
-    with nodes.cluster(tmp_path, properties=QUICK) as c, contextlib.ExitStack() as stack:
+    with Cluster(tmp_path, properties=QUICK) as c, contextlib.ExitStack() as stack:
         for node in c.nodes:
             node.launcher = ["prlimit", "--nofile=512", "--"]
         leader = c.start().leader()
@@ -161,7 +160,7 @@ def test_clients_that_take_all_open_files_leave_the_controller_its_own(tmp_path)
 def test_a_broker_leaves_a_frozen_controller(tmp_path):
     """The session's own timeout is too long to explain it."""
     roles = ("controller",) * 3 + ("broker",)
-    with nodes.cluster(tmp_path, roles, {"broker.session.timeout.ms": 600000}) as c:
+    with Cluster(tmp_path, roles, {"broker.session.timeout.ms": 600000}) as c:
         broker = c.start().nodes[3]
         leader = c.leader()  # it comes last, because an election moves the broker's connection
         for controller in sorted(c.controllers, key=lambda n: n is leader):

@@ -10,9 +10,9 @@ import brokers
 import harness
 import kafka_java
 import kwire
-import nodes
 import pytest
 import timeouts
+from cluster import Cluster
 from harness import free_port, poll_until
 from kwire import ask
 from stream import Stream
@@ -58,7 +58,7 @@ def format_to_join(node, cluster_id):
 
 
 def test_kafkas_tools_replace_the_leader_while_clients_go_on(tmp_path):
-    with nodes.cluster(tmp_path, properties=QUICK) as c:
+    with Cluster(tmp_path, properties=QUICK) as c:
         c.name_bootstrap_servers(c.nodes)
         leader = c.start().leader()
         other = next(n for n in c.nodes if n is not leader)
@@ -95,7 +95,7 @@ def test_kafkas_tools_replace_the_leader_while_clients_go_on(tmp_path):
 
 
 def test_changes_that_are_refused(tmp_path):
-    with nodes.cluster(tmp_path, ["controller"] * 3 + ["broker"]) as c:
+    with Cluster(tmp_path, ["controller"] * 3 + ["broker"]) as c:
         leader = c.start().leader()
         port = c.nodes[3].port
         silent, other = (n for n in c.controllers if n is not leader)
@@ -126,7 +126,7 @@ def test_changes_that_are_refused(tmp_path):
 
 
 def test_a_broker_is_fenced_until_it_is_unregistered(tmp_path):
-    with nodes.cluster(tmp_path, ["broker,controller", "broker"]) as c:
+    with Cluster(tmp_path, ["broker,controller", "broker"]) as c:
         first, second = c.start().wait_brokers_known().nodes
 
         def listed(with_fenced):
@@ -145,7 +145,7 @@ def test_a_broker_is_fenced_until_it_is_unregistered(tmp_path):
 
 
 def test_nodes_without_a_majority_say_so_and_stop(tmp_path):
-    with nodes.cluster(tmp_path, ["broker,controller", "controller", "broker"]) as c:
+    with Cluster(tmp_path, ["broker,controller", "controller", "broker"]) as c:
         combined, controller, broker = c.nodes
         addresses = {n: f"http://127.0.0.1:{free_port()}" for n in (combined, broker)}
         for node, address in addresses.items():

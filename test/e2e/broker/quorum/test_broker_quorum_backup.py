@@ -7,13 +7,12 @@ import shutil
 import subprocess
 
 import features
-import nodes
 import timeouts
 from brokers import BIN
+from cluster import QUICK, Cluster
 from coordinators import new_producer_id
 from harness import poll_until
 from kcat_steps import check_records, produce, wait_in_sync
-from nodes import QUICK
 
 OF_ZOOKEEPER = re.compile(r"(?i)zookeeper|znode|coordination|:2181\b")
 OF_DELAYS = re.compile("has been silent for|have had no leader for|no controller has been ready for"
@@ -34,7 +33,7 @@ def quorum_dir(node):
 
 def test_restored_metadata_lose_no_record_of_newer_logs(tmp_path):
     backup = tmp_path / "backup"
-    with nodes.cluster(tmp_path, ["controller"] * 3 + ["broker"] * 3, QUICK) as c:
+    with Cluster(tmp_path, ["controller"] * 3 + ["broker"] * 3, QUICK) as c:
         controllers, brokers = c.start().nodes[:3], c.nodes[3:]
         produce(brokers[0], "t", "1")
         wait_in_sync(brokers[0], 3)
@@ -77,7 +76,7 @@ def test_restored_metadata_lose_no_record_of_newer_logs(tmp_path):
 
 
 def test_the_cluster_goes_on_from_one_surviving_voter(tmp_path):
-    with nodes.cluster(tmp_path, properties=QUICK) as c:
+    with Cluster(tmp_path, properties=QUICK) as c:
         *lost, survivor = c.start().nodes
         c.leader()  # the survivor's own controller has caught up
         produce(survivor, "t", "1")
@@ -103,7 +102,7 @@ def test_the_cluster_goes_on_from_one_surviving_voter(tmp_path):
 
 
 def test_an_election_is_no_reason_for_warnings(tmp_path):
-    with nodes.cluster(tmp_path, ["controller"] * 3 + ["broker"]) as c:
+    with Cluster(tmp_path, ["controller"] * 3 + ["broker"]) as c:
         broker = c.start().nodes[3]
         produce(broker, "t", "1")
         leader = c.leader()

@@ -2,7 +2,7 @@
 """Nodes with unusual ids, with the id of another node, or with another cluster's addresses."""
 import os
 
-import nodes
+from cluster import Cluster
 from harness import poll_until
 
 
@@ -16,7 +16,7 @@ def has_founding_id(node):
 
 
 def test_ids_with_the_same_last_byte_form_a_cluster_without_a_warning(tmp_path):
-    with nodes.cluster(tmp_path, []) as c:
+    with Cluster(tmp_path, []) as c:
         c.name_voters([c.add(node_id=i) for i in (0, 256, 2147483392)])
         c.start()
         poll_until(lambda: len(c.nodes[0].metadata()["brokers"]) == 3, 30, c.logs)
@@ -25,8 +25,7 @@ def test_ids_with_the_same_last_byte_form_a_cluster_without_a_warning(tmp_path):
 
 
 def test_a_second_node_with_the_id_of_a_controller_stays_out(tmp_path):
-    with nodes.cluster(tmp_path / "a", ["controller"] * 3) as c, \
-            nodes.cluster(tmp_path / "b", []) as others:
+    with Cluster(tmp_path / "a", ["controller"] * 3) as c, Cluster(tmp_path / "b", []) as others:
         c.name_bootstrap_servers(c.nodes)
         c.start()
         twin, broker = others.add("controller", 2), others.add("broker", 1)
@@ -40,7 +39,7 @@ def test_a_second_node_with_the_id_of_a_controller_stays_out(tmp_path):
 
 
 def test_two_clusters_that_are_pointed_at_each_other_stay_apart(tmp_path):
-    with nodes.cluster(tmp_path, []) as c:
+    with Cluster(tmp_path, []) as c:
         for node in [c.add("controller"), c.add("controller")]:
             node.properties["controller.quorum.voters"] = f"{node.id}@{node.controller_address}"
         c.start()

@@ -11,9 +11,9 @@ import brokers
 import kdc
 import kerberos_login
 import kwire
-import nodes
 import pytest
 from certificates import Authority
+from cluster import Cluster
 from harness import free_port, long, poll_until
 from logins import (
     ALLOW,
@@ -109,7 +109,7 @@ def denied_requests(conn):
 @pytest.mark.parametrize("more", [{}, {**AUTHORIZER, "allow.everyone.if.no.acl.found": "true"}],
                          ids=["no-authorizer", "everyone-is-allowed"])
 def test_an_ordinary_user_is_no_node(tmp_path, connect, more):
-    with nodes.cluster(tmp_path, ALL_ROLES, {**PLAIN_USERS, **more}) as c:
+    with Cluster(tmp_path, ALL_ROLES, {**PLAIN_USERS, **more}) as c:
         node = c.start().nodes[0]
         assert is_admitted(with_plain(connect(node.controller_port), "node"))
         alice = with_plain(connect(node.controller_port), "alice")
@@ -122,7 +122,7 @@ def test_an_ordinary_user_is_no_node(tmp_path, connect, more):
 
 
 def test_acls_hold_on_the_controller_listener(tmp_path, connect):
-    with nodes.cluster(tmp_path, ALL_ROLES, {**PLAIN_USERS, **AUTHORIZER}) as c:
+    with Cluster(tmp_path, ALL_ROLES, {**PLAIN_USERS, **AUTHORIZER}) as c:
         node = c.start().nodes[0]
         admin, alice = connect(node.port), with_plain(connect(node.controller_port), "alice")
         every = denied_requests(alice)
@@ -138,7 +138,7 @@ def test_acls_hold_on_the_controller_listener(tmp_path, connect):
 
 
 def test_a_second_listener_without_a_login_is_closed_too(tmp_path, connect):
-    with nodes.cluster(tmp_path, ["controller"], PLAIN_USERS) as c:
+    with Cluster(tmp_path, ["controller"], PLAIN_USERS) as c:
         node, port = c.nodes[0], free_port()
         node.properties["listeners"] += f",TOOLS://127.0.0.1:{port}"
         node.properties["listener.security.protocol.map"] += ",TOOLS:PLAINTEXT"
@@ -148,7 +148,7 @@ def test_a_second_listener_without_a_login_is_closed_too(tmp_path, connect):
 
 
 def test_one_scram_user_needs_no_format_and_cannot_be_taken_over(tmp_path, connect):
-    with nodes.cluster(tmp_path, ALL_ROLES, scram_user("node")) as c:
+    with Cluster(tmp_path, ALL_ROLES, scram_user("node")) as c:
         node = c.start().nodes[0]
         set_password(connect(node.port), "alice", "alice-secret")
         set_password(connect(node.port), "node", "known-to-alice")
@@ -161,7 +161,7 @@ def test_the_scram_users_of_the_format_let_the_first_nodes_in(tmp_path, connect)
     names = ["n1", "n2", "n3", "alice"]
     users = [f"--add-scram=SCRAM-SHA-256=[name={n},password={n}-secret]" for n in names]
     supers = {**AUTHORIZER, "super.users": "User:ANONYMOUS;User:n1;User:n2;User:n3"}
-    with nodes.cluster(tmp_path, ALL_ROLES, supers) as c:
+    with Cluster(tmp_path, ALL_ROLES, supers) as c:
         for node in c.nodes:
             node.properties.update(scram_user(f"n{node.id}"))
             node.write_file()
@@ -190,7 +190,7 @@ def test_certificates(tmp_path, connect):
     settings = {**protocol("SSL"), "ssl.client.auth": "requested", "ssl.keystore.type": "PEM",
                 "ssl.truststore.type": "PEM", "ssl.truststore.location": authority.trust,
                 "ssl.keystore.location": shared}
-    with nodes.cluster(tmp_path, ALL_ROLES, settings) as c:
+    with Cluster(tmp_path, ALL_ROLES, settings) as c:
         node, _, broker = c.start(c.controllers).nodes
         assert is_admitted(with_tls(connect(node.controller_port), authority, shared))
         assert not is_admitted(with_tls(connect(node.controller_port), authority, alice))
@@ -207,7 +207,7 @@ def test_certificates_with_the_name_of_their_issuer(tmp_path, connect):
     authority, forger = Authority(tmp_path / "real"), Authority(tmp_path / "forged")
     good, forged = (a.issue("node", ["127.0.0.1"], subject=a.name) for a in (authority, forger))
     expired = authority.issue("expired", days=(-2, -1), subject=authority.name)
-    with nodes.cluster(tmp_path, ALL_ROLES[:2], certified(authority, good)) as c:
+    with Cluster(tmp_path, ALL_ROLES[:2], certified(authority, good)) as c:
         c.set({"super.users": "User:CN=ca,O=Reeve tests;User:CN=n1,O=Reeve tests"})
         # Python itself would refuse a server with such a certificate.
         c.nodes[0].properties["ssl.keystore.location"] = authority.issue("n1", ["127.0.0.1"])
@@ -226,7 +226,7 @@ def certified(authority, certificate):
 
 def test_the_check_warns_of_who_is_admitted(tmp_path):
     def warnings(settings):
-        node = nodes.Cluster(tmp_path, properties=settings).nodes[0]
+        node = Cluster(tmp_path, properties=settings).nodes[0]
         node.write_file()
         return subprocess.run([brokers.BIN, "--check-config", node.file], check=True, text=True,
                               capture_output=True).stderr
@@ -242,7 +242,7 @@ def test_the_check_warns_of_who_is_admitted(tmp_path):
 
 
 def test_acls_guard_a_listener_without_a_login(tmp_path, connect):
-    with nodes.cluster(tmp_path, ["broker,controller"], EVERYONE) as c:
+    with Cluster(tmp_path, ["broker,controller"], EVERYONE) as c:
         node = c.start().nodes[0]
         early, admin = connect(node.controller_port, "127.0.0.9"), connect(node.port)
         assert is_admitted(early)
@@ -257,7 +257,7 @@ def test_acls_guard_a_listener_without_a_login(tmp_path, connect):
 
 
 def test_members_stay_if_no_acl_has_ever_admitted_them(tmp_path, connect):
-    with nodes.cluster(tmp_path, ALL_ROLES) as c:
+    with Cluster(tmp_path, ALL_ROLES) as c:
         c.start().wait_brokers_known()
         c.nodes[2].stop()  # first, so that the controllers store it as a member
         c.stop()
@@ -268,7 +268,7 @@ def test_members_stay_if_no_acl_has_ever_admitted_them(tmp_path, connect):
 
 
 def test_acls_bind_the_nodes_own_user_to_hosts(tmp_path, connect):
-    with nodes.cluster(tmp_path, ["broker,controller"], {**PLAIN_USERS, **AUTHORIZER}) as c:
+    with Cluster(tmp_path, ["broker,controller"], {**PLAIN_USERS, **AUTHORIZER}) as c:
         node = c.start().nodes[0]
         add_acl(connect(node.port), CLUSTER_ACTION, user="node", host="127.0.0.1")
         assert is_admitted(with_plain(connect(node.controller_port), "node"))
@@ -280,7 +280,7 @@ def test_acls_bind_the_nodes_own_user_to_hosts(tmp_path, connect):
 def test_a_broker_leaves_with_its_rights(tmp_path, connect, loss, says):
     settings = {**AUTHORIZER, **scram_user("node"), "broker.session.timeout.ms": 2000,
                 "connections.max.reauth.ms": 3000 if loss == "password" else None}
-    with nodes.cluster(tmp_path, ["broker,controller", "broker"], settings) as c:
+    with Cluster(tmp_path, ["broker,controller", "broker"], settings) as c:
         node, broker = c.start(c.controllers).nodes
         admin = connect(node.port)
         broker.properties.update(scram_user("alice"))
@@ -309,7 +309,7 @@ def test_a_broker_leaves_with_its_rights(tmp_path, connect, loss, says):
 def test_nobody_follows_a_leader_that_has_lost_its_rights(tmp_path, connect):
     users = " ".join(f'user_n{i}="secret"' for i in (1, 2, 3))
     supers = {**AUTHORIZER, "super.users": "User:ANONYMOUS;User:n1;User:n2;User:n3"}
-    with nodes.cluster(tmp_path, properties=supers) as c:
+    with Cluster(tmp_path, properties=supers) as c:
         for node in c.nodes:
             node.properties.update(
                 sasl("PLAIN", f'{PLAIN}username="n{node.id}" password="secret" {users};'))
@@ -328,7 +328,7 @@ def test_a_rolling_restart_introduces_a_login(tmp_path, connect, kind):
     authority = Authority(tmp_path / "certificates")
     login = {"scram": scram_user("node"), "plain": PLAIN_USERS,
              "certificate": certified(authority, authority.issue("node", ["127.0.0.1"]))}[kind]
-    with nodes.cluster(tmp_path, ["broker,controller"] * 3 + ["broker"], login) as c:
+    with Cluster(tmp_path, ["broker,controller"] * 3 + ["broker"], login) as c:
         ports = {n.id: {"OLD": free_port(), "CONTROLLER": n.controller_port} for n in c.controllers}
 
         def configure(node, names):
@@ -355,7 +355,7 @@ def test_a_rolling_restart_introduces_a_login(tmp_path, connect, kind):
 
 
 def test_kerberos(tmp_path, connect):
-    with kdc.running(tmp_path) as realm, nodes.cluster(tmp_path, ALL_ROLES) as c:
+    with kdc.running(tmp_path) as realm, Cluster(tmp_path, ALL_ROLES) as c:
         c.set({**sasl("GSSAPI", realm.module("kafka/localhost")),
                "sasl.kerberos.service.name": "kafka",
                "controller.quorum.voters":
@@ -367,7 +367,7 @@ def test_kerberos(tmp_path, connect):
 
 
 def test_a_controller_without_an_authorizer_takes_changes_only_from_nodes(tmp_path, connect):
-    with nodes.cluster(tmp_path, ["controller"], PLAIN_USERS) as c:
+    with Cluster(tmp_path, ["controller"], PLAIN_USERS) as c:
         port = c.start().nodes[0].controller_port
         set_password(with_plain(connect(port), "node"), "bob", "secret")
         alice = with_plain(connect(port), "alice")

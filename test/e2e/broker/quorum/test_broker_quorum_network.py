@@ -4,10 +4,10 @@ import re
 import subprocess
 
 import netns
-import nodes
 import pytest
 import timeouts
 from certificates import Authority
+from cluster import Cluster
 from harness import poll_until
 from kcat_steps import wait_in_sync
 from stream import Stream
@@ -42,7 +42,7 @@ def network():
 
 @pytest.fixture
 def cluster(tmp_path, network):
-    with nodes.cluster(tmp_path, [], QUICK) as c:
+    with Cluster(tmp_path, [], QUICK) as c:
         for number in (1, 2, 3):
             node = c.add(host=f"{network.net}.{number}")
             network.make_space(node, number)

@@ -2,35 +2,29 @@
 """Several brokers of ours in one cluster, while they die and return."""
 import json
 import os
-import pathlib
-import socket
-import struct
 import subprocess
 
 import kwire
 import pytest
+from administer import first_code
 from brokers import kcat
 from harness import poll_until
 from kafka_java import RELEASE, tool
-from kazoo.client import KazooClient
 from kcat_steps import everything, partitions, put, wait_for
 
 
 @pytest.fixture
-def pair(make_server, make_broker):
+def c(on_service):
     """Two brokers with two replicas of everything."""
-    zk = make_server({"tickTime": 500})
-    return [make_broker(zookeeper=zk.hosts, broker_id=i, default_replication_factor=2,
-                        num_partitions=4, offsets_topic_num_partitions=4,
-                        group_initial_rebalance_delay_ms=0, zookeeper_session_timeout_ms=3000,
-                        leader_imbalance_check_interval_seconds=2)
-            for i in (1, 2)]
+    return on_service(2, {
+        "default.replication.factor": 2, "num.partitions": 4, "offsets.topic.num.partitions": 4,
+        "group.initial.rebalance.delay.ms": 0, "zookeeper.session.timeout.ms": 3000,
+        "leader.imbalance.check.interval.seconds": 2})
 
 
-def test_a_broker_dies_and_returns(pair):
+def test_a_broker_dies_and_returns(c):
     """What was acknowledged survives the death of either broker, one after the other."""
-    first, second = pair
-    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+    first, second = c.nodes
     lines = put(first, "t", "both")
     assert {leader for leader, _ in partitions(first, "t")} == {1, 2}
     first.kill()
@@ -47,15 +41,14 @@ def test_a_broker_dies_and_returns(pair):
     wait_for(first, "t", [1, 2], [1, 2])
     # The partitions go back to their preferred leaders.
     poll_until(lambda: {leader for leader, _ in partitions(first, "t")} == {1, 2}, 20, first.log)
-    for b in pair:
+    for b in c.nodes:
         b.stop()
 
 
-def send(pair, lines, in_between):
+def send(c, lines, in_between):
     """Whether all lines were acknowledged by all in-sync replicas. kcat gives up if it sees both
     brokers down."""
-    argv = ["kcat", "-b", ",".join(b.address for b in pair), "-P", "-t", "t",
-            "-X", "enable.idempotence=true"]
+    argv = ["kcat", "-b", c.addresses, "-P", "-t", "t", "-X", "enable.idempotence=true"]
     with subprocess.Popen(argv, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL) as kafkacat:
         half = len(lines) // 2
         kafkacat.stdin.write(("\n".join(lines[:half]) + "\n").encode())
@@ -69,52 +62,45 @@ def send(pair, lines, in_between):
         return kafkacat.wait(60) == 0
 
 
-def test_nothing_acknowledged_is_lost(pair):
+def test_nothing_acknowledged_is_lost(c):
     """Brokers die in turn while producers send."""
-    poll_until(lambda: "2 brokers" in kcat(pair[0], "-L"), 20, pair[0].log)
-    acknowledged = put(pair[0], "t", "begin", 10)
+    acknowledged = put(c.nodes[0], "t", "begin", 10)
     tried = list(acknowledged)
     for turn in range(4):
-        wait_for(pair[0], "t", [1, 2], [1, 2])
-        victim = pair[turn % 2]
+        wait_for(c.nodes[0], "t", [1, 2], [1, 2])
+        victim = c.nodes[turn % 2]
         lines = [f"{turn} {i}" for i in range(5000)]
         tried += lines
-        if send(pair, lines, victim.kill):
+        if send(c, lines, victim.kill):
             acknowledged += lines
         victim.start()
-    wait_for(pair[0], "t", [1, 2], [1, 2])
-    there = everything(pair[0], "t")
+    wait_for(c.nodes[0], "t", [1, 2], [1, 2])
+    there = everything(c.nodes[0], "t")
     assert set(acknowledged) <= set(there) <= set(tried)
     assert len(there) == len(set(there))
 
 
-def test_a_rolling_restart(pair):
+def test_a_rolling_restart(c):
     """A broker that stops has let the other one lead before."""
-    first, second = pair
-    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+    first, second = c.nodes
     lines = put(first, "t", "begin")
-    zk = KazooClient(first.zookeeper)
-    zk.start()
     for stopped, other in ((first, second), (second, first)):
         for b in (stopped, other):
             wait_for(b, "t", [1, 2], [1, 2])
         stopped.stop()
-        heir = other.settings["broker_id"]
-        states = [zk.get(f"/brokers/topics/t/partitions/{i}/state")[0] for i in range(4)]
+        heir = other.id
+        states = [c.zk.get(f"/brokers/topics/t/partitions/{i}/state")[0] for i in range(4)]
         assert {json.loads(state)["leader"] for state in states} == {heir}
         wait_for(other, "t", [heir], [heir])
         lines += put(other, "t", f"without {stopped.port}")
         stopped.start()
-    zk.stop()
-    zk.close()
     wait_for(first, "t", [1, 2], [1, 2])
     assert everything(second, "t") == sorted(lines)
 
 
-def test_a_group_survives_its_coordinator(pair):
+def test_a_group_survives_its_coordinator(c):
     """A group goes on where it was, whichever broker has died."""
-    first, second = pair
-    poll_until(lambda: all("2 brokers" in kcat(b, "-L") for b in pair), 20, second.log)
+    first, second = c.nodes
     lines = put(first, "t", "one")
     read = ["-G", "g", "-q", "-e", "-X", "auto.offset.reset=earliest", "t"]
     assert sorted(kcat(first, *read).split("\n")[:-1]) == sorted(lines)
@@ -126,38 +112,23 @@ def test_a_group_survives_its_coordinator(pair):
     assert sorted(kcat(second, *read).split("\n")[:-1]) == sorted(lines)
 
 
-def ask_about_topic(broker, api, version, name, rest=b""):
-    """Sends a request with one topic and a timeout, and returns the error code."""
-    text = struct.pack(">h", len(name)) + name.encode()
-    body = struct.pack(">hhihi", api, version, 1, -1, 1) + text + rest + struct.pack(">i", 20000)
-    with socket.create_connection(("127.0.0.1", broker.port), timeout=30) as s:
-        s.sendall(struct.pack(">i", len(body)) + body)
-        answer = s.makefile("rb")
-        size, = struct.unpack(">i", answer.read(4))
-        return struct.unpack(">h", answer.read(size)[-2:])[0]
-
-
 def delete_topic(broker, name):
-    return ask_about_topic(broker, 20, 1, name)
+    return first_code(broker.ask("delete_topics", 1, topic_names=[name], timeout_ms=20000))
 
 
-def test_an_assignment_names_its_partitions_in_any_order(pair):
+def test_an_assignment_names_its_partitions_in_any_order(c):
     def create(*places):
-        items = b"".join(struct.pack(">iii", index, 1, broker) for index, broker in places)
-        rest = struct.pack(">ihi", -1, -1, len(places)) + items + struct.pack(">i", 0)
-        return ask_about_topic(pair[0], 19, 0, "t", rest)
+        placed = [{"partition_index": index, "broker_ids": [broker]} for index, broker in places]
+        return first_code(c.nodes[0].ask("create_topics", 0, timeout_ms=20000, topics=[
+            {"name": "t", "num_partitions": -1, "replication_factor": -1, "assignments": placed}]))
 
-    poll_until(lambda: "2 brokers" in kcat(pair[0], "-L"), 20, pair[0].log)
     assert create((1, 1), (1, 2)) == create((0, 1), (2, 2)) == 39
     assert create((1, 1), (0, 2)) == 0
-    poll_until(lambda: partitions(pair[0], "t") == [(2, [2]), (1, [1])], 20, pair[0].log)
+    poll_until(lambda: partitions(c.nodes[0], "t") == [(2, [2]), (1, [1])], 20, c.nodes[0].log)
 
 
-def test_too_few_replicas_refuse_a_record_before_it_is_stored(make_server, make_broker):
-    zk = make_server({"tickTime": 500})
-    first, second = [make_broker(zookeeper=zk.hosts, broker_id=i, default_replication_factor=2,
-                                 min_insync_replicas=2) for i in (1, 2)]
-    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+def test_too_few_replicas_refuse_a_record_before_it_is_stored(on_service):
+    first, second = on_service(2, {"default.replication.factor": 2, "min.insync.replicas": 2}).nodes
     lines = put(first, "t", "both", 1)
     second.stop()
     wait_for(first, "t", [1], [1])
@@ -169,20 +140,13 @@ def test_too_few_replicas_refuse_a_record_before_it_is_stored(make_server, make_
     assert everything(first, "t") == lines
 
 
-def folders(broker):
-    """The logs of topic t."""
-    logs = os.path.join(broker.directory, "data/logs")
-    return [f for f in os.listdir(logs) if f.startswith("t-")]
-
-
-def test_a_topic_is_deleted_everywhere(pair):
+def test_a_topic_is_deleted_everywhere(c):
     """All replicas of a topic go, and the one on a dead broker when it is back."""
-    first, second = pair
-    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+    first, second = c.nodes
     for dead in (None, second):
         put(first, "t", "some", 10)
         wait_for(first, "t", [1, 2], [1, 2])
-        poll_until(lambda: len(folders(first)) == len(folders(second)) == 4, 20, second.log)
+        poll_until(lambda: all(len(n.folders("t-*")) == 4 for n in c.nodes), 20, second.log)
         if dead:
             dead.kill()
             wait_for(first, "t", [1], [1])
@@ -190,34 +154,27 @@ def test_a_topic_is_deleted_everywhere(pair):
             dead.start()
         else:
             assert delete_topic(second, "t") == 0
-        poll_until(lambda: not folders(first) + folders(second), 20, second.log)
+        poll_until(lambda: not any(n.folders("t-*") for n in c.nodes), 20, second.log)
 
 
-def test_a_controller_that_may_not_delete_topics(make_server, make_broker):
+def test_a_controller_that_may_not_delete_topics(on_service):
     """Old tools ask with a znode. The controller's setting counts, also for the other broker."""
-    server = make_server({"tickTime": 500})
-    first = make_broker(zookeeper=server.hosts, broker_id=1, default_replication_factor=2,
-                        delete_topic_enable="false")
-    first.wait_logged("controller of the cluster")
-    second = make_broker(zookeeper=server.hosts, broker_id=2)
-    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+    c = on_service(1, {"default.replication.factor": 2, "delete.topic.enable": "false"})
+    first, second = c.controller(), c.add("broker")
+    del second.properties["delete.topic.enable"]
+    c.start([second]).wait_brokers_known()
     lines = put(first, "t", "some", 10)
-    (segment,) = pathlib.Path(second.directory).glob("data/logs/t-0/*.log")
-    zk = KazooClient(server.hosts)
-    zk.start()
+    (segment,) = second.folders("t-0/*.log")
     with segment.open() as kept:
-        zk.create("/admin/delete_topics/t")
-        poll_until(lambda: not zk.exists("/admin/delete_topics/t"), 20, first.log)
+        c.zk.create("/admin/delete_topics/t")
+        poll_until(lambda: not c.zk.exists("/admin/delete_topics/t"), 20, first.log)
         lines += put(second, "t", "more", 10)
         assert everything(first, "t") == sorted(lines)
         assert os.path.samestat(os.fstat(kept.fileno()), segment.stat())
-    zk.stop()
-    zk.close()
 
 
-def test_unclean_elections_are_allowed_at_run_time(pair):
-    first, second = pair
-    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+def test_unclean_elections_are_allowed_at_run_time(c):
+    first, second = c.nodes
     lines = put(first, "t", "both")
     first.stop()
     wait_for(second, "t", [2], [2])
@@ -234,32 +191,25 @@ def test_unclean_elections_are_allowed_at_run_time(pair):
     assert everything(first, "t") == sorted(lines)
 
 
-def test_partitions_move(pair):
+def test_partitions_move(c):
     """A reassignment copies the records before the old replicas go."""
-    first, second = pair
-    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+    first, second = c.nodes
     lines = put(first, "t", "some")
     wait_for(first, "t", [1, 2], [1, 2])
-    zk = KazooClient(first.zookeeper)
-    zk.start()
     for replicas in ([2], [1], [1, 2]):
         wish = [{"topic": "t", "partition": i, "replicas": replicas} for i in range(4)]
-        zk.create("/admin/reassign_partitions",
-                  json.dumps({"version": 1, "partitions": wish}).encode())
-        poll_until(lambda: not zk.exists("/admin/reassign_partitions"), 30, second.log)
+        c.zk.create("/admin/reassign_partitions",
+                    json.dumps({"version": 1, "partitions": wish}).encode())
+        poll_until(lambda: not c.zk.exists("/admin/reassign_partitions"), 30, second.log)
         wait_for(first, "t", [replicas[0]], replicas)
-        there = [i for i, b in ((1, first), (2, second)) if i in replicas]
-        poll_until(lambda n=there: [i for i, b in ((1, first), (2, second)) if folders(b)] == n,
-                   20, first.log)
+        poll_until(lambda ids=replicas: [n.id for n in c.nodes if n.folders("t-*")] == ids, 20,
+                   first.log)
         assert everything(second, "t") == sorted(lines)
-    zk.stop()
-    zk.close()
 
 
-def test_kafkas_tools_move_partitions(pair, tmp_path):
+def test_kafkas_tools_move_partitions(c, tmp_path):
     """kafka-reassign-partitions and kafka-leader-election."""
-    first = pair[0]
-    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+    first = c.nodes[0]
     lines = put(first, "t", "some")
     wait_for(first, "t", [1, 2], [1, 2])
     plan = tmp_path / "plan.json"

@@ -5,8 +5,8 @@ import pathlib
 import shutil
 import signal
 
-import nodes
 import pytest
+from cluster import Cluster
 from harness import free_port, poll_until
 from kshell import Shell
 
@@ -50,7 +50,7 @@ def crash(cluster, shell, losers):
 
 @pytest.fixture
 def cluster(tmp_path):
-    with nodes.cluster(tmp_path, properties=SETTINGS) as made:
+    with Cluster(tmp_path, properties=SETTINGS) as made:
         yield made
 
 
@@ -98,7 +98,7 @@ def test_nodes_return_at_other_addresses_before_their_sessions_end(cluster):
 
 
 def test_partitions_wait_for_misplaced_disks(tmp_path):
-    with nodes.cluster(tmp_path, ("broker",) * 3 + ("controller",), SETTINGS) as cluster:
+    with Cluster(tmp_path, ("broker",) * 3 + ("controller",), SETTINGS) as cluster:
         shell = begin(cluster)
         brokers = cluster.nodes[:3]
         for node in brokers:

@@ -61,7 +61,7 @@ class Trial:
 
         value = str(next(self.numbers))
         data = [{"name": topic, "partition_data": [{"records": kwire.batch([value.encode()])}]}]
-        with machines.connect(node, 60) as conn:
+        with kwire.Conn(node.port, timeout_s=60, host=node.host) as conn:
             conn.send(conn.frame("produce", 8,
                                  {"acks": -1, "timeout_ms": HOUR_MS, "topic_data": data}))
             yield outcome
@@ -161,7 +161,7 @@ def test_a_leader_without_its_followers_is_replaced_and_may_then_die(make_trial,
 
 def is_registered(t):
     """Asks the coordination service, because the brokers list one that stays, too."""
-    zk = KazooClient(t.cluster.reeved.hosts)
+    zk = KazooClient(t.cluster.service.hosts)
     zk.start(60)
     try:
         return zk.exists(f"/brokers/ids/{t.victim.id}") is not None
@@ -175,7 +175,7 @@ def test_a_broker_keeps_its_partitions_beyond_its_session(make_trial):
     t = make_trial(session_ms=18000 if harness.LONG_S else 3000)
     t.cluster.cut_from_coordination(t.victim)
     t.wait(lambda: t.write_to_all() or not is_registered(t))
-    t.cluster.create({"later": [[n.id for n in t.others]]}, t.witness)  # so the end is known
+    t.cluster.create_all({"later": [[n.id for n in t.others]]}, t.witness)  # so the end is known
     t.write_to_all()
     assert t.state(t.led)["leader_id"] == t.victim.id
     assert all(len(t.state(topic)["isr_nodes"]) == 3 for topic in t.acknowledged)

@@ -5,11 +5,10 @@ import signal
 
 import harness
 import kwire
-import nodes
 import pytest
 import timeouts
+from cluster import Cluster
 from harness import poll_until
-from kazoo.client import KazooClient
 from kshell import NO, Shell
 
 SMALL = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
@@ -55,20 +54,16 @@ def reassign(broker, topic, replicas):
 
 @pytest.fixture
 def cluster(tmp_path):
-    with nodes.cluster(tmp_path, properties=SMALL) as made:
+    with Cluster(tmp_path, properties=SMALL) as made:
         yield made
 
 
 @pytest.fixture
-def on_zookeeper(make_server, make_broker):
+def on_zookeeper(on_service):
     """A client of the coordination service, and three brokers."""
-    server = make_server({"tickTime": 500})
-    hosts = server.hosts + "/kafka"
-    brokers = [make_broker(zookeeper=hosts, broker_id=i, **SMALL) for i in (1, 2, 3)]
-    zk = KazooClient(hosts)
-    zk.start()
-    yield zk, brokers
-    zk.stop()
+    c = on_service(3, SMALL, start=False)
+    c.set({"zookeeper.connect": c.service.hosts + "/kafka"})
+    return c.start().zk, c.nodes
 
 
 @pytest.mark.parametrize("how", ["killed", *harness.long("stopped", "frozen", "all restart")])
@@ -174,7 +169,7 @@ def test_offsets_do_not_count_for_the_next_topic_of_the_name(cluster):
 
 
 def test_a_drain_beside_a_broker_that_is_down(tmp_path):
-    with nodes.cluster(tmp_path, ["broker"] * 3 + ["controller"], SMALL) as made:
+    with Cluster(tmp_path, ["broker"] * 3 + ["controller"], SMALL) as made:
         first, _, absent, controller = made.start().nodes
         shell = connect(made.nodes[:3])
         create(shell, "t", "2:3,3:2")
@@ -191,7 +186,7 @@ def test_a_drain_beside_a_broker_that_is_down(tmp_path):
 
 def test_administrators_stay_connected_when_a_broker_dies(tmp_path):
     """The frozen controller holds the moment in which clients still learn of the dead leader."""
-    with nodes.cluster(tmp_path, ["broker"] * 3 + ["controller"], SMALL) as made:
+    with Cluster(tmp_path, ["broker"] * 3 + ["controller"], SMALL) as made:
         first, _, dying, controller = made.start().nodes
         create(connect(made.nodes[:3]), "t", "3:1:2")
         harness.freeze(controller.process.pid)

@@ -20,24 +20,16 @@ pytestmark = pytest.mark.timeout(AWAY_S + 300)
 
 
 @pytest.fixture
-def zookeeper(make_server):
-    return make_server({"tickTime": 500})
+def c(on_service):
+    return on_service(3, {
+        "default.replication.factor": 3, "min.insync.replicas": 2, "num.partitions": 3,
+        "offsets.topic.num.partitions": 3, "group.initial.rebalance.delay.ms": 0,
+        "zookeeper.session.timeout.ms": 4000})
 
 
 @pytest.fixture
-def brokers(zookeeper, make_broker):
-    made = [make_broker(zookeeper=zookeeper.hosts, broker_id=i, default_replication_factor=3,
-                        min_insync_replicas=2, num_partitions=3, offsets_topic_num_partitions=3,
-                        group_initial_rebalance_delay_ms=0, zookeeper_session_timeout_ms=4000)
-            for i in ALL]
-    for b in made:
-        poll_until(lambda b=b: "3 brokers" in kcat(b, "-L"), 20, b.log)
-    return made
-
-
-@pytest.fixture
-def stream(brokers, tmp_path):
-    with Stream(tmp_path, ",".join(b.address for b in brokers)) as s:
+def stream(c, tmp_path):
+    with Stream(tmp_path, c.addresses) as s:
         s.flows()
         yield s
 
@@ -48,49 +40,49 @@ def flow_while_away(stream):
         stream.flows()
 
 
-def assert_whole(brokers, stream):
+def assert_whole(c, stream):
     """A new topic with three replicas shows that all are registered and have a controller."""
-    for b in brokers:
+    for b in c.nodes:
         wait_for(b, "t", ALL, ALL)
         wait_for(b, "after", ALL, ALL)
     stream.flows()
 
 
-def test_old_and_new_clients_are_served(zookeeper, brokers, stream):
+def test_old_and_new_clients_are_served(c, stream):
     """The service is frozen, so its connections stay open and nothing answers."""
-    lines = put(brokers[0], "other", "before", 10)
-    for b in brokers:
+    lines = put(c.nodes[0], "other", "before", 10)
+    for b in c.nodes:
         wait_for(b, "other", ALL, ALL)
-    os.kill(zookeeper.pid, signal.SIGSTOP)
+    os.kill(c.service.pid, signal.SIGSTOP)
     try:
         flow_while_away(stream)
-        for b in brokers:  # each one has producer ids to give
+        for b in c.nodes:  # each one has producer ids to give
             lines.append(b.address)
             kcat(b, "-P", "-t", "other", "-X", "enable.idempotence=true", stdin=b.address + "\n")
-        read = kcat(brokers[1], "-G", "new", "-qe", "-X", "auto.offset.reset=earliest", "other")
+        read = kcat(c.nodes[1], "-G", "new", "-qe", "-X", "auto.offset.reset=earliest", "other")
         assert sorted(read.splitlines()) == sorted(lines)
     finally:
-        os.kill(zookeeper.pid, signal.SIGCONT)
-    assert_whole(brokers, stream)
+        os.kill(c.service.pid, signal.SIGCONT)
+    assert_whole(c, stream)
 
 
-def test_the_controller_dies_meanwhile(zookeeper, brokers, stream):
-    controller = next(b for b in brokers if f"{b.address} (controller)" in kcat(b, "-L"))
-    zookeeper.kill()
+def test_the_controller_dies_meanwhile(c, stream):
+    controller = next(b for b in c.nodes if f"{b.address} (controller)" in kcat(b, "-L"))
+    c.service.kill()
     flow_while_away(stream)
     controller.kill()
-    zookeeper.start()
+    c.service.start()
     stream.flows()
     controller.start()
-    assert_whole(brokers, stream)
+    assert_whole(c, stream)
 
 
-def test_sessions_end_and_topics_change_meanwhile(zookeeper, brokers, stream):
+def test_sessions_end_and_topics_change_meanwhile(c, stream):
     """The service runs at a port that only the administrator knows."""
-    put(brokers[0], "doomed", "x", 10)
-    known, zookeeper.port = zookeeper.port, free_port()
-    zookeeper.restart(kill=True)
-    zk = KazooClient(zookeeper.hosts)
+    put(c.nodes[0], "doomed", "x", 10)
+    known, c.service.port = c.service.port, free_port()
+    c.service.restart(kill=True)
+    zk = KazooClient(c.service.hosts)
     zk.start()
     flow_while_away(stream)
     poll_until(lambda: not zk.get_children("/brokers/ids"), 30)
@@ -99,10 +91,10 @@ def test_sessions_end_and_topics_change_meanwhile(zookeeper, brokers, stream):
     zk.stop()
     zk.close()
     stream.flows()
-    zookeeper.port = known
-    zookeeper.restart(kill=True)
-    assert_whole(brokers, stream)
-    assert put(brokers[0], "made", "x", 10) == everything(brokers[1], "made")
-    assert '"made" with 1 partitions' in kcat(brokers[2], "-L")
-    for b in brokers:
-        poll_until(lambda b=b: not os.path.exists(b.directory + "/data/logs/doomed-0"), 30, b.log)
+    c.service.port = known
+    c.service.restart(kill=True)
+    assert_whole(c, stream)
+    assert put(c.nodes[0], "made", "x", 10) == everything(c.nodes[1], "made")
+    assert '"made" with 1 partitions' in kcat(c.nodes[2], "-L")
+    for b in c.nodes:
+        poll_until(lambda b=b: not b.folders("doomed-0"), 30, b.log)

@@ -82,13 +82,12 @@ def test_the_cache_of_sessions_is_bounded(make_broker):
 
 
 @pytest.fixture
-def racks(make_server, make_broker):
+def racks(on_service):
     """Broker 1 in rack1, and broker 2 in rack2."""
-    zk = make_server()
-    both = [make_broker(zookeeper=zk.hosts, broker_id=i, broker_rack=f"rack{i}",
-                        replica_selector_class=SELECTOR) for i in (1, 2)]
-    poll_until(lambda: "2 brokers" in kcat(both[0], "-L"), 20, both[0].log)
-    return both
+    c = on_service(2, {"replica.selector.class": SELECTOR}, start=False, tick_ms=2000)
+    for node in c.nodes:
+        node.properties["broker.rack"] = f"rack{node.id}"
+    return c.start().wait_brokers_known().nodes
 
 
 def test_a_consumer_reads_in_its_rack(racks):

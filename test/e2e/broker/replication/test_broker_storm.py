@@ -9,7 +9,6 @@ import time
 import harness
 import kclient
 from brokers import kcat
-from harness import poll_until
 from kcat_steps import everything, wait_for
 
 STORM_S = harness.LONG_S or 8
@@ -71,18 +70,16 @@ def stored(broker):
     return everything(broker, "t")
 
 
-def test_storm(make_server, make_broker):
+def test_storm(on_service):
     """What was acknowledged is there once, and equal on all replicas."""
     seed = random.randrange(1 << 32)
     print(f"seed {seed}")
     rng = random.Random(seed)
-    zookeeper = make_server({"tickTime": 500})
-    brokers = [make_broker(zookeeper=zookeeper.hosts, broker_id=i, default_replication_factor=3,
-                           min_insync_replicas=2, num_partitions=PARTITIONS,
-                           log_segment_bytes=20000, replica_lag_time_max_ms=3000,
-                           zookeeper_session_timeout_ms=1000)
-               for i in (1, 2, 3)]
-    poll_until(lambda: "3 brokers" in kcat(brokers[0], "-L"), 20, brokers[0].log)
+    c = on_service(3, {
+        "default.replication.factor": 3, "min.insync.replicas": 2, "num.partitions": PARTITIONS,
+        "log.segment.bytes": 20000, "replica.lag.time.max.ms": 3000,
+        "zookeeper.session.timeout.ms": 1000})
+    brokers = c.nodes
     acknowledged = [f"begin {i}" for i in range(10)]
     kcat(brokers[0], "-P", "-t", "t", "-X", "enable.idempotence=true",
          stdin="\n".join(acknowledged) + "\n")
@@ -90,7 +87,7 @@ def test_storm(make_server, make_broker):
     while time.monotonic() < end:
         producers = [Producer(brokers, number + i) for i in range(2)]
         number += 2
-        disturb(rng, brokers, zookeeper)
+        disturb(rng, brokers, c.service)
         for p in producers:
             p.write(p.lines[LINES // 2:])
         for b in brokers:

@@ -4,8 +4,8 @@ import socket
 
 import kclient
 import kwire
-import nodes
 from brokers import kcat
+from cluster import Cluster
 from harness import poll_until
 from kcat_steps import wait_in_sync
 
@@ -19,8 +19,7 @@ def wait_successor(live, dead, topic):
 
 
 def test_a_client_gets_the_successors_or_is_disconnected(tmp_path):
-    with nodes.cluster(tmp_path, properties={"default.replication.factor": 3,
-                                             "num.partitions": 3}) as c:
+    with Cluster(tmp_path, properties={"default.replication.factor": 3, "num.partitions": 3}) as c:
         c.start().wait_brokers_known()
         for dying, other in zip(c.nodes, c.nodes[1:] + c.nodes[:1], strict=True):
             kcat(other, "-P", "-t", f"t{dying.id}", stdin="x")
@@ -37,7 +36,7 @@ def test_a_client_gets_the_successors_or_is_disconnected(tmp_path):
 
 def test_the_election_of_a_failed_broker_is_refused_at_once(tmp_path):
     """It is still registered, and stays in the ISR because of min.insync.replicas."""
-    with nodes.cluster(tmp_path, properties={"min.insync.replicas": 3}) as c:
+    with Cluster(tmp_path, properties={"min.insync.replicas": 3}) as c:
         live = c.start().leader()
         dead, other = (n for n in c.nodes if n is not live)
         with kwire.Conn(live.port) as conn:
@@ -54,7 +53,7 @@ def test_the_election_of_a_failed_broker_is_refused_at_once(tmp_path):
 
 def test_a_share_consumer_is_told_that_a_failed_broker_has_gone(tmp_path):
     """Other clients see the broker until its session ends. So does this one, if it needs it."""
-    with nodes.cluster(tmp_path, properties={"broker.session.timeout.ms": 600000}) as c:
+    with Cluster(tmp_path, properties={"broker.session.timeout.ms": 600000}) as c:
         live = c.start().leader()
         dead = next(n for n in c.nodes if n is not live)
         poll_until(lambda: len(live.metadata()["brokers"]) == 3, 20, c.logs)

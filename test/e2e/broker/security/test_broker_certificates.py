@@ -8,10 +8,10 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import kwire
-import nodes
 import pytest
 from brokers import Broker, kcat
 from certificates import Authority, in_one_line, name_of
+from cluster import Cluster
 from harness import free_port, poll_until
 from kafka_java import RELEASE_4, java
 
@@ -234,7 +234,7 @@ def test_nodes_move_to_another_issuer(tmp_path, ca):
     other = Authority(tmp_path / "other", "other")
     other.first = renewed(other, "first")
     both = in_one_line(ca.trust, "CERT") + in_one_line(other.trust, "CERT")
-    with nodes.cluster(tmp_path, ["broker,controller", "broker"], {
+    with Cluster(tmp_path, ["broker,controller", "broker"], {
             "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL,INNER:SSL",
             "inter.broker.listener.name": "INNER", LOCATION: ca.first, TRUST: ca.trust,
             "ssl.client.auth": "required", "min.insync.replicas": 2}) as c:
@@ -264,7 +264,7 @@ def test_nodes_move_to_another_issuer(tmp_path, ca):
 
 
 def test_secrets_need_a_closed_controller_listener(tmp_path, ca):
-    with nodes.cluster(tmp_path, ["broker,controller"], {LOCATION: ca.first}) as c:
+    with Cluster(tmp_path, ["broker,controller"], {LOCATION: ca.first}) as c:
         node, second = c.nodes[0], renewed(ca, "second")
         node.properties["listeners"] += f",SSL://127.0.0.1:{free_port()}"
         node.properties["listener.security.protocol.map"] = (

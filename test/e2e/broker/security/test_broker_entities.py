@@ -4,24 +4,19 @@ import json
 
 import pytest
 from harness import poll_until
-from kazoo.client import KazooClient
 from kwire import Conn
 
 TOPIC, LITERAL, READ, ALLOW, ANY = 2, 3, 3, 3, 1
 INVALID_REQUEST, TOPIC_AUTHORIZATION_FAILED = 42, 29
-AUTHORIZER = {"authorizer_class_name": "kafka.security.authorizer.AclAuthorizer",
-              "allow_everyone_if_no_acl_found": "true"}
+AUTHORIZER = {"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer",
+              "allow.everyone.if.no.acl.found": "true"}
 
 
 @pytest.fixture
-def cluster(make_server, make_broker):
+def cluster(on_service):
     """Two brokers, and a client of their coordination service."""
-    server = make_server({"tickTime": 500})
-    both = [make_broker(zookeeper=server.hosts, broker_id=i, **AUTHORIZER) for i in (1, 2)]
-    zk = KazooClient(server.hosts)
-    zk.start()
-    yield both, zk
-    zk.stop()
+    c = on_service(2, AUTHORIZER)
+    return c.nodes, c.zk
 
 
 def creation(principal, topic="t"):

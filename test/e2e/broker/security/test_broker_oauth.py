@@ -7,11 +7,11 @@ import time
 import urllib.request
 
 import kwire
-import nodes
 import pytest
 import timeouts
 from brokers import BIN, kcat
 from certificates import Authority
+from cluster import Cluster
 from cryptography.hazmat.primitives import serialization
 from harness import free_port, poll_until
 from issuer import AUDIENCE, MISSING, NAME, Issuer, Key, claims, encode, key_set, number
@@ -385,7 +385,7 @@ def give_tokens(c, issuer):
 
 def test_nodes_log_in_with_tokens(tmp_path):
     """The issuer is down at first. Later its tokens expire while records are replicated."""
-    with Issuer([P256]) as issuer, nodes.cluster(tmp_path, ["broker,controller", "broker"]) as c:
+    with Issuer([P256]) as issuer, Cluster(tmp_path, ["broker,controller", "broker"]) as c:
         issuer.life_s, issuer.failure = 3, (503, "")
         give_tokens(c, issuer)
         for node in c.nodes:
@@ -418,7 +418,7 @@ def test_metrics_count_the_controller_listener(tmp_path):
             return float(response.read().decode().split(f"\nreeve_broker_{name} ")[1].split()[0])
 
     address = f"http://127.0.0.1:{free_port()}"
-    with Issuer([P256]) as issuer, nodes.cluster(tmp_path, ["broker,controller"]) as c:
+    with Issuer([P256]) as issuer, Cluster(tmp_path, ["broker,controller"]) as c:
         give_tokens(c, issuer)
         c.set({"listener.security.protocol.map":
                "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,INNER:PLAINTEXT",
@@ -434,7 +434,7 @@ def test_metrics_count_the_controller_listener(tmp_path):
 @pytest.mark.long
 def test_nodes_are_killed_while_the_keys_change(tmp_path):
     """Node 3 has its token in a file."""
-    with Issuer([P256]) as issuer, nodes.cluster(tmp_path) as c:
+    with Issuer([P256]) as issuer, Cluster(tmp_path) as c:
         issuer.life_s = 4
         give_tokens(c, issuer)
         token = tmp_path / "token"

@@ -5,11 +5,8 @@ import collections
 import json
 import re
 import signal
-from concurrent.futures import ThreadPoolExecutor
 
-import kafka_java
 import kwire
-import nodes
 import pytest
 from balancing import (
     CRAWL,
@@ -23,8 +20,10 @@ from balancing import (
     own_settings,
     replicas,
 )
-from harness import free_port, poll_until
+from cluster import Cluster
+from harness import poll_until
 from kshell import INTERRUPTED, NO, OK, USAGE, WAIT_S, Shell
+from nodes import KAFKA
 from stream import Stream
 
 LEADERS, FOLLOWERS = (f"{side}.replication.throttled.replicas" for side in ("leader", "follower"))
@@ -36,7 +35,7 @@ def cluster(tmp_path_factory):
                 "group.initial.rebalance.delay.ms": 0, "replica.fetch.wait.max.ms": 100,
                 "broker.session.timeout.ms": 30000, "auto.leader.rebalance.enable": "false"}
     roles = ("broker,controller", "broker", "broker")
-    with nodes.cluster(tmp_path_factory.mktemp("balance"), roles, settings) as made:
+    with Cluster(tmp_path_factory.mktemp("balance"), roles, settings) as made:
         yield made.start().wait_brokers_known()
 
 
@@ -239,7 +238,7 @@ def test_a_run_ends_when_somebody_cancels_its_move(shell):
 def test_a_drain_fails_if_a_topic_is_hidden_from_its_user(tmp_path):
     settings = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
                 "allow.everyone.if.no.acl.found": "true"}
-    with nodes.cluster(tmp_path, ("broker,controller",), settings) as alone:
+    with Cluster(tmp_path, ("broker,controller",), settings) as alone:
         shell = Shell(alone.start().nodes[0].address)
         create(shell, "secret", "1")
         with kwire.Conn(alone.nodes[0].port) as conn:
@@ -252,26 +251,11 @@ def test_a_drain_fails_if_a_topic_is_hidden_from_its_user(tmp_path):
 
 @pytest.mark.long
 def test_with_apache_kafka(tmp_path):
-    def make(node):
-        (tmp_path / str(node)).mkdir()
-        address = f"127.0.0.1:{free_port()}"
-        kafka = kafka_java.Kafka4(tmp_path / str(node), {
-            "node.id": node, "process.roles": "broker,controller" if node == 1 else "broker",
-            "listeners": f"PLAINTEXT://{address}" + f",CONTROLLER://{controller}" * (node == 1),
-            "controller.quorum.voters": f"1@{controller}", "offsets.topic.num.partitions": 4,
-            "offsets.topic.replication.factor": 2, "group.initial.rebalance.delay.ms": 0})
-        kafka.address = address
-        return kafka
-
-    controller = f"127.0.0.1:{free_port()}"
-    kafkas = [make(node) for node in (1, 2, 3)]
-    try:
-        with ThreadPoolExecutor() as pool:
-            list(pool.map(kafka_java.Kafka4.start, kafkas[:2]))
-        shell = Shell(kafkas[0].address)
+    settings = {"offsets.topic.num.partitions": 4, "offsets.topic.replication.factor": 2,
+                "group.initial.rebalance.delay.ms": 0}
+    with Cluster(tmp_path, ["broker,controller", "broker", "broker"], settings) as c:
+        first, second, third = c.format().start(c.nodes[:2], KAFKA).nodes
+        shell = Shell(first.address)
         shell.ok("topic", "create", "t", "--partitions", 6, "--replication-factor", 2)
-        balance_and_drain(shell, tmp_path, 3, kafkas[2].start, kafkas[1].end)
+        balance_and_drain(shell, tmp_path, 3, lambda: third.start(KAFKA), second.stop)
         interrupt_and_continue(shell)
-    finally:
-        for kafka in kafkas:
-            kafka.kill()

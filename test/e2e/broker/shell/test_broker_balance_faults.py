@@ -5,7 +5,6 @@ import contextlib
 import itertools
 import signal
 
-import nodes
 import pytest
 from balancing import (
     RATE,
@@ -18,6 +17,7 @@ from balancing import (
     own_settings,
     replicas,
 )
+from cluster import Cluster
 from harness import poll_until
 from kshell import NO, OK, WAIT_S, Shell
 from smalldisk import SmallDisk
@@ -30,7 +30,7 @@ RATES = (RATE, RATE.replace("leader", "follower"))
 def cluster(tmp_path):
     """Brokers 1 to 3, and the controller 4."""
     settings = {"replica.fetch.wait.max.ms": 100, "auto.leader.rebalance.enable": "false"}
-    with nodes.cluster(tmp_path, ("broker",) * 3 + ("controller",), settings) as made:
+    with Cluster(tmp_path, ("broker",) * 3 + ("controller",), settings) as made:
         yield made.start()
 
 

@@ -11,6 +11,7 @@ import kshell
 import kwire
 import nodes
 import pytest
+from cluster import Cluster
 from harness import poll_until
 from kshell import NO, OK, USAGE
 
@@ -19,7 +20,7 @@ NUMBERS = itertools.count()
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
-    with nodes.cluster(tmp_path_factory.mktemp("node"), ["broker,controller"]) as cluster:
+    with Cluster(tmp_path_factory.mktemp("node"), ["broker,controller"]) as cluster:
         [started] = cluster.start().nodes
         kshell.Shell(started.address).ok("status", "--wait", "1m")
         yield started
@@ -264,7 +265,7 @@ def test_a_user_with_few_rights_sees_the_rest(tmp_path):
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "allow.everyone.if.no.acl.found": "true",
     }
-    with nodes.cluster(tmp_path, ["broker,controller"], properties) as cluster:
+    with Cluster(tmp_path, ["broker,controller"], properties) as cluster:
         [node] = cluster.start().nodes
         shell = kshell.Shell(node.address)
         shell.ok("topic", "create", "open", "secret")
@@ -308,7 +309,7 @@ def test_a_node_joins_and_leaves_and_another_fails(tmp_path):
     def await_problems(*problems):
         poll_until(lambda: status()["problems"] == list(problems), 60, lambda: str(status()))
 
-    with nodes.cluster(tmp_path, ["broker,controller", "broker"]) as cluster:
+    with Cluster(tmp_path, ["broker,controller", "broker"]) as cluster:
         cluster.name_bootstrap_servers(cluster.controllers)
         first, second = cluster.start().nodes
         shell = kshell.Shell(first.address)

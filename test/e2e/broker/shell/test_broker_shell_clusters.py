@@ -6,8 +6,8 @@ Nothing listens at the addresses A and B, so the error tells where a command has
 import select
 import socket
 
-import nodes
 import pytest
+from cluster import Cluster
 from harness import free_port
 from kshell import NO, NO_CONNECTION, OK, USAGE, Shell
 
@@ -131,7 +131,7 @@ def test_a_backslash_is_read_as_the_owner_of_the_key_does(home, text, saved):
 
 
 def test_swapped_routes_are_refused(tmp_path):
-    with nodes.cluster(tmp_path, ("broker,controller", "broker")) as cluster:
+    with Cluster(tmp_path, ("broker,controller", "broker")) as cluster:
         cluster.start()
         a, b = (node.address for node in cluster.nodes)
         Shell("", f"--via={a}={a}", f"--via={b}={b}").ok("status", "--wait", "60s")
@@ -140,7 +140,7 @@ def test_swapped_routes_are_refused(tmp_path):
 
 
 def test_two_brokers_of_one_cluster_are_no_contradiction(home):
-    with nodes.cluster(home.folder, ("broker,controller", "broker")) as cluster, \
+    with Cluster(home.folder, ("broker,controller", "broker")) as cluster, \
             socket.create_server(("127.0.0.1", 0)) as stranger:
         for node in cluster.nodes:
             home.at[f"N{node.id}"] = at = f"127.0.0.1:{free_port()}"

@@ -10,9 +10,9 @@ import threading
 import harness
 import kafka_java
 import kwire
-import nodes
 import pytest
 from brokers import Broker
+from cluster import Cluster
 from harness import poll_until
 from kshell import INTERRUPTED, NO, USAGE, WAIT_S, Shell
 
@@ -118,7 +118,7 @@ def test_search(ours):
 
 @pytest.mark.long
 def test_a_search_names_the_partition_without_a_leader(tmp_path):
-    with nodes.cluster(tmp_path, ("broker,controller", "broker")) as cluster:
+    with Cluster(tmp_path, ("broker,controller", "broker")) as cluster:
         first, second = cluster.start().wait_brokers_known().nodes
         site = Site(first)
         site.ok("topic", "create", "t", "--replica-assignment", f"{second.id},{first.id}")
@@ -246,7 +246,7 @@ def test_new_partitions_are_assigned(site):
 @pytest.mark.long
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP])
 def test_the_coordinator_fails(tmp_path, how):
-    with nodes.cluster(tmp_path, properties={"offsets.topic.num.partitions": 1}) as cluster:
+    with Cluster(tmp_path, properties={"offsets.topic.num.partitions": 1}) as cluster:
         site = Site(cluster.start().wait_brokers_known().nodes[0])
         topic = site.topic(3, replicas=3)
         site.count(topic, range(30), 3)

@@ -11,11 +11,11 @@ import time
 import brokers
 import harness
 import kwire
-import nodes
 import pytest
 from answers import player
 from cases_records import data
 from cases_share_groups import Member
+from cluster import Cluster
 from harness import free_port
 from kshell import Shell
 from kwire import batch
@@ -445,7 +445,7 @@ def test_a_hanging_transaction_is_found_and_aborted(sh, p):
 def test_what_a_stopped_broker_has_is_unknown(tmp_path):
     single = {"offsets.topic.replication.factor": 1, "transaction.state.log.replication.factor": 1,
               "transaction.state.log.min.isr": 1}
-    with nodes.cluster(tmp_path, ("broker,controller", "broker"), SETTINGS | single) as c:
+    with Cluster(tmp_path, ("broker,controller", "broker"), SETTINGS | single) as c:
         first, second = c.start().nodes
         sh = Shell(first.address)
         with player(first.port) as p, player(second.port) as q:

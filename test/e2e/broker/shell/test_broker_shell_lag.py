@@ -3,8 +3,8 @@
 import contextlib
 import time
 
-import nodes
 import pytest
+from cluster import Cluster
 from harness import poll_until
 from kshell import Shell
 from scene import Scene
@@ -20,7 +20,7 @@ SETTINGS = {
 
 @contextlib.contextmanager
 def running(directory, roles, **more):
-    with (nodes.cluster(directory, roles, {**SETTINGS, **more}) as cluster,
+    with (Cluster(directory, roles, {**SETTINGS, **more}) as cluster,
           contextlib.closing(Scene(cluster.start().wait_brokers_known())) as made):
         yield made
 

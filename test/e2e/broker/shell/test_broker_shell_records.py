@@ -13,9 +13,9 @@ import threading
 
 import harness
 import kwire
-import nodes
 import pytest
 from brokers import kcat
+from cluster import Cluster
 from harness import free_port, poll_until
 from kshell import INTERRUPTED, NO, NO_CONNECTION, USAGE, WAIT_S, Shell
 
@@ -313,7 +313,7 @@ def test_lost_responses(make_broker):
 
 
 def test_leaders_are_killed(tmp_path):
-    with nodes.cluster(tmp_path, properties={"min.insync.replicas": 2}) as cluster:
+    with Cluster(tmp_path, properties={"min.insync.replicas": 2}) as cluster:
         site = Site(cluster.start().wait_brokers_known().nodes[0], "--timeout=2m")
         topic, sent = site.topic(6, replicas=3), 0
 
@@ -361,7 +361,7 @@ def test_a_broker_that_restarts_and_hangs(make_broker):
 
 @pytest.mark.long
 def test_a_leader_that_hangs_is_replaced(tmp_path):
-    with nodes.cluster(tmp_path) as cluster:
+    with Cluster(tmp_path) as cluster:
         site = Site(cluster.start().nodes[0], "--timeout=12s")
         topic = site.topic(3, replicas=3)
         with running(site, "produce", topic, "--json") as writer, \

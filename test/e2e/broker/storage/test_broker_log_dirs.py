@@ -8,10 +8,10 @@ import subprocess
 import time
 
 import harness
-import nodes
 import pytest
 from administer import move_logs
 from brokers import Broker, kcat
+from cluster import Cluster
 from harness import poll_until
 from kafka_java import RELEASE_4, Kafka, tool
 from kcat_steps import consume
@@ -125,7 +125,7 @@ def test_kafkas_tools_and_kills(tmp_path):
     settings = {"num.partitions": 3, "default.replication.factor": 2,
                 "log.flush.interval.messages": 1, "broker.session.timeout.ms": 3000,
                 "offsets.topic.num.partitions": 3}
-    with nodes.cluster(tmp_path, properties=settings) as cluster:
+    with Cluster(tmp_path, properties=settings) as cluster:
         dirs = {n: [f"{n.directory}/{name}" for name in "ab"] for n in cluster.nodes}
         for node in cluster.nodes:
             node.properties["log.dirs"] = ",".join(dirs[node])

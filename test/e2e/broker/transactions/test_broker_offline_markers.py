@@ -6,17 +6,19 @@ then share the fate of the producer's next transaction. migrate.md warns of that
 avoids it. Both can stop doing so for a release that passes this test as reeve-broker does.
 """
 import kclient
-import kraft
 import pytest
+from cluster import KRAFT, Cluster
 from kcat_steps import consume
+from nodes import KAFKA
+from releases import REEVE
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("program", "expected"), [(kraft.KAFKA, ["last"]),
-                                                   (kraft.REEVE, ["committed", "last"])])
+@pytest.mark.parametrize(("program", "expected"), [(KAFKA, ["last"]),
+                                                   (REEVE, ["committed", "last"])])
 def test_a_commit_while_a_partition_is_offline(tmp_path, program, expected):
-    with kraft.cluster(tmp_path, ["broker,controller", "broker"]) as c:
-        (c.format() if program == kraft.KAFKA else c).start(program=program).settle()
+    with Cluster(tmp_path, ["broker,controller", "broker"], mode=KRAFT) as c:
+        (c.format() if program == KAFKA else c).start(program=program).settle()
         stays, leaves = c.nodes
         c.create("t", [[leaves.id]])
         k = kclient.Client([stays])

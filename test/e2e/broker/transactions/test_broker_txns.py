@@ -9,6 +9,8 @@ from kafka_java import java, tool
 from kcat_steps import consume
 
 RECORDS = 500
+SPREAD = {"default.replication.factor": 2, "num.partitions": 4,
+          "group.initial.rebalance.delay.ms": 0}
 
 
 def transfer(broker, folder):
@@ -31,29 +33,20 @@ def test_exactly_once(make_broker, tmp_path):
     assert "CompleteCommit" in text
 
 
-def test_two_brokers(make_server, make_broker, tmp_path):
+def test_two_brokers(on_service, tmp_path):
     """Coordinators, groups and partitions are spread over both."""
-    zk = make_server({"tickTime": 500})
-    first, _ = [make_broker(zookeeper=zk.hosts, broker_id=i, default_replication_factor=2,
-                            num_partitions=4, group_initial_rebalance_delay_ms=0)
-                for i in (1, 2)]
-    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+    first, _ = on_service(2, SPREAD).nodes
     transfer(first, tmp_path)
     # Requests that wait for the coordinator on the other broker are followed by some that do not.
     assert java("Transactions", first.address, "pipelined", 100,
                 folder=str(tmp_path)) == "5000 records\n"
 
 
-def test_a_broker_dies(make_server, make_broker, tmp_path):
+def test_a_broker_dies(on_service, tmp_path):
     """Half of all coordinators and partitions move to the other broker during the copy. The records
     come in three parts, so the copy cannot end before the broker has died and returned."""
-    zk = make_server({"tickTime": 500})
-    first, second = [make_broker(zookeeper=zk.hosts, broker_id=i, default_replication_factor=2,
-                                 num_partitions=4, group_initial_rebalance_delay_ms=0,
-                                 transaction_state_log_min_isr=1,
-                                 zookeeper_session_timeout_ms=4000)
-                     for i in (1, 2)]
-    poll_until(lambda: "2 brokers" in kcat(first, "-L"), 20, first.log)
+    first, second = on_service(2, {**SPREAD, "transaction.state.log.min.isr": 1,
+                                   "zookeeper.session.timeout.ms": 4000}).nodes
     poll_until(lambda: "4 partitions" in kcat(first, "-L", "-t", "to"), 20, first.log)
     lines = [f"value {i}" for i in range(3 * RECORDS)]
 

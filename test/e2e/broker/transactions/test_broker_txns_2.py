@@ -12,11 +12,11 @@ import cases_txns
 import cases_txns_2
 import kafka_java
 import kwire
-import nodes
 import pytest
 import secured
 from answers import player
 from brokers import kcat
+from cluster import Cluster
 from harness import poll_until
 from kafka_java import RELEASE_4, Kafka4, java, tool
 from kcat_steps import consume
@@ -138,7 +138,7 @@ def test_exactly_once_while_brokers_are_killed(tmp_path, classes, protocol, is_s
     settings = {"default.replication.factor": 3, "min.insync.replicas": 2, "num.partitions": 6,
                 "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3,
                 "group.initial.rebalance.delay.ms": 0}
-    with nodes.cluster(tmp_path, properties=settings) as c, \
+    with Cluster(tmp_path, properties=settings) as c, \
             concurrent.futures.ThreadPoolExecutor() as pool:
         options = [*secured.start(c, is_secured), f"-Dgroup.protocol={protocol}"]
         for topic in "from", "to":
@@ -197,7 +197,7 @@ def test_a_producer_goes_from_kafka_4_to_reeve_and_back(tmp_path, classes):
     """Both have the same address in turn, and each ends a transaction that the other has begun."""
     topics = ["t", "last", "__consumer_offsets", "__transaction_state"]
     kafka = Kafka4(tmp_path, answers.SETTINGS_4)
-    with nodes.cluster(tmp_path, ["broker,controller"], answers.SETTINGS_4) as c:
+    with Cluster(tmp_path, ["broker,controller"], answers.SETTINGS_4) as c:
         ours, their_logs = c.nodes[0], tmp_path / "logs"
         with player(ours.start().port) as p:
             p.topic("t")

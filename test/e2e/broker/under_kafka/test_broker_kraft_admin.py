@@ -6,14 +6,15 @@ import re
 import ssl
 import urllib.request
 
-import kraft
 import kwire
 import pytest
 from certificates import name_of
+from cluster import KRAFT, Cluster
 from console_client import Browser
 from harness import free_port, poll_until
 from kshell import NO, Shell
 from logins import PLAIN
+from releases import REEVE
 
 pytestmark = pytest.mark.long
 
@@ -28,7 +29,8 @@ USERS = ("ann", "bob", "cat", "dan")
 
 @pytest.fixture(scope="module")
 def c(tmp_path_factory):
-    with kraft.cluster(tmp_path_factory.mktemp("kraft"), ["broker,controller", "broker"]) as made:
+    with Cluster(tmp_path_factory.mktemp("kraft"), ["broker,controller", "broker"],
+                 mode=KRAFT) as made:
         made.secure()
         made.kafka, made.reeve = made.nodes
         for node in made.nodes:
@@ -47,7 +49,7 @@ def c(tmp_path_factory):
         made.reeve.properties["password.encoder.secret"] = "only for znodes"
         made.format("--feature", "streams.version=0")
         made.kafka.start()
-        made.reeve.start(kraft.REEVE)
+        made.reeve.start(REEVE)
         made.settle()
         made.shell = Shell(made.reeve.address)
         yield made

@@ -6,14 +6,13 @@ import re
 import shutil
 import signal
 
-import kraft
-import nodes
 import pytest
+from cluster import KRAFT, Cluster
 from harness import poll_until
-from kafka_java import RELEASE_4
+from kafka_java import CLUSTER_ID, RELEASE_3, RELEASE_4
 from kcat_steps import consume, produce
-from kraft import REEVE
 from kraft_steps import NO_STREAMS, SNAPSHOTS, followed
+from releases import REEVE
 
 pytestmark = pytest.mark.long
 
@@ -37,7 +36,8 @@ def has_snapshot(controller):
 @pytest.mark.parametrize("dynamic", [False, True])
 def test_it_follows_three_controllers_that_freeze_and_die(tmp_path, dynamic):
     roles = ["controller"] * 3 + ["broker"]
-    with kraft.cluster(tmp_path, roles, {"broker.session.timeout.ms": None}, dynamic=dynamic) as c:
+    with Cluster(tmp_path, roles, {"broker.session.timeout.ms": None}, dynamic=dynamic,
+                 mode=KRAFT) as c:
         (broker,) = c.brokers
         if dynamic:  # The login goes with the case in which addresses have to be learned.
             c.secure()
@@ -68,9 +68,9 @@ def test_it_follows_three_controllers_that_freeze_and_die(tmp_path, dynamic):
         broker.stop()
 
 
-@pytest.mark.parametrize("release", [RELEASE_4, kraft.RELEASE_3])
+@pytest.mark.parametrize("release", [RELEASE_4, RELEASE_3])
 def test_it_is_fenced_replaced_and_refuses_a_history_that_is_not_its_own(tmp_path, release):
-    with kraft.cluster(tmp_path, ["controller", "broker"], SNAPSHOTS, release) as c:
+    with Cluster(tmp_path, ["controller", "broker"], SNAPSHOTS, release, mode=KRAFT) as c:
         controller, broker = c.nodes
         c.format(*NO_STREAMS if release == RELEASE_4 else ())
         shutil.copytree(controller.data, tmp_path / "formatted")
@@ -107,24 +107,24 @@ def test_it_is_fenced_replaced_and_refuses_a_history_that_is_not_its_own(tmp_pat
 
 
 def test_it_refuses_controllers_that_do_not_fit_its_directories(tmp_path):
-    with nodes.cluster(tmp_path / "ours", ["controller", "broker"]) as ours:
+    with Cluster(tmp_path / "ours", ["controller", "broker"]) as ours:
         for node in ours.nodes:
             node.launch()
         ours.nodes[1].wait_ready().stop()
-    with kraft.cluster(tmp_path, ["controller", "broker"]) as c:
+    with Cluster(tmp_path, ["controller", "broker"], mode=KRAFT) as c:
         controller, broker = c.nodes
         c.format()
         controller.start()
         assert "disable --feature streams.version" in refusal(broker)
 
         meta = pathlib.Path(broker.data, "meta.properties")
-        meta.write_text(meta.read_text().replace(kraft.CLUSTER_ID, "A" * 22))
+        meta.write_text(meta.read_text().replace(CLUSTER_ID, "A" * 22))
         assert f"is not of cluster {'A' * 22}" in refusal(broker)
 
         shutil.rmtree(broker.data)
         assert "must be formatted with their cluster id" in refusal(broker)
         assert not os.path.exists(broker.data)
-        assert broker.command("format", "-t", kraft.CLUSTER_ID, "-c").returncode == 0
+        assert broker.command("format", "-t", CLUSTER_ID, "-c").returncode == 0
         c.tools.check("kafka-features.sh", "--bootstrap-controller", controller.controller_address,
                       "disable", "--feature", "streams.version")
         broker.start(REEVE)
@@ -143,7 +143,7 @@ def test_a_large_snapshot_replaces_the_metadata_of_a_running_broker(tmp_path):
     settings = {"metadata.log.max.record.bytes.between.snapshots": 1 << 20,
                 "metadata.log.segment.ms": 1000, "metadata.max.retention.bytes": 1,
                 "broker.session.timeout.ms": 600000}
-    with kraft.cluster(tmp_path, ["controller", "broker"], settings) as c:
+    with Cluster(tmp_path, ["controller", "broker"], settings, mode=KRAFT) as c:
         controller, broker = c.nodes
         c.format(*NO_STREAMS)
         controller.start()
@@ -153,7 +153,7 @@ def test_a_large_snapshot_replaces_the_metadata_of_a_running_broker(tmp_path):
             produce(broker, topic, topic + "\n")
         features = controller.ask("api_versions", 4, client_software_name="test",
                                   client_software_version="1")["supported_features"]
-        other = controller.ask("broker_registration", 4, broker_id=9, cluster_id=kraft.CLUSTER_ID,
+        other = controller.ask("broker_registration", 4, broker_id=9, cluster_id=CLUSTER_ID,
                                incarnation_id=b"9" * 16, log_dirs=[b"d" * 16], rack=None, features=[
                                    {"name": f["name"], "min_supported_version": f["min_version"],
                                     "max_supported_version": f["max_version"]} for f in features])
@@ -183,7 +183,7 @@ def test_a_large_snapshot_replaces_the_metadata_of_a_running_broker(tmp_path):
 
 
 def test_it_serves_at_each_metadata_version(tmp_path):
-    with kraft.cluster(tmp_path, ["controller", "broker", "broker"]) as c:
+    with Cluster(tmp_path, ["controller", "broker", "broker"], mode=KRAFT) as c:
         controller, first, second = c.nodes
         c.format("--release-version", "3.9")
         controller.start()
@@ -203,7 +203,7 @@ def test_it_serves_at_each_metadata_version(tmp_path):
 
 
 def test_it_refuses_a_backup_that_lacks_its_last_registration(tmp_path):
-    with kraft.cluster(tmp_path, ["controller", "broker"]) as c:
+    with Cluster(tmp_path, ["controller", "broker"], mode=KRAFT) as c:
         controller, broker = c.nodes
         c.format(*NO_STREAMS)
         controller.start()

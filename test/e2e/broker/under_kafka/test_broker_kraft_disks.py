@@ -16,15 +16,15 @@ import struct
 import threading
 import time
 
-import kraft
 import kwire
 import pytest
 from administer import UNCLEAN
+from cluster import KRAFT, Cluster
 from coordinators import succeed
 from harness import freeze
-from kafka_java import RELEASE_4
-from kraft import REEVE
+from kafka_java import CLUSTER_ID, RELEASE_3, RELEASE_4
 from kraft_steps import NO_STREAMS
+from releases import REEVE
 from smalldisk import SmallDisk
 
 pytestmark = pytest.mark.long
@@ -87,10 +87,10 @@ class Partition:
         assert not self.missing(self.replicas[0])
 
 
-@pytest.fixture(scope="module", name="c", params=[RELEASE_4, kraft.RELEASE_3])
+@pytest.fixture(scope="module", name="c", params=[RELEASE_4, RELEASE_3])
 def cluster(request, tmp_path_factory):
-    with kraft.cluster(tmp_path_factory.mktemp("kraft"), ["controller"] + ["broker"] * 4,
-                       {"replica.lag.time.max.ms": 600000}, request.param) as c:
+    with Cluster(tmp_path_factory.mktemp("kraft"), ["controller"] + ["broker"] * 4,
+                 {"replica.lag.time.max.ms": 600000}, request.param, mode=KRAFT) as c:
         for node in c.nodes[2:]:
             node.properties["log.dirs"] = f"{node.data}/a,{node.data}/b"
         c.format(*NO_STREAMS if request.param == RELEASE_4 else ())
@@ -117,7 +117,7 @@ def folder(node):
 
 
 def format_again(node):
-    done = node.command("format", "-t", kraft.CLUSTER_ID, "--ignore-formatted", "-c")
+    done = node.command("format", "-t", CLUSTER_ID, "--ignore-formatted", "-c")
     assert done.returncode == 0, done.stderr
 
 

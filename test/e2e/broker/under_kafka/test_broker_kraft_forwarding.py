@@ -6,13 +6,14 @@ import re
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
-import kraft
 import kwire
 import pytest
+from cluster import KRAFT, Cluster
 from harness import freeze
+from kafka_java import CLUSTER_ID
 from kcat_steps import consume, produce
-from kraft import REEVE
 from kraft_steps import NO_STREAMS, followed
+from releases import REEVE
 
 pytestmark = pytest.mark.long
 
@@ -32,7 +33,7 @@ def voters(broker):
 
 
 def test_all_voters_are_replaced_through_it(tmp_path):
-    with kraft.cluster(tmp_path, ["controller", "broker", "broker"], dynamic=True) as c:
+    with Cluster(tmp_path, ["controller", "broker", "broker"], dynamic=True, mode=KRAFT) as c:
         old, broker, gone = c.nodes
         c.format(*NO_STREAMS).start([old]).start(c.brokers, REEVE)
         c.create("before", [[2]])
@@ -40,7 +41,7 @@ def test_all_voters_are_replaced_through_it(tmp_path):
         new = [c.add("controller") for _ in range(2)]
         for node in new:
             node.write_file()
-            c.tools.check("kafka-storage.sh", "format", "-c", node.file, "-t", kraft.CLUSTER_ID,
+            c.tools.check("kafka-storage.sh", "format", "-c", node.file, "-t", CLUSTER_ID,
                           "--no-initial-controllers")
         c.start(new)
         for node in new:
@@ -89,8 +90,8 @@ def test_large_requests_wait_for_frozen_controllers_in_little_memory(tmp_path):
                 return len(conn.receive())
         return 0
 
-    with kraft.cluster(tmp_path, ["controller"] * 3 + ["broker"],
-                       {"broker.session.timeout.ms": None}) as c:
+    with Cluster(tmp_path, ["controller"] * 3 + ["broker"],
+                 {"broker.session.timeout.ms": None}, mode=KRAFT) as c:
         (broker,) = c.brokers
         broker.launcher = LIMITED
         c.format(*NO_STREAMS).start(c.controllers)

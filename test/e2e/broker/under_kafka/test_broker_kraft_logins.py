@@ -3,14 +3,14 @@
 import re
 
 import kdc
-import kraft
 import pytest
 from brokers import kcat
 from certificates import Authority
+from cluster import KRAFT, Cluster
 from harness import free_port
 from issuer import AUDIENCE, NAME, Issuer, Key
-from kraft import REEVE
 from logins import PLAIN, SCRAM
+from releases import REEVE
 from token_listener import MODULE, PACKAGE
 
 pytestmark = pytest.mark.long
@@ -60,7 +60,7 @@ def secure(c, realm, issuer):
 def secured_cluster(tmp_path_factory):
     with (kdc.running(tmp_path_factory.mktemp("kdc")) as realm, Issuer([Key("k")]) as issuer,
           pytest.MonkeyPatch.context() as patch,
-          kraft.cluster(tmp_path_factory.mktemp("kraft"), ["controller", "broker"]) as c):
+          Cluster(tmp_path_factory.mktemp("kraft"), ["controller", "broker"], mode=KRAFT) as c):
         patch.setenv("no_proxy", "*")
         issuer.life_s = 6
         secure(c, realm, issuer)

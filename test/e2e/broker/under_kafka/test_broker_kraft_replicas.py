@@ -7,15 +7,16 @@ import re
 import shutil
 import signal
 
-import kraft
 import pytest
 from administer import UNCLEAN
 from cases_records import TRANSACTIONAL
+from cluster import KRAFT, Cluster
 from coordinators import GROUP, TRANSACTION, key_at, succeed
 from harness import freeze
-from kraft import KAFKA, REEVE
 from kraft_steps import NOW
 from kwire import Conn, batch
+from nodes import KAFKA, WAIT_S
+from releases import REEVE
 
 pytestmark = pytest.mark.long
 ACCEPT = 1
@@ -24,8 +25,8 @@ GUARD = "start-and-stop-reeve-broker-to-apply-its-journal"
 
 @pytest.fixture(scope="module", name="c")
 def mixed_cluster(tmp_path_factory):
-    with kraft.cluster(tmp_path_factory.mktemp("kraft"), ["broker,controller", "broker", "broker"],
-                       {"min.insync.replicas": 1}) as c:
+    with Cluster(tmp_path_factory.mktemp("kraft"), ["broker,controller", "broker", "broker"],
+                 {"min.insync.replicas": 1}, mode=KRAFT) as c:
         for node in c.nodes[1:]:
             node.program = REEVE
             node.properties["log.dirs"] = f"{node.data},{node.data}2"
@@ -283,7 +284,7 @@ def test_kafka_returns_after_a_clean_stop_and_after_a_kill(c):
         produce(c, "strict", 0, batch([b"x"], time=NOW))
     node.kill()
     assert node.folders(GUARD)
-    assert node.launch(KAFKA).process.wait(kraft.WAIT_S) == 1 and GUARD in node.log(0)
+    assert node.launch(KAFKA).process.wait(WAIT_S) == 1 and GUARD in node.log(0)
     node.start(REEVE).replace(KAFKA)
     node.replace(REEVE, kill=True)
     c.settle()

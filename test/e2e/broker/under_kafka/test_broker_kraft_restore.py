@@ -4,12 +4,12 @@ import pathlib
 import shutil
 import signal
 
-import kraft
 import pytest
+from cluster import KRAFT, Cluster
 from harness import poll_until
 from kcat_steps import consume, produce
-from kraft import REEVE
 from kraft_steps import NO_STREAMS, SNAPSHOTS
+from releases import REEVE
 
 pytestmark = pytest.mark.long
 
@@ -65,7 +65,7 @@ def fork_history(c, backup):
 
 
 def test_a_running_broker_stops_at_another_log_with_the_same_epoch(tmp_path):
-    with kraft.cluster(tmp_path, ["controller", "broker"], LONG_SESSIONS) as c:
+    with Cluster(tmp_path, ["controller", "broker"], LONG_SESSIONS, mode=KRAFT) as c:
         controller, broker = c.nodes
         write_past(controller, fork_history(c, tmp_path / "backup") + 5)
         broker.process.send_signal(signal.SIGCONT)
@@ -77,7 +77,7 @@ def test_a_running_broker_stops_at_another_log_with_the_same_epoch(tmp_path):
 
 def test_a_running_broker_keeps_what_a_later_snapshot_lacks(tmp_path):
     settings = {**LONG_SESSIONS, **SNAPSHOTS, "metadata.max.retention.bytes": 1}
-    with kraft.cluster(tmp_path, ["controller", "broker"], settings) as c:
+    with Cluster(tmp_path, ["controller", "broker"], settings, mode=KRAFT) as c:
         controller, broker = c.nodes
         end = fork_history(c, tmp_path / "backup")
         write_past(controller, end + 100)
@@ -92,7 +92,7 @@ def test_a_running_broker_keeps_what_a_later_snapshot_lacks(tmp_path):
 
 @pytest.mark.parametrize("kill", [False, True])
 def test_starting_brokers_keep_their_records_under_earlier_leader_epochs(tmp_path, kill):
-    with kraft.cluster(tmp_path, ["controller", "broker", "broker"]) as c:
+    with Cluster(tmp_path, ["controller", "broker", "broker"], mode=KRAFT) as c:
         controller, first, second = c.nodes
         c.format(*NO_STREAMS)
         controller.start()

@@ -9,32 +9,57 @@ import signal
 import time
 
 import harness
+import kafka_java
 import pytest
 from brokers import kcat
+from cluster import zookeeper_defaults
+from harness import free_port
+from kafka_java import RELEASE_3
 from kcat_steps import consume
-from kmixed import EVERYBODY, SERVICE, Cluster, Load
+from nodes import KAFKA
+from relay import Relay
+from releases import REEVE
+from verifiable import Load
 
 NOT_CONTROLLER = 41
+EVERYBODY, SERVICE = 0, -1  # ends of relayed connections, beside the ids of brokers
+PROGRAMS = {"R": REEVE, "K": KAFKA}
 
 
 @pytest.fixture
-def make_cluster(make_server, tmp_path_factory):
+def make_cluster(on_service):
     def make(kinds, replicas, protocol="3.9"):
-        """The first member controls. A member "-" does not run yet."""
-        c = Cluster(tmp_path_factory.mktemp("mixed"), make_server(), len(kinds), replicas,
-                    {"inter.broker.protocol.version": protocol})
-        made.append(c)
-        for member, kind in zip(c.members, kinds):
+        """The first member controls. A member "-" does not run yet. `relay` can cut the connections
+        to each member, and from it to the coordination service."""
+        c = on_service(len(kinds), zookeeper_defaults(replicas), start=False, tick_ms=2000)
+        routes = []
+        for m in c.nodes:
+            public, service = free_port(), free_port()
+            routes += [(EVERYBODY, m.id, "broker", public, m.port),
+                       (m.id, SERVICE, "service", service, c.service.port)]
+            m.properties |= {"advertised.listeners": f"PLAINTEXT://127.0.0.1:{public}",
+                             "zookeeper.connect": f"127.0.0.1:{service}",
+                             "inter.broker.protocol.version": protocol}
+        c.relay = c.stack.enter_context(contextlib.closing(Relay(routes)))
+        for member, kind in zip(c.nodes, kinds):
             if kind != "-":
-                c.start(member, kind)
-                c.controller()
+                c.start([member], PROGRAMS[kind]).controller()
         c.settle()
         return c
 
-    made = []
-    yield make
-    for cluster in made:
-        cluster.close()
+    return make
+
+
+def hand_control_to(c, member):
+    """Deposes the controller while only this member hears of it."""
+    while c.controller() is not member:
+        others = [m for m in c.live() if m is not member]
+        for m in others:
+            c.relay.set(SERVICE, m.id, "hold")
+        c.zk.delete("/controller")
+        c.wait(lambda: c.znode("/controller"), "an election")
+        for m in others:
+            c.relay.set(SERVICE, m.id, "open")
 
 
 def move(member, topic, replicas):
@@ -46,38 +71,42 @@ def move(member, topic, replicas):
 def life_of_a_topic(c):
     """It is created at one member, moves to the other one and back, and is deleted."""
     c.create("brief", [[1]])
-    kcat(c.members[0], "-P", "-t", "brief", stdin="only\n")
-    for to, away in (c.members[::-1], c.members):
+    kcat(c.nodes[0], "-P", "-t", "brief", stdin="only\n")
+    for to, away in (c.nodes[::-1], c.nodes):
         assert move(c.controller(), "brief", [to.id]) == 0
-        c.wait(lambda away=away: not away.folders("brief"), "the old replica is deleted")
+        c.wait(lambda away=away: not away.folders("brief-0"), "the old replica is deleted")
         c.settle()
         assert consume(to, "brief") == "only\n"
     assert move(c.controller(), "brief", [1, 2]) == 0
-    c.delete("brief")
+    c.controller().ask("delete_topics", 4, topic_names=["brief"], timeout_ms=60000)
+    c.wait(lambda: not c.zk.exists("/brokers/topics/brief") and
+           not c.zk.get_children("/admin/delete_topics") and
+           not any(m.folders("brief-0") or ("brief", 0) in m.partitions() for m in c.live()),
+           "the topic is deleted")
 
 
 @pytest.mark.parametrize("protocol", ["3.9", *harness.long("2.8", "2.7")])
 def test_each_kind_in_each_role(make_cluster, protocol):
     c = make_cluster("RK", 2, protocol)
-    ours, kafka = c.members
+    ours, kafka = c.nodes
     load = Load(c)  # Kafka gets its producer ids from our controller
     life_of_a_topic(c)
 
     ours.stop()
     assert c.controller() is kafka
     load.goes_on()
-    c.start(ours)
+    c.start([ours])
     c.settle()
     c.prefer_leaders()
     assert move(ours, "plain", [1]) == NOT_CONTROLLER
     life_of_a_topic(c)
     for end in (ours.kill, ours.stop):
         end()
-        c.start(ours)
+        c.start([ours])
         load.goes_on()
         c.settle()
 
-    c.hand_control_to(ours)
+    hand_control_to(c, ours)
     c.prefer_leaders()
     load.finish()
     kafka.stop()
@@ -87,14 +116,13 @@ def test_each_kind_in_each_role(make_cluster, protocol):
 def test_a_cluster_that_is_too_old(make_cluster):
     c = make_cluster("--", 2, "2.6")
     if harness.LONG_S:
-        c.start(c.members[0], "K")
+        c.nodes[0].start(KAFKA)
     else:
-        old = {"version": 4, "endpoints": [f"PLAINTEXT://{c.members[0].address}"]}
+        old = {"version": 4, "endpoints": [f"PLAINTEXT://{c.nodes[0].address}"]}
         c.zk.create("/brokers/ids/1", json.dumps(old).encode(), makepath=True)
-    ours = c.members[1]
-    with contextlib.suppress(AssertionError):  # it may end before it says that it serves
-        ours.start("R", {})
-    assert ours.program.process.wait(60) == 1
+    ours = c.nodes[1]
+    del ours.properties["inter.broker.protocol.version"]
+    assert ours.launch().process.wait(60) == 1
     assert "broker 1 has an inter.broker.protocol.version below 2.7" in ours.log()
     assert c.zk.exists("/brokers/ids").cversion == 1  # it has never registered
 
@@ -104,25 +132,25 @@ def test_a_cluster_that_is_too_old(make_cluster):
 def crash(c, load, m):
     m.kill()
     load.goes_on()
-    c.start(m)
+    c.start([m])
 
 
 def bounce(c, _load, m):
     m.kill()
-    c.start(m)
+    c.start([m])
 
 
 def restart(c, load, m):
     m.stop()
     load.goes_on()
-    c.start(m)
+    c.start([m])
 
 
 def pause(c, load, m):
-    m.signal(signal.SIGSTOP)
+    m.process.send_signal(signal.SIGSTOP)
     c.wait_gone(m)
     load.goes_on()
-    m.signal(signal.SIGCONT)
+    m.process.send_signal(signal.SIGCONT)
 
 
 def cut_connections(c, _load, m):
@@ -149,21 +177,22 @@ def test_storm(make_cluster, kinds, protocol):
     rng = random.Random(seed)
     c = make_cluster(kinds, 3, protocol)
     load = Load(c)
-    plan = [(fault, victim, controller) for victim in "RK" for controller in "RK"
+    plan = [(fault, victim, controller) for victim in (REEVE, KAFKA)
+            for controller in (REEVE, KAFKA)
             for fault in (crash, bounce, restart, pause, cut_connections, lose_session)]
     rng.shuffle(plan)
     end = time.monotonic() + harness.LONG_S
     while plan and time.monotonic() < end:
         fault, *roles = plan.pop()
-        victim, controller = (rng.choice([m for m in c.members if m.kind == k]) for k in roles)
-        print(time.strftime("%T"), fault.__name__, f"of {victim.kind}{victim.id}",
-              f"under {controller.kind}{controller.id}", flush=True)
-        c.hand_control_to(controller)
+        victim, controller = (rng.choice([m for m in c.nodes if m.program == k]) for k in roles)
+        print(time.strftime("%T"), fault.__name__, f"of {victim.program} {victim.id}",
+              f"under {controller.program} {controller.id}", flush=True)
+        hand_control_to(c, controller)
         c.prefer_leaders()
         fault(c, load, victim)
         load.goes_on()
         c.settle()
-        assert c.live() == c.members
+        assert c.live() == c.nodes
     load.finish()
 
 
@@ -171,16 +200,17 @@ def test_storm(make_cluster, kinds, protocol):
 def test_a_failed_directory(make_cluster, kinds):
     """The second member loses one of two directories, and goes on leading in the other one."""
     c = make_cluster(kinds[0] + "-", 2)
-    controller, m = c.members
-    m.dirs.append(m.folder / "more")
-    c.start(m, kinds[1], **{"log.roll.ms": 1})  # each write needs a new file
+    controller, m = c.nodes
+    m.properties["log.dirs"] += f",{m.directory}/more"
+    m.properties["log.roll.ms"] = 1  # each write needs a new file
+    c.start([m], PROGRAMS[kinds[1]])
     c.settle()
     c.create("t", [[2, 1], [2, 1]])
     kcat(m, "-P", "-t", "t", "-p", 0, stdin="before\n")
-    c.wait(lambda: m.folders("t", 1), "the other log is opened")
-    failed = m.folders("t", 0)[0].parent
-    assert failed != m.folders("t", 1)[0].parent
-    failed.rename(m.folder / "away")
+    c.wait(lambda: m.folders("t-1"), "the other log is opened")
+    failed = m.folders("t-0")[0].parent
+    assert failed != m.folders("t-1")[0].parent
+    failed.rename(c.directory / "away")
     failed.touch()
     kcat(m, "-P", "-t", "t", "-p", 0, "-X", "enable.idempotence=true", stdin="after\n")
     c.wait(lambda: m.partitions()["t", 0]["isr_nodes"] == [1], m.partitions)
@@ -190,50 +220,55 @@ def test_a_failed_directory(make_cluster, kinds):
     c.wait(lambda: not c.zk.get_children("/log_dir_event_notification"), "the note is deleted")
     controller.ask("create_topics", 5, timeout_ms=60000, topics=[
         {"name": "new", "num_partitions": 2, "replication_factor": 2}])
-    c.wait(lambda: len(m.folders("new")) == 2, "new replicas go to the other directory")
+    c.wait(lambda: len(m.folders("new-?")) == 2, "new replicas go to the other directory")
     m.kill()
     failed.unlink()  # an empty disk takes its place
-    c.start(m)
+    del m.properties["log.roll.ms"]
+    c.start([m])
     c.settle()
     c.check_replicas()
 
 
 # ---- docs/migrate/from-kafka-3.md
 
+def tool_of_3(c, name, *args):
+    return kafka_java.tool(c.live()[0], name, *args, release=RELEASE_3)
+
+
 @pytest.mark.long
 def test_migration_in_place(make_cluster):
     c = make_cluster("KKK", 3)
     load = Load(c)
     for kind in "RK":
-        for m in c.members:
+        for m in c.nodes:
             m.stop()
-            c.start(m, kind)
+            c.start([m], PROGRAMS[kind])
             c.settle()
-            assert not c.tool("TopicCommand", "--describe", "--under-replicated-partitions")
-            c.tool("LeaderElectionCommand", "--election-type", "preferred",
-                   "--all-topic-partitions")
+            assert not tool_of_3(c, "TopicCommand", "--describe", "--under-replicated-partitions")
+            tool_of_3(c, "LeaderElectionCommand", "--election-type", "preferred",
+                      "--all-topic-partitions")
             load.goes_on()
     load.finish()
 
 
 def reassign_all(c, to, throttle):
     def tool(*args):
-        return c.tool("reassign.ReassignPartitionsCommand", *args)
+        return tool_of_3(c, "reassign.ReassignPartitionsCommand", *args)
 
-    topics, plan = c.folder / "topics.json", c.folder / "plan.json"
-    names = c.tool("TopicCommand", "--list").split()
+    topics, plan = c.directory / "topics.json", c.directory / "plan.json"
+    names = tool_of_3(c, "TopicCommand", "--list").split()
     topics.write_text(json.dumps({"version": 1, "topics": [{"topic": name} for name in names]}))
     plan.write_text(tool("--generate", "--topics-to-move-json-file", topics,
                          "--broker-list", ",".join(str(m.id) for m in to)).splitlines()[-1])
     tool("--execute", "--reassignment-json-file", plan, "--throttle", throttle)
     began = time.monotonic()
-    c.wait(lambda: not any(c.node(f"/brokers/topics/{t}")["removing_replicas"] for t in names),
+    c.wait(lambda: not any(c.znode(f"/brokers/topics/{t}")["removing_replicas"] for t in names),
            "the partitions have moved")
     took = time.monotonic() - began
     c.settle()
     text = tool("--verify", "--reassignment-json-file", plan)
     assert text.count("is completed") == len(json.loads(plan.read_text())["partitions"]), text
-    assert not any((c.node(f"/config/brokers/{m.id}") or {}).get("config") for m in c.live())
+    assert not any((c.znode(f"/config/brokers/{m.id}") or {}).get("config") for m in c.live())
     return took
 
 
@@ -242,12 +277,12 @@ def test_migration_to_other_brokers(make_cluster):
     megabytes = 30
     c = make_cluster("KK--", 2)
     c.create("bulk", [[1, 2]])
-    kcat(c.members[0], "-P", "-t", "bulk", stdin=("x" * 999 + "\n") * 1000 * megabytes)
+    kcat(c.nodes[0], "-P", "-t", "bulk", stdin=("x" * 999 + "\n") * 1000 * megabytes)
     load = Load(c)
-    old, new = c.members[:2], c.members[2:]
+    old, new = c.nodes[:2], c.nodes[2:]
     for kind in "RK":
         for m in new:
-            c.start(m, kind)
+            c.start([m], PROGRAMS[kind])
         c.settle()
         took = reassign_all(c, new, throttle=2_000_000)
         print(f"{megabytes} MB to two brokers {kind} at 2 MB/s: {took:.0f} s")

@@ -1,15 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster that is secured throughout: the coordination service, its znodes, and the requests
 between brokers."""
-import signal
 
 import kwire
 import pytest
 from brokers import kcat
+from cluster import ZOOKEEPER, Cluster
 from harness import free_port, poll_until
-from kafka_java import Kafka
 from kcat_steps import consume
-from kwire import ask
+from nodes import KAFKA
 from znodes import JAAS, check_znodes
 
 TOPIC, CLUSTER, TRANSACTIONAL_ID = 2, 4, 5
@@ -44,7 +43,7 @@ def test_a_wrong_or_missing_login(service, make_broker, monkeypatch):
 
 
 def allow(broker, resource, name, pattern, operation):
-    (result,) = ask(broker.port, "create_acls", 2, creations=[{
+    (result,) = broker.ask("create_acls", 2, creations=[{
         "resource_type": resource, "resource_name": name, "resource_pattern_type": pattern,
         "principal": "User:broker", "host": "*", "operation": operation,
         "permission_type": ALLOW}])["results"]
@@ -54,10 +53,10 @@ def allow(broker, resource, name, pattern, operation):
 def changes_arrive(source, other, tag):
     """Access rules and settings that one broker changes hold at the other one."""
     def is_known():
-        rules = ask(other.port, "describe_acls", 2, resource_type_filter=1,
-                    resource_name_filter=tag, pattern_type_filter=1, principal_filter=None,
-                    host_filter=None, operation=1, permission_type=1)["resources"]
-        big = ask(other.port, "produce", 7, acks=1, timeout_ms=30000, topic_data=[
+        rules = other.ask("describe_acls", 2, resource_type_filter=1,
+                          resource_name_filter=tag, pattern_type_filter=1, principal_filter=None,
+                          host_filter=None, operation=1, permission_type=1)["resources"]
+        big = other.ask("produce", 7, acks=1, timeout_ms=30000, topic_data=[
             {"name": "t", "partition_data": [{"index": i, "records": kwire.batch([b"x" * int(tag)])}
                                              for i in (0, 1)]}])["responses"][0]
         errors = {kwire.error_names()[p["error_code"]] for p in big["partition_responses"]}
@@ -65,18 +64,18 @@ def changes_arrive(source, other, tag):
 
     allow(source, TRANSACTIONAL_ID, tag, LITERAL, WRITE)
     allow(source, TRANSACTIONAL_ID, tag, PREFIXED, WRITE)
-    ask(source.port, "alter_configs", 1, resources=[{
+    source.ask("alter_configs", 1, resources=[{
         "resource_type": TOPIC, "resource_name": "t",
         "configs": [{"name": "max.message.bytes", "value": tag}]}])
     poll_until(is_known, 20, other.log, every_s=0.2)
 
 
 @pytest.mark.long
-def test_beside_kafka(service, make_broker, tmp_path):
+def test_beside_kafka(service, tmp_path):
     """The brokers' user is no super user. It has only the right that Kafka asks of brokers."""
     def settings(number, port):
         return {
-            "broker.id": number, "inter.broker.listener.name": "INNER",
+            "zookeeper.connect": f"{service.hosts}/kafka", "inter.broker.listener.name": "INNER",
             "listeners": f"PLAINTEXT://127.0.0.1:{port},INNER://127.0.0.1:{free_port()}",
             "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,INNER:SASL_SSL",
             "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
@@ -93,23 +92,18 @@ def test_beside_kafka(service, make_broker, tmp_path):
         poll_until(lambda: all(kcat(b, "-L").replace("2,1", "1,2").count("isrs: 1,2") == 2
                                for b in (ours, kafka)), 30, lambda: ours.log() + kafka.log(), 0.2)
 
-    root, ports = f"{service.hosts}/kafka", (free_port(), free_port())
-    ours = make_broker(zookeeper=root, **settings(1, ports[0]))
-    kafka = Kafka(tmp_path, tmp_path / "logs", root, settings(2, ports[1]))
-    ours.port, kafka.port, kafka.address = *ports, f"127.0.0.1:{ports[1]}"
-    allow(ours, CLUSTER, "kafka-cluster", LITERAL, CLUSTER_ACTION)
-    try:
-        kafka.start()
+    with Cluster(tmp_path, ["broker"] * 2, mode=ZOOKEEPER, service=service) as c:
+        for node in c.nodes:
+            node.properties |= settings(node.id, node.port)
+        ours, kafka = c.nodes
+        allow(ours.start(), CLUSTER, "kafka-cluster", LITERAL, CLUSTER_ACTION)
+        kafka.start(KAFKA)
         kcat(ours, "-P", "-t", "t", stdin="one\n")
         wait_in_sync()
         changes_arrive(ours, kafka, "2000")
         changes_arrive(kafka, ours, "1000")
-        kafka.end()
-        assert "Controlled shutdown request returned successfully" in kafka.log(0)
-        kafka.start()
+        kafka.restart()
         wait_in_sync()
         ours.restart()  # Kafka controls and leads
         wait_in_sync()
         check_znodes(service.guest)
-    finally:
-        kafka.end(signal.SIGKILL)

@@ -12,6 +12,7 @@ import releases
 from brokers import kcat
 from harness import poll_until
 from kcat_steps import consume
+from releases import REEVE
 from znodes import plant_znodes
 
 GZIP = 1
@@ -119,14 +120,14 @@ def test_a_directory_with_batches_that_are_refused_now(make_broker, kill):
                  kwire.batch([b"v"], base=1, attributes=GZIP, count=1000, last=999,
                              data=gzip.compress(kwire.record(0, b"v", b"k0"))),
                  kwire.batch([b"v"], base=1001, data=kwire.record(-7, b"v", b"k1"))]
-    b = make_broker(binary=releases.binary(releases.V0_1), log_segment_bytes=1000,
+    b = make_broker(program=releases.V0_1, log_segment_bytes=1000,
                     log_retention_ms=-1, log_cleaner_backoff_ms=100)
     put(b, "t", [0])
     b.stop()
     segments(b, "t-0")[0].write_bytes(b"".join(unchecked))
     put(b.start(), "t", range(300))
     b.kill() if kill else b.stop()
-    b.binary = None
+    b.program = REEVE
     files = {path: path.read_bytes() for path in segments(b, "t-0")}
     said = len(b.log(0))
     b.start()

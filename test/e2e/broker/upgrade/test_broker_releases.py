@@ -64,7 +64,7 @@ def test_the_directories_of_a_release(tmp_path, commit, end):
     behind = int(time.time() - facts["time"]) - 10
     launcher = [*preloading("clock", tmp_path), f"CLOCK_BEHIND_S={behind}"]
     with contextlib.ExitStack() as stack:
-        k = kclient.Client(recorded.start(stack, tmp_path, commit, None, launcher),
+        k = kclient.Client(recorded.start(stack, tmp_path, commit, launcher=launcher),
                            clock=lambda: time.time() - behind)
         if commit == releases.V0_2:
             check_kafka_4(k, facts)

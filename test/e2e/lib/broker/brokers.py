@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real reeve-broker processes and the clients that talk to them."""
 import os
-import signal
 import subprocess
 
-import harness
 import kwire
+import releases
 import timeouts
 from harness import free_port, poll_until
+from releases import REEVE
 
-BIN = os.path.join(os.path.dirname(harness.REEVE_BIN), "reeve-broker")
+BIN = releases.binary(REEVE)
 START_S = 20
 
 
@@ -19,11 +19,12 @@ class Broker:
     It runs the coordination service inside, unless `zookeeper` names another one (host:port/path).
     """
 
-    def __init__(self, directory, zookeeper=None, binary=None, **settings):
+    def __init__(self, directory, zookeeper=None, program=REEVE, **settings):
         self.directory, self.zookeeper = str(directory), zookeeper
         self.host, self.port = "127.0.0.1", free_port()
         self.settings = settings
-        self.binary = binary  # of an earlier release
+        self.program = program  # see releases.py
+        self.stop_s = 60
         self.stderr = os.path.join(self.directory, "stderr")
         self.process = None
         self.launcher = []  # what starts it, for example in a mount namespace
@@ -38,7 +39,7 @@ class Broker:
         if self.zookeeper:
             settings["zookeeper.connect"] = self.zookeeper
         settings.update((k.replace("_", "."), v) for k, v in self.settings.items())
-        argv = [*self.launcher, self.binary or BIN,
+        argv = [*self.launcher, releases.binary(self.program),
                 "--data-dir", os.path.join(self.directory, "data")]
         for key, value in settings.items():
             argv += ["--set", f"{key}={value}"]
@@ -56,9 +57,12 @@ class Broker:
         return self.process is not None and self.process.poll() is None
 
     def stop(self):
+        self.process.terminate()
+        self.wait_stopped()
+
+    def wait_stopped(self):
         """A clean stop must succeed."""
-        self.process.send_signal(signal.SIGTERM)
-        code = self.process.wait(60)
+        code = self.process.wait(self.stop_s)
         assert code == 0, f"exit code {code}\n{self.log()}"
 
     def kill(self):

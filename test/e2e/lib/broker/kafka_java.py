@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Kafka's own Java clients and command line tools, run against a broker."""
-import contextlib
 import functools
 import os
 import re
@@ -9,32 +8,17 @@ import subprocess
 
 import harness
 from harness import free_port, poll_until
+from kafka_env import LAUNCHER
 
 RELEASE = "3.9.1"
+RELEASE_3 = RELEASE + "-server"  # with the jars of the server
 RELEASE_4 = "4.4.0"  # as a release of the functions below, it has the server, too
 RELEASES_BETWEEN = ("4.0.2", "4.1.2", "4.2.2", "4.3.2")  # only their servers
+CLUSTER_ID = "SurWGDQZREKoD2cnhL6DJQ"
 HERE = os.path.dirname(os.path.abspath(__file__))
-JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-Xmx256m",
-        "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
-CLASSES = {
-    "acls": "AclCommand", "broker-api-versions": "BrokerApiVersionsCommand",
-    "client-metrics": "ClientMetricsCommand", "cluster": "ClusterTool", "configs": "ConfigCommand",
-    "console-consumer": "consumer.ConsoleConsumer", "console-producer": "ConsoleProducer",
-    "console-share-consumer": "consumer.ConsoleShareConsumer",
-    "consumer-groups": "consumer.group.ConsumerGroupCommand",
-    "consumer-perf-test": "ConsumerPerformance", "delegation-tokens": "DelegationTokenCommand",
-    "delete-records": "DeleteRecordsCommand", "dump-log": "DumpLogSegments",
-    "e2e-latency": "EndToEndLatency", "features": "FeatureCommand", "get-offsets": "GetOffsetShell",
-    "groups": "GroupsCommand", "leader-election": "LeaderElectionCommand",
-    "log-dirs": "LogDirsCommand", "metadata-quorum": "MetadataQuorumCommand",
-    "producer-perf-test": "ProducerPerformance",
-    "reassign-partitions": "reassign.ReassignPartitionsCommand",
-    "share-consumer-perf-test": "ShareConsumerPerformance",
-    "share-groups": "consumer.group.ShareGroupCommand",
-    "streams-application-reset": "StreamsResetter", "streams-groups": "streams.StreamsGroupCommand",
-    "topics": "TopicCommand", "transactions": "TransactionsCommand",
-    "verifiable-consumer": "VerifiableConsumer", "verifiable-producer": "VerifiableProducer",
-    "verifiable-share-consumer": "VerifiableShareConsumer"}
+JAVA = ["java", *harness.JVM, "-Xmx256m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
+# For the JVMs that run as long as a test. They end with it.
+BACKGROUND_JAVA = [*LAUNCHER, *JAVA, "-XX:-PrintWarnings", "-Xms128m"]
 
 
 @functools.cache
@@ -58,7 +42,8 @@ def class_path(release=RELEASE):
 @functools.cache
 def classes(folder):
     sources = [os.path.join(HERE, "java", f) for f in os.listdir(os.path.join(HERE, "java"))]
-    subprocess.run(["javac", "-cp", class_path(), "-d", folder, *sources], check=True, timeout=120)
+    subprocess.run([*harness.JAVAC, "-cp", class_path(), "-d", folder, *sources], check=True,
+                   timeout=120)
     return folder
 
 
@@ -74,40 +59,16 @@ def java(main, *args, folder=None, timeout=200, release=RELEASE, options=()):
 
 def tool(broker, name, *args, release=RELEASE):
     """One of Kafka's command line tools, by the class that its script starts. Some need the jars
-    of the server, release=RELEASE + "-server"."""
+    of the server, release=RELEASE_3."""
     patience = ["--timeout", 60000] if "ConsumerGroup" in name else []
     return java("org.apache.kafka.tools." + name, "--bootstrap-server", broker.address, *args,
                 *patience, release=release)
 
 
-@contextlib.contextmanager
-def tools(stderr=None):
-    """Gives a function that runs a tool of CLASSES, all in one JVM. It returns the exit code and
-    the output. Each tool gets three lines as its input."""
-    def run(words):
-        print("a b c", "org.apache.kafka.tools." + CLASSES[words[0]], *words[1:], sep="\t",
-              file=jvm.stdin, flush=True)
-        out = ""
-        for line in jvm.stdout:
-            if re.fullmatch(r"exit \d+\n", line):
-                return int(line.split()[1]), out
-            out += line
-        raise AssertionError(f"{words} has ended the JVM:\n{out}")
-
-    argv = [*JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", class_path(RELEASE_4),
-            os.path.join(HERE, "java4", "Tools.java")]
-    with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=stderr,
-                          text=True) as jvm:
-        try:
-            yield run
-        finally:
-            jvm.kill()
-
-
 class Kafka:
     """Kafka's own server."""
 
-    release = RELEASE + "-server"
+    release = RELEASE_3
 
     def __init__(self, folder, logs, zookeeper, more):
         self.port = free_port()
@@ -185,7 +146,7 @@ class Kafka4(Kafka):
 
     def start(self):
         java("kafka.tools.StorageTool", "format", "--ignore-formatted", "-c", self.conf,
-             "-t", "SurWGDQZREKoD2cnhL6DJQ", release=RELEASE_4)
+             "-t", CLUSTER_ID, release=RELEASE_4)
         argv = [*JAVA, "-Xmx512m", f"-Dorg.slf4j.simpleLogger.defaultLogLevel={self.log_level}",
                 "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaRaftServer=info",
                 *os.environ.get("KAFKA_OPTS", "").split(), "-cp", class_path(RELEASE_4),

@@ -52,7 +52,7 @@ def wait_for(broker, topic, leaders, isr):
 
 def wait_in_sync(node, count):
     def is_reached():
-        return all(len(p["isrs"]) == count
-                   for t in node.metadata()["topics"] for p in t["partitions"])
+        return {len(p["isrs"])
+                for t in node.metadata()["topics"] for p in t["partitions"]} == {count}
 
     poll_until(is_reached, 30, node.log)

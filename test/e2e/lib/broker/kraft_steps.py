@@ -4,7 +4,8 @@ import re
 import shlex
 import time
 
-from kraft import KAFKA, REEVE
+from nodes import KAFKA
+from releases import REEVE
 
 NO_STREAMS = ("--feature", "streams.version=0")
 SNAPSHOTS = {"metadata.log.max.record.bytes.between.snapshots": 2000}

@@ -8,7 +8,7 @@ import signal
 import harness
 import kwire
 import netns
-import nodes
+from cluster import OWN, ZOOKEEPER, Cluster
 from harness import poll_until
 from kafka_env import LAUNCHER
 from loopdisk import LoopDisk
@@ -17,19 +17,10 @@ PATIENCE_S = 60
 TOPIC_ALREADY_EXISTS = 36
 
 
-def connect(node, timeout_s=120.0):
-    return kwire.Conn(node.port, timeout_s=timeout_s, host=node.host)
-
-
-def ask(node, name, version, values):
-    with connect(node) as conn:
-        return conn.ask(name, version, values)
-
-
 def metadata(node, topics=None):
     """Returns what a node says of these topics, or of all."""
     named = None if topics is None else [{"name": topic} for topic in topics]
-    return ask(node, "metadata", 7, {"topics": named, "allow_auto_topic_creation": 0})
+    return node.ask("metadata", 7, topics=named, allow_auto_topic_creation=False)
 
 
 def partitions(node, topics=None):
@@ -42,32 +33,29 @@ def topic_of(node):
     return f"led-by-{node.id}"
 
 
-class Machines(nodes.Cluster):
+class Machines(Cluster):
     """The nodes have both roles, or else a reeved on the bridge is their coordination service.
     With `disks`, the records and the metadata of each node are on disks that can hang."""
 
     def __init__(self, directory, properties=None, combined=True, disks=False, make_cable=None):
-        super().__init__(directory, [], {"min.insync.replicas": 2, **(properties or {})})
         self.network = netns.Network(make_cable)
-        self.reeved = None if combined else harness.Server(
+        service = None if combined else harness.Server(
             "reeve", os.path.join(directory, "reeved"),
             {"clientPortAddress": f"{self.network.net}.254", "minSessionTimeout": 1000,
              "maxSessionTimeout": 3600000, "tickTime": 500}, launcher=LAUNCHER)
+        if service:
+            service.host = service.config["clientPortAddress"]
+        super().__init__(directory, [], {"min.insync.replicas": 2, **(properties or {})},
+                         mode=OWN if combined else ZOOKEEPER, service=service)
         self.has_disks = disks
         self.disks = []
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.close()
 
     def close(self):
         for disk in self.disks:  # a process that waits for a disk cannot be killed
             disk.heal()
-        self.kill()
-        if self.reeved:
-            self.reeved.kill()
+        super().close()
+        if self.service:
+            self.service.kill()
         for disk in self.disks:
             disk.close()
         self.network.remove()
@@ -75,11 +63,11 @@ class Machines(nodes.Cluster):
     # ---- start
 
     def add_machine(self, number):
-        node = self.add("broker" if self.reeved else "broker,controller",
+        node = self.add("broker" if self.service else "broker,controller",
                         host=f"{self.network.net}.{number}")
         self.network.make_space(node, number)
         view = []
-        for key in ("log.dirs", "metadata.log.dir")[:1 if self.reeved else 2] * self.has_disks:
+        for key in ("log.dirs", "metadata.log.dir")[:1 if self.service else 2] * self.has_disks:
             path = os.path.join(node.directory, key)
             self.disks.append(LoopDisk(path, view))
             view = self.disks[-1].launcher
@@ -90,30 +78,28 @@ class Machines(nodes.Cluster):
     def build(self):
         for number in (1, 2, 3):
             self.add_machine(number)
-        if self.reeved:
-            self.reeved.host = self.reeved.config["clientPortAddress"]
-            self.reeved.start()
-            self.set({"process.roles": None, "controller.listener.names": None,
-                      "zookeeper.connect": self.reeved.hosts})
+        if self.service:
+            self.service.start()
         else:
             self.name_voters(self.nodes)
         return self
 
-    def create(self, topics, at=None):
+    def create_all(self, topics, at=None):
         """topics: {name: the ids of the replicas of each partition}."""
         def exist():
-            response = ask(at or self.nodes[0], "create_topics", 4, {"topics": [
+            response = (at or self.nodes[0]).ask("create_topics", 4, topics=[
                 {"name": name, "num_partitions": -1, "replication_factor": -1,
                  "assignments": [{"partition_index": i, "broker_ids": ids}
                                  for i, ids in enumerate(replicas)]}
-                for name, replicas in topics.items()]})
+                for name, replicas in topics.items()])
             return {t["error_code"] for t in response["topics"]} <= {0, TOPIC_ALREADY_EXISTS}
 
         poll_until(exist, PATIENCE_S, self.logs, every_s=0.1)
 
     def start_with_topics(self):
         self.start()
-        self.create({topic_of(n): [[(n.id + i - 1) % 3 + 1 for i in range(3)]] for n in self.nodes})
+        self.create_all({topic_of(n): [[(n.id + i - 1) % 3 + 1 for i in range(3)]]
+                         for n in self.nodes})
         self.settle()
         return self
 
@@ -127,7 +113,7 @@ class Machines(nodes.Cluster):
         request = {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{}]}]}
 
         def described():
-            topics = ask(self.nodes[0], "describe_quorum", 0, request)["topics"]
+            topics = self.nodes[0].ask("describe_quorum", 0, **request)["topics"]
             return [p for t in topics for p in t["partitions"] if not p["error_code"]]
 
         state = poll_until(described, PATIENCE_S, self.logs)[0]
@@ -136,7 +122,7 @@ class Machines(nodes.Cluster):
     def controlling(self):
         """Returns the ids of the broker that is the controller, and of the controllers' leader."""
         ids = {metadata(self.nodes[0], [])["controller_id"]}
-        return ids if self.reeved else ids | {self.quorum()[1]}
+        return ids if self.service else ids | {self.quorum()[1]}
 
     def ordinary_node(self):
         ids = self.controlling()
@@ -163,7 +149,7 @@ class Machines(nodes.Cluster):
                     any(len(p["isr_nodes"]) < len(p["replica_nodes"]) for p in states)):
                 return False
             if any(p["leader_id"] != p["replica_nodes"][0] for p in states):
-                ask(node, "elect_leaders", 1, {"topic_partitions": None, "timeout_ms": 5000})
+                node.ask("elect_leaders", 1, topic_partitions=None, timeout_ms=5000)
                 return False
             return True
 
@@ -183,8 +169,8 @@ class Machines(nodes.Cluster):
             self.network.drop(node, other, one_way, [node.port, other.port])
 
     def cut_from_coordination(self, node):
-        if self.reeved:
-            self.network.drop(node, self.reeved, one_way=True, ports=[self.reeved.port])
+        if self.service:
+            self.network.drop(node, self.service, one_way=True, ports=[self.service.port])
             return
         for other in self.others(node):
             self.network.drop(node, other, ports=[node.controller_port, other.controller_port])

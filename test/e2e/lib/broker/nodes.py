@@ -1,24 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real reeve-broker processes with process.roles, each with a server.properties of its own."""
+"""A node of cluster.py: one server.properties and its directories, on which any program can run."""
 import contextlib
 import json
 import os
+import pathlib
 import re
 import shutil
 import signal
 import subprocess
 
 import brokers
+import harness
 import kwire
+import releases
 from harness import free_port, poll_until
+from kafka_env import cache_dir
+from kafka_java import BACKGROUND_JAVA, RELEASE_4, class_path
 
-START_S = 30
-QUICK = {"default.replication.factor": 3, "min.insync.replicas": 2,
-         "broker.session.timeout.ms": 2000}
+KAFKA = "Kafka"
+START_S, WAIT_S = 30, 60
 
 
 class Node(brokers.Broker):
-    """`properties` is written at each start. A value of None leaves its key out."""
+    """`properties` is written at each start. A value of None leaves its key out.
+
+    A program is REEVE, a commit of releases.py, or KAFKA of `release`. A node that starts without
+    an argument runs its last program."""
+    release, new_archive = RELEASE_4, None
+    options = ()  # of reeve-broker
 
     def __init__(self, directory, node_id, roles="broker,controller", host="127.0.0.1"):
         super().__init__(directory)
@@ -42,34 +51,107 @@ class Node(brokers.Broker):
     def controller_address(self):
         return f"{self.host}:{self.controller_port}"
 
+    def without_roles(self):
+        """The least properties in ZooKeeper mode, and for --embedded."""
+        return {"broker.id": self.id, "log.dirs": self.data,
+                "listeners": f"PLAINTEXT://{self.address}"}
+
     def write_file(self):
         os.makedirs(self.directory, exist_ok=True)
         with open(self.file, "w", encoding="utf-8") as file:
             file.writelines(f"{k}={v}\n" for k, v in self.properties.items() if v is not None)
 
-    def launch(self):
+    # ---- its process
+
+    def sharing(self):
+        """An archive of loaded classes halves the cost of a start. The long tests make it."""
+        archive = cache_dir() / f"kafka-{self.release}.jsa"
+        if archive.exists():
+            return [f"-XX:SharedArchiveFile={archive}"]
+        if not harness.LONG_S or "broker" not in self.roles:
+            return []
+        self.new_archive = archive
+        return [f"-XX:ArchiveClassesAtExit={archive}.{self.port}"]
+
+    def argv(self):
+        if self.program != KAFKA:
+            return [releases.binary(self.program), *self.options]
+        option = "-Dorg.slf4j.simpleLogger."
+        return [*BACKGROUND_JAVA, "-Xmx512m", *self.sharing(), f"{option}showDateTime=true",
+                f"{option}log.kafka.server.KafkaRaftServer=info",
+                f"{option}log.kafka.server.KafkaServer=info",
+                *os.environ.get("KAFKA_OPTS", "").split(),
+                "-cp", class_path(self.release), "kafka.Kafka"]
+
+    def launch(self, program=None):
         """Starts the process with an empty log, and does not wait."""
+        assert not self.alive()
+        self.program, self.new_archive = program or self.program, None
+        if os.path.exists(self.stderr):
+            with open(self.stderr + ".earlier", "a", encoding="utf-8") as file:
+                file.write(self.log(0))
         self.write_file()
         with open(self.stderr, "wb") as log:
-            self.process = subprocess.Popen([*self.launcher, self.binary or brokers.BIN, self.file],
+            self.process = subprocess.Popen([*self.launcher, *self.argv(), self.file],
                                             stdout=log, stderr=log)
         return self
 
     def wait_ready(self):
-        text = "registered as broker" if "broker" in self.roles else "leads the controllers"
-        poll_until(lambda: text in self.log(0) or not self.alive(), START_S, self.log)
-        assert text in self.log(0), self.log()
-        if "broker" in self.roles:  # another thread opens the console, and then prints this
-            poll_until(lambda: "serves Kafka clients" in self.log(0) or not self.alive(), START_S,
+        def logs(pattern, timeout_s=START_S):
+            poll_until(lambda: re.search(pattern, self.log(0)) or not self.alive(), timeout_s,
                        self.log)
+            return re.search(pattern, self.log(0))
+
+        if self.program == KAFKA:
+            assert logs(r"(Kafka Server|\[KafkaServer id=\d+\]) started", 2 * WAIT_S), self.log()
+        elif "broker" in self.roles:
+            assert logs("registered as broker"), self.log()
+            logs("serves Kafka clients")  # another thread opens the console, and then prints this
+        else:
+            assert logs("leads the controllers"), self.log()
         return self
 
-    def start(self):
-        return self.launch().wait_ready()
+    def start(self, program=None):
+        return self.launch(program).wait_ready()
+
+    def stop(self):
+        """In ZooKeeper mode Kafka also ends well if it could not hand its partitions over."""
+        super().stop()
+        if self.program == KAFKA and "zookeeper.connect" in self.properties:
+            assert "Controlled shutdown request returned successfully" in self.log(0), self.log()
+
+    def wait_stopped(self):
+        if self.program != KAFKA:
+            super().wait_stopped()
+            return
+        assert self.process.wait(4 * WAIT_S) == 128 + signal.SIGTERM, self.log()
+        if self.new_archive:
+            with contextlib.suppress(FileNotFoundError):
+                os.replace(f"{self.new_archive}.{self.port}", self.new_archive)
+
+    def replace(self, program, kill=False):
+        if kill:
+            self.kill()
+        else:
+            self.stop()
+        return self.start(program)
+
+    def command(self, *args):
+        """Runs reeve-broker with these arguments and the node's file."""
+        self.write_file()
+        return subprocess.run([brokers.BIN, *map(str, args), self.file], text=True,
+                              capture_output=True, timeout=4 * WAIT_S, check=False)
 
     def wipe(self):
         self.kill()
         shutil.rmtree(self.data)
+
+    # ---- what it knows
+
+    def knows_leader(self):
+        folder = self.properties.get("metadata.log.dir") or self.properties["log.dirs"]
+        state = pathlib.Path(str(folder).split(",")[0], "__cluster_metadata-0", "quorum-state")
+        return state.exists() and '"leaderId":-1' not in state.read_text()
 
     def quorum(self):
         """The epoch, the leader and the voters that this node has logged last."""
@@ -85,87 +167,18 @@ class Node(brokers.Broker):
     def metadata(self):
         return json.loads(brokers.kcat(self, "-L", "-J"))
 
+    def known_brokers(self):
+        return {b["node_id"] for b in self.ask("metadata", 9, topics=[])["brokers"]}
 
-class Cluster:
-    """Nodes 1, 2, ... with the given roles. The controllers are the voters in all files."""
-    node_class = Node
+    def partitions(self):
+        """What it tells clients, by (topic, partition)."""
+        return {(t["name"], p["partition_index"]): p
+                for t in self.ask("metadata", 9, topics=None)["topics"] for p in t["partitions"]}
 
-    def __init__(self, directory, roles=("broker,controller",) * 3, properties=None):
-        self.directory = directory
-        self.common = properties or {}
-        self.nodes = []
-        for role in roles:
-            self.add(role)
-        self.name_voters(self.controllers)
+    def folders(self, pattern):
+        return [f for d in str(self.properties["log.dirs"]).split(",")
+                for f in pathlib.Path(d).glob(pattern)]
 
-    def add(self, roles="broker,controller", node_id=None, host="127.0.0.1"):
-        node_id = len(self.nodes) + 1 if node_id is None else node_id
-        folder = os.path.join(self.directory, f"node{node_id}")
-        self.nodes.append(self.node_class(folder, node_id, roles, host))
-        self.nodes[-1].properties.update(self.common)
-        return self.nodes[-1]
-
-    @property
-    def controllers(self):
-        return [n for n in self.nodes if "controller" in n.roles]
-
-    def name_voters(self, voters):
-        self.set({"controller.quorum.voters":
-                  ",".join(f"{n.id}@{n.controller_address}" for n in voters)})
-
-    def name_bootstrap_servers(self, servers):
-        self.set({"controller.quorum.voters": None,
-                  "controller.quorum.bootstrap.servers":
-                  ",".join(n.controller_address for n in servers)})
-
-    def set(self, properties):
-        self.common = {**self.common, **properties}
-        for node in self.nodes:
-            node.properties.update(properties)
-
-    def start(self, nodes=None):
-        for node in [n.launch() for n in nodes or self.nodes]:
-            node.wait_ready()
-        return self
-
-    def leader(self):
-        """Waits until the running controllers agree on a leader that runs."""
-        def agreed():
-            running = [n for n in self.controllers if n.alive()]
-            views = {n.quorum()[:2] for n in running}
-            return [n for n in running if len(views) == 1 and n.id == n.quorum()[1]]
-
-        return poll_until(agreed, START_S, self.logs)[0]
-
-    def wait_brokers_known(self):
-        """Waits until each broker lists all brokers. Their listeners must have no login."""
-        def knows_all(node):
-            with kwire.Conn(node.port, host=node.host) as conn:
-                return len(conn.ask("metadata", 1, {"topics": []})["brokers"]) == len(wanted)
-
-        wanted = [n for n in self.nodes if "broker" in n.roles]
-        poll_until(lambda: all(map(knows_all, wanted)), START_S, self.logs)
-        return self
-
-    def logs(self):
-        return "\n".join(f"node {n.id}:\n{n.log(3000)}" for n in self.nodes if n.process)
-
-    def stop(self):
-        running = [n for n in self.nodes if n.alive()]
-        for node in running:
-            node.process.send_signal(signal.SIGTERM)
-        assert [n.process.wait(60) for n in running] == [0] * len(running), self.logs()
-
-    def kill(self):
-        for node in self.nodes:
-            node.kill()
-
-
-@contextlib.contextmanager
-def cluster(directory, *args, **options):
-    """A cluster that is not started yet. Its processes end with the block."""
-    made = Cluster(directory, *args, **options)
-    try:
-        yield made
-    finally:
-        made.kill()
+    def replica(self, topic, partition):
+        (folder,) = self.folders(f"{topic}-{partition}")
+        return b"".join(f.read_bytes() for f in sorted(folder.glob("*.log")))

@@ -18,7 +18,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 import browser
 import kwire
-import nodes
+from cluster import Cluster
 from harness import free_port, poll_until
 
 
@@ -117,7 +117,7 @@ class Scene:
 def staged(page, directory, roles, properties=None, prepare=lambda cluster: None):
     """A running cluster, whose first node has the console that the browser `page` shows."""
     with contextlib.ExitStack() as stack:
-        cluster = stack.enter_context(nodes.cluster(directory, roles, {
+        cluster = stack.enter_context(Cluster(directory, roles, {
             "console.listener": "off", "group.initial.rebalance.delay.ms": 0,
             "offsets.topic.num.partitions": 1, "offsets.topic.replication.factor": 1,
             "transaction.state.log.num.partitions": 1, "transaction.state.log.min.isr": 1,

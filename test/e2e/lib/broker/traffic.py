@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""java4/Traffic.java on a cluster of kraft.py, for a `with` statement."""
+"""java4/Traffic.java on a cluster of cluster.py, for a `with` statement."""
 import os
 import re
 import subprocess
 from collections import Counter
 
 import kafka_java
-import kraft
 import timeouts
-from kafka_java import RELEASE_4
+from kafka_java import BACKGROUND_JAVA, RELEASE_4
 
 GROUP = 32
 SHARE = {"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
@@ -33,8 +32,8 @@ class Traffic:
                 "resource_type": GROUP, "resource_name": "share",
                 "configs": [{"name": k, "value": v} for k, v in SHARE.items()]}])["responses"]
             assert answer["error_code"] == 0, answer
-        argv = [*kraft.JAVA, "-Dorg.slf4j.simpleLogger.showDateTime=true",
-                "-Dbootstrap.servers=" + ",".join(n.address for n in c.brokers),
+        argv = [*BACKGROUND_JAVA, "-Dorg.slf4j.simpleLogger.showDateTime=true",
+                "-Dbootstrap.servers=" + c.addresses,
                 "-cp", kafka_java.class_path(RELEASE_4),
                 os.path.join(kafka_java.HERE, "java4", "Traffic.java"), *self.readers]
         with open(self.out, "wb") as out, open(self.err, "wb") as err:
