@@ -84,7 +84,7 @@ def test_connect_copies_a_file_while_brokers_are_killed(tmp_path):
     with Cluster(tmp_path, properties={**SETTINGS, "min.insync.replicas": 2}) as c:
         create(c.start().nodes[0], "t", 3)
         with program(tmp_path, "cli.ConnectDistributed", {
-                **WORKER, "bootstrap.servers": ",".join(n.address for n in c.nodes),
+                **WORKER, "bootstrap.servers": c.addresses,
                 "listeners": url, "group.id": "workers", "consumer.group.protocol": "consumer",
                 "key.converter": strings, "value.converter": strings,
                 **{f"{x}.storage.topic": x for x in ("config", "offset", "status")}}) as wait:

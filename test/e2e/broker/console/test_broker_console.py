@@ -10,6 +10,7 @@ import urllib.parse
 
 import kwire
 import pytest
+from administer import acl_entry
 from brokers import Broker, kcat
 from certificates import Authority
 from cluster import Cluster
@@ -183,8 +184,7 @@ def test_a_port_in_use_and_a_stop_with_operations_in_flight(plain, make_broker):
 
 def allow(conn, user, kind, name, operation, host="*"):
     response = conn.ask("create_acls", 1, {"creations": [
-        {"resource_type": kind, "resource_name": name, "resource_pattern_type": 3,
-         "principal": f"User:{user}", "host": host, "operation": operation, "permission_type": 3}]})
+        acl_entry(kind, name, f"User:{user}", operation, 3, host=host)]})
     assert response["results"][0]["error_code"] == 0
 
 

@@ -10,6 +10,7 @@ import urllib.parse
 import page_steps
 import pytest
 import releases
+from administer import placed_topic
 from console_client import Browser
 from harness import poll_until
 from page_steps import (
@@ -310,10 +311,8 @@ def samples_of(scene, n, step=lambda: None):
 def test_the_plots_have_all_brokers_or_say_which_they_lack(page, tmp_path):
     with staged(page, tmp_path, ["broker,controller", "broker"], SETTINGS, add_listener) as scene:
         other, scene.admin = scene.cluster.nodes[1], api(scene)
-        scene.ask("create_topics", 5, {"timeout_ms": 30000, "topics": [{
-            "name": "far", "num_partitions": -1, "replication_factor": -1,
-            "assignments": [{"partition_index": 0, "broker_ids": [2]}]}]},
-            lambda r: r["topics"][0])
+        scene.ask("create_topics", 5, {"timeout_ms": 30000, "topics": [placed_topic("far", [[2]])]},
+                  lambda r: r["topics"][0])
         log_in(page, "admin")
         busy = samples_of(scene, 8, lambda: scene.write("far", [b"job"] * 20))
         assert any(s[1] > 0 and s[6] > 0 and s[8] == 0 for s in busy), busy

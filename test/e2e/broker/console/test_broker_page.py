@@ -8,6 +8,7 @@ import harness
 import kwire
 import page_steps
 import pytest
+from administer import acl_entry, placed_topic
 from page_steps import ENTER, ESCAPE, EVIL, column, fill, go, log_in, look, see, text_of
 from scene import staged
 
@@ -179,10 +180,8 @@ def test_a_user_sees_what_her_acls_allow(scene, page):
     scene.create(["anns", "secrets"])
     scene.write("anns", [b"for ann"])
     scene.commit("hidden", "secrets", 0)
-    scene.ask("create_acls", 1, {"creations": [
-        {"resource_type": TOPIC, "resource_name": "anns", "resource_pattern_type": 3, "host": "*",
-         "principal": "User:ann", "operation": READ, "permission_type": ALLOW}]},
-        lambda r: r["results"][0])
+    rule = acl_entry(TOPIC, "anns", "User:ann", READ, ALLOW)
+    scene.ask("create_acls", 1, {"creations": [rule]}, lambda r: r["results"][0])
     go(page, "#/topics")
     see(page, "secrets")
     page.press("admin · log out")
@@ -222,9 +221,8 @@ def throttle(scene, kind, name, key, value):
 
 @pytest.mark.long
 def test_a_reassignment_shows_its_progress_and_what_stops_it(scene, page):
-    scene.ask("create_topics", 5, {"timeout_ms": 30000, "topics": [{
-        "name": "moving", "num_partitions": -1, "replication_factor": -1,
-        "assignments": [{"partition_index": 0, "broker_ids": [1]}]}]}, lambda r: r["topics"][0])
+    scene.ask("create_topics", 5, {"timeout_ms": 30000, "topics": [
+        placed_topic("moving", [[1]])]}, lambda r: r["topics"][0])
     for _ in range(20):
         scene.write("moving", [b"x" * 200000])
     throttle(scene, TOPIC, "moving", "replicas", "0:1")

@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 import kwire
 import page_steps
 import pytest
+from administer import acl_entry
 from console_client import Browser
 from harness import poll_until
 from kshell import Shell
@@ -196,10 +197,8 @@ def test_a_copy_needs_the_rights_to_read_and_to_write(scene, sh):
     for name, operation in ("readable", 3), ("writable", 4):
         scene.create([name])
         scene.write(name, [name.encode()])
-        scene.ask("create_acls", 1, {"creations": [
-            {"resource_type": topic, "resource_name": name, "resource_pattern_type": literal,
-             "host": "*", "principal": "User:ann", "operation": operation,
-             "permission_type": allow}]}, lambda r: r["results"][0])
+        rule = acl_entry(topic, name, "User:ann", operation, allow, literal)
+        scene.ask("create_acls", 1, {"creations": [rule]}, lambda r: r["results"][0])
     ann = Browser(urlsplit(scene.url).port).log_in(user="ann", password="secret")
 
     def copy(source, target):

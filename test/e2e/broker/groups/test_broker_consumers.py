@@ -16,6 +16,7 @@ import kafka_env
 import kafka_java
 import pytest
 import secured
+from administer import acl_entry
 from answers import player
 from cases_consumers import Classic, Member
 from cluster import Cluster
@@ -130,7 +131,7 @@ def test_librdkafka_members_change_their_protocol(tmp_path, client):
         with player(c.start().nodes[0].port) as p:
             p.quiet("create_topics", 4, timeout_ms=30000,
                     topics=[{"name": "t", "num_partitions": 6, "replication_factor": 3}])
-        group = Librdkafka(client, ",".join(n.address for n in c.nodes))
+        group = Librdkafka(client, c.addresses)
         for _ in range(2):  # the second assignment has the data of the sticky assignor
             group.add("t", classic)
             group.settle(c.logs)
@@ -156,9 +157,8 @@ def test_members_get_only_topics_that_they_may_describe(make_broker):
         cases_consumers.prepare(p, "x-open", 1)
         p.topic("x-secret", 2)
         Member(p, "x-secret", "early").join()
-        p.quiet("create_acls", 2, creations=[{
-            "resource_type": topic, "resource_name": "x-secret", "resource_pattern_type": literal,
-            "principal": "User:*", "host": "*", "operation": describe, "permission_type": deny}])
+        p.quiet("create_acls", 2, creations=[
+            acl_entry(topic, "x-secret", "User:*", describe, deny, literal)])
         p.until(lambda a: a["groups"][0]["error_code"] == denied, "consumer_group_describe", 1,
                 group_ids=["x-secret"])
         assert Member(p, "x-secret", "late").join()["error_code"] == denied

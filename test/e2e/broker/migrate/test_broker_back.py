@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import time
 
+import administer
 import kwire
 import pytest
 from brokers import BIN, kcat
@@ -287,8 +288,7 @@ def test_a_cluster_that_began_here_goes_to_kafka_with_a_reassignment(tmp_path):
         throttle = (CONFIGS, "--alter", "--broker", 3)
         c.tool(*throttle, "--add-config", "follower.replication.throttled.rate=1")
         before = state(c, ["first"])
-        c.nodes[0].ask("alter_partition_reassignments", 0, timeout_ms=30000, topics=[
-            {"name": "moving", "partitions": [{"partition_index": 0, "replicas": [3]}]}])
+        administer.reassign(c.nodes[0].port, "moving", [3])
         poll_until(lambda: 3 in c.nodes[0].partitions()["moving", 0]["replica_nodes"], 30, c.logs)
         c.stop()
         go_back(c.nodes, "--release", "4.4")

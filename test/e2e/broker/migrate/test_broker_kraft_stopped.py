@@ -6,9 +6,11 @@ import pathlib
 import shutil
 import time
 
+import administer
 import features
 import kwire
 import pytest
+from administer import acl_entry
 from brokers import kcat
 from cluster import KRAFT, Cluster
 from harness import freeze
@@ -70,9 +72,7 @@ def describe(node):
 
 def add_entities(node):
     node.ask("create_acls", 1, creations=[
-        {"resource_type": 3, "resource_name": "app-", "resource_pattern_type": pattern,
-         "principal": "User:eve", "host": "*", "operation": 3, "permission_type": 2}
-        for pattern in (3, 4)])
+        acl_entry(3, "app-", "User:eve", 3, 2, pattern) for pattern in (3, 4)])
     node.ask("alter_client_quotas", 0, entries=[
         {"entity": [{"entity_type": kind, "entity_name": name} for kind, name in entity],
          "ops": [{"key": "request_percentage", "value": 50.5}]}
@@ -227,8 +227,7 @@ def test_a_replica_that_has_lost_records_does_not_lead(tmp_path):
         kcat(leader, "-P", "-t", "t", stdin="a\nb")
         kcat(leader, "-P", "-t", "moving", stdin="x")
         freeze(follower.process.pid)
-        leader.ask("alter_partition_reassignments", 0, timeout_ms=9000, topics=[
-            {"name": "moving", "partitions": [{"partition_index": 0, "replicas": [3]}]}])
+        administer.reassign(leader.port, "moving", [3])
         c.kill()
 
         # The leader has lost its records in a crash, and has then stopped cleanly, unregistered.

@@ -12,6 +12,7 @@ import features
 import kshell
 import kwire
 import pytest
+import znodes
 from brokers import kcat
 from cluster import Cluster
 from harness import poll_until
@@ -167,10 +168,8 @@ def test_the_settings_of_groups_have_limits_and_leave_nothing_behind(make_server
     assert alter_groups(b.port, ["g", "0", "1"], None) == ["NONE"] * 3
     assert alter_groups(b.port, ["1"], None) == ["NONE"]
     assert alter_groups(b.port, ["g"], "earliest") == ["NONE"]
-    with closing(KazooClient(zk.hosts)) as client:
-        client.start()
+    with znodes.session(zk.hosts) as client:
         assert client.exists("/config/groups").numChildren == 19999
-        client.stop()
 
 
 def test_topics_without_an_id_or_partitions(make_server, make_broker):
@@ -188,11 +187,9 @@ def test_topics_without_an_id_or_partitions(make_server, make_broker):
     highest, names = features.in_force(b.port), [f"t{i:03}" for i in range(200)]
     assert features.update(b.port, dict.fromkeys(highest, 0), features.DOWNGRADE) is None
     assert last_versions() == [13, 10, 10, 6]
-    with closing(KazooClient(zk.hosts)) as client:
-        client.start()
+    with znodes.session(zk.hosts) as client:
         for name in names:
             client.create(f"/brokers/topics/{name}", b'{"version":1,"partitions":{}}')
-        client.stop()
     poll_until(lambda: listed() == names, 30, b.log)
     assert last_versions() == [12, 9, 9, 5]
     with pytest.raises(kwire.Closed):  # so the producer asks for the versions again

@@ -5,9 +5,9 @@ import pathlib
 import subprocess
 
 import kshell
-import kwire
 import pytest
 import timeouts
+from administer import reassign
 from cluster import Cluster
 from harness import poll_until
 
@@ -59,9 +59,7 @@ class Site:
         return self.shell.json("topic", "describe", topic)["topics"][0]["partitions"][0]
 
     def move(self, topic, replicas):
-        with kwire.Conn(self.nodes[0].port) as conn:
-            conn.ask("alter_partition_reassignments", 0, {"timeout_ms": 30000, "topics": [
-                {"name": topic, "partitions": [{"partition_index": 0, "replicas": replicas}]}]})
+        reassign(self.nodes[0].port, topic, replicas)
         poll_until(lambda: replicas == [n.id for n in self.nodes
                                         if pathlib.Path(n.data, f"{topic}-0").exists()]
                    == self.partition(topic)["replicas"], 30, self.cluster.logs)

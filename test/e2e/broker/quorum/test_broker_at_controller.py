@@ -7,11 +7,13 @@ from administer import (
     BROKER,
     GROUP,
     TOPIC,
+    acl_entry,
     ask,
     configure,
     create,
     error,
     partitions,
+    reassign,
     settings,
 )
 from cluster import Cluster
@@ -32,13 +34,7 @@ OF_TOPIC, OF_GROUP, OF_CLUSTER, LITERAL, PREFIXED = 2, 3, 4, 3, 4
 def reserve(port, resource, name, pattern=LITERAL):
     """Allows all to another user, and so nothing to this one."""
     return error(port, "create_acls", 1, creations=[
-        {"resource_type": resource, "resource_name": name, "resource_pattern_type": pattern,
-         "principal": "User:ann", "host": "*", "operation": 2, "permission_type": 3}])
-
-
-def reassign(port, replicas):
-    return error(port, "alter_partition_reassignments", 0, timeout_ms=20000, topics=[
-        {"name": "t", "partitions": [{"partition_index": 0, "replicas": replicas}]}])
+        acl_entry(resource, name, "User:ann", 2, 3, pattern)])
 
 
 def moves(port):
@@ -85,18 +81,18 @@ def test_partitions_are_moved_with_and_without_brokers(tmp_path):
         port, (one, two) = c.start().nodes[0].controller_port, c.nodes[1:]
         poll_until(lambda: len(ask(one.port, "metadata", 9, topics=[])["brokers"]) == 2)
         create(one.port, "t", [one.id, two.id])
-        assert reassign(port, [two.id, one.id]) == "NONE"
+        assert reassign(port, "t", [two.id, one.id]) == "NONE"
         assert error(port, "elect_leaders", 2, timeout_ms=20000, topic_partitions=None) == "NONE"
         poll_until(lambda: partitions(one.port, "t")[0]["leader_id"] == two.id)
-        assert reassign(port, [two.id]) == "NONE"
+        assert reassign(port, "t", [two.id]) == "NONE"
         poll_until(lambda: not moves(port))
 
         one.stop()
         two.stop()
         assert configure(port, TOPIC, "t", "retention.ms", "12345") == "NONE"
-        assert (reassign(port, [one.id]), moves(port)) == ("NONE", [([one.id], [two.id])])
-        assert (reassign(port, None), moves(port)) == ("NONE", [])
-        assert reassign(port, [one.id]) == "NONE"
+        assert (reassign(port, "t", [one.id]), moves(port)) == ("NONE", [([one.id], [two.id])])
+        assert (reassign(port, "t", None), moves(port)) == ("NONE", [])
+        assert reassign(port, "t", [one.id]) == "NONE"
         c.start([one, two])
         poll_until(lambda: partitions(one.port, "t")[0]["replica_nodes"] == [one.id], 30, c.logs)
         assert settings(one.port, TOPIC, "t")["retention.ms"] == "12345"
@@ -118,7 +114,7 @@ def test_each_request_needs_its_acl(tmp_path):
         assert settings(port, TOPIC, "closed")
 
         assert reserve(port, OF_CLUSTER, "kafka-cluster") == "NONE"
-        assert {reserve(port, OF_TOPIC, "t"), reassign(port, [1]),
+        assert {reserve(port, OF_TOPIC, "t"), reassign(port, "t", [1]),
                 configure(port, BROKER, 1, "message.max.bytes", "1"),
                 error(port, "describe_acls", 2, **ANY_ACL),
                 error(port, "delete_acls", 2, filters=[ANY_ACL]),

@@ -65,7 +65,7 @@ def test_kafkas_tools_replace_the_leader_while_clients_go_on(tmp_path):
         to_broker = ["--bootstrap-server", other.address]
         to_controller = ["--bootstrap-controller", other.controller_address]
         cluster_id = ask(other.port, "describe_cluster")["cluster_id"]
-        with Stream(tmp_path, ",".join(n.address for n in c.nodes)) as stream:
+        with Stream(tmp_path, c.addresses) as stream:
             stream.flows()
             new = c.add("controller")
             format_to_join(new, cluster_id)

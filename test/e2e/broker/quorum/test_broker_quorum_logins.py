@@ -12,6 +12,7 @@ import kdc
 import kerberos_login
 import kwire
 import pytest
+from administer import acl_entry
 from certificates import Authority
 from cluster import Cluster
 from harness import free_port, long, poll_until
@@ -85,9 +86,7 @@ def with_scram(conn, user, password=None):
 
 def add_acl(conn, operation, permission=ALLOW, user="alice", host="*"):
     response = conn.ask("create_acls", 1, {"creations": [
-        {"resource_type": 4, "resource_name": "kafka-cluster", "resource_pattern_type": 3,
-         "principal": "User:" + user, "host": host, "operation": operation,
-         "permission_type": permission}]})
+        acl_entry(4, "kafka-cluster", "User:" + user, operation, permission, host=host)]})
     assert response["results"][0]["error_code"] == 0
 
 

@@ -63,7 +63,7 @@ def test_clients_go_on_through_restarts_and_a_cut_off_leader(tmp_path, network, 
     cluster.start()
     for node in cluster.nodes:
         assert open_ports(node) == {node.port, node.controller_port, 9180}  # with the console
-    with Stream(tmp_path, ",".join(n.address for n in cluster.nodes)) as stream:
+    with Stream(tmp_path, cluster.addresses) as stream:
         stream.flows()
         for node in cluster.nodes:
             stream.send()

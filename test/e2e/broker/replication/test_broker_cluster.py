@@ -4,9 +4,8 @@ import json
 import os
 import subprocess
 
-import kwire
 import pytest
-from administer import first_code
+from administer import BROKER, configure, first_code
 from brokers import kcat
 from harness import poll_until
 from kafka_java import RELEASE, tool
@@ -182,11 +181,7 @@ def test_unclean_elections_are_allowed_at_run_time(c):
     second.stop()
     first.start()
     wait_for(first, "t", [-1], [2])
-    with kwire.Conn(first.port) as conn:
-        answer = conn.ask("incremental_alter_configs", 0, {"resources": [{
-            "resource_type": 4, "resource_name": "",
-            "configs": [{"name": "unclean.leader.election.enable", "value": "true"}]}]})
-    assert answer["responses"][0]["error_code"] == 0
+    assert configure(first.port, BROKER, "", "unclean.leader.election.enable", "true") == "NONE"
     wait_for(first, "t", [1], [1])
     assert everything(first, "t") == sorted(lines)
 

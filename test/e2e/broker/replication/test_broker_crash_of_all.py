@@ -18,7 +18,7 @@ WAIT = ("--timeout", "60s")
 def begin(cluster):
     """Starts the cluster, and writes the record "a" to the topic t."""
     cluster.start().wait_brokers_known()
-    shell = Shell(",".join(n.address for n in cluster.nodes if "broker" in n.roles))
+    shell = Shell(cluster.addresses)
     shell.ok("topic", "create", "t")
     settle(shell)
     shell.ok("produce", "t", input="a\n")

@@ -3,6 +3,7 @@
 import os
 import signal
 
+import administer
 import harness
 import kwire
 import pytest
@@ -47,8 +48,7 @@ def create(shell, topic, assignment, record="old"):
 
 
 def reassign(broker, topic, replicas):
-    broker.ask("alter_partition_reassignments", 0, timeout_ms=30000, topics=[
-        {"name": topic, "partitions": [{"partition_index": 0, "replicas": replicas}]}])
+    administer.reassign(broker.port, topic, replicas)
     poll_until(lambda: partitions(broker, topic)[0]["replica_nodes"] == replicas, 30, broker.log)
 
 

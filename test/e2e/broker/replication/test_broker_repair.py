@@ -5,7 +5,6 @@ import pathlib
 import shutil
 import signal
 
-import kwire
 import pytest
 import timeouts
 import znodes
@@ -86,9 +85,8 @@ def test_the_last_replica_loses_records(c, mishap):
 
 
 def leaders_and_eligible(broker):
-    with kwire.Conn(broker.port) as conn:
-        found = conn.ask("describe_topic_partitions", 0,
-                         {"topics": [{"name": "t"}], "response_partition_limit": 10})
+    found = broker.ask("describe_topic_partitions", 0, topics=[{"name": "t"}],
+                       response_partition_limit=10)
     return {(p["leader_id"], *p["eligible_leader_replicas"])
             for p in found["topics"][0]["partitions"]}
 

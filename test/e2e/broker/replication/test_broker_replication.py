@@ -4,6 +4,7 @@ import time
 
 import kwire
 import pytest
+from administer import placed_topic, reassign
 from brokers import kcat
 from harness import poll_until
 from kcat_steps import wait_for
@@ -40,10 +41,8 @@ class Session:
 
 
 def create(broker, assignments):
-    answer = kwire.Conn(broker.port).ask("create_topics", 5, {"timeout_ms": 30000, "topics": [{
-        "name": "t", "num_partitions": -1, "replication_factor": -1,
-        "assignments": [{"partition_index": i, "broker_ids": ids}
-                        for i, ids in enumerate(assignments)]}]})
+    answer = kwire.Conn(broker.port).ask("create_topics", 5, {"timeout_ms": 30000, "topics": [
+        placed_topic("t", assignments)]})
     assert answer["topics"][0]["error_code"] == 0
 
 
@@ -120,8 +119,6 @@ def test_a_throttle_slows_a_reassignment(racks, side, number):
     assert configure(throttled, BROKER, str(number), key + "rate", "250000") == 0
     assert configure(throttled, TOPIC, "t", key + "replicas", f"0:{number}") == 0
     begin = time.monotonic()
-    kwire.Conn(first.port).ask("alter_partition_reassignments", 0, {
-        "timeout_ms": 30000,
-        "topics": [{"name": "t", "partitions": [{"partition_index": 0, "replicas": [1, 2]}]}]})
+    reassign(first.port, "t", [1, 2])
     wait_for(first, "t", [1], [1, 2])
     assert time.monotonic() - begin > 2.5  # 1 MB, of which the last answer waits for nothing

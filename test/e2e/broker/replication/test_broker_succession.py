@@ -4,6 +4,7 @@ import socket
 
 import kclient
 import kwire
+from administer import placed_topic
 from brokers import kcat
 from cluster import Cluster
 from harness import poll_until
@@ -41,9 +42,8 @@ def test_the_election_of_a_failed_broker_is_refused_at_once(tmp_path):
         dead, other = (n for n in c.nodes if n is not live)
         with kwire.Conn(live.port) as conn:
             poll_until(lambda: len(live.metadata()["brokers"]) == 3, 20, c.logs)
-            conn.ask("create_topics", 5, {"timeout_ms": 20000, "topics": [{
-                "name": "t", "num_partitions": -1, "replication_factor": -1, "assignments": [
-                    {"partition_index": 0, "broker_ids": [dead.id, live.id, other.id]}]}]})
+            conn.ask("create_topics", 5, {"timeout_ms": 20000, "topics": [
+                placed_topic("t", [[dead.id, live.id, other.id]])]})
             dead.kill()
             wait_successor(live, dead, "t")
             response = conn.ask("elect_leaders", 2, {"topic_partitions": None, "timeout_ms": 2000})
@@ -62,9 +62,8 @@ def test_a_share_consumer_is_told_that_a_failed_broker_has_gone(tmp_path):
                 answer = conn.ask("metadata", 9, {"topics": [{"name": topic}]})
                 return dead.id in [b["node_id"] for b in answer["brokers"]]
 
-            conn.ask("create_topics", 5, {"timeout_ms": 20000, "topics": [{
-                "name": name, "num_partitions": -1, "replication_factor": -1,
-                "assignments": [{"partition_index": 0, "broker_ids": ids}]}
+            conn.ask("create_topics", 5, {"timeout_ms": 20000, "topics": [
+                placed_topic(name, [ids])
                 for name, ids in (("two", [dead.id, live.id]), ("one", [dead.id]))]})
             dead.kill()
             poll_until(lambda: f"broker {dead.id} gives up" in live.log(0), 30, c.logs)

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import kwire
 import pytest
+from administer import placed_topic
 from brokers import Broker, kcat
 from certificates import Authority, in_one_line, name_of
 from cluster import Cluster
@@ -255,8 +256,7 @@ def test_nodes_move_to_another_issuer(tmp_path, ca):
         with kwire.Conn(one.port) as conn:
             poll_until(lambda: len(one.metadata()["brokers"]) == 2, 10, c.logs)
             made = conn.ask("create_topics", 4, {"timeout_ms": 30000, "topics": [
-                {"name": "t", "num_partitions": -1, "replication_factor": -1,
-                 "assignments": [{"partition_index": 0, "broker_ids": [2, 1]}]}]})
+                placed_topic("t", [[2, 1]])]})
             assert made["topics"][0]["error_code"] == 0
         kcat(two, "-P", "-t", "t", "-X", "acks=all", stdin="hello\n")
         two.stop()

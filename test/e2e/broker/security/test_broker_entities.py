@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from administer import acl_entry
 from harness import poll_until
 from kwire import Conn
 
@@ -20,8 +21,7 @@ def cluster(on_service):
 
 
 def creation(principal, topic="t"):
-    return {"resource_type": TOPIC, "resource_name": topic, "resource_pattern_type": LITERAL,
-            "principal": principal, "host": "*", "operation": READ, "permission_type": ALLOW}
+    return acl_entry(TOPIC, topic, principal, READ, ALLOW)
 
 
 def deletion(principal):

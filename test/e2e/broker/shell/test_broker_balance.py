@@ -8,6 +8,7 @@ import signal
 
 import kwire
 import pytest
+from administer import acl_entry
 from balancing import (
     CRAWL,
     RATE,
@@ -243,8 +244,7 @@ def test_a_drain_fails_if_a_topic_is_hidden_from_its_user(tmp_path):
         create(shell, "secret", "1")
         with kwire.Conn(alone.nodes[0].port) as conn:
             conn.ask("create_acls", 1, {"creations": [  # only another user may read the topic
-                {"resource_type": 2, "resource_name": "secret", "resource_pattern_type": 3,
-                 "principal": "User:other", "host": "*", "operation": 3, "permission_type": 3}]})
+                acl_entry(2, "secret", "User:other", 3, 3)]})
         poll_until(lambda: not layout(shell), 30)
         assert "topic secret may still have replicas" in shell.fails(NO, "drain", 1, "--yes")
 

@@ -12,6 +12,7 @@ import brokers
 import harness
 import kwire
 import pytest
+from administer import acl_entry, placed_topic
 from answers import player
 from cases_records import data
 from cases_share_groups import Member
@@ -336,9 +337,7 @@ def test_batches_old_versions_and_lost_requests(front):
 
 def test_hidden_topics_leave_the_others_visible(make_broker):
     def deny(resource_type, name):
-        p.quiet("create_acls", 2, creations=[{
-            "resource_type": resource_type, "resource_name": name, "resource_pattern_type": 3,
-            "principal": "User:*", "host": "*", "operation": 2, "permission_type": 2}])
+        p.quiet("create_acls", 2, creations=[acl_entry(resource_type, name, "User:*", 2, 2)])
 
     b = make_broker(authorizer_class_name="kafka.security.authorizer.AclAuthorizer",
                     allow_everyone_if_no_acl_found="true", **SETTINGS)
@@ -450,9 +449,7 @@ def test_what_a_stopped_broker_has_is_unknown(tmp_path):
         sh = Shell(first.address)
         with player(first.port) as p, player(second.port) as q:
             p.until(lambda a: len(a["brokers"]) == 2, "metadata", 9, topics=[])
-            p.quiet("create_topics", 4, timeout_ms=30000, topics=[
-                {"name": "t", "num_partitions": -1, "replication_factor": -1, "assignments": [
-                    {"partition_index": i, "broker_ids": [i + 1]} for i in range(2)]}])
+            p.quiet("create_topics", 4, timeout_ms=30000, topics=[placed_topic("t", [[1], [2]])])
             produce(p, "t", batch([b""] * 10))
             produce(q, "t", batch([b""] * 10), 1)
             near, far = sorted("ab", key=lambda name: find(p, name))

@@ -4,6 +4,7 @@ import contextlib
 import time
 
 import pytest
+from administer import acl_entry
 from cluster import Cluster
 from harness import poll_until
 from kshell import Shell
@@ -115,10 +116,8 @@ def test_without_the_right_to_read_the_time_is_a_lower_bound(scene, sh):
         scene.write(topic, [b""], time=ago(age))
         scene.commit("watched", topic, 0)
     topic, literal, describing, allow = 2, 3, 8, 3
-    scene.ask("create_acls", 1, {"creations": [
-        {"resource_type": topic, "resource_name": "closed", "resource_pattern_type": literal,
-         "host": "*", "principal": "User:*", "operation": describing, "permission_type": allow}]},
-        lambda r: r["results"][0])
+    rule = acl_entry(topic, "closed", "User:*", describing, allow, literal)
+    scene.ask("create_acls", 1, {"creations": [rule]}, lambda r: r["results"][0])
     poll_until(lambda: describe(sh, "watched")["lag_ms_error"], 30, "the ACL")
     g = describe(sh, "watched")
     assert (g["lag"], g["lag_is_partial"], hours(g)) == (2, False, 2)

@@ -30,8 +30,7 @@ class Site(Shell):
         self.server = server
 
     def ask(self, name, version, **values):
-        with kwire.Conn(self.server.port) as conn:
-            return conn.ask(name, version, values)
+        return kwire.ask(self.server.port, name, version, **values)
 
     def topic(self, partitions=1, replicas=1, settings=None):
         name = f"records-{next(NUMBERS)}"

@@ -130,7 +130,7 @@ def test_kafkas_tools_and_kills(tmp_path):
         for node in cluster.nodes:
             node.properties["log.dirs"] = ",".join(dirs[node])
         first = cluster.start().nodes[0]
-        with Stream(tmp_path, ",".join(n.address for n in cluster.nodes)) as stream:
+        with Stream(tmp_path, cluster.addresses) as stream:
             stream.flows()
             write_plan(1)  # a third of these replicas does not exist yet
             reassign("--execute", "--replica-alter-log-dirs-throttle", 100000)

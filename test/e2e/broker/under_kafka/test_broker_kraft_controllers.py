@@ -7,6 +7,7 @@ import shutil
 import signal
 
 import pytest
+from administer import placed_topic
 from cluster import KRAFT, Cluster
 from harness import poll_until
 from kafka_java import CLUSTER_ID, RELEASE_3, RELEASE_4
@@ -163,9 +164,8 @@ def test_a_large_snapshot_replaces_the_metadata_of_a_running_broker(tmp_path):
 
         broker.process.send_signal(signal.SIGSTOP)
         for i in range(100):
-            (made,) = controller.ask("create_topics", 7, timeout_ms=60000, topics=[{
-                "name": f"t{i}", "num_partitions": -1, "replication_factor": -1, "assignments": [
-                    {"partition_index": p, "broker_ids": [9]} for p in range(1000)]}])["topics"]
+            (made,) = controller.ask("create_topics", 7, timeout_ms=60000, topics=[
+                placed_topic(f"t{i}", [[9]] * 1000)])["topics"]
             assert made["error_code"] == 0, made
         controller.ask("delete_topics", 5, topic_names=["gone"], timeout_ms=60000)
         first = pathlib.Path(controller.data, "__cluster_metadata-0", "0" * 20 + ".log")

@@ -7,6 +7,7 @@ import re
 import shutil
 import signal
 
+import administer
 import pytest
 from administer import UNCLEAN
 from cases_records import TRANSACTIONAL
@@ -196,8 +197,7 @@ def test_reassignments(c):
     c.create("moved", [[2, 1]])
     produce(c, "moved", 0, batch([b"x"], time=NOW))
     for replicas in [3, 1], [1, 2], [2, 3], [1]:
-        c.nodes[0].ask("alter_partition_reassignments", 0, timeout_ms=30000, topics=[
-            {"name": "moved", "partitions": [{"partition_index": 0, "replicas": replicas}]}])
+        administer.reassign(c.nodes[0].port, "moved", replicas)
         c.wait(lambda to=replicas: c.nodes[0].partitions()["moved", 0]["replica_nodes"] == to and
                {n.id for n in c.nodes if n.folders("moved-0")} == set(to), replicas)
         c.settle()

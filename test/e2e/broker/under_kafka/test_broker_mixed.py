@@ -11,6 +11,7 @@ import time
 import harness
 import kafka_java
 import pytest
+from administer import reassign
 from brokers import kcat
 from cluster import zookeeper_defaults
 from harness import free_port
@@ -21,7 +22,6 @@ from relay import Relay
 from releases import REEVE
 from verifiable import Load
 
-NOT_CONTROLLER = 41
 EVERYBODY, SERVICE = 0, -1  # ends of relayed connections, beside the ids of brokers
 PROGRAMS = {"R": REEVE, "K": KAFKA}
 
@@ -62,22 +62,16 @@ def hand_control_to(c, member):
             c.relay.set(SERVICE, m.id, "open")
 
 
-def move(member, topic, replicas):
-    answer = member.ask("alter_partition_reassignments", 0, timeout_ms=60000, topics=[
-        {"name": topic, "partitions": [{"partition_index": 0, "replicas": replicas}]}])
-    return answer["error_code"]
-
-
 def life_of_a_topic(c):
     """It is created at one member, moves to the other one and back, and is deleted."""
     c.create("brief", [[1]])
     kcat(c.nodes[0], "-P", "-t", "brief", stdin="only\n")
     for to, away in (c.nodes[::-1], c.nodes):
-        assert move(c.controller(), "brief", [to.id]) == 0
+        assert reassign(c.controller().port, "brief", [to.id]) == "NONE"
         c.wait(lambda away=away: not away.folders("brief-0"), "the old replica is deleted")
         c.settle()
         assert consume(to, "brief") == "only\n"
-    assert move(c.controller(), "brief", [1, 2]) == 0
+    assert reassign(c.controller().port, "brief", [1, 2]) == "NONE"
     c.controller().ask("delete_topics", 4, topic_names=["brief"], timeout_ms=60000)
     c.wait(lambda: not c.zk.exists("/brokers/topics/brief") and
            not c.zk.get_children("/admin/delete_topics") and
@@ -98,7 +92,7 @@ def test_each_kind_in_each_role(make_cluster, protocol):
     c.start([ours])
     c.settle()
     c.prefer_leaders()
-    assert move(ours, "plain", [1]) == NOT_CONTROLLER
+    assert reassign(ours.port, "plain", [1]) == "NOT_CONTROLLER"
     life_of_a_topic(c)
     for end in (ours.kill, ours.stop):
         end()

@@ -4,6 +4,7 @@ between brokers."""
 
 import kwire
 import pytest
+from administer import acl_entry
 from brokers import kcat
 from cluster import ZOOKEEPER, Cluster
 from harness import free_port, poll_until
@@ -43,10 +44,8 @@ def test_a_wrong_or_missing_login(service, make_broker, monkeypatch):
 
 
 def allow(broker, resource, name, pattern, operation):
-    (result,) = broker.ask("create_acls", 2, creations=[{
-        "resource_type": resource, "resource_name": name, "resource_pattern_type": pattern,
-        "principal": "User:broker", "host": "*", "operation": operation,
-        "permission_type": ALLOW}])["results"]
+    (result,) = broker.ask("create_acls", 2, creations=[
+        acl_entry(resource, name, "User:broker", operation, ALLOW, pattern)])["results"]
     assert result["error_code"] == 0, result
 
 

@@ -23,11 +23,10 @@ def segments(broker, folder):
     return sorted(pathlib.Path(broker.directory).glob(f"data/logs/{folder}/*.log"))
 
 
-def ask(broker, request, version, **values):
+def ask_loaded(broker, request, version, **values):
     """Repeats a request until its coordinator has loaded."""
     def attempt():
-        with kwire.Conn(broker.port) as conn:
-            answers.append(conn.ask(request, version, values))
+        answers.append(broker.ask(request, version, **values))
         return not answers[-1]["error_code"]
     answers = []
     poll_until(attempt, 30, lambda: f"{answers[-1:]}\n{broker.log()}")
@@ -35,8 +34,8 @@ def ask(broker, request, version, **values):
 
 
 def committed(broker, group):
-    answer = ask(broker, "offset_fetch", 2, group_id=group,
-                 topics=[{"name": "t", "partition_indexes": [0]}])
+    answer = ask_loaded(broker, "offset_fetch", 2, group_id=group,
+                        topics=[{"name": "t", "partition_indexes": [0]}])
     return answer["topics"][0]["partitions"][0]["committed_offset"]
 
 
@@ -60,7 +59,7 @@ def test_internal_topics_in_every_format(make_broker):
     b = make_broker(**ONE_PARTITION)
     kcat(b, "-P", "-t", "t", stdin="x\n")
     for kind in 0, 1:
-        ask(b, "find_coordinator", 1, key="any", key_type=kind)
+        ask_loaded(b, "find_coordinator", 1, key="any", key_type=kind)
     b.stop()
     log = b""
     for offset, (magic, codec) in enumerate([(0, 0), (1, 0), (0, GZIP), (1, GZIP)]):
@@ -76,7 +75,8 @@ def test_internal_topics_in_every_format(make_broker):
         kwire.batch([b"?"], keys=[b"\0"]) + compressed_batch(1, b"\0\0" + text(b"id"), empty))
     b.start()
     assert [committed(b, f"g{i}") for i in range(5)] == [100, 101, 102, 103, 104]
-    answer = ask(b, "init_producer_id", 1, transactional_id="id", transaction_timeout_ms=60000)
+    answer = ask_loaded(b, "init_producer_id", 1, transactional_id="id",
+                        transaction_timeout_ms=60000)
     assert (answer["producer_id"], answer["producer_epoch"]) == (4711, 6)
     assert "__consumer_offsets has 1 records that cannot be read" in b.log(0)
     assert "__transaction_state has 1 records that cannot be read" in b.log(0)
@@ -86,7 +86,7 @@ def test_damage_inside_a_segment_of_offsets_leaves_the_other_groups(make_broker)
     """A clean start does not read that far, so the coordinator is the first to meet it."""
     b = make_broker(log_index_interval_bytes=100, **ONE_PARTITION)
     kcat(b, "-P", "-t", "t", stdin="x\n")
-    ask(b, "find_coordinator", 1, key="any", key_type=0)
+    ask_loaded(b, "find_coordinator", 1, key="any", key_type=0)
     b.stop()
     records = [offset_record(b"g%d" % i, i, 1) for i in range(10)]
     batches = [kwire.batch([value], keys=[key], base=i) for i, (key, value) in enumerate(records)]

@@ -5,7 +5,23 @@ import kwire
 from kwire import ask
 
 TOPIC, BROKER, GROUP = 2, 4, 32  # the resources that have settings
+LITERAL = 3  # a type of pattern
 UNCLEAN = 1  # a type of election
+
+
+def placed_topic(name, assignment, settings=None):
+    """An item of CreateTopics. `assignment` has a list of node ids for each partition."""
+    return {"name": name, "num_partitions": -1, "replication_factor": -1,
+            "configs": [{"name": k, "value": str(v)} for k, v in (settings or {}).items()],
+            "assignments": [{"partition_index": i, "broker_ids": ids}
+                            for i, ids in enumerate(assignment)]}
+
+
+def acl_entry(kind, name, principal, operation, permission, pattern=LITERAL, host="*"):
+    """An item of CreateAcls."""
+    return {"resource_type": kind, "resource_name": name, "resource_pattern_type": pattern,
+            "principal": principal, "host": host, "operation": operation,
+            "permission_type": permission}
 
 
 def first_code(response):
@@ -34,10 +50,14 @@ def configure(port, kind, name, key, value):
 
 def create(port, name, replicas=None):
     """Without `replicas` the topic has the default shape."""
-    placed = [{"partition_index": 0, "broker_ids": replicas}] if replicas else []
-    assert error(port, "create_topics", 7, timeout_ms=20000, topics=[
-        {"name": name, "num_partitions": -1, "replication_factor": -1,
-         "assignments": placed}]) == "NONE"
+    topic = placed_topic(name, [replicas] if replicas else [])
+    assert error(port, "create_topics", 7, timeout_ms=20000, topics=[topic]) == "NONE"
+
+
+def reassign(port, name, replicas):
+    """Begins to move partition 0. Returns the name of the error."""
+    return error(port, "alter_partition_reassignments", 0, timeout_ms=30000, topics=[
+        {"name": name, "partitions": [{"partition_index": 0, "replicas": replicas}]}])
 
 
 def partitions(port, name, creates=False):

@@ -25,6 +25,7 @@ from concurrent.futures import ThreadPoolExecutor
 import kwire
 import timeouts
 import znodes
+from administer import placed_topic
 from certificates import Authority
 from harness import free_port, poll_until
 from kafka_java import CLUSTER_ID, RELEASE_3, RELEASE_4
@@ -299,11 +300,8 @@ class Cluster:
 
     def create(self, topic, assignment, settings=None):
         """`assignment` has a list of node ids for each partition."""
-        (answer,) = self.administrator().ask("create_topics", 5, timeout_ms=WAIT_S * 1000, topics=[{
-            "name": topic, "num_partitions": -1, "replication_factor": -1,
-            "configs": [{"name": k, "value": str(v)} for k, v in (settings or {}).items()],
-            "assignments": [{"partition_index": i, "broker_ids": ids}
-                            for i, ids in enumerate(assignment)]}])["topics"]
+        (answer,) = self.administrator().ask("create_topics", 5, timeout_ms=WAIT_S * 1000, topics=[
+            placed_topic(topic, assignment, settings)])["topics"]
         assert answer["error_code"] == 0, answer
         self.wait(lambda: all((topic, 0) in n.partitions() for n in self.live()), topic)
         if self.mode == ZOOKEEPER:  # the leaders come after the topic

@@ -4,6 +4,7 @@ It reads and writes only partition 0 of a topic."""
 import time
 
 import kwire
+from administer import acl_entry
 from cases_records import TRANSACTIONAL
 from harness import poll_until
 
@@ -206,9 +207,8 @@ class Client:
         self.wait(lambda: self.settings(GROUP, group, key) == {"earliest"}, key)
 
     def allow(self, user, topic, pattern=LITERAL):
-        self.ask("create_acls", 1, creations=[{
-            "resource_type": TOPIC, "resource_name": topic, "resource_pattern_type": pattern,
-            "principal": f"User:{user}", "host": "*", "operation": READ, "permission_type": ALLOW}])
+        self.ask("create_acls", 1, creations=[
+            acl_entry(TOPIC, topic, f"User:{user}", READ, ALLOW, pattern)])
 
     def set_quota(self, entity, rate):
         self.ask("alter_client_quotas", 0, entries=[{

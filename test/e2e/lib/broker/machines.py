@@ -8,6 +8,7 @@ import signal
 import harness
 import kwire
 import netns
+from administer import placed_topic
 from cluster import OWN, ZOOKEEPER, Cluster
 from harness import poll_until
 from kafka_env import LAUNCHER
@@ -88,10 +89,7 @@ class Machines(Cluster):
         """topics: {name: the ids of the replicas of each partition}."""
         def exist():
             response = (at or self.nodes[0]).ask("create_topics", 4, topics=[
-                {"name": name, "num_partitions": -1, "replication_factor": -1,
-                 "assignments": [{"partition_index": i, "broker_ids": ids}
-                                 for i, ids in enumerate(replicas)]}
-                for name, replicas in topics.items()])
+                placed_topic(name, replicas) for name, replicas in topics.items()])
             return {t["error_code"] for t in response["topics"]} <= {0, TOPIC_ALREADY_EXISTS}
 
         poll_until(exist, PATIENCE_S, self.logs, every_s=0.1)

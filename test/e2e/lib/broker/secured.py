@@ -6,6 +6,7 @@ The clients have no right on the cluster. The plaintext listener stays for the t
 """
 
 import kwire
+from administer import acl_entry
 from harness import poll_until
 from logins import ALLOW, SCRAM, set_password
 
@@ -26,9 +27,7 @@ def add_user(cluster):
     with kwire.Conn(cluster.nodes[0].port) as conn:
         set_password(conn, "alice", "secret")
         conn.ask("create_acls", 1, {"creations": [
-            {"resource_type": kind, "resource_name": "*", "resource_pattern_type": 3,
-             "principal": "User:alice", "host": "*", "operation": operation,
-             "permission_type": ALLOW} for kind, operation in RIGHTS]})
+            acl_entry(kind, "*", "User:alice", operation, ALLOW) for kind, operation in RIGHTS]})
     for node in cluster.nodes:
         with kwire.Conn(node.port) as conn:
             poll_until(is_known, 60, cluster.logs)
