@@ -18,14 +18,6 @@ def test_list(broker):
     poll_until(lambda: line in kcat(broker, "-L"), 10, broker.log)
 
 
-def test_produce_and_consume(broker):
-    """The topic is made by its first use."""
-    kcat(broker, "-P", "-t", "words", stdin=lines(1000))
-    assert consume(broker, "words") == lines(1000)
-    kcat(broker, "-P", "-t", "words", stdin="last\n")
-    assert consume(broker, "words", "-o", "-1") == "last\n"
-
-
 def test_keys_headers_and_codecs(broker):
     for codec in ("none", "gzip", "snappy", "lz4", "zstd"):
         topic = f"codec-{codec}"

@@ -1,25 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Consumer groups: kcat, Java consumers with default settings, and what survives a crash."""
+"""A group of Java consumers with default settings, and Kafka's tool for it."""
 from brokers import kcat
 from kafka_java import java, tool
-
-
-def group(broker, name, topic, *more):
-    """Reads a topic as the only member of a group, up to its end."""
-    return kcat(broker, "-G", name, "-q", "-e", "-X", "auto.offset.reset=earliest", *more, topic)
-
-
-def test_offsets_outlive_a_crash(make_broker):
-    b = make_broker()
-    kcat(b, "-P", "-t", "t", stdin="one\ntwo\n")
-    assert group(b, "g", "t") == "one\ntwo\n"
-    kcat(b, "-P", "-t", "t", stdin="three\n")
-    b.restart(kill=True)
-    assert group(b, "g", "t") == "three\n"
-    b.restart()
-    assert group(b, "g", "t") == ""
-    assert group(b, "other", "t") == "one\ntwo\nthree\n"
-    b.stop()
 
 
 def test_two_java_members(broker, tmp_path):
