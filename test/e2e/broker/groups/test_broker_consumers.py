@@ -11,14 +11,14 @@ import sys
 import threading
 
 import answers
-import cases_consumers
 import kafka_env
 import kafka_java
 import pytest
 import secured
 from administer import acl_entry
+from answer_cases import consumers
+from answer_cases.consumers import Classic, Member
 from answers import player
-from cases_consumers import Classic, Member
 from cluster import Cluster
 from harness import lacking, poll_until
 from znodes import plant_znodes
@@ -154,7 +154,7 @@ def test_members_get_only_topics_that_they_may_describe(make_broker):
     b = make_broker(authorizer_class_name="kafka.security.authorizer.AclAuthorizer",
                     allow_everyone_if_no_acl_found="true", **SETTINGS)
     with player(b.port) as p:
-        cases_consumers.prepare(p, "x-open", 1)
+        consumers.prepare(p, "x-open", 1)
         p.topic("x-secret", 2)
         Member(p, "x-secret", "early").join()
         p.quiet("create_acls", 2, creations=[
@@ -202,7 +202,7 @@ def make_groups(p, topic_id, suffix):
 
 def state_of(port, groups):
     with player(port) as p:
-        cases_consumers.find(p, "g")
+        consumers.find(p, "g")
         p.until(lambda a: a["groups"][0]["error_code"] == 69, "consumer_group_describe", 1,
                 group_ids=["none"])
         for group in groups:
@@ -232,7 +232,7 @@ def test_coordinators_load_the_records_of_each_other(tmp_path, make_server, make
     kafka = kafka_java.Kafka4(tmp_path / "kafka", settings)
     try:
         with player(kafka.start().port) as p:
-            topic_id = cases_consumers.prepare(p, "t")
+            topic_id = consumers.prepare(p, "t")
             groups = make_groups(p, topic_id, "-of-kafka")
         state = state_of(kafka.port, groups)
         theirs = list(batches_of(tmp_path / "kafka"))

@@ -9,9 +9,9 @@ import answers
 import harness
 import kafka_java
 import pytest
+from answer_cases.records import data
+from answer_cases.share_groups import ACKNOWLEDGED, AVAILABLE, Member, State, batches
 from answers import player
-from cases_records import data
-from cases_share_groups import ACKNOWLEDGED, AVAILABLE, Member, State, batches
 from cluster import Cluster
 from harness import poll_until
 from kwire import batch

@@ -4,7 +4,7 @@ groups, the keys of previews, and its own faults. `make e2e-long ONLY=kraft_rele
 import signal
 
 import pytest
-from cases_records import TRANSACTIONAL
+from answer_cases.records import TRANSACTIONAL
 from cluster import KRAFT, Cluster
 from coordinators import GROUP, TRANSACTION, coordinator, delete_group, key_at, succeed
 from harness import freeze

@@ -13,9 +13,9 @@ import harness
 import kwire
 import pytest
 from administer import acl_entry, placed_topic
+from answer_cases.records import data
+from answer_cases.share_groups import Member
 from answers import player
-from cases_records import data
-from cases_share_groups import Member
 from cluster import Cluster
 from harness import free_port
 from kshell import Shell

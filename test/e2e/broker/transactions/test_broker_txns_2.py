@@ -8,12 +8,11 @@ import shutil
 import subprocess
 
 import answers
-import cases_txns
-import cases_txns_2
 import kafka_java
 import kwire
 import pytest
 import secured
+from answer_cases import txns, txns_2
 from answers import player
 from brokers import kcat
 from cluster import Cluster
@@ -108,7 +107,7 @@ def test_java_passes_the_last_epoch(make_broker, classes):
     broker = make_broker()
     with player(broker.port) as p:
         p.topic("t")
-        first = cases_txns.Producer(p, "t")
+        first = txns.Producer(p, "t")
         use_up_epochs(p, first, LAST_EPOCH - 2)
     with java_producer(broker, "t", classes) as take:
         for number in range(4):
@@ -177,7 +176,7 @@ def move_logs(source, target, topics):
 def commit_last(broker, name, epoch):
     """Returns a request that has ended a transaction, and its response."""
     with player(broker.port) as p:
-        producer = cases_txns_2.Producer(p, name)
+        producer = txns_2.Producer(p, name)
         use_up_epochs(p, producer, epoch)
         producer.send("")
         request = producer.values(committed=1)
@@ -201,7 +200,7 @@ def test_a_producer_goes_from_kafka_4_to_reeve_and_back(tmp_path, classes):
         ours, their_logs = c.nodes[0], tmp_path / "logs"
         with player(ours.start().port) as p:
             p.topic("t")
-            cases_txns_2.Producer(p, "last")
+            txns_2.Producer(p, "last")
             p.until(lambda a: not a["error_code"], "find_coordinator", 1, key="t")
         ours.stop()
         ours.properties["listeners"] = ours.properties["listeners"].replace(ours.address,

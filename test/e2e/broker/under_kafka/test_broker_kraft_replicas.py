@@ -10,7 +10,7 @@ import signal
 import administer
 import pytest
 from administer import UNCLEAN
-from cases_records import TRANSACTIONAL
+from answer_cases.records import TRANSACTIONAL
 from cluster import KRAFT, Cluster
 from coordinators import GROUP, TRANSACTION, key_at, succeed
 from harness import freeze

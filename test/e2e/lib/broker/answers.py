@@ -1,21 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """Plays requests to a broker and writes its answers down in a form that two brokers can share.
 
-A case (cases_*.py) is a function that gets a Player. Each answer becomes a line of three fields:
+A case is a function of answer_cases that gets a Player. Each answer becomes a line of three fields:
 "case: step", the version of the request, and the fields of the answer that differ from their
 defaults. Names take the place of what differs between two runs: ids, ports and times. Arrays of
 structs are sorted, and of an error's text only its presence counts.
 
-The files of FILES are played to Kafka 3.9, and share answers.txt. Each other cases_NAME.py is
+The files of FILES are played to Kafka 3.9, and share answers.txt. Each other NAME.py is
 played to a new node of Kafka 4, with the module's SETTINGS and FILES if it has any. Its answers
 are in answers-4/NAME.txt, and its intended differences in answers-4/NAME-differences.txt.
 """
 import contextlib
 import fnmatch
-import glob
 import gzip
 import importlib
 import os
+import pathlib
 import re
 import struct
 import time
@@ -296,19 +296,19 @@ def player(port):
 
 
 def files_of_4():
-    names = [os.path.basename(path)[6:-3] for path in glob.glob(os.path.join(HERE, "cases_*.py"))]
+    names = [path.stem for path in pathlib.Path(HERE, "answer_cases").glob("*.py")]
     return sorted(set(names) - set(FILES))
 
 
 def settings_of_4(file):
-    own = getattr(importlib.import_module("cases_" + file), "SETTINGS", {})
+    own = getattr(importlib.import_module("answer_cases." + file), "SETTINGS", {})
     return {"node.id": "1", **SETTINGS_4, **own}
 
 
 def cases(files, only):
     """(name, function) of every case, in order."""
     for file in files:
-        module = importlib.import_module("cases_" + file)
+        module = importlib.import_module("answer_cases." + file)
         yield from cases(getattr(module, "FILES", []), only)
         for name, function in vars(module).items():
             if getattr(function, "__module__", "") == module.__name__ and name.startswith("case_"):

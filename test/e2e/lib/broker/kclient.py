@@ -5,7 +5,7 @@ import time
 
 import kwire
 from administer import acl_entry
-from cases_records import TRANSACTIONAL
+from answer_cases.records import TRANSACTIONAL
 from harness import poll_until
 
 WAIT_S = 30

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Share fetches on one broker, in situations that cases_share_fetch.py cannot make: slow writes,
-// crashes, new epochs and leaders, deleted topics, missing ACLs, and unfit topics for dead letters.
+// Share fetches on one broker, in situations that answer_cases/share_fetch.py cannot make: slow
+// writes, crashes, new epochs and leaders, deleted topics, missing ACLs, and unfit topics for dead
+// letters.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

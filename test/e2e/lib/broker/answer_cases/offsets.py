@@ -2,7 +2,7 @@
 """ListOffsets, DeleteRecords and OffsetForLeaderEpoch."""
 import gzip
 
-from cases_records import CODEC_GZIP, put
+from answer_cases.records import CODEC_GZIP, put
 from kwire import batch, record
 
 

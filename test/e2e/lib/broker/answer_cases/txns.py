@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Transactions, as producers, consumers and administrators see them."""
-from cases_records import TRANSACTIONAL, data, fetch, get
+from answer_cases.records import TRANSACTIONAL, data, fetch, get
 from kwire import batch
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What administrators ask: access rights, quotas, credentials, elections and reassignments, on a
 broker without access control."""
-from cases_records import producer_id, put
+from answer_cases.records import producer_id, put
 from kwire import batch
 
 ANY, ALL = 1, 2

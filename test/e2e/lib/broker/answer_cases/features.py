@@ -2,7 +2,7 @@
 """Features, the settings of groups, and the versions of requests that Kafka 4 has added."""
 import gzip
 
-from cases_configs import APPEND, DELETE, SET, change, new, resource
+from answer_cases.configs import APPEND, DELETE, SET, change, new, resource
 from kwire import batch, record
 
 SETTINGS = {"max.request.partition.size.limit": "6", "group.share.heartbeat.interval.ms": "6000"}

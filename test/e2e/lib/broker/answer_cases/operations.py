@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What an operator changes at run time: log levels, limits, quotas and cordoned directories."""
-from cases_configs import (
+from answer_cases.configs import (
     APPEND,
     BROKER,
     BROKER_LOGGER,

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Transactions of version 2 (KIP-890), and Produce with topic ids."""
-import cases_txns
-from cases_records import TRANSACTIONAL, fetch, get
-from cases_txns import topics
+from answer_cases import txns
+from answer_cases.records import TRANSACTIONAL, fetch, get
+from answer_cases.txns import topics
 from kwire import batch
 
 SETTINGS = {"auto.create.topics.enable": "false",
@@ -16,7 +16,7 @@ def data(name, topic_id, records, partition=0):
             "partition_data": [{"index": partition, "records": records}]}
 
 
-class Producer(cases_txns.Producer):
+class Producer(txns.Producer):
     """It has a topic of its own name."""
 
     def __init__(self, p, name):
@@ -119,7 +119,7 @@ def case_fencing(p):
     p.ask("a successor", "init_producer_id", 5, transactional_id="f", transaction_timeout_ms=60000)
     old.wait("CompleteAbort")
     old.show("aborted")
-    cases_txns.Producer(p, "f")
+    txns.Producer(p, "f")
     old.show("replaced")
     old.send("write", sequence=1)
     old.send("write elsewhere", partition=1)
@@ -196,11 +196,11 @@ def case_markers(p):
 
 def case_list(p):
     for name in "l-1", "l-22", "l-x", "l-é":
-        p.name("PRODUCER", cases_txns.Producer(p, name).id)
+        p.name("PRODUCER", txns.Producer(p, name).id)
     for pattern in (r"l-\d", r"l-\d+", "l-", "l-.", "(?i)L-X", r"l-[[:digit:]]{2}", "l-(?=1).*",
                     "(", r"(l)\1"):
         p.ask(f"pattern {pattern}", "list_transactions", 2, transactional_id_pattern=pattern)
-    one = cases_txns.Producer(p, "l-1")
+    one = txns.Producer(p, "l-1")
     for pattern in None, "", "l-x":
         p.ask(f"an id, and pattern {pattern}", "list_transactions", 2,
               state_filters=["Empty", "Odd"], producer_id_filters=[one.id],

@@ -5,8 +5,8 @@ import base64
 import gzip
 import time
 
-from cases_records import CODEC_GZIP, TRANSACTIONAL, data, get
-from cases_txns import Producer, topics
+from answer_cases.records import CODEC_GZIP, TRANSACTIONAL, data, get
+from answer_cases.txns import Producer, topics
 from kwire import Reader, batch, record
 
 SETTINGS = {"group.share.min.record.lock.duration.ms": "1000",

@@ -2,7 +2,7 @@
 """The share coordinator, and the members and offsets of share groups, for Kafka 4."""
 import base64
 
-from cases_records import data
+from answer_cases.records import data
 from kwire import batch
 
 SETTINGS = {"group.share.assignment.interval.ms": "0", "group.share.max.size": "3"}

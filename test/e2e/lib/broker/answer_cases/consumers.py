@@ -5,7 +5,7 @@ Members ask for the assignor `range`, because only its result is specified.
 """
 import struct
 
-from cases_groups import find
+from answer_cases.groups import find
 
 SETTINGS = {"auto.create.topics.enable": "false", "group.consumer.assignment.interval.ms": "0",
             "group.consumer.heartbeat.interval.ms": "500", "group.consumer.max.size": "3",
