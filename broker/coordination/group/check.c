@@ -14,7 +14,7 @@
 //   memory       the byte counts match the objects
 //   partitions   a group is in the partition of its hash, and an unloaded partition has no groups
 #include "broker/base/text.h"
-#include "broker/coordination/group/share.h"
+#include "broker/coordination/group/coord.h"
 
 static void check_member(const struct kgroup *g, const struct kmember *m)
 {
@@ -104,7 +104,7 @@ static void check_modern_member(const struct kgroup *g, const struct kmodern_mem
 
 static void check_share(const struct kgroup *g, const struct kshare_group *s)
 {
-    must(g->modern->type == KGROUP_SHARE);
+    must(g->type == KGROUP_SHARE);
     size_t topics = 0;
     const struct kshare_topic *t;
     TAILQ_FOREACH (t, &s->topics, link) {
@@ -124,6 +124,7 @@ static void check_share(const struct kgroup *g, const struct kshare_group *s)
 static void check_modern(const struct kgroup *g)
 {
     const struct kmodern *s = g->modern;
+    must(!s == (g->type == KGROUP_CLASSIC));
     if (!s) {
         return;
     }
@@ -158,7 +159,7 @@ void kgroup_check_owners(const struct kgroup_coord *c)
 {
     size_t at = 0;
     for (const struct kgroup *g; (g = (struct kgroup *)knames_next(&c->groups, &at));) {
-        if (kgroup_type(g) != KGROUP_CONSUMER ||
+        if (!g->modern || !kmodern_ops(g)->is_exclusive ||
             kframe_state(&c->frame, g->part->index) != KFRAME_LOADED) {
             continue;
         }

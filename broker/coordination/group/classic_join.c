@@ -10,7 +10,7 @@
 
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/coordination/group/consumer.h"
+#include "broker/coordination/group/classic.h"
 #include "broker/limits.h"
 
 enum {
@@ -77,6 +77,12 @@ static struct slice make_id(struct kgroup_coord *c, const struct kcoord_request 
     return slice_of(p, name.n + UUID_TEXT + 1);
 }
 
+static void count_pending(const struct kpending_member *p, bool exists)
+{
+    size_t bytes = sizeof(*p) + KMEMORY_OVERHEAD + p->id.name.n;
+    kmemory_add_to_members(p->group, exists ? bytes : 0, exists ? 0 : bytes);
+}
+
 static void add_pending(struct kgroup_coord *c, struct kgroup *g, struct slice id,
                         int32_t timeout_ms)
 {
@@ -85,7 +91,7 @@ static void add_pending(struct kgroup_coord *c, struct kgroup *g, struct slice i
     p->id.name = ktext_keep(id);
     p->timer.kind = KGROUP_TIMER_PENDING;
     kgroup_table_put(c, &g->pending_members, &p->id);
-    kmemory_count_pending(p, true);
+    count_pending(p, true);
     kframe_set_timer(&c->frame, &p->timer, timeout_ms);
 }
 
@@ -94,7 +100,7 @@ bool kjoin_drop_pending(struct kgroup_coord *c, struct kgroup *g, struct slice i
     struct kpending_member *p = kgroup_table_get(&g->pending_members, id);
     if (p) {
         ktimers_clear(&c->frame.timers, &p->timer);
-        kmemory_count_pending(p, false);
+        count_pending(p, false);
         knames_del(&g->pending_members, &p->id);
         ktext_drop(&p->id.name);
         mem_free(p);
@@ -110,7 +116,7 @@ void kjoin_drop_all_pending(struct kgroup_coord *c, struct kgroup *g)
          g->pending_members.n &&
          (p = (struct kpending_member *)knames_next(&g->pending_members, &at));) {
         ktimers_clear(&c->frame.timers, &p->timer);
-        kmemory_count_pending(p, false);
+        count_pending(p, false);
         ktext_drop(&p->id.name);
         mem_free(p);
     }
@@ -280,6 +286,33 @@ static bool accepts(const struct kgroup_coord *c, const struct kgroup *g, struct
     return true;
 }
 
+// Returns how many bytes a JoinGroup request would add to the members.
+static size_t growth_by(const struct kgroup *g, const struct kcoord_request *r)
+{
+    const struct join_group_request *q = r->msg;
+    const struct kmember *m = kmember_find(g, q->member_id);
+    m = m ? m : kmember_find_instance(g, q->group_instance_id);
+    size_t bytes = kprotocols_size(q->protocols, q->protocols_n);
+    if (!m) {
+        return bytes + sizeof(*m) + KMEMORY_OVERHEAD +
+               2 * (r->client_id.n + q->group_instance_id.n);
+    }
+    size_t before = kprotocols_size(m->protocols, m->protocols_n);
+    return bytes > before ? bytes - before : 0;
+}
+
+int16_t kmemory_admit_join(const struct kgroup *g, const struct kcoord_request *r)
+{
+    const struct join_group_request *q = r->msg;
+    if (q->protocols_n > KLIMIT_MEMBER_PROTOCOLS) {
+        return kmemory_refuse(g, "a member", KLIMIT_NAME(MEMBER_PROTOCOLS),
+                              KERR_INCONSISTENT_GROUP_PROTOCOL);
+    }
+    size_t bytes = growth_by(g, r);
+    const char *limit;
+    return kmemory_admit_members(g, bytes, &limit);
+}
+
 void kgroup_on_join_group(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
@@ -289,19 +322,11 @@ void kgroup_on_join_group(struct kgroup_coord *c, const struct kcoord_request *r
         error = KERR_INVALID_SESSION_TIMEOUT;
     }
     struct kgroup *g = error ? NULL : kgroup_find(c, q->group_id);
-    if (g && g->modern && (kgroup_members(g) || kgroup_type(g) != KGROUP_CONSUMER)) {
-        kconsumer_on_join_group(g, r);
+    if (g && g->modern && kgroup_ops(g)->serve_classic(g, r)) {
         return;
     }
-    if (!error && (!g || g->modern) && q->member_id.n) {
-        error = KERR_UNKNOWN_MEMBER_ID;
-    } else if (g && g->modern && !kmodern_can_write(c, g->part)) {
-        error = KERR_COORDINATOR_NOT_AVAILABLE;
-    } else if (g && g->modern) {
-        kconsumer_end(g); // an empty group takes the type of its first member
-    }
-    if (error) {
-        kjoin_respond_error(c, r, q->member_id, error);
+    if (error || (!g && q->member_id.n)) {
+        kjoin_respond_error(c, r, q->member_id, error ? error : KERR_UNKNOWN_MEMBER_ID);
         return;
     }
     g = g ? g : kgroup_make(c, q->group_id);

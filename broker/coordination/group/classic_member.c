@@ -3,7 +3,7 @@
 // The members of a classic group. Only this file changes the member counts in struct kgroup.
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/coordination/group/coord.h"
+#include "broker/coordination/group/classic.h"
 
 struct kmember *kmember_find(const struct kgroup *g, struct slice id)
 {
@@ -56,6 +56,14 @@ void kmember_rename(struct kgroup_coord *c, struct kmember *m, struct slice id)
     knames_del(&m->group->ids, &m->id);
     ktext_set(&m->id.name, id);
     kgroup_table_put(c, &m->group->ids, &m->id);
+}
+
+void kmemory_count_member(struct kmember *m, bool exists)
+{
+    size_t bytes = sizeof(*m) + KMEMORY_OVERHEAD + m->id.name.n + m->instance.name.n +
+                   m->client_id.n + m->assignment.n + kprotocols_size(m->protocols, m->protocols_n);
+    kmemory_add_to_members(m->group, exists ? bytes : 0, m->bytes);
+    m->bytes = bytes;
 }
 
 // ---- protocols

@@ -3,7 +3,7 @@
 // The protocols that classic members offer, and how many members of a group support each.
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/coordination/group/coord.h"
+#include "broker/coordination/group/classic.h"
 
 struct join_group_request_protocol *kprotocols_copy(const struct join_group_request_protocol *of,
                                                     int32_t n)
@@ -34,6 +34,15 @@ bool kprotocols_equal(const struct join_group_request_protocol *a, int32_t a_n,
         same = slice_eq(a[i].name, b[i].name) && slice_eq(a[i].metadata, b[i].metadata);
     }
     return same;
+}
+
+size_t kprotocols_size(const struct join_group_request_protocol *of, int32_t n)
+{
+    size_t bytes = 0;
+    for (int32_t i = 0; i < n; i++) { // struct ksupport has another copy of the name
+        bytes += sizeof(*of) + sizeof(struct ksupport) + 2 * of[i].name.n + of[i].metadata.n;
+    }
+    return bytes;
 }
 
 // A client may name a protocol twice, which counts once.

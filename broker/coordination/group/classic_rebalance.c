@@ -2,7 +2,7 @@
 //
 // The states of a classic group, from one generation of its members to the next.
 #include "broker/base/text.h"
-#include "broker/coordination/group/coord.h"
+#include "broker/coordination/group/classic.h"
 
 void kclassic_reset(struct kgroup *g, int16_t error)
 {
@@ -37,9 +37,9 @@ static const struct {
     [KGROUP_STABLE] = {"Stable", 1 << KGROUP_COMPLETING_REBALANCE},
 };
 
-const char *kgroup_state_name(enum kgroup_state s)
+const char *kgroup_state_name(const struct kgroup *g)
 {
-    return states[s].name;
+    return states[g->state].name;
 }
 
 static void set_state(struct kgroup_coord *c, struct kgroup *g, enum kgroup_state to)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The members between two rebalances: SyncGroup, Heartbeat, LeaveGroup and session timeouts.
-#include "broker/coordination/group/consumer.h"
+#include "broker/coordination/group/classic.h"
 
 enum { VERSION_PROTOCOL_NAMED = 5, VERSION_LEAVE_MANY = 3 };
 
@@ -79,8 +79,7 @@ void kgroup_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r
         g = kgroup_find(c, q->group_id);
         error = g ? check_sync(g, r, &m) : KERR_UNKNOWN_MEMBER_ID;
     }
-    if (g && g->modern) {
-        kconsumer_on_sync_group(g, r);
+    if (g && g->modern && kgroup_ops(g)->serve_classic(g, r)) {
         return;
     }
     if (error) {
@@ -110,8 +109,7 @@ void kgroup_on_heartbeat(struct kgroup_coord *c, const struct kcoord_request *r)
     const struct heartbeat_request *q = r->msg;
     int16_t error = kgroup_status(c, q->group_id, false);
     struct kgroup *g = error ? NULL : kgroup_find(c, q->group_id);
-    if (g && g->modern) {
-        kconsumer_on_heartbeat(g, r);
+    if (g && g->modern && kgroup_ops(g)->serve_classic(g, r)) {
         return;
     }
     struct heartbeat_response *a = kframe_make(&c->frame, &kmsg_heartbeat_response, 1);
@@ -164,8 +162,7 @@ void kgroup_on_leave_group(struct kgroup_coord *c, const struct kcoord_request *
     struct leave_group_response *a = kframe_make(&c->frame, &kmsg_leave_group_response, 1);
     a->error_code = kgroup_status(c, q->group_id, false);
     struct kgroup *g = a->error_code ? NULL : kgroup_find(c, q->group_id);
-    if (g && g->modern) {
-        kconsumer_on_leave_group(g, r);
+    if (g && g->modern && kgroup_ops(g)->serve_classic(g, r)) {
         return;
     }
     if (!a->error_code && r->version < VERSION_LEAVE_MANY) {

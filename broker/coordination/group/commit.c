@@ -4,50 +4,10 @@
 // the old one. Kafka: GroupCoordinator.handleCommitOffsets, GroupMetadataManager.storeOffsets.
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/coordination/group/modern.h"
+#include "broker/coordination/group/offsets.h"
 
-// A TxnOffsetCommit comes as version 10 if its client knows the errors of the consumer protocol.
-enum { VERSION_MEMBERS = 1, VERSION_MEMBER_EPOCH = 9, VERSION_TOPIC_IDS = 10 };
-
-// Checks whether the client may commit. Any client may if the group has no members: consumers that
-// assign their own partitions, and administrators. Kafka: validateOffsetCommit, doCommitOffsets
-static int16_t check(struct kgroup_coord *c, const struct kgroup *g, const struct kcoord_request *r)
-{
-    const struct offset_commit_request *q = r->msg;
-    int32_t generation = q->generation_id_or_member_epoch;
-    bool knows_members = r->version >= VERSION_MEMBERS;
-    if (!knows_members || (g->state == KGROUP_EMPTY && generation < 0)) {
-        return KERR_NONE;
-    }
-    if (r->in_txn && generation < 0 && !q->member_id.n && !q->group_instance_id.p) {
-        return KERR_NONE; // a producer that does not know the group's members
-    }
-    int16_t error;
-    struct kmember *m = kmember_named(g, q->member_id, q->group_instance_id, &error);
-    if (error) {
-        return error;
-    }
-    if (generation != g->generation) {
-        return KERR_ILLEGAL_GENERATION;
-    }
-    if (r->in_txn) {
-        return KERR_NONE;
-    }
-    if (g->state == KGROUP_COMPLETING_REBALANCE) {
-        return KERR_REBALANCE_IN_PROGRESS;
-    }
-    kmember_renew_session(c, m);
-    return KERR_NONE;
-}
-
-// A position in the request, for visiting the partitions without an error. It begins at {-1, -1,
-// -1}.
-struct cursor {
-    int32_t topic, partition, item;
-};
-
-static const struct offset_commit_request_partition *next(const struct kwaiter *t,
-                                                          struct cursor *at)
+const struct offset_commit_request_partition *kcommit_next(const struct kwaiter *t,
+                                                           struct kcommit_cursor *at)
 {
     const struct offset_commit_request *q = t->request->msg;
     do {
@@ -61,55 +21,6 @@ static const struct offset_commit_request_partition *next(const struct kwaiter *
         }
     } while (t->errors[at->item]);
     return &q->topics[at->topic].partitions[at->partition];
-}
-
-// A commit from an older epoch counts if the member has owned each of its partitions since then.
-// So a commit does not fail just because a heartbeat has overtaken it.
-static bool has_owned_all(const struct kmodern_member *m, const struct kwaiter *t)
-{
-    const struct offset_commit_request *q = t->request->msg;
-    const struct offset_commit_request_partition *p;
-    for (struct cursor at = {-1, -1, -1}; (p = next(t, &at));) {
-        const struct kcatalog_topic *topic =
-            kcatalog_get(&m->group->coord->catalog, q->topics[at.topic].name);
-        if (!topic || !topic->partitions) {
-            return false;
-        }
-        struct kmodern_partition key = {topic->id, p->partition_index, 0};
-        const struct kmodern_partition *owned = kmodern_partitions_find(m->current.assigned, &key);
-        owned = owned ? owned : kmodern_partitions_find(m->current.revoking, &key);
-        if (!owned || owned->epoch > q->generation_id_or_member_epoch) {
-            return false;
-        }
-    }
-    return true;
-}
-
-// Kafka: ConsumerGroup.validateOffsetCommit
-static int16_t check_modern(const struct kgroup *g, const struct kwaiter *t)
-{
-    const struct kcoord_request *r = t->request;
-    const struct offset_commit_request *q = r->msg;
-    int32_t epoch = q->generation_id_or_member_epoch;
-    if (kgroup_type(g) != KGROUP_CONSUMER) {
-        return KERR_GROUP_ID_NOT_FOUND;
-    }
-    if ((epoch < 0 && !kgroup_members(g)) ||
-        (r->in_txn && epoch == -1 && !q->member_id.n && !q->group_instance_id.p)) {
-        return KERR_NONE;
-    }
-    const struct kmodern_member *m = kmodern_find(g, q->member_id);
-    if (!m) {
-        return KERR_UNKNOWN_MEMBER_ID;
-    }
-    if (!r->in_txn && !kmodern_is_classic(m) && r->version < VERSION_MEMBER_EPOCH) {
-        return KERR_UNSUPPORTED_VERSION;
-    }
-    if (epoch == m->current.epoch || (epoch < m->current.epoch && has_owned_all(m, t))) {
-        return KERR_NONE;
-    }
-    bool is_old = kmodern_is_classic(m) || (r->in_txn && r->version < VERSION_TOPIC_IDS);
-    return is_old ? KERR_ILLEGAL_GENERATION : KERR_STALE_MEMBER_EPOCH;
 }
 
 static struct offset_commit_value value_of(const struct kwaiter *t, struct wall wall,
@@ -152,7 +63,7 @@ static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
         krecords_begin(&s, c, g);
     }
     const struct offset_commit_request_partition *p;
-    for (struct cursor at = {-1, -1, -1}; (p = next(t, &at));) {
+    for (struct kcommit_cursor at = {-1, -1, -1}; (p = kcommit_next(t, &at));) {
         struct offset_commit_value v =
             value_of(t, c->frame.wall, has_ids ? id_of(c, q, at.topic) : NULL, p);
         krecords_put_offset(&s, q->topics[at.topic].name, p->partition_index, &v);
@@ -181,7 +92,7 @@ void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok)
 {
     const struct offset_commit_request *q = w->base.waiter->request->msg;
     const struct offset_commit_request_partition *p;
-    for (struct cursor at = {-1, -1, -1}; (p = next(w->base.waiter, &at));) {
+    for (struct kcommit_cursor at = {-1, -1, -1}; (p = kcommit_next(w->base.waiter, &at));) {
         struct koffset *o = koffset_find(c, w->group, q->topics[at.topic].name, p->partition_index);
         if (!o || o->born > w->base.id) {
             continue; // deleted meanwhile
@@ -190,20 +101,15 @@ void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok)
             value_of(w->base.waiter, w->wall, w->has_topic_ids ? id_of(c, q, at.topic) : NULL, p);
         if (ok && w->base.waiter->request->in_txn) {
             keep_txn_offset(w, q->topics[at.topic].name, p->partition_index, &v);
-            continue;
-        }
-        o->pending--;
-        if (ok && w->base.id >= o->write) {
-            koffset_set(o, &v, w->base.id);
-        } else if (!o->known && !o->pending) {
-            koffset_drop(c, w->group, o);
+        } else {
+            koffset_settle(o, ok ? &v : NULL, w->base.id);
         }
     }
 }
 
 static bool is_anything_left(const struct kwaiter *t)
 {
-    return next(t, &(struct cursor){-1, -1, -1}) != NULL;
+    return kcommit_next(t, &(struct kcommit_cursor){-1, -1, -1}) != NULL;
 }
 
 static int32_t count_partitions(const struct offset_commit_request *q)
@@ -218,7 +124,7 @@ static int32_t count_partitions(const struct offset_commit_request *q)
 static void fail_long_metadata(const struct kgroup_coord *c, struct kwaiter *t)
 {
     const struct offset_commit_request_partition *p;
-    for (struct cursor at = {-1, -1, -1}; (p = next(t, &at));) {
+    for (struct kcommit_cursor at = {-1, -1, -1}; (p = kcommit_next(t, &at));) {
         if (ktext_length(p->committed_metadata) > (size_t)c->set.metadata_max) {
             kwaiter_fail(t, at.item, 1, KERR_OFFSET_METADATA_TOO_LARGE);
         }
@@ -231,7 +137,7 @@ static int16_t check_memory(struct kgroup_coord *c, const struct kgroup *g, cons
     const struct offset_commit_request *q = t->request->msg;
     const struct offset_commit_request_partition *p;
     size_t growth = 0, all = 0;
-    for (struct cursor at = {-1, -1, -1}; (p = next(t, &at));) {
+    for (struct kcommit_cursor at = {-1, -1, -1}; (p = kcommit_next(t, &at));) {
         struct slice topic = q->topics[at.topic].name, metadata = p->committed_metadata;
         const struct koffset *o = koffset_find(c, g, topic, p->partition_index);
         size_t bytes = kmemory_offset_size(g, topic, metadata);
@@ -274,12 +180,13 @@ void kgroup_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request
         int16_t error = kgroup_status(c, q->group_id, true);
         struct kgroup *g = error ? NULL : kgroup_find(c, q->group_id);
         if (!error && !g && q->generation_id_or_member_epoch >= 0) {
-            int first = r->in_txn ? VERSION_TOPIC_IDS : VERSION_MEMBER_EPOCH;
+            int first = r->in_txn ? KCOMMIT_WITH_TOPIC_IDS : KCOMMIT_WITH_MEMBER_EPOCH;
             error = r->version >= first ? KERR_GROUP_ID_NOT_FOUND : KERR_ILLEGAL_GENERATION;
         }
         if (!error) {
             g = g ? g : kgroup_make(c, q->group_id);
-            error = g->modern ? check_modern(g, t) : check(c, g, r);
+            const struct kgroup_ops *ops = kgroup_ops(g);
+            error = ops->check_commit ? ops->check_commit(g, t) : KERR_GROUP_ID_NOT_FOUND;
         }
         if (error) {
             kwaiter_fail(t, 0, t->items_n, error);

@@ -5,6 +5,8 @@
 
 #include "broker/coordination/group/modern.h"
 
+extern const struct kmodern_ops kconsumer_ops;
+
 // ---- consumer_heartbeat.c, consumer_describe.c
 
 bool kconsumer_is_on(const struct kgroup_coord *c, const struct kgroup_config *config);
@@ -13,11 +15,7 @@ void kgroup_on_consumer_describe(struct kgroup_coord *c, const struct kcoord_req
 
 // ---- consumer_classic.c
 
-// The requests of the classic protocol, for a group that is not classic.
-void kconsumer_on_join_group(struct kgroup *g, const struct kcoord_request *r);
-void kconsumer_on_sync_group(struct kgroup *g, const struct kcoord_request *r);
-void kconsumer_on_heartbeat(struct kgroup *g, const struct kcoord_request *r);
-void kconsumer_on_leave_group(struct kgroup *g, const struct kcoord_request *r);
+bool kconsumer_serve_classic(struct kgroup *g, const struct kcoord_request *r);
 
 // ---- consumer_convert.c
 
@@ -58,10 +56,3 @@ bool kembedded_decode_assignment(struct kgroup_coord *c, struct slice bytes,
 // The result has the version of the member's subscription.
 struct slice kembedded_encode_assignment(struct kgroup_coord *c, struct kmodern_partitions s,
                                          struct slice subscription);
-
-// ---- consumer_pattern.c
-
-const char *kpattern_check(struct kgroup_coord *c, struct slice text);     // its fault, or NULL
-void kpattern_refresh(struct kpattern *p, const struct kcoord_request *r); // begins a search if due
-void kpattern_stop(struct kpattern *p);
-void kpattern_on_timer(struct kgroup_coord *c);

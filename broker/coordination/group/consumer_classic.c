@@ -30,12 +30,7 @@ static void renew_session(struct kmodern_member *m)
 static void refresh_targets(struct kgroup *g, bool changed)
 {
     kmodern_refresh(g, changed);
-    kmodern_assign(g, NULL);
-}
-
-static void respond(struct kgroup *g, const struct kcoord_request *r, const void *response)
-{
-    kmodern_respond(g, r, response, NULL);
+    kmodern_assign(g);
 }
 
 // ---- JoinGroup
@@ -46,8 +41,8 @@ static int16_t check_join(const struct kgroup *g, const struct kcoord_request *r
     const struct join_group_request *q = r->msg;
     const struct kmodern *group = g->modern;
     struct kgroup_config config = kgroup_config(g->coord, g->id.name);
-    if (group->type != KGROUP_CONSUMER || config.migration == KGROUP_MIGRATION_NONE ||
-        !slice_eq_str(q->protocol_type, "consumer") || q->protocols_n > KLIMIT_MEMBER_PROTOCOLS ||
+    if (config.migration == KGROUP_MIGRATION_NONE || !slice_eq_str(q->protocol_type, "consumer") ||
+        q->protocols_n > KLIMIT_MEMBER_PROTOCOLS ||
         !ksupports_any(&group->supports, group->classic_n, q->protocols, q->protocols_n)) {
         return KERR_INCONSISTENT_GROUP_PROTOCOL;
     }
@@ -58,7 +53,7 @@ static int16_t check_join(const struct kgroup *g, const struct kcoord_request *r
     if (!*m && group->members_n >= config.consumer.members_max) {
         return KERR_GROUP_MAX_SIZE_REACHED;
     }
-    return kmodern_can_write(g->coord, g->part) ? KERR_NONE : KERR_COORDINATOR_NOT_AVAILABLE;
+    return kwrites_may_begin(g->coord, g->part) ? KERR_NONE : KERR_COORDINATOR_NOT_AVAILABLE;
 }
 
 static void refuse_join(struct kgroup_coord *c, const struct kcoord_request *r, int16_t error)
@@ -90,10 +85,10 @@ static void join(struct kgroup *g, const struct kcoord_request *r, struct slice 
     if (others && kconsumer_downgrade(g)) {
         a->protocol_name = arena_copy(&c->frame.mem, g->protocol);
     }
-    kmodern_respond(g, r, a, refuse_join);
+    kwrites_respond(g, r, a, refuse_join);
 }
 
-void kconsumer_on_join_group(struct kgroup *g, const struct kcoord_request *r)
+static void on_join_group(struct kgroup *g, const struct kcoord_request *r)
 {
     const struct join_group_request *q = r->msg;
     struct kgroup_coord *c = g->coord;
@@ -174,7 +169,7 @@ static int16_t check_sync(struct kmodern_member *m, const struct sync_group_requ
     return is_behind(m) && m->current.state != KMODERN_UNREVOKED ? send_to_join(m) : KERR_NONE;
 }
 
-void kconsumer_on_sync_group(struct kgroup *g, const struct kcoord_request *r)
+static void on_sync_group(struct kgroup *g, const struct kcoord_request *r)
 {
     const struct sync_group_request *q = r->msg;
     struct sync_group_response *a = kframe_make(&g->coord->frame, &kmsg_sync_group_response, 1);
@@ -188,7 +183,7 @@ void kconsumer_on_sync_group(struct kgroup *g, const struct kcoord_request *r)
         a->assignment =
             kembedded_encode_assignment(g->coord, m->current.assigned, m->protocols[0].metadata);
     }
-    respond(g, r, a);
+    kwrites_respond(g, r, a, NULL);
 }
 
 static bool must_join(const struct kmodern_member *m)
@@ -201,19 +196,19 @@ static bool must_join(const struct kmodern_member *m)
 }
 
 // The group may have only classic members, so their heartbeats keep the targets current too.
-void kconsumer_on_heartbeat(struct kgroup *g, const struct kcoord_request *r)
+static void on_heartbeat(struct kgroup *g, const struct kcoord_request *r)
 {
     const struct heartbeat_request *q = r->msg;
     struct heartbeat_response *a = kframe_make(&g->coord->frame, &kmsg_heartbeat_response, 1);
     struct kmodern_member *m;
     a->error_code = find_classic(g, q->member_id, q->group_instance_id, q->generation_id, &m);
     if (!a->error_code) {
-        if (kmodern_can_write(g->coord, g->part)) {
+        if (kwrites_may_begin(g->coord, g->part)) {
             refresh_targets(g, false);
         }
         a->error_code = must_join(m) ? send_to_join(m) : KERR_NONE;
     }
-    respond(g, r, a);
+    kwrites_respond(g, r, a, NULL);
 }
 
 // ---- LeaveGroup
@@ -230,14 +225,12 @@ static int16_t leave(struct kgroup *g, struct slice id, struct slice instance, b
 }
 
 // Administrators also remove members of the consumer protocol with this request.
-void kconsumer_on_leave_group(struct kgroup *g, const struct kcoord_request *r)
+static void on_leave_group(struct kgroup *g, const struct kcoord_request *r)
 {
     const struct leave_group_request *q = r->msg;
     struct kgroup_coord *c = g->coord;
-    if (g->modern->type != KGROUP_CONSUMER || !kmodern_can_write(c, g->part)) {
-        kgroup_refuse(c, r,
-                      g->modern->type == KGROUP_CONSUMER ? KERR_COORDINATOR_NOT_AVAILABLE
-                                                         : KERR_UNKNOWN_MEMBER_ID);
+    if (!kwrites_may_begin(c, g->part)) {
+        kgroup_refuse(c, r, KERR_COORDINATOR_NOT_AVAILABLE);
         return;
     }
     struct leave_group_response *a = kframe_make(&c->frame, &kmsg_leave_group_response, 1);
@@ -256,5 +249,26 @@ void kconsumer_on_leave_group(struct kgroup *g, const struct kcoord_request *r)
     if (left) {
         kmodern_on_members_left(g);
     }
-    respond(g, r, a);
+    kwrites_respond(g, r, a, NULL);
+}
+
+bool kconsumer_serve_classic(struct kgroup *g, const struct kcoord_request *r)
+{
+    if (r->key == KAPI_heartbeat) {
+        on_heartbeat(g, r);
+    } else if (r->key == KAPI_sync_group) {
+        on_sync_group(g, r);
+    } else if (r->key == KAPI_leave_group) {
+        on_leave_group(g, r);
+    } else if (kgroup_members(g)) {
+        on_join_group(g, r);
+    } else if (((const struct join_group_request *)r->msg)->member_id.n) {
+        refuse_join(g->coord, r, KERR_UNKNOWN_MEMBER_ID);
+    } else if (!kwrites_may_begin(g->coord, g->part)) {
+        refuse_join(g->coord, r, KERR_COORDINATOR_NOT_AVAILABLE);
+    } else {
+        kconsumer_end(g); // an empty group takes the type of its first member
+        return false;
+    }
+    return true;
 }

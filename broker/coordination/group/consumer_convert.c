@@ -79,7 +79,7 @@ static const char *read_member(const struct kmember *m, struct convert *to)
     enum { PARTITION_BYTES = 36 }; // in a record, if each is of another topic
     size_t partitions = (size_t)to->assigned.known.n + (size_t)to->claimed.known.n;
     bool fits = !kmodern_admit(m->group, NULL, m->id.name, &to->metadata, &message) &&
-                m->id.name.n + partitions * PARTITION_BYTES <= kmodern_record_max(m->group);
+                m->id.name.n + partitions * PARTITION_BYTES <= kwrites_record_max(m->group);
     return fits ? NULL : "a member is too large for the limits of the coordinator";
 }
 
@@ -254,7 +254,7 @@ static size_t record_size(const struct kgroup *g)
 bool kconsumer_downgrade(struct kgroup *g)
 {
     struct kgroup_coord *c = g->coord;
-    if (kgroup_type(g) == KGROUP_CONSUMER && !kgroup_members(g) && is_off(g)) {
+    if (!kgroup_members(g) && is_off(g)) {
         kconsumer_end(g);
         return true;
     }
@@ -266,7 +266,7 @@ bool kconsumer_downgrade(struct kgroup *g)
         add_classic(g, m);
     }
     ktext_set(&g->protocol, kgroup_select_protocol(g));
-    if (record_size(g) > kmodern_record_max(g)) {
+    if (record_size(g) > kwrites_record_max(g)) {
         kclassic_reset(g, KERR_NONE);
         return false;
     }
@@ -286,7 +286,7 @@ void kconsumer_downgrade_if_off(struct kgroup_coord *c, int32_t partition)
     bool is_loaded = kframe_state(&c->frame, partition) == KFRAME_LOADED;
     for (struct kgroup *g = is_loaded ? TAILQ_FIRST(&part->groups) : NULL; g;
          g = TAILQ_NEXT(g, link)) {
-        if (kgroup_type(g) == KGROUP_CONSUMER && is_off(g) && kmodern_can_write(c, part)) {
+        if (g->type == KGROUP_CONSUMER && is_off(g) && kwrites_may_begin(c, part)) {
             kconsumer_downgrade(g);
         }
     }

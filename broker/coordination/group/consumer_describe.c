@@ -82,12 +82,12 @@ void kgroup_on_consumer_describe(struct kgroup_coord *c, const struct kcoord_req
          to < a->groups + a->groups_n; to++) {
         to->error_code = kgroup_status(c, to->group_id, false);
         struct kgroup *g = to->error_code ? NULL : kgroup_find(c, to->group_id);
-        if (g && kgroup_type(g) == KGROUP_CONSUMER && kwrites_have_room(g->part)) {
+        if (g && g->type == KGROUP_CONSUMER && kwrites_have_room(g->part)) {
             describe(c, g, to);
             to->authorized_operations =
                 q->include_authorized_operations ? KGROUP_OPERATIONS : to->authorized_operations;
             shown = g;
-        } else if (g && kgroup_type(g) == KGROUP_CONSUMER) {
+        } else if (g && g->type == KGROUP_CONSUMER) {
             to->error_code = KERR_COORDINATOR_LOAD_IN_PROGRESS; // clients retry
         } else if (!to->error_code) {
             to->error_code = KERR_GROUP_ID_NOT_FOUND;
@@ -95,7 +95,7 @@ void kgroup_on_consumer_describe(struct kgroup_coord *c, const struct kcoord_req
         }
     }
     if (shown) {
-        kmodern_respond(shown, r, a, refuse);
+        kwrites_respond(shown, r, a, refuse);
     } else {
         kframe_respond(&c->frame, r, a);
     }

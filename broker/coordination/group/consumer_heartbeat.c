@@ -127,11 +127,11 @@ static bool find_group(struct heartbeat *h)
                       h->q->member_epoch > 0 ? "Consumer group" : "Group", SLICE_ARG(id));
     }
     h->g = h->g ? h->g : kgroup_make(h->c, id);
-    enum kgroup_type type = kgroup_type(h->g);
+    enum kgroup_type type = h->g->type;
     if (type == KGROUP_CLASSIC && h->q->member_epoch > 0) {
         return true; // it was removed, and should join again. Kafka's GROUP_ID_NOT_FOUND is fatal
     }
-    if (type == KGROUP_SHARE || (type == KGROUP_CLASSIC && !joins)) {
+    if (type == KGROUP_CLASSIC ? !joins : type != KGROUP_CONSUMER) {
         return refuse(h, KERR_GROUP_ID_NOT_FOUND, "Group %.*s is not a consumer group.",
                       SLICE_ARG(id));
     }
@@ -191,7 +191,7 @@ static bool check_epoch(struct heartbeat *h)
 // The member keeps its session while its heartbeats cannot be served.
 static bool check_log(struct heartbeat *h)
 {
-    if (kmodern_can_write(h->c, h->g->part)) {
+    if (kwrites_may_begin(h->c, h->g->part)) {
         return true;
     }
     if (h->m && h->q->member_epoch > 0) {
@@ -323,7 +323,7 @@ static void stay(struct heartbeat *h, struct slice id)
     if (m->subscription->pattern) {
         kpattern_refresh(m->subscription->pattern, h->r);
     }
-    kmodern_assign(g, NULL);
+    kmodern_assign(g);
     bool changed = kmodern_reconcile(m, h->owned.of ? &h->owned : NULL, differs);
     kmodern_renew_session(m, &h->config);
 
@@ -372,7 +372,7 @@ void kgroup_on_consumer_heartbeat(struct kgroup_coord *c, const struct kcoord_re
         }
     }
     if (h.g && h.a->error_code != KERR_COORDINATOR_NOT_AVAILABLE) {
-        kmodern_respond(h.g, r, h.a, NULL);
+        kwrites_respond(h.g, r, h.a, NULL);
     } else {
         kframe_respond(&c->frame, r, h.a);
     }

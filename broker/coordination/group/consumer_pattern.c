@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "base/regex.h"
 #include "broker/base/text.h"
-#include "broker/coordination/group/consumer.h"
+#include "broker/coordination/group/modern.h"
 
 enum {
     TURN_STEPS = 200000, // of a regular expression; also the most for one name
@@ -87,7 +87,7 @@ static const char *check_size(const struct kpattern_search *s)
 {
     struct kpattern *p = s->pattern;
     kmemory_count_pattern(p, true);
-    if (s->text_bytes + p->text.name.n > kmodern_record_max(p->group)) {
+    if (s->text_bytes + p->text.name.n > kwrites_record_max(p->group)) {
         return "the names of its topics exceed max.message.bytes of __consumer_offsets";
     }
     return s->found.n && kmemory_check_members(p->group, 0) ? "its topics need too much memory"
@@ -142,7 +142,7 @@ static void store(const struct kpattern_search *s)
     bool changed = (s->is_full || s->found.n) &&
                    !kcatalog_list_equals(&c->catalog, p->topics, v.topics, v.topics_n);
     if (changed || !p->has_record) {
-        kmodern_put(p->group, KGROUP_CONSUMER, KMODERN_PATTERN, p->text.name, &v);
+        kmodern_put(p->group, p->group->type, KMODERN_PATTERN, p->text.name, &v);
         kmodern_refresh(p->group, changed);
     }
 }
@@ -151,7 +151,7 @@ static void take_turn(struct kpattern_search *s, size_t *steps)
 {
     struct kpattern *p = s->pattern;
     struct kgroup_coord *c = p->group->coord;
-    if (!kmodern_can_write(c, p->group->part)) {
+    if (!kwrites_may_begin(c, p->group->part)) {
         *steps += MATCH_STEPS;
         kpattern_stop(p); // a later heartbeat begins again
         return;

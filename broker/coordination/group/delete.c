@@ -5,9 +5,51 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "broker/coordination/group/consumer.h"
-#include "broker/coordination/group/share.h"
+#include "broker/base/text.h"
+#include "broker/coordination/group/coord.h"
 #include "broker/limits.h"
+
+void kgroup_drop(struct kgroup_coord *c, struct kgroup *g)
+{
+    kmodern_drop(g);
+    kclassic_reset(g, KERR_NOT_COORDINATOR);
+    for (struct kwrite *w; (w = TAILQ_FIRST(&g->writes));) {
+        TAILQ_REMOVE(&g->writes, w, link);
+        w->group = NULL;
+    }
+    koffset_drop_all(g);
+    kmemory_count_group(g, false);
+    TAILQ_REMOVE(&g->part->groups, g, link);
+    knames_del(&c->groups, &g->id);
+    if (g->touched) {
+        c->touched[g->touched - 1] = NULL;
+    }
+    knames_fini(&g->offsets);
+    ktext_drop(&g->id.name);
+    ktext_drop(&g->record);
+    kstreams_drop(g);
+    buf_fini(&g->leftovers);
+    mem_free(g);
+}
+
+// Drops the groups that a request has created in vain. A group that has had members has a record,
+// and stays until the next search for expired offsets.
+void kgroup_drop_unused(struct kgroup_coord *c)
+{
+    for (size_t i = 0; i < c->touched_n; i++) {
+        struct kgroup *g = c->touched[i];
+        if (!g) {
+            continue;
+        }
+        g->touched = 0;
+        if (kframe_state(&c->frame, g->part->index) == KFRAME_LOADED && g->state == KGROUP_EMPTY &&
+            !g->modern && !g->generation && !g->has_record && !g->pending_members.n &&
+            !g->offsets.n && !g->leftovers.n) {
+            kgroup_drop(c, g);
+        }
+    }
+    c->touched_n = 0;
+}
 
 // The tombstones of one group, in as many batches as they need.
 struct deletion {
@@ -57,7 +99,7 @@ static bool ends_by_replay(const struct kgroup *g)
 
 static bool can_delete(const struct kgroup *g)
 {
-    return !ends_by_replay(g) || kmodern_can_write(g->coord, g->part);
+    return !ends_by_replay(g) || kwrites_may_begin(g->coord, g->part);
 }
 
 static void delete_group(struct deletion *b)
@@ -72,7 +114,7 @@ static void delete_group(struct deletion *b)
             kclassic_put_record(b->g, NULL);
         }
         if (b->waiter) {
-            kmodern_await(b->g, b->waiter, b->item);
+            kwrites_await(b->g, b->waiter, b->item);
         }
     } else if (b->g->generation || b->g->has_record) {
         begin(b);
@@ -87,7 +129,7 @@ static void delete_group(struct deletion *b)
 static void end_or_delete_group(struct deletion *b)
 {
     const struct kgroup *g = b->g;
-    bool may = g->modern ? b->is_expiry && kgroup_type(g) == KGROUP_CONSUMER && !kgroup_members(g)
+    bool may = g->modern ? b->is_expiry && !kgroup_ops(g)->delete_empty && !kgroup_members(g)
                          : g->state == KGROUP_EMPTY && !g->pending_members.n;
     if (may && !g->offsets.n && can_delete(g)) {
         delete_group(b);
@@ -128,8 +170,8 @@ void kgroup_on_delete_groups(struct kgroup_coord *c, const struct kcoord_request
             kwaiter_fail(t, i, 1, KERR_COORDINATOR_NOT_AVAILABLE);
         } else if (deleted >= KLIMIT_DELETED_OFFSETS) {
             kwaiter_fail(t, i, 1, KERR_COORDINATOR_LOAD_IN_PROGRESS); // clients retry these
-        } else if (kgroup_type(g) == KGROUP_SHARE) {
-            deleted += 1 + kshare_group_delete(g, t, i);
+        } else if (kgroup_ops(g)->delete_empty) {
+            deleted += 1 + kgroup_ops(g)->delete_empty(g, t, i);
         } else {
             struct deletion b = {.c = c, .g = g, .waiter = t, .item = i, .items_n = 1};
             deleted += 1 + g->offsets.n;
@@ -149,7 +191,7 @@ static int16_t check_delete(const struct kgroup_coord *c, const struct offset_de
 {
     int16_t error = kgroup_status(c, q->group_id, false);
     *g = error ? NULL : kgroup_find(c, q->group_id);
-    if (!*g || kgroup_type(*g) == KGROUP_SHARE) {
+    if (!*g || !kgroup_ops(*g)->check_commit) {
         return error ? error : KERR_GROUP_ID_NOT_FOUND;
     }
     bool may = (*g)->state == KGROUP_EMPTY || slice_eq_str((*g)->protocol_type, "consumer");
@@ -184,9 +226,7 @@ void kgroup_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request
     struct kgroup *g;
     int16_t error = check_delete(c, q, &g);
     if (error) {
-        struct offset_delete_response *a = kframe_make(&c->frame, &kmsg_offset_delete_response, 1);
-        a->error_code = error;
-        kframe_respond(&c->frame, r, a);
+        kgroup_refuse(c, r, error);
         return;
     }
     int32_t n = 0;

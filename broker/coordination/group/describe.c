@@ -4,7 +4,7 @@
 // GroupMetadata.summary.
 #include <strings.h>
 
-#include "broker/coordination/group/modern.h"
+#include "broker/coordination/group/coord.h"
 
 enum { VERSION_OF_4 = 6 }; // the first DescribeGroups that Kafka 3.9 lacks
 
@@ -47,7 +47,7 @@ void kgroup_on_list_groups(struct kgroup_coord *c, const struct kcoord_request *
     a->groups = kframe_make(&c->frame, &kmsg_list_groups_response_group, (int32_t)c->groups.n);
     bool types[KGROUP_TYPES];
     for (enum kgroup_type type = KGROUP_CLASSIC; type < KGROUP_TYPES; type++) {
-        types[type] = has_word(q->types_filter, q->types_filter_n, kgroup_type_name(type));
+        types[type] = has_word(q->types_filter, q->types_filter_n, c->types[type]->name);
     }
     struct state_filter states = {.request = q};
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
@@ -58,9 +58,9 @@ void kgroup_on_list_groups(struct kgroup_coord *c, const struct kcoord_request *
         }
         const struct kgroup *g;
         TAILQ_FOREACH (g, &part->groups, link) {
-            const char *state = g->modern ? kmodern_state_name(g) : kgroup_state_name(g->state);
-            struct slice type = slice_str(kgroup_type_name(kgroup_type(g)));
-            if (types[kgroup_type(g)] && is_wanted(&states, state)) {
+            const char *state = kgroup_ops(g)->state_name(g);
+            struct slice type = slice_str(kgroup_ops(g)->name);
+            if (types[g->type] && is_wanted(&states, state)) {
                 a->groups[a->groups_n++] = (struct list_groups_response_group){
                     g->id.name, g->modern ? type : g->protocol_type, slice_str(state), type};
             }
@@ -73,7 +73,7 @@ static void describe(struct kgroup_coord *c, const struct kgroup *g,
                      struct describe_groups_response_group *to)
 {
     bool stable = g->state == KGROUP_STABLE;
-    to->group_state = slice_str(kgroup_state_name(g->state));
+    to->group_state = slice_str(kgroup_state_name(g));
     to->protocol_type = g->protocol_type;
     to->protocol_data = stable ? g->protocol : SLICE_LIT("");
     to->members = kframe_make(&c->frame, &kmsg_describe_groups_response_member, g->members_n);
@@ -123,9 +123,9 @@ struct kgroup_stats kgroup_stats(const struct kgroup_coord *c)
         .members_bytes = c->members_bytes, .assignments = c->assignments, .reloads = c->reloads};
     size_t at = 0;
     for (const struct kgroup *g; (g = (struct kgroup *)knames_next(&c->groups, &at));) {
-        s.classic += kgroup_type(g) == KGROUP_CLASSIC;
-        s.share += kgroup_type(g) == KGROUP_SHARE;
-        if (kgroup_type(g) == KGROUP_CONSUMER) {
+        s.classic += g->type == KGROUP_CLASSIC;
+        s.share += g->type == KGROUP_SHARE;
+        if (g->type == KGROUP_CONSUMER) {
             const char *state = kmodern_state_name(g);
             s.consumer++;
             s.empty += strcmp(state, "Empty") == 0;
@@ -135,4 +135,20 @@ struct kgroup_stats kgroup_stats(const struct kgroup_coord *c)
         }
     }
     return s;
+}
+
+bool kgroup_visit_positions(const struct kgroup_coord *c, int32_t partition,
+                            kgroup_position_fn *visit, void *ctx)
+{
+    if (partition >= c->frame.parts_n) {
+        return false;
+    }
+    if (c->frame.parts[partition].state != KFRAME_LOADED) {
+        return true;
+    }
+    const struct kgroup *g;
+    TAILQ_FOREACH (g, &c->parts[partition].groups, link) {
+        kgroup_ops(g)->visit_positions(g, visit, ctx);
+    }
+    return true;
 }

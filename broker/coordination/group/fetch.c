@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // OffsetFetch. Kafka: GroupCoordinator.handleFetchOffsets, OffsetFetchResponse.
-#include "broker/coordination/group/modern.h"
+#include "broker/coordination/group/offsets.h"
 
 enum { VERSION_GROUP_ERROR = 2, VERSION_MANY_GROUPS = 8, VERSION_TOPIC_IDS = 10 };
 
@@ -142,19 +142,6 @@ static const struct offset_fetch_request_group *groups_of(struct kgroup_coord *c
     return g;
 }
 
-// Clients that are no members name none. Kafka: ConsumerGroup.validateOffsetFetch
-static int16_t check_member(const struct kgroup *g, const struct offset_fetch_request_group *q)
-{
-    if (kgroup_type(g) != KGROUP_CONSUMER || (!q->member_id.p && q->member_epoch < 0)) {
-        return KERR_NONE;
-    }
-    const struct kmodern_member *m = kmodern_find(g, q->member_id);
-    return !m                                    ? KERR_UNKNOWN_MEMBER_ID
-           : q->member_epoch == m->current.epoch ? KERR_NONE
-           : kmodern_is_classic(m)               ? KERR_ILLEGAL_GENERATION
-                                                 : KERR_STALE_MEMBER_EPOCH;
-}
-
 void kgroup_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct offset_fetch_request *q = r->msg;
@@ -167,8 +154,8 @@ void kgroup_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request 
         to[i].group_id = from[i].group_id;
         to[i].error_code = kgroup_status(c, from[i].group_id, true);
         const struct kgroup *g = to[i].error_code ? NULL : kgroup_find(c, from[i].group_id);
-        if (g && r->version > VERSION_MANY_GROUPS) {
-            to[i].error_code = check_member(g, &from[i]);
+        if (g && r->version > VERSION_MANY_GROUPS && kgroup_ops(g)->check_fetch) {
+            to[i].error_code = kgroup_ops(g)->check_fetch(g, &from[i]);
         }
         if (from[i].topics) {
             refused = put_requested_offsets(c, g, q->require_stable, &from[i], refused, &to[i]);

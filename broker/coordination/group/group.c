@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What groups of all types have in common: their ids, and their life from the first request or
-// record until nothing of them is left.
+// Makes and finds groups of all types, and has their texts for the log and for responses.
 #include <stdio.h>
 
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/coordination/group/modern.h"
+#include "broker/coordination/group/group.h"
 
 // ---- texts
 
@@ -37,32 +36,15 @@ struct slice kgroup_message(struct kgroup_coord *c, const char *fmt, va_list ap)
     return arena_copy(&c->frame.mem, slice_str(text));
 }
 
-const char *kgroup_type_name(enum kgroup_type type)
-{
-    static const char *const names[] = {
-        [KGROUP_CLASSIC] = "classic", [KGROUP_CONSUMER] = "consumer", [KGROUP_SHARE] = "share"};
-    return names[type];
-}
-
 struct slice kgroup_not_found(struct kgroup_coord *c, struct slice id, enum kgroup_type wanted)
 {
     struct arena *mem = &c->frame.mem;
     return slice_str(kgroup_find(c, id) ? arena_fmt(mem, "Group %.*s is not a %s group.",
-                                                    SLICE_ARG(id), kgroup_type_name(wanted))
+                                                    SLICE_ARG(id), c->types[wanted]->name)
                                         : arena_fmt(mem, "Group %.*s not found.", SLICE_ARG(id)));
 }
 
 // ---- groups
-
-enum kgroup_type kgroup_type(const struct kgroup *g)
-{
-    return g->modern ? g->modern->type : KGROUP_CLASSIC;
-}
-
-int32_t kgroup_members(const struct kgroup *g)
-{
-    return g->modern ? g->modern->members_n : g->members_n;
-}
 
 struct kgroup_config kgroup_config(const struct kgroup_coord *c, struct slice group_id)
 {
@@ -113,27 +95,14 @@ struct kgroup *kgroup_make(struct kgroup_coord *c, struct slice id)
     return g;
 }
 
-void kgroup_drop(struct kgroup_coord *c, struct kgroup *g)
+// A group moves to another partition when the topic gets more of them.
+struct kgroup *kgroup_of_record(struct kgroup_coord *c, int32_t partition, struct slice id)
 {
-    kmodern_drop(g);
-    kclassic_reset(g, KERR_NOT_COORDINATOR);
-    for (struct kwrite *w; (w = TAILQ_FIRST(&g->writes));) {
-        TAILQ_REMOVE(&g->writes, w, link);
-        w->group = NULL;
+    if (!kframe_belongs(&c->frame, partition, id)) {
+        return NULL;
     }
-    koffset_drop_all(g);
-    kmemory_count_group(g, false);
-    TAILQ_REMOVE(&g->part->groups, g, link);
-    knames_del(&c->groups, &g->id);
-    if (g->touched) {
-        c->touched[g->touched - 1] = NULL;
-    }
-    knames_fini(&g->offsets);
-    ktext_drop(&g->id.name);
-    ktext_drop(&g->record);
-    kstreams_drop(g);
-    buf_fini(&g->leftovers);
-    mem_free(g);
+    struct kgroup *g = kgroup_find(c, id);
+    return g ? g : kgroup_make(c, id);
 }
 
 void kgroup_touch(struct kgroup_coord *c, struct kgroup *g)
@@ -143,23 +112,4 @@ void kgroup_touch(struct kgroup_coord *c, struct kgroup *g)
         c->touched[c->touched_n++] = g;
         g->touched = c->touched_n;
     }
-}
-
-// Drops the groups that a request has created in vain. A group that has had members has a record,
-// and stays until the next search for expired offsets (delete.c).
-void kgroup_drop_unused(struct kgroup_coord *c)
-{
-    for (size_t i = 0; i < c->touched_n; i++) {
-        struct kgroup *g = c->touched[i];
-        if (!g) {
-            continue;
-        }
-        g->touched = 0;
-        if (kframe_state(&c->frame, g->part->index) == KFRAME_LOADED && g->state == KGROUP_EMPTY &&
-            !g->modern && !g->generation && !g->has_record && !g->pending_members.n &&
-            !g->offsets.n && !g->leftovers.n) {
-            kgroup_drop(c, g);
-        }
-    }
-    c->touched_n = 0;
 }

@@ -8,29 +8,11 @@
 // marker, unless a later record has replaced them.
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/coordination/group/consumer.h"
+#include "broker/coordination/group/coord.h"
 
-enum { KEY_OFFSET_LAST = 1, KEY_GROUP = 2, VALUE_LAST = 4, VALUE_FLEXIBLE = 4, MARKER_COMMIT = 1 };
+enum { MARKER_COMMIT = 1 };
 
 // ---- one record
-
-static bool decode(struct kgroup_coord *c, struct kin *in, int16_t version,
-                   const struct kmsg_struct *type, void *msg)
-{
-    return !in->err && version >= 0 && version <= VALUE_LAST &&
-           kframe_decode(&c->frame, in,
-                         (struct kmsg_form){type, version, version >= VALUE_FLEXIBLE}, msg);
-}
-
-// A group moves to another partition when the topic gets more of them.
-struct kgroup *kload_group(struct kgroup_coord *c, int32_t partition, struct slice id)
-{
-    if (!kframe_belongs(&c->frame, partition, id)) {
-        return NULL;
-    }
-    struct kgroup *g = kgroup_find(c, id);
-    return g ? g : kgroup_make(c, id);
-}
 
 // `at` is the record's offset in the log.
 static bool take_offset(struct kgroup_coord *c, int32_t partition, struct kin *key, int16_t version,
@@ -38,10 +20,10 @@ static bool take_offset(struct kgroup_coord *c, int32_t partition, struct kin *k
 {
     struct offset_commit_key k;
     struct offset_commit_value v;
-    if (!decode(c, key, version, &kmsg_offset_commit_key, &k)) {
+    if (!krecords_decode(c, key, version, &kmsg_offset_commit_key, &k)) {
         return false;
     }
-    struct kgroup *g = kload_group(c, partition, k.group);
+    struct kgroup *g = kgroup_of_record(c, partition, k.group);
     struct koffset *o = g ? koffset_find(c, g, k.topic, k.partition) : NULL;
     if (!g || (o && o->write > (uint64_t)at)) {
         return true; // a later commit has replaced the transaction's offset
@@ -54,7 +36,7 @@ static bool take_offset(struct kgroup_coord *c, int32_t partition, struct kin *k
     }
     struct kin in = kin_of(value);
     int16_t value_version = kin_i16(&in);
-    if (!decode(c, &in, value_version, &kmsg_offset_commit_value, &v)) {
+    if (!krecords_decode(c, &in, value_version, &kmsg_offset_commit_value, &v)) {
         return false;
     }
     koffset_set(o ? o : koffset_make(c, g, k.topic, k.partition), &v, (uint64_t)at);
@@ -69,18 +51,18 @@ static bool take_record(struct kgroup_coord *c, int32_t partition, struct slice 
     if (in.err || version < 0) {
         return false;
     }
-    if (version <= KEY_OFFSET_LAST) {
+    if (version <= KRECORDS_KEY_OFFSET) {
         return take_offset(c, partition, &in, version, value, at);
     }
-    if (version > KEY_GROUP) {
+    if (version > KRECORDS_KEY_GROUP) {
         kstreams_take(c, partition, version, in, value.p != NULL);
         return kmodern_replay(c, partition, version, &in, value);
     }
     struct group_metadata_key k;
-    if (!decode(c, &in, version, &kmsg_group_metadata_key, &k)) {
+    if (!krecords_decode(c, &in, version, &kmsg_group_metadata_key, &k)) {
         return false;
     }
-    struct kgroup *g = kload_group(c, partition, k.group);
+    struct kgroup *g = kgroup_of_record(c, partition, k.group);
     if (g && g->modern) {
         g->modern->is_replaced = true; // by an earlier release, which writes no tombstones for it
     }
@@ -88,15 +70,6 @@ static bool take_record(struct kgroup_coord *c, int32_t partition, struct slice 
         ktext_set(&g->record, value);
     }
     return true;
-}
-
-bool kload_decode_offset(struct kgroup_coord *c, struct slice key, struct slice value,
-                         struct offset_commit_key *k, struct offset_commit_value *v)
-{
-    struct kin in = kin_of(key), in_value = kin_of(value);
-    int16_t version = kin_i16(&in), value_version = kin_i16(&in_value);
-    return version <= KEY_OFFSET_LAST && decode(c, &in, version, &kmsg_offset_commit_key, k) &&
-           decode(c, &in_value, value_version, &kmsg_offset_commit_value, v);
 }
 
 // ---- transactions
@@ -137,46 +110,6 @@ bool kload_take(void *coord, int32_t partition, const struct kbatch *b, const st
 
 // ---- groups
 
-static void add_member(struct kgroup_coord *c, struct kgroup *g, int16_t version,
-                       const struct group_metadata_value_member *from)
-{
-    struct kmember *m = kmember_new(c, g, from->member_id, from->group_instance_id);
-    m->client_id = ktext_keep(from->client_id);
-    m->client_host = ktext_keep(from->client_host);
-    m->session_timeout_ms = from->session_timeout;
-    m->rebalance_timeout_ms = version ? from->rebalance_timeout : from->session_timeout;
-    m->assignment = ktext_keep(from->assignment);
-    struct join_group_request_protocol p = {g->protocol, from->subscription};
-    kmember_set_protocols(c, m, &p, 1);
-}
-
-static bool restore(struct kgroup_coord *c, struct kgroup *g)
-{
-    struct group_metadata_value v;
-    struct kin in = kin_of(g->record);
-    int16_t version = kin_i16(&in);
-    if (!decode(c, &in, version, &kmsg_group_metadata_value, &v) || v.generation < 0 ||
-        (v.members_n && (!v.protocol.p || !v.generation))) {
-        return false;
-    }
-    g->generation = v.generation;
-    g->has_record = true;
-    g->since_ms = v.current_state_timestamp;
-    g->protocol_type = ktext_keep(v.protocol_type.n ? v.protocol_type : SLICE_NULL);
-    g->protocol = ktext_keep(v.protocol);
-    g->state = v.members_n ? KGROUP_STABLE : KGROUP_EMPTY;
-    for (int32_t i = 0; i < v.members_n; i++) {
-        const struct group_metadata_value_member *m = &v.members[i];
-        if (!kmember_find(g, m->member_id) && !kmember_find_instance(g, m->group_instance_id)) {
-            add_member(c, g, version, m);
-        }
-    }
-    struct kmember *leader = kmember_find(g, v.leader.p ? v.leader : SLICE_LIT(""));
-    g->leader = leader ? leader : g->leader;
-    g->lacks_leader = v.members_n && !v.leader.p;
-    return true;
-}
-
 static void start(struct kgroup_coord *c, struct kgroup *g)
 {
     struct kmember *m;
@@ -189,7 +122,7 @@ static void start(struct kgroup_coord *c, struct kgroup *g)
         kgroup_rebalance(c, g, "it was a consumer group until its last record");
     } else if (g->modern) {
         kmodern_start(g);
-    } else if (g->leftovers.n && !g->has_record && !g->offsets.n && kmodern_can_write(c, g->part)) {
+    } else if (g->leftovers.n && !g->has_record && !g->offsets.n && kwrites_may_begin(c, g->part)) {
         // With offsets it has to wait, because Kafka serves none of a group that it has removed.
         kclassic_put_record(g, NULL);
     }
@@ -240,7 +173,8 @@ void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
             kmodern_retire(g);
         }
         kstreams_retire(g);
-        if (!error && !c->frame.parts[partition].failure && g->record.p && !restore(c, g)) {
+        if (!error && !c->frame.parts[partition].failure && g->record.p &&
+            !kclassic_restore(c, g)) {
             kframe_skip(&c->frame, partition, -1); // it keeps its offsets, and its members rejoin
         }
         ktext_drop(&g->record);

@@ -15,21 +15,22 @@
 //
 // A heartbeat of either type of group takes these steps:
 //
-//   kmodern_can_write      else COORDINATOR_NOT_AVAILABLE
+//   kwrites_may_begin      else COORDINATOR_NOT_AVAILABLE
 //   kmodern_admit          the limits, if kmodern_differs()
 //   kmodern_update         puts the member's record
 //   kmodern_refresh        raises the group epoch if that is due
 //   kmodern_assign         computes new targets if that is due
 //   kmodern_reconcile      moves this member toward its target
-//   kmodern_respond
+//   kwrites_respond
 #pragma once
 
 #include "broker/coordination/assign/kassign.h"
-#include "broker/coordination/group/coord.h"
+#include "broker/coordination/group/classic.h"
 
 // A member's record. That of a share group has only rack, client and topics.
 #define kmodern_metadata consumer_group_member_metadata_value
 #define kmodern_classic  consumer_group_member_metadata_value_classic_member_metadata
+#define kmodern_epoch    consumer_group_metadata_value
 
 struct kmodern_partition {
     struct kmsg_uuid topic;
@@ -104,7 +105,6 @@ struct kmodern_member {
 };
 
 struct kmodern {
-    enum kgroup_type type;
     bool has_epoch, has_assignment_epoch, has_old_record; // records of the whole group
     int32_t epoch, assignment_epoch;
     int64_t topics_hash; // of the subscribed topics, as of `epoch`
@@ -125,6 +125,51 @@ struct kmodern {
     bool is_replaced;         // while loading: a classic group's record or tombstone has followed
     struct mono refused_at;   // when those targets were refused
 };
+
+// The kinds of records, in the order in which a group's tombstones are written.
+enum kmodern_record {
+    KMODERN_CURRENT,          // of a member
+    KMODERN_TARGET,           // of a member
+    KMODERN_ASSIGNMENT_EPOCH, // of the group
+    KMODERN_METADATA,         // of a member
+    KMODERN_PATTERN,          // of a consumer group's regular expression
+    KMODERN_TOPICS, // of a share group: its share partitions; of a consumer group: from Kafka 4.0
+    KMODERN_EPOCH,
+    KMODERN_RECORDS
+};
+
+// What a type of group does in its own way.
+struct kmodern_ops {
+    struct kgroup_ops group; // first
+    struct {
+        int16_t number; // with which the key begins; 0: the type has no such record
+        const struct kmsg_struct *value;
+    } formats[KMODERN_RECORDS];
+    // The types differ in the values of CURRENT, METADATA and EPOCH. apply() converts them to the
+    // structs kmodern_current, kmodern_metadata and kmodern_epoch for kmodern_apply(), and put()
+    // converts those back for kmodern_put().
+    void (*apply)(struct kgroup *g, enum kmodern_record record, struct slice name, const void *v);
+    void (*put)(struct kgroup *g, enum kmodern_record record, struct slice name, const void *v);
+    const struct kgroup_members_config *(*config)(const struct kgroup_config *all);
+    bool is_exclusive; // a partition has one owner, who must give it up before another gets it
+    bool drops_topics; // a record KMODERN_TOPICS is obsolete, and ends with the next epoch
+    // The rest may be NULL. Then the members vote for an assignor, and all partitions are assigned.
+    bool (*assign)(struct arena *, const int32_t *, int32_t, struct kassign_member *, int32_t);
+    int32_t (*assignable)(const struct kgroup *g, const struct kcatalog_topic *t); // the first ones
+    int32_t (*former_epoch)(const struct kgroup *g); // a new group continues behind it
+    bool (*downgrade)(struct kgroup *g);             // members have left; true: it is classic now
+    void (*drop)(struct kgroup *g);                  // frees the type's own state
+};
+
+static inline const struct kmodern_ops *kmodern_ops(const struct kgroup *g)
+{
+    return (const struct kmodern_ops *)kgroup_ops(g);
+}
+
+static inline int32_t kgroup_members(const struct kgroup *g)
+{
+    return g->modern ? g->modern->members_n : g->members_n;
+}
 
 static inline bool kmodern_is_classic(const struct kmodern_member *m)
 {
@@ -160,21 +205,11 @@ void kmodern_drop(struct kgroup *g); // frees g->modern, if there is one, and wr
 
 // ---- modern_replay.c
 
-// The kinds of records, in the order in which a group's tombstones are written.
-enum kmodern_record {
-    KMODERN_CURRENT,          // of a member
-    KMODERN_TARGET,           // of a member
-    KMODERN_ASSIGNMENT_EPOCH, // of the group
-    KMODERN_METADATA,         // of a member
-    KMODERN_PATTERN,          // of a consumer group's regular expression
-    KMODERN_TOPICS, // of a share group: its share partitions; of a consumer group: from Kafka 4.0
-    KMODERN_EPOCH,
-    KMODERN_RECORDS
-};
-
 // `number` is the int16 with which the key has begun. Returns false if the record cannot be read.
 bool kmodern_replay(struct kgroup_coord *c, int32_t partition, int16_t number, struct kin *key,
                     struct slice value);
+void kmodern_apply(struct kgroup *g, enum kmodern_record record, struct slice name,
+                   const void *value);
 // Writes a record and replays it. `name` is a member id, a pattern, or null. `value` is the struct
 // of kmsg.h for this record and type of group, or NULL for a tombstone.
 void kmodern_put(struct kgroup *g, enum kgroup_type type, enum kmodern_record record,
@@ -183,12 +218,15 @@ void kmodern_put(struct kgroup *g, enum kgroup_type type, enum kmodern_record re
 void kmodern_put_metadata(struct kgroup *g, enum kgroup_type type, struct slice id,
                           const struct kmodern_metadata *v);
 void kmodern_put_epoch(struct kgroup *g, int32_t epoch, int64_t topics_hash);
+void kmodern_repeat_epoch(struct kgroup *g);
 void kmodern_put_assignment_epoch(struct kgroup *g, int32_t epoch, int64_t assigned_ms);
 void kmodern_put_target(struct kgroup *g, struct slice id, struct kmodern_partitions v);
 void kmodern_put_current(struct kgroup *g, struct slice id, const struct kmodern_current *v);
 void kmodern_put_tombstones(struct kgroup *g); // of all records; g->modern is NULL afterwards
 void kmodern_retire(struct kgroup *g); // drops g->modern, and keeps its keys as g->leftovers
-void kmodern_bury(struct kgroup *g);   // puts the tombstones of g->leftovers
+// Puts the record of a classic group, or its tombstone, among the replayed records. The tombstones
+// of its leftovers follow its own.
+void kclassic_put_record(struct kgroup *g, const struct group_metadata_value *v);
 
 // ---- modern_partitions.c
 
@@ -247,31 +285,23 @@ bool kmodern_subscribes(const struct kmodern_subscription *s, const struct kcata
 // did.
 bool kmodern_refresh(struct kgroup *g, bool changed);
 // Computes the targets if the group epoch is ahead of them and the assignment interval has passed.
-// Of each topic the first assignable() partitions count, or all if that is NULL.
-void kmodern_assign(struct kgroup *g,
-                    int32_t (*assignable)(const struct kgroup *g, const struct kcatalog_topic *t));
+void kmodern_assign(struct kgroup *g);
 
-// ---- writes.c
+// ---- consumer_pattern.c
 
-// Whether records of a partition may be put now. If not, the client should retry.
-bool kmodern_can_write(const struct kgroup_coord *c, const struct kgroup_part *part);
-size_t kmodern_record_max(const struct kgroup *g); // bytes of a name and a value
-// Responds when all that was put into the group's partition is committed. If that fails, the
-// response is made by refuse(), or is empty but for its error_code if refuse is NULL.
-void kmodern_respond(struct kgroup *g, const struct kcoord_request *r, const void *response,
-                     void (*refuse)(struct kgroup_coord *c, const struct kcoord_request *r,
-                                    int16_t error));
-// The same for an item of a waiter.
-void kmodern_await(struct kgroup *g, struct kwaiter *t, int32_t item);
+const char *kpattern_check(struct kgroup_coord *c, struct slice text);     // its fault, or NULL
+void kpattern_refresh(struct kpattern *p, const struct kcoord_request *r); // begins a search if due
+void kpattern_stop(struct kpattern *p);
+void kpattern_on_timer(struct kgroup_coord *c);
 
-// ---- memory.c
+// ---- modern_memory.c
 
+size_t kmodern_bytes(const struct kgroup *g);
 void kmemory_count_modern_member(struct kmodern_member *m, bool exists);
 void kmemory_count_subscription(struct kgroup *g, const struct kmodern_subscription *s,
                                 bool exists);
 void kmemory_count_pattern(struct kpattern *p, bool exists);
-// These two return the name of the limit that would be exceeded, or NULL.
-const char *kmemory_check_members(const struct kgroup *g, size_t more_bytes);
+// Returns the name of the limit that would be exceeded, or NULL.
 const char *kmemory_check_targets(const struct kgroup *g, size_t partitions); // of all members
 // Logs and returns the error for a member's record that would exceed a limit, or returns 0.
 int16_t kmodern_admit(const struct kgroup *g, const struct kmodern_member *m, struct slice id,

@@ -2,7 +2,7 @@
 //
 // The members of consumer groups and share groups: how they join, change, leave and move toward
 // their targets.
-#include "broker/coordination/group/consumer.h"
+#include "broker/coordination/group/modern.h"
 
 // ---- joining and changing
 
@@ -68,7 +68,7 @@ static void forget_pattern_if_unused(struct kgroup *g, struct slice text)
 {
     const struct kpattern *p = text.n ? kmodern_find_pattern(g, text) : NULL;
     if (p && !p->subscriptions) {
-        kmodern_put(g, KGROUP_CONSUMER, KMODERN_PATTERN, text, NULL);
+        kmodern_put(g, g->type, KMODERN_PATTERN, text, NULL);
     }
 }
 
@@ -104,7 +104,7 @@ bool kmodern_update(struct kgroup *g, enum kgroup_type type, struct slice id,
 static void put_tombstones(struct kmodern_member *m)
 {
     struct kgroup *g = m->group;
-    enum kgroup_type type = g->modern->type;
+    enum kgroup_type type = g->type;
     struct slice id = arena_copy(&g->coord->frame.mem, m->id.name);
     kmodern_put(g, type, KMODERN_CURRENT, id, NULL);
     kmodern_put(g, type, KMODERN_TARGET, id, NULL);
@@ -115,7 +115,7 @@ static void put_tombstones(struct kmodern_member *m)
 static void keep_group(struct kgroup *g)
 {
     if (!g->modern->has_epoch) {
-        kmodern_put_epoch(g, g->modern->epoch, g->modern->topics_hash);
+        kmodern_repeat_epoch(g);
     }
 }
 
@@ -130,7 +130,7 @@ void kmodern_remove(struct kmodern_member *m)
 
 void kmodern_on_members_left(struct kgroup *g)
 {
-    if (kconsumer_downgrade(g)) {
+    if (kmodern_ops(g)->downgrade && kmodern_ops(g)->downgrade(g)) {
         return;
     }
     kmodern_refresh(g, true);
@@ -164,7 +164,7 @@ struct kmodern_member *kmodern_replace(struct kmodern_member *m, struct slice id
         .revoking = kmodern_partitions_join(c, m->current.revoking, none)};
     keep_group(g);
     put_tombstones(m);
-    kmodern_put_metadata(g, KGROUP_CONSUMER, id, &v);
+    kmodern_put_metadata(g, g->type, id, &v);
     kmodern_put_target(g, id, target);
     kmodern_put_current(g, id, &current);
     return kmodern_find(g, id);
@@ -224,7 +224,7 @@ static struct kmodern_current next_of(const struct kmodern_member *m,
     const struct kgroup *g = m->group;
     struct kmodern_partitions target = subscribed(m, m->target);
     struct kmodern_current next = divide(m, target);
-    if (g->modern->type == KGROUP_CONSUMER && owns_any(owned, next.revoking)) {
+    if (kmodern_ops(g)->is_exclusive && owns_any(owned, next.revoking)) {
         return next;
     }
     next.epoch = g->modern->assignment_epoch;
@@ -293,9 +293,8 @@ bool kmodern_reconcile(struct kmodern_member *m, const struct kmodern_partitions
 
 void kmodern_renew_session(struct kmodern_member *m, const struct kgroup_config *config)
 {
-    int64_t ms = kmodern_is_classic(m)                    ? m->session_timeout_ms
-                 : m->group->modern->type == KGROUP_SHARE ? config->share.session_ms
-                                                          : config->consumer.session_ms;
+    int64_t ms = kmodern_is_classic(m) ? m->session_timeout_ms
+                                       : kmodern_ops(m->group)->config(config)->session_ms;
     kframe_set_timer(&m->group->coord->frame, &m->session, ms);
 }
 
@@ -303,7 +302,7 @@ void kmodern_on_timeout(struct kmodern_member *m, struct ktimer *t)
 {
     enum { RETRY_MS = 1000 };
     struct kgroup *g = m->group;
-    if (!kmodern_can_write(g->coord, g->part)) {
+    if (!kwrites_may_begin(g->coord, g->part)) {
         kframe_set_timer(&g->coord->frame, t, RETRY_MS);
         return;
     }

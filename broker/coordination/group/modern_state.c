@@ -4,8 +4,7 @@
 // record of each key in any order, so no function here expects another record to have come first.
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/coordination/group/consumer.h"
-#include "broker/coordination/group/share.h"
+#include "broker/coordination/group/modern.h"
 
 struct kmodern_member *kmodern_find(const struct kgroup *g, struct slice id)
 {
@@ -27,7 +26,7 @@ struct kpattern *kmodern_find_pattern(const struct kgroup *g, struct slice text)
 const char *kmodern_state_name(const struct kgroup *g)
 {
     const struct kmodern *s = g->modern;
-    if (!s->members_n || s->type == KGROUP_SHARE) {
+    if (!s->members_n || !kmodern_ops(g)->is_exclusive) {
         return s->members_n ? "Stable" : "Empty";
     }
     if (s->epoch != s->assignment_epoch) {
@@ -170,7 +169,7 @@ int32_t kmodern_owners(const struct kgroup *g, const struct kmodern_partition *p
 
 static void count_owners(struct kgroup *g, struct kmodern_partitions s, int32_t by)
 {
-    for (int32_t i = 0; g->modern->type == KGROUP_CONSUMER && i < s.n; i++) {
+    for (int32_t i = 0; kmodern_ops(g)->is_exclusive && i < s.n; i++) {
         struct owned *o = kgroup_table_get(&g->modern->owned, slice_of(&s.of[i], OWNED_KEY_BYTES));
         if (!o) {
             o = mem_zalloc(sizeof(*o));
@@ -324,12 +323,13 @@ void kmodern_set_current(struct kgroup *g, struct slice id, const struct kmodern
 
 void kmodern_make(struct kgroup *g, enum kgroup_type type)
 {
-    if (kgroup_type(g) == type) {
+    if (g->type == type) {
         return;
     }
     kmodern_drop(g);
     struct kmodern *s = g->modern = mem_alloc(sizeof(*s));
-    *s = (struct kmodern){.type = type, .epoch = 1, .assignment_epoch = 1};
+    g->type = type;
+    *s = (struct kmodern){.epoch = 1, .assignment_epoch = 1};
     TAILQ_INIT(&s->members);
     TAILQ_INIT(&s->subscriptions);
     TAILQ_INIT(&s->patterns);
@@ -360,7 +360,9 @@ void kmodern_drop(struct kgroup *g)
     for (struct kpattern *p; (p = TAILQ_FIRST(&s->patterns));) {
         kmodern_set_pattern(g, p->text.name, NULL);
     }
-    kshare_group_drop(g);
+    if (kmodern_ops(g)->drop) {
+        kmodern_ops(g)->drop(g);
+    }
     knames_fini(&s->ids);
     knames_fini(&s->instances);
     knames_fini(&s->subscription_keys);
@@ -368,6 +370,7 @@ void kmodern_drop(struct kgroup *g)
     knames_fini(&s->owned);
     knames_fini(&s->supports.names);
     mem_free(s);
+    g->type = KGROUP_CLASSIC;
     g->modern = NULL;
     kmemory_count_group(g, true);
     kgroup_touch(g->coord, g);

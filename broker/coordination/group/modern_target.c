@@ -4,7 +4,7 @@
 // GroupMetadataManager.updateSubscriptionMetadata, TargetAssignmentBuilder.
 #include <stdlib.h>
 
-#include "broker/coordination/group/share.h"
+#include "broker/coordination/group/modern.h"
 #include "broker/limits.h"
 
 // ---- topics
@@ -166,12 +166,12 @@ bool kmodern_refresh(struct kgroup *g, bool changed)
         return false;
     }
     int32_t last = s->epoch > s->assignment_epoch ? s->epoch : s->assignment_epoch;
-    if (s->type == KGROUP_SHARE && last <= 1) {
-        last = kshare_group_former_epoch(g);
+    if (kmodern_ops(g)->former_epoch && last <= 1) {
+        last = kmodern_ops(g)->former_epoch(g);
     }
     kmodern_put_epoch(g, last > 0 && last < INT32_MAX ? last + 1 : 2, hash);
-    if (s->type == KGROUP_CONSUMER && s->has_old_record) {
-        kmodern_put(g, KGROUP_CONSUMER, KMODERN_TOPICS, SLICE_NULL, NULL);
+    if (kmodern_ops(g)->drops_topics && s->has_old_record) {
+        kmodern_put(g, g->type, KMODERN_TOPICS, SLICE_NULL, NULL);
     }
     return true;
 }
@@ -263,7 +263,7 @@ static bool solve(struct problem *p)
         p->members[n++] = describe_member(p, m);
     }
     bool (*assign)(struct arena *, const int32_t *, int32_t, struct kassign_member *, int32_t) =
-        s->type == KGROUP_SHARE                  ? kassign_simple
+        kmodern_ops(p->g)->assign                ? kmodern_ops(p->g)->assign
         : kmodern_assignor(p->g) == KGROUP_RANGE ? kassign_range
                                                  : kassign_uniform;
     return assign(&c->frame.mem, p->partitions, p->topics.n, p->members, n);
@@ -291,7 +291,7 @@ static bool fits_records(const struct problem *p)
 {
     enum { TOPIC_BYTES = 2 * 28, PARTITION_BYTES = 8 };
     const struct kassign_member *to = p->members;
-    size_t room = kmodern_record_max(p->g);
+    size_t room = kwrites_record_max(p->g);
     const struct kmodern_member *m;
     TAILQ_FOREACH (m, &p->g->modern->members, link) {
         size_t bytes = m->id.name.n + (size_t)to->target_n * PARTITION_BYTES;
@@ -352,7 +352,7 @@ static bool is_due(const struct kgroup *g)
         return false;
     }
     struct kgroup_config config = kgroup_config(g->coord, g->id.name);
-    int64_t interval_ms = (s->type == KGROUP_SHARE ? config.share : config.consumer).assignment_ms;
+    int64_t interval_ms = kmodern_ops(g)->config(&config)->assignment_ms;
     int64_t now_ms = g->coord->frame.wall.ms;
     // The clock of an earlier coordinator may have been ahead.
     bool is_recent =
@@ -363,9 +363,9 @@ static bool is_due(const struct kgroup *g)
     return !is_recent && !is_refused;
 }
 
-void kmodern_assign(struct kgroup *g,
-                    int32_t (*assignable)(const struct kgroup *g, const struct kcatalog_topic *t))
+void kmodern_assign(struct kgroup *g)
 {
+    const struct kmodern_ops *ops = kmodern_ops(g);
     if (!is_due(g)) {
         return;
     }
@@ -374,7 +374,7 @@ void kmodern_assign(struct kgroup *g,
     for (int32_t i = 0; i < p.topics.n; i++) {
         struct kcatalog_topic *t = p.topics.of[i].topic;
         t->index = i;
-        p.partitions[i] = assignable ? assignable(g, t) : t->partitions;
+        p.partitions[i] = ops->assignable ? ops->assignable(g, t) : t->partitions;
     }
     const char *limit = check_size(&p);
     if (!limit) {

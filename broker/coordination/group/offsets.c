@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/coordination/group/coord.h"
+#include "broker/coordination/group/offsets.h"
 
 static struct slice key_of(struct kgroup_coord *c, struct slice topic, int32_t partition)
 {
@@ -39,6 +39,19 @@ struct koffset *koffset_find(struct kgroup_coord *c, const struct kgroup *g, str
     return g->offsets.n ? kgroup_table_get(&g->offsets, key_of(c, topic, partition)) : NULL;
 }
 
+// The group id counts because the record and the tombstone of each offset repeat it.
+size_t kmemory_offset_size(const struct kgroup *g, struct slice topic, struct slice metadata)
+{
+    return sizeof(struct koffset) + KMEMORY_OVERHEAD + g->id.name.n + topic.n + metadata.n;
+}
+
+static void count(const struct koffset *o, bool exists)
+{
+    size_t bytes = kmemory_offset_size(o->group, koffset_topic(o), o->metadata);
+    o->group->offsets_bytes += exists ? bytes : -bytes;
+    o->group->coord->offsets_bytes += exists ? bytes : -bytes;
+}
+
 static struct ktopic_offsets *topic_of(struct kgroup_coord *c, struct slice name)
 {
     struct ktopic_offsets *t = kgroup_table_get(&c->topics, name);
@@ -61,14 +74,14 @@ struct koffset *koffset_make(struct kgroup_coord *c, struct kgroup *g, struct sl
         o->group = g;
         o->topic = topic_of(c, topic);
         LIST_INSERT_HEAD(&o->topic->all, o, topic_link);
-        kmemory_count_offset(o, true);
+        count(o, true);
     }
     return o;
 }
 
 static void free_one(struct koffset *o)
 {
-    kmemory_count_offset(o, false);
+    count(o, false);
     LIST_REMOVE(o, topic_link);
     if (LIST_EMPTY(&o->topic->all)) {
         knames_del(&o->group->coord->topics, &o->topic->name);
@@ -101,13 +114,23 @@ void koffset_set(struct koffset *o, const struct offset_commit_value *v, uint64_
     o->known = true;
     o->offset = v->offset;
     o->leader_epoch = v->leader_epoch;
-    kmemory_count_offset(o, false);
+    count(o, false);
     ktext_set(&o->metadata, v->metadata);
-    kmemory_count_offset(o, true);
+    count(o, true);
     o->topic_id = v->topic_id;
     o->commit_ms = v->commit_timestamp;
     o->expire_ms = v->expire_timestamp;
     o->write = write;
+}
+
+void koffset_settle(struct koffset *o, const struct offset_commit_value *v, uint64_t write)
+{
+    o->pending--;
+    if (v && write >= o->write) {
+        koffset_set(o, v, write);
+    } else if (!o->known && !o->pending) {
+        koffset_drop(o->group->coord, o->group, o);
+    }
 }
 
 static int compare(const void *a, const void *b)
@@ -130,4 +153,18 @@ struct koffset **koffset_sorted(struct kgroup_coord *c, const struct kgroup *g)
     qsort(all, n, sizeof(*all), compare);
     all[n] = NULL;
     return all;
+}
+
+void koffset_visit_all(const struct kgroup *g, kgroup_position_fn *visit, void *ctx)
+{
+    size_t at = 0;
+    for (const struct koffset *o;
+         g->offsets.n && (o = (struct koffset *)knames_next(&g->offsets, &at));) {
+        if (o->known && o->offset >= 0) {
+            visit(ctx, &(struct kgroup_position){.group = g->id.name,
+                                                 .topic = koffset_topic(o),
+                                                 .partition = koffset_partition(o),
+                                                 .offset = o->offset});
+        }
+    }
 }

@@ -3,14 +3,14 @@
 // Writes the records of offsets and of classic groups as Kafka 3.9 does. Only an offset with the id
 // of its topic has the version of Kafka 4.
 #include "base/mem.h"
-#include "broker/coordination/group/modern.h"
+#include "broker/coordination/group/writes.h"
 
 enum {
-    KEY_OFFSET = 1, // versions of keys
-    KEY_GROUP = 2,
     VALUE = 3,
     VALUE_WITH_EXPIRY = 1,
     VALUE_WITH_TOPIC_ID = 4,
+    VALUE_FLEXIBLE = 4,
+    VALUE_LAST = 4,
     BATCH_MAX_BYTES = 512 * 1024 // for tombstones: half of a log's default limit
 };
 
@@ -39,7 +39,7 @@ void krecords_encode_offset(struct buf *key, struct buf *value, struct slice gro
                             const struct offset_commit_value *v)
 {
     struct offset_commit_key k = {group, topic, partition};
-    kframe_encode(key, &kmsg_offset_commit_key, KEY_OFFSET, &k);
+    kframe_encode(key, &kmsg_offset_commit_key, KRECORDS_KEY_OFFSET, &k);
     if (v && !kcatalog_id_is_null(&v->topic_id)) {
         buf_clear(value);
         kout_i16(value, VALUE_WITH_TOPIC_ID);
@@ -51,6 +51,24 @@ void krecords_encode_offset(struct buf *key, struct buf *value, struct slice gro
     }
 }
 
+bool krecords_decode(struct kgroup_coord *c, struct kin *in, int16_t version,
+                     const struct kmsg_struct *type, void *msg)
+{
+    return !in->err && version >= 0 && version <= VALUE_LAST &&
+           kframe_decode(&c->frame, in,
+                         (struct kmsg_form){type, version, version >= VALUE_FLEXIBLE}, msg);
+}
+
+bool krecords_decode_offset(struct kgroup_coord *c, struct slice key, struct slice value,
+                            struct offset_commit_key *k, struct offset_commit_value *v)
+{
+    struct kin in = kin_of(key), in_value = kin_of(value);
+    int16_t version = kin_i16(&in), value_version = kin_i16(&in_value);
+    return version <= KRECORDS_KEY_OFFSET &&
+           krecords_decode(c, &in, version, &kmsg_offset_commit_key, k) &&
+           krecords_decode(c, &in_value, value_version, &kmsg_offset_commit_value, v);
+}
+
 void krecords_put_offset(struct krecords *s, struct slice topic, int32_t partition,
                          const struct offset_commit_value *v)
 {
@@ -58,10 +76,10 @@ void krecords_put_offset(struct krecords *s, struct slice topic, int32_t partiti
     put(s, v != NULL);
 }
 
-static void encode_group(struct buf *key, struct buf *value, struct kgroup *g,
-                         const struct group_metadata_value *v)
+void krecords_encode_group(struct buf *key, struct buf *value, struct kgroup *g,
+                           const struct group_metadata_value *v)
 {
-    kframe_encode(key, &kmsg_group_metadata_key, KEY_GROUP,
+    kframe_encode(key, &kmsg_group_metadata_key, KRECORDS_KEY_GROUP,
                   &(struct group_metadata_key){g->id.name});
     if (v) {
         kframe_encode(value, &kmsg_group_metadata_value, VALUE, v);
@@ -71,19 +89,9 @@ static void encode_group(struct buf *key, struct buf *value, struct kgroup *g,
 
 void krecords_put_group(struct krecords *s, const struct group_metadata_value *v)
 {
-    encode_group(&s->key, &s->value, s->g, v);
+    krecords_encode_group(&s->key, &s->value, s->g, v);
     s->has_group_record = true;
     put(s, v != NULL);
-}
-
-void kclassic_put_record(struct kgroup *g, const struct group_metadata_value *v)
-{
-    struct kgroup_coord *c = g->coord;
-    encode_group(&c->key, &c->value, g, v);
-    kwrites_put_replayed(g, buf_slice(&c->key), v ? buf_slice(&c->value) : SLICE_NULL);
-    if (!v) {
-        kmodern_bury(g);
-    }
 }
 
 bool krecords_are_many(const struct krecords *s)
@@ -105,38 +113,4 @@ struct kwrite *krecords_end(struct krecords *s, enum kwrite_kind kind)
     TAILQ_INSERT_TAIL(&s->g->writes, w, link);
     kwrites_submit(s->c, w, s->has_group_record);
     return w;
-}
-
-struct group_metadata_value krecords_value_of(struct kgroup *g, bool next_assignment)
-{
-    struct kgroup_coord *c = g->coord;
-    struct group_metadata_value v = {
-        .protocol_type = g->protocol_type,
-        .generation = g->generation,
-        .protocol = g->protocol,
-        .leader = g->leader ? g->leader->id.name : SLICE_NULL,
-        .current_state_timestamp = g->since_ms,
-        .members = kframe_make(&c->frame, &kmsg_group_metadata_value_member, g->members_n)};
-    const struct kmember *m;
-    TAILQ_FOREACH (m, &g->members, link) {
-        v.members[v.members_n++] = (struct group_metadata_value_member){
-            .member_id = m->id.name,
-            .group_instance_id = m->instance.name,
-            .client_id = m->client_id,
-            .client_host = m->client_host,
-            .rebalance_timeout = m->rebalance_timeout_ms,
-            .session_timeout = m->session_timeout_ms,
-            .subscription = kmember_metadata(m),
-            .assignment = next_assignment ? m->next_assignment : m->assignment};
-    }
-    return v;
-}
-
-struct kwrite *krecords_of_group(struct kgroup_coord *c, struct kgroup *g, enum kwrite_kind kind)
-{
-    struct group_metadata_value v = krecords_value_of(g, kind == KWRITE_ASSIGNMENT);
-    struct krecords s;
-    krecords_begin(&s, c, g);
-    krecords_put_group(&s, &v);
-    return krecords_end(&s, kind);
 }

@@ -69,6 +69,8 @@ struct kshare_group {
     bool has_warned; // of lost state
 };
 
+extern const struct kmodern_ops kshare_group_ops;
+
 // ---- share_topics.c
 
 struct kshare_group *kshare_group_of(struct kgroup *g); // makes it at the first call
@@ -82,7 +84,6 @@ struct kshare_topic *kshare_topics_find(const struct kgroup *g, const struct kms
 enum kshare_mark kshare_topic_mark(const struct kshare_topic *t, int32_t index); // t may be NULL
 // Returns how many of the topic's first partitions are ready.
 int32_t kshare_topics_ready(const struct kgroup *g, const struct kcatalog_topic *of);
-size_t kshare_topics_bytes(const struct kgroup *g);
 // kshare_topics_put() must follow the next two in the same step. It replays the record, which ends
 // all pointers to topics.
 //

@@ -65,12 +65,12 @@ void kgroup_on_share_describe(struct kgroup_coord *c, const struct kcoord_reques
         struct share_group_describe_response_group *to = &a->groups[i];
         to->error_code = kgroup_status(c, to->group_id, false);
         struct kgroup *g = to->error_code ? NULL : kgroup_find(c, to->group_id);
-        if (g && kgroup_type(g) == KGROUP_SHARE && kwrites_have_room(g->part)) {
+        if (g && g->type == KGROUP_SHARE && kwrites_have_room(g->part)) {
             describe(c, g, to);
             to->authorized_operations =
                 q->include_authorized_operations ? KGROUP_OPERATIONS : to->authorized_operations;
             shown = g;
-        } else if (g && kgroup_type(g) == KGROUP_SHARE) {
+        } else if (g && g->type == KGROUP_SHARE) {
             to->error_code = KERR_COORDINATOR_LOAD_IN_PROGRESS; // clients retry
         } else if (!to->error_code) {
             to->error_code = KERR_GROUP_ID_NOT_FOUND;
@@ -78,7 +78,7 @@ void kgroup_on_share_describe(struct kgroup_coord *c, const struct kcoord_reques
         }
     }
     if (shown) {
-        kmodern_respond(shown, r, a, refuse);
+        kwrites_respond(shown, r, a, refuse);
     } else {
         kframe_respond(&c->frame, r, a);
     }

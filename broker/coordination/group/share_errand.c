@@ -98,7 +98,7 @@ void kerrand_begin(struct kerrand *e, struct kwaiter *client, int32_t item)
             kmodern_put_tombstones(g);
         }
         if (client) {
-            kmodern_await(g, client, item);
+            kwrites_await(g, client, item);
         }
         return;
     }
@@ -109,7 +109,7 @@ void kerrand_begin(struct kerrand *e, struct kwaiter *client, int32_t item)
     e->state_epoch = e->type == KERRAND_REPAIR ? 0 : e->group->modern->epoch;
     struct kwaiter *t = kwaiter_new(NULL, 1, on_committed);
     t->errand = e->id;
-    kmodern_await(e->group, t, 0);
+    kwrites_await(e->group, t, 0);
     kwaiter_end_if_done(&e->group->coord->frame, t);
 }
 
@@ -202,7 +202,7 @@ static void finish(struct kerrand *e, const struct kshare_state_item *results)
         }
     }
     if (client.waiter) {
-        kmodern_await(g, client.waiter, client.item);
+        kwrites_await(g, client.waiter, client.item);
     }
     kframe_end_write(&c->frame, &client, KERR_NONE);
 }
@@ -231,7 +231,7 @@ void kerrand_on_results(struct kgroup_coord *c, const struct kcoord_event *ev)
     must(e->n == (size_t)ev->list->n);
     if (e->type == KERRAND_REPAIR) {
         finish_repair(e, ev->list->items);
-    } else if (kmodern_can_write(c, e->group->part)) {
+    } else if (kwrites_may_begin(c, e->group->part)) {
         finish(e, ev->list->items);
     } else {
         fail(e, KERR_COORDINATOR_NOT_AVAILABLE);

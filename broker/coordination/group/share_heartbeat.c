@@ -73,7 +73,7 @@ static bool find_member(struct heartbeat *h)
     const struct share_group_heartbeat_request *q = h->q;
     bool joins = q->member_epoch == EPOCH_JOIN;
     h->g = kgroup_find(h->c, q->group_id);
-    if (h->g ? kgroup_type(h->g) != KGROUP_SHARE : !joins) {
+    if (h->g ? h->g->type != KGROUP_SHARE : !joins) {
         h->a->error_code = KERR_GROUP_ID_NOT_FOUND;
         h->a->error_message = kgroup_not_found(h->c, q->group_id, KGROUP_SHARE);
         return false;
@@ -104,7 +104,7 @@ static bool check_moment(struct heartbeat *h)
     const struct kerrand *e = errand_of(h->g);
     if (e && e->client.waiter) {
         h->a->error_code = KERR_COORDINATOR_LOAD_IN_PROGRESS;
-    } else if (!kmodern_can_write(h->c, h->g->part)) {
+    } else if (!kwrites_may_begin(h->c, h->g->part)) {
         h->a->error_code = KERR_COORDINATOR_NOT_AVAILABLE;
     }
     if (h->a->error_code && h->m && h->q->member_epoch > 0) {
@@ -163,7 +163,7 @@ static void stay(struct heartbeat *h)
     bool has_new_epoch =
         kmodern_refresh(g, differs && kmodern_update(g, KGROUP_SHARE, q->member_id, &v));
     struct kmodern_member *m = kmodern_find(g, q->member_id);
-    kmodern_assign(g, kshare_topics_ready);
+    kmodern_assign(g);
     bool changed = kmodern_reconcile(m, NULL, differs || has_new_epoch); // Drops deleted topics.
     kmodern_renew_session(m, &h->config);
     kerrand_begin_if_due(g);
@@ -192,8 +192,8 @@ void kgroup_on_share_heartbeat(struct kgroup_coord *c, const struct kcoord_reque
     if (check_request(&h) && find_member(&h) && check_moment(&h)) {
         (q->member_epoch == EPOCH_LEAVE ? leave : stay)(&h);
     }
-    if (h.g && (!h.a->error_code || kmodern_can_write(c, h.g->part))) {
-        kmodern_respond(h.g, r, h.a, NULL);
+    if (h.g && (!h.a->error_code || kwrites_may_begin(c, h.g->part))) {
+        kwrites_respond(h.g, r, h.a, NULL);
     } else {
         kframe_respond(&c->frame, r, h.a);
     }

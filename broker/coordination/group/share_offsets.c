@@ -35,7 +35,7 @@ static int16_t check_idle(struct kgroup *g)
     if (g->modern && kshare_group_of(g)->errand) {
         return KERR_COORDINATOR_LOAD_IN_PROGRESS; // clients retry
     }
-    return kmodern_can_write(g->coord, g->part) ? KERR_NONE : KERR_COORDINATOR_NOT_AVAILABLE;
+    return kwrites_may_begin(g->coord, g->part) ? KERR_NONE : KERR_COORDINATOR_NOT_AVAILABLE;
 }
 
 // Returns the share group if its offsets may change now, or else NULL and an error in the waiter.
@@ -44,7 +44,7 @@ static struct kgroup *find_idle(struct kgroup_coord *c, struct slice id, bool cr
 {
     int16_t error = kshare_is_on(c) ? kgroup_status(c, id, false) : KERR_UNSUPPORTED_VERSION;
     struct kgroup *g = error ? NULL : kgroup_find(c, id);
-    if (!error && (g ? kgroup_type(g) != KGROUP_SHARE : !creates)) {
+    if (!error && (g ? g->type != KGROUP_SHARE : !creates)) {
         error = KERR_GROUP_ID_NOT_FOUND;
     }
     g = g || error ? g : kgroup_make(c, id);

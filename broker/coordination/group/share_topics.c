@@ -98,12 +98,6 @@ int32_t kshare_topics_ready(const struct kgroup *g, const struct kcatalog_topic 
     return n;
 }
 
-size_t kshare_topics_bytes(const struct kgroup *g)
-{
-    const struct kshare_group *s = g->modern ? g->modern->share : NULL;
-    return s ? sizeof(*s) + s->record_bytes + s->ids.n * 2 * sizeof(struct kshare_topic) : 0;
-}
-
 // ---- changes
 
 // A topic may be in two lists of the record.
@@ -139,7 +133,7 @@ struct kshare_topic *kshare_topics_add(struct kgroup *g, const struct kcatalog_t
 {
     size_t more = growth(kshare_topics_find(g, &of->id), of->name.name, of->partitions);
     if (of->partitions > MARKS_MAX ||
-        (more && kshare_group_of(g)->record_bytes + more > kmodern_record_max(g))) {
+        (more && kshare_group_of(g)->record_bytes + more > kwrites_record_max(g))) {
         kgroup_log(g->coord, g, LOG_WARN,
                    "it cannot use topic %.*s, because the list of its partitions would exceed "
                    "max.message.bytes of __consumer_offsets",

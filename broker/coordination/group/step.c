@@ -2,16 +2,21 @@
 //
 // The steps of the group coordinator: passes each event to the file that handles it.
 #include "base/mem.h"
-#include "broker/coordination/group/consumer.h"
-#include "broker/coordination/group/share.h"
+#include "broker/coordination/group/coord.h"
 
 // Longer than a busy round of the server takes, shorter than any session.
 enum { LATE_MS = 1000 };
+
+static const struct kgroup_ops *const types[KGROUP_TYPES] = {
+    [KGROUP_CLASSIC] = &kclassic_ops,
+    [KGROUP_CONSUMER] = &kconsumer_ops.group,
+    [KGROUP_SHARE] = &kshare_group_ops.group};
 
 struct kgroup_coord *kgroup_new(const struct kgroup_settings *s)
 {
     struct kgroup_coord *c = mem_zalloc(sizeof(*c));
     c->set = *s;
+    c->types = types;
     c->rng.state = s->seed ^ s->salt;
     c->expiry.kind = KGROUP_TIMER_EXPIRY;
     c->search_timer.kind = KGROUP_TIMER_SEARCH;

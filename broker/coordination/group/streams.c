@@ -62,7 +62,7 @@ void kstreams_take(struct kgroup_coord *c, int32_t partition, int16_t number, st
             continue;
         }
         struct slice id = kin_str(&key);
-        struct kgroup *g = key.err || !id.p ? NULL : kload_group(c, partition, id);
+        struct kgroup *g = key.err || !id.p ? NULL : kgroup_of_record(c, partition, id);
         if (g) {
             size_t n = kin_left(&key);
             note(g, slice_of(kin_take(&key, n), n), 1U << i, has_value);

@@ -4,7 +4,7 @@
 // classic members' metadata as opaque, except that it must know which offsets are still in use. All
 // versions of a subscription begin with the fields of version 0. Kafka:
 // GroupMetadata.computeSubscribedTopics
-#include "broker/coordination/group/modern.h"
+#include "broker/coordination/group/coord.h"
 #include "broker/limits.h"
 
 static void add(struct ksubscription *s, struct kgroup_coord *c, struct slice topic)

@@ -4,7 +4,7 @@
 // unless a later commit has replaced them. Kafka: GroupMetadata.completePendingTxnOffsetCommit
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/coordination/group/coord.h"
+#include "broker/coordination/group/offsets.h"
 
 static size_t size_of(const struct ktxn_offset *o)
 {
@@ -39,7 +39,7 @@ void ktxn_offsets_restore(struct kgroup_coord *c, struct kgroup_part *part)
         next = TAILQ_NEXT(o, link);
         struct offset_commit_key k;
         struct offset_commit_value v;
-        if (!kload_decode_offset(c, o->key, o->value, &k, &v) ||
+        if (!krecords_decode_offset(c, o->key, o->value, &k, &v) ||
             kframe_partition(&c->frame, k.group) != part->index) {
             ktxn_offset_drop(part, o);
             continue;
@@ -54,17 +54,11 @@ static void end(struct kgroup_coord *c, const struct ktxn_offset *open, bool com
     struct offset_commit_key k;
     struct offset_commit_value v;
     // it was encoded or decoded before
-    must(kload_decode_offset(c, open->key, open->value, &k, &v));
+    must(krecords_decode_offset(c, open->key, open->value, &k, &v));
     struct kgroup *g = kgroup_find(c, k.group);
     struct koffset *o = g ? koffset_find(c, g, k.topic, k.partition) : NULL;
-    if (!o || o->born > open->write) {
-        return; // deleted meanwhile
-    }
-    o->pending--;
-    if (commit && open->write >= o->write) {
-        koffset_set(o, &v, open->write);
-    } else if (!o->known && !o->pending) {
-        koffset_drop(c, g, o);
+    if (o && o->born <= open->write) { // else it was deleted meanwhile
+        koffset_settle(o, commit ? &v : NULL, open->write);
     }
 }
 

@@ -11,9 +11,9 @@
 // After a failure the memory is ahead of the log, so the partition is loaded again. The topic's
 // largest batch therefore limits only what a group admits. If it is lowered afterwards, the log
 // still takes the group's records.
+#include "broker/coordination/group/writes.h"
 #include "base/mem.h"
 #include "broker/base/text.h"
-#include "broker/coordination/group/modern.h"
 #include "broker/limits.h"
 
 enum { RECORD_OVERHEAD = 256 }; // bytes of a batch's header, a record's header and fixed fields
@@ -37,12 +37,12 @@ bool kwrites_have_room(const struct kgroup_part *part)
     return part->backlog_bytes < KLIMIT_GROUP_BACKLOG_BYTES;
 }
 
-bool kmodern_can_write(const struct kgroup_coord *c, const struct kgroup_part *part)
+bool kwrites_may_begin(const struct kgroup_coord *c, const struct kgroup_part *part)
 {
     return kwrites_have_room(part) && batch_max(c, part) > 0;
 }
 
-size_t kmodern_record_max(const struct kgroup *g)
+size_t kwrites_record_max(const struct kgroup *g)
 {
     size_t most = batch_max(g->coord, g->part), used = RECORD_OVERHEAD + g->id.name.n;
     return most > used ? most - used : 0;
@@ -133,8 +133,8 @@ void kwrites_put_replayed(struct kgroup *g, struct slice key, struct slice value
 // read records that are not committed yet. Any write behind them confirms them.
 static struct kwrite *last_write(struct kgroup *g)
 {
-    if (!g->part->is_confirmed && g->modern && kmodern_can_write(g->coord, g->part)) {
-        kmodern_put_epoch(g, g->modern->epoch, g->modern->topics_hash);
+    if (!g->part->is_confirmed && g->modern && kwrites_may_begin(g->coord, g->part)) {
+        kgroup_ops(g)->confirm(g);
     }
     return g->part->last_replayed;
 }
@@ -153,15 +153,20 @@ static struct kmsg_form form_of(const struct kcoord_request *r)
     return kapi_response_form(kapi_find(r->key), r->version);
 }
 
-void kgroup_refuse(struct kgroup_coord *c, const struct kcoord_request *r, int16_t error)
+void *kgroup_refusal(struct kgroup_coord *c, const struct kcoord_request *r, int16_t error)
 {
     const struct kmsg_struct *type = form_of(r).type;
     uint8_t *response = kframe_make(&c->frame, type, 1);
     memcpy(response + kmsg_field(type, "error_code")->at, &error, sizeof(error));
-    kframe_respond(&c->frame, r, response);
+    return response;
 }
 
-void kmodern_respond(struct kgroup *g, const struct kcoord_request *r, const void *response,
+void kgroup_refuse(struct kgroup_coord *c, const struct kcoord_request *r, int16_t error)
+{
+    kframe_respond(&c->frame, r, kgroup_refusal(c, r, error));
+}
+
+void kwrites_respond(struct kgroup *g, const struct kcoord_request *r, const void *response,
                      void (*refuse)(struct kgroup_coord *c, const struct kcoord_request *r,
                                     int16_t error))
 {
@@ -180,7 +185,7 @@ void kmodern_respond(struct kgroup *g, const struct kcoord_request *r, const voi
     h->refuse = refuse;
 }
 
-void kmodern_await(struct kgroup *g, struct kwaiter *t, int32_t item)
+void kwrites_await(struct kgroup *g, struct kwaiter *t, int32_t item)
 {
     struct kwrite *w = last_write(g);
     if (w) {

@@ -347,6 +347,29 @@ static void test_an_order_keeps_members_out(void **state)
     kgroup_rig_close(&w.r);
 }
 
+static void test_classic_requests_are_refused(void **state)
+{
+    (void)state;
+    struct world w;
+    open_world(&w, 1);
+    settle(&w);
+    w.r.hold_writes = false;
+    struct slice id = SLICE_LIT("g");
+    struct join_group_request join = {.group_id = id, .session_timeout_ms = 10000};
+    const struct join_group_response *joined =
+        kgroup_rig_ask(&w.r, KAPI_join_group, 0, &join, NULL)->answer;
+    assert_int_equal(joined->error_code, KERR_INCONSISTENT_GROUP_PROTOCOL);
+    struct heartbeat_request heartbeat = {.group_id = id};
+    const struct heartbeat_response *heard =
+        kgroup_rig_ask(&w.r, KAPI_heartbeat, 0, &heartbeat, NULL)->answer;
+    assert_int_equal(heard->error_code, KERR_UNKNOWN_MEMBER_ID);
+    struct leave_group_request leave = {.group_id = id};
+    const struct leave_group_response *left =
+        kgroup_rig_ask(&w.r, KAPI_leave_group, 3, &leave, NULL)->answer;
+    assert_int_equal(left->error_code, KERR_UNKNOWN_MEMBER_ID);
+    kgroup_rig_close(&w.r);
+}
+
 static void test_state_that_a_former_group_has_left(void **state)
 {
     (void)state;
@@ -508,6 +531,7 @@ int main(void)
         cmocka_unit_test(test_walk),
         cmocka_unit_test(test_where_partitions_begin),
         cmocka_unit_test(test_an_order_keeps_members_out),
+        cmocka_unit_test(test_classic_requests_are_refused),
         cmocka_unit_test(test_state_that_a_former_group_has_left),
         cmocka_unit_test(test_a_group_that_is_made_anew_has_higher_epochs),
         cmocka_unit_test(test_lost_state_is_repaired),
