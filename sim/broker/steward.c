@@ -14,7 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "broker/coordination/share/kshare.h"
+#include "broker/coordination/share_partition/kshare.h"
 #include "broker/replication/replica/replica.h"
 #include "sim/broker/user.h"
 

@@ -4,9 +4,9 @@
 // enum kgroup_type, and rows for its operations and its requests in step.c.
 #pragma once
 
-#include "broker/coordination/group/consumer.h"
+#include "broker/coordination/group/consumer/consumer.h"
 #include "broker/coordination/group/kgroup.h"
-#include "broker/coordination/group/share.h"
+#include "broker/coordination/group/share/share.h"
 
 // ---- describe.c
 

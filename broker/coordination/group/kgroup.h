@@ -25,7 +25,7 @@
 // version 0 of OffsetCommit and OffsetFetch, whose offsets Kafka keeps in ZooKeeper.
 #pragma once
 
-#include "broker/coordination/group/settings.h"
+#include "broker/coordination/group/common/settings.h"
 
 struct kgroup_coord;
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kshares: runs the share partitions (broker/coordination/share) of the partitions that this
-// broker leads, and serves the members of share groups from them. Kafka: SharePartitionManager.
+// struct kshares: runs the share partitions (broker/coordination/share_partition) of the partitions
+// that this broker leads, and serves the members of share groups from them. Kafka:
+// SharePartitionManager.
 //
 //   fetch.h -> session.h -> partition.h -> listing.h   where the batches are in the log
 //                                       -> letters.h   dead letters
@@ -11,7 +12,7 @@
 // happens in kshares_run(), so nothing is re-entered, and the changes of a round share one write.
 #pragma once
 
-#include "broker/coordination/share/kshare.h"
+#include "broker/coordination/share_partition/kshare.h"
 #include "broker/replication/replica/manager.h"
 
 enum { KSHARES_BUCKETS = 256 };

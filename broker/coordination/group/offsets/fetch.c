@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// OffsetFetch. Kafka: GroupCoordinator.handleFetchOffsets, OffsetFetchResponse.
+#include "broker/coordination/group/offsets/offsets.h"
+
+enum { VERSION_GROUP_ERROR = 2, VERSION_MANY_GROUPS = 8, VERSION_TOPIC_IDS = 10 };
+
+typedef struct offset_fetch_response_group_topic_partition put_partition;
+
+static void put_offset(const struct koffset *o, bool require_stable, put_partition *to)
+{
+    to->committed_offset = -1;
+    to->metadata = SLICE_LIT("");
+    if (o && o->pending && require_stable) {
+        to->error_code = KERR_UNSTABLE_OFFSET_COMMIT;
+    } else if (o && o->known) {
+        to->committed_offset = o->offset;
+        to->committed_leader_epoch = o->leader_epoch;
+        to->metadata = o->metadata;
+    }
+}
+
+// A topic that is unknown proves nothing, because the metadata may be late.
+static bool is_of_former_topic(const struct kgroup_coord *c, const struct koffset *o)
+{
+    const struct kcatalog_topic *t = kcatalog_get(&c->catalog, koffset_topic(o));
+    return t && t->partitions && !koffset_is_of(o, &t->id);
+}
+
+// With `by_id`, only the offsets of topics that exist are listed.
+static void put_all_offsets(struct kgroup_coord *c, const struct kgroup *g, bool require_stable,
+                            bool by_id, struct offset_fetch_response_group *to)
+{
+    struct koffset **all = koffset_sorted(c, g);
+    int32_t n = (int32_t)g->offsets.n;
+    to->topics = kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic, n);
+    put_partition *p = kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic_partition, n);
+    struct offset_fetch_response_group_topic *topic = NULL;
+    for (; *all; all++) {
+        const struct kcatalog_topic *t =
+            by_id ? kcatalog_get(&c->catalog, koffset_topic(*all)) : NULL;
+        if (!(*all)->known || is_of_former_topic(c, *all) || (by_id && (!t || !t->partitions))) {
+            continue;
+        }
+        if (!topic || !slice_eq(topic->name, koffset_topic(*all))) {
+            topic = &to->topics[to->topics_n++];
+            topic->name = koffset_topic(*all);
+            topic->topic_id = t ? t->id : topic->topic_id;
+            topic->partitions = p;
+        }
+        topic->partitions_n++;
+        p->partition_index = koffset_partition(*all);
+        put_offset(*all, require_stable, p++);
+    }
+}
+
+// `refused` has the errors of this group's partitions, or is NULL. Returns those of the next group.
+static const int16_t *put_requested_offsets(struct kgroup_coord *c, const struct kgroup *g,
+                                            bool require_stable,
+                                            const struct offset_fetch_request_group *from,
+                                            const int16_t *refused,
+                                            struct offset_fetch_response_group *to)
+{
+    to->topics_n = from->topics_n;
+    to->topics = kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic, from->topics_n);
+    for (int32_t i = 0; i < from->topics_n; i++) {
+        const struct offset_fetch_request_group_topic *requested = &from->topics[i];
+        struct offset_fetch_response_group_topic *topic = &to->topics[i];
+        topic->name = requested->name;
+        topic->topic_id = requested->topic_id;
+        topic->partitions_n = requested->partition_indexes_n;
+        topic->partitions =
+            kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic_partition,
+                        requested->partition_indexes_n);
+        for (int32_t k = 0; k < requested->partition_indexes_n; k++) {
+            put_partition *p = &topic->partitions[k];
+            int32_t index = requested->partition_indexes[k];
+            int16_t error = refused ? *refused++ : KERR_NONE;
+            p->partition_index = index;
+            const struct koffset *o =
+                g && !error ? koffset_find(c, g, requested->name, index) : NULL;
+            bool is_of_another =
+                o && (is_of_former_topic(c, o) || !koffset_is_of(o, &requested->topic_id)) &&
+                !(o->pending && require_stable);
+            put_offset(is_of_another ? NULL : o, require_stable, p);
+            p->error_code = error ? error : p->error_code;
+        }
+    }
+    return refused;
+}
+
+// Before version 8 a request has one group, and before version 2 each partition repeats its error.
+static void respond_for_one_group(struct kgroup_coord *c, const struct kcoord_request *r,
+                                  const struct offset_fetch_response_group *g)
+{
+    struct offset_fetch_response *a = kframe_make(&c->frame, &kmsg_offset_fetch_response, 1);
+    a->error_code = g->error_code;
+    a->topics_n = g->topics_n;
+    a->topics = kframe_make(&c->frame, &kmsg_offset_fetch_response_topic, g->topics_n);
+    for (int32_t i = 0; i < g->topics_n; i++) {
+        const struct offset_fetch_response_group_topic *from = &g->topics[i];
+        struct offset_fetch_response_topic *to = &a->topics[i];
+        to->name = from->name;
+        to->partitions_n = from->partitions_n;
+        to->partitions =
+            kframe_make(&c->frame, &kmsg_offset_fetch_response_partition, from->partitions_n);
+        for (int32_t k = 0; k < from->partitions_n; k++) {
+            const put_partition *p = &from->partitions[k];
+            to->partitions[k] = (struct offset_fetch_response_partition){
+                p->partition_index, p->committed_offset, p->committed_leader_epoch, p->metadata,
+                r->version < VERSION_GROUP_ERROR && g->error_code ? g->error_code : p->error_code};
+        }
+    }
+    kframe_respond(&c->frame, r, a);
+}
+
+static const struct offset_fetch_request_group *groups_of(struct kgroup_coord *c,
+                                                          const struct kcoord_request *r,
+                                                          int32_t *n)
+{
+    const struct offset_fetch_request *q = r->msg;
+    if (r->version >= VERSION_MANY_GROUPS) {
+        *n = q->groups_n;
+        return q->groups;
+    }
+    struct offset_fetch_request_group *g =
+        kframe_make(&c->frame, &kmsg_offset_fetch_request_group, 1);
+    g->group_id = q->group_id;
+    *n = 1;
+    if (!q->topics) {
+        return g;
+    }
+    g->topics_n = q->topics_n;
+    g->topics = kframe_make(&c->frame, &kmsg_offset_fetch_request_group_topic, q->topics_n);
+    for (int32_t i = 0; i < g->topics_n; i++) {
+        const struct offset_fetch_request_topic *from = &q->topics[i];
+        g->topics[i] = (struct offset_fetch_request_group_topic){
+            .name = from->name,
+            .partition_indexes = from->partition_indexes,
+            .partition_indexes_n = from->partition_indexes_n};
+    }
+    return g;
+}
+
+void kgroup_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request *r)
+{
+    const struct offset_fetch_request *q = r->msg;
+    int32_t n;
+    const struct offset_fetch_request_group *from = groups_of(c, r, &n);
+    struct offset_fetch_response_group *to =
+        kframe_make(&c->frame, &kmsg_offset_fetch_response_group, n);
+    const int16_t *refused = r->refused;
+    for (int32_t i = 0; i < n; i++) {
+        to[i].group_id = from[i].group_id;
+        to[i].error_code = kgroup_status(c, from[i].group_id, true);
+        const struct kgroup *g = to[i].error_code ? NULL : kgroup_find(c, from[i].group_id);
+        if (g && r->version > VERSION_MANY_GROUPS && kgroup_ops(g)->check_fetch) {
+            to[i].error_code = kgroup_ops(g)->check_fetch(g, &from[i]);
+        }
+        if (from[i].topics) {
+            refused = put_requested_offsets(c, g, q->require_stable, &from[i], refused, &to[i]);
+        } else if (g) {
+            put_all_offsets(c, g, q->require_stable, r->version >= VERSION_TOPIC_IDS, &to[i]);
+        }
+        if (to[i].error_code && r->version >= VERSION_GROUP_ERROR) {
+            to[i].topics_n = 0;
+        }
+    }
+    if (r->version < VERSION_MANY_GROUPS) {
+        respond_for_one_group(c, r, to);
+        return;
+    }
+    struct offset_fetch_response *a = kframe_make(&c->frame, &kmsg_offset_fetch_response, 1);
+    a->groups = to;
+    a->groups_n = n;
+    kframe_respond(&c->frame, r, a);
+}
