@@ -11,7 +11,6 @@
 #include "broker/cluster/znodes/znodes.h"
 
 enum {
-
     PARTS_MAX = 500, // of a transaction
     ATTEMPTS = 100
 };
