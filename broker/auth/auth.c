@@ -113,11 +113,3 @@ struct slice kauth_credential(const struct kauth *auth, struct slice user, const
     const char *path = arena_fmt(mem, "users/%.*s", SLICE_ARG(kentity_encode(user, mem)));
     return kentity_value(kentities_get(&auth->meta->entities, slice_str(path)), mechanism);
 }
-
-struct slice kauth_next_field(struct slice *rest, char separator)
-{
-    const uint8_t *end = rest->n ? memchr(rest->p, separator, rest->n) : NULL;
-    struct slice field = slice_head(*rest, end ? (size_t)(end - rest->p) : rest->n);
-    *rest = slice_skip(*rest, field.n + (end != NULL));
-    return field;
-}

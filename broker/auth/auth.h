@@ -57,5 +57,3 @@ void kauth_nonce(struct kauth *auth, char nonce[DIGEST_NONCE]); // for SCRAM
 // The stored SCRAM credential of a user. Null: it has none for this mechanism.
 struct slice kauth_credential(const struct kauth *auth, struct slice user, const char *mechanism,
                               struct arena *mem);
-// Returns the text before the next separator, or all of it, and advances *rest past the separator.
-struct slice kauth_next_field(struct slice *rest, char separator);

@@ -378,10 +378,8 @@ static int status_of(enum zkerr e)
 static int64_t number(struct slice query, const char *name, int64_t most, int64_t otherwise)
 {
     struct buf text = {0};
-    int64_t n = otherwise;
-    if (!http_param(query, name, &text) || !slice_number(buf_slice(&text), most, &n)) {
-        n = otherwise;
-    }
+    bool is_given = http_param(query, name, &text);
+    int64_t n = is_given ? slice_number_or(buf_slice(&text), most, otherwise) : otherwise;
     buf_fini(&text);
     return n;
 }

@@ -4,6 +4,7 @@
 // logs, so the first is replayed, and a marked replica must not be one that Kafka would elect.
 #include <inttypes.h>
 
+#include "base/slice_text.h"
 #include "broker/cluster/takeover/back.h"
 #include "broker/cluster/znodes/layout.h"
 #include "broker/storage/files/checkpoint.h"
@@ -44,24 +45,19 @@ static enum err log_failure(struct kback *b, const char *dir, enum err e)
 
 // ---- opening
 
-static bool ends_with(const char *name, const char *end)
-{
-    size_t n = strlen(name), m = strlen(end);
-    return n >= m && strcmp(name + n - m, end) == 0;
-}
-
 // Returns NULL, or why Kafka must not get a log directory with this folder.
 static const char *judge_folder(const char *name)
 {
     struct slice topic;
     int32_t partition;
-    if (ends_with(name, PLOG_FUTURE)) {
+    if (slice_ends_with(slice_str(name), PLOG_FUTURE)) {
         return "is the copy of an unfinished move between log directories; start the cluster, and "
                "let the move end";
     }
-    bool is_known = plog_folder_parse(name, &topic, &partition) || ends_with(name, PLOG_DELETE) ||
-                    ends_with(name, PLOG_STRAY) || strcmp(name, PLOG_QUORUM_FOLDER) == 0 ||
-                    strcmp(name, PLOG_KRAFT_FOLDER) == 0 ||
+    bool is_known = plog_folder_parse(name, &topic, &partition) ||
+                    slice_ends_with(slice_str(name), PLOG_DELETE) ||
+                    slice_ends_with(slice_str(name), PLOG_STRAY) ||
+                    strcmp(name, PLOG_QUORUM_FOLDER) == 0 || strcmp(name, PLOG_KRAFT_FOLDER) == 0 ||
                     strcmp(name, "remote-log-index-cache") == 0;
     return is_known ? NULL : "is not the folder of a partition, so Kafka would stop; move it away";
 }

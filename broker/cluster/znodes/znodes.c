@@ -5,6 +5,7 @@
 
 #include <jansson.h>
 
+#include "base/slice_text.h"
 #include "broker/cluster/znodes/fence.h"
 #include "broker/wire/kid.h"
 
@@ -399,17 +400,9 @@ bool kznode_get_acls(struct slice text, struct arena *a, struct kcluster_topic *
     return good;
 }
 
-static struct slice take_until(struct slice *rest, char separator)
-{
-    const uint8_t *end = rest->n ? memchr(rest->p, separator, rest->n) : NULL;
-    struct slice word = slice_head(*rest, end ? (size_t)(end - rest->p) : rest->n);
-    *rest = slice_skip(*rest, word.n + (end != NULL));
-    return word;
-}
-
 void kznode_put_acls_change(struct buf *b, bool prefixed, struct slice name)
 {
-    struct slice rest = name, type = take_until(&rest, '/');
+    struct slice rest = name, type = slice_cut(&rest, '/');
     // A notification uses Kafka's enum name, in any case. A path omits the underscores.
     if (slice_eq_str(type, "TransactionalId")) {
         type = SLICE_LIT("TRANSACTIONAL_ID");
@@ -433,9 +426,9 @@ void kznode_put_acls(struct buf *b, const struct kcluster_topic *t)
         buf_fmt(b, "%s{\"principal\":", i ? "," : "");
         put_text(b, t->settings[i].key);
         buf_fmt(b, ",\"permissionType\":");
-        put_text(b, take_until(&rest, ' '));
+        put_text(b, slice_cut(&rest, ' '));
         buf_fmt(b, ",\"operation\":");
-        put_text(b, take_until(&rest, ' '));
+        put_text(b, slice_cut(&rest, ' '));
         buf_fmt(b, ",\"host\":");
         put_text(b, rest);
         buf_put_u8(b, '}');
