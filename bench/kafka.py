@@ -172,7 +172,7 @@ class ReeveBroker(Broker):
         self.zookeeper.stop()
 
     def kill(self) -> None:
-        """Also waits until its registration has expired: it would not start before that."""
+        """Also waits until its session has ended, although a start does not need that."""
         super().kill()
         wait_until(lambda: clients.facts(self.zookeeper)["zk_ephemerals_count"] == "0",
                    f"{self.name} stays registered")
