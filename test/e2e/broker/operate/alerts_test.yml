@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # For `promtool test rules`: each alert fires when it should, and is silent in a harmless case.
-rule_files: [../../../packaging/monitoring/reeve-broker-alerts.yml]
+rule_files: [../../../../packaging/monitoring/reeve-broker-alerts.yml]
 tests:
   - name: one broker vanishes from the targets, and then the other
     interval: 1m
