@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Consumer groups: writes, time, patterns, limits and the feature. cases_consumers.py compares the
-// responses with Kafka's.
+// Consumer groups: writes, time, patterns, limits and the feature. answer_cases/consumers.py
+// compares the responses with Kafka's.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
