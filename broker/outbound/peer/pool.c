@@ -202,7 +202,7 @@ void kpeers_run(struct kpeers *peers)
 static void disconnect(struct kpeers_conn *conn)
 {
     kpeer_close(&conn->peer);
-    if (!conn->peer.conn) {
+    if (!conn->peer.is_open) {
         fail_calls(conn);
     }
 }
