@@ -88,7 +88,7 @@ static void on_written(struct kgroup_coord *c, uint64_t id, int16_t error)
     if (w->kind == KWRITE_COMMIT && w->group) {
         kcommit_on_written(c, w, error == 0);
     } else if (w->kind == KWRITE_ASSIGNMENT && w->group && w->group->assigning == w) {
-        ksync_on_written(c, w->group, error_of_group(error));
+        kgroup_on_assignment_written(c, w->group, error_of_group(error));
     } else if (w->kind == KWRITE_MEMBER && w->member) {
         kjoin_on_written(c, w, error_of_group(error));
     } else if (w->kind == KWRITE_REPLAYED && !kwrites_on_replayed(c, w, error)) {

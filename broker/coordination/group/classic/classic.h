@@ -57,8 +57,7 @@ void kgroup_rebalance(struct kgroup_coord *c, struct kgroup *g, const char *why)
 void kgroup_on_member_left(struct kgroup_coord *c, struct kgroup *g, const char *why);
 void kgroup_complete_join_if_all(struct kgroup_coord *c, struct kgroup *g);
 void kgroup_on_timer(struct kgroup_coord *c, struct kgroup *g);
-void kgroup_give_up_assignment(struct kgroup_coord *c, struct kgroup *g, int16_t error);
-void kgroup_become_stable(struct kgroup_coord *c, struct kgroup *g); // the assignment is durable
+void kgroup_on_assignment_written(struct kgroup_coord *c, struct kgroup *g, int16_t error);
 
 // ---- protocols.c
 
@@ -125,7 +124,6 @@ void kjoin_respond_generation(struct kgroup_coord *c, const struct kcoord_reques
 void kgroup_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r);
 void kgroup_on_heartbeat(struct kgroup_coord *c, const struct kcoord_request *r);
 void kgroup_on_leave_group(struct kgroup_coord *c, const struct kcoord_request *r);
-void ksync_on_written(struct kgroup_coord *c, struct kgroup *g, int16_t error);
 void ksync_on_session_timeout(struct kgroup_coord *c, struct kmember *m);
 void ksync_on_disconnect(struct kgroup_coord *c, const struct kcoord_request *r);
 void ksync_respond(struct kgroup_coord *c, const struct kcoord_request *r, const struct kmember *m,

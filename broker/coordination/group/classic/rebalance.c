@@ -60,13 +60,13 @@ static int32_t rebalance_timeout_ms(const struct kgroup *g)
     return most;
 }
 
-// Fails the requests that wait for an assignment that will not come.
-void kgroup_give_up_assignment(struct kgroup_coord *c, struct kgroup *g, int16_t error)
+// Answers the requests that wait for the assignment.
+static void end_assignment(struct kgroup_coord *c, struct kgroup *g, int16_t error)
 {
     g->assigning = NULL;
     struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
-        ktext_drop(&m->assignment);
+        ktext_set(&m->assignment, error ? SLICE_NULL : m->next_assignment);
         kmemory_count_member(m, true);
         m->next_assignment = SLICE_NULL;
         if (m->sync) {
@@ -83,7 +83,7 @@ void kgroup_rebalance(struct kgroup_coord *c, struct kgroup *g, const char *why)
         return;
     }
     if (g->state == KGROUP_COMPLETING_REBALANCE) {
-        kgroup_give_up_assignment(c, g, KERR_REBALANCE_IN_PROGRESS);
+        end_assignment(c, g, KERR_REBALANCE_IN_PROGRESS);
     }
     struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
@@ -222,19 +222,13 @@ void kgroup_on_timer(struct kgroup_coord *c, struct kgroup *g)
     }
 }
 
-void kgroup_become_stable(struct kgroup_coord *c, struct kgroup *g)
+void kgroup_on_assignment_written(struct kgroup_coord *c, struct kgroup *g, int16_t error)
 {
-    set_state(c, g, KGROUP_STABLE);
-    g->assigning = NULL;
-    struct kmember *m;
-    TAILQ_FOREACH (m, &g->members, link) {
-        ktext_set(&m->assignment, m->next_assignment);
-        kmemory_count_member(m, true);
-        m->next_assignment = SLICE_NULL;
-        if (m->sync) {
-            kmember_respond_sync(c, m, KERR_NONE);
-            kmember_renew_session(c, m);
-        }
+    end_assignment(c, g, error);
+    if (error) {
+        kgroup_rebalance(c, g, "its assignment could not be stored");
+    } else {
+        set_state(c, g, KGROUP_STABLE);
     }
 }
 

@@ -35,16 +35,6 @@ static void take_assignment(struct kgroup_coord *c, struct kgroup *g,
     g->assigning = krecords_of_group(c, g, KWRITE_ASSIGNMENT);
 }
 
-void ksync_on_written(struct kgroup_coord *c, struct kgroup *g, int16_t error)
-{
-    if (error) {
-        kgroup_give_up_assignment(c, g, error);
-        kgroup_rebalance(c, g, "its assignment could not be stored");
-    } else {
-        kgroup_become_stable(c, g);
-    }
-}
-
 static int16_t check_sync(const struct kgroup *g, const struct kcoord_request *r,
                           struct kmember **m)
 {

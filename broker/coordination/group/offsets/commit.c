@@ -76,18 +76,6 @@ static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
     kwaiter_add(t, &w->base, 0, t->items_n);
 }
 
-// The offset stays pending until the transaction ends.
-static void keep_txn_offset(const struct kwrite *w, struct slice topic, int32_t partition,
-                            const struct offset_commit_value *v)
-{
-    struct buf key = {0}, value = {0};
-    krecords_encode_offset(&key, &value, w->group->id.name, topic, partition, v);
-    ktxn_offset_add(w->group->part, w->base.waiter->request->producer_id, w->base.id,
-                    buf_slice(&key), buf_slice(&value));
-    buf_fini(&key);
-    buf_fini(&value);
-}
-
 void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok)
 {
     const struct offset_commit_request *q = w->base.waiter->request->msg;
@@ -100,7 +88,11 @@ void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok)
         struct offset_commit_value v =
             value_of(w->base.waiter, w->wall, w->has_topic_ids ? id_of(c, q, at.topic) : NULL, p);
         if (ok && w->base.waiter->request->in_txn) {
-            keep_txn_offset(w, q->topics[at.topic].name, p->partition_index, &v);
+            // The offset stays pending until the transaction ends.
+            krecords_encode_offset(&c->key, &c->value, w->group->id.name, koffset_topic(o),
+                                   p->partition_index, &v);
+            ktxn_offset_add(w->group->part, w->base.waiter->request->producer_id, w->base.id,
+                            buf_slice(&c->key), buf_slice(&c->value));
         } else {
             koffset_settle(o, ok ? &v : NULL, w->base.id);
         }

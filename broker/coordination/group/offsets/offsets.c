@@ -136,10 +136,9 @@ void koffset_settle(struct koffset *o, const struct offset_commit_value *v, uint
 static int compare(const void *a, const void *b)
 {
     const struct koffset *x = *(struct koffset *const *)a, *y = *(struct koffset *const *)b;
-    struct slice s = koffset_topic(x), t = koffset_topic(y);
-    int by_name = memcmp(s.p, t.p, s.n < t.n ? s.n : t.n);
+    int by_name = kname_compare(koffset_topic(x), koffset_topic(y));
     int32_t p = koffset_partition(x), q = koffset_partition(y);
-    return by_name ? by_name : s.n != t.n ? (s.n > t.n) - (s.n < t.n) : (p > q) - (p < q);
+    return by_name ? by_name : (p > q) - (p < q);
 }
 
 struct koffset **koffset_sorted(struct kgroup_coord *c, const struct kgroup *g)
