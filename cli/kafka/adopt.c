@@ -66,8 +66,8 @@ static int compare(struct run *r)
     for (int32_t b = 0; b < r->brokers_n && q.others_n && code == CLI_OK; b++) {
         const struct list_folders_response *a = ask(r, r->brokers[b], &q, &code);
         for (int32_t i = 0; a && i < p->folders_n; i++) {
-            p->folders[i].is_covered |= kmanage_has_id(a->covered, a->covered_n, i);
-            p->folders[i].is_contested |= kmanage_has_id(a->contested, a->contested_n, i);
+            p->folders[i].is_covered |= kcluster_ids_have(a->covered, a->covered_n, i);
+            p->folders[i].is_contested |= kcluster_ids_have(a->contested, a->contested_n, i);
         }
     }
     return code;

@@ -109,7 +109,7 @@ static struct slice find_unseen(const struct kmove_options *o, const struct kmov
     for (int32_t i = 0; topics->log_dirs && i < topics->log_dirs->n; i++) {
         const struct kcall *call = topics->log_dirs->v[i];
         const struct describe_log_dirs_response *r =
-            kmanage_has_id(o->leaving, o->leaving_n, call->node) ? call->response : NULL;
+            kcluster_ids_have(o->leaving, o->leaving_n, call->node) ? call->response : NULL;
         for (int32_t dir = 0; r && dir < r->results_n; dir++) {
             for (int32_t t = 0; t < r->results[dir].topics_n; t++) {
                 const struct describe_log_dirs_response_topic *x = &r->results[dir].topics[t];
@@ -306,7 +306,7 @@ int kcmd_drain(struct kshell *k)
         if (!kshell_node_id(k, k->args.arg[i], &o.leaving[o.leaving_n])) {
             return CLI_USAGE;
         }
-        o.leaving_n += !kmanage_has_id(o.leaving, o.leaving_n, o.leaving[o.leaving_n]);
+        o.leaving_n += !kcluster_ids_have(o.leaving, o.leaving_n, o.leaving[o.leaving_n]);
     }
     return read_options(k, &o) ? run(k, &o) : CLI_USAGE;
 }

@@ -30,7 +30,7 @@ static const char *read_target(struct arena *mem, const json_t *j, struct kmove_
     t->replicas = arena_alloc(mem, n * sizeof(*t->replicas));
     for (size_t i = 0; i < n; i++) {
         int32_t id = id_of(json_array_get(replicas, i));
-        if (id < 0 || kmanage_has_id(t->replicas, t->replicas_n, id)) {
+        if (id < 0 || kcluster_ids_have(t->replicas, t->replicas_n, id)) {
             return id < 0 ? "has a replica that is not the id of a broker" : "names a broker twice";
         }
         if (dirs && !slice_eq_str(slice_str(json_string_value(json_array_get(dirs, i))), "any")) {

@@ -61,7 +61,7 @@ static const char *add_move(const struct kmove_options *o, struct kmove_plan *p,
                       .to_n = t->replicas_n};
     for (int32_t i = 0; i < m.to_n; i++) {
         const struct kmanage_broker *b = kmove_plan_broker(p, m.to[i]);
-        bool is_new = !kmanage_has_id(m.from, m.from_n, m.to[i]);
+        bool is_new = !kcluster_ids_have(m.from, m.from_n, m.to[i]);
         if (!b ||
             (b->state != KMANAGE_UP && (is_new || !kmanage_is_fenced(b) || m.to_n < m.from_n))) {
             return arena_fmt(&p->cluster.task.mem, "broker %d is %s", m.to[i],

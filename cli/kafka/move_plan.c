@@ -38,7 +38,7 @@ static int32_t count_in(const int32_t *ids, int32_t n, const int32_t *set, int32
 {
     int32_t count = 0;
     for (int32_t i = 0; i < n; i++) {
-        count += kmanage_has_id(set, set_n, ids[i]);
+        count += kcluster_ids_have(set, set_n, ids[i]);
     }
     return count;
 }
@@ -57,14 +57,14 @@ static void read_brokers(struct draft *d)
     struct kbalance_broker *v = KMANAGE_ARRAY(d->task, struct kbalance_broker, c->brokers_n);
     for (int32_t b = 0; b < c->brokers_n; b++) {
         const struct kmanage_broker *x = &c->brokers[b];
-        v[b] = (struct kbalance_broker){.id = x->id,
-                                        .rack = -1,
-                                        .free_bytes = -1,
-                                        .is_down = x->state != KMANAGE_UP,
-                                        .is_fenced = kmanage_is_fenced(x),
-                                        .is_cordoned = x->disks_n > 0,
-                                        .is_leaving =
-                                            kmanage_has_id(d->o->leaving, d->o->leaving_n, x->id)};
+        v[b] = (struct kbalance_broker){
+            .id = x->id,
+            .rack = -1,
+            .free_bytes = -1,
+            .is_down = x->state != KMANAGE_UP,
+            .is_fenced = kmanage_is_fenced(x),
+            .is_cordoned = x->disks_n > 0,
+            .is_leaving = kcluster_ids_have(d->o->leaving, d->o->leaving_n, x->id)};
         for (int32_t same = 0; x->rack.n && v[b].rack < 0; same++) {
             v[b].rack = slice_eq(c->brokers[same].rack, x->rack) ? same : -1;
         }
@@ -121,7 +121,7 @@ static void read_partition(struct draft *d, const struct kmanage_topic *t, int32
     bool is_valid = n > 0;
     for (int32_t i = 0; i < n && is_valid; i++) {
         const struct kmanage_broker *b = kmove_plan_broker(d->p, ids[i]);
-        is_valid = b && !kmanage_has_id(ids, i, ids[i]);
+        is_valid = b && !kcluster_ids_have(ids, i, ids[i]);
         indexes[i] = b ? (int32_t)(b - d->p->cluster.brokers) : -1;
     }
     if (!is_valid) {
@@ -278,7 +278,7 @@ static void add_move(struct draft *d, int32_t i, const struct kbalance_move *pla
     }
     bool is_displaced = d->c.goal == KBALANCE_EVEN && !x->is_pinned && !at->is_moving &&
                         at->now->leader != m.to[0] &&
-                        kmanage_has_id(at->now->isr, at->now->isr_n, m.to[0]);
+                        kcluster_ids_have(at->now->isr, at->now->isr_n, m.to[0]);
     if (planned || is_displaced) {
         d->p->moves[d->p->moves_n++] = m;
     }

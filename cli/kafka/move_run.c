@@ -234,7 +234,7 @@ static ptrdiff_t index_of(const struct run *r, int32_t id)
 // The same for the replica m->to[i]. -1: it is not a new one.
 static ptrdiff_t target_of(const struct run *r, const struct kmove *m, int32_t i)
 {
-    return kmanage_has_id(m->from, m->from_n, m->to[i]) ? -1 : index_of(r, m->to[i]);
+    return kcluster_ids_have(m->from, m->from_n, m->to[i]) ? -1 : index_of(r, m->to[i]);
 }
 
 static void expect_bytes(struct run *r, struct round *x, const struct kmove *m, int64_t bytes)

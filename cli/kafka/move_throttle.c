@@ -225,7 +225,7 @@ static void add_move(const struct kmove *m, int side, struct buf *list)
 {
     const int32_t *ids = side == LEADER ? m->from : m->to;
     for (int32_t i = 0; i < (side == LEADER ? m->from_n : m->to_n); i++) {
-        if (side == LEADER || !kmanage_has_id(m->from, m->from_n, ids[i])) {
+        if (side == LEADER || !kcluster_ids_have(m->from, m->from_n, ids[i])) {
             buf_fmt(list, "%s0%d:%d", list->n ? "," : "", m->partition, ids[i]);
         }
     }

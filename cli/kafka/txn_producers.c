@@ -59,8 +59,8 @@ static int add_topic(struct kshell *k, struct scan *s, const struct kmanage_topi
     to->partition_indexes = KMANAGE_ARRAY(&s->topics.task, int32_t, topic->partitions_n);
     for (int32_t i = 0; i < topic->partitions_n; i++) {
         const struct kmanage_partition *p = &topic->partitions[i];
-        if ((ids_n == 0 || kmanage_has_id(ids, ids_n, p->index)) &&
-            (s->broker < 0 || kmanage_has_id(p->replicas, p->replicas_n, (int32_t)s->broker))) {
+        if ((ids_n == 0 || kcluster_ids_have(ids, ids_n, p->index)) &&
+            (s->broker < 0 || kcluster_ids_have(p->replicas, p->replicas_n, (int32_t)s->broker))) {
             to->partition_indexes[to->partition_indexes_n++] = p->index;
         }
     }
@@ -163,7 +163,8 @@ static bool includes(const struct ktransaction *txn, const struct producer *p)
     const struct describe_transactions_response_state *d = txn->details;
     for (int32_t i = 0; d && txn->producer_id == p->is.producer_id && i < d->topics_n; i++) {
         if (slice_eq(d->topics[i].topic, p->at.topic) &&
-            kmanage_has_id(d->topics[i].partitions, d->topics[i].partitions_n, p->at.partition)) {
+            kcluster_ids_have(d->topics[i].partitions, d->topics[i].partitions_n,
+                              p->at.partition)) {
             return true;
         }
     }

@@ -118,7 +118,7 @@ static void set_actions(struct kadoption_folder *f, int32_t n, enum kadoption_ac
 
 static bool add_replica(struct adopt_folders_request_partition *p, int32_t id)
 {
-    bool is_new = !kmanage_has_id(p->replicas, p->replicas_n, id);
+    bool is_new = !kcluster_ids_have(p->replicas, p->replicas_n, id);
     if (is_new) {
         p->replicas[p->replicas_n++] = id;
     }
@@ -144,7 +144,7 @@ static void add_partition(const struct kadoption *a, struct kadoption_topic *t,
                                                : KADOPTION_EXTEND;
     for (int32_t i = 0; i < n; i++) {
         f[i].action = add_replica(p, f[i].broker) ? action : KADOPTION_DISMISS;
-        if (old && kmanage_has_id(old->replicas, old->replicas_n, f[i].broker)) {
+        if (old && kcluster_ids_have(old->replicas, old->replicas_n, f[i].broker)) {
             t->obstacle = arena_fmt(a->mem,
                                     "broker %d serves another log of partition %d; move that "
                                     "replica to another broker first",

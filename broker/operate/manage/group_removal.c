@@ -41,7 +41,7 @@ void kmanage_delete_groups_begin(struct kmanage_delete_groups *op)
 static bool is_named(const struct kmanage_delete_offsets *op, const struct kmanage_position *p)
 {
     return slice_eq(p->topic, op->topic) &&
-           (!op->partitions_n || kmanage_has_id(op->partitions, op->partitions_n, p->partition));
+           (!op->partitions_n || kcluster_ids_have(op->partitions, op->partitions_n, p->partition));
 }
 
 int32_t kmanage_delete_offsets_count(const struct kmanage_delete_offsets *op)

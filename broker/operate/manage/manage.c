@@ -201,16 +201,6 @@ void *kmanage_find(const void *v, int32_t n, size_t size, struct slice name)
     return n > 0 ? bsearch(&name, v, (size_t)n, size, by_name) : NULL;
 }
 
-bool kmanage_has_id(const int32_t *ids, int32_t n, int32_t id)
-{
-    for (int32_t i = 0; i < n; i++) {
-        if (ids[i] == id) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void kmanage_add(int64_t *sum, int64_t v)
 {
     if (v >= 0) {

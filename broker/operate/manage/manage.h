@@ -15,6 +15,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "broker/base/update.h"
 #include "broker/outbound/client/task.h"
 #include "broker/wire/kid.h"
 
@@ -67,7 +68,6 @@ void kmanage_sort(void *v, int32_t n, size_t size);
 void *kmanage_find(const void *v, int32_t n, size_t size, struct slice name);
 // The same, and removes all but one of the structs with the same name. Returns their new number.
 int32_t kmanage_sort_unique(void *v, int32_t n, size_t size);
-bool kmanage_has_id(const int32_t *ids, int32_t n, int32_t id);
 // Adds v to a sum. Negative numbers are unknown and do not count, and the sum does not overflow.
 void kmanage_add(int64_t *sum, int64_t v);
 struct slice kmanage_id_text(const struct kmsg_uuid *id, char text[KID_TEXT + 1]); // null: zero

@@ -87,18 +87,18 @@ const char *kmanage_reassignment_obstacle(struct kmanage_reassignments *op,
         if (!is_up(op->topics.metadata, to[i])) {
             return arena_fmt(mem, "broker %d is down; start it, or drain it", to[i]);
         }
-        if (kmanage_has_id(p->isr, p->isr_n, to[i])) {
+        if (kcluster_ids_have(p->isr, p->isr_n, to[i])) {
             continue;
         }
         const struct kcall *call = log_dirs_of(op, to[i]);
         if (call && kmanage_is_unreachable(&call->failure)) {
             return arena_fmt(mem, "broker %d does not answer", to[i]);
         }
-        if (kmanage_has_id(p->offline, p->offline_n, to[i])) {
+        if (kcluster_ids_have(p->offline, p->offline_n, to[i])) {
             return arena_fmt(mem, "its replica at broker %d is offline; look at the disks there",
                              to[i]);
         }
-        if (kmanage_has_id(from, from_n, to[i])) {
+        if (kcluster_ids_have(from, from_n, to[i])) {
             return arena_fmt(mem, "its replica at broker %d is not in sync", to[i]);
         }
         if (kmanage_reassignments_room(op, to[i]) == 0) {
@@ -117,8 +117,8 @@ static void add_sizes(struct kmanage_reassignments *op, int32_t broker,
         const struct describe_log_dirs_response_partition *p = &t->partitions[i];
         struct kmanage_reassignment *r = find(op, t->name, p->partition_index);
         if (r && r->total_bytes > 0 && !p->is_future_key && p->partition_size > 0 &&
-            kmanage_has_id(r->adding, r->adding_n, broker) &&
-            !kmanage_has_id(r->now->isr, r->now->isr_n, broker)) {
+            kcluster_ids_have(r->adding, r->adding_n, broker) &&
+            !kcluster_ids_have(r->now->isr, r->now->isr_n, broker)) {
             int64_t left = r->total_bytes - r->copied_bytes;
             left = left < r->now->bytes ? left : r->now->bytes;
             r->copied_bytes += p->partition_size < left ? p->partition_size : left;
@@ -132,13 +132,13 @@ static const char *find_obstacle(struct kmanage_reassignments *op,
 {
     bool copies = false;
     for (int32_t i = 0; i < r->adding_n; i++) {
-        copies |= !kmanage_has_id(r->now->isr, r->now->isr_n, r->adding[i]);
+        copies |= !kcluster_ids_have(r->now->isr, r->now->isr_n, r->adding[i]);
     }
     int32_t *needed = KMANAGE_ARRAY(&op->task, int32_t, r->to_n), n = 0;
     for (int32_t i = 0; i < r->to_n; i++) {
         needed[n] = r->to[i];
         n += !copies || is_up(op->topics.metadata, r->to[i]) ||
-             kmanage_has_id(r->adding, r->adding_n, r->to[i]);
+             kcluster_ids_have(r->adding, r->adding_n, r->to[i]);
     }
     return kmanage_reassignment_obstacle(op, r->now, r->from, r->from_n, needed, n);
 }
@@ -154,7 +154,7 @@ static void examine(struct kmanage_reassignments *op, struct kmanage_reassignmen
         r->total_bytes = r->now->bytes * r->adding_n;
         r->copied_bytes = 0;
         for (int32_t i = 0; i < r->adding_n; i++) {
-            bool is_whole = kmanage_has_id(r->now->isr, r->now->isr_n, r->adding[i]);
+            bool is_whole = kcluster_ids_have(r->now->isr, r->now->isr_n, r->adding[i]);
             r->copied_bytes += is_whole ? r->now->bytes : 0;
         }
     }
@@ -187,7 +187,7 @@ static const int32_t *without(struct ktask *t, const int32_t *all, int32_t all_n
 {
     int32_t *rest = KMANAGE_ARRAY(t, int32_t, all_n);
     for (int32_t i = 0; i < all_n; i++) {
-        if (!kmanage_has_id(some, some_n, all[i])) {
+        if (!kcluster_ids_have(some, some_n, all[i])) {
             rest[(*n)++] = all[i];
         }
     }

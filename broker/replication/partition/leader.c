@@ -5,17 +5,8 @@
 // At most one change of the ISR is in flight. Until the controller responds, a replica counts as in
 // sync if it is in the old or the new ISR, which is safe for either result.
 #include "base/mem.h"
+#include "broker/base/update.h"
 #include "broker/replication/partition/part.h"
-
-static bool is_in(const int32_t *ids, int32_t n, int32_t id)
-{
-    for (int32_t i = 0; i < n; i++) {
-        if (ids[i] == id) {
-            return true;
-        }
-    }
-    return false;
-}
 
 static struct kpart_replica *find(const struct kpart *p, int32_t id)
 {
@@ -152,7 +143,8 @@ static void on_isr_result(struct kpart *p, const struct kpart_event *ev)
         struct kpart_replica *r = &p->replicas[i];
         bool was_wanted = r->proposed;
         if (ev->isr_result.isr) {
-            r->in_sync = r->proposed = is_in(ev->isr_result.isr, ev->isr_result.isr_n, r->id);
+            r->in_sync = r->proposed =
+                kcluster_ids_have(ev->isr_result.isr, ev->isr_result.isr_n, r->id);
         } else if (ev->isr_result.accepted) {
             r->in_sync = r->proposed;
         } else {
@@ -219,7 +211,7 @@ static void take_replicas(struct kpart *p, const int32_t *ids, int32_t ids_n)
     int32_t n = 0;
     for (int32_t i = 0; i < p->replicas_n; i++) {
         struct kpart_replica r = p->replicas[i];
-        if (r.in_sync || r.proposed || is_in(ids, ids_n, r.id)) {
+        if (r.in_sync || r.proposed || kcluster_ids_have(ids, ids_n, r.id)) {
             p->replicas[n++] = r;
         }
     }
@@ -246,7 +238,7 @@ void kpart_lead(struct kpart *p, const struct kpart_event *ev, struct kpart_out 
     p->replicas_n = n;
     for (int32_t i = 0; i < n; i++) {
         int32_t id = ev->assigned.replicas[i];
-        bool in_sync = is_in(ev->assigned.isr, ev->assigned.isr_n, id);
+        bool in_sync = kcluster_ids_have(ev->assigned.isr, ev->assigned.isr_n, id);
         p->replicas[i] = (struct kpart_replica){.id = id,
                                                 .in_sync = in_sync,
                                                 .proposed = in_sync,
