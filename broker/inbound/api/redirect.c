@@ -35,6 +35,19 @@ static const struct kcluster_partition *look_up(struct krequest *r, const struct
     return state;
 }
 
+static struct fetch_response_node_endpoint *endpoints_of(struct krequest *r,
+                                                         const struct leaders *l)
+{
+    struct fetch_response_node_endpoint *to =
+        l->n ? krequest_make(r, &kmsg_fetch_response_node_endpoint, l->n) : NULL;
+    for (int32_t i = 0; i < l->n; i++) {
+        const struct kcluster_endpoint *e = krequest_endpoint(r, l->all[i]);
+        to[i] =
+            (struct fetch_response_node_endpoint){l->all[i]->id, e->host, e->port, l->all[i]->rack};
+    }
+    return to;
+}
+
 void kredirect_producer(struct khandlers *h, struct krequest *r, struct produce_response *out)
 {
     struct leaders leaders = {0};
@@ -49,14 +62,8 @@ void kredirect_producer(struct khandlers *h, struct krequest *r, struct produce_
             }
         }
     }
-    if (leaders.n) {
-        KLIST_MAKE(r, out->node_endpoints, produce_response_node_endpoint, leaders.n);
-    }
-    for (int32_t i = 0; i < leaders.n; i++) {
-        const struct kcluster_endpoint *e = krequest_endpoint(r, leaders.all[i]);
-        out->node_endpoints[i] = (struct produce_response_node_endpoint){
-            leaders.all[i]->id, e->host, e->port, leaders.all[i]->rack};
-    }
+    out->node_endpoints = endpoints_of(r, &leaders);
+    out->node_endpoints_n = leaders.n;
 }
 
 void kredirect_consumer(struct khandlers *h, struct krequest *r, struct fetch_response *out)
@@ -79,14 +86,8 @@ void kredirect_consumer(struct khandlers *h, struct krequest *r, struct fetch_re
             }
         }
     }
-    if (leaders.n) {
-        KLIST_MAKE(r, out->node_endpoints, fetch_response_node_endpoint, leaders.n);
-    }
-    for (int32_t i = 0; i < leaders.n; i++) {
-        const struct kcluster_endpoint *e = krequest_endpoint(r, leaders.all[i]);
-        out->node_endpoints[i] = (struct fetch_response_node_endpoint){
-            leaders.all[i]->id, e->host, e->port, leaders.all[i]->rack};
-    }
+    out->node_endpoints = endpoints_of(r, &leaders);
+    out->node_endpoints_n = leaders.n;
 }
 
 void kredirect_sharer(struct khandlers *h, struct krequest *r, struct share_fetch_response *out)
@@ -106,12 +107,6 @@ void kredirect_sharer(struct khandlers *h, struct krequest *r, struct share_fetc
             }
         }
     }
-    if (leaders.n) {
-        KLIST_MAKE(r, out->node_endpoints, share_fetch_response_node_endpoint, leaders.n);
-    }
-    for (int32_t i = 0; i < leaders.n; i++) {
-        const struct kcluster_endpoint *e = krequest_endpoint(r, leaders.all[i]);
-        out->node_endpoints[i] = (struct share_fetch_response_node_endpoint){
-            leaders.all[i]->id, e->host, e->port, leaders.all[i]->rack};
-    }
+    out->node_endpoints = endpoints_of(r, &leaders);
+    out->node_endpoints_n = leaders.n;
 }
