@@ -189,3 +189,27 @@ void pkit_text(struct pkit *k, int64_t offset, int64_t limit, struct buf *out)
     }
     buf_put_u8(out, '\0');
 }
+
+void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch, struct wall now,
+                 struct plog_appended *r)
+{
+    struct plog_validator *v = plog_validator_new();
+    plog_append_later(log, v, batch, n, leader_epoch, false, now, r);
+    plog_append_end(log);
+    plog_validator_free(&v);
+}
+
+int16_t plog_find(struct plog *log, int64_t offset, int64_t limit, size_t max_bytes,
+                  bool first_whole, struct plog_range *r)
+{
+    int16_t error;
+    int64_t next = offset;
+    *r = (struct plog_range){.fd = -1};
+    do {
+        struct plog_seek s;
+        error = plog_seek_begin(log, next, limit, &s);
+        error = error ? error : plog_seek_end(&s, max_bytes, first_whole, r, &next);
+        error = error || !s.damaged ? error : plog_seek_pass_damage(log, &s, &next);
+    } while (next >= 0 && !error);
+    return error;
+}

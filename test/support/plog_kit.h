@@ -54,3 +54,9 @@ void pkit_messages(struct buf *b, int8_t format, int8_t codec, int64_t offset, i
 // Prints "offset:value " or "offset:key=value " for each record from `offset` on and below `limit`,
 // as a consumer reads them.
 void pkit_text(struct pkit *k, int64_t offset, int64_t limit, struct buf *out);
+
+// All steps of an append, and of a search, in one call.
+void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch, struct wall now,
+                 struct plog_appended *r);
+int16_t plog_find(struct plog *log, int64_t offset, int64_t limit, size_t max_bytes,
+                  bool first_whole, struct plog_range *r);

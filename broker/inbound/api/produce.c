@@ -41,7 +41,7 @@ struct produce {
     const struct kverification *verification; // of the transaction; NULL: none was needed
 };
 
-// The checks that do not need the log. plog_append() validates the batch itself.
+// The checks that do not need the log. The log validates the batch itself.
 static int16_t check(const struct krequest *r, struct slice records)
 {
     const struct produce_request *q = r->msg;

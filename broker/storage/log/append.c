@@ -352,15 +352,6 @@ int64_t plog_append_later(struct plog *log, struct plog_validator *v, uint8_t *b
     return end;
 }
 
-void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch, struct wall now,
-                 struct plog_appended *r)
-{
-    struct plog_validator *v = plog_validator_new();
-    plog_append_later(log, v, batch, n, leader_epoch, false, now, r);
-    plog_append_end(log);
-    plog_validator_free(&v);
-}
-
 // In version 2 the next transaction has the epoch of this marker, and a late copy of the marker
 // must not end it. The last epoch has no next transaction. Kafka:
 // ProducerAppendInfo.checkProducerEpoch

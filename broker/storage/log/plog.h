@@ -17,7 +17,7 @@
 //
 // Errors that go to clients are codes of broker/wire/kerr.def, as int16_t. KAFKA_STORAGE_ERROR
 // means that a file call has failed (the log line says which) and the log takes no more writes:
-// close it. A full disk is no such failure; plog_append() reports it with the same code, and later
+// close it. A full disk is no such failure; an append reports it with the same code, and later
 // appends may succeed (plog_state.failed tells the two apart).
 #pragma once
 
@@ -202,13 +202,11 @@ void plog_validator_use(struct plog_validator *v, struct plog_budget *budget);
 //   KAFKA_STORAGE_ERROR
 // [cache]; a roll to the next segment writes two small index files more, and waits for the disk if
 // eight segments were not synced.
-void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoch, struct wall now,
-                 struct plog_appended *r);
-
-// The same for several batches in a row, which share a write. The batch is in use, and *r is not
-// complete, until plog_append_end(). That comes before any other call but plog_state().
+//
+// Several batches in a row share a write. The batch is in use, and *r is not complete, until
+// plog_append_end(). That comes before any other call but plog_state().
 // continues: the batch is known not to be its producer's first, so it is out of order if the log
-// does not know that producer. Returns the offset behind this batch, if all goes well. [cache]
+// does not know that producer. Returns the offset behind this batch, if all goes well.
 int64_t plog_append_later(struct plog *log, struct plog_validator *v, uint8_t *batch, size_t n,
                           int32_t leader_epoch, bool continues, struct wall now,
                           struct plog_appended *r);
@@ -268,11 +266,10 @@ struct plog_range {
 // The batches from the one that holds `offset` (or the next higher one) on, below offset `limit`
 // (high watermark, last stable offset, or end), at most `max_bytes` of them; first_whole: but at
 // least one whole batch. Ends with the segment at the latest. OFFSET_OUT_OF_RANGE: below start or
-// above end. offset >= limit: an empty range. [cache]
-int16_t plog_find(struct plog *log, int64_t offset, int64_t limit, size_t max_bytes,
-                  bool first_whole, struct plog_range *r);
-// The same in two steps, so that a search in old files waits for the disk beside the log's other
-// calls. The first step collects what the second needs, and fails like plog_find(). [cache]
+// above end. offset >= limit: an empty range.
+//
+// The search has two steps, so that it waits for the disk beside the log's other calls. The first
+// step checks the offset, and collects what the second needs. [cache]
 struct plog_seek {
     struct plog_file *file; // NULL: there is nothing
     struct plog_index index;

@@ -210,21 +210,6 @@ int16_t plog_seek_pass_damage(struct plog *log, const struct plog_seek *s, int64
     return e ? failed(log, e, s->offset) : KERR_NONE;
 }
 
-int16_t plog_find(struct plog *log, int64_t offset, int64_t limit, size_t max_bytes,
-                  bool first_whole, struct plog_range *r)
-{
-    int16_t error;
-    int64_t next = offset;
-    *r = (struct plog_range){.fd = -1};
-    do {
-        struct plog_seek s;
-        error = plog_seek_begin(log, next, limit, &s);
-        error = error ? error : plog_seek_end(&s, max_bytes, first_whole, r, &next);
-        error = error || !s.damaged ? error : plog_seek_pass_damage(log, &s, &next);
-    } while (next >= 0 && !error);
-    return error;
-}
-
 enum err plog_range_read(const struct plog_range *r, uint8_t *p, size_t *got)
 {
     *got = 0;

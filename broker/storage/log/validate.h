@@ -10,7 +10,7 @@
 #define PLOG_NOT_APPENDED \
     ((struct plog_appended){.base_offset = -1, .last_offset = -1, .append_time_ms = -1})
 
-// Returns an error of plog_append(), with details in *r. Otherwise *b is the batch to store, in the
+// Returns an error of an append, with details in *r. Otherwise *b is the batch to store, in the
 // codec and with the timestamps of the topic. Its bytes may be written to. They are `bytes`, or lie
 // in *remade, which the caller frees in any case.
 int16_t plog_validate(struct plog_validator *v, const struct plog_conf *conf, uint8_t *bytes,
