@@ -7,6 +7,7 @@
 #include "base/must.h"
 #include "broker/limits.h"
 #include "broker/storage/batch/codec.h"
+#include "broker/storage/compact/compact.h"
 #include "broker/storage/files/checkpoint.h"
 #include "broker/storage/files/epochs.h"
 #include "broker/storage/producers/producers.h"

@@ -7,6 +7,7 @@
 // (swap.c).
 //
 // Kafka: LogCleanerManager.grabFilthiestCompactedLog, Cleaner.doClean.
+#include "broker/storage/compact/compact.h"
 #include "base/mem.h"
 #include "broker/storage/compact/filter.h"
 #include "broker/storage/log/swap.h"

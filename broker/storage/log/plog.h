@@ -368,7 +368,7 @@ must_check enum err plog_truncate(struct plog *log, int64_t offset);
 // Removes everything; the next record gets `offset`. [disk]
 must_check enum err plog_reset(struct plog *log, int64_t offset);
 
-// ---- retention, compaction and sync -------------------------------------------------------------
+// ---- retention and sync -------------------------------------------------------------------------
 
 // Retention by time, size and log start; forgets idle producers. Segments are deleted at once
 // (file.delete.delay.ms has no use here): ranges keep their files open. Call it every few minutes.
@@ -377,27 +377,6 @@ must_check enum err plog_apply_retention(struct plog *log, struct wall now);
 // The same for a full disk. It also removes the last segment if DeleteRecords has emptied it.
 must_check enum err plog_make_room(struct plog *log, struct wall now);
 void plog_expire_producers(struct plog *log, struct wall now); // both do that, too [memory]
-
-// Compaction of a topic with cleanup.policy=compact, beside the log's other calls like syncing
-// below. Of each key only the last record stays. It takes segments that are synced, below the high
-// watermark and not the active one, so flush a log now and then.
-struct plog_compaction;
-
-// The share of the compactable bytes that is not compacted yet. 0: no compaction is due, by
-// min.cleanable.dirty.ratio and the two lags, or the last compaction failed a short time ago.
-// [cache]
-double plog_dirty_ratio(struct plog *log, struct wall now);
-struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now); // NULL: none is due
-// Does a part of the work, which ends when this many bytes were read. False: all is done, or it has
-// failed. [disk]
-bool plog_compact_run(struct plog_compaction *c, size_t bytes);
-// Between two parts: puts the new segments that are complete in the place of the old ones, so that
-// the disk need not hold the whole log twice. Readers of the old ones are not disturbed. [disk]
-void plog_compact_swap(struct plog_compaction *c);
-bool plog_compact_can_swap(const struct plog_compaction *c); // a segment is complete [memory]
-// Swaps in the remaining segments and frees *c. Nothing more changes if the work is not complete or
-// the log was cut meanwhile. [disk]
-must_check enum err plog_compact_end(struct plog_compaction **c);
 
 // Syncing beside the log's other calls: begin and end on the log's thread, run on any. One at a
 // time per log; a log is not closed before it has ended. A sync is due when

@@ -8,6 +8,7 @@
 //     ^-------------------'  ^----------'
 //
 // Kafka: LogCleaner.CleanerThread.
+#include "broker/storage/compact/compact.h"
 #include "broker/storage/store/store.h"
 
 enum { PART_BYTES = 16 * 1024 * 1024 }; // read at a time: closing the log waits for so much

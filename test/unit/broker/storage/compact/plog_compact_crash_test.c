@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "broker/storage/compact/compact.h"
 #include "test/support/plog_kit.h"
 
 enum { OFFSETS_MAX = 4000, KEYS = 12 };

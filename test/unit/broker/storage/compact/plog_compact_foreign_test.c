@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "broker/storage/compact/compact.h"
 #include "broker/storage/compact/keymap.h"
 #include "test/support/plog_plant.h"
 

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "broker/storage/batch/codec.h"
+#include "broker/storage/compact/compact.h"
 #include "broker/wire/batch.h"
 #include "test/support/plog_kit.h"
 

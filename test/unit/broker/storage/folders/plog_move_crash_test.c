@@ -15,6 +15,7 @@
 
 #include <cmocka.h>
 
+#include "broker/storage/compact/compact.h"
 #include "broker/storage/folders/duplicates.h"
 #include "broker/storage/folders/move.h"
 #include "broker/storage/log/incomplete.h"
