@@ -23,7 +23,9 @@ struct member {
 
 void user_fetch_offset(struct user *u, struct slice group, int32_t partition)
 {
-    struct offset_fetch_request_topic t = {slice_str(topic_names[STEADY]), &partition, 1};
+    struct offset_fetch_request_topic t = {.name = slice_str(topic_names[STEADY]),
+                                           .partition_indexes = &partition,
+                                           .partition_indexes_n = 1};
     struct offset_fetch_request q = {
         .group_id = group, .topics = &t, .topics_n = 1, .require_stable = true};
     int32_t coordinator = user_coordinator(u, OF_GROUP, group);

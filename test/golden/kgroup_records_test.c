@@ -69,7 +69,8 @@ static void check_member(struct kgroup_rig *r, const char *group, const char *id
 static void check_offset(struct kgroup_rig *r, const char *group, const char *topic,
                          int32_t partition, long offset, int epoch, const char *metadata)
 {
-    struct offset_fetch_request_topic t = {slice_str(topic), &partition, 1};
+    struct offset_fetch_request_topic t = {
+        .name = slice_str(topic), .partition_indexes = &partition, .partition_indexes_n = 1};
     struct offset_fetch_request q = {.group_id = slice_str(group), .topics = &t, .topics_n = 1};
     const struct offset_fetch_response *a =
         kgroup_rig_ask(r, KAPI_offset_fetch, 7, &q, NULL)->answer;

@@ -205,7 +205,9 @@ static void fetch(struct play *p)
         char *value;
         split(p, i, &of[q.topics_n], &value);
         topics[q.topics_n] =
-            (struct offset_fetch_request_topic){text(p->words[i]), &of[q.topics_n], 1};
+            (struct offset_fetch_request_topic){.name = text(p->words[i]),
+                                                .partition_indexes = &of[q.topics_n],
+                                                .partition_indexes_n = 1};
         q.topics_n++;
     }
     q.topics = p->words[1][0] == '*' ? NULL : q.topics;

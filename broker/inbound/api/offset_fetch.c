@@ -18,7 +18,7 @@ enum kaccess kprecheck_offset_fetch(struct krequest *r)
     for (int32_t i = 0; i < q->groups_n; i++) {
         struct offset_fetch_request_group *g = &q->groups[i];
         if (!g->topics && !krequest_may(r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
-            g->topics = krequest_make(r, &kmsg_offset_fetch_request_group_topic, 0);
+            g->topics = krequest_make(r, &kmsg_offset_fetch_request_topic, 0);
         }
     }
     return KACCESS_BY_RULES;
@@ -29,7 +29,7 @@ static void name_topics(struct krequest *r, struct offset_fetch_request_group *g
 {
     for (int32_t i = 0, known = 0; i < g->topics_n; i++) {
         g->topics[i].name = kgroup_topic_name(r, &g->topics[i].topic_id);
-        struct offset_fetch_request_group_topic t = g->topics[i];
+        struct offset_fetch_request_topic t = g->topics[i];
         if (t.name.n) {
             g->topics[i] = g->topics[known];
             g->topics[known++] = t;
@@ -49,7 +49,7 @@ static const int16_t *resolve_ids(struct krequest *r)
     int16_t *errors = arena_alloc(&r->mem, (n + 1) * sizeof(*errors)), *to = errors;
     for (int32_t i = 0; i < q->groups_n; i++) {
         for (int32_t k = 0; k < q->groups[i].topics_n; k++) {
-            struct offset_fetch_request_group_topic *t = &q->groups[i].topics[k];
+            struct offset_fetch_request_topic *t = &q->groups[i].topics[k];
             for (int32_t p = 0; p < t->partition_indexes_n; p++) {
                 *to++ = t->name.n ? KERR_NONE : KERR_UNKNOWN_TOPIC_ID;
             }
@@ -65,46 +65,23 @@ void kserve_offset_fetch(struct khandlers *h, struct krequest *r)
 
 // A topic that the client may not describe gets an error if the request names it, and is left out
 // otherwise. Before version 2, the partitions also carry the error of the group.
-static void filter_offsets(struct krequest *r, struct offset_fetch_response *out)
-{
-    const struct offset_fetch_request *q = r->msg;
-    bool may = krequest_authorize(r, KACL_GROUP, q->group_id, KACL_DESCRIBE);
-    int16_t error = may ? KERR_TOPIC_AUTHORIZATION_FAILED : KERR_GROUP_AUTHORIZATION_FAILED;
-    int32_t kept = 0;
-    if (!may && r->head.version >= VERSION_GROUP_ERROR) {
-        *out = (struct offset_fetch_response){.error_code = error};
-    }
-    for (int32_t i = 0; i < out->topics_n; i++) {
-        struct offset_fetch_response_topic t = out->topics[i];
-        bool sees = may && krequest_sees_topic(r, t.name, q->topics != NULL);
-        for (int32_t k = 0; !sees && k < t.partitions_n; k++) {
-            t.partitions[k] = (struct offset_fetch_response_partition){
-                t.partitions[k].partition_index, -1, -1, SLICE_LIT(""), error};
-        }
-        if (sees || q->topics) {
-            out->topics[kept++] = t;
-        }
-    }
-    out->topics_n = kept;
-}
-
-// Does for one group what filter_offsets() does for the response of an older version.
 static void filter_group(struct krequest *r, bool names_topics,
                          struct offset_fetch_response_group *g)
 {
     int32_t kept = 0;
-    if (!krequest_authorize(r, KACL_GROUP, g->group_id, KACL_DESCRIBE)) {
-        g->error_code = KERR_GROUP_AUTHORIZATION_FAILED;
+    bool may = krequest_authorize(r, KACL_GROUP, g->group_id, KACL_DESCRIBE);
+    int16_t error = may ? KERR_TOPIC_AUTHORIZATION_FAILED : KERR_GROUP_AUTHORIZATION_FAILED;
+    if (!may && r->head.version >= VERSION_GROUP_ERROR) {
+        g->error_code = error;
         g->topics_n = 0;
     }
     for (int32_t i = 0; i < g->topics_n; i++) {
-        struct offset_fetch_response_group_topic t = g->topics[i];
+        struct offset_fetch_response_topic t = g->topics[i];
         bool is_unknown = r->head.version >= VERSION_TOPIC_IDS && !t.name.n;
-        bool sees = is_unknown || krequest_sees_topic(r, t.name, names_topics);
+        bool sees = may && (is_unknown || krequest_sees_topic(r, t.name, names_topics));
         for (int32_t k = 0; !sees && k < t.partitions_n; k++) {
-            t.partitions[k] = (struct offset_fetch_response_group_topic_partition){
-                t.partitions[k].partition_index, -1, -1, SLICE_LIT(""),
-                KERR_TOPIC_AUTHORIZATION_FAILED};
+            t.partitions[k] = (struct offset_fetch_response_partition){
+                t.partitions[k].partition_index, -1, -1, SLICE_LIT(""), error};
         }
         if (sees || names_topics) {
             g->topics[kept++] = t;
@@ -118,8 +95,11 @@ void kfilter_offset_fetch(struct krequest *r, void *response)
     const struct offset_fetch_request *q = r->msg;
     struct offset_fetch_response *out = response;
     if (r->head.version < VERSION_MANY_GROUPS) {
-        filter_offsets(r, out);
-        return;
+        struct offset_fetch_response_group g = {q->group_id, out->topics, out->topics_n,
+                                                out->error_code};
+        filter_group(r, q->topics != NULL, &g);
+        out->topics_n = g.topics_n;
+        out->error_code = g.error_code;
     }
     for (int32_t i = 0; i < out->groups_n; i++) {
         bool is_same =

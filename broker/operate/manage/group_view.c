@@ -107,22 +107,6 @@ void kgroup_view_offsets(struct ktask *t, struct kmanage_group *g,
     BEGIN_POSITIONS(t, g, r);
     for (int32_t i = 0; i < r->topics_n; i++) {
         for (int32_t k = 0; k < r->topics[i].partitions_n; k++) {
-            const struct offset_fetch_response_group_topic_partition *x =
-                &r->topics[i].partitions[k];
-            struct kmanage_position *p =
-                add(g, r->topics[i].name, x->partition_index, x->committed_offset);
-            p->metadata = x->metadata;
-            kmanage_position_check(t, p, x->error_code, SLICE_NULL);
-        }
-    }
-}
-
-void kgroup_view_old_offsets(struct ktask *t, struct kmanage_group *g,
-                             const struct offset_fetch_response *r)
-{
-    BEGIN_POSITIONS(t, g, r);
-    for (int32_t i = 0; i < r->topics_n; i++) {
-        for (int32_t k = 0; k < r->topics[i].partitions_n; k++) {
             const struct offset_fetch_response_partition *x = &r->topics[i].partitions[k];
             struct kmanage_position *p =
                 add(g, r->topics[i].name, x->partition_index, x->committed_offset);

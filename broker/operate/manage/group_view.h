@@ -17,8 +17,6 @@ void kgroup_view_share(struct ktask *t, struct kmanage_group *g,
 // These set the positions.
 void kgroup_view_offsets(struct ktask *t, struct kmanage_group *g,
                          const struct offset_fetch_response_group *r);
-void kgroup_view_old_offsets(struct ktask *t, struct kmanage_group *g,
-                             const struct offset_fetch_response *r); // before version 8
 void kgroup_view_share_offsets(struct ktask *t, struct kmanage_group *g,
                                const struct describe_share_group_offsets_response_group *r);
 

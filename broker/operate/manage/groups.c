@@ -252,7 +252,8 @@ static void read_offsets(struct kmanage_groups *op, const struct batch *b)
     }
     const struct offset_fetch_response *r = b->call->response;
     if (b->call->version < 8 && take(op, b, b->v[0]->name, r->error_code, SLICE_NULL)) {
-        kgroup_view_old_offsets(&op->task, b->v[0], r);
+        struct offset_fetch_response_group one = {.topics = r->topics, .topics_n = r->topics_n};
+        kgroup_view_offsets(&op->task, b->v[0], &one);
     }
     for (int32_t i = 0; i < r->groups_n; i++) {
         g = take(op, b, r->groups[i].group_id, r->groups[i].error_code, SLICE_NULL);

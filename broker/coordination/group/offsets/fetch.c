@@ -5,7 +5,7 @@
 
 enum { VERSION_GROUP_ERROR = 2, VERSION_MANY_GROUPS = 8, VERSION_TOPIC_IDS = 10 };
 
-typedef struct offset_fetch_response_group_topic_partition put_partition;
+typedef struct offset_fetch_response_partition put_partition;
 
 static void put_offset(const struct koffset *o, bool require_stable, put_partition *to)
 {
@@ -33,9 +33,9 @@ static void put_all_offsets(struct kgroup_coord *c, const struct kgroup *g, bool
 {
     struct koffset **all = koffset_sorted(c, g);
     int32_t n = (int32_t)g->offsets.n;
-    to->topics = kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic, n);
-    put_partition *p = kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic_partition, n);
-    struct offset_fetch_response_group_topic *topic = NULL;
+    to->topics = kframe_make(&c->frame, &kmsg_offset_fetch_response_topic, n);
+    put_partition *p = kframe_make(&c->frame, &kmsg_offset_fetch_response_partition, n);
+    struct offset_fetch_response_topic *topic = NULL;
     for (; *all; all++) {
         const struct kcatalog_topic *t =
             by_id ? kcatalog_get(&c->catalog, koffset_topic(*all)) : NULL;
@@ -62,16 +62,15 @@ static const int16_t *put_requested_offsets(struct kgroup_coord *c, const struct
                                             struct offset_fetch_response_group *to)
 {
     to->topics_n = from->topics_n;
-    to->topics = kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic, from->topics_n);
+    to->topics = kframe_make(&c->frame, &kmsg_offset_fetch_response_topic, from->topics_n);
     for (int32_t i = 0; i < from->topics_n; i++) {
-        const struct offset_fetch_request_group_topic *requested = &from->topics[i];
-        struct offset_fetch_response_group_topic *topic = &to->topics[i];
+        const struct offset_fetch_request_topic *requested = &from->topics[i];
+        struct offset_fetch_response_topic *topic = &to->topics[i];
         topic->name = requested->name;
         topic->topic_id = requested->topic_id;
         topic->partitions_n = requested->partition_indexes_n;
-        topic->partitions =
-            kframe_make(&c->frame, &kmsg_offset_fetch_response_group_topic_partition,
-                        requested->partition_indexes_n);
+        topic->partitions = kframe_make(&c->frame, &kmsg_offset_fetch_response_partition,
+                                        requested->partition_indexes_n);
         for (int32_t k = 0; k < requested->partition_indexes_n; k++) {
             put_partition *p = &topic->partitions[k];
             int32_t index = requested->partition_indexes[k];
@@ -96,57 +95,23 @@ static void respond_for_one_group(struct kgroup_coord *c, const struct kcoord_re
     struct offset_fetch_response *a = kframe_make(&c->frame, &kmsg_offset_fetch_response, 1);
     a->error_code = g->error_code;
     a->topics_n = g->topics_n;
-    a->topics = kframe_make(&c->frame, &kmsg_offset_fetch_response_topic, g->topics_n);
-    for (int32_t i = 0; i < g->topics_n; i++) {
-        const struct offset_fetch_response_group_topic *from = &g->topics[i];
-        struct offset_fetch_response_topic *to = &a->topics[i];
-        to->name = from->name;
-        to->partitions_n = from->partitions_n;
-        to->partitions =
-            kframe_make(&c->frame, &kmsg_offset_fetch_response_partition, from->partitions_n);
-        for (int32_t k = 0; k < from->partitions_n; k++) {
-            const put_partition *p = &from->partitions[k];
-            to->partitions[k] = (struct offset_fetch_response_partition){
-                p->partition_index, p->committed_offset, p->committed_leader_epoch, p->metadata,
-                r->version < VERSION_GROUP_ERROR && g->error_code ? g->error_code : p->error_code};
+    a->topics = g->topics;
+    for (int32_t i = 0; g->error_code && i < g->topics_n; i++) {
+        for (int32_t k = 0; k < g->topics[i].partitions_n; k++) {
+            a->topics[i].partitions[k].error_code = g->error_code;
         }
     }
     kframe_respond(&c->frame, r, a);
 }
 
-static const struct offset_fetch_request_group *groups_of(struct kgroup_coord *c,
-                                                          const struct kcoord_request *r,
-                                                          int32_t *n)
-{
-    const struct offset_fetch_request *q = r->msg;
-    if (r->version >= VERSION_MANY_GROUPS) {
-        *n = q->groups_n;
-        return q->groups;
-    }
-    struct offset_fetch_request_group *g =
-        kframe_make(&c->frame, &kmsg_offset_fetch_request_group, 1);
-    g->group_id = q->group_id;
-    *n = 1;
-    if (!q->topics) {
-        return g;
-    }
-    g->topics_n = q->topics_n;
-    g->topics = kframe_make(&c->frame, &kmsg_offset_fetch_request_group_topic, q->topics_n);
-    for (int32_t i = 0; i < g->topics_n; i++) {
-        const struct offset_fetch_request_topic *from = &q->topics[i];
-        g->topics[i] = (struct offset_fetch_request_group_topic){
-            .name = from->name,
-            .partition_indexes = from->partition_indexes,
-            .partition_indexes_n = from->partition_indexes_n};
-    }
-    return g;
-}
-
 void kgroup_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request *r)
 {
     const struct offset_fetch_request *q = r->msg;
-    int32_t n;
-    const struct offset_fetch_request_group *from = groups_of(c, r, &n);
+    struct offset_fetch_request_group one = {
+        .group_id = q->group_id, .topics = q->topics, .topics_n = q->topics_n};
+    bool has_many = r->version >= VERSION_MANY_GROUPS;
+    const struct offset_fetch_request_group *from = has_many ? q->groups : &one;
+    int32_t n = has_many ? q->groups_n : 1;
     struct offset_fetch_response_group *to =
         kframe_make(&c->frame, &kmsg_offset_fetch_response_group, n);
     const int16_t *refused = r->refused;
@@ -166,7 +131,7 @@ void kgroup_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request 
             to[i].topics_n = 0;
         }
     }
-    if (r->version < VERSION_MANY_GROUPS) {
+    if (!has_many) {
         respond_for_one_group(c, r, to);
         return;
     }

@@ -488,6 +488,42 @@ static void test_operations_on_groups(void **state)
     krig_free(&r);
 }
 
+static void test_offsets_of_one_group(void **state)
+{
+    (void)state;
+    static const struct {
+        int16_t version;
+        const char *group, *topic;
+        int16_t of_group, of_partition;
+    } cases[] = {
+        {1, "other", "seen", 0, KERR_GROUP_AUTHORIZATION_FAILED},
+        {2, "other", "seen", KERR_GROUP_AUTHORIZATION_FAILED, 0},
+        {1, "mine", "hidden", 0, KERR_TOPIC_AUTHORIZATION_FAILED},
+        {7, "mine", "hidden", 0, KERR_TOPIC_AUTHORIZATION_FAILED},
+        {7, "mine", "seen", 0, 0},
+    };
+    struct krig *r = krig_new(ON);
+    krig_topic(r, "__consumer_offsets", 1);
+    tell_rule(r, "acls/literal/Group/mine", "Allow Read *");
+    tell_rule(r, "acls/literal/Topic/seen", "Allow Read *");
+    uint32_t c = krig_connect(r);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        struct offset_fetch_request_topic t = {.name = slice_str(cases[i].topic),
+                                               .partition_indexes = &(int32_t){0},
+                                               .partition_indexes_n = 1};
+        struct offset_fetch_request q = {
+            .group_id = slice_str(cases[i].group), .topics = &t, .topics_n = 1};
+        krig_ask(r, c, KAPI_offset_fetch, cases[i].version, 1, &q);
+        const struct offset_fetch_response *a =
+            krig_answer(r, c, KAPI_offset_fetch, cases[i].version, 1);
+        assert_int_equal(a->error_code, cases[i].of_group);
+        assert_int_equal(a->topics_n, !cases[i].of_group);
+        assert_int_equal(a->topics_n ? a->topics->partitions->error_code : 0,
+                         cases[i].of_partition);
+    }
+    krig_free(&r);
+}
+
 static void test_delete(void **state)
 {
     (void)state;
@@ -585,6 +621,7 @@ int main(void)
         cmocka_unit_test(test_a_page_names_no_hidden_topic),
         cmocka_unit_test(test_a_transaction_hides_topics),
         cmocka_unit_test(test_operations_on_groups),
+        cmocka_unit_test(test_offsets_of_one_group),
         cmocka_unit_test(test_delete),
         cmocka_unit_test(test_what_a_denial_logs),
         cmocka_unit_test(test_what_a_denial_tells),

@@ -94,8 +94,10 @@ static void test_a_long_string_that_is_stored(void **state)
 // Asks for the offsets of n partitions of a topic whose name has so many bytes.
 static uint32_t fetch_offsets(struct krig *r, size_t name_bytes, int32_t n)
 {
-    struct offset_fetch_request_topic t = {text_of(r, name_bytes),
-                                           arena_zalloc(&r->mem, (size_t)n * sizeof(int32_t)), n};
+    struct offset_fetch_request_topic t = {.name = text_of(r, name_bytes),
+                                           .partition_indexes =
+                                               arena_zalloc(&r->mem, (size_t)n * sizeof(int32_t)),
+                                           .partition_indexes_n = n};
     uint32_t c = krig_connect(r);
     krig_ask(
         r, c, KAPI_offset_fetch, 5, 1,

@@ -55,9 +55,10 @@ static void the_lag_counts_only_what_is_known(void **state)
         {.partition_index = 3, .committed_offset = 11},
         {.partition_index = 2, .committed_offset = 4},
         {.partition_index = 1, .committed_offset = 9}};
-    struct offset_fetch_response_topic topic = {SLICE_LIT("t"), committed, 3};
-    kgroup_view_old_offsets(&t, &g,
-                            &(struct offset_fetch_response){.topics = &topic, .topics_n = 1});
+    struct offset_fetch_response_topic topic = {
+        .name = SLICE_LIT("t"), .partitions = committed, .partitions_n = 3};
+    kgroup_view_offsets(&t, &g,
+                        &(struct offset_fetch_response_group){.topics = &topic, .topics_n = 1});
     kgroup_view_assigned(&t, &g);
     assert_int_equal(g.positions_n, 4);
     for (int32_t i = 0; i < 4; i++) {

@@ -125,7 +125,7 @@ static int16_t commit(struct kgroup_rig *r, int16_t version, const char *id, int
 
 static int64_t fetch(struct kgroup_rig *r, int16_t version, uint8_t topic_id)
 {
-    struct offset_fetch_request_group_topic t = {topic_t, {{topic_id}}, &(int32_t){0}, 1};
+    struct offset_fetch_request_topic t = {topic_t, {{topic_id}}, &(int32_t){0}, 1};
     struct offset_fetch_request_group g = {G, SLICE_NULL, -1, &t, 1};
     struct offset_fetch_request q = {.groups = &g, .groups_n = 1};
     const struct offset_fetch_response *a =

@@ -315,8 +315,9 @@ static void each_version_of_a_fetch_has_its_place_for_errors(void **state)
         kgroup_rig_unload(&r, i);
     }
     int32_t one = 1;
-    struct offset_fetch_request_topic t = {SLICE_LIT("t"), &one, 1};
-    struct offset_fetch_request_group_topic gt = {
+    struct offset_fetch_request_topic t = {
+        .name = SLICE_LIT("t"), .partition_indexes = &one, .partition_indexes_n = 1};
+    struct offset_fetch_request_topic gt = {
         .name = SLICE_LIT("t"), .partition_indexes = &one, .partition_indexes_n = 1};
     struct offset_fetch_request_group g[] = {
         {.group_id = SLICE_LIT("g"), .member_epoch = -1},

@@ -51,7 +51,8 @@ enum { UNSTABLE = -KERR_UNSTABLE_OFFSET_COMMIT };
 static int64_t fetch(struct kgroup_rig *r, bool stable)
 {
     int32_t zero = 0;
-    struct offset_fetch_request_topic t = {SLICE_LIT("t"), &zero, 1};
+    struct offset_fetch_request_topic t = {
+        .name = SLICE_LIT("t"), .partition_indexes = &zero, .partition_indexes_n = 1};
     struct offset_fetch_request q = {
         .group_id = SLICE_LIT("g"), .topics = &t, .topics_n = 1, .require_stable = stable};
     const struct offset_fetch_response_partition *p =
