@@ -201,7 +201,7 @@ static void test_a_group_is_written_as_kafka_writes_it(void **state)
         struct slice key = slice_of(keys[i].key, keys[i].n);
         struct kgroup *g = kgroup_find(r.c, slice_skip(key, 4));
         assert_non_null(g);
-        krecords_of_group(r.c, g, KWRITE_GROUP);
+        krecords_of_group(g, KWRITE_GROUP);
         const struct kaction *a = &r.c->frame.actions[r.c->frame.actions_n - 1];
         assert_int_equal(a->type, KACTION_WRITE);
         struct slice ours = last_record(buf_slice(&a->write.batch), key);

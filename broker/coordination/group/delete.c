@@ -79,7 +79,7 @@ static void begin(struct deletion *b)
         end(b);
     }
     if (!b->open) {
-        krecords_begin(&b->records, b->c, b->g);
+        krecords_begin(&b->records, b->g, NULL);
         b->open = true;
     }
 }

@@ -133,5 +133,5 @@ void ksync_respond(struct kgroup_coord *c, const struct kcoord_request *r, const
 
 struct group_metadata_value krecords_value_of(struct kgroup *g, bool next_assignment);
 // Writes the group, with the next assignment if the kind is ASSIGNMENT.
-struct kwrite *krecords_of_group(struct kgroup_coord *c, struct kgroup *g, enum kwrite_kind kind);
+struct kwrite *krecords_of_group(struct kgroup *g, enum kwrite_kind kind);
 bool kclassic_restore(struct kgroup_coord *c, struct kgroup *g); // false: g->record is unreadable

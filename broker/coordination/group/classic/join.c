@@ -185,7 +185,7 @@ static void replace(struct kgroup_coord *c, struct kmember *m, struct slice id,
             kgroup_rebalance(c, g, "a replaced static member changes the protocol");
             return;
         }
-        m->storing = krecords_of_group(c, g, KWRITE_MEMBER);
+        m->storing = krecords_of_group(g, KWRITE_MEMBER);
         m->storing->member = m;
         m->storing->old_leader = g->leader == m ? ktext_keep(old) : SLICE_NULL;
     }

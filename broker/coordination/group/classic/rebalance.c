@@ -174,7 +174,7 @@ static void complete_join(struct kgroup_coord *c, struct kgroup *g)
     ktext_drop(&g->protocol);
     set_state(c, g, KGROUP_EMPTY);
     kgroup_log(c, g, LOG_INFO, "it is empty now");
-    krecords_of_group(c, g, KWRITE_GROUP);
+    krecords_of_group(g, KWRITE_GROUP);
 }
 
 void kgroup_complete_join_if_all(struct kgroup_coord *c, struct kgroup *g)

@@ -19,8 +19,7 @@ void ksync_respond(struct kgroup_coord *c, const struct kcoord_request *r, const
 }
 
 // A member that the leader does not name gets an empty assignment.
-static void take_assignment(struct kgroup_coord *c, struct kgroup *g,
-                            const struct sync_group_request *q)
+static void take_assignment(struct kgroup *g, const struct sync_group_request *q)
 {
     struct kmember *m;
     TAILQ_FOREACH (m, &g->members, link) {
@@ -32,7 +31,7 @@ static void take_assignment(struct kgroup_coord *c, struct kgroup *g,
             m->next_assignment = q->assignments[i].assignment;
         }
     }
-    g->assigning = krecords_of_group(c, g, KWRITE_ASSIGNMENT);
+    g->assigning = krecords_of_group(g, KWRITE_ASSIGNMENT);
 }
 
 static int16_t check_sync(const struct kgroup *g, const struct kcoord_request *r,
@@ -89,7 +88,7 @@ void kgroup_on_sync_group(struct kgroup_coord *c, const struct kcoord_request *r
     kmember_respond_sync(c, m, KERR_REBALANCE_IN_PROGRESS);
     m->sync = r;
     if (g->leader == m) {
-        take_assignment(c, g, q);
+        take_assignment(g, q);
     }
 }
 

@@ -29,11 +29,11 @@ struct group_metadata_value krecords_value_of(struct kgroup *g, bool next_assign
     return v;
 }
 
-struct kwrite *krecords_of_group(struct kgroup_coord *c, struct kgroup *g, enum kwrite_kind kind)
+struct kwrite *krecords_of_group(struct kgroup *g, enum kwrite_kind kind)
 {
     struct group_metadata_value v = krecords_value_of(g, kind == KWRITE_ASSIGNMENT);
     struct krecords s;
-    krecords_begin(&s, c, g);
+    krecords_begin(&s, g, NULL);
     krecords_put_group(&s, &v);
     return krecords_end(&s, kind);
 }

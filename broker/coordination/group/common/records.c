@@ -14,18 +14,13 @@ enum {
     BATCH_MAX_BYTES = 512 * 1024 // for tombstones: half of a log's default limit
 };
 
-void krecords_begin(struct krecords *s, struct kgroup_coord *c, struct kgroup *g)
+void krecords_begin(struct krecords *s, struct kgroup *g, const struct kcoord_request *txn)
 {
-    *s = (struct krecords){.c = c, .g = g};
-    kbatch_begin(&s->maker, &s->batch, 0, c->frame.wall.ms);
-}
-
-void krecords_begin_txn(struct krecords *s, struct kgroup_coord *c, struct kgroup *g,
-                        int64_t producer_id, int16_t epoch)
-{
-    *s = (struct krecords){.c = c, .g = g};
-    kbatch_begin(&s->maker, &s->batch, KBATCH_TRANSACTIONAL, c->frame.wall.ms);
-    kbatch_set_producer(&s->maker, producer_id, epoch, -1);
+    *s = (struct krecords){.c = g->coord, .g = g};
+    kbatch_begin(&s->maker, &s->batch, txn ? KBATCH_TRANSACTIONAL : 0, s->c->frame.wall.ms);
+    if (txn) {
+        kbatch_set_producer(&s->maker, txn->producer_id, txn->producer_epoch, -1);
+    }
 }
 
 static void put(struct krecords *s, bool has_value)

@@ -46,10 +46,8 @@ struct krecords {
     bool has_group_record;
 };
 
-void krecords_begin(struct krecords *s, struct kgroup_coord *c, struct kgroup *g);
-// The same in a transaction.
-void krecords_begin_txn(struct krecords *s, struct kgroup_coord *c, struct kgroup *g,
-                        int64_t producer_id, int16_t epoch);
+// Unless `txn` is NULL, the batch belongs to that request's transaction.
+void krecords_begin(struct krecords *s, struct kgroup *g, const struct kcoord_request *txn);
 // A NULL value makes a tombstone.
 void krecords_put_offset(struct krecords *s, struct slice topic, int32_t partition,
                          const struct offset_commit_value *v);

@@ -57,11 +57,7 @@ static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
     // While the feature is off, all records keep the versions that Kafka 3.9 writes.
     bool has_ids = c->set.view.features->levels[KFEATURE_GROUP] > 0;
     struct krecords s;
-    if (r->in_txn) {
-        krecords_begin_txn(&s, c, g, r->producer_id, r->producer_epoch);
-    } else {
-        krecords_begin(&s, c, g);
-    }
+    krecords_begin(&s, g, r->in_txn ? r : NULL);
     const struct offset_commit_request_partition *p;
     for (struct kcommit_cursor at = {-1, -1, -1}; (p = kcommit_next(t, &at));) {
         struct offset_commit_value v =
