@@ -27,8 +27,8 @@ The tests need the packages python3-pytest python3-kazoo zookeeper libzookeeper-
 libzookeeper-mt-dev default-jdk-headless gcc. If one is missing, the tests that need it fail with
 CI=true. Elsewhere they are skipped with the reason.
 
-harness.py runs servers. zk.py is a client of the raw protocol that can also send what no library
-would send. The other files are tests. Tests with the fixture `server` share one process and use
+lib/harness.py runs servers. lib/zk.py is a client of the raw protocol that can also send what no
+library would send. Tests with the fixture `server` share one process and use
 only their own `root` path. Tests that kill, configure or starve a server get their own from
 `make_server`. Where 3.9 (Reeve's target) and 3.8 (Debian's Apache) differ, the expectation asks
 `server.is_apache`. Where Reeve is meant to do better than Apache (see
@@ -45,8 +45,6 @@ import pytest
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "lib"), os.path.join(HERE, "lib", "broker")]
-# Some tests import from test files in other folders.
-sys.path += [top for top, _, names in os.walk(HERE) if any(n.startswith("test_") for n in names)]
 
 import ensemble  # noqa: E402
 import harness  # noqa: E402

@@ -21,8 +21,8 @@ import harness
 import kshell
 import pytest
 import timeouts
+from ensemble_tool import Tool
 from harness import poll_until
-from test_run_ensemble import Tool
 
 BUILD = os.path.dirname(os.path.abspath(harness.REEVE_BIN))
 NAMESPACE = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"',
