@@ -2,6 +2,7 @@
 """The same basic scenarios in every mode. The tests of a mode share one cluster, whose last node
 always runs the present program. Each test has names of its own."""
 import contextlib
+import re
 
 import harness
 import kclient
@@ -61,6 +62,12 @@ def read_as(group, node, topic):
     """Reads a topic as the only member of a group, up to its end."""
     return kcat(node, "-G", group, "-q", "-e", "-X", "auto.offset.reset=earliest",
                 "-X", "fetch.wait.max.ms=10", topic)
+
+
+def test_each_node_logs_its_mode(c):
+    name = {OWN: "quorum", KRAFT: "KRaft", EMBEDDED: "embedded", ZOOKEEPER: "ZooKeeper"}[c.mode]
+    for node in (n for n in c.nodes if n.program == REEVE):
+        assert set(re.findall(r"this node runs in (\w+) mode", node.log(0))) == {name}, node.log()
 
 
 def test_a_topic_is_configured_deleted_and_created_again(c):
