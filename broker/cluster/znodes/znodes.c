@@ -736,7 +736,7 @@ void kznode_raise_leader_epoch(struct buf *b, struct slice state, int64_t epochs
 
 void kznode_raise_producer_ids(struct buf *b, struct slice block, int64_t epochs)
 {
-    if (number_in(block, "block_end", -1) < 0) {
+    if (block.n == 0) { // a malformed block stays, because a new one could repeat its ids
         block = SLICE_LIT("{\"version\":1,\"broker\":0,\"block_start\":\"0\",\"block_end\":\"0\"}");
     }
     raise_number(b, block, "block_end", epochs * KZNODE_IDS_PER_EPOCH, INT64_MAX);

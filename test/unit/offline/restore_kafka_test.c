@@ -49,10 +49,24 @@ static void only_the_counter_of_a_znode_changes(void **state)
     arena_fini(&mem);
 }
 
+// Brokers give out no ids after such a block. A new one could begin below the ids that are in use.
+static void a_malformed_block_of_producer_ids_stays(void **state)
+{
+    (void)state;
+    static const char *const blocks[] = {"{\"block_end\":\"900000999\"",
+                                         "{\"block_end\":\"900000999 \"}", "{\"block_end\":9e8}",
+                                         "{\"version\":2}"};
+    struct arena mem = {0};
+    for (size_t i = 0; i < sizeof(blocks) / sizeof(*blocks); i++) {
+        assert_string_equal(restored(KZ_PRODUCER_IDS, blocks[i], &mem), blocks[i]);
+    }
+    arena_fini(&mem);
+}
+
 static void a_restore_does_what_the_table_says(void **state)
 {
     (void)state;
-    static const char data[] = "{\"leader_epoch\":1}";
+    static const char data[] = "{\"leader_epoch\":1,\"block_end\":1}";
     struct arena mem = {0};
     for (const struct kznode_kind *z = kznode_kinds; z->path; z++) {
         const char *own = restored(z->path, data, &mem);
@@ -71,6 +85,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_counter_of_a_znode_changes),
+        cmocka_unit_test(a_malformed_block_of_producer_ids_stays),
         cmocka_unit_test(a_restore_does_what_the_table_says),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
