@@ -369,6 +369,9 @@ static bool serves_any(const struct kstation *s)
 static void run_link(struct klink *l)
 {
     struct kclient *c = l->client;
+    if (l->state == READY && !l->exchange && l->peer.deadline.at.ns <= now(c).ns) {
+        drop(l); // After a stall, this timer may fire before that of IDLE_MS.
+    }
     if (l->state == READY) {
         send_from(l, &l->station->queues[l->lane]);
     }

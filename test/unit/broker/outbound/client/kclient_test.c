@@ -456,6 +456,26 @@ static void test_a_failure_cancels_the_rest(void **state)
     assert_int_equal(kclient_rig_count(r, KAPI_list_groups), 0);
 }
 
+// The loop of the shell stands still while its output is blocked, and then finds many timers due.
+static void test_a_link_that_was_idle_during_a_stall_is_not_used(void **state)
+{
+    (void)state;
+    start("1");
+    answered(kto_node(1), KAPI_list_groups, 1);
+    struct ktask other;
+    ktask_init(&other, r->client, NULL);
+    r->nodes[2].hangs = true;
+    ask(&other, kto_node(2), KAPI_list_groups);
+    kclient_rig_run(r, NULL, 100);
+    uint64_t dials = r->peers.dials;
+    struct kcall *c = ask(&t, kto_address(SLICE_LIT("h"), KRIG_PORT + 1), KAPI_list_groups);
+    ktask_fini(&other);
+    fake_env_pass_ms(r->f, 600000);
+    run();
+    assert_non_null(c->response);
+    assert_int_equal(r->peers.dials, dials + 1);
+}
+
 static void test_closing_fails_all_calls(void **state)
 {
     (void)state;
@@ -530,6 +550,7 @@ int main(void)
         TEST(test_only_routes_are_dialed),
         TEST(test_an_advertised_address_of_another_cluster_gets_no_request),
         TEST(test_a_failure_cancels_the_rest),
+        TEST(test_a_link_that_was_idle_during_a_stall_is_not_used),
         TEST(test_closing_fails_all_calls),
         TEST(test_random_faults),
     };
