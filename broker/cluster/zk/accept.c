@@ -163,8 +163,10 @@ static void skip_producer_ids(struct attempt *a, int64_t epochs)
     struct buf json = {0};
     ask(a, REEVE_OP_GET, path, &r);
     int64_t next = kznode_get_producer_ids(slice_of(r.data, r.data_len));
-    kznode_put_producer_ids(&json, 0, next + epochs * KZNODE_IDS_PER_EPOCH);
-    replace(a, path, &r, &json);
+    if (next >= 0) { // a malformed block stays, as in a restore
+        kznode_put_producer_ids(&json, 0, next + epochs * KZNODE_IDS_PER_EPOCH);
+        replace(a, path, &r, &json);
+    }
     reeve_result_fini(&r);
 }
 
