@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The real programs accept each block of settings in the manual, and each alert has its entry.
+Each heading that a message, a comment or a packaged file quotes exists.
 
 The fence of such a block is "```properties" and one of these labels:
 
@@ -28,6 +29,9 @@ BUILD = pathlib.Path(harness.REEVE_BIN).parent
 FENCED = re.compile(r"^ *```(.*)\n((?s:.*?))^ *```$", re.MULTILINE)
 KEY = re.compile(r"^([a-z][\w.-]*) ?=", re.MULTILINE)
 IGNORED = re.compile("unknown|no effect|without effect|not supported")
+# A string or comment that goes on in the next line.
+CONTINUED = re.compile(r'"\s*\n\s*"|\n\s*(?://|#)')
+QUOTED_HEADING = re.compile(r'"([A-Z][^"\\\n]+)\\?" in (?:the manual|(\S+\.md))')
 JAAS = 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_a="b"; };'
 
 Block = collections.namedtuple("Block", "place fence text")
@@ -156,3 +160,17 @@ def test_each_alert_has_its_entry():
     page = (TOP / "docs/operate/alerts.md").read_text(encoding="utf-8")
     assert shipped
     assert sorted(re.findall(r"(?m)^\| `(\w+)` \| [^|]", page)) == sorted(shipped)
+
+
+def test_each_quoted_heading_exists():
+    headings = {(heading, place) for page in TOP.glob("docs/**/*.md")
+                for heading in re.findall(r"(?m)^#+ (.+)", page.read_text(encoding="utf-8"))
+                for place in ("", page.name, str(page.relative_to(TOP)))}
+    quoted = set()
+    for folder in ("broker", "cli", "daemon", "include", "offline", "packaging", "recipes", "src"):
+        for path in filter(pathlib.Path.is_file, (TOP / folder).rglob("*")):
+            text = path.read_text(encoding="utf-8", errors="replace")
+            quoted.update(QUOTED_HEADING.findall(CONTINUED.sub("", text)))
+    # This one is split between two lines of its source.
+    assert ("When the coordination service has lost its data", "") in quoted
+    assert quoted - headings == set()
