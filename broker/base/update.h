@@ -275,7 +275,7 @@ enum kcluster_update_type {
     KCLUSTER_RESULT,    // change, error, text; number or items if the type of the change has them
     KCLUSTER_TO_BROKER, // party, items: the broker sends them, and submits KCLUSTER_BROKER_RESPONSE
     KCLUSTER_SESSION,   // number: enum kcluster_session, the source's connection to the cluster
-    KCLUSTER_STAMP,     // number: the count of a stamp, for the log directories (log/stamp.h)
+    KCLUSTER_STAMP,     // number: the count of a stamp, for the log directories (files/stamp.h)
     KCLUSTER_FAILED,    // text: why this broker cannot be a member of the cluster
     KCLUSTER_LEFT       // follows KCLUSTER_LEAVE, and is the last update
 };

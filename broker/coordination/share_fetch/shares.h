@@ -6,7 +6,7 @@
 //
 //   fetch.h -> session.h -> partition.h -> listing.h   where the batches are in the log
 //                                       -> letters.h   dead letters
-//                                       -> coord_runtime/share_state.h
+//                                       -> runtime/share_state.h
 //
 // A completion or an event of a replica only marks a partition or a fetch as due. All further work
 // happens in kshares_run(), so nothing is re-entered, and the changes of a round share one write.

@@ -78,7 +78,7 @@ const struct kcluster_endpoint *krequest_endpoint(const struct krequest *r,
 // Whether all topics have an id, and new ones get one. Topics from before Kafka 2.8 have none.
 bool khandlers_have_topic_ids(const struct khandlers *h);
 
-// ---- requests that change the cluster (admin/pending.h)
+// ---- requests that change the cluster (changes/pending.h)
 
 enum { KPENDING_TIMEOUT_MS = 30000 }; // for requests without a timeout of their own
 

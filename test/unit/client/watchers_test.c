@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// client/watches: which events concern which list (Java's ZKWatchManager.materialize) and how
+// client/watchers: which events concern which list (Java's ZKWatchManager.materialize) and how
 // often, and watches that are removed between two pulls. Random steps are compared with a model,
 // with and without memory for larger tables.
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// broker/cluster/zk/znodes and parsed: znodes in each form that they can have.
+// broker/cluster/znodes and parsed: znodes in each form that they can have.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
