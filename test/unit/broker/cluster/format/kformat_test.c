@@ -13,7 +13,7 @@
 #include "broker/cluster/format/arguments.h"
 #include "broker/cluster/format/prepare.h"
 #include "broker/cluster/format/snapshot.h"
-#include "broker/storage/files/owner.h"
+#include "broker/storage/log/plog.h"
 #include "broker/wire/kid.h"
 #include "test/support/disk_kit.h"
 
