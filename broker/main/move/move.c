@@ -423,17 +423,21 @@ static enum err check_no_tenants(struct move *m, const struct side *s)
     return e;
 }
 
-static enum err export(struct move *m, const char *path) {
+static enum err export_metadata(struct move *m, const char *path)
+{
     struct side *from = &m->sides[SERVICE_INSIDE], *to = &m->sides[SERVICE_OUTSIDE];
     const char *unfinished = arena_fmt(&m->mem, "%s.unfinished", path);
-    struct reeve_result acl = {0}; enum err e = check_target(m, to);
+    struct reeve_result acl = {0};
+    enum err e = check_target(m, to);
     e = e ? e : check_no_tenants(m, to);
     e = e || !m->set->zk_set_acl ? e : find_owners(m, to, &acl);
     struct tree_copy copy = {.owners = acl.acl, .owners_n = acl.acl_n};
-    e = e ? e : write_snapshot(m, from, &copy, unfinished); if (!e && rename(unfinished, path)){
-        e = refuse(m, "cannot create %s: %s", path, strerror(errno));}
-reeve_result_fini(&acl);
-return e;
+    e = e ? e : write_snapshot(m, from, &copy, unfinished);
+    if (!e && rename(unfinished, path)) {
+        e = refuse(m, "cannot create %s: %s", path, strerror(errno));
+    }
+    reeve_result_fini(&acl);
+    return e;
 }
 
 static enum err wait_for_restore(struct move *m, const char *path, const char *id)
@@ -465,7 +469,7 @@ static enum err move_out(struct move *m, const char *path)
     bool is_done =
         !e && from->state == FENCED && to->state == LIVE && strcmp(to->id, cluster_of(from)) == 0;
     if (!e && !is_done) {
-        e = has_file ? ERR_OK : export(m, path);
+        e = has_file ? ERR_OK : export_metadata(m, path);
         e = e ? e : wait_for_restore(m, path, arriving_id(m, from));
         e = e ? e : set_id(m, to, cluster_of(from), REEVE_ANY_VERSION);
     }
