@@ -77,8 +77,9 @@ static void print_banner(const struct kbroker *b, struct slice console, const ch
     struct kcluster_broker self;
     kbroker_endpoints(b, &mem, &self);
     const struct kcluster_endpoint *at = &self.endpoints[0];
-    printf("reeve-broker serves Kafka clients on %.*s:%d. Next: reeve kafka status -b %.*s:%d\n",
-           SLICE_ARG(at->host), at->port, SLICE_ARG(at->host), at->port);
+    printf("reeve-broker serves Kafka clients on %.*s:%d. Next: reeve kafka status -b %.*s:%d%s\n",
+           SLICE_ARG(at->host), at->port, SLICE_ARG(at->host), at->port,
+           slice_eq_str(at->protocol, "PLAINTEXT") ? "" : " -F CLIENT_PROPERTIES");
     if (console.n && closed) {
         printf("The console is closed: %s.\n", closed);
     } else if (console.n) {

@@ -182,6 +182,7 @@ def start_services(machines):
         machine.launch(unit["ExecStart"].split())
     for machine in machines:
         machine.wait_logged("serves Kafka clients")
+        machine.wait_logged(" -F CLIENT_PROPERTIES")
 
 
 def java(network, tool, *words):
