@@ -334,7 +334,7 @@ SETUP_TEST = tools/setup.sh test || { echo '0 passed, 1 failed, 0 skipped'; exit
 
 test: ## install what the tests need and run those for every day
 	@$(SETUP_TEST)
-	@$(RINGS) gates unit golden sim-quick e2e
+	@$(RINGS) gates unit golden sim-quick e2e-daily
 
 test-all: ## all tests, for hours; resumes where it stopped (PARTS='broker_kraft* unit')
 	@tools/setup.sh test-all

@@ -16,6 +16,8 @@ A ring is one of
     all        the above
 or one that `all` does not include:
     sim-quick  a few seeds of each world, without sanitizers
+    e2e-daily e2e-migrate
+               two parts of e2e; the second has the folders that run most of Apache's servers
     e2e-long   e2e with the long tests, whose storms last --time seconds (60); --tests names some
     fuzz-long  every fuzzer for --time seconds (60)
     sim-long   reeve-sim with --seeds new seeds (100), or for --time seconds
@@ -55,7 +57,8 @@ import xml.etree.ElementTree
 TOP = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 PYTHON = "/usr/bin/python3"
 RINGS = ["gates", "model", "unit", "golden", "fuzz", "sim", "lint", "e2e"]
-MORE_RINGS = ["sim-quick", "e2e-long", "fuzz-long", "sim-long"]
+MORE_RINGS = ["sim-quick", "e2e-daily", "e2e-migrate", "e2e-long", "fuzz-long", "sim-long"]
+MIGRATE = ["test/e2e/reeved/migrate", "test/e2e/broker/migrate", "test/e2e/broker/under_kafka"]
 
 # The end-to-end tests mostly wait, and the other rings compute. So both run at the same time, and
 # the others get what the end-to-end tests leave. Linux can give each session the same share of the
@@ -189,7 +192,8 @@ class Runner:
         code, output = self.make(result.ring + "-build", targets)
         if code == 0:
             return targets
-        good = [t for t in targets if self.make("make-q", [t], ["-q"])[0] == 0]
+        code, left = self.make("make-n", targets, ["-n"])
+        good = [t for t in targets if code == 0 and f"{t.removeprefix('./')}\n" not in left]
         bad = [os.path.relpath(t, self.args.build) for t in targets if t not in good]
         result.add("build of " + " ".join(bad), 0, max(1, len(bad)), errors_of(output))
         return good
@@ -367,9 +371,12 @@ class Runner:
             result.add("build of the programs", 0, 1, errors_of(output))
             return
         # The short tests wait for most of their time.
-        is_busy = self.args.only or result.ring == "e2e-long"
+        is_busy = self.args.only or result.ring in ("e2e-long", "e2e-migrate")
         words = ["-n", str(self.jobs * (1 if is_busy else 3)), "-k", self.args.only or ""]
-        code, output, failures = self.pytest(result.ring, [*words, *self.args.tests])
+        parts = {"e2e-daily": ["test/e2e", *("--ignore=" + folder for folder in MIGRATE)],
+                 "e2e-migrate": MIGRATE}
+        words += parts.get(result.ring, self.args.tests)
+        code, output, failures = self.pytest(result.ring, words)
         passed, failed, skipped = count_junit(os.path.join(self.logs, result.ring + ".xml"))
         if code == 1 and failures:
             result.add("pytest", passed, 0, "", skipped)
@@ -383,7 +390,7 @@ class Runner:
         if long := sum(map(int, re.findall(r"^SKIPPED \[(\d+)\].*: long$", output, re.M))):
             self.skips.append(f"SKIPPED [{long}] long tests: `make test-all` runs them")
 
-    ring_e2e_long = ring_e2e
+    ring_e2e_long = ring_e2e_daily = ring_e2e_migrate = ring_e2e
 
     def pytest(self, name, words):
         """Returns (exit code, output, {test: failure}). test/e2e/conftest.py makes a failure."""
