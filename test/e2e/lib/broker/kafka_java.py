@@ -7,6 +7,7 @@ import signal
 import subprocess
 
 import harness
+import kwire
 from harness import free_port, poll_until
 from kafka_env import LAUNCHER
 
@@ -86,6 +87,9 @@ class Kafka:
     def log(self, last=6000):
         """Returns the end of the log. last=0: the whole."""
         return self.out.read_text(errors="replace")[-last:]
+
+    def ask(self, name, version, /, **values):
+        return kwire.ask(self.port, name, version, **values)
 
     def start(self):
         argv = [*JAVA, f"-Dorg.slf4j.simpleLogger.defaultLogLevel={self.log_level}",
