@@ -90,20 +90,22 @@ class Player:
     def version(self):
         return self.rng.choice([-1, -1, -1, 0, 1, 2, -2])
 
-    def create_body(self, flags):
+    def create_body(self, flags, in_multi=False):
         path = self.path()
         if flags in (zk.SEQUENTIAL, zk.EPHEMERAL_SEQUENTIAL) and self.rng.random() < 0.5:
             path += "-"
         # Nodes with restricted READ permission are below /c, because exists does not check READ in
         # 3.8.
         acls = self.rng.choice(ACLS) if path.startswith("/c") else zk.OPEN_ACL
+        if in_multi and acls is None:  # Apache's releases differ; test_multi.py has this case
+            acls = []
         return zk.create_request(path, self.data(), acls, flags)
 
     def sub_op(self):
         r = self.rng
         op = r.choice([zk.CREATE, zk.CREATE, zk.DELETE, zk.SET_DATA, zk.CHECK])
         if op == zk.CREATE:
-            return op, self.create_body(r.choice([0, 0, 0, 1, 2, 3]))
+            return op, self.create_body(r.choice([0, 0, 0, 1, 2, 3]), in_multi=True)
         if op == zk.SET_DATA:
             return op, zk.ustr(self.path()) + zk.buf(self.data()) + zk.i32(self.version())
         return op, zk.ustr(self.path()) + zk.i32(self.version())

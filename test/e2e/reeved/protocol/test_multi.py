@@ -168,3 +168,9 @@ def test_multi_read(make_server):
     conn.set(root + "/a", b"2")         # multiRead never registers a watch
     conn.create(root + "/b")
     assert conn.drain_events() == []
+
+
+def test_a_null_acl_fails_its_operation(connect, root):
+    """As in Apache 3.8.0. Later releases throw an exception while they decode the request."""
+    results = connect().multi([create(root + "/a"), create(root + "/b", acls=None)])
+    assert results == [("error", 0), ("error", zk.INVALIDACL)]
