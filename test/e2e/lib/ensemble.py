@@ -40,6 +40,10 @@ SUPER = b"super:secret"
 ELECTION_TIMEOUT_S = 30
 CONFIG_NODE = "/zookeeper/config"
 
+# The partner in storms that compare trees at the end. A follower of 3.8 whose disk lags when its
+# leader dies gets a gap in its log, also among Apache's own servers.
+STORM_APACHE = "apache:3.9.6"
+
 
 def kind_of(letter, apache="apache"):
     return apache if letter == "A" or harness.KIND == "apache" else "reeve"

@@ -108,7 +108,7 @@ def kazoo(e):
 def test_kazoo_recipes(make_ensemble, members):
     """A lock keeps two clients from counting at the same time. Elections have one winner. Watches
     end at the last value. Every item of a queue is received."""
-    e = make_ensemble(members).start(leader=3)
+    e = make_ensemble(members, apache=ensemble.STORM_APACHE).start(leader=3)
     first = kazoo(e)
     for path in ("/count", "/last", "/queue"):
         first.create(path, b"0")
@@ -209,7 +209,8 @@ def test_kazoo_recipes(make_ensemble, members):
 
 @COMPOSITIONS
 def test_c_client_at_each_member(make_ensemble, program, members):    # noqa: F811
-    e = make_ensemble(members, config={"znode.container.checkIntervalMs": 200}).start(leader=3)
+    e = make_ensemble(members, apache=ensemble.STORM_APACHE,
+                      config={"znode.container.checkIntervalMs": 200}).start(leader=3)
     scenarios = ["crud", "types", "watches", "multi", "acl", "session", "pipeline"]
     for m, scenario in (itertools.product(e, scenarios) if harness.LONG_S
                         else zip(itertools.cycle(e), scenarios)):
@@ -242,7 +243,7 @@ def test_a_session_moves_on_when_its_server_is_killed(make_ensemble, request, me
     server is killed."""
     argv = ([request.getfixturevalue("program")] if client == "c"
             else request.getfixturevalue("command"))
-    e = make_ensemble(members).start(leader=3)
+    e = make_ensemble(members, apache=ensemble.STORM_APACHE).start(leader=3)
     for n in range(3 if harness.LONG_S or client == "c" else 1):
         root = f"/r{n}"
         with ensemble.connect(e.wait_leader()) as c:
@@ -362,7 +363,7 @@ def test_kafka_outlives_the_leader(make_ensemble, tmp_path, members):
     """If the leader is killed under three brokers, the registrations stay, and messages and topics
     keep working."""
     kafka_env.need_programs(java="default-jre-headless", kcat="kcat", setpriv="util-linux")
-    e = make_ensemble(members).start(leader=3)
+    e = make_ensemble(members, apache=ensemble.STORM_APACHE).start(leader=3)
     cluster = kafka_env.Cluster(tmp_path, Hosts(e))
     try:
         cluster.start()

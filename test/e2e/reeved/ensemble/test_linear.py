@@ -12,6 +12,7 @@ import time
 
 import pytest
 
+import ensemble
 import harness
 import history
 
@@ -212,7 +213,7 @@ def test_storm(make_ensemble, faults):
     ["pause", "term"], ["one_way", "slow"])], ids="-".join)
 @pytest.mark.parametrize("members", ["ARR", "AAR", *harness.long("RRA", "RAR")])
 def test_storm_mixed(make_ensemble, members, faults):
-    e = make_ensemble(members, relays=True).start(leader=3)
+    e = make_ensemble(members, relays=True, apache=ensemble.STORM_APACHE).start(leader=3)
     storm(e, faults, SEED)
 
 
