@@ -329,6 +329,22 @@ void kcertificates_on_settings(struct kauth *auth)
     }
 }
 
+static void follow_earlier_jobs(struct env_job *job)
+{
+    (void)job;
+}
+
+bool kcertificates_await(struct kauth *auth, struct krenewal *r)
+{
+    if (!auth->certificates.jobs) {
+        return false;
+    }
+    struct job *j = job_new(auth, r);
+    j->job.run = follow_earlier_jobs;
+    begin(auth, j);
+    return true;
+}
+
 bool kcertificates_on_job(struct kauth *auth, struct env_job *job)
 {
     if (job->owner != &auth->certificates) {

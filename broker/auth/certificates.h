@@ -41,5 +41,7 @@ struct kcertificates {
 // called.
 bool kcertificates_check(struct kauth *auth, struct krenewal *r, struct slice path);
 void kcertificates_on_settings(struct kauth *auth);
+// Calls `done` when the stores of the present settings are in force. False: they are already.
+bool kcertificates_await(struct kauth *auth, struct krenewal *r);
 // Returns false if the job belongs to another part.
 bool kcertificates_on_job(struct kauth *auth, struct env_job *job);

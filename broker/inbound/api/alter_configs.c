@@ -379,8 +379,9 @@ static bool keep_forwarded(struct krequest *r, const struct changes *all)
     return kept > 0;
 }
 
-static void finish(struct kpending *op)
+static void respond(void *pending)
 {
+    struct kpending *op = pending;
     if (keep_forwarded(op->owner, op->context)) {
         krequest_forward(op->owner, add_results, op);
         return;
@@ -388,6 +389,23 @@ static void finish(struct kpending *op)
     struct alter_configs_response to = {0};
     add_results(op, &to);
     krequest_respond(op->owner, &to);
+}
+
+// A client that connects after the response meets the new certificates.
+static void finish(struct kpending *op)
+{
+    struct changes *all = op->context;
+    for (int32_t i = 0; i < op->items_n; i++) {
+        struct krenewal *renewal = &all[i].certificates;
+        if (renewal->done) {
+            renewal->done = respond;
+            renewal->owner = op;
+            if (kcertificates_await(krequest_of(op->owner)->handlers->auth, renewal)) {
+                return;
+            }
+        }
+    }
+    respond(op);
 }
 
 struct alteration {

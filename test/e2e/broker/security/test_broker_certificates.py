@@ -97,7 +97,7 @@ def test_one_listener_changes(tmp_path, ca):
         assert alter(b, "outer", values, only=True) == ""
         assert shown(b.outer, ca) == certificate_in(ca.first)
         assert alter(b, "outer", values) == ""
-        await_certificate(b, b.outer, ca, second)
+        assert shown(b.outer, ca) == certificate_in(second)
         assert shown(b.inner, ca) == certificate_in(ca.first)
         described = old.ask("describe_configs", 4, {"include_synonyms": True, "resources": [
             {"resource_type": BROKER, "resource_name": "0", "configuration_keys": None}]})
