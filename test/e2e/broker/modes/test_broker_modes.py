@@ -135,3 +135,17 @@ def test_records_and_offsets_outlive_a_crash_and_a_stop_of_all(c):
         check_records(node, ["one", "two", "three"], "kept")
         assert read_as("g", node, "kept") == unread
     assert read_as("other", node, "kept") == "one\ntwo\nthree\n"
+
+
+def test_the_start_of_a_log_has_moved_when_its_records_are_deleted(c):
+    def ask(name, version, item, **more):
+        response = node.ask(name, version, **more, topics=[
+            {"name": "cut", "partitions": [{"partition_index": 0, **item}]}])
+        return response["topics"][0]["partitions"][0]
+
+    node, count = create(c, "cut"), 30 if harness.LONG_S else 3
+    kcat(node, "-P", "-t", "cut", stdin="x\n" * count)
+    for start in range(1, count):
+        deleted = ask("delete_records", 1, {"offset": start}, timeout_ms=60000)
+        assert (deleted["error_code"], deleted["low_watermark"]) == (0, start)
+        assert ask("list_offsets", 1, {"timestamp": -2}, replica_id=-1)["offset"] == start
