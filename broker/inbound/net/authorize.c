@@ -30,11 +30,11 @@ const char *krequest_user(const struct krequest *r)
     return r->conn && r->conn->login.user ? r->conn->login.user : "ANONYMOUS";
 }
 
-// The Envelopes of one connection have many users, so their verdicts are not cached.
+// The Envelopes of one connection have many users, so each has cached verdicts of its own.
 struct kprincipal krequest_principal(const struct krequest *r)
 {
     if (r->envelope) {
-        return (struct kprincipal){r->envelope->user, r->envelope->ip, 0};
+        return (struct kprincipal){r->envelope->user, r->envelope->ip, r->envelope->serial};
     }
     return (struct kprincipal){krequest_user(r), r->conn ? r->conn->ip : "",
                                r->conn ? r->conn->serial : 0};

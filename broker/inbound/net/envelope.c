@@ -86,6 +86,7 @@ int16_t kenvelope_open(struct krequest *r)
     r->envelope = arena_alloc(&r->mem, sizeof(*r->envelope));
     r->envelope->user = arena_fmt(&r->mem, "%.*s", SLICE_ARG(user));
     r->envelope->correlation = r->head.correlation;
+    r->envelope->serial = ++r->net->serials;
     r->envelope->address = from;
     kaddress_fmt(&from, r->envelope->ip);
     r->head = head;

@@ -12,6 +12,7 @@ struct kenvelope {
     struct net_addr address;
     char ip[KADDRESS_TEXT];
     int32_t correlation; // of the Envelope
+    uint64_t serial;     // taken from those of the connections
 };
 
 // Replaces an authorized Envelope by the request inside, which is not decoded yet. If it returns an
