@@ -145,6 +145,7 @@ struct plog_state plog_state(const struct plog *log)
         .damaged = first_damaged(log),
         .leader_epoch = plog_epochs_latest(&log->epochs),
         .failed = log->failed,
+        .needs_sync = plog_needs_sync(log),
     };
     if (log->segments_n) {
         s.bytes = (int64_t)(log->old_bytes + plog_active(log)->size);

@@ -122,6 +122,12 @@ static inline bool plog_never_had_records(const struct plog *log)
     return log->end == 0 && log->cuts == 0;
 }
 
+static inline bool plog_needs_sync(const struct plog *log)
+{
+    return !log->failed && !plog_never_had_records(log) &&
+           (log->recovery_point < log->end || log->epochs.dirty || log->names_changed);
+}
+
 static inline void plog_note_rewritten(struct plog *log, int64_t base)
 {
     log->rewritten = base < log->rewritten ? base : log->rewritten;

@@ -150,6 +150,7 @@ struct plog_state {
     int64_t damaged;
     int32_t leader_epoch; // the latest one known; -1: none
     bool failed;          // takes no more writes
+    bool needs_sync;      // plog_sync_begin() has something to do
     uint8_t topic_id[16]; // of partition.metadata
 };
 
@@ -274,6 +275,7 @@ struct plog_seek {
     struct plog_file *file; // NULL: there is nothing
     struct plog_index index;
     bool indexed; // the index is still to be searched
+    bool is_new;  // the offset has not been synced yet
     int64_t base, next_base, offset, limit;
     uint64_t size, from, limit_from; // of the .log file; where to begin to walk
     uint64_t cuts;                   // of the log, when the search began

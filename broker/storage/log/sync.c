@@ -26,9 +26,7 @@ struct plog_sync {
 struct plog_sync *plog_sync_begin(struct plog *log)
 {
     must(!log->sync);
-    bool behind = log->recovery_point < log->end;
-    if (log->failed || plog_never_had_records(log) ||
-        !(behind || log->epochs.dirty || log->names_changed)) {
+    if (!plog_needs_sync(log)) {
         return NULL;
     }
     struct plog_sync *s = mem_zalloc(sizeof(*s));

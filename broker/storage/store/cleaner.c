@@ -139,7 +139,7 @@ static void on_timer(void *owner)
     struct kstore *s = owner;
     if (s->cleaner.state == KCLEANER_IDLE) {
         s->cleaner.state = KCLEANER_SYNCING;
-        ksyncs_begin_round(&s->syncs, true);
+        ksyncs_begin_round(&s->syncs);
     }
     kloop_after(s->loop, &s->cleaner.timer, s->cleaner.backoff_ms);
 }

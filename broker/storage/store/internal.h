@@ -62,6 +62,7 @@ struct kqueue {
     struct kworks sync_works; // of KSTORE_SYNC
     struct plog_sync *sync;
     struct kstore_job sync_job;
+    struct ktimer periodic_sync;
     struct ktimer flush_timer; // of flush.ms
     struct plog_state state;   // after the last job
     int64_t durable_end;       // while `written` has works: the offset of their first record
@@ -192,6 +193,8 @@ struct ktour {
     struct kstore_task visit;              // the model of these tasks
     bool (*wants)(const struct kqueue *q); // optional
     void (*done)(struct kstore *s);        // optional
+    // Optional: the tour visits these logs instead. NULL: there is none at present.
+    struct kstore_log *(*next)(struct kstore *s);
 
     bool runs;
     size_t left; // it has yet to visit so many of kstore.logs
@@ -254,18 +257,28 @@ void kjournal_set_lap(struct kqueue *q, uint64_t lap);
 // ---- sync.c
 
 struct ksyncs {
-    struct ktimer timer;
+    struct kperiodic_syncs {
+        struct ktimers logs; // of kqueue.periodic_sync
+        struct ktimer timer; // for the earliest of them
+        struct ktour tour;
+        struct mono since;
+        int64_t phase_ms; // for the next log that needs one
+    } periodic;
+
+    // Rounds.
+    struct ktimer timer, checkpoint_timer;
     struct ktour tour;
     struct kstore_task checkpoint;
     bool in_round;
-    bool round_due; // a round of all logs follows this round
 };
 
 void ksyncs_init(struct kstore *s);
-// for_compaction: it takes only the logs that are to be compacted next.
-void ksyncs_begin_round(struct ksyncs *y, bool for_compaction); // unless a round is in progress
-// Sets the log's timer for flush.ms, after a job that has left it in this state.
+void ksyncs_fini(struct kstore *s);
+void ksyncs_turn(struct kstore *s);
+void ksyncs_begin_round(struct ksyncs *y); // unless a round is in progress
+// Schedules the log's next sync, after a job that has left it in this state.
 void ksyncs_watch(struct kqueue *q, const struct plog_state *state);
+void ksyncs_forget(struct kqueue *q); // before the queue is freed
 
 // ---- cleaner.c
 

@@ -63,7 +63,7 @@ bool kqueue_is_idle(const struct kqueue *q)
 void kqueue_free(struct kstore_log *l)
 {
     must(kqueue_is_idle(l->queue));
-    kloop_cancel(l->queue->store->loop, &l->queue->flush_timer);
+    ksyncs_forget(l->queue);
     mem_free(l->queue);
     l->queue = NULL;
 }

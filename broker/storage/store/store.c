@@ -82,6 +82,7 @@ void kstore_fini(struct kstore *s)
     must(s->logs_n == 0);
     kmoves_fini(s);
     kreads_fini(&s->reads);
+    ksyncs_fini(s);
     kjournals_fini(s);
     kchecks_trim(&s->checks);
     kqueues_fini(&s->queues);
@@ -131,7 +132,7 @@ void kstore_turn(struct kstore *s)
 {
     ktour_turn(s, &s->retention.tour);
     ktour_turn(s, &s->producers.tour);
-    ktour_turn(s, &s->syncs.tour);
+    ksyncs_turn(s);
     ktour_turn(s, &s->cleaner.tour);
     kmoves_turn(s);
     kqueues_turn(s); // so that the journals know of the appends that begin

@@ -69,7 +69,6 @@ bool kstore_is_held(const struct kstore_log *l);
 void kstore_turn(struct kstore *s);
 // Completes the job's works. Returns false if the job is not the store's.
 bool kstore_on_job(struct kstore *s, struct env_job *job);
-void kstore_sync(struct kstore *s);                // begins to sync all logs in the background
 void kstamps_put(struct kstore *s, int64_t count); // begins to stamp the directories
 
 // Renames to -stray the folder of each log that `belongs` denies. Call it once, at the start.

@@ -45,7 +45,7 @@ void ktour_turn(struct kstore *s, struct ktour *t)
 {
     bool goes_on = false;
     for (struct kvisit *v = t->visits; t->runs && v < t->visits + KTOUR_VISITS; v++) {
-        struct kstore_log *l = v->runs ? NULL : next_log(s, t);
+        struct kstore_log *l = v->runs ? NULL : t->next ? t->next(s) : next_log(s, t);
         if (l) {
             *v = (struct kvisit){.task = t->visit, .work.log = l, .runs = true};
             v->task.work = &v->work;

@@ -194,8 +194,8 @@ static void test_the_only_replica_returns_empty(void **state)
 static void cut_second_segment(int32_t id)
 {
     const char *path = FOLDER "00000000000000000001.log";
-    kstore_sync(&w.r[id]->b->store);
-    run();
+    assert_int_equal(plog_flush(w.r[id]->b->store.logs[0]->plog), ERR_OK);
+    assert_int_equal(plog_dir_checkpoint(w.r[id]->dirs[0]), ERR_OK);
     struct slice bytes = crashdisk_peek(w.r[id]->f->disk, path);
     crashdisk_place(w.r[id]->f->disk, path, slice_head(bytes, bytes.n - 1));
     restart(id);

@@ -13,7 +13,7 @@
 #include "broker/storage/log/dir.h"
 #include "test/support/kbroker_rig.h"
 
-enum { TOPICS = 40 };
+enum { TOPICS = 40, PERIOD_MS = 30000, CHECKPOINT_MS = 5000 };
 
 static const struct kreplica *partition(const struct krig *r, const char *topic)
 {
@@ -42,11 +42,11 @@ static struct krig *with_topics(void)
     return r;
 }
 
-// The first syncs of the round wait for the disk.
+// All logs are due for a sync, and the first ones wait for the disk.
 static struct krig *begin_round(void)
 {
     struct krig *r = with_topics();
-    kstore_sync(&r->b->store);
+    krig_pass(r, PERIOD_MS);
     krig_run_short_jobs(r);
     return r;
 }
@@ -89,6 +89,7 @@ static void flush_messages_is_turned_on_during_a_sync(void **state)
          (struct kcluster_topic){.settings = &flush, .settings_n = 1, .settings_version = 1});
     krig_send_record(r, conn, "t39", "y");
     krig_run_short_jobs(r);
+    assert_true(krig_run_work(r, ENV_WORK_WAIT)); // the checkpoints
     assert_true(krig_run_work(r, ENV_WORK_WAIT));
     krig_run_short_jobs(r);
     assert_int_equal(plog_state(partition(r, "t39")->log.plog).recovery_point, 1);
@@ -102,6 +103,47 @@ static void flush_messages_is_turned_on_during_a_sync(void **state)
 static int64_t synced(const struct krig *r, const char *topic)
 {
     return plog_state(partition(r, topic)->log.plog).recovery_point;
+}
+
+static size_t count_synced(const struct krig *r)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < r->b->store.logs_n; i++) {
+        n += !plog_state(r->b->store.logs[i]->plog).needs_sync;
+    }
+    return n;
+}
+
+static void expect_spread_syncs(struct krig *r)
+{
+    enum { STEP_MS = 250 };
+    assert_int_equal(count_synced(r), 0);
+    for (int ms = 0; ms < PERIOD_MS; ms += STEP_MS) {
+        size_t before = count_synced(r);
+        krig_pass_ms(r, STEP_MS);
+        assert_true(count_synced(r) <= before + 1);
+    }
+    assert_int_equal(count_synced(r), TOPICS);
+}
+
+static void logs_are_synced_one_by_one_within_the_period(void **state)
+{
+    (void)state;
+    struct krig *r = with_topics();
+    expect_spread_syncs(r);
+    krig_pass_ms(r, CHECKPOINT_MS);
+    for (size_t i = 0; i < TOPICS; i++) {
+        assert_int_equal(r->dirs[0]->entries[i]->offsets[PLOG_RECOVERY_POINT], 1);
+        assert_int_equal(r->dirs[0]->entries[i]->offsets[PLOG_HIGH_WATERMARK], 1);
+    }
+    krig_pass_ms(r, 2 * PERIOD_MS);
+    assert_int_equal(r->b->store.syncs.periodic.logs.n, 0);
+    r->leader_epoch++; // A new epoch needs a sync without any record.
+    for (size_t i = 0; i < TOPICS; i++) {
+        tell(r, r->dirs[0]->entries[i]->topic, (struct kcluster_topic){0});
+    }
+    expect_spread_syncs(r);
+    krig_free(&r);
 }
 
 static void flush_ms_counts_from_the_oldest_unsynced_record(void **state)
@@ -232,6 +274,7 @@ static void a_new_log_rewrites_the_checkpoints_only_if_they_name_it(void **state
     static const char *const path = "/kafka/recovery-point-offset-checkpoint";
     struct krig *r = begin_round();
     krig_turn(r);
+    krig_pass_ms(r, CHECKPOINT_MS);
     size_t size = fake_env_peek(r->f, path).n;
     tell(r, "t0", (struct kcluster_topic){.deleting = true});
     tell(r, "t1", (struct kcluster_topic){.deleting = true});
@@ -250,6 +293,7 @@ int main(void)
         cmocka_unit_test(epochs_begin_and_logs_open),
         cmocka_unit_test(a_log_is_deleted_during_a_round_and_no_other_is_missed),
         cmocka_unit_test(flush_messages_is_turned_on_during_a_sync),
+        cmocka_unit_test(logs_are_synced_one_by_one_within_the_period),
         cmocka_unit_test(flush_ms_counts_from_the_oldest_unsynced_record),
         cmocka_unit_test(flush_ms_during_a_round_and_a_deletion),
         cmocka_unit_test(a_stop_syncs_many_logs_together),
