@@ -11,3 +11,4 @@ void transact_run(const struct options *o);
 void group_run(const struct options *o);
 void share_run(const struct options *o);
 void bare_run(const struct options *o);
+void node_run(const struct options *o);

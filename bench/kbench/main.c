@@ -10,7 +10,7 @@
 #include "fatal.h"
 
 static const char usage[] =
-    "usage: kbench produce|consume|transact|group|share|bare --port N [OPTION ...]\n"
+    "usage: kbench produce|consume|transact|group|share|bare|node --port N [OPTION ...]\n"
     "\n"
     "A load prints the line \"measuring\" after its warm-up, and one line of JSON at its end.\n"
     "  --port N          on 127.0.0.1; if repeated, the leaders of the partitions in turn\n"
@@ -40,7 +40,9 @@ static const char usage[] =
     "  --dir FOLDER      an empty folder for the logs (.)\n"
     "  --follower PORT   another bare server that gets all batches; may be repeated\n"
     "  --tls-port N      a second port, for TLS\n"
-    "  --identity FILE   its key and certificate, as PEM\n";
+    "  --identity FILE   its key and certificate, as PEM\n"
+    "node, a bare server for real clients, with --dir and a --port for each node:\n"
+    "  --id N            which of these ports is its own (0)\n";
 
 static struct options options = {.topic = "bench",
                                  .dir = ".",
@@ -81,6 +83,7 @@ static const struct flag {
     {"--follower", .list = &options.followers, .min = 1, .max = UINT16_MAX},
     {"--tls-port", .number = &options.tls_port, .min = 1, .max = UINT16_MAX},
     {"--identity", .text = &options.identity},
+    {"--id", .number = &options.id, .max = OPTIONS_LIST_MAX},
     {0},
 };
 
@@ -88,13 +91,10 @@ static const struct command {
     const char *name;
     void (*run)(const struct options *o);
 } commands[] = {
-    {"produce", produce_run},
-    {"consume", consume_run},
-    {"transact", transact_run},
-    {"group", group_run},
-    {"share", share_run},
-    {"bare", bare_run},
-    {0},
+    {"produce", produce_run},   {"consume", consume_run},
+    {"transact", transact_run}, {"group", group_run},
+    {"share", share_run},       {"bare", bare_run},
+    {"node", node_run},         {0},
 };
 
 static int parse_number(const struct flag *f, const char *text)

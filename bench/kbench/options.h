@@ -18,7 +18,7 @@ struct numbers {
 struct options {
     struct numbers ports, pids, followers;
     const char *topic, *dir, *identity;
-    int partitions, connections, depth, records, size, rate, megabytes, milliseconds, tls_port;
+    int partitions, connections, depth, records, size, rate, megabytes, milliseconds, tls_port, id;
     enum kbatch_codec codec;
     bool acks_all, tls, tail;
 };
