@@ -3,7 +3,10 @@
 import contextlib
 import ctypes
 import functools
+import http.client
+import math
 import os
+import re
 import resource
 import shutil
 import signal
@@ -46,6 +49,14 @@ def wait_until(condition: Callable[[], object], failure: str, every_s: float = 0
         time.sleep(every_s)
 
 
+def cpu_s(pid: int) -> float:
+    """Returns the CPU time of a process, more exactly than /proc does."""
+    clock = ctypes.c_int()
+    if error := servers.LIBC.clock_getcpuclockid(pid, ctypes.byref(clock)):
+        raise OSError(error, os.strerror(error))
+    return time.clock_gettime(clock.value)
+
+
 class Door:
     """Finds out when a broker serves all partitions of a topic: it can name their last offsets."""
 
@@ -70,6 +81,10 @@ class Node(servers.Server):
         self.logs = os.path.join(self.dir, "logs")
         self.port, self.tls_port = reserve_port(), reserve_port()
         self.identity: str | None = None  # the PEM file for that port; None: it is closed
+
+    def loop_cpu(self) -> float:
+        """Returns the CPU seconds for which its event loop was held, or NaN if it does not say."""
+        return math.nan
 
 
 class Bare(Node):
@@ -99,6 +114,19 @@ class Bare(Node):
         for follower in self.followers:
             args += ["--follower", str(follower.port)]
         return args
+
+
+class BareNode(Bare):
+    """A bare server for real clients."""
+
+    def __init__(self, top: str, build: str):
+        super().__init__(top, build)
+        self.cluster = [self]
+
+    def command(self, _: dict) -> list[str]:
+        os.makedirs(self.logs)
+        return [self.program, "node", "--id", str(self.cluster.index(self)), "--dir", self.logs,
+                *(word for node in self.cluster for word in ("--port", str(node.port)))]
 
 
 class Broker(Node):
@@ -159,6 +187,7 @@ class ReeveBroker(Broker):
         self.zookeeper.port = reserve_port()
         self.program = program or os.path.join(build, "reeve-broker")
         self.ended_s = 0.0  # the CPU time of its earlier processes
+        self.metrics_port = 0  # 0: it serves no metrics
 
     def start(self, fresh: bool = True, settings: dict | None = None,
               limit_s: float = 180) -> float:
@@ -186,13 +215,22 @@ class ReeveBroker(Broker):
                 "zookeeper.connect": f"127.0.0.1:{self.first.zookeeper.port}"}
 
     def cpu(self) -> float:
-        """Returns the CPU time of all its runs, and more exactly than /proc does."""
-        if self.child is None:
-            return self.ended_s
-        clock = ctypes.c_int()
-        if servers.LIBC.clock_getcpuclockid(self.pid, ctypes.byref(clock)):
-            raise servers.Failed(f"{self.name} has ended: {self.last_words()}")
-        return self.ended_s + time.clock_gettime(clock.value)
+        """Returns the CPU time of all its runs."""
+        try:
+            return self.ended_s + (cpu_s(self.pid) if self.child else 0)
+        except OSError:
+            raise servers.Failed(f"{self.name} has ended: {self.last_words()}") from None
+
+    def loop_cpu(self) -> float:
+        if not self.metrics_port:
+            return math.nan
+        page = http.client.HTTPConnection("127.0.0.1", self.metrics_port, PATIENCE_S)
+        with contextlib.suppress(ConnectionRefusedError), contextlib.closing(page):
+            page.request("GET", "/metrics")
+            if found := re.search(rb"\nreeve_broker_loop_cpu_seconds_total (\S+)",
+                                  page.getresponse().read()):
+                return float(found[1])
+        return math.nan
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -202,6 +240,8 @@ class ReeveBroker(Broker):
 
     def command(self, settings: dict) -> list[str]:
         args = [self.program]
+        if self.metrics_port:
+            settings = {"metrics.listener": f"http://127.0.0.1:{self.metrics_port}", **settings}
         for key, value in settings.items():
             args += ["--set", f"{key}={value}"]
         return args

@@ -9,28 +9,25 @@ from collections.abc import Mapping, Sequence
 import kafka
 import servers
 from kafka import wait_until
-from kafka_sides import Side
+from kafka_sides import Brokers
 from kafka_wire import Connection
 
 
-class Combined(Side):
-    nodes: Sequence[kafka.Broker]
-
+class Combined(Brokers):
     def __init__(self, name: str, nodes: Sequence[kafka.Broker], settings: Mapping[str, object]):
-        super().__init__(name, nodes, nodes)
+        super().__init__(name, nodes, {})
         ports = [kafka.reserve_port() for _ in nodes]
         voters = ",".join(f"{i}@127.0.0.1:{port}" for i, port in enumerate(ports, 1))
-        for number, (node, port) in enumerate(zip(nodes, ports, strict=True), 1):
-            node.id = number
+        for node, port in zip(nodes, ports, strict=True):
             node.more_settings = {
-                "process.roles": "broker,controller", "node.id": number, "log.dirs": node.logs,
+                "process.roles": "broker,controller", "node.id": node.id, "log.dirs": node.logs,
                 "listeners": f"{node.listeners()},CONTROLLER://127.0.0.1:{port}",
                 "controller.listener.names": "CONTROLLER", "controller.quorum.voters": voters,
                 "min.insync.replicas": len(nodes), **settings}
 
-    def end(self) -> None:
-        for node in self.nodes:
-            node.end()
+    def start(self) -> None:
+        self.found()
+        self.created = 0
 
     def has_taken_a_record(self) -> bool:
         for node in self.nodes:
@@ -55,9 +52,6 @@ class Combined(Side):
             node.launch(command)
         wait_until(self.has_taken_a_record, f"{self.name} takes no record", 0.005)
         return time.monotonic() - begin
-
-    def resident(self) -> int:
-        return sum(servers.Server.rss(node) for node in self.nodes)
 
     def create_many(self, prefix: str, count: int) -> float:
         """Creates topics of one partition on all nodes, in one request. Returns the seconds until

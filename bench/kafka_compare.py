@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lets the sides of bench/broker take turns in each row, and prints the table of their medians."""
 import contextlib
+import math
 import os
 import statistics
 import time
@@ -11,8 +12,8 @@ import jit
 import servers
 from common import number, print_markdown, say
 from kafka_load import Size, Turn
-from kafka_rows import WARM_UP, Better, Row
-from kafka_sides import BareServers, Side
+from kafka_rows import WARM_UP, Better, Figure, Row
+from kafka_sides import BareSide, Side
 
 TRIES = 4  # of a turn that is disturbed
 IDLE_PATIENCE_S = 30
@@ -28,6 +29,7 @@ class Rules(NamedTuple):
     turns: int
     warm_up_s: float  # the limit of the warm-up that all rows share
     allow_busy: bool
+    has_long_turns: bool = False
 
 
 class Busy(Exception):
@@ -48,7 +50,11 @@ class Comparison:
     # -- measuring
 
     def take_turn(self, row: Row, side: Side) -> list[float]:
-        return row.measure(Turn(side, self.rules.size, self.rules.build))
+        turn = Turn(side, self.rules.size, self.rules.build)
+        values = row.measure(turn)
+        if side.is_kafka and not turn.is_warm:
+            self.unsettled.append(row.name)
+        return values
 
     def warm_up(self, row: Row, side: Side, limit_s: float) -> bool:
         """Repeats a row until its first figure stands still. Returns false at the limit."""
@@ -69,14 +75,34 @@ class Comparison:
         if not self.rules.allow_busy and not busy.wait_for_idle(IDLE_PATIENCE_S):
             raise Busy(f"the machine is not idle after {IDLE_PATIENCE_S} s")
 
-    def take_quiet_turn(self, row: Row, side: Side) -> list[float]:
+    def take_watched_turn(self, row: Row, side: Side) -> tuple[list[float], str | None]:
         resting = [pid for other in self.sides if other is not side for pid in other.pids()]
+        watch = busy.Watch(resting)
+        values = self.take_turn(row, side)
+        disturbance = watch.disturbance()
+        say(f"  {side.name}: {', '.join(map(cell, row.figures, values))}"
+            + (f" (disturbed: {disturbance})" if disturbance else ""))
+        return values, disturbance
+
+    def take_long_turn(self, row: Row, side: Side) -> list[float]:
+        """It is not repeated, and its failure leaves the figures of the other sides."""
+        try:
+            values, disturbance = self.take_watched_turn(row, side)
+        except (servers.Failed, OSError) as failure:
+            self.withhold(f"The turn of {side.name} in `{row.name}`", failure)
+            return [math.nan] * len(row.figures)
+        if disturbance and not self.rules.allow_busy:
+            self.notes.append(f"`{row.name}` was disturbed for {side.name}: {disturbance}.")
+        return values
+
+    def withhold(self, what: str, failure: Exception) -> None:
+        self.complete = False
+        self.notes.append(f"{what} is withheld: {failure}.")
+        say(self.notes[-1])
+
+    def take_quiet_turn(self, row: Row, side: Side) -> list[float]:
         for _ in range(TRIES):
-            watch = busy.Watch(resting)
-            values = self.take_turn(row, side)
-            disturbance = watch.disturbance()
-            say(f"  {side.name}: {', '.join(map(number, values))}"
-                + (f" (disturbed: {disturbance})" if disturbance else ""))
+            values, disturbance = self.take_watched_turn(row, side)
             if not disturbance or self.rules.allow_busy:
                 return values
             self.repeated.append(row.name)
@@ -90,21 +116,22 @@ class Comparison:
                     row, side, self.rules.warm_up_s * ROW_WARM_UP_SHARE):
                 self.unsettled.append(row.name)
         self.wait_for_idle()
+        take = self.take_long_turn if self.rules.has_long_turns else self.take_quiet_turn
         for turn in range(self.rules.turns):
             for side in sides[::-1] if turn % 2 else sides:
                 if not (turn and row.slow and side.is_kafka):
-                    values = self.take_quiet_turn(row, side)
+                    values = take(row, side)
                     self.found.setdefault((row.name, side.name), []).append(values)
 
     def measure(self, row: Row, sides: list[Side]) -> None:
         say(row.name)
-        sides = [side for side in sides if row.bare or not isinstance(side, BareServers)]
+        sides = [side for side in sides if row.bare or not isinstance(side, BareSide)]
         try:
             self.alternate(row, sides)
+            for line in self.lines_of(row):
+                say(f"  | {' | '.join(line)} |")
         except (Busy, servers.Failed, OSError) as failure:
-            self.complete = False
-            self.notes.append(f"The row `{row.name}` is withheld: {failure}.")
-            say(self.notes[-1])
+            self.withhold(f"The row `{row.name}`", failure)
             for side in sides:
                 self.found.pop((row.name, side.name), None)
         for side in sides:
@@ -133,9 +160,9 @@ class Comparison:
     def lines_of(self, row: Row) -> list[list[str]]:
         lines = []
         for i, figure in enumerate(row.figures):
-            values = [[turn[i] for turn in self.found.get((row.name, side.name), [])]
-                      for side in self.sides]
-            medians = [digits(statistics.median(turns)) if turns else "-" for turns in values]
+            values = [[turn[i] for turn in self.found.get((row.name, side.name), [])
+                       if not math.isnan(turn[i])] for side in self.sides]
+            medians = [cell(figure, statistics.median(turns)) if turns else "-" for turns in values]
             ratios = [ratio(values[-1], theirs, figure.better, side.is_kafka)
                       for side, theirs in zip(self.sides[:-1], values, strict=False)]
             lines.append(["" if i else row.title, figure.title, *medians, *ratios])
@@ -156,6 +183,12 @@ class Comparison:
 
 def digits(value: float) -> str:
     return f"{value:.3f}" if value < 1 else number(value)
+
+
+def cell(figure: Figure, value: float) -> str:
+    if figure.is_flag:
+        return "yes" if value == 1 else "**no**"
+    return "-" if math.isnan(value) else digits(value)
 
 
 def ratio(ours: list[float], theirs: list[float], better: Better, of_kafka: bool) -> str:

@@ -17,6 +17,7 @@ class Size(NamedTuple):
     seconds: float
     megabytes: int  # a turn that writes in bulk ends after so much
     scale: float  # of the numbers of partitions, segments and records that rows name
+    warm_up_s: float  # the limit for a turn that begins with its own warm-up
 
 
 class Result(NamedTuple):
@@ -90,6 +91,7 @@ class Turn:
 
     def __init__(self, side: Side, size: Size, build: str):
         self.side, self.size, self.program = side, size, os.path.join(build, "kbench")
+        self.is_warm = True  # false: its own warm-up has reached the limit
 
     def scaled(self, count: int) -> int:
         return max(2, round(count * self.size.scale))

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What bench/broker measures. A row is a function that takes one turn on one side, and returns a
-value for each of its figures."""
+value for each of its figures, or NaN for one that the side lacks."""
 import enum
 import glob
 import os
@@ -13,7 +13,7 @@ import kafka
 import servers
 from kafka_combined import Combined
 from kafka_load import Load, Turn, touch_memory
-from kafka_sides import Brokers
+from kafka_sides import Brokers, LoopShare
 from kafka_wire import batch, batch_of_zeros
 
 
@@ -26,6 +26,7 @@ class Better(enum.Enum):
 class Figure(NamedTuple):
     title: str
     better: Better = Better.LESS
+    is_flag: bool = False  # printed as yes or no
 
 
 class Row(NamedTuple):
@@ -34,7 +35,7 @@ class Row(NamedTuple):
     measure: Callable[[Turn], list[float]]
     figures: list[Figure]
     bare: bool = False  # the bare server can do the same work
-    rare: bool = False  # brokers do this too seldom to be warm for it, so it has no warm-up
+    rare: bool = False  # no turns as a warm-up: brokers seldom do this, or a turn has its own
     slow: bool = False  # a turn takes Kafka long, so it gets only one
     on_request: bool = False  # runs only if --only names it
 
@@ -42,6 +43,7 @@ class Row(NamedTuple):
 CPU = Figure("µs CPU per request")
 RATE = Figure("requests a second", Better.MORE)
 THROUGHPUT = Figure("MB a second", Better.MORE)
+LOOP = Figure("% of the CPU time in the loop")
 FLUSH = {"flush.messages": 1}
 
 SMALL = Load(connections=100)
@@ -65,10 +67,12 @@ def brokers_of(turn: Turn) -> Brokers:
 
 def requests(name: str, title: str, load: Load, bare: bool = True) -> Row:
     def measure(turn: Turn) -> list[float]:
+        turn.topic(load)
+        loop = LoopShare(turn.side)
         result = turn.run("produce", load)
-        return [result.cpu_us, result.per_second]
+        return [result.cpu_us, result.per_second, loop.percent()]
 
-    return Row(name, title, measure, [CPU, RATE], bare)
+    return Row(name, title, measure, [CPU, RATE, LOOP], bare)
 
 
 def bulk(name: str, title: str, load: Load) -> Row:

@@ -1,16 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """The sides of a comparison in bench/broker: one or three servers of a kind, with their topics."""
-import glob
+import math
 import os
+import shutil
 from collections.abc import Mapping, Sequence
 
 import kafka
+import servers
 from growth_client import Client
 from kafka import wait_until
 
 # Deleted files go away at once, so that the disk never has to write the records of earlier turns.
-SETTINGS = {"auto.create.topics.enable": "false", "log.segment.delete.delay.ms": 20,
-            "log.retention.check.interval.ms": 1000}
+SETTINGS: dict[str, object] = {
+    "auto.create.topics.enable": "false", "log.segment.delete.delay.ms": 20,
+    "log.retention.check.interval.ms": 1000}
 
 
 class Side:
@@ -37,6 +40,15 @@ class Side:
     def pids(self) -> list[int]:
         return [node.pid for node in self.nodes if node.child]
 
+    def is_running(self) -> bool:
+        return all(node.child and node.child.poll() is None for node in self.nodes)
+
+    def cpu_s(self) -> float:
+        return sum(map(kafka.cpu_s, self.pids()))
+
+    def resident(self) -> int:
+        return sum(servers.Server.rss(node) for node in self.nodes)
+
     def topic(self, role: str, partitions: int, settings: Mapping[str, object]) -> str:
         """Returns the name of the topic with this role, which is created if there is none."""
         if role not in self.topics:
@@ -48,29 +60,66 @@ class Side:
 
     def delete_topics(self) -> None:
         names, self.topics = list(self.topics.values()), {}
-        if names:
+        if names and self.is_running():
             self.delete(names)
 
 
-class BareServers(Side):
-    """The first one leads. They hold one topic, and run only while it exists."""
+class LoopShare:
+    """The share of a side's CPU time, from now on, for which its event loops are held."""
+
+    def __init__(self, side: Side):
+        self.side = side
+        self.loop_s, self.cpu_s = self.read()
+
+    def read(self) -> tuple[float, float]:
+        return sum(node.loop_cpu() for node in self.side.nodes), self.side.cpu_s()
+
+    def percent(self) -> float:
+        loop_s, cpu_s = self.read()
+        return 100 * (loop_s - self.loop_s) / (cpu_s - self.cpu_s or math.nan)
+
+
+class BareSide(Side):
+    """Bare servers run only while they have topics."""
+
+    def end(self) -> None:
+        for node in self.nodes:
+            node.stop()
+            shutil.rmtree(node.logs, ignore_errors=True)
+        self.topics.clear()
+
+    def delete(self, names: list[str]) -> None:
+        self.end()
+
+
+class BareServers(BareSide):
+    """The first one leads. They hold one topic."""
 
     def __init__(self, nodes: list[kafka.Bare]):
         super().__init__("bare server", nodes, nodes[:1])
         nodes[0].followers += nodes[1:]
 
-    def end(self) -> None:
-        for node in self.nodes:
-            node.stop()
-            for path in glob.glob(os.path.join(glob.escape(node.logs), "*")):
-                os.remove(path)
-
     def create(self, name: str, partitions: int, settings: Mapping[str, object]) -> None:
         for node in reversed(self.nodes):
             node.start()
 
-    def delete(self, names: list[str]) -> None:
-        self.end()
+
+class BareCluster(BareSide):
+    """All of them lead, and serve real clients."""
+
+    def __init__(self, nodes: list[kafka.BareNode]):
+        super().__init__("bare server", nodes, nodes)
+        for node in nodes:
+            node.cluster = nodes
+
+    def start(self) -> None:
+        for node in self.nodes:
+            node.start()
+
+    def create(self, name: str, partitions: int, settings: Mapping[str, object]) -> None:
+        for node in self.nodes:
+            with Client(node.port) as c:
+                c.create(name, [[]] * partitions, settings)
 
 
 class Brokers(Side):

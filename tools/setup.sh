@@ -31,7 +31,7 @@ test='ca-certificates libcmocka-dev clang libclang-rt-dev lld clang-format-19 py
     krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit python3-gssapi
     clang-tidy mypy shellcheck python3-pip python3-yaml
     python3-prometheus-client python3-cryptography openssl zookeeper libzookeeper-java
-    libzookeeper-mt-dev
+    libzookeeper-mt-dev librdkafka-dev
     libzookeeper-mt2 libcurator-client-java libcurator-framework-java libcurator-recipes-java
     libcurator-discovery-java kcat jq default-jdk-headless chromium chromium-driver cmake spin'
 # If the command exists, its package is not needed, because the program may come from elsewhere (a

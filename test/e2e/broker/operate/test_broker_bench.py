@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The tools of `make bench-broker` work. No test here looks at a time or needs Apache Kafka."""
+"""The tools of `make bench-broker` work. No test here looks at a time or runs Apache Kafka."""
 import json
 import os
 import subprocess
@@ -10,6 +10,7 @@ import pytest
 
 TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "..")
 BUILD = os.path.dirname(brokers.BIN)
+CLIENTS = ["librdkafka", pytest.param("java", marks=pytest.mark.long)]
 
 
 def kbench(broker, *args):
@@ -32,20 +33,64 @@ def broker_with_a_topic(make_broker):
     return broker
 
 
-def test_every_row_of_one_and_three_brokers_gives_its_figures(tmp_path):
+def smoke(tmp_path, *args):
+    """Returns the tables, after a check that the last side has each figure."""
     done = subprocess.run(
-        [os.path.join(TOP, "bench", "broker"), "--smoke", "--alone", "--only", "single", "three",
-         "loops", "group", "many", "combined", "--build", BUILD, "--dir", tmp_path / "bench"],
-        capture_output=True, text=True, timeout=280, check=False)
+        [os.path.join(TOP, "bench", "broker"), "--smoke", "--alone", *args, "--build", BUILD,
+         "--dir", tmp_path / "bench"], capture_output=True, text=True, timeout=280, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "not for publication" in done.stdout
-    tables = [[line[1:-1].split("|") for line in text.splitlines() if line.startswith("| ")]
+    tables = [[line[2:-2].split(" | ") for line in text.splitlines() if line.startswith("| ")]
               for text in done.stdout.split("\n\n")[1:]]
-    assert len(tables) == 6
+    with open(brokers.BIN, "rb") as program:
+        counts_its_loop = b"loop_cpu_seconds" in program.read()
     for head, *lines in tables:
         column = max(i for i, name in enumerate(head) if "/" not in name)
         assert lines
-        assert all(float(line[column].replace(",", "")) >= 0 for line in lines)
+        for line in lines:
+            if line[1] == "keeps up":
+                assert line[column] in ("yes", "**no**")
+            elif counts_its_loop or "in the loop" not in line[1]:
+                assert float(line[column].replace(",", "")) >= 0
+    return tables
+
+
+def test_every_row_of_one_and_three_brokers_gives_its_figures(tmp_path):
+    tables = smoke(tmp_path, "--only", "single", "three", "loops", "group", "many", "combined")
+    assert len(tables) == 6
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_every_row_with_a_real_client_gives_its_figures(tmp_path, client):
+    [lines] = smoke(tmp_path, "--only", "real", "--clients", client, "--seconds=0.05",
+                    "--warm-up=0.05")
+    of_the_bare_server = [line[2] for line in lines if line[1] == "µs CPU per record"]
+    assert (len(of_the_bare_server), of_the_bare_server.count("-")) == (9, 2)
+
+
+@pytest.mark.parametrize("name", CLIENTS)
+def test_bare_nodes_replicate_all_and_a_real_client_notices_duplicates(tmp_path, monkeypatch, name):
+    monkeypatch.syspath_prepend(os.path.join(TOP, "bench"))
+    import kafka_clients
+    import kafka_sides
+
+    [client] = [client for client in kafka_clients.ALL if client.name == name]
+    client.folder = tmp_path
+    side = kafka_sides.BareCluster([kafka_sides.kafka.BareNode(tmp_path / n, BUILD) for n in "abc"])
+    try:
+        side.start()
+        shape = [f"127.0.0.1:{side.nodes[0].port}", side.topic("topic", 3, {}), 3, 5000, 1, 0, 10]
+        client.ask("start", *shape, 100)
+        sent = client.stop()
+        a, b, c = ([log.read_bytes() for log in sorted(tmp_path.glob(n + "/**/*.log"))]
+                   for n in "abc")
+        assert a == b == c
+        assert sum(map(len, a)) > sent * kafka_clients.RECORD_BYTES
+        with pytest.raises(kafka_clients.servers.Failed, match="arrives twice"):
+            client.ask("start", *shape, 2 * sent)
+    finally:
+        client.end()
+        side.end()
 
 
 def test_the_load_counts_what_the_broker_stores(broker):

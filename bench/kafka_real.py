@@ -1,0 +1,197 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The rows of bench/broker with real clients. A turn is one uninterrupted load on a new topic: it
+runs until clients and servers are warm, and is then measured."""
+import contextlib
+import glob
+import math
+import operator
+import os
+import time
+from collections.abc import Mapping
+from typing import NamedTuple
+
+import jit
+import kafka_clients
+import kafka_sides
+import servers
+from common import number, say
+from kafka_clients import RECORD_BYTES, Client
+from kafka_compare import GAIN_MAX
+from kafka_load import Turn
+from kafka_rows import FLUSH, LOOP, Better, Figure, Row, evict
+
+SETTINGS = kafka_sides.SETTINGS | {
+    "min.insync.replicas": 2, "log.initial.task.delay.ms": 0,
+    "group.initial.rebalance.delay.ms": 0, "socket.listen.backlog.size": 1024}
+LOOK_S = 2.5  # between two looks at a warm-up
+COMPILER_MAX = 0.1  # cores, of all JVMs together
+LATER_WARM_UP_SHARE = 1 / 3  # of the limit, when the servers have had a turn
+KEPT_UP_SHARE, KEPT_UP_P50_MS = 0.98, 1000
+
+
+class Shape(NamedTuple):
+    name: str
+    title: str
+    rate: int  # records a second; 0: no limit
+    partitions: int = 100
+    keys: int = 200_000
+    producers: int = 1
+    groups: int = 0
+    backlog: int = 0  # records
+    settings: Mapping[str, object] = {}
+    steady_at: int = 0  # the records after which retention or compaction has work
+    bare: bool = True
+    on_request: bool = False
+
+
+class Sample(NamedTuple):
+    rate: float
+    cpu_us: float
+    p50_ms: float
+    p99_ms: float
+    loop_percent: float
+    server_cores: float
+    client_cores: float
+    drained_megabytes_per_second: float
+    compiler_cores: float
+    records: float
+
+
+class Run:
+    """One turn of a side."""
+
+    def __init__(self, turn: Turn, client: Client, shape: Shape):
+        self.turn, self.side, self.client, self.shape = turn, turn.side, client, shape
+        self.partitions = turn.scaled(shape.partitions)
+        self.producers = min(shape.producers, turn.scaled(shape.producers))
+        self.backlog = 0
+
+    def words(self, role: str, records: int) -> list[object]:
+        topic = self.side.topic(role, self.partitions, self.shape.settings)
+        hosts = ",".join(f"127.0.0.1:{node.port}" for node in self.side.nodes)
+        return [hosts, topic, self.partitions, self.turn.scaled(self.shape.keys), self.producers,
+                self.shape.groups, self.shape.rate, records]
+
+    def server_jvms(self) -> list[int]:
+        return self.side.pids() if self.side.is_kafka else []
+
+    def evict_backlog(self) -> None:
+        for node in self.side.nodes:
+            for name in glob.glob(self.side.topics["backlog"] + "-*", root_dir=node.logs):
+                evict(os.path.join(node.logs, name))
+
+    def start(self) -> None:
+        if self.shape.backlog:
+            self.client.ask("start", *self.words("backlog", self.turn.scaled(self.shape.backlog)))
+            self.backlog = self.client.stop()
+            self.evict_backlog()
+        # These first records open nearly all connections and files.
+        self.client.ask("start", *self.words("topic", 5 * max(self.partitions, self.producers)))
+
+    def spend(self, seconds: float) -> list[float]:
+        """Lets the load run, and returns the seconds of each pass through the backlog."""
+        end = time.monotonic() + seconds
+        passes: list[float] = []
+        while self.backlog and (not passes or time.monotonic() < end):
+            passes += self.client.ask("drain", *self.words("backlog", self.backlog))
+            self.evict_backlog()
+        time.sleep(max(0, end - time.monotonic()))
+        return passes
+
+    def clocks(self) -> list[float]:
+        return [self.side.cpu_s(), self.client.cpu_s(), jit.cpu_s(self.server_jvms())]
+
+    def sample(self, seconds: float) -> Sample:
+        """The clocks that are slow to read are read outside of the measured time."""
+        loop, client_compiler_s = kafka_sides.LoopShare(self.side), jit.cpu_s(self.client.jvms())
+        self.client.ask("take")
+        before = self.clocks()
+        passes = self.spend(seconds)
+        seconds, consumed, p50_ms, p99_ms = self.client.ask("take")
+        cpu_s, client_s, compiler_s = map(operator.sub, self.clocks(), before)
+        records, drained = consumed / max(1, self.shape.groups), self.backlog * len(passes)
+        return Sample(records / seconds, (cpu_s - compiler_s) * 1e6 / (records + drained), p50_ms,
+                      p99_ms, loop.percent(), cpu_s / seconds, client_s / seconds,
+                      drained * RECORD_BYTES / 1e6 / sum(passes) if passes else math.nan,
+                      (compiler_s + jit.cpu_s(self.client.jvms()) - client_compiler_s) / seconds,
+                      records)
+
+    def warm_up(self, limit_s: float) -> bool:
+        """Returns false at the limit."""
+        end, left = time.monotonic() + limit_s, self.shape.steady_at * self.turn.size.scale
+        best_us, still = math.inf, 0
+        with jit.preferred(self.server_jvms() + self.client.jvms()):
+            while (rest_s := end - time.monotonic()) > 0:
+                s = self.sample(min(LOOK_S, rest_s))
+                say(f"  {self.side.name} warms up: {number(s.rate)} a second, {number(s.cpu_us)} "
+                    f"µs, p99 {number(s.p99_ms)} ms, {s.compiler_cores:.2f} cores for compiling")
+                gains = s.cpu_us < best_us * (1 - GAIN_MAX)
+                still = 0 if gains or s.compiler_cores > COMPILER_MAX else still + 1
+                best_us, left = min(best_us, s.cpu_us), left - s.records
+                if still >= (2 if self.side.is_kafka else 1) and left <= 0:
+                    return True
+        return False
+
+    def measure(self) -> dict[str, float]:
+        if not self.side.is_running():
+            self.side.end()
+            self.side.start()
+        limit_s = self.turn.size.warm_up_s * (LATER_WARM_UP_SHARE if self.side.created else 1)
+        try:
+            self.start()
+            self.turn.is_warm = self.warm_up(limit_s)
+            s, resident = self.sample(self.turn.size.seconds), self.side.resident()
+            kept_up = s.rate >= KEPT_UP_SHARE * self.shape.rate and s.p50_ms <= KEPT_UP_P50_MS
+            if self.side.is_kafka and not kept_up and not self.client.jvms():
+                self.client.end()  # its queue may take minutes
+            else:
+                self.client.stop()
+        except (servers.Failed, OSError):
+            self.client.end()
+            with contextlib.suppress(servers.Failed, OSError):
+                self.side.delete_topics()
+            raise
+        self.side.delete_topics()
+        return {**s._asdict(), "kept_up": kept_up, "resident_megabytes": resident / 1e6,
+                "megabytes_per_second": s.rate * RECORD_BYTES / 1e6}
+
+
+def figures_of(shape: Shape) -> dict[str, Figure]:
+    paced = {"rate": Figure("records a second", Better.NEITHER),
+             "kept_up": Figure("keeps up", Better.NEITHER, is_flag=True)}
+    full = {"megabytes_per_second": Figure("MB a second", Better.MORE)}
+    backlog = {"drained_megabytes_per_second": Figure("MB of backlog a second", Better.MORE)}
+    return {**(paced if shape.rate else full), **(backlog if shape.backlog else {}),
+            "cpu_us": Figure("µs CPU per record"),
+            "p50_ms": Figure("ms until consumed, p50"), "p99_ms": Figure("ms until consumed, p99"),
+            "resident_megabytes": Figure("MB resident"), "loop_percent": LOOP,
+            "server_cores": Figure("cores used by the servers", Better.NEITHER),
+            "client_cores": Figure("cores used by the clients", Better.NEITHER)}
+
+
+def make_row(shape: Shape, client: Client) -> Row:
+    def measure(turn: Turn) -> list[float]:
+        values = Run(turn, client, shape).measure()
+        return [values[name] for name in figures]
+
+    figures = figures_of(shape)
+    return Row(f"real-{shape.name}/{client.name}", f"{client.title}: {shape.title}", measure,
+               list(figures.values()), shape.bare, rare=True, on_request=shape.on_request)
+
+
+SHAPES = [
+    # A partition has 4 to 12 MB, and a consumer lags by at most its 2,000 keys.
+    Shape("full", "100 partitions, full rate", 0, steady_at=1_250_000,
+          settings={"segment.bytes": 8 << 20, "retention.bytes": 4 << 20}),
+    Shape("10k", "10,000 records a second", 10_000),
+    Shape("5k", "5,000 a second", 5000, on_request=True),
+    Shape("light", "500 a second", 500),
+    Shape("flush", "`flush.messages=1`, 5,000 a second", 5000, settings=FLUSH),
+    Shape("backlog", "a backlog from disk beside 5,000 a second", 5000, backlog=1_000_000),
+    Shape("groups", "ten groups, 5,000 a second", 5000, groups=10, bare=False),
+    Shape("compacted", "a compacted topic, 10,000 a second", 10_000, keys=50_000, bare=False,
+          steady_at=110_000, settings={"cleanup.policy": "compact", "segment.bytes": 1 << 20}),
+    Shape("producers", "1,000 producers, 2,000 a second", 2000, producers=1000),
+    Shape("partitions", "2,000 partitions, 5,000 a second", 5000, partitions=2000),
+]
+ROWS = [make_row(shape, client) for shape in SHAPES for client in kafka_clients.ALL]
