@@ -7,6 +7,7 @@ seconds until it answers a session handshake, which is when clients can use it.
 """
 import atexit
 import ctypes
+import functools
 import glob
 import json
 import os
@@ -21,11 +22,8 @@ import subprocess
 import time
 import zlib
 
-APACHE_JAR = "/usr/share/java/zookeeper.jar"
-# Writing a log takes time. Apache's log is switched off; Reeve's goes to a file. Debian's jar does
-# not name all parts of Netty that TLS needs.
-NETTY = ["netty-codec", "netty-resolver", "netty-transport-native-unix-common"]
-APACHE_CLASSPATH = ":".join(f"/usr/share/java/{j}.jar" for j in ["slf4j-nop", "zookeeper", *NETTY])
+TOOLS = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "tools")
+APACHE_RELEASE = "3.9.6"
 APACHE_MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 FILES_WANTED = 65536
 PR_SET_PDEATHSIG = 1
@@ -245,18 +243,34 @@ class Reeve(Server):
         return args
 
 
+@functools.cache
+def apache_class_path() -> str:
+    """Fetches the jars of ZooKeeper."""
+    if shutil.which("java") is None:
+        raise Failed("Debian's package default-jre-headless is not installed")
+    done = subprocess.run([os.path.join(TOOLS, "apache-release"), APACHE_RELEASE],
+                          capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise Failed(done.stderr.strip())
+    return done.stdout.strip()
+
+
+def apache_command(heap_mb: int, config: str) -> list[str]:
+    """Writing a log takes time. Apache's log is switched off; Reeve's goes to a file."""
+    return ["java", f"-Xmx{heap_mb}m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=off",
+            "-cp", apache_class_path(), APACHE_MAIN, config]
+
+
 class Apache(Server):
     name = "Apache"
 
     def __init__(self, top, heap_mb):
         super().__init__(top)
         self.heap_mb = heap_mb
-        self.version = "?"
-        if shutil.which("java") is None or not os.path.exists(APACHE_JAR):
-            self.missing = "Debian's packages zookeeper and default-jre-headless are not installed"
-            return
-        for path in glob.glob("/usr/share/java/zookeeper-[0-9]*.jar"):
-            self.version = re.search(r"zookeeper-([0-9.]+)\.jar", path).group(1)
+        try:
+            apache_class_path()
+        except Failed as failure:
+            self.missing = str(failure)
 
     def command(self, settings):
         config = os.path.join(self.dir, "zoo.cfg")
@@ -264,8 +278,7 @@ class Apache(Server):
             f.write(f"tickTime=2000\nclientPort={self.port}\nclientPortAddress=127.0.0.1\n"
                     f"dataDir={self.dir}/data\nmaxClientCnxns=0\nadmin.enableServer=false\n")
             f.writelines(f"{k}={v}\n" for k, v in settings.items() if k != "heap_mb")
-        heap_mb = settings.get("heap_mb", self.heap_mb)
-        return ["java", f"-Xmx{heap_mb}m", "-cp", APACHE_CLASSPATH, APACHE_MAIN, config]
+        return apache_command(settings.get("heap_mb", self.heap_mb), config)
 
     def attach(self, *words):
         """Runs a diagnostic command in the Java process, as jcmd does."""

@@ -102,8 +102,7 @@ class Trio:
 
     def command(self, config):
         if self.name == "Apache":
-            return ["java", f"-Xmx{self.heap_mb}m", "-cp", servers.APACHE_CLASSPATH,
-                    servers.APACHE_MAIN, config]
+            return servers.apache_command(self.heap_mb, config)
         return [self.program, config]
 
     def start(self, source=None):
