@@ -21,7 +21,6 @@ static void frame(struct slice s, struct buf *file)
         }
         s = slice_skip(s, 2 + n);
     }
-    logfile_seal(file->p + LOGFILE_HEADER_LEN, file->n - LOGFILE_HEADER_LEN);
 }
 
 static enum err start(struct dkit *k, struct buf *dump)

@@ -20,7 +20,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         must(entry.n + LOGFILE_RECORD_OVERHEAD == used);
         struct buf b = {0};
         logfile_put_record(&b, entry);
-        logfile_seal(b.p, b.n);
         must(slice_eq(buf_slice(&b), slice_head(at, used)));
         buf_fini(&b);
         at = slice_skip(at, used);

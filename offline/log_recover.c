@@ -40,9 +40,7 @@ enum err log_recover_item(struct log_recover *r, const struct log_item *item)
     r->first = r->first < 0 ? zxid : r->first;
     r->last = zxid;
     r->written++;
-    size_t at = r->out.n;
     logfile_put_record(&r->out, item->entry);
-    logfile_seal(r->out.p + at, r->out.n - at);
     return r->out.n < WRITE_BYTES ? ERR_OK : write_out(r);
 }
 

@@ -30,9 +30,7 @@ void log_batch_begin(struct log_batch *b, uint64_t pos)
 
 void log_batch_put(struct log_batch *b, struct slice entry, int64_t zxid)
 {
-    size_t at = b->room.n;
     logfile_put_record(&b->room, entry);
-    logfile_seal(b->room.p + at, b->room.n - at);
     b->first_zxid = b->txns++ ? b->first_zxid : zxid;
     b->last_zxid = zxid;
 }

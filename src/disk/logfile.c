@@ -32,27 +32,11 @@ void logfile_put_record(struct buf *b, struct slice entry)
     must(entry.n > 0);
     must(entry.n <= INT32_MAX);
     uint8_t *p = buf_reserve(b, entry.n + LOGFILE_RECORD_OVERHEAD);
-    be64_put(p, 0);
+    // Reading the copy instead would wait for its stores, which miss the cache.
+    be64_put(p, hash_adler32(HASH_ADLER_INIT, entry));
     be32_put(p + 8, (uint32_t)entry.n);
     memcpy(p + LOGFILE_RECORD_HEAD, entry.p, entry.n);
     p[LOGFILE_RECORD_HEAD + entry.n] = RECORD_END;
-}
-
-static uint32_t entry_sum(const uint8_t *record, size_t len)
-{
-    return hash_adler32(HASH_ADLER_INIT, slice_of(record + LOGFILE_RECORD_HEAD, len));
-}
-
-void logfile_seal(uint8_t *records, size_t n)
-{
-    size_t at = 0;
-    while (at < n) {
-        must(n - at > LOGFILE_RECORD_OVERHEAD);
-        size_t len = be32_get(records + at + 8);
-        must(len <= n - at - LOGFILE_RECORD_OVERHEAD);
-        be64_put(records + at, entry_sum(records + at, len));
-        at += len + LOGFILE_RECORD_OVERHEAD;
-    }
 }
 
 enum logfile_next logfile_next(struct slice window, size_t entry_max, struct slice *entry,
@@ -74,10 +58,11 @@ enum logfile_next logfile_next(struct slice window, size_t entry_max, struct sli
     if (window.p[LOGFILE_RECORD_HEAD + len] != RECORD_END) {
         return LOGFILE_TORN;
     }
-    if (be64_get(window.p) != entry_sum(window.p, len)) {
+    struct slice found = slice_of(window.p + LOGFILE_RECORD_HEAD, len);
+    if (be64_get(window.p) != hash_adler32(HASH_ADLER_INIT, found)) {
         return LOGFILE_CORRUPT;
     }
-    *entry = slice_of(window.p + LOGFILE_RECORD_HEAD, len);
+    *entry = found;
     *used = len + LOGFILE_RECORD_OVERHEAD;
     return LOGFILE_RECORD;
 }

@@ -14,10 +14,8 @@ void logfile_put_header(struct buf *b);
 // ERR_CUT: shorter than a header. ERR_CORRUPT: not a log file.
 must_check enum err logfile_check_header(struct slice head);
 
-// Appends a record with this entry. Its checksum is zero until logfile_seal computes it.
+// Appends a record with this entry and its checksum.
 void logfile_put_record(struct buf *b, struct slice entry);
-// Fills in the checksums of all records in a batch.
-void logfile_seal(uint8_t *records, size_t n);
 
 enum logfile_next {
     LOGFILE_RECORD, // *entry is the entry of the record, *used the record's length

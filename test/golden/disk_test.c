@@ -171,7 +171,7 @@ static int reencode(const char *name)
     assert_int_equal(logfile_check_header(buf_slice(&file)), ERR_OK);
     logfile_put_header(&framed);
     struct slice at = slice_skip(buf_slice(&file), LOGFILE_HEADER_LEN), entry;
-    size_t used, records = framed.n;
+    size_t used;
     int n = 0;
     for (;; n++) {
         enum logfile_next next = logfile_next(at, 1 << 20, &entry, &used);
@@ -189,7 +189,6 @@ static int reencode(const char *name)
         at = slice_skip(at, used);
         arena_reset(&a);
     }
-    logfile_seal(framed.p + records, framed.n - records);
     assert_memory_equal(framed.p, file.p, framed.n);
     buf_fini(&file);
     buf_fini(&again);

@@ -11,14 +11,12 @@ void log_kit_header(struct buf *b)
 
 void log_kit_records(struct buf *b, int64_t first, int64_t last)
 {
-    size_t at = b->n;
     for (int64_t z = first; z <= last; z++) {
         struct buf entry = {0};
         dkit_entry(&entry, z);
         logfile_put_record(b, buf_slice(&entry));
         buf_fini(&entry);
     }
-    logfile_seal(b->p + at, b->n - at);
 }
 
 void log_kit_file(struct buf *b, int64_t first, int64_t last)

@@ -73,7 +73,6 @@ static void expect_file(struct dkit *k)
         dkit_entry(&entry, zxid);
         logfile_put_record(&want, buf_slice(&entry));
     }
-    logfile_seal(want.p + LOGFILE_HEADER_LEN, want.n - LOGFILE_HEADER_LEN);
     struct slice file = fake_env_peek(k->f, LOG);
     assert_true(file.n >= want.n);
     size_t zeros = file.n - want.n;

@@ -14,9 +14,7 @@
 
 static void put(struct buf *b, const char *text)
 {
-    size_t at = b->n;
     logfile_put_record(b, slice_str(text));
-    logfile_seal(b->p + at, b->n - at);
 }
 
 static void header_is_apaches(void **state)
@@ -46,13 +44,12 @@ static void record_is_framed_as_apaches(void **state)
     buf_fini(&b);
 }
 
-static void a_batch_is_sealed_record_by_record(void **state)
+static void each_record_has_its_own_checksum(void **state)
 {
     (void)state;
     struct buf b = {0};
     logfile_put_record(&b, slice_str("one"));
     logfile_put_record(&b, slice_str("two two"));
-    logfile_seal(b.p, b.n);
     struct slice at = buf_slice(&b), entry;
     size_t used;
     assert_int_equal(logfile_next(at, 100, &entry, &used), LOGFILE_RECORD);
@@ -146,7 +143,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(header_is_apaches),
         cmocka_unit_test(record_is_framed_as_apaches),
-        cmocka_unit_test(a_batch_is_sealed_record_by_record),
+        cmocka_unit_test(each_record_has_its_own_checksum),
         cmocka_unit_test(every_cut_asks_for_more),
         cmocka_unit_test(every_flipped_bit_is_seen),
         cmocka_unit_test(kinds_of_ends),

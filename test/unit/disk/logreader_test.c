@@ -250,11 +250,9 @@ static void an_entry_longer_than_a_part_is_one(void **state)
     struct buf b = {0}, entry = {0};
     log_kit_header(&b);
     log_kit_records(&b, 1, 2);
-    size_t at = b.n;
     dkit_entry(&entry, 3);
     memset(buf_reserve(&entry, 3 * 1024 * 1024), 'x', 3 * 1024 * 1024);
     logfile_put_record(&b, buf_slice(&entry));
-    logfile_seal(b.p + at, b.n - at);
     log_kit_records(&b, 4, 4);
     fake_env_plant(f, DIR "/log.1", buf_slice(&b));
     struct log_range_reader x;

@@ -444,14 +444,12 @@ static void a_record_that_is_no_transaction(void **state)
     dkit_entry(&e, 1);
     be32_put(e.p + 28, 99); // the transaction's type
     logfile_put_record(&b, buf_slice(&e));
-    logfile_seal(b.p + 16, b.n - 16);
     plant(k, "log.1", buf_slice(&b));
     expect_refusal(k, ERR_UNSUPPORTED, "a type this version does not know");
     fake_env_reboot(k->f, false);
     buf_clear(&b);
     logfile_put_header(&b);
     logfile_put_record(&b, SLICE_LIT("short"));
-    logfile_seal(b.p + 16, b.n - 16);
     plant(k, "log.1", buf_slice(&b));
     expect_refusal(k, ERR_CORRUPT, "too short for a transaction");
     fake_env_reboot(k->f, false);
@@ -534,7 +532,6 @@ static void zeros_up_to_the_edge_of_a_window_are_no_end(void **state)
     for (int i = 0; i < 90; i++) {
         logfile_put_record(&b, slice_of(big, sizeof(big)));
     }
-    logfile_seal(b.p + LOGFILE_HEADER_LEN, b.n - LOGFILE_HEADER_LEN);
     memset(b.p + at, 0, edge - at);
     plant(k, "log.1", buf_slice(&b));
     expect_refusal(k, ERR_CORRUPT, "records are missing");

@@ -515,9 +515,7 @@ static void recovery_keeps_every_sound_record(void **state)
 
 static void put_entry(struct buf *b, struct slice entry)
 {
-    size_t at = b->n;
     logfile_put_record(b, entry);
-    logfile_seal(b->p + at, b->n - at);
 }
 
 // These have right checksums but are no transactions: too short, of an unknown type, cut inside a
