@@ -43,6 +43,7 @@ static void on_data(struct clients *c, const struct env_event *ev)
         rest = slice_skip(rest, ev->answered->taken);
     }
     serve_on_data(c->serve, ev->conn, rest, ev->now, ev->wall);
+    c->received = c->out->submits_n ? rest : SLICE_NULL;
 }
 
 void clients_on_env(struct clients *c, const struct env_event *ev)
@@ -85,6 +86,13 @@ static const struct auth *copy_auth(struct arena *a, const struct auth *from)
     return to;
 }
 
+// The bytes of the event stay until the queue is empty. Those of serve go with its next event.
+static struct slice keep_body(struct clients *c, struct slice body)
+{
+    bool stays = (uintptr_t)body.p - (uintptr_t)c->received.p < c->received.n;
+    return stays ? body : arena_copy(&c->work->arena, body);
+}
+
 static void take(struct clients *c, const struct submit *s, const struct auth *auth)
 {
     struct work *w = work_add(c->work, WORK_REQUEST);
@@ -97,7 +105,7 @@ static void take(struct clients *c, const struct submit *s, const struct auth *a
     case SUBMIT_SESSION:
         w->cxid = s->cxid;
         w->op = s->kind == SUBMIT_SYNC ? OP_SYNC : s->op;
-        w->body = arena_copy(&c->work->arena, s->body);
+        w->body = keep_body(c, s->body);
         w->auth = s->kind == SUBMIT_SESSION ? NULL : auth;
         w->local = s->local;
         break;
@@ -129,6 +137,7 @@ void clients_take_submits(struct clients *c)
         take(c, s, s->auth ? copy : NULL);
     }
     serve_submits_clear(c->serve);
+    c->received = SLICE_NULL;
 }
 
 // ---- what serve orders --------------------------------------------------------------------------

@@ -33,6 +33,7 @@ struct clients {
     size_t n;              // connections, until their ENV_CLOSED
     enum serve_mode mode;
     struct talk *talks;
+    struct slice received; // the bytes of the present event, until its submits are taken
 };
 
 void clients_on_env(struct clients *c, const struct env_event *ev);

@@ -210,6 +210,32 @@ static void writes_go_to_the_leader_and_come_back_committed(void **state)
     nrig_free(&r);
 }
 
+static void only_a_write_that_arrives_in_parts_is_copied(void **state)
+{
+    (void)state;
+    enum { HEAD = 12, PART = 15 };
+    struct nrig *r = nrig_new(1, 3, 0, NULL);
+    struct buf b = {0};
+    int64_t session;
+    uint32_t leader = nrig_follow(r, 3), client = client_of(r, leader, &session);
+    rig_put_delete(&b, 5, "/in-parts");
+    size_t second = b.n;
+    rig_put_delete(&b, 6, "/whole");
+    nrig_put(r, client, slice_head(buf_slice(&b), PART));
+    struct env_event ev = {.type = ENV_DATA, .conn = client, .now = r->n->env->now};
+    ev.data = slice_skip(buf_slice(&b), PART);
+    clients_on_env(&r->n->clients, &ev);
+    const uint8_t *of_serve = r->n->clients.out->submits[0].body.p;
+    clients_take_submits(&r->n->clients);
+    const struct work *w = r->n->work.first;
+    assert_ptr_not_equal(w->body.p, of_serve);
+    assert_true(slice_eq(w->body, slice_of(b.p + HEAD, second - HEAD)));
+    assert_ptr_equal(w->next->body.p, b.p + second + HEAD);
+    node_run(r->n);
+    buf_fini(&b);
+    nrig_free(&r);
+}
+
 static void syncs_are_answered_in_their_order(void **state)
 {
     (void)state;
@@ -306,6 +332,7 @@ int main(void)
         cmocka_unit_test(nobody_knows_this_session),
         cmocka_unit_test(sessions_that_are_touched_live_on),
         cmocka_unit_test(writes_go_to_the_leader_and_come_back_committed),
+        cmocka_unit_test(only_a_write_that_arrives_in_parts_is_copied),
         cmocka_unit_test(syncs_are_answered_in_their_order),
         cmocka_unit_test(pings_carry_who_was_heard_of),
         cmocka_unit_test(what_was_asked_is_forgotten_with_the_role),
