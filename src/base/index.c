@@ -7,6 +7,10 @@
 
 enum {
     BUCKETS_MIN = 16,
+    // Each further item in a chain costs a mispredicted branch. So a table has several buckets for
+    // each item, until they take 32 KB.
+    SPARSE_FACTOR = 4,
+    SPARSE_BUCKETS_MAX = 4096,
     SPLIT_DEPTH = 3,
     SEG_BYTES = INDEX_SEG * sizeof(struct index_chain),
     // A large table grows by so many segments, which are one huge page. With small pages each
@@ -108,9 +112,14 @@ static void split(struct index *x)
     }
 }
 
+static bool is_full(const struct index *x)
+{
+    return x->count >= (x->buckets < SPARSE_BUCKETS_MAX ? x->buckets / SPARSE_FACTOR : x->buckets);
+}
+
 void index_put(struct index *x, uint32_t item, uint32_t hash)
 {
-    if (x->count >= x->buckets) {
+    while (is_full(x)) {
         split(x);
     }
     struct index_link *l = index_link_at(x, item);

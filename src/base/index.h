@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct index: a hash table over the items of one slab. It grows by linear hashing: each insert
-// above the load limit splits one bucket, so no insert waits for a rehash of the whole table. A
+// above the load limit splits a few buckets, so no insert waits for a rehash of the table. A
 // bucket is the head of a chain. Each item has its hash and the next handle of its chain (struct
 // index_link), so a search looks only at the keys of items with the same hash. Buckets are in
 // segments, so growing copies nothing.

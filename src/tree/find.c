@@ -17,6 +17,7 @@ enum {
 struct search {
     uint32_t parent; // 0: the path has none in the tree
     uint32_t hash;
+    uint32_t candidate; // the first node with that hash; 0: none
     struct slice name;
 };
 
@@ -48,10 +49,9 @@ static void find_parents(const struct tree *t, const struct slice *paths, size_t
     }
 }
 
-void tree_find_all(const struct tree *t, const struct slice *paths, size_t n, uint32_t *nodes)
+static void find_candidates(const struct tree *t, const struct slice *paths, size_t n,
+                            struct search *v)
 {
-    must(n <= TREE_FIND_MAX);
-    struct search v[TREE_FIND_MAX];
     find_parents(t, paths, n, v);
     for (size_t i = 0; i < n; i++) {
         uint32_t first = v[i].parent ? index_chain_of(&t->names, v[i].hash)->first : 0;
@@ -60,18 +60,26 @@ void tree_find_all(const struct tree *t, const struct slice *paths, size_t n, ui
         }
     }
     for (size_t i = 0; i < n; i++) {
-        uint32_t h = v[i].parent ? index_first(&t->names, v[i].hash) : 0;
-        if (h) {
-            const struct node *node = node_at(t, h);
+        v[i].candidate = v[i].parent ? index_first(&t->names, v[i].hash) : 0;
+        if (v[i].candidate) {
+            const struct node *node = node_at(t, v[i].candidate);
             __builtin_prefetch(&node->mtime);
             for (size_t at = 0; at < BLOCK_AHEAD; at += CACHE_LINE) {
                 __builtin_prefetch((const uint8_t *)node->block + at);
             }
         }
     }
+}
+
+void tree_find_all(const struct tree *t, const struct slice *paths, size_t n, uint32_t *nodes)
+{
+    must(n <= TREE_FIND_MAX);
+    struct search v[TREE_FIND_MAX];
+    find_candidates(t, paths, n, v);
     for (size_t i = 0; i < n; i++) {
         bool is_child = v[i].parent && v[i].name.n;
-        nodes[i] = is_child ? node_child(t, v[i].parent, v[i].name) : tree_find(t, paths[i]);
+        nodes[i] = is_child ? node_child_from(t, v[i].candidate, v[i].parent, v[i].name)
+                            : tree_find(t, paths[i]);
     }
 }
 
@@ -82,10 +90,10 @@ void tree_prefetch(const struct tree *t, const struct slice *records, size_t n)
         return; // there is nothing to overlap
     }
     struct slice paths[TREE_FIND_MAX];
-    uint32_t nodes[TREE_FIND_MAX];
+    struct search v[TREE_FIND_MAX];
     for (size_t i = 0; i < n; i++) {
         struct jute_in in = jute_in(records[i], PREFETCHED_PATH_MAX);
         paths[i] = jute_get_bytes(&in);
     }
-    tree_find_all(t, paths, n, nodes);
+    find_candidates(t, paths, n, v);
 }

@@ -5,17 +5,7 @@ enum { CHILDREN_MAX = (1 << 28) - 1 };
 
 uint32_t node_child(const struct tree *t, uint32_t parent, struct slice name)
 {
-    uint32_t h = index_first(&t->names, node_hash(t, parent, name));
-    while (h) {
-        const struct node *n = node_at(t, h);
-        __builtin_prefetch(&n->mtime); // the caller wants the stat, too
-        if (n->parent == parent && n->block->name_len == name.n &&
-            memcmp(n->block->bytes, name.p, name.n) == 0) {
-            break;
-        }
-        h = index_next(&t->names, h);
-    }
-    return h;
+    return node_child_from(t, index_first(&t->names, node_hash(t, parent, name)), parent, name);
 }
 
 void node_prefetch_child(const struct tree *t, uint32_t parent, struct slice name)

@@ -211,6 +211,22 @@ static inline uint32_t node_hash(const struct tree *t, uint32_t parent, struct s
     return (uint32_t)hash_bytes(t->cfg.seed ^ (uint64_t)parent * 0x9e3779b97f4a7c15u, name);
 }
 
+// The rest of node_child(), for a caller that has h, the first node with the child's hash.
+static inline uint32_t node_child_from(const struct tree *t, uint32_t h, uint32_t parent,
+                                       struct slice name)
+{
+    while (h) {
+        const struct node *n = node_at(t, h);
+        __builtin_prefetch(&n->mtime); // the caller wants the stat, too
+        if (n->parent == parent && n->block->name_len == name.n &&
+            memcmp(n->block->bytes, name.p, name.n) == 0) {
+            break;
+        }
+        h = index_next(&t->names, h);
+    }
+    return h;
+}
+
 // ---- node.c ----
 
 // The fields of a new node, as stored.
