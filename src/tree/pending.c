@@ -423,7 +423,7 @@ bool pending_session_is_closing(const struct pending *p, int64_t session)
     return h && session_at(p, h)->closing;
 }
 
-static void push(struct pending *p, struct queued q)
+static void push(struct pending *p, int64_t zxid, uint32_t item, bool is_session)
 {
     if (p->queue_n == p->queue_cap) {
         size_t cap = p->queue_cap ? p->queue_cap * 2 : 64;
@@ -436,7 +436,8 @@ static void push(struct pending *p, struct queued q)
         p->queue_cap = cap;
         p->queue_at = 0;
     }
-    p->queue[(p->queue_at + p->queue_n++) & (p->queue_cap - 1)] = q;
+    p->queue[(p->queue_at + p->queue_n++) & (p->queue_cap - 1)] =
+        (struct queued){.zxid = zxid, .item = item, .is_session = is_session};
 }
 
 static void set_session(struct pending *p, int64_t session, int64_t zxid, bool open)
@@ -447,7 +448,7 @@ static void set_session(struct pending *p, int64_t session, int64_t zxid, bool o
     s->closing = !open;
     s->zxid = zxid;
     s->closed_zxid = open ? s->closed_zxid : zxid;
-    push(p, (struct queued){.zxid = zxid, .item = h, .is_session = true});
+    push(p, zxid, h, true);
 }
 
 void pending_open_session(struct pending *p, int64_t session, int64_t zxid)
@@ -573,7 +574,7 @@ void pending_commit(struct pending *p, int64_t zxid)
         r->undo = 0;
         r->zxid = zxid;
         relink_session(p, u->rec);
-        push(p, (struct queued){.zxid = zxid, .item = u->rec});
+        push(p, zxid, u->rec, false);
     }
     p->undo_n = 0;
 }
@@ -606,7 +607,7 @@ static struct queued *last_queued(const struct pending *p)
 void pending_end(struct pending *p, int64_t zxid, size_t entry_bytes)
 {
     if (!p->queue_n || last_queued(p)->zxid != zxid) {
-        push(p, (struct queued){.zxid = zxid});
+        push(p, zxid, 0, false);
     }
     last_queued(p)->growth = p->growth;
     last_queued(p)->entry_bytes = entry_bytes;

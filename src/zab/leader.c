@@ -303,7 +303,7 @@ static void on_propose(struct leader *l, const struct role_event *ev)
             }
         }
     }
-    acts_add(&l->acts, (struct role_action){.type = ROLE_APPEND, .zxid = e.zxid, .txn = e.txn});
+    acts_add_txn(&l->acts, ROLE_APPEND, e.zxid, e.txn);
 }
 
 static void answer_sync(struct leader *l, const struct pending_sync *s)
@@ -400,7 +400,7 @@ static void commit_ready(struct leader *l)
         if (l->history) {
             history_append(l->history, e.zxid, e.txn);
         }
-        acts_add(&l->acts, (struct role_action){.type = ROLE_COMMIT, .zxid = e.zxid, .txn = e.txn});
+        acts_add_txn(&l->acts, ROLE_COMMIT, e.zxid, e.txn);
         if (e.zxid == l->reconfig) {
             activate(l, &done);
         }
@@ -422,7 +422,7 @@ static void on_log_full(struct leader *l, int64_t zxid)
     struct proposal p;
     while (proposals_abort_oldest(&l->proposals, &p)) {
         acts_hold(&l->acts, p.txn);
-        acts_add(&l->acts, (struct role_action){.type = ROLE_ABORT, .zxid = p.zxid, .txn = p.txn});
+        acts_add_txn(&l->acts, ROLE_ABORT, p.zxid, p.txn);
     }
     for (size_t i = l->syncs_at; i < l->syncs_n; i++) {
         l->syncs[i].zxid = l->proposals.committed; // the proposals they waited for are aborted

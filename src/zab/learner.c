@@ -76,8 +76,7 @@ static void append(struct learner *l, const struct line_entry *x)
         l->logged = x->e.zxid;
         return;
     }
-    acts_add(&l->acts,
-             (struct role_action){.type = ROLE_APPEND, .zxid = x->e.zxid, .txn = x->e.txn});
+    acts_add_txn(&l->acts, ROLE_APPEND, x->e.zxid, x->e.txn);
 }
 
 static void apply(struct learner *l, const struct line_entry *x)
@@ -85,8 +84,7 @@ static void apply(struct learner *l, const struct line_entry *x)
     l->line.applied++;
     l->committed = x->e.zxid;
     history_append(l->history, x->e.zxid, x->e.txn);
-    acts_add(&l->acts,
-             (struct role_action){.type = ROLE_COMMIT, .zxid = x->e.zxid, .txn = x->e.txn});
+    acts_add_txn(&l->acts, ROLE_COMMIT, x->e.zxid, x->e.txn);
     if (x->activates) {
         acts_add(&l->acts, (struct role_action){
                                .type = ROLE_ACTIVATE, .zxid = x->e.zxid, .sid = x->designated});
