@@ -3,12 +3,17 @@
 // Walks the rows of a message's tables to read, write and print it. Flexible versions write lengths
 // as varints of n + 1 and end each struct with its tagged fields; the others write them as int16 or
 // int32, with -1 for null.
+//
+// For Produce and Fetch the compiler does the walking: compiled.def calls the same functions for
+// each row, and they shrink to what that row needs. `nested` is the function for a row's struct.
 #include "broker/wire/kmsg.h"
 
 #include <inttypes.h>
 
 #include "base/must.h"
 #include "broker/limits.h"
+
+#define FOLDED static inline __attribute__((always_inline))
 
 // ---- the tables
 
@@ -46,10 +51,8 @@ enum { LAST = INT8_MAX };
     return rows;     \
     }                \
     const struct kmsg_struct kmsg_##name_ = {#name_, rows_##name_, sizeof(struct name_)};
-#pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Woverride-init" // of the two defaults in ROW
 #include "broker/wire/messages.def"
-#pragma GCC diagnostic pop
 
 const struct kmsg_field *kmsg_field(const struct kmsg_struct *type, const char *name)
 {
@@ -60,7 +63,7 @@ const struct kmsg_field *kmsg_field(const struct kmsg_struct *type, const char *
     return f->name ? f : NULL;
 }
 
-size_t kmsg_element_size(const struct kmsg_field *f)
+FOLDED size_t element_size(const struct kmsg_field *f)
 {
     static const uint8_t sizes[] = {[KMSG_BOOL] = sizeof(bool),
                                     [KMSG_I8] = 1,
@@ -75,14 +78,28 @@ size_t kmsg_element_size(const struct kmsg_field *f)
     return f->kind == KMSG_STRUCT ? f->type->size : sizes[f->kind];
 }
 
-static bool may_be_null(const struct kmsg_field *f, int16_t version)
+size_t kmsg_element_size(const struct kmsg_field *f)
+{
+    return element_size(f);
+}
+
+FOLDED bool may_be_null(const struct kmsg_field *f, int16_t version)
 {
     return f->null_from >= 0 && version >= f->null_from;
 }
 
+#define COMPILED(verb, type)                                      \
+    ((type) == &kmsg_produce_request    ? verb##_produce_request  \
+     : (type) == &kmsg_produce_response ? verb##_produce_response \
+     : (type) == &kmsg_fetch_request    ? verb##_fetch_request    \
+     : (type) == &kmsg_fetch_response   ? verb##_fetch_response   \
+                                        : verb##_struct)
+
 // ---- defaults
 
-static void init_value(const struct kmsg_field *f, void *at)
+typedef void init_fn(const struct kmsg_struct *type, void *msg);
+
+FOLDED void init_value(const struct kmsg_field *f, void *at, init_fn *nested)
 {
     if (f->many) {
         *(struct kmsg_array *)at = (struct kmsg_array){NULL, 0};
@@ -119,17 +136,32 @@ static void init_value(const struct kmsg_field *f, void *at)
         if (f->maybe) {
             *(void **)at = NULL;
         } else {
-            kmsg_init(f->type, at);
+            nested(f->type, at);
         }
         break;
     }
 }
 
-void kmsg_init(const struct kmsg_struct *type, void *msg)
+static void init_struct(const struct kmsg_struct *type, void *msg)
 {
     for (const struct kmsg_field *f = type->fields(); f->name; f++) {
-        init_value(f, (char *)msg + f->at);
+        init_value(f, (char *)msg + f->at, init_struct);
     }
+}
+
+#define STRUCT(name_)                                                   \
+    static void init_##name_(const struct kmsg_struct *type, void *msg) \
+    {                                                                   \
+        typedef struct name_ self;                                      \
+        (void)type;
+#define STEP(f, type_) init_value(f, (char *)msg + (f)->at, init_##type_);
+#define END(name_)     }
+#include "broker/wire/compiled.def"
+
+void kmsg_init(const struct kmsg_struct *type, void *msg)
+{
+    bool is_hot = type == &kmsg_produce_response_partition;
+    (is_hot ? init_produce_response_partition : COMPILED(init, type))(type, msg);
 }
 
 void *kmsg_make(struct arena *a, const struct kmsg_struct *type, int32_t n)
@@ -144,7 +176,7 @@ void *kmsg_make(struct arena *a, const struct kmsg_struct *type, int32_t n)
     return v;
 }
 
-static int64_t number_at(const struct kmsg_field *f, const void *at)
+FOLDED int64_t number_at(const struct kmsg_field *f, const void *at)
 {
     switch (f->kind) {
     case KMSG_BOOL:
@@ -161,8 +193,10 @@ static int64_t number_at(const struct kmsg_field *f, const void *at)
     }
 }
 
+typedef bool is_default_fn(const struct kmsg_struct *type, const void *msg);
+
 // A tagged field with its default value is left out.
-static bool is_default(const struct kmsg_field *f, const void *at)
+FOLDED bool is_default(const struct kmsg_field *f, const void *at, is_default_fn *nested)
 {
     if (f->many) {
         const struct kmsg_array *m = at;
@@ -181,16 +215,34 @@ static bool is_default(const struct kmsg_field *f, const void *at)
         return s->n == 0 && (f->null_from < 0 || !s->p);
     }
     case KMSG_STRUCT:
-        for (const struct kmsg_field *x = f->type->fields(); x->name; x++) {
-            if (!is_default(x, (const char *)at + x->at)) {
-                return false;
-            }
-        }
-        return true;
+        return nested(f->type, at);
     default:
         return number_at(f, at) == f->def;
     }
 }
+
+static bool is_default_struct(const struct kmsg_struct *type, const void *msg)
+{
+    for (const struct kmsg_field *f = type->fields(); f->name; f++) {
+        if (!is_default(f, (const char *)msg + f->at, is_default_struct)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+#define STRUCT(name_)                                                                      \
+    __attribute__((unused)) static bool is_default_##name_(const struct kmsg_struct *type, \
+                                                           const void *msg)                \
+    {                                                                                      \
+        typedef struct name_ self;                                                         \
+        (void)type;                                                                        \
+        bool all = true;
+#define STEP(f, type_) all &= is_default(f, (const char *)msg + (f)->at, is_default_##type_);
+#define END(name_) \
+    return all;    \
+    }
+#include "broker/wire/compiled.def"
 
 // ---- reading
 
@@ -216,7 +268,8 @@ static bool spend(struct reader *r, size_t *left, size_t n, enum kmsg_excess exc
     return false;
 }
 
-static void read_struct(struct reader *r, const struct kmsg_struct *type, void *to);
+typedef void read_fn(struct reader *r, const struct kmsg_struct *type, void *to);
+static read_fn read_struct;
 
 // Returns -1 for null.
 static int64_t read_length(struct reader *r, bool is_short)
@@ -227,7 +280,7 @@ static int64_t read_length(struct reader *r, bool is_short)
     return is_short ? kin_i16(r->in) : kin_i32(r->in);
 }
 
-static void read_bytes(struct reader *r, const struct kmsg_field *f, struct slice *to)
+FOLDED void read_bytes(struct reader *r, const struct kmsg_field *f, struct slice *to)
 {
     *to = kin_bytes_of(r->in, read_length(r, f->kind == KMSG_STR));
     if (!to->p && !may_be_null(f, r->version)) {
@@ -242,7 +295,7 @@ static void read_bytes(struct reader *r, const struct kmsg_field *f, struct slic
     }
 }
 
-static void read_one(struct reader *r, const struct kmsg_field *f, void *to)
+FOLDED void read_one(struct reader *r, const struct kmsg_field *f, void *to, read_fn *nested)
 {
     switch (f->kind) {
     case KMSG_BOOL:
@@ -278,15 +331,16 @@ static void read_one(struct reader *r, const struct kmsg_field *f, void *to)
         read_bytes(r, f, to);
         break;
     case KMSG_STRUCT:
-        read_struct(r, f->type, to);
+        nested(r, f->type, to);
         break;
     }
 }
 
-static void read_many(struct reader *r, const struct kmsg_field *f, struct kmsg_array *to)
+FOLDED void read_many(struct reader *r, const struct kmsg_field *f, struct kmsg_array *to,
+                      read_fn *nested)
 {
     int64_t n = read_length(r, false);
-    size_t size = kmsg_element_size(f);
+    size_t size = element_size(f);
     if (n < 0) {
         if (!r->in->err && (n < -1 || !may_be_null(f, r->version))) {
             kin_fail(r->in, ERR_MALFORMED);
@@ -304,13 +358,13 @@ static void read_many(struct reader *r, const struct kmsg_field *f, struct kmsg_
     }
     to->v = arena_zalloc(r->a, (size_t)n * size);
     for (int64_t i = 0; i < n && !r->in->err; i++) {
-        read_one(r, f, (char *)to->v + (size_t)i * size);
+        read_one(r, f, (char *)to->v + (size_t)i * size, nested);
         to->n++;
     }
 }
 
 // A byte says whether the struct is there. Null is -1, and 0 in a tagged field.
-static void read_maybe(struct reader *r, const struct kmsg_field *f, void **to)
+FOLDED void read_maybe(struct reader *r, const struct kmsg_field *f, void **to)
 {
     int8_t mark = kin_i8(r->in);
     if (mark >= (f->tag >= 0) && !r->in->err &&
@@ -320,15 +374,15 @@ static void read_maybe(struct reader *r, const struct kmsg_field *f, void **to)
     }
 }
 
-static void read_field(struct reader *r, const struct kmsg_field *f, void *msg)
+FOLDED void read_field(struct reader *r, const struct kmsg_field *f, void *msg, read_fn *nested)
 {
     void *to = (char *)msg + f->at;
     if (f->many) {
-        read_many(r, f, to);
+        read_many(r, f, to, nested);
     } else if (f->maybe) {
         read_maybe(r, f, to);
     } else {
-        read_one(r, f, to);
+        read_one(r, f, to, nested);
     }
 }
 
@@ -365,7 +419,7 @@ static void read_tags(struct reader *r, const struct kmsg_struct *type, void *ms
         }
         struct kin value = kin_of(slice_of(p, size)), *outer = r->in;
         r->in = &value;
-        read_field(r, f, msg);
+        read_field(r, f, msg, read_struct);
         r->in = outer;
         if (value.err || kin_left(&value)) {
             kin_fail(r->in, value.err ? value.err : ERR_MALFORMED);
@@ -373,27 +427,51 @@ static void read_tags(struct reader *r, const struct kmsg_struct *type, void *ms
     }
 }
 
-static void read_struct(struct reader *r, const struct kmsg_struct *type, void *to)
+FOLDED void read_row(struct reader *r, const struct kmsg_field *f, void *to, read_fn *nested)
 {
-    size_t key_bytes = r->key_bytes;
-    kmsg_init(type, to);
-    for (const struct kmsg_field *f = type->fields(); f->name && !r->in->err; f++) {
-        if (f->tag < 0 && kmsg_in_version(f, r->version)) {
-            read_field(r, f, to);
-        }
+    if (f->tag < 0 && kmsg_in_version(f, r->version) && !r->in->err) {
+        read_field(r, f, to, nested);
     }
-    if (r->flexible) {
+}
+
+FOLDED void read_end(struct reader *r, const struct kmsg_struct *type, void *to, size_t key_bytes)
+{
+    if (r->flexible && kin_left(r->in) && *r->in->p == 0) {
+        r->in->p++;
+    } else if (r->flexible) {
         read_tags(r, type, to);
     }
     r->key_bytes = key_bytes;
 }
+
+static void read_struct(struct reader *r, const struct kmsg_struct *type, void *to)
+{
+    size_t key_bytes = r->key_bytes;
+    init_struct(type, to);
+    for (const struct kmsg_field *f = type->fields(); f->name; f++) {
+        read_row(r, f, to, read_struct);
+    }
+    read_end(r, type, to, key_bytes);
+}
+
+#define STRUCT(name_)                                                                    \
+    static void read_##name_(struct reader *r, const struct kmsg_struct *type, void *to) \
+    {                                                                                    \
+        typedef struct name_ self;                                                       \
+        size_t key_bytes = r->key_bytes;                                                 \
+        init_##name_(type, to);
+#define STEP(f, type_) read_row(r, f, to, read_##type_);
+#define END(name_)                    \
+    read_end(r, type, to, key_bytes); \
+    }
+#include "broker/wire/compiled.def"
 
 enum kmsg_excess kmsg_decode_within(struct kin *in, struct kmsg_form form,
                                     struct kmsg_allowance *left, struct arena *a, void *msg)
 {
     struct reader r = {
         .in = in, .version = form.version, .flexible = form.flexible, .left = left, .a = a};
-    read_struct(&r, form.type, msg);
+    COMPILED(read, form.type)(&r, form.type, msg);
     return r.excess;
 }
 
@@ -414,7 +492,8 @@ struct writer {
     size_t **gaps;
 };
 
-static void write_struct(const struct writer *w, const struct kmsg_struct *type, const void *msg);
+typedef void write_fn(const struct writer *w, const struct kmsg_struct *type, const void *msg);
+static write_fn write_struct;
 
 static void write_length(const struct writer *w, int64_t n, bool is_short)
 {
@@ -441,7 +520,8 @@ static struct slice cut(struct slice s)
     return slice_head(s, n);
 }
 
-static void write_one(const struct writer *w, const struct kmsg_field *f, const void *from)
+FOLDED void write_one(const struct writer *w, const struct kmsg_field *f, const void *from,
+                      write_fn *nested)
 {
     switch (f->kind) {
     case KMSG_BOOL:
@@ -481,21 +561,22 @@ static void write_one(const struct writer *w, const struct kmsg_field *f, const 
         break;
     }
     case KMSG_STRUCT:
-        write_struct(w, f->type, from);
+        nested(w, f->type, from);
         break;
     }
 }
 
-static void write_elements(const struct writer *w, const struct kmsg_field *f,
-                           const struct kmsg_array *m)
+FOLDED void write_elements(const struct writer *w, const struct kmsg_field *f,
+                           const struct kmsg_array *m, write_fn *nested)
 {
-    size_t size = kmsg_element_size(f);
+    size_t size = element_size(f);
     for (int32_t i = 0; i < m->n && w->b->n <= w->max; i++) {
-        write_one(w, f, (const char *)m->v + (size_t)i * size);
+        write_one(w, f, (const char *)m->v + (size_t)i * size, nested);
     }
 }
 
-static void write_field(const struct writer *w, const struct kmsg_field *f, const void *msg)
+FOLDED void write_field(const struct writer *w, const struct kmsg_field *f, const void *msg,
+                        write_fn *nested)
 {
     const void *from = (const char *)msg + f->at;
     if (f->maybe) {
@@ -504,7 +585,7 @@ static void write_field(const struct writer *w, const struct kmsg_field *f, cons
     }
     if (!f->many) {
         if (from) {
-            write_one(w, f, from);
+            write_one(w, f, from, nested);
         }
         return;
     }
@@ -514,18 +595,24 @@ static void write_field(const struct writer *w, const struct kmsg_field *f, cons
     if (m->n && !m->v) {
         *(*w->gaps)++ = w->b->n;
     } else {
-        write_elements(w, f, m);
+        write_elements(w, f, m, nested);
     }
 }
 
 // A null struct is written too, because Kafka reads a missing one as an empty struct.
+FOLDED bool is_set_tag(const struct writer *w, const struct kmsg_field *f, const void *msg,
+                       is_default_fn *nested)
+{
+    return f->tag >= 0 && kmsg_in_version(f, w->version) &&
+           (f->maybe || !is_default(f, (const char *)msg + f->at, nested));
+}
+
 static void write_tags(const struct writer *w, const struct kmsg_struct *type, const void *msg)
 {
     const struct kmsg_field *set[16];
     size_t n = 0;
     for (const struct kmsg_field *f = type->fields(); f->name; f++) {
-        if (f->tag >= 0 && kmsg_in_version(f, w->version) &&
-            (f->maybe || !is_default(f, (const char *)msg + f->at))) {
+        if (is_set_tag(w, f, msg, is_default_struct)) {
             must(n < sizeof(set) / sizeof(set[0]));
             must(n == 0 || set[n - 1]->tag < f->tag); // the tables list them in order
             set[n++] = f;
@@ -535,7 +622,8 @@ static void write_tags(const struct writer *w, const struct kmsg_struct *type, c
     struct buf value = {0};
     for (size_t i = 0; i < n; i++) {
         buf_clear(&value);
-        write_field(&(struct writer){&value, w->version, true, SIZE_MAX, NULL}, set[i], msg);
+        write_field(&(struct writer){&value, w->version, true, SIZE_MAX, NULL}, set[i], msg,
+                    write_struct);
         kout_varuint(w->b, (uint64_t)set[i]->tag);
         kout_varuint(w->b, value.n);
         buf_put_slice(w->b, buf_slice(&value));
@@ -543,17 +631,47 @@ static void write_tags(const struct writer *w, const struct kmsg_struct *type, c
     buf_fini(&value);
 }
 
-static void write_struct(const struct writer *w, const struct kmsg_struct *type, const void *msg)
+FOLDED void write_row(const struct writer *w, const struct kmsg_field *f, const void *msg,
+                      write_fn *nested)
 {
-    for (const struct kmsg_field *f = type->fields(); f->name; f++) {
-        if (f->tag < 0 && kmsg_in_version(f, w->version)) {
-            write_field(w, f, msg);
-        }
-    }
-    if (w->flexible) {
-        write_tags(w, type, msg);
+    if (f->tag < 0 && kmsg_in_version(f, w->version)) {
+        write_field(w, f, msg, nested);
     }
 }
+
+FOLDED void write_end(const struct writer *w, const struct kmsg_struct *type, const void *msg,
+                      bool has_tags)
+{
+    if (w->flexible && has_tags) {
+        write_tags(w, type, msg);
+    } else if (w->flexible) {
+        buf_put_u8(w->b, 0);
+    }
+}
+
+static void write_struct(const struct writer *w, const struct kmsg_struct *type, const void *msg)
+{
+    bool has_tags = false;
+    for (const struct kmsg_field *f = type->fields(); f->name; f++) {
+        write_row(w, f, msg, write_struct);
+        has_tags |= f->tag >= 0;
+    }
+    write_end(w, type, msg, has_tags);
+}
+
+#define STRUCT(name_)                                                                 \
+    static void write_##name_(const struct writer *w, const struct kmsg_struct *type, \
+                              const void *msg)                                        \
+    {                                                                                 \
+        typedef struct name_ self;                                                    \
+        bool has_tags = false;
+#define STEP(f, type_)                   \
+    write_row(w, f, msg, write_##type_); \
+    has_tags |= is_set_tag(w, f, msg, is_default_##type_);
+#define END(name_)                     \
+    write_end(w, type, msg, has_tags); \
+    }
+#include "broker/wire/compiled.def"
 
 void kmsg_encode(struct buf *b, struct kmsg_form form, const void *msg)
 {
@@ -563,7 +681,8 @@ void kmsg_encode(struct buf *b, struct kmsg_form form, const void *msg)
 bool kmsg_encode_with_gaps(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
                            size_t *gaps)
 {
-    write_struct(&(struct writer){b, form.version, form.flexible, max, &gaps}, form.type, msg);
+    COMPILED(write, form.type)(&(struct writer){b, form.version, form.flexible, max, &gaps},
+                               form.type, msg);
     return b->n <= max;
 }
 
@@ -571,7 +690,7 @@ bool kmsg_encode_elements(struct buf *b, struct kmsg_form form, const void *msg,
                           const struct kmsg_field *f)
 {
     write_elements(&(struct writer){b, form.version, form.flexible, max, NULL}, f,
-                   kmsg_array(msg, f));
+                   kmsg_array(msg, f), write_struct);
     return b->n <= max;
 }
 
@@ -631,7 +750,7 @@ static void fmt_struct(struct buf *b, const struct kmsg_struct *type, int16_t ve
     buf_fmt(b, "{");
     for (const struct kmsg_field *f = type->fields(); f->name; f++) {
         const void *at = (const char *)msg + f->at;
-        if (!kmsg_in_version(f, version) || (f->tag >= 0 && is_default(f, at))) {
+        if (!kmsg_in_version(f, version) || (f->tag >= 0 && is_default(f, at, is_default_struct))) {
             continue;
         }
         buf_fmt(b, "%s%s=", gap, f->name);

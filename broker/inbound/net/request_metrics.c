@@ -64,24 +64,22 @@ void krequest_count_time(const struct krequest *r)
     }
 }
 
+// Of an array of n structs.
 static void count_errors(struct krequest_metrics *m, const struct kmsg_struct *type,
-                         int16_t version, const uint8_t *msg)
+                         int16_t version, const uint8_t *items, int32_t n)
 {
     for (const struct kmsg_field *f = type->fields(); f->name; f++) {
-        if (version < f->from || version > f->to) {
+        bool is_list = f->kind == KMSG_STRUCT && f->many;
+        if ((!is_list && f->kind != KMSG_I16) || !kmsg_in_version(f, version)) {
             continue;
         }
-        if (f->kind == KMSG_I16 && strstr(f->name, "error_code")) {
+        for (const uint8_t *msg = items; msg < items + (size_t)n * type->size; msg += type->size) {
             int16_t error;
             memcpy(&error, msg + f->at, sizeof(error));
-            m->errors[error > 0 && error < KMETRICS_ERRORS ? error : 0] += error != KERR_NONE;
-        } else if (f->kind == KMSG_STRUCT && f->many) {
-            const uint8_t *items;
-            int32_t n;
-            memcpy(&items, msg + f->at, sizeof(items));
-            memcpy(&n, msg + f->at + sizeof(items), sizeof(n));
-            for (int32_t i = 0; i < n; i++) {
-                count_errors(m, f->type, version, items + (size_t)i * f->type->size);
+            if (is_list && kmsg_array(msg, f)->n) {
+                count_errors(m, f->type, version, kmsg_array(msg, f)->v, kmsg_array(msg, f)->n);
+            } else if (!is_list && error && strstr(f->name, "error_code")) {
+                m->errors[error > 0 && error < KMETRICS_ERRORS ? error : 0]++;
             }
         }
     }
@@ -90,5 +88,5 @@ static void count_errors(struct krequest_metrics *m, const struct kmsg_struct *t
 void krequest_count_errors(const struct krequest *r, const void *response)
 {
     struct kmsg_form form = kapi_response_form(r->api, r->is_unsupported ? 0 : r->head.version);
-    count_errors(metrics_of(r), form.type, form.version, response);
+    count_errors(metrics_of(r), form.type, form.version, response, 1);
 }
