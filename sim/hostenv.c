@@ -89,6 +89,18 @@ static size_t env_send(struct env *e, uint32_t conn, struct buf *b)
     return unsent;
 }
 
+static size_t env_send_loan(struct env *e, uint32_t conn, struct env_loan *loan)
+{
+    struct buf b = {0};
+    for (size_t i = 0; i < loan->pieces_n; i++) {
+        buf_put_slice(&b, loan->pieces[i]);
+    }
+    loan->give_back(loan);
+    size_t unsent = e->ops->send(e, conn, &b);
+    buf_fini(&b);
+    return unsent;
+}
+
 static size_t env_send_file(struct env *e, uint32_t conn, struct buf *b, int fd, uint64_t at,
                             size_t n)
 {
@@ -357,6 +369,7 @@ const struct env_ops host_env_ops = {
     .resolve = env_resolve,
     .look_up = env_look_up,
     .send = env_send,
+    .send_loan = env_send_loan,
     .send_file = env_send_file,
     .send_ahead = env_send_ahead,
     .offer = env_offer,

@@ -115,6 +115,16 @@ struct env_output {
     struct buf *bytes;
 };
 
+// Bytes to send, which stay in the caller's memory for the moment.
+struct env_loan {
+    const struct slice *pieces;
+    size_t pieces_n;
+    // Runs on the core thread when the socket has taken the bytes or env has copied the rest, so it
+    // does not wait for the peer. That may be inside any call for the connection, and is before its
+    // ENV_CLOSED. It must not call env.
+    void (*give_back)(struct env_loan *loan);
+};
+
 enum { ENV_OUTPUTS_MAX = 64, ENV_PIECES_MAX = 64 };
 
 struct env_job {
@@ -265,6 +275,13 @@ enum env_open {
     ENV_OPEN_DIRECT = 32
 };
 
+// Waiting for events is no part of holding the loop.
+struct env_times {
+    int64_t cpu_ns;       // of the process
+    int64_t loop_cpu_ns;  // of threads while they hold the loop, from a sample of the rounds
+    int64_t loop_held_ns; // by the clock
+};
+
 struct env_sysinfo {
     int64_t pid, open_fds, max_fds, mem_total, mem_free, mem_rss, mem_virtual, cpu_ms;
     int64_t mem_limit;      // the least of mem_total and the limits of the process; 0: unknown
@@ -317,9 +334,10 @@ struct env_ops {
     // Sends the bytes of *b. Its storage may be swapped; *b is empty afterwards and can be used
     // again. Returns how many bytes of this and earlier calls are not sent yet. If that is not 0,
     // an ENV_DRAINED follows when it is. If env knows that the connection is broken, the bytes are
-    // dropped, and ENV_CLOSED follows.
+    // dropped, and ENV_CLOSED follows. Up to 32 KB that wait for a thread may count as sent.
     size_t (*send)(struct env *e, uint32_t conn, struct buf *b);
-    // The same, and behind the bytes of *b it sends n bytes of an open file, from position `at` on.
+    size_t (*send_loan)(struct env *e, uint32_t conn, struct env_loan *loan); // the same
+    // Like send(), and behind the bytes of *b it sends n bytes of an open file, from position `at` on.
     // They go from the page cache to the network without a copy. So file_warm() comes first, or
     // the call may wait for the disk. The file stays the caller's. It must stay open, and this part
     // of it unchanged, until all is sent: this or a later call has returned 0, or ENV_DRAINED or
@@ -465,6 +483,8 @@ struct env_ops {
     // env.now. From any thread.
     struct mono (*clock)(struct env *e);
     void (*sysinfo)(struct env *e, struct env_sysinfo *info); // core thread
+    // Core thread of an env with threads. NULL in an env that cannot tell.
+    struct env_times (*times)(struct env *e);
     // How many more bytes the process can take from the system. Memory that the allocator keeps for
     // reuse counts as taken. Core thread. NULL in an env that cannot tell.
     int64_t (*memory_left)(struct env *e);

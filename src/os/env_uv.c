@@ -32,6 +32,7 @@
 
 enum {
     CLOCK_EVENTS = 64,
+    GATHER_NS = 200 * 1000,
     // Snapshots can wait and reads cannot. If there are fewer processors than threads, the
     // background lane gets what the others leave.
     BACKGROUND_NICE = 15
@@ -77,13 +78,17 @@ static void on_loop_ready(struct env_uv *e, struct polled *p, uint32_t events)
     e->loop_due = true;
 }
 
-void env_uv_poll(struct env_uv *e, bool may_sleep)
+int env_uv_sleep_ms(struct env_uv *e)
 {
     uv_update_time(&e->loop);
-    bool at_once = !may_sleep || e->loop_due || !TAILQ_EMPTY(&e->gone);
-    e->has_slept = !at_once;
-    poller_wait(&e->poller, at_once ? 0 : uv_backend_timeout(&e->loop));
+    return e->loop_due || !TAILQ_EMPTY(&e->gone) ? 0 : uv_backend_timeout(&e->loop);
+}
+
+void env_uv_deliver(struct env_uv *e, bool has_slept)
+{
     uv_update_time(&e->loop);
+    e->has_slept = has_slept;
+    e->timers_due = uv_backend_timeout(&e->loop) == 0;
     e->clock_stale = true;
     e->events_n = 0;
     poller_deliver(&e->poller, e);
@@ -95,18 +100,33 @@ void env_uv_poll(struct env_uv *e, bool may_sleep)
     sock_report_gone(e);
 }
 
+static void poll_events(struct env_uv *e, int timeout_ms)
+{
+    poller_wait(&e->poller, timeout_ms);
+    env_uv_deliver(e, timeout_ms != 0);
+}
+
+// Large requests that have arrived together share a turn, and so a write and a response.
+static bool gathers(struct env_uv *e)
+{
+    int64_t end_ns = e->turn_end_ns ? e->turn_end_ns : e->env.now.ns + GATHER_NS;
+    e->turn_end_ns = e->reads_on && e->env.now.ns < end_ns ? end_ns : 0;
+    e->reads_on = false;
+    return e->turn_end_ns != 0;
+}
+
 bool env_uv_end_round(struct env_uv *e, struct env_jobs *done)
 {
-    e->clock_stale |= !e->turn_due;
+    e->clock_stale |= !e->turn_due || e->turn_end_ns;
     for (struct env_job *job; (job = STAILQ_FIRST(done));) {
         STAILQ_REMOVE_HEAD(done, link);
         if (transfer_is_job(job)) {
-            sock_on_transfer(e, (struct transfer *)job);
+            sock_on_transfers(e, (struct transfer_job *)job);
         } else {
             env_uv_emit(e, &(struct env_event){.type = ENV_JOB_DONE, .job = job});
         }
     }
-    if (e->turn_due) {
+    if (!gathers(e) && e->turn_due) {
         e->turn_due = false;
         e->user->turn(e->user->ctx);
     }
@@ -224,6 +244,7 @@ static const struct env_ops ops = {
     .look_up = names_look_up,
     .send = sock_send,
     .send_file = sock_send_file,
+    .send_loan = sock_send_loan,
     .send_ahead = ring_send,
     .offer = sock_offer,
     .close = sock_close,
@@ -273,6 +294,7 @@ static const struct env_ops ops = {
     .child_end = child_end,
     .clock = clock_now,
     .sysinfo = sysinfo_get,
+    .times = pool_times,
     .memory_left = sysinfo_memory_left,
 };
 
@@ -292,7 +314,7 @@ static void close_loop(struct env_uv *e)
     int r = uv_loop_close(&e->loop);
     must(r == 0);
     close(e->job_done.fd);
-    close(e->poller.fd);
+    poller_fini(&e->poller);
 }
 
 // Returns 0, or an error of libuv.
@@ -377,7 +399,7 @@ void env_uv_run(struct env *env, const struct env_uv_user *user)
     while (!user->stopped(user->ctx)) {
         e->turn_due = false;
         while (!e->turn_due) {
-            env_uv_poll(e, true);
+            poll_events(e, env_uv_sleep_ms(e));
         }
         user->turn(user->ctx);
     }
@@ -388,8 +410,7 @@ void env_uv_run(struct env *env, const struct env_uv_user *user)
 // How long the loop may sleep, at most timeout_ms.
 static int sleep_ms(struct env_uv *e, int timeout_ms)
 {
-    uv_update_time(&e->loop);
-    int own_ms = e->loop_due || !TAILQ_EMPTY(&e->gone) ? 0 : uv_backend_timeout(&e->loop);
+    int own_ms = env_uv_sleep_ms(e);
     return timeout_ms < 0 || (own_ms >= 0 && own_ms < timeout_ms) ? own_ms : timeout_ms;
 }
 
@@ -409,7 +430,7 @@ void env_uv_round(struct env *env, const struct env_uv_user *user, struct pollfd
     for (size_t i = 0; i < n; i++) {
         fds[i].revents = is_ready ? all[i].revents : 0;
     }
-    env_uv_poll(e, false);
+    poll_events(e, 0);
     env_uv_refresh_clock(e);
     user->turn(user->ctx);
     e->user = NULL;

@@ -17,7 +17,7 @@
 //   names.c    the resolver
 //   lane.c     the threads that run jobs in order
 //   pool.c     the threads that run jobs side by side, and take turns at the loop
-//   transfer.c the sends and reads of a connection as a job of the pool
+//   transfer.c the sends and reads of connections as jobs of the pool
 //   gss.c      Kerberos
 //   fetch.c    requests over HTTP and HTTPS
 //   aside.c    jobs with a thread of their own
@@ -77,7 +77,9 @@ struct env_uv {
     const struct env_uv_user *user; // NULL unless the loop runs
     bool clock_stale;               // env.now is from an earlier batch
     bool turn_due;
-    unsigned events_n; // in this batch
+    bool reads_on;       // a read of this round has left bytes, and the next one is due
+    int64_t turn_end_ns; // until then the turn waits for such reads; 0: it does not wait
+    unsigned events_n;   // in this batch
 
     bool timer_set, timer_armed;
     struct mono timer_at, timer_armed_at;
@@ -93,7 +95,8 @@ struct env_uv {
     struct conn_list gone;    // their ENV_CLOSED is still to be delivered
     struct stream_buffers buffers;
     struct transfers transfers;
-    bool has_slept; // the present events have ended a wait
+    bool has_slept;  // the present events have ended a wait
+    bool timers_due; // right after them
 
     struct pool *pool; // pool.c; NULL: the env has only lanes
     size_t threads;    // of the pool that compute at a time
@@ -149,15 +152,17 @@ enum { ENV_UV_STACK = 1 << 20 };
 enum err env_uv_start_thread(struct env_uv *e, pthread_t *thread, size_t stack_bytes,
                              void *(*run)(void *), void *arg);
 
-// For pool.c, the two halves of a round. The first delivers the events of the system. The second
+// For pool.c, the two halves of a round. The first delivers what the poller has found. The second
 // delivers the jobs, ends the turn, and returns whether the user has stopped.
-void env_uv_poll(struct env_uv *e, bool may_sleep);
+void env_uv_deliver(struct env_uv *e, bool has_slept);
 bool env_uv_end_round(struct env_uv *e, struct env_jobs *done);
+int env_uv_sleep_ms(struct env_uv *e); // how long the poller may wait; -1: without end
 
 // pool.c
 must_check enum err pool_new(struct env_uv *e, size_t width); // pool_free() follows a failure, too
 void pool_free(struct env_uv *e);
 void pool_run(struct pool *p); // until the user has stopped
+struct env_times pool_times(struct env *env);
 void pool_spawn(struct env *env, enum env_work kind, struct env_job *job);
 
 // readers.c
@@ -190,7 +195,7 @@ void sock_fini(struct env_uv *e); // closes everything; the loop must run once m
 void sock_free(struct env_uv *e); // after sock_fini() and that run
 void sock_report_gone(struct env_uv *e);
 void sock_begin_transfers(struct env_uv *e); // after a turn
-void sock_on_transfer(struct env_uv *e, struct transfer *t);
+void sock_on_transfers(struct env_uv *e, struct transfer_job *j);
 // For readers.c: the stream of a connection, NULL if it is closed or paused; then the result of
 // reading it.
 struct stream *sock_to_read(struct env_uv *e, uint32_t conn);
@@ -199,6 +204,7 @@ void sock_on_read(struct env_uv *e, const struct stream_received *r, struct env_
 int sock_plain_fd(struct env_uv *e, uint32_t conn);
 size_t sock_send(struct env *env, uint32_t conn, struct buf *b);
 size_t sock_send_file(struct env *env, uint32_t conn, struct buf *b, int fd, uint64_t at, size_t n);
+size_t sock_send_loan(struct env *env, uint32_t conn, struct env_loan *loan);
 void sock_offer(struct env *env, uint32_t conn, uint8_t *p, size_t n);
 void sock_close(struct env *env, uint32_t conn);
 void sock_cut(struct env *env, uint32_t conn);

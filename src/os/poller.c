@@ -2,8 +2,9 @@
 #include "os/poller.h"
 
 #include <errno.h>
-#include <stddef.h>
+#include <unistd.h>
 
+#include "base/mem.h"
 #include "base/must.h"
 
 bool poller_watch(struct poller *poller, struct polled *p, uint32_t events)
@@ -12,16 +13,16 @@ bool poller_watch(struct poller *poller, struct polled *p, uint32_t events)
         return true;
     }
     int op = !events ? EPOLL_CTL_DEL : p->events ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
-    if (epoll_ctl(poller->fd, op, p->fd, &(struct epoll_event){.events = events, .data.ptr = p})) {
+    p->serial = op == EPOLL_CTL_ADD ? ++poller->serials : p->serial;
+    struct epoll_event ev = {events, {.u64 = (uint64_t)p->serial << 32 | (uint32_t)p->fd}};
+    if (epoll_ctl(poller->fd, op, p->fd, &ev)) {
         must(op == EPOLL_CTL_ADD);
         return false;
     }
     p->events = events;
-    for (int i = poller->ready_at; !events && i < poller->ready_n; i++) {
-        if (poller->ready[i].data.ptr == p) {
-            poller->ready[i].data.ptr = NULL;
-        }
-    }
+    mem_grow((void **)&poller->by_fd, &poller->by_fd_cap, (size_t)p->fd + 1,
+             sizeof(struct polled *));
+    poller->by_fd[p->fd] = events ? p : NULL;
     return true;
 }
 
@@ -29,18 +30,23 @@ void poller_wait(struct poller *poller, int timeout_ms)
 {
     int n = epoll_wait(poller->fd, poller->ready, POLLER_BATCH, timeout_ms);
     must(n >= 0 || errno == EINTR);
-    poller->ready_at = 0;
     poller->ready_n = n < 0 ? 0 : n;
 }
 
 void poller_deliver(struct poller *poller, struct env_uv *e)
 {
-    while (poller->ready_at < poller->ready_n) {
-        struct epoll_event ev = poller->ready[poller->ready_at++];
-        struct polled *p = ev.data.ptr;
-        if (p) {
+    for (int i = 0; i < poller->ready_n; i++) {
+        struct epoll_event ev = poller->ready[i];
+        struct polled *p = poller->by_fd[(uint32_t)ev.data.u64];
+        if (p && p->serial == ev.data.u64 >> 32) {
             // After a hang-up, the next read or write finds out what has happened.
             p->on_ready(e, p, ev.events & EPOLLHUP ? ev.events | p->events : ev.events);
         }
     }
+}
+
+void poller_fini(struct poller *poller)
+{
+    close(poller->fd);
+    mem_free((void *)poller->by_fd);
 }

@@ -2,10 +2,12 @@
 //
 // The threads of a server that spawns jobs. No thread owns the event loop: they take turns at it.
 //
-//   take the loop -> a round -> leave the loop -> run the short jobs of that round -> take it ...
+//   poll -> a round -> its jobs, which read -> a round -> its jobs, which write -> ... -> poll
 //
-// So one thread serves a request from its first byte to its response, and wakes nobody. Others are
-// woken for three reasons:
+// Only a round holds the loop. One thread at a time polls, and does so beside the rounds of others.
+//
+// Usually one thread serves a request from its first byte to its response, and wakes nobody. Others
+// are woken for three reasons:
 // - The short jobs in the queue, or the one that begins, are worth more than the wake-up. Such a
 //   thread is woken on another core, since Linux often leaves it behind the one that has woken it.
 // - A job is not short.
@@ -15,8 +17,8 @@
 //
 // Short jobs and those of sockets are *inline*: they share the threads that take turns at the loop.
 //
-// Invariants: if the loop is free, a thread runs an inline job that has not overrun, or is about to
-// wake up. Jobs never get the last thread, so the loop goes on however many of them hang.
+// Invariants: a thread has the loop, runs an inline job that has not overrun, is about to wake up,
+// or polls while there is nothing else to do. Jobs never get the last thread, so the loop goes on however many of them hang.
 #define _GNU_SOURCE // PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP
 #include <poll.h>
 #include <sched.h>
@@ -26,16 +28,18 @@
 #include <unistd.h>
 
 #include "base/give_way.h"
+#include "base/hash.h"
 #include "os/cores.h"
 #include "os/os.h"
 
 enum {
     US = 1000,
     MS = 1000 * US,
-    ROUND_NS = 100 * US, // after so long, the loop comes before the next short job
-    // With so many short jobs in the queue, new input can wait longer.
-    CROWDED_JOBS = 64,
-    CROWDED_POLL_NS = MS,
+    // After so long, a round comes before the next inline job. Until then the partitions of one
+    // request complete together, so that they share the responses to followers and consumers.
+    ROUND_NS = 500 * US,
+    POLL_NS = 100 * US,         // after so long, a poll comes before the next round
+    SAMPLED_ROUNDS = 64,        // one of so many reads the CPU time, which needs system calls
     SLACK_NS = MS,              // by which the alarm may be late
     SHARED_WEIGHT = 128 << 10,  // of short jobs for which one more thread is woken
     LEAVING_WEIGHT = 256 << 10, // of one such job, for which another thread takes the loop
@@ -73,13 +77,18 @@ struct worker {
 struct pool {
     struct env_uv *e;
     int alarm_fd;
-    pthread_t first;       // the thread of pool_run(); the others may use its cores
-    pthread_mutex_t mutex; // guards the fields below
+    struct env_times times; // only for the thread that has the loop
+    pthread_t first;        // the thread of pool_run(); the others may use its cores
+    pthread_mutex_t mutex;  // guards the fields below
     struct queue queues[ENV_WORKS];
     struct env_jobs done;
-    bool loop_taken, loop_sleeps, over;
-    bool wakes_loop; // when the mutex is released
-    int64_t now_ns;  // the latest reading of the clock
+    enum { POLL_FREE, POLL_RUNS, POLL_SLEEPS, POLL_HAS_EVENTS } poll;
+    bool loop_taken, has_slept, over;
+    bool shorts_first; // the two inline queues take turns
+    bool wakes_poller; // when the mutex is released
+    int64_t timer_ns;  // the loop needs a round then, also without events
+    int64_t sleep_ns;  // the end of the poller's sleep
+    int64_t now_ns;    // the latest reading of the clock
     int64_t left_ns, polled_ns, alarm_ns;
     struct worker *idle;    // the one that has worked last is first
     struct worker *to_wake; // when the mutex is released
@@ -101,11 +110,11 @@ static void lock(struct pool *p)
 static void unlock(struct pool *p)
 {
     struct worker *w = p->to_wake;
-    bool wakes_loop = p->wakes_loop;
+    bool wakes_poller = p->wakes_poller;
     p->to_wake = NULL;
-    p->wakes_loop = false;
+    p->wakes_poller = false;
     pthread_mutex_unlock(&p->mutex);
-    if (wakes_loop) {
+    if (wakes_poller) {
         must(eventfd_write(p->e->job_done.fd, 1) == 0);
     }
     while (w) {
@@ -188,19 +197,27 @@ static struct queue *next_inline(struct pool *p)
     if (count_inline(p) >= shorts->width) {
         return NULL;
     }
-    return has_room(shorts) ? shorts : has_room(sockets) ? sockets : NULL;
+    if (has_room(shorts) && (p->shorts_first || !has_room(sockets))) {
+        return shorts;
+    }
+    return has_room(sockets) ? sockets : NULL;
 }
 
-static bool may_leave_loop(struct pool *p)
+static bool may_begin_inline(struct pool *p)
 {
     return next_inline(p) && has_idle(p, 1);
 }
 
-static void wake_loop(struct pool *p)
+static bool needs_round(const struct pool *p)
 {
-    if (p->loop_sleeps) {
-        p->loop_sleeps = false;
-        p->wakes_loop = true;
+    return p->poll == POLL_HAS_EVENTS || !STAILQ_EMPTY(&p->done);
+}
+
+static void wake_poller(struct pool *p)
+{
+    if (p->poll == POLL_SLEEPS) {
+        p->poll = POLL_RUNS;
+        p->wakes_poller = true;
     }
 }
 
@@ -219,8 +236,12 @@ static void give_job(struct worker *w, struct queue *q)
 // Wakes threads for the loop, and for the jobs that are not inline.
 static void assign(struct pool *p)
 {
-    bool is_served = p->loop_taken || count_inline(p) || p->waking;
-    if (!is_served && has_idle(p, 1)) {
+    bool is_served = p->loop_taken || count_inline(p) || p->waking || p->poll == POLL_RUNS;
+    if (!is_served && p->poll == POLL_SLEEPS) {
+        if (needs_round(p) || may_begin_inline(p)) {
+            wake_poller(p);
+        }
+    } else if (!is_served && has_idle(p, 1)) {
         wake_one(p);
         p->waking++;
     }
@@ -242,7 +263,6 @@ static void set_alarm(struct pool *p, int64_t ns)
 static void watch(struct pool *p)
 {
     int64_t next_ns = INT64_MAX;
-    bool has_replaced = false;
     for (struct worker *w = p->workers; w < p->workers + p->workers_n; w++) {
         if (!w->job || w->has_overrun || !w->from->patience_ns) {
             continue;
@@ -251,16 +271,13 @@ static void watch(struct pool *p)
         if (end_ns <= p->now_ns) {
             w->from->running--;
             w->from->overrun++;
-            w->has_overrun = has_replaced = true;
+            w->has_overrun = true;
         } else if (end_ns < next_ns) {
             next_ns = end_ns;
         }
     }
     if (next_ns < INT64_MAX) {
         set_alarm(p, next_ns + SLACK_NS);
-    }
-    if (has_replaced && next_inline(p)) {
-        wake_loop(p);
     }
     assign(p);
 }
@@ -274,7 +291,8 @@ static void before_job(struct pool *p, const struct queue *q, const struct env_j
     }
     size_t weight = p->queues[ENV_WORK_SHORT].weight + p->queues[ENV_WORK_SOCKET].weight;
     bool has_use = (weight >= SHARED_WEIGHT && next_inline(p)) ||
-                   (job->weight >= LEAVING_WEIGHT && !p->loop_taken && !p->waking);
+                   (job->weight >= LEAVING_WEIGHT && !p->loop_taken && !p->waking &&
+                    (p->poll != POLL_SLEEPS || needs_round(p)));
     if (is_inline(p, q) && has_use && count_inline(p) + p->waking < q->width && has_idle(p, 2)) {
         wake_one(p)->starts_elsewhere = true;
         p->waking++;
@@ -317,9 +335,9 @@ static void run_job(struct worker *w)
         q = has_room(&p->queues[ENV_WORK_URGENT]) ? &p->queues[ENV_WORK_URGENT] : q;
         if (has_room(q)) {
             give_job(w, q);
+            assign(p);
         }
     }
-    wake_loop(p);
 }
 
 // ---- the loop
@@ -350,43 +368,84 @@ void pool_spawn(struct env *env, enum env_work kind, struct env_job *job) // wit
     }
 }
 
-static void run_round(struct pool *p)
+static void poll_events(struct pool *p, bool may_sleep)
 {
-    bool sleeps = STAILQ_EMPTY(&p->done) && !may_leave_loop(p);
-    bool is_crowded = p->queues[ENV_WORK_SHORT].n + p->queues[ENV_WORK_SOCKET].n > CROWDED_JOBS;
-    bool polls = sleeps || p->now_ns - p->polled_ns >= (is_crowded ? CROWDED_POLL_NS : ROUND_NS);
-    if (polls) {
-        p->loop_sleeps = sleeps;
-        unlock(p);
-        env_uv_poll(p->e, sleeps);
-        lock(p);
-        p->loop_sleeps = false;
-    }
-    struct env_jobs done = STAILQ_HEAD_INITIALIZER(done);
-    STAILQ_CONCAT(&done, &p->done);
+    int64_t ms = may_sleep && p->timer_ns > p->now_ns ? (p->timer_ns - p->now_ns - 1) / MS + 1 : 0;
+    p->has_slept = ms > 0;
+    p->poll = ms ? POLL_SLEEPS : POLL_RUNS;
+    p->sleep_ns = p->timer_ns;
     unlock(p);
-    bool has_stopped = env_uv_end_round(p->e, &done);
+    poller_wait(&p->e->poller, (int)ms);
     lock(p);
     read_clock(p);
-    p->polled_ns = polls ? p->now_ns : p->polled_ns;
+    p->poll = p->e->poller.ready_n || p->timer_ns <= p->now_ns ? POLL_HAS_EVENTS : POLL_FREE;
+    p->polled_ns = p->now_ns;
+}
+
+static int64_t read_ns(clockid_t clock)
+{
+    struct timespec t;
+    clock_gettime(clock, &t);
+    return (int64_t)t.tv_sec * 1000 * MS + t.tv_nsec;
+}
+
+// The second reading shows what a reading itself costs.
+static void end_sample(struct pool *p, int64_t began_ns)
+{
+    int64_t end_ns = read_ns(CLOCK_THREAD_CPUTIME_ID);
+    int64_t ns = end_ns - began_ns - (read_ns(CLOCK_THREAD_CPUTIME_ID) - end_ns);
+    p->times.loop_cpu_ns += ns > 0 ? ns * SAMPLED_ROUNDS : 0;
+}
+
+struct env_times pool_times(struct env *env) // without the mutex
+{
+    struct env_times times = env_uv_of(env)->pool->times;
+    times.cpu_ns = read_ns(CLOCK_PROCESS_CPUTIME_ID);
+    return times;
+}
+
+static void end_round(struct pool *p, int sleep_ms)
+{
+    p->left_ns = p->now_ns;
+    p->timer_ns = p->now_ns + (int64_t)(sleep_ms < 0 ? INT32_MAX : sleep_ms) * MS;
+    if (!sleep_ms || p->timer_ns + MS < p->sleep_ns) { // libuv counts whole milliseconds
+        wake_poller(p);
+    }
     for (int i = 0; i < ENV_WORKS; i++) {
         queue_fresh(&p->queues[i]);
     }
     assign(p);
+    p->loop_taken = false;
+}
+
+static void run_round(struct pool *p)
+{
+    struct env_uv *e = p->e;
+    struct env_jobs done = STAILQ_HEAD_INITIALIZER(done);
+    STAILQ_CONCAT(&done, &p->done);
+    bool has_events = p->poll == POLL_HAS_EVENTS;
+    int64_t began_ns = p->now_ns;
+    p->loop_taken = true;
+    unlock(p);
+    bool is_sampled = hash_bytes(0, slice_of(&began_ns, sizeof(began_ns))) % SAMPLED_ROUNDS == 0;
+    int64_t cpu_ns = is_sampled ? read_ns(CLOCK_THREAD_CPUTIME_ID) : 0;
+    if (has_events) {
+        env_uv_deliver(e, p->has_slept);
+    }
+    bool has_stopped = env_uv_end_round(e, &done);
+    int sleep_ms = env_uv_sleep_ms(e);
+    if (is_sampled) {
+        end_sample(p, cpu_ns);
+    }
+    lock(p);
+    read_clock(p);
+    p->times.loop_held_ns += p->now_ns - began_ns;
+    p->poll = has_events ? POLL_FREE : p->poll;
+    end_round(p, sleep_ms);
     if (has_stopped) {
         p->over = true;
         set_alarm(p, p->now_ns);
     }
-}
-
-static void run_loop(struct pool *p)
-{
-    p->loop_taken = true;
-    do {
-        run_round(p);
-    } while (!p->over && !may_leave_loop(p));
-    p->loop_taken = false;
-    p->left_ns = p->now_ns;
 }
 
 // Works until there is nothing to do.
@@ -394,12 +453,20 @@ static void serve(struct worker *w)
 {
     struct pool *p = w->pool;
     while (!p->over) {
+        bool has_job = w->job || may_begin_inline(p);
+        bool is_due =
+            !p->loop_taken && needs_round(p) && (!has_job || p->now_ns - p->left_ns >= ROUND_NS);
         if (w->job) {
             run_job(w);
-        } else if (!p->loop_taken && (p->now_ns - p->left_ns >= ROUND_NS || !may_leave_loop(p))) {
-            run_loop(p);
-        } else if (next_inline(p)) {
+        } else if (is_due && p->poll == POLL_FREE && p->now_ns - p->polled_ns >= POLL_NS) {
+            poll_events(p, false);
+        } else if (is_due) {
+            run_round(p);
+        } else if (has_job) {
             give_job(w, next_inline(p));
+            p->shorts_first = w->from != &p->queues[ENV_WORK_SHORT];
+        } else if (p->poll == POLL_FREE) {
+            poll_events(p, true);
         } else {
             return;
         }
@@ -437,6 +504,7 @@ static void stop_threads(struct pool *p)
 {
     lock(p);
     p->over = true;
+    wake_poller(p);
     while (p->idle) {
         wake_one(p);
     }

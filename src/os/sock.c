@@ -12,9 +12,13 @@
 // the end of the round. Then ENV_CLOSED is delivered and the id is free. No event is delivered from
 // inside a call.
 //
-// With several threads, an OPEN connection that moves many bytes lends its stream to a transfer
-// (transfer.h). Meanwhile its events wait, its sends are queued at the transfer, and a close
-// takes effect when these are done. So the loop never waits for a file that a job is sending.
+// With several threads, an OPEN connection lends its stream to a transfer (transfer.h) for each send
+// and read. Meanwhile its events wait, its sends are queued at the transfer, and a close takes
+// effect when these are done. So the loop never waits for a file that a job is sending.
+//
+// Such a connection is edge-triggered while it only waits for input. Otherwise each poll would
+// report it again until its job has read. A read that does not fill its memory has emptied the
+// socket, but may have left the peer's end in it. So a hang-up makes it level-triggered for good.
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -34,13 +38,10 @@ enum {
     REAP_MS = 50,
     DRAIN_READS = 4,
     KERNEL_UNSENT_MAX = 128 * 1024,
-    BEFORE_OFFER = 4096,      // of a connection whose user offers memory for the rest
-    ROUND_BYTES = 256 * 1024, // of such a connection, after which it begins no further read
-    // A transfer pays off from so many bytes on, or in a round with so many ready connections.
-    LENT_BYTES = 32 * 1024,
-    LENT_CROWD = 256,
-    PLAIN_READ_DIVISOR = 8, // a read only copies, which costs much less than a send
-    TLS_FACTOR = 8          // both are so much smaller with TLS
+    BEFORE_OFFER = 4096,        // of a connection whose user offers memory for the rest
+    ROUND_BYTES = 256 * 1024,   // of such a connection, after which it begins no further read
+    BULK_BYTES = 32 * 1024,     // a read of so many bytes is not worth copying once more
+    COUNTED_AS_SENT = 32 * 1024 // see env_ops.send
 };
 
 enum conn_state { CONN_OPEN, CONN_FLUSHING, CONN_LINGERING, CONN_GONE };
@@ -51,6 +52,9 @@ struct conn {
     uint32_t id;
     enum conn_state state;
     bool paused;
+    bool is_readable; // the socket may have bytes for which no read has begun
+    bool has_hung_up;
+    bool owes_drained;
     bool offers;               // the user offers memory for most bytes
     size_t last_read;          // bytes
     struct transfer *transfer; // that has the stream, or NULL
@@ -109,6 +113,20 @@ static bool delivers(const struct conn *c)
     return is_open(c) && !c->paused;
 }
 
+static bool may_lend(const struct env_uv *e, const struct conn *c)
+{
+    return e->threads > 1 && c->state == CONN_OPEN;
+}
+
+// Returns the connection's transfer, or NULL if the loop moves the bytes.
+static struct transfer *lend(struct env_uv *e, struct conn *c)
+{
+    if (!c->transfer && may_lend(e, c)) {
+        c->transfer = transfer_new(&e->transfers, &c->stream, c);
+    }
+    return c->transfer;
+}
+
 static void take_back(struct env_uv *e, struct conn *c)
 {
     if (c->transfer) {
@@ -131,6 +149,14 @@ static void drop(struct env_uv *e, struct conn *c, enum err why)
     TAILQ_INSERT_TAIL(&e->gone, c, leaving);
 }
 
+static uint32_t events_of(const struct env_uv *e, const struct conn *c)
+{
+    uint32_t events = (delivers(c) || c->state == CONN_LINGERING ? EPOLLIN : 0u) |
+                      (c->stream.unsent ? EPOLLOUT : 0u);
+    bool is_edge = events == EPOLLIN && may_lend(e, c) && !c->has_hung_up;
+    return is_edge ? EPOLLIN | EPOLLRDHUP | EPOLLET : events;
+}
+
 // Follows a change of the stream or the state. If a send has failed because the peer has closed,
 // what the peer has sent is read before the end.
 static void update(struct env_uv *e, struct conn *c)
@@ -140,12 +166,12 @@ static void update(struct env_uv *e, struct conn *c)
     }
     enum err failed = c->stream.send_failed;
     c->closed = failed ? failed : c->closed;
-    uint32_t events = (delivers(c) || c->state == CONN_LINGERING ? EPOLLIN : 0u) |
-                      (c->stream.unsent ? EPOLLOUT : 0u);
     if (failed && (failed != ERR_CLOSED || !delivers(c))) {
         drop(e, c, failed);
-    } else if (!poller_watch(&e->poller, &c->poll, events)) {
+    } else if (!poller_watch(&e->poller, &c->poll, events_of(e, c))) {
         drop(e, c, ERR_IO);
+    } else if (c->is_readable && delivers(c)) {
+        lend(e, c);
     }
 }
 
@@ -253,65 +279,59 @@ static void deliver(struct env_uv *e, struct conn *c, const struct stream_receiv
     }
 }
 
-// The memory that the user offers, or else *shared.
-static struct buf room_for_read(const struct conn *c, struct buf *shared)
+// The most bytes for the next read. They go to the memory that the user offers, if there is any.
+static size_t read_max(const struct conn *c)
 {
-    if (c->room.cap) {
-        return c->room;
-    }
-    buf_grow(shared, STREAM_READ_MAX);
-    return (struct buf){.p = shared->p, .cap = c->offers ? BEFORE_OFFER : STREAM_READ_MAX};
+    return c->room.cap ? c->room.cap : c->offers ? BEFORE_OFFER : STREAM_READ_MAX;
 }
 
 static void on_received(struct env_uv *e, struct conn *c, const struct stream_received *r,
-                        uint8_t *bytes)
+                        struct slice data)
 {
-    bool was_offered = c->room.cap;
+    size_t offered = c->room.cap;
     c->last_read = r->n;
+    c->is_readable |= r->more;
     if (r->n) {
         c->room = (struct buf){0};
     }
-    deliver(e, c, r,
-            &(struct env_event){.type = ENV_DATA, .conn = c->id, .data = slice_of(bytes, r->n)});
-    c->offers = was_offered || c->room.cap;
+    deliver(e, c, r, &(struct env_event){.type = ENV_DATA, .conn = c->id, .data = data});
+    c->offers = offered + c->room.cap >= (may_lend(e, c) ? BULK_BYTES : 1);
 }
 
-// Reads once. Returns whether there were bytes. *full: there may be more.
-static bool receive(struct env_uv *e, struct conn *c, bool *full)
+// Reads once. Returns whether there were bytes.
+static bool receive(struct env_uv *e, struct conn *c)
 {
-    struct buf to = room_for_read(c, &e->buffers.plain);
-    struct stream_received r = stream_receive(&c->stream, &e->buffers, to.p, to.cap);
-    *full = r.n == to.cap || r.more;
-    on_received(e, c, &r, to.p);
+    uint8_t *to = c->room.cap ? c->room.p : e->buffers.plain.p;
+    struct stream_received r = stream_receive(&c->stream, &e->buffers, to, read_max(c));
+    c->is_readable = false;
+    on_received(e, c, &r, slice_of(to, r.n));
     return r.any;
 }
 
-// Returns the connection's transfer. It gets one if moving so many bytes is worth it.
-static struct transfer *lend(struct env_uv *e, struct conn *c, size_t bytes)
+static void report_drained(struct env_uv *e, struct conn *c)
 {
-    if (e->threads > 1 && !c->transfer && c->state == CONN_OPEN) {
-        size_t factor = c->stream.tls ? TLS_FACTOR : 1;
-        if (bytes * factor >= LENT_BYTES || (size_t)e->poller.ready_n * factor >= LENT_CROWD) {
-            c->transfer = transfer_new(&e->transfers, &c->stream, c);
-        }
-    }
-    return c->transfer;
+    c->owes_drained = false;
+    env_uv_emit(e, &(struct env_event){.type = ENV_DRAINED, .conn = c->id});
 }
 
 void sock_begin_transfers(struct env_uv *e)
 {
-    for (struct transfer *t; (t = LIST_FIRST(&e->transfers.due));) {
+    for (struct transfer *t; (t = TAILQ_FIRST(&e->transfers.due));) {
         struct conn *c = t->owner;
-        t->reads &= delivers(c);
-        if (t->reads && c->stream.tls && c->last_read >= LENT_BYTES) {
-            buf_grow(&t->buffers.plain, ROUND_BYTES + STREAM_READ_MAX);
-            t->room = (struct buf){.p = t->buffers.plain.p, .cap = ROUND_BYTES + STREAM_READ_MAX};
-        } else if (t->reads) {
-            t->room = room_for_read(c, &t->buffers.plain);
+        size_t expected = 0;
+        t->read_max = 0;
+        if (delivers(c) && (c->is_readable || c->has_hung_up)) {
+            bool is_bulk = c->stream.tls && c->last_read >= BULK_BYTES;
+            t->read_max = is_bulk ? ROUND_BYTES + STREAM_READ_MAX : read_max(c);
+            t->room = c->room.cap ? c->room.p : NULL;
+            expected = t->room ? t->read_max : c->offers ? 0 : c->last_read;
+            expected = c->stream.tls && expected > STREAM_READ_MAX ? STREAM_READ_MAX : expected;
+            c->is_readable = false;
         }
-        transfer_begin(&e->transfers, t, &e->env);
+        t->flushes |= c->stream.unsent && t->waiting.n; // steady sends must not keep it from that
+        transfer_begin(&e->transfers, t, expected, &e->env);
     }
-    transfers_trim(&e->transfers, true);
+    transfers_spawn(&e->transfers, &e->env);
 }
 
 static void cut(struct env_uv *e, struct conn *c)
@@ -333,29 +353,36 @@ static void end_transfer(struct env_uv *e, struct conn *c)
     }
 }
 
-void sock_on_transfer(struct env_uv *e, struct transfer *t)
+static void on_transfer(struct env_uv *e, struct transfer_job *j, struct transfer *t)
 {
     struct conn *c = t->owner;
-    transfer_on_done(&e->transfers, t);
+    struct slice data = transfer_on_done(&e->transfers, j, t);
     if (c->closes) {
         end_transfer(e, c);
         return;
     }
-    struct stream_received r = t->reads ? t->received : (struct stream_received){0};
-    bool is_drained = t->owes_drained && !t->unsent && !c->stream.send_failed;
-    uint8_t *bytes = t->room.p;
-    t->reads = t->flushes = false;
+    struct stream_received r = t->received;
+    bool is_drained = c->owes_drained && !t->unsent && !c->stream.send_failed;
     if (!t->waiting.n) {
         take_back(e, c);
     }
     if (is_drained) {
-        env_uv_emit(e, &(struct env_event){.type = ENV_DRAINED, .conn = c->id});
+        report_drained(e, c);
     }
     if (is_open(c) && (r.any || r.ended || r.failed)) {
-        on_received(e, c, &r, bytes);
+        on_received(e, c, &r, data);
+        e->reads_on |= r.more && delivers(c) && !c->stream.tls && !c->owes_drained;
     } else if (c->state == CONN_OPEN) {
         update(e, c);
     }
+}
+
+void sock_on_transfers(struct env_uv *e, struct transfer_job *j)
+{
+    for (size_t i = 0; i < j->n; i++) {
+        on_transfer(e, j, j->v[i]);
+    }
+    transfer_job_end(&e->transfers, j);
 }
 
 struct stream *sock_to_read(struct env_uv *e, uint32_t id)
@@ -379,22 +406,23 @@ static void on_readable(struct env_uv *e, struct conn *c)
     if (c->state == CONN_OPEN && readers_take(e, c->id)) {
         return;
     }
+    // After a stall, a timeout must not overtake the short message that has arrived in time.
+    bool precedes_timers = e->timers_due && !c->room.cap && c->last_read < BEFORE_OFFER;
+    if (!precedes_timers) {
+        lend(e, c);
+    }
     bool goes_on = true;
-    for (size_t bytes = 0; goes_on; bytes += c->last_read) {
-        if (lend(e, c, c->stream.tls ? c->last_read : c->room.cap / PLAIN_READ_DIVISOR)) {
-            c->transfer->reads = true;
-            return;
-        }
-        bool full, is_bulk = c->room.cap || (c->stream.tls && e->pool);
-        goes_on = receive(e, c, &full) && full && delivers(c) &&
+    for (size_t bytes = 0; goes_on && !c->transfer; bytes += c->last_read) {
+        bool is_bulk = c->room.cap || (c->stream.tls && e->pool);
+        goes_on = receive(e, c) && c->is_readable && delivers(c) &&
                   (c->room.cap || (is_bulk && bytes + c->last_read < ROUND_BYTES));
     }
 }
 
 static void on_writable(struct env_uv *e, struct conn *c)
 {
-    if (lend(e, c, stream_unsent(&c->stream))) {
-        c->transfer->flushes = c->transfer->owes_drained = true;
+    if (lend(e, c)) {
+        c->transfer->flushes = true;
         return;
     }
     stream_flush(&c->stream);
@@ -405,7 +433,7 @@ static void on_writable(struct env_uv *e, struct conn *c)
     }
     update(e, c);
     if (drained) {
-        env_uv_emit(e, &(struct env_event){.type = ENV_DRAINED, .conn = c->id});
+        report_drained(e, c);
     }
 }
 
@@ -413,11 +441,10 @@ static void on_writable(struct env_uv *e, struct conn *c)
 // sends closeSession and closes with unread data ends a connection like this.
 static void on_broken(struct env_uv *e, struct conn *c)
 {
-    bool full;
     c->closed = stream_error(&c->stream);
     do {
         take_back(e, c);
-    } while (delivers(c) && receive(e, c, &full));
+    } while (delivers(c) && receive(e, c));
     if (c->state != CONN_GONE) {
         drop(e, c, c->closed);
     }
@@ -426,8 +453,11 @@ static void on_broken(struct env_uv *e, struct conn *c)
 static void on_ready(struct env_uv *e, struct polled *p, uint32_t events)
 {
     struct conn *c = (struct conn *)p;
+    c->is_readable |= (events & EPOLLIN) != 0;
+    c->has_hung_up |= (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
     if (c->transfer && c->transfer->runs) {
-        if (e->has_slept) { // otherwise this event would keep the loop from sleeping
+        // Otherwise this event would keep the poller from sleeping.
+        if (e->has_slept && !(p->events & EPOLLET)) {
             poller_watch(&e->poller, p, 0);
         }
         return;
@@ -451,21 +481,46 @@ size_t sock_send(struct env *env, uint32_t id, struct buf *b)
     return sock_send_file(env, id, b, -1, 0, 0);
 }
 
+// The result of a send. Most sends are small and fit into the socket, and an ENV_DRAINED for each of
+// them would cost another turn.
+static size_t report_unsent(struct conn *c)
+{
+    size_t n = c->transfer ? c->transfer->unsent : stream_unsent(&c->stream);
+    c->owes_drained = n && (c->owes_drained || !c->transfer || n > COUNTED_AS_SENT);
+    return c->owes_drained ? n : 0;
+}
+
 size_t sock_send_file(struct env *env, uint32_t id, struct buf *b, int fd, uint64_t at, size_t n)
 {
     struct env_uv *e = env_uv_of(env);
     struct conn *c = find(e, id);
+    struct file_part file = {fd, at, n};
     if (!is_open(c)) { // what was sent before may still need its files
         buf_clear(b);
-        return c->transfer ? c->transfer->unsent : stream_unsent(&c->stream);
+    } else if (lend(e, c)) {
+        transfer_send(c->transfer, b, file);
+        c->owes_drained |= n > 0;
+    } else {
+        stream_send(&c->stream, &e->buffers, b, file);
+        update(e, c);
     }
-    struct file_part file = {fd, at, n};
-    if (lend(e, c, b->n + n)) {
-        return transfer_send(c->transfer, b, file);
+    return report_unsent(c);
+}
+
+size_t sock_send_loan(struct env *env, uint32_t id, struct env_loan *loan)
+{
+    struct env_uv *e = env_uv_of(env);
+    struct conn *c = find(e, id);
+    if (is_open(c) && lend(e, c)) {
+        transfer_send_loan(c->transfer, loan);
+        return report_unsent(c);
     }
-    stream_send(&c->stream, &e->buffers, b, file);
-    update(e, c);
-    return stream_unsent(&c->stream);
+    if (is_open(c)) {
+        stream_send_pieces(&c->stream, &e->buffers, loan->pieces, loan->pieces_n);
+        update(e, c);
+    }
+    loan->give_back(loan);
+    return report_unsent(c);
 }
 
 int sock_plain_fd(struct env_uv *e, uint32_t id)
@@ -570,7 +625,7 @@ uint32_t sock_adopt(struct env_uv *e, struct stream s)
     }
     struct conn *c = mem_alloc(sizeof(*c));
     *c = (struct conn){.poll = {.fd = s.fd, .on_ready = on_ready}, .stream = s};
-    if (!poller_watch(&e->poller, &c->poll, EPOLLIN)) {
+    if (!poller_watch(&e->poller, &c->poll, events_of(e, c))) {
         stream_fini(&c->stream);
         mem_free(c);
         return 0;
@@ -592,6 +647,7 @@ void sock_init(struct env_uv *e)
     uv_timer_init(&e->loop, &e->reaper);
     e->reaper.data = e;
     TAILQ_INIT(&e->gone);
+    transfers_init(&e->transfers);
     buf_grow(&e->buffers.plain, STREAM_READ_MAX);
 }
 
@@ -608,7 +664,7 @@ void sock_fini(struct env_uv *e)
 
 void sock_free(struct env_uv *e)
 {
-    transfers_trim(&e->transfers, false);
+    transfers_fini(&e->transfers);
     mem_free(e->conns);
     mem_free(e->free_ids);
     stream_buffers_fini(&e->buffers);

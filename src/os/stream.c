@@ -11,6 +11,7 @@ enum {
     FILE_CHUNK = 256 * 1024, // of a file that is encrypted
     COPIED_MAX = 16 * 1024,
     GROWN_MAX = 128 * 1024, // of a piece that collects the bytes of several calls
+    CALL_PIECES = 256,
     SEALED_KEPT = 1024 * 1024
 };
 
@@ -25,7 +26,8 @@ struct piece {
 // What a full socket did not accept, in order.
 struct unsent {
     TAILQ_HEAD(pieces, piece) pieces;
-    size_t n; // bytes of all pieces that are not sent
+    size_t n;      // bytes of all pieces that are not sent
+    bool has_file; // or had one
 };
 
 static bool again(int e)
@@ -123,6 +125,7 @@ static void keep_unsent(struct stream *s, struct buf *b, size_t sent, const stru
     }
     struct unsent *u = s->unsent;
     u->n += b->n - sent + f->n;
+    u->has_file |= f->n > 0;
     struct piece *last = TAILQ_LAST(&u->pieces, pieces);
     // A piece is freed only when all of it is sent, and growing leaves up to half of it unused.
     if (last && last != TAILQ_FIRST(&u->pieces) && last->file.n == 0 && b->n <= COPIED_MAX &&
@@ -168,6 +171,11 @@ void stream_flush(struct stream *s)
 size_t stream_unsent(const struct stream *s)
 {
     return s->unsent ? s->unsent->n : 0;
+}
+
+bool stream_flushes_file(const struct stream *s)
+{
+    return s->unsent && s->unsent->has_file;
 }
 
 static void send_piece(struct stream *s, struct buf *b, struct file_part f)
@@ -243,6 +251,56 @@ void stream_send(struct stream *s, struct stream_buffers *m, struct buf *b, stru
     buf_clear(b);
 }
 
+// Returns how many bytes the socket has accepted.
+static size_t put_pieces(struct stream *s, const struct slice *v, size_t n)
+{
+    size_t sent = 0, offered = 0;
+    for (size_t i = 0; i < n && sent == offered;) {
+        struct iovec pieces[CALL_PIECES];
+        struct msghdr message = {.msg_iov = pieces};
+        for (; i < n && message.msg_iovlen < CALL_PIECES; offered += v[i++].n) {
+            pieces[message.msg_iovlen++] = (struct iovec){(void *)(uintptr_t)v[i].p, v[i].n};
+        }
+        ssize_t got = sendmsg(s->fd, &message, MSG_NOSIGNAL);
+        if (got < 0 && !again(errno)) {
+            fail(s, err_of(errno));
+        }
+        sent += got < 0 ? 0 : (size_t)got;
+    }
+    return sent;
+}
+
+static void send_gathered(struct stream *s, struct stream_buffers *m)
+{
+    if (s->tls) {
+        encrypt(s, m, buf_slice(&m->gathered));
+    } else {
+        keep_unsent(s, &m->gathered, 0, &(struct file_part){0});
+    }
+    buf_clear(&m->gathered);
+}
+
+void stream_send_pieces(struct stream *s, struct stream_buffers *m, const struct slice *v, size_t n)
+{
+    size_t sent = s->tls || s->unsent || s->send_failed ? 0 : put_pieces(s, v, n);
+    for (size_t i = 0; i < n; i++) {
+        struct slice rest = slice_skip(v[i], sent < v[i].n ? sent : v[i].n);
+        sent -= v[i].n - rest.n;
+        while (rest.n && !s->send_failed) {
+            size_t room = GROWN_MAX - m->gathered.n, taken = rest.n < room ? rest.n : room;
+            buf_grow(&m->gathered, room);
+            buf_put(&m->gathered, rest.p, taken);
+            rest = slice_skip(rest, taken);
+            if (taken == room) {
+                send_gathered(s, m);
+            }
+        }
+    }
+    if (m->gathered.n) {
+        send_gathered(s, m);
+    }
+}
+
 // ---- receiving
 
 static struct stream_received receive(const struct stream *s, uint8_t *to, size_t room)
@@ -251,7 +309,8 @@ static struct stream_received receive(const struct stream *s, uint8_t *to, size_
     if (n < 0) {
         return (struct stream_received){.failed = again(errno) ? ERR_OK : err_of(errno)};
     }
-    return (struct stream_received){.n = (size_t)n, .any = n > 0, .ended = n == 0};
+    return (struct stream_received){
+        .n = (size_t)n, .any = n > 0, .more = (size_t)n == room, .ended = n == 0};
 }
 
 struct stream_received stream_receive(struct stream *s, struct stream_buffers *m, uint8_t *to,
@@ -262,14 +321,12 @@ struct stream_received stream_receive(struct stream *s, struct stream_buffers *m
     }
     buf_grow(&m->sealed_in, LIMIT_READ_CHUNK);
     struct stream_received r = receive(s, m->sealed_in.p, LIMIT_READ_CHUNK);
-    size_t sealed = r.n;
     if (r.any) {
         struct tls_io io = sealed_room(m, TLS_RECORD_MAX);
         io.in = m->sealed_in.p;
         io.in_n = r.n;
         enum tls_result result = tls_read(s->tls, &io, to, room, &r.n);
         send_sealed(s, m, &io); // OpenSSL may have an answer of its own
-        r.more = sealed == LIMIT_READ_CHUNK;
         r.ended = result == TLS_ENDED;
         r.failed = result == TLS_FAILED ? ERR_MALFORMED : ERR_OK;
     }
@@ -306,6 +363,7 @@ void stream_fini(struct stream *s)
 void stream_buffers_fini(struct stream_buffers *m)
 {
     buf_fini(&m->plain);
+    buf_fini(&m->gathered);
     buf_fini(&m->sealed_in);
     buf_fini(&m->sealed_out);
 }

@@ -35,12 +35,13 @@ struct stream {
 struct stream_buffers {
     struct buf plain; // for the caller of stream_receive()
     struct buf sealed_in, sealed_out;
+    struct buf gathered; // plaintext on its way out
 };
 
 struct stream_received {
     size_t n;        // bytes of plaintext
     bool any;        // the socket had bytes. With TLS they may be less than a record
-    bool more;       // with TLS: the socket may have further bytes
+    bool more;       // the socket may have further bytes
     bool ended;      // the peer sends nothing more
     enum err failed; // ERR_MALFORMED: tls_why() has the reason
 };
@@ -50,8 +51,12 @@ struct stream_received stream_receive(struct stream *s, struct stream_buffers *m
                                       size_t room);
 // Sends the bytes of *b, which is empty afterwards, and then the part of the file.
 void stream_send(struct stream *s, struct stream_buffers *m, struct buf *b, struct file_part f);
+// The same for pieces of memory. What the socket does not accept is copied.
+void stream_send_pieces(struct stream *s, struct stream_buffers *m, const struct slice *v,
+                        size_t n);
 void stream_flush(struct stream *s); // continues with the unsent bytes
 size_t stream_unsent(const struct stream *s);
+bool stream_flushes_file(const struct stream *s); // so stream_flush() may wait for the disk
 // Sends the last message of TLS. From then on, what is received is not decrypted.
 void stream_end_tls(struct stream *s, struct stream_buffers *m);
 enum err stream_error(const struct stream *s); // why the socket is broken

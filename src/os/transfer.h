@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct transfer: the sends or a read of one connection as a job of the pool, so that copying
-// and encryption use all cores. The stream belongs to the transfer from transfer_new() until
-// transfer_end().
+// struct transfer: the sends and a read of one connection, outside of the loop. So system calls,
+// copying and encryption use all cores. The stream belongs to the transfer from transfer_new() until
+// transfer_end(). Small transfers share a job of the pool.
 #pragma once
 
 #include <pthread.h>
@@ -10,53 +10,72 @@
 #include "env.h"
 #include "os/stream.h"
 
+enum { TRANSFER_JOB_MAX = 16 };
+
 struct transfer_sends {
     struct transfer_send {
         struct buf bytes;
         struct file_part file;
+        struct env_loan *loan; // instead of both, or NULL
     } *v;
     size_t n, cap;
+    size_t bytes;
+    bool has_file;
 };
 
 struct transfer {
-    struct env_job job; // first
-
     // Only for the loop.
     void *owner;
-    bool runs; // the job is spawned, and has not come back
-    bool owes_drained;
+    bool runs;                     // it is in a job that has not come back
     size_t unsent;                 // of the stream and all sends, as far as the loop knows
     struct transfer_sends waiting; // for the next job
-    LIST_ENTRY(transfer) link;     // in `due` unless it runs, or in `spare`
+    struct buf spare;              // for the next small send
+    TAILQ_ENTRY(transfer) link;    // in `due` unless it runs, or in `spare`
 
     // The job's while it runs.
-    pthread_mutex_t mutex; // held during a read, which never waits
+    pthread_mutex_t mutex; // held during a read into `room`, which never waits
     bool stops_reading;
     struct stream *stream;
     struct transfer_sends sending;
-    bool flushes; // continues with the unsent bytes of the stream
-    bool reads;
-    struct buf room; // for the read: p, and cap bytes
+    bool flushes;    // continues with the unsent bytes of the stream
+    size_t read_max; // 0: it does not read
+    uint8_t *room;   // for the read; NULL: the job's buffer, from `read_at` on
+    size_t read_at;
     struct stream_received received;
+};
+
+struct transfer_job {
+    struct env_job job; // first
+    struct transfer *v[TRANSFER_JOB_MAX];
+    size_t n;
     struct stream_buffers buffers;
     struct buf file_bytes;
+    SLIST_ENTRY(transfer_job) link;
 };
 
 struct transfers {
-    LIST_HEAD(, transfer) due; // their jobs begin after this turn
-    LIST_HEAD(, transfer) spare;
-    size_t spare_n, running;
+    TAILQ_HEAD(, transfer) due, spare; // the due ones begin after this turn
+    struct transfer_job *open;         // it takes further small transfers
+    SLIST_HEAD(, transfer_job) spare_jobs;
+    size_t spare_n, spare_jobs_n;
+    size_t running; // jobs
 };
 
+void transfers_init(struct transfers *all);
+void transfers_fini(struct transfers *all);
+
 struct transfer *transfer_new(struct transfers *all, struct stream *s, void *owner); // it is due
-// Takes the bytes of *b. Returns how many bytes are not sent yet.
-size_t transfer_send(struct transfer *t, struct buf *b, struct file_part f);
-// Spawns the job. If t->reads is set and there is nothing to send, it reads into t->room.
-void transfer_begin(struct transfers *all, struct transfer *t, struct env *env);
-bool transfer_is_job(const struct env_job *job);
-void transfer_on_done(struct transfers *all, struct transfer *t); // it is due again
+void transfer_send(struct transfer *t, struct buf *b, struct file_part f); // takes the bytes of *b
+void transfer_send_loan(struct transfer *t, struct env_loan *loan);
+// Puts a due transfer into a job. `expected`: the bytes that its read will probably bring.
+void transfer_begin(struct transfers *all, struct transfer *t, size_t expected, struct env *env);
+void transfers_spawn(struct transfers *all, struct env *env); // after the last one of a round
 // Afterwards the job does not touch t->room. What it has read there means nothing.
 void transfer_stop_reading(struct transfer *t);
 void transfer_end(struct transfers *all, struct transfer *t); // while it is due; drops its sends
-// Frees transfers that have ended. Until then, what they have read stays in their buffers.
-void transfers_trim(struct transfers *all, bool keeps_some);
+
+bool transfer_is_job(const struct env_job *job);
+// For each transfer of a job that has come back. It is due again. Returns what it has read, which
+// is valid until transfer_job_end().
+struct slice transfer_on_done(struct transfers *all, struct transfer_job *j, struct transfer *t);
+void transfer_job_end(struct transfers *all, struct transfer_job *j);

@@ -116,6 +116,18 @@ static size_t send_bytes(struct env *e, uint32_t conn, struct buf *b)
     return c->unsent;
 }
 
+static size_t send_loan(struct env *e, uint32_t conn, struct env_loan *loan)
+{
+    struct buf b = {0};
+    for (size_t i = 0; i < loan->pieces_n; i++) {
+        buf_put_slice(&b, loan->pieces[i]);
+    }
+    loan->give_back(loan);
+    size_t unsent = e->ops->send(e, conn, &b);
+    buf_fini(&b);
+    return unsent;
+}
+
 static size_t send_file(struct env *e, uint32_t conn, struct buf *b, int fd, uint64_t at, size_t n)
 {
     struct fake_conn *c = &of(e)->conns[conn];
@@ -217,6 +229,7 @@ void fake_net_init(struct fake_net *n, struct env_ops *ops)
     ops->resolve = resolve;
     ops->look_up = look_up;
     ops->send = send_bytes;
+    ops->send_loan = send_loan;
     ops->send_file = send_file;
     ops->offer = offer;
     ops->close = close_conn;

@@ -27,6 +27,7 @@ static struct world {
     int ticks;
     pthread_t turned_on; // the thread of the last turn
     _Atomic size_t running, most, on_other_thread;
+    _Atomic bool has_ticked;
     sem_t gate;
     pthread_barrier_t barrier;
 } w;
@@ -50,7 +51,9 @@ static void step(void *ctx, const struct env_event *ev)
         }
     } else if (ev->type == ENV_TIMER) {
         w.ticks++;
-        w.on_tick();
+        if (w.on_tick) {
+            w.on_tick();
+        }
     }
 }
 
@@ -237,6 +240,41 @@ static void jobs_of_sockets_go_on_when_all_short_ones_hang(void **state)
     assert_int_equal(w.done, JOBS / 2 + 1);
 }
 
+// ---- rounds beside the poller
+
+static void wait_for_tick(struct env_job *job)
+{
+    (void)job;
+    while (!w.has_ticked) {
+    }
+}
+
+static void tick_once(void)
+{
+    w.on_tick = NULL;
+    w.has_ticked = true;
+}
+
+static void tick_again(void)
+{
+    w.on_tick = w.done == 1 ? open_gate : NULL;
+}
+
+// The thread of the job runs the round that sets the timer, while another one polls without end.
+static void a_new_timer_ends_the_sleep_of_the_poller(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 20; i++) {
+        begin(2);
+        spawn(ENV_WORK_WAIT, 1, 0, hang);
+        spawn(ENV_WORK_WAIT, 1, 0, wait_for_tick);
+        w.on_tick = tick_once;
+        w.on_done = tick_again;
+        run();
+        assert_true(w.ticks >= 2);
+    }
+}
+
 // ---- side by side
 
 static void meet(struct env_job *job)
@@ -289,6 +327,7 @@ int main(void)
         cmocka_unit_test(only_two_large_jobs_run_at_a_time),
         cmocka_unit_test(a_short_job_behind_one_that_hangs_needs_no_event),
         cmocka_unit_test(jobs_of_sockets_go_on_when_all_short_ones_hang),
+        cmocka_unit_test(a_new_timer_ends_the_sleep_of_the_poller),
         cmocka_unit_test(jobs_of_each_kind_run_side_by_side),
         cmocka_unit_test(threads_that_were_woken_on_another_core_may_use_all_cores),
     };
