@@ -102,6 +102,8 @@ enum {
     KLIMIT_RESPONSES_BYTES = 256 << 20,
     // How long a connection may hold much of one of these two while it is short.
     KLIMIT_HOLD_MS = 10000,
+    // Of the newest batches, for followers and consumers. Older ones are read from their files.
+    KLIMIT_TAIL_BYTES = 64 << 20,
     // Requests that wait for the leader of the controllers. Each may need a connection to it.
     KLIMIT_QUORUM_REQUESTS = 32,
     // How long each of them waits. That outlasts an election, and a stop may have to wait so long.

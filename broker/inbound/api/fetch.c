@@ -15,8 +15,7 @@ static void respond(struct kfetch *f, const struct fetch_response *response)
 {
     struct krequest *r = f->owner;
     r->waited_ns = f->waited_ns;
-    r->files = f->files;
-    r->files_n = f->files_n;
+    r->records = f->records;
     struct fetch_response out = *response;
     kredirect_consumer(r->handlers, r, &out);
     krequest_respond(r, &out);

@@ -17,8 +17,7 @@ static void respond_to_fetch(struct kshare_fetch *f, struct share_fetch_response
 {
     struct krequest *r = f->owner;
     r->waited_ns = f->waited_ns;
-    r->files = f->files;
-    r->files_n = f->files_n;
+    r->records = (struct krecords){.ranges = f->files, .ranges_n = f->files_n};
     kredirect_sharer(r->handlers, r, out);
     krequest_respond(r, out);
 }

@@ -8,10 +8,7 @@
 #include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/inbound/net/net.h"
-#include "broker/inbound/net/split.h"
-#include "broker/storage/store/store.h"
-
-enum { GATHER_MAX = 64 * 1024 }; // Shorter responses are sent together.
+#include "broker/inbound/net/send.h"
 
 struct kconn *kconn_at(struct knet *net, uint32_t id)
 {
@@ -127,18 +124,6 @@ void kconn_close(struct kconn *c)
     }
 }
 
-// The files of responses stay open until env has sent everything.
-static void set_unsent(struct kconn *c, size_t unsent)
-{
-    c->unsent = unsent;
-    if (unsent == 0) {
-        kmemory_on_sent(c, 0);
-    }
-    while (unsent == 0 && c->files_n) {
-        kreads_close(&c->net->store->reads, &c->files[--c->files_n]);
-    }
-}
-
 static void free_conn(struct kconn *c)
 {
     drop_requests(c, false);
@@ -164,7 +149,7 @@ void kconn_on_closed(struct knet *net, uint32_t id)
     if (c->on_close) {
         c->on_close(net->handlers, c);
     }
-    set_unsent(c, 0);
+    ksend_on_drained(c);
     if (c->next) {
         mark_due(c);
     } else {
@@ -199,59 +184,9 @@ static bool may_begin(const struct kconn *c, const struct krequest *r)
            (r->head.key == KAPI_produce && before->head.key == KAPI_produce && !before->holds_next);
 }
 
-static void send_out(struct kconn *c, struct buf *out)
-{
-    size_t n = out->n;
-    if (n && !c->closing) {
-        set_unsent(c, c->net->env->ops->send(c->net->env, c->id, out));
-        kmemory_on_sent(c, n);
-    }
-}
-
 bool kconn_sends_files(const struct kconn *c)
 {
     return !c->net->set->listeners[c->listener].tls.is_on;
-}
-
-static void put_files(struct kconn *c, struct krequest *r)
-{
-    size_t from = 0;
-    mem_grow((void **)&c->files, &c->files_cap, c->files_n + (size_t)r->files_n, sizeof(*c->files));
-    for (int32_t i = 0; i < r->files_n; i++) {
-        const struct plog_range range = r->files[i];
-        buf_put(&c->out, r->out.p + from, r->gaps[i] - from);
-        from = r->gaps[i];
-        c->files[c->files_n++] = range;
-        size_t in_memory = c->out.n + (kconn_sends_files(c) ? 0 : range.n);
-        set_unsent(c, c->net->env->ops->send_file(c->net->env, c->id, &c->out, range.fd, range.at,
-                                                  range.n));
-        kmemory_on_sent(c, in_memory);
-    }
-    buf_put(&c->out, r->out.p + from, r->out.n - from);
-    r->files_n = 0;
-}
-
-static void put_out(struct kconn *c, struct buf *out)
-{
-    if (out->n < GATHER_MAX) {
-        buf_put(&c->out, out->p, out->n);
-        return;
-    }
-    send_out(c, &c->out);
-    send_out(c, out);
-}
-
-static void put_response(struct kconn *c, struct krequest *r)
-{
-    if (r->files_n) {
-        put_files(c, r);
-    } else if (r->split) {
-        buf_put(&c->out, r->out.p, r->split->at);
-        put_out(c, &r->split->elements);
-        buf_put(&c->out, r->out.p + r->split->at, r->out.n - r->split->at);
-    } else {
-        put_out(c, &r->out);
-    }
 }
 
 // Sends the complete responses at the head of the queue.
@@ -260,13 +195,7 @@ static void flush(struct kconn *c)
     struct krequest *r;
     while ((r = TAILQ_FIRST(&c->queue)) && r->state == KREQUEST_DONE) {
         dequeue(c, r);
-        if (!c->closing) {
-            put_response(c, r);
-        }
-        krequest_free(&r);
-        if (c->out.n >= GATHER_MAX) {
-            send_out(c, &c->out);
-        }
+        ksend_response(c, r);
     }
 }
 
@@ -280,7 +209,7 @@ void kconn_refuse(struct kconn *c, const char *fmt, ...)
     if (!c->closing) {
         log_some(&c->net->env->log, LOG_WARN, LOG_MANY, hash_bytes(0, slice_str(c->ip)),
                  "closed the connection of %s: %s", c->ip, why);
-        send_out(c, &c->out);
+        ksend_gathered(c);
         kconn_close(c);
     }
 }
@@ -288,7 +217,7 @@ void kconn_refuse(struct kconn *c, const char *fmt, ...)
 bool kconn_release(struct kconn *c)
 {
     flush(c);
-    send_out(c, &c->out);
+    ksend_gathered(c);
     if (c->queued || c->in.head_n) {
         kconn_refuse(c, "it sends more before it has its response");
         return false;
@@ -317,7 +246,7 @@ void kconn_on_waited(struct kconn *c)
 void kconn_on_drained(struct knet *net, uint32_t id)
 {
     struct kconn *c = kconn_at(net, id);
-    set_unsent(c, 0);
+    ksend_on_drained(c);
     mark_due(c);
 }
 
@@ -359,12 +288,12 @@ struct mono kconn_run(struct kconn *c, struct mono now)
             now = serve(c, now);
             flush(c);
         } else {
-            send_out(c, &c->out); // the responses to the earlier requests
+            ksend_gathered(c); // the responses to the earlier requests
             kconn_close(c);
             c->next = NULL;
         }
     }
-    send_out(c, &c->out);
+    ksend_gathered(c);
     if (c->login.state == KLOGIN_FAILED && !c->begun && !c->login.checking) {
         kconn_close(c); // The response with the error has been sent.
     }

@@ -109,7 +109,7 @@ size_t kenvelope_wrap(struct krequest *r, size_t n)
     memmove(r->out.p + LENGTH + shift, r->out.p + LENGTH, inside);
     memcpy(r->out.p + LENGTH, head.p, shift);
     buf_fini(&head);
-    for (int32_t i = 0; i < r->files_n; i++) {
+    for (int32_t i = 0; i < r->records.ranges_n; i++) {
         r->gaps[i] += shift;
     }
     if (r->split) {

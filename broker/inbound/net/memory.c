@@ -26,10 +26,11 @@ void kmemory_hold(struct krequest *r, size_t bytes)
     r->net->loop->budget.requests += bytes;
 }
 
-void kmemory_release(const struct krequest *r)
+void kmemory_release(struct krequest *r)
 {
     r->net->loop->budget.requests -= r->held;
     r->net->loop->budget.responses -= r->response_held;
+    r->held = r->response_held = 0;
 }
 
 // ---- responses
@@ -46,10 +47,13 @@ void kmemory_admit_response(const struct krequest *r, size_t bytes)
 
 void kmemory_hold_response(struct krequest *r)
 {
-    r->response_held = r->out.n;
-    for (int32_t i = 0; i < r->files_n && !kconn_sends_files(r->conn); i++) {
-        r->response_held += r->files[i].n;
+    size_t in_memory = r->out.n, in_files = 0;
+    for (int32_t i = 0; i < r->records.ranges_n; i++) {
+        const struct plog_range *range = &r->records.ranges[i];
+        *(range->file ? &in_files : &in_memory) += range->n;
     }
+    kmemory_admit_response(r, in_memory);
+    r->response_held = in_memory + (kconn_sends_files(r->conn) ? 0 : in_files);
     r->net->loop->budget.responses += r->response_held;
 }
 

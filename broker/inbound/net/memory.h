@@ -23,7 +23,7 @@ void kmemory_init(struct knet *net);
 
 // Counts more bytes for a queued request, until kmemory_release().
 void kmemory_hold(struct krequest *r, size_t bytes);
-void kmemory_release(const struct krequest *r);
+void kmemory_release(struct krequest *r);
 
 // Closes the connection of the request if there is no room for a response of this size.
 void kmemory_admit_response(const struct krequest *r, size_t bytes);

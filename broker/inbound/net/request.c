@@ -56,9 +56,7 @@ struct krequest *krequest_new(struct kconn *c, struct buf *frame)
 void krequest_free(struct krequest **rp)
 {
     struct krequest *r = *rp;
-    for (int32_t i = 0; i < r->files_n; i++) {
-        kreads_close(&r->net->store->reads, &r->files[i]);
-    }
+    krecords_fini(r->net->store, &r->records);
     kreceiver_recycle(&r->net->receiver, &r->frame);
     kmemory_release(r);
     ksplit_free(r);
@@ -173,7 +171,8 @@ static bool encode(struct krequest *r, const void *response)
     bool has_records = r->head.key == KAPI_fetch || r->head.key == KAPI_share_fetch;
     size_t max = has_records ? INT32_MAX : KLIMIT_RESPONSE_BYTES;
     int16_t version = r->is_unsupported ? 0 : r->head.version;
-    size_t *gaps = r->gaps = arena_alloc(&r->mem, ((size_t)r->files_n + 1) * sizeof(*gaps));
+    size_t *gaps = r->gaps =
+        arena_alloc(&r->mem, ((size_t)r->records.ranges_n + 1) * sizeof(*gaps));
     buf_put_i32(&r->out, 0);
     kapi_put_response_header(&r->out, r->api, version, r->head.correlation);
     if (!kmsg_encode_with_gaps(&r->out, kapi_response_form(r->api, version), response, max, gaps)) {
@@ -184,8 +183,8 @@ static bool encode(struct krequest *r, const void *response)
         r->split->at = gaps[0];
         n += r->split->elements.n;
     }
-    for (int32_t i = 0; i < r->files_n; i++) {
-        n += r->files[i].n;
+    for (int32_t i = 0; i < r->records.ranges_n; i++) {
+        n += r->records.ranges[i].n;
     }
     n = r->envelope ? kenvelope_wrap(r, n) : n;
     be32_put(r->out.p, (uint32_t)n);
@@ -208,7 +207,6 @@ static void respond(struct krequest *r, void *response)
         buf_clear(&r->out);
         encode(r, response);
     }
-    kmemory_admit_response(r, r->out.n);
     kmemory_hold_response(r);
 }
 

@@ -9,7 +9,7 @@
 #include <sys/queue.h>
 
 #include "base/mtime.h"
-#include "broker/storage/log/plog.h"
+#include "broker/storage/store/task.h"
 #include "broker/wire/api.h"
 
 struct kconn;
@@ -38,9 +38,9 @@ struct krequest {
     size_t held;                // the bytes that the budget counts for the request
     size_t response_held;       // the same for the response, until env has it
     struct ksplit *split;       // NULL if the request is served in one piece
-    struct plog_range *files;   // records of the response that are sent from their files
+    struct krecords records;    // of the response, which are not in `out`
     size_t *gaps;               // for each range, how many bytes of `out` precede it
-    int32_t files_n;
+    int32_t senders;            // send.c and the loans to env
     struct arena mem;
     void *msg;              // the request's struct of kmsg.h; NULL until it is decoded
     bool is_unsupported;    // ApiVersions in an unknown version; msg is NULL then
@@ -104,7 +104,7 @@ void krequest_serve(struct krequest *r);
 // Allocates n structs of a message in the memory of the request, with each field at its default.
 void *krequest_make(struct krequest *r, const struct kmsg_struct *type, int32_t n);
 // Encodes the response, a struct of kmsg.h, and completes the request, which this call may free. If
-// the response has records in files, r->files has a range for each field with a length and no
+// the response has gaps, r->records has a range for each field with a length and no
 // bytes, in their order. A response that exceeds a limit closes the connection.
 void krequest_respond(struct krequest *r, const void *response);
 // Completes a Produce request with acks=0, which has no response. `fail` closes the connection,

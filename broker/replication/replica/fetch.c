@@ -4,8 +4,8 @@
 //
 //   kfetch_begin   finds the session, which has a slot for each partition, and queues the fetch
 //   examine        finds the slots with readable records (fetch_slot.c)
-//   begin_read     begins one read (read.h). The store copies the records or finds their ranges
-//                  in the files (store/read.c)
+//   begin_read     begins one read (read.h). The store finds the records in its cache or in the
+//                  files (store/read.c)
 //   on_read        responds if there are min_bytes (fetch_response.c), and else calls begin_wait
 //   end_wait       queues the fetch for its last read, after enough appends or after max_wait_ms
 #include "broker/replication/replica/fetch.h"
@@ -134,8 +134,9 @@ static bool has_memory(const struct kfetch *f)
     const struct kstore_task *t = &f->task;
     bool copies_files = f->copies_files && !f->is_cancelled;
     size_t bytes = t->data.n;
-    for (int32_t i = 0; copies_files && i < t->work_n; i++) {
-        bytes += t->work[i].read.range.file ? t->work[i].read.n : 0;
+    for (int32_t i = 0; i < t->work_n; i++) {
+        const struct kwork *w = &t->work[i];
+        bytes += w->read.tail.entry || (copies_files && w->read.range.file) ? w->read.n : 0;
     }
     return f->session->replica_id >= 0 || bytes <= KBUDGET_SMALL ||
            !kbudget_responses_are_short(&f->rm->loop->budget);
@@ -182,7 +183,7 @@ static void reserve(struct kfetch *f)
     t->room = f->reserved < bytes ? f->reserved : t->room;
 }
 
-// Reads the first n slots that have records. The store calls on_read() when it has finished.
+// Reads the first n slots that have records. on_read() follows.
 static void begin_read(struct kfetch *f, int32_t n)
 {
     struct kstore_task *t = &f->task;
@@ -193,7 +194,7 @@ static void begin_read(struct kfetch *f, int32_t n)
                               .done = on_read,
                               .room = f->room,
                               .committed = f->session->committed,
-                              .from_files = f->version >= KFETCH_VERSION_FORMAT_2};
+                              .in_place = f->version >= KFETCH_VERSION_FORMAT_2};
     for (struct kslot *x = TAILQ_FIRST(&f->session->dirty); x && t->work_n < n;
          x = TAILQ_NEXT(x, dirty_link)) {
         int32_t max = x->request.partition_max_bytes;
@@ -205,7 +206,9 @@ static void begin_read(struct kfetch *f, int32_t n)
     if (f->session->replica_id < 0) {
         reserve(f);
     }
-    kreplica_read_begin(f->rm, t);
+    if (!kreplica_read_begin(f->rm, t)) {
+        on_read(t);
+    }
 }
 
 // ---- examining

@@ -27,12 +27,11 @@ struct kfetch {
     bool is_partial;         // authorization has removed topics from the request
     bool copies_files;       // the connection cannot send from files, because of TLS
     bool (*may_read)(void *owner, struct slice topic);
-    // The response is valid during the call. It has a gap for each of `files`, which `done` takes.
+    // The response is valid during the call. It has gaps for `records`, which `done` takes.
     void (*done)(struct kfetch *f, const struct fetch_response *response);
     void *owner;
 
-    struct plog_range *files; // in `mem`
-    int32_t files_n;
+    struct krecords records;
     struct kreplicas *rm;
     struct ktimer timer;
     bool is_cancelled;

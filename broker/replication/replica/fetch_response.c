@@ -11,19 +11,19 @@
 // Returns the offset after the last whole batch.
 static int64_t end_of(struct slice records)
 {
-    int64_t end = INT64_MAX; // records that stay in a file are not parsed
+    int64_t end = INT64_MAX;
     struct kbatch batch;
-    while (records.p && !kbatch_next(&records, &batch)) {
+    while (!kbatch_next(&records, &batch)) {
         end = kbatch_last_offset(&batch) + 1;
     }
     return end;
 }
 
-// Lists the aborted transactions that may have records in what was read.
+// Lists the aborted transactions that may have records in what was read. That was copied.
 static void put_aborted(const struct kfetch *f, const struct kwork *w,
                         struct fetch_response_partition *to)
 {
-    int64_t end = end_of(to->records);
+    int64_t end = end_of(slice_of(f->task.data.p + w->read.at, w->read.n));
     to->aborted_transactions =
         kmsg_make(f->mem, &kmsg_fetch_response_aborted, (int32_t)w->read.aborted_n);
     for (size_t i = 0; i < w->read.aborted_n; i++) {
@@ -35,17 +35,32 @@ static void put_aborted(const struct kfetch *f, const struct kwork *w,
     }
 }
 
+static size_t count_pieces(const struct kstore_task *t)
+{
+    size_t n = (size_t)t->work_n;
+    for (int32_t i = 0; i < t->work_n; i++) {
+        for (struct ktail_span rest = t->work[i].read.tail; rest.n; n += rest.n > 0) {
+            ktail_take(&rest);
+        }
+    }
+    return n;
+}
+
 static void put_records(struct kfetch *f, const struct kslot *x,
                         struct fetch_response_partition *to)
 {
     struct kwork *w = x->found.read;
-    if (w->read.range.file) {
-        f->files[f->files_n++] = w->read.range;
-        w->read.range.file = NULL;
-        to->records = (struct slice){NULL, w->read.n};
-    } else {
-        to->records = slice_of(f->task.data.p + w->read.at, w->read.n);
+    struct krecords *all = &f->records;
+    if (!w->read.range.file && !w->read.tail.entry) {
+        all->pieces[all->pieces_n++] = slice_of(f->task.data.p + w->read.at, w->read.n);
     }
+    while (w->read.tail.n) {
+        all->pieces[all->pieces_n++] = ktail_take(&w->read.tail);
+    }
+    w->read.range.n = w->read.n;
+    all->ranges[all->ranges_n++] = w->read.range;
+    w->read.range.file = NULL;
+    to->records = (struct slice){NULL, w->read.n};
     if (w->read.aborted_n) {
         put_aborted(f, w, to);
     }
@@ -64,6 +79,7 @@ void kfetch_forget_records(struct kfetch *f)
     }
     f->task.work_n = 0;
     buf_fini(&f->task.data);
+    ktail_unpin(&f->task.pin);
 }
 
 // ---- partitions
@@ -151,12 +167,15 @@ void kfetch_respond(struct kfetch *f)
     struct kreplicas *rm = f->rm; // `done` may free the fetch
     struct ksession *s = f->session;
     struct fetch_response out = {.session_id = s->cache ? s->id : 0};
-    f->files = arena_alloc(f->mem, (size_t)f->task.work_n * sizeof(*f->files));
+    f->records = (struct krecords){
+        .ranges = arena_alloc(f->mem, (size_t)f->task.work_n * sizeof(struct plog_range)),
+        .pieces = arena_alloc(f->mem, count_pieces(&f->task) * sizeof(struct slice)),
+        .data = f->task.data,
+        .pin = f->task.pin};
     put_topics(f, &out);
-    struct buf data = f->task.data; // the response points into it, and into the session
+    f->task.pin = NULL;
     f->task.data = (struct buf){0};
     kfetch_forget_records(f);
-    f->done(f, &out);
-    buf_fini(&data);
+    f->done(f, &out); // the response points into the session
     ksession_end(rm, s);
 }

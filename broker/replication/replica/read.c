@@ -3,9 +3,8 @@
 
 #include "broker/replication/replica/manager.h"
 
-void kreplica_read_begin(struct kreplicas *rm, struct kstore_task *t)
+bool kreplica_read_begin(struct kreplicas *rm, struct kstore_task *t)
 {
-    t->op = KSTORE_READ;
     t->on_work = kreplica_on_search;
-    kstore_put(rm->store, t);
+    return kstore_read(rm->store, t);
 }

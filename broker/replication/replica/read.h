@@ -17,4 +17,5 @@ static inline struct kwork *kreplica_read_add(struct kstore_task *t, struct krep
     return w;
 }
 
-void kreplica_read_begin(struct kreplicas *rm, struct kstore_task *t);
+// False, only with `in_place`: the results are there at once, and `done` is not called.
+bool kreplica_read_begin(struct kreplicas *rm, struct kstore_task *t);

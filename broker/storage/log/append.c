@@ -346,6 +346,7 @@ int64_t plog_append_later(struct plog *log, struct plog_validator *v, uint8_t *b
     r->error = plog_validate(v, &log->conf, batch, n, now, &b, &remade, r);
     int64_t end = append_valid(log, &b, leader_epoch, continues, now, r);
     if (remade.p) {
+        r->is_remade = true;
         plog_append_end(log);
         buf_fini(&remade);
     }

@@ -168,6 +168,7 @@ struct plog_appended {
     int64_t base_offset, last_offset;
     int64_t append_time_ms; // -1: the timestamps are the producer's
     bool duplicate;         // stored before: offsets and time are the old ones, nothing is written
+    bool is_remade;         // the log has other bytes than the caller's
     const char *why;        // a static text about the error; NULL: there are no details
     // The records that caused the error, up to a limit. The caller frees the array.
     struct plog_record_error *blamed;

@@ -52,6 +52,7 @@ struct kqueue {
     // just have waited for a core.
     bool has_overrun;
     struct mono slow_until;
+    struct ktail tail;
 
     bool checks;         // a job of check.c has the works before `ordered`
     uint64_t cost_ratio; // of the last checks, to the size of their batches
@@ -98,6 +99,7 @@ struct klog_job {
     bool configures;
     bool journals, retracts;
     struct plog_validator *validator;
+    struct ktail_entry *cached; // gets a copy of the batches, or NULL
 
     bool follows;    // it appends records from another broker
     bool is_awaited; // it counts in kjournal.appends

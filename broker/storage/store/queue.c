@@ -256,6 +256,7 @@ static void on_job(struct kstore *s, struct kstore_job *job)
     kjournal_of(q)->appends -= j->is_awaited;
     q->durable_end = has_waited ? q->durable_end : q->state.end;
     q->state = j->state;
+    ktail_on_job(&s->tails, &q->tail, j->cached, q->openers ? -1 : j->state.end);
     if (job->job.overran) {
         s->overruns++;
         q->slow_until = q->has_overrun ? mono_add_ms(s->env->now, SLOW_MS) : q->slow_until;
@@ -325,7 +326,7 @@ static bool may_share_job(const struct kwork *first, const struct kwork *w)
 static enum env_work take_works(struct kqueue *q, struct klog_job *j)
 {
     struct kwork *first = next_ordered(q), *w = first;
-    size_t *weight = &j->job.job.weight;
+    size_t *weight = &j->job.job.weight, batches = 0, bytes = 0;
     STAILQ_INIT(&j->works);
     STAILQ_CONCAT(&j->works, &q->reads);
     for (; w && *weight < JOB_WEIGHT && (w == first || may_share_job(first, w));
@@ -333,12 +334,17 @@ static enum env_work take_works(struct kqueue *q, struct klog_job *j)
         STAILQ_REMOVE_HEAD(&q->ordered, link);
         STAILQ_INSERT_TAIL(&j->works, w, link);
         *weight += weight_of(w);
+        if (w->task->op == KSTORE_APPEND) {
+            batches++;
+            bytes += w->append.n;
+        }
     }
     j->configures = first && first->task->op == KSTORE_CONFIGURE;
     q->compacts = j->configures ? first->open.conf.cleanup_compact : q->compacts;
     bool waits = q->searches || (first && holds_log(first->task)) ||
                  q->store->env->now.ns < q->slow_until.ns;
     q->searches = false;
+    j->cached = waits ? NULL : ktail_reserve(&q->store->tails, &q->tail, batches, bytes);
     j->follows = first && first->task->op == KSTORE_FOLLOW;
     j->is_awaited = first && kstore_task_appends(first->task) && q->lap && !waits;
     kjournal_of(q)->appends += j->is_awaited;

@@ -9,6 +9,9 @@
 // Step 2 is one job for all partitions of the task, which does not have their logs. It is short if
 // they are in the page cache. Conversions to old formats need much memory, so they run on the read
 // lane, one at a time. If a search has to continue in the next segment, it returns to step 1.
+//
+// A partition whose batches are in the cache (tail.h) needs no search. If that is true of all, the
+// task needs no job at all.
 #include "base/mem.h"
 #include "broker/storage/batch/old_format.h"
 #include "broker/storage/store/store.h"
@@ -130,14 +133,13 @@ static void copy_range(struct kstore_task *t, struct kwork *w, const struct plog
     }
 }
 
-static void read_partition(struct kstore_task *t, struct kwork *w)
+static void read_file(struct kstore_task *t, struct kwork *w, size_t max)
 {
     struct plog_range r;
-    size_t max = smaller(w->read.max, t->room);
     w->error = plog_seek_end(&w->read.seek, max, !t->has_records, &r, &w->read.next);
     if (t->take_range && r.n) {
         w->error = t->take_range(t, w, &r) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
-    } else if (t->from_files && !r.empty && r.n >= FILE_MIN && !w->read.aborted_n) {
+    } else if (t->in_place && !r.empty && r.n >= FILE_MIN && !w->read.aborted_n) {
         // A response with aborted transactions needs the last offset, which only the batches have.
         if (plog_range_warm(&r)) {
             w->error = KERR_KAFKA_STORAGE_ERROR;
@@ -150,7 +152,18 @@ static void read_partition(struct kstore_task *t, struct kwork *w)
         copy_range(t, w, &r, max);
     }
     plog_range_free(&r);
-    w->read.found = w->read.next < 0;
+}
+
+static void read_partition(struct kstore_task *t, struct kwork *w)
+{
+    size_t max = smaller(w->read.max, t->room);
+    if (w->read.tail.entry) {
+        ktail_shorten(&w->read.tail, max, !t->has_records);
+        w->read.n = w->read.tail.n;
+    } else {
+        read_file(t, w, max);
+    }
+    w->read.found = w->read.tail.entry || w->read.next < 0;
     if (w->read.found) {
         t->has_records |= w->read.n > 0;
         t->room -= smaller(w->read.n, t->room);
@@ -186,6 +199,32 @@ static void run_lane(struct env_job *job)
 
 // ---- on the loop
 
+// Compaction may change the segments before the active one.
+static bool find_cached(struct kstore *s, struct kstore_task *t, struct kwork *w)
+{
+    struct kqueue *q = w->log->queue;
+    bool is_current = !q->state.failed && w->read.offset >= q->state.start &&
+                      w->read.offset >= q->state.active_base;
+    w->read.tail =
+        ktail_find(&s->tails, &q->tail, w->read.offset, is_current ? w->read.limit : -1, &t->pin);
+    return w->read.tail.entry;
+}
+
+bool kstore_read(struct kstore *s, struct kstore_task *t)
+{
+    int32_t cached = 0;
+    t->op = KSTORE_READ;
+    for (int32_t i = 0; t->in_place && i < t->work_n; i++) {
+        cached += find_cached(s, t, &t->work[i]);
+    }
+    if (cached == t->work_n) {
+        read_pending(t);
+        return false;
+    }
+    kstore_put(s, t);
+    return true;
+}
+
 static void on_read(struct kstore *s, struct kstore_task *t)
 {
     for (struct kwork *w = t->work; w < t->work + t->work_n; w++) {
@@ -215,11 +254,12 @@ void kreads_on_found(struct kstore *s, struct kstore_task *t)
         return;
     }
     bool is_cold = false;
+    size_t weight = 0;
     for (int32_t i = 0; i < t->work_n; i++) {
         is_cold |= is_pending(&t->work[i]) && t->work[i].read.cold;
+        weight += t->work[i].read.tail.entry ? 0 : READ_WEIGHT;
     }
-    t->job = (struct kstore_job){
-        .job = {.run = run_task, .weight = (size_t)t->work_n * READ_WEIGHT}, .done = on_task_job};
+    t->job = (struct kstore_job){.job = {.run = run_task, .weight = weight}, .done = on_task_job};
     kstore_spawn(s, is_cold ? ENV_WORK_READ : env_work_of(t->job.job.weight), &t->job);
 }
 
@@ -259,6 +299,15 @@ void kreads_close(struct kreads *r, struct plog_range *range)
         to->v[to->n++] = *range;
         *range = (struct plog_range){.fd = -1};
     }
+}
+
+void krecords_fini(struct kstore *s, struct krecords *records)
+{
+    for (int32_t i = 0; i < records->ranges_n; i++) {
+        kreads_close(&s->reads, &records->ranges[i]);
+    }
+    buf_fini(&records->data);
+    ktail_unpin(&records->pin);
 }
 
 void kreads_turn(struct kstore *s)

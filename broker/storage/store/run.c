@@ -3,6 +3,7 @@
 // The job of one log: runs its works in order, as calls of broker/storage/log.
 #include "broker/storage/log/journal.h"
 #include "broker/storage/store/store.h"
+#include "broker/wire/batch.h"
 
 // ---- appends
 
@@ -20,6 +21,17 @@ static void begin_append(struct klog_job *j, struct kwork *w)
     }
 }
 
+static void cache(struct klog_job *j, const struct kwork *w)
+{
+    const struct plog_appended *out = &w->append.out;
+    if (j->cached && !out->error && !out->duplicate && !out->is_remade &&
+        !w->append.checked.remade.p) {
+        struct kbatch b;
+        must(kbatch_peek(slice_of(w->append.batch, w->append.n), &b) == ERR_OK);
+        ktail_fill(j->cached, b.bytes, out->base_offset, out->last_offset + 1);
+    }
+}
+
 // Returns the first work behind the appends.
 static struct kwork *run_appends(struct klog_job *j, struct kwork *first)
 {
@@ -31,6 +43,7 @@ static struct kwork *run_appends(struct klog_job *j, struct kwork *first)
     struct plog_state state = plog_state(first->log->plog);
     for (struct kwork *w = first; w != behind; w = STAILQ_NEXT(w, link)) {
         int64_t end = w->state.end;
+        cache(j, w);
         buf_fini(&w->append.checked.remade);
         w->error = w->append.out.error;
         w->state = state;

@@ -55,6 +55,7 @@ void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *s
     kqueues_init(&s->queues);
     kopener_init(s);
     kreads_init(&s->reads);
+    ktails_init(&s->tails, loop);
     ksyncs_init(s);
     kjournals_init(s);
     ktimer_init(&s->retention.timer, on_retention_timer, s);
@@ -83,6 +84,7 @@ void kstore_fini(struct kstore *s)
     kmoves_fini(s);
     kreads_fini(&s->reads);
     ksyncs_fini(s);
+    ktails_fini(&s->tails);
     kjournals_fini(s);
     kchecks_trim(&s->checks);
     kqueues_fini(&s->queues);
@@ -166,6 +168,9 @@ void kstore_put(struct kstore *s, struct kstore_task *t)
         TAILQ_INSERT_TAIL(&s->appends, t, appends_link);
     }
     if (t->op == KSTORE_OPEN || t->op == KSTORE_CLOSE || t->op == KSTORE_DELETE) {
+        if (t->work->log && t->work->log->queue) {
+            t->work->log->queue->tail = (struct ktail){0};
+        }
         kopener_put(s, t);
     } else if (t->work_n == 0) {
         must(t->op == KSTORE_RUN);
@@ -175,7 +180,11 @@ void kstore_put(struct kstore *s, struct kstore_task *t)
         for (struct kwork *w = t->work; w < t->work + t->work_n; w++) {
             w->task = t;
             kqueue_of(s, w->log)->users++;
-            kqueue_put(s, w);
+            if (t->op == KSTORE_READ && w->read.tail.entry) {
+                t->left--; // it needs no search
+            } else {
+                kqueue_put(s, w);
+            }
         }
     }
 }

@@ -41,6 +41,7 @@ struct kstore {
     struct kchecks checks;
     struct kopener opener;
     struct kreads reads;
+    struct ktails tails;
     struct ksyncs syncs;
     struct kjournals journals;
     struct kcleaner cleaner;
@@ -61,6 +62,8 @@ void kstore_configure(struct kstore *s); // after the settings have changed
 bool kstore_is_idle(const struct kstore *s);
 
 void kstore_put(struct kstore *s, struct kstore_task *task);
+// The same for a READ. False: the cache has served it at once, and no function of the task is called.
+bool kstore_read(struct kstore *s, struct kstore_task *task);
 void kstore_set_high_watermark(struct kstore_log *l, int64_t offset);
 bool kstore_is_open(const struct kstore_log *l); // and no task is about to close it
 // Whether retention, a truncation or the like has the log, so that other works would wait long.
@@ -78,6 +81,7 @@ bool kopener_is_idle(const struct kstore *s); // no log is being opened, closed 
 
 // Frees a range that a task has read. Closing a deleted file is slow, so the read lane does that.
 void kreads_close(struct kreads *r, struct plog_range *range);
+void krecords_fini(struct kstore *s, struct krecords *records);
 
 // A write of at most `bytes` has got KAFKA_STORAGE_ERROR in a directory that has not failed.
 void kspace_on_refused(struct kstore *store, size_t dir, int64_t bytes);

@@ -9,6 +9,7 @@
 #include "broker/base/timers.h"
 #include "broker/storage/files/epochs.h"
 #include "broker/storage/log/plog.h"
+#include "broker/storage/store/tail.h"
 
 struct kstore;
 STAILQ_HEAD(kworks, kwork);
@@ -97,6 +98,7 @@ struct kwork {
             size_t max;              // bytes for this partition
             size_t at, n;            // out: n bytes, at this position in kstore_task.data
             struct plog_range range; // out: or in this file; see kreads_close()
+            struct ktail_span tail;  // out: or in the cache
             struct kaborted
                 *aborted; // out, with kstore_task.committed: those that may overlap the bytes
             size_t aborted_n, aborted_cap;
@@ -159,9 +161,10 @@ struct kstore_task {
     // Bytes copied beyond the limits: by all consumers' tasks (NULL: a follower), and by this task.
     _Atomic size_t *all_excess;
     size_t excess, all_excess_max;
-    bool from_files; // a large range may stay in its file, and be sent from there
-    bool committed;  // lists the aborted transactions
-    bool converts;   // the consumer knows only message formats up to `format`
+    bool in_place;           // batches may stay in the cache, and a large range in its file
+    struct ktail_chunk *pin; // out: keeps those in the cache
+    bool committed;          // lists the aborted transactions
+    bool converts;           // the consumer knows only message formats up to `format`
     int8_t format;
     bool has_records; // so far
     // Optional. It gets the batches that were found, in a job, instead of the store's own copy or
@@ -169,3 +172,14 @@ struct kstore_task {
     enum err (*take_range)(struct kstore_task *task, struct kwork *w, struct plog_range *r);
 };
 TAILQ_HEAD(kstore_tasks, kstore_task);
+
+// The records of a response, which are sent from where a read has left them. The arrays are in the
+// request's arena, and krecords_fini() frees the rest.
+struct krecords {
+    struct plog_range *ranges; // one for each partition; without a file, it is the next pieces
+    int32_t ranges_n;
+    struct slice *pieces; // in `data` or in the cache
+    size_t pieces_n;
+    struct buf data;
+    struct ktail_chunk *pin;
+};
