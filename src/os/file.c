@@ -286,6 +286,9 @@ enum err file_make_dir(struct env *env, const char *path)
         errno = n ? ENAMETOOLONG : EINVAL;
         return failed(env, "make the folder", path);
     }
+    if (mkdir(path, FOLDER_MODE) == 0) {
+        return sync_parent(env, path);
+    }
     char part[PATH_MAX];
     memcpy(part, path, n + 1);
     for (size_t i = 1; i < n; i++) {
@@ -362,10 +365,10 @@ static enum err list(struct env *env, const char *dir, mode_t type,
             e = errno ? failed(env, "list", dir) : ERR_OK;
             break;
         }
-        struct stat st;
+        struct stat st = {.st_mode = S_IFDIR};
         // A link counts as the file it leads to. A file that has vanished is no failure. One that
         // cannot be examined is a failure, because it would count as missing otherwise.
-        if (fstatat(dirfd(d), entry->d_name, &st, 0) == 0) {
+        if (entry->d_type == DT_DIR || fstatat(dirfd(d), entry->d_name, &st, 0) == 0) {
             bool itself = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
             if ((st.st_mode & S_IFMT) == type && !itself) {
                 each(ctx, entry->d_name, type == S_IFREG ? (uint64_t)st.st_size : 0);
