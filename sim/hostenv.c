@@ -295,6 +295,13 @@ static enum err env_unlink(struct env *e, const char *path)
     return crashdisk_unlink(of(e)->disk, path);
 }
 
+static void env_fan_out(struct env *e, size_t n, void (*each)(void *ctx, size_t i), void *ctx)
+{
+    for (size_t i = 0; i < n; i++) {
+        each(ctx, (i + (size_t)(e->seed % n)) % n);
+    }
+}
+
 static enum err env_make_dir(struct env *e, const char *path)
 {
     (void)path; // folders always exist, because the crash disk has only files
@@ -395,6 +402,7 @@ const struct env_ops host_env_ops = {
     .file_truncate = env_file_truncate,
     .rename = env_rename,
     .unlink = env_unlink,
+    .fan_out = env_fan_out,
     .make_dir = env_make_dir,
     .sync_dir = env_sync_dir,
     .sync_disk = env_sync_disk,

@@ -385,6 +385,9 @@ struct env_ops {
     // Runs a job on a thread of its own, so that it may wait for another machine and delays no
     // other job. For work that is rare. NULL in an env without fetch().
     void (*aside)(struct env *e, struct env_job *job);
+    // Where file calls are allowed: calls each(ctx, i) for every i below n, on several threads and
+    // in any order, and returns when all calls have ended.
+    void (*fan_out)(struct env *e, size_t n, void (*each)(void *ctx, size_t i), void *ctx);
     // From any thread: sends a message to the core thread. It arrives as ENV_JOB_DONE, like a job
     // that has run, but run() is not called. The messages of one thread keep their order. Not
     // allowed after the loop has ended.

@@ -287,6 +287,7 @@ static const struct env_ops ops = {
     .gss_ask = gss_ask,
     .gss_end = gss_end,
     .aside = aside_run,
+    .fan_out = fan_out_run,
     .renew_tls = secure_renew,
     .fetch = fetch_url,
     .child_start = child_start,

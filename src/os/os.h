@@ -21,6 +21,7 @@
 //   gss.c      Kerberos
 //   fetch.c    requests over HTTP and HTTPS
 //   aside.c    jobs with a thread of their own
+//   fan_out.c  calls of one job on several threads
 //   heap.c     malloc, and the page faults of a start
 //   file.c     file calls         sysinfo.c  facts for monitoring        stderr.c  log lines
 #pragma once
@@ -366,6 +367,9 @@ int child_end(struct env *env, struct env_child *c);
 // aside.c
 void aside_run(struct env *env, struct env_job *job);
 void aside_fini(struct env_uv *e); // waits for the threads
+
+// fan_out.c
+void fan_out_run(struct env *env, size_t n, void (*each)(void *ctx, size_t i), void *ctx);
 
 // gss.c
 enum err gss_open(struct env *e, const char *principal, const char *keytab, struct env_gss **out,

@@ -137,6 +137,14 @@ static enum err unlink_file(struct env *e, const char *path)
     return crashdisk_unlink(of(e)->disk, path);
 }
 
+static void fan_out(struct env *e, size_t n, void (*each)(void *ctx, size_t i), void *ctx)
+{
+    (void)e;
+    while (n--) { // the order must not matter
+        each(ctx, n);
+    }
+}
+
 static enum err make_dir(struct env *e, const char *path)
 {
     (void)path;
@@ -304,6 +312,7 @@ struct fake_env *fake_env_new(uint64_t seed)
                               .file_truncate = file_truncate,
                               .rename = rename_file,
                               .unlink = unlink_file,
+                              .fan_out = fan_out,
                               .make_dir = make_dir,
                               .sync_dir = sync_dir,
                               .sync_disk = sync_disk,

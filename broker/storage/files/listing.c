@@ -12,6 +12,8 @@ static void add(void *ctx, const char *name, uint64_t size)
     if (plog_name_parse(name, &n)) {
         mem_grow((void **)&l->v, &l->cap, l->n + 1, sizeof(*l->v));
         l->v[l->n++] = (struct plog_listed){n, size};
+    } else {
+        buf_put(&l->others, name, strlen(name) + 1);
     }
 }
 
@@ -28,6 +30,7 @@ static int by_offset(const void *a, const void *b)
 enum err plog_listing_read(struct plog_listing *l, struct env *env, const char *dir)
 {
     l->n = 0;
+    buf_clear(&l->others);
     enum err e = env->ops->list(env, dir, add, l);
     if (l->n) {
         qsort(l->v, l->n, sizeof(*l->v), by_offset);
@@ -35,9 +38,28 @@ enum err plog_listing_read(struct plog_listing *l, struct env *env, const char *
     return e;
 }
 
+const char *plog_listing_next_other(const struct plog_listing *l, size_t *at)
+{
+    const char *name = *at < l->others.n ? (const char *)l->others.p + *at : NULL;
+    *at += name ? strlen(name) + 1 : 0;
+    return name;
+}
+
+bool plog_listing_has_other(const struct plog_listing *l, const char *name)
+{
+    size_t at = 0;
+    for (const char *other; (other = plog_listing_next_other(l, &at));) {
+        if (strcmp(other, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void plog_listing_fini(struct plog_listing *l)
 {
     mem_free(l->v);
+    buf_fini(&l->others);
     *l = (struct plog_listing){0};
 }
 

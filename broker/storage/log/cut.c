@@ -185,7 +185,8 @@ enum err plog_truncate(struct plog *log, int64_t offset)
     e = plog_remove_segments(log, keep, log->segments_n);
     e = e ? e : cut_last(log, offset);
     e = e ? e
-          : plog_load_producers(log, plog_active(log)->base, (struct wall){log->producers.now_ms});
+          : plog_load_producers(log, NULL, plog_active(log)->base,
+                                (struct wall){log->producers.now_ms});
     return e ? plog_fail(log, e, "a truncation") : ERR_OK;
 }
 

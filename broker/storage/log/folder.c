@@ -94,6 +94,18 @@ enum err plog_folder_probe(struct env *env, const char *path, bool *exists)
     return probe(env, path, exists, &keeps_aside);
 }
 
+enum err plog_folder_read(struct env *env, const char *path, struct plog_listing *files,
+                          bool *exists)
+{
+    enum err e = plog_listing_read(files, env, path);
+    *exists = files->n || files->others.n;
+    if (!e && plog_listing_has_other(files, DELETED_FILE)) {
+        plog_listing_fini(files);
+        return plog_folder_probe(env, path, exists);
+    }
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
 // Removes an empty folder. A folder with foreign files stays. If a power cut brings the folder
 // back, the next start removes it.
 static enum err drop(struct plog_dir *d, const char *path)
@@ -328,8 +340,29 @@ static void warn_unknown(struct plog_dir *d, const char *path)
     }
 }
 
-static enum err take(struct plog_dir *d, const char *name)
+// A folder of the log directory. The other fields are set if its name is that of a partition.
+struct found {
+    const struct plog_dir *dir;
+    const char *name;
+    bool exists, keeps_aside;
+    enum err err;
+};
+
+static void look_into(void *all, size_t i)
 {
+    struct found *f = (struct found *)all + i;
+    char path[PLOG_PATH_MAX];
+    struct slice topic;
+    int32_t partition;
+    if (plog_folder_parse(f->name, &topic, &partition)) {
+        plog_path(path, f->dir->path, f->name, "");
+        f->err = probe(f->dir->env, path, &f->exists, &f->keeps_aside);
+    }
+}
+
+static enum err take(struct plog_dir *d, const struct found *f)
+{
+    const char *name = f->name;
     char path[PLOG_PATH_MAX];
     struct slice topic;
     int32_t partition;
@@ -355,25 +388,31 @@ static enum err take(struct plog_dir *d, const char *name)
         }
         return ERR_OK;
     }
-    bool exists, keeps_aside;
-    enum err e = probe(d->env, path, &exists, &keeps_aside);
-    if (keeps_aside) {
+    if (f->keeps_aside) {
         plog_survey_watch(d, path);
     }
-    if (!e && exists) {
+    if (!f->err && f->exists) {
         plog_dir_entry(d, topic, partition, true);
     }
-    return e || exists ? e : drop(d, path);
+    return f->err || f->exists ? f->err : drop(d, path);
 }
 
+// After a reboot, each folder costs reads from the disk, so several are listed at a time.
 enum err plog_folders_find(struct plog_dir *d)
 {
     struct buf names = {0};
+    struct found *all = NULL;
     enum err e = d->env->ops->list_dirs(d->env, d->path, collect, &names);
-    size_t at = 0;
+    size_t at = 0, n = 0, cap = 0;
     for (const char *name; !e && (name = next_name(&names, &at));) {
-        e = take(d, name);
+        mem_grow((void **)&all, &cap, n + 1, sizeof(*all));
+        all[n++] = (struct found){.dir = d, .name = name};
     }
+    d->env->ops->fan_out(d->env, n, look_into, all);
+    for (size_t i = 0; i < n && !e; i++) {
+        e = take(d, &all[i]);
+    }
+    mem_free(all);
     buf_fini(&names);
     return e;
 }

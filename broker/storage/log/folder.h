@@ -4,10 +4,14 @@
 // and a broker that finds this file at startup finishes the deletion.
 #pragma once
 
+#include "broker/storage/files/listing.h"
 #include "broker/storage/log/dir.h"
 
 // *exists: the folder is there and holds a log.
 must_check enum err plog_folder_probe(struct env *env, const char *path, bool *exists);
+// The same, and lists the log's files.
+must_check enum err plog_folder_read(struct env *env, const char *path, struct plog_listing *files,
+                                     bool *exists);
 must_check enum err plog_folder_remove(struct plog_dir *d, const char *path);
 bool plog_folder_is_stray(const char *name);
 // Adds the folder to d->futures. False: its name is not that of a move's copy.

@@ -196,10 +196,11 @@ static void free_log(struct plog **lp)
 }
 
 // Finds or creates the log's folder. A new folder gets its topic id before anything else.
-static enum err enter(struct plog *log, const struct plog_id *id, enum plog_open_mode mode)
+static enum err enter(struct plog *log, const struct plog_id *id, enum plog_open_mode mode,
+                      struct plog_listing *files)
 {
     bool exists;
-    enum err e = plog_folder_probe(log->env, log->path, &exists);
+    enum err e = plog_folder_read(log->env, log->path, files, &exists);
     if (!e && !exists) {
         if (mode == PLOG_OPEN_EXISTING) {
             return ERR_NOTFOUND;
@@ -231,8 +232,10 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
     char path[PLOG_PATH_MAX];
     plog_dir_path(d, log->entry, path);
     log->path = mem_strdup(path);
-    enum err e = enter(log, id, mode);
-    e = e ? e : plog_recover(log, now);
+    struct plog_listing files = {0};
+    enum err e = enter(log, id, mode, &files);
+    e = e ? e : plog_recover(log, &files, now);
+    plog_listing_fini(&files);
     if (e) {
         struct plog_entry *entry = log->entry;
         free_log(&log);

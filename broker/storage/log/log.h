@@ -13,6 +13,7 @@
 #pragma once
 
 #include "broker/storage/files/epochs.h"
+#include "broker/storage/files/listing.h"
 #include "broker/storage/log/dir.h"
 #include "broker/storage/log/journal.h"
 #include "broker/storage/producers/producers.h"
@@ -146,8 +147,8 @@ void plog_report_damage(struct plog *log, size_t i);
 // The log is about to end at `end`. What was missing from there on will be appended again.
 void plog_forget_damage(struct plog *log, int64_t end);
 
-// Finds the files of the folder and leaves the log ready for appends.
-must_check enum err plog_recover(struct plog *log, struct wall now);
+// Leaves the log ready for appends. `files` is a fresh listing of its folder, and may be changed.
+must_check enum err plog_recover(struct plog *log, struct plog_listing *files, struct wall now);
 // Before a roll: writes what recovery needs to tell a power cut from other causes of a gap.
 must_check enum err plog_prepare_roll(struct plog *log);
 must_check enum err plog_forget_rolls(struct plog *log); // when all is synced for a clean stop
@@ -158,7 +159,9 @@ must_check enum err plog_rebuild(struct plog *log, struct plog_segment *s, int64
                                  uint64_t *good, int64_t *next);
 // Takes the producers' state of the log's end from the latest snapshot and the batches behind it.
 // Aborted transactions are entered again into the indexes of segments from base `rebuilt` on.
-must_check enum err plog_load_producers(struct plog *log, int64_t rebuilt, struct wall now);
+// `files` has the present snapshots and transaction indexes. NULL: the folder is listed.
+must_check enum err plog_load_producers(struct plog *log, const struct plog_listing *files,
+                                        int64_t rebuilt, struct wall now);
 
 must_check enum err plog_write_snapshot(struct plog *log, int64_t offset); // of the producers
 // Whether a new segment gets a snapshot. Snapshots must not outgrow the records between them.

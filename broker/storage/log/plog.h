@@ -11,9 +11,9 @@
 // All but [memory] follow the rule of env.h for file calls: before the loop runs, or in a job.
 //
 // A log has no lock, and belongs to one thread at a time. The logs of a directory may be on
-// different threads, but only one of them opens, closes or deletes logs at a time. Four things may
-// run beside a log's other calls, on any thread: plog_check_batch(), reading a range that a search
-// has found, plog_sync_run() and plog_compact_run().
+// different threads. Several of them may open logs at a time, or else one may close or delete logs.
+// Four things may run beside a log's other calls, on any thread: plog_check_batch(), reading a range
+// that a search has found, plog_sync_run() and plog_compact_run().
 //
 // Errors that go to clients are codes of broker/wire/kerr.def, as int16_t. KAFKA_STORAGE_ERROR
 // means that a file call has failed (the log line says which) and the log takes no more writes:

@@ -113,15 +113,6 @@ enum err plog_forget_rolls(struct plog *log)
     return log->rolled ? plog_small_remove(log->env, log->path, ROLLED_FILE) : ERR_OK;
 }
 
-static enum err find_rolls(struct plog *log)
-{
-    struct buf content = {0};
-    enum err e = plog_small_load(log->env, log->path, ROLLED_FILE, &content);
-    buf_fini(&content);
-    log->rolled = !e;
-    return e == ERR_NOTFOUND ? ERR_OK : e;
-}
-
 // Whether a power cut can have taken the records from this offset on. Without a recovery point the
 // folder was moved here or the checkpoint file is lost, and nothing is known.
 static bool was_unsynced(const struct plog *log, int64_t offset)
@@ -190,15 +181,14 @@ static void note_file(struct plog_segment *s, const struct plog_listed *f)
 }
 
 // Builds the list of segments from the folder, and removes indexes whose segment is gone.
-static enum err find_segments(struct plog *log)
+static enum err find_segments(struct plog *log, const struct plog_listing *l)
 {
-    struct plog_listing l = {0};
-    enum err e = plog_listing_read(&l, log->env, log->path);
-    for (size_t i = 0; i < l.n && !e; i++) {
-        const struct plog_name *n = &l.v[i].name;
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < l->n && !e; i++) {
+        const struct plog_name *n = &l->v[i].name;
         if (n->kind == PLOG_KIND_LOG) {
             struct plog_segment s = {.base = n->offset,
-                                     .size = l.v[i].size,
+                                     .size = l->v[i].size,
                                      .first_ms = -1,
                                      .latest = {-1, -1},
                                      .orphan = -1};
@@ -207,7 +197,7 @@ static enum err find_segments(struct plog *log)
         } else if (n->kind == PLOG_KIND_SNAPSHOT) {
             continue;
         } else if (log->segments_n && plog_active(log)->base == n->offset) {
-            note_file(plog_active(log), &l.v[i]);
+            note_file(plog_active(log), &l->v[i]);
         } else {
             e = plog_listed_remove(log->env, log->path, n);
             if (log->segments_n) {
@@ -215,7 +205,6 @@ static enum err find_segments(struct plog *log)
             }
         }
     }
-    plog_listing_fini(&l);
     for (size_t i = 0; i + 1 < log->segments_n; i++) {
         log->old_bytes += log->segments[i].size;
     }
@@ -250,7 +239,8 @@ static size_t first_unsynced(const struct plog *log, int64_t recovery)
 }
 
 // Finds the end of the log. *rebuilt: the base of the first segment that was walked for that.
-static enum err check_all(struct plog *log, int64_t recovery, int64_t *rebuilt)
+static enum err check_all(struct plog *log, const struct plog_listing *files, int64_t recovery,
+                          int64_t *rebuilt)
 {
     size_t first = first_unsynced(log, recovery);
     if (!log->dir->was_clean) {
@@ -263,7 +253,7 @@ static enum err check_all(struct plog *log, int64_t recovery, int64_t *rebuilt)
     }
     log->clean_end = trusted ? log->end : -1;
     *rebuilt = trusted ? INT64_MAX : log->segments[first].base;
-    e = e || trusted ? e : find_rolls(log);
+    log->rolled = !trusted && plog_listing_has_other(files, ROLLED_FILE);
     for (size_t i = first; i < log->segments_n && !e && !trusted; i++) {
         e = check_segment(log, i, recovery);
     }
@@ -318,13 +308,13 @@ static enum err settle_gaps(struct plog *log, int64_t rebuilt)
     return e == ERR_NOSPACE ? ERR_OK : e;
 }
 
-enum err plog_recover(struct plog *log, struct wall now)
+enum err plog_recover(struct plog *log, struct plog_listing *files, struct wall now)
 {
     log->names_changed = true;
-    enum err e = plog_finish_swaps(log);
-    e = e ? e : find_segments(log);
-    e = e ? e : load_epochs(log);
-    e = e ? e : plog_start_recover(log);
+    enum err e = plog_finish_swaps(log, files);
+    e = e ? e : find_segments(log, files);
+    e = e || !plog_listing_has_other(files, PLOG_EPOCHS_FILE) ? e : load_epochs(log);
+    e = e ? e : plog_start_recover(log, files);
     if (e) {
         return e;
     }
@@ -336,7 +326,7 @@ enum err plog_recover(struct plog *log, struct wall now)
         e = e ? e : plog_add_segment(log, log->end);
     }
     int64_t rebuilt = INT64_MAX;
-    e = e ? e : check_all(log, recovery, &rebuilt);
+    e = e ? e : check_all(log, files, recovery, &rebuilt);
     // The checkpointed recovery point must not cover records that were lost.
     e = e ? e : plog_lower_recovery(log->dir, log->entry, log->end);
     log->recovery_point = recovery < log->end ? recovery : log->end;
@@ -344,6 +334,8 @@ enum err plog_recover(struct plog *log, struct wall now)
         log->entry->offsets[PLOG_FIRST_DIRTY] = -1;
     }
     e = e ? e : restore_offsets(log, recovery);
-    e = e ? e : plog_load_producers(log, rebuilt, now);
+    // In any other log, the steps above may have changed snapshots and transaction indexes.
+    bool is_bare = files->n == 0 || (files->n == 1 && files->v[0].name.kind == PLOG_KIND_LOG);
+    e = e ? e : plog_load_producers(log, is_bare ? files : NULL, rebuilt, now);
     return e ? e : settle_gaps(log, rebuilt);
 }

@@ -235,7 +235,8 @@ static void find_txnindexes(struct plog *log, const struct plog_listing *l, int6
     }
 }
 
-enum err plog_load_producers(struct plog *log, int64_t rebuilt, struct wall now)
+enum err plog_load_producers(struct plog *log, const struct plog_listing *files, int64_t rebuilt,
+                             struct wall now)
 {
     plog_producers_clear(&log->producers);
     log->producers.seed = log->env->seed;
@@ -244,9 +245,10 @@ enum err plog_load_producers(struct plog *log, int64_t rebuilt, struct wall now)
     log->unsaved_bytes = 0;
     int64_t from = -1, limit = rebuilt < log->end ? rebuilt : log->end;
     struct plog_listing l = {0};
-    enum err e = plog_listing_read(&l, log->env, log->path);
-    find_txnindexes(log, &l, rebuilt);
-    e = e ? e : load_latest(log, &l, limit, &from);
+    enum err e = files ? ERR_OK : plog_listing_read(&l, log->env, log->path);
+    files = files ? files : &l;
+    find_txnindexes(log, files, rebuilt);
+    e = e ? e : load_latest(log, files, limit, &from);
     plog_listing_fini(&l);
     if (!e && from < 0) {
         e = find_first_producers(log, limit, &from);

@@ -34,14 +34,18 @@ enum err plog_start_unmark(struct plog *log)
 
 // ---- recovery
 
-static void note_mark(void *ctx, const char *name, uint64_t size)
+// Returns the highest base with a mark, or -1.
+static int64_t find_mark(const struct plog_listing *files)
 {
-    (void)size;
-    int64_t *marked = ctx;
-    if (slice_has_prefix(slice_str(name), SLICE_LIT(MARK))) {
-        int64_t base = strtoll(name + strlen(MARK), NULL, 10);
-        *marked = base > *marked ? base : *marked;
+    int64_t marked = -1;
+    size_t at = 0;
+    for (const char *name; (name = plog_listing_next_other(files, &at));) {
+        if (slice_has_prefix(slice_str(name), SLICE_LIT(MARK))) {
+            int64_t base = strtoll(name + strlen(MARK), NULL, 10);
+            marked = base > marked ? base : marked;
+        }
     }
+    return marked;
 }
 
 // Retention cuts the epochs at the log start offset, but their file is only sure to show that after
@@ -81,11 +85,11 @@ static enum err prepend_segment(struct plog *log, int64_t base)
     return ERR_OK;
 }
 
-enum err plog_start_recover(struct plog *log)
+enum err plog_start_recover(struct plog *log, const struct plog_listing *files)
 {
-    int64_t marked = -1;
-    enum err e = log->env->ops->list(log->env, log->path, note_mark, &marked);
-    int64_t start = !e && log->segments_n ? former_start(log, marked) : -1;
+    enum err e = ERR_OK;
+    int64_t marked = find_mark(files);
+    int64_t start = log->segments_n ? former_start(log, marked) : -1;
     if (start >= 0 && start < plog_first_base(log)) {
         e = prepend_segment(log, start);
     }

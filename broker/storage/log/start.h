@@ -14,4 +14,4 @@ void plog_start_mark(struct plog *log);
 // The folder has to be synced between this and the deletion of the first segment.
 must_check enum err plog_start_unmark(struct plog *log);
 // Puts an empty segment in the place of lost first ones, so that they are a hole like any other.
-must_check enum err plog_start_recover(struct plog *log);
+must_check enum err plog_start_recover(struct plog *log, const struct plog_listing *files);

@@ -141,31 +141,31 @@ static enum err finish_swap(struct plog *log, const struct plog_listing *l, size
 }
 
 // Kafka: LogLoader.load, its first three passes.
-enum err plog_finish_swaps(struct plog *log)
+enum err plog_finish_swaps(struct plog *log, struct plog_listing *l)
 {
-    struct plog_listing l = {0};
-    enum err e = plog_listing_read(&l, log->env, log->path);
+    enum err e = ERR_OK;
+    bool are_all_live = true;
     int64_t cleaned = INT64_MAX; // from here on the .swap files are not complete
-    for (size_t i = 0; i < l.n; i++) {
-        if (l.v[i].name.stage == PLOG_STAGE_CLEANED && l.v[i].name.offset < cleaned) {
-            cleaned = l.v[i].name.offset;
+    for (size_t i = 0; i < l->n; i++) {
+        are_all_live &= l->v[i].name.stage == PLOG_STAGE_LIVE;
+        if (l->v[i].name.stage == PLOG_STAGE_CLEANED && l->v[i].name.offset < cleaned) {
+            cleaned = l->v[i].name.offset;
         }
     }
-    for (size_t i = 0; i < l.n && !e; i++) { // a .log comes before its indexes
-        const struct plog_name *n = &l.v[i].name;
+    for (size_t i = 0; i < l->n && !e; i++) { // a .log comes before its indexes
+        const struct plog_name *n = &l->v[i].name;
         if (n->stage == PLOG_STAGE_SWAP && n->kind == PLOG_KIND_LOG && n->offset < cleaned) {
-            e = finish_swap(log, &l, i);
+            e = finish_swap(log, l, i);
         } else if (n->stage == PLOG_STAGE_SWAP || n->stage == PLOG_STAGE_DELETED) {
             e = plog_listed_remove(log->env, log->path, n); // no-op if finish_swap() has renamed it
         }
     }
     // The .cleaned files are removed last, because they show which .swap files are not complete.
     e = e || cleaned == INT64_MAX ? e : log->env->ops->sync_dir(log->env, log->path);
-    for (size_t i = 0; i < l.n && !e; i++) {
-        if (l.v[i].name.stage == PLOG_STAGE_CLEANED) {
-            e = plog_listed_remove(log->env, log->path, &l.v[i].name);
+    for (size_t i = 0; i < l->n && !e; i++) {
+        if (l->v[i].name.stage == PLOG_STAGE_CLEANED) {
+            e = plog_listed_remove(log->env, log->path, &l->v[i].name);
         }
     }
-    plog_listing_fini(&l);
-    return e;
+    return e || are_all_live ? e : plog_listing_read(l, log->env, log->path);
 }

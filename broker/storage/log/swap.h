@@ -16,5 +16,5 @@ struct plog_swap {     // a segment written as .cleaned
 
 must_check enum err plog_swap_in(struct plog *log, const struct plog_swap *s);
 must_check enum err plog_swap_forget(struct plog *log, const struct plog_swap *s);
-// At startup: finishes or discards the swaps that a crash has interrupted.
-must_check enum err plog_finish_swaps(struct plog *log);
+// At startup: finishes or discards the swaps that a crash has interrupted, and renews the listing.
+must_check enum err plog_finish_swaps(struct plog *log, struct plog_listing *l);

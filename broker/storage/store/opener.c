@@ -3,6 +3,9 @@
 // Opens, closes and deletes logs on the log lane, in the order of the tasks. So the log of a
 // deleted topic is gone before a new topic of that name opens the same folder. A log is closed when
 // all its other works have completed.
+//
+// Consecutive tasks that open logs form a group, which runs on several threads. Their recoveries
+// then use several cores, and the disk combines their syncs.
 #include "base/mem.h"
 #include "broker/storage/log/dir.h"
 #include "broker/storage/log/incomplete.h"
@@ -10,7 +13,8 @@
 #include "broker/storage/log/settle.h"
 #include "broker/storage/store/store.h"
 
-enum { TASKS_MAX = 4 }; // in a job: each may sync some files
+enum { TASKS_MAX = 4 };  // in a job: each may sync some files
+enum { GROUP_MAX = 64 }; // the same, if the further ones open logs
 enum { RETRY_MS = 2000 };
 
 static int16_t error_of(enum err e)
@@ -44,70 +48,20 @@ static bool is_better_dir(const struct kstore *s, size_t i, size_t than, size_t 
     return a == b ? s->opener.dirs_used[i] < s->opener.dirs_used[than] : a < b;
 }
 
-// Uses the directory that has the log, or else the best one with the fewest logs.
-static enum err open_log(struct kstore *s, struct kwork *w)
+struct group {
+    struct kstore *store;
+    struct opening {
+        struct kwork *work;
+        enum err err;
+    } v[GROUP_MAX];
+    size_t n;
+};
+
+static void prepare_log(struct kwork *w)
 {
     struct kstore_log *l = w->log;
-    enum err e = ERR_NOTFOUND;
-    size_t best = 0;
-    for (size_t i = 0; i < s->dirs_n && e == ERR_NOTFOUND; i++) {
-        if (is_better_dir(s, i, best, w->open.wanted_dir)) {
-            best = i;
-        }
-        if (s->dirs_failed[i] && w->open.is_new) {
-            continue;
-        }
-        e = open_existing(s->dirs[i], w, w->task->now);
-        l->dir = i;
-    }
-    if (e == ERR_NOTFOUND) {
-        l->dir = best;
-        bool is_lost = w->open.had_log && plog_may_be_lost(s->dirs, s->dirs_n, &w->open.id);
-        e = plog_mark_missing(s->dirs[best], &w->open.id, w->open.is_relied_on, is_lost);
-        e = e ? e
-              : plog_open(s->dirs[best], &w->open.id, &w->open.conf, PLOG_OPEN_OR_CREATE,
-                          w->task->now, &l->plog);
-    }
-    return e;
-}
-
-static void ignore_file(void *ctx, const char *name, uint64_t size)
-{
-    (void)ctx, (void)name, (void)size;
-}
-
-// No write shows that a directory is broken while its logs are idle. Every new log is looked for
-// in it, so none could be created until it counts as failed.
-static enum err open_or_fail_dir(struct kstore *s, struct kwork *w)
-{
-    enum err e = open_log(s, w);
-    while (e == ERR_IO && !s->dirs_failed[w->log->dir] &&
-           s->env->ops->list(s->env, s->dirs[w->log->dir]->path, ignore_file, NULL) == ERR_IO) {
-        kstore_fail_dir(s, w->log->dir);
-        e = w->open.is_new ? open_log(s, w) : e;
-    }
-    return e;
-}
-
-static void do_open(struct kstore *s, struct kwork *w)
-{
-    struct kstore_log *l = w->log;
-    w->open.no_files = s->opener.room <= 0;
-    enum err e = w->open.no_files ? ERR_NOSPACE : open_or_fail_dir(s, w);
-    w->error = error_of(e);
-    w->open.no_space = e == ERR_NOSPACE || e == ERR_NOFILES;
-    s->opener.lacked_files |= e == ERR_NOFILES;
-    if (e && !w->open.no_files) {
-        log_error(&s->env->log, "%.*s-%d: cannot open the log: %s", SLICE_ARG(w->open.id.topic),
-                  w->open.id.partition, err_text(e));
-    }
-    if (e) {
-        return;
-    }
     w->open.is_blank = w->open.had_log && plog_is_blank(l->plog);
     w->open.is_incomplete = plog_is_incomplete(l->plog, w->open.is_relied_on);
-    s->opener.dirs_used[l->dir]++;
-    s->opener.room--;
     l->queue->flush_messages = w->open.flush_messages;
     if (w->epoch >= 0 && !w->open.is_incomplete) {
         plog_begin_epoch(l->plog, w->epoch);
@@ -118,6 +72,141 @@ static void do_open(struct kstore *s, struct kwork *w)
         (void)!plog_flush(l->plog); // plog_state() reports a failure
     }
     w->state = plog_state(l->plog);
+}
+
+// Opens the log in the directory that has it.
+static void find_log(void *group, size_t i)
+{
+    struct group *g = group;
+    struct kstore *s = g->store;
+    struct kwork *w = g->v[i].work;
+    enum err e = ERR_NOTFOUND;
+    for (size_t dir = 0; dir < s->dirs_n && e == ERR_NOTFOUND; dir++) {
+        if (!s->dirs_failed[dir] || !w->open.is_new) {
+            e = open_existing(s->dirs[dir], w, w->task->now);
+            w->log->dir = dir;
+        }
+    }
+    if (!e) {
+        s->opener.dirs_used[w->log->dir]++;
+        prepare_log(w);
+    }
+    g->v[i].err = e;
+}
+
+// Chooses the best directory with the fewest logs.
+static void place_log(struct kstore *s, struct kwork *w)
+{
+    size_t best = 0;
+    for (size_t i = 1; i < s->dirs_n; i++) {
+        best = is_better_dir(s, i, best, w->open.wanted_dir) ? i : best;
+    }
+    w->log->dir = best;
+    s->opener.dirs_used[best]++;
+}
+
+static void create_if_missing(void *group, size_t i)
+{
+    struct group *g = group;
+    if (g->v[i].err != ERR_NOTFOUND) {
+        return;
+    }
+    struct kstore *s = g->store;
+    struct kwork *w = g->v[i].work;
+    struct plog_dir *d = s->dirs[w->log->dir];
+    bool is_lost = w->open.had_log && plog_may_be_lost(s->dirs, s->dirs_n, &w->open.id);
+    enum err e = plog_mark_missing(d, &w->open.id, w->open.is_relied_on, is_lost);
+    e = e ? e
+          : plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_OR_CREATE, w->task->now,
+                      &w->log->plog);
+    if (e) {
+        s->opener.dirs_used[w->log->dir]--;
+    } else {
+        prepare_log(w);
+    }
+    g->v[i].err = e;
+}
+
+// One thread places the new logs, so that they alternate between the directories.
+static void open_logs(struct group *g)
+{
+    struct env *env = g->store->env;
+    bool creates = false;
+    env->ops->fan_out(env, g->n, find_log, g);
+    for (size_t i = 0; i < g->n; i++) {
+        if (g->v[i].err == ERR_NOTFOUND) {
+            place_log(g->store, g->v[i].work);
+            creates = true;
+        }
+    }
+    if (creates) {
+        env->ops->fan_out(env, g->n, create_if_missing, g);
+    }
+}
+
+static void ignore_file(void *ctx, const char *name, uint64_t size)
+{
+    (void)ctx, (void)name, (void)size;
+}
+
+// No write shows that a directory is broken while its logs are idle. Every new log is looked for
+// in it, so none could be created until it counts as failed.
+static bool fail_broken_dirs(const struct group *g)
+{
+    struct kstore *s = g->store;
+    bool has_any = false;
+    for (size_t i = 0; i < g->n; i++) {
+        size_t dir = g->v[i].work->log->dir;
+        if (g->v[i].err == ERR_IO && !s->dirs_failed[dir] &&
+            s->env->ops->list(s->env, s->dirs[dir]->path, ignore_file, NULL) == ERR_IO) {
+            kstore_fail_dir(s, dir);
+            has_any = true;
+        }
+    }
+    return has_any;
+}
+
+static void end_opening(struct kstore *s, struct kwork *w, enum err e)
+{
+    w->error = error_of(e);
+    w->open.no_space = e == ERR_NOSPACE || e == ERR_NOFILES;
+    s->opener.lacked_files |= e == ERR_NOFILES;
+    s->opener.room -= !e;
+    if (e && !w->open.no_files) {
+        log_error(&s->env->log, "%.*s-%d: cannot open the log: %s", SLICE_ARG(w->open.id.topic),
+                  w->open.id.partition, err_text(e));
+    }
+}
+
+// Leaves the group empty. New logs are tried again after a directory has failed.
+static void run_group(struct group *g)
+{
+    while (g->n) {
+        open_logs(g);
+        bool retries = fail_broken_dirs(g);
+        size_t kept = 0;
+        for (size_t i = 0; i < g->n; i++) {
+            if (retries && g->v[i].err == ERR_IO && g->v[i].work->open.is_new) {
+                g->v[kept++] = g->v[i];
+            } else {
+                end_opening(g->store, g->v[i].work, g->v[i].err);
+            }
+        }
+        g->n = kept;
+    }
+}
+
+static void add_to_group(struct group *g, struct kwork *w)
+{
+    if (g->n == GROUP_MAX || (int64_t)g->n >= g->store->opener.room) {
+        run_group(g);
+    }
+    w->open.no_files = g->store->opener.room <= 0;
+    if (w->open.no_files) {
+        end_opening(g->store, w, ERR_NOSPACE);
+    } else {
+        g->v[g->n++].work = w;
+    }
 }
 
 // A log is never opened if its topic was already being deleted when this broker started. A folder
@@ -175,12 +264,16 @@ static void run(struct env_job *job)
 {
     struct kstore *s = job->owner;
     const struct kstore_task *t, *before = NULL;
+    struct group group = {.store = s};
     TAILQ_FOREACH (t, &s->opener.running, link) {
+        if (t->op != KSTORE_OPEN) {
+            run_group(&group);
+        }
         if (t->op == KSTORE_CLOSE && s->opener.closes_all && !(before && before->op == t->op)) {
             settle_closing(s, t);
         }
         if (t->op == KSTORE_OPEN) {
-            do_open(s, t->work);
+            add_to_group(&group, t->work);
         } else if (t->run) {
             t->run(s, t->work->task);
         } else {
@@ -188,6 +281,7 @@ static void run(struct env_job *job)
         }
         before = t;
     }
+    run_group(&group);
 }
 
 // ---- on the loop
@@ -292,9 +386,10 @@ void kopener_turn(struct kstore *s)
     o->closes_all = kloop_is_closing(s->loop);
     o->room = kopen_files_logs_max(s->loop->files.max) - (int64_t)s->logs_n;
     struct kstore_task *t;
-    for (int n = 0; (t = TAILQ_FIRST(&o->next)) && (n < TASKS_MAX || o->closes_all); n++) {
+    for (int n = 0; (t = TAILQ_FIRST(&o->next)); n++) {
         struct kstore_log *l = t->work->log;
-        if (!may_begin(t, n == 0)) {
+        bool fits = o->closes_all || n < (t->op == KSTORE_OPEN ? GROUP_MAX : TASKS_MAX);
+        if (!fits || !may_begin(t, n == 0)) {
             break;
         }
         if (l->queue->is_listed && l->queue->high_watermark >= 0) {
