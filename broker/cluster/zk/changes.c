@@ -44,8 +44,7 @@ static void notify(const struct kcluster_change *c)
     }
 }
 
-// `r` is NULL if the change has failed without a result from the coordination service.
-static void finish(void *ctx, const struct reeve_result *r)
+void kzk_finish_change(void *ctx, const struct reeve_result *r)
 {
     struct kcluster_change *c = ctx;
     char text[300];
@@ -61,10 +60,10 @@ static void finish(void *ctx, const struct reeve_result *r)
     kzk_complete(kzk_of(c), c, error, why, version);
 }
 
-static void submit(struct kcluster_change *c, struct reeve_request q)
+void kzk_submit_change(struct kcluster_change *c, struct reeve_request q)
 {
-    if (reeve_submit(kzk_of(c)->zk, &q, finish, c)) {
-        finish(c, NULL);
+    if (reeve_submit(kzk_of(c)->zk, &q, kzk_finish_change, c)) {
+        kzk_finish_change(c, NULL);
     }
 }
 
@@ -97,7 +96,7 @@ static void create_topic(struct kzk *k, struct kcluster_change *c)
              : kzk_create(k, conf, settings.p, settings.n, REEVE_PERSISTENT),
         kzk_create(k, path, topic.p, topic.n, REEVE_PERSISTENT),
     };
-    submit(c, kzk_multi(parts, 2));
+    kzk_submit_change(c, kzk_multi(parts, 2));
     buf_fini(&topic);
     buf_fini(&settings);
 }
@@ -124,7 +123,7 @@ static void grow_topic(struct kzk *k, struct kcluster_change *c)
     }
     all.partitions = p;
     kznode_put_topic(&text, &all);
-    submit(c, reeve_request_set(path, text.p, text.n, stat.version));
+    kzk_submit_change(c, reeve_request_set(path, text.p, text.n, stat.version));
     buf_fini(&text);
 }
 
@@ -134,52 +133,15 @@ static void configure_topic(struct kzk *k, struct kcluster_change *c)
     kznode_put_settings(&settings, &c->topic);
     const char *path = kzk_path(k, &c->mem, "%s/%.*s", KZ_TOPIC_CONFIGS, SLICE_ARG(c->topic.name));
     bool exists = kzk_node(k, KZK_CONFIGS, path, &c->mem, NULL, NULL);
-    submit(c, exists ? reeve_request_set(path, settings.p, settings.n, REEVE_ANY_VERSION)
-                     : kzk_create(k, path, settings.p, settings.n, REEVE_PERSISTENT));
+    kzk_submit_change(c, exists ? reeve_request_set(path, settings.p, settings.n, REEVE_ANY_VERSION)
+                                : kzk_create(k, path, settings.p, settings.n, REEVE_PERSISTENT));
     buf_fini(&settings);
-}
-
-// Whether the cached topic of this name has the same id.
-static bool is_current(const struct kzk *k, const struct kcluster_topic *topic, struct arena *a)
-{
-    struct kzk_topic *t = (struct kzk_topic *)knames_get(&k->topics, topic->name);
-    return t && (t->parsed.partitions || kzk_parse_topic(k, t, a)) &&
-           memcmp(t->parsed.topic.id, topic->id, sizeof(topic->id)) == 0;
-}
-
-// The leader writes the state itself, as in Kafka before inter.broker.protocol.version 2.7, and the
-// controller sees it in its cache. If the topic's version has changed, a member of the new ISR may
-// have deleted its log. If that of /brokers/ids has, an added member may have lost its records.
-// If that of /brokers/topics has, another topic may have taken the name and the same versions.
-static void alter_isr(struct kzk *k, struct kcluster_change *c)
-{
-    if (!is_current(k, &c->topic, &c->mem)) {
-        kzk_complete(k, c, KERR_UNKNOWN_TOPIC_OR_PARTITION, NULL, 0);
-        return;
-    }
-    struct buf json = {0};
-    struct slice old;
-    const struct kcluster_partition *state = c->topic.partitions;
-    const char *path = kzk_path(k, &c->mem, "%s/%.*s" KZ_STATE_OF, KZ_TOPICS,
-                                SLICE_ARG(c->topic.name), c->partition);
-    (void)kzk_node(k, KZK_BROKERS, path, &c->mem, &old, NULL);
-    kznode_put_state(&json, state, kznode_get_controller_epoch(old));
-    const char *topic = kzk_path(k, &c->mem, "%s/%.*s", KZ_TOPICS, SLICE_ARG(c->topic.name));
-    const char *brokers = kzk_path(k, &c->mem, KZ_BROKER_IDS);
-    const char *topics = kzk_path(k, &c->mem, KZ_TOPICS);
-    int32_t version = c->brokers_version < 0 ? REEVE_ANY_VERSION : c->brokers_version;
-    struct reeve_request parts[] = {kzk_versioned(REEVE_OP_CHECK, topic, c->topic.version),
-                                    kzk_versioned(REEVE_OP_CHECK, brokers, version),
-                                    kzk_versioned(REEVE_OP_CHECK, topics, k->topics_version),
-                                    reeve_request_set(path, json.p, json.n, state->version)};
-    submit(c, kzk_multi(parts, 4));
-    buf_fini(&json);
 }
 
 static void delete_topic(struct kzk *k, struct kcluster_change *c)
 {
     const char *path = kzk_path(k, &c->mem, "%s/%.*s", KZ_DELETIONS, SLICE_ARG(c->topic.name));
-    submit(c, kzk_create(k, path, NULL, 0, REEVE_PERSISTENT));
+    kzk_submit_change(c, kzk_create(k, path, NULL, 0, REEVE_PERSISTENT));
 }
 
 // ---- reassignments and preferred leader elections
@@ -199,11 +161,11 @@ static void on_targets_written(void *ctx, const struct reeve_result *r)
     struct kcluster_change *c = ctx;
     if (r->error != REEVE_NODE_EXISTS && r->error != REEVE_BAD_VERSION &&
         r->error != REEVE_NO_NODE) {
-        finish(c, r);
+        kzk_finish_change(c, r);
     } else if (++c->number < TRIES) {
         add_targets(c); // the controller or another broker was faster
     } else {
-        finish(c, NULL);
+        kzk_finish_change(c, NULL);
     }
 }
 
@@ -212,7 +174,7 @@ static void on_targets_read(void *ctx, const struct reeve_result *r)
 {
     struct kcluster_change *c = ctx;
     if (r->error && r->error != REEVE_NO_NODE) {
-        finish(c, r);
+        kzk_finish_change(c, r);
         return;
     }
     int32_t old_n, n = c->targets_n;
@@ -235,7 +197,7 @@ static void on_targets_read(void *ctx, const struct reeve_result *r)
         kzk_complete(kzk_of(c), c, KERR_INVALID_REQUEST,
                      "too many partitions at a time: their list must fit into 1 MB", 0);
     } else if (reeve_submit(kzk_of(c)->zk, &q, on_targets_written, c)) {
-        finish(c, NULL);
+        kzk_finish_change(c, NULL);
     }
     buf_fini(&json);
 }
@@ -245,7 +207,7 @@ static void add_targets(struct kcluster_change *c)
     const char *path = c->type == KCLUSTER_REASSIGN ? KZ_REASSIGN : KZ_PREFER;
     if (reeve_get_async(kzk_of(c)->zk, kzk_path(kzk_of(c), &c->mem, "%s", path), NULL,
                         on_targets_read, c)) {
-        finish(c, NULL);
+        kzk_finish_change(c, NULL);
     }
 }
 
@@ -259,7 +221,7 @@ static void on_allocated(void *ctx, const struct reeve_result *r)
     if (r->error == REEVE_BAD_VERSION) {
         allocate_producer_ids(c); // another broker was faster
     } else if (r->error) {
-        finish(c, r);
+        kzk_finish_change(c, r);
     } else {
         kzk_complete(kzk_of(c), c, KERR_NONE, NULL, c->number);
     }
@@ -270,13 +232,13 @@ static void on_last_block(void *ctx, const struct reeve_result *r)
     struct kcluster_change *c = ctx;
     c->number = r->error ? -1 : kznode_get_producer_ids(slice_of(r->data, r->data_len));
     if (c->number < 0) {
-        finish(c, r->error ? r : NULL);
+        kzk_finish_change(c, r->error ? r : NULL);
         return;
     }
     struct buf json = {0};
     kznode_put_producer_ids(&json, kzk_of(c)->self.id, c->number);
     if (reeve_set_async(kzk_of(c)->zk, r->path, json.p, json.n, r->stat.version, on_allocated, c)) {
-        finish(c, NULL);
+        kzk_finish_change(c, NULL);
     }
     buf_fini(&json);
 }
@@ -285,7 +247,7 @@ static void allocate_producer_ids(struct kcluster_change *c)
 {
     const char *path = kzk_path(kzk_of(c), &c->mem, KZ_PRODUCER_IDS);
     if (reeve_get_async(kzk_of(c)->zk, path, NULL, on_last_block, c)) {
-        finish(c, NULL);
+        kzk_finish_change(c, NULL);
     }
 }
 
@@ -353,7 +315,7 @@ static void change_znodes(struct kzk *k, struct kcluster_change *c)
         add_targets(c);
         break;
     case KCLUSTER_ALTER_ISR:
-        alter_isr(k, c);
+        kzk_alter_isr(k, c);
         break;
     case KCLUSTER_DELETE:
         delete_topic(k, c);

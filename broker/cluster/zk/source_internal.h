@@ -133,6 +133,10 @@ struct kzk {
     LIST_HEAD(, kzk_request) requests;        // that await their response
     uint64_t request_id;                      // the id of the last request to the controller
 
+    // isr.c
+    struct kzk_isr_batch *isr_batch; // that waits for a transaction in flight, or NULL
+    size_t isr_in_flight;
+
     // writes.c
     struct kctl_write *checks; // that are not submitted yet
     size_t checks_n, checks_cap;
@@ -252,6 +256,12 @@ bool kzk_parse_topic(const struct kzk *k, struct kzk_topic *t, struct arena *a);
 // reconcile.c: the updates for the broker, and the order of all work
 void kzk_reconcile_soon(struct kzk *k);
 const struct kcluster_broker *kzk_broker(const struct kzk *k, int32_t id); // NULL: not registered
+
+// changes.c, isr.c: the broker's writes. These take ownership of the change, and post its result.
+void kzk_submit_change(struct kcluster_change *c, struct reeve_request q);
+// `ctx` is the change. `r` is NULL if it has failed without a result from the coordination service.
+void kzk_finish_change(void *ctx, const struct reeve_result *r);
+void kzk_alter_isr(struct kzk *k, struct kcluster_change *change);
 
 // members.c: the brokers that belong to the cluster, whether they run or not
 // Sets k->members and the fenced brokers of the update. k->brokers is up to date.

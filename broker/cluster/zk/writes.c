@@ -174,7 +174,7 @@ static void add_deletion(struct kzk_batch **bp, const struct kctl_write *w)
         add_delete(*bp, request, REEVE_ANY_VERSION);
     }
     add_removals(*bp, w);
-    if (w->skips_brokers) { // see alter_isr() in changes.c
+    if (w->skips_brokers) { // see isr.c
         const char *topics = kzk_path(k, &(*bp)->mem, KZ_TOPICS);
         add_part(*bp, reeve_request_set(topics, NULL, 0, REEVE_ANY_VERSION));
     }
