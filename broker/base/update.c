@@ -79,6 +79,19 @@ bool kcluster_ids_have(const int32_t *ids, int32_t n, int32_t id)
     return false;
 }
 
+static bool same_ids(const int32_t *a, int32_t a_n, const int32_t *b, int32_t b_n)
+{
+    return a_n == b_n && (!a_n || memcmp(a, b, (size_t)a_n * sizeof(*a)) == 0);
+}
+
+bool kcluster_same_assignment(const struct kcluster_partition *a,
+                              const struct kcluster_partition *b)
+{
+    return same_ids(a->replicas, a->replicas_n, b->replicas, b->replicas_n) &&
+           same_ids(a->adding, a->adding_n, b->adding, b->adding_n) &&
+           same_ids(a->removing, a->removing_n, b->removing, b->removing_n);
+}
+
 struct kcluster_broker kcluster_broker_copy(struct arena *a, const struct kcluster_broker *from)
 {
     struct kcluster_endpoint *all = arena_alloc(a, (size_t)from->endpoints_n * sizeof(*all));

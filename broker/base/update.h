@@ -234,6 +234,8 @@ struct kctl_item *kctl_items_copy(struct arena *a, const struct kctl_item *from,
 int32_t *kcluster_ids_copy(struct arena *a, const int32_t *ids, int32_t n);
 struct kcluster_dir *kcluster_dirs_copy(struct arena *a, const struct kcluster_dir *dirs,
                                         int32_t n);
+bool kcluster_same_assignment(const struct kcluster_partition *a,
+                              const struct kcluster_partition *b);
 bool kcluster_ids_have(const int32_t *ids, int32_t n, int32_t id);
 // Whether the replica is in the ISR or the ELR, and so may be elected without a look at its log.
 bool kcluster_relies_on(const struct kcluster_partition *p, int32_t id);
@@ -259,6 +261,9 @@ enum kcluster_update_type {
     KCLUSTER_CONTROLLER,    // number: the id of the controller, or -1
     KCLUSTER_TOPIC,         // topic: it has changed, or is new and its leaders have been chosen
     KCLUSTER_TOPIC_DELETED, // topic: only its name
+    // topic: its name, id, created and version, and only the partitions that have changed; indexes:
+    // theirs, in ascending order. All of them were in the topic's last KCLUSTER_TOPIC.
+    KCLUSTER_PARTITIONS,
     // removals: of this broker, to which the earlier updates do not give these replicas. It deletes
     // their folders, and submits KCLUSTER_REMOVED.
     KCLUSTER_REMOVALS,
@@ -292,6 +297,7 @@ struct kcluster_update {
     int32_t apis_n;
     struct slice response; // in the result of KCLUSTER_ASK: the body, without its header
     const struct kcluster_topic *topic;
+    const int32_t *indexes;
     // KRaft: the source has skipped a part of the history, and cannot tell a deletion from a backup
     // that was restored. The broker renames the logs that this update takes from it to -stray.
     bool is_after_gap;

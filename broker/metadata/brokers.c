@@ -1,14 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/metadata/brokers.h"
 
+#include <stdlib.h>
+
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/rules.h"
 
+static int compare(const void *x, const void *y)
+{
+    const struct kcluster_broker *const *a = x, *const *b = y;
+    return ((*a)->id > (*b)->id) - ((*a)->id < (*b)->id);
+}
+
+void kbrokers_apply(struct kmetadata *meta, struct kcluster_update *n)
+{
+    const struct kcluster_broker **all = arena_alloc(&n->mem, (size_t)n->brokers_n * sizeof(*all));
+    for (int32_t i = 0; i < n->brokers_n; i++) {
+        all[i] = &n->brokers[i];
+    }
+    qsort(all, (size_t)n->brokers_n, sizeof(*all), compare);
+    meta->brokers = n;
+    meta->brokers_by_id = all;
+}
+
 const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_t id)
 {
-    for (int32_t i = 0; meta->brokers && i < meta->brokers->brokers_n; i++) {
-        if (meta->brokers->brokers[i].id == id) {
-            return &meta->brokers->brokers[i];
+    for (int32_t low = 0, end = meta->brokers ? meta->brokers->brokers_n : 0; low < end;) {
+        int32_t middle = low + (end - low) / 2;
+        const struct kcluster_broker *b = meta->brokers_by_id[middle];
+        if (b->id == id) {
+            return b;
+        }
+        if (b->id < id) {
+            low = middle + 1;
+        } else {
+            end = middle;
         }
     }
     return NULL;

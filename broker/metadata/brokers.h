@@ -7,6 +7,7 @@
 
 struct kmetadata;
 
+void kbrokers_apply(struct kmetadata *meta, struct kcluster_update *n); // the caller frees the last
 // The registration of a broker. NULL: it has none.
 const struct kcluster_broker *kbrokers_find(const struct kmetadata *meta, int32_t id);
 // The same for any member of the cluster, also a fenced one.

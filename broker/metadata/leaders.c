@@ -72,6 +72,9 @@ bool kleaders_are_ready(const struct kmetadata *meta, const struct ktopic *t, in
     if (!t || t->image->partitions_n < n) {
         return false;
     }
+    if (n == t->image->partitions_n) {
+        return !t->leaderless_n && !t->unopened_n;
+    }
     for (int32_t i = 0; i < n; i++) {
         int32_t leader = t->image->partitions[i].leader;
         if (leader < 0 || (leader == meta->self.id && t->partitions[i].state != KREPLICA_OPEN)) {
@@ -83,13 +86,52 @@ bool kleaders_are_ready(const struct kmetadata *meta, const struct ktopic *t, in
 
 bool kleaders_include_self(const struct kmetadata *meta)
 {
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&meta->topics, &at));) {
-        for (int32_t i = 0; i < t->image->partitions_n; i++) {
-            if (t->image->partitions[i].leader == meta->self.id) {
-                return true;
-            }
+    return kleaders_get(&meta->leaders, meta->self.id).partitions > 0;
+}
+
+// ---- counts
+
+static size_t find_place(const struct kleaders *all, int32_t id)
+{
+    size_t low = 0;
+    for (size_t end = all->n; low < end;) {
+        size_t middle = low + (end - low) / 2;
+        if (all->v[middle].id < id) {
+            low = middle + 1;
+        } else {
+            end = middle;
         }
     }
-    return false;
+    return low;
+}
+
+void kleaders_count(struct kleaders *all, const struct kcluster_topic *t, int32_t index, int sign)
+{
+    const struct kcluster_partition *p = &t->partitions[index];
+    size_t at = find_place(all, p->leader);
+    if (at == all->n || all->v[at].id != p->leader) {
+        must(sign > 0);
+        mem_grow((void **)&all->v, &all->cap, all->n + 1, sizeof(*all->v));
+        memmove(&all->v[at + 1], &all->v[at], (all->n++ - at) * sizeof(*all->v));
+        all->v[at] = (struct kleader){.id = p->leader};
+    }
+    struct kleader *l = &all->v[at];
+    l->partitions += sign;
+    l->lasting += t->deleting ? 0 : sign;
+    l->with_successor += !t->deleting && p->isr_n + p->elr_n > 1 ? sign : 0;
+    if (!l->partitions) {
+        memmove(l, l + 1, (--all->n - at) * sizeof(*l));
+    }
+}
+
+struct kleader kleaders_get(const struct kleaders *all, int32_t id)
+{
+    size_t at = find_place(all, id);
+    return at < all->n && all->v[at].id == id ? all->v[at] : (struct kleader){0};
+}
+
+void kleaders_fini(struct kleaders *all)
+{
+    mem_free(all->v);
+    *all = (struct kleaders){0};
 }

@@ -22,3 +22,22 @@ void kleaders_update(struct ktopic *t, int32_t index, int32_t self, struct kclus
 // Whether the first n partitions exist and have leaders that serve. t may be NULL.
 bool kleaders_are_ready(const struct kmetadata *meta, const struct ktopic *t, int32_t n);
 bool kleaders_include_self(const struct kmetadata *meta); // whether this broker leads any partition
+
+// ---- how many partitions each broker leads, according to the updates
+
+struct kleader {
+    int32_t id; // -1 stands for the partitions without a leader
+    int64_t partitions;
+    int64_t lasting;        // those whose topic is not being deleted
+    int64_t with_successor; // the lasting ones that another broker can take over
+};
+
+struct kleaders {
+    struct kleader *v; // sorted by id
+    size_t n, cap;
+};
+
+// Adds a partition to the counts if `sign` is 1, and takes it out if that is -1.
+void kleaders_count(struct kleaders *all, const struct kcluster_topic *t, int32_t index, int sign);
+struct kleader kleaders_get(const struct kleaders *all, int32_t id); // all zero: it leads nothing
+void kleaders_fini(struct kleaders *all);

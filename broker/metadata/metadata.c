@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/metadata/metadata.h"
 
+#include "broker/metadata/brokers.h"
+
 void kmetadata_init(struct kmetadata *meta, struct kloop *loop, const struct ksettings *file,
                     struct kbroker_self self)
 {
@@ -13,6 +15,7 @@ void kmetadata_init(struct kmetadata *meta, struct kloop *loop, const struct kse
 void kmetadata_fini(struct kmetadata *meta)
 {
     ktopics_fini(&meta->topics);
+    kleaders_fini(&meta->leaders);
     kentities_fini(&meta->entities);
     kcluster_update_free(&meta->brokers);
     kcluster_update_free(&meta->versions);
@@ -26,7 +29,7 @@ struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_u
     if (n->type == KCLUSTER_BROKERS) {
         d.spent = meta->brokers;
         d.brokers = true;
-        meta->brokers = n;
+        kbrokers_apply(meta, n);
     } else if (n->type == KCLUSTER_VERSIONS) {
         d.spent = meta->versions;
         meta->versions = n;

@@ -7,6 +7,7 @@
 #include "broker/base/loop.h"
 #include "broker/metadata/broker_config.h"
 #include "broker/metadata/entities.h"
+#include "broker/metadata/leaders.h"
 #include "broker/metadata/topics.h"
 
 struct kbroker_self {
@@ -23,19 +24,28 @@ struct kmetadata {
     struct kbroker_self self;
     struct kbroker_config config; // has the settings in force, to which `set` of all parts points
     struct ktopics topics;
+    struct kleaders leaders;
     struct kentities entities;
     struct kfeatures features;
-    struct kcluster_update *brokers;  // the latest; NULL: none yet
-    struct kcluster_update *versions; // the same, of Kafka's controllers
-    int32_t controller;               // -1: none
-    bool ready;                       // the metadata are complete, so requests are served
-    uint64_t version;                 // grows with each change
+    struct kcluster_update *brokers;              // the latest; NULL: none yet
+    struct kcluster_update *versions;             // the same, of Kafka's controllers
+    const struct kcluster_broker **brokers_by_id; // the live ones, in the memory of `brokers`
+    int32_t controller;                           // -1: none
+    bool ready;       // the metadata are complete, so requests are served
+    uint64_t version; // grows with each change
 };
 
 // What is removed is no longer in the tables, and stays valid until kmetadata_delta_fini().
 struct kmetadata_delta {
     struct ktopic *removed_topic, *topic;    // the latter is new or changed
     struct kentity *removed_entity, *entity; // a changed one is removed and added
+    // Only these partitions of a topic have changed. `topic` is then NULL.
+    struct {
+        struct ktopic *topic;
+        const int32_t *indexes;
+        int32_t n;
+        bool is_reassigned; // one of them has other replicas
+    } partitions;
     bool brokers, controller, features, became_ready;
     bool is_after_gap;             // as in the update
     bool ends_transactions_2;      // transaction.version has fallen below 2

@@ -73,7 +73,7 @@ void ktopic_free(struct ktopic **tp)
         mem_free(t->partitions[i].requested);
     }
     mem_free(t->partitions);
-    kcluster_update_free(&t->update);
+    ktopic_copy_fini(&t->copy);
     mem_free(t);
     *tp = NULL;
 }
@@ -99,6 +99,12 @@ const struct ktopic *ktopics_get_colliding(const struct ktopics *ts, struct slic
 struct ktopic *ktopics_get(const struct ktopics *ts, struct slice name)
 {
     return (struct ktopic *)knames_get(&ts->table, name);
+}
+
+bool ktopics_have_partition(const struct ktopics *ts, struct slice name, int32_t index)
+{
+    const struct ktopic *t = ktopics_get(ts, name);
+    return t && index >= 0 && index < t->image->partitions_n;
 }
 
 bool ktopic_id_is_null(const struct kmsg_uuid *id)
@@ -142,12 +148,37 @@ static void configure(struct kmetadata *meta, struct ktopic *t)
     }
 }
 
-static void set_image(struct kmetadata *meta, struct ktopic *t, struct kcluster_update *n)
+static bool is_unopened(const struct kmetadata *meta, const struct ktopic *t, int32_t i)
 {
+    return i < t->image->partitions_n && t->image->partitions[i].leader == meta->self.id &&
+           t->partitions[i].state != KREPLICA_OPEN;
+}
+
+// Adds a partition to all counts if `sign` is 1, and takes it out if that is -1.
+static void count(struct kmetadata *meta, struct ktopic *t, int32_t i, int sign)
+{
+    const struct kcluster_partition *p = &t->image->partitions[i];
+    meta->topics.replicas_here += sign * kbrokers_count_own(meta, p, 1);
+    t->leaderless_n += sign * (p->leader < 0);
+    t->unopened_n += sign * is_unopened(meta, t, i);
+    kleaders_count(&meta->leaders, t->image, i, sign);
+}
+
+static void count_all(struct kmetadata *meta, struct ktopic *t, int sign)
+{
+    for (int32_t i = 0; i < t->image->partitions_n; i++) {
+        count(meta, t, i, sign);
+    }
+}
+
+static void set_image(struct kmetadata *meta, struct ktopic *t, const struct kcluster_topic *from)
+{
+    bool has_new_settings =
+        !t->copy.partitions || t->image->settings_version != from->settings_version;
     forget_id(&meta->topics, t);
-    const struct kcluster_topic *old = t->image;
-    t->update = n;
-    t->image = n->topic;
+    count_all(meta, t, -1);
+    ktopic_copy_fini(&t->copy);
+    ktopic_copy_init(&t->copy, from);
     t->name.name = t->image->name;
     struct kmsg_uuid id;
     memcpy(id.bytes, t->image->id, sizeof(id.bytes));
@@ -157,10 +188,7 @@ static void set_image(struct kmetadata *meta, struct ktopic *t, struct kcluster_
         knames_put(&meta->topics.ids, &t->id);
     }
     t->forgotten = false;
-    meta->topics.replicas_here -= t->replicas_here;
-    t->replicas_here = kbrokers_count_own(meta, t->image->partitions, t->image->partitions_n);
-    meta->topics.replicas_here += t->replicas_here;
-    if (!old || old->settings_version != t->image->settings_version) {
+    if (has_new_settings) {
         kconfig_warn(meta, t->image->name,
                      (struct kconfig){t->image->settings, t->image->settings_n});
     }
@@ -172,18 +200,43 @@ static void set_image(struct kmetadata *meta, struct ktopic *t, struct kcluster_
     while (t->partitions_n < t->image->partitions_n) {
         t->partitions[t->partitions_n++] = (struct ktopic_partition){0};
     }
+    count_all(meta, t, 1);
+}
+
+static void set_partitions(struct kmetadata *meta, struct ktopic *t,
+                           const struct kcluster_update *n, struct kmetadata_delta *d)
+{
+    must(t);
+    must(t->image->created == n->topic->created);
+    t->copy.topic.version = n->topic->version;
+    d->partitions.topic = t;
+    d->partitions.indexes = n->indexes;
+    d->partitions.n = n->topic->partitions_n;
+    for (int32_t k = 0; k < d->partitions.n; k++) {
+        const struct kcluster_partition *from = &n->topic->partitions[k];
+        int32_t i = n->indexes[k];
+        must(i < t->image->partitions_n);
+        d->partitions.is_reassigned |= !kcluster_same_assignment(&t->image->partitions[i], from);
+        count(meta, t, i, -1);
+        ktopic_copy_put(&t->copy, i, from);
+        count(meta, t, i, 1);
+    }
 }
 
 void ktopics_apply(struct kmetadata *meta, struct kcluster_update *n, struct kmetadata_delta *d)
 {
     struct ktopics *ts = &meta->topics;
     struct ktopic *t = ktopics_get(ts, n->topic->name);
+    if (n->type == KCLUSTER_PARTITIONS) {
+        set_partitions(meta, t, n, d);
+        return;
+    }
     // While the coordination service was unreachable, another topic may have taken the name.
     if (t && (n->type == KCLUSTER_TOPIC_DELETED || n->topic->created != t->image->created)) {
         knames_del(&ts->table, &t->name);
         forget_id(ts, t);
         forget_folded(ts, t);
-        ts->replicas_here -= t->replicas_here;
+        count_all(meta, t, -1);
         d->removed_topic = t;
         t = NULL;
     }
@@ -192,19 +245,21 @@ void ktopics_apply(struct kmetadata *meta, struct kcluster_update *n, struct kme
     }
     if (!t) {
         t = mem_zalloc(sizeof(*t));
+        t->image = &t->copy.topic;
         t->name.name = n->topic->name;
         knames_put(&ts->table, &t->name);
         add_folded(ts, t);
     }
     d->topic = t;
-    d->spent = t->update;
-    set_image(meta, t, n);
+    set_image(meta, t, n->topic);
 }
 
 void ktopic_set_state(struct kmetadata *meta, struct ktopic *t, int32_t index,
                       enum kreplica_state state)
 {
+    t->unopened_n -= is_unopened(meta, t, index);
     t->partitions[index].state = state;
+    t->unopened_n += is_unopened(meta, t, index);
     meta->version++;
 }
 

@@ -7,7 +7,7 @@
 
 #include "broker/base/names.h"
 #include "broker/base/text.h"
-#include "broker/base/update.h"
+#include "broker/base/topic_copy.h"
 #include "broker/config/settings.h"
 #include "broker/limits.h"
 #include "broker/wire/api.h"
@@ -48,13 +48,19 @@ struct ktopic {
     struct kname name;                  // must be the first member, see names.h
     struct kname id;                    // in ktopics.ids, if has_id
     bool has_id;                        // old topics have none
-    struct kcluster_update *update;     // the latest update of the topic
-    const struct kcluster_topic *image; // the topic in that update
+    struct ktopic_copy copy;            // what the updates have said
+    const struct kcluster_topic *image; // the topic in that copy
     struct ktopic_conf conf;
     struct ktopic_partition *partitions;
-    struct kreplica **replicas; // one for each partition; they belong to broker/replication/replica
-    int32_t partitions_n, replicas_n;
-    int32_t replicas_here;          // partitions with a replica on this broker
+    int32_t partitions_n;
+
+    // These belong to broker/replication/replica.
+    struct kreplica **replicas; // by partition; NULL: this broker has had nothing to do with it
+    int32_t replicas_n;
+    int32_t initial_n; // in KRaft: the partitions that were in the first metadata of this process
+
+    int32_t leaderless_n;           // partitions without a leader
+    int32_t unopened_n;             // partitions that are led here, and whose replica is not open
     LIST_ENTRY(ktopic) folded_link; // of the topics with the same folded name
     int64_t traffic[KTRAFFIC_N];
     uint64_t listed_in; // the last Metadata response that lists the topic
@@ -64,7 +70,7 @@ struct ktopic {
 struct ktopics {
     struct knames table, ids;
     struct knames folded;  // see ktopic_name_fold()
-    int64_t replicas_here; // of all topics
+    int64_t replicas_here; // partitions with a replica on this broker
 };
 
 void ktopics_init(struct ktopics *ts, uint64_t seed);
@@ -73,11 +79,12 @@ struct ktopic *ktopics_get(const struct ktopics *ts, struct slice name);        
 struct ktopic *ktopics_get_id(const struct ktopics *ts, const struct kmsg_uuid *id); // NULL: none
 // A topic whose name has the same folded form, which may be the topic of this name. NULL: none.
 const struct ktopic *ktopics_get_colliding(const struct ktopics *ts, struct slice name);
+bool ktopics_have_partition(const struct ktopics *ts, struct slice name, int32_t index);
 bool ktopic_id_is_null(const struct kmsg_uuid *id);
 // All topics, sorted by name, in memory of the arena.
 struct ktopic **ktopics_sorted(const struct ktopics *ts, struct arena *a);
 
-// Takes an update of type TOPIC or TOPIC_DELETED, and records the change in *d.
+// Takes an update of type TOPIC, PARTITIONS or TOPIC_DELETED, and records the change in *d.
 void ktopics_apply(struct kmetadata *meta, struct kcluster_update *n, struct kmetadata_delta *d);
 void ktopic_free(struct ktopic **t); // a removed topic without replicas, or NULL
 void ktopic_set_state(struct kmetadata *meta, struct ktopic *t, int32_t index,

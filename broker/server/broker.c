@@ -273,6 +273,7 @@ static void on_update(struct kbroker *b, struct kcluster_update *n)
     case KCLUSTER_CONTROLLER:
     case KCLUSTER_TOPIC:
     case KCLUSTER_TOPIC_DELETED:
+    case KCLUSTER_PARTITIONS:
     case KCLUSTER_ENTITY:
     case KCLUSTER_FEATURES:
     case KCLUSTER_VERSIONS:

@@ -159,12 +159,10 @@ static void examine_self(struct kbroker *b)
 
 static bool has_pending_role(const struct kbroker *b)
 {
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&b->meta.topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n; i++) {
-            if (t->replicas[i]->state == KREPLICA_OPENING) {
-                return true;
-            }
+    struct kreplica *p;
+    TAILQ_FOREACH (p, &b->replicas.all, link) {
+        if (p->state == KREPLICA_OPENING) {
+            return true;
         }
     }
     return false;

@@ -48,9 +48,9 @@ static void put_logs(struct page *p)
         for (size_t i = 0; i < p->topics_n; i++) {
             const struct ktopic *t = p->topics[i];
             for (int32_t n = 0; n < t->replicas_n; n++) {
-                const struct plog_state *is = &t->replicas[n]->log.state;
-                const int64_t values[] = {is->bytes, is->segments, is->start, is->end};
-                if (t->replicas[n]->state == KREPLICA_OPEN) {
+                if (t->partitions[n].state == KREPLICA_OPEN) {
+                    const struct plog_state *is = &t->replicas[n]->log.state;
+                    const int64_t values[] = {is->bytes, is->segments, is->start, is->end};
                     prom_put_label(&p->labels, "topic", t->image->name);
                     buf_put_slice(&p->labels, SLICE_LIT("partition=\""));
                     prom_put_number(&p->labels, n);
@@ -62,26 +62,28 @@ static void put_logs(struct page *p)
     }
 }
 
+// Kafka: Partition.isUnderReplicated(), which leaves out what a reassignment adds.
+static bool is_under_replicated(const struct kcluster_topic *t, int32_t index)
+{
+    const struct kcluster_partition *p = index < t->partitions_n ? &t->partitions[index] : NULL;
+    return p && p->isr_n < p->replicas_n - p->adding_n;
+}
+
 static void put_replicas(const struct kbroker *b, struct page *p)
 {
     int64_t open = 0, leads = 0, lacking = 0, broken = 0, too_few = 0, offline = 0;
-    for (size_t i = 0; i < p->topics_n; i++) {
-        const struct ktopic *t = p->topics[i];
-        for (int32_t n = 0; n < t->replicas_n; n++) {
-            const struct kreplica *of = t->replicas[n];
-            const struct kcluster_partition *is = &t->image->partitions[n];
-            bool leader = of->core.role == KPART_LEADER;
-            open += of->state == KREPLICA_OPEN;
-            broken += of->state == KREPLICA_OFFLINE;
-            leads += leader;
-            // Kafka: Partition.isUnderReplicated(), which leaves out what a reassignment adds.
-            lacking +=
-                leader && n < t->image->partitions_n && is->isr_n < is->replicas_n - is->adding_n;
-            too_few += leader && !kpart_has_enough(&of->core);
-        }
-        for (int32_t n = 0; n < t->image->partitions_n && !t->image->deleting; n++) {
-            offline += !kbrokers_find(&b->meta, t->image->partitions[n].leader);
-        }
+    const struct kreplica *of;
+    TAILQ_FOREACH (of, &b->replicas.all, link) {
+        bool leader = of->core.role == KPART_LEADER;
+        open += of->state == KREPLICA_OPEN;
+        broken += of->state == KREPLICA_OFFLINE;
+        leads += leader;
+        lacking += leader && is_under_replicated(of->topic->image, of->index);
+        too_few += leader && !kpart_has_enough(&of->core);
+    }
+    for (size_t i = 0; i < b->meta.leaders.n; i++) {
+        const struct kleader *l = &b->meta.leaders.v[i];
+        offline += kbrokers_find(&b->meta, l->id) ? 0 : l->lasting;
     }
     prom_gauge(&p->prom, "kafka_server_replicamanager_partitioncount", NULL, (double)open);
     prom_gauge(&p->prom, "kafka_server_replicamanager_leadercount", NULL, (double)leads);
@@ -100,24 +102,15 @@ static void put_replicas(const struct kbroker *b, struct page *p)
 }
 
 // Without the controllers the metadata keep the leaders that have died, so heartbeats count, too.
-static void put_leaderless(const struct kbroker *b, struct page *p, struct arena *mem)
+static void put_leaderless(const struct kbroker *b, struct page *p)
 {
-    const struct kcluster_update *all = b->meta.brokers;
     if (!b->meta.ready) {
         return;
     }
-    int32_t *live = arena_alloc(mem, ((size_t)all->brokers_n + 1) * sizeof(*live)), live_n = 0;
-    for (int32_t i = 0; i < all->brokers_n; i++) {
-        if (!kheartbeats_miss(b, all->brokers[i].id)) {
-            live[live_n++] = all->brokers[i].id;
-        }
-    }
     int64_t n = 0;
-    for (size_t i = 0; i < p->topics_n; i++) {
-        const struct kcluster_topic *t = p->topics[i]->image;
-        for (int32_t k = 0; k < t->partitions_n && !t->deleting; k++) {
-            n += !kcluster_ids_have(live, live_n, t->partitions[k].leader);
-        }
+    for (size_t i = 0; i < b->meta.leaders.n; i++) {
+        const struct kleader *l = &b->meta.leaders.v[i];
+        n += kbrokers_find(&b->meta, l->id) && !kheartbeats_miss(b, l->id) ? 0 : l->lasting;
     }
     prom_gauge(&p->prom, "reeve_broker_leaderless_partitions",
                "partitions of the cluster that have no leader which this broker reaches",
@@ -140,11 +133,10 @@ static void put_health(const struct kbroker *b, struct page *p)
     for (size_t i = 0; i < b->store.dirs_n; i++) {
         failed += b->store.dirs_failed[i];
     }
-    for (size_t i = 0; i < p->topics_n; i++) {
-        for (int32_t n = 0; n < p->topics[i]->replicas_n; n++) {
-            damaged += p->topics[i]->replicas[n]->condition.is_damaged;
-            incomplete += p->topics[i]->replicas[n]->condition.is_incomplete;
-        }
+    const struct kreplica *of;
+    TAILQ_FOREACH (of, &b->replicas.all, link) {
+        damaged += of->condition.is_damaged;
+        incomplete += of->condition.is_incomplete;
     }
     prom_counter(&p->prom, "kafka_server_replicamanager_isrshrinks_total", NULL,
                  (double)b->replicas.isr.shrinks);
@@ -341,7 +333,7 @@ void kmetrics_write_page(struct kbroker *b, struct prom *to)
                      .topics = ktopics_sorted(&b->meta.topics, &mem),
                      .topics_n = b->meta.topics.table.n};
     put_replicas(b, &p);
-    put_leaderless(b, &p, &mem);
+    put_leaderless(b, &p);
     put_health(b, &p);
     put_disks(b, &p, &mem);
     prom_gauge(&p.prom, "reeve_broker_ready", "1 if /readyz answers 200",

@@ -61,15 +61,17 @@ static bool lags(const struct kbroker *b, const struct kreplica *r,
 static const char *find_unready_replica(const struct kbroker *b)
 {
     const char *why = NULL;
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&b->meta.topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n && i < t->image->partitions_n; i++) {
-            if (t->replicas[i]->state == KREPLICA_OPENING) {
-                return "this broker is opening its logs";
-            }
-            if (!why && !t->image->deleting && lags(b, t->replicas[i], &t->image->partitions[i])) {
-                why = "this broker's replicas have not caught up with their leaders";
-            }
+    const struct kreplica *p;
+    TAILQ_FOREACH (p, &b->replicas.all, link) {
+        const struct kcluster_topic *t = p->topic->image;
+        if (p->index >= t->partitions_n) {
+            continue;
+        }
+        if (p->state == KREPLICA_OPENING) {
+            return "this broker is opening its logs";
+        }
+        if (!why && !t->deleting && lags(b, p, &t->partitions[p->index])) {
+            why = "this broker's replicas have not caught up with their leaders";
         }
     }
     return why;

@@ -11,16 +11,7 @@ enum {
 // Whether the broker leads a partition that another one can take over.
 static bool has_successors(const struct kmetadata *meta, int32_t id)
 {
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&meta->topics, &at));) {
-        for (int32_t i = 0; i < t->image->partitions_n && !t->image->deleting; i++) {
-            const struct kcluster_partition *p = &t->image->partitions[i];
-            if (p->leader == id && p->isr_n + p->elr_n > 1) {
-                return true;
-            }
-        }
-    }
-    return false;
+    return kleaders_get(&meta->leaders, id).with_successor > 0;
 }
 
 static void end_hold(void *owner)

@@ -60,13 +60,15 @@ bool contract_is_overdue(const struct contract *c, struct buf *why)
 // ---- metadata
 
 // The truth does not follow a topic that is being deleted.
-static void check_topic(struct contract *c, const struct kcluster_topic *is)
+static void check_topic(struct contract *c, const struct kcluster_update *u)
 {
+    const struct kcluster_topic *is = u->topic;
+    int32_t end = u->indexes ? u->indexes[is->partitions_n - 1] + 1 : is->partitions_n;
     struct topic *t = truth_topic_of(c->truth, is);
     if (!has_seen(c, KCLUSTER_BROKERS) || !has_seen(c, KCLUSTER_FEATURES)) {
         fail(c, "gives a topic before the brokers and the features");
     }
-    if (!t || is->partitions_n > t->partitions_n) {
+    if (!t || end > t->partitions_n) {
         fail(c, "gives a topic or a partition that is not committed");
         return;
     }
@@ -75,8 +77,9 @@ static void check_topic(struct contract *c, const struct kcluster_topic *is)
     }
     t->given[c->id].is = true;
     t->given[c->id].created = is->created;
-    for (int32_t i = 0; i < is->partitions_n && !t->deleted; i++) {
-        const struct kcluster_partition *state = &is->partitions[i];
+    for (int32_t k = 0; k < is->partitions_n && !t->deleted; k++) {
+        const struct kcluster_partition *state = &is->partitions[k];
+        int32_t i = u->indexes ? u->indexes[k] : k;
         struct partition *p = &t->partitions[i];
         if (state->version > p->version || state->leader_epoch > p->epoch ||
             (state->leader_epoch == p->epoch && state->leader != p->leader)) {
@@ -112,8 +115,8 @@ void contract_on_update(struct contract *c, const struct kcluster_update *u)
         c->features_epoch = u->features.epoch;
     } else if (u->type == KCLUSTER_RESULT) {
         take_result(c, u->change);
-    } else if (u->type == KCLUSTER_TOPIC) {
-        check_topic(c, u->topic);
+    } else if (u->type == KCLUSTER_TOPIC || u->type == KCLUSTER_PARTITIONS) {
+        check_topic(c, u);
     } else if (u->type == KCLUSTER_TOPIC_DELETED) {
         check_deletion(c, u->topic->name);
     }

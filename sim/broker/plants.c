@@ -7,11 +7,16 @@
 #include "broker/storage/files/names.h"
 #include "sim/broker/cluster.h"
 
+static bool has_partitions(const struct kcluster_update *u)
+{
+    return u->type == KCLUSTER_TOPIC || u->type == KCLUSTER_PARTITIONS;
+}
+
 static void plant_in_update(enum plant plant, struct kcluster_update *u)
 {
     if (plant == PLANT_NO_MEMBERS) {
         u->fenced_n = 0;
-    } else if (plant == PLANT_NO_RESCUE && u->type == KCLUSTER_TOPIC) {
+    } else if (plant == PLANT_NO_RESCUE && has_partitions(u)) {
         for (int32_t i = 0; i < u->topic->partitions_n; i++) {
             ((struct kcluster_partition *)(uintptr_t)u->topic->partitions)[i].lossy_epoch = 0;
         }
@@ -47,7 +52,7 @@ bool plant_drops_event(struct broker *b, const struct env_event *ev)
         plant_in_update(w->opt.plant, n);
     }
     return n && b->id == 0 &&
-           ((w->opt.plant == PLANT_DEAF_BROKER && n->type == KCLUSTER_TOPIC) ||
+           ((w->opt.plant == PLANT_DEAF_BROKER && has_partitions(n)) ||
             (w->opt.plant == PLANT_LOST_RESULT && n->type == KCLUSTER_RESULT &&
              w->cluster->stage == STAGE_CALM));
 }
@@ -149,11 +154,9 @@ void plant_in_broker(struct broker *b)
     if (w->opt.plant == PLANT_NO_MINIMUM) {
         b->run.kzk->common.min_insync = 1;
     }
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&core->meta.topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n; i++) {
-            plant_in_partition(b, t->replicas[i]);
-        }
+    struct kreplica *p;
+    TAILQ_FOREACH (p, &core->replicas.all, link) {
+        plant_in_partition(b, p);
     }
     for (size_t i = 0; i < core->store.logs_n; i++) {
         const struct klog_job *job = core->store.logs[i]->queue->job;

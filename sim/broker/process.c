@@ -93,11 +93,9 @@ static enum err start(struct host *h)
 static void check_cores(const struct broker *b)
 {
     const struct kbroker *core = b->run.broker;
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&core->meta.topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n; i++) {
-            kpart_check(&t->replicas[i]->core);
-        }
+    struct kreplica *p;
+    TAILQ_FOREACH (p, &core->replicas.all, link) {
+        kpart_check(&p->core);
     }
     kgroup_check(core->coordinators.groups.core);
     kgroup_check_owners(core->coordinators.groups.core);

@@ -3,11 +3,13 @@
 
 #include <inttypes.h>
 
+#include "broker/base/topic_copy.h"
 #include "broker/cluster/kraft/snapshot.h"
 
 struct subject {
     struct kname name;
     struct kcluster_update *update;
+    struct ktopic_copy copy; // the topic of the update
 };
 
 struct following {
@@ -84,6 +86,7 @@ void kraft_mirror_fmt(const struct kraft_mirror *mirror, struct buf *b)
 static void drop(struct subject *s)
 {
     kcluster_update_free(&s->update);
+    ktopic_copy_fini(&s->copy);
     mem_free(s);
 }
 
@@ -104,21 +107,29 @@ static void check_succession(const struct kcluster_topic *old, const struct kclu
 
 static void take_update(void *ctx, struct kcluster_update *u)
 {
-    static const int ranks[] = {[KCLUSTER_FEATURES] = 1,
-                                [KCLUSTER_BROKERS] = 2,
-                                [KCLUSTER_ENTITY] = 3,
-                                [KCLUSTER_TOPIC_DELETED] = 4,
-                                [KCLUSTER_TOPIC] = 5};
+    static const int ranks[] = {
+        [KCLUSTER_FEATURES] = 1,      [KCLUSTER_BROKERS] = 2, [KCLUSTER_ENTITY] = 3,
+        [KCLUSTER_TOPIC_DELETED] = 4, [KCLUSTER_TOPIC] = 5,   [KCLUSTER_PARTITIONS] = 5};
     struct following *f = ctx;
     struct knames *subjects = &f->mirror->subjects;
     must(ranks[u->type] >= f->rank);
     f->rank = ranks[u->type];
     f->mirror->updates_n++;
+    f->mirror->partitions_n += u->topic ? u->topic->partitions_n : 0;
     struct slice name = u->topic                       ? u->topic->name
                         : u->type == KCLUSTER_FEATURES ? SLICE_LIT("(features)")
                                                        : SLICE_LIT("(brokers)");
     struct subject *old = (struct subject *)knames_get(subjects, name);
     must(old || u->type != KCLUSTER_TOPIC_DELETED);
+    if (u->topic && u->type == KCLUSTER_PARTITIONS) {
+        must(old);
+        must(old->copy.topic.created == u->topic->created);
+        for (int32_t i = 0; i < u->topic->partitions_n; i++) {
+            ktopic_copy_put(&old->copy, u->indexes[i], &u->topic->partitions[i]);
+        }
+        kcluster_update_free(&u);
+        return;
+    }
     if (old && u->topic && u->type == KCLUSTER_TOPIC) {
         check_succession(old->update->topic, u->topic);
     }
@@ -132,7 +143,11 @@ static void take_update(void *ctx, struct kcluster_update *u)
         return;
     }
     struct subject *s = mem_alloc(sizeof(*s));
-    *s = (struct subject){{.name = name}, u};
+    *s = (struct subject){.name.name = name, .update = u};
+    if (u->topic) {
+        ktopic_copy_init(&s->copy, u->topic);
+        u->topic = &s->copy.topic;
+    }
     knames_put(subjects, &s->name);
 }
 

@@ -10,6 +10,7 @@ struct kraft_mirror {
     struct kraft_publisher publisher;
     struct knames subjects;
     size_t updates_n;
+    int64_t partitions_n; // in those updates
 };
 
 void kraft_mirror_init(struct kraft_mirror *mirror);

@@ -136,6 +136,7 @@ static void free_entry(struct kraft_entry *e)
             mem_free(t->partitions[i]);
         }
         mem_free(t->partitions);
+        kindexes_fini(&t->changed);
     } else if (e->kind == KRAFT_RESOURCES) {
         struct kraft_resource *r = (struct kraft_resource *)e;
         for (int32_t i = 0; i < r->settings_n; i++) {

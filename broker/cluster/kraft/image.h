@@ -9,6 +9,7 @@
 // valid until the next record is applied.
 #pragma once
 
+#include "broker/base/indexes.h"
 #include "broker/base/names.h"
 #include "broker/base/update.h"
 #include "broker/cluster/kraft/level.h"
@@ -78,7 +79,11 @@ struct kraft_topic {
     int32_t partitions_n;
     size_t partitions_cap;
     struct kname by_id;
-    int32_t settings_version; // for publish.c
+
+    // For publish.c.
+    int32_t settings_version;
+    int32_t published_n;     // the partitions that the broker has; 0: it needs the whole topic
+    struct kindexes changed; // of those
 };
 
 enum kraft_resource_type {

@@ -121,6 +121,8 @@ static void post_topic(const struct kraft_publisher *p, const struct kraft_image
     }
     t->settings_version = t->settings_version ? t->settings_version : p->version;
     t->entry.is_published = true;
+    t->published_n = t->partitions_n;
+    kindexes_fini(&t->changed);
     memcpy(to->id, t->id.bytes, sizeof(to->id));
     to->created = t->entry.created;
     to->version = p->version;
@@ -130,8 +132,27 @@ static void post_topic(const struct kraft_publisher *p, const struct kraft_image
     p->post(p->ctx, u);
 }
 
+static void post_partitions(const struct kraft_publisher *p, struct kraft_topic *t)
+{
+    struct kindexes changed = kindexes_take(&t->changed);
+    struct kcluster_update *u = kcluster_update_new(KCLUSTER_PARTITIONS);
+    struct kcluster_topic *to = kraft_describe(u, t->name, NULL, 0);
+    struct kcluster_partition *all = arena_alloc(&u->mem, changed.n * sizeof(*all));
+    for (size_t i = 0; i < changed.n; i++) {
+        all[i] = partition_of(&t->partitions[changed.v[i]]->r, &u->mem);
+    }
+    memcpy(to->id, t->id.bytes, sizeof(to->id));
+    to->created = t->entry.created;
+    to->version = p->version;
+    to->partitions = all;
+    to->partitions_n = (int32_t)changed.n;
+    u->indexes = kcluster_ids_copy(&u->mem, changed.v, to->partitions_n);
+    kindexes_fini(&changed);
+    p->post(p->ctx, u);
+}
+
 // A topic that has come and gone since the last call is not mentioned.
-static void post_topics(const struct kraft_publisher *p, struct kraft_image *m)
+static void post_topics(const struct kraft_publisher *p, struct kraft_image *m, bool is_first)
 {
     for (size_t i = 0; i < m->changes_n; i++) {
         const struct kraft_entry *e = m->changes[i];
@@ -141,6 +162,7 @@ static void post_topics(const struct kraft_publisher *p, struct kraft_image *m)
                                     : NULL;
         if (t) {
             t->settings_version = p->version;
+            t->published_n = 0;
             kraft_entry_touch(m, &t->entry, t->entry.written);
         } else if (e->kind == KRAFT_TOPICS && e->is_removed && e->is_published) {
             struct kcluster_update *u = kcluster_update_new(KCLUSTER_TOPIC_DELETED);
@@ -150,8 +172,13 @@ static void post_topics(const struct kraft_publisher *p, struct kraft_image *m)
     }
     for (size_t i = 0; i < m->changes_n; i++) {
         struct kraft_topic *t = (struct kraft_topic *)m->changes[i];
-        if (m->changes[i]->kind == KRAFT_TOPICS && !t->entry.is_removed && t->partitions_n) {
+        if (m->changes[i]->kind != KRAFT_TOPICS || t->entry.is_removed || !t->partitions_n) {
+            continue;
+        }
+        if (is_first || t->published_n != t->partitions_n) {
             post_topic(p, m, t);
+        } else {
+            post_partitions(p, t);
         }
     }
 }
@@ -200,7 +227,7 @@ void kraft_publish(struct kraft_publisher *p, struct kraft_image *m)
             post_brokers(p, m);
         }
         kraft_entities_post(p, m);
-        post_topics(p, m);
+        post_topics(p, m, is_first);
         kraft_image_forget_changes(m);
     }
     p->features_written = m->features_written;

@@ -114,6 +114,9 @@ static enum err put_partition(struct kraft_image *m, struct kraft_topic *t,
     }
     mem_free(t->partitions[id]);
     t->partitions[id] = p;
+    if (id < t->published_n) {
+        kindexes_put(&t->changed, id);
+    }
     kraft_entry_touch(m, &t->entry, offset);
     return ERR_OK;
 }

@@ -256,11 +256,50 @@ static bool is_late(const struct kzk *k, const struct kzk_topic *t,
     return k->ready && count_decided(k, topic, 0) < topic->partitions_n;
 }
 
-static void reconcile_topic(struct kzk *k, struct kzk_topic *t)
+static void publish_partitions(struct kzk *k, struct kzk_topic *t, struct kindexes marked)
 {
-    if (!t->published && k->controller && kctl_is_writing(k->controller, t->name.name)) {
-        return; // the result of the last write marks the topic again
+    int32_t n = (int32_t)marked.n;
+    while (n && marked.v[n - 1] >= t->published_n) {
+        n--;
     }
+    if (!n && t->published_version == t->parsed.topic.version) {
+        return;
+    }
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_PARTITIONS);
+    struct kcluster_topic *topic = arena_alloc(&update->mem, sizeof(*topic));
+    struct kcluster_partition *all = arena_alloc(&update->mem, (size_t)n * sizeof(*all));
+    for (int32_t i = 0; i < n; i++) {
+        all[i] = ktopic_copy_get(&t->parsed, marked.v[i], &update->mem);
+    }
+    *topic = (struct kcluster_topic){.name = arena_copy(&update->mem, t->name.name),
+                                     .created = t->parsed.topic.created,
+                                     .version = t->parsed.topic.version,
+                                     .partitions = all,
+                                     .partitions_n = n};
+    memcpy(topic->id, t->parsed.topic.id, sizeof(topic->id));
+    update->topic = topic;
+    update->indexes = kcluster_ids_copy(&update->mem, marked.v, n);
+    t->published_version = topic->version;
+    kzk_publish(k, update);
+}
+
+static void publish_topic(struct kzk *k, struct kzk_topic *t, struct kcluster_update *update)
+{
+    t->published = true;
+    t->published_n = update->topic->partitions_n;
+    t->published_version = update->topic->version;
+    t->changed = false;
+    kzk_publish(k, update);
+}
+
+// Whether the broker has all of the topic, apart from the changes of the marked partitions.
+static bool is_published(const struct kzk_topic *t)
+{
+    return t->published && !t->changed && t->published_n == t->parsed.topic.partitions_n;
+}
+
+static void update_topic(struct kzk *k, struct kzk_topic *t, struct kindexes marked)
+{
     struct kcluster_update *update = kcluster_update_new(KCLUSTER_TOPIC);
     struct kcluster_topic *topic = read_topic(k, t, &update->mem);
     update->topic = topic;
@@ -274,19 +313,36 @@ static void reconcile_topic(struct kzk *k, struct kzk_topic *t)
     }
     kzk_feed_topic(k, topic);
     kzk_give_topic_id(k, topic);
-    // Only the first update of a topic waits until its leaders are chosen.
-    if (t->published ? !t->changed : is_late(k, t, topic)) {
-        kcluster_update_free(&update);
-        return;
-    }
-    topic->partitions = kparsed_copy(&t->parsed, &update->mem);
     if (t->published && !k->has_kafka_brokers) { // their controller names new partitions at once
         topic->partitions_n = count_decided(k, topic, t->published_n);
     }
-    t->published = true;
-    t->published_n = topic->partitions_n;
-    t->changed = topic->partitions_n < t->parsed.topic.partitions_n;
-    kzk_publish(k, update);
+    // Only the first update of a topic waits until its leaders are chosen.
+    if (t->published ? t->changed || topic->partitions_n != t->published_n
+                     : !is_late(k, t, topic)) {
+        topic->partitions = ktopic_copy_all(&t->parsed, &update->mem);
+        publish_topic(k, t, update);
+        return;
+    }
+    kcluster_update_free(&update);
+    if (t->published) {
+        publish_partitions(k, t, marked);
+    }
+}
+
+static void reconcile_topic(struct kzk *k, struct kzk_topic *t)
+{
+    if (!t->published && k->controller && kctl_is_writing(k->controller, t->name.name)) {
+        return; // the result of the last write marks the topic again
+    }
+    struct kindexes marked = kindexes_take(&t->marked);
+    bool is_whole = t->is_whole;
+    t->is_whole = false;
+    if (is_whole || !is_published(t) || k->controller) {
+        update_topic(k, t, marked);
+    } else {
+        publish_partitions(k, t, marked);
+    }
+    kindexes_fini(&marked);
 }
 
 // At a start the removals come first, so that a new topic finds no folder of a deleted one.
@@ -311,7 +367,7 @@ static void mark_unpublished(struct kzk *k)
 {
     size_t i = 0;
     for (struct kname *x; (x = knames_next(&k->topics, &i));) {
-        if (!((struct kzk_topic *)x)->published || ((struct kzk_topic *)x)->changed) {
+        if (!is_published((struct kzk_topic *)x)) {
             kzk_mark_topic(k, x->name);
         }
     }
@@ -343,6 +399,22 @@ static bool is_settled(const struct kzk *k)
 }
 
 // A visitor waits for no controller, and publishes each topic as it is.
+static void visit_topic(struct kzk *k, struct kzk_topic *t, const struct kcluster_target *requested,
+                        int32_t n)
+{
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_TOPIC);
+    struct kcluster_topic *topic = read_topic(k, t, &update->mem);
+    if (!topic) {
+        forget_topic(k, t, update);
+        return;
+    }
+    topic->partitions = ktopic_copy_all(&t->parsed, &update->mem);
+    kzk_show_requested(topic, requested, n, &update->mem);
+    update->topic = topic;
+    t->is_whole = false;
+    publish_topic(k, t, update);
+}
+
 static void visit_topics(struct kzk *k)
 {
     struct arena a = {0};
@@ -354,17 +426,13 @@ static void visit_topics(struct kzk *k)
     for (struct kzk_topic *t; (t = TAILQ_FIRST(&k->dirty));) {
         TAILQ_REMOVE(&k->dirty, t, link);
         t->dirty = false;
-        struct kcluster_update *update = kcluster_update_new(KCLUSTER_TOPIC);
-        struct kcluster_topic *topic = read_topic(k, t, &update->mem);
-        if (!topic) {
-            forget_topic(k, t, update);
-            continue;
+        struct kindexes marked = kindexes_take(&t->marked);
+        if (t->is_whole || !is_published(t) || n) {
+            visit_topic(k, t, requested, n);
+        } else {
+            publish_partitions(k, t, marked);
         }
-        topic->partitions = kparsed_copy(&t->parsed, &update->mem);
-        kzk_show_requested(topic, requested, n, &update->mem);
-        update->topic = topic;
-        t->published = true;
-        kzk_publish(k, update);
+        kindexes_fini(&marked);
     }
     arena_fini(&a);
 }

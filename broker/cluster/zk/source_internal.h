@@ -4,16 +4,17 @@
 // end, they run on the thread of the libreeve client.
 //
 // A change of a znode only marks something as dirty (watch.c), and reconcile.c then handles each
-// dirty topic as a whole. So a failed write or an expired session loses nothing: the next
+// dirty topic or partition. So a failed write or an expired session loses nothing: the next
 // reconciliation finds what remains to be done.
 #pragma once
 
 #include <sys/queue.h>
 
+#include "broker/base/indexes.h"
 #include "broker/base/names.h"
+#include "broker/base/topic_copy.h"
 #include "broker/cluster/controller/kctl.h"
 #include "broker/cluster/health/backoff.h"
-#include "broker/cluster/zk/parsed.h"
 #include "broker/cluster/zk/source.h"
 #include "broker/cluster/znodes/layout.h"
 #include "reeve/cache.h"
@@ -21,13 +22,16 @@
 enum { KZK_RETRY_MS = 500 }; // the delay before a failed operation is retried
 
 struct kzk_topic {
-    struct kname name;     // first
-    bool dirty, published; // published: the broker has had an update for the topic
-    int64_t deleting;      // the topic's czxid if the broker must delete its logs, otherwise 0
-    bool removed;          // the broker has deleted its logs
-    bool changed;          // since the last update
-    int32_t published_n;   // the partitions in the last update
-    struct kparsed parsed; // empty: the topic must be parsed from the cache
+    struct kname name;      // first
+    bool dirty, published;  // published: the broker has had an update for the topic
+    int64_t deleting;       // the topic's czxid if the broker must delete its logs, otherwise 0
+    bool removed;           // the broker has deleted its logs
+    bool changed;           // since the last update, in more than the partitions of `marked`
+    bool is_whole;          // all of it is dirty
+    struct kindexes marked; // the partitions that are dirty
+    int32_t published_version;
+    int32_t published_n;       // the partitions in the last update
+    struct ktopic_copy parsed; // without name and settings; empty: it must be parsed again
     TAILQ_ENTRY(kzk_topic) link;
     LIST_ENTRY(kzk_topic) removed_link;
 };
@@ -245,6 +249,7 @@ int64_t kzk_recovery_wait_ms(const struct kzk *k);
 must_check enum err kzk_watch_start(struct kzk *k);
 void kzk_watch_stop(struct kzk *k);
 struct kzk_topic *kzk_mark_topic(struct kzk *k, struct slice name);
+void kzk_mark_partition(struct kzk *k, struct slice topic, int32_t index);
 void kzk_free_topic(struct kzk_topic *t);
 void kzk_mark_all(struct kzk *k);
 // Returns whether a cached znode exists, and copies its data. `data` and `stat` may be NULL.

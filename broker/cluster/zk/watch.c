@@ -38,7 +38,7 @@ bool kzk_node(const struct kzk *k, enum kzk_cache cache, const char *path, struc
     return exists;
 }
 
-struct kzk_topic *kzk_mark_topic(struct kzk *k, struct slice name)
+static struct kzk_topic *enqueue(struct kzk *k, struct slice name)
 {
     struct kzk_topic *t = (struct kzk_topic *)knames_get(&k->topics, name);
     if (!t) {
@@ -54,9 +54,27 @@ struct kzk_topic *kzk_mark_topic(struct kzk *k, struct slice name)
     return t;
 }
 
+struct kzk_topic *kzk_mark_topic(struct kzk *k, struct slice name)
+{
+    struct kzk_topic *t = enqueue(k, name);
+    t->is_whole = true;
+    return t;
+}
+
+void kzk_mark_partition(struct kzk *k, struct slice topic, int32_t index)
+{
+    struct kzk_topic *t = enqueue(k, topic);
+    if (index < t->parsed.topic.partitions_n) {
+        kindexes_put(&t->marked, index);
+    } else {
+        t->is_whole = true;
+    }
+}
+
 void kzk_free_topic(struct kzk_topic *t)
 {
-    kparsed_fini(&t->parsed);
+    kindexes_fini(&t->marked);
+    ktopic_copy_fini(&t->parsed);
     mem_free(t);
 }
 
@@ -106,7 +124,7 @@ static void parse_state(const struct kzk *k, struct kzk_topic *t, int32_t i,
     bool is_eligible = kcluster_ids_have(p.elr, p.elr_n, k->self.id);
     p.before_crash = k->self.crashed && (is_eligible ? p.elr_since : p.written) < k->born;
     p.doubted = p.before_crash && p.leader == k->self.id;
-    kparsed_put(&t->parsed, i, &p);
+    ktopic_copy_put(&t->parsed, i, &p);
     arena_fini(&a);
 }
 
@@ -123,7 +141,7 @@ bool kzk_parse_topic(const struct kzk *k, struct kzk_topic *t, struct arena *a)
         log_warn(&k->log, "%s is not what Kafka writes there; the topic is left out", path);
         return false;
     }
-    kparsed_init(&t->parsed, &topic);
+    ktopic_copy_init(&t->parsed, &topic);
     for (int32_t i = 0; i < topic.partitions_n; i++) {
         const char *state = arena_fmt(a, "%s" KZ_STATE_OF, path, i);
         if (kzk_node(k, KZK_BROKERS, state, a, &data, &stat)) {
@@ -133,16 +151,53 @@ bool kzk_parse_topic(const struct kzk *k, struct kzk_topic *t, struct arena *a)
     return true;
 }
 
-// `below` is the rest of the path after /brokers/topics/T.
-static void on_topic_node(const struct kzk *k, struct kzk_topic *t, const char *below,
+// One znode has the assignments of all partitions. Returns false if more than those has changed.
+static bool parse_assignments(struct kzk_topic *t, const struct reeve_cache_node *node)
+{
+    struct arena a = {0};
+    struct kcluster_topic now = {0}, *old = &t->parsed.topic;
+    bool is_same = node && t->parsed.partitions && node->stat.czxid == old->created &&
+                   kznode_get_topic(slice_of(node->data, node->data_len), &a, &now) &&
+                   now.partitions_n == old->partitions_n &&
+                   memcmp(now.id, old->id, sizeof(now.id)) == 0;
+    for (int32_t i = 0; is_same && i < now.partitions_n; i++) {
+        const struct kcluster_partition *from = &now.partitions[i];
+        struct kcluster_partition p = old->partitions[i];
+        if (!kcluster_same_assignment(&p, from)) {
+            p.replicas = from->replicas;
+            p.replicas_n = from->replicas_n;
+            p.adding = from->adding;
+            p.adding_n = from->adding_n;
+            p.removing = from->removing;
+            p.removing_n = from->removing_n;
+            ktopic_copy_put(&t->parsed, i, &p);
+            kindexes_put(&t->marked, i);
+        }
+    }
+    arena_fini(&a);
+    return is_same;
+}
+
+static void on_topic_node(struct kzk *k, struct slice name, const struct reeve_cache_node *node)
+{
+    struct kzk_topic *t = kzk_mark_topic(k, name);
+    if (parse_assignments(t, node)) {
+        t->parsed.topic.version = node->stat.version;
+    } else {
+        t->changed = true;
+        kindexes_fini(&t->marked);
+        ktopic_copy_fini(&t->parsed);
+    }
+}
+
+static void on_state_node(struct kzk *k, struct slice name, int32_t i,
                           const struct reeve_cache_node *node)
 {
-    int32_t i = kznode_state_index(below);
-    if (!*below) {
-        kparsed_fini(&t->parsed);
-    } else if (i >= 0 && i < t->parsed.topic.partitions_n) {
+    struct kzk_topic *t = enqueue(k, name);
+    if (i < t->parsed.topic.partitions_n) {
         parse_state(k, t, i, node);
     }
+    kzk_mark_partition(k, name, i);
 }
 
 // After a crash of all nodes each broker changes its reports many times, and all others see that.
@@ -166,9 +221,14 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
     const char *path = ev->path + strlen(k->root);
     struct slice topic = name_after(path, KZ_TOPICS);
     if (topic.n) {
-        struct kzk_topic *t = kzk_mark_topic(k, topic);
-        t->changed = true;
-        on_topic_node(k, t, (const char *)topic.p + topic.n, ev->node);
+        const char *below = (const char *)topic.p + topic.n;
+        int32_t i = kznode_state_index(below);
+        if (!*below) {
+            on_topic_node(k, topic, ev->node);
+        } else if (i >= 0) {
+            on_state_node(k, topic, i, ev->node);
+        }
+        kzk_reconcile_soon(k);
         return;
     }
     topic = name_after(path, KZ_TOPIC_CONFIGS);

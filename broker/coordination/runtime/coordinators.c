@@ -189,7 +189,8 @@ static void tell_shares(struct kcoordinators *rt, const struct kmetadata_delta *
         memcpy(&ev.topic_id, d->removed_topic->image->id, sizeof(ev.topic_id));
         kcoordinator_step(&rt->shares, ev);
     }
-    if (d->topic && slice_eq_str(d->topic->image->name, KSHARES_TOPIC)) {
+    const struct ktopic *t = d->topic ? d->topic : d->partitions.topic;
+    if (t && slice_eq_str(t->image->name, KSHARES_TOPIC)) {
         kshare_state_on_leaders(rt);
     }
 }

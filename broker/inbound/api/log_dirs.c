@@ -153,7 +153,10 @@ static int16_t move(struct khandlers *h, size_t dir, struct slice topic, int32_t
         kmoves_request(h->store, &(struct plog_id){.topic = topic, .partition = partition},
                        is_open ? &p->log : NULL, dir);
     }
-    return is_open ? KERR_NONE : p ? KERR_REPLICA_NOT_AVAILABLE : KERR_UNKNOWN_TOPIC_OR_PARTITION;
+    bool exists = ktopics_have_partition(&h->meta->topics, topic, partition);
+    return is_open  ? KERR_NONE
+           : exists ? KERR_REPLICA_NOT_AVAILABLE
+                    : KERR_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
 void kserve_alter_replica_log_dirs(struct khandlers *h, struct krequest *r)

@@ -311,18 +311,15 @@ void kcondition_review(struct kreplica *p)
 static int32_t collect(const struct kreplicas *rm, struct kcluster_condition *to, struct arena *mem)
 {
     int32_t n = 0;
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
-        struct slice name = SLICE_NULL;
-        for (int32_t i = 0; i < t->replicas_n; i++) {
-            const struct kcondition *c = &t->replicas[i]->condition;
-            if (c->is_reported && to) {
-                name = name.p ? name : arena_copy(mem, t->image->name);
-                to[n] = c->report;
-                to[n].topic = name;
-            }
-            n += c->is_reported;
+    const struct kreplica *p, *last = NULL;
+    TAILQ_FOREACH (p, &rm->all, link) {
+        if (p->condition.is_reported && to) {
+            to[n] = p->condition.report;
+            to[n].topic = last && last->topic == p->topic ? to[n - 1].topic
+                                                          : arena_copy(mem, p->topic->image->name);
+            last = p;
         }
+        n += p->condition.is_reported;
     }
     return n;
 }
@@ -351,14 +348,14 @@ static void report_conditions(struct kreplicas *rm)
 static void report_offline(struct kreplicas *rm)
 {
     struct kcluster_change *change = kcluster_change_new(KCLUSTER_OFFLINE, 0);
-    size_t at = 0, bytes = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n && !t->image->deleting; i++) {
-            const struct kreplica *p = t->replicas[i];
-            if (p->state == KREPLICA_OFFLINE || p->no_space || p->condition.is_offline) {
-                kcluster_change_add_target(change, t->image->name, i);
-                bytes += t->image->name.n + REPORT_NUMBERS_BYTES;
-            }
+    size_t bytes = 0;
+    const struct kreplica *p;
+    TAILQ_FOREACH (p, &rm->all, link) {
+        const struct kcluster_topic *t = p->topic->image;
+        if (!t->deleting &&
+            (p->state == KREPLICA_OFFLINE || p->no_space || p->condition.is_offline)) {
+            kcluster_change_add_target(change, t->name, p->index);
+            bytes += t->name.n + REPORT_NUMBERS_BYTES;
         }
     }
     rm->conditions.offline_n = change->targets_n;

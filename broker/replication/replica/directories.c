@@ -97,11 +97,9 @@ static void on_assigned(void *owner, const struct kcluster_update *result)
     if (!result->error) {
         return;
     }
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n; i++) {
-            t->replicas[i]->assignment.version = -1;
-        }
+    struct kreplica *p;
+    TAILQ_FOREACH (p, &rm->all, link) {
+        p->assignment.version = -1;
     }
     rm->directories.are_assignments_due = true;
     kloop_after(rm->loop, &rm->directories.pause, RETRY_MS);
@@ -120,12 +118,10 @@ static void send_assignments(struct kreplicas *rm)
 {
     struct kdirectories *d = &rm->directories;
     struct kcluster_change *change = kchange_message(rm->admin, KCLUSTER_ASSIGN_DIRS, SLICE_NULL);
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n && change->targets_n < ASSIGNMENTS_MAX; i++) {
-            if (is_due(t->replicas[i])) {
-                add_assignment(change, t->replicas[i]);
-            }
+    struct kreplica *p;
+    TAILQ_FOREACH (p, &rm->all, link) {
+        if (change->targets_n < ASSIGNMENTS_MAX && is_due(p)) {
+            add_assignment(change, p);
         }
     }
     d->are_assignments_due = change->targets_n == ASSIGNMENTS_MAX;
@@ -192,14 +188,11 @@ void kdirectories_on_loaded(struct kreplicas *rm)
 
 static bool is_recovered(const struct kreplicas *rm)
 {
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n; i++) {
-            const struct kreplica *p = t->replicas[i];
-            if (p->state == KREPLICA_OPENING ||
-                (is_same(find_actual(p), lost) && !is_same(find_assigned(p), lost))) {
-                return false;
-            }
+    const struct kreplica *p;
+    TAILQ_FOREACH (p, &rm->all, link) {
+        if (p->state == KREPLICA_OPENING ||
+            (is_same(find_actual(p), lost) && !is_same(find_assigned(p), lost))) {
+            return false;
         }
     }
     return true;

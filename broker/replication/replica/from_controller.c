@@ -30,7 +30,7 @@ int16_t kfrom_controller_take_state(struct kreplicas *rm,
                                     const struct leader_and_isr_request_topic *t,
                                     const struct leader_and_isr_request_partition *from)
 {
-    struct kreplica *p = kreplica_get(rm, t->topic_name, from->partition_index);
+    struct kreplica *p = kreplica_require(rm, t->topic_name, from->partition_index);
     if (!p || (!ktopic_id_is_null(&t->topic_id) &&
                memcmp(p->topic->image->id, t->topic_id.bytes, sizeof(t->topic_id.bytes)) != 0)) {
         return KERR_NONE; // a metadata update will bring the partition
@@ -59,7 +59,7 @@ int16_t kfrom_controller_take_state(struct kreplicas *rm,
 int16_t kfrom_controller_stop(struct kreplicas *rm, struct slice topic, int32_t index,
                               int32_t epoch, bool deletes)
 {
-    struct kreplica *p = kreplica_get(rm, topic, index);
+    struct kreplica *p = kreplica_require(rm, topic, index);
     if (!p) {
         return KERR_NONE;
     }
@@ -94,16 +94,14 @@ void kfrom_controller_on_change(struct kreplicas *rm)
 {
     bool restarts = rm->meta->controller >= 0 && !krules_of(rm->meta)->sends_requests &&
                     rm->loop->phase == KPHASE_RUNNING;
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n; i++) {
-            struct kreplica *p = t->replicas[i];
-            if (restarts && t->partitions[i].stopped && !t->partitions[i].deletes) {
-                t->partitions[i].stopped = false;
-                kreplica_update(p);
-            } else if (p->condition.is_reported) { // the report depends on the kind of controller
-                kcondition_review(p);
-            }
+    struct kreplica *p;
+    TAILQ_FOREACH (p, &rm->all, link) {
+        struct ktopic_partition *state = &p->topic->partitions[p->index];
+        if (restarts && state->stopped && !state->deletes) {
+            state->stopped = false;
+            kreplica_update(p);
+        } else if (p->condition.is_reported) { // the report depends on the kind of controller
+            kcondition_review(p);
         }
     }
 }

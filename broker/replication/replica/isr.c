@@ -189,13 +189,10 @@ static void check(struct kreplica *p)
 
 void kisr_check(struct kreplicas *rm)
 {
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n; i++) {
-            struct kreplica *p = t->replicas[i];
-            if (p->core.role == KPART_LEADER && p->core.replicas_n > 1) {
-                check(p);
-            }
+    struct kreplica *p;
+    TAILQ_FOREACH (p, &rm->all, link) {
+        if (p->core.role == KPART_LEADER && p->core.replicas_n > 1) {
+            check(p);
         }
     }
 }

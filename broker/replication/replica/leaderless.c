@@ -59,18 +59,18 @@ static bool is_candidate(const struct kcluster_partition *state, int32_t id)
 // Whether the controller would elect this broker's replica if it had its records.
 static bool lacks_disk(const struct kreplica *p, const struct kcluster_partition *state)
 {
-    return is_candidate(state, p->rm->self) &&
+    return p && is_candidate(state, p->rm->self) &&
            (p->state == KREPLICA_OFFLINE || p->condition.is_incomplete || p->condition.is_offline);
 }
 
 // A partition waits for its absent candidates. If all of them run and yet none is elected, any
 // other replica may have the longest log. If all run and are whole, an election is under way.
-static void examine(const struct kreplica *p, const struct kcluster_partition *state,
-                    struct wait waits[REASONS])
+static void examine(const struct kreplicas *rm, const struct kreplica *p,
+                    const struct kcluster_partition *state, struct wait waits[REASONS])
 {
     int32_t absent = 0, absent_candidates = 0;
     for (int32_t i = 0; i < state->replicas_n; i++) {
-        if (is_absent(p->rm, state->replicas[i])) {
+        if (is_absent(rm, state->replicas[i])) {
             absent++;
             absent_candidates += is_candidate(state, state->replicas[i]);
         }
@@ -84,7 +84,7 @@ static void examine(const struct kreplica *p, const struct kcluster_partition *s
     w->partitions++;
     for (int32_t i = 0; i < state->replicas_n; i++) {
         int32_t id = state->replicas[i];
-        if (absent ? is_absent(p->rm, id) && (!absent_candidates || is_candidate(state, id))
+        if (absent ? is_absent(rm, id) && (!absent_candidates || is_candidate(state, id))
                    : is_candidate(state, id)) {
             await(w, id);
         }
@@ -109,10 +109,11 @@ void kleaderless_find(const struct kreplicas *rm, struct kfindings *to)
     struct wait waits[REASONS] = {0};
     size_t at = 0;
     for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
-        for (int32_t i = 0; i < t->image->partitions_n && !t->image->deleting; i++) {
+        bool has_any = t->leaderless_n && !t->image->deleting;
+        for (int32_t i = 0; has_any && i < t->image->partitions_n; i++) {
             const struct kcluster_partition *state = kleaders_latest(t, i);
             if (state->leader < 0) {
-                examine(t->replicas[i], state, waits);
+                examine(rm, t->replicas[i], state, waits);
             }
         }
     }

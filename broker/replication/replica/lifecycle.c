@@ -242,8 +242,8 @@ void kreplica_configure(struct kreplica *p)
 
 void kreplicas_report_deleted(struct kreplicas *rm, struct ktopic *t)
 {
-    for (int32_t i = 0; i < t->replicas_n; i++) {
-        if (!kreplica_is_closed(t->replicas[i])) {
+    for (int32_t i = t->replicas_n; t->image->deleting && i-- > 0;) { // the last is deleted last
+        if (t->replicas[i] && !kreplica_is_closed(t->replicas[i])) {
             return;
         }
     }
@@ -323,14 +323,11 @@ static void on_task(struct kstore_task *task)
 
 void kreplicas_reopen(struct kreplicas *rm)
 {
-    size_t at = 0;
-    for (const struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n; i++) {
-            struct kreplica *p = t->replicas[i];
-            if (p->state == KREPLICA_OFFLINE && p->no_space) {
-                set_state(p, KREPLICA_ELSEWHERE);
-                kreplica_update(p);
-            }
+    struct kreplica *p;
+    TAILQ_FOREACH (p, &rm->all, link) {
+        if (p->state == KREPLICA_OFFLINE && p->no_space) {
+            set_state(p, KREPLICA_ELSEWHERE);
+            kreplica_update(p);
         }
     }
 }
@@ -339,6 +336,10 @@ void kreplicas_abandon(struct ktopic *t)
 {
     for (int32_t i = 0; i < t->replicas_n; i++) {
         struct kreplica *p = t->replicas[i];
+        if (!p) {
+            continue;
+        }
+        TAILQ_REMOVE(&p->rm->all, p, link);
         p->topic = NULL;
         p->log.flush_ms = INT64_MAX;
         kcondition_review(p);

@@ -4,43 +4,116 @@
 #include "base/mem.h"
 #include "broker/metadata/rules.h"
 
-static void update_topic(struct kreplicas *rm, struct ktopic *t)
+static void link_replica(struct kreplicas *rm, struct kreplica *p)
 {
-    int32_t n = t->image->partitions_n;
+    struct kreplica **siblings = p->topic->replicas;
+    for (int32_t i = p->index; i-- > 0;) {
+        if (siblings[i]) {
+            TAILQ_INSERT_AFTER(&rm->all, siblings[i], p, link);
+            return;
+        }
+    }
+    for (int32_t i = p->index + 1; i < p->topic->replicas_n; i++) {
+        if (siblings[i]) {
+            TAILQ_INSERT_BEFORE(siblings[i], p, link);
+            return;
+        }
+    }
+    TAILQ_INSERT_TAIL(&rm->all, p, link);
+}
+
+static void add_replica(struct kreplicas *rm, struct ktopic *t, int32_t index)
+{
     struct kreplica_listener *listener = rm->listeners;
     while (listener && !slice_eq_str(t->image->name, listener->topic)) {
         listener = listener->next;
     }
+    struct kreplica *p = t->replicas[index] = mem_alloc(sizeof(*p));
+    *p = (struct kreplica){.rm = rm,
+                           .topic = t,
+                           .index = index,
+                           .listener = listener,
+                           .is_initial = index < t->initial_n};
+    p->log.flush_ms = t->conf.flush_ms;
+    kpart_init(&p->core, rm->self, rm->set->replica_lag_ms);
+    TAILQ_INIT(&p->slots);
+    link_replica(rm, p);
+}
+
+// A topic that is being deleted may have left a folder of any partition here.
+static bool lacks_replica(const struct kreplicas *rm, const struct ktopic *t, int32_t index)
+{
+    const struct kcluster_partition *state = &t->image->partitions[index];
+    return !t->replicas[index] &&
+           (t->image->deleting || state->leader == rm->self ||
+            kcluster_ids_have(state->replicas, state->replicas_n, rm->self) ||
+            kcluster_relies_on(state, rm->self));
+}
+
+static void update_topic(struct kreplicas *rm, struct ktopic *t)
+{
+    int32_t n = t->image->partitions_n;
     if (n > t->replicas_n) {
         t->replicas = mem_realloc(t->replicas, (size_t)n * sizeof(*t->replicas));
     }
-    for (; t->replicas_n < n; t->replicas_n++) {
-        struct kreplica *p = t->replicas[t->replicas_n] = mem_alloc(sizeof(*p));
-        *p = (struct kreplica){.rm = rm, .topic = t, .index = t->replicas_n, .listener = listener};
-        p->is_initial = krules_of(rm->meta)->marks_initial_metadata &&
-                        rm->directories.phase == KDIRECTORIES_LOADING;
-        kpart_init(&p->core, rm->self, rm->set->replica_lag_ms);
-        TAILQ_INIT(&p->slots);
+    while (t->replicas_n < n) {
+        t->replicas[t->replicas_n++] = NULL;
+    }
+    if (krules_of(rm->meta)->marks_initial_metadata &&
+        rm->directories.phase == KDIRECTORIES_LOADING) {
+        t->initial_n = n;
+    }
+    for (int32_t i = 0; i < n; i++) {
+        if (lacks_replica(rm, t, i)) {
+            add_replica(rm, t, i);
+        }
     }
     kthrottle_mark_replicas(rm, t);
     for (int32_t i = 0; i < t->replicas_n; i++) {
-        kreplica_configure(t->replicas[i]);
+        if (t->replicas[i]) {
+            kreplica_configure(t->replicas[i]);
+        }
     }
     kreplicas_report_deleted(rm, t);
 }
 
+// A leader takes other replicas within its epoch only together with its settings.
+static void update_partitions(struct kreplicas *rm, const struct kmetadata_delta *d)
+{
+    struct ktopic *t = d->partitions.topic;
+    bool has_new = false;
+    for (int32_t k = 0; k < d->partitions.n; k++) {
+        int32_t i = d->partitions.indexes[k];
+        if (lacks_replica(rm, t, i)) {
+            add_replica(rm, t, i);
+            has_new = true;
+        }
+        struct kreplica *p = t->replicas[i];
+        if (p) {
+            p->keeps_log |= d->is_after_gap;
+            p->needs_configure |= d->partitions.is_reassigned;
+            kreplica_update(p);
+        }
+    }
+    if (has_new) {
+        kthrottle_mark_replicas(rm, t);
+    }
+}
+
 void kreplicas_update(struct kreplicas *rm)
 {
-    size_t at = 0;
-    for (struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
-        update_topic(rm, t);
+    struct kreplica *p;
+    TAILQ_FOREACH (p, &rm->all, link) {
+        kreplica_configure(p);
     }
 }
 
 static void keep_logs(struct ktopic *t)
 {
     for (int32_t i = 0; t && i < t->replicas_n; i++) {
-        t->replicas[i]->keeps_log = true;
+        if (t->replicas[i]) {
+            t->replicas[i]->keeps_log = true;
+        }
     }
 }
 
@@ -60,6 +133,9 @@ void kreplicas_on_metadata(struct kreplicas *rm, const struct kmetadata_delta *d
     if (d->topic) {
         update_topic(rm, d->topic);
     }
+    if (d->partitions.topic) {
+        update_partitions(rm, d);
+    }
     if (d->settings) {
         rm->directories.is_report_due = true;
         kfetchers_configure(rm);
@@ -77,6 +153,7 @@ void kreplicas_on_metadata(struct kreplicas *rm, const struct kmetadata_delta *d
 void kreplicas_init(struct kreplicas *rm)
 {
     rm->self = rm->meta->self.id;
+    TAILQ_INIT(&rm->all);
     kpurgatory_init(&rm->waits, rm->loop);
     kfetches_init(rm);
     kisr_init(rm);
@@ -118,11 +195,12 @@ void kreplicas_fini(struct kreplicas *rm)
     kto_controller_fini(rm);
     kdirectories_fini(rm);
     kpart_out_fini(&rm->part_out);
+    for (struct kreplica *p; (p = TAILQ_FIRST(&rm->all));) {
+        TAILQ_REMOVE(&rm->all, p, link);
+        kreplica_free(p);
+    }
     size_t at = 0;
     for (struct ktopic *t; (t = ktopics_next(&rm->meta->topics, &at));) {
-        for (int32_t i = 0; i < t->replicas_n; i++) {
-            kreplica_free(t->replicas[i]);
-        }
         mem_free(t->replicas);
         t->replicas = NULL;
     }
@@ -162,4 +240,17 @@ struct kreplica *kreplica_get(const struct kreplicas *rm, struct slice topic, in
     const struct ktopic *t = ktopics_get(&rm->meta->topics, topic);
     bool exists = t && index >= 0 && index < t->replicas_n && index < t->image->partitions_n;
     return exists ? t->replicas[index] : NULL;
+}
+
+struct kreplica *kreplica_require(struct kreplicas *rm, struct slice topic, int32_t index)
+{
+    struct ktopic *t = ktopics_get(&rm->meta->topics, topic);
+    if (!t || index < 0 || index >= t->image->partitions_n) {
+        return NULL;
+    }
+    if (!t->replicas[index]) {
+        add_replica(rm, t, index);
+        kthrottle_mark_replicas(rm, t);
+    }
+    return t->replicas[index];
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kreplicas: the replicas that this broker leads or follows, one struct kreplica for each
-// partition of each topic. The manager passes metadata updates to them, and in each round of the
-// loop continues the work of the other files of this folder. Kafka: ReplicaManager.
+// struct kreplicas: the replicas that this broker leads or follows. The manager passes metadata
+// updates to them, and in each round of the loop continues the work of the other files of this
+// folder. A partition gets its struct kreplica when this broker first has to open or delete its
+// log, and keeps it as long as the topic exists. Kafka: ReplicaManager.
 #pragma once
 #include "broker/base/purgatory.h"
 #include "broker/metadata/metadata.h"
@@ -22,7 +23,8 @@ struct kreplicas {
     struct kstore *store;
     struct kpeers *peers;
     struct kadmin *admin;
-    int32_t self; // this broker's id
+    int32_t self;               // this broker's id
+    TAILQ_HEAD(, kreplica) all; // those of a topic are together, in ascending order
     struct kreplica_listener *listeners;
     struct kpart_out part_out; // of the present kreplica_step()
     struct kfetches fetches;
@@ -53,5 +55,7 @@ struct kreplica *kreplica_find(struct kreplicas *rm, struct slice topic, int32_t
                                int32_t epoch, int16_t *error);
 // The same for an open replica in any role. `t` may be NULL.
 struct kreplica *kreplica_find_open(const struct ktopic *t, int32_t index, int16_t *error);
-// Returns a replica in any state, or NULL if the metadata do not have the partition.
+// Returns a replica in any state, or NULL if the partition has no struct kreplica.
 struct kreplica *kreplica_get(const struct kreplicas *rm, struct slice topic, int32_t index);
+// The same, but it makes a missing one. NULL: the metadata do not have the partition.
+struct kreplica *kreplica_require(struct kreplicas *rm, struct slice topic, int32_t index);

@@ -85,7 +85,8 @@ enum { KREPLICA_NOT_DIVERGED = -2 }; // an epoch; -1 means that the leader does 
 struct kreplica {
     struct kstore_log log; // first
     struct kreplicas *rm;
-    struct ktopic *topic; // NULL: the topic was removed
+    struct ktopic *topic;       // NULL: the topic was removed
+    TAILQ_ENTRY(kreplica) link; // in kreplicas.all, while it has a topic
     int32_t index;
     enum kreplica_state state;
     struct kpart core;    // who leads, what is committed, who waits for it

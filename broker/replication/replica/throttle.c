@@ -49,10 +49,12 @@ static void mark(const struct kreplicas *rm, const struct ktopic *t, struct slic
     bool all = list.n && slice_eq_str(slice_trim(list), "*");
     for (int32_t i = 0; i < t->replicas_n; i++) {
         struct kreplica *p = t->replicas[i];
-        *(as_leader ? &p->throttles_leader : &p->throttles_follower) = all;
+        if (p) {
+            *(as_leader ? &p->throttles_leader : &p->throttles_follower) = all;
+        }
     }
     for (int64_t index, broker; list.n && ksetting_next_replica(&list, &index, &broker);) {
-        if (broker == rm->self && index >= 0 && index < t->replicas_n) {
+        if (broker == rm->self && index >= 0 && index < t->replicas_n && t->replicas[index]) {
             struct kreplica *p = t->replicas[index];
             *(as_leader ? &p->throttles_leader : &p->throttles_follower) = true;
         }

@@ -134,7 +134,8 @@ void kunclaimed_fini(struct kreplicas *rm)
 // folders, so all groups or transactions wait.
 static bool degrades(const struct kreplicas *rm, const struct plog_unserved *f)
 {
-    return kreplica_get(rm, f->id.topic, f->id.partition) || ktopic_name_is_internal(f->id.topic);
+    return ktopics_have_partition(&rm->meta->topics, f->id.topic, f->id.partition) ||
+           ktopic_name_is_internal(f->id.topic);
 }
 
 void kunclaimed_find(const struct kreplicas *rm, struct kfindings *to)

@@ -247,9 +247,32 @@ static void test_levels_have_names(void **state)
     assert_null(kraft_level_name(KRAFT_LEVEL_MIN - 1));
 }
 
+static void test_only_changed_partitions_are_published(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r);
+    assert_int_equal(
+        BATCH(&r, LEVEL(33), TOPIC("t", 1), partition(1, 0), partition(1, 1), partition(1, 2)),
+        ERR_OK);
+    kraft_mirror_follow(&r.mirror, &r.m);
+    struct kraft_record change = partition(1, 1);
+    for (int32_t epoch = 6; epoch <= 100; epoch++) {
+        change.partition.partition_epoch = epoch;
+        assert_int_equal(BATCH(&r, change), ERR_OK);
+    }
+    kraft_mirror_follow(&r.mirror, &r.m);
+    assert_int_equal(r.mirror.partitions_n, 3 + 1);
+    struct kraft_image copy;
+    kraft_kit_round_trip(&r.m, &r.mirror, &copy);
+    kraft_image_fini(&copy);
+    end(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_only_changed_partitions_are_published),
         cmocka_unit_test(test_unknown_records_are_named_and_nothing_of_their_batch_applies),
         cmocka_unit_test(test_contradictions_are_refused),
         cmocka_unit_test(test_a_transaction_shows_only_at_its_end),

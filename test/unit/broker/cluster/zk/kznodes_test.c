@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// broker/cluster/znodes and parsed: znodes in each form that they can have.
+// broker/cluster/znodes and base/topic_copy: znodes in each form that they can have.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "broker/cluster/zk/parsed.h"
+#include "broker/base/topic_copy.h"
 #include "broker/cluster/znodes/znodes.h"
 
 // A space in front of the text makes the general parser read it.
@@ -82,17 +82,17 @@ static void a_copy_outlives_the_parsed_topic(void **state)
     (void)state;
     struct arena a = {0};
     struct kcluster_topic t = {0};
-    struct kparsed parsed = {0};
+    struct ktopic_copy parsed = {0};
     const char *text = "{\"partitions\":{\"0\":[1,2]},\"removing_replicas\":{\"0\":[2]}}";
     assert_true(kznode_get_topic(slice_str(text), &a, &t));
-    kparsed_init(&parsed, &t);
+    ktopic_copy_init(&parsed, &t);
     arena_fini(&a);
     struct kcluster_partition p = parsed.partitions[0];
     p.isr = p.replicas;
     p.isr_n = 1;
-    kparsed_put(&parsed, 0, &p);
-    p = *kparsed_copy(&parsed, &a);
-    kparsed_fini(&parsed);
+    ktopic_copy_put(&parsed, 0, &p);
+    p = *ktopic_copy_all(&parsed, &a);
+    ktopic_copy_fini(&parsed);
     assert_int_equal(p.replicas[1], 2);
     assert_int_equal(p.isr[0], 1);
     assert_int_equal(p.removing[0], 2);

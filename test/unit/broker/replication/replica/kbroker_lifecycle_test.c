@@ -109,9 +109,76 @@ static void test_a_new_role_waits_for_the_appends_of_the_old_one(void **state)
     krig_free(&r);
 }
 
+// ---- updates of single partitions
+
+static struct kcluster_partition alone_on(const int32_t *id, int32_t epoch)
+{
+    return (struct kcluster_partition){.leader = *id,
+                                       .leader_epoch = epoch,
+                                       .version = epoch,
+                                       .replicas = id,
+                                       .replicas_n = 1,
+                                       .isr = id,
+                                       .isr_n = 1};
+}
+
+static void update(struct krig *r, const int32_t *indexes, const struct kcluster_partition *all,
+                   int32_t n)
+{
+    static const struct kcluster_setting throttle = {
+        SLICE_LIT("leader.replication.throttled.replicas"), SLICE_LIT("0:7,2:7")};
+    struct kcluster_update *u = kcluster_update_new(indexes ? KCLUSTER_PARTITIONS : KCLUSTER_TOPIC);
+    struct kcluster_topic *t = arena_alloc(&u->mem, sizeof(*t));
+    *t = (struct kcluster_topic){.name = SLICE_LIT("t"),
+                                 .partitions = all,
+                                 .partitions_n = n,
+                                 .settings = &throttle,
+                                 .settings_n = !indexes};
+    u->topic = t;
+    u->indexes = indexes;
+    krig_tell(r, u);
+}
+
+static void test_a_change_touches_only_its_partition(void **state)
+{
+    (void)state;
+    static const int32_t self = SELF, other = 8, first = 0;
+    struct krig *r = krig_new("");
+    const struct kmetadata *meta = &r->b->meta;
+    struct kcluster_partition all[] = {alone_on(&other, 0), alone_on(&self, 0),
+                                       alone_on(&other, 0)};
+    update(r, NULL, all, 3);
+    krig_turn(r);
+    const struct ktopic *t = ktopics_get(&meta->topics, SLICE_LIT("t"));
+    assert_null(t->replicas[0]);
+
+    all[0] = alone_on(&self, 1);
+    update(r, &first, all, 1);
+    assert_int_equal(r->b->store.tasks, 1);
+    assert_false(kleaders_are_ready(meta, t, 3));
+    assert_int_equal(produce(r), KERR_NONE);
+    assert_true(kleaders_are_ready(meta, t, 3));
+    assert_true(t->replicas[0]->throttles_leader);
+    assert_ptr_equal(TAILQ_FIRST(&r->b->replicas.all), t->replicas[0]);
+    assert_null(t->replicas[2]);
+    assert_int_equal(meta->topics.replicas_here, 2);
+    assert_int_equal(kleaders_get(&meta->leaders, other).lasting, 1);
+
+    all[0].version++;
+    update(r, &first, all, 1);
+    assert_int_equal(r->b->store.tasks, 0);
+    assert_int_equal(t->replicas[0]->core.version, 2);
+
+    krig_topic_gone(r, "t");
+    assert_int_equal(meta->leaders.n, 0);
+    assert_true(TAILQ_EMPTY(&r->b->replicas.all));
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_change_touches_only_its_partition),
         cmocka_unit_test(test_settings_change_while_the_log_is_opened),
         cmocka_unit_test(test_settings_change_while_the_role_changes),
         cmocka_unit_test(test_a_new_role_waits_for_the_appends_of_the_old_one),
