@@ -85,6 +85,7 @@ void ktopics_fini(struct ktopics *ts)
         forget_folded(ts, t);
         ktopic_free(&t);
     }
+    mem_free(ts->by_name);
     knames_fini(&ts->table);
     knames_fini(&ts->ids);
     knames_fini(&ts->folded);
@@ -119,14 +120,34 @@ struct ktopic *ktopics_get_id(const struct ktopics *ts, const struct kmsg_uuid *
     return x ? (struct ktopic *)(void *)((char *)x - offsetof(struct ktopic, id)) : NULL;
 }
 
-struct ktopic **ktopics_sorted(const struct ktopics *ts, struct arena *a)
+size_t ktopics_rank(const struct ktopics *ts, struct slice name)
 {
-    struct kname **names = knames_sorted(&ts->table, a);
-    struct ktopic **all = arena_alloc(a, (ts->table.n + 1) * sizeof(*all));
-    for (size_t i = 0; i < ts->table.n; i++) {
-        all[i] = (struct ktopic *)names[i];
+    size_t low = 0;
+    for (size_t end = ts->table.n; low < end;) {
+        size_t middle = low + (end - low) / 2;
+        if (kname_compare(ts->by_name[middle]->name.name, name) < 0) {
+            low = middle + 1;
+        } else {
+            end = middle;
+        }
     }
-    return all;
+    return low;
+}
+
+static void add_name(struct ktopics *ts, struct ktopic *t)
+{
+    size_t at = ktopics_rank(ts, t->name.name);
+    mem_grow((void **)&ts->by_name, &ts->by_name_cap, ts->table.n + 1, sizeof(*ts->by_name));
+    memmove(&ts->by_name[at + 1], &ts->by_name[at], (ts->table.n - at) * sizeof(*ts->by_name));
+    ts->by_name[at] = t;
+    knames_put(&ts->table, &t->name);
+}
+
+static void forget_name(struct ktopics *ts, struct ktopic *t)
+{
+    size_t at = ktopics_rank(ts, t->name.name);
+    knames_del(&ts->table, &t->name);
+    memmove(&ts->by_name[at], &ts->by_name[at + 1], (ts->table.n - at) * sizeof(*ts->by_name));
 }
 
 // A value that does not parse was written by another program; Kafka ignores it as well.
@@ -233,7 +254,7 @@ void ktopics_apply(struct kmetadata *meta, struct kcluster_update *n, struct kme
     }
     // While the coordination service was unreachable, another topic may have taken the name.
     if (t && (n->type == KCLUSTER_TOPIC_DELETED || n->topic->created != t->image->created)) {
-        knames_del(&ts->table, &t->name);
+        forget_name(ts, t);
         forget_id(ts, t);
         forget_folded(ts, t);
         count_all(meta, t, -1);
@@ -247,7 +268,7 @@ void ktopics_apply(struct kmetadata *meta, struct kcluster_update *n, struct kme
         t = mem_zalloc(sizeof(*t));
         t->image = &t->copy.topic;
         t->name.name = n->topic->name;
-        knames_put(&ts->table, &t->name);
+        add_name(ts, t);
         add_folded(ts, t);
     }
     d->topic = t;

@@ -69,6 +69,8 @@ struct ktopic {
 
 struct ktopics {
     struct knames table, ids;
+    struct ktopic **by_name; // table.n of them, in ascending order
+    size_t by_name_cap;
     struct knames folded;  // see ktopic_name_fold()
     int64_t replicas_here; // partitions with a replica on this broker
 };
@@ -81,8 +83,8 @@ struct ktopic *ktopics_get_id(const struct ktopics *ts, const struct kmsg_uuid *
 const struct ktopic *ktopics_get_colliding(const struct ktopics *ts, struct slice name);
 bool ktopics_have_partition(const struct ktopics *ts, struct slice name, int32_t index);
 bool ktopic_id_is_null(const struct kmsg_uuid *id);
-// All topics, sorted by name, in memory of the arena.
-struct ktopic **ktopics_sorted(const struct ktopics *ts, struct arena *a);
+// The index in `by_name` of the first topic whose name is not lower than this one.
+size_t ktopics_rank(const struct ktopics *ts, struct slice name);
 
 // Takes an update of type TOPIC, PARTITIONS or TOPIC_DELETED, and records the change in *d.
 void ktopics_apply(struct kmetadata *meta, struct kcluster_update *n, struct kmetadata_delta *d);

@@ -17,9 +17,9 @@ void kmetrics_on_session(struct kbroker *b, enum kcluster_session state)
 
 // ---- the listener
 
-static void write_metrics(void *broker, struct prom *to)
+static bool write_metrics(void *broker, struct prom *to)
 {
-    kmetrics_write_page(broker, to);
+    return kmetrics_write_part(broker, to);
 }
 
 static const char *why_not_ready(void *broker)
@@ -70,5 +70,6 @@ bool kmetrics_are_closed(const struct kbroker *b)
 
 void kmetrics_fini(struct kbroker *b)
 {
+    buf_fini(&b->metrics.cursor.topic);
     kmonitor_fini(&b->metrics.monitor);
 }

@@ -11,7 +11,15 @@
 
 struct kbroker;
 
+// Where the page goes on. It holds no pointer, because topics come and go between two parts.
+struct kmetrics_cursor {
+    size_t section;
+    struct buf topic; // empty: the section has not begun
+    int32_t partition;
+};
+
 struct kmetrics {
+    struct kmetrics_cursor cursor;
     struct kmonitor monitor;
     bool disconnected; // from the coordination service
     int64_t disconnects, expirations;
@@ -29,5 +37,5 @@ bool kmetrics_on_event(struct kbroker *b, const struct env_event *ev); // false:
 void kmetrics_on_session(struct kbroker *b, enum kcluster_session state);
 
 const char *kmetrics_why_not_ready(struct kbroker *b);              // ready.c; NULL: it is ready
-void kmetrics_write_page(struct kbroker *b, struct prom *to);       // metrics_page.c
+bool kmetrics_write_part(struct kbroker *b, struct prom *to);       // metrics_page.c
 void kmetrics_put_requests(const struct knet *net, struct prom *p); // metrics_requests.c

@@ -11,56 +11,96 @@
 #include "broker/metadata/rules.h"
 #include "broker/server/parts.h"
 
+// The work for one part of the page. A look at a partition costs 1, and one at a topic as much as a sample.
+enum { SAMPLE_COST = 16, PART_COST = 4096 * SAMPLE_COST };
+
 struct page {
     struct prom prom;
-    struct ktopic **topics;
-    size_t topics_n;
     struct buf labels;
+    struct kmetrics_cursor *at;
+    int32_t cost; // of this part so far
 };
 
 static void put(struct page *p, const char *name, double v)
 {
     prom_sample(&p->prom, name, &p->labels, v);
+    p->cost += SAMPLE_COST;
 }
 
-static void put_traffic(const struct kbroker *b, struct page *p)
+// ---- families with a sample for each topic or replica. False: the part is full.
+
+static bool pause_at(struct page *p, const struct ktopic *t, int32_t partition)
+{
+    buf_clear(&p->at->topic);
+    buf_put_slice(&p->at->topic, t->image->name);
+    p->at->partition = partition;
+    return false;
+}
+
+static size_t first_topic(const struct ktopics *all, const struct page *p)
+{
+    return p->at->topic.n ? ktopics_rank(all, buf_slice(&p->at->topic)) : 0;
+}
+
+static bool put_traffic(const struct kbroker *b, struct page *p, size_t what)
 {
     static const char *const names[KTRAFFIC_N] = {
         "kafka_server_brokertopicmetrics_messagesin_total",
         "kafka_server_brokertopicmetrics_bytesin_total",
         "kafka_server_brokertopicmetrics_bytesout_total"};
-    for (int what = 0; what < KTRAFFIC_N; what++) {
+    const struct ktopics *all = &b->meta.topics;
+    if (!p->at->topic.n) {
         prom_counter(&p->prom, names[what], NULL, (double)b->replicas.traffic[what]);
-        for (size_t i = 0; i < p->topics_n; i++) {
-            prom_put_label(&p->labels, "topic", p->topics[i]->image->name);
-            put(p, names[what], (double)p->topics[i]->traffic[what]);
-        }
     }
+    for (size_t i = first_topic(all, p); i < all->table.n; i++) {
+        const struct ktopic *t = all->by_name[i];
+        if (p->cost >= PART_COST) {
+            return pause_at(p, t, 0);
+        }
+        prom_put_label(&p->labels, "topic", t->image->name);
+        put(p, names[what], (double)t->traffic[what]);
+    }
+    return true;
 }
 
-static void put_logs(struct page *p)
-{
-    static const char *const names[] = {"kafka_log_log_size", "kafka_log_log_numlogsegments",
+// The start offset is read first, so it is not above the end offset of a log that grows.
+static const char *const log_names[] = {"kafka_log_log_size", "kafka_log_log_numlogsegments",
                                         "kafka_log_log_logstartoffset",
                                         "kafka_log_log_logendoffset"};
-    for (size_t k = 0; k < sizeof(names) / sizeof(names[0]); k++) {
-        (void)prom_family(&p->prom, names[k], "gauge", NULL);
-        for (size_t i = 0; i < p->topics_n; i++) {
-            const struct ktopic *t = p->topics[i];
-            for (int32_t n = 0; n < t->replicas_n; n++) {
-                if (t->partitions[n].state == KREPLICA_OPEN) {
-                    const struct plog_state *is = &t->replicas[n]->log.state;
-                    const int64_t values[] = {is->bytes, is->segments, is->start, is->end};
-                    prom_put_label(&p->labels, "topic", t->image->name);
-                    buf_put_slice(&p->labels, SLICE_LIT("partition=\""));
-                    prom_put_number(&p->labels, n);
-                    buf_put_slice(&p->labels, SLICE_LIT("\","));
-                    put(p, names[k], (double)values[k]);
-                }
+
+static void put_log(struct page *p, const struct kreplica *of, size_t what)
+{
+    const struct plog_state *is = &of->log.state;
+    const int64_t values[] = {is->bytes, is->segments, is->start, is->end};
+    prom_put_label(&p->labels, "topic", of->topic->image->name);
+    buf_put_slice(&p->labels, SLICE_LIT("partition=\""));
+    prom_put_number(&p->labels, of->index);
+    buf_put_slice(&p->labels, SLICE_LIT("\","));
+    put(p, log_names[what], (double)values[what]);
+}
+
+static bool put_logs(const struct kbroker *b, struct page *p, size_t what)
+{
+    const struct ktopics *all = &b->meta.topics;
+    if (!p->at->topic.n) {
+        (void)prom_family(&p->prom, log_names[what], "gauge", NULL);
+    }
+    for (size_t i = first_topic(all, p); i < all->table.n; i++) {
+        const struct ktopic *t = all->by_name[i];
+        int32_t n = slice_eq(t->image->name, buf_slice(&p->at->topic)) ? p->at->partition : 0;
+        for (p->cost += SAMPLE_COST; n < t->replicas_n; n++, p->cost++) {
+            if (p->cost >= PART_COST) {
+                return pause_at(p, t, n);
+            }
+            if (t->replicas[n] && t->replicas[n]->state == KREPLICA_OPEN) {
+                put_log(p, t->replicas[n], what);
             }
         }
     }
+    return true;
 }
+
+// ---- the other families
 
 // Kafka: Partition.isUnderReplicated(), which leaves out what a reassignment adds.
 static bool is_under_replicated(const struct kcluster_topic *t, int32_t index)
@@ -326,42 +366,81 @@ static void put_logins(const struct kbroker *b, struct page *p)
     knode_put_logins(&p->prom, n, b->env->now);
 }
 
-void kmetrics_write_page(struct kbroker *b, struct prom *to)
+// ---- the page
+
+static void put_state(struct kbroker *b, struct page *p)
 {
     struct arena mem = {0};
-    struct page p = {.prom = *to,
-                     .topics = ktopics_sorted(&b->meta.topics, &mem),
-                     .topics_n = b->meta.topics.table.n};
-    put_replicas(b, &p);
-    put_leaderless(b, &p);
-    put_health(b, &p);
-    put_disks(b, &p, &mem);
-    prom_gauge(&p.prom, "reeve_broker_ready", "1 if /readyz answers 200",
+    put_replicas(b, p);
+    put_leaderless(b, p);
+    put_health(b, p);
+    put_disks(b, p, &mem);
+    prom_gauge(&p->prom, "reeve_broker_ready", "1 if /readyz answers 200",
                !kmetrics_why_not_ready(b));
-    put_features(b, &p);
-    put_suspicions(b, &p);
-    put_traffic(b, &p);
-    kmetrics_put_requests(&b->net, &p.prom);
-    put_logins(b, &p);
-    put_session(&b->metrics, &p);
+    put_features(b, p);
+    put_suspicions(b, p);
+    arena_fini(&mem);
+}
+
+static void put_activity(struct kbroker *b, struct page *p)
+{
+    kmetrics_put_requests(&b->net, &p->prom);
+    put_logins(b, p);
+    put_session(&b->metrics, p);
     if (b->handlers.quorum) {
         // A node that is only a broker learns of a lost leader by the loss of its connection.
-        knode_put_quorum(&p.prom, b->handlers.quorum,
+        knode_put_quorum(&p->prom, b->handlers.quorum,
                          !b->set->is_controller && b->metrics.disconnected);
     } else if (b->meta.versions) {
         const struct kcluster_update *u = b->meta.versions;
         struct kquorum_port of_kafka = {
             .leader = u->party.id, .epoch = (int32_t)u->party.epoch, .voters = (int32_t)u->number};
-        knode_put_quorum(&p.prom, &of_kafka, b->metrics.disconnected);
+        knode_put_quorum(&p->prom, &of_kafka, b->metrics.disconnected);
     }
-    put_transactions(b, &p);
-    put_groups(b, &p);
-    put_lag(klag_result(&b->lag), &p);
-    put_share_state(b, &p);
-    put_shares(&b->shares, &p);
-    put_logs(&p);
-    prom_gauge(&p.prom, "reeve_broker_connections", "open connections of clients",
-               (double)b->loop.files.connections);
+    put_transactions(b, p);
+    put_groups(b, p);
+    put_lag(klag_result(&b->lag), p);
+    put_share_state(b, p);
+    put_shares(&b->shares, p);
+}
+
+enum {
+    STATE,
+    TRAFFIC,
+    ACTIVITY = TRAFFIC + KTRAFFIC_N,
+    LOGS,
+    CONNECTIONS = LOGS + sizeof(log_names) / sizeof(*log_names),
+    SECTIONS
+};
+
+static bool put_section(struct kbroker *b, struct page *p, size_t section)
+{
+    switch (section) {
+    case STATE:
+        put_state(b, p);
+        return true;
+    case ACTIVITY:
+        put_activity(b, p);
+        return true;
+    case CONNECTIONS:
+        prom_gauge(&p->prom, "reeve_broker_connections", "open connections of clients",
+                   (double)b->loop.files.connections);
+        return true;
+    default:
+        return section < ACTIVITY ? put_traffic(b, p, section - TRAFFIC)
+                                  : put_logs(b, p, section - LOGS);
+    }
+}
+
+bool kmetrics_write_part(struct kbroker *b, struct prom *to)
+{
+    struct kmetrics_cursor *at = &b->metrics.cursor;
+    struct page p = {.prom = *to, .at = at};
+    at->section %= SECTIONS;
+    while (at->section < SECTIONS && put_section(b, &p, at->section)) {
+        at->section++;
+        buf_clear(&at->topic);
+    }
     buf_fini(&p.labels);
-    arena_fini(&mem);
+    return at->section == SECTIONS;
 }

@@ -6,12 +6,13 @@
 
 enum { MEASURE_MS = 5000 };
 
-static void write_metrics(void *quorum, struct prom *p)
+static bool write_metrics(void *quorum, struct prom *p)
 {
     const struct kquorum *q = quorum;
     knode_put_quorum(p, &q->port, false);
     knode_put_disks(p, &(struct kdisk){q->set->metadata_dir, q->metrics.space}, 1);
     knode_put_logins(p, kauth_count(&q->auth), q->env->now);
+    return true;
 }
 
 static const char *why_not_ready(void *quorum)

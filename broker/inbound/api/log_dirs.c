@@ -52,7 +52,7 @@ static struct describe_log_dirs_response *describe(struct khandlers *h, struct k
                                                    const struct plog_space *space)
 {
     const struct describe_log_dirs_request *q = r->msg;
-    struct ktopic **all = q->topics ? NULL : ktopics_sorted(&h->meta->topics, &r->mem);
+    struct ktopic **all = h->meta->topics.by_name;
     size_t n = q->topics ? (size_t)q->topics_n : h->meta->topics.table.n;
     struct describe_log_dirs_response *out = krequest_make(r, &kmsg_describe_log_dirs_response, 1);
     KLIST_MAKE(r, out->results, describe_log_dirs_response_result, (int32_t)h->set->dirs_n);

@@ -271,7 +271,7 @@ static void put_named_topics(struct khandlers *h, struct krequest *r, struct met
 
 static void put_all_topics(struct khandlers *h, struct krequest *r, struct metadata_response *out)
 {
-    struct ktopic **all = ktopics_sorted(&h->meta->topics, &r->mem);
+    struct ktopic **all = h->meta->topics.by_name;
     out->topics = krequest_make(r, &kmsg_metadata_response_topic, (int32_t)h->meta->topics.table.n);
     for (size_t i = 0; i < h->meta->topics.table.n; i++) {
         if (!all[i]->image->deleting &&

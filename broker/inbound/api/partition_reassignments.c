@@ -132,7 +132,7 @@ void kserve_list_partition_reassignments(struct khandlers *h, struct krequest *r
     const struct list_partition_reassignments_request *q = r->msg;
     struct list_partition_reassignments_response *out =
         krequest_make(r, &kmsg_list_partition_reassignments_response, 1);
-    struct ktopic **all = q->topics ? NULL : ktopics_sorted(&h->meta->topics, &r->mem);
+    struct ktopic **all = h->meta->topics.by_name;
     int32_t n = q->topics ? q->topics_n : (int32_t)h->meta->topics.table.n;
     out->topics = krequest_make(r, &kmsg_list_partition_reassignments_response_topic, n + 1);
     for (int32_t i = 0; i < n; i++) {

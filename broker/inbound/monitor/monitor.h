@@ -2,6 +2,9 @@
 //
 // struct kmonitor: the HTTP listener of metrics.listener, with /metrics, /livez and /readyz. It
 // runs on the loop that it reports on, so a loop that hangs gives no answer.
+//
+// The page of metrics is written in parts, with a pause after each. Requests that arrive meanwhile
+// get the same page.
 #pragma once
 
 #include "base/prometheus.h"
@@ -11,12 +14,16 @@
 struct kmonitor {
     // Set by the owner, who zeroes the rest.
     struct kloop *loop;
-    void (*write_metrics)(void *owner, struct prom *to);
+    // Appends the next part of the page. True: that was the last, and the next call begins anew.
+    bool (*write_metrics)(void *owner, struct prom *to);
     const char *(*why_not_ready)(void *owner); // NULL: the node is ready
     void *owner;
 
     struct http *http; // NULL: nobody reads metrics
-    struct ktimer timer;
+    struct ktimer timer, next_part;
+    struct buf page;
+    uint32_t *readers; // the connections that wait for the page
+    size_t readers_n, readers_cap;
 };
 
 // Does nothing without metrics.listener. If the port is in use, it logs a warning, and the node

@@ -17,8 +17,8 @@
 enum { PORT = 7071 };
 #define LISTENER "metrics.listener=http://127.0.0.1:7071\n"
 
-// Returns the whole answer, valid until the next one.
-static const char *get(struct krig *r, uint32_t conn, const char *path)
+// Returns what is answered at once.
+static struct buf *ask(struct krig *r, uint32_t conn, const char *path)
 {
     struct buf request = {0};
     struct buf *sent = &r->f->net.conns[conn].sent;
@@ -27,6 +27,16 @@ static const char *get(struct krig *r, uint32_t conn, const char *path)
     krig_bytes(r, conn, buf_slice(&request));
     krig_turn(r);
     buf_fini(&request);
+    return sent;
+}
+
+// Returns the whole answer, valid until the next one.
+static const char *get(struct krig *r, uint32_t conn, const char *path)
+{
+    struct buf *sent = ask(r, conn, path);
+    while (!sent->n && r->b->metrics.monitor.page.n) {
+        krig_pass_ms(r, 1);
+    }
     buf_put_u8(sent, 0);
     return (const char *)sent->p;
 }
@@ -76,6 +86,54 @@ static void tell_partitions(struct krig *r, const struct kcluster_partition *all
     *t = (struct kcluster_topic){.name = SLICE_LIT("t"), .partitions = all, .partitions_n = n};
     news->topic = t;
     krig_tell(r, news);
+}
+
+static size_t count_lines(struct slice text, const char *start)
+{
+    size_t n = 0;
+    for (size_t i = 1; i < text.n; i++) {
+        n += text.p[i - 1] == '\n' && slice_has_prefix(slice_skip(text, i), slice_str(start));
+    }
+    return n;
+}
+
+static void test_a_large_page_is_written_in_parts(void **state)
+{
+    (void)state;
+    enum { TOPICS = 5000, PARTITIONS = 70000, HERE = 10, PART_MAX = 400 * 1000 };
+    static const int32_t ids[] = {7, 8};
+    static struct kcluster_partition all[PARTITIONS];
+    struct krig *r = krig_new(LISTENER);
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        const int32_t *id = &ids[i % (PARTITIONS / HERE) != 0];
+        all[i] = (struct kcluster_partition){
+            .leader = *id, .replicas = id, .replicas_n = 1, .isr = id, .isr_n = 1};
+    }
+    tell_partitions(r, all, PARTITIONS);
+    for (int32_t i = 0; i < TOPICS; i++) {
+        krig_tell_topic(r,
+                        &(struct kcluster_topic){.name = slice_str(arena_fmt(&r->mem, "a%d", i))});
+    }
+    krig_turn(r);
+    const struct kmetrics *m = &r->b->metrics;
+    uint32_t first = krig_connect_to(r, PORT), second = krig_connect_to(r, PORT);
+    assert_int_equal(ask(r, first, "/metrics")->n, 0);
+    assert_has(get(r, second, "/livez"), "ok\n");
+    assert_int_equal(ask(r, second, "/metrics")->n, 0);
+    krig_disconnect(r, first);
+    krig_topic_gone(r, arena_fmt(&r->mem, "%.*s", SLICE_ARG(m->cursor.topic)));
+    for (size_t n = 0; m->monitor.page.n; krig_pass_ms(r, 1)) {
+        assert_in_range(m->monitor.page.n - n, 0, PART_MAX);
+        n = m->monitor.page.n;
+    }
+    struct slice text = buf_slice(&r->f->net.conns[second].sent);
+    assert_int_equal(
+        count_lines(text, "kafka_server_brokertopicmetrics_messagesin_total{topic=\"a"),
+        TOPICS - 1);
+    assert_int_equal(count_lines(text, "kafka_log_log_"), 4 * HERE);
+    assert_int_equal(count_lines(text, "# TYPE kafka_log_log_"), 4);
+    assert_int_equal(ask(r, second, "/metrics")->n, 0); // the broker stops within a page
+    krig_free(&r);
 }
 
 static void test_what_alarms_are_set_on(void **state)
@@ -409,6 +467,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_metrics),
+        cmocka_unit_test(test_a_large_page_is_written_in_parts),
         cmocka_unit_test(test_a_full_disk),
         cmocka_unit_test(test_waiting_on_purpose_is_no_latency),
         cmocka_unit_test(test_a_rebalance_is_no_latency),
