@@ -9,6 +9,7 @@ enum {
     EARLY_BYTES = 128 * 1024,      // enough for the usual batches
     EARLY_LOGIN_BYTES = 16 * 1024, // enough for the usual tokens
     STEP_MIN = 32 * 1024,          // the least by which a frame grows
+    LENGTH_BYTES = 4,
     CHECK_MS = 250,
     OFFER_MIN = 8 * 1024,    // fewer bytes are copied
     OFFER_MAX = 1024 * 1024, // so that a slow connection does not look idle
@@ -48,6 +49,7 @@ static void take_memory(struct kconn *c)
         in->pool->taken += in->taken;
         in->since = c->net->env->now;
     } else if (!take_spare(all, &in->frame, n)) {
+        n += n == in->frame_len ? LENGTH_BYTES : 0; // see offer()
         in->frame = (struct buf){.p = mem_alloc(n), .cap = n};
     }
 }
@@ -133,11 +135,14 @@ static size_t missing_of(const struct kconn *c)
     return c->in.frame_len - c->in.frame.n;
 }
 
-// Lets env read the rest of a large frame directly into the frame's memory.
+// Lets env read the rest of a large frame directly into the frame's memory. If the length of the
+// next frame fits behind it, one read is enough for each frame. A frame of a login may be freed
+// before that length is taken.
 static void offer(struct kconn *c)
 {
     const struct buf *f = &c->in.frame;
-    size_t room = f->cap - f->n < missing_of(c) ? f->cap - f->n : missing_of(c);
+    size_t wanted = missing_of(c) + (klogin_is_complete(c) && !c->login.raw ? LENGTH_BYTES : 0);
+    size_t room = f->cap - f->n < wanted ? f->cap - f->n : wanted;
     if (missing_of(c) >= OFFER_MIN && room) {
         c->net->env->ops->offer(c->net->env, c->id, f->p + f->n,
                                 room < OFFER_MAX ? room : OFFER_MAX);
