@@ -272,7 +272,7 @@ typedef void read_fn(struct reader *r, const struct kmsg_struct *type, void *to)
 static read_fn read_struct;
 
 // Returns -1 for null.
-static int64_t read_length(struct reader *r, bool is_short)
+FOLDED int64_t read_length(struct reader *r, bool is_short)
 {
     if (r->flexible) {
         return (int64_t)kin_varuint(r->in, UINT32_MAX) - 1;

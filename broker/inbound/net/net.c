@@ -33,6 +33,7 @@ static void on_idle_timer(void *owner)
     struct knet *net = owner;
     knet_for_each_conn(net, close_if_idle);
     kreceiver_trim(&net->receiver);
+    krequest_spares_trim(&net->spares);
     kloop_after(net->loop, &net->idle_timer, idle_check_ms(net));
 }
 
@@ -55,6 +56,7 @@ void knet_fini(struct knet *net)
 {
     must(net->loop->files.connections == 0);
     kquotas_fini(&net->quotas);
+    krequest_spares_trim(&net->spares);
     kreceiver_fini(&net->receiver);
     kadmission_fini(&net->admission);
     for (size_t i = 0; i < net->routes_n; i++) {

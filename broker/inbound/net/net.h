@@ -30,6 +30,7 @@ struct knet {
     // One for each route, NULL before its first request.
     struct krequest_metrics **metrics;
     struct kreceiver receiver;
+    struct krequest_spares spares;
     struct ktimer memory_timer; // runs while memory is short
     struct kadmission admission;
     struct kconn **at; // indexed by env's connection id; NULL: unused

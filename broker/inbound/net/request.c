@@ -11,6 +11,7 @@
 
 // About what a handler allocates for one element of a request, the decoded element included.
 enum { ITEM_BYTES = 256 };
+enum { SPARE_OUT_MAX = 4096 };
 
 const struct kroute *krequest_find_route(const struct knet *net, int16_t key)
 {
@@ -20,6 +21,36 @@ const struct kroute *krequest_find_route(const struct knet *net, int16_t key)
         }
     }
     return NULL;
+}
+
+static void take_spare(struct krequest *r)
+{
+    struct krequest_spares *all = &r->net->spares;
+    if (all->n && !r->mem.head && !r->out.p) {
+        r->mem = all->v[--all->n].mem;
+        r->out = all->v[all->n].out;
+    }
+}
+
+static void give_spare(struct krequest *r)
+{
+    struct krequest_spares *all = &r->net->spares;
+    if (all->n == KREQUEST_SPARES || r->out.cap > SPARE_OUT_MAX) {
+        buf_fini(&r->out);
+        arena_fini(&r->mem);
+        return;
+    }
+    buf_clear(&r->out);
+    arena_reset(&r->mem);
+    all->v[all->n++] = (struct krequest_spare){r->mem, r->out};
+}
+
+void krequest_spares_trim(struct krequest_spares *all)
+{
+    while (all->n) {
+        arena_fini(&all->v[--all->n].mem);
+        buf_fini(&all->v[all->n].out);
+    }
 }
 
 struct krequest *krequest_new(struct kconn *c, struct buf *frame)
@@ -60,8 +91,7 @@ void krequest_free(struct krequest **rp)
     kreceiver_recycle(&r->net->receiver, &r->frame);
     kmemory_release(r);
     ksplit_free(r);
-    buf_fini(&r->out);
-    arena_fini(&r->mem);
+    give_spare(r);
     mem_free(r);
     *rp = NULL;
 }
@@ -125,6 +155,7 @@ static bool decode(struct krequest *r)
     size_t items = left.items;
     struct kmsg_form form = kapi_request_form(r->api, r->head.version);
     struct kin in = kin_of(r->body);
+    take_spare(r);
     r->msg = arena_zalloc(&r->mem, form.type->size);
     enum kmsg_excess excess = kmsg_decode_within(&in, form, &left, &r->mem, r->msg);
     if (in.err) {

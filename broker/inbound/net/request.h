@@ -55,6 +55,17 @@ struct krequest {
 };
 TAILQ_HEAD(krequests, krequest);
 
+enum { KREQUEST_SPARES = 128 };
+
+// The memory of ended requests, for those that begin.
+struct krequest_spares {
+    struct krequest_spare {
+        struct arena mem;
+        struct buf out;
+    } v[KREQUEST_SPARES];
+    size_t n;
+};
+
 enum krule_kind {
     KRULE_END,
     KRULE_OPEN,
@@ -111,6 +122,7 @@ void krequest_respond(struct krequest *r, const void *response);
 // which is the only way to report an error to such a producer.
 void krequest_end_silently(struct krequest *r, bool fail);
 void krequest_free(struct krequest **rp);
+void krequest_spares_trim(struct krequest_spares *all);
 
 // Whether a request, which may be of any kind, is a Fetch that names a replica.
 bool krequest_is_follower_fetch(const struct krequest *r);
