@@ -37,9 +37,10 @@ enum {
     MS = 1000 * US,
     // After so long, a round comes before the next inline job. Until then the partitions of one
     // request complete together, so that they share the responses to followers and consumers.
-    ROUND_NS = 500 * US,
-    POLL_NS = 100 * US,         // after so long, a poll comes before the next round
-    SAMPLED_ROUNDS = 64,        // one of so many reads the CPU time, which needs system calls
+    ROUND_NS = 300 * US,
+    POLL_NS = 100 * US, // after so long, a poll comes before the next round
+    // Reading the CPU time needs system calls, so it is done about once in so much time in rounds.
+    SAMPLE_NS = 100 * US,
     SLACK_NS = MS,              // by which the alarm may be late
     SHARED_WEIGHT = 128 << 10,  // of short jobs for which one more thread is woken
     LEAVING_WEIGHT = 256 << 10, // of one such job, for which another thread takes the loop
@@ -78,6 +79,7 @@ struct pool {
     struct env_uv *e;
     int alarm_fd;
     struct env_times times; // only for the thread that has the loop
+    int64_t round_ns;       // the same; a moving average
     pthread_t first;        // the thread of pool_run(); the others may use its cores
     pthread_mutex_t mutex;  // guards the fields below
     struct queue queues[ENV_WORKS];
@@ -390,11 +392,11 @@ static int64_t read_ns(clockid_t clock)
 }
 
 // The second reading shows what a reading itself costs.
-static void end_sample(struct pool *p, int64_t began_ns)
+static void end_sample(struct pool *p, int64_t began_ns, int64_t one_in)
 {
     int64_t end_ns = read_ns(CLOCK_THREAD_CPUTIME_ID);
     int64_t ns = end_ns - began_ns - (read_ns(CLOCK_THREAD_CPUTIME_ID) - end_ns);
-    p->times.loop_cpu_ns += ns > 0 ? ns * SAMPLED_ROUNDS : 0;
+    p->times.loop_cpu_ns += ns > 0 ? ns * one_in : 0;
 }
 
 struct env_times pool_times(struct env *env) // without the mutex
@@ -427,7 +429,8 @@ static void run_round(struct pool *p)
     int64_t began_ns = p->now_ns;
     p->loop_taken = true;
     unlock(p);
-    bool is_sampled = hash_bytes(0, slice_of(&began_ns, sizeof(began_ns))) % SAMPLED_ROUNDS == 0;
+    int64_t one_in = 1 + SAMPLE_NS / (p->round_ns + US);
+    bool is_sampled = hash_bytes(0, slice_of(&began_ns, sizeof(began_ns))) % (uint64_t)one_in == 0;
     int64_t cpu_ns = is_sampled ? read_ns(CLOCK_THREAD_CPUTIME_ID) : 0;
     if (has_events) {
         env_uv_deliver(e, p->has_slept);
@@ -435,11 +438,12 @@ static void run_round(struct pool *p)
     bool has_stopped = env_uv_end_round(e, &done);
     int sleep_ms = env_uv_sleep_ms(e);
     if (is_sampled) {
-        end_sample(p, cpu_ns);
+        end_sample(p, cpu_ns, one_in);
     }
     lock(p);
     read_clock(p);
     p->times.loop_held_ns += p->now_ns - began_ns;
+    p->round_ns += (p->now_ns - began_ns - p->round_ns) / 16;
     p->poll = has_events ? POLL_FREE : p->poll;
     end_round(p, sleep_ms);
     if (has_stopped) {
