@@ -353,6 +353,22 @@ static void put_shares(const struct kshares *rt, struct page *p)
                  "attempts to write dead letters that have failed", (double)rt->failed_letters);
 }
 
+static void put_load(const struct kbroker *b, struct page *p)
+{
+    struct env_times t = b->env->ops->times ? b->env->ops->times(b->env) : (struct env_times){0};
+    prom_counter(&p->prom, "reeve_broker_cpu_seconds_total", "CPU time of the process",
+                 (double)t.cpu_ns / 1e9);
+    prom_counter(&p->prom, "reeve_broker_loop_cpu_seconds_total",
+                 "the part of it for which the event loop is held", (double)t.loop_cpu_ns / 1e9);
+    prom_counter(&p->prom, "reeve_broker_loop_busy_seconds_total",
+                 "time for which the event loop is held", (double)t.loop_held_ns / 1e9);
+    prom_counter(&p->prom, "reeve_broker_fetch_cache_hits_total",
+                 "reads of a partition from the cache of the newest batches",
+                 (double)b->store.tails.hits);
+    prom_counter(&p->prom, "reeve_broker_fetch_cache_misses_total",
+                 "reads of a partition from its files", (double)b->store.tails.misses);
+}
+
 static void put_logins(const struct kbroker *b, struct page *p)
 {
     const struct kquorum_port *q = b->handlers.quorum;
@@ -385,6 +401,7 @@ static void put_state(struct kbroker *b, struct page *p)
 static void put_activity(struct kbroker *b, struct page *p)
 {
     kmetrics_put_requests(&b->net, &p->prom);
+    put_load(b, p);
     put_logins(b, p);
     put_session(&b->metrics, p);
     if (b->handlers.quorum) {

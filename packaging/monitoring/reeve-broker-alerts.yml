@@ -172,6 +172,13 @@ groups:
         annotations:
           summary: Over 1 % of {{ $labels.request }} take more than a second on {{ $labels.instance }}
           description: Look at the disks and CPUs of this broker, and for Produce also of its followers.
+      - alert: ReeveLoopAlmostFull
+        expr: rate(reeve_broker_loop_busy_seconds_total[5m]) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The event loop of {{ $labels.instance }} is busy for over 80 % of the time
+          description: If it lacks CPU time, give it more. Otherwise let producers batch more records, or add brokers.
       - alert: ReeveGroupFallsBehind
         # After a change of the coordinator, two brokers report a group for a moment.
         expr: |

@@ -412,6 +412,23 @@ tests:
               summary: Over 1 % of Produce take more than a second on a
               description: Look at the disks and CPUs of this broker, and for Produce also of its followers.
 
+  - name: a busy loop
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_loop_busy_seconds_total{job="k",instance="a"}'
+        values: 0+54x30
+      - series: 'reeve_broker_loop_busy_seconds_total{job="k",instance="b"}'
+        values: 0+42x30
+    alert_rule_test:
+      - {eval_time: 10m, alertname: ReeveLoopAlmostFull}
+      - eval_time: 20m
+        alertname: ReeveLoopAlmostFull
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, severity: warning}
+            exp_annotations:
+              summary: The event loop of a is busy for over 80 % of the time
+              description: If it lacks CPU time, give it more. Otherwise let producers batch more records, or add brokers.
+
   - name: only a large lag that grows counts, also when the coordinator changes
     interval: 1m
     input_series:
