@@ -2,10 +2,8 @@
 """The rows of bench/broker with real clients. A turn is one uninterrupted load on a new topic: it
 runs until clients and servers are warm, and is then measured."""
 import contextlib
-import glob
 import math
 import operator
-import os
 import time
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -77,8 +75,7 @@ class Run:
 
     def evict_backlog(self) -> None:
         for node in self.side.nodes:
-            for name in glob.glob(self.side.topics["backlog"] + "-*", root_dir=node.logs):
-                evict(os.path.join(node.logs, name))
+            evict(node.logs, self.side.topics["backlog"])
 
     def start(self) -> None:
         if self.shape.backlog:

@@ -105,9 +105,10 @@ def transactions(name: str, load: Load) -> Row:
                [Figure("µs CPU per transaction"), Figure("transactions a second", Better.MORE)])
 
 
-def evict(folder: str) -> None:
-    """Removes the logs below a folder from the page cache."""
-    for name in glob.glob("**/*.log", root_dir=folder, recursive=True):
+def evict(folder: str, prefix: str = "") -> None:
+    """Removes the logs below a folder from the page cache, if their paths there begin so."""
+    for name in (*glob.glob(prefix + "*.log", root_dir=folder),
+                 *glob.glob(prefix + "*/*.log", root_dir=folder)):
         with open(os.path.join(folder, name), "rb") as file:
             os.fsync(file.fileno())
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A log checks no batch, and has its index in memory. Where a broker would begin a new segment, it
-// starts the writeback of the old one. Retention punches a hole into the file.
+// A log checks no batch, and has its index in memory. All segments have the same size, so a batch
+// may span two. As in a broker, another thread syncs a full segment, and frees an expired one.
 #define _GNU_SOURCE
 #include "topic.h"
 
 #include <fcntl.h>
 #include <linux/limits.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -18,25 +19,77 @@
 // Above this, sendfile() costs less than the copies.
 enum { TAIL_BYTES_MAX = 8 << 10 };
 
-static int64_t setting(const struct create_topics_request_topic *r, const char *name)
+struct chore {
+    int (*call)(int file);
+    intptr_t file;
+};
+
+// ---- segments
+
+static void *do_chores(void *topic)
 {
-    int64_t value = 0;
+    const struct topic *t = topic;
+    for (struct chore c; read(t->chores[0], &c, sizeof(c)) == sizeof(c);) {
+        struct stat status;
+        fatal_if_negative(fstat((int)c.file, &status), "fstat");
+        if (status.st_nlink || c.call == close) { // an expired segment needs no sync
+            fatal_if_negative(c.call((int)c.file), "an old segment");
+        }
+    }
+    return NULL;
+}
+
+static void add_chore(const struct topic *t, struct chore c)
+{
+    fatal_if_negative((int)write(t->chores[1], &c, sizeof(c)), "write");
+}
+
+static void fmt_path(char path[PATH_MAX], const struct topic_log *log, size_t segment)
+{
+    const struct topic *t = log->topic;
+    snprintf(path, PATH_MAX, "%s/%.*s-%td.%zu.log", t->dir, (int)t->name.n, t->name.p,
+             log - t->logs, segment);
+}
+
+// Returns as much of a range of the log as lies in one segment, which it creates if need be.
+static struct outbox_range locate(struct topic_log *log, int64_t position, int64_t n)
+{
+    int64_t size = log->topic->segment_bytes, at = position % size;
+    size_t segment = (size_t)(position / size);
+    if (segment < log->removed_n) {
+        fatal("a consumer asks for expired records");
+    }
+    for (char path[PATH_MAX]; log->files_n <= segment; log->files_n++) {
+        fmt_path(path, log, log->files_n);
+        mem_grow((void **)&log->files, &log->files_cap, log->files_n + 1, sizeof(int));
+        log->files[log->files_n] = fatal_if_negative(open(path, O_RDWR | O_CREAT, 0600), path);
+    }
+    return (struct outbox_range){
+        .file = log->files[segment], .at = at, .end = at + n < size ? at + n : size};
+}
+
+static void expire(struct topic_log *log)
+{
+    const struct topic *t = log->topic;
+    if (log->written - t->retention_bytes >= (int64_t)(log->removed_n + 1) * t->segment_bytes) {
+        char path[PATH_MAX];
+        fmt_path(path, log, log->removed_n);
+        fatal_if_negative(unlink(path), path);
+        add_chore(t, (struct chore){close, log->files[log->removed_n++]});
+    }
+}
+
+// ---- topics
+
+static int64_t setting(const struct create_topics_request_topic *r, const char *name, int64_t value)
+{
     for (int32_t i = 0; i < r->configs_n; i++) {
         if (slice_eq_str(r->configs[i].name, name) &&
-            !slice_number(r->configs[i].value, INT32_MAX, &value)) {
-            fatal("%s needs a number", name);
+            (!slice_number(r->configs[i].value, INT32_MAX, &value) || !value)) {
+            fatal("%s needs a positive number", name);
         }
     }
     return value;
-}
-
-static int create_file(const char *dir, struct slice topic, int32_t partition)
-{
-    char folder[PATH_MAX], path[2 * PATH_MAX];
-    snprintf(folder, sizeof(folder), "%s/%.*s-%d", dir, (int)topic.n, topic.p, partition);
-    snprintf(path, sizeof(path), "%s/0.log", folder);
-    fatal_if_negative(mkdir(folder, 0700), folder);
-    return fatal_if_negative(open(path, O_RDWR | O_CREAT, 0600), path);
 }
 
 void topic_create(struct topics *all, const char *dir, const struct create_topics_request_topic *r)
@@ -45,14 +98,20 @@ void topic_create(struct topics *all, const char *dir, const struct create_topic
         fatal("there can be %d topics, without a slash in their names", TOPICS_MAX);
     }
     struct topic *t = &all->v[all->n];
-    *t = (struct topic){.partitions = r->assignments_n,
-                        .flush_messages = setting(r, "flush.messages"),
-                        .segment_bytes = setting(r, "segment.bytes"),
-                        .retention_bytes = setting(r, "retention.bytes"),
+    *t = (struct topic){.dir = dir,
+                        .partitions = r->assignments_n,
+                        .flush_messages = setting(r, "flush.messages", 0),
+                        .segment_bytes = setting(r, "segment.bytes", 1 << 30),
+                        .retention_bytes = setting(r, "retention.bytes", INT64_MAX),
                         .logs = mem_zalloc((size_t)r->assignments_n * sizeof(*t->logs))};
     buf_put_slice(&t->name, r->name);
     for (int32_t p = 0; p < t->partitions; p++) {
-        t->logs[p] = (struct topic_log){.topic = t, .file = create_file(dir, r->name, p)};
+        t->logs[p].topic = t;
+        locate(&t->logs[p], 0, 0);
+    }
+    pthread_t thread;
+    if (pipe(t->chores) || pthread_create(&thread, NULL, do_chores, t)) {
+        fatal("a thread cannot start");
     }
     all->n++;
 }
@@ -83,7 +142,7 @@ int64_t topic_accept(const struct topic *t, int32_t partition, struct slice batc
     struct topic_log *log = topic_log(t, partition);
     struct topic_mark mark = log->end;
     struct kbatch head;
-    if (!batch.p || kbatch_peek(batch, &head)) {
+    if (kbatch_peek(batch, &head)) {
         fatal("a batch is malformed");
     }
     kbatch_assign_offset((uint8_t *)batch.p, mark.offset, 0);
@@ -97,7 +156,8 @@ int64_t topic_accept(const struct topic *t, int32_t partition, struct slice batc
     }
     kout_str(round, buf_slice(&t->name));
     buf_put_i32(round, partition);
-    kout_bytes(round, batch);
+    buf_put_i32(round, (int32_t)batch.n);
+    buf_put_slice(round, batch);
     return mark.offset;
 }
 
@@ -109,23 +169,24 @@ static struct topic_log *take_batch(const struct topics *all, struct kin *in, st
     return log;
 }
 
-static void start_writeback(const struct topic_log *log)
+static void append(struct topic_log *log, struct slice bytes)
 {
-    fatal_if_negative(sync_file_range(log->file, 0, 0, SYNC_FILE_RANGE_WRITE), "sync_file_range");
-}
-
-// `before` is what the log had before its last write.
-static void retain(const struct topic_log *log, int64_t before)
-{
-    int64_t segment = log->topic->segment_bytes, kept = log->topic->retention_bytes;
-    if (log->written / segment > before / segment) {
-        start_writeback(log);
+    const struct topic *t = log->topic;
+    while (bytes.n) {
+        struct outbox_range r = locate(log, log->written, (int64_t)bytes.n);
+        ssize_t n = r.end - r.at;
+        if (pwrite(r.file, bytes.p, (size_t)n, r.at) != n) {
+            fatal("a log cannot be written");
+        }
+        if (r.end == t->segment_bytes && t->flush_messages) {
+            fatal_if_negative(fdatasync(r.file), "fdatasync");
+        } else if (r.end == t->segment_bytes) {
+            add_chore(t, (struct chore){fdatasync, r.file});
+        }
+        log->written += n;
+        bytes = slice_skip(bytes, (size_t)n);
     }
-    int64_t start = (log->written - kept) / segment * segment;
-    if (kept && start > 0 && start > before - kept) {
-        int mode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
-        fatal_if_negative(fallocate(log->file, mode, 0, start), "fallocate");
-    }
+    expire(log);
 }
 
 // The disk gets the pages of all logs before the first wait.
@@ -136,14 +197,14 @@ static void sync_logs(const struct topics *all, struct slice round)
         struct topic_log *log = take_batch(all, &in, &batch);
         if (log->topic->flush_messages && !log->needs_sync) {
             log->needs_sync = true;
-            start_writeback(log);
+            sync_file_range(log->files[log->files_n - 1], 0, 0, SYNC_FILE_RANGE_WRITE);
         }
     }
     for (struct kin in = kin_of(round); kin_left(&in);) {
         struct topic_log *log = take_batch(all, &in, &batch);
         if (log->needs_sync) {
             log->needs_sync = false;
-            fatal_if_negative(fdatasync(log->file), "fdatasync");
+            fatal_if_negative(fdatasync(log->files[log->files_n - 1]), "fdatasync");
         }
     }
 }
@@ -154,15 +215,8 @@ void topic_write(const struct topics *all, struct slice round)
     for (struct kin in = kin_of(round); kin_left(&in);) {
         struct slice batch;
         struct topic_log *log = take_batch(all, &in, &batch);
-        int64_t before = log->written;
-        if (pwrite(log->file, batch.p, batch.n, before) != (ssize_t)batch.n) {
-            fatal("a log cannot be written");
-        }
-        log->written += (int64_t)batch.n;
+        append(log, batch);
         syncs |= log->topic->flush_messages > 0;
-        if (log->topic->segment_bytes) {
-            retain(log, before);
-        }
     }
     if (syncs) {
         sync_logs(all, round);
@@ -195,8 +249,12 @@ int64_t topic_read(struct topic_log *log, int64_t offset, int64_t bytes_max, str
     buf_put_i32(&out->bytes, (int32_t)n);
     if (n && (size_t)rest <= log->tail.n) {
         buf_put(&out->bytes, log->tail.p + log->tail.n - rest, (size_t)n);
-    } else if (n) {
-        outbox_put_file(out, log->file, at, at + n);
+    } else {
+        for (int64_t end = at + n; at < end;) {
+            struct outbox_range r = locate(log, at, end - at);
+            outbox_put_file(out, r.file, r.at, r.end);
+            at += r.end - r.at;
+        }
     }
     buf_clear(&log->tail);
     return n;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The topics of `kbench node`, with one file for each partition. A log belongs to one thread: to
-// the loop if this node leads it, and otherwise to the thread that follows its leader.
+// The topics of `kbench node`, with a log for each partition. A log belongs to one thread: to the
+// loop if this node leads it, and otherwise to the thread that follows its leader.
 #pragma once
 
 #include "broker/wire/kmsg.h"
@@ -15,7 +15,8 @@ struct topic_mark {
 
 struct topic_log {
     const struct topic *topic;
-    int file;
+    int *files; // one for each segment
+    size_t files_n, files_cap, removed_n;
     int64_t written;
     bool needs_sync;
     // Only the leader has these.
@@ -26,8 +27,10 @@ struct topic_log {
 
 struct topic {
     struct buf name;
+    const char *dir;
     int32_t partitions;
-    int64_t flush_messages, segment_bytes, retention_bytes; // 0: not set
+    int64_t flush_messages, segment_bytes, retention_bytes;
+    int chores[2]; // a pipe to the thread that syncs and closes old segments
     struct topic_log *logs;
 };
 

@@ -79,7 +79,8 @@ def test_bare_nodes_replicate_all_and_a_real_client_notices_duplicates(tmp_path,
     side = kafka_sides.BareCluster([kafka_sides.kafka.BareNode(tmp_path / n, BUILD) for n in "abc"])
     try:
         side.start()
-        shape = [f"127.0.0.1:{side.nodes[0].port}", side.topic("topic", 3, {}), 3, 5000, 1, 0, 10]
+        topic = side.topic("topic", 3, {"segment.bytes": 10000})
+        shape = [f"127.0.0.1:{side.nodes[0].port}", topic, 3, 5000, 1, 0, 10]
         client.ask("start", *shape, 100)
         sent = client.stop()
         a, b, c = ([log.read_bytes() for log in sorted(tmp_path.glob(n + "/**/*.log"))]
