@@ -18,6 +18,7 @@ class Size(NamedTuple):
     megabytes: int  # a turn that writes in bulk ends after so much
     scale: float  # of the numbers of partitions, segments and records that rows name
     warm_up_s: float  # the limit for a turn that begins with its own warm-up
+    has_full_cache: bool  # such a turn begins with fill_page_cache()
 
 
 class Result(NamedTuple):
@@ -75,6 +76,16 @@ def touch_memory(megabytes: int) -> None:
         with contextlib.suppress(OSError):
             memory.madvise(mmap.MADV_HUGEPAGE)
         memory[::mmap.PAGESIZE] = bytes(len(memory) // mmap.PAGESIZE)
+
+
+def fill_page_cache(path: str) -> None:
+    """Leaves no memory free, as on a broker that has run for hours. The pages are those of a hole
+    at the end of a file, so the kernel can reclaim them at once."""
+    with open(path, "a+b") as file, open(os.devnull, "wb") as sink:
+        at = file.tell()
+        end = file.truncate(at + os.sysconf("SC_AVPHYS_PAGES") * mmap.PAGESIZE)
+        while at < end:
+            at += os.sendfile(sink.fileno(), file.fileno(), at, end - at)
 
 
 def launch(args: Sequence[object]) -> subprocess.Popen:

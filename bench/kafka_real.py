@@ -4,6 +4,7 @@ runs until clients and servers are warm, and is then measured."""
 import contextlib
 import math
 import operator
+import os
 import time
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -15,7 +16,7 @@ import servers
 from common import number, say
 from kafka_clients import RECORD_BYTES, Client
 from kafka_compare import GAIN_MAX
-from kafka_load import Turn
+from kafka_load import Turn, fill_page_cache
 from kafka_rows import FLUSH, LOOP, Better, Figure, Row, evict
 
 SETTINGS = kafka_sides.SETTINGS | {
@@ -82,6 +83,8 @@ class Run:
             self.client.ask("start", *self.words("backlog", self.turn.scaled(self.shape.backlog)))
             self.backlog = self.client.stop()
             self.evict_backlog()
+        if self.turn.size.has_full_cache:
+            fill_page_cache(os.path.join(self.client.folder, "hole"))
         # These first records open nearly all connections and files.
         self.client.ask("start", *self.words("topic", 5 * max(self.partitions, self.producers)))
 
