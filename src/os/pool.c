@@ -40,7 +40,7 @@ enum {
     ROUND_NS = 300 * US,
     POLL_NS = 100 * US, // after so long, a poll comes before the next round
     // Reading the CPU time needs system calls, so it is done about once in so much time in rounds.
-    SAMPLE_NS = 100 * US,
+    SAMPLE_NS = 500 * US,
     SLACK_NS = MS,              // by which the alarm may be late
     SHARED_WEIGHT = 128 << 10,  // of short jobs for which one more thread is woken
     LEAVING_WEIGHT = 256 << 10, // of one such job, for which another thread takes the loop
