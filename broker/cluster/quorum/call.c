@@ -56,9 +56,7 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg)
                  "the controller at %s:%u cannot be used: %s", c->host, p->to.port, why);
     } else if (!a->error_code && c->channel && c->done) {
         kchannels_on_dialed(c->q, p, a->status.node_id);
-        conn = p->conn;
-        p->conn = 0;
-        kgssapi_on_closed(&c->q->auth, conn);
+        conn = kpeer_release(p);
     }
     if (!why && c->answered && c->done) {
         c->answered(c, &a->status);

@@ -407,6 +407,17 @@ static void on_deadline(void *peer)
     report_loss(peer);
 }
 
+uint32_t kpeer_release(struct kpeer *p)
+{
+    uint32_t conn = p->conn;
+    kgssapi_on_closed(p->peers->auth, conn);
+    if (conn) {
+        LIST_REMOVE(p, bucket_link);
+    }
+    p->conn = 0;
+    return conn;
+}
+
 static void on_closed(struct kpeer *p, const struct env_event *ev)
 {
     if (ev->type == ENV_DIAL_FAILED) {
@@ -416,12 +427,12 @@ static void on_closed(struct kpeer *p, const struct env_event *ev)
     } else if (!p->closing && p->deadline.place) {
         note_loss(p, KPEER_DROPPED, SLICE_LIT(""));
     }
-    kgssapi_on_closed(p->peers->auth, p->conn);
+    kpeer_release(p);
     kissuer_cancel(&p->token);
     ksasl_client_fini(&p->login);
     buf_fini(&p->held);
     p->login_due = (struct mono){0};
-    p->dial = p->conn = 0;
+    p->dial = 0;
     p->pending_key = -1;
     p->closing = p->is_ready = false;
     p->in.n = 0;
@@ -440,6 +451,7 @@ void kpeer_on_event(struct kpeer *p, const struct env_event *ev)
     if (ev->type == ENV_DIALED) {
         p->dial = 0;
         p->conn = ev->conn;
+        LIST_INSERT_HEAD(&p->peers->connected[p->conn % KPEERS_BUCKETS], p, bucket_link);
         p->peers->env->ops->watch(p->peers->env, p->conn, true, 0);
         if (p->as->login) {
             begin_login(p);

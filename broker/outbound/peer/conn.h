@@ -54,7 +54,7 @@ struct kpeer {
     enum err dial_error;
 
     struct kpeers *peers;
-    LIST_ENTRY(kpeer) link;
+    LIST_ENTRY(kpeer) link, bucket_link;
     uint64_t dial; // the id of the pending dial; 0: none
     uint32_t conn; // 0: none
     bool is_open;  // from the dial on, for as long as on_lost can follow
@@ -103,6 +103,7 @@ void kpeer_send(struct kpeer *p, struct buf *frame); // frees the frame
 // Inside on_response: moves the bytes of the response to *to, and reuses the memory that *to had.
 void kpeer_keep_response(struct kpeer *p, struct buf *to);
 void kpeer_on_event(struct kpeer *p, const struct env_event *ev); // for kpeers_on_event()
+uint32_t kpeer_release(struct kpeer *p); // The caller takes the connection over.
 
 // Cancels a dial, or begins to close the connection. on_lost follows when `conn` becomes 0.
 void kpeer_close(struct kpeer *p);

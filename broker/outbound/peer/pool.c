@@ -14,7 +14,8 @@ enum {
 
 struct kpeers_conn {
     struct kpeer peer; // first
-    LIST_ENTRY(kpeers_conn) link;
+    LIST_ENTRY(kpeers_conn) link, due_link;
+    bool is_due;
     enum kpeers_use use;
     int64_t epoch; // the broker epoch; -1: not registered
     struct kpeers_calls queued, sent;
@@ -117,13 +118,22 @@ void kpeers_fini(struct kpeers *peers)
     }
 }
 
+static void enqueue(struct kpeers_conn *conn, struct kpeers_call *c)
+{
+    TAILQ_INSERT_TAIL(&conn->queued, c, link);
+    if (!conn->is_due) {
+        conn->is_due = true;
+        LIST_INSERT_HEAD(&conn->peer.peers->due, conn, due_link);
+    }
+}
+
 void kpeers_request(struct kpeers *peers, int32_t broker, int16_t key, int16_t version,
                     const void *msg, struct kpeers_call *c)
 {
     struct kpeers_conn *conn = find(peers, broker, c->use);
     c->frame = (struct buf){0};
     kpeer_encode(&conn->peer, &c->frame, key, version, msg);
-    TAILQ_INSERT_TAIL(&conn->queued, c, link);
+    enqueue(conn, c);
 }
 
 void kpeers_share(struct kpeers *peers, int32_t broker, const struct kpeers_shared *kind,
@@ -134,7 +144,7 @@ void kpeers_share(struct kpeers *peers, int32_t broker, const struct kpeers_shar
     conn->peer.greeting = KPEER_ANONYMOUS;
     c->frame = (struct buf){0};
     c->unsupported = false;
-    TAILQ_INSERT_TAIL(&conn->queued, c, link);
+    enqueue(conn, c);
 }
 
 static struct kpeers_call *take_next(struct kpeers_conn *conn)
@@ -184,12 +194,12 @@ static void send_next(struct kpeers_conn *conn)
 
 void kpeers_run(struct kpeers *peers)
 {
-    struct kpeers_conn *conn;
-    LIST_FOREACH (conn, &peers->conns, link) {
+    for (struct kpeers_conn *conn = LIST_FIRST(&peers->due), *next; conn; conn = next) {
+        next = LIST_NEXT(conn, due_link);
         if (TAILQ_EMPTY(&conn->queued)) {
-            continue;
-        }
-        if (kloop_is_stopping(peers->loop)) {
+            conn->is_due = false;
+            LIST_REMOVE(conn, due_link);
+        } else if (kloop_is_stopping(peers->loop)) {
             fail_calls(conn);
         } else if (kpeer_is_free(&conn->peer)) {
             send_next(conn);
@@ -236,17 +246,33 @@ void kpeers_on_brokers(struct kpeers *peers)
 
 // ---- all connections of the loop
 
+static struct kpeer *find_dialing(const struct kpeers *peers, uint64_t dial)
+{
+    struct kpeer *p = LIST_FIRST(&peers->all);
+    while (p && p->dial != dial) {
+        p = LIST_NEXT(p, link);
+    }
+    return p;
+}
+
+static struct kpeer *find_connected(const struct kpeers *peers, uint32_t conn)
+{
+    struct kpeer *p = LIST_FIRST(&peers->connected[conn % KPEERS_BUCKETS]);
+    while (p && p->conn != conn) {
+        p = LIST_NEXT(p, bucket_link);
+    }
+    return p;
+}
+
 bool kpeers_on_event(struct kpeers *peers, const struct env_event *ev)
 {
     bool is_of_dial = ev->type == ENV_DIALED || ev->type == ENV_DIAL_FAILED;
-    struct kpeer *p;
-    LIST_FOREACH (p, &peers->all, link) {
-        if (is_of_dial ? p->dial == ev->dialed.dial : p->conn && p->conn == ev->conn) {
-            kpeer_on_event(p, ev);
-            return true;
-        }
+    struct kpeer *p =
+        is_of_dial ? find_dialing(peers, ev->dialed.dial) : find_connected(peers, ev->conn);
+    if (p) {
+        kpeer_on_event(p, ev);
     }
-    return false;
+    return p != NULL;
 }
 
 static bool is_pooled(const struct kpeer *p)

@@ -51,6 +51,8 @@ struct kpeers_shared {
     const void *(*make)(struct arena *mem, struct kpeers_call *const *calls, int32_t n);
 };
 
+enum { KPEERS_BUCKETS = 512 };
+
 struct kpeers {
     struct env *env;
     struct kloop *loop;
@@ -58,8 +60,10 @@ struct kpeers {
     const struct kmetadata *meta;
     struct kauth *auth;
     LIST_HEAD(, kpeer) all;
-    LIST_HEAD(, kpeers_conn) conns; // of the pool
-    uint64_t dials;                 // how many dials have begun
+    LIST_HEAD(, kpeer) connected[KPEERS_BUCKETS]; // by the id of the connection
+    LIST_HEAD(, kpeers_conn) conns;               // of the pool
+    LIST_HEAD(, kpeers_conn) due;                 // those of them that may have queued calls
+    uint64_t dials;                               // how many dials have begun
 };
 
 void kpeers_fini(struct kpeers *peers); // after all connections are closed
