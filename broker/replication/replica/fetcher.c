@@ -3,6 +3,9 @@
 // Sends a follower's requests to its leaders. The next fetch acknowledges what the follower has
 // stored, so it is not sent while a log is being changed. A leader without new records would hold
 // an earlier fetch, and the acknowledgement would have to wait behind it.
+//
+// A fetcher whose partitions lack nothing rests: the more brokers there are, the longer the leader
+// may hold its fetch. The leader still responds at once to new records and to a new epoch.
 #include "broker/replication/replica/fetcher.h"
 
 #include "base/mem.h"
@@ -15,6 +18,7 @@ enum {
     FETCH_VERSION = 12,     // the first version with the diverging epoch
     FETCH_VERSION_IDS = 15, // with topic ids, and with the follower's broker epoch
     OFFSETS_VERSION = 5,    // of ListOffsets; every leader with this Fetch has it
+    IDLE_FETCHES = 2,       // of all resting fetchers together, in replica.fetch.wait.max.ms
     RETRY_MIN_MS = 2,
     RETRY_MAX_MS = 200
 };
@@ -22,6 +26,14 @@ enum {
 static bool on_response(struct kpeer *p, int16_t key, const void *msg);
 static void on_lost(struct kpeer *p);
 static void after_pause(void *fetcher);
+
+static void mark_due(struct kfetcher *f)
+{
+    if (!f->is_due) {
+        f->is_due = true;
+        LIST_INSERT_HEAD(&f->rm->fetchers.due, f, due_link);
+    }
+}
 
 static struct kfetcher *find(struct kreplicas *rm, int32_t id, bool syncs)
 {
@@ -97,11 +109,13 @@ void kfetcher_set_state(struct kreplica *p, enum kfollow_state to)
     struct kfetcher *f = p->follow.fetcher;
     if (p->follow.state != KFOLLOW_NONE) {
         TAILQ_REMOVE(&f->partitions[p->follow.state], p, follow.link);
+        mark_due(f);
     }
     p->follow.state = to;
     p->follow.was_delayed |= to == KFOLLOW_DELAYED;
     if (to != KFOLLOW_NONE) {
         TAILQ_INSERT_TAIL(&f->partitions[to], p, follow.link);
+        mark_due(f);
     }
     if (p->follow.in_session && (to == KFOLLOW_NONE || to == KFOLLOW_DELAYED)) {
         leave_session(f, p);
@@ -130,6 +144,7 @@ static void make_due(struct kfetcher *f, enum kfollow_state from)
     TAILQ_FOREACH (p, &f->partitions[from], follow.link) {
         p->follow.state = KFOLLOW_DUE;
     }
+    mark_due(f);
     TAILQ_CONCAT(&f->partitions[from], &f->partitions[KFOLLOW_DUE], follow.link);
     TAILQ_CONCAT(&f->partitions[KFOLLOW_DUE], &f->partitions[from], follow.link);
 }
@@ -230,6 +245,46 @@ static size_t throttle(struct kfetcher *f)
     }
     f->has_throttled = any && !ms;
     return f->has_throttled ? kthrottle_room(rate, room) : room;
+}
+
+// ---- rest
+
+// Only the end of a wait brings a new high watermark, and only a new fetch leads into the ISR.
+static bool lacks_nothing(const struct kfetcher *f)
+{
+    const struct kreplica *p;
+    TAILQ_FOREACH (p, &f->partitions[KFOLLOW_REQUESTED], follow.link) {
+        if (p->core.high_watermark < p->core.log.end || !kreplica_is_in_sync(p)) {
+            return false;
+        }
+    }
+    return !has(f, KFOLLOW_DUE) && !has(f, KFOLLOW_DELAYED);
+}
+
+// A leader of Apache Kafka would count a longer wait as lag, and Kafka's controllers change an ISR
+// without a new epoch.
+static int64_t choose_wait_ms(const struct kfetcher *f)
+{
+    const struct kreplicas *rm = f->rm;
+    int64_t ms = rm->set->replica_wait_ms;
+    if (has(f, KFOLLOW_DELAYED) && mono_diff_ms(f->peer.pause.at, rm->env->now) < ms) {
+        return mono_diff_ms(f->peer.pause.at, rm->env->now) + 1;
+    }
+    const struct kcluster_broker *to = f->is_idle ? kbrokers_find(rm->meta, f->peer.id) : NULL;
+    if (!to || !to->process || !krules_of(rm->meta)->watches_brokers) {
+        return ms;
+    }
+    int64_t rest_ms = ms * (rm->meta->brokers->brokers_n - 1) / IDLE_FETCHES;
+    rest_ms = rest_ms < timeout_ms(f) / 2 ? rest_ms : timeout_ms(f) / 2;
+    return rest_ms > ms && lacks_nothing(f) ? rest_ms : ms;
+}
+
+// The leader usually knows of the new partition, too, and responds. Otherwise only a new connection
+// gets past the fetch that it holds.
+static void end_rest(struct kfetcher *f)
+{
+    f->rests = false;
+    kpeer_expect(&f->peer, f->rm->set->replica_wait_ms);
 }
 
 // ---- requests
@@ -359,10 +414,8 @@ static void send_fetch(struct kfetcher *f)
     if (!has(f, KFOLLOW_DUE) && !has(f, KFOLLOW_REQUESTED)) {
         return;
     }
-    int64_t wait_ms = f->rm->set->replica_wait_ms;
-    if (has(f, KFOLLOW_DELAYED) && mono_diff_ms(f->peer.pause.at, f->rm->env->now) < wait_ms) {
-        wait_ms = mono_diff_ms(f->peer.pause.at, f->rm->env->now) + 1;
-    }
+    int64_t wait_ms = choose_wait_ms(f);
+    f->rests = wait_ms > f->rm->set->replica_wait_ms;
     int64_t epoch = kbrokers_epoch_of(f->rm->meta, f->rm->self);
     struct fetch_request q = {.replica_id = f->rm->self,
                               .max_wait_ms = wait_ms > 0 ? (int32_t)wait_ms : 1,
@@ -396,25 +449,46 @@ static void divert_repairs(struct kfetcher *f)
     }
 }
 
+static bool has_work(const struct kfetcher *f)
+{
+    return has(f, KFOLLOW_DUE) || has(f, KFOLLOW_REQUESTED) || has(f, KFOLLOW_OUT_OF_RANGE);
+}
+
+bool kfetcher_is_active(const struct kfetcher *f)
+{
+    return !f->rests && (has_work(f) || has(f, KFOLLOW_BUSY) || has(f, KFOLLOW_SEEKING));
+}
+
+static void run(struct kfetcher *f)
+{
+    if (f->rests && has(f, KFOLLOW_DUE)) {
+        end_rest(f);
+    }
+    if (!has_work(f) || has(f, KFOLLOW_BUSY) || f->append.work_n ||
+        kloop_is_stopping(f->rm->loop)) {
+        return;
+    }
+    if (kpeer_is_free(&f->peer)) {
+        divert_repairs(f);
+    }
+    if (kpeer_may_dial(&f->peer)) {
+        f->registration = kbrokers_epoch_of(f->rm->meta, f->peer.id);
+        kpeer_dial(&f->peer, timeout_ms(f));
+    } else if (kpeer_is_free(&f->peer) && has(f, KFOLLOW_OUT_OF_RANGE)) {
+        send_list_offsets(f);
+    } else if (kpeer_is_free(&f->peer)) {
+        send_fetch(f);
+    }
+}
+
 void kfetchers_run(struct kreplicas *rm)
 {
-    struct kfetcher *f;
-    LIST_FOREACH (f, &rm->fetchers.leaders, link) {
-        bool has_work =
-            has(f, KFOLLOW_DUE) || has(f, KFOLLOW_REQUESTED) || has(f, KFOLLOW_OUT_OF_RANGE);
-        if (!has_work || has(f, KFOLLOW_BUSY) || f->append.work_n || kloop_is_stopping(rm->loop)) {
-            continue;
-        }
-        if (kpeer_is_free(&f->peer)) {
-            divert_repairs(f);
-        }
-        if (kpeer_may_dial(&f->peer)) {
-            f->registration = kbrokers_epoch_of(rm->meta, f->peer.id);
-            kpeer_dial(&f->peer, timeout_ms(f));
-        } else if (kpeer_is_free(&f->peer) && has(f, KFOLLOW_OUT_OF_RANGE)) {
-            send_list_offsets(f);
-        } else if (kpeer_is_free(&f->peer)) {
-            send_fetch(f);
+    for (struct kfetcher *f = LIST_FIRST(&rm->fetchers.due), *next; f; f = next) {
+        next = LIST_NEXT(f, due_link);
+        run(f);
+        if (!has_work(f) || (f->peer.pending_key >= 0 && !f->peer.closing)) {
+            f->is_due = false;
+            LIST_REMOVE(f, due_link);
         }
     }
 }
@@ -424,6 +498,8 @@ void kfetchers_run(struct kreplicas *rm)
 static bool on_response(struct kpeer *p, int16_t key, const void *msg)
 {
     struct kfetcher *f = (struct kfetcher *)p;
+    mark_due(f);
+    f->rests = false;
     if (key == KAPI_list_offsets) {
         kfetcher_take_offsets(f, msg);
         return true;
@@ -434,6 +510,7 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg)
         end_session(f);
         return was_incremental;
     }
+    f->is_idle = !response->responses_n;
     kfetcher_take_records(f, response);
     f->session_id = response->session_id;
     f->session_epoch = ksession_next_epoch(f->session_epoch);
@@ -448,6 +525,7 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg)
 static void on_lost(struct kpeer *p)
 {
     struct kfetcher *f = (struct kfetcher *)p;
+    f->rests = false;
     end_session(f);
     make_due(f, KFOLLOW_SEEKING);
     back_off(f);

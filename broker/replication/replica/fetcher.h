@@ -21,12 +21,15 @@ enum { KFETCHER_PAUSE_MS = 1000 };
 struct kfetcher {
     struct kpeer peer; // first; at the end of its pause, DELAYED partitions are DUE
     struct kreplicas *rm;
-    LIST_ENTRY(kfetcher) link;
+    LIST_ENTRY(kfetcher) link, due_link;
+    bool is_due;          // kfetchers_run() looks at it
     bool syncs;           // it has the partitions with flush.messages
     int64_t registration; // the leader's broker epoch when it was dialed
     TAILQ_HEAD(kfollowed, kreplica) partitions[KFOLLOW_STATES]; // by state
     struct mono followed_since; // when the latest epoch of one of them began here
     bool has_throttled;         // one of the REQUESTED partitions is throttled
+    bool is_idle;               // the last response was empty
+    bool rests;                 // the fetch in flight may wait longer than the setting allows
 
     // The fetch session.
     int32_t session_id, session_epoch; // of the next request; epoch 0 makes it a full one
@@ -44,7 +47,7 @@ struct kfetcher {
 };
 
 struct kfetchers {
-    LIST_HEAD(, kfetcher) leaders;
+    LIST_HEAD(, kfetcher) leaders, due;
     struct kthrottle sent, fetched; // of throttled replicas
 };
 
@@ -57,8 +60,9 @@ void kfetchers_fetch(struct kreplica *p);
 void kfetchers_append(struct kreplica *p);
 void kfetchers_truncate(struct kreplica *p, int64_t offset);
 
-void kfetchers_on_brokers(struct kreplicas *rm); // the registrations of brokers have changed
-void kfetchers_run(struct kreplicas *rm);        // ends a round: sends what is due
+void kfetchers_on_brokers(struct kreplicas *rm);   // the registrations of brokers have changed
+void kfetchers_run(struct kreplicas *rm);          // ends a round: sends what is due
+bool kfetcher_is_active(const struct kfetcher *f); // it has partitions, and does not rest
 
 // ---- fetcher.c, for fetcher_apply.c
 void kfetcher_set_state(struct kreplica *p, enum kfollow_state to);
