@@ -8,7 +8,8 @@ enum {
     // its way for one, and its learner can then wait for another one.
     LEASES_AFTER = 1,
     SUSPICIONS_AFTER = LEASES_AFTER + 2,
-    GAP_TICKS = 2 // a longer gap between two ticks is a pause of this server
+    DELAY_TICKS = 3, // a longer silence shows that one of the two servers is overloaded
+    GAP_TICKS = 2    // a longer gap between two ticks is a pause of this server
 };
 
 static const struct mono never = {INT64_MIN}, endless = {INT64_MAX};
@@ -184,7 +185,11 @@ bool lease_tick(struct lease *l, struct mono heard, struct mono now)
     if (l->s.leads || !l->suspects) {
         return false;
     }
-    if (heard.ns >= l->counted_at.ns) {
+    bool is_heard = heard.ns >= l->counted_at.ns;
+    strain_tick(&l->strain, is_heard && l->counted_at.ns != never.ns &&
+                                l->silent_ms + mono_diff_ms(heard, l->counted_at) >
+                                    DELAY_TICKS * l->s.timeout_ms / LEASE_TICKS);
+    if (is_heard) {
         l->counted_at = heard;
         l->silent_ms = 0;
     }
@@ -192,5 +197,5 @@ bool lease_tick(struct lease *l, struct mono heard, struct mono now)
     int64_t most_ms = GAP_TICKS * l->s.timeout_ms / LEASE_TICKS;
     l->silent_ms += ms < most_ms ? ms : most_ms;
     l->counted_at = now;
-    return l->silent_ms >= l->s.timeout_ms;
+    return l->silent_ms >= strain_timeouts(&l->strain) * l->s.timeout_ms;
 }

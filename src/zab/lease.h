@@ -8,6 +8,7 @@
 #pragma once
 
 #include "base/mtime.h"
+#include "base/strain.h"
 #include "wire/qpacket.h"
 #include "wire/quorum.h"
 
@@ -49,6 +50,7 @@ struct lease {
     // Of a learner.
     struct mono counted_at;
     int64_t silent_ms;
+    struct strain strain; // from silences that have ended
 };
 
 void lease_init(struct lease *l, const struct lease_settings *s);

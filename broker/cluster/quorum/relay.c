@@ -7,6 +7,7 @@
 // The relay ends if that controller is silent, or if this node's member serves again. The client
 // then connects anew.
 #include "base/mem.h"
+#include "base/strain.h"
 #include "broker/cluster/quorum/parts.h"
 
 enum {
@@ -15,6 +16,7 @@ enum {
     AGAIN_MAX_MS = 1000,
     NEXT_CALL_MS = 100,
     ELECTION_MS = 500,
+    DELAY_TICKS = 2, // a response that takes longer shows an overload of either node
     SILENT_TICKS = 8 // in kquorum_suspicion_ms()
 };
 
@@ -33,6 +35,9 @@ struct krelay {
     struct kqcall *watch; // asks the server for its status in each tick
     bool is_watched;      // that call has had a response
     int64_t ticks, silent_ticks;
+    struct mono answered; // the watch, the last time
+    bool has_delay;       // since the last tick
+    struct strain strain;
     int64_t member_ticks; // for so long this node's member has served
     struct ktimer tick;
 };
@@ -117,10 +122,19 @@ void krelays_on_event(struct kquorum *q, const struct env_event *ev)
 
 // ---- the controller that has the session
 
+static int64_t tick_ms_of(const struct kquorum *q)
+{
+    int64_t ms = kquorum_suspicion_ms(q);
+    return (ms ? ms : q->set->quorum_timeout_ms / 2) / SILENT_TICKS + 1;
+}
+
 static void on_status(struct kqcall *c, const struct hello_status *status)
 {
     (void)status;
     struct krelay *r = c->owner;
+    int64_t ms = mono_diff_ms(r->q->env->now, r->answered);
+    r->has_delay |= r->is_watched && ms > (1 + DELAY_TICKS) * tick_ms_of(r->q);
+    r->answered = r->q->env->now;
     r->is_watched = true;
     r->silent_ticks = 0;
 }
@@ -150,18 +164,22 @@ static void watch(struct krelay *r)
 }
 
 // Time is counted in ticks, so a node that was paused does not blame the controller. A watch that
-// still logs in needs several round trips, so the limit is longer then.
+// still logs in needs several round trips, so the limit is longer then. After a change of the
+// controller the broker reads all metadata again, which would make an overload worse.
 static void on_tick(void *relay)
 {
     struct krelay *r = relay;
     struct kquorum *q = r->q;
     int64_t timeout_ms = kquorum_suspicion_ms(q);
-    int64_t tick_ms = (timeout_ms ? timeout_ms : q->set->quorum_timeout_ms / 2) / SILENT_TICKS + 1;
+    int64_t tick_ms = tick_ms_of(q);
+    strain_tick(&r->strain, r->has_delay);
+    r->has_delay = false;
+    int64_t limit = (r->is_watched ? strain_timeouts(&r->strain) : 4) * SILENT_TICKS;
     r->member_ticks = kmember_offers(&q->member, KCHANNEL_SESSION) ? r->member_ticks + 1 : 0;
     if (r->member_ticks > SILENT_TICKS) {
         log_info(&q->log, "the broker returns from controller %d to that of this node", r->server);
         close_relay(r);
-    } else if (timeout_ms && r->silent_ticks >= (r->is_watched ? 1 : 4) * SILENT_TICKS) {
+    } else if (timeout_ms && r->silent_ticks >= limit) {
         log_warn(&q->log, "controller %d has been silent for %lld ms; trying the others", r->server,
                  (long long)(r->silent_ticks * tick_ms));
         close_relay(r);

@@ -212,6 +212,30 @@ static int ticks_until_it_leaves(struct world *w, struct mono heard, int most)
     return ticks;
 }
 
+static void hear_for(struct world *w, int ticks)
+{
+    while (ticks--) {
+        w->ms += TICK;
+        assert_false(lease_tick(&w->of[2], clock_of(w, 2), clock_of(w, 2)));
+    }
+}
+
+static void a_leader_that_is_often_late_gets_more_time(void **state)
+{
+    (void)state;
+    struct world *w = world_new(3);
+    join(w, 1, 2, T);
+    exchange(w, 1, 2, 0, 0);
+    for (int i = 0; i < 2; i++) {
+        (void)ticks_until_it_leaves(w, clock_of(w, 2), LEASE_TICKS / 2);
+        hear_for(w, 1);
+    }
+    assert_int_equal(ticks_until_it_leaves(w, clock_of(w, 2), 50), 3 * LEASE_TICKS);
+    hear_for(w, STRAIN_MAX + 1);
+    assert_int_equal(ticks_until_it_leaves(w, clock_of(w, 2), 50), LEASE_TICKS);
+    world_free(w);
+}
+
 static void silence_counts_from_the_last_byte_and_not_in_a_pause(void **state)
 {
     (void)state;
@@ -221,6 +245,7 @@ static void silence_counts_from_the_last_byte_and_not_in_a_pause(void **state)
     exchange(w, 1, 2, 0, 0);
     assert_int_equal(ticks_until_it_leaves(w, clock_of(w, 2), LEASE_TICKS - 1), LEASE_TICKS - 1);
     assert_int_equal(ticks_until_it_leaves(w, clock_of(w, 2), 50), LEASE_TICKS);
+    hear_for(w, STRAIN_MAX + 1);
     struct mono heard = clock_of(w, 2);
     w->ms += 100 * T;
     assert_int_equal(ticks_until_it_leaves(w, heard, 50), LEASE_TICKS - 1);
@@ -264,6 +289,7 @@ int main(void)
         cmocka_unit_test(a_reply_from_the_future_confirms_nothing),
         cmocka_unit_test(a_single_voter_confirms_itself),
         cmocka_unit_test(a_reconfiguration_needs_both_quorums),
+        cmocka_unit_test(a_leader_that_is_often_late_gets_more_time),
         cmocka_unit_test(silence_counts_from_the_last_byte_and_not_in_a_pause),
         cmocka_unit_test(any_other_learner_turns_it_off),
     };
