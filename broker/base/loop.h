@@ -24,6 +24,7 @@ struct kown_health {
     bool is_unwell;      // its disk hangs
     bool is_cut_off;     // from the source of metadata
     bool stays;          // it is cut off, and can go on without changing the metadata
+    bool is_busy;        // it starts or is overloaded, so its responses may be late
     bool awaits_leaders; // another broker has just died, so Metadata requests wait
     bool is_isolated;    // it reaches no other broker, or most of them do not reach it
 };

@@ -22,6 +22,13 @@ void kmetadata_fini(struct kmetadata *meta)
     kbroker_config_fini(meta);
 }
 
+// Whether the other brokers can see this process, and expect it to answer their heartbeats.
+static bool is_watched(const struct kmetadata *meta)
+{
+    const struct kcluster_broker *self = kbrokers_find(meta, meta->self.id);
+    return self && self->process && self->process == meta->self.process;
+}
+
 struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_update *n)
 {
     struct kmetadata_delta d = {.spent = n};
@@ -30,6 +37,7 @@ struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_u
         d.spent = meta->brokers;
         d.brokers = true;
         kbrokers_apply(meta, n);
+        meta->has_entities |= is_watched(meta);
     } else if (n->type == KCLUSTER_VERSIONS) {
         d.spent = meta->versions;
         meta->versions = n;
@@ -42,7 +50,7 @@ struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_u
                                 n->features.levels[KFEATURE_TRANSACTION] < KTXN_VERSION_2;
         meta->features = n->features;
     } else if (n->type == KCLUSTER_READY) {
-        d.became_ready = meta->ready = true;
+        d.became_ready = meta->ready = meta->has_entities = true;
     } else if (n->type == KCLUSTER_ENTITY) {
         kentities_apply(meta, n, &d);
         d.settings = kbroker_config_on_entity(meta, n->topic->name);

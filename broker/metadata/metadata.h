@@ -31,8 +31,9 @@ struct kmetadata {
     struct kcluster_update *versions;             // the same, of Kafka's controllers
     const struct kcluster_broker **brokers_by_id; // the live ones, in the memory of `brokers`
     int32_t controller;                           // -1: none
-    bool ready;       // the metadata are complete, so requests are served
-    uint64_t version; // grows with each change
+    bool has_entities; // all users and ACLs, so logins and heartbeats are served
+    bool ready;        // the metadata are complete, so requests are served
+    uint64_t version;  // grows with each change
 };
 
 // What is removed is no longer in the tables, and stays valid until kmetadata_delta_fini().

@@ -13,6 +13,7 @@
 
 enum {
     RESIGN_MS = 5000,   // for other brokers to take over the partitions
+    UPDATES_MS = 50,    // of one round, so that heartbeats and requests do not wait for a burst
     LOG_TICK_MS = 10000 // between two summaries of suppressed log lines
 };
 
@@ -84,6 +85,7 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     env->log.rate = &b->log_rate;
     b->env = env;
     b->loop = (struct kloop){.env = env, .files.max = info.max_fds > 0 ? info.max_fds : INT32_MAX};
+    STAILQ_INIT(&b->updates.queued);
     ktimer_init(&b->log_timer, on_log_timer, b);
     kloop_after(&b->loop, &b->log_timer, LOG_TICK_MS);
     kmetadata_init(&b->meta, &b->loop, set, parts->self);
@@ -101,11 +103,22 @@ enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct 
     return e;
 }
 
+static struct kcluster_update *take_update(struct kbroker *b)
+{
+    struct env_job *job = STAILQ_FIRST(&b->updates.queued);
+    STAILQ_REMOVE_HEAD(&b->updates.queued, link);
+    return kcluster_update_of(job);
+}
+
 void kbroker_free(struct kbroker **bp)
 {
     struct kbroker *b = *bp;
     *bp = NULL;
     b->env->log.rate = NULL;
+    while (!STAILQ_EMPTY(&b->updates.queued)) {
+        struct kcluster_update *n = take_update(b);
+        kcluster_update_free(&n);
+    }
     kmetrics_fini(b);
     kconsole_free(&b->console);
     kheartbeats_fini(b);
@@ -316,10 +329,21 @@ static void on_update(struct kbroker *b, struct kcluster_update *n)
 // client whose issuer is no longer trusted, or refuse a right one, which Java takes as final.
 static void release_tls(struct kbroker *b)
 {
-    if (b->listening.holds_tls && b->meta.ready && !b->auth.certificates.jobs &&
+    if (b->listening.holds_tls && b->meta.has_entities && !b->auth.certificates.jobs &&
         !kloop_is_stopping(&b->loop)) {
         knet_hold_tls(&b->net, &b->listening, false);
         kconsole_release_tls(b->console);
+    }
+}
+
+// What does not fit into this round stays in the queue.
+static void apply_updates(struct kbroker *b)
+{
+    while (!STAILQ_EMPTY(&b->updates.queued) && b->updates.spent_ns / 1000000 < UPDATES_MS) {
+        struct mono began = b->env->ops->clock(b->env);
+        on_update(b, take_update(b));
+        release_tls(b);
+        b->updates.spent_ns += b->env->ops->clock(b->env).ns - began.ns;
     }
 }
 
@@ -342,12 +366,14 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         break;
     case ENV_TIMER:
         kloop_fire_timers(&b->loop);
+        apply_updates(b);
         break;
     case ENV_JOB_DONE:
         if (kquery_of(ev->job)) {
             kquery_end(kquery_of(ev->job));
         } else if (!kstore_on_job(&b->store, ev->job) && !kauth_on_job(&b->auth, ev->job)) {
-            on_update(b, kcluster_update_of(ev->job));
+            STAILQ_INSERT_TAIL(&b->updates.queued, ev->job, link);
+            apply_updates(b);
         }
         release_tls(b);
         break;
@@ -385,6 +411,10 @@ void kbroker_turn(struct kbroker *b)
     kstore_turn(&b->store);
     if (b->loop.phase == KPHASE_CLOSING) { // the store may have become idle without a job
         continue_stop(b);
+    }
+    b->updates.spent_ns = 0;
+    if (!STAILQ_EMPTY(&b->updates.queued)) {
+        kloop_after(&b->loop, &b->updates.next_round, 0);
     }
     struct mono at;
     if (ktimers_next(&b->loop.timers, &at)) {

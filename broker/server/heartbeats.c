@@ -3,7 +3,6 @@
 
 #include "base/log_rate.h"
 #include "base/mem.h"
-#include "broker/cluster/health/detector.h"
 #include "broker/inbound/api/query.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/rules.h"
@@ -22,16 +21,37 @@ enum {
 struct kwatch {
     struct kpeer peer; // first
     struct kbroker *broker;
-    LIST_ENTRY(kwatch) link;
-    struct kdetector detector;
+    LIST_ENTRY(kwatch) link, due_link;
+    struct kring_member member;
     struct kcluster_sighting sighting; // the latest
     bool is_suspect, is_deaf;          // in the cluster's view
     bool has_ended;                    // it is freed when its connection is closed
-    bool is_due;                       // for a heartbeat
+    bool is_due, wants_heartbeat;
     int32_t dials_left, waited_ticks;
 };
 
 // ---- one other broker
+
+static struct kwatch *find_watch(const struct kbroker *b, int32_t id)
+{
+    struct kring_member *m = kring_get(&b->heartbeats.ring, id);
+    return m ? (struct kwatch *)(void *)((char *)m - offsetof(struct kwatch, member)) : NULL;
+}
+
+static void mark_due(struct kwatch *w)
+{
+    if (!w->is_due) {
+        w->is_due = true;
+        LIST_INSERT_HEAD(&w->broker->heartbeats.due, w, due_link);
+    }
+}
+
+static void end_watch(struct kwatch *w)
+{
+    kring_del(&w->broker->heartbeats.ring, &w->member);
+    w->has_ended = w->broker->heartbeats.has_news = true;
+    mark_due(w);
+}
 
 // An error shows that the broker runs, and nothing else.
 static bool on_response(struct kpeer *p, int16_t key, const void *msg)
@@ -40,40 +60,46 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg)
     struct kwatch *w = (struct kwatch *)p;
     const struct peer_heartbeat_response *a = msg;
     w->waited_ticks = 0;
-    if (a->error_code || a->process == w->detector.process) {
-        kdetector_on_response(&w->detector,
-                              (struct kdetector_status){a->is_unwell, a->is_cut_off, a->stays});
+    if (a->error_code || a->process == w->member.detector.process) {
+        kdetector_on_response(&w->member.detector,
+                              (struct kdetector_status){a->is_unwell, a->is_cut_off, a->stays,
+                                                        a->is_busy, a->raises_alarms});
     }
     return true;
 }
 
 static void on_lost(struct kpeer *p)
 {
-    ((struct kwatch *)p)->is_due = true;
+    struct kwatch *w = (struct kwatch *)p;
+    w->wants_heartbeat = w->member.is_needed = true;
 }
 
 static void before_event(struct kpeer *p, const struct env_event *ev)
 {
     struct kwatch *w = (struct kwatch *)p;
     bool is_well = p->is_ready && !p->closing && !w->has_ended && !w->sighting.evidence;
+    mark_due(w);
     if (ev->type == ENV_DATA && kpeer_logs_in(p)) {
-        kdetector_on_login(&w->detector);
+        kdetector_on_login(&w->member.detector);
     } else if (ev->type == ENV_DATA) {
         ksuccession_cancel(w->broker, p->id);
     } else if (ev->type == ENV_CLOSED && is_well) {
         ksuccession_begin(w->broker, p->id);
     } else if (ev->type == ENV_DIAL_FAILED && ev->dialed.why == ERR_REFUSED) {
-        kdetector_on_refused(&w->detector);
+        kdetector_on_refused(&w->member.detector);
         w->dials_left = 0;
     }
 }
 
 static void send_heartbeat(struct kbroker *b, struct kwatch *w)
 {
-    if (w->is_due && kpeer_is_free(&w->peer)) {
-        w->is_due = false;
+    if (w->wants_heartbeat && kpeer_is_free(&w->peer)) {
+        w->wants_heartbeat = false;
+        struct kalarm alarm = b->heartbeats.ring.alarm;
         kpeer_request(&w->peer, KAPI_peer_heartbeat, 0,
-                      &(struct peer_heartbeat_request){.broker_id = b->meta.self.id});
+                      &(struct peer_heartbeat_request){.broker_id = b->meta.self.id,
+                                                       .alarm = (int8_t)alarm.level,
+                                                       .missed_id = alarm.missed});
     } else if (kpeer_may_dial(&w->peer) && w->dials_left) {
         w->dials_left = w->sighting.evidence ? 0 : w->dials_left - 1;
         w->waited_ticks = 0;
@@ -83,7 +109,7 @@ static void send_heartbeat(struct kbroker *b, struct kwatch *w)
 
 static void look(struct kbroker *b, struct kwatch *w)
 {
-    struct kcluster_sighting was = w->sighting, is = kdetector_sighting(&w->detector);
+    struct kcluster_sighting was = w->sighting, is = kdetector_sighting(&w->member.detector);
     w->sighting = is;
     b->heartbeats.has_news |=
         was.evidence != is.evidence || was.stays != is.stays || was.is_deaf != is.is_deaf;
@@ -100,10 +126,20 @@ static void on_probed(void *owner, const struct kcluster_update *result)
     ((struct kheartbeats *)owner)->has_probe_failed = result->error != KERR_NONE;
 }
 
+// Whether the probe or its result only waits behind other work, which goes on.
+static bool is_probe_queued(const struct kbroker *b)
+{
+    const struct kcluster_port *source = &b->admin.cluster;
+    return !STAILQ_EMPTY(&b->updates.queued) || (source->is_busy && source->is_busy(source->ctx));
+}
+
 static void probe(struct kbroker *b)
 {
     struct kheartbeats *h = &b->heartbeats;
     h->probe_ticks += h->probe_ticks < KDETECTOR_TICKS;
+    if (h->probe.is_open && is_probe_queued(b)) {
+        h->probe_ticks = 1;
+    }
     if (!h->probe.is_open && h->probe_ticks >= PROBE_TICKS) {
         struct kcluster_change *change = kchange_message(&b->admin, KCLUSTER_PROBE, SLICE_LIT(""));
         h->probe_ticks = 0;
@@ -140,21 +176,26 @@ static bool needs_controller(const struct kreplicas *rm)
     return rm->conditions.reported_n || rm->conditions.offline_n || kisr_awaits_shrink(rm);
 }
 
-static void examine_self(struct kbroker *b)
+// Returns whether the other brokers must hear of a change.
+static bool examine_self(struct kbroker *b)
 {
     struct kheartbeats *h = &b->heartbeats;
     struct kown_health was = b->loop.health, *is = &b->loop.health;
     is->is_unwell = kspace_disk_hangs(&b->store);
     is->is_cut_off = h->has_probe_failed;
     bool is_refused = b->handlers.quorum && b->handlers.quorum->is_refused;
-    is->stays = is->is_cut_off && !is_refused && b->loop.phase == KPHASE_RUNNING &&
+    is->stays = is->is_cut_off && !is_refused && b->meta.ready && b->loop.phase == KPHASE_RUNNING &&
                 !needs_controller(&b->replicas);
-    is->is_isolated = h->is_suspect || find_isolation(b);
+    int64_t late_ms = mono_diff_ms(b->env->now, h->tick.at);
+    strain_tick(&h->strain, late_ms > b->set->suspicion_ms / KDETECTOR_TICKS);
+    is->is_busy = h->strain.is_on || !b->meta.ready;
     if (is->is_unwell != was.is_unwell) {
         log_some(&b->env->log, is->is_unwell ? LOG_ERROR : LOG_INFO, LOG_MANY, is->is_unwell, "%s",
                  is->is_unwell ? "log.dirs: a disk hangs; asking the other brokers to take over"
                                : "log.dirs: the disks respond again");
     }
+    return is->is_unwell > was.is_unwell || is->is_cut_off > was.is_cut_off ||
+           is->is_busy != was.is_busy;
 }
 
 static bool has_pending_role(const struct kbroker *b)
@@ -197,13 +238,8 @@ bool kheartbeats_is_stranded(const struct kbroker *b)
 
 bool kheartbeats_miss(const struct kbroker *b, int32_t id)
 {
-    const struct kwatch *w;
-    LIST_FOREACH (w, &b->heartbeats.watches, link) {
-        if (w->peer.id == id && !w->has_ended) {
-            return kevidence_is_unreachable(w->sighting.evidence);
-        }
-    }
-    return false;
+    const struct kwatch *w = find_watch(b, id);
+    return w && kevidence_is_unreachable(w->sighting.evidence);
 }
 
 // ---- ticks
@@ -213,24 +249,64 @@ static void set_timer(struct kbroker *b)
     kloop_after(&b->loop, &b->heartbeats.tick, b->set->suspicion_ms / KDETECTOR_TICKS + 1);
 }
 
+static void need(struct kbroker *b, int32_t id)
+{
+    struct kwatch *w = find_watch(b, id);
+    if (w) {
+        w->member.is_needed = true;
+    }
+}
+
+// Producers may wait for these links. A follower that rests does not know that it has missed a
+// response, so its leader watches it until it fetches again.
+static void need_replication_links(struct kbroker *b)
+{
+    const struct kfetcher *f;
+    LIST_FOREACH (f, &b->replicas.fetchers.leaders, link) {
+        if (kfetcher_is_active(f)) {
+            need(b, f->peer.id);
+        }
+    }
+    const struct ksession *s;
+    TAILQ_FOREACH (s, &b->replicas.fetches.sessions.cached, link) {
+        if (s->replica_id >= 0 && !s->fetch &&
+            mono_diff_ms(b->env->now, s->used) < b->set->replica_timeout_ms) {
+            need(b, s->replica_id);
+        }
+    }
+}
+
+static void tick_watch(struct kbroker *b, struct kwatch *w)
+{
+    look(b, w);
+    mark_due(w);
+    w->wants_heartbeat = true;
+    w->dials_left = DIALS_IN_A_TICK;
+    if (++w->waited_ticks >= REDIAL_TICKS) {
+        kpeer_close(&w->peer);
+    }
+    if (w->is_suspect && w->sighting.evidence) { // its leaders have moved
+        kpeers_disconnect_all(&b->peers, w->peer.id);
+    }
+}
+
 static void on_tick(void *owner)
 {
     struct kbroker *b = owner;
+    struct kheartbeats *h = &b->heartbeats;
     probe(b);
+    need_replication_links(b);
+    bool has_changed = examine_self(b);
+    kring_on_tick(&h->ring,
+                  (struct kring_tick){b->handlers.alarm, has_changed, h->has_probe_failed});
+    b->handlers.alarm = (struct kalarm){0};
     struct kwatch *w;
-    LIST_FOREACH (w, &b->heartbeats.watches, link) {
-        kdetector_tick(&w->detector, b->heartbeats.has_probe_failed);
-        look(b, w);
-        w->is_due = true;
-        w->dials_left = DIALS_IN_A_TICK;
-        if (++w->waited_ticks >= REDIAL_TICKS) {
-            kpeer_close(&w->peer);
-        }
-        if (w->is_suspect && w->sighting.evidence && !w->has_ended) { // its leaders have moved
-            kpeers_disconnect_all(&b->peers, w->peer.id);
+    LIST_FOREACH (w, &h->watches, link) {
+        if (w->member.is_asked && !w->has_ended) {
+            tick_watch(b, w);
         }
     }
-    examine_self(b);
+    b->loop.health.is_isolated = h->is_suspect || find_isolation(b);
     send_clients_away(b);
     const struct kcluster_broker *self = kbrokers_find(&b->meta, b->meta.self.id);
     if (self && self->health.missed_by_n) {
@@ -264,9 +340,14 @@ void kheartbeats_run(struct kbroker *b)
 {
     struct kheartbeats *h = &b->heartbeats;
     bool is_stopping = kloop_is_stopping(&b->loop);
-    for (struct kwatch *w = LIST_FIRST(&h->watches), *next; w; w = next) {
-        next = LIST_NEXT(w, link);
-        if (!w->has_ended && !is_stopping) {
+    while (is_stopping && h->ring.n) {
+        end_watch(find_watch(b, h->ring.members[0]->detector.id));
+    }
+    for (struct kwatch *w = LIST_FIRST(&h->due), *next; w; w = next) {
+        next = LIST_NEXT(w, due_link);
+        w->is_due = false;
+        LIST_REMOVE(w, due_link);
+        if (!w->has_ended) {
             send_heartbeat(b, w);
             look(b, w);
             continue;
@@ -306,11 +387,9 @@ static void log_verdict(struct kbroker *b, const struct kcluster_broker *of, boo
 
 static struct kwatch *watch_of(struct kbroker *b, const struct kcluster_broker *of)
 {
-    struct kwatch *w;
-    LIST_FOREACH (w, &b->heartbeats.watches, link) {
-        if (w->peer.id == of->id && !w->has_ended) {
-            return w;
-        }
+    struct kwatch *w = find_watch(b, of->id);
+    if (w) {
+        return w;
     }
     w = mem_alloc(sizeof(*w));
     *w = (struct kwatch){.peer = {.id = of->id,
@@ -318,13 +397,16 @@ static struct kwatch *watch_of(struct kbroker *b, const struct kcluster_broker *
                                   .on_lost = on_lost,
                                   .before_event = before_event},
                          .broker = b,
-                         .detector = kdetector_of(of->id, of->process),
-                         .is_due = true,
+                         .member.detector = kdetector_of(of->id, of->process),
+                         .wants_heartbeat = true,
                          .dials_left = DIALS_IN_A_TICK};
-    w->sighting = kdetector_sighting(&w->detector);
+    w->sighting = kdetector_sighting(&w->member.detector);
     kpeer_init(&w->peer, &b->peers);
     LIST_INSERT_HEAD(&b->heartbeats.watches, w, link);
+    kring_put(&b->heartbeats.ring, &w->member);
+    mark_due(w);
     if (!b->heartbeats.tick.place) {
+        b->loop.health.is_busy = !b->meta.ready;
         set_timer(b);
     }
     return w;
@@ -342,17 +424,21 @@ static void update_watch(struct kbroker *b, const struct kcluster_broker *of)
                  of->id);
     }
     w->is_deaf = of->health.is_deaf;
+    const struct kcluster_broker *self = kbrokers_find(&b->meta, b->meta.self.id);
+    w->member.is_reported = of->health.verdict || of->health.missed_by_n;
+    w->member.misses_self =
+        self && kcluster_ids_have(self->health.missed_by, self->health.missed_by_n, of->id);
 }
 
 void kheartbeats_on_brokers(struct kbroker *b)
 {
-    bool watches = b->meta.ready && b->meta.self.process && !kloop_is_stopping(&b->loop) &&
+    bool watches = b->meta.has_entities && b->meta.self.process && !kloop_is_stopping(&b->loop) &&
                    krules_of(&b->meta)->watches_brokers;
     struct kwatch *w;
     LIST_FOREACH (w, &b->heartbeats.watches, link) {
         const struct kcluster_broker *of = kbrokers_find(&b->meta, w->peer.id);
-        if (!w->has_ended && (!watches || !of || of->process != w->detector.process)) {
-            w->has_ended = b->heartbeats.has_news = true;
+        if (!w->has_ended && (!watches || !of || of->process != w->member.detector.process)) {
+            end_watch(w);
         }
     }
     for (int32_t i = 0; b->meta.brokers && i < b->meta.brokers->brokers_n; i++) {
@@ -371,6 +457,7 @@ void kheartbeats_on_brokers(struct kbroker *b)
 void kheartbeats_init(struct kbroker *b)
 {
     ktimer_init(&b->heartbeats.tick, on_tick, b);
+    b->heartbeats.ring.self = b->meta.self.id;
 }
 
 bool kheartbeats_are_closed(const struct kbroker *b)
@@ -382,6 +469,7 @@ void kheartbeats_fini(struct kbroker *b)
 {
     kchange_cancel(&b->admin, &b->heartbeats.probe);
     kloop_cancel(&b->loop, &b->heartbeats.tick);
+    kring_fini(&b->heartbeats.ring);
     for (struct kwatch *w = LIST_FIRST(&b->heartbeats.watches), *next; w; w = next) {
         next = LIST_NEXT(w, link);
         free_watch(w);

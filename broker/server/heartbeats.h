@@ -5,18 +5,23 @@
 // has nobody to watch does none of this. docs/decisions/0023 has the design.
 #pragma once
 
+#include "base/strain.h"
 #include "broker/base/timers.h"
+#include "broker/cluster/health/ring.h"
 #include "broker/outbound/changes/change.h"
 
 struct kbroker;
 
 struct kheartbeats {
     LIST_HEAD(, kwatch) watches;
+    LIST_HEAD(, kwatch) due; // kheartbeats_run() looks at these
+    struct kring ring;       // of the watches that have not ended
     struct ktimer tick;
     bool has_news; // the sightings differ from those that were sent
     struct kchange probe;
     int32_t probe_ticks; // since the last probe began
     bool has_probe_failed;
+    struct strain strain;                         // from late ticks
     int32_t stranded_ticks, close_at;             // see send_clients_away()
     bool is_suspect;                              // this broker
     int64_t suspicions[KEVIDENCES], deaf_brokers; // that have begun, for metrics

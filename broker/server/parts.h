@@ -34,6 +34,11 @@ struct kbroker {
     struct klag lag;
     struct kshares shares;
     struct khandlers handlers;
+    struct {
+        STAILQ_HEAD(, env_job) queued;
+        int64_t spent_ns; // in this round
+        struct ktimer next_round;
+    } updates;
     struct kheartbeats heartbeats;
     struct ksuccession succession;
     struct kmetrics metrics;

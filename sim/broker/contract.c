@@ -35,6 +35,12 @@ static void submit(void *ctx, struct kcluster_change *change)
     c->source.submit(c->source.ctx, change);
 }
 
+static bool is_busy(void *ctx)
+{
+    const struct contract *c = ctx;
+    return c->source.is_busy && c->source.is_busy(c->source.ctx);
+}
+
 static void take_result(struct contract *c, uint64_t id)
 {
     size_t i = 0;
@@ -126,7 +132,7 @@ void contract_on_update(struct contract *c, const struct kcluster_update *u)
 void contract_init(struct contract *c, struct truth *truth, int32_t id, struct kcluster_port *port)
 {
     *c = (struct contract){.truth = truth, .id = id, .source = *port};
-    *port = (struct kcluster_port){submit, c};
+    *port = (struct kcluster_port){submit, c, is_busy};
     for (struct topic *t = truth->topics; t; t = t->older) {
         t->given[id] = (struct given){0};
     }

@@ -118,7 +118,7 @@ static void start(struct krig *r)
                  .cluster_id = "cluster",
                  .host_name = "host",
                  .under_kafka = r->under_kafka},
-        .cluster = {on_ask, r},
+        .cluster = {.submit = on_ask, .ctx = r},
         .quorum = r->under_kafka ? NULL : &r->quorum,
         .dirs = r->dirs,
         .dirs_n = r->dirs_n = r->set.dirs_n,

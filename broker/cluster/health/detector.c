@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/cluster/health/detector.h"
 
+#include "base/strain.h"
+
 enum {
     // A broker that has just registered still loads the metadata, and handshakes take time.
     FIRST_GRACE_TICKS = 2 * KDETECTOR_TICKS,
+    BUSY_GRACE_TICKS = (STRAIN_TIMEOUTS - 1) * KDETECTOR_TICKS,
     // A broker that has registered again stops asking before all others see its registration.
     STAYS_TICKS = KDETECTOR_TICKS / 2
 };
@@ -15,7 +18,11 @@ struct kdetector kdetector_of(int32_t id, int64_t process)
 
 void kdetector_tick(struct kdetector *d, bool is_self_cut_off)
 {
-    d->silent_ticks += d->silent_ticks < KDETECTOR_LONG_TICKS;
+    if (d->silent_ticks > 0 && d->grace_ticks) {
+        d->grace_ticks--;
+    } else {
+        d->silent_ticks += d->silent_ticks < KDETECTOR_LONG_TICKS;
+    }
     d->stays_ticks -= d->stays_ticks > 0 && !d->status.stays;
     if (!d->status.is_cut_off || is_self_cut_off) {
         d->deaf_ticks = 0;
@@ -24,12 +31,37 @@ void kdetector_tick(struct kdetector *d, bool is_self_cut_off)
     }
 }
 
+bool kdetector_may_rest(const struct kdetector *d)
+{
+    return d->status.raises_alarms && !d->status.is_unwell && !d->status.is_cut_off &&
+           !d->refuses && !d->silent_ticks && !d->stays_ticks;
+}
+
+void kdetector_rest(struct kdetector *d)
+{
+    d->rested_ticks += d->rested_ticks < KDETECTOR_TICKS + BUSY_GRACE_TICKS;
+}
+
+static int32_t take_rested(struct kdetector *d, int32_t most)
+{
+    int32_t n = most < 0 ? 0 : most < d->rested_ticks ? most : d->rested_ticks;
+    d->rested_ticks -= n;
+    return n;
+}
+
+void kdetector_on_hearsay(struct kdetector *d, int32_t ticks)
+{
+    d->grace_ticks -= take_rested(d, d->grace_ticks);
+    d->silent_ticks += take_rested(d, ticks - d->silent_ticks);
+}
+
 void kdetector_on_response(struct kdetector *d, struct kdetector_status status)
 {
     d->status = status;
     d->has_responded = true;
     d->refuses = false;
-    d->silent_ticks = 0;
+    d->silent_ticks = d->rested_ticks = 0;
+    d->grace_ticks = status.is_busy ? BUSY_GRACE_TICKS : 0;
     d->deaf_ticks = status.is_cut_off ? d->deaf_ticks : 0;
     d->stays_ticks = status.stays ? STAYS_TICKS : status.is_cut_off ? 0 : d->stays_ticks;
 }

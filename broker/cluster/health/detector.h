@@ -14,7 +14,8 @@ enum {
 
 // What a broker says of itself in a response.
 struct kdetector_status {
-    bool is_unwell, is_cut_off, stays;
+    bool is_unwell, is_cut_off, stays, is_busy;
+    bool raises_alarms; // earlier releases do not
 };
 
 struct kdetector {
@@ -23,12 +24,18 @@ struct kdetector {
     struct kdetector_status status; // of the last response
     bool has_responded, refuses;
     int32_t silent_ticks;
-    int32_t deaf_ticks;  // in which it was cut off, and this broker was not
-    int32_t stays_ticks; // for which its last request to stay still counts
+    int32_t grace_ticks;  // that are left before the silence of a busy broker counts
+    int32_t rested_ticks; // since the last response, in which it was not asked
+    int32_t deaf_ticks;   // in which it was cut off, and this broker was not
+    int32_t stays_ticks;  // for which its last request to stay still counts
 };
 
 struct kdetector kdetector_of(int32_t id, int64_t process);
 void kdetector_tick(struct kdetector *d, bool is_self_cut_off);
+bool kdetector_may_rest(const struct kdetector *d); // it is well, and no response is outstanding
+void kdetector_rest(struct kdetector *d);           // instead of a tick, if no heartbeat is sent
+// After a tick: another broker has missed it for so long. That counts as far as this one has rested.
+void kdetector_on_hearsay(struct kdetector *d, int32_t ticks);
 void kdetector_on_response(struct kdetector *d, struct kdetector_status status);
 void kdetector_on_login(struct kdetector *d); // it has answered a step of a login
 void kdetector_on_refused(struct kdetector *d);

@@ -164,7 +164,7 @@ static void on_join(struct kobserver *ob)
 
 struct kcluster_port kobserver_port(struct kobserver *ob)
 {
-    return (struct kcluster_port){submit, ob};
+    return (struct kcluster_port){.submit = submit, .ctx = ob};
 }
 
 struct env *kobserver_env(const struct kobserver *ob)

@@ -55,7 +55,7 @@ static void make_parts(struct kquorum *q, const char *host_name)
     kmetadata_init(
         &q->meta, &q->loop, q->set->quorum,
         (struct kbroker_self){.id = q->id, .cluster_id = q->cluster_id, .host_name = host_name});
-    q->meta.ready = true;
+    q->meta.ready = q->meta.has_entities = true;
 #define COMMON .env = q->env, .loop = &q->loop, .set = q->meta.set, .meta = &q->meta
     q->peers = (struct kpeers){COMMON, .auth = &q->auth};
     q->net = (struct knet){COMMON, .auth = &q->auth, .handlers = &q->handlers};

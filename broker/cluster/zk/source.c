@@ -342,6 +342,7 @@ enum err kzk_new_broker_id(struct kzk *k, int32_t *id)
 static void start_watch(void *ctx)
 {
     struct kzk *k = ctx;
+    kzk_progress_begin(k);
     if (kzk_watch_start(k)) {
         kzk_fail(k, "cannot follow the cluster: out of memory");
     }

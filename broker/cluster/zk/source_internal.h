@@ -9,6 +9,7 @@
 #pragma once
 
 #include <sys/queue.h>
+#include <time.h>
 
 #include "broker/base/indexes.h"
 #include "broker/base/names.h"
@@ -153,6 +154,13 @@ struct kzk {
     struct kbackoff *backoffs;         // of the brokers that have failed
     size_t backoffs_n, backoffs_cap;
     bool is_patient; // it has just been replaced as the controller, and replaces no deaf one
+
+    // progress.c
+    struct {
+        _Atomic bool has_clock, is_asked, has_read;
+        clockid_t clock;             // the CPU time of the client's thread
+        int64_t cpu_ns, deadline_ms; // at the last question. They belong to the broker's loop
+    } progress;
 
     // reports.c
     struct buf offline;             // the report of failed disks; empty: there are none
@@ -363,6 +371,10 @@ void kzk_begin_patience(struct kzk *k);
 bool kzk_may_depose(const struct kzk *k, int32_t controller);
 // Counts a round of the leader balance, and returns the brokers that are left out of it.
 const int32_t *kzk_next_balance(struct kzk *k, struct arena *a, int32_t *n);
+
+// progress.c: whether a source that is late still works
+void kzk_progress_begin(struct kzk *k);
+bool kzk_is_busy(void *kzk); // on the broker's loop, for struct kcluster_port
 
 // broker_requests.c: AlterPartition and ControlledShutdown from brokers of Apache Kafka
 void kzk_on_broker_request(struct kzk *k, struct kcluster_change *change); // takes ownership

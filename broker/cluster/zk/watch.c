@@ -280,6 +280,7 @@ static void on_cache(void *ctx, const struct reeve_cache_event *ev)
     case REEVE_CACHE_CREATED:
     case REEVE_CACHE_CHANGED:
     case REEVE_CACHE_DELETED:
+        k->progress.has_read = true;
         kzk_note_history(k, ev);
         on_node(k, ev);
         break;

@@ -4,6 +4,7 @@
 // A handler translates between a request and operations of these parts. It never waits: it responds
 // when an operation is done.
 #pragma once
+#include "broker/base/alarm.h"
 #include "broker/inbound/api/produce_refusals.h"
 #include "broker/inbound/net/authorize.h"
 #include "broker/inbound/net/request.h"
@@ -28,6 +29,7 @@ struct khandlers {
     struct kquorum_port *quorum; // NULL: the node has no process.roles
     size_t queries;              // that wait for their answers (query.h)
     struct krefusals refusals;
+    struct kalarm alarm;         // from other brokers; broker/server/heartbeats.c takes it
     uint64_t metadata_responses; // a count, which numbers the responses
 };
 

@@ -50,9 +50,20 @@ void kconn_set_paused(struct kconn *c, bool pause)
     }
 }
 
+// The other brokers must not take a long start for a failure.
+static bool awaits_metadata(const struct kconn *c, const struct krequest *r)
+{
+    const struct kmetadata *meta = c->net->meta;
+    if (meta->ready || !meta->has_entities) {
+        return !meta->ready;
+    }
+    return r && r->head.key != KAPI_peer_heartbeat && r->head.key != KAPI_sasl_handshake &&
+           r->head.key != KAPI_sasl_authenticate;
+}
+
 void kconn_update_pause(struct kconn *c)
 {
-    kconn_set_paused(c, !c->net->meta->ready || lacks_memory(c) ||
+    kconn_set_paused(c, awaits_metadata(c, c->next) || lacks_memory(c) ||
                             c->queued >= KLIMIT_CONN_REQUESTS ||
                             c->unsent > KLIMIT_CONN_UNSENT_BYTES || c->in.waits ||
                             c->throttle.timer.place || c->login.delay.place);
@@ -177,6 +188,9 @@ static bool may_begin(const struct kconn *c, const struct krequest *r)
         return false;
     }
     if (!c->is_closed && r->head.key == KAPI_metadata && c->net->loop->health.awaits_leaders) {
+        return false;
+    }
+    if (awaits_metadata(c, r)) {
         return false;
     }
     const struct krequest *before = TAILQ_PREV(r, krequests, link);

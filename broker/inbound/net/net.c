@@ -90,8 +90,8 @@ void knet_on_metadata(struct knet *net, const struct kmetadata_delta *d)
     if (d->ends_transactions_2) {
         knet_for_each_conn(net, reconnect_producer);
     }
-    if (d->became_ready) {
-        knet_for_each_conn(net, kconn_update_pause);
+    if (d->became_ready || (d->brokers && !net->meta->ready)) {
+        knet_for_each_conn(net, kconn_on_waited);
     }
 }
 
@@ -138,7 +138,7 @@ static struct kconn *next_due(const struct knet *net)
 
 void knet_run(struct knet *net)
 {
-    if (net->meta->ready && next_due(net)) {
+    if (net->meta->has_entities && next_due(net)) {
         struct mono now = net->env->ops->clock(net->env);
         if (net->turn_of.ns != net->env->now.ns) {
             begin_turn(net, now);
@@ -149,7 +149,7 @@ void knet_run(struct knet *net)
     }
     kmemory_check(net);
     kadmission_tell_files(net);
-    if (net->meta->ready && next_due(net)) {
+    if (net->meta->has_entities && next_due(net)) {
         pause_waiting(&net->due);
         pause_waiting(&net->greedy);
         kloop_at(net->loop, &net->next_turn, net->env->now);

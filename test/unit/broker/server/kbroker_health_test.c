@@ -85,17 +85,23 @@ static void pass_without_append(int64_t ms, bool disk_works)
     }
 }
 
-static bool says_unwell(void)
+static const struct peer_heartbeat_response *heartbeat(void)
 {
     struct buf frame = {0};
     uint32_t conn = krig_connect(r);
-    krig_put_request(&frame, KAPI_peer_heartbeat, 0, 1, &(struct peer_heartbeat_request){SECOND});
+    krig_put_request(&frame, KAPI_peer_heartbeat, 0, 1,
+                     &(struct peer_heartbeat_request){.broker_id = SECOND});
     krig_bytes(r, conn, buf_slice(&frame));
     buf_fini(&frame);
     krig_end_round(r);
     const struct peer_heartbeat_response *a = krig_answer(r, conn, KAPI_peer_heartbeat, 0, 1);
     assert_int_equal(a->process, SELF);
-    return a->is_unwell;
+    return a;
+}
+
+static bool says_unwell(void)
+{
+    return heartbeat()->is_unwell;
 }
 
 static void begin_append(void)
@@ -135,6 +141,83 @@ static void test_a_late_probe_alone_is_no_hanging_disk(void **state)
     tell_brokers(2, 0);
     pass_without_append(5 * T_MS, false);
     assert_false(says_unwell());
+}
+
+// ---- work that takes long
+
+static void test_a_starting_broker_answers_only_heartbeats(void **state)
+{
+    (void)state;
+    r->starts_untold = true;
+    krig_crash(r, false);
+    client = krig_connect(r);
+    assert_true(r->f->net.conns[client].paused);
+    tell_brokers(2, 0);
+    krig_ask(r, client, KAPI_metadata, 1, 1, &(struct metadata_request){0});
+    assert_true(heartbeat()->is_busy);
+    assert_false(krig_has_answer(r, client));
+    krig_tell(r, kcluster_update_new(KCLUSTER_READY));
+    krig_turn(r);
+    assert_true(krig_has_answer(r, client));
+    pass_without_append(T_MS / 4, true);
+    assert_false(heartbeat()->is_busy);
+}
+
+static void test_one_pause_is_no_overload_and_two_are(void **state)
+{
+    (void)state;
+    tell_brokers(2, 0);
+    krig_pass_ms(r, 5 * T_MS);
+    assert_false(heartbeat()->is_busy);
+    krig_pass_ms(r, T_MS / 2);
+    assert_true(heartbeat()->is_busy);
+    pass_without_append(8 * T_MS, true);
+    assert_false(heartbeat()->is_busy);
+}
+
+static bool always(void *ctx)
+{
+    (void)ctx;
+    return true;
+}
+
+static void test_a_busy_source_is_not_cut_off(void **state)
+{
+    (void)state;
+    r->b->admin.cluster.is_busy = always;
+    tell_brokers(2, 0);
+    pass_without_append(5 * T_MS, true);
+    assert_false(heartbeat()->is_cut_off);
+    r->b->admin.cluster.is_busy = NULL;
+    pass_without_append(T_MS * 9 / 8, true);
+    assert_true(heartbeat()->is_cut_off);
+}
+
+static struct mono slow_clock(struct env *env)
+{
+    static int64_t ms;
+    return mono_add_ms(env->now, ms++);
+}
+
+static void test_a_heartbeat_overtakes_a_burst_of_updates(void **state)
+{
+    (void)state;
+    enum { UPDATES = 1000 };
+    tell_brokers(2, 0);
+    const struct env_ops *fake = r->f->env.ops;
+    struct env_ops ops = *fake;
+    ops.clock = slow_clock;
+    r->f->env.ops = &ops;
+    for (int32_t i = 1; i <= UPDATES; i++) {
+        struct kcluster_update *u = kcluster_update_new(KCLUSTER_CONTROLLER);
+        u->number = i;
+        krig_tell(r, u);
+    }
+    r->f->env.ops = fake;
+    heartbeat();
+    assert_in_range(r->b->meta.controller, 1, UPDATES / 10);
+    krig_pass_ms(r, 0);
+    assert_int_equal(r->b->meta.controller, UPDATES);
 }
 
 // ---- the links
@@ -228,6 +311,10 @@ int main(void)
         TEST(test_a_hanging_disk_is_told_until_it_responds),
         TEST(test_a_late_append_alone_is_no_hanging_disk),
         TEST(test_a_late_probe_alone_is_no_hanging_disk),
+        TEST(test_a_starting_broker_answers_only_heartbeats),
+        TEST(test_one_pause_is_no_overload_and_two_are),
+        TEST(test_a_busy_source_is_not_cut_off),
+        TEST(test_a_heartbeat_overtakes_a_burst_of_updates),
         TEST(test_a_leader_that_reaches_nobody_keeps_its_isr),
         TEST(test_one_of_two_goes_on_alone),
         cmocka_unit_test_prestate_setup_teardown(test_one_of_two_keeps_a_follower_that_it_needs,

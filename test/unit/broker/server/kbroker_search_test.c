@@ -464,7 +464,7 @@ static void open_world(struct world *w, uint64_t seed)
     fake_ops = w->r->f->ops;
     w->r->f->ops.send = send_unmeasured;
     w->r->f->ops.clock = hasty_clock;
-    w->r->b->admin.cluster = (struct kcluster_port){on_ask, w};
+    w->r->b->admin.cluster = (struct kcluster_port){.submit = on_ask, .ctx = w};
     uint32_t conn = connect_as(w, ADMIN);
     commit_offsets(w, conn);
     open_queue(w, conn);

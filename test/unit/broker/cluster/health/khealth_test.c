@@ -95,8 +95,9 @@ static void test_an_unwell_broker_does_not_stay(void **state)
 {
     (void)state;
     struct kdetector d = responsive();
-    struct kcluster_sighting s =
-        after_responses(&d, 1, (struct kdetector_status){true, true, true}, false);
+    struct kcluster_sighting s = after_responses(
+        &d, 1, (struct kdetector_status){.is_unwell = true, .is_cut_off = true, .stays = true},
+        false);
     assert_int_equal(s.evidence, KEVIDENCE_UNWELL);
     assert_false(s.stays);
     assert_int_equal(after_responses(&d, 1, well, false).evidence, KEVIDENCE_NONE);
