@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kindexes: a set of indexes of partitions. Its cost depends on the members, and not on the
-// size of their topic.
+// struct kindexes: a set of indexes of partitions, or of ids of brokers. Its cost depends only on
+// the number of its members.
 #pragma once
 
 #include <stddef.h>

@@ -7,6 +7,27 @@
 #include "broker/cluster/zk/source_internal.h"
 #include "broker/cluster/znodes/znodes.h"
 
+// When a broker fails, the report of each other one leads here. So only changes are parsed.
+static bool read_broker(const struct kzk *k, const char *name, struct arena *a,
+                        struct kcluster_broker *to)
+{
+    int32_t id = (int32_t)strtol(name, NULL, 10);
+    const struct kcluster_broker *known = kzk_broker(k, id);
+    struct slice data;
+    struct reeve_stat stat;
+    if (!kzk_node(k, KZK_BROKERS, kzk_path(k, a, "%s/%s", KZ_BROKER_IDS, name), a, &data, &stat)) {
+        return false;
+    }
+    if (known && known->epoch == stat.czxid &&
+        !kcluster_ids_have(k->changed_brokers.v, (int32_t)k->changed_brokers.n, id)) {
+        *to = kcluster_broker_copy(a, known);
+        to->health = (struct kcluster_health){0};
+        return true;
+    }
+    *to = (struct kcluster_broker){.id = id, .epoch = stat.czxid};
+    return kznode_get_broker(data, a, to);
+}
+
 static const struct kcluster_broker *read_brokers(struct kzk *k, struct arena *a, int32_t *n)
 {
     struct reeve_result r;
@@ -15,16 +36,9 @@ static const struct kcluster_broker *read_brokers(struct kzk *k, struct arena *a
         arena_zalloc(a, (r.children_n + (size_t)k->brokers_n + 1) * sizeof(*all));
     *n = 0;
     for (size_t i = 0; i < r.children_n; i++) {
-        struct slice data;
-        struct reeve_stat stat;
-        struct kcluster_broker *to = &all[*n];
-        const char *path = kzk_path(k, a, "%s/%s", KZ_BROKER_IDS, r.children[i]);
-        to->id = (int32_t)strtol(r.children[i], NULL, 10);
-        if (kzk_node(k, KZK_BROKERS, path, a, &data, &stat) && kznode_get_broker(data, a, to)) {
-            to->epoch = stat.czxid;
-            ++*n;
-        }
+        *n += read_broker(k, r.children[i], a, &all[*n]);
     }
+    kindexes_fini(&k->changed_brokers);
     reeve_result_fini(&r);
     kzk_judge(k, all, n, a);
     return all;

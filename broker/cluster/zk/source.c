@@ -395,6 +395,7 @@ void kzk_free(struct kzk **kp)
     mem_free(k->backoffs);
     buf_fini(&k->conditions);
     buf_fini(&k->deferred_entities);
+    kindexes_fini(&k->changed_brokers);
     arena_fini(&k->brokers_mem);
     arena_fini(&k->mem);
     mem_free(k);

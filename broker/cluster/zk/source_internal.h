@@ -177,6 +177,7 @@ struct kzk {
     struct kzk_topics dirty;
     bool brokers_dirty, controller_dirty, admin_dirty, offline_dirty, conditions_dirty;
     bool answers_dirty, notifications_dirty, reconcile_due;
+    struct kindexes changed_brokers; // the ids whose registration may differ from `brokers`
     struct arena brokers_mem;
     const struct kcluster_broker *brokers; // that are registered
     int32_t brokers_n;

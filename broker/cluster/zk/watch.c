@@ -245,7 +245,11 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
         kzk_read_defaults(k);
     }
     bool controller = strcmp(path, cached[KZK_CONTROLLER]) == 0;
-    bool registration = name_after(path, KZ_BROKER_IDS).n > 0;
+    struct slice id = name_after(path, KZ_BROKER_IDS);
+    bool registration = id.n > 0;
+    if (registration) {
+        kindexes_put(&k->changed_brokers, (int32_t)strtol((const char *)id.p, NULL, 10));
+    }
     k->controller_dirty |= controller;
     k->features.is_dirty |= strcmp(path, KZ_FEATURES) == 0;
     k->brokers_dirty |= strcmp(path, KZ_VOTERS_FILES) == 0;
