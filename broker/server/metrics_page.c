@@ -11,7 +11,7 @@
 #include "broker/metadata/rules.h"
 #include "broker/server/parts.h"
 
-// The work for one part of the page. A look at a partition costs 1, and one at a topic as much as a sample.
+// The work for one part of the page. A look at a partition costs 1, and one at a topic a sample.
 enum { SAMPLE_COST = 16, PART_COST = 4096 * SAMPLE_COST };
 
 struct page {

@@ -35,10 +35,13 @@ static bool put_topic(struct krequest *r, size_t dir, const struct ktopic *t,
                       const struct describe_log_dirs_request_topic *wanted,
                       struct describe_log_dirs_response_topic *to)
 {
-    int32_t n = wanted ? wanted->partitions_n : t->replicas_n;
+    int32_t n = wanted ? wanted->partitions_n : t->replicas_n, room = wanted ? n : 0;
+    for (int32_t i = 0; !wanted && i < n; i++) {
+        room += t->replicas[i] != NULL;
+    }
     to->name = t->image->name;
     to->partitions_n = 0;
-    to->partitions = krequest_make(r, &kmsg_describe_log_dirs_response_partition, n);
+    to->partitions = krequest_make(r, &kmsg_describe_log_dirs_response_partition, room);
     for (int32_t i = 0; i < n; i++) {
         int32_t at = wanted ? wanted->partitions[i] : i;
         const struct kreplica *p = at >= 0 && at < t->replicas_n ? t->replicas[at] : NULL;

@@ -252,13 +252,16 @@ static size_t throttle(struct kfetcher *f)
 // Only the end of a wait brings a new high watermark, and only a new fetch leads into the ISR.
 static bool lacks_nothing(const struct kfetcher *f)
 {
+    if (has(f, KFOLLOW_DUE) || has(f, KFOLLOW_DELAYED)) {
+        return false;
+    }
     const struct kreplica *p;
     TAILQ_FOREACH (p, &f->partitions[KFOLLOW_REQUESTED], follow.link) {
         if (p->core.high_watermark < p->core.log.end || !kreplica_is_in_sync(p)) {
             return false;
         }
     }
-    return !has(f, KFOLLOW_DUE) && !has(f, KFOLLOW_DELAYED);
+    return true;
 }
 
 // A leader of Apache Kafka would count a longer wait as lag, and Kafka's controllers change an ISR
