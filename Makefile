@@ -41,7 +41,8 @@ say      = $(if $(filter 1,$(V)),@:,@printf '  %-5s %s\n' $(1) $(2))
 FOLDERS  := $(foreach d,$(shell sed -n 's/^| `\([^`]*\)`.*/\1/p' docs/internals/folders.md | tac),\
             $(if $(wildcard $(d)/*.c),$(d)))
 # These get no archive: see more_sim, the rules for examples and reeve-decode, and bench/.
-FOLDERS  := $(filter-out sim/% examples bench/clients bench/kbench %/decode/main,$(FOLDERS))
+FOLDERS  := $(filter-out sim/% examples bench/clients bench/kbench bench/scale %/decode/main,\
+            $(FOLDERS))
 # Folders of programs. Their files except main.c also go into archives, so that tests can link them.
 PROGDIRS := daemon cli bench sim broker/main
 parts     = $(filter $(1) $(addsuffix /%,$(1)),$(FOLDERS))
@@ -192,6 +193,13 @@ $(BUILD)/kbench: $(patsubst %.c,$(BUILD)/rel/obj/%.o,$(wildcard bench/kbench/*.c
 	$(call say,LINK,$@)
 	$(Q)$(cc_rel) $(LDFLAGS_rel) $^ $(LIBS_rel) -o $@
 
+# The simulation of a large cluster. It is not installed.
+$(BUILD)/kscale: $(patsubst %.c,$(BUILD)/rel/obj/%.o,$(wildcard bench/scale/*.c) \
+                 broker/main/program.c) $(call archives,rel,$(LAYERS))
+	$(call say,LINK,$@)
+	$(Q)$(cc_rel) $(LDFLAGS_rel) $^ $(LIBS_rel) -o $@ \
+	    -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free,--wrap=json_loadb
+
 # reeve-decode is left out without its libraries. strutil.h stands for a Protobuf before release 22.
 ifneq ($(filter-out run% lib,$(or $(MAKECMDGOALS),all)),)
 DECODER := $(shell $(CXX) -M -xc++ /dev/null $(addprefix -include ,avro.h \
@@ -274,6 +282,7 @@ endif
         bench-failures false-alarms test-all model shipped dist decoder
 
 all: $(call programs,) $(BUILD)/kbench lib decoder ## build build/reeved and its company
+all: $(BUILD)/kscale
 
 shipped: $(SHIPPED:%=$(BUILD)/%) lib decoder
 
