@@ -42,15 +42,13 @@ def smoke(tmp_path, *args):
     assert "not for publication" in done.stdout
     tables = [[line[2:-2].split(" | ") for line in text.splitlines() if line.startswith("| ")]
               for text in done.stdout.split("\n\n")[1:]]
-    with open(brokers.BIN, "rb") as program:
-        counts_its_loop = b"loop_cpu_seconds" in program.read()
     for head, *lines in tables:
         column = max(i for i, name in enumerate(head) if "/" not in name)
         assert lines
         for line in lines:
             if line[1] == "keeps up":
                 assert line[column] in ("yes", "**no**")
-            elif counts_its_loop or "in the loop" not in line[1]:
+            else:
                 assert float(line[column].replace(",", "")) >= 0
     return tables
 
