@@ -41,6 +41,7 @@ static enum err begin(struct plog *log, size_t i, struct plog_seek *s)
     s->base = g->base;
     s->size = g->size;
     s->indexed = s->index.env != NULL;
+    s->is_new = s->offset >= log->recovery_point;
     if (i + 1 < log->segments_n) {
         s->next_base = log->segments[i + 1].base;
     }
@@ -98,13 +99,13 @@ int16_t plog_seek_aborted(struct plog *log, struct plog_seek *s, size_t max_byte
     return e ? failed(log, e, s->offset) : KERR_NONE;
 }
 
-// Bytes within this distance of the end of a file were written a moment ago, and are in the page
-// cache.
+// Unsynced bytes within this distance of the end of a file were written a moment ago, and are in
+// the page cache.
 enum { NEW_BYTES = 4 * 1024 * 1024 };
 
 bool plog_seek_is_cold(const struct plog_seek *s, size_t max_bytes)
 {
-    if (!s->file || (!s->indexed && s->size - s->from <= NEW_BYTES)) {
+    if (!s->file || (s->is_new && !s->indexed && s->size - s->from <= NEW_BYTES)) {
         return false;
     }
     uint64_t left = s->size - s->from;
@@ -156,7 +157,8 @@ int16_t plog_seek_end(struct plog_seek *s, size_t max_bytes, bool first_whole, s
 {
     *r = (struct plog_range){.fd = -1};
     *next = -1;
-    enum err e = s->file ? search(s, max_bytes, first_whole, r, next) : ERR_OK;
+    bool has_room = max_bytes > 0 || first_whole;
+    enum err e = s->file && has_room ? search(s, max_bytes, first_whole, r, next) : ERR_OK;
     if (e) {
         log_error(&s->file->env->log, "%s: reading at offset %lld failed: %s", s->file->path,
                   (long long)s->offset, err_text(e));

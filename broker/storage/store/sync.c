@@ -2,12 +2,12 @@
 //
 // When logs are synced in the background. queue.c runs the syncs.
 //
-// Each log has a fixed phase in a period of 30 seconds, and is synced then if it has changed. So the
-// syncs of many logs do not compete with the appends all at once, and idle logs cost nothing. A log
-// is also synced when its oldest unsynced record has waited for flush.ms.
+// Each log has a fixed phase in a period of 30 seconds, and is synced then if it has changed. So
+// the syncs of many logs do not compete with the appends all at once, and idle logs cost nothing. A
+// log is also synced when its oldest unsynced record has waited for flush.ms.
 //
-// A round writes the checkpoint files: soon after such a periodic sync, for the cleaner, and at least
-// once in a period.
+// A round writes the checkpoint files: soon after such a periodic sync, for the cleaner, and at
+// least once in a period.
 #include "broker/storage/store/store.h"
 
 enum {

@@ -356,9 +356,33 @@ static void test_reads_go_on_behind_damage(void **state)
     }
 }
 
+static void test_a_small_backlog_is_cold_and_is_not_read_without_room(void **state)
+{
+    (void)state;
+    struct pkit k;
+    pkit_init(&k, 1);
+    pkit_must_open(&k);
+    pkit_put(&k, "old", 1);
+    assert_int_equal(plog_flush(k.log), ERR_OK);
+    pkit_put(&k, "new", 1);
+    k.f->cold_one_in = 1;
+    uint64_t calls = k.f->calls;
+    for (int64_t offset = 0, next; offset < 2; offset++) {
+        struct plog_seek s;
+        struct plog_range r;
+        assert_int_equal(plog_seek_begin(k.log, offset, INT64_MAX, &s), KERR_NONE);
+        assert_int_equal(plog_seek_is_cold(&s, 1000), offset == 0);
+        assert_int_equal(plog_seek_end(&s, 0, false, &r, &next), KERR_NONE);
+        assert_int_equal(r.n, 0);
+    }
+    assert_int_equal(k.f->calls, calls);
+    pkit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_small_backlog_is_cold_and_is_not_read_without_room),
         cmocka_unit_test(test_a_log_of_all_formats),
         cmocka_unit_test(test_a_follower_passes_gaps_of_any_width),
         cmocka_unit_test(test_large_batches_of_a_producer_leave_no_gap),
