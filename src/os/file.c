@@ -59,15 +59,27 @@ enum err file_failed(struct env *env, const char *what, int fd)
     return failed(env, what, path);
 }
 
+static int open_file(const char *path, int flags, mode_t mode)
+{
+    int fd;
+    do {
+        fd = open(path, flags, mode);
+    } while (fd < 0 && errno == EINTR);
+    return fd;
+}
+
 enum err file_open(struct env *env, const char *path, unsigned flags, int *fd)
 {
     int f = O_CLOEXEC | (flags & ENV_OPEN_WRITE ? O_RDWR : O_RDONLY);
     f |= flags & ENV_OPEN_CREATE ? O_CREAT : 0;
     f |= flags & ENV_OPEN_EXCL ? O_EXCL : 0;
     f |= flags & ENV_OPEN_TRUNC ? O_TRUNC : 0;
-    do {
-        *fd = open(path, f, flags & ENV_OPEN_PRIVATE ? PRIVATE_MODE : FILE_MODE);
-    } while (*fd < 0 && errno == EINTR);
+    mode_t mode = flags & ENV_OPEN_PRIVATE ? PRIVATE_MODE : FILE_MODE;
+    // Even with relatime, each read that follows a write would update the inode.
+    *fd = open_file(path, f | O_NOATIME, mode);
+    if (*fd < 0 && errno == EPERM) { // Only the file's owner may use that flag.
+        *fd = open_file(path, f, mode);
+    }
     if (*fd < 0) {
         return failed(env, "open", path);
     }

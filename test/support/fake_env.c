@@ -90,7 +90,8 @@ static enum err file_write(struct env *e, int fd, uint64_t off, const void *p, s
     err = of(e)->next_write;
     if (err) {
         of(e)->next_write = ERR_OK;
-        enum err half = crashdisk_write(of(e)->disk, fd, off, p, n / 2);
+        size_t unit = (off | n | (uintptr_t)p) % ENV_BLOCK ? 1 : ENV_BLOCK; // as a direct write
+        enum err half = crashdisk_write(of(e)->disk, fd, off, p, n / 2 / unit * unit);
         return half ? half : err;
     }
     return crashdisk_write(of(e)->disk, fd, off, p, n);

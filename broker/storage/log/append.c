@@ -145,6 +145,7 @@ static enum err write_run(struct plog *log, const struct slice *pieces, size_t n
     if (e) {
         return e == ERR_NOSPACE && ops->file_truncate(log->env, s->file->fd, s->size) ? ERR_IO : e;
     }
+    plog_journal_on_written(log, pieces, n);
     log->active_since = s->size ? log->active_since : now;
     log->producers.now_ms = now.ms;
     struct kbatch b;
@@ -208,6 +209,11 @@ static int64_t next_offset(const struct plog *log)
     return log->gathered.n ? log->gathered.end : log->end;
 }
 
+static bool is_small(struct slice batch)
+{
+    return batch.n <= COPIED_MAX;
+}
+
 void plog_append_end(struct plog *log)
 {
     struct plog_gathered *g = &log->gathered;
@@ -215,9 +221,16 @@ void plog_append_end(struct plog *log)
         return;
     }
     struct slice pieces[ENV_PIECES_MAX];
-    size_t n = g->bytes.n ? 1 : g->n;
-    for (size_t i = 0; i < n; i++) {
-        pieces[i] = g->bytes.n ? buf_slice(&g->bytes) : g->v[i].bytes;
+    size_t n = 0;
+    if (g->n > 1 && is_small(g->v[0].bytes)) {
+        for (size_t i = 0; i < g->n; i++) {
+            buf_put_slice(&g->bytes, g->v[i].bytes);
+        }
+        pieces[n++] = buf_slice(&g->bytes);
+    } else {
+        for (; n < g->n; n++) {
+            pieces[n] = g->v[n].bytes;
+        }
     }
     int16_t error = write_batches(log, pieces, n, g->now);
     for (size_t i = 0; i < g->n; i++) {
@@ -234,13 +247,9 @@ static void gather(struct plog *log, const struct kbatch *b, struct wall now,
     struct plog_gathered *g = &log->gathered;
     g->now = now;
     g->end = r->last_offset + 1;
-    bool is_small = b->bytes.n <= COPIED_MAX;
-    if (is_small) {
-        buf_put_slice(&g->bytes, b->bytes);
-    }
     mem_grow((void **)&g->v, &g->cap, g->n + 1, sizeof(*g->v));
     g->v[g->n++] =
-        (struct plog_gathered_batch){.bytes = is_small ? SLICE_NULL : b->bytes,
+        (struct plog_gathered_batch){.bytes = b->bytes,
                                      .producer_id = b->producer_id,
                                      .next_sequence = (int64_t)b->base_sequence + b->last_delta + 1,
                                      .epoch = b->producer_epoch,
@@ -269,8 +278,8 @@ static bool directly_follows(const struct kbatch *b, const struct plog_gathered_
 static void make_room(struct plog *log, const struct kbatch *b)
 {
     const struct plog_gathered *g = &log->gathered;
-    bool is_small = b->bytes.n <= COPIED_MAX;
-    if (is_small != (g->bytes.n > 0) || g->n == (is_small ? GATHERED_MAX : ENV_PIECES_MAX)) {
+    size_t most = is_small(b->bytes) ? GATHERED_MAX : ENV_PIECES_MAX;
+    if (g->n && (is_small(b->bytes) != is_small(g->v[0].bytes) || g->n == most)) {
         plog_append_end(log);
     }
 }

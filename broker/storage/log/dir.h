@@ -50,7 +50,8 @@ struct plog_dir {
     bool was_clean;
     bool is_doubted; // it is new or an old copy, or the metadata were restored
     int64_t clean_epoch;
-    struct plog_file *journal; // NULL: there is none
+    struct plog_file *journal;       // NULL: there is none
+    uint8_t journal_tail[ENV_BLOCK]; // the block in which its last write has ended
     bool guards_journal;
     _Atomic bool refuses_appends;
     _Atomic uint64_t marks;      // that logs have made for it

@@ -39,21 +39,35 @@ static enum err set_guard(struct plog_dir *d, bool exists)
     return e == ERR_NOTFOUND && !exists ? ERR_OK : e;
 }
 
-enum err plog_journal_create(struct plog_dir *d, uint64_t bytes)
+// A direct write needs aligned memory. `memory` has ENV_BLOCK bytes to spare.
+static uint8_t *align(uint8_t *memory)
+{
+    return memory + (-(uintptr_t)memory % ENV_BLOCK);
+}
+
+static enum err open_journal(struct plog_dir *d)
 {
     char path[PLOG_PATH_MAX];
-    const struct env_ops *ops = d->env->ops;
     plog_path(path, d->path, JOURNAL_FILE, "");
+    unsigned flags = ENV_OPEN_WRITE | ENV_OPEN_CREATE;
+    enum err e = plog_file_open(d->env, path, flags | ENV_OPEN_DIRECT, &d->journal);
+    return e == ERR_UNSUPPORTED ? plog_file_open(d->env, path, flags, &d->journal) : e;
+}
+
+enum err plog_journal_create(struct plog_dir *d, uint64_t bytes)
+{
+    const struct env_ops *ops = d->env->ops;
+    must(bytes / 2 % ENV_BLOCK == 0);
     must(bytes <= PLOG_SMALL_MAX);
     uint64_t free_bytes;
     if (!ops->free_space(d->env, d->path, &free_bytes) && free_bytes < 2 * bytes) {
         return ERR_NOSPACE; // the records need that space more
     }
     enum err e = set_guard(d, true);
-    e = e ? e : plog_file_open(d->env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &d->journal);
-    uint8_t *zeros = mem_zalloc(ZEROS);
+    e = e ? e : open_journal(d);
+    uint8_t *zeros = mem_zalloc(ZEROS + ENV_BLOCK);
     for (uint64_t at = 0; at < bytes && !e; at += ZEROS) {
-        e = ops->file_write(d->env, d->journal->fd, at, zeros,
+        e = ops->file_write(d->env, d->journal->fd, at, align(zeros),
                             bytes - at < ZEROS ? (size_t)(bytes - at) : ZEROS);
     }
     mem_free(zeros);
@@ -65,9 +79,18 @@ enum err plog_journal_create(struct plog_dir *d, uint64_t bytes)
     return e;
 }
 
+// Writes whole blocks. The durable bytes of the first one are repeated, as the page cache would do.
 enum err plog_journal_write(struct plog_dir *d, uint64_t at, struct slice entries)
 {
-    enum err e = d->env->ops->file_write(d->env, d->journal->fd, at, entries.p, entries.n);
+    size_t repeated = at % ENV_BLOCK, end = repeated + entries.n;
+    size_t n = (end + ENV_BLOCK - 1) / ENV_BLOCK * ENV_BLOCK;
+    uint8_t *memory = mem_alloc(n + ENV_BLOCK), *blocks = align(memory);
+    memcpy(blocks, d->journal_tail, repeated);
+    memcpy(blocks + repeated, entries.p, entries.n);
+    memset(blocks + end, 0, n - end);
+    memcpy(d->journal_tail, blocks + end - end % ENV_BLOCK, end % ENV_BLOCK);
+    enum err e = d->env->ops->file_write(d->env, d->journal->fd, at - repeated, blocks, n);
+    mem_free(memory);
     return e ? e : d->env->ops->file_sync(d->env, d->journal->fd);
 }
 
@@ -135,6 +158,7 @@ void plog_journal_on_synced(struct plog *log, struct plog_covered synced)
     if (synced.mark == c->mark &&
         (synced.base > c->base || (synced.base == c->base && synced.size > c->size))) {
         log->covered = synced;
+        log->journal_entry = NULL;
     }
 }
 
@@ -143,31 +167,72 @@ void plog_journal_retract(struct plog *log)
     log->covered.base = -1;
 }
 
+static void begin_entry(const struct plog *log, struct buf *entry)
+{
+    buf_put_i64(entry, 0); // the frame
+    buf_put_u8(entry, VERSION);
+    buf_put_i64(entry, log->covered.mark);
+    buf_put_i64(entry, log->covered.base);
+    buf_put_i64(entry, (int64_t)log->covered.size);
+    buf_put_i32(entry, log->entry->partition);
+    buf_put_u8(entry, (uint8_t)strlen(log->entry->topic));
+    buf_put_slice(entry, slice_str(log->entry->topic));
+}
+
+void plog_journal_collect(struct plog *log, size_t max, struct buf *entry)
+{
+    const struct plog_covered *c = &log->covered;
+    log->journal_entry = NULL;
+    if (entry && c->mark && !log->failed && c->size == plog_active(log)->size) {
+        buf_clear(entry);
+        log->journal_entry = entry;
+        log->journal_entry_max = max;
+    }
+}
+
+void plog_journal_on_written(struct plog *log, const struct slice *pieces, size_t n)
+{
+    struct buf *entry = log->journal_entry;
+    if (entry && !entry->n) {
+        begin_entry(log, entry);
+    }
+    for (size_t i = 0; entry && i < n; i++) {
+        if (entry->n + pieces[i].n > log->journal_entry_max) {
+            log->journal_entry = NULL;
+            return;
+        }
+        buf_put_slice(entry, pieces[i]);
+    }
+}
+
+static bool read_entry(const struct plog *log, struct buf *entry)
+{
+    const struct plog_segment *s = plog_active(log);
+    uint64_t at = log->covered.size;
+    size_t n = (size_t)(s->size - at), got;
+    buf_clear(entry);
+    begin_entry(log, entry);
+    return !log->env->ops->file_read(log->env, s->file->fd, at, buf_reserve(entry, n), n, &got) &&
+           got == n;
+}
+
 bool plog_journal_copy(struct plog *log, size_t max, struct buf *entry)
 {
     const struct plog_segment *s = plog_active(log);
     struct plog_covered *c = &log->covered;
-    buf_clear(entry);
+    bool is_collected = log->journal_entry == entry;
+    log->journal_entry = NULL;
     if (!c->mark && !log->failed) {
         make_mark(log);
     }
     if (!c->mark || log->failed || c->base != s->base || s->size - c->size > max) {
         return false;
     }
-    size_t n = (size_t)(s->size - c->size), got;
-    if (n == 0) {
+    if (s->size == c->size) {
+        buf_clear(entry);
         return true;
     }
-    buf_put_i64(entry, 0); // the frame
-    buf_put_u8(entry, VERSION);
-    buf_put_i64(entry, c->mark);
-    buf_put_i64(entry, c->base);
-    buf_put_i64(entry, (int64_t)c->size);
-    buf_put_i32(entry, log->entry->partition);
-    buf_put_u8(entry, (uint8_t)strlen(log->entry->topic));
-    buf_put_slice(entry, slice_str(log->entry->topic));
-    if (log->env->ops->file_read(log->env, s->file->fd, c->size, buf_reserve(entry, n), n, &got) ||
-        got < n) {
+    if (!is_collected && !read_entry(log, entry)) {
         return false;
     }
     be32_put(entry->p + 4, (uint32_t)(entry->n - FRAME_BYTES));

@@ -17,13 +17,17 @@
 
 // ---- the file. These calls may run on any thread, one at a time.
 
-must_check enum err plog_journal_create(struct plog_dir *d, uint64_t bytes); // [disk]
-// The entries are durable afterwards. A start reads on from position 0 and from the middle of the
-// file, as long as one entry follows the other. [disk]
+// Each half of `bytes` is a multiple of ENV_BLOCK. [disk]
+must_check enum err plog_journal_create(struct plog_dir *d, uint64_t bytes);
+// The entries are durable afterwards. `at` is the start of a half, or the end of the last write. A
+// start reads each half as long as one entry follows the other. [disk]
 must_check enum err plog_journal_write(struct plog_dir *d, uint64_t at, struct slice entries);
 
 // ---- a log
 
+// The following appends leave up to `max` bytes in *entry, so that plog_journal_copy() need not
+// read them from the segment. That call ends it, and so does NULL. [memory]
+void plog_journal_collect(struct plog *log, size_t max, struct buf *entry);
 // Makes an entry of all bytes that neither a sync nor an earlier entry has covered; it is empty if
 // there are none. False: the log needs a sync instead, because these are more than `max`, or
 // because it has not been synced since it got its mark or its active segment. [cache]
@@ -41,6 +45,7 @@ struct plog_covered {
     uint64_t size;
 };
 
+void plog_journal_on_written(struct plog *log, const struct slice *pieces, size_t n);
 void plog_journal_on_synced(struct plog *log, struct plog_covered synced);
 must_check enum err plog_journal_unmark(struct plog *log);   // the caller syncs before and after
 must_check enum err plog_journal_replay(struct plog_dir *d); // and removes the file

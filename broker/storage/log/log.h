@@ -20,9 +20,9 @@
 #include "broker/storage/segment/segment.h"
 
 // Batches that have their offsets, and go to the file in one write. Either all are small, and are
-// copied, or all are large.
+// joined in `bytes` for it, or all are large.
 struct plog_gathered_batch {
-    struct slice bytes; // null: in plog_gathered.bytes
+    struct slice bytes;
     int64_t producer_id;
     int64_t next_sequence;
     int16_t epoch, attributes;
@@ -80,6 +80,8 @@ struct plog {
     struct plog_producers producers;
     struct plog_gathered gathered;
     struct plog_covered covered;
+    struct buf *journal_entry; // see plog_journal_collect()
+    size_t journal_entry_max;
     // Aborted transactions that the active segment's index lacks, because the disk is full. Readers
     // find them here, and nothing is appended or compacted until they are written.
     struct plog_aborted_list unindexed_aborts;

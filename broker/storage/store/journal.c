@@ -195,7 +195,7 @@ void kjournals_turn(struct kstore *s)
 void kjournals_init(struct kstore *s)
 {
     int64_t half = s->set->topic.segment_bytes;
-    half = half < HALF_MIN ? HALF_MIN : half > HALF_MAX ? HALF_MAX : half;
+    half = half < HALF_MIN ? HALF_MIN : half > HALF_MAX ? HALF_MAX : half - half % ENV_BLOCK;
     s->journals = (struct kjournals){.v = mem_alloc((s->dirs_n + 1) * sizeof(struct kjournal)),
                                      .tour = {.visit.op = KSTORE_SYNC, .wants = holds_old_half}};
     for (size_t i = 0; i < s->dirs_n; i++) {

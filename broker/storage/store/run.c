@@ -134,6 +134,7 @@ void klog_job_run(struct env_job *job)
     j->has_synced = j->ended && plog_sync_end(&(struct plog_sync *){j->ended}) == ERR_OK;
     int64_t end = plog_state(log).end;
     bool appends = false;
+    plog_journal_collect(log, KJOURNAL_ENTRY_MAX, j->journals ? &j->entry : NULL);
     for (struct kwork *w = STAILQ_FIRST(&j->works); w;) {
         appends |= kstore_task_appends(w->task);
         if (w->task->op == KSTORE_APPEND) {
@@ -152,6 +153,7 @@ void klog_job_run(struct env_job *job)
     bool syncs = j->may_sync && j->wants_sync;
     j->has_entry = j->must_sync && j->journals && !syncs &&
                    plog_journal_copy(log, KJOURNAL_ENTRY_MAX, &j->entry);
+    plog_journal_collect(log, 0, NULL);
     j->began_sync = syncs || (j->may_sync && j->must_sync && !j->has_entry);
     j->begun = j->began_sync ? plog_sync_begin(log) : NULL;
     q->unsynced = j->began_sync || j->has_entry ? 0 : q->unsynced;

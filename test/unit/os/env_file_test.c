@@ -44,6 +44,7 @@ static void count_file(void *ctx, const char *name, uint64_t size)
 static void check_time(struct env *e, int fd)
 {
     struct wall modified;
+    assert_true(fcntl(fd, F_GETFL) & O_NOATIME);
     assert_int_equal(e->ops->file_set_time(e, fd, (struct wall){1700000000123}), ERR_OK);
     assert_int_equal(e->ops->file_time(e, fd, &modified), ERR_OK);
     assert_int_equal(modified.ms, 1700000000123);

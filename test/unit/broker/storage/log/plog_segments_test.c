@@ -182,10 +182,12 @@ static void test_small_batches_keep_to_the_size_of_a_segment(void **state)
     struct plog_validator *v = plog_validator_new();
     struct plog_appended results[N];
     struct buf b = {0};
-    put_batch(&b, 0, 1);
     for (int i = 0; i < N; i++) {
-        kbatch_assign_offset(b.p, 0, 0);
-        plog_append_later(k.log, v, b.p, b.n, 0, false, k.now, &results[i]);
+        put_batch(&b, 0, 1);
+    }
+    size_t n = b.n / N;
+    for (size_t i = 0; i < N; i++) {
+        plog_append_later(k.log, v, b.p + i * n, n, 0, false, k.now, &results[i]);
     }
     plog_append_end(k.log);
     for (int i = 0; i < N; i++) {
@@ -194,7 +196,7 @@ static void test_small_batches_keep_to_the_size_of_a_segment(void **state)
     }
     assert_int_equal(k.log->segments_n, 3);
     for (size_t i = 0; i < 2; i++) {
-        assert_in_range(k.log->segments[i].size, 1001 - b.n, 1000);
+        assert_in_range(k.log->segments[i].size, 1001 - n, 1000);
     }
     plog_validator_free(&v);
     buf_fini(&b);

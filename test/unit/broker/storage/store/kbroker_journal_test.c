@@ -104,6 +104,27 @@ static void many_logs_share_a_sync(void **state)
     krig_free(&w.r);
 }
 
+static void an_append_costs_one_file_call(void **state)
+{
+    (void)state;
+    struct world w = begin(FLUSH "log.segment.bytes=100000\n");
+    uint64_t before = w.r->f->calls;
+    produce_to_all(&w, 1);
+    assert_int_equal(w.r->f->calls - before, TOPICS + 2 * syncs); // each sync follows a write
+    cut_power_and_check(&w);
+    krig_free(&w.r);
+}
+
+static void an_entry_has_the_records_of_earlier_jobs(void **state)
+{
+    (void)state;
+    struct world w = begin("log.flush.interval.messages=2\nlog.segment.bytes=100000\n");
+    produce_to_all(&w, 10);
+    assert_true(w.r->b->store.journals.v[0].writes_ended > 0);
+    cut_power_and_check(&w);
+    krig_free(&w.r);
+}
+
 // As if the last write had had the records of a follower.
 static void gather(const struct world *w)
 {
@@ -225,6 +246,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(many_logs_share_a_sync),
+        cmocka_unit_test(an_append_costs_one_file_call),
+        cmocka_unit_test(an_entry_has_the_records_of_earlier_jobs),
         cmocka_unit_test(a_followers_write_waits_for_the_appends_in_progress),
         cmocka_unit_test(a_write_does_not_wait_for_an_append_that_hangs),
         cmocka_unit_test(records_are_not_committed_before_the_sync),
