@@ -241,22 +241,39 @@ void kznode_put_removal(struct buf *b, const struct kcluster_removal *r)
     buf_put_u8(b, '}');
 }
 
-// Consumes the literal and the digits after it from the front of the text.
-static bool take_number(struct slice *text, const char *literal, int32_t *v)
+// These consume the literal, and what follows it, from the front of the text, or else nothing.
+static bool take_literal(struct slice *text, const char *literal)
 {
-    enum { DIGITS_MAX = 9 };
-    if (!slice_has_prefix(*text, slice_str(literal))) {
+    struct slice prefix = slice_str(literal);
+    bool has = slice_has_prefix(*text, prefix);
+    *text = has ? slice_skip(*text, prefix.n) : *text;
+    return has;
+}
+
+static bool take_digits(struct slice *text, const char *literal, size_t digits_max, int64_t *v)
+{
+    struct slice s = *text;
+    if (!take_literal(&s, literal)) {
         return false;
     }
-    struct slice s = slice_skip(*text, strlen(literal));
     size_t n = 0;
-    for (*v = 0; n < s.n && n < DIGITS_MAX && s.p[n] >= '0' && s.p[n] <= '9'; n++) {
+    for (*v = 0; n < s.n && n < digits_max && s.p[n] >= '0' && s.p[n] <= '9'; n++) {
         *v = *v * 10 + (s.p[n] - '0');
     }
     if (n == 0 || (n > 1 && s.p[0] == '0')) {
         return false;
     }
     *text = slice_skip(s, n);
+    return true;
+}
+
+static bool take_number(struct slice *text, const char *literal, int32_t *v)
+{
+    int64_t wide;
+    if (!take_digits(text, literal, 9, &wide)) {
+        return false;
+    }
+    *v = (int32_t)wide;
     return true;
 }
 
@@ -267,25 +284,43 @@ int32_t kznode_state_index(const char *below)
     return take_number(&rest, KZ_PARTITIONS "/", &i) && slice_eq_str(rest, KZ_STATE) ? i : -1;
 }
 
-// A failover changes thousands of states at once, so the form that kznode_put_state() writes is
-// read without building a JSON tree. Returns false for any other form.
-static bool get_usual_state(struct slice text, struct arena *a, struct kcluster_partition *p)
+static bool take_ids(struct slice *text, const char *literal, struct arena *a, const int32_t **ids,
+                     int32_t *n)
 {
-    enum { ISR_MAX = 16 };
-    int32_t isr[ISR_MAX], n = 1, controller_epoch;
-    bool good = take_number(&text, "{\"controller_epoch\":", &controller_epoch) &&
-                take_number(&text, ",\"leader\":", &p->leader) &&
-                take_number(&text, ",\"version\":1,\"leader_epoch\":", &p->leader_epoch) &&
-                take_number(&text, ",\"isr\":[", &isr[0]);
-    while (good && n < ISR_MAX && take_number(&text, ",", &isr[n])) {
-        n++;
+    enum { IDS_MAX = 16 };
+    int32_t v[IDS_MAX];
+    *n = 0;
+    while (*n < IDS_MAX && take_number(text, *n ? "," : literal, &v[*n])) {
+        ++*n;
     }
-    bool is_lossy = good && take_number(&text, "],\"reeve_lossy_epoch\":", &p->lossy_epoch);
-    if (!good || !slice_eq_str(text, is_lossy ? "}" : "]}")) {
+    *ids = kcluster_ids_copy(a, v, *n);
+    return *n && take_literal(text, "]");
+}
+
+// A failover changes thousands of states at once, so the forms that kznode_put_state() writes are
+// read without building a JSON tree. Returns false for any other form.
+static bool get_usual_state(struct slice text, struct arena *a, struct kcluster_partition *to)
+{
+    enum { ZXID_DIGITS = 18 };
+    struct kcluster_partition p = *to;
+    int32_t controller_epoch;
+    p.leader = -1;
+    p.elr_since = 0;
+    bool good =
+        take_number(&text, "{\"controller_epoch\":", &controller_epoch) &&
+        (take_number(&text, ",\"leader\":", &p.leader) || take_literal(&text, ",\"leader\":-1")) &&
+        take_number(&text, ",\"version\":1,\"leader_epoch\":", &p.leader_epoch) &&
+        take_ids(&text, ",\"isr\":[", a, &p.isr, &p.isr_n);
+    take_number(&text, ",\"reeve_lossy_epoch\":", &p.lossy_epoch);
+    take_digits(&text, ",\"reeve_isr_zxid\":", ZXID_DIGITS, &p.written);
+    if (take_digits(&text, ",\"reeve_elr_zxid\":", ZXID_DIGITS, &p.elr_since)) {
+        good &= take_ids(&text, ",\"reeve_elr\":[", a, &p.elr, &p.elr_n);
+    }
+    p.forced = take_literal(&text, ",\"reeve_forced\":true");
+    if (!good || !slice_eq_str(text, "}")) {
         return false;
     }
-    p->isr = kcluster_ids_copy(a, isr, n);
-    p->isr_n = n;
+    *to = p;
     return true;
 }
 
@@ -310,7 +345,11 @@ bool kznode_get_state(struct slice text, struct arena *a, struct kcluster_partit
 
 int32_t kznode_get_controller_epoch(struct slice text)
 {
-    return (int32_t)number_in(text, "controller_epoch", 0);
+    struct slice rest = text;
+    int32_t epoch;
+    bool is_usual =
+        take_number(&rest, "{\"controller_epoch\":", &epoch) && take_literal(&rest, ",");
+    return is_usual ? epoch : (int32_t)number_in(text, "controller_epoch", 0);
 }
 
 void kznode_put_state(struct buf *b, const struct kcluster_partition *p, int32_t controller_epoch)

@@ -22,6 +22,12 @@ static void assert_parsers_agree(struct slice text)
     assert_int_equal(quick.leader_epoch, general.leader_epoch);
     assert_int_equal(quick.isr_n, general.isr_n);
     assert_memory_equal(quick.isr, general.isr, (size_t)quick.isr_n * sizeof(int32_t));
+    assert_int_equal(quick.elr_n, general.elr_n);
+    assert_memory_equal(quick.elr, general.elr, (size_t)quick.elr_n * sizeof(int32_t));
+    assert_int_equal(quick.elr_since, general.elr_since);
+    assert_int_equal(quick.written, general.written);
+    assert_int_equal(quick.lossy_epoch, general.lossy_epoch);
+    assert_int_equal(quick.forced, general.forced);
     arena_fini(&a);
 }
 
@@ -31,8 +37,16 @@ static void both_parsers_read_the_same_state(void **state)
     static const int32_t ids[18] = {1001, 2, 999999999}, leaders[] = {-1, 0, 1001, INT32_MAX};
     for (int32_t n = 0; n <= 18; n++) {
         struct buf b = {0};
-        struct kcluster_partition p = {
-            .leader = leaders[n % 4], .leader_epoch = n, .isr = ids, .isr_n = n};
+        struct kcluster_partition p = {.leader = leaders[n % 4],
+                                       .leader_epoch = n,
+                                       .isr = ids,
+                                       .isr_n = n,
+                                       .elr = ids,
+                                       .elr_n = n % 3,
+                                       .elr_since = 0x200000005,
+                                       .written = 0x300000007,
+                                       .lossy_epoch = n % 5,
+                                       .forced = n % 7 == 1};
         kznode_put_state(&b, &p, 7);
         assert_parsers_agree(buf_slice(&b));
         for (size_t i = 0; i < b.n; i++) {
