@@ -9,7 +9,7 @@
 
 // ---- reports
 
-static const struct kctl_report *find(const struct kctl_partition *p, int32_t id)
+static struct kctl_report *find(const struct kctl_partition *p, int32_t id)
 {
     for (int32_t i = 0; i < p->reports_n; i++) {
         if (p->reports[i].broker == id) {
@@ -19,44 +19,76 @@ static const struct kctl_report *find(const struct kctl_partition *p, int32_t id
     return NULL;
 }
 
+// Renewed reports stay.
 void kctl_drop_reports(struct kctl *c, struct kctl_broker *b)
 {
     for (struct kctl_topic *t = TAILQ_FIRST(&c->all); t && b->has_reports;
          t = TAILQ_NEXT(t, link)) {
         for (int32_t i = 0; i < t->partitions_n; i++) {
             struct kctl_partition *p = &t->partitions[i];
-            const struct kctl_report *r = find(p, b->id);
-            if (r) {
-                p->reports[r - p->reports] = p->reports[--p->reports_n];
-                kctl_mark(c, t);
+            struct kctl_report *r = find(p, b->id);
+            if (r && r->is_renewed) {
+                r->is_renewed = false;
+            } else if (r) {
+                *r = p->reports[--p->reports_n];
+                kctl_mark_partition(c, t, i);
             }
         }
     }
-    b->has_reports = false;
 }
 
+static bool is_same(const struct kcluster_condition *a, const struct kcluster_condition *b)
+{
+    bool is = a->flaw == b->flaw && a->leader_epoch == b->leader_epoch &&
+              a->log_epoch == b->log_epoch && a->end == b->end &&
+              a->high_watermark == b->high_watermark && a->tail_n == b->tail_n &&
+              a->is_blank == b->is_blank && a->claims == b->claims && a->claim == b->claim;
+    for (int32_t i = 0; is && i < a->tail_n; i++) {
+        is = a->tail[i].epoch == b->tail[i].epoch && a->tail[i].end == b->tail[i].end;
+    }
+    return is;
+}
+
+// Returns whether the report is new or has changed. Of two in one event, the first counts.
+static bool renew(struct kctl_topic *t, int32_t id, const struct kcluster_condition *condition)
+{
+    struct kctl_partition *p = &t->partitions[condition->partition];
+    struct kctl_report *r = find(p, id);
+    if (r && (r->is_renewed || is_same(&r->condition, condition))) {
+        r->is_renewed = true;
+        return false;
+    }
+    if (!r) {
+        p->reports = mem_realloc(p->reports, ((size_t)p->reports_n + 1) * sizeof(*p->reports));
+        r = &p->reports[p->reports_n++];
+    }
+    *r = (struct kctl_report){.broker = id, .is_renewed = true, .condition = *condition};
+    r->condition.topic = t->name.name;
+    return true;
+}
+
+// After a crash, a broker repeats thousands of reports with each further log that it opens. Only
+// the partitions with news are examined again.
 void kctl_on_conditions(struct kctl *c, const struct kctl_event *ev)
 {
     struct kctl_broker *b = kctl_find_broker(c, ev->conditions.broker);
     if (!b || b->epoch != ev->conditions.epoch) {
         return;
     }
-    kctl_drop_reports(c, b);
-    b->waits = ev->conditions.waits;
     for (int32_t i = 0; i < ev->conditions.replicas_n; i++) {
         const struct kcluster_condition *condition = &ev->conditions.replicas[i];
         struct kctl_topic *t = kctl_find_topic(c, condition->topic);
-        if (!t || condition->partition < 0 || condition->partition >= t->partitions_n ||
-            find(&t->partitions[condition->partition], b->id)) {
+        if (!t || condition->partition < 0 || condition->partition >= t->partitions_n) {
             continue;
         }
-        struct kctl_partition *p = &t->partitions[condition->partition];
-        p->reports = mem_realloc(p->reports, ((size_t)p->reports_n + 1) * sizeof(*p->reports));
-        p->reports[p->reports_n] = (struct kctl_report){.broker = b->id, .condition = *condition};
-        p->reports[p->reports_n++].condition.topic = t->name.name;
+        if (renew(t, b->id, condition) || b->waits != ev->conditions.waits) {
+            kctl_mark_partition(c, t, condition->partition);
+        }
         b->has_reports = true;
-        kctl_mark(c, t);
     }
+    kctl_drop_reports(c, b);
+    b->has_reports = ev->conditions.replicas_n > 0;
+    b->waits = ev->conditions.waits;
 }
 
 bool kctl_reports_incomplete(const struct kctl_partition *p, int32_t id)

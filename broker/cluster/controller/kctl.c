@@ -57,11 +57,25 @@ struct kctl_topic *kctl_find_topic(const struct kctl *c, struct slice name)
     return (struct kctl_topic *)knames_get(&c->topics, name);
 }
 
-void kctl_mark(struct kctl *c, struct kctl_topic *t)
+static void enqueue(struct kctl *c, struct kctl_topic *t)
 {
     if (!t->dirty) {
         t->dirty = true;
         TAILQ_INSERT_TAIL(&c->dirty, t, dirty_link);
+    }
+}
+
+void kctl_mark(struct kctl *c, struct kctl_topic *t)
+{
+    t->is_all_dirty = true;
+    enqueue(c, t);
+}
+
+void kctl_mark_partition(struct kctl *c, struct kctl_topic *t, int32_t i)
+{
+    if (!t->is_all_dirty) {
+        kindexes_put(&t->dirty_partitions, i);
+        enqueue(c, t);
     }
 }
 
@@ -149,6 +163,10 @@ static void on_written(struct kctl *c, const struct kctl_write *w, enum kctl_out
     c->writes--;
     if (t) {
         t->writes--;
+    }
+    if (t && w->partition >= 0) {
+        kctl_mark_partition(c, t, w->partition);
+    } else if (t) {
         kctl_mark(c, t);
     }
     switch (w->type) {
@@ -240,19 +258,41 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
     }
 }
 
-static void reconcile(struct kctl *c, struct kctl_topic *t, struct kctl_out *out)
+static void reconcile_partitions(struct kctl *c, struct kctl_topic *t, struct kindexes dirty,
+                                 struct kctl_out *out)
 {
-    if (t->deleted) {
-        return;
+    bool moves = false;
+    for (size_t i = 0; i < dirty.n; i++) {
+        const struct kctl_partition *p = &t->partitions[dirty.v[i]];
+        kctl_reconcile_partition(c, t, dirty.v[i], out);
+        moves |= p->target || p->remaining;
     }
-    if (t->deleting) {
-        kctl_reconcile_deletion(c, t, out);
-        return;
+    if (moves) {
+        kctl_reconcile_assignment(c, t, out);
     }
+}
+
+static void reconcile_topic(struct kctl *c, struct kctl_topic *t, struct kctl_out *out)
+{
     for (int32_t i = 0; i < t->partitions_n; i++) {
         kctl_reconcile_partition(c, t, i, out);
     }
     kctl_reconcile_assignment(c, t, out);
+}
+
+static void reconcile(struct kctl *c, struct kctl_topic *t, struct kctl_out *out)
+{
+    struct kindexes dirty = kindexes_take(&t->dirty_partitions);
+    bool is_all = t->is_all_dirty;
+    t->dirty = t->is_all_dirty = false;
+    if (t->deleting) {
+        kctl_reconcile_deletion(c, t, out);
+    } else if (!t->deleted && is_all) {
+        reconcile_topic(c, t, out);
+    } else if (!t->deleted) {
+        reconcile_partitions(c, t, dirty, out);
+    }
+    kindexes_fini(&dirty);
 }
 
 void kctl_step(struct kctl *c, const struct kctl_event *ev, struct kctl_out *out)
@@ -265,7 +305,6 @@ void kctl_step(struct kctl *c, const struct kctl_event *ev, struct kctl_out *out
     }
     for (struct kctl_topic *t; (t = TAILQ_FIRST(&c->dirty));) {
         TAILQ_REMOVE(&c->dirty, t, dirty_link);
-        t->dirty = false;
         reconcile(c, t, out);
     }
     kctl_reconcile_admin_znodes(c, out);

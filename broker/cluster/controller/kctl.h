@@ -28,6 +28,7 @@
 // - BROKERS comes before the first TOPIC, and again whenever the brokers or `has_elr` change.
 #pragma once
 
+#include "broker/base/indexes.h"
 #include "broker/base/update.h"
 
 struct kctl;
@@ -43,6 +44,7 @@ struct kctl_registration {
     struct kcluster_health health;
     bool ignores_verdicts; // it changes ISRs without the controller, and may not know of suspects
     bool is_silent;        // it has shown no life since the registrations last changed
+    bool reads_znodes;     // so it is sent only the partitions of topics that are being deleted
 };
 
 enum kctl_write_type {
@@ -106,6 +108,8 @@ struct kctl_event {
             const struct kcluster_topic *topic; // its settings are ignored
             bool unclean;                       // its effective unclean.leader.election.enable
             int32_t min_insync;                 // its effective min.insync.replicas
+            // Optional: no other partition's state has changed since the last event, and no write has failed.
+            const struct kindexes *changed;
         };
         struct {
             const int32_t *left_out; // brokers that get no leaderships back yet

@@ -165,7 +165,7 @@ static void fini(struct assignment *a)
 static bool begin(const struct kctl *c, const struct kctl_topic *t, const struct kctl_partition *p,
                   struct assignment *a)
 {
-    struct klist *heading = klist_without(p->replicas, p->removing);
+    struct klist *heading = p->target ? klist_without(p->replicas, p->removing) : NULL;
     bool due = p->target && !klist_eq(heading, p->target);
     klist_free(&heading);
     if (due) {

@@ -61,9 +61,9 @@ static void send_to_broker(struct kctl *c, struct kctl_broker *b, struct kctl_ou
     struct kctl_item *items = NULL;
     size_t n = 0, cap = 0;
     for (struct kctl_topic *t = first_unacked(c, b); t; t = TAILQ_NEXT(t, link)) {
-        for (int32_t i = 0; i < t->partitions_n; i++) {
+        bool deleted = t->deleting || t->deleted;
+        for (int32_t i = 0; i < t->partitions_n && (t->deleting || !b->reads_znodes); i++) {
             const struct kctl_partition *p = &t->partitions[i];
-            bool deleted = t->deleting || t->deleted;
             if (p->changed <= b->acked || (p->trust != KCTL_VERIFIED && !deleted)) {
                 continue; // the verification of a state counts as another change
             }

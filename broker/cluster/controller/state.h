@@ -27,6 +27,7 @@ struct kctl_state {
 
 struct kctl_report {
     int32_t broker;
+    bool is_renewed; // by the CONDITIONS event in progress
     struct kcluster_condition condition;
 };
 
@@ -82,9 +83,10 @@ struct kctl_topic {
     int32_t min_insync;
     struct kctl_partition *partitions;
     int32_t partitions_n;
-    bool dirty;
-    bool late;     // the last TOPIC event was older than the controller's state
-    bool deleting; // the brokers are deleting their logs
+    bool dirty, is_all_dirty;
+    struct kindexes dirty_partitions; // unless all are
+    bool late;                        // the last TOPIC event was older than the controller's state
+    bool deleting;                    // the brokers are deleting their logs
     bool deleted; // the znode is deleted; the struct lives until all brokers have acknowledged that
     enum kctl_topic_write write;
     int32_t writes; // in flight, of all types
@@ -107,7 +109,7 @@ struct kctl_broker {
     bool resend;       // the next SEND has the whole state
     bool has_offline;  // some of its replicas may be offline
     bool reports, has_reports, waits;
-    bool ignores_verdicts, is_silent;
+    bool ignores_verdicts, is_silent, reads_znodes;
     bool is_suspect, is_deaf; // these three as in struct kcluster_health
     struct klist *missed_by;
 };
@@ -137,6 +139,7 @@ struct kctl {
 struct kctl_broker *kctl_find_broker(const struct kctl *c, int32_t id); // NULL: not registered
 struct kctl_topic *kctl_find_topic(const struct kctl *c, struct slice name);
 void kctl_mark(struct kctl *c, struct kctl_topic *t); // as dirty
+void kctl_mark_partition(struct kctl *c, struct kctl_topic *t, int32_t i);
 void kctl_mark_all(struct kctl *c);
 // Gives the partition the next change number, so that the brokers are sent its state.
 void kctl_changed(struct kctl *c, struct kctl_topic *t, struct kctl_partition *p);

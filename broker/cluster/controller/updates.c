@@ -112,6 +112,7 @@ void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_
                                       .epoch = all[i].epoch,
                                       .lost = all[i].lost,
                                       .reports = all[i].reports,
+                                      .reads_znodes = all[i].reads_znodes,
                                       .ignores_verdicts = all[i].ignores_verdicts};
             record_crash(c, b, known ? b->lost > known->epoch : b->lost == b->epoch);
         }
@@ -255,10 +256,26 @@ static void retire(struct kctl *c, struct kctl_topic *t)
     TAILQ_INSERT_TAIL(&c->deleted, t, deletion_link);
 }
 
+static bool changes_only_states(const struct kctl_topic *t, const struct kctl_event *ev)
+{
+    return ev->changed && t->created == ev->topic->created && t->version == ev->topic->version &&
+           t->deleting == ev->topic->deleting && t->unclean == ev->unclean &&
+           t->min_insync == ev->min_insync;
+}
+
 void kctl_on_topic(struct kctl *c, const struct kctl_event *ev)
 {
     const struct kcluster_topic *topic = ev->topic;
     struct kctl_topic *t = kctl_find_topic(c, topic->name);
+    if (t && changes_only_states(t, ev)) {
+        for (size_t k = 0; k < ev->changed->n; k++) {
+            int32_t i = ev->changed->v[k];
+            must(i < t->partitions_n);
+            apply_state(c, t, &t->partitions[i], &topic->partitions[i]);
+            kctl_mark_partition(c, t, i);
+        }
+        return;
+    }
     if (t && t->created != topic->created) {
         retire(c, t);
         t = NULL;
@@ -312,6 +329,7 @@ void kctl_free_topic(struct kctl *c, struct kctl_topic *t)
     for (int32_t i = 0; i < t->partitions_n; i++) {
         free_partition(&t->partitions[i]);
     }
+    kindexes_fini(&t->dirty_partitions);
     mem_free(t->partitions);
     mem_free(t);
 }

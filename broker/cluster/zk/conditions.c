@@ -105,12 +105,27 @@ static void parse_node(const char *text, struct reading *r)
     }
 }
 
+// All reports are read when a term begins, and when the registrations change.
+void kzk_mark_conditions(struct kzk *k, int64_t epoch)
+{
+    for (int32_t i = 0; k->controller && i < k->brokers_n; i++) {
+        if (k->brokers[i].epoch == epoch) {
+            kindexes_put(&k->reporters, k->brokers[i].id);
+        }
+    }
+}
+
 void kzk_feed_conditions(struct kzk *k)
 {
+    struct kindexes changed = kindexes_take(&k->reporters);
+    int32_t n = 0;
     struct arena a = {0};
     struct kctl_event *events = arena_alloc(&a, ((size_t)k->brokers_n + 1) * sizeof(*events));
     for (int32_t i = 0; i < k->brokers_n; i++) {
         const struct kcluster_broker *b = &k->brokers[i];
+        if (!k->conditions_dirty && !kcluster_ids_have(changed.v, (int32_t)changed.n, b->id)) {
+            continue;
+        }
         struct reading r = {0};
         struct slice data;
         bool waits = false;
@@ -121,15 +136,20 @@ void kzk_feed_conditions(struct kzk *k)
             parse_node(data.p ? (const char *)data.p : "", &r); // an arena's copy ends with NUL
         }
         const void *all = arena_copy(&a, slice_of(r.all, r.n * sizeof(*r.all))).p;
-        events[i] = (struct kctl_event){.type = KCTL_CONDITIONS,
-                                        .conditions = {.broker = b->id,
-                                                       .epoch = b->epoch,
-                                                       .waits = waits,
-                                                       .has_next = i + 1 < k->brokers_n,
-                                                       .replicas = all,
-                                                       .replicas_n = (int32_t)r.n}};
+        events[n++] = (struct kctl_event){.type = KCTL_CONDITIONS,
+                                          .conditions = {.broker = b->id,
+                                                         .epoch = b->epoch,
+                                                         .waits = waits,
+                                                         .has_next = true,
+                                                         .replicas = all,
+                                                         .replicas_n = (int32_t)r.n}};
         mem_free(r.all);
     }
-    kzk_control_all(k, events, k->brokers_n);
+    if (n) {
+        events[n - 1].conditions.has_next = false;
+    }
+    k->conditions_dirty = false;
+    kzk_control_all(k, events, n);
+    kindexes_fini(&changed);
     arena_fini(&a);
 }

@@ -24,6 +24,7 @@ void kzk_end_term(struct kzk *k)
 {
     k->elected = false;
     k->lost_writes_ms = 0;
+    kindexes_fini(&k->reporters);
     kzk_batches_drop(k);
     kzk_fail_requests(k);
     for (struct kzk_send *t; (t = LIST_FIRST(&k->sends));) {
@@ -190,7 +191,8 @@ void kzk_feed_brokers(struct kzk *k)
                                             b->reports,
                                             b->health,
                                             b->is_reeve && !b->process,
-                                            kzk_is_silent(k, b, answer, &a)};
+                                            kzk_is_silent(k, b, answer, &a),
+                                            b->is_reeve};
     }
     kzk_control(k, &(struct kctl_event){
                        .type = KCTL_BROKERS, .brokers = all, .brokers_n = n, .has_elr = has_elr});
@@ -235,10 +237,12 @@ void kzk_read_defaults(struct kzk *k)
     arena_fini(&a);
 }
 
-void kzk_feed_topic(struct kzk *k, const struct kcluster_topic *topic)
+void kzk_feed_topic(struct kzk *k, const struct kcluster_topic *topic,
+                    const struct kindexes *changed)
 {
     struct kctl_event ev = {.type = KCTL_TOPIC,
                             .topic = topic,
+                            .changed = changed,
                             .unclean = k->unclean_default,
                             .min_insync = k->min_insync_default};
     read_settings(topic, &ev);

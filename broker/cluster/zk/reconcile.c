@@ -312,7 +312,7 @@ static bool is_published(const struct kzk_topic *t)
     return t->published && !t->changed && t->published_n == t->parsed.topic.partitions_n;
 }
 
-static void update_topic(struct kzk *k, struct kzk_topic *t, struct kindexes marked)
+static void update_topic(struct kzk *k, struct kzk_topic *t, struct kindexes marked, bool is_whole)
 {
     struct kcluster_update *update = kcluster_update_new(KCLUSTER_TOPIC);
     struct kcluster_topic *topic = read_topic(k, t, &update->mem);
@@ -325,7 +325,7 @@ static void update_topic(struct kzk *k, struct kzk_topic *t, struct kindexes mar
         log_warn(&k->log, "topic %.*s is not deleted, because of delete.topic.enable=false",
                  SLICE_ARG(topic->name));
     }
-    kzk_feed_topic(k, topic);
+    kzk_feed_topic(k, topic, is_whole ? NULL : &marked);
     kzk_give_topic_id(k, topic);
     if (t->published && !k->has_kafka_brokers) { // their controller names new partitions at once
         topic->partitions_n = count_decided(k, topic, t->published_n);
@@ -349,10 +349,10 @@ static void reconcile_topic(struct kzk *k, struct kzk_topic *t)
         return; // the result of the last write marks the topic again
     }
     struct kindexes marked = kindexes_take(&t->marked);
-    bool is_whole = t->is_whole;
+    bool is_whole = t->is_whole || !is_published(t);
     t->is_whole = false;
-    if (is_whole || !is_published(t) || k->controller) {
-        update_topic(k, t, marked);
+    if (is_whole || k->controller) {
+        update_topic(k, t, marked, is_whole);
     } else {
         publish_partitions(k, t, marked);
     }
@@ -477,8 +477,7 @@ static void feed_controller(struct kzk *k)
         k->offline_dirty = false;
         kzk_feed_offline(k);
     }
-    if (k->conditions_dirty && k->controller) {
-        k->conditions_dirty = false;
+    if ((k->conditions_dirty || k->reporters.n) && k->controller) {
         kzk_feed_conditions(k);
     }
     if (k->notifications_dirty && k->controller) {

@@ -138,6 +138,9 @@ struct kzk {
     LIST_HEAD(, kzk_request) requests;        // that await their response
     uint64_t request_id;                      // the id of the last request to the controller
 
+    // conditions.c: the ids of the brokers whose reports have changed. conditions_dirty means all.
+    struct kindexes reporters;
+
     // isr.c
     struct kzk_isr_batch *isr_batch; // that waits for a transaction in flight, or NULL
     size_t isr_in_flight;
@@ -348,7 +351,8 @@ void kzk_on_conditions(struct kzk *k, const struct kcluster_change *change);
 const char *kzk_conditions_path(const struct kzk *k, struct arena *a, int64_t epoch, int32_t part);
 // Takes as many lines as fit into one znode from *rest, which is not empty, and returns its data.
 struct slice kzk_next_conditions(struct kzk *k, struct arena *a, struct slice *rest);
-void kzk_feed_conditions(struct kzk *k);
+void kzk_mark_conditions(struct kzk *k, int64_t epoch); // of the broker with this epoch
+void kzk_feed_conditions(struct kzk *k);                // that have changed
 
 // roll.c: which registrations belong to live brokers
 const char *kzk_answer_path(const struct kzk *k, struct arena *a, int64_t epoch);
@@ -392,7 +396,8 @@ void kzk_control(struct kzk *k, const struct kctl_event *ev);
 // As kzk_control(), for several events whose writes share transactions.
 void kzk_control_all(struct kzk *k, const struct kctl_event *all, int32_t n);
 void kzk_feed_brokers(struct kzk *k);
-void kzk_feed_topic(struct kzk *k, const struct kcluster_topic *topic);
+void kzk_feed_topic(struct kzk *k, const struct kcluster_topic *topic,
+                    const struct kindexes *changed);
 void kzk_read_defaults(struct kzk *k); // after the settings of brokers have changed
 void kzk_feed_admin_znodes(struct kzk *k);
 void kzk_balance(void *kzk); // a round of the leader balance; sets the timer for the next one

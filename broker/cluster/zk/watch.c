@@ -210,7 +210,7 @@ static void on_report(struct kzk *k, const char *name, const struct reeve_stat *
     } else if (slice_eq_str(kind, "-suspects")) {
         k->brokers_dirty = true;
     } else if (slice_has_prefix(kind, SLICE_LIT("-conditions-"))) {
-        k->conditions_dirty = true;
+        kzk_mark_conditions(k, strtoll(name, NULL, 10));
     } else {
         k->offline_dirty = true; // that step of the controller also looks for deleted logs
     }

@@ -232,6 +232,13 @@ void kzk_batch_add(struct kzk_batch **bp, const struct kctl_write *w)
 
 // ---- results
 
+// After a failure the controller needs the stored state. After a success a new topic may be ready to be published.
+static bool needs_topic(const struct kzk *k, const struct kctl_write *w, enum kctl_outcome outcome)
+{
+    const struct kzk_topic *t = (struct kzk_topic *)knames_get(&k->topics, w->topic);
+    return outcome != KCTL_DONE || w->partition < 0 || !t || !t->published;
+}
+
 // Gives the controller the outcome of all writes in the batch, and frees the batch.
 static void report(struct kzk_batch *b, enum kctl_outcome outcome)
 {
@@ -245,9 +252,7 @@ static void report(struct kzk_batch *b, enum kctl_outcome outcome)
     struct kzk *k = b->k;
     if (k->controller && b->term == k->terms) {
         for (size_t i = 0; i < n; i++) {
-            // After a failure the controller needs the stored state. After a success a new topic
-            // may be ready to be published.
-            if (all[i].owner) {
+            if (all[i].owner && needs_topic(k, &all[i], outcome)) {
                 kzk_mark_topic(k, all[i].topic);
             }
             if (all[i].is_unclean && outcome == KCTL_DONE) {
@@ -269,26 +274,45 @@ static void report_unknown(void *ctx)
     report(ctx, KCTL_UNKNOWN);
 }
 
-// Removes the entry of a failed operation, and submits the others again.
+// Whether the cache has a later state than the write expects.
+static bool is_outdated(const struct kzk *k, const struct entry *x)
+{
+    const struct kctl_write *w = &x->write;
+    bool is_of_state = !x->is_step && (w->type == KCTL_STATE || w->type == KCTL_CHECK);
+    const struct kzk_topic *t =
+        is_of_state ? (struct kzk_topic *)knames_get(&k->topics, w->topic) : NULL;
+    return t && w->partition < t->parsed.topic.partitions_n &&
+           t->parsed.partitions[w->partition].version > w->version;
+}
+
+// Removes the entry of a failed operation, and submits the others again. A response names only the
+// first conflict, so the entries that the cache shows to be outdated are removed, too. Otherwise
+// each of them would cost another transaction.
 static void resubmit_without(struct kzk_batch *b, size_t part, enum reeve_error e)
 {
-    size_t i = 0, from = PARTS_FIXED;
-    while (part >= from + b->entries[i].parts_n) {
-        from += b->entries[i++].parts_n;
-        must(i < b->entries_n);
+    struct kzk_batch *failed = kzk_batch_new(b->k), *outdated = kzk_batch_new(b->k);
+    size_t entries_n = b->entries_n, from = PARTS_FIXED;
+    b->entries_n = 0;
+    b->parts_n = PARTS_FIXED;
+    for (size_t i = 0; i < entries_n; i++) {
+        struct entry x = b->entries[i];
+        if (part >= from && part < from + x.parts_n) {
+            begin_entry(&failed, x);
+        } else if (is_outdated(b->k, &x)) {
+            begin_entry(&outdated, x);
+        } else {
+            memmove(&b->parts[b->parts_n], &b->parts[from], x.parts_n * sizeof(*b->parts));
+            b->parts_n += x.parts_n;
+            b->entries[b->entries_n++] = x;
+        }
+        from += x.parts_n;
     }
-    struct kzk_batch *alone = kzk_batch_new(b->k);
-    alone->term = b->term;
-    begin_entry(&alone, b->entries[i]);
-    size_t n = b->entries[i].parts_n;
-    b->parts_n -= n;
-    b->entries_n--;
-    memmove(&b->parts[from], &b->parts[from + n], (b->parts_n - from) * sizeof(*b->parts));
-    memmove(&b->entries[i], &b->entries[i + 1], (b->entries_n - i) * sizeof(*b->entries));
+    must(failed->entries_n == 1);
     // A write without a topic is a deletion, so a missing znode counts as success.
-    bool done = e == REEVE_NO_NODE && !alone->entries[0].write.owner;
+    bool done = e == REEVE_NO_NODE && !failed->entries[0].write.owner;
     kzk_batch_submit(b);
-    report(alone, done ? KCTL_DONE : KCTL_CONFLICT);
+    report(failed, done ? KCTL_DONE : KCTL_CONFLICT);
+    report(outdated, KCTL_CONFLICT);
 }
 
 static void run_batches(struct kzk *k);

@@ -378,6 +378,39 @@ static void test_a_deletion_waits_for_every_replica(void **state)
     assert_int_equal(rig.removed, 1);
 }
 
+// Both stored states lack a leader, but only the second one is named.
+static void test_only_the_changed_partitions_are_examined(void **state)
+{
+    (void)state;
+    rig.topic.partitions_n = 2;
+    feed_topic();
+    for (int i = 0; i < 2; i++) {
+        rig.partitions[i].leader = -1;
+        rig.partitions[i].isr_n = rig.isr[i].n;
+        rig.partitions[i].version++;
+    }
+    struct kindexes second = {.v = (int32_t[]){1}, .n = 1};
+    struct kctl_event ev = {.type = KCTL_TOPIC, .topic = &rig.topic, .changed = &second};
+    step(ev);
+    assert_int_equal(rig.partitions[0].leader, -1);
+    assert_int_equal(rig.partitions[1].leader, 1);
+    rig.topic.version++; // any assignment may have changed
+    step(ev);
+    assert_int_equal(rig.partitions[0].leader, 1);
+}
+
+static void test_a_broker_that_reads_the_znodes_is_sent_only_deletions(void **state)
+{
+    (void)state;
+    struct kctl_registration one = {.id = 1, .epoch = 11, .reads_znodes = true};
+    rig.sent[1] = KCTL_STOP_REPLICA;
+    step((struct kctl_event){.type = KCTL_BROKERS, .brokers = &one, .brokers_n = 1});
+    assert_int_equal(rig.sent[1], KCTL_STOP_REPLICA);
+    rig.topic.deleting = true;
+    feed_topic();
+    assert_int_equal(rig.sent[1], KCTL_DELETE_REPLICA);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -405,6 +438,8 @@ int main(void)
         RULE(test_a_leader_changes_the_isr),
         RULE(test_a_reassignment),
         RULE(test_a_deletion_waits_for_every_replica),
+        RULE(test_only_the_changed_partitions_are_examined),
+        RULE(test_a_broker_that_reads_the_znodes_is_sent_only_deletions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
