@@ -42,7 +42,7 @@ static void on_seen(struct ktask *t)
     }
     int64_t waited_ms = mono_diff_ms(kclient_loop(t->client)->env->now, op->changed_at);
     if (!is_spread && waited_ms < SPREAD_MS) {
-        ktask_after(t, waited_ms < PAUSE_MAX_MS ? FIRST_PAUSE_MS + waited_ms : PAUSE_MAX_MS,
+        ktask_after(t, waited_ms / 4 < PAUSE_MAX_MS ? FIRST_PAUSE_MS + waited_ms / 4 : PAUSE_MAX_MS,
                     ask_brokers);
     }
 }
