@@ -5,6 +5,7 @@
 #define _GNU_SOURCE // fcntl and flock
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -271,6 +272,32 @@ static void test_full_disk(void **state)
     e->ops->file_close(e, fd);
 }
 
+struct meeting {
+    pthread_barrier_t two;
+    int calls[100];
+};
+
+static void meet(void *meeting, size_t i)
+{
+    struct meeting *m = meeting;
+    m->calls[i]++;
+    if (i < 2) {
+        pthread_barrier_wait(&m->two);
+    }
+}
+
+static void test_fan_out_overlaps_its_calls(void **state)
+{
+    struct env *e = *state;
+    struct meeting m = {0};
+    pthread_barrier_init(&m.two, NULL, 2);
+    e->ops->fan_out(e, 99, meet, &m);
+    for (size_t i = 0; i < 100; i++) {
+        assert_int_equal(m.calls[i], i < 99);
+    }
+    pthread_barrier_destroy(&m.two);
+}
+
 int main(void)
 {
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -281,6 +308,7 @@ int main(void)
         CASE(test_a_record_lock_of_another),
         CASE(test_links),
         CASE(test_full_disk),
+        CASE(test_fan_out_overlaps_its_calls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
