@@ -172,6 +172,9 @@ void node_lease_tick(struct node *n)
         return;
     }
     renew_and_grant(n, read_clock(n));
+    if (n->role.leader) {
+        leader_set_strained(n->role.leader, n->lease.strain.is_on);
+    }
     if (is_deserted(n)) {
         role_resign(&n->role, "no quorum of learners");
         return;

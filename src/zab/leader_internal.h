@@ -58,6 +58,7 @@ struct leader {
     struct quorum quorum;   // that decides new proposals: see leader_members.c
     struct members *own[LEADER_OWN_MEMBERS];
     size_t own_at;
+    bool is_strained;
     int64_t reconfig;   // zxid of the outstanding reconfiguration; 0: none
     int64_t designated; // see leader_designated()
     int64_t *activated; // reconfigurations whose COMMIT has not been sent to every learner

@@ -2,6 +2,7 @@
 //
 // What a leader does as time passes: it pings its learners, drops silent ones, and steps down
 // without a quorum.
+#include "base/strain.h"
 #include "zab/leader_internal.h"
 
 static bool is_due(const struct leader *l, struct mono at)
@@ -9,12 +10,18 @@ static bool is_due(const struct leader *l, struct mono at)
     return at.ns <= l->now.ns;
 }
 
+void leader_set_strained(struct leader *l, bool is_strained)
+{
+    l->is_strained = is_strained;
+}
+
 static void look_after(struct leader *l, struct peer *p)
 {
+    int64_t limits = l->is_strained ? STRAIN_TIMEOUTS : 1;
     if (is_due(l, p->deadline)) {
         leader_drop(l, p, "said nothing for too long");
     } else if (p->unacked[0] &&
-               is_due(l, mono_add_ms(p->since[0], l->s.sync_limit * l->s.tick_ms))) {
+               mono_diff_ms(l->now, p->since[0]) / limits >= l->s.sync_limit * l->s.tick_ms) {
         leader_drop(l, p, "a proposal has no ACK for too long");
     }
 }

@@ -29,6 +29,11 @@ void lease_fini(struct lease *l)
     lease_init(l, &(struct lease_settings){0});
 }
 
+static int64_t delay_ms(const struct lease *l)
+{
+    return DELAY_TICKS * l->s.timeout_ms / LEASE_TICKS;
+}
+
 // ---- towards the peers --------------------------------------------------------------------------
 
 static struct lease_peer *find(const struct lease *l, int64_t sid)
@@ -94,6 +99,7 @@ bool lease_on_reply(struct lease *l, int64_t sid, const struct lease_reply *r, s
     }
     p->confirmed.ns = r->echo_ns;
     p->replied = now;
+    l->has_late_reply |= r->echo_ns < mono_add_ms(now, -delay_ms(l)).ns;
     p->offset_ns = (uint64_t)r->stamp_ns - (uint64_t)now.ns;
     p->has_others = r->has_others;
     return p->granted.ns <= now.ns;
@@ -182,13 +188,16 @@ struct lease_reply lease_on_grant(struct lease *l, const struct lease_grant *g, 
 bool lease_tick(struct lease *l, struct mono heard, struct mono now)
 {
     lease_make_due(l);
+    if (l->s.leads) {
+        strain_tick(&l->strain, l->has_late_reply);
+        l->has_late_reply = false;
+    }
     if (l->s.leads || !l->suspects) {
         return false;
     }
     bool is_heard = heard.ns >= l->counted_at.ns;
     strain_tick(&l->strain, is_heard && l->counted_at.ns != never.ns &&
-                                l->silent_ms + mono_diff_ms(heard, l->counted_at) >
-                                    DELAY_TICKS * l->s.timeout_ms / LEASE_TICKS);
+                                l->silent_ms + mono_diff_ms(heard, l->counted_at) > delay_ms(l));
     if (is_heard) {
         l->counted_at = heard;
         l->silent_ms = 0;

@@ -43,14 +43,16 @@ struct lease {
     struct lease_peer *peers;
     size_t peers_n, peers_cap;
 
+    struct strain strain; // from late replies, or from silences of the leader that have ended
+
     // Of a leader.
+    bool has_late_reply;   // since the last tick
     struct mono confirmed; // by a quorum
     struct mono others_at; // when a server that does not take part was last connected
 
     // Of a learner.
     struct mono counted_at;
     int64_t silent_ms;
-    struct strain strain; // from silences that have ended
 };
 
 void lease_init(struct lease *l, const struct lease_settings *s);

@@ -84,6 +84,32 @@ static void the_end_of_a_large_session_is_no_silence(void **state)
     nrig_free(&r);
 }
 
+// The follower answers each ping, and its leases after this delay, but logs nothing.
+static int64_t ms_until_dropped(int64_t delay_ms)
+{
+    struct nrig *r = nrig_new(1, 3, 0, "suspicionTimeout=500\ntickTime=200\nsyncLimit=5\n");
+    follower = nrig_lead(r, 2);
+    lease_on_join(&r->n->lease, 2, SUSPICION_MS);
+    lease_open(&r->n->lease, 2);
+    (void)nrig_client(r, 4000);
+    int64_t ms = 0;
+    for (; !fake_env_logged(r->f, "no ACK") && ms < 5000; ms += 50) {
+        struct lease_reply reply = {.echo_ns = mono_add_ms(r->f->env.now, -delay_ms).ns};
+        (void)lease_on_reply(&r->n->lease, 2, &reply, r->f->env.now);
+        nrig_send(r, follower, QPACKET_PING, 0, SLICE_LIT(""));
+        nrig_pass(r, 50);
+    }
+    nrig_free(&r);
+    return ms;
+}
+
+static void an_overloaded_follower_has_more_time_for_an_ack(void **state)
+{
+    (void)state;
+    assert_in_range(ms_until_dropped(0), 1000, 1100);
+    assert_in_range(ms_until_dropped(SUSPICION_MS / 2), 3000, 3100);
+}
+
 // Lets a write of the log take two seconds.
 static bool blames_the_disk(bool server_runs)
 {
@@ -115,6 +141,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_end_of_a_large_session_is_no_silence),
+        cmocka_unit_test(an_overloaded_follower_has_more_time_for_an_ack),
         cmocka_unit_test(the_disk_is_blamed_only_for_its_own_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
