@@ -300,6 +300,14 @@ enum reeve_error client_submit_passing(struct reeve *zk, const struct reeve_requ
     return submit(zk, q, true, done, ctx);
 }
 
+void client_pulse(struct reeve *zk)
+{
+    if (client_on_loop(zk) && engine_pulse(zk->engine, zk->driver.clock(zk->driver.ctx)) &&
+        zk->driver.flush) {
+        zk->driver.flush(zk->driver.ctx);
+    }
+}
+
 void client_hold(struct reeve *zk, bool is_held)
 {
     engine_hold(zk->engine, is_held);

@@ -32,6 +32,8 @@ struct client_driver {
     // The monotonic clock. Called on any thread.
     struct mono (*clock)(void *ctx);
     void *ctx;
+    // Sends engine_unsent() of each link, inside a callback. It may be NULL.
+    void (*flush)(void *ctx);
 };
 
 // Creates the client for reeve_new(). o->seed must be set. The driver is copied.

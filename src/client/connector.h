@@ -19,6 +19,11 @@ void client_use_connector(struct reeve *zk, client_connector_fn *connector, void
 // among them fail if the connection ends.
 void client_hold(struct reeve *zk, bool is_held);
 
+// For a callback that may work for long. If the session is in danger, it sends a ping and takes it
+// as answered, up to HEARTBEAT_PINGS_MAX times in a row. LOST may then come after the session has
+// expired, so this is only for a program whose writes are all fenced.
+void client_pulse(struct reeve *zk);
+
 // As reeve_submit(), but the request passes those that are held. It never waits for a later
 // connection.
 enum reeve_error client_submit_passing(struct reeve *zk, const struct reeve_request *q,

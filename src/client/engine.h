@@ -68,6 +68,10 @@ void engine_set_now(struct engine *e, struct mono now);
 struct mono engine_deadline(const struct engine *e);
 // When the session is lost unless an answer arrives. INT64_MAX ns: there is no session.
 struct mono engine_lost_at(const struct engine *e);
+// For client_pulse(), also while an event is handled. True: a ping is to be sent.
+bool engine_pulse(struct engine *e, struct mono now);
+// As engine_output(), but it adds no requests, so it leaves the present event valid.
+struct slice engine_unsent(const struct engine *e, uint32_t link);
 // True: *h is the next event. Call it until it returns false.
 bool engine_next(struct engine *e, struct engine_happening *h);
 

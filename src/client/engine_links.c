@@ -434,6 +434,23 @@ static bool advance_probe(struct engine *e)
 
 // ---- one step -----------------------------------------------------------------------------------
 
+static bool put_ping(struct engine *e, struct mono now)
+{
+    static const uint8_t ping[12] = {0, 0, 0, 8, 0xff, 0xff, 0xff, 0xfe, 0, 0, 0, 11};
+    return !e->sasl.busy && port_out_fits(&e->out, sizeof(ping)) && heartbeat_ping(&e->beat, now) &&
+           port_out_put(&e->out, slice_of(ping, sizeof(ping)));
+}
+
+bool engine_pulse(struct engine *e, struct mono now)
+{
+    if (e->state != REEVE_STATE_CONNECTED || e->closing || now.ns >= engine_lost_at(e).ns ||
+        mono_diff_ms(now, e->beat.proven) <= e->beat.timeout_ms / 3 || !put_ping(e, now)) {
+        return false;
+    }
+    heartbeat_prove(&e->beat, now, 0);
+    return true;
+}
+
 static bool advance_main(struct engine *e)
 {
     struct link *l = &e->links[e->main];
@@ -459,12 +476,8 @@ static bool advance_main(struct engine *e)
         return true;
     }
     if (e->now.ns >= heartbeat_ping_at(&e->beat).ns && !e->close_sent) {
-        static const uint8_t ping[12] = {0, 0, 0, 8, 0xff, 0xff, 0xff, 0xfe, 0, 0, 0, 11};
         // If there is no room for a ping, other bytes are waiting, which have the same effect.
-        if (!e->sasl.busy && port_out_fits(&e->out, sizeof(ping)) &&
-            heartbeat_ping(&e->beat, e->now)) {
-            must(port_out_put(&e->out, slice_of(ping, sizeof(ping))));
-        }
+        (void)put_ping(e, e->now);
         heartbeat_ask(&e->beat, e->now);
     }
     return advance_probe(e);

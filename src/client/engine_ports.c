@@ -72,6 +72,11 @@ struct slice engine_output(struct engine *e, uint32_t link)
     return SLICE_NULL;
 }
 
+struct slice engine_unsent(const struct engine *e, uint32_t link)
+{
+    return (int)link == e->main ? port_out_bytes(&e->out) : SLICE_NULL;
+}
+
 void engine_sent(struct engine *e, uint32_t link, size_t n)
 {
     if ((int)link == e->main) {

@@ -152,6 +152,7 @@ bool loop_cipher_has_output(const struct loop_link *k); // what the socket has n
 // The functions of the client_driver. ctx is the loop.
 void loop_wake(struct reeve *zk, void *ctx);
 void loop_dial(struct reeve *zk, void *ctx, uint32_t link, const char *host, uint16_t port);
+void loop_flush(void *ctx);
 void loop_cut(struct reeve *zk, void *ctx, uint32_t link);
 void loop_wait(struct reeve *zk, void *ctx, struct reeve_gate *g);
 void loop_opened(void *ctx, struct reeve_gate *g);

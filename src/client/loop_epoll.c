@@ -153,12 +153,12 @@ static void receive(struct loop *l, uint32_t link)
     }
 }
 
-static void send_link(struct loop *l, uint32_t link)
+static void send_link(struct loop *l, uint32_t link, bool fills)
 {
     struct engine *e = client_engine(l->zk);
     struct loop_link *k = &l->links[link];
     while (k->state == LINK_UP && !k->full) {
-        struct slice out = engine_output(e, link);
+        struct slice out = fills ? engine_output(e, link) : engine_unsent(e, link);
         if (out.n == 0 && !loop_cipher_has_output(k)) {
             return;
         }
@@ -171,6 +171,13 @@ static void send_link(struct loop *l, uint32_t link)
         } else if (errno != EINTR) {
             fail_errno(k, errno);
         }
+    }
+}
+
+void loop_flush(void *ctx)
+{
+    for (uint32_t i = 0; i < ENGINE_LINKS_MAX; i++) {
+        send_link(ctx, i, false);
     }
 }
 
@@ -260,7 +267,7 @@ void loop_run(struct loop *l)
         (void)report_failures(l);
         client_run(l->zk, l->now);
         for (uint32_t i = 0; i < ENGINE_LINKS_MAX; i++) {
-            send_link(l, i);
+            send_link(l, i, true);
         }
     } while (report_failures(l));
 }

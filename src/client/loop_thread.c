@@ -93,7 +93,7 @@ enum reeve_error reeve_new(struct reeve **zk, const struct reeve_options *option
     enum reeve_error e = loop_new(&l, &o);
     if (!e) {
         struct client_driver d = {loop_wake,   loop_dial,  loop_cut, loop_wait,
-                                  loop_opened, loop_clock, l};
+                                  loop_opened, loop_clock, l,        loop_flush};
         e = client_new(&l->zk, &o, &d);
     }
     if (e) {

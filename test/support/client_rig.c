@@ -215,7 +215,7 @@ enum reeve_error crig_client_try(struct crig *w, const struct reeve_options *o, 
     if (!own.allocator.alloc) {
         own.allocator = (struct reeve_allocator){allocate, w};
     }
-    struct client_driver d = {wake, dial, cut, wait_at, NULL, clock_now, s};
+    struct client_driver d = {wake, dial, cut, wait_at, NULL, clock_now, s, NULL};
     enum reeve_error e = client_new(zk, &own, &d);
     if (e) {
         mem_free(s);

@@ -6,6 +6,7 @@
 enum {
     // A broker that has just registered still loads the metadata, and handshakes take time.
     FIRST_GRACE_TICKS = 2 * KDETECTOR_TICKS,
+    DEAF_TICKS = STRAIN_TIMEOUTS * KDETECTOR_TICKS, // of a busy broker. Those of others weigh more
     BUSY_GRACE_TICKS = (STRAIN_TIMEOUTS - 1) * KDETECTOR_TICKS,
     // A broker that has registered again stops asking before all others see its registration.
     STAYS_TICKS = KDETECTOR_TICKS / 2
@@ -26,8 +27,8 @@ void kdetector_tick(struct kdetector *d, bool is_self_cut_off)
     d->stays_ticks -= d->stays_ticks > 0 && !d->status.stays;
     if (!d->status.is_cut_off || is_self_cut_off) {
         d->deaf_ticks = 0;
-    } else if (d->deaf_ticks < KDETECTOR_TICKS) {
-        d->deaf_ticks++;
+    } else if (d->deaf_ticks < DEAF_TICKS) {
+        d->deaf_ticks += d->status.is_busy ? 1 : STRAIN_TIMEOUTS;
     }
 }
 
@@ -91,7 +92,7 @@ struct kcluster_sighting kdetector_sighting(const struct kdetector *d)
                                       .process = d->process,
                                       .evidence = evidence,
                                       .stays = d->stays_ticks > 0 && !evidence,
-                                      .is_deaf = d->deaf_ticks >= KDETECTOR_TICKS};
+                                      .is_deaf = d->deaf_ticks >= DEAF_TICKS};
 }
 
 bool kevidence_is_unreachable(enum kevidence e)

@@ -115,9 +115,11 @@ static bool is_complete(const struct kzk *k, struct kzk_send *t)
 
 static void step(struct kzk *k, const struct kctl_event *ev, struct kzk_batch **b)
 {
+    kzk_keep_session(k);
     kctl_step(k->controller, ev, &k->out);
     for (size_t i = 0; i < k->out.n; i++) {
         const struct kctl_action *a = &k->out.actions[i];
+        kzk_keep_session(k);
         switch (a->type) {
         case KCTL_WRITE:
             kzk_batch_add(b, &a->write);

@@ -2,15 +2,22 @@
 //
 // Tells a source that is busy from one that is stuck, while a probe waits. It is busy if the service
 // answers earlier requests, or if its thread is behind with its tasks and uses CPU time. A thread
-// that computes for ever sends no pings, so its session ends.
+// that computes for ever reads no responses, so its session ends.
 #include <pthread.h>
 #include <stdatomic.h>
 
 #include "broker/cluster/zk/source_internal.h"
+#include "client/connector.h"
 
 void kzk_progress_begin(struct kzk *k)
 {
     k->progress.has_clock = pthread_getcpuclockid(pthread_self(), &k->progress.clock) == 0;
+}
+
+// Without its session a controller would be replaced by one that has the same work to do.
+void kzk_keep_session(const struct kzk *k)
+{
+    client_pulse(k->zk);
 }
 
 static void on_asked(void *kzk)

@@ -379,7 +379,8 @@ const int32_t *kzk_next_balance(struct kzk *k, struct arena *a, int32_t *n);
 
 // progress.c: whether a source that is late still works
 void kzk_progress_begin(struct kzk *k);
-bool kzk_is_busy(void *kzk); // on the broker's loop, for struct kcluster_port
+void kzk_keep_session(const struct kzk *k); // between the steps of long work
+bool kzk_is_busy(void *kzk);                // on the broker's loop, for struct kcluster_port
 
 // broker_requests.c: AlterPartition and ControlledShutdown from brokers of Apache Kafka
 void kzk_on_broker_request(struct kzk *k, struct kcluster_change *change); // takes ownership

@@ -27,6 +27,7 @@ bool kzk_node(const struct kzk *k, enum kzk_cache cache, const char *path, struc
               struct slice *data, struct reeve_stat *stat)
 {
     struct reeve_result r;
+    kzk_keep_session(k);
     bool exists = reeve_cache_get(k->caches[cache], path, &r) == REEVE_OK;
     if (data) {
         *data = exists ? arena_copy(a, slice_of(r.data, r.data_len)) : SLICE_NULL;
@@ -285,6 +286,7 @@ static void on_cache(void *ctx, const struct reeve_cache_event *ev)
     case REEVE_CACHE_CHANGED:
     case REEVE_CACHE_DELETED:
         k->progress.has_read = true;
+        kzk_keep_session(k);
         kzk_note_history(k, ev);
         on_node(k, ev);
         break;

@@ -103,6 +103,15 @@ static void test_an_unwell_broker_does_not_stay(void **state)
     assert_int_equal(after_responses(&d, 1, well, false).evidence, KEVIDENCE_NONE);
 }
 
+static void test_a_busy_broker_has_more_time_to_reconnect(void **state)
+{
+    (void)state;
+    struct kdetector d = responsive();
+    struct kdetector_status busy = {.is_cut_off = true, .is_busy = true};
+    assert_false(after_responses(&d, 3 * T - 1, busy, false).is_deaf);
+    assert_true(after_responses(&d, 1, busy, false).is_deaf);
+}
+
 static void test_a_broker_is_deaf_only_if_its_witness_is_not(void **state)
 {
     (void)state;
@@ -379,6 +388,7 @@ int main(void)
         cmocka_unit_test(test_a_refusal_counts_until_a_response),
         cmocka_unit_test(test_a_login_delays_evidence_and_clears_none),
         cmocka_unit_test(test_an_unwell_broker_does_not_stay),
+        cmocka_unit_test(test_a_busy_broker_has_more_time_to_reconnect),
         cmocka_unit_test(test_a_broker_is_deaf_only_if_its_witness_is_not),
         cmocka_unit_test(test_a_request_to_stay_ends),
         cmocka_unit_test(test_most_of_the_others_make_a_suspect),
