@@ -84,6 +84,16 @@ int env_uv_sleep_ms(struct env_uv *e)
     return e->loop_due || !TAILQ_EMPTY(&e->gone) ? 0 : uv_backend_timeout(&e->loop);
 }
 
+static void run_libuv(struct env_uv *e)
+{
+    e->timers_due = false;
+    if (e->loop_due || uv_backend_timeout(&e->loop) == 0) {
+        e->loop_due = false;
+        uv_run(&e->loop, UV_RUN_NOWAIT);
+    }
+    sock_report_gone(e);
+}
+
 void env_uv_deliver(struct env_uv *e, bool has_slept)
 {
     uv_update_time(&e->loop);
@@ -93,11 +103,9 @@ void env_uv_deliver(struct env_uv *e, bool has_slept)
     e->events_n = 0;
     poller_deliver(&e->poller, e);
     readers_run(e);
-    if (e->loop_due || uv_backend_timeout(&e->loop) == 0) {
-        e->loop_due = false;
-        uv_run(&e->loop, UV_RUN_NOWAIT);
+    if (!e->pool || !e->timers_due) { // otherwise the input that jobs have read comes first
+        run_libuv(e);
     }
-    sock_report_gone(e);
 }
 
 static void poll_events(struct env_uv *e, int timeout_ms)
@@ -117,6 +125,7 @@ static bool gathers(struct env_uv *e)
 
 bool env_uv_end_round(struct env_uv *e, struct env_jobs *done)
 {
+    uv_update_time(&e->loop); // the poller may have slept since the last round
     e->clock_stale |= !e->turn_due || e->turn_end_ns;
     for (struct env_job *job; (job = STAILQ_FIRST(done));) {
         STAILQ_REMOVE_HEAD(done, link);
@@ -125,6 +134,9 @@ bool env_uv_end_round(struct env_uv *e, struct env_jobs *done)
         } else {
             env_uv_emit(e, &(struct env_event){.type = ENV_JOB_DONE, .job = job});
         }
+    }
+    if (e->timers_due) {
+        run_libuv(e);
     }
     if (!gathers(e) && e->turn_due) {
         e->turn_due = false;

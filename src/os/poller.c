@@ -28,9 +28,10 @@ bool poller_watch(struct poller *poller, struct polled *p, uint32_t events)
 
 void poller_wait(struct poller *poller, int timeout_ms)
 {
-    int n = epoll_wait(poller->fd, poller->ready, POLLER_BATCH, timeout_ms);
+    int room = POLLER_BATCH - poller->ready_n;
+    int n = room ? epoll_wait(poller->fd, poller->ready + poller->ready_n, room, timeout_ms) : 0;
     must(n >= 0 || errno == EINTR);
-    poller->ready_n = n < 0 ? 0 : n;
+    poller->ready_n += n < 0 ? 0 : n;
 }
 
 void poller_deliver(struct poller *poller, struct env_uv *e)
@@ -43,6 +44,7 @@ void poller_deliver(struct poller *poller, struct env_uv *e)
             p->on_ready(e, p, ev.events & EPOLLHUP ? ev.events | p->events : ev.events);
         }
     }
+    poller->ready_n = 0;
 }
 
 void poller_fini(struct poller *poller)

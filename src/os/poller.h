@@ -32,7 +32,7 @@ struct poller {
 // Sets what is watched for. After 0, which must come before the descriptor is closed, *p may be
 // freed. False: the kernel has no room for another descriptor.
 bool poller_watch(struct poller *poller, struct polled *p, uint32_t events);
-// It may run beside poller_watch(), on another thread. -1: no timeout.
+// Adds to `ready`. It may run beside poller_watch(), on another thread. -1: no timeout.
 void poller_wait(struct poller *poller, int timeout_ms);
 void poller_deliver(struct poller *poller, struct env_uv *e);
 void poller_fini(struct poller *poller);

@@ -18,7 +18,8 @@
 // Short jobs and those of sockets are *inline*: they share the threads that take turns at the loop.
 //
 // Invariants: a thread has the loop, runs an inline job that has not overrun, is about to wake up,
-// or polls while there is nothing else to do. Jobs never get the last thread, so the loop goes on however many of them hang.
+// or polls while there is nothing else to do. Jobs never get the last thread, so the loop goes on
+// however many of them hang.
 #define _GNU_SOURCE // PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP
 #include <poll.h>
 #include <sched.h>
@@ -426,12 +427,16 @@ static void run_round(struct pool *p)
     struct env_jobs done = STAILQ_HEAD_INITIALIZER(done);
     STAILQ_CONCAT(&done, &p->done);
     bool has_events = p->poll == POLL_HAS_EVENTS;
+    bool polls_again = has_events && p->now_ns - p->polled_ns >= MS; // it has ended in a long round
     int64_t began_ns = p->now_ns;
     p->loop_taken = true;
     unlock(p);
     int64_t one_in = 1 + SAMPLE_NS / (p->round_ns + US);
     bool is_sampled = hash_bytes(0, slice_of(&began_ns, sizeof(began_ns))) % (uint64_t)one_in == 0;
     int64_t cpu_ns = is_sampled ? read_ns(CLOCK_THREAD_CPUTIME_ID) : 0;
+    if (polls_again) {
+        poller_wait(&e->poller, 0);
+    }
     if (has_events) {
         env_uv_deliver(e, p->has_slept);
     }
@@ -452,19 +457,26 @@ static void run_round(struct pool *p)
     }
 }
 
+// A timeout must not overtake input that has arrived in time, and only waits for its job. Only
+// rounds fill that queue, so this ends.
+static bool sockets_precede_timers(const struct pool *p)
+{
+    return p->timer_ns <= p->now_ns && has_room(&p->queues[ENV_WORK_SOCKET]);
+}
+
 // Works until there is nothing to do.
 static void serve(struct worker *w)
 {
     struct pool *p = w->pool;
     while (!p->over) {
         bool has_job = w->job || may_begin_inline(p);
-        bool is_due =
-            !p->loop_taken && needs_round(p) && (!has_job || p->now_ns - p->left_ns >= ROUND_NS);
+        bool is_late = p->now_ns - p->left_ns >= ROUND_NS && !sockets_precede_timers(p);
+        bool is_due = !p->loop_taken && (has_job ? is_late : needs_round(p));
         if (w->job) {
             run_job(w);
         } else if (is_due && p->poll == POLL_FREE && p->now_ns - p->polled_ns >= POLL_NS) {
             poll_events(p, false);
-        } else if (is_due) {
+        } else if (is_due && needs_round(p)) {
             run_round(p);
         } else if (has_job) {
             give_job(w, next_inline(p));

@@ -12,8 +12,8 @@
 // the end of the round. Then ENV_CLOSED is delivered and the id is free. No event is delivered from
 // inside a call.
 //
-// With several threads, an OPEN connection lends its stream to a transfer (transfer.h) for each send
-// and read. Meanwhile its events wait, its sends are queued at the transfer, and a close takes
+// With several threads, an OPEN connection lends its stream to a transfer (transfer.h) for each
+// send and read. Meanwhile its events wait, its sends are queued at the transfer, and a close takes
 // effect when these are done. So the loop never waits for a file that a job is sending.
 //
 // Such a connection is edge-triggered while it only waits for input. Otherwise each poll would
@@ -308,6 +308,18 @@ static bool receive(struct env_uv *e, struct conn *c)
     return r.any;
 }
 
+// After a stall, a timeout must not overtake the short message that has arrived in time.
+static bool precedes_timers(const struct env_uv *e, const struct conn *c)
+{
+    return e->timers_due && !c->room.cap && c->last_read < BEFORE_OFFER;
+}
+
+// The turn for the peer's last request must come before the read that finds its end.
+static void hasten_turn(struct env_uv *e, const struct conn *c)
+{
+    e->turn_end_ns = c->has_hung_up ? e->env.now.ns : e->turn_end_ns;
+}
+
 static void report_drained(struct env_uv *e, struct conn *c)
 {
     c->owes_drained = false;
@@ -372,6 +384,9 @@ static void on_transfer(struct env_uv *e, struct transfer_job *j, struct transfe
     if (is_open(c) && (r.any || r.ended || r.failed)) {
         on_received(e, c, &r, data);
         e->reads_on |= r.more && delivers(c) && !c->stream.tls && !c->owes_drained;
+        hasten_turn(e, c);
+    } else if (precedes_timers(e, c) && c->is_readable && delivers(c) && !c->transfer) {
+        receive(e, c);
     } else if (c->state == CONN_OPEN) {
         update(e, c);
     }
@@ -406,9 +421,7 @@ static void on_readable(struct env_uv *e, struct conn *c)
     if (c->state == CONN_OPEN && readers_take(e, c->id)) {
         return;
     }
-    // After a stall, a timeout must not overtake the short message that has arrived in time.
-    bool precedes_timers = e->timers_due && !c->room.cap && c->last_read < BEFORE_OFFER;
-    if (!precedes_timers) {
+    if (!precedes_timers(e, c)) {
         lend(e, c);
     }
     bool goes_on = true;
@@ -455,6 +468,7 @@ static void on_ready(struct env_uv *e, struct polled *p, uint32_t events)
     struct conn *c = (struct conn *)p;
     c->is_readable |= (events & EPOLLIN) != 0;
     c->has_hung_up |= (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
+    hasten_turn(e, c);
     if (c->transfer && c->transfer->runs) {
         // Otherwise this event would keep the poller from sleeping.
         if (e->has_slept && !(p->events & EPOLLET)) {
@@ -481,8 +495,8 @@ size_t sock_send(struct env *env, uint32_t id, struct buf *b)
     return sock_send_file(env, id, b, -1, 0, 0);
 }
 
-// The result of a send. Most sends are small and fit into the socket, and an ENV_DRAINED for each of
-// them would cost another turn.
+// The result of a send. Most sends are small and fit into the socket, and an ENV_DRAINED for each
+// of them would cost another turn.
 static size_t report_unsent(struct conn *c)
 {
     size_t n = c->transfer ? c->transfer->unsent : stream_unsent(&c->stream);

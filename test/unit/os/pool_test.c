@@ -22,7 +22,7 @@ enum { JOBS = 200, ALARM_S = 120, TICKS = 20 };
 static struct world {
     struct env *env;
     struct env_job jobs[JOBS];
-    size_t spawned, done, overran;
+    size_t spawned, done, overran, hung_at_tick;
     void (*on_tick)(void), (*on_done)(void);
     int ticks;
     pthread_t turned_on; // the thread of the last turn
@@ -146,6 +146,25 @@ static void the_loop_goes_on_while_a_short_job_hangs(void **state)
     w.on_tick = open_gate_later;
     run();
     assert_int_equal(w.overran, 1);
+}
+
+static void note_hanging(void)
+{
+    if (w.running) {
+        w.hung_at_tick = w.running;
+        w.on_tick = NULL;
+        open_gate();
+    }
+}
+
+static void a_thread_polls_before_it_takes_the_next_job_that_hangs(void **state)
+{
+    (void)state;
+    begin(1);
+    spawn(ENV_WORK_SHORT, 30, 0, hang);
+    w.on_tick = note_hanging;
+    run();
+    assert_in_range(w.hung_at_tick, 1, 25);
 }
 
 // No further job has begun for some ticks, so they have all the threads that they can get.
@@ -323,6 +342,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_short_job_runs_on_the_thread_of_its_turn),
         cmocka_unit_test(the_loop_goes_on_while_a_short_job_hangs),
+        cmocka_unit_test(a_thread_polls_before_it_takes_the_next_job_that_hangs),
         cmocka_unit_test(the_loop_goes_on_when_all_jobs_hang),
         cmocka_unit_test(only_two_large_jobs_run_at_a_time),
         cmocka_unit_test(a_short_job_behind_one_that_hangs_needs_no_event),
