@@ -142,6 +142,13 @@ static bool has_memory(const struct kfetch *f)
            !kbudget_responses_are_short(&f->rm->loop->budget);
 }
 
+// The bytes that count for min_bytes. The cache gives whole batches, which may never add up to it.
+static size_t available_of(const struct kwork *w)
+{
+    size_t cached = w->read.tail.n < w->read.max ? w->read.tail.n : w->read.max;
+    return w->read.n && cached > w->read.n ? cached : w->read.n;
+}
+
 static void on_read(struct kstore_task *t)
 {
     struct kfetch *f = t->owner;
@@ -152,7 +159,8 @@ static void on_read(struct kstore_task *t)
     for (int32_t i = 0; i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
         w->read.n = may_send ? w->read.n : 0;
-        bytes += (int64_t)w->read.n;
+        bytes += (int64_t)available_of(w);
+        w->read.tail.n = w->read.tail.entry ? w->read.n : 0;
         f->must_respond |= w->error != KERR_NONE;
     }
     if (f->must_respond || bytes >= f->min_bytes) {

@@ -158,8 +158,9 @@ static void read_partition(struct kstore_task *t, struct kwork *w)
 {
     size_t max = smaller(w->read.max, t->room);
     if (w->read.tail.entry) {
-        ktail_shorten(&w->read.tail, max, !t->has_records);
-        w->read.n = w->read.tail.n;
+        struct ktail_span fitting = w->read.tail;
+        ktail_shorten(&fitting, max, !t->has_records);
+        w->read.n = fitting.n;
     } else {
         read_file(t, w, max);
     }
@@ -210,11 +211,15 @@ static bool find_cached(struct kstore *s, struct kstore_task *t, struct kwork *w
     return w->read.tail.entry;
 }
 
+// env copies what a socket does not take of the cache, but a range of a file needs no memory. So
+// consumers go to the files well before slow ones can make memory short.
 bool kstore_read(struct kstore *s, struct kstore_task *t)
 {
     int32_t cached = 0;
+    const struct kbudget *budget = &s->loop->budget;
+    bool saves_memory = t->all_excess && budget->responses > kbudget_responses_max(budget) / 4;
     t->op = KSTORE_READ;
-    for (int32_t i = 0; t->in_place && i < t->work_n; i++) {
+    for (int32_t i = 0; t->in_place && !saves_memory && i < t->work_n; i++) {
         cached += find_cached(s, t, &t->work[i]);
     }
     if (cached == t->work_n) {

@@ -136,6 +136,56 @@ static void only_a_log_with_readers_takes_memory_and_they_need_no_file(void **st
     krig_free(&r);
 }
 
+// Offsets 1 to 10 are in the cache.
+static uint32_t fill_cache(struct krig *r)
+{
+    krig_topic(r, "a", 1);
+    uint32_t conn = krig_connect(r);
+    krig_produce(r, conn, "a", "first");
+    fetch(r, conn, &(int64_t){0}, 1, ALL);
+    for (int64_t offset = 1; offset <= 10; offset++) {
+        krig_produce(r, conn, "a", value_of(20000, offset));
+    }
+    return conn;
+}
+
+static void a_consumer_is_served_from_the_file_while_memory_is_short(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    uint32_t conn = fill_cache(r);
+    r->b->loop.budget.responses = KLIMIT_RESPONSES_BYTES;
+    size_t n = fetch(r, conn, &(int64_t){1}, 1, ALL)->responses[0].partitions[0].records.n;
+    assert_int_equal(n, stored(r, 0, 1, ALL, true).n);
+    r->b->loop.budget.responses = KLIMIT_RESPONSES_BYTES / 3;
+    fetch(r, conn, &(int64_t){1}, 1, ALL);
+    assert_int_equal(r->b->store.tails.hits, 0);
+    r->b->loop.budget.responses = 0;
+    krig_free(&r);
+}
+
+static void a_full_response_does_not_wait_for_min_bytes(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    uint32_t conn = fill_cache(r);
+    struct fetch_request_partition p = {
+        .current_leader_epoch = -1, .fetch_offset = 1, .partition_max_bytes = 50000};
+    struct fetch_request_topic t = {.topic = SLICE_LIT("a"), .partitions = &p, .partitions_n = 1};
+    struct fetch_request q = {.replica_id = -1,
+                              .max_wait_ms = 500,
+                              .min_bytes = 50000,
+                              .max_bytes = ALL,
+                              .session_epoch = -1,
+                              .topics = &t,
+                              .topics_n = 1};
+    krig_ask(r, conn, KAPI_fetch, 11, 5, &q);
+    const struct fetch_response *a = krig_answer(r, conn, KAPI_fetch, 11, 5);
+    assert_non_null(a);
+    assert_int_equal(a->responses[0].partitions[0].records.n, stored(r, 0, 1, 50000, true).n);
+    krig_free(&r);
+}
+
 // ---- the cache alone
 
 static bool append(struct ktails *all, struct ktail *t, int64_t offset)
@@ -206,6 +256,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(fetches_get_what_the_files_have),
         cmocka_unit_test(only_a_log_with_readers_takes_memory_and_they_need_no_file),
+        cmocka_unit_test(a_consumer_is_served_from_the_file_while_memory_is_short),
+        cmocka_unit_test(a_full_response_does_not_wait_for_min_bytes),
         cmocka_unit_test(a_marker_or_a_truncation_ends_what_is_cached),
         cmocka_unit_test(pinned_batches_stay_and_the_limit_holds),
     };
