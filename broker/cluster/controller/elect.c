@@ -407,6 +407,7 @@ void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i, s
 {
     struct kctl_partition *p = &t->partitions[i];
     struct kctl_state next;
+    p->awaits_life = false;
     if (p->writing || p->checking || p->trust == KCTL_STALE || !choose(c, t, p, false, &next)) {
         return;
     }
@@ -416,7 +417,8 @@ void kctl_reconcile_partition(struct kctl *c, struct kctl_topic *t, int32_t i, s
     if (is_due(c, p, &next)) {
         kctl_state_fini(&next);
         choose(c, t, p, true, &next);
-        if (awaits_life(c, p, next.leader)) {
+        p->awaits_life = awaits_life(c, p, next.leader);
+        if (p->awaits_life) {
             kctl_state_fini(&next);
             return;
         }

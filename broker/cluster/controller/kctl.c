@@ -195,6 +195,9 @@ static void on_event(struct kctl *c, const struct kctl_event *ev, struct kctl_ou
 {
     switch (ev->type) {
     case KCTL_BROKERS:
+        if (c->has_elr != ev->has_elr) {
+            kctl_mark_all(c);
+        }
         c->has_elr = ev->has_elr;
         kctl_on_brokers(c, ev->brokers, ev->brokers_n, out);
         break;

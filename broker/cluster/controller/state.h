@@ -61,8 +61,9 @@ struct kctl_partition {
     // announced_epoch. Only a new leader epoch needs a LeaderAndIsr request.
     uint64_t changed, epoch_changed;
     int32_t announced_epoch;
-    bool prefer;  // a preferred leader election is pending
-    bool unclean; // an unclean election is pending
+    bool prefer;      // a preferred leader election is pending
+    bool unclean;     // an unclean election is pending
+    bool awaits_life; // its next leader has not answered the roll call
 };
 
 // The progress of a write to the topic's own znode.

@@ -95,6 +95,49 @@ void kctl_free_brokers(struct kctl *c)
     mem_free(c->brokers);
 }
 
+// Silence is left out: each roll call changes it for all, and it only delays a decision.
+static bool is_same(const struct kctl_broker *a, const struct kctl_broker *b)
+{
+    return b && a->epoch == b->epoch && a->is_suspect == b->is_suspect &&
+           a->is_deaf == b->is_deaf && klist_eq(a->missed_by, b->missed_by);
+}
+
+static bool is_concerned(const struct kctl_partition *p, const int32_t *ids, int32_t n)
+{
+    bool is = p->awaits_life || p->target || p->remaining;
+    for (int32_t i = 0; i < n && !is; i++) {
+        is = p->state.leader == ids[i] || klist_has(p->replicas, ids[i]) ||
+             relies_on(&p->state, ids[i]);
+    }
+    return is;
+}
+
+// Marks the partitions of the brokers that have come, gone or changed.
+static void mark_concerned(struct kctl *c, const struct kctl *old)
+{
+    int32_t *ids = mem_alloc((size_t)(c->brokers_n + old->brokers_n + 1) * sizeof(*ids)), n = 0;
+    for (int32_t i = 0; i < c->brokers_n; i++) {
+        ids[n] = c->brokers[i].id;
+        n += !is_same(&c->brokers[i], kctl_find_broker(old, ids[n]));
+    }
+    for (int32_t i = 0; i < old->brokers_n; i++) {
+        ids[n] = old->brokers[i].id;
+        n += !kctl_find_broker(c, ids[n]);
+    }
+    struct kctl_topic *t;
+    TAILQ_FOREACH (t, &c->all, link) {
+        if (t->deleting || c->all_report != old->all_report) {
+            kctl_mark(c, t);
+        }
+        for (int32_t i = 0; i < t->partitions_n && !t->is_all_dirty; i++) {
+            if (is_concerned(&t->partitions[i], ids, n)) {
+                kctl_mark_partition(c, t, i);
+            }
+        }
+    }
+    mem_free(ids);
+}
+
 void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_t n,
                      struct kctl_out *out)
 {
@@ -135,9 +178,9 @@ void kctl_on_brokers(struct kctl *c, const struct kctl_registration *all, int32_
             kctl_respond(out, was->shutdown, KERR_BROKER_NOT_AVAILABLE, NULL, 0);
         }
     }
+    mark_concerned(c, &old);
     kctl_free_brokers(&old);
     c->brokers_changed = ++c->changes;
-    kctl_mark_all(c);
 }
 
 // ---- partitions

@@ -2,6 +2,7 @@
 //
 // The rules of the controller, one by one, on a topic "t". Writes take effect at once, unless a
 // test lets them fail.
+#include "broker/cluster/controller/state.h"
 #include "kctl_rules.h"
 
 // ---- elections
@@ -411,6 +412,18 @@ static void test_a_broker_that_reads_the_znodes_is_sent_only_deletions(void **st
     assert_int_equal(rig.sent[1], KCTL_DELETE_REPLICA);
 }
 
+// The planted cause leads to a write as soon as the partition is examined.
+static void test_a_broker_concerns_only_its_partitions(void **state)
+{
+    (void)state;
+    kctl_find_topic(rig.c, rig.topic.name)->partitions[0].cause.stale_leader = true;
+    brokers(4, "");
+    brokers(4, "4");
+    expect(1, 0, "123");
+    brokers(4, "3");
+    expect(1, 1, "12");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -438,6 +451,7 @@ int main(void)
         RULE(test_a_leader_changes_the_isr),
         RULE(test_a_reassignment),
         RULE(test_a_deletion_waits_for_every_replica),
+        RULE(test_a_broker_concerns_only_its_partitions),
         RULE(test_only_the_changed_partitions_are_examined),
         RULE(test_a_broker_that_reads_the_znodes_is_sent_only_deletions),
     };
