@@ -418,6 +418,7 @@ static void send_fetch(struct kfetcher *f)
         return;
     }
     int64_t wait_ms = choose_wait_ms(f);
+    f->fetched = f->rm->env->now;
     f->rests = wait_ms > f->rm->set->replica_wait_ms;
     int64_t epoch = kbrokers_epoch_of(f->rm->meta, f->rm->self);
     struct fetch_request q = {.replica_id = f->rm->self,
@@ -513,7 +514,8 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg)
         end_session(f);
         return was_incremental;
     }
-    f->is_idle = !response->responses_n;
+    f->is_idle = !response->responses_n &&
+                 mono_diff_ms(f->rm->env->now, f->fetched) >= f->rm->set->replica_wait_ms / 2;
     kfetcher_take_records(f, response);
     f->session_id = response->session_id;
     f->session_epoch = ksession_next_epoch(f->session_epoch);

@@ -28,7 +28,8 @@ struct kfetcher {
     TAILQ_HEAD(kfollowed, kreplica) partitions[KFOLLOW_STATES]; // by state
     struct mono followed_since; // when the latest epoch of one of them began here
     bool has_throttled;         // one of the REQUESTED partitions is throttled
-    bool is_idle;               // the last response was empty
+    bool is_idle;               // the last response was empty, and came after a wait
+    struct mono fetched;        // when the last fetch was sent
     bool rests;                 // the fetch in flight may wait longer than the setting allows
 
     // The fetch session.
