@@ -136,8 +136,12 @@ static bool is_probe_queued(const struct kbroker *b)
 static void probe(struct kbroker *b)
 {
     struct kheartbeats *h = &b->heartbeats;
-    h->probe_ticks += h->probe_ticks < KDETECTOR_TICKS;
-    if (h->probe.is_open && is_probe_queued(b)) {
+    bool is_queued = h->probe.is_open && is_probe_queued(b);
+    bool has_passed = !h->probe.is_open && !h->has_probe_failed;
+    strain_tick(&h->probe_strain, h->probe_ticks >= PROBE_TICKS && (is_queued || has_passed));
+    int32_t limit = strain_timeouts(&h->probe_strain) * KDETECTOR_TICKS;
+    h->probe_ticks += h->probe_ticks < limit;
+    if (is_queued) {
         h->probe_ticks = 1;
     }
     if (!h->probe.is_open && h->probe_ticks >= PROBE_TICKS) {
@@ -146,7 +150,7 @@ static void probe(struct kbroker *b)
         kchange_await(&b->admin, &h->probe, change, on_probed, h);
         kchange_send(&b->admin, change);
     }
-    h->has_probe_failed |= h->probe_ticks >= KDETECTOR_TICKS;
+    h->has_probe_failed |= h->probe_ticks >= limit;
 }
 
 void kheartbeats_on_session(struct kbroker *b, enum kcluster_session state)

@@ -21,9 +21,10 @@ struct kheartbeats {
     struct kchange probe;
     int32_t probe_ticks; // since the last probe began
     bool has_probe_failed;
-    struct strain strain;                         // from late ticks
-    int32_t stranded_ticks, close_at;             // see send_clients_away()
-    bool is_suspect;                              // this broker
+    struct strain probe_strain;       // from probes that were late, while the source worked
+    struct strain strain;             // from late ticks
+    int32_t stranded_ticks, close_at; // see send_clients_away()
+    bool is_suspect;                  // this broker
     int64_t suspicions[KEVIDENCES], deaf_brokers; // that have begun, for metrics
 };
 

@@ -34,7 +34,7 @@ struct kdetector kdetector_of(int32_t id, int64_t process);
 void kdetector_tick(struct kdetector *d, bool is_self_cut_off);
 bool kdetector_may_rest(const struct kdetector *d); // it is well, and no response is outstanding
 void kdetector_rest(struct kdetector *d);           // instead of a tick, if no heartbeat is sent
-// After a tick: another broker has missed it for so long. That counts as far as this one has rested.
+// After a tick: another broker has missed it for so long. Only rested ticks count.
 void kdetector_on_hearsay(struct kdetector *d, int32_t ticks);
 void kdetector_on_response(struct kdetector *d, struct kdetector_status status);
 void kdetector_on_login(struct kdetector *d); // it has answered a step of a login

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Tells a source that is busy from one that is stuck, while a probe waits. It is busy if the service
+// Tells a busy source from a stuck one, while a probe waits. It is busy if the service
 // answers earlier requests, or if its thread is behind with its tasks and uses CPU time. A thread
 // that computes for ever reads no responses, so its session ends.
 #include <pthread.h>

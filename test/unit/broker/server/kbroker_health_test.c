@@ -193,6 +193,23 @@ static void test_a_busy_source_is_not_cut_off(void **state)
     assert_true(heartbeat()->is_cut_off);
 }
 
+static void test_a_service_that_is_often_late_gets_more_time(void **state)
+{
+    (void)state;
+    tell_brokers(2, 0);
+    for (int i = 0; i < 2; i++) {
+        pass_without_append(T_MS, true);
+        while (r->asks[0]->type != KCLUSTER_PROBE) {
+            krig_drop_ask(r);
+        }
+        krig_answer_ask(r, KERR_NONE, 0);
+    }
+    pass_without_append(3 * T_MS, true);
+    assert_false(heartbeat()->is_cut_off);
+    pass_without_append(T_MS, true);
+    assert_true(heartbeat()->is_cut_off);
+}
+
 static struct mono slow_clock(struct env *env)
 {
     static int64_t ms;
@@ -314,6 +331,7 @@ int main(void)
         TEST(test_a_starting_broker_answers_only_heartbeats),
         TEST(test_one_pause_is_no_overload_and_two_are),
         TEST(test_a_busy_source_is_not_cut_off),
+        TEST(test_a_service_that_is_often_late_gets_more_time),
         TEST(test_a_heartbeat_overtakes_a_burst_of_updates),
         TEST(test_a_leader_that_reaches_nobody_keeps_its_isr),
         TEST(test_one_of_two_goes_on_alone),
