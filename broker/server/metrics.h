@@ -16,6 +16,9 @@ struct kmetrics_cursor {
     size_t section;
     struct buf topic; // empty: the section has not begun
     int32_t partition;
+    struct kmetrics_tally {
+        int64_t open, leads, lacking, broken, too_few, damaged, incomplete;
+    } replicas; // the first section counts them
 };
 
 struct kmetrics {

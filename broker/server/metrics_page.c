@@ -27,7 +27,7 @@ static void put(struct page *p, const char *name, double v)
     p->cost += SAMPLE_COST;
 }
 
-// ---- families with a sample for each topic or replica. False: the part is full.
+// ---- sections with work for each topic or replica. False: the part is full.
 
 static bool pause_at(struct page *p, const struct ktopic *t, int32_t partition)
 {
@@ -70,6 +70,9 @@ static const char *const log_names[] = {"kafka_log_log_size", "kafka_log_log_num
 
 static void put_log(struct page *p, const struct kreplica *of, size_t what)
 {
+    if (of->state != KREPLICA_OPEN) {
+        return;
+    }
     const struct plog_state *is = &of->log.state;
     const int64_t values[] = {is->bytes, is->segments, is->start, is->end};
     prom_put_label(&p->labels, "topic", of->topic->image->name);
@@ -79,12 +82,11 @@ static void put_log(struct page *p, const struct kreplica *of, size_t what)
     put(p, log_names[what], (double)values[what]);
 }
 
-static bool put_logs(const struct kbroker *b, struct page *p, size_t what)
+static bool visit_replicas(const struct kbroker *b, struct page *p,
+                           void (*visit)(struct page *p, const struct kreplica *of, size_t what),
+                           size_t what)
 {
     const struct ktopics *all = &b->meta.topics;
-    if (!p->at->topic.n) {
-        (void)prom_family(&p->prom, log_names[what], "gauge", NULL);
-    }
     for (size_t i = first_topic(all, p); i < all->table.n; i++) {
         const struct ktopic *t = all->by_name[i];
         int32_t n = slice_eq(t->image->name, buf_slice(&p->at->topic)) ? p->at->partition : 0;
@@ -92,15 +94,21 @@ static bool put_logs(const struct kbroker *b, struct page *p, size_t what)
             if (p->cost >= PART_COST) {
                 return pause_at(p, t, n);
             }
-            if (t->replicas[n] && t->replicas[n]->state == KREPLICA_OPEN) {
-                put_log(p, t->replicas[n], what);
+            if (t->replicas[n]) {
+                visit(p, t->replicas[n], what);
             }
         }
     }
     return true;
 }
 
-// ---- the other families
+static bool put_logs(const struct kbroker *b, struct page *p, size_t what)
+{
+    if (!p->at->topic.n) {
+        (void)prom_family(&p->prom, log_names[what], "gauge", NULL);
+    }
+    return visit_replicas(b, p, put_log, what);
+}
 
 // Kafka: Partition.isUnderReplicated(), which leaves out what a reassignment adds.
 static bool is_under_replicated(const struct kcluster_topic *t, int32_t index)
@@ -109,29 +117,39 @@ static bool is_under_replicated(const struct kcluster_topic *t, int32_t index)
     return p && p->isr_n < p->replicas_n - p->adding_n;
 }
 
+static void tally(struct page *p, const struct kreplica *of, size_t what)
+{
+    (void)what;
+    struct kmetrics_tally *n = &p->at->replicas;
+    bool leader = of->core.role == KPART_LEADER;
+    n->open += of->state == KREPLICA_OPEN;
+    n->broken += of->state == KREPLICA_OFFLINE;
+    n->leads += leader;
+    n->lacking += leader && is_under_replicated(of->topic->image, of->index);
+    n->too_few += leader && !kpart_has_enough(&of->core);
+    n->damaged += of->condition.is_damaged;
+    n->incomplete += of->condition.is_incomplete;
+    p->cost += SAMPLE_COST;
+}
+
+// ---- the other families
+
 static void put_replicas(const struct kbroker *b, struct page *p)
 {
-    int64_t open = 0, leads = 0, lacking = 0, broken = 0, too_few = 0, offline = 0;
-    const struct kreplica *of;
-    TAILQ_FOREACH (of, &b->replicas.all, link) {
-        bool leader = of->core.role == KPART_LEADER;
-        open += of->state == KREPLICA_OPEN;
-        broken += of->state == KREPLICA_OFFLINE;
-        leads += leader;
-        lacking += leader && is_under_replicated(of->topic->image, of->index);
-        too_few += leader && !kpart_has_enough(&of->core);
-    }
+    const struct kmetrics_tally *n = &p->at->replicas;
+    int64_t offline = 0;
     for (size_t i = 0; i < b->meta.leaders.n; i++) {
         const struct kleader *l = &b->meta.leaders.v[i];
         offline += kbrokers_find(&b->meta, l->id) ? 0 : l->lasting;
     }
-    prom_gauge(&p->prom, "kafka_server_replicamanager_partitioncount", NULL, (double)open);
-    prom_gauge(&p->prom, "kafka_server_replicamanager_leadercount", NULL, (double)leads);
+    prom_gauge(&p->prom, "kafka_server_replicamanager_partitioncount", NULL, (double)n->open);
+    prom_gauge(&p->prom, "kafka_server_replicamanager_leadercount", NULL, (double)n->leads);
     prom_gauge(&p->prom, "kafka_server_replicamanager_underreplicatedpartitions", NULL,
-               (double)lacking);
+               (double)n->lacking);
     prom_gauge(&p->prom, "kafka_server_replicamanager_underminisrpartitioncount", NULL,
-               (double)too_few);
-    prom_gauge(&p->prom, "kafka_server_replicamanager_offlinereplicacount", NULL, (double)broken);
+               (double)n->too_few);
+    prom_gauge(&p->prom, "kafka_server_replicamanager_offlinereplicacount", NULL,
+               (double)n->broken);
     prom_gauge(&p->prom, "kafka_controller_kafkacontroller_activecontrollercount", NULL,
                b->meta.controller == b->meta.self.id);
     prom_gauge(&p->prom, "reeve_broker_kafka_controls", "1 if the controller is Apache Kafka's",
@@ -169,14 +187,9 @@ static void put_features(const struct kbroker *b, struct page *p)
 
 static void put_health(const struct kbroker *b, struct page *p)
 {
-    int64_t failed = 0, damaged = 0, incomplete = 0;
+    int64_t failed = 0;
     for (size_t i = 0; i < b->store.dirs_n; i++) {
         failed += b->store.dirs_failed[i];
-    }
-    const struct kreplica *of;
-    TAILQ_FOREACH (of, &b->replicas.all, link) {
-        damaged += of->condition.is_damaged;
-        incomplete += of->condition.is_incomplete;
     }
     prom_counter(&p->prom, "kafka_server_replicamanager_isrshrinks_total", NULL,
                  (double)b->replicas.isr.shrinks);
@@ -197,9 +210,10 @@ static void put_health(const struct kbroker *b, struct page *p)
     prom_counter(&p->prom, "reeve_broker_log_stalls_total",
                  "appends and searches that have stalled", (double)b->store.overruns);
     prom_gauge(&p->prom, "reeve_broker_damaged_replicas", "logs with records that cannot be read",
-               (double)damaged);
+               (double)p->at->replicas.damaged);
     prom_gauge(&p->prom, "reeve_broker_incomplete_replicas",
-               "logs that may have lost records, and wait for a leader", (double)incomplete);
+               "logs that may have lost records, and wait for a leader",
+               (double)p->at->replicas.incomplete);
 }
 
 static void put_suspicions(const struct kbroker *b, struct page *p)
@@ -422,6 +436,7 @@ static void put_activity(struct kbroker *b, struct page *p)
 }
 
 enum {
+    TALLY,
     STATE,
     TRAFFIC,
     ACTIVITY = TRAFFIC + KTRAFFIC_N,
@@ -433,6 +448,8 @@ enum {
 static bool put_section(struct kbroker *b, struct page *p, size_t section)
 {
     switch (section) {
+    case TALLY:
+        return visit_replicas(b, p, tally, 0);
     case STATE:
         put_state(b, p);
         return true;
@@ -453,7 +470,9 @@ bool kmetrics_write_part(struct kbroker *b, struct prom *to)
 {
     struct kmetrics_cursor *at = &b->metrics.cursor;
     struct page p = {.prom = *to, .at = at};
-    at->section %= SECTIONS;
+    if (at->section == SECTIONS) {
+        *at = (struct kmetrics_cursor){.topic = at->topic};
+    }
     while (at->section < SECTIONS && put_section(b, &p, at->section)) {
         at->section++;
         buf_clear(&at->topic);

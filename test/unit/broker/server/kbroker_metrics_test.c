@@ -34,7 +34,7 @@ static struct buf *ask(struct krig *r, uint32_t conn, const char *path)
 static const char *get(struct krig *r, uint32_t conn, const char *path)
 {
     struct buf *sent = ask(r, conn, path);
-    while (!sent->n && r->b->metrics.monitor.page.n) {
+    while (!sent->n && r->b->metrics.monitor.next_part.place) {
         krig_pass_ms(r, 1);
     }
     buf_put_u8(sent, 0);
@@ -121,8 +121,11 @@ static void test_a_large_page_is_written_in_parts(void **state)
     assert_has(get(r, second, "/livez"), "ok\n");
     assert_int_equal(ask(r, second, "/metrics")->n, 0);
     krig_disconnect(r, first);
+    while (!m->monitor.page.n && m->monitor.next_part.place) { // the replicas are being counted
+        krig_pass_ms(r, 1);
+    }
     krig_topic_gone(r, arena_fmt(&r->mem, "%.*s", SLICE_ARG(m->cursor.topic)));
-    for (size_t n = 0; m->monitor.page.n; krig_pass_ms(r, 1)) {
+    for (size_t n = 0; m->monitor.next_part.place; krig_pass_ms(r, 1)) {
         assert_in_range(m->monitor.page.n - n, 0, PART_MAX);
         n = m->monitor.page.n;
     }
@@ -131,6 +134,7 @@ static void test_a_large_page_is_written_in_parts(void **state)
         count_lines(text, "kafka_server_brokertopicmetrics_messagesin_total{topic=\"a"),
         TOPICS - 1);
     assert_int_equal(count_lines(text, "kafka_log_log_"), 4 * HERE);
+    assert_int_equal(count_lines(text, "kafka_server_replicamanager_leadercount 10.0"), 1);
     assert_int_equal(count_lines(text, "# TYPE kafka_log_log_"), 4);
     assert_int_equal(ask(r, second, "/metrics")->n, 0); // the broker stops within a page
     krig_free(&r);
