@@ -308,6 +308,12 @@ static enum err env_make_dir(struct env *e, const char *path)
     return crashdisk_is_down(of(e)->disk) ? ERR_CRASHED : ERR_OK;
 }
 
+static enum err env_make_dirs(struct env *e, const char *parent, struct slice names)
+{
+    (void)names;
+    return env_make_dir(e, parent);
+}
+
 static enum err env_sync_dir(struct env *e, const char *path)
 {
     return crashdisk_sync_dir(of(e)->disk, path);
@@ -404,6 +410,7 @@ const struct env_ops host_env_ops = {
     .unlink = env_unlink,
     .fan_out = env_fan_out,
     .make_dir = env_make_dir,
+    .make_dirs = env_make_dirs,
     .sync_dir = env_sync_dir,
     .sync_disk = env_sync_disk,
     .list = env_list,

@@ -422,6 +422,9 @@ struct env_ops {
     enum err (*rename)(struct env *e, const char *from, const char *to);
     enum err (*unlink)(struct env *e, const char *path);
     enum err (*make_dir)(struct env *e, const char *path); // with parents; it may exist
+    // Prepares many calls of make_dir() below one parent, so that they share one sync. Each name
+    // ends with a NUL. A folder that cannot be made is no error here: make_dir() reports that.
+    enum err (*make_dirs)(struct env *e, const char *parent, struct slice names);
     enum err (*sync_dir)(struct env *e,
                          const char *path); // makes creates, renames and unlinks durable
     // Makes everything durable that any program has written to the file systems of `dir` and of the

@@ -285,6 +285,7 @@ static const struct env_ops ops = {
     .rename = file_rename,
     .unlink = file_unlink,
     .make_dir = file_make_dir,
+    .make_dirs = file_make_dirs,
     .sync_dir = file_sync_dir,
     .sync_disk = file_sync_disk,
     .list = file_list,

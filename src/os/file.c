@@ -298,8 +298,9 @@ enum err file_make_dir(struct env *env, const char *path)
         errno = n ? ENAMETOOLONG : EINVAL;
         return failed(env, "make the folder", path);
     }
-    if (mkdir(path, FOLDER_MODE) == 0) {
-        return sync_parent(env, path);
+    struct stat st;
+    if (stat(path, &st) == 0 && S_ISDIR(st.st_mode)) {
+        return ERR_OK;
     }
     char part[PATH_MAX];
     memcpy(part, path, n + 1);
@@ -317,19 +318,28 @@ enum err file_make_dir(struct env *env, const char *path)
     return make_one(env, path);
 }
 
-enum err file_sync_dir(struct env *env, const char *path)
+enum err file_make_dirs(struct env *env, const char *parent, struct slice names)
 {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
-        return failed(env, "open", path);
+        return failed(env, "open", parent);
+    }
+    const char *all = (const char *)names.p;
+    for (size_t at = 0; at < names.n; at += strlen(all + at) + 1) {
+        (void)mkdirat(fd, all + at, FOLDER_MODE);
     }
     enum err e = ERR_OK;
     // Some file systems cannot sync a folder and return EINVAL. They do not need it.
     if (fsync(fd) && errno != EINVAL) {
-        e = failed(env, "sync the folder", path);
+        e = failed(env, "sync the folder", parent);
     }
     close(fd);
     return e;
+}
+
+enum err file_sync_dir(struct env *env, const char *path)
+{
+    return file_make_dirs(env, path, SLICE_NULL);
 }
 
 // Follows a sync of the file system `synced`. A link or a mount can put the file on another one.

@@ -333,6 +333,7 @@ enum err file_truncate(struct env *env, int fd, uint64_t size);
 enum err file_rename(struct env *env, const char *from, const char *to);
 enum err file_unlink(struct env *env, const char *path);
 enum err file_make_dir(struct env *env, const char *path);
+enum err file_make_dirs(struct env *env, const char *parent, struct slice names);
 enum err file_sync_dir(struct env *env, const char *path);
 enum err file_sync_disk(struct env *env, const char *dir, const int *fds, size_t n);
 enum err file_list_dirs(struct env *env, const char *dir,

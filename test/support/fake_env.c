@@ -153,6 +153,12 @@ static enum err make_dir(struct env *e, const char *path)
     return ERR_OK;
 }
 
+static enum err make_dirs(struct env *e, const char *parent, struct slice names)
+{
+    (void)names;
+    return make_dir(e, parent);
+}
+
 static enum err sync_dir(struct env *e, const char *path)
 {
     ENTER(e);
@@ -315,6 +321,7 @@ struct fake_env *fake_env_new(uint64_t seed)
                               .unlink = unlink_file,
                               .fan_out = fan_out,
                               .make_dir = make_dir,
+                              .make_dirs = make_dirs,
                               .sync_dir = sync_dir,
                               .sync_disk = sync_disk,
                               .list = list,

@@ -89,6 +89,15 @@ struct plog_entry *plog_dir_entry(struct plog_dir *d, struct slice topic, int32_
     return e;
 }
 
+bool plog_dir_remembers(struct plog_dir *d, struct slice topic, int32_t partition)
+{
+    lock(d);
+    size_t i = place_of(d, topic, partition);
+    bool has = i < d->n && compare(d->entries[i], topic, partition) == 0;
+    unlock(d, ERR_OK);
+    return has;
+}
+
 void plog_dir_path(const struct plog_dir *d, const struct plog_entry *e, char out[PLOG_PATH_MAX])
 {
     char name[PLOG_NAME_MAX + 16];

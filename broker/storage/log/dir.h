@@ -69,6 +69,8 @@ struct plog_dir {
 
 struct plog_entry *plog_dir_entry(struct plog_dir *d, struct slice topic, int32_t partition,
                                   bool create); // NULL: there is none
+// Whether there is an entry, even that of a deleted log.
+bool plog_dir_remembers(struct plog_dir *d, struct slice topic, int32_t partition);
 void plog_dir_path(const struct plog_dir *d, const struct plog_entry *e, char out[PLOG_PATH_MAX]);
 void plog_dir_on_open(struct plog *log);
 void plog_dir_on_close(struct plog *log, bool is_clean);

@@ -106,6 +106,21 @@ enum err plog_folder_read(struct env *env, const char *path, struct plog_listing
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }
 
+enum err plog_folders_make(struct plog_dir *d, const struct plog_id *ids, size_t n)
+{
+    struct buf names = {0};
+    for (const struct plog_id *id = ids; id < ids + n; id++) {
+        // plog_open() removes the checkpointed offsets of a former log before it makes the folder.
+        if (plog_topic_is_valid(id->topic) && !plog_dir_remembers(d, id->topic, id->partition)) {
+            buf_fmt(&names, "%.*s-%d", SLICE_ARG(id->topic), id->partition);
+            buf_put_u8(&names, 0);
+        }
+    }
+    enum err e = names.n ? d->env->ops->make_dirs(d->env, d->path, buf_slice(&names)) : ERR_OK;
+    buf_fini(&names);
+    return e;
+}
+
 // Removes an empty folder. A folder with foreign files stays. If a power cut brings the folder
 // back, the next start removes it.
 static enum err drop(struct plog_dir *d, const char *path)

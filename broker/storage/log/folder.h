@@ -12,6 +12,8 @@ must_check enum err plog_folder_probe(struct env *env, const char *path, bool *e
 // The same, and lists the log's files.
 must_check enum err plog_folder_read(struct env *env, const char *path, struct plog_listing *files,
                                      bool *exists);
+// Makes the empty folders of logs that are about to be created, with one sync for all.
+must_check enum err plog_folders_make(struct plog_dir *d, const struct plog_id *ids, size_t n);
 must_check enum err plog_folder_remove(struct plog_dir *d, const char *path);
 bool plog_folder_is_stray(const char *name);
 // Adds the folder to d->futures. False: its name is not that of a move's copy.

@@ -7,7 +7,7 @@
 // Consecutive tasks that open logs form a group, which runs on several threads. Their recoveries
 // then use several cores, and the disk combines their syncs.
 #include "base/mem.h"
-#include "broker/storage/log/dir.h"
+#include "broker/storage/log/folder.h"
 #include "broker/storage/log/incomplete.h"
 #include "broker/storage/log/journal.h"
 #include "broker/storage/log/settle.h"
@@ -105,6 +105,25 @@ static void place_log(struct kstore *s, struct kwork *w)
     s->opener.dirs_used[best]++;
 }
 
+// A directory that has vanished is left to plog_open().
+static void make_folders(struct group *g, size_t dir)
+{
+    struct opening *placed[GROUP_MAX];
+    struct plog_id ids[GROUP_MAX];
+    size_t n = 0;
+    for (struct opening *o = g->v; o < g->v + g->n; o++) {
+        if (o->err == ERR_NOTFOUND && o->work->log->dir == dir) {
+            placed[n] = o;
+            ids[n++] = o->work->open.id;
+        }
+    }
+    enum err e = n > 1 ? plog_folders_make(g->store->dirs[dir], ids, n) : ERR_OK;
+    while (e && e != ERR_NOTFOUND && n) {
+        placed[--n]->err = e;
+        g->store->opener.dirs_used[dir]--;
+    }
+}
+
 static void create_if_missing(void *group, size_t i)
 {
     struct group *g = group;
@@ -140,6 +159,9 @@ static void open_logs(struct group *g)
         }
     }
     if (creates) {
+        for (size_t dir = 0; dir < g->store->dirs_n; dir++) {
+            make_folders(g, dir);
+        }
         env->ops->fan_out(env, g->n, create_if_missing, g);
     }
 }

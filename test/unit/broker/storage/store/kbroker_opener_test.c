@@ -14,7 +14,7 @@
 enum { LOGS = 30 };
 
 static struct env_ops plain;
-static size_t listings, widest;
+static size_t listings, widest, makings;
 
 static enum err count_listing(struct env *e, const char *dir,
                               void (*each)(void *ctx, const char *name, uint64_t size), void *ctx)
@@ -27,6 +27,25 @@ static void note_width(struct env *e, size_t n, void (*each)(void *ctx, size_t i
 {
     widest = n > widest ? n : widest;
     plain.fan_out(e, n, each, ctx);
+}
+
+static enum err count_making(struct env *e, const char *parent, struct slice names)
+{
+    makings++;
+    return strcmp(parent, "/bad") == 0 ? ERR_IO : plain.make_dirs(e, parent, names);
+}
+
+static void new_folders_share_a_sync_and_its_failure(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("log.dirs=/good,/bad");
+    plain = r->f->ops;
+    r->f->ops.make_dirs = count_making;
+    krig_topic(r, "t", LOGS);
+    assert_int_equal(makings, 2);
+    assert_int_equal(r->b->store.logs_n, LOGS / 2);
+    assert_true(r->b->store.opener.dirs_used[1] == 0);
+    krig_free(&r);
 }
 
 static void logs_are_recovered_together_and_listed_once(void **state)
@@ -60,6 +79,7 @@ static void the_new_logs_of_a_group_alternate_between_the_directories(void **sta
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(new_folders_share_a_sync_and_its_failure),
         cmocka_unit_test(logs_are_recovered_together_and_listed_once),
         cmocka_unit_test(the_new_logs_of_a_group_alternate_between_the_directories),
     };
