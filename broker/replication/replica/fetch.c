@@ -16,6 +16,7 @@ enum {
     // One fetch reads at most so many partitions of a session. The next one begins with the others.
     READS_MAX = 1024,
     SHORT_READ_BYTES = 256 * 1024, // the limit of a read while other reads hold much memory
+    HOLD_OPENING_MS = 50,          // while logs wait to be opened, epochs begin all the time
     HOLD_MIN_MS = 2                // see kfetches_on_epoch()
 };
 
@@ -277,7 +278,8 @@ static void examine(struct kfetch *f)
         f->must_respond = true;
     }
     if (f->session->replica_id >= 0) {
-        wait_at_most(f, HOLD_MIN_MS + mono_diff_ms(f->rm->env->now, f->rm->fetches.led_since) / 4);
+        int64_t least_ms = kopener_has_backlog(f->rm->store) ? HOLD_OPENING_MS : HOLD_MIN_MS;
+        wait_at_most(f, least_ms + mono_diff_ms(f->rm->env->now, f->rm->fetches.led_since) / 4);
     }
     f->available = 0;
     set_state(f, KFETCH_READING);

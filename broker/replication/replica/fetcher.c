@@ -20,6 +20,7 @@ enum {
     OFFSETS_VERSION = 5,    // of ListOffsets; every leader with this Fetch has it
     IDLE_FETCHES = 2,       // of all resting fetchers together, in replica.fetch.wait.max.ms
     RETRY_MIN_MS = 2,
+    RETRY_OPENING_MS = 50, // while logs wait to be opened, epochs begin all the time
     RETRY_MAX_MS = 200
 };
 
@@ -195,7 +196,8 @@ static void wake_within(struct kfetcher *f, int64_t ms)
 // wait for the retry. So the backoff grows with the time since the election.
 static void back_off(struct kfetcher *f)
 {
-    int64_t ms = RETRY_MIN_MS + mono_diff_ms(f->rm->env->now, f->followed_since) / 2;
+    int64_t least_ms = kopener_has_backlog(f->rm->store) ? RETRY_OPENING_MS : RETRY_MIN_MS;
+    int64_t ms = least_ms + mono_diff_ms(f->rm->env->now, f->followed_since) / 2;
     wake_within(f, ms < RETRY_MAX_MS ? ms : RETRY_MAX_MS);
 }
 

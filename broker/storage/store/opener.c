@@ -387,6 +387,12 @@ void kopener_put(struct kstore *s, struct kstore_task *t)
     TAILQ_INSERT_TAIL(&s->opener.next, t, link);
 }
 
+bool kopener_has_backlog(const struct kstore *s)
+{
+    const struct kstore_task *t = TAILQ_FIRST(&s->opener.next);
+    return t && t->op == KSTORE_OPEN;
+}
+
 bool kopener_is_idle(const struct kstore *s)
 {
     return TAILQ_EMPTY(&s->opener.next) && TAILQ_EMPTY(&s->opener.running);

@@ -62,7 +62,7 @@ void kstore_configure(struct kstore *s); // after the settings have changed
 bool kstore_is_idle(const struct kstore *s);
 
 void kstore_put(struct kstore *s, struct kstore_task *task);
-// The same for a READ. False: the cache has served it at once, and no function of the task is called.
+// The same for a READ. False: the cache has served it at once, and calls no function of the task.
 bool kstore_read(struct kstore *s, struct kstore_task *task);
 void kstore_set_high_watermark(struct kstore_log *l, int64_t offset);
 bool kstore_is_open(const struct kstore_log *l); // and no task is about to close it
@@ -77,7 +77,8 @@ void kstamps_put(struct kstore *s, int64_t count); // begins to stamp the direct
 // Renames to -stray the folder of each log that `belongs` denies. Call it once, at the start.
 typedef bool kstrays_filter(void *owner, struct slice topic, int32_t partition);
 void kstrays_set_aside(struct kstore *s, kstrays_filter *belongs, void *owner);
-bool kopener_is_idle(const struct kstore *s); // no log is being opened, closed or deleted
+bool kopener_has_backlog(const struct kstore *s); // logs wait for their turn to be opened
+bool kopener_is_idle(const struct kstore *s);     // no log is being opened, closed or deleted
 
 // Frees a range that a task has read. Closing a deleted file is slow, so the read lane does that.
 void kreads_close(struct kreads *r, struct plog_range *range);

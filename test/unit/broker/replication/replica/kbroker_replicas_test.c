@@ -320,6 +320,52 @@ static void test_a_crash_counts_until_the_controller_has_acted(void **state)
     assert_true(kbroker_has_joined(w.r[2]->b));
 }
 
+static void begin_opening(struct krig *r, const char *name)
+{
+    struct kcluster_update *update = kcluster_update_new(KCLUSTER_TOPIC);
+    struct kcluster_topic *t = arena_alloc(&update->mem, sizeof(*t));
+    struct kcluster_partition *p = arena_alloc(&update->mem, sizeof(*p));
+    *p = (struct kcluster_partition){
+        .leader = r->id, .replicas = &r->id, .replicas_n = 1, .isr = &r->id, .isr_n = 1};
+    *t = (struct kcluster_topic){.name = slice_str(name), .partitions = p, .partitions_n = 1};
+    update->topic = t;
+    krig_tell(r, update);
+    krig_end_round(r);
+}
+
+// Broker `busy` has logs to open, and its disk stalls. Returns the fetches of the next 40 ms.
+static int count_fetches_while_opening(int32_t busy)
+{
+    int n = 0;
+    begin_opening(w.r[busy], "first");
+    begin_opening(w.r[busy], "second");
+    for (int ms = 0; ms < 40; ms++) {
+        for (int32_t id = 1; id <= MEMBERS; id++) {
+            krig_pass(w.r[id], 1);
+            krig_end_round(w.r[id]);
+        }
+        n += carry(w.r[2], w.out[2], &w.asked[2], w.r[1], w.in[2]);
+        carry(w.r[1], w.in[2], &w.answered[2], w.r[2], w.out[2]);
+    }
+    return n;
+}
+
+static void test_a_leader_that_opens_logs_holds_fetches_longer(void **state)
+{
+    (void)state;
+    assert_int_equal(count_fetches_while_opening(1), 1);
+}
+
+static void test_a_follower_that_opens_logs_retries_later(void **state)
+{
+    (void)state;
+    w.is.leader_epoch++;
+    w.is.version++;
+    tell_topic(2); // the leader does not know this epoch
+    run();
+    assert_int_equal(count_fetches_while_opening(2), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -342,6 +388,8 @@ int main(void)
         WITH_TWO(test_a_proposal_ends_when_its_replica_has_gone),
         WITH_TWO(test_a_crash_counts_until_the_controller_has_acted),
         WITH_TWO(test_producers_that_fill_the_memory_do_not_block_followers),
+        WITH_TWO(test_a_leader_that_opens_logs_holds_fetches_longer),
+        WITH_TWO(test_a_follower_that_opens_logs_retries_later),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
