@@ -337,7 +337,7 @@ struct env_ops {
     // dropped, and ENV_CLOSED follows. Up to 32 KB that wait for a thread may count as sent.
     size_t (*send)(struct env *e, uint32_t conn, struct buf *b);
     size_t (*send_loan)(struct env *e, uint32_t conn, struct env_loan *loan); // the same
-    // Like send(), and behind the bytes of *b it sends n bytes of an open file, from position `at` on.
+    // Like send(), and behind the bytes of *b it sends n bytes of an open file, from `at` on.
     // They go from the page cache to the network without a copy. So file_warm() comes first, or
     // the call may wait for the disk. The file stays the caller's. It must stay open, and this part
     // of it unchanged, until all is sent: this or a later call has returned 0, or ENV_DRAINED or

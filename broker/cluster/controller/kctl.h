@@ -108,7 +108,8 @@ struct kctl_event {
             const struct kcluster_topic *topic; // its settings are ignored
             bool unclean;                       // its effective unclean.leader.election.enable
             int32_t min_insync;                 // its effective min.insync.replicas
-            // Optional: no other partition's state has changed since the last event, and no write has failed.
+            // Optional: no other partition's state has changed since the last event, and no
+            // write has failed.
             const struct kindexes *changed;
         };
         struct {

@@ -232,7 +232,8 @@ void kzk_batch_add(struct kzk_batch **bp, const struct kctl_write *w)
 
 // ---- results
 
-// After a failure the controller needs the stored state. After a success a new topic may be ready to be published.
+// After a failure the controller needs the stored state. After a success a new topic may be ready
+// to be published.
 static bool needs_topic(const struct kzk *k, const struct kctl_write *w, enum kctl_outcome outcome)
 {
     const struct kzk_topic *t = (struct kzk_topic *)knames_get(&k->topics, w->topic);

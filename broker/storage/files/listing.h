@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The files of a log's folder: those that belong to segments by offset, and the names of the others.
+// The files of a log's folder: those of segments by offset, and the names of the others.
 #pragma once
 
 #include "broker/storage/files/names.h"

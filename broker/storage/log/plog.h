@@ -12,8 +12,8 @@
 //
 // A log has no lock, and belongs to one thread at a time. The logs of a directory may be on
 // different threads. Several of them may open logs at a time, or else one may close or delete logs.
-// Four things may run beside a log's other calls, on any thread: plog_check_batch(), reading a range
-// that a search has found, plog_sync_run() and plog_compact_run().
+// Four things may run beside a log's other calls, on any thread: plog_check_batch(), reading a
+// range that a search has found, plog_sync_run() and plog_compact_run().
 //
 // Errors that go to clients are codes of broker/wire/kerr.def, as int16_t. KAFKA_STORAGE_ERROR
 // means that a file call has failed (the log line says which) and the log takes no more writes:
