@@ -93,10 +93,12 @@ static void weigh_hearsay(struct kring_member *m, struct kalarm a)
     }
 }
 
-// A broker that is cut off from the metadata may not know who follows it in the ring.
+// A broker that is cut off from the metadata may not know who follows it in the ring. One that
+// owes a response may have failed, and if it was busy, no alarm says so for a long time.
 static bool watches_others(const struct kdetector *d)
 {
-    return d->status.raises_alarms && !d->status.is_cut_off && !kdetector_sighting(d).evidence;
+    return d->status.raises_alarms && !d->status.is_cut_off && d->silent_ticks <= 0 &&
+           !kdetector_sighting(d).evidence;
 }
 
 void kring_on_tick(struct kring *r, struct kring_tick t)
@@ -116,9 +118,9 @@ void kring_on_tick(struct kring *r, struct kring_tick t)
                       m->is_reported || m->misses_self || !kdetector_may_rest(&m->detector);
         m->is_needed = false;
         if (m->is_asked) {
+            watchers += watches_others(&m->detector);
             kdetector_tick(&m->detector, t.is_cut_off);
             weigh_hearsay(m, t.heard);
-            watchers += watches_others(&m->detector);
         } else {
             kdetector_rest(&m->detector);
         }

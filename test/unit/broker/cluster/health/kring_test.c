@@ -168,6 +168,21 @@ static void test_a_busy_broker_gets_three_timeouts(void **state)
     end();
 }
 
+static void test_busy_watchers_hide_no_broker_that_fails_with_them(void **state)
+{
+    (void)state;
+    begin(SOME, 0);
+    for (int32_t i = VICTIM - 2; i < VICTIM; i++) {
+        all[i].status.is_busy = all[i].next.has_changed = true;
+    }
+    pass(T);
+    all[VICTIM - 2].is_frozen = all[VICTIM - 1].is_frozen = all[VICTIM].is_frozen = true;
+    pass(T + 2);
+    assert_int_equal(accusers(VICTIM), SOME - 3);
+    assert_int_equal(accusers(VICTIM - 1), 0);
+    end();
+}
+
 static void test_the_other_end_of_a_broken_link_follows_soon(void **state)
 {
     (void)state;
@@ -189,6 +204,7 @@ int main(void)
         cmocka_unit_test(test_brokers_of_an_earlier_release_leave_no_gap),
         cmocka_unit_test(test_all_hear_of_a_hanging_disk_at_once),
         cmocka_unit_test(test_a_busy_broker_gets_three_timeouts),
+        cmocka_unit_test(test_busy_watchers_hide_no_broker_that_fails_with_them),
         cmocka_unit_test(test_the_other_end_of_a_broken_link_follows_soon),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
