@@ -15,6 +15,7 @@ enum {
     // TCP retries ever more slowly, so a new connection notices sooner that a link is back.
     REDIAL_TICKS = 3 * KDETECTOR_TICKS,
     PROBE_TICKS = KDETECTOR_TICKS / 4,
+    UNFETCHED_TICKS = 3, // without a fetch, until the follower gets an alarm
     CLOSE_TICKS_MAX = 30 * KDETECTOR_TICKS
 };
 
@@ -27,7 +28,10 @@ struct kwatch {
     bool is_suspect, is_deaf;          // in the cluster's view
     bool has_ended;                    // it is freed when its connection is closed
     bool is_due, wants_heartbeat;
+    bool wants_alarm; // the next heartbeat carries one, so that the broker asks this one
     int32_t dials_left, waited_ticks;
+    struct mono fetched;     // when its latest fetch began that a tick has found answered
+    int32_t unfetched_ticks; // that have found no fetch after that one
 };
 
 // ---- one other broker
@@ -94,8 +98,9 @@ static void before_event(struct kpeer *p, const struct env_event *ev)
 static void send_heartbeat(struct kbroker *b, struct kwatch *w)
 {
     if (w->wants_heartbeat && kpeer_is_free(&w->peer)) {
-        w->wants_heartbeat = false;
-        struct kalarm alarm = b->heartbeats.ring.alarm;
+        struct kalarm alarm = {.level = w->wants_alarm ? KALARM_SELF : KALARM_NONE};
+        kalarm_add(&alarm, b->heartbeats.ring.alarm);
+        w->wants_heartbeat = w->wants_alarm = false;
         kpeer_request(&w->peer, KAPI_peer_heartbeat, 0,
                       &(struct peer_heartbeat_request){.broker_id = b->meta.self.id,
                                                        .alarm = (int8_t)alarm.level,
@@ -261,8 +266,25 @@ static void need(struct kbroker *b, int32_t id)
     }
 }
 
-// Producers may wait for these links. A follower that rests does not know that it has missed a
-// response, so its leader watches it until it fetches again.
+// A follower that rests does not know that it has missed a response, so its leader watches it until
+// it fetches again. The connections that the follower has dialed may be the only broken ones, so it
+// must look, too.
+static void await_fetch(struct kbroker *b, const struct ksession *s)
+{
+    struct kwatch *w = find_watch(b, s->replica_id);
+    if (!w) {
+        return;
+    }
+    w->member.is_needed = true;
+    if (s->used.ns > w->fetched.ns) {
+        w->fetched = s->used;
+        w->unfetched_ticks = 1;
+    } else if (s->used.ns == w->fetched.ns && ++w->unfetched_ticks == UNFETCHED_TICKS) {
+        w->wants_alarm = true;
+    }
+}
+
+// Producers may wait for these links.
 static void need_replication_links(struct kbroker *b)
 {
     const struct kfetcher *f;
@@ -275,7 +297,7 @@ static void need_replication_links(struct kbroker *b)
     TAILQ_FOREACH (s, &b->replicas.fetches.sessions.cached, link) {
         if (s->replica_id >= 0 && !s->fetch &&
             mono_diff_ms(b->env->now, s->used) < b->set->replica_timeout_ms) {
-            need(b, s->replica_id);
+            await_fetch(b, s);
         }
     }
 }
@@ -306,6 +328,7 @@ static void on_tick(void *owner)
     b->handlers.alarm = (struct kalarm){0};
     struct kwatch *w;
     LIST_FOREACH (w, &h->watches, link) {
+        w->wants_alarm |= has_changed;
         if (w->member.is_asked && !w->has_ended) {
             tick_watch(b, w);
         }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What one broker does about failures: of its disk, and of its links to the others. The test is the
-// cluster. The other brokers never accept a connection.
+// cluster. The other brokers accept no connection, unless a test says so.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -277,6 +277,66 @@ static void test_one_of_two_keeps_a_follower_that_it_needs(void **state)
     assert_int_equal(proposed_in_isolation(2), 0);
 }
 
+// The second broker answers the heartbeats on this connection for a while.
+static int32_t alarms_in(uint32_t conn, int64_t ms)
+{
+    int32_t alarms = 0;
+    for (; ms > 0; ms -= STEP_MS) {
+        krig_pass_ms(r, STEP_MS);
+        struct buf *sent = &r->f->net.conns[conn].sent, frame = {0};
+        if (!sent->n) {
+            continue;
+        }
+        const struct kapi *api = kapi_find(KAPI_peer_heartbeat);
+        struct kin in = kin_of(slice_skip(buf_slice(sent), 4));
+        struct kapi_header head;
+        struct peer_heartbeat_request q = {0};
+        kapi_get_header(&in, &head);
+        kmsg_decode(&in, kapi_request_form(api, 0), SIZE_MAX, &r->mem, &q);
+        alarms += q.alarm == KALARM_SELF;
+        buf_clear(sent);
+        buf_put_i32(&frame, 0);
+        buf_put_i32(&frame, head.correlation);
+        buf_put(&frame, "", 1); // no tagged fields
+        kmsg_encode(&frame, kapi_response_form(api, 0),
+                    &(struct peer_heartbeat_response){.process = SECOND, .raises_alarms = true});
+        be32_put(frame.p, (uint32_t)frame.n - 4);
+        krig_bytes(r, conn, buf_slice(&frame));
+        buf_fini(&frame);
+    }
+    assert_false(krig_is_closed(r, conn));
+    return alarms;
+}
+
+static void test_a_follower_that_stops_fetching_gets_one_alarm(void **state)
+{
+    (void)state;
+    r->b->admin.cluster.is_busy = always;
+    tell_brokers(2, 0);
+    tell_topic(ids, 2);
+    uint32_t conn = krig_dialed(r, OTHER_PORT);
+    assert_int_equal(alarms_in(conn, T_MS), 0);
+    struct fetch_request_partition p = {.current_leader_epoch = 4, .last_fetched_epoch = -1};
+    struct fetch_request_topic t = {.topic = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+    struct fetch_request *q = kmsg_make(&r->mem, &kmsg_fetch_request, 1);
+    q->replica_id = SECOND;
+    q->session_epoch = 0;
+    q->topics = &t;
+    q->topics_n = 1;
+    krig_ask(r, client, KAPI_fetch, 12, 1, q);
+    assert_int_equal(alarms_in(conn, T_MS / 2), 1);
+    assert_int_equal(alarms_in(conn, 2 * T_MS), 0);
+}
+
+static void test_a_change_of_health_waits_for_a_slow_connection(void **state)
+{
+    (void)state;
+    tell_brokers(2, 0);
+    pass_without_append(2 * T_MS, true);
+    assert_true(heartbeat()->is_cut_off);
+    assert_int_equal(alarms_in(krig_dialed(r, OTHER_PORT), T_MS), 1);
+}
+
 // ---- clients
 
 static const struct fetch_response *fetch(int16_t version)
@@ -337,6 +397,8 @@ int main(void)
         TEST(test_one_of_two_goes_on_alone),
         cmocka_unit_test_prestate_setup_teardown(test_one_of_two_keeps_a_follower_that_it_needs,
                                                  set_up, tear_down, needs_two),
+        TEST(test_a_follower_that_stops_fetching_gets_one_alarm),
+        TEST(test_a_change_of_health_waits_for_a_slow_connection),
         TEST(test_a_consumer_is_told_the_leader),
         TEST(test_a_consumer_in_an_old_epoch_is_told_the_new_one),
     };
