@@ -272,7 +272,8 @@ enum env_open {
     // Writes bypass the page cache, and have the alignment of struct env_write. Other descriptors
     // read a write's bytes once it has ended. Only in an env with write_direct(). ERR_UNSUPPORTED:
     // not on this system or file system.
-    ENV_OPEN_DIRECT = 32
+    ENV_OPEN_DIRECT = 32,
+    ENV_OPEN_BLOCKING = 64 // with ENV_OPEN_DIRECT: only file_write() is used, so any env will do
 };
 
 // Waiting for events is no part of holding the loop.

@@ -79,27 +79,30 @@ static bool divides_block(uint32_t alignment)
 
 // ext4 and XFS overwrite in place, and remove the cached pages of a direct write before they report
 // its end. A page or a block above ENV_BLOCK would be shared by writes that are meant to be apart.
-enum err direct_adopt(struct env_uv *e, int fd)
+enum err direct_adopt(struct env_uv *e, int fd, bool is_blocking)
 {
     struct statfs fs;
     struct statx st;
-    if (!e->direct || sysconf(_SC_PAGESIZE) > ENV_BLOCK || fstatfs(fd, &fs) ||
+    if (!(is_blocking || e->direct) || sysconf(_SC_PAGESIZE) > ENV_BLOCK || fstatfs(fd, &fs) ||
         (fs.f_type != EXT4_SUPER_MAGIC && fs.f_type != XFS_SUPER_MAGIC) || fs.f_bsize > ENV_BLOCK ||
         statx(fd, "", AT_EMPTY_PATH, STATX_DIOALIGN | STATX_MNT_ID, &st) ||
         !(st.stx_mask & STATX_DIOALIGN) || !divides_block(st.stx_dio_mem_align) ||
         !divides_block(st.stx_dio_offset_align) || fcntl(fd, F_SETFL, O_DIRECT)) {
         return ERR_UNSUPPORTED;
     }
-    e->direct->submit_waits =
-        fs.f_type == EXT4_SUPER_MAGIC && !has_lazytime(&st) && !lacks_journal(&st);
+    if (!is_blocking) {
+        e->direct->submit_waits =
+            fs.f_type == EXT4_SUPER_MAGIC && !has_lazytime(&st) && !lacks_journal(&st);
+    }
     return ERR_OK;
 }
 #else
 // The headers are older than Linux 6.1, which is the first to tell the alignment of a file.
-enum err direct_adopt(struct env_uv *e, int fd)
+enum err direct_adopt(struct env_uv *e, int fd, bool is_blocking)
 {
     (void)e;
     (void)fd;
+    (void)is_blocking;
     return ERR_UNSUPPORTED;
 }
 #endif

@@ -83,7 +83,8 @@ enum err file_open(struct env *env, const char *path, unsigned flags, int *fd)
     if (*fd < 0) {
         return failed(env, "open", path);
     }
-    enum err e = flags & ENV_OPEN_DIRECT ? direct_adopt(env_uv_of(env), *fd) : ERR_OK;
+    bool is_blocking = flags & ENV_OPEN_BLOCKING;
+    enum err e = flags & ENV_OPEN_DIRECT ? direct_adopt(env_uv_of(env), *fd, is_blocking) : ERR_OK;
     if (e) {
         close(*fd);
         *fd = -1;

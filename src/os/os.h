@@ -176,7 +176,8 @@ void ring_send(struct env *env, const struct env_output *v, size_t n);
 void ring_free(struct env_uv *e);
 
 // direct.c
-enum err direct_adopt(struct env_uv *e, int fd); // makes the writes of an open file direct
+// Makes the writes of an open file direct. is_blocking: see ENV_OPEN_BLOCKING.
+enum err direct_adopt(struct env_uv *e, int fd, bool is_blocking);
 bool direct_write(struct env *env, struct env_write *w);
 // For each job of the log lane. True: it is put on the lane again when a write has ended.
 bool direct_holds(struct env_uv *e, struct env_job *job);

@@ -50,7 +50,8 @@ static enum err open_journal(struct plog_dir *d)
     char path[PLOG_PATH_MAX];
     plog_path(path, d->path, JOURNAL_FILE, "");
     unsigned flags = ENV_OPEN_WRITE | ENV_OPEN_CREATE;
-    enum err e = plog_file_open(d->env, path, flags | ENV_OPEN_DIRECT, &d->journal);
+    enum err e =
+        plog_file_open(d->env, path, flags | ENV_OPEN_DIRECT | ENV_OPEN_BLOCKING, &d->journal);
     return e == ERR_UNSUPPORTED ? plog_file_open(d->env, path, flags, &d->journal) : e;
 }
 

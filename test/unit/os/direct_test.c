@@ -107,6 +107,15 @@ static void without_a_ring_no_file_is_direct(void **state)
     assert_int_equal(open_direct(ENV_OPEN_WRITE), ERR_UNSUPPORTED);
 }
 
+static void blocking_writes_need_no_ring(void **state)
+{
+    (void)state;
+    enum err e = open_direct(ENV_OPEN_WRITE | ENV_OPEN_BLOCKING);
+    close(w.write.fd);
+    need_direct(ENV_OPEN_WRITE);
+    assert_int_equal(e, ERR_OK);
+}
+
 // Each round leaves the block in the page cache for the next one.
 static void a_later_job_waits_and_reads_the_new_bytes(void **state)
 {
@@ -160,6 +169,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(without_a_ring_no_file_is_direct),
+        T(blocking_writes_need_no_ring),
         T(a_later_job_waits_and_reads_the_new_bytes),
         T(a_write_does_not_overtake_a_job),
         T(an_error_is_reported),
