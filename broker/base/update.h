@@ -17,7 +17,8 @@
 //   can come in any order, and before or after the update that shows the change.
 // - The first KCLUSTER_BROKERS comes before the first KCLUSTER_TOPIC.
 // - The first KCLUSTER_FEATURES comes before the first KCLUSTER_TOPIC. Its epoch never falls.
-// - The entities that exist at the start come before a KCLUSTER_BROKERS with this broker's `process`.
+// - The entities that exist at the start come before a KCLUSTER_BROKERS with this broker's
+//   `process`.
 // - A source that is cut off from the cluster deletes nothing: the broker keeps its last metadata.
 //
 // The fields `epoch` and `born` of a broker, `created` and `written` are positions in one history
@@ -423,6 +424,7 @@ struct kcluster_target *kcluster_change_add_target(struct kcluster_change *chang
 struct kcluster_port {
     void (*submit)(void *ctx, struct kcluster_change *change);
     void *ctx;
-    // Optional. Whether the source has made progress with other work since the call before this one.
+    // Optional. Whether the source has made progress with other work since the call before this
+    // one.
     bool (*is_busy)(void *ctx);
 };

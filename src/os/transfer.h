@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct transfer: the sends and a read of one connection, outside of the loop. So system calls,
-// copying and encryption use all cores. The stream belongs to the transfer from transfer_new() until
-// transfer_end(). Small transfers share a job of the pool.
+// copying and encryption use all cores. The stream belongs to the transfer from transfer_new()
+// until transfer_end(). Small transfers share a job of the pool.
 #pragma once
 
 #include <pthread.h>

@@ -98,7 +98,7 @@ struct kwork {
             size_t max;              // bytes for this partition
             size_t at, n;            // out: n bytes, at this position in kstore_task.data
             struct plog_range range; // out: or in this file; see kreads_close()
-            struct ktail_span tail;  // out: or in the cache
+            struct ktail_span tail;  // out: or in the cache, where it may be longer
             struct kaborted
                 *aborted; // out, with kstore_task.committed: those that may overlap the bytes
             size_t aborted_n, aborted_cap;
