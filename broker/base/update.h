@@ -17,7 +17,7 @@
 //   can come in any order, and before or after the update that shows the change.
 // - The first KCLUSTER_BROKERS comes before the first KCLUSTER_TOPIC.
 // - The first KCLUSTER_FEATURES comes before the first KCLUSTER_TOPIC. Its epoch never falls.
-// - The entities that exist at the start come before a KCLUSTER_BROKERS with this broker's
+// - The initial entities come before a KCLUSTER_BROKERS with this broker's
 //   `process`.
 // - A source that is cut off from the cluster deletes nothing: the broker keeps its last metadata.
 //
