@@ -76,7 +76,7 @@ static bool is_marked(const struct plog *log, const char *file)
     return e != ERR_NOTFOUND;
 }
 
-bool plog_is_incomplete(struct plog *log, bool is_relied_on)
+static bool update_mark(struct plog *log, bool is_relied_on)
 {
     bool lost_end = plog_state(log).damaged == log->end;
     if (lost_end) {
@@ -91,6 +91,13 @@ bool plog_is_incomplete(struct plog *log, bool is_relied_on)
         return true;
     }
     return is_marked(log, PLOG_INCOMPLETE_FILE);
+}
+
+bool plog_is_incomplete(struct plog *log, bool is_relied_on)
+{
+    bool is_incomplete = update_mark(log, is_relied_on);
+    plog_publish(log); // see plog_dir_on_open()
+    return is_incomplete;
 }
 
 // A mark that stays by mistake costs only a comparison of the replicas after the next start.

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A log that ends below its checkpointed high watermark has lost committed records. Other threads
+// write checkpoints while it is being opened, and those must not hide the loss.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "broker/storage/log/dir.h"
+#include "broker/storage/log/incomplete.h"
+#include "test/support/plog_kit.h"
+
+enum { SYNCED = 3, COMMITTED = 5 };
+
+static void crash_and_open(struct pkit *k)
+{
+    assert_int_equal(plog_dir_checkpoint(k->dir), ERR_OK);
+    pkit_reboot(k, true);
+    pkit_must_open(k);
+}
+
+// The seed decides whether a power cut takes the unsynced records.
+static void lose_committed_records(struct pkit *k)
+{
+    for (uint64_t seed = 1; seed < 100; seed++) {
+        pkit_init(k, seed);
+        pkit_must_open(k);
+        pkit_put(k, "synced", SYNCED);
+        assert_int_equal(plog_flush(k->log), ERR_OK);
+        pkit_put(k, "unsynced", COMMITTED - SYNCED);
+        plog_set_high_watermark(k->log, COMMITTED);
+        crash_and_open(k);
+        if (plog_state(k->log).end == SYNCED) {
+            return;
+        }
+        pkit_fini(k);
+    }
+    fail();
+}
+
+static void test_an_early_checkpoint_hides_no_loss(void **state)
+{
+    (void)state;
+    struct pkit k;
+    lose_committed_records(&k);
+    crash_and_open(&k);
+    assert_int_equal(plog_dir_checkpoint(k.dir), ERR_OK);
+    assert_true(plog_is_incomplete(k.log, true));
+    pkit_fini(&k);
+}
+
+static void test_the_checkpoint_falls_after_the_verdict(void **state)
+{
+    (void)state;
+    for (int is_relied_on = 0; is_relied_on < 2; is_relied_on++) {
+        struct pkit k;
+        lose_committed_records(&k);
+        assert_int_equal(plog_is_incomplete(k.log, is_relied_on), is_relied_on);
+        crash_and_open(&k);
+        assert_int_equal(plog_checkpointed(k.log, PLOG_HIGH_WATERMARK), SYNCED);
+        assert_int_equal(plog_is_incomplete(k.log, true), is_relied_on);
+        pkit_fini(&k);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_an_early_checkpoint_hides_no_loss),
+        cmocka_unit_test(test_the_checkpoint_falls_after_the_verdict)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
