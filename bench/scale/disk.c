@@ -164,6 +164,12 @@ static enum err make_dir(struct env *e, const char *path)
     return ERR_OK;
 }
 
+static enum err make_dirs(struct env *e, const char *parent, struct slice names)
+{
+    (void)names; // make_dir() follows for each one
+    return make_dir(e, parent);
+}
+
 typedef void each_fn(void *ctx, const char *name, uint64_t size);
 
 static enum err list(const struct file *dir, bool folders, each_fn *each, void *ctx)
@@ -221,6 +227,7 @@ void disk_put_ops(struct env_ops *ops)
     ops->rename = move;
     ops->unlink = ops->remove_dir = remove_name;
     ops->make_dir = make_dir;
+    ops->make_dirs = make_dirs;
     ops->sync_dir = ops->lock = succeed;
     ops->sync_disk = sync_disk;
     ops->list = list_files;
