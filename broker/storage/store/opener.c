@@ -25,11 +25,14 @@ static int16_t error_of(enum err e)
 // ---- in the job
 
 // A broker that was down, or whose disk had failed, may have missed the deletion of a topic.
-static enum err open_existing(struct plog_dir *d, struct kwork *w, struct wall now)
+// *is_lost is for a log that is not found: plog_open() then forgets what the checkpoints say of it.
+static enum err open_existing(struct plog_dir *d, struct kwork *w, struct wall now, bool *is_lost)
 {
+    bool may_be_lost = plog_may_be_lost(&d, 1, &w->open.id);
     struct plog **log = &w->log->plog;
     enum err e = plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING, now, log);
     if (e != ERR_EXISTS) {
+        *is_lost |= may_be_lost;
         return e;
     }
     e = plog_set_aside(d, &w->open.id);
@@ -53,6 +56,7 @@ struct group {
     struct opening {
         struct kwork *work;
         enum err err;
+        bool is_lost;
     } v[GROUP_MAX];
     size_t n;
 };
@@ -83,7 +87,7 @@ static void find_log(void *group, size_t i)
     enum err e = ERR_NOTFOUND;
     for (size_t dir = 0; dir < s->dirs_n && e == ERR_NOTFOUND; dir++) {
         if (!s->dirs_failed[dir] || !w->open.is_new) {
-            e = open_existing(s->dirs[dir], w, w->task->now);
+            e = open_existing(s->dirs[dir], w, w->task->now, &g->v[i].is_lost);
             w->log->dir = dir;
         }
     }
@@ -133,7 +137,8 @@ static void create_if_missing(void *group, size_t i)
     struct kstore *s = g->store;
     struct kwork *w = g->v[i].work;
     struct plog_dir *d = s->dirs[w->log->dir];
-    bool is_lost = w->open.had_log && plog_may_be_lost(s->dirs, s->dirs_n, &w->open.id);
+    bool is_lost =
+        w->open.had_log && (g->v[i].is_lost || plog_may_be_lost(s->dirs, s->dirs_n, &w->open.id));
     enum err e = plog_mark_missing(d, &w->open.id, w->open.is_relied_on, is_lost);
     e = e ? e
           : plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_OR_CREATE, w->task->now,
@@ -227,7 +232,7 @@ static void add_to_group(struct group *g, struct kwork *w)
     if (w->open.no_files) {
         end_opening(g->store, w, ERR_NOSPACE);
     } else {
-        g->v[g->n++].work = w;
+        g->v[g->n++] = (struct opening){.work = w};
     }
 }
 

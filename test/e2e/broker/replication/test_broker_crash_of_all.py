@@ -115,3 +115,18 @@ def test_partitions_wait_for_misplaced_disks(tmp_path):
             os.rename(node.data + ".real", node.data)
         cluster.start(brokers)
         assert read(shell) == ["a"]
+
+
+def test_a_partition_waits_for_its_misplaced_folders(cluster):
+    shell = begin(cluster)
+    for node in cluster.nodes:
+        node.stop()
+        os.rename(segment(node).parent, node.data + ".t-0")
+    cluster.start()
+    poll_until(lambda: b"the right disks" in shell.run("status").stdout, 60, cluster.logs)
+    for node in cluster.nodes:
+        node.stop()
+        shutil.rmtree(segment(node).parent)
+        os.rename(node.data + ".t-0", segment(node).parent)
+    cluster.start()
+    assert read(shell) == ["a"]
