@@ -4,8 +4,8 @@
 // It gets the events of env and the updates of the cluster, and acts through env and kcluster_port.
 // Everything but the jobs of broker/storage/store and broker/auth runs on the event loop.
 //
-// The broker listens from the start, so that a port in use is noticed at once. It serves TLS, logins
-// and heartbeats from its registration on, and other requests after the update KCLUSTER_READY.
+// The broker listens from the start, so that a port in use is noticed at once. It serves TLS,
+// logins and heartbeats from its registration on, and other requests after KCLUSTER_READY.
 #pragma once
 
 #include "broker/base/update.h"
