@@ -61,6 +61,15 @@ void pkit_reboot(struct pkit *k, bool power)
     fake_env_reboot(k->f, false);
 }
 
+enum err pkit_retain(struct plog *log, struct wall now)
+{
+    enum err e = plog_apply_retention(log, now);
+    struct plog_sync *s = plog_sync_begin_deletion(log);
+    plog_sync_run(s);
+    enum err deleted = plog_sync_end(&s);
+    return e ? e : deleted;
+}
+
 void pkit_reopen(struct pkit *k, bool clean)
 {
     must(pkit_close(k, clean) == ERR_OK);

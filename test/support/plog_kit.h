@@ -60,3 +60,4 @@ void plog_append(struct plog *log, uint8_t *batch, size_t n, int32_t leader_epoc
                  struct plog_appended *r);
 int16_t plog_find(struct plog *log, int64_t offset, int64_t limit, size_t max_bytes,
                   bool first_whole, struct plog_range *r);
+enum err pkit_retain(struct plog *log, struct wall now); // retention, and the deletion

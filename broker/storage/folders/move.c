@@ -299,7 +299,7 @@ enum err plog_move_finish(struct plog_move *m, struct plog *log, uint64_t bytes_
         m->has_log_failed = true;
         return ERR_IO;
     }
-    if (log->sync || log->compaction || log->rewritten != INT64_MAX) {
+    if (log->sync || log->expired.n || log->compaction || log->rewritten != INT64_MAX) {
         return ERR_BUSY;
     }
     struct home h = {0};

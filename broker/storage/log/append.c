@@ -59,7 +59,7 @@ static enum err roll_at(struct plog *log, int64_t base)
     enum err e = sync_oldest(log);
     e = e ? e : plog_prepare_roll(log);
     // If a power cut took only the first file, the log would look as if retention had removed it.
-    if (!e && log->segments_n == 1 && log->recovery_point <= old->base) {
+    if (!e && log->segments_n == 1 && log->recovery_point <= old->base && !log->has_retained) {
         e = log->env->ops->sync_dir(log->env, log->path);
     }
     e = e ? e : plog_txnindex_write(log, old->base);

@@ -45,7 +45,7 @@ enum err plog_aside_segments(struct plog *log, size_t from)
         struct plog_name n = {log->segments[i].base, PLOG_KIND_LOG, PLOG_STAGE_LIVE};
         e = log->segments[i].size ? plog_aside_file(log, &n, PLOG_ASIDE) : ERR_OK;
     }
-    return e ? e : plog_remove_segments(log, from, log->segments_n);
+    return e ? e : plog_remove_segments(log, from);
 }
 
 // ---- the end of a segment

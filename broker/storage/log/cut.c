@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Truncation, and the removal of whole segments at either end of a log.
+// Truncation, and the removal of whole segments.
 #include "broker/storage/batch/old_format.h"
 #include "broker/storage/files/listing.h"
+#include "broker/storage/log/expired.h"
 #include "broker/storage/log/log.h"
 #include "broker/storage/log/start.h"
 #include "broker/storage/log/txnindex.h"
 
-// The .log file is removed first, because recovery deletes orphaned indexes. *gone: it was removed.
-static enum err remove_one(struct plog *log, struct plog_segment *s, bool sync, bool *gone)
+// The .log file is removed first, because recovery deletes orphaned indexes.
+enum err plog_delete_segment(const struct plog *log, struct plog_segment *s, bool sync, bool *gone)
 {
     struct plog_name name = {s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE};
     enum err e = plog_listed_remove(log->env, log->path, &name);
@@ -23,34 +24,38 @@ static enum err remove_one(struct plog *log, struct plog_segment *s, bool sync, 
     return e;
 }
 
-enum err plog_remove_segments(struct plog *log, size_t from, size_t to)
+void plog_unlist_segments(struct plog *log, size_t from, size_t to)
 {
-    bool from_back = to == log->segments_n, takes_first = from == 0 && to > 0;
-    bool in_order =
-        from == to || plog_segment_end(log, to - 1) > plog_checkpointed(log, PLOG_LOG_START);
-    enum err e = takes_first ? plog_start_unmark(log) : ERR_OK;
-    // Newer segments must be durable first, because the last one's name holds the next offset.
-    e = e ? e : log->env->ops->sync_dir(log->env, log->path);
-    size_t n = 0;
-    for (bool gone; n < to - from && !e; n += gone) {
-        e = remove_one(log, &log->segments[from_back ? to - 1 - n : from + n], in_order, &gone);
-    }
-    e = e || in_order ? e : log->env->ops->sync_dir(log->env, log->path);
-    if (!from_back) {
-        memmove(log->segments + from, log->segments + from + n,
-                (log->segments_n - from - n) * sizeof(*log->segments));
-    }
-    log->segments_n -= n;
-    if (!e && takes_first && log->segments_n > 1) {
-        plog_start_mark(log);
-    }
+    memmove(log->segments + from, log->segments + to,
+            (log->segments_n - to) * sizeof(*log->segments));
+    log->segments_n -= to - from;
     plog_txnindex_forget_below(log, log->segments_n ? log->segments[0].base : INT64_MAX);
     log->cuts++;
     log->old_bytes = 0;
     for (size_t i = 0; i + 1 < log->segments_n; i++) {
         log->old_bytes += log->segments[i].size;
     }
+}
+
+enum err plog_remove_segments(struct plog *log, size_t from)
+{
+    must(!log->expired.n);
+    size_t left = log->segments_n;
+    bool in_order = from == left || log->end > plog_checkpointed(log, PLOG_LOG_START);
+    enum err e = from == 0 && left > 0 ? plog_start_unmark(log) : ERR_OK;
+    e = e ? e : log->env->ops->sync_dir(log->env, log->path);
+    for (bool gone; left > from && !e; left -= gone) {
+        e = plog_delete_segment(log, &log->segments[left - 1], in_order, &gone);
+    }
+    e = e || in_order ? e : log->env->ops->sync_dir(log->env, log->path);
+    plog_unlist_segments(log, left, log->segments_n);
     return e;
+}
+
+enum err plog_quiesce(struct plog *log)
+{
+    enum err e = plog_expired_finish(log);
+    return e ? e : plog_journal_leave(log);
 }
 
 // ---- truncation
@@ -173,7 +178,7 @@ enum err plog_truncate(struct plog *log, int64_t offset)
     if (offset < plog_first_base(log)) {
         return plog_reset(log, offset);
     }
-    enum err e = plog_journal_leave(log);
+    enum err e = plog_quiesce(log);
     e = e ? e : plog_lower_recovery(log->dir, log->entry, offset);
     if (e) {
         return e;
@@ -182,7 +187,7 @@ enum err plog_truncate(struct plog *log, int64_t offset)
     while (keep > 1 && log->segments[keep - 1].base >= offset) {
         keep--;
     }
-    e = plog_remove_segments(log, keep, log->segments_n);
+    e = plog_remove_segments(log, keep);
     e = e ? e : cut_last(log, offset);
     e = e ? e
           : plog_load_producers(log, NULL, plog_active(log)->base,
@@ -195,14 +200,14 @@ enum err plog_reset(struct plog *log, int64_t offset)
     if (log->failed) {
         return ERR_IO;
     }
-    enum err e = plog_journal_leave(log);
+    enum err e = plog_quiesce(log);
     e = e ? e : plog_lower_recovery(log->dir, log->entry, offset < log->end ? offset : log->end);
     // While there is no segment, the checkpointed log start holds the next offset.
     e = e ? e : plog_dir_set_start(log->dir, log->entry, offset);
     if (e == ERR_NOSPACE) {
         return e; // nothing has changed, so the caller may retry
     }
-    e = e ? e : plog_remove_segments(log, 0, log->segments_n);
+    e = e ? e : plog_remove_segments(log, 0);
     e = e ? e : plog_add_segment(log, offset);
     e = e ? e : log->env->ops->sync_dir(log->env, log->path);
     if (e) {

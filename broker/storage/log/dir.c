@@ -209,9 +209,9 @@ static enum err load_checkpoint(struct plog_dir *d, enum plog_checkpoint kind)
 
 static void publish(const struct plog *log)
 {
+    bool has_older = log->start > plog_first_base(log) || log->expired.n;
     const int64_t offsets[] = {[PLOG_RECOVERY_POINT] = log->recovery_point,
-                               [PLOG_LOG_START] =
-                                   log->start > plog_first_base(log) ? log->start : -1,
+                               [PLOG_LOG_START] = has_older ? log->start : -1,
                                [PLOG_HIGH_WATERMARK] = log->high_watermark};
     for (int kind = 0; kind < PLOG_FIRST_DIRTY; kind++) {
         atomic_store_explicit(&log->entry->published[kind], offsets[kind], memory_order_release);

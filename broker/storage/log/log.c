@@ -146,6 +146,7 @@ struct plog_state plog_state(const struct plog *log)
         .leader_epoch = plog_epochs_latest(&log->epochs),
         .failed = log->failed,
         .needs_sync = plog_needs_sync(log),
+        .has_expired = log->expired.n && !log->failed,
     };
     if (log->segments_n) {
         s.bytes = (int64_t)(log->old_bytes + plog_active(log)->size);
@@ -189,6 +190,10 @@ static void free_log(struct plog **lp)
         plog_segment_fini(&log->segments[i]);
     }
     mem_free(log->segments);
+    for (size_t i = 0; i < log->expired.n; i++) {
+        plog_segment_fini(&log->expired.v[i]);
+    }
+    mem_free(log->expired.v);
     plog_epochs_fini(&log->epochs);
     plog_producers_fini(&log->producers);
     mem_free(log->path);
@@ -253,7 +258,7 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
 enum err plog_close(struct plog **lp, bool clean)
 {
     struct plog *log = *lp;
-    enum err e = clean && !log->failed ? plog_journal_leave(log) : ERR_OK;
+    enum err e = clean && !log->failed ? plog_quiesce(log) : ERR_OK;
     e = clean && !log->failed ? plog_settle(log) : e;
     plog_dir_on_close(log, clean && !log->failed && !e);
     free_log(lp);

@@ -63,6 +63,13 @@ struct plog_peaks {
     uint64_t cuts; // the array is stale if this differs from plog.cuts
 };
 
+struct plog_expired { // see expired.h
+    struct plog_segment *v;
+    size_t n;
+    int64_t end;
+    bool is_taken; // the sync in progress deletes them
+};
+
 struct plog {
     struct env *env;
     struct plog_dir *dir;
@@ -72,6 +79,7 @@ struct plog {
     struct plog_conf conf;
     struct plog_segment *segments; // the last one is active
     size_t segments_n, segments_cap;
+    struct plog_expired expired;
     uint64_t old_bytes; // of all segments but the active one
     int64_t start, end, high_watermark, recovery_point;
     int64_t damaged_from, damaged_to; // all missing records are in between; equal: none are missing
@@ -99,6 +107,7 @@ struct plog {
     bool names_changed; // the folder has unsynced entries
     bool failed;
     bool compacted;       // at least once since it was opened
+    bool has_retained;    // retention has taken segments since then, which syncs the folder
     bool rolled;          // the folder has the file that plog_prepare_roll() makes
     bool is_checkpointed; // the checkpoint file is known to have a recovery point for the log
     bool closing;         // the next sync includes the active segment's indexes
@@ -128,7 +137,8 @@ static inline bool plog_never_had_records(const struct plog *log)
 static inline bool plog_needs_sync(const struct plog *log)
 {
     return !log->failed && !plog_never_had_records(log) &&
-           (log->recovery_point < log->end || log->epochs.dirty || log->names_changed);
+           (log->recovery_point < log->end || log->epochs.dirty || log->names_changed ||
+            log->expired.n);
 }
 
 static inline void plog_note_rewritten(struct plog *log, int64_t base)
@@ -175,10 +185,15 @@ must_check enum err plog_add_segment(struct plog *log, int64_t base);
 // Ends the active segment and begins the next at log->end.
 must_check enum err plog_roll(struct plog *log);
 
-// Removes the files of segments [from, to) durably and in such an order that a crash leaves no gap:
-// the first ones from the front, the last ones from the back. Below the log start offset of the
-// checkpoint file a gap does no harm, and one sync serves for all.
-must_check enum err plog_remove_segments(struct plog *log, size_t from, size_t to);
+// Removes the segments from this one on, durably and from the back, so that a crash leaves no gap.
+// Below the log start offset of the checkpoint file a gap does no harm, and one sync serves for all.
+must_check enum err plog_remove_segments(struct plog *log, size_t from);
+// Its two steps. *gone: the .log file was removed.
+must_check enum err plog_delete_segment(const struct plog *log, struct plog_segment *s, bool sync,
+                                        bool *gone);
+void plog_unlist_segments(struct plog *log, size_t from, size_t to);
+// Before segments are rewritten or closed: deletes the expired ones, and leaves the journal.
+must_check enum err plog_quiesce(struct plog *log);
 
 // Before a follower appends a batch of that epoch.
 void plog_correct_epochs(struct plog *log, int32_t next);

@@ -151,6 +151,7 @@ struct plog_state {
     int32_t leader_epoch; // the latest one known; -1: none
     bool failed;          // takes no more writes
     bool needs_sync;      // plog_sync_begin() has something to do
+    bool has_expired;     // retention has left files for a sync to delete
     uint8_t topic_id[16]; // of partition.metadata
 };
 
@@ -373,9 +374,9 @@ must_check enum err plog_reset(struct plog *log, int64_t offset);
 
 // ---- retention and sync -------------------------------------------------------------------------
 
-// Retention by time, size and log start; forgets idle producers. Segments are deleted at once
-// (file.delete.delay.ms has no use here): ranges keep their files open. Call it every few minutes.
-// [disk, if there is anything to remove]
+// Retention by time, size and log start; forgets idle producers. Call it every few minutes. The
+// next sync deletes the files (file.delete.delay.ms has no use here): ranges keep their files open.
+// While that sync runs, the log must not be truncated, nor a compaction be swapped in. [disk]
 must_check enum err plog_apply_retention(struct plog *log, struct wall now);
 // The same for a full disk. It also removes the last segment if DeleteRecords has emptied it.
 must_check enum err plog_make_room(struct plog *log, struct wall now);
@@ -390,5 +391,7 @@ struct plog_sync;
 
 struct plog_sync *plog_sync_begin(struct plog *log);     // NULL: nothing to do [memory]
 void plog_sync_run(struct plog_sync *s);                 // [disk]
-must_check enum err plog_sync_end(struct plog_sync **s); // moves the recovery point [memory]
+must_check enum err plog_sync_end(struct plog_sync **s); // moves the recovery point [cache]
 must_check enum err plog_flush(struct plog *log);        // the three in one [disk]
+// A sync that only deletes what has expired. [memory]
+struct plog_sync *plog_sync_begin_deletion(struct plog *log);

@@ -2,10 +2,8 @@
 //
 // Retention. Deletes whole segments, oldest first, and only below the high watermark.
 // Kafka: UnifiedLog.deleteOldSegments.
+#include "broker/storage/log/expired.h"
 #include "broker/storage/log/log.h"
-
-// From so many segments on it is faster to write the checkpoint file than to sync for each.
-enum { MANY_SEGMENTS = 4 };
 
 // Counts the segments beyond retention.ms or retention.bytes, or below the log start offset.
 static enum err count_old(struct plog *log, struct wall now, bool is_full, size_t *n)
@@ -48,16 +46,8 @@ void plog_expire_producers(struct plog *log, struct wall now)
 
 static enum err remove_oldest(struct plog *log, size_t n)
 {
-    // On a full disk the checkpoint cannot be written, and the segments are deleted one by one.
-    int64_t start = log->segments[n].base > log->start ? log->segments[n].base : log->start;
-    if (n >= MANY_SEGMENTS && plog_dir_set_start(log->dir, log->entry, start) == ERR_OK) {
-        log->start = start;
-    }
-    enum err e = plog_remove_segments(log, 0, n);
-    log->start = log->start < plog_first_base(log) ? plog_first_base(log) : log->start;
-    plog_publish(log);
-    plog_epochs_cut(&log->epochs, log->start, log->end);
-    return e;
+    enum err e = plog_expire_segments(log, n);
+    return e ? e : plog_expired_finish(log);
 }
 
 // A roll writes the indexes and the producers, for which a full disk has no space. A segment that
@@ -84,13 +74,16 @@ static enum err apply(struct plog *log, struct wall now, bool is_full)
     if (log->compaction) {
         return ERR_OK; // a deletion would abort the compaction
     }
+    if (log->expired.n) {
+        return ERR_OK;
+    }
     size_t n;
     enum err e = count_old(log, now, is_full, &n);
     if (e || n == 0) {
         return e;
     }
     e = n == log->segments_n ? plog_roll(log) : ERR_OK;
-    return e == ERR_NOSPACE ? remove_all_without_roll(log) : e ? e : remove_oldest(log, n);
+    return e == ERR_NOSPACE ? remove_all_without_roll(log) : e ? e : plog_expire_segments(log, n);
 }
 
 enum err plog_apply_retention(struct plog *log, struct wall now)

@@ -76,7 +76,7 @@ static size_t first_from(const struct plog *log, int64_t offset)
 static enum err salvage(struct plog *log, size_t first, int64_t offset, const char *suffix)
 {
     // Whatever needs space comes before the first change.
-    enum err e = log->failed ? ERR_IO : plog_journal_leave(log);
+    enum err e = log->failed ? ERR_IO : plog_quiesce(log);
     e = e ? e : plog_lower_recovery(log->dir, log->entry, offset);
     if (!e && first == 0) {
         e = plog_dir_set_start(log->dir, log->entry, offset);

@@ -2,6 +2,7 @@
 #include "broker/storage/log/settle.h"
 
 #include "base/mem.h"
+#include "broker/storage/log/expired.h"
 #include "broker/storage/log/log.h"
 #include "broker/storage/log/txnindex.h"
 
@@ -77,7 +78,8 @@ static void sync_group(struct group *g)
 
 static enum err write_files(struct plog *log)
 {
-    enum err e = write_state(log);
+    enum err e = plog_expired_finish(log);
+    e = e ? e : write_state(log);
     if (!e && log->epochs.dirty) {
         struct buf text = {0};
         plog_epochs_fmt(&log->epochs, &text);

@@ -43,7 +43,7 @@ static enum err make_live(struct plog *log, int64_t base)
 enum err plog_swap_in(struct plog *log, const struct plog_swap *s)
 {
     plog_note_rewritten(log, s->base);
-    enum err e = plog_journal_leave(log);
+    enum err e = plog_quiesce(log);
     e = e ? e : log->env->ops->sync_dir(log->env, log->path);
     for (int kind = PLOG_KIND_LOG; kind < PLOG_KIND_SNAPSHOT && !e; kind++) {
         e = rename_stage(log, s->base, (enum plog_kind)kind, PLOG_STAGE_CLEANED, PLOG_STAGE_SWAP);

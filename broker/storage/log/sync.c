@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Syncs a log concurrently with its other calls. plog_sync_begin() lists the files to sync; a file
-// that is removed before its turn is skipped.
+// that is removed before its turn is skipped. A sync first deletes the expired segments.
 #include "base/mem.h"
+#include "broker/storage/log/expired.h"
 #include "broker/storage/log/log.h"
 
 struct plog_sync {
@@ -14,14 +15,23 @@ struct plog_sync {
         struct plog_file *file; // NULL: to be opened
     } *old;                     // segments that have ended since the recovery point
     size_t old_n;
-    int64_t base; // of the active segment
-    struct plog_file *active;
+    int64_t base;                // of the active segment
+    struct plog_file *active;    // NULL: it only deletes
     struct plog_covered covered; // afterwards
     struct buf epochs;
-    bool write_epochs, sync_dir, closing;
+    bool deletes, write_epochs, sync_dir, closing;
     enum err err;
     bool broken; // an fsync has failed, so the content of the disk is unknown
 };
+
+struct plog_sync *plog_sync_begin_deletion(struct plog *log)
+{
+    must(!log->sync);
+    struct plog_sync *s = log->sync = mem_zalloc(sizeof(*s));
+    s->log = log;
+    s->deletes = log->expired.is_taken = log->expired.n > 0;
+    return s;
+}
 
 struct plog_sync *plog_sync_begin(struct plog *log)
 {
@@ -29,8 +39,7 @@ struct plog_sync *plog_sync_begin(struct plog *log)
     if (!plog_needs_sync(log)) {
         return NULL;
     }
-    struct plog_sync *s = mem_zalloc(sizeof(*s));
-    s->log = log;
+    struct plog_sync *s = plog_sync_begin_deletion(log);
     s->path = mem_strdup(log->path);
     s->upto = log->end;
     s->active = plog_file_ref(plog_active(log)->file);
@@ -51,7 +60,6 @@ struct plog_sync *plog_sync_begin(struct plog *log)
     s->sync_dir = log->names_changed;
     s->closing = log->closing;
     log->epochs.dirty = log->names_changed = false;
-    log->sync = s;
     return s;
 }
 
@@ -76,7 +84,12 @@ static enum err sync_old(const struct plog_sync *s, const struct old *o)
 
 void plog_sync_run(struct plog_sync *s)
 {
-    enum err e = ERR_OK;
+    enum err e = s->deletes ? plog_expired_delete(s->log) : ERR_OK;
+    if (!s->active) {
+        s->broken = e != ERR_OK;
+        s->err = e;
+        return;
+    }
     for (size_t i = 0; i < s->old_n && !e; i++) {
         e = sync_old(s, &s->old[i]);
     }
@@ -107,7 +120,11 @@ enum err plog_sync_end(struct plog_sync **sp)
     *sp = log->sync = NULL;
     // Another sync of the same file may have got the error that this one should have got.
     enum err e = log->failed ? ERR_IO : s->err;
-    if (!e) {
+    log->expired.is_taken = false;
+    if (s->deletes && !s->broken) {
+        plog_expired_forget(log);
+    }
+    if (!e && s->active) {
         for (size_t i = 0; i + 1 < log->segments_n && plog_segment_end(log, i) <= s->upto; i++) {
             plog_file_drop(&log->segments[i].written);
         }
@@ -115,8 +132,8 @@ enum err plog_sync_end(struct plog_sync **sp)
         plog_publish(log);
         plog_journal_on_synced(log, s->covered);
     } else if (s->broken) {
-        plog_fail(log, e, "a sync");
-    } else {
+        plog_fail(log, e, s->active ? "a sync" : "a deletion");
+    } else if (e) {
         log->epochs.dirty = true;
     }
     for (size_t i = 0; i < s->old_n; i++) {

@@ -58,7 +58,8 @@ struct kqueue {
     uint64_t cost_ratio; // of the last checks, to the size of their batches
 
     enum { KSYNC_NONE, KSYNC_RUNS, KSYNC_HAS_RUN } sync_state;
-    bool wants_sync;
+    bool wants_sync, only_deletes;
+    struct kwork *retention; // has run, and waits until the expired segments are deleted
     uint64_t syncs_begun, syncs_ended;
     struct kworks sync_works; // of KSTORE_SYNC
     struct plog_sync *sync;

@@ -9,7 +9,8 @@
 // response and no follower acknowledges its records before that. A leader's followers fetch them at
 // once, so that all replicas sync at the same time. Small appends are made durable by the
 // directory's journal, and others by a sync of the log. A sync runs beside the log's jobs, which
-// begin and end it, and all appends that arrive meanwhile share the next one.
+// begin and end it, and all appends that arrive meanwhile share the next one. A deletion of
+// expired segments takes the place of a sync, but does not count as one.
 #include "base/mem.h"
 #include "broker/storage/store/store.h"
 
@@ -148,14 +149,15 @@ static void on_synced(struct kstore *s, struct kstore_job *j)
 
 static void follow_syncs(struct kstore *s, struct kqueue *q, const struct klog_job *j)
 {
-    q->syncs_ended += j->ended != NULL;
-    if (j->has_synced) {
+    q->syncs_ended += j->ended && !q->only_deletes;
+    if (j->has_synced && !q->only_deletes) {
         kjournal_set_lap(q, q->next_lap);
     }
     q->syncs_begun += j->began_sync;
     q->next_lap = j->began_sync ? 0 : q->next_lap;
     if (j->begun) {
         q->sync = j->begun;
+        q->only_deletes = !j->began_sync;
         q->sync_state = KSYNC_RUNS;
         q->sync_job = (struct kstore_job){.job.run = run_sync, .done = on_synced};
         kstore_spawn(s, ENV_WORK_WAIT, &q->sync_job);
@@ -216,6 +218,11 @@ static void end_written(struct kqueue *q)
         STAILQ_REMOVE_HEAD(&q->sync_works, link);
         kstore_end_work(q->store, w);
     }
+    if (q->retention && !q->state.has_expired) {
+        struct kwork *w = q->retention;
+        q->retention = NULL;
+        kstore_end_work(q->store, w);
+    }
     kqueue_set_due(q);
 }
 
@@ -274,6 +281,10 @@ static void on_job(struct kstore *s, struct kstore_job *job)
             w->state.segments = durable.is_needed ? 0 : w->state.segments; // it may be unsynced
             s->queues.searching -= is_search(w);
             kstore_end_work(s, w);
+        } else if (w->task->awaits_deletion) {
+            must(!q->retention);
+            q->retention = w;
+            q->holders -= holds_log(w->task);
         } else {
             add_written(q, w, durable);
         }
@@ -311,8 +322,8 @@ static struct kwork *next_ordered(const struct kqueue *q)
     if (!w || mixes(w)) {
         return w && !kcheck_is_needed(w) ? w : NULL;
     }
-    bool must_wait = !STAILQ_EMPTY(&q->reads) ||
-                     ((q->lap || w->task->excludes_syncs) && q->sync_state == KSYNC_RUNS);
+    bool excludes_sync = w->task->excludes_syncs || q->state.has_expired || q->lap;
+    bool must_wait = !STAILQ_EMPTY(&q->reads) || (excludes_sync && q->sync_state == KSYNC_RUNS);
     return STAILQ_EMPTY(&q->written) && !(holds_log(w->task) && must_wait) ? w : NULL;
 }
 

@@ -157,4 +157,7 @@ void klog_job_run(struct env_job *job)
     j->began_sync = syncs || (j->may_sync && j->must_sync && !j->has_entry);
     j->begun = j->began_sync ? plog_sync_begin(log) : NULL;
     q->unsynced = j->began_sync || j->has_entry ? 0 : q->unsynced;
+    if (j->may_sync && !j->began_sync && j->state.has_expired) {
+        j->begun = plog_sync_begin_deletion(log);
+    }
 }

@@ -48,8 +48,9 @@ void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *s
                          .dirs_failed = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_failed)),
                          .dirs_full = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_full)),
                          .dirs_cordoned = mem_zalloc((dirs_n + 1) * sizeof(*s->dirs_cordoned)),
-                         .space.dirs = mem_zalloc((dirs_n + 1) * sizeof(struct kspace_dir)),
-                         .retention.tour.visit = {.op = KSTORE_RUN, .run = apply_retention}};
+                         .space.dirs = mem_zalloc((dirs_n + 1) * sizeof(struct kspace_dir))};
+    s->retention.tour.visit =
+        (struct kstore_task){.op = KSTORE_RUN, .run = apply_retention, .awaits_deletion = true};
     s->stamps.stored = mem_zalloc((dirs_n + 1) * sizeof(*s->stamps.stored));
     TAILQ_INIT(&s->appends);
     kqueues_init(&s->queues);

@@ -146,8 +146,9 @@ struct kstore_task {
     bool is_short; // RUN: it does not wait for the disk
 
     // The store's.
-    bool excludes_syncs; // RUN: it waits until no sync of its log runs
-    int32_t left;        // works that have not completed
+    bool excludes_syncs;  // RUN: it waits until no sync of its log runs
+    bool awaits_deletion; // RUN: it completes when the log has no expired segments
+    int32_t left;         // works that have not completed
     struct wall now;
     struct mono since; // if it appends: it is in kstore.appends from then on
     TAILQ_ENTRY(kstore_task) appends_link;

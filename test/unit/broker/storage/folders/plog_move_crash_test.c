@@ -144,7 +144,7 @@ static void compact_and_trim(void)
     assert_false(plog_compact_run(c, SIZE_MAX));
     assert_int_equal(plog_compact_end(&c), ERR_OK);
     assert_int_equal(plog_delete_records(w.k.log, 5), KERR_NONE);
-    assert_int_equal(plog_apply_retention(w.k.log, w.k.now), ERR_OK);
+    assert_int_equal(pkit_retain(w.k.log, w.k.now), ERR_OK);
 }
 
 static void append_and_begin_epoch(void)

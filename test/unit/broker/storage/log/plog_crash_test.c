@@ -126,11 +126,13 @@ static void step(struct run *r);
 // As a server does it: other calls go on while the disk works.
 static void sync_beside(struct run *r)
 {
-    struct plog_sync *s = plog_sync_begin(r->k.log);
+    bool only_deletes = plog_state(r->k.log).has_expired && rng_chance(&r->rng, 1, 2);
+    struct plog_sync *s =
+        only_deletes ? plog_sync_begin_deletion(r->k.log) : plog_sync_begin(r->k.log);
     if (!s) {
         return;
     }
-    r->sync_upto = plog_state(r->k.log).end;
+    r->sync_upto = only_deletes ? 0 : plog_state(r->k.log).end;
     for (uint64_t n = rng_below(&r->rng, 15); n > 0 && !plog_state(r->k.log).failed; n--) {
         step(r);
     }
@@ -163,7 +165,9 @@ static void step(struct run *r)
         check(r, plog_dir_checkpoint(r->k.dir));
         break;
     case 4:
-        truncate_log(r);
+        if (!syncing || !plog_state(r->k.log).has_expired) {
+            truncate_log(r);
+        }
         break;
     case 5:
         remove_old(r);
@@ -233,6 +237,8 @@ static void cut_power(uint64_t seed)
 {
     struct run *r = new_run(seed);
     recover(r);
+    // Without a recovery point, a start cannot tell a torn batch from damage.
+    assert_int_equal(plog_dir_checkpoint(r->k.dir), ERR_OK);
     for (int crash = 0; crash < 8; crash++) {
         r->truncating = false;
         crashdisk_crash_after(r->k.f->disk, 1 + rng_below(&r->rng, 300));
@@ -246,6 +252,7 @@ static void cut_power(uint64_t seed)
         pkit_reboot(&r->k, power);
         power = recover(r) || power;
         compare(r, power);
+        assert_int_equal(plog_state(r->k.log).damaged, -1);
         if (rng_chance(&r->rng, 1, 3)) {
             struct plog_state s = plog_state(r->k.log);
             pkit_reopen(&r->k, true);

@@ -248,7 +248,7 @@ static void expire_below(struct pkit *k, int64_t offset)
     k->conf.retention_ms = 0;
     plog_configure(k->log, &k->conf);
     plog_set_high_watermark(k->log, 9);
-    assert_int_equal(plog_apply_retention(k->log, (struct wall){PPLANT_MS + offset}), ERR_OK);
+    assert_int_equal(pkit_retain(k->log, (struct wall){PPLANT_MS + offset}), ERR_OK);
 }
 
 static void test_a_lost_first_segment_expires_with_the_next(void **state)
@@ -437,7 +437,7 @@ static void test_damaged_indexes_change_no_answer(void **state)
         k.conf.retention_ms = k.now.ms - (PPLANT_MS + 5);
         plog_configure(k.log, &k.conf);
         plog_set_high_watermark(k.log, 9);
-        assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
+        assert_int_equal(pkit_retain(k.log, k.now), ERR_OK);
         assert_int_equal(plog_state(k.log).start, 3);
         pkit_fini(&k);
     }

@@ -48,7 +48,7 @@ static int64_t offset_at(struct pkit *k, int64_t ms)
 static int64_t start_after_tend(struct pkit *k, int64_t now_ms)
 {
     plog_set_high_watermark(k->log, INT64_MAX);
-    assert_int_equal(plog_apply_retention(k->log, (struct wall){now_ms}), ERR_OK);
+    assert_int_equal(pkit_retain(k->log, (struct wall){now_ms}), ERR_OK);
     return plog_state(k->log).start;
 }
 
@@ -268,7 +268,7 @@ static void test_the_power_fails_during_a_long_retention_pass(void **state)
         assert_int_equal(plog_flush(k.log), ERR_OK); // the checkpoint does not tell of it yet
         plog_set_high_watermark(k.log, 8);
         crashdisk_crash_after(k.f->disk, at);
-        (void)!plog_apply_retention(k.log, k.now);
+        (void)!pkit_retain(k.log, k.now);
         cut = crashdisk_is_down(k.f->disk);
         crashdisk_crash_after(k.f->disk, 0);
         pkit_reboot(&k, true);
@@ -298,7 +298,7 @@ static void test_searches_by_time_follow_changes(void **state)
     plog_set_high_watermark(k.log, 2);
     assert_int_equal(plog_delete_records(k.log, 2), KERR_NONE);
     assert_int_equal(offset_at(&k, 25), 3);
-    assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
+    assert_int_equal(pkit_retain(k.log, k.now), ERR_OK);
     assert_int_equal(offset_at(&k, 55), 4);
     assert_int_equal(plog_truncate(k.log, 4), ERR_OK);
     assert_int_equal(offset_at(&k, PLOG_MAX_TIMESTAMP), 3);

@@ -303,7 +303,7 @@ static void test_deleted_records_and_retention(void **state)
     struct plog_range r;
     assert_int_equal(plog_find(k.log, 24, 40, 100, true, &r), KERR_OFFSET_OUT_OF_RANGE);
     int64_t segments = plog_state(k.log).segments;
-    assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
+    assert_int_equal(pkit_retain(k.log, k.now), ERR_OK);
     assert_true(plog_state(k.log).segments < segments);
     assert_false(has(&k, "00000000000000000000.log"));
     assert_false(has(&k, "00000000000000000000.timeindex"));
@@ -315,11 +315,11 @@ static void test_deleted_records_and_retention(void **state)
     k.conf.retention_bytes = 500;
     plog_configure(k.log, &k.conf);
     plog_set_high_watermark(k.log, 40);
-    assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
+    assert_int_equal(pkit_retain(k.log, k.now), ERR_OK);
     int64_t start = plog_state(k.log).start;
     assert_true(start > 25 && start < 40);
     k.now.ms += k.conf.retention_ms + 1000;
-    assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
+    assert_int_equal(pkit_retain(k.log, k.now), ERR_OK);
     assert_int_equal(plog_state(k.log).start, 40); // the active segment, too
     assert_int_equal(plog_state(k.log).bytes, 0);
     assert_int_equal(pkit_put(&k, "y", 1), 40);
@@ -485,7 +485,7 @@ static void test_retention_on_a_full_disk(void **state)
     plog_set_high_watermark(k.log, plog_state(k.log).end);
     crashdisk_set_capacity(k.f->disk, crashdisk_used(k.f->disk));
     k.now.ms += k.conf.retention_ms * 2;
-    assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
+    assert_int_equal(pkit_retain(k.log, k.now), ERR_OK);
     assert_int_equal(plog_state(k.log).segments, 1);
     pkit_put(&k, "new", 1);
     pkit_fini(&k);

@@ -220,8 +220,7 @@ static void test_a_clients_clock_does_not_decide_when_it_expires(void **state)
         size_t left;
     } steps[] = {{HOUR_MS - 1, 5}, {HOUR_MS, 3}, {24 * HOUR_MS - 1, 3}, {24 * HOUR_MS, 1}};
     for (int i = 0; i < 4; i++) {
-        assert_int_equal(plog_apply_retention(k.log, (struct wall){k.now.ms + steps[i].after_ms}),
-                         ERR_OK);
+        assert_int_equal(pkit_retain(k.log, (struct wall){k.now.ms + steps[i].after_ms}), ERR_OK);
         assert_int_equal(k.log->producers.n, steps[i].left);
     }
     assert_int_equal(plog_state(k.log).open_txn, 4);

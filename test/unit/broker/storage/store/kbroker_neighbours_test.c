@@ -178,6 +178,21 @@ static void beside_retention(void **state)
     end_with_response(&w, 1);
 }
 
+static void a_log_is_served_while_its_expired_segments_are_deleted(void **state)
+{
+    (void)state;
+    struct world w = begin("log.retention.check.interval.ms=1000\n", "retention.ms", "500");
+    krig_pass(w.r, 1000);
+    krig_run_short_jobs(w.r);
+    assert_true(krig_run_work(w.r, ENV_WORK_WAIT)); // the retention of "quick"
+    assert_true(krig_run_work(w.r, ENV_WORK_WAIT)); // and of "slow"
+    krig_send_record(w.r, w.to_slow, "slow", "y");
+    krig_run_short_jobs(w.r);
+    assert_int_equal(krig_produced(w.r, w.to_slow)->log_start_offset, 1);
+    assert_true(krig_run_work(w.r, ENV_WORK_WAIT)); // the deletion
+    krig_free(&w.r);
+}
+
 static void a_fetch_of_one_partition_waits_for_its_retention(void **state)
 {
     (void)state;
@@ -265,6 +280,7 @@ int main(void)
         cmocka_unit_test(the_huge_batches_of_a_request_take_one_core),
         cmocka_unit_test(beside_a_change_of_codec),
         cmocka_unit_test(beside_retention),
+        cmocka_unit_test(a_log_is_served_while_its_expired_segments_are_deleted),
         cmocka_unit_test(a_fetch_of_one_partition_waits_for_its_retention),
         cmocka_unit_test(many_lookups_of_one_log_share_their_jobs),
         cmocka_unit_test(beside_a_write_that_hangs),

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/storage/log/expired.h"
+
+#include "broker/storage/log/start.h"
+
+// From so many segments on it is faster to write the checkpoint files than to sync for each.
+enum { MANY_SEGMENTS = 4 };
+
+enum err plog_expire_segments(struct plog *log, size_t n)
+{
+    must(!log->expired.n);
+    enum err e = n ? plog_start_unmark(log) : ERR_OK;
+    if (e || n == 0) {
+        return e;
+    }
+    size_t bytes = n * sizeof(*log->segments);
+    log->expired = (struct plog_expired){
+        .v = memcpy(mem_alloc(bytes), log->segments, bytes), .n = n, .end = log->segments[n].base};
+    plog_unlist_segments(log, 0, n);
+    log->has_retained = true;
+    log->start = log->start < plog_first_base(log) ? plog_first_base(log) : log->start;
+    plog_publish(log);
+    plog_epochs_cut(&log->epochs, log->start, log->end);
+    return ERR_OK;
+}
+
+enum err plog_expired_delete(struct plog *log)
+{
+    const struct plog_expired *x = &log->expired;
+    // On a full disk the checkpoint cannot be written, and the segments are deleted one by one.
+    bool in_order = x->n < MANY_SEGMENTS || plog_dir_checkpoint(log->dir) != ERR_OK ||
+                    plog_checkpointed(log, PLOG_LOG_START) < x->end;
+    // Newer segments must be durable first, because the last one's name holds the next offset.
+    enum err e = log->env->ops->sync_dir(log->env, log->path);
+    for (size_t i = 0; i < x->n && !e; i++) {
+        e = plog_delete_segment(log, &x->v[i], in_order, &(bool){false});
+    }
+    return e || in_order ? e : log->env->ops->sync_dir(log->env, log->path);
+}
+
+void plog_expired_forget(struct plog *log)
+{
+    mem_free(log->expired.v);
+    log->expired = (struct plog_expired){0};
+    if (log->segments_n > 1) {
+        plog_start_mark(log);
+    }
+    plog_publish(log);
+}
+
+enum err plog_expired_finish(struct plog *log)
+{
+    if (!log->expired.n) {
+        return ERR_OK;
+    }
+    must(!log->expired.is_taken);
+    enum err e = plog_expired_delete(log);
+    if (e) {
+        return plog_fail(log, e, "a deletion");
+    }
+    plog_expired_forget(log);
+    return ERR_OK;
+}
