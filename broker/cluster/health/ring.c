@@ -101,9 +101,22 @@ static bool watches_others(const struct kdetector *d)
            !kdetector_sighting(d).evidence;
 }
 
+// A broker that cannot open connections still responds, but its own alarm reaches nobody.
+static bool has_neighbour_changed(const struct kring *r)
+{
+    bool has_changed = false;
+    for (size_t i = 0; i < r->n && i < NEIGHBOURS; i++) {
+        struct kring_member *m = r->members[i];
+        bool is_troubled = m->detector.status.is_cut_off || m->detector.status.is_unwell;
+        has_changed |= is_troubled && !m->was_troubled;
+        m->was_troubled = is_troubled;
+    }
+    return has_changed;
+}
+
 void kring_on_tick(struct kring *r, struct kring_tick t)
 {
-    struct kalarm own = find_alarm(r, t.has_changed);
+    struct kalarm own = find_alarm(r, has_neighbour_changed(r) || t.has_changed);
     r->ticks++;
     if (own.level || r->ticks > r->alarm_tick + 1) { // a heartbeat may wait for the one before it
         r->alarm = own;

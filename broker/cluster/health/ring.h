@@ -16,7 +16,8 @@ struct kring_member {
     bool is_reported; // another broker reports it
     bool misses_self; // it reports this broker
 
-    bool is_asked; // the result of a tick: it is to get a heartbeat
+    bool is_asked;     // the result of a tick: it is to get a heartbeat
+    bool was_troubled; // it said so before the last tick
 };
 
 struct kring {

@@ -153,6 +153,18 @@ static void test_all_hear_of_a_hanging_disk_at_once(void **state)
     end();
 }
 
+static void test_all_hear_of_a_broker_whose_alarm_is_lost(void **state)
+{
+    (void)state;
+    begin(SOME, 0);
+    all[VICTIM].status.is_cut_off = true;
+    pass(3);
+    for (int32_t i = 0; i < n; i++) {
+        assert_true(i == VICTIM || all[i].of[VICTIM].detector.status.is_cut_off);
+    }
+    end();
+}
+
 static void test_a_busy_broker_gets_three_timeouts(void **state)
 {
     (void)state;
@@ -203,6 +215,7 @@ int main(void)
         cmocka_unit_test(test_all_miss_frozen_brokers_after_one_timeout),
         cmocka_unit_test(test_brokers_of_an_earlier_release_leave_no_gap),
         cmocka_unit_test(test_all_hear_of_a_hanging_disk_at_once),
+        cmocka_unit_test(test_all_hear_of_a_broker_whose_alarm_is_lost),
         cmocka_unit_test(test_a_busy_broker_gets_three_timeouts),
         cmocka_unit_test(test_busy_watchers_hide_no_broker_that_fails_with_them),
         cmocka_unit_test(test_the_other_end_of_a_broken_link_follows_soon),
