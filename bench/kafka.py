@@ -24,6 +24,7 @@ TOP = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 JAVA = ["java", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
         "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
         "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true",
+        "-XX:-UseDynamicNumberOfCompilerThreads",  # jit.py would lose the time of one that ends
         "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
         "-Dorg.slf4j.simpleLogger.log.state.change.logger=off"]
 CLUSTER_ID = "cmVldmUtYmVuY2htYXJrMQ"

@@ -25,6 +25,7 @@ SETTINGS = kafka_sides.SETTINGS | {
 LOOK_S = 2.5  # between two looks at a warm-up
 COMPILER_MAX = 0.1  # cores, of all JVMs together
 LATER_WARM_UP_SHARE = 1 / 3  # of the limit, when the servers have had a turn
+CATCHING_UP = 1.05  # of the rate
 KEPT_UP_SHARE, KEPT_UP_P50_MS = 0.98, 1000
 
 
@@ -126,6 +127,7 @@ class Run:
                 say(f"  {self.side.name} warms up: {number(s.rate)} a second, {number(s.cpu_us)} "
                     f"µs, p99 {number(s.p99_ms)} ms, {s.compiler_cores:.2f} cores for compiling")
                 gains = s.cpu_us < best_us * (1 - GAIN_MAX)
+                gains |= self.shape.rate > 0 and s.rate > self.shape.rate * CATCHING_UP
                 still = 0 if gains or s.compiler_cores > COMPILER_MAX else still + 1
                 best_us, left = min(best_us, s.cpu_us), left - s.records
                 if still >= (2 if self.side.is_kafka else 1) and left <= 0:
@@ -161,8 +163,8 @@ def figures_of(shape: Shape) -> dict[str, Figure]:
              "kept_up": Figure("keeps up", Better.NEITHER, is_flag=True)}
     full = {"megabytes_per_second": Figure("MB a second", Better.MORE)}
     backlog = {"drained_megabytes_per_second": Figure("MB of backlog a second", Better.MORE)}
-    return {**(paced if shape.rate else full), **(backlog if shape.backlog else {}),
-            "cpu_us": Figure("µs CPU per record"),
+    cpu = {"cpu_us": Figure("µs CPU per record")}  # beside a backlog, its mix differs by side
+    return {**(paced if shape.rate else full), **(backlog if shape.backlog else cpu),
             "p50_ms": Figure("ms until consumed, p50"), "p99_ms": Figure("ms until consumed, p99"),
             "resident_megabytes": Figure("MB resident"), "loop_percent": LOOP,
             "server_cores": Figure("cores used by the servers", Better.NEITHER),
@@ -180,9 +182,9 @@ def make_row(shape: Shape, client: Client) -> Row:
 
 
 SHAPES = [
-    # A partition has 4 to 12 MB, and a consumer lags by at most its 2,000 keys.
-    Shape("full", "100 partitions, full rate", 0, steady_at=1_250_000,
-          settings={"segment.bytes": 8 << 20, "retention.bytes": 4 << 20}),
+    # Records outlive the period of reeve-broker's syncs, so all sides write all of them to disk.
+    Shape("full", "100 partitions, full rate", 0, steady_at=2_500_000,
+          settings={"segment.bytes": 16 << 20, "retention.ms": 30_000}),
     Shape("10k", "10,000 records a second", 10_000),
     Shape("5k", "5,000 a second", 5000, on_request=True),
     Shape("light", "500 a second", 500),
