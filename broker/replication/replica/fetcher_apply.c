@@ -298,6 +298,12 @@ static bool overlaps_deleted(const struct kreplica *p, const struct fetch_respon
            kbatch_peek(from->records, &first) == ERR_OK && first.base_offset < p->core.log.end;
 }
 
+static bool would_wait(const struct kreplica *p)
+{
+    return kstore_is_held(&p->log) ||
+           (p->topic->conf.flush_messages != INT64_MAX && kstore_deletes(&p->log));
+}
+
 static void take_partition(struct kreplica *p, const struct fetch_response_partition *from)
 {
     if (from->error_code == KERR_OFFSET_OUT_OF_RANGE && from->log_start_offset > p->core.log.end) {
@@ -311,7 +317,7 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
         claim(p, from);
     } else if (from->diverging_epoch.epoch >= 0) {
         diverge(p, from);
-    } else if (from->records.n && kstore_is_held(&p->log)) {
+    } else if (from->records.n && would_wait(p)) {
         kfetcher_delay(p, KREPLICA_HELD_MS); // the other partitions must not wait for it
     } else if (overlaps_deleted(p, from)) {
         struct fetch_response_partition offsets = *from;

@@ -414,6 +414,9 @@ static enum err begin_with(struct plog *log, struct slice batches)
     bool inside = log->start == log->end && kbatch_next(&batches, &b) == ERR_OK &&
                   b.base_offset >= 0 && b.base_offset < log->end &&
                   kbatch_last_offset(&b) >= log->end;
+    if (inside && log->expired.is_taken) {
+        return ERR_BUSY;
+    }
     return inside ? plog_reset(log, b.base_offset) : ERR_OK;
 }
 
@@ -421,14 +424,14 @@ void plog_append_as_follower(struct plog *log, struct slice batches, struct wall
                              struct plog_appended *r)
 {
     *r = PLOG_NOT_APPENDED;
-    if (log->failed || begin_with(log, batches)) {
-        r->error = KERR_KAFKA_STORAGE_ERROR;
+    enum err e = log->failed ? ERR_IO : begin_with(log, batches);
+    if (e) {
+        r->error = e == ERR_BUSY ? KERR_REPLICA_NOT_AVAILABLE : KERR_KAFKA_STORAGE_ERROR;
         return;
     }
     struct slice in = batches;
     int64_t next = log->end;
     struct kbatch b;
-    enum err e = ERR_OK;
     while (in.n && !(e = kbatch_next(&in, &b))) {
         if (b.base_offset < next || b.base_offset > PLOG_OFFSET_MAX || b.last_delta < 0 ||
             !kbatch_crc_is_valid(&b)) {

@@ -192,8 +192,6 @@ must_check enum err plog_remove_segments(struct plog *log, size_t from);
 must_check enum err plog_delete_segment(const struct plog *log, struct plog_segment *s, bool sync,
                                         bool *gone);
 void plog_unlist_segments(struct plog *log, size_t from, size_t to);
-// Before segments are rewritten or closed: deletes the expired ones, and leaves the journal.
-must_check enum err plog_quiesce(struct plog *log);
 
 // Before a follower appends a batch of that epoch.
 void plog_correct_epochs(struct plog *log, int32_t next);

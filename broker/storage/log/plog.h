@@ -127,6 +127,8 @@ must_check enum err plog_set_aside(struct plog_dir *d, const struct plog_id *id)
 must_check enum err plog_make_stray(struct plog_dir *d, struct slice topic, int32_t partition);
 // New settings hold from the next call on. [memory]
 void plog_configure(struct plog *log, const struct plog_conf *conf);
+// Before segments are rewritten or closed: deletes the expired ones, and leaves the journal. [disk]
+must_check enum err plog_quiesce(struct plog *log);
 // clean: everything is synced and the next start trusts it. Frees *log in any case. [disk]
 enum err plog_close(struct plog **log, bool clean);
 enum err plog_close_as_stray(struct plog **log); // and then plog_make_stray() [disk]

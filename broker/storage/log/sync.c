@@ -86,7 +86,7 @@ void plog_sync_run(struct plog_sync *s)
 {
     enum err e = s->deletes ? plog_expired_delete(s->log) : ERR_OK;
     if (!s->active) {
-        s->broken = e != ERR_OK;
+        s->broken = e && e != ERR_NOFILES && e != ERR_NOSPACE; // retention retries after these
         s->err = e;
         return;
     }
@@ -121,7 +121,7 @@ enum err plog_sync_end(struct plog_sync **sp)
     // Another sync of the same file may have got the error that this one should have got.
     enum err e = log->failed ? ERR_IO : s->err;
     log->expired.is_taken = false;
-    if (s->deletes && !s->broken) {
+    if (s->deletes && !s->err) {
         plog_expired_forget(log);
     }
     if (!e && s->active) {
@@ -133,7 +133,7 @@ enum err plog_sync_end(struct plog_sync **sp)
         plog_journal_on_synced(log, s->covered);
     } else if (s->broken) {
         plog_fail(log, e, s->active ? "a sync" : "a deletion");
-    } else if (e) {
+    } else if (s->active) {
         log->epochs.dirty = true;
     }
     for (size_t i = 0; i < s->old_n; i++) {

@@ -98,6 +98,7 @@ struct klog_job {
     struct kworks works;     // reads, and then either appends and lookups, or one other work
     bool may_sync, wants_sync;
     bool configures;
+    bool deletes; // retention waits for that
     bool journals, retracts;
     struct plog_validator *validator;
     struct ktail_entry *cached; // gets a copy of the batches, or NULL

@@ -9,7 +9,6 @@
 #include "base/mem.h"
 #include "broker/storage/log/folder.h"
 #include "broker/storage/log/incomplete.h"
-#include "broker/storage/log/journal.h"
 #include "broker/storage/log/settle.h"
 #include "broker/storage/store/store.h"
 
@@ -260,7 +259,7 @@ static void do_close(struct kstore *s, struct kwork *w, bool delete)
     if (l->plog) {
         s->opener.dirs_used[l->dir]--;
         s->opener.room++;
-        w->open.is_durable = !delete && !plog_state(l->plog).failed && !plog_journal_leave(l->plog);
+        w->open.is_durable = !delete && !plog_state(l->plog).failed && !plog_quiesce(l->plog);
         enum err e = !delete             ? plog_close(&l->plog, true)
                      : w->open.keeps_log ? plog_close_as_stray(&l->plog)
                                          : plog_delete(&l->plog);

@@ -108,6 +108,11 @@ bool kstore_is_held(const struct kstore_log *l)
     return l->queue && l->queue->holders;
 }
 
+bool kstore_deletes(const struct kstore_log *l)
+{
+    return l->queue && l->queue->state.has_expired && l->queue->sync_state != KSYNC_NONE;
+}
+
 void kstore_set_high_watermark(struct kstore_log *l, int64_t offset)
 {
     l->queue->high_watermark = offset;
@@ -218,7 +223,7 @@ static void end_written(struct kqueue *q)
         STAILQ_REMOVE_HEAD(&q->sync_works, link);
         kstore_end_work(q->store, w);
     }
-    if (q->retention && !q->state.has_expired) {
+    if (q->retention && !kstore_deletes(q->log)) {
         struct kwork *w = q->retention;
         q->retention = NULL;
         kstore_end_work(q->store, w);
@@ -351,6 +356,7 @@ static enum env_work take_works(struct kqueue *q, struct klog_job *j)
         }
     }
     j->configures = first && first->task->op == KSTORE_CONFIGURE;
+    j->deletes = q->retention || (first && first->task->awaits_deletion);
     q->compacts = j->configures ? first->open.conf.cleanup_compact : q->compacts;
     bool waits = q->searches || (first && holds_log(first->task)) ||
                  q->store->env->now.ns < q->slow_until.ns;

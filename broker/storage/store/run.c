@@ -157,7 +157,8 @@ void klog_job_run(struct env_job *job)
     j->began_sync = syncs || (j->may_sync && j->must_sync && !j->has_entry);
     j->begun = j->began_sync ? plog_sync_begin(log) : NULL;
     q->unsynced = j->began_sync || j->has_entry ? 0 : q->unsynced;
-    if (j->may_sync && !j->began_sync && j->state.has_expired) {
+    bool has_failed = j->ended && !j->has_synced;
+    if (j->deletes && j->state.has_expired && j->may_sync && !j->began_sync && !has_failed) {
         j->begun = plog_sync_begin_deletion(log);
     }
 }

@@ -68,6 +68,7 @@ void kstore_set_high_watermark(struct kstore_log *l, int64_t offset);
 bool kstore_is_open(const struct kstore_log *l); // and no task is about to close it
 // Whether retention, a truncation or the like has the log, so that other works would wait long.
 bool kstore_is_held(const struct kstore_log *l);
+bool kstore_deletes(const struct kstore_log *l); // expired segments, so a sync would wait long
 // Ends a round of the loop: starts the jobs that can begin.
 void kstore_turn(struct kstore *s);
 // Completes the job's works. Returns false if the job is not the store's.

@@ -147,7 +147,7 @@ struct kstore_task {
 
     // The store's.
     bool excludes_syncs;  // RUN: it waits until no sync of its log runs
-    bool awaits_deletion; // RUN: it completes when the log has no expired segments
+    bool awaits_deletion; // RUN: it completes after the deletion of the expired segments
     int32_t left;         // works that have not completed
     struct wall now;
     struct mono since; // if it appends: it is in kstore.appends from then on
