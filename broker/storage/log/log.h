@@ -186,7 +186,7 @@ must_check enum err plog_add_segment(struct plog *log, int64_t base);
 must_check enum err plog_roll(struct plog *log);
 
 // Removes the segments from this one on, durably and from the back, so that a crash leaves no gap.
-// Below the log start offset of the checkpoint file a gap does no harm, and one sync serves for all.
+// Below the log start offset of the checkpoint file a gap does no harm, and one sync suffices.
 must_check enum err plog_remove_segments(struct plog *log, size_t from);
 // Its two steps. *gone: the .log file was removed.
 must_check enum err plog_delete_segment(const struct plog *log, struct plog_segment *s, bool sync,
