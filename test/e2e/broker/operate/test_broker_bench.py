@@ -62,7 +62,7 @@ def test_every_row_of_one_and_three_brokers_gives_its_figures(tmp_path):
 def test_every_row_with_a_real_client_gives_its_figures(tmp_path, client):
     [lines] = smoke(tmp_path, "--only", "real", "--clients", client, "--seconds=0.05",
                     "--warm-up=0.05")
-    of_the_bare_server = [line[2] for line in lines if line[1] == "µs CPU per record"]
+    of_the_bare_server = [line[2] for line in lines if line[1] == "MB resident"]
     assert (len(of_the_bare_server), of_the_bare_server.count("-")) == (9, 2)
 
 
