@@ -381,9 +381,39 @@ static void test_a_small_backlog_is_cold_and_is_not_read_without_room(void **sta
     pkit_fini(&k);
 }
 
+static void test_a_follower_is_not_reset_beside_a_deletion(void **state)
+{
+    (void)state;
+    struct pkit k;
+    pkit_init(&k, 1);
+    pkit_must_open(&k);
+    pkit_put(&k, "old", 1);
+    plog_set_high_watermark(k.log, 1);
+    k.now.ms += k.conf.retention_ms * 2;
+    assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
+    struct plog_sync *s = plog_sync_begin_deletion(k.log);
+
+    struct buf overlapping = {0};
+    struct kbatch_builder m;
+    kbatch_begin(&m, &overlapping, 0, k.now.ms);
+    kbatch_put(&m, SLICE_NULL, SLICE_LIT("a"), k.now.ms);
+    kbatch_put(&m, SLICE_NULL, SLICE_LIT("b"), k.now.ms);
+    kbatch_end(&m);
+    struct plog_appended r;
+    plog_append_as_follower(k.log, buf_slice(&overlapping), k.now, &r);
+    assert_int_equal(r.error, KERR_REPLICA_NOT_AVAILABLE);
+    plog_sync_run(s);
+    assert_int_equal(plog_sync_end(&s), ERR_OK);
+    plog_append_as_follower(k.log, buf_slice(&overlapping), k.now, &r);
+    assert_int_equal(plog_state(k.log).end, 2);
+    buf_fini(&overlapping);
+    pkit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_follower_is_not_reset_beside_a_deletion),
         cmocka_unit_test(test_a_small_backlog_is_cold_and_is_not_read_without_room),
         cmocka_unit_test(test_a_log_of_all_formats),
         cmocka_unit_test(test_a_follower_passes_gaps_of_any_width),
