@@ -166,12 +166,22 @@ enum err ksettings_check_rules(const struct ksettings *s, struct buf *warnings, 
 void ksettings_bound_times(struct ksettings *s)
 {
     const int64_t century_s = INT64_C(100) * 365 * 86400, century_ms = century_s * 1000;
-    int64_t *const intervals_ms[] = {&s->retention_check_ms, &s->offsets_check_ms,
-                                     &s->cleaner_backoff_ms, &s->replica_lag_ms, &s->idle_ms};
+    int64_t *const intervals_ms[] = {&s->retention_check_ms,
+                                     &s->offsets_check_ms,
+                                     &s->cleaner_backoff_ms,
+                                     &s->replica_lag_ms,
+                                     &s->idle_ms,
+                                     &s->remote_task_ms,
+                                     &s->remote_offsets_timeout_ms,
+                                     &s->remote_backup_ms};
     for (size_t i = 0; i < sizeof(intervals_ms) / sizeof(*intervals_ms); i++) {
         *intervals_ms[i] = *intervals_ms[i] < century_ms ? *intervals_ms[i] : century_ms;
     }
     s->balance_s = s->balance_s < century_s ? s->balance_s : century_s;
     s->cleaner_backoff_ms = s->cleaner_backoff_ms ? s->cleaner_backoff_ms : 1;
     s->topic.flush_ms = s->topic.flush_ms < 0 ? INT64_MAX : s->topic.flush_ms;
+    enum { POOL_THREADS = 10 };
+    s->remote_copy_threads = s->remote_copy_threads > 0 ? s->remote_copy_threads : POOL_THREADS;
+    s->remote_delete_threads =
+        s->remote_delete_threads > 0 ? s->remote_delete_threads : POOL_THREADS;
 }

@@ -175,6 +175,9 @@ static bool has_effect(const struct ksettings *s, const struct ksetting *k)
     if (k->flags & KSETTING_OAUTH) {
         return koauth_is_named(s);
     }
+    if (k->flags & KSETTING_REMOTE) {
+        return s->remote_enabled;
+    }
     if (!*s->roles_text) {
         return !(k->flags & (KSETTING_IGNORED | KSETTING_ROLES));
     }

@@ -121,10 +121,13 @@ struct ksettings {
     struct slice jaas_text;
     size_t memory_limit;  // of the control group, in bytes; 0: none. Set it before the finish.
     const char *work_dir; // for relative entries of log.dirs; NULL: unknown. Set it before, too.
-    bool is_only_checked; // with process.roles, the finish leaves out ksettings_next_unsafe()
+    char *(*variable)(
+        const char *name);    // getenv(), or NULL for no environment. Set it before, too.
+    bool is_only_checked;     // with process.roles, the finish leaves out ksettings_next_unsafe()
     struct klistener metrics; // name NULL: none
     struct kconsole_settings console;
     const struct kregistry_settings *registry; // NULL: there is no schema registry
+    const struct kremote_settings *remote;     // NULL: this node has no store for tiered storage
     char **dirs;                               // of log.dirs
     size_t dirs_n;
     bool has_consumer_protocol;

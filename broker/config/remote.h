@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The settings of the store for tiered storage: the keys of Aiven's plug-in behind "rsm.config.",
+// and those of Kafka's list of segments behind "rlmm.config.". No text is NULL; "" is not set.
+#pragma once
+
+#include "broker/config/settings.h"
+
+enum kremote_kind { KREMOTE_S3, KREMOTE_FOLDER };
+
+// Where credentials come from if the settings have neither keys nor a file:
+// storage.aws.credentials.provider.class.
+enum kremote_provider {
+    KREMOTE_CHAIN, // the first of the next five that has credentials
+    KREMOTE_ENVIRONMENT,
+    KREMOTE_WEB_IDENTITY,
+    KREMOTE_PROFILE,
+    KREMOTE_CONTAINER,
+    KREMOTE_INSTANCE,
+    KREMOTE_ANONYMOUS, // requests are not signed
+};
+
+// The program's environment. Each field is the variable AWS_ with its name in capitals.
+struct kremote_variables {
+    const char *access_key_id, *secret_access_key, *session_token;
+    const char *web_identity_token_file, *role_arn, *role_session_name, *endpoint_url_sts;
+    const char *profile, *shared_credentials_file, *config_file;
+    const char *container_credentials_relative_uri, *container_credentials_full_uri;
+    const char *container_authorization_token, *container_authorization_token_file;
+    const char *ec2_metadata_disabled, *ec2_metadata_service_endpoint;
+    const char *ca_bundle, *region;
+    const char *home; // HOME, without AWS_
+};
+
+struct kremote_settings {
+    enum kremote_kind kind;
+    const char *root; // of KREMOTE_FOLDER
+
+    // Of KREMOTE_S3.
+    const char *bucket, *region; // never ""
+    const char *endpoint; // http[s]://HOST[:PORT][/PATH] without a slash at the end; "": Amazon's
+    bool has_path_style;  // the bucket is in the path of a URL, and not in its host name
+    const char *key_id, *secret_key, *token;
+    const char *credentials_file; // aws.access.key.id, aws.secret.access.key, aws.session.token
+    enum kremote_provider provider;
+    const char *storage_class;
+    int64_t call_timeout_ms, attempt_timeout_ms; // 0: not set
+    bool checks_certificates, checks_checksums;
+    struct kremote_variables aws;
+
+    // The objects.
+    const char *prefix;  // of every name; no slash is added
+    int64_t chunk_bytes; // of the log, for the manifest and for compression
+    bool compresses;
+    bool guesses;      // it does not compress a segment whose first batch is compressed
+    int64_t copy_rate; // bytes per second, besides ksettings.remote_copy_rate; INT64_MAX: no limit
+
+    // The topic __remote_log_metadata.
+    int64_t topic_partitions, topic_replicas, topic_min_isr;
+};
+
+// Sets s->remote if remote.log.storage.system.enable is true and the node is a broker.
+must_check enum err kremote_settings_read(struct ksettings *s, struct buf *warnings,
+                                          struct buf *why);
