@@ -86,19 +86,49 @@ enum env_renewal {
     ENV_RENEW_MUTUAL = 8        // servers with the former and with the new stores admit each other
 };
 
-// A request over HTTP or HTTPS. Only a GET follows redirections, and only with the same scheme.
+// The body of a request, which need not be in memory.
+struct env_upload {
+    uint64_t size;
+    // Fills p with the n bytes from `at` on. The calls go from the start to the end, and may begin
+    // again at 0. An error ends the request. NULL: there is no body.
+    enum err (*read)(void *ctx, uint64_t at, uint8_t *p, size_t n);
+    void *ctx;
+};
+
+// A request over HTTP or HTTPS. Only a GET without `method` follows redirections, and only with the
+// same scheme.
 struct env_fetch {
     const char *url;
     const char *authorization; // the value of that header; NULL: none
     const char *form;          // the body of a POST; NULL: it is a GET
     struct env_stores stores;  // without a trust store, the default issuers are trusted
-    int32_t timeout_ms;        // for the whole request
+    int32_t timeout_ms;        // for the whole request; 0: none
     size_t bytes_max;          // of the response's body
     bool is_dry_run;           // only loads the library and reads the stores
     _Atomic bool is_cancelled; // from any thread; the request then fails within about a second
-    int status;                // of the response
+
+    // The rest of a request is for an object store, and needs `method`. Such a request has no
+    // `stores`, and its connection stays open for later ones from any thread.
+    const char *method;
+    struct slice headers; // lines "name: value", each with a newline at its end
+    struct env_upload upload;
+    uint8_t *into;              // has room for bytes_max; if set, it takes the body of a status 2xx
+    int32_t stall_ms;           // the request fails if no byte moves for so long; 0: it waits
+    bool trusts_all;            // the server's certificate is not checked
+    bool is_direct;             // no proxy is used, whatever the environment says
+    const _Atomic bool *cancel; // NULL, or a flag that counts like is_cancelled
+
+    // The response. It is also set after a failure, as far as it has come.
+    int status;
+    struct buf head; // only with `method`: lines like those of `headers`, with names in any case
+    // With `method`, bytes_max holds only for a status 2xx. The body of another status is cut
+    // after ENV_REFUSAL_MAX bytes.
     struct buf body;
+    size_t into_n;    // bytes at `into`
+    bool is_too_long; // the request has failed after the first bytes_max bytes of the body
 };
+
+enum { ENV_REFUSAL_MAX = 16384 };
 
 // The destination of a dial: a host name, or a literal address without brackets. With TLS the
 // peer's certificate must belong to `host`.

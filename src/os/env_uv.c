@@ -460,6 +460,7 @@ void env_uv_free(struct env **env)
         lane_stop(&e->lanes[i]);
     }
     pool_free(e);
+    fetch_fini(e);
     readers_free(e);
     ring_free(e);
     direct_free(e);

@@ -66,6 +66,12 @@ struct lane {
     size_t todo_n, todo_cap, done_n, done_cap;
 };
 
+// fetch.c: libcurl's handles between two requests, with their connections. Any thread takes one by
+// an exchange with NULL.
+struct fetch_idle {
+    void *_Atomic handles[64];
+};
+
 struct env_uv {
     struct env env; // must be first: a struct env * is also a struct env_uv *
     uv_loop_t loop;
@@ -124,6 +130,7 @@ struct env_uv {
     struct secure *secure; // secure.c; NULL: no TLS is configured
     struct aside *asides;  // aside.c: the threads that are not joined yet
     const char *default_trust, *default_trust_password; // fetch.c; NULL: the system's issuers
+    struct fetch_idle fetch_idle;
 
     // names.c
     struct resolver *resolver;
@@ -359,6 +366,7 @@ bool stderr_reopen(const struct logger *log);
 
 // fetch.c
 enum err fetch_url(struct env *env, struct env_fetch *f, struct buf *why);
+void fetch_fini(struct env_uv *e);
 
 // child.c
 enum err child_start(struct env *env, const char *name, const char *argument, struct env_child *c);
