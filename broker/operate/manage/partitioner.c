@@ -3,23 +3,7 @@
 
 #include "base/buf.h"
 #include "base/hash.h"
-
-// Kafka: Utils.murmur2, BuiltInPartitioner.partitionForKey.
-static uint32_t murmur2(struct slice key)
-{
-    const uint32_t m = 0x5bd1e995;
-    uint32_t h = 0x9747b28c ^ (uint32_t)key.n;
-    for (; key.n >= 4; key = slice_skip(key, 4)) {
-        uint32_t k = __builtin_bswap32(be32_get(key.p)) * m;
-        h = h * m ^ (k ^ k >> 24) * m;
-    }
-    for (size_t i = 0; i < key.n; i++) {
-        h ^= (uint32_t)key.p[i] << 8 * i;
-    }
-    h = key.n ? h * m : h;
-    h = (h ^ h >> 13) * m;
-    return (h ^ h >> 15) & INT32_MAX;
-}
+#include "broker/wire/murmur2.h"
 
 // librdkafka and Sarama take the absolute value of the signed hash.
 static uint32_t fnv1a(struct slice key)

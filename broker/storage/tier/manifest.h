@@ -10,6 +10,13 @@
 #define KTIER_INDEXES  ".indexes"
 #define KTIER_MANIFEST ".rsm-manifest"
 
+// Beyond these bounds a manifest counts as damaged.
+enum {
+    KTIER_CHUNKS_MAX = 1 << 20,   // with compression
+    KTIER_MANIFEST_MAX = 8 << 20, // bytes; enough for so many chunks
+    KTIER_INDEXES_MAX = 256 << 20 // bytes of the object .indexes
+};
+
 // The parts of the object .indexes, in their order.
 enum ktier_index {
     KTIER_OFFSETS,

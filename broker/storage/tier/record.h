@@ -11,7 +11,7 @@
 
 #define KTIER_TOPIC "__remote_log_metadata"
 
-enum { KTIER_ID = 16 };
+enum { KTIER_ID = 16, KTIER_TOPIC_MAX = 249 };
 
 struct ktier_partition {
     struct slice topic;
@@ -36,9 +36,9 @@ struct ktier_record {
     struct slice custom; // what the plug-in has stored; null: nothing
 
     // Only for KTIER_SEGMENT.
-    int64_t start, last; // its first and last offset
-    int64_t max_ms;      // its greatest timestamp
-    int32_t size;        // of the .log file
+    int64_t start, last;             // its first and last offset
+    int64_t max_ms;                  // its greatest timestamp
+    int32_t size;                    // of the .log file
     const struct plog_epoch *epochs; // at least one; epochs and offsets ascend
     int32_t epochs_n;
     bool has_no_aborts; // false: it may have an index of aborted transactions
@@ -58,3 +58,9 @@ must_check enum err ktier_record_decode(const struct krecord *from, struct arena
 // Which of the n partitions of the topic has the records of a partition.
 // Kafka: RemoteLogMetadataTopicPartitioner.
 int32_t ktier_record_partition(const struct ktier_partition *of, int32_t n);
+
+// What ktier_record_decode() demands of the fields.
+bool ktier_partition_is_possible(const struct ktier_partition *of);
+bool ktier_record_is_possible(const struct ktier_record *r);
+// Reads the tagged fields of a struct, and returns the bytes of one, or null.
+struct slice ktier_tagged_field(struct kin *in, uint64_t tag);
