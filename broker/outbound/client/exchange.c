@@ -25,8 +25,7 @@ static bool choose_version(struct kexchange *x, const struct kpeer *p, const cha
 {
     struct kcall *c = x->call;
     static const struct kcluster_api unlisted; // Reeve's own, in version 0
-    bool is_own =
-        c->key == KAPI_list_folders || c->key == KAPI_adopt_folders || c->key == KAPI_restore_topic;
+    bool is_own = c->key >= KAPI_list_folders;
     const struct kcluster_api *has = is_own ? &unlisted : kpeer_api(p, c->key);
     int16_t last = kapi_find(c->key)->last;
     last = c->version_max < last ? c->version_max : last;

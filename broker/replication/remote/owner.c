@@ -156,6 +156,9 @@ static void on_looked(struct ktransfer *t)
         return;
     }
     o->failures = 0;
+    if (o->look.found.written_ms != o->claim.written_ms && o->state != KOWNER_ANOTHERS) {
+        o->state = KOWNER_UNKNOWN; // the prefix may have been another's between two looks
+    }
     o->claim = o->look.found;
     if (kclaim_same_owner(&o->claim, &o->look.own)) {
         on_ours(r);

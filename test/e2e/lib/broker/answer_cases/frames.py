@@ -9,7 +9,7 @@ NAME = b"\0\6tester"
 # Only nodes with process.roles serve these, or they pass only between nodes.
 OF_QUORUM = ("describe_quorum", "add_raft_voter", "remove_raft_voter", "unregister_broker",
              "unregister_controller", "hello", "peer_heartbeat", "list_folders", "adopt_folders",
-             "restore_topic", "envelope",
+             "restore_topic", "restore_cluster", "verify_tier", "envelope",
              "fetch_snapshot", "broker_registration", "broker_heartbeat")
 LAST_KEY_OF_3 = 67
 
