@@ -6,6 +6,9 @@
 
 #include "broker/config/settings.h"
 
+#define KREMOTE_LIST_TOPIC  "__remote_log_metadata"
+#define KREMOTE_LIST_CLIENT "reeve-tier" // the client id with which brokers read and write it
+
 enum kremote_kind { KREMOTE_S3, KREMOTE_FOLDER };
 
 // Where credentials come from if the settings have neither keys nor a file:
@@ -57,8 +60,15 @@ struct kremote_settings {
 
     // The topic __remote_log_metadata.
     int64_t topic_partitions, topic_replicas, topic_min_isr;
+    const char *topic_replicas_key; // with its prefix
 };
 
 // Sets s->remote if remote.log.storage.system.enable is true and the node is a broker.
 must_check enum err kremote_settings_read(struct ksettings *s, struct buf *warnings,
                                           struct buf *why);
+// The store's keys whose values are not the default, as lines of server.properties, without secrets.
+void kremote_settings_fmt_changed(const struct ksettings *s, struct buf *b);
+// Whether this is the topic that lists the remote segments. Without tiered storage none is.
+bool kremote_settings_is_list(const struct ksettings *s, struct slice topic);
+// Whether a local retention in bytes or milliseconds keeps more than the retention of both tiers.
+bool kremote_exceeds_total(int64_t local, int64_t total);

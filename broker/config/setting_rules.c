@@ -3,6 +3,7 @@
 
 #include "broker/config/listeners.h"
 #include "broker/config/log_dirs.h"
+#include "broker/config/remote.h"
 #include "broker/limits.h"
 
 static bool are_valid_overrides(const char *text)
@@ -107,6 +108,16 @@ static void find_group_contradictions(const struct ksettings *s, struct findings
          "should lie between group.share.min.assignment.interval.ms and its max");
 }
 
+static void find_remote_contradictions(const struct ksettings *s, struct findings *f)
+{
+    const struct ktopic_conf *t = &s->topic;
+    note(f, s->remote_enabled && kremote_exceeds_total(t->local_retention_ms, t->retention_ms),
+         "log.local.retention.ms", "should be neither -1 nor more than log.retention.ms");
+    note(f,
+         s->remote_enabled && kremote_exceeds_total(t->local_retention_bytes, t->retention_bytes),
+         "log.local.retention.bytes", "should be neither -1 nor more than log.retention.bytes");
+}
+
 // Keys that protect nothing because the feature that they belong to is off.
 static void find_unused(const struct ksettings *s, struct findings *f)
 {
@@ -128,6 +139,7 @@ size_t ksettings_violations(const struct ksettings *s, struct kviolation found[K
     f.are_fatal = false;
     find_contradictions(s, &f);
     find_group_contradictions(s, &f);
+    find_remote_contradictions(s, &f);
     find_unused(s, &f);
     return f.n;
 }

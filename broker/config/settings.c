@@ -13,6 +13,7 @@
 #include "broker/config/listeners.h"
 #include "broker/config/oauth.h"
 #include "broker/config/registry.h"
+#include "broker/config/remote.h"
 #include "broker/config/roles.h"
 #include "broker/config/setting_rules.h"
 #include "broker/config/setting_warnings.h"
@@ -303,6 +304,7 @@ enum err ksettings_finish(struct ksettings *s, struct buf *warnings, struct buf 
     e = e ? e : kjaas_read(s, warnings, why);
     e = e ? e : kconsole_settings_read(s, warnings, why);
     e = e ? e : kregistry_settings_read(s, why);
+    e = e ? e : kremote_settings_read(s, warnings, why);
     e = e ? e : ksettings_check_rules(s, warnings, why);
     if (e == ERR_OK) {
         read_group_protocols(s);
@@ -362,6 +364,7 @@ void ksettings_fmt_changed(const struct ksettings *s, struct buf *b)
         }
     }
     buf_fini(&value);
+    kremote_settings_fmt_changed(s, b);
 }
 
 void ksettings_fmt_help(struct buf *b)

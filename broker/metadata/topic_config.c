@@ -4,6 +4,7 @@
 #include "broker/config/roles.h"
 #include "broker/config/setting_rules.h"
 #include "broker/metadata/metadata.h"
+#include "broker/metadata/tier_rules.h"
 
 struct slice kconfig_own(struct kconfig c, struct slice key)
 {
@@ -130,9 +131,10 @@ bool kconfig_check_size(struct kconfig c, struct buf *why)
     return true;
 }
 
-bool kconfig_check_all(const struct kmetadata *meta, struct kconfig c,
-                       const struct ktopic_conf *before, struct buf *why)
+bool kconfig_check_all(const struct kmetadata *meta, struct slice topic, struct kconfig c,
+                       struct buf *why)
 {
+    const struct ktopic *t = ktopics_get(&meta->topics, topic);
     struct ktopic_conf conf = meta->set->topic;
     for (int32_t i = 0; i < c.own_n; i++) {
         const struct ksetting *k = ktopic_setting_find(c.own[i].key);
@@ -140,7 +142,7 @@ bool kconfig_check_all(const struct kmetadata *meta, struct kconfig c,
             ksetting_read(k, c.own[i].value, &conf, NULL);
         }
     }
-    const struct ktopic_conf *old = before ? before : &meta->set->topic;
+    const struct ktopic_conf *old = t ? &t->conf : &meta->set->topic;
     bool stays = conf.min_compaction_lag_ms == old->min_compaction_lag_ms &&
                  conf.max_compaction_lag_ms == old->max_compaction_lag_ms;
     if (!stays && conf.min_compaction_lag_ms > conf.max_compaction_lag_ms) {
@@ -155,7 +157,10 @@ bool kconfig_check_all(const struct kmetadata *meta, struct kconfig c,
                 KSEGMENT_BYTES_MIN);
         return false;
     }
-    return kconfig_check_size(c, why);
+    struct kconfig before = {t ? t->image->settings : NULL, t ? t->image->settings_n : 0};
+    return ktier_rules_check_own(meta->set, topic, before, c, why) &&
+           ktier_rules_check(meta->set, topic, t ? old : NULL, &conf, why) &&
+           kconfig_check_size(c, why);
 }
 
 void kconfig_warn(const struct kmetadata *meta, struct slice topic, struct kconfig c)

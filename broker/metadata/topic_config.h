@@ -61,10 +61,10 @@ struct slice kconfig_edit_list(const struct kmetadata *meta, struct slice list,
 // Whether a topic can have this value. If any of these checks fails, `why` explains it.
 bool kconfig_check(const struct kmetadata *meta, struct slice key, struct slice value,
                    struct buf *why);
-// Whether a topic can have these values together. before: NULL for a new topic. A contradiction
-// that it already has does not prevent other changes.
-bool kconfig_check_all(const struct kmetadata *meta, struct kconfig c,
-                       const struct ktopic_conf *before, struct buf *why);
+// Whether a topic, which may be new, can have these values together. A contradiction that it
+// already has does not prevent other changes.
+bool kconfig_check_all(const struct kmetadata *meta, struct slice topic, struct kconfig c,
+                       struct buf *why);
 bool kconfig_check_size(struct kconfig c, struct buf *why); // whether they fit into a znode
 
 // Logs a warning for each value of a topic that has no effect.

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/metadata.h"
+#include "broker/metadata/tier_rules.h"
 
 struct folded {
     struct kname name;          // first
@@ -167,6 +168,7 @@ static void configure(struct kmetadata *meta, struct ktopic *t)
     if (t->conf.internal_segment_bytes) {
         t->conf.segment_bytes = t->conf.internal_segment_bytes;
     }
+    ktier_rules_enforce(meta->set, t->image->name, &t->conf);
 }
 
 static bool is_unopened(const struct kmetadata *meta, const struct ktopic *t, int32_t i)

@@ -7,12 +7,14 @@
 // broker checks only these, sets its loggers, and forwards the rest. Kafka: ConfigAdminManager.
 #include "base/mem.h"
 #include "broker/auth/certificates.h"
+#include "broker/config/remote.h"
 #include "broker/inbound/api/forwarded.h"
 #include "broker/inbound/api/loggers.h"
 #include "broker/inbound/net/net.h"
 #include "broker/metadata/group_config.h"
 #include "broker/metadata/rules.h"
 #include "broker/metadata/stored_settings.h"
+#include "broker/metadata/tier_rules.h"
 #include "broker/outbound/changes/change.h"
 
 // The changes for one resource.
@@ -108,7 +110,7 @@ static void change_topic(struct khandlers *h, struct kpending *op, struct kpendi
     struct buf why = {0};
     struct kconfig kept = {t->image->settings, c->keep ? t->image->settings_n : 0};
     struct kconfig after = kconfig_after(kept, c->v, c->n, &mem);
-    if (!kconfig_check_all(h->meta, after, &t->conf, &why)) {
+    if (!kconfig_check_all(h->meta, c->name, after, &why)) {
         kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
     } else if (validate_only) {
         i->done = true;
@@ -297,7 +299,20 @@ static void leave_to_controller(struct kpending *op, struct kpending_item *i, st
             return;
         }
     }
-    c->is_forwarded = i->done = true;
+    const struct kmetadata *meta = krequest_of(op->owner)->handlers->meta;
+    const struct ktopic *t =
+        c->type == KCONFIG_OF_TOPIC ? ktopics_get(&meta->topics, c->name) : NULL;
+    struct buf why = {0};
+    if (t && kremote_settings_is_list(meta->set, c->name)) { // Kafka does not protect it.
+        struct kconfig own = {t->image->settings, t->image->settings_n}, none = {0};
+        struct kconfig after = kconfig_after(c->keep ? own : none, c->v, c->n, op->mem);
+        if (!ktier_rules_check_own(meta->set, c->name, own, after, &why)) {
+            kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
+        }
+    }
+    buf_fini(&why);
+    c->is_forwarded = !i->error;
+    i->done = true;
 }
 
 static void change_resource(struct khandlers *h, struct kpending *op, struct kpending_item *i,

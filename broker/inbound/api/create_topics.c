@@ -140,8 +140,8 @@ static bool take_settings(const struct khandlers *h, struct kpending *op, struct
             buf_fmt(&why, "Null value not supported for topic configs: %.*s", SLICE_ARG(c->name));
         }
     }
-    if (!good ||
-        !kconfig_check_all(h->meta, (struct kconfig){all, change->topic.settings_n}, NULL, &why)) {
+    if (!good || !kconfig_check_all(h->meta, q->name,
+                                    (struct kconfig){all, change->topic.settings_n}, &why)) {
         kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
     }
     buf_fini(&why);

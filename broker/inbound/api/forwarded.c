@@ -36,20 +36,6 @@ static int32_t number_in(const struct kmsg_struct *type, const uint8_t *msg, con
     return n;
 }
 
-// Sets each error message of a response, at any depth.
-static void explain(const struct kmsg_struct *type, uint8_t *msg, struct slice why)
-{
-    for (const struct kmsg_field *f = type->fields(); f->name; f++) {
-        if (strcmp(f->name, "error_message") == 0) {
-            memcpy(msg + f->at, &why, sizeof(why));
-        }
-        const struct kmsg_array *a = f->many && f->kind == KMSG_STRUCT ? kmsg_array(msg, f) : NULL;
-        for (int32_t i = 0; a && i < a->n; i++) {
-            explain(f->type, (uint8_t *)a->v + (size_t)i * f->type->size, why);
-        }
-    }
-}
-
 static void respond(void *owner)
 {
     struct forwarded *x = owner;
@@ -62,7 +48,7 @@ static void respond(void *owner)
     }
     if (!response) {
         response = krequest_make_refusal(r, r->route->rules, x->op.error);
-        explain(r->api->response, response, slice_str(x->op.why));
+        krequest_explain(r->api->response, response, slice_str(x->op.why));
     }
     if (x->amend) {
         x->amend(x->owner, response);

@@ -2,6 +2,7 @@
 //
 // Metadata: the brokers, and the leader and replicas of each partition. It may auto-create topics.
 #include "broker/inbound/api/metadata.h"
+#include "broker/config/remote.h"
 
 #include "broker/coordination/share_fetch/shares.h"
 #include "broker/inbound/api/forwarded.h"
@@ -165,6 +166,12 @@ static bool creates(const struct khandlers *h, const struct metadata_request *q)
     return h->set->auto_create && q->allow_auto_topic_creation;
 }
 
+static bool creates_topic(const struct khandlers *h, const struct metadata_request *q,
+                          struct slice name)
+{
+    return creates(h, q) && !kremote_settings_is_list(h->set, name);
+}
+
 static bool may_create_all(struct khandlers *h, const struct krequest *r)
 {
     return creates(h, r->msg) && krequest_may_cluster(r, KACL_CREATE);
@@ -173,7 +180,8 @@ static bool may_create_all(struct khandlers *h, const struct krequest *r)
 // all: the result of may_create_all(), which is the same for every name of a request.
 static bool may_create(struct khandlers *h, struct krequest *r, bool all, struct slice name)
 {
-    return all || (creates(h, r->msg) && krequest_authorize(r, KACL_TOPIC, name, KACL_CREATE));
+    return creates_topic(h, r->msg, name) &&
+           (all || krequest_authorize(r, KACL_TOPIC, name, KACL_CREATE));
 }
 
 // The client may not even know whether the topic exists.
@@ -200,8 +208,8 @@ static void put_missing(struct khandlers *h, struct krequest *r, bool creates_al
     to->error_code = !ktopic_name_is_valid(to->name) ? KERR_INVALID_TOPIC
                      : may_create(h, r, creates_all, to->name)
                          ? kauto_create_error(h->admin, to->name)
-                     : creates(h, q) ? KERR_TOPIC_AUTHORIZATION_FAILED
-                                     : KERR_UNKNOWN_TOPIC_OR_PARTITION;
+                     : creates_topic(h, q, to->name) ? KERR_TOPIC_AUTHORIZATION_FAILED
+                                                     : KERR_UNKNOWN_TOPIC_OR_PARTITION;
     if (to->error_code != KERR_INVALID_TOPIC && q->include_topic_authorized_operations) {
         to->topic_authorized_operations =
             krequest_operations(r, KACL_TOPIC, to->name, KOPERATIONS_OF_TOPIC);

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/log_rate.h"
+#include "broker/config/remote.h"
 #include "broker/inbound/net/envelope.h"
 #include "broker/inbound/net/net.h"
 #include "broker/metadata/metadata.h"
@@ -20,6 +21,7 @@ struct kdenied {
     int32_t n;
     int16_t error;
     struct kdenied *next;
+    struct slice why; // for the items' error messages, or null
 };
 
 const char *krequest_user(const struct krequest *r)
@@ -40,10 +42,20 @@ struct kprincipal krequest_principal(const struct krequest *r)
                                r->conn ? r->conn->serial : 0};
 }
 
+// A broker needs no ACLs for the list of remote segments.
+static bool is_tier_client(const struct krequest *r)
+{
+    return slice_eq_str(r->head.client, KREMOTE_LIST_CLIENT) &&
+           krequest_may_cluster(r, KACL_CLUSTER_ACTION);
+}
+
 bool krequest_may(const struct krequest *r, enum kacl_resource type, struct slice name,
                   enum kacl_operation operation)
 {
-    return kauthorize(r->net->auth, krequest_principal(r), type, name, operation);
+    bool is_use = operation == KACL_READ || operation == KACL_WRITE || operation == KACL_DESCRIBE;
+    return kauthorize(r->net->auth, krequest_principal(r), type, name, operation) ||
+           (type == KACL_TOPIC && is_use && kremote_settings_is_list(r->net->set, name) &&
+            is_tier_client(r));
 }
 
 bool krequest_may_cluster(const struct krequest *r, enum kacl_operation operation)
@@ -236,6 +248,19 @@ static void mirror_items(struct krequest *r, const struct kmsg_field *from, cons
     }
 }
 
+void krequest_explain(const struct kmsg_struct *type, uint8_t *msg, struct slice why)
+{
+    for (const struct kmsg_field *f = type->fields(); f->name; f++) {
+        if (strcmp(f->name, "error_message") == 0) {
+            memcpy(msg + f->at, &why, sizeof(why));
+        }
+        const struct kmsg_array *a = f->many && f->kind == KMSG_STRUCT ? kmsg_array(msg, f) : NULL;
+        for (int32_t i = 0; a && i < a->n; i++) {
+            krequest_explain(f->type, (uint8_t *)a->v + (size_t)i * f->type->size, why);
+        }
+    }
+}
+
 // Appends an item with an error to the response for each denied item.
 static void add_errors(struct krequest *r, const struct kdenied *d, void *response)
 {
@@ -246,6 +271,9 @@ static void add_errors(struct krequest *r, const struct kdenied *d, void *respon
     uint8_t *all = krequest_make(r, to->type, list->n + d->n);
     memcpy(all, list->v ? list->v : all, bytes);
     mirror_items(r, d->list, d->items, d->n, to, all + bytes, d->error);
+    for (size_t i = 0; d->why.p && i < (size_t)d->n; i++) {
+        krequest_explain(to->type, all + bytes + i * to->type->size, d->why);
+    }
     list->v = all;
     list->n += d->n;
 }
@@ -274,7 +302,7 @@ void *krequest_make_refusal(struct krequest *r, const struct kaccess_rule *rule,
             const struct kmsg_field *list =
                 kmsg_field(kapi_request_form(r->api, r->head.version).type, x->request_list);
             const struct kmsg_array *items = kmsg_array(r->msg, list);
-            struct kdenied d = {x, list, items->v, items->n, error, NULL};
+            struct kdenied d = {x, list, items->v, items->n, error, NULL, SLICE_NULL};
             add_errors(r, &d, response);
         }
     }
@@ -324,15 +352,33 @@ static struct kdenied *denied_of(struct krequest *r, const struct kaccess_rule *
     }
     if (!d) {
         d = arena_zalloc(&r->mem, sizeof(*d));
-        *d = (struct kdenied){rule, list, NULL, 0, error, r->denied};
+        *d = (struct kdenied){rule, list, NULL, 0, error, r->denied, SLICE_NULL};
         d->items = arena_alloc(&r->mem, (size_t)room * kmsg_element_size(list));
         r->denied = d;
     }
     return d;
 }
 
+// Kafka's brokers write the list with ordinary producers. The client id is no proof, but ACLs are,
+// and it keeps mistakes out.
+static bool spares_list(struct krequest *r, const struct kaccess_rule *rule,
+                        const struct kmsg_field *list, const uint8_t *item, int16_t *error)
+{
+    if (!kremote_settings_is_list(r->net->set, name_of(r, list, item))) {
+        return true;
+    }
+    bool writes = rule->operation == KACL_WRITE;
+    *error = writes ? KERR_INVALID_TOPIC : KERR_POLICY_VIOLATION;
+    return writes && (slice_has_prefix(r->head.client, SLICE_LIT("__remote_log_metadata_client")) ||
+                      is_tier_client(r));
+}
+
+typedef bool verdict_fn(struct krequest *r, const struct kaccess_rule *rule,
+                        const struct kmsg_field *list, const uint8_t *item, int16_t *error);
+
 // Moves the items that are denied from the request to r->denied.
-static void remove_denied(struct krequest *r, const struct kaccess_rule *rule)
+static void remove_denied(struct krequest *r, const struct kaccess_rule *rule, verdict_fn *may,
+                          struct slice why)
 {
     const struct kmsg_field *list =
         kmsg_field(kapi_request_form(r->api, r->head.version).type, rule->request_list);
@@ -342,11 +388,12 @@ static void remove_denied(struct krequest *r, const struct kaccess_rule *rule)
     for (int32_t i = 0; i < *n; i++) {
         uint8_t *item = items + (size_t)i * size;
         int16_t error = 0;
-        if (may_item(r, rule, list, item, &error)) {
+        if (may(r, rule, list, item, &error)) {
             memmove(items + (size_t)kept++ * size, item, size);
             continue;
         }
         struct kdenied *d = denied_of(r, rule, list, error, *n - i);
+        d->why = why;
         memcpy(d->items + (size_t)d->n++ * size, item, size);
     }
     *n = kept;
@@ -360,7 +407,7 @@ static bool apply_rule(struct krequest *r, const struct kaccess_rule *rule)
         return true;
     }
     if (rule->kind == KRULE_EACH || rule->kind == KRULE_ALL || rule->kind == KRULE_CONFIGS) {
-        remove_denied(r, rule);
+        remove_denied(r, rule, may_item, SLICE_NULL);
         if (r->denied && rule->kind == KRULE_ALL) {
             refuse_all(r, rule, KERR_OPERATION_NOT_ATTEMPTED);
             return false;
@@ -385,11 +432,8 @@ static bool apply_rule(struct krequest *r, const struct kaccess_rule *rule)
     return false;
 }
 
-bool kauthorize_request(struct krequest *r)
+static bool apply_rules(struct krequest *r)
 {
-    if (r->is_unsupported || kauthorizer_allows_all(r->net->auth, krequest_principal(r))) {
-        return true;
-    }
     const struct kaccess_rule *rule = r->route->rules;
     enum kaccess access = r->route->precheck ? r->route->precheck(r) : KACCESS_BY_RULES;
     if (access == KACCESS_DENIED) {
@@ -403,6 +447,31 @@ bool kauthorize_request(struct krequest *r)
         }
     }
     return true;
+}
+
+static void protect_list(struct krequest *r)
+{
+    static const struct slice why = SLICE_LIT(
+        KREMOTE_LIST_TOPIC " lists the segments in the store, so only the brokers change it");
+    for (const struct kaccess_rule *rule = r->route->rules; rule->kind; rule++) {
+        bool changes = rule->operation == KACL_WRITE || rule->operation == KACL_DELETE ||
+                       rule->operation == KACL_ALTER;
+        if (rule->kind == KRULE_EACH && rule->resource == KACL_TOPIC && changes) {
+            remove_denied(r, rule, spares_list, why);
+        }
+    }
+}
+
+bool kauthorize_request(struct krequest *r)
+{
+    if (r->is_unsupported) {
+        return true;
+    }
+    bool may = kauthorizer_allows_all(r->net->auth, krequest_principal(r)) || apply_rules(r);
+    if (may && r->net->set->remote_enabled) {
+        protect_list(r);
+    }
+    return may;
 }
 
 void kauthorize_response(struct krequest *r, void *response)

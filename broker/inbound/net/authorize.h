@@ -6,6 +6,8 @@
 // A route's `precheck` runs before the rules. It may grant the request, or deny it with
 // CLUSTER_AUTHORIZATION_FAILED. Its `filter` runs on every response. Neither runs for a super user
 // or without an authorizer.
+//
+// Items that would change the list of remote segments are denied to all but the brokers.
 #pragma once
 #include "broker/auth/authorizer.h"
 #include "broker/metadata/acl.h"
@@ -18,6 +20,8 @@ bool kauthorize_request(struct krequest *r);
 void kauthorize_response(struct krequest *r, void *response);
 // A response with an error for the whole request, or for each item of the lists of such rules.
 void *krequest_make_refusal(struct krequest *r, const struct kaccess_rule *rule, int16_t error);
+// Sets each error message of a response, at any depth.
+void krequest_explain(const struct kmsg_struct *type, uint8_t *msg, struct slice why);
 
 // A bit for each of Kafka's operations that exist for a topic or the cluster.
 enum {

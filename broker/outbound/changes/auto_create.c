@@ -60,7 +60,7 @@ static struct ktopic_shape shape_of(const struct kadmin *admin, struct slice nam
 {
     struct ktopic_shape s = {source_of(admin, "num.partitions")->partitions,
                              source_of(admin, "default.replication.factor")->replication_factor};
-    s = ktopic_name_is_internal(name) ? kinternal_topic_shape(admin, name) : s;
+    s = kinternal_topic_is(admin, name) ? kinternal_topic_shape(admin, name) : s;
     s.partitions = s.partitions < KLIMIT_TOPIC_PARTITIONS ? s.partitions : KLIMIT_TOPIC_PARTITIONS;
     return s;
 }
@@ -84,7 +84,7 @@ static bool is_possible(const struct kadmin *admin, struct slice name, struct kt
         return false;
     }
     int64_t share = share_of(admin, s);
-    int64_t most = ktopic_name_is_internal(name)
+    int64_t most = kinternal_topic_is(admin, name)
                        ? kopen_files_logs_max(files)
                        : kopen_files_partitions_max(files, admin->loop->files.connections);
     if (admin->meta->topics.replicas_here + admin->auto_create.replicas_here + share > most) {
@@ -99,7 +99,7 @@ static bool is_possible(const struct kadmin *admin, struct slice name, struct kt
 // A topic such as __consumer.offsets must not keep the coordinators from working.
 static bool collides(const struct kadmin *admin, struct slice name)
 {
-    return !ktopic_name_is_internal(name) && ktopics_get_colliding(&admin->meta->topics, name);
+    return !kinternal_topic_is(admin, name) && ktopics_get_colliding(&admin->meta->topics, name);
 }
 
 int16_t kauto_create_error(const struct kadmin *admin, struct slice name)
@@ -189,7 +189,7 @@ static bool may_join(const struct kcreation_batch *b, const struct ksender *by, 
 // The controller's own default counts for a key that this broker's file lacks (KIP-1211).
 static int64_t if_given(const struct kadmin *admin, struct slice name, const char *key, int64_t n)
 {
-    return ktopic_name_is_internal(name) || ksettings_is_given(admin->set, key) ? n : -1;
+    return kinternal_topic_is(admin, name) || ksettings_is_given(admin->set, key) ? n : -1;
 }
 
 static void forward(struct kadmin *admin, const struct kcluster_topic *t, struct ktopic_shape s,
@@ -226,7 +226,7 @@ static bool create(struct kadmin *admin, struct slice name, const struct kcluste
         return false; // the client retries
     }
     struct kcluster_change *change = kchange_message(admin, KCLUSTER_CREATE, name);
-    if (ktopic_name_is_internal(name)) {
+    if (kinternal_topic_is(admin, name)) {
         kinternal_topic_configure(admin, change);
     } else if (settings_n) {
         size_t size = (size_t)settings_n * sizeof(*settings);

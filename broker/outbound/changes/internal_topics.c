@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/config/remote.h"
 #include "broker/metadata/rules.h"
 #include "broker/outbound/changes/admin.h"
 
-enum { OFFSETS, TRANSACTIONS, SHARES };
+enum { OFFSETS, TRANSACTIONS, SHARES, SEGMENTS };
 
 static const struct {
     const char *name, *key; // the setting of its replication factor
@@ -10,11 +11,18 @@ static const struct {
     [OFFSETS] = {KGROUPS_TOPIC, "offsets.topic.replication.factor"},
     [TRANSACTIONS] = {KTXNS_TOPIC, "transaction.state.log.replication.factor"},
     [SHARES] = {KSHARES_TOPIC, "share.coordinator.state.topic.replication.factor"},
+    [SEGMENTS] = {KREMOTE_LIST_TOPIC, NULL},
 };
 
-static int index_of(struct slice name)
+bool kinternal_topic_is(const struct kadmin *admin, struct slice name)
 {
-    must(ktopic_name_is_internal(name));
+    return ktopic_name_is_internal(name) ||
+           (admin->set->remote && kremote_settings_is_list(admin->set, name));
+}
+
+static int index_of(const struct kadmin *admin, struct slice name)
+{
+    must(kinternal_topic_is(admin, name));
     int which = 0;
     while (!slice_eq_str(name, topics[which].name)) {
         which++;
@@ -22,8 +30,16 @@ static int index_of(struct slice name)
     return which;
 }
 
+static const char *key_of(const struct ksettings *set, int which)
+{
+    return which == SEGMENTS ? set->remote->topic_replicas_key : topics[which].key;
+}
+
 static struct ktopic_shape wanted_shape(const struct ksettings *set, int which)
 {
+    if (which == SEGMENTS) {
+        return (struct ktopic_shape){set->remote->topic_partitions, set->remote->topic_replicas};
+    }
     const struct ktopic_shape shapes[KINTERNAL_TOPICS] = {
         [OFFSETS] = {set->offsets_partitions, set->offsets_replicas},
         [TRANSACTIONS] = {set->txn_partitions, set->txn_replicas},
@@ -34,25 +50,31 @@ static struct ktopic_shape wanted_shape(const struct ksettings *set, int which)
 // Whether the number of replicas follows the number of brokers.
 static bool adapts(const struct kadmin *admin, int which)
 {
-    return !ksettings_is_given(admin->set, topics[which].key) &&
+    return !ksettings_is_given(admin->set, key_of(admin->set, which)) &&
            krules_of(admin->meta)->adapts_internal_topics;
 }
 
 // ---- creation
+
+static int64_t segments_min_isr(const struct ksettings *set)
+{
+    return set->remote ? set->remote->topic_min_isr : 1;
+}
 
 // Members that are down count, unless the topic could then take no records until they return.
 static int32_t usable_brokers(const struct kadmin *admin, int which)
 {
     const int64_t min_insync[KINTERNAL_TOPICS] = {[OFFSETS] = admin->set->topic.min_insync_replicas,
                                                   [TRANSACTIONS] = admin->set->txn_min_insync,
-                                                  [SHARES] = admin->set->share_state_min_insync};
+                                                  [SHARES] = admin->set->share_state_min_insync,
+                                                  [SEGMENTS] = segments_min_isr(admin->set)};
     int32_t running = admin->meta->brokers->brokers_n;
     return running < min_insync[which] ? running : kplacement_count(admin).members;
 }
 
 struct ktopic_shape kinternal_topic_shape(const struct kadmin *admin, struct slice name)
 {
-    int which = index_of(name);
+    int which = index_of(admin, name);
     struct ktopic_shape shape = wanted_shape(admin->set, which);
     if (adapts(admin, which)) { // but not fewer than other topics get
         int64_t brokers = usable_brokers(admin, which);
@@ -89,11 +111,20 @@ void kinternal_topic_configure(const struct kadmin *admin, struct kcluster_chang
         {SLICE_LIT("retention.bytes"), SLICE_LIT("-1")},
         {SLICE_LIT("retention.ms"), SLICE_LIT("-1")},
         {SLICE_LIT("segment.bytes"), number(change, set->share_state_segment_bytes)}};
-    const struct slice all[KINTERNAL_TOPICS] = {[OFFSETS] =
-                                                    slice_of(of_offsets, sizeof(of_offsets)),
-                                                [TRANSACTIONS] = slice_of(of_txns, sizeof(of_txns)),
-                                                [SHARES] = slice_of(of_shares, sizeof(of_shares))};
-    size_t i = (size_t)index_of(change->topic.name);
+    // Kafka forgets retention.bytes here, too, and leaves unclean elections to the broker's default.
+    const struct kcluster_setting of_segments[] = {
+        {SLICE_LIT("cleanup.policy"), SLICE_LIT("delete")},
+        {SLICE_LIT("min.insync.replicas"), number(change, segments_min_isr(set))},
+        {SLICE_LIT("remote.storage.enable"), SLICE_LIT("false")},
+        {SLICE_LIT("retention.bytes"), SLICE_LIT("-1")},
+        {SLICE_LIT("retention.ms"), SLICE_LIT("-1")},
+        {SLICE_LIT("unclean.leader.election.enable"), SLICE_LIT("false")}};
+    const struct slice all[KINTERNAL_TOPICS] = {
+        [OFFSETS] = slice_of(of_offsets, sizeof(of_offsets)),
+        [TRANSACTIONS] = slice_of(of_txns, sizeof(of_txns)),
+        [SHARES] = slice_of(of_shares, sizeof(of_shares)),
+        [SEGMENTS] = slice_of(of_segments, sizeof(of_segments))};
+    size_t i = (size_t)index_of(admin, change->topic.name);
     must(i < KINTERNAL_TOPICS);
     struct slice chosen = all[i];
     change->topic.settings = memcpy(arena_alloc(&change->mem, chosen.n), chosen.p, chosen.n);
@@ -179,7 +210,7 @@ static void check_replicas(struct kadmin *admin, int which, const struct kcluste
         add_replicas(admin, &admin->internal[which], t, wanted);
     } else {
         log_warn(&admin->env->log, "%s has a replication factor of %d, and %s is %d; %s",
-                 topics[which].name, fewest, topics[which].key, wanted,
+                 topics[which].name, fewest, key_of(admin->set, which), wanted,
                  adds ? "it gets more replicas when so many brokers run"
                       : "add replicas with `reeve kafka topic replicas`");
     }
@@ -193,7 +224,8 @@ void kinternal_topics_check(struct kadmin *admin)
     for (int which = 0; is_serving && which < KINTERNAL_TOPICS; which++) {
         struct kinternal_check *c = &admin->internal[which];
         const struct ktopic *t = ktopics_get(&admin->meta->topics, slice_str(topics[which].name));
-        if (!t || !t->image->partitions_n || t->image->deleting) {
+        if (!t || !t->image->partitions_n || t->image->deleting ||
+            !kinternal_topic_is(admin, t->image->name)) {
             c->brokers = 0;
         } else if (t->image->partitions[0].leader == admin->meta->self.id &&
                    !c->reassignment.is_open) {

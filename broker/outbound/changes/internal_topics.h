@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The topics of the coordinators: their settings at creation, and how they get their replicas.
+// The topics of the coordinators, and the list of remote segments: their settings at creation, and
+// how they get their replicas.
 //
 // A single broker must work with the default replication factor of 3. So unless that setting is
 // given, such a topic is created with fewer replicas in a smaller cluster. When enough brokers have
@@ -10,7 +11,7 @@
 
 #include "broker/outbound/changes/change.h"
 
-enum { KINTERNAL_TOPICS = 3 };
+enum { KINTERNAL_TOPICS = 4 };
 
 struct kinternal_check {
     int32_t brokers; // how many were registered at the last check of the topic; 0: never checked
@@ -22,6 +23,8 @@ struct ktopic_shape {
     int64_t partitions, replicas;
 };
 
+// Whether the broker creates the topic for itself. Clients see the list of segments as a usual one.
+bool kinternal_topic_is(const struct kadmin *admin, struct slice name);
 // The name must be that of an internal topic.
 struct ktopic_shape kinternal_topic_shape(const struct kadmin *admin, struct slice name);
 // Adds the settings with which Kafka creates the change's topic, which must be an internal one.
