@@ -1,0 +1,306 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/outbound/bucket/providers.h"
+
+#include <strings.h>
+
+#include "base/slice_text.h"
+#include "broker/outbound/bucket/keys_text.h"
+#include "broker/outbound/bucket/response.h"
+
+enum {
+    TEXT_BYTES_MAX = 1024 * 1024, // of a file or a response
+    STS_TIMEOUT_MS = 10 * 1000,
+    NEARBY_TIMEOUT_MS = 2000 // for the services of the machine itself
+};
+
+// One renewal. A provider returns ERR_NOTFOUND if it is not configured.
+struct inquiry {
+    const struct ks3_providers *p;
+    const struct kremote_variables *aws;
+    struct kbucket_call *c;
+    struct ks3_keys *keys;
+    struct buf *why;
+    struct buf text; // the last file or response
+    struct arena mem;
+};
+
+const char *ks3_amazon_url(const char *service, const char *region, struct arena *mem)
+{
+    return arena_fmt(mem, "https://%s.%s.amazonaws.com%s", service, region,
+                     strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+}
+
+void ks3_providers_init(struct ks3_providers *p, const struct kremote_settings *set,
+                        struct arena *mem)
+{
+    const char *texts[sizeof(set->aws) / sizeof(const char *)]; // the struct has nothing else
+    memcpy(texts, &set->aws, sizeof(texts));
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        texts[i] = arena_fmt(mem, "%s", texts[i]);
+    }
+    memcpy(&p->aws, texts, sizeof(texts));
+    p->file = arena_fmt(mem, "%s", set->credentials_file);
+    p->chosen = set->provider;
+    p->sts_url = *p->aws.endpoint_url_sts
+                     ? p->aws.endpoint_url_sts
+                     : ks3_amazon_url("sts", *p->aws.region ? p->aws.region : set->region, mem);
+}
+
+// ---- files and requests
+
+static enum err accept_keys(struct inquiry *q, bool are_usable, const char *source)
+{
+    if (!are_usable) {
+        buf_fmt(q->why, "there are no usable credentials in %s", source);
+    }
+    return are_usable ? ERR_OK : ERR_DENIED;
+}
+
+static enum err load(struct inquiry *q, const char *path, bool may_be_missing)
+{
+    buf_clear(&q->text);
+    enum err e = kbucket_load_file(q->c->bucket->env, path, TEXT_BYTES_MAX, &q->text);
+    if (!e || (e == ERR_NOTFOUND && may_be_missing)) {
+        return e;
+    }
+    buf_fmt(q->why, "%s cannot be read for credentials: %s", path, err_text(e));
+    return ERR_DENIED;
+}
+
+static const char *trimmed_text(struct inquiry *q)
+{
+    struct slice text = slice_trim(buf_slice(&q->text));
+    return arena_fmt(&q->mem, "%.*s", SLICE_ARG(text));
+}
+
+static enum err ask(struct inquiry *q, const char *service, struct env_fetch *f)
+{
+    struct env *env = q->c->bucket->env;
+    struct buf why = {0};
+    f->bytes_max = TEXT_BYTES_MAX;
+    f->cancel = &q->c->is_cancelled;
+    enum err e = env->ops->fetch(env, f, &why);
+    if (e) {
+        buf_fmt(q->why, "%s gives no credentials: %.*s", service, SLICE_ARG(buf_slice(&why)));
+        e = ERR_IO;
+    } else if (f->status != 200) {
+        // The message is left out, because a service may repeat the token in it.
+        struct slice code = ks3_element(buf_slice(&f->body), "Code", &q->mem);
+        buf_fmt(q->why, "%s gives no credentials (%d%s%s)", service, f->status, code.n ? " " : "",
+                ks3_printable(code, &q->mem));
+        e = f->status / 100 == 4 && f->status != 429 ? ERR_DENIED : ERR_IO;
+    }
+    buf_fini(&q->text);
+    q->text = f->body;
+    buf_fini(&f->head);
+    buf_fini(&why);
+    return e;
+}
+
+static enum err read_nothing(void *ctx, uint64_t at, uint8_t *p, size_t n)
+{
+    (void)ctx, (void)at;
+    memset(p, 0, n);
+    return ERR_OK;
+}
+
+// A proxy would see the credentials, or ask the service of its own machine. The header is left out
+// if its value is empty.
+static enum err ask_nearby(struct inquiry *q, const char *service, const char *method,
+                           const char *url, const char *header, const char *value)
+{
+    if (strpbrk(value, "\r\n")) {
+        buf_fmt(q->why, "the token for %s has several lines", service);
+        return ERR_DENIED;
+    }
+    struct env_fetch f = {
+        .url = url,
+        .method = method,
+        .headers = slice_str(*value ? arena_fmt(&q->mem, "%s: %s\n", header, value) : ""),
+        .upload = {.read = strcmp(method, "PUT") == 0 ? read_nothing : NULL},
+        .timeout_ms = NEARBY_TIMEOUT_MS,
+        .is_direct = true};
+    return ask(q, service, &f);
+}
+
+// ---- the providers
+
+static enum err from_file(struct inquiry *q)
+{
+    const char *path = q->p->file;
+    enum err e = load(q, path, false);
+    return e ? e : accept_keys(q, ks3_keys_from_properties(buf_slice(&q->text), q->keys), path);
+}
+
+static enum err from_environment(struct inquiry *q)
+{
+    if (!*q->aws->access_key_id) {
+        return ERR_NOTFOUND;
+    }
+    bool ok = ks3_keys_set(q->keys, slice_trim(slice_str(q->aws->access_key_id)),
+                           slice_trim(slice_str(q->aws->secret_access_key)),
+                           slice_trim(slice_str(q->aws->session_token)));
+    return accept_keys(q, ok, "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+}
+
+static enum err from_web_identity(struct inquiry *q)
+{
+    if (!*q->aws->web_identity_token_file || !*q->aws->role_arn) {
+        return ERR_NOTFOUND;
+    }
+    enum err e = load(q, q->aws->web_identity_token_file, false);
+    if (e) {
+        return e;
+    }
+    const char *session = *q->aws->role_session_name ? q->aws->role_session_name : "reeve-broker";
+    struct buf form = {0};
+    buf_fmt(&form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=");
+    ks3_put_encoded(&form, slice_str(q->aws->role_arn), false);
+    buf_fmt(&form, "&RoleSessionName=");
+    ks3_put_encoded(&form, slice_str(session), false);
+    buf_fmt(&form, "&WebIdentityToken=");
+    ks3_put_encoded(&form, slice_trim(buf_slice(&q->text)), false);
+    buf_put_u8(&form, 0);
+    struct env_fetch f = {.url = q->p->sts_url,
+                          .method = "POST",
+                          .form = (const char *)form.p,
+                          .timeout_ms = STS_TIMEOUT_MS};
+    e = ask(q, "STS", &f);
+    buf_fini(&form);
+    return e ? e
+             : accept_keys(q, ks3_keys_from_sts(buf_slice(&q->text), q->keys),
+                           "the response of STS");
+}
+
+// Both files are read as one text, in which the later value of a key counts.
+static enum err from_profile(struct inquiry *q)
+{
+    const char *name = *q->aws->profile ? q->aws->profile : "default";
+    const char *const given[] = {q->aws->config_file, q->aws->shared_credentials_file};
+    const char *const usual[] = {"config", "credentials"};
+    struct buf both = {0};
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < 2 && e != ERR_DENIED; i++) {
+        const char *path =
+            *given[i] ? given[i] : arena_fmt(&q->mem, "%s/.aws/%s", q->aws->home, usual[i]);
+        e = *given[i] || *q->aws->home ? load(q, path, true) : ERR_NOTFOUND;
+        buf_put_slice(&both, e ? SLICE_NULL : buf_slice(&q->text));
+        buf_fmt(&both, "\n[]\n");
+    }
+    e = e == ERR_DENIED ? e : ks3_keys_from_profile(buf_slice(&both), name, q->keys);
+    buf_fini(&both);
+    if (e == ERR_UNSUPPORTED) {
+        buf_fmt(q->why,
+                "the profile %s takes its credentials from a role, a program or a login, which "
+                "is not supported; use storage.aws.credentials.file",
+                name);
+        return ERR_DENIED;
+    }
+    if (e == ERR_MALFORMED || (e == ERR_NOTFOUND && *q->aws->profile)) {
+        return accept_keys(q, false, arena_fmt(&q->mem, "the profile %s", name));
+    }
+    return e;
+}
+
+// As in Amazon's clients, the token goes without TLS only to this machine, or to ECS and EKS.
+static bool is_safe_url(const char *url)
+{
+    static const char *const hosts[] = {"localhost", "[::1]", "169.254.170.2", "169.254.170.23",
+                                        "[fd00:ec2::23]"};
+    if (strncmp(url, "http://", 7) != 0) {
+        return strncmp(url, "https://", 8) == 0;
+    }
+    const char *host = url + 7;
+    size_t n = strncmp(host, "127.", 4) == 0 ? strspn(host, "0123456789.") : 0;
+    for (size_t i = 0; i < sizeof(hosts) / sizeof(hosts[0]); i++) {
+        n = strncmp(host, hosts[i], strlen(hosts[i])) == 0 ? strlen(hosts[i]) : n;
+    }
+    const char *end = host[n] == ':' ? host + n + 1 + strspn(host + n + 1, "0123456789") : host + n;
+    return n && (!*end || *end == '/');
+}
+
+static enum err from_container(struct inquiry *q)
+{
+    const char *service = "the container's service", *url = q->aws->container_credentials_full_uri;
+    const char *token = q->aws->container_authorization_token;
+    if (*q->aws->container_credentials_relative_uri) {
+        url = arena_fmt(&q->mem, "http://169.254.170.2%s",
+                        q->aws->container_credentials_relative_uri);
+    }
+    if (!*url) {
+        return ERR_NOTFOUND;
+    }
+    if (!is_safe_url(url)) {
+        buf_fmt(q->why, "the URL of the container's credentials needs https or a local host");
+        return ERR_DENIED;
+    }
+    enum err e = ERR_OK;
+    if (*q->aws->container_authorization_token_file) {
+        e = load(q, q->aws->container_authorization_token_file, false);
+        token = trimmed_text(q);
+    }
+    e = e ? e : ask_nearby(q, service, "GET", url, "authorization", token);
+    return e ? e
+             : accept_keys(q, ks3_keys_from_json(buf_slice(&q->text), q->keys),
+                           "the response of the container's service");
+}
+
+// Only version 2 of the service is used, which needs a token.
+static enum err from_instance(struct inquiry *q)
+{
+    if (strcasecmp(q->aws->ec2_metadata_disabled, "true") == 0) {
+        return ERR_NOTFOUND;
+    }
+    const char *service = "the instance's metadata service", *header = "x-aws-ec2-metadata-token";
+    const char *given = q->aws->ec2_metadata_service_endpoint;
+    const char *base = arena_fmt(&q->mem, "%s%slatest", *given ? given : "http://169.254.169.254",
+                                 slice_ends_with(slice_str(given), "/") ? "" : "/");
+    const char *roles = arena_fmt(&q->mem, "%s/meta-data/iam/security-credentials/", base);
+    enum err e = ask_nearby(q, service, "PUT", arena_fmt(&q->mem, "%s/api/token", base),
+                            "x-aws-ec2-metadata-token-ttl-seconds", "60");
+    const char *token = trimmed_text(q);
+    e = e ? e : ask_nearby(q, service, "GET", roles, header, token);
+    if (e) {
+        return e;
+    }
+    const char *role = trimmed_text(q);
+    const char *url = arena_fmt(&q->mem, "%s%.*s", roles, (int)strcspn(role, "\r\n"), role);
+    e = ask_nearby(q, service, "GET", url, header, token);
+    return e ? e
+             : accept_keys(q, ks3_keys_from_json(buf_slice(&q->text), q->keys),
+                           "the response of the instance's metadata service");
+}
+
+static enum err from_chain(struct inquiry *q, enum kremote_provider *chosen)
+{
+    static enum err (*const providers[])(struct inquiry *) = {
+        [KREMOTE_ENVIRONMENT] = from_environment, [KREMOTE_WEB_IDENTITY] = from_web_identity,
+        [KREMOTE_PROFILE] = from_profile,         [KREMOTE_CONTAINER] = from_container,
+        [KREMOTE_INSTANCE] = from_instance,
+    };
+    for (int i = KREMOTE_ENVIRONMENT; i <= KREMOTE_INSTANCE; i++) {
+        enum err e = *chosen == KREMOTE_CHAIN || (int)*chosen == i ? providers[i](q) : ERR_NOTFOUND;
+        if (!e) {
+            *chosen = (enum kremote_provider)i;
+        }
+        // Nothing configures the last provider, so its failure usually means that none is there.
+        if (e != ERR_NOTFOUND && !(e && i == KREMOTE_INSTANCE && *chosen == KREMOTE_CHAIN)) {
+            return e;
+        }
+    }
+    buf_fmt(q->why,
+            "%sno credentials were found; set storage.aws.access.key.id and "
+            "storage.aws.secret.access.key, or give the broker a role",
+            q->why->n ? ", so " : "");
+    return ERR_DENIED;
+}
+
+enum err ks3_providers_ask(struct ks3_providers *p, struct kbucket_call *c, struct ks3_keys *keys,
+                           struct buf *why)
+{
+    struct inquiry q = {.p = p, .aws = &p->aws, .c = c, .keys = keys, .why = why};
+    enum err e = *p->file ? from_file(&q) : from_chain(&q, &p->chosen);
+    buf_fini(&q.text);
+    arena_fini(&q.mem);
+    return e;
+}

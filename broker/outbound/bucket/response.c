@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The XML of S3 is so regular that a search for tags reads it: the elements that count have no
+// attributes, and text never contains a "<".
+#include "broker/outbound/bucket/response.h"
+
+#include <strings.h>
+
+#include "base/hex.h"
+#include "base/slice_text.h"
+
+enum { SHOWN_MAX = 160 };
+
+struct slice ks3_header(struct slice head, const char *name)
+{
+    size_t n = strlen(name);
+    while (head.n) {
+        struct slice line = slice_cut(&head, '\n');
+        if (line.n > n && line.p[n] == ':' && strncasecmp((const char *)line.p, name, n) == 0) {
+            return slice_trim(slice_skip(line, n + 1));
+        }
+    }
+    return SLICE_NULL;
+}
+
+const char *ks3_printable(struct slice text, struct arena *mem)
+{
+    size_t n = text.n < SHOWN_MAX ? text.n : SHOWN_MAX;
+    char *shown = arena_zalloc(mem, n + 1);
+    for (size_t i = 0; i < n; i++) {
+        shown[i] = (char)(text.p[i] < ' ' || text.p[i] > '~' ? '?' : text.p[i]);
+    }
+    while (n && shown[n - 1] == '.') {
+        shown[--n] = '\0';
+    }
+    return shown;
+}
+
+bool ks3_range_parse(struct slice content_range, struct ks3_range *r)
+{
+    struct slice rest = content_range;
+    bool ok = rest.n && slice_eq_str(slice_cut(&rest, ' '), "bytes") &&
+              slice_number(slice_cut(&rest, '-'), INT64_MAX - 1, &r->first) &&
+              slice_number(slice_cut(&rest, '/'), INT64_MAX - 1, &r->last);
+    r->total = -1;
+    return ok && r->first <= r->last &&
+           (slice_eq_str(rest, "*") ||
+            (slice_number(rest, INT64_MAX, &r->total) && r->last < r->total));
+}
+
+// ---- XML
+
+// Moves *rest behind the next tag, and returns the text before it. Null: there is no such tag.
+static struct slice take_until(struct slice *rest, const char *opening, const char *name)
+{
+    struct slice start = slice_str(opening), word = slice_str(name);
+    size_t n = start.n + word.n + 1;
+    for (size_t at = 0; at + n <= rest->n; at++) {
+        const uint8_t *p = rest->p + at;
+        if (*p == '<' && p[n - 1] == '>' && memcmp(p, start.p, start.n) == 0 &&
+            memcmp(p + start.n, word.p, word.n) == 0) {
+            struct slice before = slice_head(*rest, at);
+            *rest = slice_skip(*rest, at + n);
+            return before;
+        }
+    }
+    return SLICE_NULL;
+}
+
+static struct slice take_element(struct slice *rest, const char *name)
+{
+    return take_until(rest, "<", name).p ? take_until(rest, "</", name) : SLICE_NULL;
+}
+
+// Servers escape only characters of ASCII. -1: it is another entity.
+static int64_t character_of(struct slice entity)
+{
+    static const char *const names[] = {"amp", "lt", "gt", "quot", "apos"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (slice_eq_str(entity, names[i])) {
+            return "&<>\"'"[i];
+        }
+    }
+    int64_t c = -1;
+    if (slice_has_prefix(entity, SLICE_LIT("#x"))) {
+        c = hex_number(slice_skip(entity, 2));
+    } else if (slice_has_prefix(entity, SLICE_LIT("#"))) {
+        c = slice_number_or(slice_skip(entity, 1), INT32_MAX, -1);
+    }
+    return c > 127 ? -1 : c;
+}
+
+struct slice ks3_element(struct slice xml, const char *name, struct arena *mem)
+{
+    struct slice rest = take_element(&xml, name);
+    if (!rest.p) {
+        return SLICE_NULL;
+    }
+    uint8_t *text = arena_alloc(mem, rest.n + 1);
+    size_t n = 0;
+    while (rest.n) {
+        int64_t c = rest.p[0];
+        rest = slice_skip(rest, 1);
+        c = c == '&' ? character_of(slice_cut(&rest, ';')) : c;
+        if (c <= 0) {
+            return SLICE_NULL;
+        }
+        text[n++] = (uint8_t)c;
+    }
+    text[n] = '\0';
+    return slice_of(text, n);
+}
+
+// ---- refusals
+
+#define RENEW  "the credentials have expired"
+#define REGION "the bucket is in another region; check storage.s3.region and the endpoint"
+#define FULL   "the store is full"
+
+// The first row that matches counts. A row without a code matches by its status.
+static const struct {
+    const char *code;
+    int status;
+    struct ks3_refusal is;
+} refusals[] = {
+    {"NoSuchKey", 0, {ERR_NOTFOUND, false, "there is no such object"}},
+    {"NoSuchBucket", 0, {ERR_DENIED, false, "there is no such bucket; create it"}},
+    {"ExpiredToken", 0, {ERR_DENIED, true, RENEW}},
+    {"TokenRefreshRequired", 0, {ERR_DENIED, true, RENEW}},
+    {"InvalidToken", 0, {ERR_DENIED, true, "the store does not accept the session token"}},
+    {"InvalidAccessKeyId", 0, {ERR_DENIED, true, "the store does not know the access key"}},
+    {"SignatureDoesNotMatch", 0, {ERR_DENIED, true, "the secret key is wrong"}},
+    {"RequestTimeTooSkewed", 0, {ERR_DENIED, false, "this clock differs from the store's; set it"}},
+    {"AuthorizationHeaderMalformed", 0, {ERR_DENIED, false, REGION}},
+    {"IllegalLocationConstraintException", 0, {ERR_DENIED, false, REGION}},
+    {"InvalidObjectState", 0, {ERR_DENIED, false, "the object is archived; restore it"}},
+    {"InvalidStorageClass", 0, {ERR_DENIED, false, "check storage.s3.storage.class"}},
+    {"AccessDenied",
+     0,
+     {ERR_DENIED, false, "a right is missing; without s3:ListBucket, the object may be missing"}},
+    {"QuotaExceeded", 0, {ERR_NOSPACE, false, FULL}},
+    {"XMinioAdminBucketQuotaExceeded", 0, {ERR_NOSPACE, false, FULL}},
+    {"BadDigest", 0, {ERR_CORRUPT, false, "the content does not match its checksum"}},
+    {"RequestTimeout", 0, {ERR_IO, false, NULL}},
+    {"IncompleteBody", 0, {ERR_IO, false, NULL}},
+    {NULL, 301, {ERR_DENIED, false, REGION}},
+    {NULL, 307, {ERR_DENIED, false, REGION}},
+    // A proxy or another service answers so, too. That says nothing about the object.
+    {NULL, 404, {ERR_DENIED, false, "this is no response of S3; check storage.s3.endpoint.url"}},
+    {NULL, 408, {ERR_IO, false, NULL}},
+    {NULL, 409, {ERR_IO, false, "another writer is changing the object"}},
+    {NULL, 412, {ERR_EXISTS, false, "another writer has changed the object"}},
+    {NULL, 416, {ERR_CUT, false, NULL}},
+    {NULL, 429, {ERR_IO, false, NULL}},
+    {NULL, 501, {ERR_DENIED, false, NULL}},
+    {NULL, 507, {ERR_NOSPACE, false, FULL}},
+};
+
+struct ks3_refusal ks3_refusal_of(int status, struct slice head, struct slice body,
+                                  struct arena *mem)
+{
+    struct slice code = ks3_element(body, "Code", mem);
+    struct ks3_refusal r = {.err = status / 100 == 3 || status / 100 == 4 ? ERR_DENIED : ERR_IO};
+    for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
+        if (refusals[i].code ? status / 100 == 4 && slice_eq_str(code, refusals[i].code)
+                             : status == refusals[i].status) {
+            r = refusals[i].is;
+            break;
+        }
+    }
+    struct slice region = ks3_header(head, "x-amz-bucket-region");
+    region = region.n ? region : ks3_element(body, "Region", mem);
+    if (r.why && strcmp(r.why, REGION) == 0 && region.n) {
+        r.why = arena_fmt(mem, "the bucket is in the region %s; set storage.s3.region",
+                          ks3_printable(region, mem));
+    }
+    const char *why = r.why ? r.why : ks3_printable(ks3_element(body, "Message", mem), mem);
+    r.why = arena_fmt(mem, "%s (%d%s%s)", *why ? why : "the store reports an error", status,
+                      code.n ? " " : "", ks3_printable(code, mem));
+    return r;
+}
+
+// ---- lists
+
+static bool parse_object(struct slice xml, bool is_encoded, struct arena *mem, struct ks3_object *o)
+{
+    struct slice key = ks3_element(xml, "Key", mem);
+    int64_t size;
+    if (!key.n || !slice_number(take_element(&xml, "Size"), INT64_MAX, &size)) {
+        return false;
+    }
+    char *name = arena_fmt(mem, "%.*s", SLICE_ARG(key));
+    size_t n = is_encoded ? hex_unescape(name, key, true) : key.n;
+    name[n] = '\0';
+    *o = (struct ks3_object){name, (uint64_t)size};
+    return strlen(name) == n && n <= KBUCKET_NAME_MAX;
+}
+
+bool ks3_page_parse(struct slice xml, const char *prefix, struct arena *mem, struct ks3_page *page)
+{
+    *page = (struct ks3_page){0};
+    struct slice all = take_until(&xml, "</", "ListBucketResult"), rest = all;
+    struct slice has_more = ks3_element(all, "IsTruncated", mem);
+    if (slice_eq_str(has_more, "true")) {
+        page->token = (const char *)ks3_element(all, "NextContinuationToken", mem).p;
+    }
+    if (page->token ? !*page->token : !slice_eq_str(has_more, "false")) {
+        return false;
+    }
+    while (take_until(&rest, "<", "Contents").p) {
+        page->objects_n++;
+    }
+    page->objects = arena_alloc(mem, (page->objects_n + 1) * sizeof(*page->objects));
+    bool is_encoded = slice_eq_str(ks3_element(all, "EncodingType", mem), "url");
+    for (size_t i = 0; i < page->objects_n; i++) {
+        struct ks3_object *o = &page->objects[i];
+        if (!parse_object(take_element(&all, "Contents"), is_encoded, mem, o) ||
+            strncmp(o->name, prefix, strlen(prefix)) != 0) {
+            return false;
+        }
+    }
+    return true;
+}

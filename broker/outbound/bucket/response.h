@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Reads the responses of S3. All functions accept any bytes.
+#pragma once
+
+#include "base/arena.h"
+#include "broker/outbound/bucket/backend.h"
+
+// The value of a header in env_fetch.head. Null: it is missing.
+struct slice ks3_header(struct slice head, const char *name);
+// The text of the first element with this name, with its entities decoded. Null: there is none.
+struct slice ks3_element(struct slice xml, const char *name, struct arena *mem);
+// Text from a server, cut and made fit for a line of the log.
+const char *ks3_printable(struct slice text, struct arena *mem);
+
+struct ks3_range {
+    int64_t first, last;
+    int64_t total; // -1: unknown
+};
+
+bool ks3_range_parse(struct slice content_range, struct ks3_range *r);
+
+// What a status other than 2xx means.
+struct ks3_refusal {
+    enum err err;    // one of bucket.h, or ERR_CUT: the range begins behind the object
+    bool needs_keys; // other credentials may help
+    const char *why;
+};
+
+struct ks3_refusal ks3_refusal_of(int status, struct slice head, struct slice body,
+                                  struct arena *mem);
+
+struct ks3_object {
+    const char *name;
+    uint64_t size;
+};
+
+// A response to ListObjectsV2.
+struct ks3_page {
+    struct ks3_object *objects;
+    size_t objects_n;
+    const char *token; // for the next page; NULL: this is the last
+};
+
+// False: the text is no whole page, or has a name without the prefix.
+bool ks3_page_parse(struct slice xml, const char *prefix, struct arena *mem, struct ks3_page *page);
