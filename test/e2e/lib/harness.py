@@ -23,6 +23,12 @@ import time
 import pytest
 import timeouts
 
+# No program of a test may use this machine's credentials for Amazon, or ask a cloud for some.
+for variable in [name for name in os.environ if name.startswith("AWS_")]:
+    del os.environ[variable]
+os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONFIG_FILE=os.devnull,
+                  AWS_SHARED_CREDENTIALS_FILE=os.devnull)
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 REPO = os.path.normpath(os.path.join(HERE, "..", "..", ".."))
 GOLDEN = os.path.join(REPO, "test", "golden")
