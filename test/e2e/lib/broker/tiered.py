@@ -12,6 +12,7 @@ import time
 
 import kclient
 import kwire
+import stores
 import timeouts
 from answer_cases.records import CONTROL, TRANSACTIONAL
 from cluster import Cluster, small_topics
@@ -24,6 +25,8 @@ BATCH_BYTES, PER_SEGMENT = 200, 10
 SEGMENT_BYTES = BATCH_BYTES * PER_SEGMENT
 # A local segment goes as soon as it is copied.
 TIERED = {"remote.storage.enable": "true", "local.retention.bytes": 1, "retention.ms": -1}
+KEEPS_LOCAL = {"local.retention.bytes": None}
+LOG, INDEXES, MANIFEST = ".log", ".indexes", ".rsm-manifest"
 
 
 def tier_defaults(replicas=3):
@@ -39,18 +42,16 @@ class TieredCluster(Cluster):
 
     def __init__(self, directory, roles=("broker,controller",) * 3, properties=None, store=None,
                  **more):
-        self.store, self.root = store, pathlib.Path(directory, "bucket")
-        if not store:
-            self.root.mkdir(parents=True, exist_ok=True)
+        self.root = pathlib.Path(directory, "bucket")
+        self.store = store or stores.Folder(self.root)
         replicas = min(3, sum("broker" in role for role in roles))
         super().__init__(directory, roles, {
-            **small_topics(replicas), **tier_defaults(replicas),
-            **(store.properties if store else {"rsm.config.storage.root": self.root}),
+            **small_topics(replicas), **tier_defaults(replicas), **self.store.properties,
             **(properties or {})}, **more)
 
     def topic(self, name, settings=None, replicas=None):
-        """Creates a tiered topic of one partition, whose first replica leads. A setting of None is
-        left out."""
+        """Creates a tiered topic of one partition. `replicas` are ids, of which the first leads. A
+        setting of None is left out."""
         settings = {"internal.segment.bytes": SEGMENT_BYTES, **TIERED, **(settings or {})}
         self.create(name, [replicas or [n.id for n in self.brokers[:3]]],
                     {key: value for key, value in settings.items() if value is not None})
@@ -58,8 +59,17 @@ class TieredCluster(Cluster):
 
     def objects(self):
         """The names of all objects."""
-        return self.store.names() if self.store else sorted(
-            str(path.relative_to(self.root)) for path in self.root.rglob("*") if path.is_file())
+        return self.store.names()
+
+
+def start_of(name):
+    """The first offset of the segment to which an object belongs."""
+    return int(name.split("/")[-1][:20])
+
+
+def rack_of(node):
+    """A follower serves only consumers that name a rack."""
+    return node.properties.get("broker.rack", "") if node else ""
 
 
 def batches(data):
@@ -130,6 +140,24 @@ class Log:
         self.wait(lambda: all(live.settings(kclient.TOPIC, self.topic, k) == {v} for k, v in
                               texts.items() if v and not k.startswith("internal.")), texts)
 
+    def move(self, *nodes):
+        """Gives it these replicas, and waits until all are in sync and the first one leads."""
+        def is_done():
+            self.cluster.administrator().ask("elect_leaders", 2, timeout_ms=5000, topic_partitions=[
+                {"topic": self.topic, "partitions": [self.index]}])
+            views = [n.partitions()[self.topic, self.index] for n in self.cluster.live()]
+            return all((p["leader_id"], p["replica_nodes"], sorted(p["isr_nodes"])) ==
+                       (ids[0], ids, sorted(ids)) for p in views)
+
+        ids = [n.id for n in nodes]
+        self.client.ask("alter_partition_reassignments", 0, timeout_ms=30000, topics=[
+            {"name": self.topic, "partitions": [{"partition_index": self.index, "replicas": ids}]}])
+        self.wait(is_done, f"the replicas are {ids}")
+
+    def lead(self, node):
+        ids = node.partitions()[self.topic, self.index]["replica_nodes"]
+        self.move(node, *(n for n in self.cluster.brokers if n is not node and n.id in ids))
+
     # ---- writing
 
     def append(self, me, sequence, value, time_ms=None, key=None):
@@ -190,17 +218,37 @@ class Log:
         """The first offsets of the segments on a node's disks."""
         return sorted(int(f.stem) for f in node.folders(f"{self.topic}-{self.index}/*.log"))
 
+    def owns(self, name):
+        """Whether an object belongs to one of its segments, or to an earlier topic of that name."""
+        folder, index, _ = ["", "", *name.split("/")][-3:]
+        return index == str(self.index) and ".reeve/" not in name and folder[:-23] == self.topic
+
     def objects(self, suffix=""):
-        """The names of the objects of its segments, also those of earlier topics of that name."""
-        def is_mine(name):
-            folder, index, _ = ["", "", *name.split("/")][-3:]
-            return (index == str(self.index) and ".reeve/" not in name and
-                    folder[:-23] == self.topic and name.endswith(suffix))
-        return list(filter(is_mine, self.cluster.objects()))
+        return [n for n in self.cluster.objects() if self.owns(n) and n.endswith(suffix)]
 
     def remote(self):
         """The first offsets of the whole segments in the bucket."""
-        return sorted(int(name.split("/")[-1][:20]) for name in self.objects(".rsm-manifest"))
+        return sorted(map(start_of, self.objects(MANIFEST)))
+
+    def wait_remote(self, *starts):
+        """Waits until the bucket has these segments, and no other object of a segment."""
+        self.wait(lambda: self.remote() == list(starts) and len(self.objects()) == 3 * len(starts),
+                  f"the bucket has only {starts}")
+
+    def wait_start(self, start):
+        """Waits until the log begins at this offset. It must not pass it."""
+        self.wait(lambda: self.offset(EARLIEST) >= start, f"the log begins at {start}")
+        self.check(start)
+
+    def requests(self, method, suffix=""):
+        """The names of its segments' objects in the requests that a stores.FaultyS3 has got."""
+        return [name for verb, name in self.cluster.store.seen()
+                if verb == method and self.owns(name) and name.endswith(suffix)]
+
+    def failing(self, fault, method=None, suffix=""):
+        """For a `with` statement, during which such requests of requests() have the fault."""
+        return self.cluster.store.failing(fault, lambda verb, name: (
+            verb == (method or verb) and self.owns(name) and name.endswith(suffix)))
 
     def wait_uploaded(self):
         """Waits until the leader's closed segments are copied. Returns the offset behind them."""
@@ -222,12 +270,20 @@ class Log:
         return {"topic": self.topic, "partitions": [
             {"partition": self.index, "fetch_offset": offset, "partition_max_bytes": max_bytes}]}
 
-    def fetch(self, offset, node=None, version=11, **more):
+    def fetch(self, offset, node=None, version=11, limit=1 << 20, **more):
         """One Fetch as read_committed. Returns the partition's part, whatever its error."""
         request = {"replica_id": -1, "max_wait_ms": 500, "min_bytes": 1, "isolation_level": 1,
-                   "topics": [self.wanted(offset)], **more}
+                   "rack_id": rack_of(node), "topics": [self.wanted(offset, limit)], **more}
         response = (node or self.leader()).ask("fetch", version, **request)
         return response["responses"][0]["partitions"][0]
+
+    def first_records(self, offset, **more):
+        """Repeats a Fetch until it has records. Only errors that clients retry may occur."""
+        def attempt():
+            part = self.fetch(offset, **more)
+            assert kclient.errors(part) <= kclient.RETRIABLE, part
+            return part["records"] and part
+        return self.wait(attempt, f"records at {offset}")
 
     def read(self, start=None, node=None):
         """The committed records up to the last stable offset, as a list of (offset, value). Only
@@ -236,7 +292,8 @@ class Log:
             nonlocal at
             while True:
                 response = self.ask("fetch", 11, node, replica_id=-1, max_wait_ms=20, min_bytes=1,
-                                    isolation_level=1, topics=[self.wanted(at)])
+                                    isolation_level=1, rack_id=rack_of(node),
+                                    topics=[self.wanted(at)])
                 part = response["responses"][0]["partitions"][0]
                 found.extend(record for record in committed(part) if record[0] >= at)
                 before, at = at, max([at, *(b[1] + 1 for b in batches(part["records"] or b""))])
