@@ -223,6 +223,7 @@ ALL_SAN  := $(call archives,san,$(SUPPORT) $(FOLDERS))
 
 # Clang takes half a second for each object, so layers that no fuzzer uses are left out.
 FUZZED   := $(SUPPORT) $(addprefix broker/,cluster/format cluster/kraft outbound/decode \
+            outbound/bucket \
             $(addprefix coordination/group/,share consumer modern classic offsets common) \
             $(addprefix coordination/,group share_state assign frame) \
             $(addprefix storage/,compact log producers segment files batch) \
