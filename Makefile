@@ -226,7 +226,7 @@ FUZZED   := $(SUPPORT) $(addprefix broker/,cluster/format cluster/kraft outbound
             outbound/bucket \
             $(addprefix coordination/group/,share consumer modern classic offsets common) \
             $(addprefix coordination/,group share_state assign frame) \
-            $(addprefix storage/,compact log producers segment files batch) \
+            $(addprefix storage/,tier compact log producers segment files batch) \
             auth metadata config wire base) \
             $(filter-out broker/% offline recipes src/node src/fle src/os $(LIB_TLS) \
             $(LIB_GSS),$(LAYERS))
