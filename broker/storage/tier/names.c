@@ -48,7 +48,7 @@ static bool cut_id(struct slice *text, uint8_t id[KTIER_ID])
     struct slice spelled = slice_skip(*text, text->n - KID_TEXT);
     text->n -= KID_TEXT + 1;
     return text->p[text->n] == '-' && kid_parse(spelled, id) &&
-           memchr("AQgw", spelled.p[KID_TEXT - 1], 4);
+           strchr("AQgw", spelled.p[KID_TEXT - 1]);
 }
 
 bool ktier_name_parse(struct slice name, struct ktier_record *r, struct slice *suffix)

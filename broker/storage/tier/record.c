@@ -16,7 +16,9 @@ enum { FRAME_VERSION = 1, TAG_NO_ABORTS = 0, EPOCH_BYTES = 13, NOTES_BYTES = 20 
 static void put_compact(struct buf *b, struct slice s)
 {
     kout_varuint(b, s.p ? s.n + 1 : 0);
-    buf_put_slice(b, s);
+    if (s.p) {
+        buf_put_slice(b, s);
+    }
 }
 
 static void put_no_tags(struct buf *b)
@@ -198,7 +200,8 @@ bool ktier_partition_is_possible(const struct ktier_partition *of)
 {
     for (size_t i = 0; i < of->topic.n; i++) {
         uint8_t c = of->topic.p[i], lower = c | 0x20;
-        if (!(lower >= 'a' && lower <= 'z') && !(c >= '0' && c <= '9') && !memchr("._-", c, 3)) {
+        bool is_mark = c == '.' || c == '_' || c == '-';
+        if (!(lower >= 'a' && lower <= 'z') && !(c >= '0' && c <= '9') && !is_mark) {
             return false;
         }
     }
