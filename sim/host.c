@@ -45,6 +45,7 @@ void host_free(struct host **hp)
     config_fini(&h->cfg);
     mem_free(h->inbox);
     mem_free(h->pool.v);
+    host_free_asides(h);
     mem_free(h);
 }
 
@@ -314,7 +315,7 @@ void host_finish_jobs(struct host *h)
         }
     }
     h->inbox_n = 0;
-    while ((it.job = host_finish_work(h))) {
+    while ((it.job = host_finish_work(h)) || (it.job = host_finish_aside(h))) {
         deliver(h, &it);
     }
     for (int rounds = 0; h->lanes[0].n + h->lanes[1].n + h->lanes[2].n > 0; rounds++) {

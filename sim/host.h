@@ -106,6 +106,7 @@ struct pool {
     size_t n, cap;
 };
 
+struct aside;
 struct host;
 struct node;
 struct world;
@@ -146,6 +147,8 @@ struct host {
     uint64_t dials_begun;
     struct lane lanes[ENV_LANES];
     struct pool pool;
+    struct aside **asides;
+    size_t asides_n, asides_cap;
     int64_t job_delay_ns, stuck_until_ns;
     uint64_t timer_gen;
     bool may_fail;       // an injected error may have stopped the server
@@ -222,7 +225,17 @@ void host_use_threads(struct host *h, uint32_t threads); // when a program start
 void host_spawn(struct env *e, enum env_work kind, struct env_job *job);
 struct env_job *host_finish_work(struct host *h); // ends one job at once; NULL: there is none
 
+// hostaside.c
+void host_aside(struct host *h, struct env_job *job);
+bool host_is_aside(void); // the caller is such a job
+// These two do nothing for another caller.
+bool host_sleep(struct host *h, int64_t for_ns); // false: the process has ended
+void host_crash_aside(struct host *h);
+struct env_job *host_finish_aside(struct host *h); // as host_finish_work()
+void host_free_asides(struct host *h);
+
 // From the scheduler.
+void host_on_aside(struct host *h, size_t i);
 void host_on_work_run(struct host *h, size_t i);
 void host_on_work_done(struct host *h, size_t i);
 void host_on_turn(struct host *h);

@@ -6,6 +6,7 @@
 
 #include "sim/host.h"
 #include "sim/plant.h"
+#include "sim/store.h"
 #include "sim/world.h"
 
 static struct host *of(struct env *e)
@@ -215,6 +216,18 @@ static void env_job(struct env *e, enum env_lane lane, struct env_job *job)
     }
 }
 
+static void env_aside(struct env *e, struct env_job *job)
+{
+    job->env = e;
+    host_aside(of(e), job);
+}
+
+static enum err env_fetch(struct env *e, struct env_fetch *f, struct buf *why)
+{
+    must(of(e)->w->store);
+    return store_fetch(of(e)->w->store, of(e), f, why);
+}
+
 static void env_post(struct env *e, struct env_job *message)
 {
     message->env = e;
@@ -364,7 +377,7 @@ static enum err env_free_space(struct env *e, const char *dir, uint64_t *bytes)
 
 static struct mono env_clock(struct env *e)
 {
-    return e->now;
+    return host_is_aside() ? clock_mono(&of(e)->clock, of(e)->w->now_ns) : e->now;
 }
 
 static void env_sysinfo(struct env *e, struct env_sysinfo *info)
@@ -393,6 +406,8 @@ const struct env_ops host_env_ops = {
     .timer = env_timer,
     .job = env_job,
     .spawn = host_spawn,
+    .aside = env_aside,
+    .fetch = env_fetch,
     .post = env_post,
     .write_direct = host_write_direct,
     .file_open = env_file_open,

@@ -18,6 +18,7 @@ enum sched_kind {
     SCHED_JOB_DONE,  // a: host, b: lane
     SCHED_WORK_RUN,  // a: host, b: place in its pool
     SCHED_WORK_DONE, // the same
+    SCHED_ASIDE,     // a: host, b: place among its jobs of env.aside(); the job goes on
     SCHED_BOOT,      // a: host
     SCHED_DIAL,      // a: host, gen: the dial
     SCHED_OPEN,      // a: link; the connection request arrives

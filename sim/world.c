@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "sim/client.h"
 #include "sim/host.h"
+#include "sim/store.h"
 
 enum { STEPS_MAX = 4000000 }; // in a storm of 30 s no seed needs so many, except in an endless loop
 
@@ -71,6 +72,7 @@ void world_free(struct world **wp)
         host_free(&w->hosts[i]);
     }
     w->opt.scenario->end(w);
+    store_free(&w->store);
     net_fini(w);
     sched_fini(&w->sched);
     mem_free(w);
@@ -114,6 +116,9 @@ static void step_host(struct world *w, const struct sched_event *ev)
         break;
     case SCHED_WORK_DONE:
         host_on_work_done(h, ev->b);
+        break;
+    case SCHED_ASIDE:
+        host_on_aside(h, ev->b);
         break;
     default:
         host_boot(h);
@@ -159,6 +164,7 @@ static void step(struct world *w, const struct sched_event *ev)
     case SCHED_JOB_DONE:
     case SCHED_WORK_RUN:
     case SCHED_WORK_DONE:
+    case SCHED_ASIDE:
     case SCHED_BOOT:
         step_host(w, ev);
         break;

@@ -64,6 +64,7 @@ struct options {
     int observers;     // -1: random
     int roles;         // of a cluster: whether its nodes have process.roles; -1: by the seed
     bool kraft;        // of a cluster: its brokers are under Kafka's controllers
+    bool tiered;       // of a cluster: it has tiered storage
     uint64_t faults;   // the kinds that may happen, as fault_bit()
     bool verbose_node; // the history includes the servers' own log lines
 };
@@ -91,7 +92,7 @@ enum reached {
 struct figures {
     uint64_t steps, turns, requests, replies, notifications, sessions, boots, commits, leaders,
         grants, calls;
-    uint64_t batches, losses, eligible_leaders; // of clusters
+    uint64_t batches, losses, eligible_leaders, copies; // of clusters
     uint64_t faults[FAULTS], reached[REACHED_COUNT];
     int64_t sim_ns;
 };
@@ -103,6 +104,7 @@ struct ledger;
 struct quorum_run;
 struct guest_common;
 struct check_tree;
+struct store;
 
 struct world {
     struct options opt;
@@ -123,6 +125,7 @@ struct world {
     struct ledger *ledger;     // of nodes with process.roles
     struct controllers *kafka; // with --kraft
     struct quorum_run *quorum_run;
+    struct store *store; // with --tiered
     struct faults faults;
     enum phase phase;
     struct figures fig;
