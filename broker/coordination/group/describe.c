@@ -137,13 +137,18 @@ struct kgroup_stats kgroup_stats(const struct kgroup_coord *c)
     return s;
 }
 
+bool kgroup_is_loaded(const struct kgroup_coord *c, int32_t partition)
+{
+    return partition < c->frame.parts_n && c->frame.parts[partition].state == KFRAME_LOADED;
+}
+
 bool kgroup_visit_positions(const struct kgroup_coord *c, int32_t partition,
                             kgroup_position_fn *visit, void *ctx)
 {
     if (partition >= c->frame.parts_n) {
         return false;
     }
-    if (c->frame.parts[partition].state != KFRAME_LOADED) {
+    if (!kgroup_is_loaded(c, partition)) {
         return true;
     }
     const struct kgroup *g;

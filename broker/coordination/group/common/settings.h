@@ -40,6 +40,7 @@ struct kgroup_position {
     int32_t partition;
     int64_t offset;                       // that is committed, unless:
     const struct kmsg_uuid *shared_topic; // a share coordinator has the position
+    struct slice metadata;                // of the commit
 };
 
 typedef void kgroup_position_fn(void *ctx, const struct kgroup_position *p);

@@ -163,7 +163,8 @@ void koffset_visit_all(const struct kgroup *g, kgroup_position_fn *visit, void *
             visit(ctx, &(struct kgroup_position){.group = g->id.name,
                                                  .topic = koffset_topic(o),
                                                  .partition = koffset_partition(o),
-                                                 .offset = o->offset});
+                                                 .offset = o->offset,
+                                                 .metadata = o->metadata});
         }
     }
 }
