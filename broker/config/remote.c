@@ -297,7 +297,6 @@ static struct kremote_variables read_variables(struct ksettings *s)
         .container_authorization_token_file = variable(s, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
         .ec2_metadata_disabled = variable(s, "AWS_EC2_METADATA_DISABLED"),
         .ec2_metadata_service_endpoint = variable(s, "AWS_EC2_METADATA_SERVICE_ENDPOINT"),
-        .ca_bundle = variable(s, "AWS_CA_BUNDLE"),
         .region = variable(s, "AWS_REGION"),
         .home = variable(s, "HOME")};
 }
@@ -409,7 +408,8 @@ static void read_s3(struct reader *x)
     if (!r->checks_certificates) {
         buf_fmt(x->warnings,
                 "%sstorage.aws.certificate.check.enabled is false, so anybody on the network can "
-                "pose as the store; AWS_CA_BUNDLE can name a private issuer instead\n",
+                "pose as the store; -Djavax.net.ssl.trustStore in KAFKA_OPTS can name a private "
+                "issuer instead\n",
                 x->s->remote_store_keys);
     }
 }

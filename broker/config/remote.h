@@ -31,7 +31,7 @@ struct kremote_variables {
     const char *container_credentials_relative_uri, *container_credentials_full_uri;
     const char *container_authorization_token, *container_authorization_token_file;
     const char *ec2_metadata_disabled, *ec2_metadata_service_endpoint;
-    const char *ca_bundle, *region;
+    const char *region;
     const char *home; // HOME, without AWS_
 };
 
@@ -66,7 +66,7 @@ struct kremote_settings {
 // Sets s->remote if remote.log.storage.system.enable is true and the node is a broker.
 must_check enum err kremote_settings_read(struct ksettings *s, struct buf *warnings,
                                           struct buf *why);
-// The store's keys whose values are not the default, as lines of server.properties, without secrets.
+// The keys whose values are not the default, as lines of server.properties, without secrets.
 void kremote_settings_fmt_changed(const struct ksettings *s, struct buf *b);
 // Whether this is the topic that lists the remote segments. Without tiered storage none is.
 bool kremote_settings_is_list(const struct ksettings *s, struct slice topic);
