@@ -29,6 +29,8 @@ static uint32_t rotate(uint32_t x, unsigned by)
 static void add_block(struct md5 *m, const uint8_t *p)
 {
     uint32_t a = m->state[0], b = m->state[1], c = m->state[2], d = m->state[3];
+    // Whole segments are hashed for a bucket, and the loop's branches would take most of the time.
+#pragma GCC unroll 64
     for (unsigned i = 0; i < 64; i++) {
         uint32_t f;
         unsigned g;
@@ -36,7 +38,7 @@ static void add_block(struct md5 *m, const uint8_t *p)
             f = (b & c) | (~b & d);
             g = i;
         } else if (i < 32) {
-            f = (b & d) | (c & ~d);
+            f = (b & d) + (c & ~d); // the same as |, with a shorter wait for b
             g = (5 * i + 1) % 16;
         } else if (i < 48) {
             f = b ^ c ^ d;
