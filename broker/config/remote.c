@@ -278,6 +278,13 @@ static const char *variable(struct ksettings *s, const char *name)
     return arena_fmt(&s->mem, "%.*s", SLICE_ARG(slice_trim(slice_str(value ? value : ""))));
 }
 
+// The endpoint of one service, or else the common one.
+static const char *endpoint_variable(struct ksettings *s, const char *name)
+{
+    const char *url = variable(s, name);
+    return *url ? url : variable(s, "AWS_ENDPOINT_URL");
+}
+
 static struct kremote_variables read_variables(struct ksettings *s)
 {
     return (struct kremote_variables){
@@ -287,7 +294,7 @@ static struct kremote_variables read_variables(struct ksettings *s)
         .web_identity_token_file = variable(s, "AWS_WEB_IDENTITY_TOKEN_FILE"),
         .role_arn = variable(s, "AWS_ROLE_ARN"),
         .role_session_name = variable(s, "AWS_ROLE_SESSION_NAME"),
-        .endpoint_url_sts = variable(s, "AWS_ENDPOINT_URL_STS"),
+        .endpoint_url_sts = endpoint_variable(s, "AWS_ENDPOINT_URL_STS"),
         .profile = variable(s, "AWS_PROFILE"),
         .shared_credentials_file = variable(s, "AWS_SHARED_CREDENTIALS_FILE"),
         .config_file = variable(s, "AWS_CONFIG_FILE"),
@@ -314,8 +321,7 @@ static bool has_only(const char *text, const char *allowed)
 static const char *read_endpoint(struct reader *x)
 {
     struct kremote_settings *r = &x->v->r;
-    const char *url = *r->endpoint ? r->endpoint : variable(x->s, "AWS_ENDPOINT_URL_S3");
-    url = *url ? url : variable(x->s, "AWS_ENDPOINT_URL");
+    const char *url = *r->endpoint ? r->endpoint : endpoint_variable(x->s, "AWS_ENDPOINT_URL_S3");
     size_t scheme = strncmp(url, "https://", 8) == 0 ? 8 : strncmp(url, "http://", 7) == 0 ? 7 : 0;
     size_t host = strcspn(url + scheme, ":/"), n = strlen(url);
     refuse_if(x, n && (!scheme || !host || !has_only(url, LOWER UPPER DIGITS "-._~:/[]%")),
