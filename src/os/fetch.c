@@ -108,7 +108,9 @@ enum {
     BUFFER_BYTES = 256 * 1024, // for each direction, and only during a request
     HEAD_BYTES_MAX = 64 * 1024,
     // A larger body waits for "100 Continue", so that a server can refuse it before it is sent.
-    UNANNOUNCED_BYTES_MAX = 1024 * 1024
+    UNANNOUNCED_BYTES_MAX = 1024 * 1024,
+    // libcurl tries a name's next address only after half of this time.
+    CONNECT_MS = 10 * 1000
 };
 
 struct exchange {
@@ -265,6 +267,7 @@ static void use_method(struct exchange *x)
     curl.easy_setopt(c, CURLOPT_BUFFERSIZE, (long)BUFFER_BYTES);
     curl.easy_setopt(c, CURLOPT_UPLOAD_BUFFERSIZE, (long)BUFFER_BYTES);
     curl.easy_setopt(c, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    curl.easy_setopt(c, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS);
     curl.easy_setopt(c, CURLOPT_PATH_AS_IS, 1L); // the path is signed
     curl.easy_setopt(c, CURLOPT_SSL_VERIFYPEER, f->trusts_all ? 0L : 1L);
     curl.easy_setopt(c, CURLOPT_SSL_VERIFYHOST, f->trusts_all ? 0L : 2L);

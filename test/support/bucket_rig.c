@@ -6,10 +6,10 @@ static struct bucket_rig *rig;
 static const char *text_of(const struct env_fetch *f)
 {
     struct buf b = {0};
-    buf_fmt(&b, "%s %s\ntimeout %d\n%s%s%.*sauthorization: %s\n\n%s", f->method, f->url,
-            (int)f->timeout_ms, f->is_direct ? "direct\n" : "", f->trusts_all ? "trusts all\n" : "",
-            SLICE_ARG(f->headers), f->authorization ? f->authorization : "none",
-            f->form ? f->form : "");
+    buf_fmt(&b, "%s %s\nstall %d\ntimeout %d\n%s%s%.*sauthorization: %s\n\n%s", f->method, f->url,
+            (int)f->stall_ms, (int)f->timeout_ms, f->is_direct ? "direct\n" : "",
+            f->trusts_all ? "trusts all\n" : "", SLICE_ARG(f->headers),
+            f->authorization ? f->authorization : "none", f->form ? f->form : "");
     if (f->upload.size) {
         size_t n = (size_t)f->upload.size;
         must(!f->upload.read(f->upload.ctx, 0, buf_reserve(&b, n), n));

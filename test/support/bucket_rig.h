@@ -20,10 +20,10 @@ struct bucket_rig {
     struct kremote_settings set; // at first s3://logs at http://store:9000, with static keys
     struct kbucket *bucket;
     struct kbucket_call call;
-    struct bucket_reply replies[32];
+    struct bucket_reply replies[64];
     size_t replies_n, requests_n;
     // Each as text: the method and the URL, a line for each option and header, and the body.
-    const char *requests[32];
+    const char *requests[64];
     void (*on_request)(struct bucket_rig *r); // NULL, or it runs once, inside the next request
     struct arena mem;
 };

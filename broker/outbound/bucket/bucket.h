@@ -4,8 +4,8 @@
 // caller adds key.prefix.
 //
 // The calls block, so they belong in a job of env.aside(), or before the loop runs. Any number of
-// threads may make them at the same time. A call repeats a request only if that needs no pause, as
-// after a stale connection or expired credentials. The caller owns the backoff.
+// threads may make them at the same time. A call makes up to three attempts, but
+// never repeats a write or a deletion whose response was lost. The caller owns the longer backoff.
 #pragma once
 
 #include "broker/config/settings.h"

@@ -6,7 +6,7 @@
 enum {
     AHEAD_MS = 10 * 60 * 1000, // before the end of the keys
     REREAD_MS = 10 * 1000,     // for keys without an end, whose file may change
-    RETRY_MS = 10 * 1000,      // after a failure, while the old keys serve
+    RETRY_MS = 10 * 1000,      // while the old keys serve after a failure, or after their end
     PAUSE_MS = 1000            // between any two renewals
 };
 
@@ -39,7 +39,7 @@ static bool are_valid(const struct ks3_credentials *k, struct wall now)
 static int64_t next_renewal_ms(const struct ks3_credentials *k, struct wall now)
 {
     if (!are_valid(k, now)) {
-        return PAUSE_MS;
+        return k->has_keys ? RETRY_MS : PAUSE_MS;
     }
     if (!k->keys.ends.ms) {
         return REREAD_MS;
@@ -59,12 +59,8 @@ static void renew(struct ks3_credentials *k, struct kbucket_call *c)
     struct buf why = {0};
     enum err e = ks3_providers_ask(&k->providers, c, &fresh, &why);
     struct wall now = kbucket_wall(c);
-    if (!e && fresh.ends.ms && fresh.ends.ms <= now.ms) {
-        e = ERR_DENIED;
-        buf_fmt(&why, "new credentials have expired already; check this machine's clock");
-    }
     pthread_mutex_lock(&k->lock);
-    bool is_news = e && !k->err && are_valid(k, now) && !c->is_cancelled;
+    bool is_news = e && !k->err && k->has_keys && !c->is_cancelled;
     if (!e) {
         k->keys = fresh;
         k->has_keys = true;
@@ -118,7 +114,7 @@ enum err ks3_credentials_get(struct ks3_credentials *k, struct kbucket_call *c,
     renew_if_due(k, c, false);
     pthread_mutex_lock(&k->lock);
     *keys = k->keys;
-    enum err e = are_valid(k, kbucket_wall(c)) ? ERR_OK : k->err;
+    enum err e = k->has_keys ? ERR_OK : k->err;
     if (e) {
         kbucket_fail(c, e, "%s", k->why);
     }

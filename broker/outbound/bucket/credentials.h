@@ -3,7 +3,8 @@
 // struct ks3_credentials: the keys that all threads sign with, and their renewal.
 //
 // The request that finds a renewal due makes it. Meanwhile other threads go on with the old keys,
-// and wait only if those have expired. If a renewal fails, the old keys serve until their end.
+// and wait only if those have expired. If a renewal fails, the old keys stay in use, also after
+// their end: Amazon accepts them longer while its service for instances is down.
 #pragma once
 
 #include <pthread.h>

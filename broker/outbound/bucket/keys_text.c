@@ -9,28 +9,46 @@
 
 enum { ID, SECRET, TOKEN, PARTS };
 
-// Reads "2030-01-02T03:04:05", with any fraction of a second, and "Z" or "+00:00".
+// Reads the end of a time: "Z", or an offset such as "-08:00".
+static bool parse_zone(struct slice text, int64_t *minutes)
+{
+    enum { LETTERS = 6 };
+    int64_t hours;
+    *minutes = 0;
+    if (text.n < LETTERS || slice_ends_with(text, "Z")) {
+        return slice_ends_with(text, "Z");
+    }
+    uint8_t sign = text.p[text.n - LETTERS];
+    text = slice_skip(text, text.n - LETTERS + 1);
+    if (!slice_number(slice_cut(&text, ':'), 23, &hours) || !slice_number(text, 59, minutes)) {
+        return false;
+    }
+    *minutes = (sign == '-' ? -1 : 1) * (hours * 60 + *minutes);
+    return sign == '-' || sign == '+';
+}
+
+// Reads "2030-01-02T03:04:05", with any fraction of a second, and a zone.
 static bool parse_time(struct slice text, struct wall *t)
 {
     static const struct {
         char after;
         int64_t max;
     } fields[] = {{'-', 9999}, {'-', 12}, {'T', 31}, {':', 23}, {':', 59}};
-    int64_t v[5], second;
+    int64_t v[5], second, zone;
     for (size_t i = 0; i < 5; i++) {
         if (!text.n || !slice_number(slice_cut(&text, fields[i].after), fields[i].max, &v[i])) {
             return false;
         }
     }
-    if (text.n < 3 || !slice_number(slice_head(text, 2), 60, &second) || v[0] <= 1970 ||
-        !(slice_ends_with(text, "Z") || slice_ends_with(text, "+00:00"))) {
+    if (text.n < 3 || !slice_number(slice_head(text, 2), 60, &second) || v[0] <= 1971 ||
+        !parse_zone(text, &zone)) {
         return false;
     }
     // Years are counted from March, as in calendar_of().
     int64_t year = v[0] - (v[1] <= 2), month = (v[1] + 9) % 12;
     int64_t day =
         year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + v[2] - 1 - 719468;
-    t->ms = (((day * 24 + v[3]) * 60 + v[4]) * 60 + second) * 1000;
+    t->ms = (((day * 24 + v[3]) * 60 + v[4] - zone) * 60 + second) * 1000;
     return true;
 }
 

@@ -26,8 +26,10 @@ struct inquiry {
 
 const char *ks3_amazon_url(const char *service, const char *region, struct arena *mem)
 {
-    return arena_fmt(mem, "https://%s.%s.amazonaws.com%s", service, region,
-                     strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+    const char *domain = strncmp(region, "cn-", 3) == 0     ? "com.cn"
+                         : strncmp(region, "eusc-", 5) == 0 ? "eu"
+                                                            : "com";
+    return arena_fmt(mem, "https://%s.%s.amazonaws.%s", service, region, domain);
 }
 
 void ks3_providers_init(struct ks3_providers *p, const struct kremote_settings *set,
@@ -56,15 +58,14 @@ static enum err accept_keys(struct inquiry *q, bool are_usable, const char *sour
     return are_usable ? ERR_OK : ERR_DENIED;
 }
 
-static enum err load(struct inquiry *q, const char *path, bool may_be_missing)
+static enum err load(struct inquiry *q, const char *path)
 {
     buf_clear(&q->text);
     enum err e = kbucket_load_file(q->c->bucket->env, path, TEXT_BYTES_MAX, &q->text);
-    if (!e || (e == ERR_NOTFOUND && may_be_missing)) {
-        return e;
+    if (e) {
+        buf_fmt(q->why, "%s cannot be read for credentials: %s", path, err_text(e));
     }
-    buf_fmt(q->why, "%s cannot be read for credentials: %s", path, err_text(e));
-    return ERR_DENIED;
+    return e;
 }
 
 static const char *trimmed_text(struct inquiry *q)
@@ -128,8 +129,9 @@ static enum err ask_nearby(struct inquiry *q, const char *service, const char *m
 static enum err from_file(struct inquiry *q)
 {
     const char *path = q->p->file;
-    enum err e = load(q, path, false);
-    return e ? e : accept_keys(q, ks3_keys_from_properties(buf_slice(&q->text), q->keys), path);
+    return load(q, path)
+               ? ERR_DENIED
+               : accept_keys(q, ks3_keys_from_properties(buf_slice(&q->text), q->keys), path);
 }
 
 static enum err from_environment(struct inquiry *q)
@@ -148,9 +150,8 @@ static enum err from_web_identity(struct inquiry *q)
     if (!*q->aws->web_identity_token_file || !*q->aws->role_arn) {
         return ERR_NOTFOUND;
     }
-    enum err e = load(q, q->aws->web_identity_token_file, false);
-    if (e) {
-        return e;
+    if (load(q, q->aws->web_identity_token_file)) {
+        return ERR_DENIED;
     }
     const char *session = *q->aws->role_session_name ? q->aws->role_session_name : "reeve-broker";
     struct buf form = {0};
@@ -165,7 +166,7 @@ static enum err from_web_identity(struct inquiry *q)
                           .method = "POST",
                           .form = (const char *)form.p,
                           .timeout_ms = STS_TIMEOUT_MS};
-    e = ask(q, "STS", &f);
+    enum err e = ask(q, "STS", &f);
     buf_fini(&form);
     return e ? e
              : accept_keys(q, ks3_keys_from_sts(buf_slice(&q->text), q->keys),
@@ -180,14 +181,19 @@ static enum err from_profile(struct inquiry *q)
     const char *const usual[] = {"config", "credentials"};
     struct buf both = {0};
     enum err e = ERR_OK;
-    for (size_t i = 0; i < 2 && e != ERR_DENIED; i++) {
+    for (size_t i = 0; i < 2 && !e; i++) {
         const char *path =
             *given[i] ? given[i] : arena_fmt(&q->mem, "%s/.aws/%s", q->aws->home, usual[i]);
-        e = *given[i] || *q->aws->home ? load(q, path, true) : ERR_NOTFOUND;
+        e = *given[i] || *q->aws->home ? load(q, path) : ERR_NOTFOUND;
         buf_put_slice(&both, e ? SLICE_NULL : buf_slice(&q->text));
+        // A program often inherits a HOME that it cannot enter, or one that is no folder.
+        if (e == ERR_NOTFOUND || (!*given[i] && (e == ERR_DENIED || e == ERR_IO))) {
+            buf_clear(q->why);
+            e = ERR_OK;
+        }
         buf_fmt(&both, "\n[]\n");
     }
-    e = e == ERR_DENIED ? e : ks3_keys_from_profile(buf_slice(&both), name, q->keys);
+    e = e ? ERR_DENIED : ks3_keys_from_profile(buf_slice(&both), name, q->keys);
     buf_fini(&both);
     if (e == ERR_UNSUPPORTED) {
         buf_fmt(q->why,
@@ -236,7 +242,7 @@ static enum err from_container(struct inquiry *q)
     }
     enum err e = ERR_OK;
     if (*q->aws->container_authorization_token_file) {
-        e = load(q, q->aws->container_authorization_token_file, false);
+        e = load(q, q->aws->container_authorization_token_file) ? ERR_DENIED : ERR_OK;
         token = trimmed_text(q);
     }
     e = e ? e : ask_nearby(q, service, "GET", url, "authorization", token);

@@ -9,7 +9,7 @@
 #include "base/hex.h"
 #include "base/slice_text.h"
 
-enum { SHOWN_MAX = 160 };
+enum { SHOWN_MAX = 240 };
 
 struct slice ks3_header(struct slice head, const char *name)
 {
@@ -116,44 +116,48 @@ struct slice ks3_element(struct slice xml, const char *name, struct arena *mem)
 #define RENEW  "the credentials have expired"
 #define REGION "the bucket is in another region; check storage.s3.region and the endpoint"
 #define FULL   "the store is full"
+#define RIGHTS "a right is missing; without s3:ListBucket, the object may be missing"
+#define LARGE  "the store or its proxy takes no object of this size; raise that limit"
 
 // The first row that matches counts. A row without a code matches by its status.
 static const struct {
     const char *code;
     int status;
-    struct ks3_refusal is;
+    enum err err;
+    bool needs_keys;
+    const char *why; // NULL: the store's message
 } refusals[] = {
-    {"NoSuchKey", 0, {ERR_NOTFOUND, false, "there is no such object"}},
-    {"NoSuchBucket", 0, {ERR_DENIED, false, "there is no such bucket; create it"}},
-    {"ExpiredToken", 0, {ERR_DENIED, true, RENEW}},
-    {"TokenRefreshRequired", 0, {ERR_DENIED, true, RENEW}},
-    {"InvalidToken", 0, {ERR_DENIED, true, "the store does not accept the session token"}},
-    {"InvalidAccessKeyId", 0, {ERR_DENIED, true, "the store does not know the access key"}},
-    {"SignatureDoesNotMatch", 0, {ERR_DENIED, true, "the secret key is wrong"}},
-    {"RequestTimeTooSkewed", 0, {ERR_DENIED, false, "this clock differs from the store's; set it"}},
-    {"AuthorizationHeaderMalformed", 0, {ERR_DENIED, false, REGION}},
-    {"IllegalLocationConstraintException", 0, {ERR_DENIED, false, REGION}},
-    {"InvalidObjectState", 0, {ERR_DENIED, false, "the object is archived; restore it"}},
-    {"InvalidStorageClass", 0, {ERR_DENIED, false, "check storage.s3.storage.class"}},
-    {"AccessDenied",
-     0,
-     {ERR_DENIED, false, "a right is missing; without s3:ListBucket, the object may be missing"}},
-    {"QuotaExceeded", 0, {ERR_NOSPACE, false, FULL}},
-    {"XMinioAdminBucketQuotaExceeded", 0, {ERR_NOSPACE, false, FULL}},
-    {"BadDigest", 0, {ERR_CORRUPT, false, "the content does not match its checksum"}},
-    {"RequestTimeout", 0, {ERR_IO, false, NULL}},
-    {"IncompleteBody", 0, {ERR_IO, false, NULL}},
-    {NULL, 301, {ERR_DENIED, false, REGION}},
-    {NULL, 307, {ERR_DENIED, false, REGION}},
+    {"NoSuchKey", 0, ERR_NOTFOUND, false, "there is no such object"},
+    {"NoSuchBucket", 0, ERR_DENIED, false, "there is no such bucket; create it"},
+    {"ExpiredToken", 0, ERR_DENIED, true, RENEW},
+    {"TokenRefreshRequired", 0, ERR_DENIED, true, RENEW},
+    {"InvalidToken", 0, ERR_DENIED, true, "the store does not accept the session token"},
+    {"InvalidAccessKeyId", 0, ERR_DENIED, true, "the store does not know the access key"},
+    {"SignatureDoesNotMatch", 0, ERR_DENIED, true, "the secret key is wrong"},
+    {"RequestTimeTooSkewed", 0, ERR_DENIED, false, "this clock differs from the store's; set it"},
+    {"AuthorizationHeaderMalformed", 0, ERR_DENIED, false, REGION},
+    {"IllegalLocationConstraintException", 0, ERR_DENIED, false, REGION},
+    {"InvalidObjectState", 0, ERR_DENIED, false, "the object is archived; restore it"},
+    {"InvalidStorageClass", 0, ERR_DENIED, false, "check storage.s3.storage.class"},
+    {"AccessDenied", 0, ERR_DENIED, false, RIGHTS},
+    {"EntityTooLarge", 0, ERR_DENIED, false, LARGE},
+    {"QuotaExceeded", 0, ERR_NOSPACE, false, FULL},
+    {"XMinioAdminBucketQuotaExceeded", 0, ERR_NOSPACE, false, FULL},
+    {"BadDigest", 0, ERR_CORRUPT, false, "the content does not match its checksum"},
+    {"RequestTimeout", 0, ERR_IO, false, NULL},
+    {"IncompleteBody", 0, ERR_IO, false, NULL},
+    {NULL, 301, ERR_DENIED, false, REGION},
+    {NULL, 307, ERR_DENIED, false, REGION},
     // A proxy or another service answers so, too. That says nothing about the object.
-    {NULL, 404, {ERR_DENIED, false, "this is no response of S3; check storage.s3.endpoint.url"}},
-    {NULL, 408, {ERR_IO, false, NULL}},
-    {NULL, 409, {ERR_IO, false, "another writer is changing the object"}},
-    {NULL, 412, {ERR_EXISTS, false, "another writer has changed the object"}},
-    {NULL, 416, {ERR_CUT, false, NULL}},
-    {NULL, 429, {ERR_IO, false, NULL}},
-    {NULL, 501, {ERR_DENIED, false, NULL}},
-    {NULL, 507, {ERR_NOSPACE, false, FULL}},
+    {NULL, 404, ERR_DENIED, false, "this is no response of S3; check storage.s3.endpoint.url"},
+    {NULL, 408, ERR_IO, false, NULL},
+    {NULL, 409, ERR_IO, false, "another writer is changing the object"},
+    {NULL, 412, ERR_EXISTS, false, "another writer has changed the object"},
+    {NULL, 413, ERR_DENIED, false, LARGE},
+    {NULL, 416, ERR_CUT, false, NULL},
+    {NULL, 429, ERR_IO, false, NULL},
+    {NULL, 501, ERR_DENIED, false, NULL},
+    {NULL, 507, ERR_NOSPACE, false, FULL},
 };
 
 struct ks3_refusal ks3_refusal_of(int status, struct slice head, struct slice body,
@@ -164,7 +168,9 @@ struct ks3_refusal ks3_refusal_of(int status, struct slice head, struct slice bo
     for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
         if (refusals[i].code ? status / 100 == 4 && slice_eq_str(code, refusals[i].code)
                              : status == refusals[i].status) {
-            r = refusals[i].is;
+            r.err = refusals[i].err;
+            r.needs_keys = refusals[i].needs_keys;
+            r.why = refusals[i].why;
             break;
         }
     }
@@ -174,7 +180,10 @@ struct ks3_refusal ks3_refusal_of(int status, struct slice head, struct slice bo
         r.why = arena_fmt(mem, "the bucket is in the region %s; set storage.s3.region",
                           ks3_printable(region, mem));
     }
-    const char *why = r.why ? r.why : ks3_printable(ks3_element(body, "Message", mem), mem);
+    const char *message = ks3_printable(ks3_element(body, "Message", mem), mem);
+    // Amazon names the identity and the right, which may be one for a key of KMS.
+    const char *why = r.why && !strstr(message, "not authorized to perform") ? r.why : message;
+    r.is_from_store = code.n > 0;
     r.why = arena_fmt(mem, "%s (%d%s%s)", *why ? why : "the store reports an error", status,
                       code.n ? " " : "", ks3_printable(code, mem));
     return r;

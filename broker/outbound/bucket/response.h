@@ -25,6 +25,7 @@ struct ks3_refusal {
     enum err err;    // one of bucket.h, or ERR_CUT: the range begins behind the object
     bool needs_keys; // other credentials may help
     const char *why;
+    bool is_from_store; // it has a code of S3, so the request is not still under way behind a proxy
 };
 
 struct ks3_refusal ks3_refusal_of(int status, struct slice head, struct slice body,

@@ -9,13 +9,16 @@
 
 #include "base/base64.h"
 #include "base/hex.h"
+#include "base/slice_text.h"
 #include "broker/outbound/bucket/credentials.h"
 #include "broker/outbound/bucket/response.h"
 
 #define NO_PAYLOAD "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
 enum {
-    STALL_MS = 30 * 1000,             // as in Amazon's client
+    STALL_MS = 30 * 1000,            // as in Amazon's client
+    STORED_BYTES_PER_MS = 10 * 1000, // at least, by a store that is silent after an upload
+    ATTEMPTS_MAX = 3,
     PAGE_BYTES_MAX = 8 * 1024 * 1024, // 1,000 of the longest names, with every byte encoded
     PAGES_MAX = 1000 * 1000
 };
@@ -39,6 +42,7 @@ struct request {
     const char *etag;  // the condition of a PUT, or NULL
     const char *range; // or NULL
     struct mono began;
+    struct ks3_refusal refusal; // of the last attempt
     struct env_fetch fetch;
     struct arena mem;
 };
@@ -103,11 +107,17 @@ static void put_headers(struct buf *to, struct request *r, const struct ks3_cano
     }
 }
 
+static int64_t time_left_ms(const struct request *r)
+{
+    int64_t spent_ms = mono_diff_ms(kbucket_now(r->c), r->began);
+    return r->s->call_timeout_ms ? r->s->call_timeout_ms - spent_ms : INT64_MAX;
+}
+
 static int32_t timeout_ms(const struct request *r)
 {
     int64_t ms = r->s->attempt_timeout_ms;
     if (r->s->call_timeout_ms) {
-        int64_t left_ms = r->s->call_timeout_ms - mono_diff_ms(kbucket_now(r->c), r->began);
+        int64_t left_ms = time_left_ms(r);
         left_ms = left_ms < 1 ? 1 : left_ms;
         ms = ms && ms < left_ms ? ms : left_ms;
     }
@@ -115,7 +125,7 @@ static int32_t timeout_ms(const struct request *r)
 }
 
 // Keys without an id do not sign.
-static enum err attempt(struct request *r, const struct ks3_keys *keys, bool *needs_keys)
+static enum err attempt(struct request *r, const struct ks3_keys *keys)
 {
     struct env *env = r->s->bucket.env;
     struct env_fetch *f = &r->fetch;
@@ -141,15 +151,16 @@ static enum err attempt(struct request *r, const struct ks3_keys *keys, bool *ne
                        *r->query ? "?" : "", r->query);
     f->timeout_ms = timeout_ms(r);
     f->status = 0;
+    f->into_n = 0;
+    r->refusal = (struct ks3_refusal){0};
     buf_clear(&f->head);
     buf_clear(&f->body);
     r->c->requests++;
     enum err e = env->ops->fetch(env, f, &why);
     if (f->status >= 300) { // a server that refuses a body may also close the connection
-        struct ks3_refusal refusal =
-            ks3_refusal_of(f->status, buf_slice(&f->head), buf_slice(&f->body), &r->mem);
-        *needs_keys = refusal.needs_keys;
-        e = kbucket_fail(r->c, e && f->status == 404 ? ERR_IO : refusal.err, "%s", refusal.why);
+        r->refusal = ks3_refusal_of(f->status, buf_slice(&f->head), buf_slice(&f->body), &r->mem);
+        e = kbucket_fail(r->c, e && f->status == 404 ? ERR_IO : r->refusal.err, "%s",
+                         r->refusal.why);
     } else if (e) {
         e = kbucket_fail(r->c, e == ERR_UNSUPPORTED ? ERR_DENIED : ERR_IO, "%.*s",
                          SLICE_ARG(buf_slice(&why)));
@@ -162,15 +173,33 @@ static enum err attempt(struct request *r, const struct ks3_keys *keys, bool *ne
     return e;
 }
 
+static enum err attempt_with_renewal(struct request *r, struct ks3_keys *keys)
+{
+    enum err e = attempt(r, keys);
+    bool has_others =
+        r->refusal.needs_keys && ks3_credentials_replace(&r->s->credentials, r->c, keys);
+    return has_others ? attempt(r, keys) : e;
+}
+
+// A write whose response was lost may still arrive later, so its caller must see the failure.
+static bool may_repeat(const struct request *r)
+{
+    bool is_read = strcmp(r->fetch.method, "GET") == 0;
+    return (is_read || r->refusal.is_from_store) && !r->fetch.is_too_long && !r->c->is_cancelled &&
+           time_left_ms(r) > 1;
+}
+
 // ERR_OK: the status is 2xx.
 static enum err send_request(struct request *r)
 {
     struct ks3_keys keys;
-    bool needs_keys = false;
     enum err e = ks3_credentials_get(&r->s->credentials, r->c, &keys);
-    e = e ? e : attempt(r, &keys, &needs_keys);
-    if (needs_keys && ks3_credentials_replace(&r->s->credentials, r->c, &keys)) {
-        e = attempt(r, &keys, &needs_keys);
+    if (e) {
+        return e;
+    }
+    e = attempt_with_renewal(r, &keys);
+    for (int i = 1; i < ATTEMPTS_MAX && e == ERR_IO && may_repeat(r); i++) {
+        e = attempt_with_renewal(r, &keys);
     }
     if ((e == ERR_CUT && !r->range) || (e == ERR_NOTFOUND && !r->name)) {
         return ERR_IO; // the answer to another question
@@ -207,6 +236,23 @@ static enum err compare_etag(struct request *r, const uint8_t md5[KBUCKET_MD5])
 
 // ---- the calls
 
+// Some stores refuse all conditions, as Backblaze does. Some releases of Ceph send an ETag with
+// quotes, and match it only without them.
+static enum err send_write(struct request *r)
+{
+    enum err e = send_request(r);
+    if (r->etag && r->fetch.status == 501) {
+        r->etag = NULL;
+        return send_request(r);
+    }
+    size_t n = r->etag && *r->etag == '"' ? strcspn(r->etag + 1, "\"") : 0;
+    if (n && r->fetch.status == 412) {
+        r->etag = arena_fmt(&r->mem, "%.*s", (int)n, r->etag + 1);
+        return send_request(r);
+    }
+    return e;
+}
+
 static enum err put(struct kbucket_call *c, const char *name, const struct kbucket_body *body,
                     const char *etag)
 {
@@ -215,7 +261,8 @@ static enum err put(struct kbucket_call *c, const char *name, const struct kbuck
     r.body = body;
     r.etag = etag;
     r.fetch.upload = (struct env_upload){body->size, body->read, body->ctx};
-    enum err e = send_request(&r);
+    r.fetch.stall_ms += (int32_t)(body->size / STORED_BYTES_PER_MS);
+    enum err e = send_write(&r);
     if (e == ERR_NOTFOUND) {
         e = etag ? ERR_EXISTS : ERR_IO;
     }
@@ -349,6 +396,9 @@ static void find_address(struct s3 *s, const struct kremote_settings *set)
     struct slice host = slice_of(rest + 3, strcspn(rest + 3, "/"));
     const char *path = rest + 3 + host.n;
     s->scheme = has_tls ? "https" : "http";
+    // The host is signed, and a proxy may drop the usual port from it.
+    const char *port = has_tls ? ":443" : ":80";
+    host.n -= slice_ends_with(host, port) ? strlen(port) : 0;
     if (set->has_path_style || !fits_host_name(set->bucket, host, has_tls)) {
         s->host = arena_fmt(mem, "%.*s", SLICE_ARG(host));
         s->path = arena_fmt(mem, "%s/%s", path, encoded(mem, set->bucket, false));

@@ -12,7 +12,7 @@
 
 // The clock begins at 22:13:20 of that day.
 #define IN_ONE_HOUR  "2023-11-14T23:13:20Z"
-#define IN_TWO_HOURS "2023-11-15T00:13:20.123+00:00"
+#define IN_TWO_HOURS "2023-11-14T20:43:20.123-03:30"
 #define JSON(id, end)                                                                        \
     "{\"AccessKeyId\":\"" id "\",\"SecretAccessKey\":\"hush\",\"Token\":\"t-" id "\",\"Expi" \
     "ration\":\"" end "\"}"
@@ -144,6 +144,27 @@ static void a_provider_that_fails_ends_the_chain(void **state)
     expect_failure(r, ERR_DENIED, "STS gives no credentials (400 InvalidIdentityToken)");
 }
 
+static enum err open_nothing(struct env *env, const char *path, unsigned flags, int *fd)
+{
+    (void)env, (void)path, (void)flags;
+    *fd = -1;
+    return ERR_DENIED;
+}
+
+static void a_home_that_cannot_be_read_has_no_profile(void **state)
+{
+    struct bucket_rig *r = *state;
+    r->f->ops.file_open = open_nothing;
+    r->set.aws.home = "/root";
+    use_container(r);
+    bucket_rig_reply(r, 200, "", JSON("container", IN_ONE_HOUR));
+    expect_key(r, "container");
+
+    r->set.aws.shared_credentials_file = "/keys";
+    bucket_rig_open(r);
+    expect_failure(r, ERR_DENIED, "/keys cannot be read");
+}
+
 static void a_token_goes_without_tls_only_to_a_local_host(void **state)
 {
     static const char *const urls[] = {"http://far.invalid/", "http://127.0.0.1.invalid/",
@@ -166,9 +187,6 @@ static void wrong_keys_from_a_service_are_not_used(void **state)
         bucket_rig_reply(r, 200, "", texts[i]);
         expect_failure(r, ERR_DENIED, "no usable credentials");
     }
-    use_container(r);
-    bucket_rig_reply(r, 200, "", JSON("a", "2023-11-14T22:13:20Z"));
-    expect_failure(r, ERR_DENIED, "check this machine's clock");
 }
 
 static void keys_are_renewed_ten_minutes_before_their_end(void **state)
@@ -182,11 +200,14 @@ static void keys_are_renewed_ten_minutes_before_their_end(void **state)
     fake_env_pass_ms(r->f, 1);
     bucket_rig_reply(r, 200, "", JSON("second", IN_TWO_HOURS));
     expect_key(r, "second");
-    fake_env_pass_ms(r->f, 59 * MINUTE_MS);
+    fake_env_pass_ms(r->f, 60 * MINUTE_MS - 1);
     expect_key(r, "second");
+    fake_env_pass_ms(r->f, 1);
+    bucket_rig_reply(r, 200, "", JSON("third", IN_TWO_HOURS));
+    expect_key(r, "third");
 }
 
-static void old_keys_serve_until_their_end_if_renewals_fail(void **state)
+static void old_keys_serve_until_the_store_refuses_them(void **state)
 {
     struct bucket_rig *r = *state;
     use_container(r);
@@ -199,9 +220,14 @@ static void old_keys_serve_until_their_end_if_renewals_fail(void **state)
     assert_true(fake_env_logged(r->f, "cannot renew the credentials for s3://logs"));
 
     fake_env_pass_ms(r->f, 5 * MINUTE_MS);
+    bucket_rig_reply(r, 200, "", JSON("first", IN_ONE_HOUR));
+    expect_key(r, "first");
+    fake_env_pass_ms(r->f, 10000);
     bucket_rig_reply(r, 0, "", "");
-    expect_failure(r, ERR_IO, "the container's service gives no credentials");
-    expect_failure(r, ERR_IO, "the container's service gives no credentials");
+    expect_key(r, "first");
+    bucket_rig_reply(r, 400, "", "<Code>ExpiredToken</Code>");
+    expect_failure(r, ERR_DENIED,
+                   "ExpiredToken), and the container's service gives no credentials");
     fake_env_pass_ms(r->f, 1000);
     bucket_rig_reply(r, 200, "", JSON("second", IN_TWO_HOURS));
     expect_key(r, "second");
@@ -279,12 +305,14 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(anonymous_requests_have_no_signature, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_provider_that_fails_ends_the_chain, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_home_that_cannot_be_read_has_no_profile, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_token_goes_without_tls_only_to_a_local_host, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(wrong_keys_from_a_service_are_not_used, set_up, tear_down),
         cmocka_unit_test_setup_teardown(keys_are_renewed_ten_minutes_before_their_end, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(old_keys_serve_until_their_end_if_renewals_fail, set_up,
+        cmocka_unit_test_setup_teardown(old_keys_serve_until_the_store_refuses_them, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(other_calls_do_not_wait_for_a_renewal, set_up, tear_down),
         cmocka_unit_test_setup_teardown(refused_keys_are_replaced_within_the_call, set_up,

@@ -34,6 +34,13 @@ static enum err get(struct bucket_rig *r, size_t max)
     return e;
 }
 
+// Without time for a second attempt, each call has one request.
+static void forbid_retries(struct bucket_rig *r)
+{
+    r->set.call_timeout_ms = 1;
+    bucket_rig_open(r);
+}
+
 // The example "GET Object" of Amazon's description of the signature, with its published keys.
 static void the_signature_is_that_of_amazons_example(void **state)
 {
@@ -67,6 +74,10 @@ static void the_url_follows_from_the_settings(void **state)
         {"", "eu-west-1", "logs", false, " https://logs.s3.eu-west-1.amazonaws.com/"},
         {"", "cn-north-1", "logs", true, " https://s3.cn-north-1.amazonaws.com.cn/logs/"},
         {"", "eu-west-1", "a.b", false, " https://s3.eu-west-1.amazonaws.com/a.b/"},
+        {"", "eusc-de-east-1", "logs", true, " https://s3.eusc-de-east-1.amazonaws.eu/logs/"},
+        {"https://h:443", "x", "logs", false, " https://logs.h/"},
+        {"http://h:443", "x", "logs", true, " http://h:443/logs/"},
+        {"http://127.0.0.1:80", "x", "logs", true, " http://127.0.0.1/logs/"},
         {"http://h:1", "x", "a.b", false, " http://a.b.h:1/"},
         {"http://h/s3", "x", "Old_Name", false, " http://h/s3/Old_Name/"},
         {"http://127.0.0.1:1", "x", "logs", false, " http://127.0.0.1:1/logs/"},
@@ -111,16 +122,89 @@ static void a_write_has_its_checksum_and_the_options(void **state)
 static void a_write_can_have_a_condition(void **state)
 {
     struct bucket_rig *r = *state;
+    forbid_retries(r);
     bucket_rig_reply(r, 200, TAGGED, "");
+    bucket_rig_reply(r, 412, "", ERROR("PreconditionFailed"));
     bucket_rig_reply(r, 412, "", ERROR("PreconditionFailed"));
     bucket_rig_reply(r, 404, "", ERROR("NoSuchKey"));
     bucket_rig_reply(r, 409, "", ERROR("ConditionalRequestConflict"));
     assert_int_equal(kbucket_put_if(&r->call, "a", SLICE_LIT("hello"), ""), ERR_OK);
     assert_true(bucket_rig_sent(r, 0, "if-none-match: *\n"));
     assert_int_equal(kbucket_put_if(&r->call, "a", SLICE_NULL, r->call.etag), ERR_EXISTS);
-    assert_true(bucket_rig_sent(r, 0, "if-match: " HELLO_ETAG "\n"));
+    assert_true(bucket_rig_sent(r, 1, "if-match: " HELLO_ETAG "\n"));
     assert_int_equal(kbucket_put_if(&r->call, "a", SLICE_NULL, "x"), ERR_EXISTS);
     assert_int_equal(kbucket_put_if(&r->call, "a", SLICE_NULL, "x"), ERR_IO);
+}
+
+static void a_condition_takes_the_form_that_the_store_knows(void **state)
+{
+    struct bucket_rig *r = *state;
+    bucket_rig_reply(r, 412, "", ERROR("PreconditionFailed"));
+    bucket_rig_reply(r, 200, TAGGED, "");
+    assert_int_equal(kbucket_put_if(&r->call, "a", SLICE_NULL, "\"tag\""), ERR_OK);
+    assert_true(bucket_rig_sent(r, 0, "if-match: tag\n"));
+
+    bucket_rig_reply(r, 501, "", ERROR("NotImplemented"));
+    bucket_rig_reply(r, 200, TAGGED, "");
+    assert_int_equal(kbucket_put_if(&r->call, "a", SLICE_NULL, ""), ERR_OK);
+    assert_false(bucket_rig_sent(r, 0, "match"));
+}
+
+static enum err read_zeros(void *ctx, uint64_t at, uint8_t *p, size_t n)
+{
+    (void)ctx, (void)at;
+    memset(p, 0, n);
+    return ERR_OK;
+}
+
+static void the_store_has_more_time_for_a_large_object(void **state)
+{
+    struct bucket_rig *r = *state;
+    struct kbucket_body body = {.size = 1000000, .read = read_zeros};
+    bucket_rig_reply(r, 200, TAGGED, "");
+    assert_int_equal(kbucket_put_body(&r->call, "a", &body), ERR_OK);
+    assert_true(bucket_rig_sent(r, 0, "stall 30100\n"));
+}
+
+static void cancel(struct bucket_rig *r)
+{
+    r->call.is_cancelled = true;
+}
+
+static void a_read_has_three_attempts(void **state)
+{
+    struct bucket_rig *r = *state;
+    bucket_rig_reply(r, 503, "", ERROR("SlowDown"));
+    bucket_rig_reply(r, 200, TAGGED, "hel");
+    r->replies[1].is_cut = true;
+    bucket_rig_reply(r, 200, TAGGED, "hello");
+    assert_int_equal(get(r, 5), ERR_OK);
+
+    for (int i = 0; i < 4; i++) {
+        bucket_rig_reply(r, 502, "", "");
+    }
+    assert_int_equal(get(r, 5), ERR_IO);
+    assert_int_equal(r->call.requests, 6);
+    r->on_request = cancel;
+    assert_int_equal(get(r, 5), ERR_IO);
+    assert_int_equal(r->call.requests, 7);
+}
+
+static void a_write_is_repeated_only_if_the_store_has_refused_it(void **state)
+{
+    struct bucket_rig *r = *state;
+    bucket_rig_reply(r, 500, "", ERROR("InternalError"));
+    bucket_rig_reply(r, 400, "", ERROR("RequestTimeout"));
+    bucket_rig_reply(r, 200, TAGGED, "");
+    assert_int_equal(put_hello(r, "a"), ERR_OK);
+    assert_true(bucket_rig_sent(r, 0, "\n\nhello"));
+
+    bucket_rig_reply(r, 504, "", "<html>Gateway Timeout</html>");
+    bucket_rig_reply(r, 0, "", "");
+    bucket_rig_reply(r, 0, "", "");
+    assert_int_equal(put_hello(r, "a"), ERR_IO);
+    assert_int_equal(put_hello(r, "a"), ERR_IO);
+    assert_int_equal(kbucket_delete(&r->call, "a"), ERR_IO);
 }
 
 static void the_etag_is_compared_on_request(void **state)
@@ -164,6 +248,10 @@ static void each_refusal_has_its_error_and_advice(void **state)
         {403, ERR_DENIED, "", ERROR("InvalidAccessKeyId"), "access key"},
         {403, ERR_DENIED, "", ERROR("InvalidObjectState"), "archived"},
         {403, ERR_DENIED, "", ERROR("AccessDenied"), "s3:ListBucket"},
+        {403, ERR_DENIED, "",
+         ERROR("AccessDenied") "<Message>U is not authorized to perform: kms:Decrypt</Message>",
+         "kms:Decrypt (403 AccessDenied)"},
+        {413, ERR_DENIED, "", "<html>Too Large</html>", "raise that limit (413)"},
         {403, ERR_NOSPACE, "", ERROR("QuotaExceeded"), "full"},
         {507, ERR_NOSPACE, "", ERROR("XMinioStorageFull"), "full"},
         {416, ERR_IO, "", "", "(416)"},
@@ -173,6 +261,7 @@ static void each_refusal_has_its_error_and_advice(void **state)
         {0, ERR_IO, "", "", "the connection broke"},
     };
     struct bucket_rig *r = *state;
+    forbid_retries(r);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         bucket_rig_reply(r, cases[i].status, cases[i].head, cases[i].body);
         if (get(r, 5) != cases[i].err || !strstr(r->call.why, cases[i].why)) {
@@ -189,13 +278,14 @@ static void an_object_comes_whole_or_not_at_all(void **state)
 {
     struct bucket_rig *r = *state;
     bucket_rig_reply(r, 200, TAGGED, "hello");
-    bucket_rig_reply(r, 200, TAGGED, "hel");
-    r->replies[1].is_cut = true;
     assert_int_equal(get(r, 4), ERR_CORRUPT);
+    forbid_retries(r);
+    bucket_rig_reply(r, 200, TAGGED, "hel");
+    r->replies[0].is_cut = true;
     assert_int_equal(get(r, 5), ERR_IO);
     r->call.is_cancelled = true;
     assert_int_equal(get(r, 5), ERR_IO);
-    assert_int_equal(r->call.requests, 2);
+    assert_int_equal(r->call.requests, 1);
 }
 
 static void a_range_has_exactly_its_bytes(void **state)
@@ -304,6 +394,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_write_has_its_checksum_and_the_options, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_write_can_have_a_condition, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_condition_takes_the_form_that_the_store_knows, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(the_store_has_more_time_for_a_large_object, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_read_has_three_attempts, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_write_is_repeated_only_if_the_store_has_refused_it,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_etag_is_compared_on_request, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_refusal_has_its_error_and_advice, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_object_comes_whole_or_not_at_all, set_up, tear_down),
