@@ -196,7 +196,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.end_headers()
             self.wfile.write(body[:len(body) // 2] if fault.breaks else body)
 
-    do_GET = do_PUT = do_DELETE = serve  # noqa: N815
+    do_GET = do_PUT = do_DELETE = serve
 
     def check(self, bucket, data, fault):
         if fault.refusal:
