@@ -4,8 +4,9 @@
 // caller adds key.prefix.
 //
 // The calls block, so they belong in a job of env.aside(), or before the loop runs. Any number of
-// threads may make them at the same time. A call makes up to three attempts, but
-// never repeats a write or a deletion whose response was lost. The caller owns the longer backoff.
+// threads may make them at the same time. A call makes up to three attempts. It repeats a write or
+// a deletion only after an error of the store itself, or if the server closes a reused connection.
+// The caller owns the longer backoff.
 #pragma once
 
 #include "broker/config/settings.h"

@@ -55,7 +55,7 @@ static struct slice take_until(struct slice *rest, const char *opening, const ch
 {
     struct slice start = slice_str(opening), word = slice_str(name);
     size_t n = start.n + word.n + 1;
-    for (size_t at = 0; at + n <= rest->n; at++) {
+    for (size_t at = 0; rest->p && at + n <= rest->n; at++) {
         const uint8_t *p = rest->p + at;
         if (*p == '<' && p[n - 1] == '>' && memcmp(p, start.p, start.n) == 0 &&
             memcmp(p + start.n, word.p, word.n) == 0) {
