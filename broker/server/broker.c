@@ -50,8 +50,11 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     }
     b->admin = (struct kadmin){COMMON, .peers = &b->peers, .cluster = parts->cluster};
     kadmin_init(&b->admin);
-    b->replicas =
-        (struct kreplicas){COMMON, .store = &b->store, .peers = &b->peers, .admin = &b->admin};
+    b->remote = (struct kremote){COMMON, .auth = &b->auth, .peers = &b->peers, .store = &b->store,
+                                 .admin = &b->admin};
+    kremote_init(&b->remote);
+    b->replicas = (struct kreplicas){COMMON, .store = &b->store, .peers = &b->peers,
+                                     .remote = &b->remote, .admin = &b->admin};
     kreplicas_init(&b->replicas);
     b->coordinators = (struct kcoordinators){COMMON,
                                              .auth = &b->auth,
@@ -126,6 +129,7 @@ void kbroker_free(struct kbroker **bp)
     kshares_fini(&b->shares);
     kcoordinators_fini(&b->coordinators);
     kreplicas_fini(&b->replicas);
+    kremote_fini(&b->remote);
     kadmin_fini(&b->admin);
     knet_fini(&b->net);
     mem_free(b->routes);
@@ -204,6 +208,7 @@ static void stop(void *owner)
         kauth_stop(&b->auth);
         kmetrics_close(b);
         kconsole_close(b->console);
+        kremote_stop(&b->remote);
         kpeers_close(&b->peers);
     }
 }
@@ -232,7 +237,7 @@ static void continue_stop(struct kbroker *b)
     }
     if (b->loop.phase == KPHASE_DISCONNECTING && b->loop.files.connections == 0 &&
         kpeers_are_closed(&b->peers) && kconsole_is_closed(b->console) &&
-        kheartbeats_are_closed(b) && kmetrics_are_closed(b)) {
+        kremote_is_closed(&b->remote) && kheartbeats_are_closed(b) && kmetrics_are_closed(b)) {
         b->loop.phase = KPHASE_CLOSING;
         kpurgatory_check(&b->admin.waits);
         kpurgatory_check(&b->replicas.waits);
@@ -249,7 +254,7 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
     *failed = b->loop.has_failed;
     // A timer may have begun another job.
     return b->loop.phase == KPHASE_LEFT && kstore_is_idle(&b->store) && kauth_is_idle(&b->auth) &&
-           !b->handlers.queries;
+           kremote_is_idle(&b->remote) && !b->handlers.queries;
 }
 
 // ---- updates of the cluster
@@ -274,6 +279,7 @@ static void on_metadata(struct kbroker *b, struct kcluster_update *n)
         kproducer_ids_begin(&b->admin);
     }
     kcoordinators_on_metadata(&b->coordinators, &d);
+    kremote_on_metadata(&b->remote, &d);
     kreplicas_on_metadata(&b->replicas, &d);
     kshares_on_metadata(&b->shares, &d);
     kmetadata_delta_fini(&d);
@@ -297,6 +303,7 @@ static void on_update(struct kbroker *b, struct kcluster_update *n)
         kto_brokers_send(&b->admin, n);
         return;
     case KCLUSTER_REMOVALS:
+        kreaper_on_removals(&b->remote, n);
         kremovals_begin(&b->replicas, n);
         return;
     case KCLUSTER_LOADED:
@@ -371,7 +378,8 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
     case ENV_JOB_DONE:
         if (kquery_of(ev->job)) {
             kquery_end(kquery_of(ev->job));
-        } else if (!kstore_on_job(&b->store, ev->job) && !kauth_on_job(&b->auth, ev->job)) {
+        } else if (!kstore_on_job(&b->store, ev->job) && !kauth_on_job(&b->auth, ev->job) &&
+                   !kremote_on_job(&b->remote, ev->job)) {
             STAILQ_INSERT_TAIL(&b->updates.queued, ev->job, link);
             apply_updates(b);
         }
@@ -402,6 +410,7 @@ void kbroker_turn(struct kbroker *b)
         kshares_run(&b->shares);
         kcoordinators_run(&b->coordinators);
         knet_run(&b->net);
+        kremote_run(&b->remote);
     } while (kfetches_are_due(&b->replicas) || kcoordinators_are_due(&b->coordinators) ||
              kshares_are_due(&b->shares));
     kreplicas_end_round(&b->replicas);

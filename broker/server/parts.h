@@ -29,6 +29,7 @@ struct kbroker {
     struct kroute *routes;
     struct knet net;
     struct kadmin admin;
+    struct kremote remote;
     struct kreplicas replicas;
     struct kcoordinators coordinators;
     struct klag lag;

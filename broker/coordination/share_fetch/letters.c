@@ -265,14 +265,14 @@ static size_t copy_from(struct kletters *l, struct kbatch b)
 static enum err take_range(struct kstore_task *t, struct kwork *w, struct plog_range *r)
 {
     struct kletters *l = (struct kletters *)t;
-    uint8_t *bytes = mem_alloc(r->n);
-    enum err e = plog_range_read(r, bytes, &w->read.n);
-    struct slice batches = slice_of(bytes, w->read.n);
+    w->read.n = r->n;
+    enum err e = r->file ? plog_range_read(r, buf_reserve(&t->data, r->n), &w->read.n) : ERR_OK;
+    struct slice batches = slice_of(t->data.p, w->read.n);
     struct kbatch b;
     for (size_t n = 0; n < UNPACKED_BYTES && !l->is_full && !kbatch_next(&batches, &b);) {
         n += kbatch_last_offset(&b) >= l->next ? copy_from(l, b) : 0;
     }
-    mem_free(bytes);
+    buf_fini(&t->data);
     return e;
 }
 
@@ -303,7 +303,7 @@ static void begin_read(struct kletters *l, struct kreplica *replica)
                                    .room = READ_BYTES,
                                    .converts = true};
     kreplica_read_add(&l->task, replica, l->next, replica->core.high_watermark, READ_BYTES);
-    kreplica_read_begin(replica->rm, &l->task);
+    kreplica_read_one(&l->task);
 }
 
 static void begin(struct kshare_partition *p, const struct ktopic *t)

@@ -75,6 +75,40 @@ static bool add(struct klisting *l, const struct kbatch *b, bool *ended)
     return true;
 }
 
+static bool has_room(const struct klisting *l)
+{
+    return l->batches_n < BATCHES_MAX && l->end - l->work.read.offset < l->records_max;
+}
+
+static enum err list_file(struct klisting *l, const struct plog_range *r, bool *ended)
+{
+    struct plog_walk walk;
+    plog_walk_init(&walk, r->file, r->at, r->at + r->n, true);
+    size_t chunk = walk.chunk;
+    struct kbatch b;
+    enum err e = ERR_OK;
+    while (has_room(l) && !(e = plog_walk_peek(&walk, false, &b)) && add(l, &b, ended)) {
+        walk.chunk = b.bytes.n >= LARGE_BATCH ? KBATCH_HEADER : chunk;
+        plog_walk_skip(&walk, &b);
+    }
+    plog_walk_fini(&walk);
+    return e == ERR_NOTFOUND || plog_walk_is_damage(e) ? ERR_OK : e;
+}
+
+// Batches from a bucket are in memory already. What the listing does not reach is given back.
+static void list_data(struct klisting *l, bool *ended)
+{
+    struct buf all = l->task.data;
+    struct slice in = buf_slice(&all);
+    struct kbatch b;
+    for (bool more = true; more && has_room(l) && kbatch_next(&in, &b) == ERR_OK;) {
+        more = add(l, &b, ended);
+    }
+    l->task.data = (struct buf){0};
+    buf_put(&l->task.data, all.p, l->work.read.n);
+    buf_fini(&all);
+}
+
 static enum err list(struct klisting *l, const struct plog_range *r)
 {
     struct kwork *w = &l->work;
@@ -82,26 +116,21 @@ static enum err list(struct klisting *l, const struct plog_range *r)
     if (w->read.aborted_n) {
         qsort(w->read.aborted, w->read.aborted_n, sizeof(*w->read.aborted), compare_aborted);
     }
-    struct plog_walk walk;
-    plog_walk_init(&walk, r->file, r->at, r->at + r->n, true);
-    size_t chunk = walk.chunk;
-    struct kbatch b;
     enum err e = ERR_OK;
-    while (l->batches_n < BATCHES_MAX && l->end - w->read.offset < l->records_max &&
-           !(e = plog_walk_peek(&walk, false, &b)) && add(l, &b, ended)) {
-        walk.chunk = b.bytes.n >= LARGE_BATCH ? KBATCH_HEADER : chunk;
-        plog_walk_skip(&walk, &b);
+    if (r->file) {
+        e = list_file(l, r, ended);
+    } else {
+        list_data(l, ended);
     }
-    plog_walk_fini(&walk);
     mem_free(ended);
-    return e == ERR_NOTFOUND || plog_walk_is_damage(e) ? ERR_OK : e;
+    return e;
 }
 
 static enum err take_range(struct kstore_task *t, struct kwork *w, struct plog_range *r)
 {
     enum err e = list((struct klisting *)t, r);
     r->n = w->read.n;
-    if (e || !r->n) {
+    if (e || !r->n || !r->file) {
         return e;
     }
     if (r->n >= FILE_MIN) {
@@ -144,7 +173,9 @@ static void on_read(struct kstore_task *t)
         p->reading = NULL;
         kshare_partition_set_due(p);
     }
-    if (p && error && error != KERR_OFFSET_OUT_OF_RANGE) { // else the log has a new start
+    // After these two errors the log has a new start, or a new local start.
+    if (p && error && error != KERR_OFFSET_OUT_OF_RANGE &&
+        error != KERR_OFFSET_MOVED_TO_TIERED_STORAGE) {
         kshare_partition_wake_all(p, error);
     }
     if (!p || error) {
@@ -177,7 +208,7 @@ void klisting_begin(struct kshare_partition *p, int64_t offset)
                            .from = offset,
                            .end = offset};
     kreplica_read_add(&l->task, p->replica, offset, kshare_partition_limit(p), BYTES_MAX);
-    kreplica_read_begin(p->rt->replicas, &l->task);
+    kreplica_read_one(&l->task);
 }
 
 void klisting_drop(struct kshare_partition *p)

@@ -5,15 +5,11 @@
 #include "broker/coordination/share_fetch/fetch.h"
 #include "broker/coordination/share_fetch/letters.h"
 #include "broker/metadata/group_config.h"
+#include "broker/replication/replica/search.h"
 
 enum {
     RETRY_MS = 200,  // after a failure of the coordinator or of a search
     EPOCHS_MAX = 256 // the last ones of the log, in a READ
-};
-
-struct kshare_search {
-    struct kstore_task task; // first; its owner is the partition, or NULL after a drop
-    struct kwork work;
 };
 
 static size_t bytes_of(size_t key_n)
@@ -106,7 +102,7 @@ static void drop(struct kshare_partition *p, int16_t error)
     }
     kshare_state_cancel(&p->op);
     if (p->search) {
-        p->search->task.owner = NULL;
+        p->search->owner = NULL;
     }
     klisting_drop(p);
     kletters_drop(p);
@@ -165,21 +161,20 @@ static void load(struct kshare_partition *p, struct kshare_state state, bool is_
     }
 }
 
-static void on_found(struct kstore_task *t)
+static void on_found(struct ksearch *s)
 {
-    struct kshare_partition *p = t->owner;
-    const struct kwork *w = t->work;
-    if (p && w->error) {
+    struct kshare_partition *p = s->owner;
+    if (p && s->error) {
         retry_later(p);
     } else if (p) { // if all records are older, the group begins at the end
-        int64_t offset = w->time.out.offset < 0 ? w->time.limit : w->time.out.offset;
+        int64_t offset = s->found.offset < 0 ? s->limit : s->found.offset;
         load(p, (struct kshare_state){.start_offset = offset}, true);
     }
     if (p) {
         p->search = NULL;
         kshare_partition_set_due(p);
     }
-    mem_free(t);
+    mem_free(s);
 }
 
 // Kafka: SharePartition.startOffsetDuringInitialization
@@ -194,17 +189,13 @@ static void choose_start(struct kshare_partition *p)
         return;
     }
     int64_t now = p->rt->env->wall.ms, age = p->config.reset_ms;
-    struct kshare_search *s = p->search = mem_alloc(sizeof(*s));
-    s->task = (struct kstore_task){.op = KSTORE_FIND_TIME,
-                                   .work = &s->work,
-                                   .work_n = 1,
-                                   .owner = p,
-                                   .on_work = kreplica_on_search,
-                                   .done = on_found};
-    s->work = (struct kwork){
-        .log = &p->replica->log,
-        .time = {.wanted = now > age ? now - age : 0, .limit = replica->high_watermark}};
-    kstore_put(p->rt->replicas->store, &s->task);
+    p->search = mem_alloc(sizeof(*p->search));
+    *p->search = (struct ksearch){.wanted = now > age ? now - age : 0,
+                                  .limit = replica->high_watermark,
+                                  .timeout_ms = p->rt->set->remote_offsets_timeout_ms,
+                                  .done = on_found,
+                                  .owner = p};
+    ksearch_begin(p->replica, p->search);
 }
 
 // Java's consumer throws if a fetch reports an error of the coordinator. So a fetch just finds no

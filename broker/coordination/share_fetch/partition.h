@@ -30,8 +30,8 @@ struct kshare_partition {
     struct kshare_state_op op;
     // The numbers of the last operations that have begun, have succeeded, and a slot waits for.
     uint64_t op_begun, op_done, op_wanted;
-    struct kshare_search *search; // for the start offset, by time; NULL: none is in flight
-    struct mono retry_at;         // of the next attempt at the coordinator
+    struct ksearch *search; // for the start offset, by time; NULL: none is in flight
+    struct mono retry_at;   // of the next attempt at the coordinator
 
     struct klisting *listing, *reading; // each may be NULL
     struct kletters *letters;           // NULL: none are in flight

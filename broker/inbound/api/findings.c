@@ -2,6 +2,7 @@
 #include "broker/inbound/api/findings.h"
 
 #include "broker/replication/replica/leaderless.h"
+#include "broker/replication/replica/manager.h"
 #include "broker/replication/replica/removals.h"
 #include "broker/replication/replica/unclaimed.h"
 #include "broker/storage/store/aside.h"
@@ -17,6 +18,7 @@ static void kfindings_of_state(const struct khandlers *h, struct kfindings *to)
     kunclaimed_find(h->replicas, to);
     kleaderless_find(h->replicas, to);
     kremovals_find(h->replicas, to);
+    kremote_find(h->replicas->remote, to);
     kbroker_config_find(h->meta, to);
 }
 

@@ -2,9 +2,8 @@
 //
 // ListOffsets: the offset for a timestamp, or the start or end of a log.
 #include "broker/inbound/api/log_task.h"
+#include "broker/replication/replica/search.h"
 
-// Special timestamps of newer versions. There is no tiered storage, so all records are local.
-enum { EARLIEST_LOCAL = -4, LATEST_TIERED = -5, EARLIEST_PENDING_UPLOAD = -6 };
 enum {
     VERSION_MAX_TIMESTAMP = 7,
     VERSION_EARLIEST_LOCAL = 8,
@@ -12,18 +11,28 @@ enum {
     VERSION_PENDING_UPLOAD = 11
 };
 
-static int64_t wanted_time(const struct krequest *r, int64_t time, int16_t *error)
+// The operations of a request: one task for the logs that are only on the disk, and a search for
+// each of the others.
+struct lookups {
+    struct krequest *request;
+    struct list_offsets_response *response;
+    struct klog_task *task;
+    int32_t running;
+};
+
+struct tiered_lookup {
+    struct ksearch search; // first
+    struct list_offsets_response_partition *to;
+};
+
+static bool is_known(const struct krequest *r, int64_t time)
 {
     int16_t version = r->head.version;
-    bool known = time >= PLOG_EARLIEST ||
-                 (time == PLOG_MAX_TIMESTAMP && version >= VERSION_MAX_TIMESTAMP) ||
-                 (time == EARLIEST_LOCAL && version >= VERSION_EARLIEST_LOCAL) ||
-                 (time == LATEST_TIERED && version >= VERSION_LATEST_TIERED) ||
-                 (time == EARLIEST_PENDING_UPLOAD && version >= VERSION_PENDING_UPLOAD);
-    if (!known) {
-        *error = KERR_UNSUPPORTED_VERSION;
-    }
-    return time == EARLIEST_LOCAL ? PLOG_EARLIEST : time;
+    return time >= PLOG_EARLIEST ||
+           (time == PLOG_MAX_TIMESTAMP && version >= VERSION_MAX_TIMESTAMP) ||
+           (time == KSEARCH_LOCAL_START && version >= VERSION_EARLIEST_LOCAL) ||
+           (time == KSEARCH_LAST_COPIED && version >= VERSION_LATEST_TIERED) ||
+           (time == KSEARCH_FIRST_UNCOPIED && version >= VERSION_PENDING_UPLOAD);
 }
 
 // A new leader's high watermark may be below that of the former leader, but the latest offset must
@@ -38,21 +47,66 @@ static int16_t check_latest(const struct krequest *r, const struct kpart *core)
                                                     : KERR_LEADER_NOT_AVAILABLE;
 }
 
-static void put_result(struct krequest *r, struct kwork *w, void *item)
+static void put_found(struct krequest *r, int64_t wanted, int16_t error,
+                      struct plog_timestamp_offset found,
+                      struct list_offsets_response_partition *to)
 {
-    struct list_offsets_response_partition *to = item;
-    kreplica_on_work(w, 0);
-    to->error_code = w->error;
-    to->offset = w->time.out.offset;
-    to->leader_epoch = w->time.out.leader_epoch;
+    to->error_code = error;
+    to->offset = found.offset;
+    to->leader_epoch = found.leader_epoch;
     // The start and the end of a log have no timestamp.
-    to->timestamp = w->time.wanted == PLOG_LATEST || w->time.wanted == PLOG_EARLIEST
-                        ? -1
-                        : w->time.out.timestamp_ms;
-    if (r->head.version == 0 && !w->error && to->offset >= 0) {
+    to->timestamp = wanted == PLOG_LATEST || wanted == PLOG_EARLIEST ? -1 : found.timestamp_ms;
+    if (r->head.version == 0 && !error && to->offset >= 0) {
         to->old_style_offsets = arena_alloc(&r->mem, sizeof(int64_t));
         to->old_style_offsets[0] = to->offset;
         to->old_style_offsets_n = 1;
+    }
+}
+
+static void put_result(struct krequest *r, struct kwork *w, void *item)
+{
+    kreplica_on_work(w, 0);
+    put_found(r, w->time.wanted, w->error, w->time.out, item);
+}
+
+static void end_one(struct lookups *all)
+{
+    if (--all->running == 0) {
+        krequest_respond(all->request, all->response);
+    }
+}
+
+static void on_task(struct klog_task *t)
+{
+    end_one(t->owner);
+}
+
+static void on_search(struct ksearch *s)
+{
+    struct lookups *all = s->owner;
+    put_found(all->request, s->wanted, s->error, s->found, ((struct tiered_lookup *)s)->to);
+    end_one(all);
+}
+
+static void begin_lookup(struct lookups *all, struct kreplica *at, int64_t time, int64_t limit,
+                         struct list_offsets_response_partition *to)
+{
+    struct krequest *r = all->request;
+    const struct list_offsets_request *q = r->msg;
+    if (at->tier && time != PLOG_LATEST && time != PLOG_EARLIEST) {
+        struct tiered_lookup *x = arena_alloc(&r->mem, sizeof(*x));
+        int64_t ms =
+            q->timeout_ms > 0 ? q->timeout_ms : r->handlers->set->remote_offsets_timeout_ms;
+        *x = (struct tiered_lookup){
+            {.wanted = time, .limit = limit, .timeout_ms = ms, .done = on_search, .owner = all},
+            to};
+        all->running++;
+        ksearch_begin(at, &x->search);
+    } else if (time >= KSEARCH_LOCAL_START) {
+        time = time == KSEARCH_LOCAL_START ? PLOG_EARLIEST : time;
+        klog_task_add(all->task,
+                      (struct kwork){.log = &at->log, .time = {.wanted = time, .limit = limit}},
+                      to);
     }
 }
 
@@ -84,8 +138,12 @@ void kserve_list_offsets(struct khandlers *h, struct krequest *r)
     const struct list_offsets_request *q = r->msg;
     bool is_consumer = q->replica_id == -1;
     struct list_offsets_response *out = krequest_make(r, &kmsg_list_offsets_response, 1);
+    struct lookups *all = arena_alloc(&r->mem, sizeof(*all));
     struct klog_task *task =
         klog_task_new(r, KSTORE_FIND_TIME, KLIST_TOTAL(q->topics, partitions), out, put_result);
+    *all = (struct lookups){.request = r, .response = out, .task = task, .running = 1};
+    task->done = on_task;
+    task->owner = all;
     KLIST_MAKE(r, out->topics, list_offsets_response_topic, q->topics_n);
     for (int32_t i = 0; i < q->topics_n; i++) {
         const struct list_offsets_request_topic *from = &q->topics[i];
@@ -97,23 +155,29 @@ void kserve_list_offsets(struct khandlers *h, struct krequest *r)
             to->partitions[k].partition_index = p->partition_index;
             int16_t *error = &to->partitions[k].error_code;
             struct kreplica *at = find(h, q->replica_id, from->name, p, error);
-            int64_t time = wanted_time(r, p->timestamp, error);
-            if (at && is_consumer && time == PLOG_LATEST) {
+            int64_t time = p->timestamp;
+            if (!is_known(r, time)) {
+                *error = KERR_UNSUPPORTED_VERSION;
+            } else if (at && is_consumer && time == PLOG_LATEST) {
                 *error = check_latest(r, &at->core);
-            } else if (at && (time >= 0 || time == PLOG_MAX_TIMESTAMP) &&
+            } else if (at &&
+                       (time >= 0 || time == PLOG_MAX_TIMESTAMP ||
+                        (at->tier && time < PLOG_MAX_TIMESTAMP)) &&
                        klog_task_repeats(task, at)) {
                 *error = KERR_INVALID_REQUEST;
             }
-            if (at && !*error && time != LATEST_TIERED && time != EARLIEST_PENDING_UPLOAD) {
+            if (at && !*error) {
                 int64_t limit =
                     !is_consumer
                         ? at->core.log.end
                         : kpart_limit(&at->core, q->isolation_level == KISOLATION_COMMITTED);
-                klog_task_add(
-                    task, (struct kwork){.log = &at->log, .time = {.wanted = time, .limit = limit}},
-                    &to->partitions[k]);
+                begin_lookup(all, at, time, limit, &to->partitions[k]);
             }
         }
     }
-    klog_task_serve(task);
+    if (task->task.work_n) {
+        klog_task_serve(task);
+    } else {
+        end_one(all);
+    }
 }

@@ -15,6 +15,7 @@ struct klog_task {
     const void *response;
     klog_task_put *put;
     void (*done)(struct klog_task *t); // optional; runs after `put`, and must send the response
+    void *owner;                       // for `done`
     const struct kreplica **seen;      // the hash table of klog_task_repeats()
     size_t seen_n;
 };

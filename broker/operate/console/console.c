@@ -46,26 +46,6 @@ void kconsole_refuse(struct kconsole *c, uint32_t conn, int status, int16_t code
 
 // ---- the client
 
-static void make_client(struct kconsole *c)
-{
-    const struct kcluster_broker *self = kbrokers_find(c->meta, c->meta->self.id);
-    const struct kcluster_endpoint *at = kbrokers_endpoint(c->meta, self, c->set->inter);
-    struct env_target own = {.host = at->host, .port = (uint16_t)at->port};
-    c->client = kclient_new(&(struct kclient_options){.peers = c->peers,
-                                                      .as = &c->auth->own,
-                                                      .bootstrap = &own,
-                                                      .bootstrap_n = 1,
-                                                      .client_id = "reeve-console",
-                                                      .timeout_ms = CALL_MS});
-}
-
-static bool can_make_client(const struct kconsole *c)
-{
-    const struct kcluster_broker *self =
-        c->meta->ready ? kbrokers_find(c->meta, c->meta->self.id) : NULL;
-    return self && kbrokers_endpoint(c->meta, self, c->set->inter);
-}
-
 // Without logins and ACLs all clients are the same user. Plain requests then also reach brokers
 // that take no Envelope.
 void kconsole_begin_task(struct kconsole *c, struct ktask *t, const struct kcaller *caller)
@@ -113,8 +93,8 @@ static void serve_route(struct kconsole *c, const struct http_request *r, struct
 static void serve_api(struct kconsole *c, const struct http_request *r, struct slice name)
 {
     bool is_post = r->method == HTTP_POST;
-    if (!c->client && can_make_client(c)) {
-        make_client(c);
+    if (!c->client) {
+        c->client = kclient_new_own(c->peers, "reeve-console", CALL_MS);
     }
     if (!guard_is_own_page(r) || !r->fields->console.p) {
         kconsole_refuse(c, r->conn, 403, 0,

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/mem.h"
+#include "broker/auth/auth.h"
+#include "broker/metadata/brokers.h"
 #include "broker/outbound/client/parts.h"
 #include "broker/outbound/peer/pool.h"
 
@@ -20,6 +22,24 @@ struct kclient *kclient_new(const struct kclient_options *o)
     }
     c->home = TAILQ_FIRST(&c->links.stations);
     return c;
+}
+
+struct kclient *kclient_new_own(struct kpeers *peers, const char *client_id, int32_t timeout_ms)
+{
+    const struct kmetadata *meta = peers->meta;
+    const struct kcluster_broker *self = meta->ready ? kbrokers_find(meta, meta->self.id) : NULL;
+    const struct kcluster_endpoint *at =
+        self ? kbrokers_endpoint(meta, self, peers->set->inter) : NULL;
+    if (!at) {
+        return NULL;
+    }
+    struct env_target own = {.host = at->host, .port = (uint16_t)at->port};
+    return kclient_new(&(struct kclient_options){.peers = peers,
+                                                 .as = &peers->auth->own,
+                                                 .bootstrap = &own,
+                                                 .bootstrap_n = 1,
+                                                 .client_id = client_id,
+                                                 .timeout_ms = timeout_ms});
 }
 
 void kclient_free(struct kclient **c)

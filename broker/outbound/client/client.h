@@ -23,6 +23,9 @@ struct kclient_options {
 };
 
 struct kclient *kclient_new(const struct kclient_options *o); // connects when it is first used
+// A broker's client of its own cluster, with the broker's login. NULL: the cluster has not accepted
+// the broker yet.
+struct kclient *kclient_new_own(struct kpeers *peers, const char *client_id, int32_t timeout_ms);
 // For a client that may be outside of the cluster's network. It then checks who answers at an
 // address (identity.c). With routes, it reaches only the brokers that have one. Each is an
 // advertised address with a `via`, and must outlive the client.

@@ -9,12 +9,12 @@
 
 enum { VERSION = 1, BYTES_MAX = 4096 };
 
-bool kclaim_same_owner(const struct kclaim *a, const struct kclaim *b)
+bool kprefix_claim_same_owner(const struct kprefix_claim *a, const struct kprefix_claim *b)
 {
     return memcmp(a->id, b->id, KTIER_ID) == 0 && strcmp(a->cluster_id, b->cluster_id) == 0;
 }
 
-void kclaim_encode(struct buf *to, const struct kclaim *c)
+void kprefix_claim_encode(struct buf *to, const struct kprefix_claim *c)
 {
     char id[KID_TEXT + 1], source[KID_TEXT + 1];
     kid_fmt(c->id, id);
@@ -40,18 +40,18 @@ static int64_t get_number(struct slice *rest, const char *key, int64_t max)
     return slice_number_or(get_value(rest, key), max, -1);
 }
 
-bool kclaim_decode(struct slice text, struct kclaim *c)
+bool kprefix_claim_decode(struct slice text, struct kprefix_claim *c)
 {
     struct slice rest = text;
-    *c = (struct kclaim){0};
+    *c = (struct kprefix_claim){0};
     bool good = get_number(&rest, "version", VERSION) == VERSION;
     struct slice cluster_id = get_value(&rest, "cluster.id");
     good &= cluster_id.p && cluster_id.n < sizeof(c->cluster_id);
     snprintf(c->cluster_id, sizeof(c->cluster_id), "%.*s", SLICE_ARG(cluster_id));
     good &= kid_parse(get_value(&rest, "generation"), c->id);
     c->written_ms = get_number(&rest, "written.ms", INT64_MAX / 2);
-    c->lease_ms = get_number(&rest, "lease.ms", KCLAIM_LEASE_MS_MAX);
-    c->wait_ms = get_number(&rest, "wait.ms", 2LL * KCLAIM_LEASE_MS_MAX);
+    c->lease_ms = get_number(&rest, "lease.ms", KPREFIX_CLAIM_LEASE_MS_MAX);
+    c->wait_ms = get_number(&rest, "wait.ms", 2LL * KPREFIX_CLAIM_LEASE_MS_MAX);
     good &= kid_parse(get_value(&rest, "source"), c->source);
     int64_t restoring = get_number(&rest, "restoring", 1);
     c->is_restoring = restoring == 1;
@@ -60,14 +60,14 @@ bool kclaim_decode(struct slice text, struct kclaim *c)
            get_number(&rest, "crc32c", UINT32_MAX) == sum && !rest.n;
 }
 
-enum err kclaim_get(struct kbucket_call *call, const char *prefix, const char *object,
-                    struct kclaim *c)
+enum err kprefix_claim_get(struct kbucket_call *call, const char *prefix, const char *object,
+                           struct kprefix_claim *c)
 {
     struct arena mem = {0};
     struct buf text = {0};
     const char *name = arena_fmt(&mem, "%s%s", prefix, object);
     enum err e = kbucket_get(call, name, BYTES_MAX, &text);
-    if (!e && !kclaim_decode(buf_slice(&text), c)) {
+    if (!e && !kprefix_claim_decode(buf_slice(&text), c)) {
         snprintf(call->why, sizeof(call->why), "%s is damaged, or a later release has written it",
                  name);
         e = ERR_CORRUPT;
@@ -77,13 +77,13 @@ enum err kclaim_get(struct kbucket_call *call, const char *prefix, const char *o
     return e;
 }
 
-enum err kclaim_put(struct kbucket_call *call, const char *prefix, const char *object,
-                    const struct kclaim *c, const char *etag)
+enum err kprefix_claim_put(struct kbucket_call *call, const char *prefix, const char *object,
+                           const struct kprefix_claim *c, const char *etag)
 {
     struct arena mem = {0};
     struct buf text = {0};
     const char *name = arena_fmt(&mem, "%s%s", prefix, object);
-    kclaim_encode(&text, c);
+    kprefix_claim_encode(&text, c);
     enum err e = etag ? kbucket_put_if(call, name, buf_slice(&text), etag)
                       : kbucket_put(call, name, buf_slice(&text));
     buf_fini(&text);

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kclaim: the content of the object PREFIX.reeve/owner, which says whose the prefix is. The
-// owner also writes it to PREFIX.reeve/alive from time to time, as a sign of life. It is text, so
-// that an operator can read it.
+// struct kprefix_claim: the content of the object PREFIX.reeve/owner, which says whose the prefix
+// is. The owner also writes it to PREFIX.reeve/alive from time to time, as a sign of life. It is
+// text, so that an operator can read it.
 #pragma once
 
 #include "broker/outbound/bucket/bucket.h"
 #include "broker/storage/tier/record.h"
 
-#define KCLAIM_OWNER ".reeve/owner"
-#define KCLAIM_ALIVE ".reeve/alive"
+#define KPREFIX_CLAIM_OWNER ".reeve/owner"
+#define KPREFIX_CLAIM_ALIVE ".reeve/alive"
 
-enum { KCLAIM_CLUSTER_ID_MAX = 128, KCLAIM_LEASE_MS_MAX = 30000 };
+enum { KPREFIX_CLAIM_CLUSTER_ID_MAX = 128, KPREFIX_CLAIM_LEASE_MS_MAX = 30000 };
 
-struct kclaim {
-    char cluster_id[KCLAIM_CLUSTER_ID_MAX];
+struct kprefix_claim {
+    char cluster_id[KPREFIX_CLAIM_CLUSTER_ID_MAX];
     uint8_t id[KTIER_ID]; // of the owner's __remote_log_metadata; it names the owner's generation
     int64_t written_ms;
     int64_t lease_ms;         // no broker of the owner relies on one look for longer
@@ -23,13 +23,15 @@ struct kclaim {
     bool is_restoring;        // that restore has not ended
 };
 
-bool kclaim_same_owner(const struct kclaim *a, const struct kclaim *b);
-void kclaim_encode(struct buf *to, const struct kclaim *c);
-bool kclaim_decode(struct slice text, struct kclaim *c); // false: damaged, or of a later version
+bool kprefix_claim_same_owner(const struct kprefix_claim *a, const struct kprefix_claim *b);
+void kprefix_claim_encode(struct buf *to, const struct kprefix_claim *c);
+bool kprefix_claim_decode(struct slice text,
+                          struct kprefix_claim *c); // false: damaged, or of a later version
 
 // These block like the calls of the bucket, and have its errors. `object` is one of the two names
 // above. `etag` is as for kbucket_put_if(), or NULL for no condition.
-must_check enum err kclaim_get(struct kbucket_call *call, const char *prefix, const char *object,
-                               struct kclaim *c);
-must_check enum err kclaim_put(struct kbucket_call *call, const char *prefix, const char *object,
-                               const struct kclaim *c, const char *etag);
+must_check enum err kprefix_claim_get(struct kbucket_call *call, const char *prefix,
+                                      const char *object, struct kprefix_claim *c);
+must_check enum err kprefix_claim_put(struct kbucket_call *call, const char *prefix,
+                                      const char *object, const struct kprefix_claim *c,
+                                      const char *etag);

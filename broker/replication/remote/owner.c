@@ -24,11 +24,11 @@ static int64_t least(int64_t a, int64_t b)
 
 static int64_t lease_ms(const struct ksettings *set)
 {
-    int64_t ms = 10 * least(set->remote_task_ms, KCLAIM_LEASE_MS_MAX / 10);
+    int64_t ms = 10 * least(set->remote_task_ms, KPREFIX_CLAIM_LEASE_MS_MAX / 10);
     return ms < LEASE_MS_MIN ? LEASE_MS_MIN : ms;
 }
 
-int64_t kowner_silence_ms(const struct kclaim *c)
+int64_t kowner_silence_ms(const struct kprefix_claim *c)
 {
     return 2 * c->lease_ms;
 }
@@ -39,36 +39,38 @@ int64_t kowner_silence_ms(const struct kclaim *c)
 // life has lost its claim, and the brokers of that owner may still have a lease.
 static enum err claim_free_prefix(struct kbucket_call *call, struct kowner_look *l)
 {
-    struct kclaim last;
-    enum err e = kclaim_get(call, l->prefix, KCLAIM_ALIVE, &last);
-    if (!e && !kclaim_same_owner(&last, &l->own)) {
+    struct kprefix_claim last;
+    enum err e = kprefix_claim_get(call, l->prefix, KPREFIX_CLAIM_ALIVE, &last);
+    if (!e && !kprefix_claim_same_owner(&last, &l->own)) {
         l->own.wait_ms += last.lease_ms;
         memcpy(l->own.source, last.is_restoring ? last.source : last.id, KTIER_ID);
     } else if (e && e != ERR_NOTFOUND && e != ERR_CORRUPT) {
         return e;
     }
     // The claim is read once more, so that little time passes between that and the write.
-    e = kclaim_get(call, l->prefix, KCLAIM_OWNER, &l->found);
+    e = kprefix_claim_get(call, l->prefix, KPREFIX_CLAIM_OWNER, &l->found);
     if (e != ERR_NOTFOUND) {
         return e;
     }
-    e = kclaim_put(call, l->prefix, KCLAIM_OWNER, &l->own, "");
-    return e && e != ERR_EXISTS ? e : kclaim_get(call, l->prefix, KCLAIM_OWNER, &l->found);
+    e = kprefix_claim_put(call, l->prefix, KPREFIX_CLAIM_OWNER, &l->own, "");
+    return e && e != ERR_EXISTS
+               ? e
+               : kprefix_claim_get(call, l->prefix, KPREFIX_CLAIM_OWNER, &l->found);
 }
 
 static enum err look(struct ktransfer *t)
 {
     struct kowner_look *l = &((struct kowner *)t)->look;
-    enum err e = kclaim_get(&t->call, l->prefix, KCLAIM_OWNER, &l->found);
+    enum err e = kprefix_claim_get(&t->call, l->prefix, KPREFIX_CLAIM_OWNER, &l->found);
     if (e == ERR_NOTFOUND) {
         l->shows_life = false;
         return claim_free_prefix(&t->call, l);
     }
-    if (!e && l->shows_life && kclaim_same_owner(&l->found, &l->own)) {
-        struct kclaim sign = l->found;
+    if (!e && l->shows_life && kprefix_claim_same_owner(&l->found, &l->own)) {
+        struct kprefix_claim sign = l->found;
         sign.written_ms = l->own.written_ms;
         // A store that takes no writes must not end the lease: deletions make room in a full one.
-        l->shows_life = !kclaim_put(&t->call, l->prefix, KCLAIM_ALIVE, &sign, NULL);
+        l->shows_life = !kprefix_claim_put(&t->call, l->prefix, KPREFIX_CLAIM_ALIVE, &sign, NULL);
     }
     return e;
 }
@@ -77,7 +79,7 @@ static enum err look(struct ktransfer *t)
 
 static void fmt_anothers(const struct kremote *r, char text[KFINDING_TEXT_MAX])
 {
-    const struct kclaim *c = &r->owner.claim;
+    const struct kprefix_claim *c = &r->owner.claim;
     bool is_namesake = strcmp(c->cluster_id, r->owner.look.own.cluster_id) == 0;
     snprintf(
         text, KFINDING_TEXT_MAX,
@@ -103,11 +105,12 @@ static void on_anothers(struct kremote *r)
 static void on_ours(struct kremote *r)
 {
     struct kowner *o = &r->owner;
-    const struct kclaim *c = &o->claim;
+    const struct kprefix_claim *c = &o->claim;
     if (o->state == KOWNER_UNKNOWN || o->state == KOWNER_ANOTHERS) {
         bool is_old = r->env->wall.ms - c->written_ms > c->wait_ms + SKEW_MS;
         // A rival's write may take as long as this look did.
-        int64_t took_ms = least(mono_diff_ms(r->env->now, o->look.began), KCLAIM_LEASE_MS_MAX);
+        int64_t took_ms =
+            least(mono_diff_ms(r->env->now, o->look.began), KPREFIX_CLAIM_LEASE_MS_MAX);
         o->settles = is_old ? o->look.began : mono_add_ms(r->env->now, c->wait_ms + took_ms);
         o->state = KOWNER_SETTLING;
     }
@@ -160,7 +163,7 @@ static void on_looked(struct ktransfer *t)
         o->state = KOWNER_UNKNOWN; // the prefix may have been another's between two looks
     }
     o->claim = o->look.found;
-    if (kclaim_same_owner(&o->claim, &o->look.own)) {
+    if (kprefix_claim_same_owner(&o->claim, &o->look.own)) {
         on_ours(r);
     } else {
         on_anothers(r);
@@ -190,10 +193,10 @@ static void follow_metadata(struct kremote *r)
     o->is_due = true;
 }
 
-bool kowner_own_claim(struct kremote *r, struct kclaim *c)
+bool kowner_own_claim(struct kremote *r, struct kprefix_claim *c)
 {
     follow_metadata(r);
-    *c = (struct kclaim){
+    *c = (struct kprefix_claim){
         .written_ms = r->env->wall.ms, .lease_ms = lease_ms(r->set), .wait_ms = SETTLE_MS};
     snprintf(c->cluster_id, sizeof(c->cluster_id), "%s",
              r->meta->self.cluster_id ? r->meta->self.cluster_id : "");

@@ -26,12 +26,12 @@ enum kowner_state {
 struct kowner {
     struct ktransfer transfer; // first
     enum kowner_state state;
-    struct kclaim claim; // as last read, unless the state is unknown
+    struct kprefix_claim claim; // as last read, unless the state is unknown
 
     // Private.
     struct kowner_look {
         const char *prefix;
-        struct kclaim own, found;
+        struct kprefix_claim own, found;
         struct mono began;
         bool shows_life;
     } look; // belongs to the transfer while is_looking
@@ -62,6 +62,6 @@ void kowner_refresh(struct kremote *r); // looks at once, because the claim may 
 // of __remote_log_metadata.
 bool kowner_speaks(struct kremote *r);
 // The claim of this cluster on a free prefix. False: __remote_log_metadata does not exist yet.
-bool kowner_own_claim(struct kremote *r, struct kclaim *c);
+bool kowner_own_claim(struct kremote *r, struct kprefix_claim *c);
 // For how long after its last sign of life the owner of this claim may still be running.
-int64_t kowner_silence_ms(const struct kclaim *c);
+int64_t kowner_silence_ms(const struct kprefix_claim *c);

@@ -43,6 +43,8 @@ struct ktransfers {
 void ktransfers_init(struct ktransfers *all, struct kloop *loop, const struct ksettings *set,
                      struct kbucket *bucket);
 void ktransfer_begin(struct ktransfers *all, struct ktransfer *t);
+bool ktransfers_have_room(const struct ktransfers *all, enum ktransfer_kind kind); // for one more
+int64_t ktransfers_max(const struct ktransfers *all, enum ktransfer_kind kind);
 void ktransfer_cancel(struct ktransfer *t);     // `done` follows soon, perhaps with a success
 void ktransfers_cancel(struct ktransfers *all); // when the broker stops; later ones fail, too
 bool ktransfers_on_job(struct ktransfers *all, struct env_job *job); // false: it is another's

@@ -208,7 +208,7 @@ void kcondition_on_log(struct kreplica *p)
     if (p->log.state.damaged >= 0) {
         c->damaged_at = p->log.state.damaged;
         c->is_damaged = !c->was_repaired || c->repaired_at != c->damaged_at;
-    } else if (c->damaged_at < p->log.state.start || c->damaged_at >= p->log.state.end) {
+    } else if (c->damaged_at < p->log.state.local_start || c->damaged_at >= p->log.state.end) {
         c->is_damaged = false;
     }
     if (c->is_damaged != was_damaged) {

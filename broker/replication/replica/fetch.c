@@ -45,15 +45,20 @@ static void set_state(struct kfetch *f, enum kfetch_state to)
     }
 }
 
-static void end_wait(struct kfetch *f)
+static void wake(struct kfetch *f)
 {
-    f->must_respond = true;
     if (f->state == KFETCH_WAITING) {
         struct mono now = f->rm->env->now, end = now.ns < f->deadline.ns ? now : f->deadline;
         f->waited_ns += end.ns > f->wait_began.ns ? end.ns - f->wait_began.ns : 0;
         kloop_cancel(f->rm->loop, &f->timer);
         set_state(f, KFETCH_DUE);
     }
+}
+
+static void end_wait(struct kfetch *f)
+{
+    f->must_respond = true;
+    wake(f);
 }
 
 static void on_timer(void *owner)
@@ -70,6 +75,8 @@ static void begin_wait(struct kfetch *f)
     set_state(f, KFETCH_WAITING);
     if (f->available >= f->min_bytes) {
         end_wait(f);
+    } else if (f->is_woken) {
+        wake(f);
     }
 }
 
@@ -125,6 +132,44 @@ void kfetches_on_epoch(struct kreplicas *rm)
     for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.followers));) {
         end_wait(f);
     }
+}
+
+// ---- the bucket
+
+static void on_bucket(struct kremote_wait *w)
+{
+    struct kfetch *f = ((struct kslot *)((char *)w - offsetof(struct kslot, wait)))->session->fetch;
+    if (f) {
+        f->is_woken = true;
+        wake(f);
+    }
+}
+
+static enum kremote_poll poll_bucket(struct kfetch *f, struct kslot *x, struct kremote_read *q)
+{
+    int32_t max = x->request.partition_max_bytes;
+    *q = (struct kremote_read){.offset = x->request.fetch_offset,
+                               .max = max > 0 ? (size_t)max : 0,
+                               .committed = f->session->committed,
+                               .skips_markers = f->version < KFETCH_VERSION_FORMAT_2};
+    x->wait.wake = on_bucket;
+    return kreplica_read_poll(x->replica, q, &x->wait);
+}
+
+// Returns whether the slot waits. A failure is reported at the end of the wait, because clients
+// would repeat the fetch without a pause.
+static bool awaits_bucket(struct kfetch *f, struct kslot *x)
+{
+    struct kremote_read q;
+    enum kremote_poll result = poll_bucket(f, x, &q);
+    if (result == KREMOTE_READY || result == KREMOTE_LOCAL) {
+        f->must_respond = true; // further records are there at once
+        return false;
+    }
+    x->bucket_error = result == KREMOTE_FAILED ? q.error : x->bucket_error;
+    x->found.error = x->bucket_error;
+    x->found.has_records = false;
+    return true;
 }
 
 // ---- reading
@@ -211,6 +256,10 @@ static void begin_read(struct kfetch *f, int32_t n)
             x->found.read = kreplica_read_add(t, x->replica, x->request.fetch_offset, x->limit,
                                               max > 0 ? (size_t)max : 0);
         }
+        if (x->found.has_records && x->found.is_remote) {
+            struct kremote_read q;
+            kreplica_read_take(&q, poll_bucket(f, x, &q), x->found.read);
+        }
     }
     if (f->session->replica_id < 0) {
         reserve(f);
@@ -256,12 +305,18 @@ static void examine(struct kfetch *f)
 {
     struct kslot *x;
     int32_t n = 0;
+    bool is_all_remote = TAILQ_EMPTY(&f->session->clean) && !TAILQ_EMPTY(&f->session->dirty);
+    f->is_woken = false;
     TAILQ_FOREACH (x, &f->session->dirty, dirty_link) {
         kslot_examine(f->rm, x);
         if (is_repeated(x)) {
             x->found.has_records = false;
             f->must_respond = true;
         }
+        if (x->found.has_records && x->found.is_remote && awaits_bucket(f, x)) {
+            continue;
+        }
+        is_all_remote = false;
         if (x->found.has_records && kslot_is_throttled(x)) {
             throttle(f, x);
         }
@@ -272,6 +327,11 @@ static void examine(struct kfetch *f)
         n += x->found.has_records;
         f->must_respond |= x->found.error || x->found.preferred >= 0 ||
                            x->found.diverging.epoch >= 0 || kslot_is_urgent(f->rm, x);
+    }
+    if (is_all_remote && !f->has_waited && !f->is_cancelled) { // as in Kafka
+        f->deadline = mono_add_ms(f->rm->env->now, f->rm->set->remote_fetch_wait_ms);
+        f->min_bytes = INT64_MAX;
+        f->must_respond = false;
     }
     if (n > READS_MAX && f->session->cache) {
         n = READS_MAX;

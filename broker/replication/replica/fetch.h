@@ -5,7 +5,7 @@
 //
 //   DUE -> READING -> the response
 //    ^        '-> WAITING, if there are too few records
-//    '---------------' once
+//    '---------------' once, and whenever the bucket has delivered something
 #pragma once
 #include "broker/replication/replica/fetch_session.h"
 #include "broker/storage/store/store.h"
@@ -44,6 +44,7 @@ struct kfetch {
     size_t room;     // the most bytes of records in the response
     size_t reserved; // bytes of the budget, for the read in flight
     bool has_waited;
+    bool is_woken; // by the bucket, during a read
     struct mono wait_began;
     int64_t waited_ns; // in the state WAITING
     bool must_respond; // the next read is the last one, however little it finds

@@ -92,6 +92,10 @@ static bool put_partition(struct kfetch *f, struct kslot *x, struct fetch_respon
     if (!error && found->read) {
         error = found->read->error;
     }
+    if (error == KERR_OFFSET_MOVED_TO_TIERED_STORAGE && f->session->replica_id < 0) {
+        error = KERR_NONE; // the segment has just left the disk, and the next fetch gets it
+    }
+    x->bucket_error = KERR_NONE;
     struct kfetch_offsets before = x->sent;
     x->sent = found->error ? KFETCH_NO_OFFSETS : kslot_offsets(x);
     *to = (struct fetch_response_partition){
@@ -109,7 +113,8 @@ static bool put_partition(struct kfetch *f, struct kslot *x, struct fetch_respon
         error == KERR_UNKNOWN_TOPIC_ID) {
         to->aborted_transactions = kmsg_make(f->mem, &kmsg_fetch_response_aborted, 0);
     }
-    if (error == KERR_OFFSET_OUT_OF_RANGE && f->session->replica_id >= 0) {
+    if ((error == KERR_OFFSET_OUT_OF_RANGE || error == KERR_OFFSET_MOVED_TO_TIERED_STORAGE) &&
+        f->session->replica_id >= 0) {
         to->log_start_offset = x->replica->core.log.start; // a follower continues from there
     }
     if (!error && found->read && found->read->read.n) {

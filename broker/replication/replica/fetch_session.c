@@ -19,6 +19,7 @@ enum {
 
 void kslot_attach(struct kslot *x, struct kreplica *p)
 {
+    kremote_wait_cancel(&x->wait);
     if (x->replica) {
         TAILQ_REMOVE(&x->replica->slots, x, replica_link);
     }

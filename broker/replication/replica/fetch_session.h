@@ -15,6 +15,7 @@
 #include "broker/base/names.h"
 #include "broker/base/timers.h"
 #include "broker/replication/partition/kpart.h"
+#include "broker/replication/remote/wait.h"
 
 struct kfetch;
 struct kreplicas;
@@ -33,6 +34,7 @@ struct kfetch_offsets {
 struct kfetch_finding {
     bool is_valid;
     bool has_records;
+    bool is_remote; // they are only in the bucket
     int16_t error;
     int32_t preferred;                // the replica that the client is to read from; -1: this one
     struct kpart_epoch_end diverging; // epoch -1: the follower's log is a prefix of the leader's
@@ -51,6 +53,8 @@ struct kslot {
     int32_t epoch;
     int64_t limit, bytes;
     bool is_dirty;
+    int16_t bucket_error;     // since the last response
+    struct kremote_wait wait; // for the bucket
     TAILQ_ENTRY(kslot) dirty_link, replica_link;
 };
 TAILQ_HEAD(kslots, kslot);

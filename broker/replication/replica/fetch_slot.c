@@ -265,6 +265,11 @@ void kslot_examine(struct kreplicas *rm, struct kslot *x)
         found->error = KERR_OFFSET_OUT_OF_RANGE;
         return;
     }
+    found->is_remote = offset < x->replica->log.state.local_start;
+    if (found->is_remote && is_follower(x)) {
+        found->error = KERR_OFFSET_MOVED_TO_TIERED_STORAGE;
+        return;
+    }
     if (reads_by_rack(rm) && q->rack_id.n && !is_follower(x)) {
         found->preferred = choose_replica(rm, x, q->rack_id);
     }

@@ -12,13 +12,15 @@
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/replication/replica/search.h"
 #include "broker/storage/files/names.h"
 
 enum {
-    FETCH_VERSION = 12,     // the first version with the diverging epoch
-    FETCH_VERSION_IDS = 15, // with topic ids, and with the follower's broker epoch
-    OFFSETS_VERSION = 5,    // of ListOffsets; every leader with this Fetch has it
-    IDLE_FETCHES = 2,       // of all resting fetchers together, in replica.fetch.wait.max.ms
+    FETCH_VERSION = 12,         // the first version with the diverging epoch
+    FETCH_VERSION_IDS = 15,     // with topic ids, and with the follower's broker epoch
+    OFFSETS_VERSION = 5,        // of ListOffsets; every leader with this Fetch has it
+    OFFSETS_VERSION_TIERED = 8, // every leader with a bucket has it
+    IDLE_FETCHES = 2,           // of all resting fetchers together, in replica.fetch.wait.max.ms
     RETRY_MIN_MS = 2,
     RETRY_OPENING_MS = 50, // while logs wait to be opened, epochs begin all the time
     RETRY_MAX_MS = 200
@@ -298,6 +300,7 @@ static void end_rest(struct kfetcher *f)
 static void send_list_offsets(struct kfetcher *f)
 {
     struct arena mem = {0};
+    int16_t version = OFFSETS_VERSION;
     size_t n = count(f, KFOLLOW_OUT_OF_RANGE);
     struct list_offsets_request_partition *to = arena_alloc(&mem, n * sizeof(*to));
     struct list_offsets_request q = {.replica_id = f->rm->self,
@@ -307,11 +310,15 @@ static void send_list_offsets(struct kfetcher *f)
             .partition_index = p->index,
             .current_leader_epoch = p->core.epoch,
             .timestamp = p->follow.seek == KSEEK_START ? PLOG_EARLIEST : PLOG_LATEST};
+        if (p->follow.seek == KSEEK_LOCAL_START) {
+            to->timestamp = KSEARCH_LOCAL_START;
+            version = OFFSETS_VERSION_TIERED;
+        }
         q.topics[q.topics_n++] = (struct list_offsets_request_topic){
             .name = p->topic->image->name, .partitions = to, .partitions_n = 1};
         kfetcher_set_state(p, KFOLLOW_SEEKING);
     }
-    kpeer_request(&f->peer, KAPI_list_offsets, OFFSETS_VERSION, &q);
+    kpeer_request(&f->peer, KAPI_list_offsets, version, &q);
     kpeer_expect(&f->peer, timeout_ms(f));
     arena_fini(&mem);
 }

@@ -74,6 +74,11 @@ void kfetcher_resume(struct kreplica *p); // after a change of its log
 struct kreplica *kfetcher_find(const struct kfetcher *f, const struct ktopic *t, int32_t index,
                                enum kfollow_state state);
 
+// ---- fetcher_base.c
+// The leader has the records below its local start only in the bucket. The follower leaves them
+// there, and goes on behind a segment.
+void kfetcher_skip_to(struct kreplica *p, int64_t local_start);
+
 // ---- fetcher_apply.c, for fetcher.c
 void kfetcher_take_records(struct kfetcher *f, const struct fetch_response *response);
 void kfetcher_take_offsets(struct kfetcher *f, const struct list_offsets_response *response);

@@ -311,6 +311,10 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
     } else if (from->error_code == KERR_OFFSET_OUT_OF_RANGE) {
         p->follow.seek = KSEEK_END;
         kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);
+    } else if (from->error_code == KERR_OFFSET_MOVED_TO_TIERED_STORAGE) {
+        p->follow.seek = KSEEK_LOCAL_START;
+        p->follow.leader_start = from->log_start_offset;
+        kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);
     } else if (from->error_code || has_later_epoch(from->records, p->core.epoch)) {
         kfetcher_retry(p); // until both brokers know the latest leader and epoch
     } else if (kclaim_is_possible(p, from)) {
@@ -362,6 +366,8 @@ static void take_offset(struct kreplica *p, const struct list_offsets_response_p
     bool has_changed = p->follow.seek == KSEEK_START && from->offset <= p->core.log.end;
     if (from->error_code || from->offset < 0 || has_changed) {
         kfetcher_retry(p);
+    } else if (p->follow.seek == KSEEK_LOCAL_START) {
+        kfetcher_skip_to(p, from->offset);
     } else if (p->condition.repairs) {
         repair(p, from->offset);
     } else if (p->follow.seek == KSEEK_CLAIM) {

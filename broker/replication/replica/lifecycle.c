@@ -20,6 +20,7 @@ static void on_task(struct kstore_task *task);
 void kreplica_free(struct kreplica *p)
 {
     must(!p->log.plog);
+    kreplica_tier_free(p);
     ktxn_guards_clear(&p->txn_guards);
     kpart_fini(&p->core);
     plog_epochs_fini(&p->epochs);
@@ -59,6 +60,13 @@ static struct plog_conf conf_of(const struct kreplicas *rm, const struct ktopic_
     conf.min_cleanable_dirty_ratio = c->min_cleanable_ratio;
     conf.cleanup_delete = (c->cleanup & KCLEANUP_DELETE) != 0;
     conf.cleanup_compact = (c->cleanup & KCLEANUP_COMPACT) != 0;
+    conf.tiered = c->remote;
+    conf.untiered = !c->remote && c->remote_delete;
+    conf.local_retention_bytes =
+        conf.cleanup_delete ? ktier_local_retention(c->local_retention_bytes, c->retention_bytes)
+                            : -1;
+    conf.local_retention_ms =
+        conf.cleanup_delete ? ktier_local_retention(c->local_retention_ms, c->retention_ms) : -1;
     conf.log_append_time = c->timestamp_type == 1;
     conf.codec = (int8_t)(c->compression - 1); // "producer" is the first value of compression.type
     return conf;
@@ -231,6 +239,7 @@ void kreplica_update(struct kreplica *p)
         begin_task(p, KSTORE_OPEN, state->leader == p->rm->self ? state->leader_epoch : -1);
     }
     kcondition_review(p);
+    kreplica_tier_update(p);
 }
 
 void kreplica_configure(struct kreplica *p)

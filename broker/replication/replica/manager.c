@@ -157,6 +157,7 @@ void kreplicas_init(struct kreplicas *rm)
     kpurgatory_init(&rm->waits, rm->loop);
     kfetches_init(rm);
     kisr_init(rm);
+    ktiers_init(rm);
     kunclaimed_init(rm);
     kfetchers_configure(rm);
     kto_controller_init(rm);
@@ -183,6 +184,7 @@ void kreplicas_run(struct kreplicas *rm)
 void kreplicas_end_round(struct kreplicas *rm)
 {
     kfetchers_run(rm);
+    ktiers_run(rm);
     kspace_run(rm->store, rm->meta->brokers && rm->meta->brokers->brokers_n > 1);
     kto_controller_run(rm);
 }
@@ -191,6 +193,7 @@ void kreplicas_fini(struct kreplicas *rm)
 {
     ksessions_fini(rm);
     kfetchers_fini(rm);
+    ktiers_fini(rm);
     kunclaimed_fini(rm);
     kto_controller_fini(rm);
     kdirectories_fini(rm);

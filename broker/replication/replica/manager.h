@@ -7,11 +7,13 @@
 #pragma once
 #include "broker/base/purgatory.h"
 #include "broker/metadata/metadata.h"
+#include "broker/replication/remote/remote.h"
 #include "broker/replication/replica/fetch.h"
 #include "broker/replication/replica/fetcher.h"
 #include "broker/replication/replica/from_controller.h"
 #include "broker/replication/replica/isr.h"
 #include "broker/replication/replica/lifecycle.h"
+#include "broker/replication/replica/tier.h"
 #include "broker/replication/replica/to_controller.h"
 #include "broker/replication/replica/unclaimed.h"
 
@@ -22,6 +24,7 @@ struct kreplicas {
     struct kmetadata *meta;
     struct kstore *store;
     struct kpeers *peers;
+    struct kremote *remote;
     struct kadmin *admin;
     int32_t self;               // this broker's id
     TAILQ_HEAD(, kreplica) all; // those of a topic are together, in ascending order
@@ -30,6 +33,7 @@ struct kreplicas {
     struct kfetches fetches;
     struct kfetchers fetchers;
     struct kisr isr;
+    struct ktiers tiers;
     struct kunclaimed unclaimed;
     struct kconditions conditions;
     struct kdirectories directories;

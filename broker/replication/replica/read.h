@@ -6,6 +6,7 @@
 // Its struct is a task. The caller sets `done`, `room` and any options for reads (store/task.h),
 // and points `work` to memory for the parts. Kafka: ReplicaManager.readFromLog.
 #pragma once
+#include "broker/replication/remote/read.h"
 #include "broker/replication/replica/replica.h"
 
 // Adds a part for about `max` bytes, from `offset` to below `limit`. The part gets the result.
@@ -17,5 +18,15 @@ static inline struct kwork *kreplica_read_add(struct kstore_task *t, struct krep
     return w;
 }
 
+// kremote_read_poll() for an offset below the local start. The caller sets the fields from `offset`
+// to `skips_markers`.
+enum kremote_poll kreplica_read_poll(struct kreplica *p, struct kremote_read *q,
+                                     struct kremote_wait *wait);
+// Gives a part what the poll has found. If that is nothing, the part will end with
+// OFFSET_MOVED_TO_TIERED_STORAGE.
+void kreplica_read_take(struct kremote_read *q, enum kremote_poll result, struct kwork *w);
+
+// Begins a task with one part and without `in_place`. It waits for the bucket if it has to.
+void kreplica_read_one(struct kstore_task *t);
 // False, only with `in_place`: the results are there at once, and `done` is not called.
 bool kreplica_read_begin(struct kreplicas *rm, struct kstore_task *t);

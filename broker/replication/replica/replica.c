@@ -76,6 +76,9 @@ void kreplica_step(struct kreplica *p, struct kpart_event ev)
     if (epoch != core->epoch || version != core->version ||
         high_watermark != core->high_watermark || memcmp(&log, &core->log, sizeof(log)) != 0) {
         kfetches_on_change(p);
+        if (p->tier && core->role != KPART_IDLE) {
+            kreplica_tier_on_step(p);
+        }
         notify(p, false);
     }
     for (size_t i = 0; i < p->rm->part_out.n; i++) {
@@ -145,6 +148,7 @@ void kreplica_stop(struct kreplica *p)
 {
     kfetches_on_stop(p);
     notify(p, true);
+    kreplica_tier_stop(p);
     kreplica_step(p, (struct kpart_event){.type = KPART_STOPPED});
     kfetcher_set_state(p, KFOLLOW_NONE);
     ktxn_guards_clear(&p->txn_guards);

@@ -32,8 +32,9 @@ enum kfollow_state {
 };
 
 // A leader of Kafka does not send its offsets with OFFSET_OUT_OF_RANGE. So the follower requests
-// the end of the leader's log, and then its start. A claim needs the end, too.
-enum kfollow_seek { KSEEK_END, KSEEK_START, KSEEK_CLAIM };
+// the end of the leader's log, and then its start. A claim needs the end, too. A follower whose
+// next records are only in the bucket needs the leader's local start.
+enum kfollow_seek { KSEEK_END, KSEEK_START, KSEEK_CLAIM, KSEEK_LOCAL_START };
 
 struct kfollow {
     enum kfollow_state state;
@@ -110,6 +111,7 @@ struct kreplica {
     struct kpart_epoch_end diverging;          // the result of the last KPART_FETCHED
     struct kproposal proposal;
     struct kassignment assignment;
+    struct kreplica_tier *tier; // NULL: it has nothing in a bucket
 };
 
 static inline struct kreplica *kreplica_of(const struct kwork *w)

@@ -105,6 +105,7 @@ static void cut_epochs(struct plog *log)
 {
     int32_t latest = plog_epochs_latest(&log->epochs);
     plog_epochs_cut(&log->epochs, log->start, log->end);
+    log->saved_epoch = plog_epochs_latest(&log->epochs) == latest ? log->saved_epoch : -1;
     if (plog_epochs_latest(&log->epochs) != latest && latest > log->cut_epoch) {
         log->cut_epoch = latest;
     }
@@ -176,7 +177,7 @@ enum err plog_truncate(struct plog *log, int64_t offset)
         return ERR_OK;
     }
     if (offset < plog_first_base(log)) {
-        return plog_reset(log, offset);
+        return plog_reset(log, offset < log->start ? offset : log->start);
     }
     enum err e = plog_quiesce(log);
     e = e ? e : plog_lower_recovery(log->dir, log->entry, offset);
@@ -218,6 +219,7 @@ enum err plog_reset(struct plog *log, int64_t offset)
     log->start = log->high_watermark = log->recovery_point = offset;
     plog_publish(log);
     plog_epochs_cut(&log->epochs, offset, offset);
+    log->saved_epoch = -1;
     plog_producers_clear(&log->producers);
     log->unindexed_aborts.n = 0;
     log->unsaved_bytes = 0;
@@ -240,7 +242,7 @@ int16_t plog_delete_records(struct plog *log, int64_t offset)
 
 void plog_set_high_watermark(struct plog *log, int64_t offset)
 {
-    offset = offset > log->start ? offset : log->start;
+    offset = offset > plog_local_start(log) ? offset : plog_local_start(log);
     log->high_watermark = offset < log->end ? offset : log->end;
     plog_publish(log);
 }

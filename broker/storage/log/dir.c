@@ -207,11 +207,16 @@ static enum err load_checkpoint(struct plog_dir *d, enum plog_checkpoint kind)
     return ERR_OK;
 }
 
+// Kafka's file has no entry if the first segment shows the start.
+static int64_t start_of(const struct plog *log)
+{
+    return log->start > plog_first_base(log) || log->expired.n || log->is_tiered ? log->start : -1;
+}
+
 static void publish(const struct plog *log)
 {
-    bool has_older = log->start > plog_first_base(log) || log->expired.n;
     const int64_t offsets[] = {[PLOG_RECOVERY_POINT] = log->recovery_point,
-                               [PLOG_LOG_START] = has_older ? log->start : -1,
+                               [PLOG_LOG_START] = start_of(log),
                                [PLOG_HIGH_WATERMARK] = log->high_watermark};
     for (int kind = 0; kind < PLOG_FIRST_DIRTY; kind++) {
         atomic_store_explicit(&log->entry->published[kind], offsets[kind], memory_order_release);
@@ -365,7 +370,7 @@ enum err plog_dir_adopt(struct plog_dir *d, struct plog_entry *e, const struct p
 {
     lock(d);
     e->offsets[PLOG_RECOVERY_POINT] = log->end;
-    e->offsets[PLOG_LOG_START] = log->start > plog_first_base(log) ? log->start : -1;
+    e->offsets[PLOG_LOG_START] = start_of(log);
     e->offsets[PLOG_HIGH_WATERMARK] = log->high_watermark;
     e->offsets[PLOG_FIRST_DIRTY] = log->entry->offsets[PLOG_FIRST_DIRTY];
     return unlock(d, write_checkpoints(d));

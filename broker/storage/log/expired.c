@@ -6,7 +6,7 @@
 // From so many segments on it is faster to write the checkpoint files than to sync for each.
 enum { MANY_SEGMENTS = 4 };
 
-enum err plog_expire_segments(struct plog *log, size_t n)
+static enum err take_out(struct plog *log, size_t n, int64_t start)
 {
     must(!log->expired.n);
     enum err e = n ? plog_start_unmark(log) : ERR_OK;
@@ -14,24 +14,49 @@ enum err plog_expire_segments(struct plog *log, size_t n)
         return e;
     }
     size_t bytes = n * sizeof(*log->segments);
-    log->expired = (struct plog_expired){
-        .v = memcpy(mem_alloc(bytes), log->segments, bytes), .n = n, .end = log->segments[n].base};
+    log->expired = (struct plog_expired){.v = memcpy(mem_alloc(bytes), log->segments, bytes),
+                                         .n = n,
+                                         .end = log->segments[n].base,
+                                         .start = log->is_tiered ? start : -1};
     plog_unlist_segments(log, 0, n);
     log->has_retained = true;
-    log->start = log->start < plog_first_base(log) ? plog_first_base(log) : log->start;
+    log->start = start;
     plog_publish(log);
     plog_epochs_cut(&log->epochs, log->start, log->end);
     return ERR_OK;
 }
 
+enum err plog_expire_segments(struct plog *log, size_t n)
+{
+    int64_t base = log->segments[n].base;
+    return take_out(log, n, log->start > base ? log->start : base);
+}
+
+enum err plog_offload_segments(struct plog *log, size_t n)
+{
+    enum err e = plog_prepare_offload(log, n);
+    return e ? e : take_out(log, n, log->start);
+}
+
+// The first segment of a tiered log shows neither its start nor the transactions that are open.
+static enum err save_tiers(struct plog *log)
+{
+    const struct plog_expired *x = &log->expired;
+    if (plog_checkpointed(log, PLOG_LOG_START) < x->start) {
+        (void)!plog_dir_checkpoint(log->dir); // a full disk needs the deletion all the more
+    }
+    return plog_name_sync(log->env, log->path, x->end, PLOG_KIND_SNAPSHOT);
+}
+
 enum err plog_expired_delete(struct plog *log)
 {
     const struct plog_expired *x = &log->expired;
+    enum err e = x->start >= 0 ? save_tiers(log) : ERR_OK;
     // On a full disk the checkpoint cannot be written, and the segments are deleted one by one.
     bool in_order = x->n < MANY_SEGMENTS || plog_dir_checkpoint(log->dir) != ERR_OK ||
                     plog_checkpointed(log, PLOG_LOG_START) < x->end;
     // Newer segments must be durable first, because the last one's name holds the next offset.
-    enum err e = log->env->ops->sync_dir(log->env, log->path);
+    e = e ? e : log->env->ops->sync_dir(log->env, log->path);
     for (size_t i = 0; i < x->n && !e; i++) {
         e = plog_delete_segment(log, &x->v[i], in_order, &(bool){false});
     }

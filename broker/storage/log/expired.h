@@ -9,6 +9,8 @@
 
 // Takes the first n segments out of a log that has no expired ones, and raises its start.
 must_check enum err plog_expire_segments(struct plog *log, size_t n);
+// The same, but the start stays, because the bucket has their records.
+must_check enum err plog_offload_segments(struct plog *log, size_t n);
 must_check enum err plog_expired_delete(struct plog *log); // may run beside the log's other calls
 void plog_expired_forget(struct plog *log);                // after that has succeeded
 // Both at once. No sync that deletes may be running.

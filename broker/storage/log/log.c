@@ -17,6 +17,8 @@ struct plog_conf plog_conf_default(void)
         .segment_ms = 7 * day,
         .retention_bytes = -1,
         .retention_ms = 7 * day,
+        .local_retention_bytes = -1,
+        .local_retention_ms = 7 * day,
         .index_interval_bytes = 4096,
         .max_message_bytes = 1048588,
         .record_plain_max = INT32_MAX,
@@ -39,6 +41,9 @@ void plog_configure(struct plog *log, const struct plog_conf *conf)
     }
     if (conf->segment_bytes < 1 || conf->segment_bytes > INT32_MAX) {
         log->conf.segment_bytes = INT32_MAX; // what an index can point into
+    }
+    if (log->segments_n) {
+        plog_configure_tiers(log);
     }
 }
 
@@ -126,10 +131,11 @@ void plog_forget_damage(struct plog *log, int64_t end)
     }
 }
 
-// Records below the log start offset are not missed.
+// Records below the log start offset are not missed, nor are those that are read from the bucket.
 static int64_t first_damaged(const struct plog *log)
 {
-    int64_t from = log->damaged_from > log->start ? log->damaged_from : log->start;
+    int64_t start = plog_local_start(log);
+    int64_t from = log->damaged_from > start ? log->damaged_from : start;
     return from < log->damaged_to ? from : -1;
 }
 
@@ -138,6 +144,7 @@ struct plog_state plog_state(const struct plog *log)
     struct plog_state s = {
         .start = log->start,
         .end = log->end,
+        .local_start = plog_local_start(log),
         .high_watermark = log->high_watermark,
         .recovery_point = log->recovery_point,
         .open_txn = plog_producers_open_txn(&log->producers),
@@ -231,6 +238,7 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
     log->dir = d;
     log->active_since = now;
     log->rewritten = INT64_MAX;
+    log->saved_epoch = -1;
     log->entry = plog_dir_entry(d, id->topic, id->partition, true);
     must(!log->entry->is_open);
     plog_configure(log, conf);

@@ -6,6 +6,7 @@
 //   cut.c      truncation, removal of segments  retention.c  deletion by time and size
 //   sync.c     syncs and the recovery point     snapshot.c   producer state snapshots
 //   verify.c   checks of synced segments        aside.c      data that recovery sets aside
+//   tiered.c   segments that are in a bucket
 //
 // Invariants: there is at least one segment; bases ascend, and a segment's offsets are below the
 // next one's base; start <= high_watermark <= end; recovery_point <= end, and all below it is
@@ -67,6 +68,7 @@ struct plog_expired { // see expired.h
     struct plog_segment *v;
     size_t n;
     int64_t end;
+    int64_t start; // of a tiered log afterwards; -1: it is not tiered
     bool is_taken; // the sync in progress deletes them
 };
 
@@ -111,6 +113,9 @@ struct plog {
     bool rolled;          // the folder has the file that plog_prepare_roll() makes
     bool is_checkpointed; // the checkpoint file is known to have a recovery point for the log
     bool closing;         // the next sync includes the active segment's indexes
+    bool is_tiered;       // the start may be below the first segment
+    bool has_tiered_file; // see tiered.h
+    int32_t saved_epoch;  // the file of the epochs is known to reach so far; -1: not known
     int64_t clean_end;    // end offset at opening after a clean stop; else -1
 };
 
@@ -147,6 +152,11 @@ static inline void plog_note_rewritten(struct plog *log, int64_t base)
 }
 
 int64_t plog_first_base(const struct plog *log);
+static inline int64_t plog_local_start(const struct plog *log)
+{
+    return log->start > plog_first_base(log) ? log->start : plog_first_base(log);
+}
+
 void plog_check(const struct plog *log); // the invariants
 
 // Writes fail from now on. Returns e.
@@ -178,6 +188,8 @@ must_check enum err plog_load_producers(struct plog *log, const struct plog_list
 must_check enum err plog_write_snapshot(struct plog *log, int64_t offset); // of the producers
 // Whether a new segment gets a snapshot. Snapshots must not outgrow the records between them.
 bool plog_snapshot_is_due(const struct plog *log);
+// Makes sure that there is a snapshot at the base of segment i.
+must_check enum err plog_require_snapshot(struct plog *log, size_t i);
 must_check enum err plog_trim_snapshots(struct plog *log, int64_t above); // removes those above
 
 // Adds a segment behind the others and makes it the active one.
@@ -192,6 +204,13 @@ must_check enum err plog_remove_segments(struct plog *log, size_t from);
 must_check enum err plog_delete_segment(const struct plog *log, struct plog_segment *s, bool sync,
                                         bool *gone);
 void plog_unlist_segments(struct plog *log, size_t from, size_t to);
+
+// Before segments are deleted whose records stay in the bucket: makes durable what the log has to
+// know of them. `kept` is the first other segment. ERR_BUSY: not while this sync runs.
+must_check enum err plog_prepare_offload(struct plog *log, size_t kept);
+void plog_configure_tiers(struct plog *log);
+void plog_recover_tiers(struct plog *log, const struct plog_listing *files);
+must_check enum err plog_forget_tiers(struct plog *log); // once it has no records in a bucket
 
 // Before a follower appends a batch of that epoch.
 void plog_correct_epochs(struct plog *log, int32_t next);

@@ -97,6 +97,8 @@ struct plog_conf {
     bool cleanup_delete, cleanup_compact; // cleanup.policy
     bool log_append_time;                 // message.timestamp.type
     int8_t codec;                         // enum kbatch_codec of what is stored; -1: the producer's
+    bool tiered, untiered; // remote.storage.enable; it is off, and the objects are deleted
+    int64_t local_retention_bytes, local_retention_ms; // see tiered.h
     // Only this broker writes here. Its batches in a transaction are not numbered: their sequence
     // is -1, and none is treated as a duplicate.
     bool internal;
@@ -140,6 +142,7 @@ must_check enum err plog_keep_aside(struct plog_dir *d, const struct plog_id *id
 
 struct plog_state {
     int64_t start, end;      // log start offset; offset of the next record
+    int64_t local_start;     // above the start if older records are only in a bucket (tiered.h)
     int64_t high_watermark;  // as set, within start and end
     int64_t recovery_point;  // all below is synced
     int64_t unsynced;        // 0; for a caller that counts the records that wait for flush.messages
@@ -271,7 +274,8 @@ struct plog_range {
 // The batches from the one that holds `offset` (or the next higher one) on, below offset `limit`
 // (high watermark, last stable offset, or end), at most `max_bytes` of them; first_whole: but at
 // least one whole batch. Ends with the segment at the latest. OFFSET_OUT_OF_RANGE: below start or
-// above end. offset >= limit: an empty range.
+// above end. OFFSET_MOVED_TO_TIERED_STORAGE: below the local start. offset >= limit: an empty
+// range.
 //
 // The search has two steps, so that it waits for the disk beside the log's other calls. The first
 // step checks the offset, and collects what the second needs. [cache]
@@ -329,10 +333,16 @@ struct plog_timestamp_offset {
     int32_t leader_epoch;         // -1: not known
 };
 
-// For ListOffsets: the first record whose timestamp is not below the wanted one, and below offset
-// `limit`; or one of the values above, LATEST being `limit` itself. [cache]
+// For ListOffsets: the first record on the disk whose timestamp is not below the wanted one, and
+// below offset `limit`; or one of the values above, LATEST being `limit` itself. [cache]
 int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit,
                        struct plog_timestamp_offset *s);
+
+// The first record of a batch, from offset `from` on, that is not older than ms. False: there is
+// none, for the batch's greatest timestamp may belong to a record that is deleted. [memory]
+struct kbatch;
+bool plog_find_record(const struct kbatch *b, int64_t ms, int64_t from,
+                      struct plog_timestamp_offset *spot);
 
 struct plog_epoch_end {
     int32_t epoch;
@@ -369,7 +379,8 @@ void plog_set_high_watermark(struct plog *log, int64_t offset);
 // retention run. OFFSET_OUT_OF_RANGE: above the high watermark. An offset below the start is fine.
 // plog_dir_checkpoint() makes it durable. [memory]
 int16_t plog_delete_records(struct plog *log, int64_t offset);
-// Removes the records from `offset` on. [disk]
+// Removes the records from `offset` on. Below the local start, the log then ends at its start.
+// [disk]
 must_check enum err plog_truncate(struct plog *log, int64_t offset);
 // Removes everything; the next record gets `offset`. [disk]
 must_check enum err plog_reset(struct plog *log, int64_t offset);

@@ -60,6 +60,9 @@ int16_t plog_seek_begin(struct plog *log, int64_t offset, int64_t limit, struct 
     if (offset < log->start || offset > log->end) {
         return KERR_OFFSET_OUT_OF_RANGE;
     }
+    if (offset < plog_first_base(log)) {
+        return KERR_OFFSET_MOVED_TO_TIERED_STORAGE;
+    }
     enum err e = offset < limit ? begin(log, plog_segment_of(log, offset), s) : ERR_OK;
     return e ? failed(log, e, offset) : KERR_NONE;
 }
@@ -266,10 +269,8 @@ static enum err scan_for(const struct kbatch *b, int64_t ms, int64_t from,
     return e;
 }
 
-// The first record of the batch, from offset `from` on, that is not older than ms; false: there is
-// none, for the batch's greatest timestamp may belong to a record that is deleted.
-static bool find_record(const struct kbatch *b, int64_t ms, int64_t from,
-                        struct plog_timestamp_offset *spot)
+bool plog_find_record(const struct kbatch *b, int64_t ms, int64_t from,
+                      struct plog_timestamp_offset *spot)
 {
     struct buf upgraded = {0};
     struct kbatch readable = *b;
@@ -306,7 +307,7 @@ static enum err find_in_segment(struct plog *log, struct plog_segment *s, int64_
     while (!e && !(e = plog_walk_peek(&w, false, &b))) {
         if (b.max_timestamp >= ms && kbatch_last_offset(&b) >= log->start) {
             e = plog_walk_peek(&w, true, &b);
-            if (e || find_record(&b, ms, log->start, spot)) {
+            if (e || plog_find_record(&b, ms, log->start, spot)) {
                 break;
             }
         }

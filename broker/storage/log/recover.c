@@ -243,8 +243,9 @@ static enum err check_all(struct plog *log, const struct plog_listing *files, in
                           int64_t *rebuilt)
 {
     size_t first = first_unsynced(log, recovery);
-    if (!log->dir->was_clean) {
-        plog_epochs_cut(&log->epochs, 0, recovery); // what came later is in the batches
+    if (!log->dir->was_clean) { // what came later is in the batches
+        int64_t on_disk = log->is_tiered ? plog_first_base(log) : 0;
+        plog_epochs_cut(&log->epochs, 0, recovery > on_disk ? recovery : on_disk);
     }
     bool trusted = false;
     enum err e = plog_verify(log, first);
@@ -267,6 +268,20 @@ static bool has_lost_its_end(const struct plog *log, int64_t recovery)
     return recovery > log->end && recovery > log->entry->offsets[PLOG_LOG_START];
 }
 
+// Without a checkpoint, the start of a tiered log had better be too low: objects below it are
+// deleted.
+static int64_t start_of(const struct plog *log)
+{
+    int64_t saved = log->entry->offsets[PLOG_LOG_START], base = plog_first_base(log);
+    if (log->is_tiered && saved >= 0) {
+        return saved;
+    }
+    if (log->is_tiered && log->has_tiered_file) {
+        return log->epochs.n && log->epochs.v[0].start < base ? log->epochs.v[0].start : 0;
+    }
+    return saved > base ? saved : base;
+}
+
 // Restores the log start offset and the high watermark from the checkpoints, within the log.
 static enum err restore_offsets(struct plog *log, int64_t recovery)
 {
@@ -278,7 +293,7 @@ static enum err restore_offsets(struct plog *log, int64_t recovery)
         e = lost || log->dir->was_clean ? plog_aside_segments(log, 0) : ERR_OK;
         e = e ? e : plog_reset(log, offsets[PLOG_LOG_START]);
     } else {
-        log->start = offsets[PLOG_LOG_START] > log->start ? offsets[PLOG_LOG_START] : log->start;
+        log->start = start_of(log);
         plog_epochs_cut(&log->epochs, log->start, log->end);
         plog_set_high_watermark(log, offsets[PLOG_HIGH_WATERMARK]);
     }
@@ -311,6 +326,7 @@ static enum err settle_gaps(struct plog *log, int64_t rebuilt)
 enum err plog_recover(struct plog *log, struct plog_listing *files, struct wall now)
 {
     log->names_changed = true;
+    plog_recover_tiers(log, files);
     enum err e = plog_finish_swaps(log, files);
     e = e ? e : find_segments(log, files);
     e = e || !plog_listing_has_other(files, PLOG_EPOCHS_FILE) ? e : load_epochs(log);

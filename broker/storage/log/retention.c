@@ -77,8 +77,12 @@ static enum err apply(struct plog *log, struct wall now, bool is_full)
     if (log->expired.n) {
         return ERR_OK;
     }
+    if (log->start < plog_first_base(log)) {
+        return ERR_OK; // the oldest records are in the bucket, and the leader expires those
+    }
     size_t n;
-    enum err e = count_old(log, now, is_full, &n);
+    enum err e = plog_forget_tiers(log);
+    e = e ? e : count_old(log, now, is_full, &n);
     if (e || n == 0) {
         return e;
     }

@@ -94,8 +94,15 @@ static enum err salvage(struct plog *log, size_t first, int64_t offset, const ch
 
 enum err plog_salvage_from(struct plog *log, int64_t offset)
 {
-    return offset < log->end ? salvage(log, first_from(log, offset), offset, NULL)
-                             : plog_truncate(log, offset);
+    if (offset >= log->end) {
+        return plog_truncate(log, offset);
+    }
+    size_t first = first_from(log, offset);
+    if (first == 0 && offset > log->start) { // the records below are in the bucket
+        bool stays = offset == plog_first_base(log);
+        return salvage(log, stays, stays ? offset : log->start, NULL);
+    }
+    return salvage(log, first, offset, NULL);
 }
 
 // ---- damage

@@ -16,7 +16,7 @@ enum { SMALL_SNAPSHOT = 16 * 1024 }; // costs little more than the file itself
 bool plog_snapshot_is_due(const struct plog *log)
 {
     uint64_t size = plog_producers_encoded_max(&log->producers);
-    return size <= SMALL_SNAPSHOT || size <= log->unsaved_bytes;
+    return size <= SMALL_SNAPSHOT || size <= log->unsaved_bytes || log->conf.tiered;
 }
 
 enum err plog_write_snapshot(struct plog *log, int64_t offset)
@@ -260,4 +260,57 @@ enum err plog_load_producers(struct plog *log, const struct plog_listing *files,
         }
     }
     return e;
+}
+
+// ---- a snapshot in the middle of the log
+
+// Loads the latest usable snapshot at the base of a segment up to i, and sets *from to that
+// segment.
+static enum err load_before(struct plog *log, const struct plog_listing *l, size_t i, size_t *from)
+{
+    enum err e = ERR_CORRUPT;
+    *from = 0;
+    for (size_t k = l->n; k-- > 0 && e == ERR_CORRUPT;) {
+        const struct plog_name *n = &l->v[k].name;
+        size_t at = plog_segment_of(log, n->offset);
+        if (n->kind == PLOG_KIND_SNAPSHOT && n->stage == PLOG_STAGE_LIVE && at <= i &&
+            log->segments[at].base == n->offset) {
+            e = load_one(log, &l->v[k]);
+            *from = e ? 0 : at;
+        }
+    }
+    return e == ERR_CORRUPT ? ERR_OK : e;
+}
+
+static enum err make_snapshot(struct plog *log, size_t i)
+{
+    struct plog_producers present = log->producers;
+    uint64_t unsaved_bytes = log->unsaved_bytes;
+    log->producers = (struct plog_producers){.seed = present.seed, .now_ms = present.now_ms};
+    struct plog_listing l = {0};
+    size_t from = i;
+    enum err e = plog_listing_read(&l, log->env, log->path);
+    e = e ? e : load_before(log, &l, i, &from);
+    for (size_t k = from; k < i && !e; k++) {
+        e = replay_batches(log, k, -1, true);
+    }
+    e = e ? e : plog_write_snapshot(log, log->segments[i].base);
+    plog_listing_fini(&l);
+    plog_producers_fini(&log->producers);
+    log->producers = present;
+    log->unsaved_bytes = unsaved_bytes;
+    return e;
+}
+
+enum err plog_require_snapshot(struct plog *log, size_t i)
+{
+    char name[PLOG_NAME_MAX];
+    plog_name_fmt(name, log->segments[i].base, PLOG_KIND_SNAPSHOT, PLOG_STAGE_LIVE);
+    struct buf bytes = {0};
+    struct plog_producers trial = {.seed = log->env->seed};
+    enum err e = plog_small_load(log->env, log->path, name, &bytes);
+    e = e ? e : plog_producers_decode(&trial, buf_slice(&bytes));
+    plog_producers_fini(&trial);
+    buf_fini(&bytes);
+    return e == ERR_NOTFOUND || e == ERR_CORRUPT ? make_snapshot(log, i) : e;
 }

@@ -89,7 +89,9 @@ enum err plog_start_recover(struct plog *log, const struct plog_listing *files)
 {
     enum err e = ERR_OK;
     int64_t marked = find_mark(files);
-    int64_t start = log->segments_n ? former_start(log, marked) : -1;
+    int64_t start = log->segments_n && !log->is_tiered && !log->has_tiered_file
+                        ? former_start(log, marked)
+                        : -1;
     if (start >= 0 && start < plog_first_base(log)) {
         e = prepend_segment(log, start);
     }

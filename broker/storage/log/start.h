@@ -4,7 +4,7 @@
 // behind them, and its followers would delete those records, too.
 //
 // The empty file .start-<offset> says that the segment with that base is the first one, and is not
-// being deleted. A log with one segment needs none.
+// being deleted. A log with one segment needs none. A tiered log keeps its start in any case.
 #pragma once
 
 #include "broker/storage/log/log.h"

@@ -8,27 +8,59 @@
 #pragma once
 
 #include "broker/storage/files/epochs.h"
+#include "broker/storage/files/names.h"
 #include "broker/storage/log/plog.h"
 
-// A closed segment, with all that the bucket needs.
+#define PLOG_TIERED_FILE ".tiered"
+
+// Deletes the oldest segments by local.retention.*, as far as they end at or below `copied_end`. On
+// a full disk it deletes all of those. An active segment that is due is rolled, so that it can be
+// copied. The rules of plog_apply_retention() hold. [disk]
+must_check enum err plog_offload(struct plog *log, int64_t copied_end, bool is_full,
+                                 struct wall now);
+
+// The closed segments from the one on that has a given offset.
+struct plog_backlog {
+    int64_t segments, bytes;
+    // Of the first one, if there is any.
+    int64_t end;
+    int64_t age_ms;       // of its newest record, or of its file if that record is in the future
+    int64_t bytes_behind; // in all later segments
+};
+
+must_check enum err plog_backlog_of(struct plog *log, int64_t offset, struct wall now,
+                                    struct plog_backlog *b); // [cache]
+
+// A closed segment, with all that the bucket needs. It stays readable whatever happens to the log.
 struct plog_closed {
     int64_t base, end;
     int64_t max_ms;
     uint64_t size;
-    struct plog_file *file; // NULL: there is no such segment
-    struct buf offsets, times, aborts; // its indexes
-    struct buf producers;              // the snapshot at `end`
-    struct plog_epochs epochs;         // of its offsets
+    // An index that is missing or cannot be trusted is NULL. The snapshot is the one at `end`.
+    struct plog_file *files[PLOG_KINDS];
+    struct plog_epochs epochs; // of its offsets; at least one
 };
 
-// Finds the segment that has this offset, if it is closed and ends at or below `limit`. [disk]
+// Opens the segment that has this offset. ERR_NOTFOUND: there is none, or it does not end at or
+// below `limit`. ERR_CORRUPT: it lacks records. [disk]
 must_check enum err plog_closed_open(struct plog *log, int64_t offset, int64_t limit,
                                      struct plog_closed *c);
-void plog_closed_fini(struct plog_closed *c); // [cache]
+// Appends one of the files to *to. Any thread. [disk]
+must_check enum err plog_closed_load(const struct plog_closed *c, enum plog_kind kind,
+                                     struct buf *to);
+void plog_closed_fini(struct plog_closed *c); // any thread [cache]
+// The segment with this base has a damaged batch: see plog_state.damaged. [memory]
+void plog_closed_report(struct plog *log, int64_t base);
+
+// plog_each_aborted() for transactions that begin below `to`, and whose markers are at or above
+// `from`. OFFSET_MOVED_TO_TIERED_STORAGE: `from` is no longer on the disk. [cache]
+int16_t plog_each_aborted_since(struct plog *log, int64_t from, int64_t to,
+                                void (*each)(void *ctx, int64_t producer_id, int64_t first_offset),
+                                void *ctx);
 
 // Empties the log, which goes on at `end`. The records from `start` to there are in the bucket.
 // `epochs` are theirs, and `producers` is the snapshot at `end`. After a crash in this call, the
 // log is as before, or it is empty and ends at `start`. ERR_CORRUPT: the snapshot is damaged, and
-// nothing has changed. [disk]
+// nothing has changed. No sync may be running. [disk]
 must_check enum err plog_continue_at(struct plog *log, int64_t start, int64_t end,
                                      const struct plog_epochs *epochs, struct slice producers);

@@ -183,6 +183,7 @@ struct kreads {
 void kreads_init(struct kreads *r);
 void kreads_fini(struct kreads *r);
 bool kreads_is_idle(const struct kreads *r);
+bool kreads_needs_search(const struct kwork *w);
 void kreads_search(struct kwork *w);                           // in a job of its log
 void kreads_on_found(struct kstore *s, struct kstore_task *t); // all its searches have run
 void kreads_turn(struct kstore *s);

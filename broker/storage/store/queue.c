@@ -286,10 +286,13 @@ static void on_job(struct kstore *s, struct kstore_job *job)
             w->state.segments = durable.is_needed ? 0 : w->state.segments; // it may be unsynced
             s->queues.searching -= is_search(w);
             kstore_end_work(s, w);
-        } else if (w->task->awaits_deletion) {
-            must(!q->retention);
+        } else if (w->task->awaits_deletion && !q->retention) {
             q->retention = w;
             q->holders -= holds_log(w->task);
+            if (w->task->on_unsynced) {
+                w->task->on_unsynced(w->task, w);
+            }
+            w->state.segments = 0; // later works overtake it
         } else {
             add_written(q, w, durable);
         }

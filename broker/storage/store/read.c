@@ -11,9 +11,11 @@
 // lane, one at a time. If a search has to continue in the next segment, it returns to step 1.
 //
 // A partition whose batches are in the cache (tail.h) needs no search. If that is true of all, the
-// task needs no job at all.
+// task needs no job at all. One with bytes from a bucket needs step 1 only for aborted
+// transactions.
 #include "base/mem.h"
 #include "broker/storage/batch/old_format.h"
+#include "broker/storage/log/tiered.h"
 #include "broker/storage/store/store.h"
 #include "broker/wire/batch.h"
 
@@ -35,9 +37,9 @@ static bool is_pending(const struct kwork *w)
 
 // ---- step 1
 
-static void add_aborted(void *ctx, int64_t producer_id, int64_t first_offset)
+void kreads_add_aborted(void *work, int64_t producer_id, int64_t first_offset)
 {
-    struct kwork *w = ctx;
+    struct kwork *w = work;
     mem_grow((void **)&w->read.aborted, &w->read.aborted_cap, w->read.aborted_n + 1,
              sizeof(*w->read.aborted));
     w->read.aborted[w->read.aborted_n++] = (struct kaborted){producer_id, first_offset};
@@ -54,11 +56,16 @@ static int16_t begin_search(const struct kstore_task *t, struct kwork *w)
     if (error || !t->committed) {
         return error;
     }
-    return plog_seek_aborted(log, s, smaller(w->read.max, t->room), add_aborted, w);
+    return plog_seek_aborted(log, s, smaller(w->read.max, t->room), kreads_add_aborted, w);
 }
 
 void kreads_search(struct kwork *w)
 {
+    if (w->read.source) {
+        w->error = plog_each_aborted_since(w->log->plog, w->read.source->aborts_from, w->read.limit,
+                                           kreads_add_aborted, w);
+        return;
+    }
     w->error = begin_search(w->task, w);
     w->read.cold = !w->error && plog_seek_is_cold(&w->read.seek, w->read.max);
 }
@@ -102,13 +109,31 @@ static int16_t convert(struct kstore_task *t, struct kwork *w, size_t max)
     return e ? KERR_CORRUPT_MESSAGE : KERR_NONE;
 }
 
+static bool lacks_memory(const struct kstore_task *t, bool exceeds)
+{
+    return t->all_excess && (exceeds || t->converts) && *t->all_excess >= t->all_excess_max;
+}
+
+// Takes the batches that were just copied to the end of the task's data.
+static void take_copied(struct kstore_task *t, struct kwork *w, size_t at, size_t max)
+{
+    w->read.at = at;
+    w->read.n = t->data.n - at;
+    if (w->read.n && t->converts) {
+        w->error = convert(t, w, max);
+    }
+    if (t->all_excess && t->data.n > at + max) {
+        t->excess += t->data.n - at - max;
+        *t->all_excess += t->data.n - at - max;
+    }
+}
+
 // The search continues after batches without records. librdkafka takes a response that has only
 // such batches for a response whose first record did not fit.
 static void copy_range(struct kstore_task *t, struct kwork *w, const struct plog_range *r,
                        size_t max)
 {
-    bool may_exceed = t->all_excess && (r->n > max || t->converts);
-    if (may_exceed && *t->all_excess >= t->all_excess_max) {
+    if (lacks_memory(t, r->n > max)) {
         w->read.n = 0; // memory is short, so a later fetch gets these records
         return;
     }
@@ -120,17 +145,27 @@ static void copy_range(struct kstore_task *t, struct kwork *w, const struct plog
     }
     if (n) {
         t->data.n = at + n;
-        w->read.at = at;
-        w->read.n = n;
         w->read.next = end_of_empty(slice_of(t->data.p + at, n));
+        take_copied(t, w, at, max);
     }
-    if (w->read.n && t->converts) {
-        w->error = convert(t, w, max);
+}
+
+static void read_source(struct kstore_task *t, struct kwork *w, size_t max)
+{
+    struct kread_source *s = w->read.source;
+    size_t at = t->data.n;
+    bool first_whole = !t->has_records && !lacks_memory(t, true);
+    s->is_damaged = !lacks_memory(t, false) && !ktier_span_copy(&s->span, &s->cursor, w->read.limit,
+                                                                max, first_whole, &t->data);
+    if (s->is_damaged) {
+        w->error = KERR_UNKNOWN_SERVER_ERROR;
+    } else if (t->take_range && t->data.n) {
+        struct plog_range none = {.fd = -1, .n = t->data.n};
+        w->error = t->take_range(t, w, &none) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+    } else {
+        take_copied(t, w, at, max);
     }
-    if (t->all_excess && t->data.n > at + max) {
-        t->excess += t->data.n - at - max;
-        *t->all_excess += t->data.n - at - max;
-    }
+    w->read.next = -1;
 }
 
 static void read_file(struct kstore_task *t, struct kwork *w, size_t max)
@@ -161,6 +196,8 @@ static void read_partition(struct kstore_task *t, struct kwork *w)
         struct ktail_span fitting = w->read.tail;
         ktail_shorten(&fitting, max, !t->has_records);
         w->read.n = fitting.n;
+    } else if (w->read.source) {
+        read_source(t, w, max);
     } else {
         read_file(t, w, max);
     }
@@ -220,7 +257,8 @@ bool kstore_read(struct kstore *s, struct kstore_task *t)
     bool saves_memory = t->all_excess && budget->responses > kbudget_responses_max(budget) / 4;
     t->op = KSTORE_READ;
     for (int32_t i = 0; t->in_place && !saves_memory && i < t->work_n; i++) {
-        cached += find_cached(s, t, &t->work[i]);
+        cached +=
+            is_pending(&t->work[i]) && !t->work[i].read.source && find_cached(s, t, &t->work[i]);
     }
     if (cached == t->work_n) {
         read_pending(t);
@@ -243,6 +281,9 @@ static void on_read(struct kstore *s, struct kstore_task *t)
     }
     for (struct kwork *w = t->work; w < t->work + t->work_n; w++) {
         w->log->queue->users--;
+        if (w->read.source) {
+            w->read.source->release(w->read.source);
+        }
     }
     kstore_end_task(s, t);
 }
@@ -250,6 +291,12 @@ static void on_read(struct kstore *s, struct kstore_task *t)
 static void on_task_job(struct kstore *s, struct kstore_job *j)
 {
     on_read(s, kstore_task_of_job(j));
+}
+
+bool kreads_needs_search(const struct kwork *w)
+{
+    const struct kread_source *s = w->read.source;
+    return is_pending(w) && !w->read.tail.entry && (!s || s->aborts_from >= 0);
 }
 
 void kreads_on_found(struct kstore *s, struct kstore_task *t)
@@ -263,6 +310,7 @@ void kreads_on_found(struct kstore *s, struct kstore_task *t)
     for (int32_t i = 0; i < t->work_n; i++) {
         is_cold |= is_pending(&t->work[i]) && t->work[i].read.cold;
         weight += t->work[i].read.tail.entry ? 0 : READ_WEIGHT;
+        weight += t->work[i].read.source ? t->work[i].read.source->span.n : 0;
     }
     t->job = (struct kstore_job){.job = {.run = run_task, .weight = weight}, .done = on_task_job};
     kstore_spawn(s, is_cold ? ENV_WORK_READ : env_work_of(t->job.job.weight), &t->job);

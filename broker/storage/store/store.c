@@ -181,11 +181,14 @@ void kstore_put(struct kstore *s, struct kstore_task *t)
         for (struct kwork *w = t->work; w < t->work + t->work_n; w++) {
             w->task = t;
             kqueue_of(s, w->log)->users++;
-            if (t->op == KSTORE_READ && w->read.tail.entry) {
-                t->left--; // it needs no search
+            if (t->op == KSTORE_READ && !kreads_needs_search(w)) {
+                t->left--;
             } else {
                 kqueue_put(s, w);
             }
+        }
+        if (!t->left) {
+            kreads_on_found(s, t);
         }
     }
 }

@@ -10,6 +10,7 @@
 #include "broker/storage/files/epochs.h"
 #include "broker/storage/log/plog.h"
 #include "broker/storage/store/tail.h"
+#include "broker/storage/tier/span.h"
 
 struct kstore;
 STAILQ_HEAD(kworks, kwork);
@@ -50,6 +51,15 @@ enum kstore_task_op {
 // An aborted transaction, for consumers with isolation.level=read_committed.
 struct kaborted {
     int64_t producer_id, first_offset;
+};
+
+// Bytes from a bucket, which a read takes instead of those of the log's files.
+struct kread_source {
+    struct ktier_span span;
+    struct ktier_cursor cursor; // at the first batch; out: behind the last
+    int64_t aborts_from;        // the log adds the aborted transactions with markers from here on
+    bool is_damaged;            // out
+    void (*release)(struct kread_source *s); // on the loop, before the task is done
 };
 
 // One partition's part of a task. Results are marked "out", and the owner frees their memory.
@@ -94,11 +104,12 @@ struct kwork {
             struct plog_checked checked;
         } append;
         struct {
-            int64_t offset, limit;   // records at and above the limit are not read
-            size_t max;              // bytes for this partition
-            size_t at, n;            // out: n bytes, at this position in kstore_task.data
-            struct plog_range range; // out: or in this file; see kreads_close()
-            struct ktail_span tail;  // out: or in the cache, where it may be longer
+            int64_t offset, limit;       // records at and above the limit are not read
+            size_t max;                  // bytes for this partition
+            struct kread_source *source; // or NULL
+            size_t at, n;                // out: n bytes, at this position in kstore_task.data
+            struct plog_range range;     // out: or in this file; see kreads_close()
+            struct ktail_span tail;      // out: or in the cache, where it may be longer
             struct kaborted
                 *aborted; // out, with kstore_task.committed: those that may overlap the bytes
             size_t aborted_n, aborted_cap;
@@ -126,6 +137,8 @@ struct kwork {
     };
 };
 
+void kreads_add_aborted(void *work, int64_t producer_id, int64_t first_offset);
+
 // The works on one log run and complete in the order of their tasks, except that reads and searches
 // by time are not ordered. The works on different logs do not wait for each other.
 struct kstore_task {
@@ -137,7 +150,8 @@ struct kstore_task {
     // Optional. A work has completed, and no job has its log. A read calls it after each search.
     void (*on_work)(struct kstore_task *task, struct kwork *w);
     // Optional. An append is in the log, and waits until it is durable. Without this function,
-    // nobody learns of its records before that.
+    // nobody learns of its records before that. A task with awaits_deletion gets the log's state
+    // here.
     void (*on_unsynced)(struct kstore_task *task, struct kwork *w);
     // All works have completed. If there are several, their logs may be closed by now.
     void (*done)(struct kstore_task *task);
@@ -169,7 +183,8 @@ struct kstore_task {
     int8_t format;
     bool has_records; // so far
     // Optional. It gets the batches that were found, in a job, instead of the store's own copy or
-    // range. It sets w->read.n, and may take *r. With `converts` it runs on the read lane.
+    // range. It sets w->read.n, and may take *r. With `converts` it runs on the read lane. Batches
+    // from a bucket are all of `data` instead, and *r has no file.
     enum err (*take_range)(struct kstore_task *task, struct kwork *w, struct plog_range *r);
 };
 TAILQ_HEAD(kstore_tasks, kstore_task);

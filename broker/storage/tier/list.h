@@ -32,18 +32,21 @@ struct ktier_segment {
 struct ktier_list {
     struct ktier_segment *v; // by start; a change of the list moves them
     size_t n;
-    size_t gap, cap;        // unused elements before `v`, and all elements
-    int64_t span;           // no segment has had more offsets
-    int64_t bytes, unready; // of the copied segments; how many have another state
-    int64_t log_start;      // records below were deleted on purpose
-    int32_t leader_epoch;   // the highest that a record has shown; -1: none
-    bool is_removed;        // its topic is deleted
+    size_t gap, cap;           // unused elements before `v`, and all elements
+    int64_t span;              // no segment has had more offsets
+    int64_t bytes, unready;    // of the copied segments; how many have another state
+    struct plog_epoch deleted; // the leader of this epoch has deleted the records below `start`
+    int32_t leader_epoch;      // the highest that a record has shown; -1: none
 };
 
 void ktier_list_init(struct ktier_list *l);
 void ktier_list_fini(struct ktier_list *l);
-// Takes the records in their order. One that repeats an earlier one changes nothing.
+// Takes the records in their order. One that repeats an earlier one changes nothing, and neither
+// does a deletion that a deposed leader has begun.
 void ktier_list_apply(struct ktier_list *l, const struct ktier_record *r);
+// `start` is only where the search begins. NULL: there is none.
+const struct ktier_segment *ktier_list_get(const struct ktier_list *l, const uint8_t id[KTIER_ID],
+                                           int64_t start);
 // The record of type KTIER_SEGMENT, without `of`. It points into the arena.
 struct ktier_record ktier_segment_record(const struct ktier_segment *s, struct arena *mem);
 
@@ -57,5 +60,7 @@ const struct ktier_segment *ktier_list_find(const struct ktier_list *l,
 // at or below `limit`.
 int64_t ktier_list_copied_end(const struct ktier_list *l, const struct plog_epochs *epochs,
                               int64_t from, int64_t limit);
+// The lowest start that such a log can have, after the deletions that the list knows of.
+int64_t ktier_list_start(const struct ktier_list *l, const struct plog_epochs *epochs);
 // The index of the first segment that may end above this offset.
 size_t ktier_list_seek(const struct ktier_list *l, int64_t offset);

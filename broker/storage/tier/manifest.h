@@ -47,6 +47,9 @@ must_check enum err ktier_manifest_parse(struct slice text, struct arena *mem,
 // The name of the folder of a partition, with its last slash.
 const char *ktier_folder_name(struct arena *mem, const char *prefix,
                               const struct ktier_partition *of);
+// The same for the partition's backup, which Aiven's plug-in does not have.
+const char *ktier_backup_folder_name(struct arena *mem, const char *prefix,
+                                     const uint8_t topic_id[KTIER_ID], int32_t partition);
 // The name of a segment's objects without their suffix. It needs `of`, `id`, `start` and `custom`,
 // in which the plug-in may have recorded another prefix or name.
 const char *ktier_segment_name(struct arena *mem, const char *prefix, const struct ktier_record *r);

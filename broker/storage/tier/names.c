@@ -15,6 +15,14 @@ const char *ktier_folder_name(struct arena *mem, const char *prefix,
     return arena_fmt(mem, "%s%.*s-%s/%d/", prefix, SLICE_ARG(of->topic), id, of->index);
 }
 
+const char *ktier_backup_folder_name(struct arena *mem, const char *prefix,
+                                     const uint8_t topic_id[KTIER_ID], int32_t partition)
+{
+    char id[KID_TEXT + 1];
+    kid_fmt(topic_id, id);
+    return arena_fmt(mem, "%s.reeve/partitions/%s/%d/", prefix, id, partition);
+}
+
 // The plug-in's custom bytes are tagged fields. NULL: they have no such string.
 static const char *recorded(struct arena *mem, struct slice custom, uint64_t tag)
 {

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Operations that look at one segment in the bucket once, without the cache.
+#pragma once
+
+#include "broker/replication/remote/transfer.h"
+#include "broker/storage/log/plog.h"
+#include "broker/storage/tier/list.h"
+#include "broker/storage/tier/manifest.h"
+
+struct kremote;
+
+struct klookup {
+    struct ktransfer transfer; // first; it has the error
+    struct kremote *remote;
+    void (*done)(struct klookup *x); // the operation frees itself afterwards
+    void *owner;
+    struct arena mem;
+    const char *name;
+    struct ktier_record segment;
+
+    // Of klookup_time().
+    int64_t ms, from, end;
+    struct plog_timestamp_offset found;
+
+    // Of klookup_state(). `done` may take them.
+    struct plog_epochs epochs;
+    struct buf producers;
+};
+
+// Finds the first record with an offset in [from, end) that is not older than `ms`.
+struct klookup *klookup_time(struct kremote *r, const struct ktier_partition *of,
+                             const struct ktier_segment *s, int64_t ms, int64_t from, int64_t end);
+// Gets what a log needs to go on behind the segment: see plog_continue_at().
+struct klookup *klookup_state(struct kremote *r, const struct ktier_partition *of,
+                              const struct ktier_segment *s);
+// The caller of both sets `done` and `owner` afterwards.
+void klookup_cancel(struct klookup **x); // `done` is not called; *x may be NULL

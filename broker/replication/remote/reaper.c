@@ -1,0 +1,266 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replication/remote/reaper.h"
+
+#include "base/log_rate.h"
+#include "base/mem.h"
+#include "broker/config/remote.h"
+#include "broker/metadata/rules.h"
+#include "broker/replication/remote/remote.h"
+
+enum {
+    PAUSE_MS = 1500, // before each step; a cancelled upload ends within that time
+    BUSY_MAX = 8
+};
+
+struct kremoval {
+    struct kname key; // first
+    struct kremote *remote;
+    struct ktier_partition of;
+    bool must_record; // this broker has seen the deletion, and not yet recorded it
+    bool is_recorded; // and not yet recorded as finished
+    bool has_led;     // Kafka ignores the record, so the last leader does not rely on another
+    bool is_busy, is_renewed; // the latter: it was recorded again since the step began
+    struct mono due;
+    struct kfeed_write write;
+    struct ktransfer transfer;
+    TAILQ_ENTRY(kremoval) link;
+    uint8_t key_bytes[KFEED_KEY], name[];
+};
+
+static void pause_removal(struct kremoval *x)
+{
+    x->due = mono_add_ms(x->remote->env->now, PAUSE_MS);
+    TAILQ_INSERT_TAIL(&x->remote->reaper.idle, x, link);
+}
+
+// Queues a removal that is in no list, or frees it.
+static void settle(struct kremoval *x)
+{
+    if (x->must_record || x->is_recorded) {
+        pause_removal(x);
+    } else {
+        knames_del(&x->remote->reaper.table, &x->key);
+        mem_free(x);
+    }
+}
+
+static struct kremoval *removal_of(struct kremote *r, const struct ktier_partition *of)
+{
+    uint8_t key[KFEED_KEY];
+    kfeed_key_of(of, key);
+    struct kremoval *x = (struct kremoval *)knames_get(&r->reaper.table, slice_of(key, KFEED_KEY));
+    if (!x) {
+        x = mem_zalloc(sizeof(*x) + of->topic.n);
+        x->key.name = slice_of(memcpy(x->key_bytes, key, KFEED_KEY), KFEED_KEY);
+        x->remote = r;
+        x->of = *of;
+        x->of.topic.p = memcpy(x->name, of->topic.p, of->topic.n);
+        knames_put(&r->reaper.table, &x->key);
+        pause_removal(x);
+    }
+    return x;
+}
+
+// ---- events
+
+static void on_deletion(struct kremote *r, const struct ktier_partition *of, bool has_led)
+{
+    struct kremoval *x = removal_of(r, of);
+    x->must_record = true;
+    x->has_led |= has_led;
+    if (!x->is_busy) {
+        TAILQ_REMOVE(&r->reaper.idle, x, link);
+        TAILQ_INSERT_HEAD(&r->reaper.idle, x, link);
+        x->due = r->env->now;
+    }
+}
+
+static void on_topic_deleted(struct kremote *r, const struct ktopic *t)
+{
+    const struct ktopic_conf *c = &t->conf;
+    struct ktier_partition of = {.topic = t->image->name};
+    memcpy(of.topic_id, t->image->id, KTIER_ID);
+    bool may_have_objects = c->remote || c->remote_delete || (c->cleanup & KCLEANUP_COMPACT);
+    for (; t->has_id && may_have_objects && of.index < t->image->partitions_n; of.index++) {
+        const struct kcluster_partition *p = &t->image->partitions[of.index];
+        if (kcluster_ids_have(p->replicas, p->replicas_n, r->meta->self.id) ||
+            kfeed_leads(r, &of, false)) {
+            on_deletion(r, &of, p->leader == r->meta->self.id);
+        }
+    }
+}
+
+void kreaper_on_metadata(struct kremote *r, const struct kmetadata_delta *d)
+{
+    if (d->topic && d->topic->image->deleting) {
+        on_topic_deleted(r, d->topic);
+    }
+    if (d->removed_topic && krules_of(r->meta)->deletes_at_once && r->meta->ready &&
+        !d->is_after_gap) {
+        on_topic_deleted(r, d->removed_topic);
+    }
+}
+
+void kreaper_on_removals(struct kremote *r, const struct kcluster_update *n)
+{
+    for (int32_t k = 0; r->bucket && k < n->removals_n; k++) {
+        const struct kcluster_removal *x = &n->removals[k];
+        struct ktier_partition of = {.topic = x->topic};
+        memcpy(of.topic_id, x->topic_id, KTIER_ID);
+        for (int32_t i = 0; x->version < 0 && i < x->partitions_n; i++) {
+            of.index = x->partitions[i];
+            on_deletion(r, &of, false);
+        }
+    }
+}
+
+void kreaper_on_record(struct kremote *r, const struct ktier_record *removal)
+{
+    struct kremoval *x = removal_of(r, &removal->of);
+    x->is_recorded = removal->state != KTIER_REMOVAL_FINISHED;
+    x->is_renewed |= x->is_recorded;
+    if (!x->is_busy && !x->must_record) {
+        TAILQ_REMOVE(&r->reaper.idle, x, link);
+        settle(x);
+    }
+}
+
+// ---- steps
+
+static void end_step(struct kremoval *x)
+{
+    x->is_busy = false;
+    x->remote->reaper.busy--;
+    settle(x);
+}
+
+static void on_marked(struct kfeed_write *w)
+{
+    struct kremoval *x = w->owner;
+    x->must_record = w->error != KERR_NONE;
+    x->is_recorded |= x->has_led && !w->error;
+    end_step(x);
+}
+
+static void on_finished(struct kfeed_write *w)
+{
+    struct kremoval *x = w->owner;
+    x->is_recorded &= w->error || x->is_renewed;
+    end_step(x);
+}
+
+static void record(struct kremoval *x, int8_t state, void (*done)(struct kfeed_write *w))
+{
+    struct ktier_record removal = {.type = KTIER_REMOVAL,
+                                   .of = x->of,
+                                   .state = state,
+                                   .leader_epoch = -1,
+                                   .log_start = -1,
+                                   .indexes_crc = -1};
+    x->write = (struct kfeed_write){.done = done, .owner = x};
+    kfeed_write_begin(x->remote, &x->write, &removal, 1);
+}
+
+struct sweep {
+    struct kbucket_call *call;
+    enum err err;
+};
+
+static bool delete_object(void *ctx, const char *name, uint64_t size)
+{
+    (void)size;
+    struct sweep *s = ctx;
+    s->err = kbucket_delete(s->call, name);
+    return !s->err;
+}
+
+static enum err delete_objects(struct ktransfer *t)
+{
+    const struct kremoval *x = t->owner;
+    const char *prefix = x->remote->conf->prefix;
+    struct arena mem = {0};
+    const char *folders[] = {ktier_backup_folder_name(&mem, prefix, x->of.topic_id, x->of.index),
+                             ktier_folder_name(&mem, prefix, &x->of)};
+    struct sweep s = {.call = &t->call};
+    for (size_t i = 0; i < 2 && !s.err; i++) {
+        enum err e = kbucket_list(&t->call, folders[i], delete_object, &s);
+        s.err = s.err ? s.err : e;
+    }
+    arena_fini(&mem);
+    return s.err;
+}
+
+static void on_deleted(struct ktransfer *t)
+{
+    struct kremoval *x = t->owner;
+    if (t->err && !t->call.is_cancelled) {
+        log_some(&x->remote->env->log, LOG_WARN, LOG_ONE, 0,
+                 "the objects of the deleted partition %.*s-%d stay for now: %s",
+                 SLICE_ARG(x->of.topic), x->of.index, t->call.why);
+    }
+    if (t->err || x->is_renewed || !x->is_recorded) {
+        end_step(x);
+    } else {
+        record(x, KTIER_REMOVAL_FINISHED, on_finished);
+    }
+}
+
+// A topic with this id may have been restored from the bucket since.
+static bool may_delete(struct kremote *r, const struct kremoval *x)
+{
+    const struct ktopic *t =
+        ktopics_get_id(&r->meta->topics, (const struct kmsg_uuid *)x->of.topic_id);
+    return r->meta->ready && !r->loop->health.is_cut_off && (!t || t->image->deleting) &&
+           (x->has_led || kfeed_leads(r, &x->of, true)) && kowner_permits(r);
+}
+
+static void step(struct kremote *r, struct kremoval *x)
+{
+    TAILQ_REMOVE(&r->reaper.idle, x, link);
+    x->is_busy = true;
+    x->is_renewed = false;
+    r->reaper.busy++;
+    x->is_recorded &= x->has_led || kfeed_leads(r, &x->of, false);
+    if (x->must_record) {
+        record(x, KTIER_REMOVAL_MARKED, on_marked);
+    } else if (x->is_recorded && may_delete(r, x)) {
+        x->transfer = (struct ktransfer){
+            .kind = KTRANSFER_DELETE, .run = delete_objects, .done = on_deleted, .owner = x};
+        ktransfer_begin(&r->transfers, &x->transfer);
+    } else {
+        end_step(x);
+    }
+}
+
+void kreaper_run(struct kremote *r)
+{
+    struct kreaper *all = &r->reaper;
+    for (struct kremoval *x;
+         (x = TAILQ_FIRST(&all->idle)) && all->busy < BUSY_MAX && !kloop_is_stopping(r->loop);) {
+        if (x->due.ns > r->env->now.ns) {
+            kloop_at(r->loop, &all->timer, x->due);
+            return;
+        }
+        step(r, x);
+    }
+}
+
+// ---- life
+
+void kreaper_init(struct kremote *r)
+{
+    r->reaper = (struct kreaper){0};
+    knames_init(&r->reaper.table, r->env->seed);
+    TAILQ_INIT(&r->reaper.idle);
+}
+
+void kreaper_fini(struct kremote *r)
+{
+    size_t i = 0;
+    for (struct kremoval *x; (x = (struct kremoval *)knames_next(&r->reaper.table, &i));) {
+        kfeed_write_cancel(&x->write);
+        mem_free(x);
+    }
+    knames_fini(&r->reaper.table);
+    kloop_cancel(r->loop, &r->reaper.timer);
+}

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kreaper: deletes the objects of deleted topics.
+//
+// Brokers that see a deletion record it in __remote_log_metadata, so it survives them. The leader
+// of that record's partition deletes the objects, and records that, too. A topic that is only
+// missing in the metadata, as after a restore of the controllers, is left alone.
+#pragma once
+
+#include "broker/base/names.h"
+#include "broker/metadata/metadata.h"
+#include "broker/storage/tier/record.h"
+
+struct kremote;
+
+struct kreaper {
+    struct knames table;
+    TAILQ_HEAD(, kremoval) idle; // by the time of their next step
+    int32_t busy;
+    struct ktimer timer;
+};
+
+void kreaper_init(struct kremote *r);
+void kreaper_fini(struct kremote *r);
+void kreaper_on_metadata(struct kremote *r, const struct kmetadata_delta *d);
+void kreaper_on_removals(struct kremote *r, const struct kcluster_update *n); // KCLUSTER_REMOVALS
+void kreaper_on_record(struct kremote *r, const struct ktier_record *removal);
+void kreaper_run(struct kremote *r); // in each round

@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replication/remote/remote.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/hash.h"
+#include "base/log_rate.h"
+#include "broker/config/remote.h"
+#include "broker/outbound/changes/admin.h"
+#include "broker/outbound/client/client.h"
+#include "broker/replication/remote/objects.h"
+#include "broker/storage/log/tiered.h"
+#include "broker/storage/store/store.h"
+
+enum {
+    CALL_MS = 15000,
+    CREATION_MS = 500, // between two attempts
+    OUTAGE_MS = 30000, // for which a failure is reported
+    LOSS_MS = 600000,
+    CHUNK_MAX = 256 << 20 // of a compressed segment
+};
+
+// ---- life
+
+static void create_topic(void *owner)
+{
+    struct kremote *r = owner;
+    if (!ktopics_get(&r->meta->topics, SLICE_LIT(KTIER_TOPIC)) && !kloop_is_stopping(r->loop)) {
+        kauto_create_topic(r->admin, SLICE_LIT(KTIER_TOPIC));
+        kloop_after(r->loop, &r->creation, CREATION_MS);
+    }
+}
+
+void kremote_init(struct kremote *r)
+{
+    if (!r->set->remote) {
+        return;
+    }
+    r->conf = r->set->remote;
+    r->bucket = kbucket_new(r->env, r->set);
+    ktransfers_init(&r->transfers, r->loop, r->set, r->bucket);
+    kfeed_init(r);
+    kowner_init(r);
+    kreaper_init(r);
+    kcache_init(&r->cache, r);
+    ktimer_init(&r->creation, create_topic, r);
+}
+
+void kremote_fini(struct kremote *r)
+{
+    if (!r->bucket) {
+        return;
+    }
+    kloop_cancel(r->loop, &r->creation);
+    kplaces_fini(&r->places);
+    kcache_fini(&r->cache);
+    kreaper_fini(r);
+    kowner_fini(r);
+    kfeed_fini(r);
+    if (r->client) {
+        kclient_free(&r->client);
+    }
+    kbucket_free(&r->bucket);
+}
+
+void kremote_on_metadata(struct kremote *r, const struct kmetadata_delta *d)
+{
+    if (!r->bucket) {
+        return;
+    }
+    if (!r->client && !kloop_is_stopping(r->loop)) {
+        r->client = kclient_new_own(r->peers, KREMOTE_LIST_CLIENT, CALL_MS);
+    }
+    if (r->client && !r->creation.place) {
+        create_topic(r);
+    }
+    kfeed_on_metadata(r);
+    kreaper_on_metadata(r, d);
+}
+
+bool kremote_on_job(struct kremote *r, struct env_job *job)
+{
+    return r->bucket && ktransfers_on_job(&r->transfers, job);
+}
+
+void kremote_run(struct kremote *r)
+{
+    if (r->client) {
+        kfeed_run(r);
+        kreaper_run(r);
+        kowner_run(r);
+        kcache_run(&r->cache);
+    }
+}
+
+void kremote_stop(struct kremote *r)
+{
+    if (r->bucket) {
+        ktransfers_cancel(&r->transfers);
+        kfeed_stop(r);
+    }
+    if (r->client) {
+        kclient_close(r->client);
+    }
+}
+
+bool kremote_is_closed(const struct kremote *r)
+{
+    return !r->client || kclient_is_closed(r->client);
+}
+
+bool kremote_is_idle(const struct kremote *r)
+{
+    return !r->bucket || ktransfers_are_idle(&r->transfers);
+}
+
+// ---- segments
+
+void kremote_make_id(struct kremote *r, uint8_t id[KTIER_ID])
+{
+    for (int i = 0; i < KTIER_ID; i += 8) {
+        uint64_t from[] = {++r->ids_made, (uint64_t)r->env->wall.ms, (uint64_t)r->meta->self.id};
+        uint64_t bits = hash_bytes(r->env->salt, slice_of(from, sizeof(from)));
+        memcpy(id + i, &bits, sizeof(bits));
+    }
+}
+
+void kremote_close(struct kremote *r, struct plog_closed *c)
+{
+    for (int kind = 0; kind < PLOG_KINDS; kind++) {
+        kreads_close(&r->store->reads, &(struct plog_range){.file = c->files[kind], .fd = -1});
+        c->files[kind] = NULL;
+    }
+    plog_closed_fini(c);
+}
+
+struct ktier_record kremote_record_of(const struct ktier_partition *of,
+                                      const struct ktier_segment *s, struct arena *mem)
+{
+    struct ktier_record record = ktier_segment_record(s, mem);
+    record.of = *of;
+    record.of.topic = arena_copy(mem, of->topic);
+    return record;
+}
+
+enum err kremote_get_indexes(struct kbucket_call *c, const char *name,
+                             const struct ktier_record *segment, struct arena *mem,
+                             struct ktier_manifest *m, struct buf *bytes,
+                             struct slice parts[KTIER_INDEX_KINDS])
+{
+    enum err e = kobjects_get_manifest(c, name, mem, m);
+    if (e) {
+        return e;
+    }
+    const char *flaw = m->segment.size != segment->size ? "has another size than " KTIER_TOPIC
+                       : m->chunk_ends && m->chunk_bytes > CHUNK_MAX && segment->size > CHUNK_MAX
+                           ? "has compressed chunks of more than 256 MiB"
+                           : NULL;
+    if (flaw) {
+        snprintf(c->why, sizeof(c->why), "%s" KTIER_MANIFEST " in %s %s", name,
+                 kbucket_name(c->bucket), flaw);
+        return ERR_CORRUPT;
+    }
+    return kobjects_get_indexes(c, name, m, segment->indexes_crc, bytes, parts);
+}
+
+// ---- failures
+
+static bool is_loss(enum err e)
+{
+    return e == ERR_NOTFOUND || e == ERR_CORRUPT;
+}
+
+int16_t kremote_error_of(enum err e)
+{
+    return is_loss(e) ? KERR_UNKNOWN_SERVER_ERROR : KERR_KAFKA_STORAGE_ERROR;
+}
+
+void kremote_on_loss(struct kremote *r, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    vsnprintf(r->loss.why, sizeof(r->loss.why), fmt, args);
+    va_end(args);
+    r->loss.until = mono_add_ms(r->env->now, LOSS_MS);
+    log_some(&r->env->log, LOG_ERROR, LOG_MANY, hash_bytes(0, slice_str(r->loss.why)),
+             "records cannot be read from the bucket: %s", r->loss.why);
+}
+
+void kremote_on_hole(struct kremote *r, const struct ktier_partition *of, int64_t offset)
+{
+    kremote_on_loss(r, "%.*s-%d: no segment in " KTIER_TOPIC " has offset %lld",
+                    SLICE_ARG(of->topic), of->index, (long long)offset);
+}
+
+void kremote_on_read(struct kremote *r, const struct ktransfer *t)
+{
+    if (!t->err) {
+        r->outage.why[0] = '\0';
+    } else if (is_loss(t->err)) {
+        kremote_on_loss(r, "%s", t->call.why);
+    } else if (!t->call.is_cancelled) {
+        snprintf(r->outage.why, sizeof(r->outage.why), "%s", t->call.why);
+        r->outage.until = mono_add_ms(r->env->now, OUTAGE_MS);
+        log_some(&r->env->log, LOG_WARN, LOG_ONE, 0, "a read from the bucket has failed: %s",
+                 t->call.why);
+    }
+}
+
+static bool lasts(const struct kremote *r, const struct kremote_trouble *t)
+{
+    return t->why[0] && r->env->now.ns < t->until.ns;
+}
+
+void kremote_find(const struct kremote *r, struct kfindings *to)
+{
+    if (!r->bucket) {
+        return;
+    }
+    kowner_find(r, to);
+    kfeed_find(r, to);
+    if (lasts(r, &r->outage)) {
+        kfindings_add(to, "bucket_unreadable", KFINDING_DEGRADED,
+                      "consumers of old records wait for the store: %s", r->outage.why);
+    }
+    if (lasts(r, &r->loss)) {
+        kfindings_add(to, "bucket_lacks_records", KFINDING_FAILING,
+                      "%.400s; consumers stop there until you put the object back or delete those "
+                      "records, and `reeve kafka tier verify` lists all damage",
+                      r->loss.why);
+    }
+}

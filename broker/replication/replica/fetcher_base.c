@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Lets a follower go on behind a segment in the bucket, with the leader epochs and the producers
+// that were copied with it. Its next fetch names the last of those epochs. So if the segment is of
+// a lost history, the leader reports a divergence, and the follower tries the next one. Kafka:
+// TierStateMachine.
+#include "base/log_rate.h"
+#include "base/mem.h"
+#include "broker/replication/replica/manager.h"
+
+enum {
+    LOOKUP_MS = 20, // between fetches, so that none waits long when the lookup ends
+    FAILURE_MS = 1000
+};
+
+struct rebase {
+    struct kstore_task task; // first
+    struct kwork work;
+    int64_t start, end;
+    struct plog_epochs epochs;
+    struct buf producers;
+    enum err err;
+};
+
+static void run_rebase(struct kstore *s, struct kstore_task *t)
+{
+    (void)s;
+    struct rebase *x = (struct rebase *)t;
+    x->err =
+        plog_continue_at(x->work.log->plog, x->start, x->end, &x->epochs, buf_slice(&x->producers));
+    x->work.error = x->err && x->err != ERR_CORRUPT ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+}
+
+static void on_rebased(struct kstore_task *t)
+{
+    struct rebase *x = (struct rebase *)t;
+    struct kreplica *p = kreplica_of(&x->work);
+    plog_epochs_fini(&p->epochs); // they are copied anew
+    kreplica_on_work(&x->work, 0);
+    if (p->follow.state == KFOLLOW_BUSY && x->err) {
+        log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
+                 "%.*s-%d cannot go on at offset %lld behind its segments in the bucket: %s",
+                 SLICE_ARG(p->topic->image->name), p->index, (long long)x->end, err_text(x->err));
+        kfetcher_delay(p, FAILURE_MS);
+    } else if (p->follow.state == KFOLLOW_BUSY) {
+        log_some(&p->rm->env->log, LOG_INFO, LOG_MANY, 0,
+                 "%.*s-%d goes on at offset %lld; the earlier records are in the bucket",
+                 SLICE_ARG(p->topic->image->name), p->index, (long long)x->end);
+        kfetcher_resume(p);
+    }
+    plog_epochs_fini(&x->epochs);
+    buf_fini(&x->producers);
+    mem_free(x);
+}
+
+static void on_lookup(struct klookup *from)
+{
+    struct kreplica *p = from->owner;
+    int64_t end = from->segment.last + 1;
+    int64_t start =
+        p->follow.leader_start > p->core.log.start ? p->follow.leader_start : p->core.log.start;
+    p->tier->base = NULL;
+    p->tier->not_before = mono_add_ms(p->rm->env->now, from->transfer.err ? FAILURE_MS : 0);
+    if (from->transfer.err && kremote_error_of(from->transfer.err) == KERR_KAFKA_STORAGE_ERROR) {
+        return; // nothing is wrong with this segment
+    }
+    p->tier->based_at = end;
+    if (from->transfer.err || p->follow.state == KFOLLOW_BUSY || p->follow.state == KFOLLOW_NONE ||
+        p->core.log.end >= end || start >= end) {
+        return;
+    }
+    struct rebase *x = mem_alloc(sizeof(*x));
+    *x = (struct rebase){.task = {.op = KSTORE_RUN,
+                                  .work = &x->work,
+                                  .work_n = 1,
+                                  .run = run_rebase,
+                                  .done = on_rebased,
+                                  .excludes_syncs = true},
+                         .work.log = &p->log,
+                         .start = start,
+                         .end = end,
+                         .epochs = from->epochs,
+                         .producers = from->producers};
+    from->epochs = (struct plog_epochs){0};
+    from->producers = (struct buf){0};
+    kfetcher_set_state(p, KFOLLOW_BUSY);
+    kstore_put(p->rm->store, &x->task);
+}
+
+static const struct ktier_segment *choose(struct kreplica *p, int64_t local_start)
+{
+    struct kreplica_tier *t = p->tier;
+    bool is_last = p->rm->set->remote_follows_last && p->core.log.start == p->core.log.end;
+    t->bases_skipped = p->core.log.end < t->based_at ? t->bases_skipped + 1 : 0;
+    t->based_at = 0;
+    const struct ktier_segment *s =
+        ktier_choose_base(&t->log.list, local_start, p->core.epoch, is_last, t->bases_skipped);
+    t->bases_skipped = s ? t->bases_skipped : 0;
+    return s;
+}
+
+void kfetcher_skip_to(struct kreplica *p, int64_t local_start)
+{
+    kreplica_tier_require(p);
+    struct kreplica_tier *t = p->tier;
+    if (!t) {
+        log_some(
+            &p->rm->env->log, LOG_ERROR, LOG_MANY, 0,
+            "%.*s-%d cannot follow its leader, which has records in a bucket: give this broker "
+            "the same remote.log.storage.system.enable and rsm.config.*",
+            SLICE_ARG(p->topic->image->name), p->index);
+        kfetcher_delay(p, FAILURE_MS);
+        return;
+    }
+    bool may_look = !t->base && t->log.is_loaded && local_start > p->core.log.end &&
+                    t->not_before.ns <= p->rm->env->now.ns;
+    const struct ktier_segment *s = may_look ? choose(p, local_start) : NULL;
+    if (!s) {
+        kfetcher_retry(p);
+        return;
+    }
+    t->base = klookup_state(p->rm->remote, &t->log.of, s);
+    t->base->done = on_lookup;
+    t->base->owner = p;
+    kfetcher_delay(p, LOOKUP_MS);
+}

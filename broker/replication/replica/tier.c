@@ -1,0 +1,493 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replication/replica/tier.h"
+
+#include "base/log_rate.h"
+#include "base/mem.h"
+#include "broker/config/remote.h"
+#include "broker/replication/replica/manager.h"
+
+enum {
+    PASSES_MAX = 4,
+    RETRY_MS = 100, // after the first failure, and while something else is awaited
+    RETRY_MS_MAX = 5000
+};
+
+// The part of a pass that needs the log.
+struct ktier_pass {
+    struct kstore_task task; // first
+    struct kwork work;
+    struct kreplica_tier *tier; // NULL: the role has ended
+    int64_t start, copied_end, stable, damaged_base;
+    bool is_full, may_copy;
+    struct ktier_policy policy;
+
+    enum err err;
+    bool is_due;   // for a copy, by remote.copy.lag.*
+    bool was_busy; // another deletion of segments was in the way
+    struct plog_backlog backlog;
+    struct plog_closed closed; // without files: there is nothing to copy now
+};
+
+static int64_t least(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+// ---- when a pass is due
+
+static void set_queued(struct kreplica_tier *t, enum ktier_queue queue, bool is_queued)
+{
+    struct ktiers *all = &t->replica->rm->tiers;
+    if (is_queued && !t->is_queued[queue]) {
+        TAILQ_INSERT_TAIL(&all->queues[queue], t, links[queue]);
+    } else if (!is_queued && t->is_queued[queue]) {
+        TAILQ_REMOVE(&all->queues[queue], t, links[queue]);
+    }
+    t->is_queued[queue] = is_queued;
+}
+
+static void set_due(struct kreplica_tier *t)
+{
+    t->is_due = true;
+    set_queued(t, KTIER_FOR_PASS, !t->pass);
+}
+
+static void on_timer(void *owner)
+{
+    set_due(owner);
+}
+
+static void wake_at(struct kreplica_tier *t, struct mono at)
+{
+    if (!t->timer.place || at.ns < t->timer.at.ns) {
+        kloop_at(t->replica->rm->loop, &t->timer, at);
+    }
+}
+
+static void wake_within(struct kreplica_tier *t, int64_t ms)
+{
+    wake_at(t, mono_add_ms(t->replica->rm->env->now, ms));
+}
+
+static void on_list(struct kfeed_log *l)
+{
+    if (l->is_loaded) {
+        set_due(l->owner);
+    }
+}
+
+void kreplica_tier_on_step(struct kreplica *p)
+{
+    struct kreplica_tier *t = p->tier;
+    if (t->epoch != p->core.epoch) {
+        kreplica_tier_stop(p);
+        t->epoch = p->core.epoch;
+        if (p->core.role == KPART_LEADER) {
+            kfeed_refresh(p->rm->remote, &t->log);
+        }
+        set_due(t);
+    }
+    if (t->start != p->log.state.start || t->active_base != p->log.state.active_base ||
+        kpart_limit(&p->core, true) >= t->awaited) {
+        set_due(t);
+    }
+}
+
+// ---- what the replica is
+
+struct ktier_replica kreplica_tier_state(const struct kreplica *p)
+{
+    return (struct ktier_replica){.list = &p->tier->log.list,
+                                  .epochs = &p->epochs,
+                                  .leader_epoch = p->core.epoch,
+                                  .start = p->log.state.start,
+                                  .local_start = p->log.state.local_start,
+                                  .high_watermark = p->core.high_watermark,
+                                  .local_bytes = p->log.state.bytes,
+                                  .now_ms = p->rm->env->wall.ms};
+}
+
+static struct ktier_policy policy_of(const struct ktopic_conf *c)
+{
+    bool deletes = c->cleanup & KCLEANUP_DELETE;
+    int64_t local_bytes = ktier_local_retention(c->local_retention_bytes, c->retention_bytes);
+    int64_t local_ms = ktier_local_retention(c->local_retention_ms, c->retention_ms);
+    return (struct ktier_policy){.retention_bytes = deletes ? c->retention_bytes : -1,
+                                 .retention_ms = deletes ? c->retention_ms : -1,
+                                 .lag_bytes =
+                                     c->remote_lag_bytes < 0 ? local_bytes : c->remote_lag_bytes,
+                                 .lag_ms = c->remote_lag_ms < 0 ? local_ms : c->remote_lag_ms};
+}
+
+static bool is_in_charge(const struct kreplica *p)
+{
+    struct ktier_replica r = kreplica_tier_state(p);
+    return p->core.role == KPART_LEADER && p->tier->log.is_loaded && ktier_is_current(&r);
+}
+
+static bool wants_copies(const struct kreplica *p)
+{
+    return is_in_charge(p) && p->topic->conf.remote && !p->topic->conf.remote_copy_off;
+}
+
+// The start that all in-sync replicas have reached.
+static int64_t common_start(const struct kreplica *p)
+{
+    int64_t start = p->log.state.start;
+    for (const struct kpart_replica *r = p->core.replicas;
+         r < p->core.replicas + p->core.replicas_n; r++) {
+        if (r->id != p->rm->self && (r->in_sync || r->proposed)) {
+            start = r->end < 0 ? 0 : least(start, r->start);
+        }
+    }
+    return start;
+}
+
+struct ktier_view kreplica_tier_view(const struct kreplica *p)
+{
+    const struct kreplica_tier *t = p->tier;
+    bool is_tiered = t && p->topic && (p->topic->conf.remote || t->log.list.n);
+    if (!is_tiered || !t->log.is_loaded || p->state != KREPLICA_OPEN) {
+        return (struct ktier_view){.is_tiered = is_tiered};
+    }
+    struct ktier_replica r = kreplica_tier_state(p);
+    bool lags = t->backlog.segments && p->topic->conf.remote && !p->topic->conf.remote_copy_off;
+    const char *trouble = t->copy.trouble ? t->copy.trouble : t->deletion.trouble;
+    if (p->core.role == KPART_LEADER && !ktier_is_current(&r)) {
+        trouble = "a later leader epoch has changed the list of its segments";
+    }
+    return (struct ktier_view){.is_tiered = true,
+                               .is_loaded = true,
+                               .copied_end = ktier_copied_end(&r),
+                               .remote_bytes = r.list->bytes,
+                               .remote_segments = (int64_t)r.list->n - r.list->unready,
+                               .lag_bytes = lags ? t->backlog.bytes : 0,
+                               .lag_segments = lags ? t->backlog.segments : 0,
+                               .lag_ms = lags ? mono_diff_ms(p->rm->env->now, t->behind_since) : 0,
+                               .trouble = trouble};
+}
+
+// ---- copies and deletions
+
+static void set_trouble(struct ktier_duty *d, const char *why)
+{
+    mem_free(d->trouble);
+    d->trouble = why ? mem_strdup(why) : NULL;
+}
+
+static void end_duty(struct kreplica_tier *t, struct ktier_duty *d, const char *why)
+{
+    struct kreplicas *rm = t->replica->rm;
+    d->change = NULL;
+    d->failures = why ? d->failures + (d->failures < 8) : 0;
+    d->not_before =
+        mono_add_ms(rm->env->now, why ? least(RETRY_MS << (d->failures - 1), RETRY_MS_MAX) : 0);
+    set_trouble(d, d->failures > 1 ? why : NULL); // one failure is usual after an election
+    if (d->trouble && !kloop_is_stopping(rm->loop)) {
+        log_some(&rm->env->log, LOG_WARN, LOG_ONE, 0, "%.*s-%d cannot %s the bucket: %s",
+                 SLICE_ARG(t->log.of.topic), t->log.of.index,
+                 d == &t->copy ? "copy a segment to" : "delete segments in", why);
+    }
+    set_due(t);
+}
+
+// Arranges another pass if it may not begin now.
+static bool may_begin(struct kreplica_tier *t, const struct ktier_duty *d)
+{
+    struct kreplicas *rm = t->replica->rm;
+    if (d->change) {
+        return false;
+    }
+    if (d->not_before.ns > rm->env->now.ns) {
+        wake_at(t, d->not_before);
+        return false;
+    }
+    if (!kowner_permits(rm->remote)) {
+        wake_within(t, rm->remote->owner.state == KOWNER_ANOTHERS ? RETRY_MS_MAX / 5 : RETRY_MS);
+        return false;
+    }
+    return true;
+}
+
+static void on_copied(struct kremote_change *c)
+{
+    struct kreplica_tier *t = c->owner;
+    t->replica->rm->tiers.copies--;
+    t->damaged_base = c->is_damaged ? c->segments->start : -1;
+    t->behind_since = c->why ? t->behind_since : c->remote->env->now;
+    end_duty(t, &t->copy, c->why);
+}
+
+static void on_deleted(struct kremote_change *c)
+{
+    struct kreplica_tier *t = c->owner;
+    end_duty(t, &t->deletion, c->why);
+}
+
+static struct kremote_change options_of(struct kreplica_tier *t,
+                                        void (*done)(struct kremote_change *c))
+{
+    return (struct kremote_change){.remote = t->replica->rm->remote,
+                                   .log = &t->log,
+                                   .leader_epoch = t->replica->core.epoch,
+                                   .log_start = common_start(t->replica),
+                                   .done = done,
+                                   .owner = t};
+}
+
+static void begin_deletion(struct kreplica_tier *t)
+{
+    const struct kreplica *p = t->replica;
+    struct ktier_replica r = kreplica_tier_state(p);
+    struct kremote_change options = options_of(t, on_deleted);
+    const struct ktier_segment *found[KREMOTE_DELETIONS_MAX];
+    bool is_off = !p->topic->conf.remote && p->topic->conf.remote_delete;
+    struct ktier_waste waste = {.deleted_end = options.log_start,
+                                .is_all = is_off && options.log_start >= r.local_start,
+                                .kept = t->copy.change ? t->copy_id : NULL};
+    if (options.log_start < r.start && r.list->n) {
+        wake_within(t, 2 * RETRY_MS); // nothing else tells that the followers have the start
+    }
+    size_t n = ktier_find_waste(&r, &waste, found, KREMOTE_DELETIONS_MAX);
+    if (n && !p->rm->loop->health.is_cut_off && may_begin(t, &t->deletion)) {
+        t->deletion.change = kremote_delete(&options, found, n);
+    } else if (!n) {
+        set_trouble(&t->deletion, NULL);
+    }
+}
+
+// ---- passes
+
+static void run_pass(struct kstore *s, struct kstore_task *task)
+{
+    (void)s;
+    struct ktier_pass *x = (struct ktier_pass *)task;
+    struct plog *log = x->work.log->plog;
+    if (x->damaged_base >= 0) {
+        plog_closed_report(log, x->damaged_base);
+    }
+    x->work.error = x->start >= 0 ? plog_delete_records(log, x->start) : KERR_NONE;
+    x->was_busy = plog_state(log).has_expired;
+    x->was_busy |= plog_offload(log, x->copied_end, x->is_full, task->now) == ERR_BUSY;
+    int64_t local_start = plog_state(log).local_start;
+    int64_t next = x->copied_end > local_start ? x->copied_end : local_start;
+    x->err = plog_backlog_of(log, next, task->now, &x->backlog);
+    x->is_due =
+        x->is_full || ktier_copy_is_due(&x->policy, x->backlog.age_ms, x->backlog.bytes_behind);
+    if (!x->err && x->may_copy && x->is_due && x->backlog.segments && x->backlog.end <= x->stable) {
+        x->err = plog_closed_open(log, next, x->stable, &x->closed);
+    }
+}
+
+static void begin_copy(struct kreplica_tier *t, struct plog_closed *closed)
+{
+    struct ktiers *all = &t->replica->rm->tiers;
+    struct kremote_change options = options_of(t, on_copied);
+    all->copies++;
+    kaccount_owe(&all->rate, options.remote->env->now, (double)closed->size);
+    t->copy.change = kremote_copy(&options, closed, &t->replica->epochs, t->copy_id);
+}
+
+static void continue_copies(struct kreplica_tier *t, struct ktier_pass *x)
+{
+    if (x->closed.files[PLOG_KIND_LOG]) {
+        begin_copy(t, &x->closed);
+    } else if (x->err && x->may_copy) {
+        end_duty(t, &t->copy, x->err == ERR_CORRUPT ? "the segment is damaged" : err_text(x->err));
+    } else if (!x->backlog.segments) {
+        set_trouble(&t->copy, NULL);
+    } else if (x->backlog.end > x->stable) {
+        t->awaited = x->backlog.end;
+        t->is_due |= kpart_limit(&t->replica->core, true) >= t->awaited;
+    } else if (x->is_due && may_begin(t, &t->copy)) {
+        set_queued(t, KTIER_FOR_COPY, true);
+    }
+}
+
+static void end_pass(struct kreplica_tier *t, struct ktier_pass *x)
+{
+    const struct kreplica *p = t->replica;
+    t->pass = NULL;
+    if (!t->backlog.segments || !x->is_due) {
+        t->behind_since = p->rm->env->now;
+    }
+    t->backlog = x->backlog;
+    if (x->was_busy) {
+        wake_within(t, RETRY_MS);
+    }
+    if (is_in_charge(p)) {
+        begin_deletion(t);
+    }
+    if (wants_copies(p)) {
+        continue_copies(t, x);
+    }
+    if (t->is_due) {
+        set_due(t);
+    }
+}
+
+static void on_pass(struct kstore_task *task)
+{
+    struct ktier_pass *x = (struct ktier_pass *)task;
+    struct kreplicas *rm = task->owner;
+    kreplica_on_work(&x->work, 0);
+    rm->tiers.passes--;
+    rm->tiers.copies -= x->may_copy;
+    if (x->tier) {
+        end_pass(x->tier, x);
+    }
+    kremote_close(rm->remote, &x->closed);
+    mem_free(x);
+}
+
+static void begin_pass(struct kreplica_tier *t, bool may_copy)
+{
+    struct kreplica *p = t->replica;
+    struct kreplicas *rm = p->rm;
+    set_queued(t, KTIER_FOR_PASS, false);
+    t->is_due = false;
+    t->start = p->log.state.start;
+    t->active_base = p->log.state.active_base;
+    t->awaited = INT64_MAX;
+    if (p->state != KREPLICA_OPEN || !t->log.is_loaded || kloop_is_stopping(rm->loop)) {
+        return;
+    }
+    wake_within(t, least(rm->set->remote_task_ms, rm->set->retention_check_ms));
+    struct ktier_replica r = kreplica_tier_state(p);
+    struct ktier_pass *x = t->pass = mem_alloc(sizeof(*x));
+    *x = (struct ktier_pass){.task = {.op = KSTORE_RUN,
+                                      .work = &x->work,
+                                      .work_n = 1,
+                                      .owner = rm,
+                                      .run = run_pass,
+                                      .on_unsynced = kreplica_on_search,
+                                      .done = on_pass,
+                                      .awaits_deletion = true},
+                             .work.log = &p->log,
+                             .tier = t,
+                             .copied_end = ktier_copied_end(&r),
+                             .stable = kpart_limit(&p->core, true),
+                             .damaged_base = t->damaged_base,
+                             .is_full = rm->store->dirs_full[p->log.dir],
+                             .may_copy = may_copy && wants_copies(p) && !t->copy.change,
+                             .policy = policy_of(&p->topic->conf)};
+    x->start = is_in_charge(p) ? ktier_expire(&r, &x->policy) : -1;
+    t->damaged_base = -1;
+    rm->tiers.passes++;
+    rm->tiers.copies += x->may_copy;
+    kstore_put(rm->store, &x->task);
+}
+
+static bool has_turn(struct kreplicas *rm)
+{
+    struct ktiers *all = &rm->tiers;
+    if (all->copies >= ktransfers_max(&rm->remote->transfers, KTRANSFER_COPY)) {
+        return false;
+    }
+    all->rate.rate = (double)least(rm->set->remote_copy_rate, rm->remote->conf->copy_rate);
+    int32_t ms = kaccount_wait_ms(&all->rate, rm->env->now, 1000, RETRY_MS_MAX);
+    if (ms) {
+        kloop_after(rm->loop, &all->timer, ms);
+    }
+    return !ms;
+}
+
+void ktiers_run(struct kreplicas *rm)
+{
+    struct ktiers *all = &rm->tiers;
+    for (struct kreplica_tier *t;
+         (t = TAILQ_FIRST(&all->queues[KTIER_FOR_COPY])) && has_turn(rm);) {
+        set_queued(t, KTIER_FOR_COPY, false);
+        if (!t->pass) { // or else that pass queues it again
+            begin_pass(t, true);
+        }
+    }
+    for (struct kreplica_tier *t;
+         all->passes < PASSES_MAX && (t = TAILQ_FIRST(&all->queues[KTIER_FOR_PASS]));) {
+        begin_pass(t, false);
+    }
+}
+
+// ---- life
+
+void ktiers_init(struct kreplicas *rm)
+{
+    rm->tiers = (struct ktiers){.rate.at = rm->env->now};
+    TAILQ_INIT(&rm->tiers.queues[KTIER_FOR_PASS]);
+    TAILQ_INIT(&rm->tiers.queues[KTIER_FOR_COPY]);
+}
+
+void ktiers_fini(struct kreplicas *rm)
+{
+    kloop_cancel(rm->loop, &rm->tiers.timer);
+}
+
+void kreplica_tier_require(struct kreplica *p)
+{
+    if (p->tier || !p->rm->remote->bucket) {
+        return;
+    }
+    struct slice name = p->topic->image->name;
+    struct kreplica_tier *t = p->tier = mem_alloc(sizeof(*t) + name.n);
+    *t = (struct kreplica_tier){.log = {.of.index = p->index, .on_change = on_list, .owner = t},
+                                .replica = p,
+                                .epoch = p->core.epoch,
+                                .awaited = INT64_MAX,
+                                .copy.not_before = p->rm->env->now,
+                                .deletion.not_before = p->rm->env->now,
+                                .not_before = p->rm->env->now,
+                                .damaged_base = -1};
+    t->log.of.topic = slice_of(memcpy(t->name, name.p, name.n), name.n);
+    memcpy(t->log.of.topic_id, p->topic->image->id, KTIER_ID);
+    ktimer_init(&t->timer, on_timer, t);
+    kfeed_add(p->rm->remote, &t->log);
+}
+
+void kreplica_tier_update(struct kreplica *p)
+{
+    const struct ktopic *topic = p->topic;
+    if (p->state != KREPLICA_OPEN && p->state != KREPLICA_OPENING) {
+        kreplica_tier_free(p);
+    } else if (p->state == KREPLICA_OPEN && topic->has_id &&
+               (topic->conf.remote || topic->conf.remote_delete ||
+                p->log.state.start < p->log.state.local_start)) {
+        kreplica_tier_require(p);
+    }
+    if (p->tier && p->state == KREPLICA_OPEN) {
+        set_due(p->tier);
+    }
+}
+
+void kreplica_tier_stop(struct kreplica *p)
+{
+    struct kreplica_tier *t = p->tier;
+    if (!t) {
+        return;
+    }
+    if (t->pass) {
+        t->pass->tier = NULL;
+        t->pass = NULL;
+    }
+    p->rm->tiers.copies -= t->copy.change != NULL;
+    kremote_change_cancel(&t->copy.change);
+    kremote_change_cancel(&t->deletion.change);
+    klookup_cancel(&t->base);
+    set_trouble(&t->copy, NULL);
+    set_trouble(&t->deletion, NULL);
+    t->epoch = -1;
+    t->bases_skipped = 0;
+    t->based_at = 0;
+    set_queued(t, KTIER_FOR_PASS, false);
+    set_queued(t, KTIER_FOR_COPY, false);
+}
+
+void kreplica_tier_free(struct kreplica *p)
+{
+    if (p->tier) {
+        kreplica_tier_stop(p);
+        kloop_cancel(p->rm->loop, &p->tier->timer);
+        kfeed_remove(p->rm->remote, &p->tier->log);
+        mem_free(p->tier);
+        p->tier = NULL;
+    }
+}

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/storage/tier/plan.h"
+
+int64_t ktier_copied_end(const struct ktier_replica *r)
+{
+    return ktier_list_copied_end(r->list, r->epochs, r->local_start, r->high_watermark);
+}
+
+bool ktier_is_current(const struct ktier_replica *r)
+{
+    return r->list->leader_epoch <= r->leader_epoch;
+}
+
+bool ktier_copy_is_due(const struct ktier_policy *policy, int64_t age_ms, int64_t bytes_behind)
+{
+    return (policy->lag_ms < 0 && policy->lag_bytes < 0) ||
+           (policy->lag_ms >= 0 && age_ms >= policy->lag_ms) ||
+           (policy->lag_bytes >= 0 && bytes_behind >= policy->lag_bytes);
+}
+
+// ---- the segments from the start to the local start
+
+struct chain {
+    const struct ktier_replica *of;
+    size_t i;
+    int64_t from, end; // what the last segment has added
+};
+
+static struct chain begin_chain(const struct ktier_replica *r)
+{
+    return (struct chain){.of = r, .i = ktier_list_seek(r->list, r->start), .end = r->start};
+}
+
+// The next segment that adds records, which may follow a hole. NULL: there is none.
+static const struct ktier_segment *next_link(struct chain *c)
+{
+    const struct ktier_list *l = c->of->list;
+    while (c->end < c->of->local_start && c->i < l->n && l->v[c->i].start < c->of->local_start) {
+        const struct ktier_segment *s = &l->v[c->i++];
+        int64_t from = s->start > c->end ? s->start : c->end;
+        int64_t end = s->state == KTIER_COPIED ? ktier_segment_valid_end(s, c->of->epochs) : from;
+        if (end > from) {
+            c->from = from;
+            c->end = end;
+            return s;
+        }
+    }
+    return NULL;
+}
+
+// A segment that shares records with another, or with the disk, counts as empty. So retention keeps
+// rather more than its limit, and never less.
+static int64_t own_bytes(const struct chain *c, const struct ktier_segment *s)
+{
+    return c->from == s->start && c->end == s->end && s->end <= c->of->local_start ? s->size : 0;
+}
+
+static bool is_too_old(const struct ktier_replica *r, const struct ktier_policy *policy,
+                       const struct ktier_segment *s)
+{
+    int64_t ms = s->max_ms >= 0 ? s->max_ms : s->event_ms;
+    return policy->retention_ms >= 0 && ms <= r->now_ms && ms < r->now_ms - policy->retention_ms;
+}
+
+int64_t ktier_expire(const struct ktier_replica *r, const struct ktier_policy *policy)
+{
+    int64_t kept = r->local_bytes, start = ktier_list_start(r->list, r->epochs);
+    bool may_be_large =
+        policy->retention_bytes >= 0 && kept + r->list->bytes >= policy->retention_bytes;
+    struct chain c = begin_chain(r);
+    const struct ktier_segment *s;
+    while (may_be_large && (s = next_link(&c))) {
+        kept += own_bytes(&c, s);
+    }
+    for (c = begin_chain(r); (s = next_link(&c));) {
+        kept -= own_bytes(&c, s);
+        if (!is_too_old(r, policy, s) && !(may_be_large && kept >= policy->retention_bytes)) {
+            break;
+        }
+        start = c.end > start ? c.end : start;
+    }
+    start = start < r->local_start ? start : r->local_start;
+    return start > r->start ? start : r->start;
+}
+
+const struct ktier_segment *ktier_find_time(const struct ktier_replica *r, int64_t ms,
+                                            int64_t *from, int64_t *end)
+{
+    struct chain c = begin_chain(r);
+    *from = r->start;
+    for (const struct ktier_segment *s; (s = next_link(&c)) && c.from == *from; *from = c.end) {
+        if (s->max_ms >= ms) {
+            *end = c.end;
+            return s;
+        }
+    }
+    return NULL;
+}
+
+int64_t ktier_max_time(const struct ktier_replica *r)
+{
+    struct chain c = begin_chain(r);
+    int64_t ms = -1;
+    for (const struct ktier_segment *s; (s = next_link(&c));) {
+        ms = s->max_ms > ms ? s->max_ms : ms;
+    }
+    return ms;
+}
+
+int64_t ktier_find_hole(const struct ktier_replica *r)
+{
+    struct chain c = begin_chain(r);
+    int64_t end = r->start;
+    while (next_link(&c) && c.from == end) {
+        end = c.end;
+    }
+    return end < r->local_start ? end : -1;
+}
+
+// ---- deletion
+
+// The record that ends a copy may still be on its way. So such a segment goes only when others have
+// its offsets.
+size_t ktier_find_waste(const struct ktier_replica *r, const struct ktier_waste *w,
+                        const struct ktier_segment **found, size_t max)
+{
+    const struct ktier_list *l = r->list;
+    size_t n = 0;
+    for (const struct ktier_segment *s = l->v; s < l->v + l->n && n < max; s++) {
+        if (!w->is_all && !l->unready && s->start >= w->deleted_end) {
+            break;
+        }
+        if (w->kept && memcmp(s->id, w->kept, KTIER_ID) == 0) {
+            continue;
+        }
+        int64_t from = s->start > w->deleted_end ? s->start : w->deleted_end;
+        if (w->is_all || s->state == KTIER_DELETING || s->end <= w->deleted_end ||
+            (s->state == KTIER_COPYING &&
+             ktier_list_copied_end(l, r->epochs, from, r->high_watermark) >= s->end)) {
+            found[n++] = s;
+        }
+    }
+    return n;
+}
+
+// ---- followers
+
+const struct ktier_segment *ktier_choose_base(const struct ktier_list *l, int64_t offset,
+                                              int32_t leader_epoch, bool is_last, size_t skipped)
+{
+    size_t first = ktier_list_seek(l, offset - 1);
+    for (size_t k = first; k < l->n; k++) {
+        const struct ktier_segment *s = &l->v[is_last ? l->n - 1 - (k - first) : k];
+        if (s->state == KTIER_COPIED && s->end >= offset && s->epoch <= leader_epoch &&
+            skipped-- == 0) {
+            return s;
+        }
+    }
+    return NULL;
+}

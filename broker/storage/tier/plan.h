@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the leader of a tiered partition copies and deletes, and where an empty follower begins.
+// These functions are pure. The list must be loaded: an unknown one is not an empty one.
+// Kafka: RemoteLogManager.RLMCopyTask and RLMExpirationTask.
+#pragma once
+
+#include "broker/storage/tier/list.h"
+
+// The settings of a topic. -1: no limit.
+struct ktier_policy {
+    int64_t retention_bytes, retention_ms; // of both tiers together
+    int64_t lag_bytes, lag_ms;             // a copy waits until one of them is reached
+};
+
+// The value of local.retention.bytes or .ms, where -2 stands for the retention of both tiers.
+static inline int64_t ktier_local_retention(int64_t local, int64_t total)
+{
+    return local == -2 ? total : local;
+}
+
+// A replica at one moment.
+struct ktier_replica {
+    const struct ktier_list *list;
+    const struct plog_epochs *epochs;
+    int32_t leader_epoch;
+    int64_t start, local_start, high_watermark;
+    int64_t local_bytes;
+    int64_t now_ms;
+};
+
+// The bucket has all local records below this offset, so their segments may go.
+int64_t ktier_copied_end(const struct ktier_replica *r);
+// Whether the leader may write and delete: no later leader has.
+bool ktier_is_current(const struct ktier_replica *r);
+bool ktier_copy_is_due(const struct ktier_policy *policy, int64_t age_ms, int64_t bytes_behind);
+
+// The log start offset after retention. It stops at the local start, from where the log's own
+// retention goes on. A segment counts once, and only if it is copied.
+int64_t ktier_expire(const struct ktier_replica *r, const struct ktier_policy *policy);
+// The first offset from the start on that is neither in the bucket nor on the disk. -1: none.
+int64_t ktier_find_hole(const struct ktier_replica *r);
+
+// The first segment from the start on that may have a record which is not older than `ms`, with the
+// offsets that it adds. NULL: there is none up to *from, which is the local start or a hole.
+const struct ktier_segment *ktier_find_time(const struct ktier_replica *r, int64_t ms,
+                                            int64_t *from, int64_t *end);
+int64_t ktier_max_time(const struct ktier_replica *r); // of those segments; -1: none
+
+struct ktier_waste {
+    int64_t deleted_end; // all in-sync replicas begin here or later
+    bool is_all;         // tiering is off, and no in-sync replica needs the bucket
+    const uint8_t *kept; // the id of the copy in progress, or NULL
+};
+
+// Finds up to `max` segments whose objects can be deleted, and returns their number.
+size_t ktier_find_waste(const struct ktier_replica *r, const struct ktier_waste *w,
+                        const struct ktier_segment **found, size_t max);
+
+// The segment behind which an empty follower goes on: the first that reaches `offset`, or with
+// `is_last` the last. It may be of a lost history, which the leader then says. So `skipped` of them
+// are left out. NULL: there is none.
+const struct ktier_segment *ktier_choose_base(const struct ktier_list *l, int64_t offset,
+                                              int32_t leader_epoch, bool is_last, size_t skipped);

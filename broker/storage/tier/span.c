@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/storage/tier/span.h"
+
+enum { OFFSET_BYTES = 8 };
+
+static bool has(const struct ktier_span *s, uint64_t at, uint64_t n)
+{
+    return at >= s->at && at + n <= s->at + s->n;
+}
+
+// So many bytes, or fewer at the end of the segment.
+static size_t up_to(const struct ktier_span *s, uint64_t at, uint64_t n)
+{
+    return (size_t)(n < s->size - at ? n : s->size - at);
+}
+
+static void gather(const struct ktier_span *s, uint64_t at, uint8_t *p, size_t n)
+{
+    uint64_t skipped = at - s->at;
+    for (const struct slice *piece = s->pieces; n; piece++) {
+        if (skipped >= piece->n) {
+            skipped -= piece->n;
+            continue;
+        }
+        size_t taken = piece->n - skipped < n ? (size_t)(piece->n - skipped) : n;
+        memcpy(p, piece->p + skipped, taken);
+        p += taken;
+        n -= taken;
+        skipped = 0;
+    }
+}
+
+// Reads the header at the cursor. Only the length of b->bytes is valid afterwards. ERR_CUT: the
+// span lacks it.
+static enum err peek(const struct ktier_span *s, const struct ktier_cursor *c, struct kbatch *b)
+{
+    uint8_t header[KBATCH_HEADER];
+    size_t n = up_to(s, c->at, sizeof(header));
+    if (!has(s, c->at, n)) {
+        return ERR_CUT;
+    }
+    gather(s, c->at, header, n);
+    if (kbatch_peek(slice_of(header, n), b)) {
+        return ERR_MALFORMED;
+    }
+    b->bytes.p = b->records.p = NULL;
+    bool fits = b->bytes.n <= s->size - c->at && b->base_offset >= c->next &&
+                b->base_offset < s->end && b->last_delta >= 0 && kbatch_last_offset(b) < s->end;
+    return fits ? ERR_OK : ERR_MALFORMED;
+}
+
+// The batch and the offset of the next one.
+static size_t extent_of(const struct ktier_span *s, uint64_t at, const struct kbatch *b)
+{
+    return up_to(s, at, b->bytes.n + OFFSET_BYTES);
+}
+
+static bool append_checked(const struct ktier_span *s, uint64_t at, const struct kbatch *b,
+                           struct buf *to)
+{
+    size_t before = to->n, n = extent_of(s, at, b);
+    uint8_t *p = buf_reserve(to, n);
+    gather(s, at, p, n);
+    struct kbatch whole;
+    bool is_last = n == b->bytes.n;
+    bool is_sound = kbatch_peek(slice_of(p, n), &whole) == ERR_OK && kbatch_crc_is_valid(&whole) &&
+                    (is_last || (n == b->bytes.n + OFFSET_BYTES &&
+                                 (int64_t)be64_get(p + b->bytes.n) > kbatch_last_offset(b)));
+    to->n = before + (is_sound ? b->bytes.n : 0);
+    return is_sound;
+}
+
+static bool is_sound(const struct ktier_span *s, uint64_t at, const struct kbatch *b)
+{
+    struct buf copy = {0};
+    bool result = append_checked(s, at, b, &copy);
+    buf_fini(&copy);
+    return result;
+}
+
+static void pass(struct ktier_cursor *c, const struct kbatch *b, bool is_checked)
+{
+    *c = (struct ktier_cursor){.at = c->at + b->bytes.n,
+                               .next = kbatch_last_offset(b) + 1,
+                               .mark = -1,
+                               .unchecked = is_checked ? 0 : b->bytes.n};
+}
+
+// A gap follows a batch of which only the header was seen.
+static void step_back(struct ktier_cursor *c)
+{
+    *c = (struct ktier_cursor){.at = c->at - c->unchecked, .mark = -1, .checks = true};
+}
+
+enum ktier_seek ktier_span_seek(const struct ktier_span *s, const struct ktier_wish *wish,
+                                struct ktier_cursor *c, size_t *need)
+{
+    for (;;) {
+        struct kbatch b = {.base_offset = s->end};
+        enum err e = c->at < s->size ? peek(s, c, &b) : ERR_OK;
+        if (e == ERR_CUT) {
+            *need = up_to(s, c->at, KBATCH_HEADER);
+            return KTIER_NEEDS;
+        }
+        if (c->mark >= 0 && (e || kbatch_last_offset(&b) != c->mark)) {
+            return KTIER_MISPLACED;
+        }
+        if (e) {
+            return KTIER_DAMAGED;
+        }
+        if (c->unchecked && b.base_offset > c->next && b.base_offset > wish->offset) {
+            step_back(c);
+            continue;
+        }
+        if (c->at == s->size) {
+            return KTIER_ENDED;
+        }
+        bool is_below = kbatch_last_offset(&b) < wish->offset;
+        if (is_below && !c->checks) {
+            pass(c, &b, false);
+            continue;
+        }
+        *need = extent_of(s, c->at, &b);
+        if (!has(s, c->at, *need)) {
+            return KTIER_NEEDS;
+        }
+        bool is_beyond = b.base_offset >= wish->limit;
+        if (!is_below && !is_beyond && !kbatch_is_empty(&b) &&
+            !(wish->skips_markers && (b.attributes & KBATCH_CONTROL))) {
+            return KTIER_FOUND;
+        }
+        if (!is_sound(s, c->at, &b)) {
+            return KTIER_DAMAGED;
+        }
+        if (is_beyond) {
+            return KTIER_ENDED;
+        }
+        pass(c, &b, true);
+    }
+}
+
+bool ktier_span_copy(const struct ktier_span *s, struct ktier_cursor *c, int64_t limit, size_t max,
+                     bool first_whole, struct buf *to)
+{
+    size_t before = to->n;
+    uint64_t left = s->at + s->n - c->at;
+    buf_grow(to, (size_t)(left < max ? left : max) + OFFSET_BYTES);
+    struct kbatch b;
+    while (c->at < s->size && peek(s, c, &b) == ERR_OK && b.base_offset < limit &&
+           has(s, c->at, extent_of(s, c->at, &b))) {
+        bool is_first = to->n == before;
+        if (to->n - before + b.bytes.n > max && !(is_first && first_whole)) {
+            break;
+        }
+        if (!append_checked(s, c->at, &b, to)) {
+            return !is_first;
+        }
+        pass(c, &b, true);
+    }
+    return true;
+}

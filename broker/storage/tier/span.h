@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds and copies batches in those parts of a segment that have come from the bucket.
+//
+// A damaged byte must not make a consumer jump, but a batch's checksum does not cover its offset.
+// So a batch is served only if the next one begins above it. It is passed over only if the next one
+// follows it without a gap, or else if its checksum is right.
+#pragma once
+
+#include "broker/wire/batch.h"
+
+enum { KTIER_PIECES_MAX = 16 };
+
+// Consecutive bytes of a segment, from position `at` on.
+struct ktier_span {
+    struct slice pieces[KTIER_PIECES_MAX];
+    size_t pieces_n;
+    uint64_t at, n;
+    uint64_t size; // of the segment
+    int64_t end;   // the offset behind the segment
+};
+
+// Where a search stands.
+struct ktier_cursor {
+    uint64_t at;        // a batch begins here
+    int64_t next;       // its first offset is not below this
+    int64_t mark;       // its last offset, according to an index; -1: no index says
+    uint64_t unchecked; // the size of the batch before it, if only its header was seen
+    bool checks;        // the batch here needs its checksum checked before it is passed over
+};
+
+enum ktier_seek {
+    KTIER_FOUND,     // the span has the whole batch at the cursor, and what ktier_span_copy() needs
+    KTIER_NEEDS,     // the span must have `need` bytes from the cursor on
+    KTIER_ENDED,     // the segment has no further batch below `limit`
+    KTIER_MISPLACED, // the mark is wrong
+    KTIER_DAMAGED
+};
+
+struct ktier_wish {
+    int64_t offset, limit;
+    bool skips_markers; // the consumer's format has none
+};
+
+// Moves the cursor towards the first batch with records at or above the offset.
+enum ktier_seek ktier_span_seek(const struct ktier_span *s, const struct ktier_wish *wish,
+                                struct ktier_cursor *c, size_t *need);
+// Appends the whole batches from the cursor on that begin below `limit`, up to `max` bytes or with
+// `first_whole` at least one, and moves the cursor behind them. False: the first is damaged.
+must_check bool ktier_span_copy(const struct ktier_span *s, struct ktier_cursor *c, int64_t limit,
+                                size_t max, bool first_whole, struct buf *to);
