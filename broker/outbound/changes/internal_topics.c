@@ -111,7 +111,7 @@ void kinternal_topic_configure(const struct kadmin *admin, struct kcluster_chang
         {SLICE_LIT("retention.bytes"), SLICE_LIT("-1")},
         {SLICE_LIT("retention.ms"), SLICE_LIT("-1")},
         {SLICE_LIT("segment.bytes"), number(change, set->share_state_segment_bytes)}};
-    // Kafka forgets retention.bytes here, too, and leaves unclean elections to the broker's default.
+    // Kafka forgets retention.bytes here, too, and leaves unclean elections to the default.
     const struct kcluster_setting of_segments[] = {
         {SLICE_LIT("cleanup.policy"), SLICE_LIT("delete")},
         {SLICE_LIT("min.insync.replicas"), number(change, segments_min_isr(set))},

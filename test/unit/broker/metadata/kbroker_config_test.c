@@ -269,6 +269,7 @@ static void test_greatest_values(void **state)
 {
     (void)state;
     struct buf text = {0};
+    buf_fmt(&text, "remote.log.storage.system.enable=true\nrsm.config.storage.root=/store\n");
     for (const struct ksetting *k = ksettings_rows; k < ksettings_rows + ksettings_n; k++) {
         if (k->type == KSETTING_LONG && *k->key &&
             !(k->flags & (KSETTING_IGNORED | KSETTING_OAUTH))) {
