@@ -339,10 +339,10 @@ static const char *read_endpoint(struct reader *x)
 static const char *region_of(struct arena *mem, const char *host)
 {
     struct slice rest = slice_str(host), first = slice_cut(&rest, '.');
-    const char *second = arena_fmt(mem, "%.*s", SLICE_ARG(slice_cut(&rest, '.')));
-    bool has_region =
-        slice_eq_str(first, "s3") && strchr(second, '-') && memchr(rest.p, '.', rest.n);
-    return has_region ? second : "us-east-1";
+    struct slice second = slice_cut(&rest, '.');
+    bool has_region = slice_eq_str(first, "s3") && rest.n && memchr(second.p, '-', second.n) &&
+                      memchr(rest.p, '.', rest.n);
+    return has_region ? arena_fmt(mem, "%.*s", SLICE_ARG(second)) : "us-east-1";
 }
 
 static void read_address(struct reader *x)
