@@ -376,7 +376,8 @@ enum err fetch_url(struct env *env, struct env_fetch *f, struct buf *why)
     bool good = c || ((c = curl.easy_init()) && use_issuers(c, e, &f->stores, text) &&
                       use_key(c, &f->stores, text));
     good = good && (f->is_dry_run || perform(c, f, text));
-    if (!good || !f->method || !give_back(&e->fetch_idle, c)) {
+    // After an error of the server, a new connection may reach another one behind the same name.
+    if (!good || !f->method || f->status >= 500 || !give_back(&e->fetch_idle, c)) {
         curl.easy_cleanup(c);
     }
     if (!good) {
