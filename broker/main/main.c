@@ -11,6 +11,7 @@
 #include "broker/cluster/takeover/back.h"
 #include "broker/cluster/takeover/takeover.h"
 #include "broker/main/check.h"
+#include "broker/main/check_store.h"
 #include "broker/main/embedded.h"
 #include "broker/main/format.h"
 #include "broker/main/init/init.h"
@@ -304,9 +305,10 @@ static int check(const struct options *o, const struct buf *warnings)
     fflush(stdout);
     buf_fini(&changed);
     log_lines(&env->log, buf_slice(warnings));
-    enum err e = check_start(env, o);
+    bool has_failed = check_start(env, o) != ERR_OK;
+    has_failed |= o->checks_store && check_store(env, &o->settings) != ERR_OK;
     env_uv_free(&env);
-    return e != ERR_OK;
+    return has_failed;
 }
 
 int main(int argc, char **argv)

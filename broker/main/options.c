@@ -35,6 +35,8 @@ static const char usage[] =
     "  --check-config      try the configuration without starting: say what is wrong or has no\n"
     "                      effect, and print the values that are not Kafka's defaults; for\n"
     "                      a node of Kafka, also say whether and how it can be taken over\n"
+    "  --check-store       the same, and also write, read, list and delete one small object in\n"
+    "                      the store of tiered storage\n"
     "  --version\n"
     "  --help              this; --help=keys: every key of server.properties with its default\n"
     "\n"
@@ -243,15 +245,11 @@ int options_read(int argc, char **argv, struct options *o, struct buf *warnings)
 {
     enum { SETS_MAX = 256 };
     static const struct option longs[] = {
-        {"embedded", no_argument, NULL, 'e'},
-        {"data-dir", required_argument, NULL, 'd'},
-        {"set", required_argument, NULL, 's'},
-        {"override", required_argument, NULL, 's'},
-        {"version", no_argument, NULL, 'v'},
-        {"check-config", no_argument, NULL, 'c'},
-        {"help", optional_argument, NULL, 'h'},
-        {"single-node", no_argument, NULL, '1'},
-        {NULL, 0, NULL, 0},
+        {"embedded", no_argument, NULL, 'e'},    {"data-dir", required_argument, NULL, 'd'},
+        {"set", required_argument, NULL, 's'},   {"override", required_argument, NULL, 's'},
+        {"version", no_argument, NULL, 'v'},     {"check-config", no_argument, NULL, 'c'},
+        {"check-store", no_argument, NULL, 'S'}, {"help", optional_argument, NULL, 'h'},
+        {"single-node", no_argument, NULL, '1'}, {NULL, 0, NULL, 0},
     };
     struct pair sets[SETS_MAX];
     size_t sets_n = 0;
@@ -277,7 +275,9 @@ int options_read(int argc, char **argv, struct options *o, struct buf *warnings)
                 (struct pair){slice_of(optarg, (size_t)(equals - optarg)), slice_str(equals + 1)};
             break;
         case 'c':
+        case 'S':
             o->only_check = true;
+            o->checks_store |= c == 'S';
             break;
         case 'v':
             printf("reeve-broker %s (Kafka 3.9) commit %s\n", REEVE_VERSION, build_commit);

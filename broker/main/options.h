@@ -10,7 +10,7 @@ struct options {
     enum kmode mode;
     const char *file;     // server.properties; NULL: none
     const char *data_dir; // NULL: not given
-    bool embedded, single_node, only_check;
+    bool embedded, single_node, only_check, checks_store;
     char coordination[4096]; // folder of the coordination service, if it is embedded
 };
 
