@@ -24,12 +24,24 @@ void plog_configure_tiers(struct plog *log)
     }
 }
 
+static enum err save_epochs(struct plog *log, const struct plog_epochs *epochs)
+{
+    struct buf text = {0};
+    plog_epochs_fmt(epochs, &text);
+    enum err e = plog_small_replace(log->env, log->path, PLOG_EPOCHS_FILE, buf_slice(&text));
+    buf_fini(&text);
+    log->saved_epoch = e ? -1 : plog_epochs_latest(epochs);
+    return e;
+}
+
+// Without the file, epochs that begin below the first segment would mean that segments were lost.
 enum err plog_forget_tiers(struct plog *log)
 {
-    if (!log->has_tiered_file || log->conf.tiered) {
+    if (!log->has_tiered_file || log->conf.tiered || log->sync) {
         return ERR_OK;
     }
-    enum err e = plog_small_remove(log->env, log->path, PLOG_TIERED_FILE);
+    enum err e = save_epochs(log, &log->epochs);
+    e = e ? e : plog_small_remove(log->env, log->path, PLOG_TIERED_FILE);
     log->has_tiered_file = log->is_tiered = e != ERR_OK;
     log->names_changed = true;
     return e;
@@ -43,16 +55,6 @@ static enum err mark(struct plog *log)
     enum err e = plog_small_write(log->env, log->path, PLOG_TIERED_FILE, SLICE_LIT(""));
     e = e ? e : log->env->ops->sync_dir(log->env, log->path);
     log->has_tiered_file = !e;
-    return e;
-}
-
-static enum err save_epochs(struct plog *log, const struct plog_epochs *epochs)
-{
-    struct buf text = {0};
-    plog_epochs_fmt(epochs, &text);
-    enum err e = plog_small_replace(log->env, log->path, PLOG_EPOCHS_FILE, buf_slice(&text));
-    buf_fini(&text);
-    log->saved_epoch = e ? -1 : plog_epochs_latest(epochs);
     return e;
 }
 
