@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "broker/config/roles.h"
+#include "broker/server/storeless.h"
 #include "broker/storage/files/owner.h"
 #include "broker/storage/files/stamp.h"
 #include "broker/storage/folders/duplicates.h"
@@ -40,7 +41,8 @@ enum err kprogram_open(struct kprogram *p)
         p->was_clean &= plog_dir_was_clean(p->dirs[i]);
         p->clean_epoch = p->observer ? plog_dirs_clean_epoch(p->dirs, p->dirs_n) : -1;
     }
-    return plog_resolve_duplicates(p->dirs, p->dirs_n);
+    enum err e = plog_resolve_duplicates(p->dirs, p->dirs_n);
+    return e ? e : kstoreless_check_dirs(p->env, s, p->dirs, p->dirs_n);
 }
 
 // ---- with znodes

@@ -10,6 +10,7 @@
 #include "broker/outbound/changes/to_brokers.h"
 #include "broker/replication/replica/removals.h"
 #include "broker/server/parts.h"
+#include "broker/server/storeless.h"
 
 enum {
     RESIGN_MS = 5000,   // for other brokers to take over the partitions
@@ -263,6 +264,7 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
 static void on_metadata(struct kbroker *b, struct kcluster_update *n)
 {
     struct kmetadata_delta d = kmetadata_apply(&b->meta, n);
+    b->loop.has_failed |= !kstoreless_accepts(&b->meta, &d);
     kauthorizer_on_metadata(&b->auth, &d);
     if (d.settings) {
         kstore_configure(&b->store);
