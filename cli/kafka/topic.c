@@ -29,14 +29,34 @@ static void note_silent_brokers(struct kshell *k, const struct kmanage_topics *o
     }
 }
 
+// The last column but one is for tiered storage. Without that the table leaves it out.
+static struct table table_of(struct table_column *columns, size_t n, bool has_remote)
+{
+    columns[n - 2] = has_remote ? columns[n - 2] : columns[n - 1];
+    return (struct table){.columns = columns, .columns_n = has_remote ? n : n - 1};
+}
+
+static int64_t remote_bytes(const struct kmanage_tier *t)
+{
+    return t->is_used ? t->remote_bytes : -1;
+}
+
 static void print_list(struct kshell *k, const struct kmanage_topics *op)
 {
-    static const struct table_column columns[] = {
-        {.title = "TOPIC", .shrinks = true},  {.title = "PARTITIONS", .right = true},
-        {.title = "REPLICAS", .right = true}, {.title = "RECORDS", .right = true},
-        {.title = "SIZE", .right = true},     {.title = "HEALTH"},
+    struct table_column columns[] = {
+        {.title = "TOPIC", .shrinks = true},
+        {.title = "PARTITIONS", .right = true},
+        {.title = "REPLICAS", .right = true},
+        {.title = "RECORDS", .right = true},
+        {.title = "SIZE", .right = true},
+        {.title = "REMOTE", .right = true},
+        {.title = "HEALTH"},
     };
-    struct table t = {.columns = columns, .columns_n = sizeof(columns) / sizeof(columns[0])};
+    bool has_remote = false;
+    for (int32_t i = 0; i < op->topics_n; i++) {
+        has_remote |= remote_bytes(&op->topics[i].tier) >= 0;
+    }
+    struct table t = table_of(columns, sizeof(columns) / sizeof(columns[0]), has_remote);
     for (const struct kmanage_topic *x = op->topics; x < op->topics + op->topics_n; x++) {
         enum kmanage_health h = kmanage_topic_health(x);
         table_row(&t);
@@ -49,6 +69,9 @@ static void print_list(struct kshell *k, const struct kmanage_topics *op)
         table_cell(&t, OUT_PLAIN, "%d", x->replication_factor);
         table_cell(&t, OUT_PLAIN, "%s", kshell_number_text(k, x->records));
         table_cell(&t, OUT_PLAIN, "%s", kshell_bytes_text(k, x->bytes));
+        if (has_remote) {
+            table_cell(&t, OUT_PLAIN, "%s", kshell_bytes_text(k, remote_bytes(&x->tier)));
+        }
         table_cell(&t, kshell_health_color(h), "%s%s", kmanage_health_name(h),
                    h == KMANAGE_HEALTHY ? "" : arena_fmt(&k->mem, " (%d)", x->counts[h]));
     }
@@ -110,7 +133,7 @@ static void health_cell(struct kshell *k, struct table *t, const struct kmanage_
 
 static void print_partitions(struct kshell *k, const struct kmanage_topic *x)
 {
-    static const struct table_column columns[] = {
+    struct table_column columns[] = {
         {.title = "PARTITION", .right = true},
         {.title = "LEADER", .right = true},
         {.title = "EPOCH", .rank = 3, .right = true},
@@ -119,9 +142,11 @@ static void print_partitions(struct kshell *k, const struct kmanage_topic *x)
         {.title = "START", .rank = 1, .right = true},
         {.title = "END", .right = true},
         {.title = "SIZE", .rank = 2, .right = true},
+        {.title = "REMOTE", .rank = 2, .right = true},
         {.title = "HEALTH"},
     };
-    struct table t = {.columns = columns, .columns_n = sizeof(columns) / sizeof(columns[0])};
+    bool has_remote = remote_bytes(&x->tier) >= 0;
+    struct table t = table_of(columns, sizeof(columns) / sizeof(columns[0]), has_remote);
     for (int32_t i = 0; i < x->partitions_n; i++) {
         const struct kmanage_partition *p = &x->partitions[i];
         table_row(&t);
@@ -133,6 +158,9 @@ static void print_partitions(struct kshell *k, const struct kmanage_topic *x)
         table_cell(&t, OUT_PLAIN, "%s", kshell_number_text(k, p->start_offset));
         table_cell(&t, OUT_PLAIN, "%s", kshell_number_text(k, p->end_offset));
         table_cell(&t, OUT_PLAIN, "%s", kshell_bytes_text(k, p->bytes));
+        if (has_remote) {
+            table_cell(&t, OUT_PLAIN, "%s", kshell_bytes_text(k, remote_bytes(&p->tier)));
+        }
         health_cell(k, &t, p, x->health[i]);
     }
     kshell_table(k, &t);
@@ -158,6 +186,13 @@ static void print_topic(struct kshell *k, const struct kmanage_topic *x)
     print_fact(k, "size",
                arena_fmt(&k->mem, "%s, with all replicas %s", kshell_bytes_text(k, x->bytes),
                          kshell_bytes_text(k, x->all_bytes)));
+    if (remote_bytes(&x->tier) >= 0) {
+        print_fact(k, "remote",
+                   arena_fmt(&k->mem, "%s, to upload %s, upload lag %s",
+                             kshell_bytes_text(k, x->tier.remote_bytes),
+                             kshell_bytes_text(k, x->tier.upload_lag_bytes),
+                             kshell_duration_text(k, x->tier.upload_lag_ms)));
+    }
     for (int32_t i = 0; x->config && i < x->config->settings_n; i++) {
         const struct kmanage_setting *s = &x->config->settings[i];
         if (s->is_own) {

@@ -50,6 +50,7 @@ void kmanage_topic_judge(struct kmanage_topic *t)
 {
     memset(t->counts, 0, sizeof(t->counts));
     t->records = t->bytes = t->all_bytes = -1;
+    t->tier = (struct kmanage_tier){0};
     bool has_all_offsets = true;
     for (int32_t i = 0; i < t->partitions_n; i++) {
         const struct kmanage_partition *p = &t->partitions[i];
@@ -66,6 +67,7 @@ void kmanage_topic_judge(struct kmanage_topic *t)
         }
         kmanage_add(&t->bytes, p->bytes);
         kmanage_add(&t->all_bytes, p->all_bytes);
+        kmanage_tier_add(&t->tier, &p->tier);
     }
     t->records = has_all_offsets ? t->records : -1;
 }
@@ -99,6 +101,14 @@ static void take_log_dirs(struct kmanage_topics *op, const struct describe_log_d
     for (int32_t d = 0; r && d < r->results_n; d++) {
         for (int32_t i = 0; i < r->results[d].topics_n; i++) {
             take_sizes(op, &r->results[d].topics[i]);
+        }
+    }
+    for (int32_t i = 0; r && i < r->tiers_n; i++) {
+        const struct describe_log_dirs_response_tier *x = &r->tiers[i];
+        struct kmanage_partition *p =
+            kmanage_partition_find(kmanage_topic_find(op, x->topic), x->partition_index);
+        if (p) {
+            p->tier = kmanage_tier_of(x);
         }
     }
 }
@@ -207,6 +217,7 @@ static void ask_sizes(struct kmanage_topics *op)
             (struct describe_log_dirs_request_topic){topic->name, indexes, topic->partitions_n};
     }
     q->include_findings = (op->details & KMANAGE_WITH_FINDINGS) != 0;
+    q->include_tier = true;
     op->log_dirs = ktask_send_to_all(t, KAPI_describe_log_dirs, q);
     optional(&op->log_dirs->like, t);
 }
@@ -309,7 +320,7 @@ static void take_topic(struct ktask *t, struct kmanage_topic *topic,
         .name = r->name,
         .id = r->topic_id,
         .failure = kmanage_failure(t, r->error_code, SLICE_NULL, "topic", r->name),
-        .is_internal = r->is_internal,
+        .is_internal = r->is_internal || slice_eq_str(r->name, "__remote_log_metadata"),
         .partitions = KMANAGE_ARRAY(t, struct kmanage_partition, n + !n),
         .health = KMANAGE_ARRAY(t, enum kmanage_health, n + !n),
         .partitions_n = n,

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "broker/operate/manage/configs.h"
+#include "broker/operate/manage/tier.h"
 
 struct kmanage_partition {
     int32_t index;
@@ -13,8 +14,9 @@ struct kmanage_partition {
     int32_t replicas_n, isr_n, offline_n, eligible_n, adding_n;
     // -1: it was not requested, or is unknown.
     int64_t start_offset, end_offset;
-    int64_t bytes;     // of the largest replica
-    int64_t all_bytes; // of all replicas
+    int64_t bytes;            // of the largest replica
+    int64_t all_bytes;        // of all replicas
+    struct kmanage_tier tier; // it comes with the sizes
 };
 
 // The later, the worse. A replica that a reassignment is still filling does not count as missing.
@@ -37,8 +39,9 @@ struct kmanage_topic {
     int32_t replication_factor; // the fewest replicas of a partition
     int32_t min_isr;            // -1: unknown. Without names, only topics in trouble have it.
     int32_t counts[KMANAGE_HEALTHS];
-    int64_t records;                     // -1: that of a partition is unknown
-    int64_t bytes, all_bytes;            // sums of the partitions; -1: none is known
+    int64_t records;          // -1: that of a partition is unknown
+    int64_t bytes, all_bytes; // sums of the partitions; -1: none is known
+    struct kmanage_tier tier;
     const struct kmanage_config *config; // NULL: it was not requested
 };
 
@@ -80,6 +83,7 @@ void kmanage_topic_judge(struct kmanage_topic *t);
 //   "under_replicated": 0, "below_min_isr": 0, "offline": 0,
 //   "records": 1200, "bytes": 70000, "all_bytes": 210000}]}
 // Each partition counts only for its worst state. "records" is the sum of end minus start offsets.
+// "bytes" are those on the disks. What has more in a store also has the "tier" of tier.h.
 void kmanage_topics_json(struct json *j, const struct kmanage_topics *op);
 // The same, and each topic also has
 //   "partitions": [{"partition": 0, "leader": 1, "leader_epoch": 4, "replicas": [1, 2], "isr": [1],

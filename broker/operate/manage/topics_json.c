@@ -24,6 +24,7 @@ static void put_partition(struct json *j, const struct kmanage_partition *p, enu
     json_int_or_null(j, "start_offset", p->start_offset);
     json_int_or_null(j, "end_offset", p->end_offset);
     json_int_or_null(j, "bytes", p->bytes);
+    kmanage_tier_json(j, &p->tier);
     json_object_end(j);
 }
 
@@ -45,6 +46,7 @@ static void put_topic(struct json *j, const struct kmanage_topic *t, bool is_who
     json_int_or_null(j, "records", t->records);
     json_int_or_null(j, "bytes", t->bytes);
     json_int_or_null(j, "all_bytes", t->all_bytes);
+    kmanage_tier_json(j, &t->tier);
     if (is_whole) {
         json_begin_array(j, "partitions");
         for (int32_t i = 0; i < t->partitions_n; i++) {

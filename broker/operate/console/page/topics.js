@@ -4,7 +4,7 @@
 
 import { groupList } from "/console/groups.js";
 import {
-  address, amount, change, confirmChange, field, filter, get, heading, healthBadge, healthColumn, input, list, listNotes,
+  address, amount, badge, change, confirmChange, field, filter, get, heading, healthBadge, healthColumn, input, list, listNotes,
   meter, option, pairs, panel, poll, replicasColumn, size, table, tabs, tag, topicLink, whole,
 } from "/console/kit.js";
 import { numberInput, readNumber } from "/console/numbers.js";
@@ -31,6 +31,16 @@ function create() {
   });
 }
 
+// The size on the disks, and behind it that in the store of tiered storage.
+const sizes = (x) => [size(x.bytes), x.tier?.remote_bytes != null && el("small", {}, `, ${size(x.tier.remote_bytes)} remote`)];
+const lag = (ms) => ms == null ? "–" : `${whole(Math.round(Number(ms) / 1000))} s`;
+
+function tierFacts(tier) {
+  const upload = [["Remote", size(tier.remote_bytes)], ["To upload", size(tier.upload_lag_bytes)], ["Upload lag", lag(tier.upload_lag_ms)]];
+  return [["Store", tier.trouble ? badge("bad", label(tier.trouble, 40)) : badge(tier.state === "ok" ? "good" : "warn", tier.state)],
+    ...tier.remote_bytes === null ? [] : upload, ...tier.backup_lag_ms === null ? [] : [["Backup lag", lag(tier.backup_lag_ms)]]];
+}
+
 export function topicsView(route) {
   const total = el("small"), notes = el("div");
   const rows = table(route, [
@@ -39,7 +49,7 @@ export function topicsView(route) {
     { name: "Partitions", by: (t) => t.partition_count, cell: (t) => whole(t.partition_count) },
     { name: "Replicas", kind: "wide", by: (t) => t.replication_factor, cell: (t) => whole(t.replication_factor) },
     { name: "Records", kind: "wide", by: (t) => t.records, cell: (t) => amount(t.records) },
-    { name: "Size", by: (t) => t.bytes, cell: (t) => size(t.bytes) },
+    { name: "Size", by: (t) => t.bytes, cell: sizes },
   ], "Topic");
   const show = (answer) => {
     update(total, whole(answer.total));
@@ -66,7 +76,7 @@ function partitions(route, name) {
     { name: "Start offset", kind: "wide", by: (p) => p.start_offset, cell: (p) => whole(p.start_offset) },
     { name: "End offset", kind: "wide", by: (p) => p.end_offset, cell: (p) => whole(p.end_offset) },
     { name: "Records", by: held, cell: (p) => amount(held(p)) },
-    { name: "Size", by: (p) => p.bytes, cell: (p) => [size(p.bytes), meter(p.bytes / largest)] },
+    { name: "Size", by: (p) => p.bytes, cell: (p) => [sizes(p), meter(p.bytes / largest)] },
   ], "Partition");
   const show = (topic) => {
     largest = topic.partitions.reduce((n, p) => Math.max(n, p.bytes), 0);
@@ -79,7 +89,7 @@ function facts(t) {
   const setting = (name) => t.settings?.find((s) => s.name === name)?.value ?? "–";
   return terms([["Health", healthBadge(t.health)], ["Partitions", whole(t.partition_count)], ["Replicas", whole(t.replication_factor)],
     ["Min ISR", whole(t.min_isr)], ["Records", whole(t.records)], ["Size", size(t.bytes)], ["With replicas", size(t.all_bytes)],
-    ["Cleanup", label(setting("cleanup.policy"))]]);
+    ["Cleanup", label(setting("cleanup.policy"))], ...t.tier ? tierFacts(t.tier) : []]);
 }
 
 export function topicView(route) {
