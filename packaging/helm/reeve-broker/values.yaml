@@ -61,6 +61,13 @@ auth:
   nodeUser: reeve-node
   superUsers: [admin]
 
+# The credentials of the brokers for tiered storage. The bucket's other keys go into `config`.
+bucket:
+  # A secret whose keys become variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  secret: ""
+  # An existing service account to which the cloud gives a role.
+  serviceAccount: ""
+
 # Gives each broker a service for clients outside of Kubernetes. In the host and the annotations,
 # {id} stands for the id of the broker.
 external:

@@ -23,6 +23,7 @@
 {{- $both := dict "data" "/var/lib/kafka/data" "settings" (include "reeve-broker.settings" .)
     "voters" (printf "controllers.replicas=%v controllers.separate=%t" $v.controllers.replicas $v.controllers.separate) }}
 {{- $pods := merge (dict "root" . "role" "broker" "suffix" "" "pool" $v.brokers
+    "serviceAccount" $v.bucket.serviceAccount "variablesSecret" $v.bucket.secret
     "ports" (dict "client" 9092 "controller" 9093 "replication" 9094 "external" 9095 "metrics" 7071)
     "variables" (include "reeve-broker.brokerVariables" .)) $both }}
 {{- include "reeve.services" $pods }}

@@ -108,6 +108,8 @@ A StatefulSet and its disruption budget. It takes:
   voters      describes who votes
   settings    the configuration file
   variables   further entries of env, as YAML
+  serviceAccount, variablesSecret
+              optional names: of the pods' account, and of a secret whose keys become variables
 
 A change of the voters could make two majorities, and one of TLS or logins would cut restarted pods
 off. So these values are in the template of the claims, which Kubernetes lets no tool change. The
@@ -160,6 +162,9 @@ spec:
       labels: {{ merge (fromYaml $labels) $v.pods.labels | toJson }}
       annotations: {{ toJson $v.pods.annotations }}
     spec:
+      {{- with .serviceAccount }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ $v.pods.terminationGracePeriodSeconds }}
@@ -208,6 +213,9 @@ spec:
             - {name: NODE_USER, value: {{ quote $v.auth.nodeUser }}}
             - {name: SUPER_USERS, value: {{ join " " $v.auth.superUsers | quote }}}
             {{- with .variables }}{{ trim . | nindent 12 }}{{ end }}
+          {{- with .variablesSecret }}
+          envFrom: [{secretRef: {name: {{ quote . }}}}]
+          {{- end }}
           ports:
             {{- range $name, $port := .ports }}
             - {name: {{ $name }}, containerPort: {{ $port }}}

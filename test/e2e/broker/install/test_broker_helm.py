@@ -93,6 +93,15 @@ def test_wrong_values_are_refused(space, chart, values, message):
     assert message in space.refusal(chart, **values)
 
 
+def test_only_the_brokers_get_the_credentials_of_the_bucket(space):
+    space.install(BROKER, controllers={"separate": True},
+                  bucket={"secret": "keys", "serviceAccount": "tier"})
+    pods = [space.ask(f"statefulsets/{name}")["spec"]["template"]["spec"]
+            for name in ("r", "r-controller")]
+    assert [(pod.get("serviceAccountName"), pod["containers"][0].get("envFrom")) for pod in pods
+            ] == [("tier", [{"secretRef": {"name": "keys"}}]), (None, None)]
+
+
 def test_only_drained_brokers_are_removed_and_no_other_pod_restarts(space):
     space.install(BROKER, brokers={"replicas": 5})
     before = space.ask("statefulsets/r")["spec"]
