@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A log whose oldest segments are only in a bucket.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "broker/storage/log/tiered.h"
+#include "broker/storage/producers/producers.h"
+#include "sim/crashdisk.h"
+#include "test/support/plog_kit.h"
+
+enum { SEGMENTS = 8, PRODUCER = 7 };
+
+static struct pkit_batch batch_at(int32_t sequence, int64_t ms)
+{
+    return (struct pkit_batch){
+        .tag = "a", .n = 1, .ms = ms, .producer = PRODUCER, .sequence = sequence};
+}
+
+static void begin(struct pkit *k, uint64_t seed)
+{
+    pkit_init(k, seed);
+    k->conf.segment_bytes = 100;
+    k->conf.tiered = true;
+    k->conf.local_retention_bytes = 1;
+    k->conf.local_retention_ms = k->conf.retention_ms = -1;
+    pkit_must_open(k);
+}
+
+// Each segment has one record, and each epoch two segments.
+static void fill(struct pkit *k)
+{
+    for (int i = 0; i < SEGMENTS; i++) {
+        struct pkit_batch b = batch_at(i, k->now.ms);
+        k->leader_epoch = i / 2;
+        assert_int_equal(pkit_append(k, &b).error, KERR_NONE);
+    }
+    assert_int_equal(plog_flush(k->log), ERR_OK);
+    plog_set_high_watermark(k->log, SEGMENTS);
+}
+
+static enum err offload(struct pkit *k, int64_t copied_end)
+{
+    enum err e = plog_offload(k->log, copied_end, false, k->now);
+    struct plog_sync *s = plog_sync_begin_deletion(k->log);
+    plog_sync_run(s);
+    enum err deleted = plog_sync_end(&s);
+    return e ? e : deleted;
+}
+
+static void assert_offsets(struct pkit *k, int64_t start, int64_t local_start, int64_t end)
+{
+    struct plog_state s = plog_state(k->log);
+    assert_int_equal(s.start, start);
+    assert_int_equal(s.local_start, local_start);
+    assert_int_equal(s.end, end);
+    assert_int_equal(s.damaged, -1);
+}
+
+static void test_only_copied_segments_leave_the_disk(void **state)
+{
+    (void)state;
+    struct pkit k;
+    struct plog_range r;
+    begin(&k, 1);
+    fill(&k);
+    assert_int_equal(offload(&k, 0), ERR_OK);
+    assert_offsets(&k, 0, 0, SEGMENTS);
+    assert_int_equal(offload(&k, 3), ERR_OK);
+    assert_offsets(&k, 0, 3, SEGMENTS);
+    assert_int_equal(plog_find(k.log, 2, SEGMENTS, 1000, true, &r),
+                     KERR_OFFSET_MOVED_TO_TIERED_STORAGE);
+
+    k.conf.retention_bytes = 1; // the oldest records are not the log's to expire
+    plog_configure(k.log, &k.conf);
+    assert_int_equal(pkit_retain(k.log, k.now), ERR_OK);
+    assert_offsets(&k, 0, 3, SEGMENTS);
+    pkit_fini(&k);
+}
+
+static void test_the_start_outlives_metadata_that_know_no_bucket(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k, 1);
+    fill(&k);
+    assert_int_equal(plog_delete_records(k.log, 1), KERR_NONE);
+    assert_int_equal(offload(&k, 5), ERR_OK);
+    k.conf.tiered = false;
+    pkit_reopen(&k, true);
+    assert_offsets(&k, 1, 5, SEGMENTS);
+
+    k.conf.untiered = true;
+    plog_configure(k.log, &k.conf);
+    assert_offsets(&k, 5, 5, SEGMENTS);
+    pkit_fini(&k);
+}
+
+static void test_an_idle_segment_is_rolled_even_with_a_record_from_the_future(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k, 1);
+    k.conf.local_retention_bytes = -1;
+    k.conf.local_retention_ms = 1000;
+    plog_configure(k.log, &k.conf);
+    k.now = k.f->env.wall;
+    struct pkit_batch b = batch_at(0, k.now.ms + 600000);
+    assert_int_equal(pkit_append(&k, &b).error, KERR_NONE);
+    plog_set_high_watermark(k.log, 1);
+    assert_int_equal(offload(&k, 0), ERR_OK);
+    assert_int_equal(plog_state(k.log).segments, 1);
+    k.now.ms += 2000;
+    assert_int_equal(offload(&k, 0), ERR_OK);
+    assert_int_equal(plog_state(k.log).segments, 2);
+    assert_int_equal(offload(&k, 1), ERR_OK);
+    assert_offsets(&k, 0, 1, 1);
+    pkit_fini(&k);
+}
+
+static void test_the_power_fails_while_segments_leave(void **state)
+{
+    (void)state;
+    for (uint64_t at = 1, cut = 1; cut; at++) {
+        struct pkit k;
+        begin(&k, at);
+        fill(&k);
+        crashdisk_crash_after(k.f->disk, at);
+        (void)!offload(&k, 6);
+        cut = crashdisk_is_down(k.f->disk);
+        crashdisk_crash_after(k.f->disk, 0);
+        pkit_reboot(&k, true);
+        pkit_must_open(&k);
+        int64_t local_start = plog_state(k.log).local_start;
+        assert_true(local_start == 6 || (cut && local_start < 6));
+        assert_offsets(&k, 0, local_start, SEGMENTS);
+        for (int32_t epoch = 0; epoch < SEGMENTS / 2; epoch++) {
+            assert_int_equal(plog_epoch_end(k.log, epoch).end_offset, 2 * epoch + 2);
+        }
+        struct pkit_batch last = batch_at(SEGMENTS - 1, k.now.ms);
+        assert_true(pkit_append(&k, &last).duplicate);
+        pkit_fini(&k);
+    }
+}
+
+// What the bucket gets with the segment that ends at offset 5.
+static void copy_state(struct buf *producers, struct plog_epochs *epochs)
+{
+    struct pkit k;
+    struct plog_closed c;
+    begin(&k, 1);
+    fill(&k);
+    assert_int_equal(plog_closed_open(k.log, 4, 4, &c), ERR_NOTFOUND);
+    assert_int_equal(plog_closed_open(k.log, SEGMENTS - 1, INT64_MAX, &c), ERR_NOTFOUND);
+    assert_int_equal(plog_closed_open(k.log, 4, 5, &c), ERR_OK);
+    assert_int_equal(c.epochs.n, 1);
+    assert_int_equal(c.epochs.v[0].epoch, 2);
+    assert_int_equal(plog_closed_load(&c, PLOG_KIND_SNAPSHOT, producers), ERR_OK);
+    plog_copy_epochs(k.log, epochs);
+    plog_closed_fini(&c);
+    pkit_fini(&k);
+}
+
+static void test_the_power_fails_while_a_follower_skips_to_a_segment(void **state)
+{
+    (void)state;
+    struct buf producers = {0};
+    struct plog_epochs epochs = {0};
+    copy_state(&producers, &epochs);
+    for (uint64_t at = 1, cut = 1; cut; at++) {
+        struct pkit k;
+        begin(&k, at);
+        assert_int_equal(plog_continue_at(k.log, 1, 5, &epochs, SLICE_LIT("no snapshot")),
+                         ERR_CORRUPT);
+        crashdisk_crash_after(k.f->disk, at);
+        (void)!plog_continue_at(k.log, 1, 5, &epochs, buf_slice(&producers));
+        cut = crashdisk_is_down(k.f->disk);
+        crashdisk_crash_after(k.f->disk, 0);
+        pkit_reboot(&k, true);
+        pkit_must_open(&k);
+        struct plog_state s = plog_state(k.log);
+        if (cut && s.end < 5) {
+            assert_true(s.start == s.end && s.end <= 1);
+            assert_int_equal(s.leader_epoch, -1);
+        } else {
+            assert_offsets(&k, 1, 5, 5);
+            assert_int_equal(s.leader_epoch, 2);
+            k.leader_epoch = 2;
+            struct pkit_batch last = batch_at(4, k.now.ms), later = batch_at(6, k.now.ms);
+            assert_true(pkit_append(&k, &last).duplicate);
+            assert_int_equal(pkit_append(&k, &later).error, KERR_OUT_OF_ORDER_SEQUENCE_NUMBER);
+        }
+        pkit_fini(&k);
+    }
+    plog_epochs_fini(&epochs);
+    buf_fini(&producers);
+}
+
+static void test_a_truncation_into_the_bucket_empties_the_log(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k, 1);
+    fill(&k);
+    assert_int_equal(offload(&k, 5), ERR_OK);
+    assert_int_equal(plog_truncate(k.log, 3), ERR_OK);
+    assert_offsets(&k, 0, 0, 0);
+    pkit_fini(&k);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_only_copied_segments_leave_the_disk),
+        cmocka_unit_test(test_the_start_outlives_metadata_that_know_no_bucket),
+        cmocka_unit_test(test_an_idle_segment_is_rolled_even_with_a_record_from_the_future),
+        cmocka_unit_test(test_the_power_fails_while_segments_leave),
+        cmocka_unit_test(test_the_power_fails_while_a_follower_skips_to_a_segment),
+        cmocka_unit_test(test_a_truncation_into_the_bucket_empties_the_log),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,254 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The list of a partition's segments in the bucket, and what a leader concludes from it. The
+// numbers name faults that Kafka had.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "broker/storage/tier/plan.h"
+
+enum { SIZE = 1000 };
+
+struct rig {
+    struct ktier_list list;
+    struct plog_epochs epochs;
+    struct ktier_replica replica;
+    uint32_t ids;
+};
+
+static void begin(struct rig *r, int64_t local_start)
+{
+    *r = (struct rig){.replica = {.list = &r->list,
+                                  .epochs = &r->epochs,
+                                  .local_start = local_start,
+                                  .high_watermark = INT64_MAX,
+                                  .now_ms = 1000}};
+    ktier_list_init(&r->list);
+    plog_epochs_assign(&r->epochs, 0, 0);
+}
+
+static void end(struct rig *r)
+{
+    ktier_list_fini(&r->list);
+    plog_epochs_fini(&r->epochs);
+}
+
+static void update(struct rig *r, uint32_t id, int8_t state, int32_t leader_epoch, int64_t start)
+{
+    struct ktier_record x = {.type = KTIER_UPDATE,
+                             .state = state,
+                             .leader_epoch = leader_epoch,
+                             .log_start = start,
+                             .indexes_crc = -1};
+    be32_put(x.id, id);
+    ktier_list_apply(&r->list, &x);
+}
+
+// Its greatest timestamp equals its end.
+static uint32_t add(struct rig *r, int64_t start, int64_t end, int32_t epoch, int8_t state)
+{
+    struct ktier_record x = {.start = start,
+                             .last = end - 1,
+                             .max_ms = end,
+                             .size = SIZE,
+                             .epochs = &(struct plog_epoch){epoch, start},
+                             .epochs_n = 1,
+                             .leader_epoch = epoch,
+                             .log_start = -1,
+                             .indexes_crc = -1};
+    be32_put(x.id, ++r->ids);
+    ktier_list_apply(&r->list, &x);
+    ktier_list_apply(&r->list, &x); // a write may be repeated
+    update(r, r->ids, state, epoch, -1);
+    return r->ids;
+}
+
+static int64_t expire(const struct rig *r, int64_t bytes, int64_t ms)
+{
+    return ktier_expire(&r->replica,
+                        &(struct ktier_policy){.retention_bytes = bytes, .retention_ms = ms});
+}
+
+static void assert_waste(const struct rig *r, int64_t deleted_end, uint32_t ids)
+{
+    const struct ktier_segment *found[8];
+    size_t n =
+        ktier_find_waste(&r->replica, &(struct ktier_waste){.deleted_end = deleted_end}, found, 8);
+    uint32_t digits = 0;
+    for (size_t i = 0; i < n; i++) {
+        digits = 10 * digits + be32_get(found[i]->id);
+    }
+    assert_int_equal(digits, ids);
+}
+
+// 15241
+static void test_segments_of_a_lost_history_do_not_count(void **state)
+{
+    (void)state;
+    struct rig r;
+    int64_t reach;
+    begin(&r, 0);
+    add(&r, 0, 10, 0, KTIER_COPIED);
+    add(&r, 10, 20, 0, KTIER_COPIED);
+    add(&r, 20, 30, 1, KTIER_COPIED);
+    plog_epochs_assign(&r.epochs, 2, 15);
+    assert_int_equal(ktier_copied_end(&r.replica), 10);
+    assert_non_null(ktier_list_find(&r.list, &r.epochs, 12, &reach));
+    assert_int_equal(reach, 15);
+    assert_null(ktier_list_find(&r.list, &r.epochs, 15, &reach));
+    assert_null(ktier_list_find(&r.list, &r.epochs, 25, &reach));
+    end(&r);
+}
+
+// 20732, 17062
+static void test_retention_counts_a_segment_once_and_only_if_it_is_copied(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 20);
+    r.replica.local_bytes = 2 * SIZE;
+    for (int i = 0; i < 4; i++) {
+        add(&r, 10 * i, 10 * i + 10, 0, KTIER_COPYING);
+        add(&r, 10 * i, 10 * i + 10, 0, KTIER_COPIED);
+    }
+    assert_int_equal(r.list.bytes, 4 * SIZE);
+    assert_int_equal(expire(&r, 3 * SIZE + 1, -1), 0);
+    assert_int_equal(expire(&r, 3 * SIZE, -1), 10);
+    assert_int_equal(expire(&r, 0, -1), 20);
+    end(&r);
+}
+
+// 17995, 16890
+static void test_retention_by_time_with_overlapping_segments(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 40);
+    add(&r, 0, 20, 0, KTIER_COPIED);
+    add(&r, 5, 15, 0, KTIER_COPIED);
+    add(&r, 15, 40, 0, KTIER_COPIED);
+    assert_int_equal(expire(&r, -1, INT64_MAX), 0);
+    assert_int_equal(expire(&r, -1, 1000 - 20), 0);
+    assert_int_equal(expire(&r, -1, 1000 - 21), 20);
+    assert_waste(&r, 19, 2);
+    assert_waste(&r, 20, 12);
+    end(&r);
+}
+
+// 17428
+static void test_a_half_copied_segment_goes_when_others_have_its_offsets(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 0);
+    add(&r, 0, 10, 0, KTIER_COPYING);
+    add(&r, 0, 6, 0, KTIER_COPIED);
+    assert_waste(&r, 0, 0);
+    add(&r, 6, 12, 0, KTIER_COPIED);
+    assert_waste(&r, 0, 1);
+    end(&r);
+}
+
+static void test_a_deposed_leader_deletes_nothing(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 20);
+    plog_epochs_assign(&r.epochs, 1, 10);
+    uint32_t first = add(&r, 0, 10, 0, KTIER_COPIED);
+    add(&r, 10, 20, 1, KTIER_COPIED);
+    assert_false(ktier_is_current(&r.replica));
+    update(&r, first, KTIER_DELETING, 0, -1);
+    update(&r, first, KTIER_DELETED, 0, -1);
+    assert_int_equal(ktier_find_hole(&r.replica), -1);
+    end(&r);
+}
+
+static void test_a_leader_with_an_old_start_learns_of_deletions(void **state)
+{
+    (void)state;
+    for (int32_t writer = -1; writer <= 0; writer++) { // Kafka records neither epoch nor start
+        struct rig r;
+        begin(&r, 20);
+        uint32_t first = add(&r, 0, 10, 0, KTIER_COPIED);
+        add(&r, 10, 20, 0, KTIER_COPIED);
+        update(&r, first, KTIER_DELETING, writer, writer < 0 ? -1 : 10);
+        assert_int_equal(ktier_find_hole(&r.replica), 0);
+        assert_int_equal(expire(&r, -1, -1), 10);
+        end(&r);
+    }
+}
+
+static void test_a_search_by_time_stops_at_a_hole(void **state)
+{
+    (void)state;
+    struct rig r;
+    int64_t from, reach;
+    begin(&r, 40);
+    add(&r, 0, 10, 0, KTIER_COPIED);
+    add(&r, 5, 20, 0, KTIER_COPIED);
+    add(&r, 30, 40, 0, KTIER_COPIED);
+    assert_int_equal(ktier_find_time(&r.replica, 11, &from, &reach)->start, 5);
+    assert_int_equal(from, 10);
+    assert_int_equal(reach, 20);
+    assert_null(ktier_find_time(&r.replica, 21, &from, &reach));
+    assert_int_equal(from, 20);
+    assert_int_equal(ktier_max_time(&r.replica), 40);
+    end(&r);
+}
+
+static void test_the_segments_behind_which_a_follower_may_go_on(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 0);
+    add(&r, 0, 10, 0, KTIER_COPIED);
+    add(&r, 10, 20, 0, KTIER_COPIED);
+    add(&r, 20, 30, 0, KTIER_COPIED);
+    add(&r, 30, 40, 0, KTIER_COPYING);
+    assert_int_equal(ktier_choose_base(&r.list, 20, 0, false, 0)->end, 20);
+    assert_int_equal(ktier_choose_base(&r.list, 20, 0, false, 1)->end, 30);
+    assert_int_equal(ktier_choose_base(&r.list, 20, 0, true, 0)->end, 30);
+    assert_null(ktier_choose_base(&r.list, 20, 0, false, 2));
+    assert_null(ktier_choose_base(&r.list, 31, 0, false, 0));
+    end(&r);
+}
+
+static void test_the_memory_of_a_long_list_follows_its_length(void **state)
+{
+    (void)state;
+    enum { N = 100000 };
+    struct rig r;
+    begin(&r, 0);
+    for (int64_t i = 0; i < N; i++) {
+        add(&r, i, i + 1, 0, KTIER_COPIED);
+    }
+    assert_int_equal(ktier_copied_end(&r.replica), N);
+    assert_true(r.list.cap * sizeof(*r.list.v) <= (size_t)N * 100);
+    for (uint32_t id = 1; id < N; id++) {
+        update(&r, id, KTIER_DELETED, 0, id);
+    }
+    assert_int_equal(r.list.bytes, SIZE);
+    assert_true(r.list.cap < 100);
+    end(&r);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_segments_of_a_lost_history_do_not_count),
+        cmocka_unit_test(test_retention_counts_a_segment_once_and_only_if_it_is_copied),
+        cmocka_unit_test(test_retention_by_time_with_overlapping_segments),
+        cmocka_unit_test(test_a_half_copied_segment_goes_when_others_have_its_offsets),
+        cmocka_unit_test(test_a_deposed_leader_deletes_nothing),
+        cmocka_unit_test(test_a_leader_with_an_old_start_learns_of_deletions),
+        cmocka_unit_test(test_a_search_by_time_stops_at_a_hole),
+        cmocka_unit_test(test_the_segments_behind_which_a_follower_may_go_on),
+        cmocka_unit_test(test_the_memory_of_a_long_list_follows_its_length),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

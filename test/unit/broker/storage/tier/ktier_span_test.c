@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Reads of a segment that has come from the bucket in pieces, and may be damaged.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "broker/storage/tier/span.h"
+#include "test/support/plog_kit.h"
+
+enum { BASE = 100, BATCHES = 5, RECORDS = 3, END = BASE + BATCHES * RECORDS, PIECE = 50 };
+
+static void make_segment(struct buf *b, int64_t stride)
+{
+    for (int i = 0; i < BATCHES; i++) {
+        size_t at = b->n;
+        pkit_make(b, &(struct pkit_batch){.tag = "a", .n = RECORDS, .producer = -1});
+        kbatch_assign_offset(b->p + at, BASE + i * stride, 0);
+    }
+}
+
+// It has only the n bytes from the cursor on.
+static struct ktier_span span_of(const struct buf *segment, int64_t end, uint64_t at, size_t n)
+{
+    struct ktier_span s = {.at = at, .n = n, .size = segment->n, .end = end};
+    size_t step = n / KTIER_PIECES_MAX + PIECE;
+    for (size_t done = 0; done < n; done += step) {
+        s.pieces[s.pieces_n++] =
+            slice_of(segment->p + at + done, n - done < step ? n - done : step);
+    }
+    return s;
+}
+
+// Appends the batch that a consumer gets at this offset. Returns KTIER_FOUND, or why there is none.
+static enum ktier_seek fetch(const struct buf *segment, int64_t end, int64_t offset, struct buf *to)
+{
+    struct ktier_cursor c = {.next = BASE, .mark = -1};
+    struct ktier_wish wish = {.offset = offset, .limit = end};
+    enum ktier_seek result = KTIER_NEEDS;
+    struct ktier_span s;
+    for (size_t need = 0; result == KTIER_NEEDS;) {
+        assert_true(c.at + need <= segment->n);
+        s = span_of(segment, end, c.at, need);
+        result = ktier_span_seek(&s, &wish, &c, &need);
+    }
+    bool is_copied = result == KTIER_FOUND && ktier_span_copy(&s, &c, end, 1, true, to);
+    return result == KTIER_FOUND && !is_copied ? KTIER_DAMAGED : result;
+}
+
+static void test_a_read_in_a_gap_goes_on_behind_it(void **state)
+{
+    (void)state;
+    struct buf segment = {0}, got = {0};
+    struct kbatch b;
+    make_segment(&segment, 10);
+    assert_int_equal(fetch(&segment, 200, BASE + 15, &got), KTIER_FOUND);
+    assert_int_equal(kbatch_peek(buf_slice(&got), &b), ERR_OK);
+    assert_int_equal(b.base_offset, BASE + 20);
+    assert_int_equal(b.bytes.n, got.n);
+    assert_int_equal(fetch(&segment, 200, BASE + 45, &got), KTIER_ENDED);
+    buf_fini(&got);
+    buf_fini(&segment);
+}
+
+// No checksum covers a batch's leader epoch, so that alone may be served wrong.
+static void test_no_flipped_bit_makes_a_consumer_jump(void **state)
+{
+    (void)state;
+    struct buf good = {0}, bad = {0}, got = {0};
+    make_segment(&good, RECORDS);
+    make_segment(&bad, RECORDS);
+    size_t size = good.n / BATCHES, served = 0, refused = 0;
+    for (size_t bit = 0; bit < 8 * good.n; bit++) {
+        bad.p[bit / 8] ^= (uint8_t)(1 << bit % 8);
+        for (int64_t offset = BASE; offset < END; offset += 2) {
+            const uint8_t *want = good.p + (size_t)(offset - BASE) / RECORDS * size;
+            got.n = 0;
+            enum ktier_seek result = fetch(&bad, END, offset, &got);
+            refused += result == KTIER_DAMAGED;
+            if (result != KTIER_DAMAGED) {
+                served++;
+                assert_int_equal(got.n, size);
+                assert_memory_equal(got.p, want, KBATCH_LENGTH_AT);
+                assert_memory_equal(got.p + 16, want + 16, size - 16);
+            }
+        }
+        bad.p[bit / 8] = good.p[bit / 8];
+    }
+    assert_true(refused > 0 && served > refused);
+    buf_fini(&got);
+    buf_fini(&bad);
+    buf_fini(&good);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_read_in_a_gap_goes_on_behind_it),
+        cmocka_unit_test(test_no_flipped_bit_makes_a_consumer_jump),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
