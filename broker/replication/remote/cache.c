@@ -371,13 +371,13 @@ static void init_pool(struct kcache *c, struct kcache_pool *pool, int eighths)
     TAILQ_INIT(&pool->lru);
 }
 
-// The last eighth of the budget is for backups.
+// One eighth of the budget is for responses (read.c), and one for backups.
 void kcache_init(struct kcache *c, struct kremote *r)
 {
     *c = (struct kcache){.remote = r, .rate.at = r->env->now, .short_until = r->env->now};
     knames_init(&c->segments, r->env->seed);
     init_pool(c, &c->outlines, 2);
-    init_pool(c, &c->windows, 5);
+    init_pool(c, &c->windows, 4);
     ktimer_init(&c->timer, on_timer, c);
 }
 

@@ -42,6 +42,7 @@ struct taken {
     struct kplace place;
     struct kcached_segment *segment;
     struct kwindow *windows[KTIER_PIECES_MAX];
+    size_t bytes; // that it may copy
 };
 
 // ---- places
@@ -82,8 +83,15 @@ static uint64_t share_of(struct kremote *r, struct kplace *x)
     all->readers += x->second != second;
     x->second = second;
     int64_t readers = all->readers > all->last_readers ? all->readers : all->last_readers;
-    uint64_t share = kcache_max(&r->cache.windows) / 4 * 3 / (uint64_t)(readers ? readers : 1);
+    uint64_t share = kcache_max(&r->cache.windows) / 8 * 7 / (uint64_t)(readers ? readers : 1);
     return (uint64_t)x->run < share / AHEAD_GROWTH ? (uint64_t)x->run * AHEAD_GROWTH : share;
+}
+
+// Jobs may be copying so many bytes for responses. If as many are unsent, further responses are so
+// small that their sockets take them at once.
+static size_t copies_max(const struct kremote *r)
+{
+    return (size_t)r->set->remote_memory_bytes / 16;
 }
 
 // ---- outcomes
@@ -278,6 +286,8 @@ enum kremote_poll kremote_read_poll(struct kremote *r, struct kremote_read *q,
                              .skips_markers = q->skips_markers};
     memcpy(key.partition, q->log->key_bytes, KFEED_KEY);
     struct kplace *x = q->place = place_of(r, &key);
+    size_t most = r->loop->budget.responses > copies_max(r) ? DEMAND_MIN : copies_max(r);
+    q->max = q->max < most ? q->max : most;
     for (; x->offset < q->local_start; x->offset = q->valid_end) {
         const struct ktier_segment *s =
             ktier_list_find(&q->log->list, q->epochs, x->offset, &q->valid_end);
@@ -288,6 +298,10 @@ enum kremote_poll kremote_read_poll(struct kremote *r, struct kremote_read *q,
         enum kremote_poll result = await(q, &q->segment->item);
         result = result == KREMOTE_READY && q->committed ? search_later(q) : result;
         result = result == KREMOTE_READY ? seek(q) : result;
+        if (result == KREMOTE_READY && r->places.copying >= copies_max(r)) {
+            kremote_wait_begin(&r->places.waits, wait);
+            return KREMOTE_WAITS;
+        }
         if (result != KREMOTE_LOCAL) {
             return result;
         }
@@ -352,6 +366,8 @@ static void release(struct kread_source *source)
         t->place.used = t->remote->env->now;
         *place_of(t->remote, &t->place.key) = t->place;
     }
+    t->remote->places.copying -= t->bytes;
+    kremote_wake_all(&t->remote->places.waits);
     mem_free(t);
 }
 
@@ -371,6 +387,9 @@ void kremote_read_take(struct kremote_read *q, struct kwork *w)
     for (size_t i = 0; i < s->pieces_n; i++) {
         kcache_pin(t->windows[i] = q->windows[i]);
     }
+    t->bytes = q->need > q->max ? q->need : s->n < q->max ? (size_t)s->n : q->max;
+    q->remote->places.copying += t->bytes;
+    w->read.max = q->max;
     w->read.source = &t->source;
     w->read.limit = w->read.limit < q->valid_end ? w->read.limit : q->valid_end;
     if (q->committed) {

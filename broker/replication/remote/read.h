@@ -42,6 +42,8 @@ struct kplaces {
     struct kplace *v;
     int64_t second;                // of the clock
     int64_t readers, last_readers; // that have gone on in this second, and in the one before
+    size_t copying;                // bytes that jobs may be copying for them
+    struct kremote_waits waits;    // until that is less
 };
 
 void kplaces_fini(struct kplaces *all);
