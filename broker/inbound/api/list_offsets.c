@@ -36,7 +36,8 @@ static bool is_known(const struct krequest *r, int64_t time)
 }
 
 // A new leader's high watermark may be below that of the former leader, but the latest offset must
-// not decrease. Kafka: Partition.fetchOffsetForTimestamp
+// not decrease, and a search by time must not miss a committed record.
+// Kafka: Partition.fetchOffsetForTimestamp
 static int16_t check_latest(const struct krequest *r, const struct kpart *core)
 {
     enum { VERSION_NOT_AVAILABLE = 5 };
@@ -47,11 +48,12 @@ static int16_t check_latest(const struct krequest *r, const struct kpart *core)
                                                     : KERR_LEADER_NOT_AVAILABLE;
 }
 
+// If nothing is found, the error that `to` already has stays.
 static void put_found(struct krequest *r, int64_t wanted, int16_t error,
                       struct plog_timestamp_offset found,
                       struct list_offsets_response_partition *to)
 {
-    to->error_code = error;
+    to->error_code = error || found.offset >= 0 ? error : to->error_code;
     to->offset = found.offset;
     to->leader_epoch = found.leader_epoch;
     // The start and the end of a log have no timestamp.
@@ -171,6 +173,7 @@ void kserve_list_offsets(struct khandlers *h, struct krequest *r)
                     !is_consumer
                         ? at->core.log.end
                         : kpart_limit(&at->core, q->isolation_level == KISOLATION_COMMITTED);
+                *error = is_consumer && time >= 0 ? check_latest(r, &at->core) : KERR_NONE;
                 begin_lookup(all, at, time, limit, &to->partitions[k]);
             }
         }
