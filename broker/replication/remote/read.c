@@ -122,6 +122,15 @@ static void note_damage(struct kremote *r, struct kcached_segment *g, uint64_t a
     kcache_discard(g, at);
     kremote_on_loss(r, "%s" KTIER_LOG " in %s has a damaged batch at position %llu", g->name,
                     kbucket_name(r->bucket), (unsigned long long)at);
+    r->loss_at = at;
+}
+
+// The finding ends when a reader gets past the place that it names.
+static void note_progress(struct kremote *r, const struct kcached_segment *g, uint64_t to)
+{
+    if (r->loss.why[0] && r->loss_at < to && strstr(r->loss.why, g->name)) {
+        r->loss.why[0] = '\0';
+    }
 }
 
 static enum kremote_poll on_hole(struct kremote_read *q, int64_t offset)
@@ -360,6 +369,7 @@ static void release(struct kread_source *source)
     if (source->is_damaged) {
         note_damage(t->remote, t->segment, c->at);
     } else if (c->at > source->span.at) {
+        note_progress(t->remote, t->segment, c->at);
         t->place.key.offset = t->place.offset = c->next;
         t->place.run += (int64_t)(c->at - source->span.at);
         t->place.cursor = *c;

@@ -183,6 +183,7 @@ void kremote_on_loss(struct kremote *r, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(r->loss.why, sizeof(r->loss.why), fmt, args);
     va_end(args);
+    r->loss_at = 0;
     r->loss.until = mono_add_ms(r->env->now, LOSS_MS);
     log_some(&r->env->log, LOG_ERROR, LOG_MANY, hash_bytes(0, slice_str(r->loss.why)),
              "records cannot be read from the bucket: %s", r->loss.why);

@@ -41,6 +41,7 @@ struct kremote {
     struct kcache cache;
     struct kplaces places;
     struct kremote_trouble outage, loss;
+    uint64_t loss_at;       // the position in the segment that `loss` names, or 0
     struct ktimer creation; // of __remote_log_metadata
     uint64_t ids_made;
 };

@@ -345,7 +345,6 @@ static void put_due(struct kfetcher *f, struct fetch_request *q)
                                                .partition_max_bytes =
                                                    (int32_t)f->rm->set->replica_partition_max};
         p->follow.in_session = true;
-        p->follow.sent_start = p->core.log.start;
         kfetcher_set_state(p, KFOLLOW_REQUESTED);
     }
 }

@@ -242,6 +242,7 @@ static bool has_later_epoch(struct slice records, int32_t epoch)
 
 static void receive(struct kreplica *p, const struct fetch_response_partition *from)
 {
+    bool has_new_start = from->log_start_offset > p->follow.leader_start;
     p->follow.fetcher->records = from->records;
     p->follow.leader_start = from->log_start_offset;
     kreplica_step(p, (struct kpart_event){.type = KPART_RECEIVED,
@@ -252,10 +253,9 @@ static void receive(struct kreplica *p, const struct fetch_response_partition *f
     if (!from->records.n) {
         follow_start(p);
     }
-    // Its own retention may have been first. The leader waits to hear of that start.
-    if (p->follow.state == KFOLLOW_REQUESTED && !from->records.n &&
-        p->follow.sent_start < p->core.log.start) {
-        kfetcher_set_state(p, KFOLLOW_DUE);
+    // Its own retention may have got there first. The leader deletes objects only when it is told.
+    if (has_new_start && p->tier && p->follow.state == KFOLLOW_REQUESTED) {
+        kfetcher_resume(p);
     }
 }
 

@@ -42,7 +42,6 @@ struct kfollow {
     struct kfetcher *fetcher; // unless the state is NONE
     bool in_session;          // the leader's fetch session has it
     int64_t leader_start;     // of the leader's log
-    int64_t sent_start;       // its own, in the last request
     TAILQ_ENTRY(kreplica) link;
     bool was_delayed; // at any time since it began to follow
 };

@@ -9,7 +9,11 @@
 enum {
     PASSES_MAX = 4,
     RETRY_MS = 100, // after the first failure, and while something else is awaited
-    RETRY_MS_MAX = 5000
+    RETRY_MS_MAX = 5000,
+    // After so long without a round, the broker may have stood still and missed changes of the
+    // metadata. Retention then waits for them.
+    STANDSTILL_MS = 2000,
+    CATCH_UP_MS = 1000
 };
 
 // The part of a pass that needs the log.
@@ -340,6 +344,21 @@ static void on_pass(struct kstore_task *task)
     mem_free(x);
 }
 
+// The followers take the new start, whenever this replica leads again. So it must not come from
+// settings that are out of date.
+static bool may_expire(struct kreplica_tier *t)
+{
+    struct kreplicas *rm = t->replica->rm;
+    if (!is_in_charge(t->replica) || rm->loop->health.is_cut_off) {
+        return false;
+    }
+    if (rm->tiers.caught_up.ns > rm->env->now.ns) {
+        wake_at(t, rm->tiers.caught_up);
+        return false;
+    }
+    return true;
+}
+
 static void begin_pass(struct kreplica_tier *t, bool may_copy)
 {
     struct kreplica *p = t->replica;
@@ -371,7 +390,7 @@ static void begin_pass(struct kreplica_tier *t, bool may_copy)
                              .is_full = rm->store->dirs_full[p->log.dir],
                              .may_copy = may_copy && wants_copies(p) && !t->copy.change,
                              .policy = policy_of(&p->topic->conf)};
-    x->start = is_in_charge(p) ? ktier_expire(&r, &x->policy) : -1;
+    x->start = may_expire(t) ? ktier_expire(&r, &x->policy) : -1;
     t->damaged_base = -1;
     rm->tiers.passes++;
     rm->tiers.copies += x->may_copy;
@@ -395,6 +414,10 @@ static bool has_turn(struct kreplicas *rm)
 void ktiers_run(struct kreplicas *rm)
 {
     struct ktiers *all = &rm->tiers;
+    if (mono_diff_ms(rm->env->now, all->last_round) > STANDSTILL_MS) {
+        all->caught_up = mono_add_ms(rm->env->now, CATCH_UP_MS);
+    }
+    all->last_round = rm->env->now;
     for (struct kreplica_tier *t;
          (t = TAILQ_FIRST(&all->queues[KTIER_FOR_COPY])) && has_turn(rm);) {
         set_queued(t, KTIER_FOR_COPY, false);
@@ -412,7 +435,8 @@ void ktiers_run(struct kreplicas *rm)
 
 void ktiers_init(struct kreplicas *rm)
 {
-    rm->tiers = (struct ktiers){.rate.at = rm->env->now};
+    struct mono now = rm->env->now;
+    rm->tiers = (struct ktiers){.rate.at = now, .last_round = now, .caught_up = now};
     TAILQ_INIT(&rm->tiers.queues[KTIER_FOR_PASS]);
     TAILQ_INIT(&rm->tiers.queues[KTIER_FOR_COPY]);
 }

@@ -58,6 +58,7 @@ struct ktiers {
     int32_t passes, copies; // in flight or about to begin
     struct kaccount rate;
     struct ktimer timer;
+    struct mono last_round, caught_up; // see may_expire()
 };
 
 void ktiers_init(struct kreplicas *rm);
