@@ -409,8 +409,8 @@ struct kcluster_change {
     struct kctl_item *items;
     int32_t items_n;
     int16_t error;
-    void *owner; // this field and `number` are for the source's own use
-    int64_t number;
+    void *owner;    // for the source's own use
+    int64_t number; // the same; KCLUSTER_PRODUCER_IDS begins with the lowest id that is wanted
 };
 
 struct kcluster_change *kcluster_change_new(enum kcluster_change_type type, uint64_t id);

@@ -230,11 +230,12 @@ static void on_allocated(void *ctx, const struct reeve_result *r)
 static void on_last_block(void *ctx, const struct reeve_result *r)
 {
     struct kcluster_change *c = ctx;
-    c->number = r->error ? -1 : kznode_get_producer_ids(slice_of(r->data, r->data_len));
-    if (c->number < 0) {
+    int64_t unused = r->error ? -1 : kznode_get_producer_ids(slice_of(r->data, r->data_len));
+    if (unused < 0) {
         kzk_finish_change(c, r->error ? r : NULL);
         return;
     }
+    c->number = unused > c->number ? unused : c->number;
     struct buf json = {0};
     kznode_put_producer_ids(&json, kzk_of(c)->self.id, c->number);
     if (reeve_set_async(kzk_of(c)->zk, r->path, json.p, json.n, r->stat.version, on_allocated, c)) {

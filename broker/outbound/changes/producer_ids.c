@@ -2,6 +2,9 @@
 //
 // The ids of producers. They come in blocks from the cluster. The next block is requested when the
 // present block is half used, so that producers never wait for it.
+//
+// With a bucket, a block begins no lower than the time in microseconds. A cluster that is restored
+// from there has lost the counter, and must not repeat an id that the restored logs know.
 #include "base/log_rate.h"
 #include "broker/outbound/changes/admin.h"
 
@@ -22,6 +25,7 @@ void kproducer_ids_begin(struct kadmin *admin)
 {
     if (!admin->ids.change.is_open) {
         struct kcluster_change *c = kchange_message(admin, KCLUSTER_PRODUCER_IDS, SLICE_LIT(""));
+        c->number = admin->set->remote && admin->env->wall.ms > 0 ? admin->env->wall.ms * 1000 : 0;
         kchange_await(admin, &admin->ids.change, c, on_result, admin);
         kchange_send(admin, c);
     }
