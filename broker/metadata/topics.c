@@ -152,23 +152,24 @@ static void forget_name(struct ktopics *ts, struct ktopic *t)
 }
 
 // A value that does not parse was written by another program; Kafka ignores it as well.
-static void configure(struct kmetadata *meta, struct ktopic *t)
+struct ktopic_conf ktopic_conf_of(const struct kmetadata *meta, const struct kcluster_topic *t)
 {
-    t->conf = meta->set->topic;
-    for (int32_t i = 0; i < t->image->settings_n; i++) {
-        const struct kcluster_setting *s = &t->image->settings[i];
+    struct ktopic_conf conf = meta->set->topic;
+    for (int32_t i = 0; i < t->settings_n; i++) {
+        const struct kcluster_setting *s = &t->settings[i];
         const struct ksetting *k = ktopic_setting_find(s->key);
         struct buf why = {0};
-        if (k && !ktopic_conf_set(&t->conf, k, s->value, &why)) {
+        if (k && !ktopic_conf_set(&conf, k, s->value, &why)) {
             log_warn(&meta->env->log, "topic %.*s: %.*s; the broker's default is used",
-                     SLICE_ARG(t->image->name), SLICE_ARG(buf_slice(&why)));
+                     SLICE_ARG(t->name), SLICE_ARG(buf_slice(&why)));
         }
         buf_fini(&why);
     }
-    if (t->conf.internal_segment_bytes) {
-        t->conf.segment_bytes = t->conf.internal_segment_bytes;
+    if (conf.internal_segment_bytes) {
+        conf.segment_bytes = conf.internal_segment_bytes;
     }
-    ktier_rules_enforce(meta->set, t->image->name, &t->conf);
+    ktier_rules_enforce(meta->set, t->name, &conf);
+    return conf;
 }
 
 static bool is_unopened(const struct kmetadata *meta, const struct ktopic *t, int32_t i)
@@ -215,7 +216,7 @@ static void set_image(struct kmetadata *meta, struct ktopic *t, const struct kcl
         kconfig_warn(meta, t->image->name,
                      (struct kconfig){t->image->settings, t->image->settings_n});
     }
-    configure(meta, t);
+    t->conf = ktopic_conf_of(meta, t->image);
     if (t->image->partitions_n > t->partitions_n) {
         t->partitions =
             mem_realloc(t->partitions, (size_t)t->image->partitions_n * sizeof(*t->partitions));
@@ -290,7 +291,7 @@ void ktopics_configure(struct kmetadata *meta)
 {
     size_t i = 0;
     for (struct ktopic *t; (t = ktopics_next(&meta->topics, &i));) {
-        configure(meta, t);
+        t->conf = ktopic_conf_of(meta, t->image);
     }
 }
 

@@ -91,6 +91,7 @@ void ktopics_apply(struct kmetadata *meta, struct kcluster_update *n, struct kme
 void ktopic_free(struct ktopic **t); // a removed topic without replicas, or NULL
 void ktopic_set_state(struct kmetadata *meta, struct ktopic *t, int32_t index,
                       enum kreplica_state state);
+struct ktopic_conf ktopic_conf_of(const struct kmetadata *meta, const struct kcluster_topic *t);
 void ktopics_configure(struct kmetadata *meta); // after the defaults of topics have changed
 
 bool kname_char_is_plain(uint8_t c); // a letter, a digit, '.', '_' or '-'

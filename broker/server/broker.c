@@ -57,6 +57,10 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     b->replicas = (struct kreplicas){COMMON, .store = &b->store, .peers = &b->peers,
                                      .remote = &b->remote, .admin = &b->admin};
     kreplicas_init(&b->replicas);
+    b->backups = (struct kbackups){COMMON, .replicas = &b->replicas, .remote = &b->remote};
+    kbackups_init(&b->backups);
+    b->restores = (struct krestores){.backups = &b->backups, .admin = &b->admin};
+    krestores_init(&b->restores);
     b->coordinators = (struct kcoordinators){COMMON,
                                              .auth = &b->auth,
                                              .store = &b->store,
@@ -75,6 +79,7 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
                                      .replicas = &b->replicas,
                                      .coordinators = &b->coordinators,
                                      .shares = &b->shares,
+                                     .restores = &b->restores,
                                      .quorum = parts->quorum};
     krefusals_init(&b->handlers.refusals, b->env->seed);
     kheartbeats_init(b);
@@ -129,6 +134,8 @@ void kbroker_free(struct kbroker **bp)
     krefusals_fini(&b->handlers.refusals);
     kshares_fini(&b->shares);
     kcoordinators_fini(&b->coordinators);
+    krestores_fini(&b->restores);
+    kbackups_fini(&b->backups);
     kreplicas_fini(&b->replicas);
     kremote_fini(&b->remote);
     kadmin_fini(&b->admin);
@@ -282,6 +289,7 @@ static void on_metadata(struct kbroker *b, struct kcluster_update *n)
     }
     kcoordinators_on_metadata(&b->coordinators, &d);
     kremote_on_metadata(&b->remote, &d);
+    krestores_on_metadata(&b->restores, &d);
     kreplicas_on_metadata(&b->replicas, &d);
     kshares_on_metadata(&b->shares, &d);
     kmetadata_delta_fini(&d);
@@ -416,6 +424,8 @@ void kbroker_turn(struct kbroker *b)
     } while (kfetches_are_due(&b->replicas) || kcoordinators_are_due(&b->coordinators) ||
              kshares_are_due(&b->shares));
     kreplicas_end_round(&b->replicas);
+    krestores_run(&b->restores);
+    kbackups_run(&b->backups);
     kpeers_run(&b->peers);
     kheartbeats_run(b);
     continue_stop(b);

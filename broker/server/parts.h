@@ -12,6 +12,7 @@
 #include "broker/inbound/net/net.h"
 #include "broker/operate/console/console.h"
 #include "broker/outbound/changes/admin.h"
+#include "broker/replication/backup/restore.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/server/broker.h"
 #include "broker/server/heartbeats.h"
@@ -31,6 +32,8 @@ struct kbroker {
     struct kadmin admin;
     struct kremote remote;
     struct kreplicas replicas;
+    struct kbackups backups;
+    struct krestores restores;
     struct kcoordinators coordinators;
     struct klag lag;
     struct kshares shares;

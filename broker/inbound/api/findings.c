@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/inbound/api/findings.h"
 
+#include "broker/replication/backup/backups.h"
 #include "broker/replication/replica/leaderless.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/replication/replica/removals.h"
@@ -19,6 +20,7 @@ static void kfindings_of_state(const struct khandlers *h, struct kfindings *to)
     kleaderless_find(h->replicas, to);
     kremovals_find(h->replicas, to);
     kremote_find(h->replicas->remote, to);
+    kbackups_find(h->replicas, to);
     kbroker_config_find(h->meta, to);
 }
 

@@ -26,6 +26,7 @@ struct khandlers {
     struct kreplicas *replicas;
     struct kcoordinators *coordinators;
     struct kshares *shares;
+    struct krestores *restores;
     struct kquorum_port *quorum; // NULL: the node has no process.roles
     size_t queries;              // that wait for their answers (query.h)
     struct krefusals refusals;

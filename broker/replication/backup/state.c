@@ -5,11 +5,9 @@
 #include <stdio.h>
 
 #include "base/crc32c.h"
-#include "broker/wire/kid.h"
 #include "broker/wire/kin.h"
 
-#define MAGIC      "RVBP"
-#define OFFSET_MAX (INT64_MAX / 2)
+#define MAGIC "RVBP"
 
 enum { VERSION = 1, CRC_BYTES = 4, PIECE_SPARSE = 1 };
 
@@ -148,7 +146,7 @@ enum err kbackup_state_decode(struct slice bytes, struct kbackup_state *s)
     s->start = kin_i64(&in);
     s->end = kin_i64(&in);
     require(&in, s->leader_epoch >= 0 && s->writes > 0 && s->writes < INT64_MAX);
-    require(&in, s->start >= 0 && s->start <= s->end && s->end <= OFFSET_MAX);
+    require(&in, s->start >= 0 && s->start <= s->end && s->end <= KBACKUP_OFFSET_MAX);
     get_epochs(&in, s);
     get_pieces(&in, s);
     if (in.err || kin_left(&in)) {
@@ -159,14 +157,6 @@ enum err kbackup_state_decode(struct slice bytes, struct kbackup_state *s)
 }
 
 // ---- names
-
-const char *kbackup_folder_name(struct arena *mem, const char *prefix, const uint8_t topic_id[16],
-                                int32_t partition)
-{
-    char id[KID_TEXT + 1];
-    kid_fmt(topic_id, id);
-    return arena_fmt(mem, "%s.reeve/partitions/%s/%d/", prefix, id, partition);
-}
 
 void kbackup_piece_fmt(const struct kbackup_piece *p, char name[KBACKUP_NAME_MAX])
 {

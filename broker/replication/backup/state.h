@@ -4,10 +4,10 @@
 // record batches, byte for byte as in the log. docs/decisions/0048 has the format.
 #pragma once
 
-#include "base/arena.h"
 #include "broker/storage/files/epochs.h"
 
-#define KBACKUP_STATE "state"
+#define KBACKUP_STATE      "state"
+#define KBACKUP_OFFSET_MAX (INT64_MAX / 2)
 
 enum {
     KBACKUP_PIECES_MAX = 1 << 18,
@@ -52,9 +52,7 @@ void kbackup_pieces_fini(struct kbackup_pieces *all);
 const struct kbackup_piece *kbackup_pieces_find(const struct kbackup_pieces *all,
                                                 const struct kbackup_piece *p);
 
-// The folder of a partition's objects, with its last slash.
-const char *kbackup_folder_name(struct arena *mem, const char *prefix, const uint8_t topic_id[16],
-                                int32_t partition);
+// The name of a piece within the folder of ktier_backup_folder_name().
 void kbackup_piece_fmt(const struct kbackup_piece *p, char name[KBACKUP_NAME_MAX]);
 // The reverse. It sets `start`, `epoch` and `nonce`. False: it is not the name of a piece.
 bool kbackup_piece_parse(const char *name, struct kbackup_piece *p);

@@ -37,7 +37,7 @@ static void set_state(struct kreplica *p, enum kreplica_state state)
 
 // ---- tasks for the log
 
-static struct plog_conf conf_of(const struct kreplicas *rm, const struct ktopic_conf *c)
+struct plog_conf kreplicas_log_conf(const struct kreplicas *rm, const struct ktopic_conf *c)
 {
     struct plog_conf conf = plog_conf_default();
     conf.segment_bytes = c->segment_bytes;
@@ -99,7 +99,7 @@ static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch
         t->work.open.is_new = op == KSTORE_OPEN && is_new(p);
         t->work.open.had_log = op == KSTORE_OPEN && kcondition_may_have_had_log(p);
         t->work.open.is_relied_on = op == KSTORE_OPEN && kcondition_is_relied_on(p);
-        t->work.open.conf = conf_of(p->rm, &p->topic->conf);
+        t->work.open.conf = kreplicas_log_conf(p->rm, &p->topic->conf);
         t->work.open.conf.internal = p->listener != NULL;
         t->work.open.flush_messages = p->topic->conf.flush_messages;
         p->needs_configure = false;

@@ -14,6 +14,7 @@ void kreplica_update(struct kreplica *p);
 void kreplica_configure(struct kreplica *p); // the same, after an update of the topic
 bool kreplica_is_in_sync(const struct kreplica *p);
 void kreplica_free(struct kreplica *p); // its log must be closed
+struct plog_conf kreplicas_log_conf(const struct kreplicas *rm, const struct ktopic_conf *c);
 // Retries the logs that could not be opened for lack of space.
 void kreplicas_reopen(struct kreplicas *rm);
 // Takes the replicas from a topic that was removed. Each is freed when its log is closed.

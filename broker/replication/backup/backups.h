@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct kbackups: the backups of the tiered and compacted partitions that this broker leads. Each
+// has what a restore needs beside the tiered segments. docs/decisions/0048 has the design.
+#pragma once
+
+#include "base/rng.h"
+#include "broker/replication/remote/remote.h"
+#include "broker/replication/replica/manager.h"
+
+// A backup or a restore needs a slot for each partition that it works on, and may use about so much
+// memory in it.
+enum { KBACKUP_SLOT_BYTES = 1 << 20 };
+
+struct kbackups {
+    struct env *env;
+    struct kloop *loop;
+    const struct ksettings *set;
+    const struct kmetadata *meta;
+    struct kreplicas *replicas;
+    struct kremote *remote;
+
+    LIST_HEAD(, kbackup) all;
+    TAILQ_HEAD(, kbackup) waiting; // for a slot
+    int64_t slots_used;
+    struct rng rng;
+    struct ktimer timer;
+};
+
+void kbackups_init(struct kbackups *all); // the caller has set all members up to `remote`
+void kbackups_fini(struct kbackups *all); // when the store and the transfers are idle
+void kbackups_run(struct kbackups *all);  // in each round
+int64_t kbackups_slots(const struct kbackups *all);
+bool kbackups_cover(const struct ktopic_conf *conf); // whether such a topic has backups
+void kbackups_find(const struct kreplicas *rm, struct kfindings *to);

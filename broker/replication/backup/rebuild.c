@@ -1,0 +1,473 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// One operation is in flight at a time, and proceed() begins the next:
+//
+//   SURVEY -> OPEN -> BEGIN -> FETCH <-> APPEND -> END -> CLOSE -> LIST
+//              ^  '-> SET_ASIDE  '-> UNDO, after a piece that is damaged or missing
+//
+// The high watermark stays low until END, so that retention and compaction leave the log alone.
+#include "broker/replication/backup/rebuild.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/crc32c.h"
+#include "broker/config/remote.h"
+#include "broker/replication/backup/survey.h"
+#include "broker/storage/log/tiered.h"
+#include "broker/storage/tier/manifest.h"
+
+enum {
+    ATTEMPTS = 6, // of one step, with pauses that double
+    RETRY_MS = 200,
+    CHUNK_BYTES = KBACKUP_SLOT_BYTES / 2,
+    LISTED_BYTES = 256 * 1024, // of the records for one write
+    SEGMENT_BYTES = 1024,      // at most of the two records of a segment, without its epochs
+    EPOCH_BYTES = 16,
+    EPOCH_MAX = INT32_MAX / 8 * 7 // leaves room for the epochs of the restored topic
+};
+
+enum step { SURVEY, OPEN, SET_ASIDE, BEGIN, FETCH, APPEND, UNDO, END, CLOSE, LIST };
+
+struct kbackup_progress {
+    struct ktransfer transfer;
+    struct kstore_task task;
+    struct kwork work;
+    struct kfeed_write write;
+    struct ktimer pause;
+    enum step step;
+    enum { BY_TRANSFER, BY_TASK, BY_WRITE, BY_PAUSE } waits;
+    int attempts;
+    bool is_discarded;
+
+    struct kbackup_survey survey;
+    size_t piece;         // the one that is being fetched
+    uint32_t at, crc;     // of its bytes so far
+    int64_t end_before;   // of the log, without that piece
+    struct buf bytes;     // that are not appended yet
+    size_t listed, lists; // segments that are in the list, and that the write in flight adds
+};
+
+static void proceed(struct kbackup_rebuild *r, enum step step);
+
+static struct kremote *remote_of(const struct kbackup_rebuild *r)
+{
+    return r->target->backups->remote;
+}
+
+static const struct kbackup_piece *piece_of(const struct kbackup_progress *g)
+{
+    return &g->survey.state.pieces.v[g->piece];
+}
+
+static const char *piece_name(const struct kbackup_progress *g, struct arena *mem)
+{
+    const struct kbackup_survey *s = &g->survey;
+    char name[KBACKUP_NAME_MAX];
+    kbackup_piece_fmt(piece_of(g), name);
+    return arena_fmt(mem, "%s%s",
+                     ktier_backup_folder_name(mem, s->prefix, s->of.topic_id, s->of.index), name);
+}
+
+// ---- in transfers and jobs
+
+static enum err run_transfer(struct ktransfer *t)
+{
+    struct kbackup_progress *g = ((struct kbackup_rebuild *)t->owner)->progress;
+    if (g->step == SURVEY) {
+        return kbackup_survey_run(&g->survey, &t->call);
+    }
+    struct arena mem = {0};
+    uint32_t left = piece_of(g)->size - g->at, n = left < CHUNK_BYTES ? left : CHUNK_BYTES;
+    uint8_t *p = buf_reserve(&g->bytes, n);
+    enum err e = kbucket_get_range(&t->call, piece_name(g, &mem), g->at, p, n);
+    if (e) {
+        g->bytes.n -= n;
+    } else {
+        g->at += n;
+        g->crc = crc32c(g->crc, slice_of(p, n));
+    }
+    arena_fini(&mem);
+    return e;
+}
+
+static int16_t error_of(enum err e)
+{
+    return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+}
+
+static enum err begin_log(struct plog *log, const struct kbackup_survey *s)
+{
+    if (s->start < s->copied_end) {
+        return plog_continue_at(log, s->start, s->copied_end, &s->epochs, buf_slice(&s->producers));
+    }
+    return s->start ? plog_reset(log, s->start) : ERR_OK;
+}
+
+// The first piece may have batches that are deleted, or are in tiered segments.
+static int16_t append(struct plog *log, struct kbackup_progress *g, struct wall now)
+{
+    const struct kbackup_piece *p = piece_of(g);
+    struct slice in = buf_slice(&g->bytes), wanted = in;
+    struct kbatch b;
+    enum err e;
+    while (!(e = kbatch_next(&in, &b))) {
+        if (kbatch_last_offset(&b) >= p->end || b.leader_epoch > p->epoch) {
+            return KERR_CORRUPT_MESSAGE;
+        }
+        wanted = kbatch_last_offset(&b) < g->survey.copied_end ? in : wanted;
+    }
+    if (e != ERR_CUT || (g->at == p->size && (in.n || g->crc != p->crc))) {
+        return KERR_CORRUPT_MESSAGE;
+    }
+    struct plog_appended out;
+    plog_append_as_follower(log, slice_head(wanted, wanted.n - in.n), now, &out);
+    buf_consume(&g->bytes, g->bytes.n - in.n);
+    return out.error;
+}
+
+// No coordinator knows these transactions, and an open one would hold up read_committed for ever.
+static int16_t abort_transactions(struct kbackup_rebuild *r, struct wall now)
+{
+    struct plog_producer_info *all;
+    struct plog_appended out = {0};
+    size_t n = plog_list_producers(r->log.plog, &all);
+    for (const struct plog_producer_info *p = all; p < all + n && !out.error; p++) {
+        if (p->txn_start >= 0) {
+            struct plog_txn t = {.producer_id = p->id,
+                                 .producer_epoch = p->epoch,
+                                 .coordinator_epoch =
+                                     p->coordinator_epoch < 0 ? 0 : p->coordinator_epoch};
+            plog_end_txn(r->log.plog, &t, r->last_epoch, now, &out);
+            r->aborted_transactions++;
+        }
+    }
+    mem_free(all);
+    return out.error;
+}
+
+// A log takes the start of its first batch, and only the checkpoint keeps a later one.
+static int16_t end_log(struct kstore *store, struct kbackup_rebuild *r, struct wall now)
+{
+    struct plog *log = r->log.plog;
+    int64_t start = r->progress->survey.start;
+    int16_t error = abort_transactions(r, now);
+    struct plog_state s = plog_state(log);
+    plog_set_high_watermark(log, s.end);
+    if (!error && s.start < start) {
+        error = s.end < start ? error_of(plog_reset(log, start)) : plog_delete_records(log, start);
+        error = error ? error : error_of(plog_dir_checkpoint(store->dirs[r->log.dir]));
+    }
+    return error;
+}
+
+static void run_task(struct kstore *store, struct kstore_task *t)
+{
+    struct kbackup_rebuild *r = t->owner;
+    struct kbackup_progress *g = r->progress;
+    switch (g->step) {
+    case BEGIN:
+        t->work->error = error_of(begin_log(r->log.plog, &g->survey));
+        break;
+    case APPEND:
+        t->work->error = append(r->log.plog, g, t->now);
+        break;
+    case UNDO:
+        t->work->error = error_of(plog_truncate(r->log.plog, g->end_before));
+        break;
+    default:
+        t->work->error = end_log(store, r, t->now);
+    }
+}
+
+// ---- the end
+
+static void finish(struct kbackup_rebuild *r, int16_t error, const char *why)
+{
+    struct kbackup_progress *g = r->progress;
+    struct arena *mem = &r->target->mem;
+    r->error = error;
+    r->text = why                   ? slice_str(arena_fmt(mem, "%s.", why))
+              : g->survey.missing.n ? arena_copy(mem, buf_slice(&g->survey.missing))
+                                    : SLICE_NULL;
+    kbackup_survey_fini(&g->survey);
+    buf_fini(&g->bytes);
+    mem_free(g);
+    r->progress = NULL;
+    r->done(r);
+}
+
+static bool ends_discarded(struct kbackup_rebuild *r)
+{
+    if (!r->progress->is_discarded) {
+        return false;
+    }
+    finish(r, KERR_REQUEST_TIMED_OUT, "The restore was cancelled");
+    return true;
+}
+
+static void on_pause(void *owner)
+{
+    struct kbackup_rebuild *r = owner;
+    proceed(r, r->progress->step);
+}
+
+static void retry(struct kbackup_rebuild *r, const char *why)
+{
+    struct kbackup_progress *g = r->progress;
+    if (++g->attempts == ATTEMPTS) {
+        finish(r, KERR_KAFKA_STORAGE_ERROR, why);
+    } else {
+        g->waits = BY_PAUSE;
+        kloop_after(r->target->backups->loop, &g->pause, (int64_t)RETRY_MS << (g->attempts - 1));
+    }
+}
+
+// ---- the pieces
+
+static void fetch_from(struct kbackup_rebuild *r, size_t piece)
+{
+    struct kbackup_progress *g = r->progress;
+    size_t n = g->survey.state.pieces.n;
+    for (g->piece = piece; g->piece < n && piece_of(g)->end <= g->survey.copied_end;) {
+        g->piece++;
+    }
+    g->at = g->crc = 0;
+    g->end_before = r->end;
+    buf_clear(&g->bytes);
+    proceed(r, g->piece < n ? FETCH : END);
+}
+
+// Only a compacted log can have a gap.
+static void lose_piece(struct kbackup_rebuild *r, const char *fault)
+{
+    struct kbackup_progress *g = r->progress;
+    const struct kbackup_piece *p = piece_of(g);
+    int64_t end = r->target->conf.cleanup_compact ? p->end : g->survey.state.end;
+    struct arena mem = {0};
+    kbackup_survey_miss(&g->survey, arena_fmt(&mem,
+                                              "The offsets %" PRId64 " to %" PRId64
+                                              " are lost, because the object %s is %s",
+                                              p->start > g->end_before ? p->start : g->end_before,
+                                              end - 1, piece_name(g, &mem), fault));
+    arena_fini(&mem);
+    if (r->target->accepts_holes) {
+        proceed(r, UNDO);
+    } else {
+        finish(r, KERR_CORRUPT_MESSAGE, NULL);
+    }
+}
+
+static void on_surveyed(struct kbackup_rebuild *r)
+{
+    const struct kbackup_survey *s = &r->progress->survey;
+    r->backup_ms = s->state.writes ? s->state.time_ms : -1;
+    if (s->last_epoch >= EPOCH_MAX) {
+        finish(r, KERR_CORRUPT_MESSAGE, "An object has a leader epoch that is too high");
+    } else if (s->has_hole && !r->target->accepts_holes) {
+        finish(r, KERR_CORRUPT_MESSAGE, NULL);
+    } else {
+        r->last_epoch = s->last_epoch + 1;
+        proceed(r, s->copied_end || s->state.pieces.n ? OPEN : LIST);
+    }
+}
+
+static void on_transfer(struct ktransfer *t)
+{
+    struct kbackup_rebuild *r = t->owner;
+    struct kbackup_progress *g = r->progress;
+    if (ends_discarded(r)) {
+        return;
+    }
+    g->attempts = t->err ? g->attempts : 0;
+    if (t->err == ERR_IO) {
+        retry(r, t->call.why);
+    } else if (g->step == FETCH && (t->err == ERR_NOTFOUND || t->err == ERR_CORRUPT)) {
+        lose_piece(r, t->err == ERR_NOTFOUND ? "missing" : "damaged");
+    } else if (t->err) {
+        finish(r, KERR_KAFKA_STORAGE_ERROR, t->call.why);
+    } else if (g->step == SURVEY) {
+        on_surveyed(r);
+    } else {
+        proceed(r, APPEND);
+    }
+}
+
+// ---- the log
+
+// A folder with this topic's id may have records that the bucket lacks, so it is never deleted.
+static void on_opened(struct kbackup_rebuild *r)
+{
+    r->folder = r->end ? KREBUILD_OLD_FOLDER : KREBUILD_OWN_FOLDER;
+    proceed(r, r->end ? SET_ASIDE : BEGIN);
+}
+
+static void on_task(struct kstore_task *t)
+{
+    struct kbackup_rebuild *r = t->owner;
+    struct kbackup_progress *g = r->progress;
+    if (ends_discarded(r)) {
+        return;
+    }
+    if (t->work->state.segments) {
+        r->start = t->work->state.start;
+        r->end = t->work->state.end;
+    }
+    if (t->work->error == KERR_CORRUPT_MESSAGE) {
+        lose_piece(r, "damaged");
+    } else if (t->work->error) {
+        finish(r, KERR_KAFKA_STORAGE_ERROR,
+               "The log cannot be written; the disk may be full, and the broker's log says more");
+    } else if (g->step == OPEN) {
+        on_opened(r);
+    } else if (g->step == BEGIN) {
+        fetch_from(r, 0);
+    } else if (g->step == APPEND && g->at < piece_of(g)->size) {
+        proceed(r, FETCH);
+    } else if (g->step == APPEND || (g->step == UNDO && r->target->conf.cleanup_compact)) {
+        fetch_from(r, g->piece + 1);
+    } else {
+        proceed(r, g->step == SET_ASIDE ? OPEN : g->step + 1);
+    }
+}
+
+static void put_task(struct kbackup_rebuild *r, struct kstore_task *t, struct kwork *w)
+{
+    const struct kbackup_target *target = r->target;
+    *w = (struct kwork){.log = &r->log,
+                        .epoch = -1,
+                        .open = {.id = {.topic = target->of.topic, .partition = r->index},
+                                 .conf = target->conf,
+                                 .flush_messages = INT64_MAX,
+                                 .is_new = true,
+                                 .keeps_log = r->folder == KREBUILD_OLD_FOLDER}};
+    memcpy(w->open.id.topic_id, target->of.topic_id, KTIER_ID);
+    t->work = w;
+    t->work_n = 1;
+    kstore_put(target->backups->replicas->store, t);
+}
+
+// ---- the list of segments
+
+static void on_listed(struct kfeed_write *w)
+{
+    struct kbackup_rebuild *r = w->owner;
+    if (w->error) {
+        retry(r, "The list of the segments cannot be written to " KTIER_TOPIC);
+    } else {
+        r->progress->attempts = 0;
+        r->progress->listed = r->progress->lists;
+        proceed(r, LIST);
+    }
+}
+
+// The leader deletes the listed segments that it does not need. Those before a hole are not listed,
+// so they stay.
+static void list_segments(struct kbackup_rebuild *r)
+{
+    struct kbackup_progress *g = r->progress;
+    const struct kbackup_survey *s = &g->survey;
+    struct arena mem = {0};
+    struct ktier_record *v = arena_alloc(&mem, 2 * (LISTED_BYTES / SEGMENT_BYTES) * sizeof(*v));
+    size_t n = 0, bytes = 0;
+    for (g->lists = g->listed; g->lists < s->list.n && bytes < LISTED_BYTES; g->lists++) {
+        if (!s->has_hole || s->list.v[g->lists].end > s->start) {
+            v[n] = ktier_segment_record(&s->list.v[g->lists], &mem);
+            v[n].of = s->of;
+            v[n + 1] = v[n];
+            v[n].state = KTIER_COPYING;
+            v[n + 1].type = KTIER_UPDATE;
+            bytes += SEGMENT_BYTES + EPOCH_BYTES * (size_t)v[n].epochs_n;
+            n += 2;
+        }
+    }
+    if (n) {
+        g->waits = BY_WRITE;
+        g->write = (struct kfeed_write){.done = on_listed, .owner = r};
+        kfeed_write_begin(remote_of(r), &g->write, v, n);
+    } else {
+        finish(r, KERR_NONE, NULL);
+    }
+    arena_fini(&mem);
+}
+
+// ---- steps
+
+static void proceed(struct kbackup_rebuild *r, enum step step)
+{
+    struct kbackup_progress *g = r->progress;
+    g->step = step;
+    if (step == LIST) {
+        list_segments(r);
+    } else if (step == SURVEY || step == FETCH) {
+        g->waits = BY_TRANSFER;
+        g->transfer = (struct ktransfer){
+            .kind = KTRANSFER_OTHER, .run = run_transfer, .done = on_transfer, .owner = r};
+        ktransfer_begin(&remote_of(r)->transfers, &g->transfer);
+    } else {
+        enum kstore_task_op op = step == OPEN        ? KSTORE_OPEN
+                                 : step == SET_ASIDE ? KSTORE_DELETE
+                                 : step == CLOSE     ? KSTORE_CLOSE
+                                                     : KSTORE_RUN;
+        r->folder = step == OPEN ? KREBUILD_OLD_FOLDER : r->folder;
+        g->waits = BY_TASK;
+        g->task = (struct kstore_task){.op = op,
+                                       .run = op == KSTORE_RUN ? run_task : NULL,
+                                       .excludes_syncs = step != APPEND,
+                                       .done = on_task,
+                                       .owner = r};
+        put_task(r, &g->task, &g->work);
+    }
+}
+
+void kbackup_rebuild_begin(struct kbackup_rebuild *r)
+{
+    const struct kbackup_target *target = r->target;
+    struct kbackup_progress *g = r->progress = mem_zalloc(sizeof(*g));
+    g->survey.prefix = target->backups->remote->conf->prefix;
+    g->survey.of = target->of;
+    g->survey.of.index = r->index;
+    g->survey.is_tiered = target->conf.tiered;
+    r->log.flush_ms = INT64_MAX;
+    ktimer_init(&g->pause, on_pause, r);
+    proceed(r, SURVEY);
+}
+
+struct discarding {
+    struct kstore_task task; // first
+    struct kwork work;
+};
+
+static void on_discarded(struct kstore_task *t)
+{
+    ((struct kbackup_target *)t->owner)->tasks--;
+    mem_free(t);
+}
+
+void kbackup_rebuild_discard(struct kbackup_rebuild *r)
+{
+    struct kbackup_progress *g = r->progress;
+    if (r->folder != KREBUILD_NO_FOLDER) {
+        struct discarding *d = mem_alloc(sizeof(*d));
+        d->task = (struct kstore_task){.op = r->folder == KREBUILD_OWN_FOLDER ? KSTORE_DELETE
+                                                                              : KSTORE_CLOSE,
+                                       .done = on_discarded,
+                                       .owner = r->target};
+        r->target->tasks++;
+        put_task(r, &d->task, &d->work);
+        r->folder = KREBUILD_NO_FOLDER;
+    }
+    if (!g) {
+        return;
+    }
+    g->is_discarded = true;
+    if (g->waits == BY_TRANSFER) {
+        ktransfer_cancel(&g->transfer);
+    } else if (g->waits != BY_TASK) {
+        if (g->waits == BY_WRITE) {
+            kfeed_write_cancel(&g->write);
+        }
+        kloop_cancel(r->target->backups->loop, &g->pause);
+        (void)ends_discarded(r);
+    }
+}

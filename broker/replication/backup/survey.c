@@ -1,0 +1,342 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// After unclean elections the bucket has several histories. The one with the latest leader epoch is
+// restored, and of equal ones the longest. That is the state's, unless a segment was copied later.
+#include "broker/replication/backup/survey.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/replication/backup/call.h"
+#include "broker/replication/remote/objects.h"
+#include "broker/storage/producers/producers.h"
+
+enum { OBJECTS_MAX = 3 << 22, MISSING_MAX = 2000 };
+
+enum suffix { MANIFEST, LOG, INDEXES, SUFFIXES };
+
+struct kbackup_object {
+    int64_t start;
+    uint8_t id[KTIER_ID];
+    uint64_t size;
+    enum suffix suffix;
+};
+
+void kbackup_survey_fini(struct kbackup_survey *s)
+{
+    kbackup_state_fini(&s->state);
+    ktier_list_fini(&s->list);
+    plog_epochs_fini(&s->epochs);
+    buf_fini(&s->producers);
+    buf_fini(&s->missing);
+    mem_free(s->objects);
+}
+
+void kbackup_survey_miss(struct kbackup_survey *s, const char *sentence)
+{
+    if (s->missing.n < MISSING_MAX) {
+        buf_fmt(&s->missing, "%s%s.", s->missing.n ? " " : "", sentence);
+    }
+}
+
+static enum err read_state(struct kbackup_survey *s, struct kbucket_call *c, struct arena *mem)
+{
+    const char *folder = ktier_backup_folder_name(mem, s->prefix, s->of.topic_id, s->of.index);
+    enum err e = kbackup_get_state(c, folder, &s->state);
+    if (e == ERR_MALFORMED || e == ERR_CORRUPT) {
+        kbackup_survey_miss(s, c->why);
+        s->has_hole = true;
+    }
+    ktier_list_init(&s->list);
+    s->last_epoch = e ? -1 : s->state.leader_epoch;
+    return e == ERR_NOTFOUND || s->has_hole ? ERR_OK : e;
+}
+
+// ---- the segments
+
+static bool note_object(void *survey, const char *name, uint64_t size)
+{
+    static const char *const suffixes[SUFFIXES] = {KTIER_MANIFEST, KTIER_LOG, KTIER_INDEXES};
+    struct kbackup_survey *s = survey;
+    struct slice whole = slice_str(name), prefix = slice_str(s->prefix), suffix;
+    struct ktier_record r;
+    bool is_segment = slice_has_prefix(whole, prefix) &&
+                      ktier_name_parse(slice_skip(whole, prefix.n), &r, &suffix);
+    for (enum suffix i = MANIFEST; is_segment && i < SUFFIXES; i++) {
+        if (slice_eq_str(suffix, suffixes[i])) {
+            mem_grow((void **)&s->objects, &s->objects_cap, s->objects_n + 1, sizeof(*s->objects));
+            s->objects[s->objects_n] = (struct kbackup_object){r.start, {0}, size, i};
+            memcpy(s->objects[s->objects_n++].id, r.id, KTIER_ID);
+        }
+    }
+    return s->objects_n < OBJECTS_MAX;
+}
+
+static int compare_segments(const struct kbackup_object *a, const struct kbackup_object *b)
+{
+    return a->start != b->start ? (a->start > b->start) - (a->start < b->start)
+                                : memcmp(a->id, b->id, KTIER_ID);
+}
+
+static int compare_objects(const void *x, const void *y)
+{
+    const struct kbackup_object *a = x, *b = y;
+    int order = compare_segments(a, b);
+    return order ? order : (int)a->suffix - (int)b->suffix;
+}
+
+static enum err list_objects(struct kbackup_survey *s, struct kbucket_call *c, struct arena *mem)
+{
+    s->objects_n = 0;
+    enum err e = kbucket_list(c, ktier_folder_name(mem, s->prefix, &s->of), note_object, s);
+    if (!e && s->objects_n == OBJECTS_MAX) {
+        snprintf(c->why, sizeof(c->why), "The partition has more than %d objects", OBJECTS_MAX - 1);
+        return ERR_LIMIT;
+    }
+    if (s->objects_n) {
+        qsort(s->objects, s->objects_n, sizeof(*s->objects), compare_objects);
+    }
+    return e;
+}
+
+static const char *name_of(const struct kbackup_survey *s, const uint8_t id[KTIER_ID],
+                           int64_t start, struct arena *mem)
+{
+    struct ktier_record r = {.of = s->of, .start = start};
+    memcpy(r.id, id, KTIER_ID);
+    return ktier_segment_name(mem, s->prefix, &r);
+}
+
+static enum err refuse(struct kbucket_call *c, const char *name, const char *suffix,
+                       const char *why)
+{
+    snprintf(c->why, sizeof(c->why), "The object %.400s%s %s", name, suffix, why);
+    return ERR_CORRUPT;
+}
+
+// A segment that is damaged does not end the survey, because another one may have its records.
+static enum err tolerate(struct kbackup_survey *s, const struct kbucket_call *c, int64_t start,
+                         enum err e)
+{
+    if (e != ERR_CORRUPT && e != ERR_NOTFOUND) {
+        return e;
+    }
+    s->unusable_low = *s->unusable && s->unusable_low < start ? s->unusable_low : start;
+    s->unusable_high = *s->unusable && s->unusable_high > start ? s->unusable_high : start;
+    memcpy(s->unusable, c->why, sizeof(s->unusable));
+    return ERR_OK;
+}
+
+// Whether the listing has this other object of the segment whose manifest is `o`.
+static bool is_listed(const struct kbackup_survey *s, const struct kbackup_object *o,
+                      enum suffix suffix, uint64_t size)
+{
+    struct kbackup_object key = *o;
+    key.suffix = suffix;
+    o = bsearch(&key, s->objects, s->objects_n, sizeof(key), compare_objects);
+    return o && o->size == size;
+}
+
+static enum err read_manifest(struct kbackup_survey *s, struct kbucket_call *c,
+                              const struct kbackup_object *o, struct arena *mem)
+{
+    const char *name = name_of(s, o->id, o->start, mem);
+    struct ktier_manifest m;
+    enum err e = kobjects_get_manifest(c, name, mem, &m);
+    if (e) {
+        return e;
+    }
+    struct ktier_record *r = &m.segment;
+    uint64_t indexes = 0;
+    for (int i = 0; i < KTIER_INDEX_KINDS; i++) {
+        uint64_t end = (uint64_t)m.indexes[i].at + m.indexes[i].n;
+        indexes = end > indexes ? end : indexes;
+    }
+    if (strcmp(name, ktier_segment_name(mem, s->prefix, r)) != 0 || r->last >= KBACKUP_OFFSET_MAX) {
+        return refuse(c, name, KTIER_MANIFEST, "describes another segment");
+    }
+    uint64_t size = m.chunk_ends && m.chunks_n ? m.chunk_ends[m.chunks_n - 1] : (uint64_t)r->size;
+    bool has_log = is_listed(s, o, LOG, size);
+    if (!has_log || !is_listed(s, o, INDEXES, indexes)) {
+        return refuse(c, name, has_log ? KTIER_INDEXES : KTIER_LOG,
+                      "is missing, or has another size than its manifest says");
+    }
+    r->state = KTIER_COPIED;
+    ktier_list_apply(&s->list, r);
+    s->last_epoch = s->list.leader_epoch > s->last_epoch ? s->list.leader_epoch : s->last_epoch;
+    return ERR_OK;
+}
+
+static enum err read_manifests(struct kbackup_survey *s, struct kbucket_call *c, struct arena *mem)
+{
+    for (; s->objects_read < s->objects_n; s->objects_read++) {
+        const struct kbackup_object *o = &s->objects[s->objects_read];
+        arena_reset(mem);
+        enum err e = o->suffix == MANIFEST ? read_manifest(s, c, o, mem) : ERR_OK;
+        if (tolerate(s, c, o->start, e)) {
+            return e;
+        }
+    }
+    return ERR_OK;
+}
+
+// Takes the producers at the end of a segment, and with `has_history` the epochs up to there.
+static enum err read_indexes(struct kbackup_survey *s, struct kbucket_call *c,
+                             const struct ktier_segment *g, bool has_history, struct arena *mem)
+{
+    const char *name = name_of(s, g->id, g->start, mem);
+    struct ktier_manifest m;
+    struct buf bytes = {0};
+    struct slice parts[KTIER_INDEX_KINDS];
+    struct plog_producers producers = {0};
+    enum err e = kobjects_get_manifest(c, name, mem, &m);
+    e = e ? e : kobjects_get_indexes(c, name, &m, -1, &bytes, parts);
+    if (!e && (plog_producers_decode(&producers, parts[KTIER_PRODUCERS]) ||
+               !plog_producers_are_below(&producers, g->end) ||
+               (has_history && plog_epochs_parse(&s->epochs, parts[KTIER_EPOCHS])))) {
+        e = refuse(c, name, KTIER_INDEXES, "is damaged");
+    }
+    if (!e) {
+        buf_clear(&s->producers);
+        buf_put_slice(&s->producers, parts[KTIER_PRODUCERS]);
+    }
+    if (!e && has_history) {
+        plog_epochs_cut(&s->epochs, 0, g->start);
+        for (int32_t i = 0; i < m.segment.epochs_n; i++) {
+            plog_epochs_assign(&s->epochs, m.segment.epochs[i].epoch, m.segment.epochs[i].start);
+        }
+    }
+    plog_producers_fini(&producers);
+    buf_fini(&bytes);
+    return e;
+}
+
+// ---- the log
+
+// The last segment of the winning history. NULL: the state has that history, or there is none.
+static const struct ktier_segment *find_newer(const struct kbackup_survey *s)
+{
+    const struct ktier_segment *best = NULL;
+    struct plog_epoch top = {plog_epochs_latest(&s->state.epochs), s->state.end};
+    for (size_t i = 0; i < s->list.n; i++) {
+        const struct ktier_segment *g = &s->list.v[i];
+        if (g->epoch > top.epoch || (g->epoch == top.epoch && g->end > top.start)) {
+            best = g;
+            top = (struct plog_epoch){g->epoch, g->end};
+        }
+    }
+    return best;
+}
+
+// The segment behind which the pieces can go on, if they begin at `offset`.
+static const struct ktier_segment *find_base(const struct kbackup_survey *s, int64_t offset)
+{
+    const struct ktier_segment *best = NULL;
+    for (size_t i = ktier_list_seek(&s->list, offset - 1); i < s->list.n; i++) {
+        const struct ktier_segment *g = &s->list.v[i];
+        if (g->start <= offset && g->end >= (best ? best->end : offset) &&
+            ktier_segment_valid_end(g, &s->epochs) == g->end) {
+            best = g;
+        }
+    }
+    return best;
+}
+
+static void skip_gap(struct kbackup_survey *s, int64_t from, int64_t to)
+{
+    char text[120];
+    snprintf(text, sizeof(text), "The bucket lacks the offsets %" PRId64 " to %" PRId64, from,
+             to - 1);
+    kbackup_survey_miss(s, text);
+    s->has_hole |= from > s->start;
+    s->start = to;
+}
+
+// Moves the start behind the last offset below `end` that no segment has.
+static void skip_gaps(struct kbackup_survey *s, int64_t end)
+{
+    size_t next = 0;
+    for (int64_t at = s->start, reach; at < end; at = reach) {
+        if (ktier_list_find(&s->list, &s->epochs, at, &reach)) {
+            continue;
+        }
+        const struct ktier_segment *v = s->list.v;
+        while (next < s->list.n &&
+               (v[next].start <= at ||
+                ktier_segment_valid_end(&v[next], &s->epochs) == v[next].start)) {
+            next++;
+        }
+        reach = next < s->list.n && v[next].start < end ? v[next].start : end;
+        skip_gap(s, at, reach);
+    }
+}
+
+// `end` is where the pieces begin.
+static void lay_out(struct kbackup_survey *s, const struct ktier_segment *base, int64_t end)
+{
+    int64_t first = s->state.writes ? s->state.start : s->list.n ? s->list.v[0].start : 0;
+    s->start = first < end || s->state.pieces.n ? first : end;
+    skip_gaps(s, end);
+    if (!base && s->start < end) {
+        s->has_hole = true;
+        skip_gap(s, s->start, end);
+    }
+    s->copied_end = s->start < end ? base->end : s->start;
+    bool lacks_front = !s->state.writes || s->start > first;
+    bool lacks_end = s->unusable_high >= (s->state.pieces.n ? s->state.end : s->copied_end);
+    if (*s->unusable && (s->has_hole || lacks_end || (lacks_front && s->unusable_low < s->start))) {
+        kbackup_survey_miss(s, s->unusable);
+        s->has_hole = true;
+    }
+}
+
+static void forget(struct kbackup_survey *s, const struct ktier_segment *g)
+{
+    struct ktier_record r = {
+        .type = KTIER_UPDATE, .state = KTIER_DELETED, .leader_epoch = -1, .indexes_crc = -1};
+    memcpy(r.id, g->id, KTIER_ID);
+    ktier_list_apply(&s->list, &r);
+}
+
+static enum err choose_log(struct kbackup_survey *s, struct kbucket_call *c, struct arena *mem)
+{
+    struct kbackup_state *state = &s->state;
+    for (;; arena_reset(mem)) {
+        const struct ktier_segment *newer = find_newer(s);
+        int64_t end = newer ? newer->end : state->pieces.n ? state->pieces.v[0].start : state->end;
+        s->epochs.n = 0;
+        for (size_t i = 0; !newer && i < state->epochs.n; i++) {
+            plog_epochs_assign(&s->epochs, state->epochs.v[i].epoch, state->epochs.v[i].start);
+        }
+        const struct ktier_segment *base = newer                ? newer
+                                           : end > state->start ? find_base(s, end)
+                                                                : NULL;
+        enum err e = base ? read_indexes(s, c, base, newer != NULL, mem) : ERR_OK;
+        if (!e) {
+            state->pieces.n = newer ? 0 : state->pieces.n;
+            lay_out(s, base, end);
+            return ERR_OK;
+        }
+        if (tolerate(s, c, base->start, e)) {
+            return e;
+        }
+        forget(s, base);
+    }
+}
+
+enum err kbackup_survey_run(struct kbackup_survey *s, struct kbucket_call *c)
+{
+    struct arena mem = {0};
+    enum err e = ERR_OK;
+    if (s->stage == KSURVEY_STATE && !(e = read_state(s, c, &mem))) {
+        s->stage = s->is_tiered ? KSURVEY_NAMES : KSURVEY_MANIFESTS;
+    }
+    if (s->stage == KSURVEY_NAMES && !(e = list_objects(s, c, &mem))) {
+        s->stage = KSURVEY_MANIFESTS;
+    }
+    e = e ? e : read_manifests(s, c, &mem);
+    e = e ? e : choose_log(s, c, &mem);
+    arena_fini(&mem);
+    return e;
+}

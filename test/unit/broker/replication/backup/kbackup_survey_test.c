@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Which log a restore finds among the objects of a partition, in a folder on the crash disk.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "broker/config/remote.h"
+#include "broker/replication/backup/survey.h"
+#include "broker/replication/remote/objects.h"
+#include "broker/storage/producers/producers.h"
+#include "test/support/plog_kit.h"
+
+#define ROOT   "/bucket"
+#define PREFIX "p/"
+
+static const struct ktier_partition partition = {.topic = SLICE_LIT("t"), .topic_id = {1}};
+
+struct rig {
+    struct fake_env *f;
+    struct kbucket *bucket;
+    struct kbucket_call call;
+    struct plog_epochs epochs; // of the present leader
+    uint8_t segments;
+    struct kbackup_survey s;
+    struct arena mem;
+};
+
+static int begin(void **state)
+{
+    static const struct kremote_settings remote = {.kind = KREMOTE_FOLDER, .root = ROOT};
+    static const struct ksettings set = {.remote = &remote};
+    static struct rig r;
+    r = (struct rig){.f = fake_env_new(1)};
+    assert_int_equal(r.f->env.ops->make_dir(&r.f->env, ROOT), ERR_OK);
+    r.bucket = kbucket_new(&r.f->env, &set);
+    kbucket_call_init(&r.call, r.bucket);
+    plog_epochs_assign(&r.epochs, 0, 0);
+    *state = &r;
+    return 0;
+}
+
+static int end(void **state)
+{
+    struct rig *r = *state;
+    kbackup_survey_fini(&r->s);
+    plog_epochs_fini(&r->epochs);
+    kbucket_free(&r->bucket);
+    fake_env_free(&r->f);
+    arena_fini(&r->mem);
+    return 0;
+}
+
+// Returns its name without a suffix.
+static const char *put_segment(struct rig *r, int64_t start, int64_t end)
+{
+    struct buf log = {0}, producers = {0}, history = {0};
+    struct plog_epochs own = {0};
+    for (size_t i = 0; i < r->epochs.n && r->epochs.v[i].start < end; i++) {
+        plog_epochs_assign(&own, r->epochs.v[i].epoch, r->epochs.v[i].start);
+    }
+    plog_epochs_fmt(&own, &history);
+    plog_epochs_cut(&own, start, end);
+    plog_producers_encode(&(struct plog_producers){0}, &producers);
+    pkit_make(&log, &(struct pkit_batch){.tag = "v", .n = (int)(end - start), .producer = -1});
+    kbatch_assign_offset(log.p, start, 0);
+    fake_env_plant(r->f, "/segment", buf_slice(&log));
+    struct kobjects_source from = {
+        .segment = {.of = partition,
+                    .id = {++r->segments},
+                    .start = start,
+                    .last = end - 1,
+                    .size = (int32_t)log.n,
+                    .epochs = own.v,
+                    .epochs_n = (int32_t)own.n},
+        .indexes = {[KTIER_PRODUCERS] = buf_slice(&producers), buf_slice(&history)},
+        .chunk_bytes = 700};
+    const char *name = ktier_segment_name(&r->mem, PREFIX, &from.segment);
+    assert_int_equal(plog_file_open(&r->f->env, "/segment", ENV_OPEN_READ, &from.log), ERR_OK);
+    assert_int_equal(kobjects_put(&r->call, name, &from), ERR_OK);
+    plog_file_drop(&from.log);
+    plog_epochs_fini(&own);
+    buf_fini(&log);
+    buf_fini(&producers);
+    buf_fini(&history);
+    return name;
+}
+
+static const char *state_name(struct rig *r)
+{
+    return arena_fmt(&r->mem, "%s" KBACKUP_STATE,
+                     ktier_backup_folder_name(&r->mem, PREFIX, partition.topic_id, 0));
+}
+
+// It has one piece, from `tail` on.
+static void put_state(struct rig *r, int64_t start, int64_t tail, int64_t end)
+{
+    struct kbackup_piece p = {.start = tail, .end = end, .size = 1};
+    struct kbackup_state s = {.leader_epoch = plog_epochs_latest(&r->epochs),
+                              .writes = 1,
+                              .start = start,
+                              .end = end,
+                              .epochs = r->epochs,
+                              .pieces = {&p, tail < end, 1}};
+    struct buf bytes = {0};
+    kbackup_state_encode(&s, &bytes);
+    assert_int_equal(kbucket_put(&r->call, state_name(r), buf_slice(&bytes)), ERR_OK);
+    buf_fini(&bytes);
+}
+
+static void remove_object(struct rig *r, const char *name, const char *suffix)
+{
+    assert_int_equal(kbucket_delete(&r->call, arena_fmt(&r->mem, "%s%s", name, suffix)), ERR_OK);
+}
+
+// The size stays.
+static void spoil(struct rig *r, const char *name, const char *suffix)
+{
+    struct buf b = {0};
+    name = arena_fmt(&r->mem, "%s%s", name, suffix);
+    assert_int_equal(kbucket_get(&r->call, name, 1 << 20, &b), ERR_OK);
+    b.p[0] ^= 0x55;
+    assert_int_equal(kbucket_put(&r->call, name, buf_slice(&b)), ERR_OK);
+    buf_fini(&b);
+}
+
+// `missing` is a part of that text, or "" if there must be none.
+static void expect(struct rig *r, int64_t start, int64_t copied_end, size_t pieces, bool has_hole,
+                   const char *missing)
+{
+    kbackup_survey_fini(&r->s);
+    r->s = (struct kbackup_survey){.prefix = PREFIX, .of = partition, .is_tiered = true};
+    assert_int_equal(kbackup_survey_run(&r->s, &r->call), ERR_OK);
+    const char *text = arena_fmt(&r->mem, "%.*s", SLICE_ARG(buf_slice(&r->s.missing)));
+    if (!*missing || !strstr(text, missing)) {
+        assert_string_equal(text, missing);
+    }
+    assert_int_equal(r->s.start, start);
+    assert_int_equal(r->s.copied_end, copied_end);
+    assert_int_equal(r->s.state.pieces.n, pieces);
+    assert_int_equal(r->s.has_hole, has_hole);
+}
+
+static void an_empty_bucket_has_an_empty_log(void **state)
+{
+    struct rig *r = *state;
+    expect(r, 0, 0, 0, false, "");
+    assert_int_equal(r->s.last_epoch, -1);
+}
+
+static void manifests_alone_give_the_latest_history(void **state)
+{
+    struct rig *r = *state;
+    put_segment(r, 10, 20);
+    put_segment(r, 20, 30);
+    put_segment(r, 30, 60);
+    expect(r, 10, 60, 0, false, "");
+    plog_epochs_assign(&r->epochs, 3, 25); // an unclean election
+    put_segment(r, 22, 28);
+    put_segment(r, 28, 40);
+    expect(r, 10, 40, 0, false, "");
+    assert_true(r->s.last_epoch == 3 && plog_epochs_at(&r->s.epochs, 25) == 3);
+    assert_true(plog_epochs_at(&r->s.epochs, 24) == 0 && r->s.list.n == 5);
+}
+
+static void the_state_adds_the_start_and_the_tail(void **state)
+{
+    struct rig *r = *state;
+    put_segment(r, 0, 10);
+    put_segment(r, 8, 20);
+    put_state(r, 4, 15, 27);
+    expect(r, 4, 20, 1, false, "");
+    put_state(r, 22, 15, 27);
+    expect(r, 22, 22, 1, false, "");
+    put_state(r, 4, 20, 20);
+    expect(r, 4, 20, 0, false, "");
+}
+
+static void a_later_segment_wins_unless_its_history_is_lost(void **state)
+{
+    struct rig *r = *state;
+    put_segment(r, 0, 10);
+    put_state(r, 2, 10, 15);
+    put_segment(r, 10, 20);
+    expect(r, 2, 20, 0, false, "");
+    plog_epochs_assign(&r->epochs, 1, 15);
+    put_state(r, 2, 10, 15);
+    expect(r, 2, 10, 1, false, "");
+}
+
+static void retention_explains_only_a_missing_front(void **state)
+{
+    struct rig *r = *state;
+    put_segment(r, 10, 20);
+    const char *middle = put_segment(r, 20, 30);
+    put_segment(r, 30, 40);
+    put_state(r, 0, 40, 45);
+    expect(r, 10, 40, 1, false, "offsets 0 to 9");
+    remove_object(r, middle, KTIER_LOG);
+    expect(r, 30, 40, 1, true, arena_fmt(&r->mem, "%s" KTIER_LOG " is missing", middle));
+    remove_object(r, middle, KTIER_MANIFEST);
+    expect(r, 30, 40, 1, true, "offsets 20 to 29");
+}
+
+static void damage_counts_unless_another_segment_has_the_records(void **state)
+{
+    struct rig *r = *state;
+    const char *first = put_segment(r, 0, 10), *last = put_segment(r, 10, 20);
+    spoil(r, last, KTIER_INDEXES);
+    expect(r, 0, 10, 0, true, last);
+    put_segment(r, 10, 20);
+    expect(r, 0, 20, 0, false, "");
+    spoil(r, first, KTIER_MANIFEST);
+    expect(r, 10, 20, 0, true, "cannot be used");
+}
+
+static void a_damaged_state_leaves_the_segments(void **state)
+{
+    struct rig *r = *state;
+    put_segment(r, 0, 10);
+    put_state(r, 0, 10, 15);
+    spoil(r, state_name(r), "");
+    expect(r, 0, 10, 0, true, KBACKUP_STATE " is damaged");
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+    const struct CMUnitTest tests[] = {
+        TEST(an_empty_bucket_has_an_empty_log),
+        TEST(manifests_alone_give_the_latest_history),
+        TEST(the_state_adds_the_start_and_the_tail),
+        TEST(a_later_segment_wins_unless_its_history_is_lost),
+        TEST(retention_explains_only_a_missing_front),
+        TEST(damage_counts_unless_another_segment_has_the_records),
+        TEST(a_damaged_state_leaves_the_segments),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
