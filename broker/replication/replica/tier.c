@@ -21,7 +21,7 @@ struct ktier_pass {
     struct kstore_task task; // first
     struct kwork work;
     struct kreplica_tier *tier; // NULL: the role has ended
-    int64_t start, copied_end, stable, damaged_base;
+    int64_t start, first_kept, copied_end, stable, damaged_base;
     bool is_full, may_copy;
     struct ktier_policy policy;
 
@@ -270,6 +270,11 @@ static void run_pass(struct kstore *s, struct kstore_task *task)
     if (x->damaged_base >= 0) {
         plog_closed_report(log, x->damaged_base);
     }
+    // A log that only Kafka has offloaded, or that was not tiered at its last checkpoint, may have
+    // been opened with an old start. Kafka: maybeUpdateLogStartOffsetOnBecomingLeader.
+    if (!plog_has_offloaded(log) && x->first_kept > x->start) {
+        x->start = x->first_kept;
+    }
     x->work.error = x->start >= 0 ? plog_delete_records(log, x->start) : KERR_NONE;
     x->was_busy = plog_state(log).has_expired;
     x->was_busy |= plog_offload(log, x->copied_end, x->is_full, task->now) == ERR_BUSY;
@@ -391,6 +396,7 @@ static void begin_pass(struct kreplica_tier *t, bool may_copy)
                              .may_copy = may_copy && wants_copies(p) && !t->copy.change,
                              .policy = policy_of(&p->topic->conf)};
     x->start = may_expire(t) ? ktier_expire(&r, &x->policy) : -1;
+    x->first_kept = x->start >= 0 && !rm->remote->feed.unreadable ? ktier_first_kept(&r) : -1;
     t->damaged_base = -1;
     rm->tiers.passes++;
     rm->tiers.copies += x->may_copy;

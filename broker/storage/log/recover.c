@@ -269,15 +269,18 @@ static bool has_lost_its_end(const struct plog *log, int64_t recovery)
 }
 
 // Without a checkpoint, the start of a tiered log had better be too low: objects below it are
-// deleted.
+// deleted. Kafka leaves no file that marks such a log, but its epochs also reach back to the start.
 static int64_t start_of(const struct plog *log)
 {
     int64_t saved = log->entry->offsets[PLOG_LOG_START], base = plog_first_base(log);
     if (log->is_tiered && saved >= 0) {
         return saved;
     }
+    if (log->is_tiered && log->epochs.n && log->epochs.v[0].start < base) {
+        return log->epochs.v[0].start;
+    }
     if (log->is_tiered && log->has_tiered_file) {
-        return log->epochs.n && log->epochs.v[0].start < base ? log->epochs.v[0].start : 0;
+        return 0;
     }
     return saved > base ? saved : base;
 }

@@ -12,6 +12,11 @@ void plog_recover_tiers(struct plog *log, const struct plog_listing *files)
     log->is_tiered = !log->conf.untiered && (log->conf.tiered || log->has_tiered_file);
 }
 
+bool plog_has_offloaded(const struct plog *log)
+{
+    return log->has_tiered_file;
+}
+
 void plog_configure_tiers(struct plog *log)
 {
     bool was_tiered = log->is_tiered;

@@ -13,6 +13,8 @@
 
 #define PLOG_TIERED_FILE ".tiered"
 
+bool plog_has_offloaded(const struct plog *log); // whether it has that file [memory]
+
 // Deletes the oldest segments by local.retention.*, as far as they end at or below `copied_end`. On
 // a full disk it deletes all of those. An active segment that is due is rolled, so that it can be
 // copied. The rules of plog_apply_retention() hold. [disk]

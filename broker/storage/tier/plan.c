@@ -107,6 +107,12 @@ int64_t ktier_max_time(const struct ktier_replica *r)
     return ms;
 }
 
+int64_t ktier_first_kept(const struct ktier_replica *r)
+{
+    struct chain c = begin_chain(r);
+    return next_link(&c) ? c.from : r->local_start;
+}
+
 int64_t ktier_find_hole(const struct ktier_replica *r)
 {
     struct chain c = begin_chain(r);

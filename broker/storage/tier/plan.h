@@ -38,6 +38,8 @@ bool ktier_copy_is_due(const struct ktier_policy *policy, int64_t age_ms, int64_
 // The log start offset after retention. It stops at the local start, from where the log's own
 // retention goes on. A segment counts once, and only if it is copied.
 int64_t ktier_expire(const struct ktier_replica *r, const struct ktier_policy *policy);
+// The first offset from the start on that is in the bucket or on the disk.
+int64_t ktier_first_kept(const struct ktier_replica *r);
 // The first offset from the start on that is neither in the bucket nor on the disk. -1: none.
 int64_t ktier_find_hole(const struct ktier_replica *r);
 
