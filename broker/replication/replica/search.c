@@ -100,7 +100,8 @@ static void find_bound(struct ksearch *s, const struct kreplica *p)
         offset = log->local_start;
     } else if (s->wanted == KSEARCH_LAST_COPIED && view.copied_end > log->start) {
         offset = view.copied_end - 1;
-    } else if (s->wanted == KSEARCH_FIRST_UNCOPIED && view.is_tiered && log->start < log->end) {
+    } else if (s->wanted == KSEARCH_FIRST_UNCOPIED && p->topic->conf.remote &&
+               log->start < log->end) {
         offset = view.copied_end;
     }
     s->found = (struct plog_timestamp_offset){offset, -1, plog_epochs_at(&p->epochs, offset)};

@@ -27,7 +27,7 @@ def test_same_answers(make_broker):
 
 @pytest.mark.parametrize("file", answers.files_of_4())
 def test_same_answers_as_kafka_4(tmp_path, file):
-    settings = answers.settings_of_4(file)
+    settings = answers.settings_of_4(file, tmp_path, is_kafka=False)
     with Cluster(tmp_path, [], settings) as c:
         c.name_voters([c.add(node_id=int(settings["node.id"]))])
         ours = answers.play(c.start().nodes[0].port, file_of_4=file)

@@ -300,9 +300,11 @@ def files_of_4():
     return sorted(set(names) - set(FILES))
 
 
-def settings_of_4(file):
-    own = getattr(importlib.import_module("answer_cases." + file), "SETTINGS", {})
-    return {"node.id": "1", **SETTINGS_4, **own}
+def settings_of_4(file, folder, is_kafka):
+    """A module's store() gives the keys of tiered storage, which differ between the programs."""
+    module = importlib.import_module("answer_cases." + file)
+    store = module.store(folder, is_kafka) if hasattr(module, "store") else {}
+    return {"node.id": "1", **SETTINGS_4, **getattr(module, "SETTINGS", {}), **store}
 
 
 def cases(files, only):
