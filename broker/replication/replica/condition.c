@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 
 #include "base/mem.h"
+#include "broker/config/remote.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
@@ -32,6 +33,13 @@ static bool is_in_isr(const struct kreplicas *rm, const struct kcluster_partitio
     return state && kcluster_ids_have(state->isr, state->isr_n, rm->self);
 }
 
+// The list of remote segments goes on in the reserve of a full disk (store/space.c).
+static bool is_full(const struct kreplica *p)
+{
+    return p->rm->store->dirs_full[atomic_load(&p->log.dir)] &&
+           !(p->topic && kremote_settings_is_list(p->rm->set, p->topic->name.name));
+}
+
 static enum kflaw flaw_of(const struct kreplica *p)
 {
     if (p->condition.is_incomplete) {
@@ -40,8 +48,7 @@ static enum kflaw flaw_of(const struct kreplica *p)
     if (p->condition.is_damaged) {
         return KFLAW_DAMAGED;
     }
-    return p->log.state.segments && p->rm->store->dirs_full[atomic_load(&p->log.dir)] ? KFLAW_FULL
-                                                                                      : KFLAW_NONE;
+    return p->log.state.segments && is_full(p) ? KFLAW_FULL : KFLAW_NONE;
 }
 
 // Without a state, the replica may do nothing, and nobody relies on it.
@@ -55,7 +62,7 @@ static struct kfitness judge(const struct kreplica *p, const struct kcluster_par
                               .state = state,
                               .allows_unclean = p->topic->conf.unclean_election,
                               .flaw = flaw_of(p),
-                              .is_full = p->rm->store->dirs_full[atomic_load(&p->log.dir)],
+                              .is_full = is_full(p),
                               .has_records = p->log.state.end > 0,
                               .is_blank = p->condition.is_blank,
                               .incomplete_in = p->condition.incomplete_in,

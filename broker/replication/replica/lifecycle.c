@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 
 #include "base/mem.h"
+#include "broker/config/remote.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
@@ -100,6 +101,7 @@ static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch
         t->work.open.had_log = op == KSTORE_OPEN && kcondition_may_have_had_log(p);
         t->work.open.is_relied_on = op == KSTORE_OPEN && kcondition_is_relied_on(p);
         t->work.open.conf = kreplicas_log_conf(p->rm, &p->topic->conf);
+        t->work.open.conf.uses_reserve = kremote_settings_is_list(p->rm->set, p->topic->name.name);
         t->work.open.conf.internal = p->listener != NULL;
         t->work.open.flush_messages = p->topic->conf.flush_messages;
         p->needs_configure = false;

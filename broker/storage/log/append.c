@@ -191,7 +191,7 @@ static int16_t write_batches(struct plog *log, const struct slice *pieces, size_
                              struct wall now)
 {
     enum err e = log->failed ? ERR_IO : plog_txnindex_write(log, plog_active(log)->base);
-    e = !e && log->dir->refuses_appends ? ERR_NOSPACE : e;
+    e = !e && log->dir->refuses_appends && !log->conf.uses_reserve ? ERR_NOSPACE : e;
     for (size_t i = 0, k; i < n && !e; i += k ? k : 1) {
         k = n - i > 1 ? count_fitting(log, pieces + i, n - i, now) : 0;
         e = k ? write_run(log, pieces + i, k, now) : write_piece(log, pieces[i], now);

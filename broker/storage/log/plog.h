@@ -102,6 +102,7 @@ struct plog_conf {
     // Only this broker writes here. Its batches in a transaction are not numbered: their sequence
     // is -1, and none is treated as a duplicate.
     bool internal;
+    bool uses_reserve; // plog_dir_refuse_appends() does not apply to it
 };
 
 struct plog_conf plog_conf_default(void); // Kafka's defaults [memory]

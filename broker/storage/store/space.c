@@ -7,7 +7,8 @@
 //
 // Records fill the disks of all replicas at the same time, and a controller needs space to let a
 // topic be deleted. So on a controller each directory has a file in reserve. When the disk is full,
-// that file is removed, and appends are refused until it can be written again.
+// that file is removed, and appends are refused until it can be written again. A broker with tiered
+// storage has that reserve, too, because a segment leaves the disk only after its copy is recorded.
 #include "base/mem.h"
 #include "broker/storage/files/file.h"
 #include "broker/storage/store/store.h"
@@ -166,7 +167,8 @@ bool kspace_disk_hangs(const struct kstore *store)
 void kspace_run(struct kstore *store, bool is_in_cluster)
 {
     struct kspace *s = &store->space;
-    bool watches = s->full_n || is_in_cluster || store->set->is_controller || s->measures;
+    bool has_reserve = store->set->is_controller || store->set->remote_enabled;
+    bool watches = s->full_n || is_in_cluster || has_reserve || s->measures;
     if (s->probes || kloop_is_stopping(store->loop) ||
         !(s->is_due || (watches && !s->pause.place))) {
         return;
@@ -176,8 +178,7 @@ void kspace_run(struct kstore *store, bool is_in_cluster)
         s->dirs[i].wanted = s->dirs[i].needed;
     }
     int64_t segment = store->set->topic.segment_bytes;
-    s->reserve =
-        store->set->is_controller ? (uint64_t)(segment < RESERVE_MAX ? segment : RESERVE_MAX) : 0;
+    s->reserve = has_reserve ? (uint64_t)(segment < RESERVE_MAX ? segment : RESERVE_MAX) : 0;
     s->is_due = false;
     s->probes = true;
     s->syncs = is_in_cluster && is_late(store, 1);
