@@ -71,6 +71,7 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     b->shares =
         (struct kshares){COMMON, .replicas = &b->replicas, .coordinators = &b->coordinators};
     kshares_init(&b->shares);
+    ksaver_init(&b->saver, &b->remote, &b->coordinators);
     b->handlers = (struct khandlers){COMMON,
                                      .auth = &b->auth,
                                      .store = &b->store,
@@ -80,6 +81,7 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
                                      .coordinators = &b->coordinators,
                                      .shares = &b->shares,
                                      .restores = &b->restores,
+                                     .saver = &b->saver,
                                      .quorum = parts->quorum};
     krefusals_init(&b->handlers.refusals, b->env->seed);
     kheartbeats_init(b);
@@ -143,6 +145,7 @@ void kbroker_free(struct kbroker **bp)
     mem_free(b->routes);
     kpeers_fini(&b->peers);
     klag_fini(&b->lag);
+    ksaver_fini(&b->saver);
     kstore_fini(&b->store);
     kauth_fini(&b->auth);
     kmetadata_fini(&b->meta);

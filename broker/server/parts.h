@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/auth/auth.h"
+#include "broker/backup/saver.h"
 #include "broker/coordination/runtime/coordinators.h"
 #include "broker/coordination/runtime/lag.h"
 #include "broker/coordination/share_fetch/shares.h"
@@ -37,6 +38,7 @@ struct kbroker {
     struct kcoordinators coordinators;
     struct klag lag;
     struct kshares shares;
+    struct ksaver saver;
     struct khandlers handlers;
     struct {
         STAILQ_HEAD(, env_job) queued;

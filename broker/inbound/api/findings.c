@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/inbound/api/findings.h"
 
+#include "broker/backup/saver.h"
 #include "broker/replication/backup/backups.h"
 #include "broker/replication/replica/leaderless.h"
 #include "broker/replication/replica/manager.h"
@@ -21,6 +22,7 @@ static void kfindings_of_state(const struct khandlers *h, struct kfindings *to)
     kremovals_find(h->replicas, to);
     kremote_find(h->replicas->remote, to);
     kbackups_find(h->replicas, to);
+    ksaver_find(h->saver, to);
     kbroker_config_find(h->meta, to);
 }
 

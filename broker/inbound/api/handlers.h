@@ -27,8 +27,10 @@ struct khandlers {
     struct kcoordinators *coordinators;
     struct kshares *shares;
     struct krestores *restores;
+    const struct ksaver *saver;
     struct kquorum_port *quorum; // NULL: the node has no process.roles
     size_t queries;              // that wait for their answers (query.h)
+    size_t bucket_requests;      // that wait for their transfers (tier.c)
     struct krefusals refusals;
     struct kalarm alarm;         // from other brokers; broker/server/heartbeats.c takes it
     uint64_t metadata_responses; // a count, which numbers the responses

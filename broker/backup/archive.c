@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/backup/archive.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/slice_text.h"
+#include "broker/wire/kid.h"
+
+#define FOLDER  ".reeve/cluster/"
+#define CLUSTER "metadata"
+
+enum { GENERATIONS_MAX = 1000 };
+
+static const char *name_of(const struct karchive *a, int32_t object)
+{
+    char id[KID_TEXT + 1];
+    kid_fmt(a->generation.bytes, id);
+    return object == KSAVED_CLUSTER
+               ? arena_fmt(a->mem, "%s" FOLDER "%s/" CLUSTER, a->prefix, id)
+               : arena_fmt(a->mem, "%s" FOLDER "%s/groups-%d", a->prefix, id, object);
+}
+
+enum err karchive_get(const struct karchive *a, int32_t object, void **content, int64_t *time_ms)
+{
+    const char *name = name_of(a, object);
+    struct buf bytes = {0};
+    enum err e = kbucket_get(a->call, name, KSAVED_BYTES_MAX, &bytes);
+    *content =
+        e ? NULL : ksaved_decode(arena_copy(a->mem, buf_slice(&bytes)), object, a->mem, time_ms);
+    if (!e && !*content) {
+        snprintf(a->call->why, sizeof(a->call->why),
+                 "%s is damaged, or a later release has written it", name);
+        e = ERR_CORRUPT;
+    }
+    buf_fini(&bytes);
+    return e;
+}
+
+// ---- writing
+
+static bool note_any(void *found, const char *name, uint64_t size)
+{
+    (void)name;
+    (void)size;
+    *(bool *)found = true;
+    return false;
+}
+
+static enum err find_records(const struct karchive *a, const struct saved_topic *t, bool *found)
+{
+    char id[KID_TEXT + 1];
+    kid_fmt(t->id.bytes, id);
+    const char *pieces = arena_fmt(a->mem, "%s.reeve/partitions/%s/", a->prefix, id);
+    const char *segments = arena_fmt(a->mem, "%s%.*s-%s/", a->prefix, SLICE_ARG(t->name), id);
+    *found = false;
+    enum err e = kbucket_list(a->call, pieces, note_any, found);
+    return e || *found ? e : kbucket_list(a->call, segments, note_any, found);
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct kmsg_uuid));
+}
+
+static enum err keep_gone_topics(const struct karchive *a, const struct saved_cluster *before,
+                                 struct saved_cluster *now)
+{
+    size_t n = (size_t)now->topics_n;
+    struct kmsg_uuid *ids = arena_alloc(a->mem, (n + 1) * sizeof(*ids));
+    struct saved_topic *all =
+        kmsg_make(a->mem, &kmsg_saved_topic, now->topics_n + before->topics_n);
+    for (size_t i = 0; i < n; i++) {
+        all[i] = now->topics[i];
+        ids[i] = all[i].id;
+    }
+    now->topics = all;
+    qsort(ids, n, sizeof(*ids), compare_ids);
+    enum err e = ERR_OK;
+    for (int32_t i = 0; i < before->topics_n && !e; i++) {
+        struct saved_topic t = before->topics[i];
+        if (t.has_records && !bsearch(&t.id, ids, n, sizeof(*ids), compare_ids)) {
+            e = find_records(a, &t, &t.is_gone);
+            all[now->topics_n] = t;
+            now->topics_n += t.is_gone;
+        }
+    }
+    return e;
+}
+
+static enum err put(const struct karchive *a, int32_t object, struct slice bytes)
+{
+    const char *name = name_of(a, object);
+    if (bytes.n > KSAVED_BYTES_MAX) {
+        snprintf(a->call->why, sizeof(a->call->why), "%s would have more than %d bytes", name,
+                 KSAVED_BYTES_MAX);
+        return ERR_LIMIT;
+    }
+    return kbucket_put(a->call, name, bytes);
+}
+
+enum err karchive_put(const struct karchive *a, int32_t object, struct slice bytes)
+{
+    int64_t time_ms, before_ms;
+    void *before = NULL;
+    enum err e = object == KSAVED_CLUSTER ? karchive_get(a, object, &before, &before_ms) : ERR_OK;
+    if (e && e != ERR_NOTFOUND && e != ERR_CORRUPT) {
+        return e;
+    }
+    struct saved_cluster *now = before ? ksaved_decode(bytes, object, a->mem, &time_ms) : NULL;
+    if (!now) {
+        return put(a, object, bytes);
+    }
+    struct buf merged = {0};
+    e = keep_gone_topics(a, before, now);
+    ksaved_encode(&merged, object, time_ms, now);
+    e = e ? e : put(a, object, buf_slice(&merged));
+    buf_fini(&merged);
+    return e;
+}
+
+// ---- listing
+
+struct listing {
+    size_t skip; // the bytes of a name before its generation
+    struct restore_cluster_response *to;
+};
+
+static bool add_generation(void *listing, const char *name, uint64_t size)
+{
+    (void)size;
+    struct listing *l = listing;
+    struct slice rest = slice_skip(slice_str(name), l->skip), id = slice_cut(&rest, '/');
+    l->to->generations_n += slice_eq_str(rest, CLUSTER) &&
+                            kid_parse(id, l->to->generations[l->to->generations_n].id.bytes);
+    return l->to->generations_n < GENERATIONS_MAX;
+}
+
+static enum err describe(const struct karchive *a, struct restore_cluster_response_generation *g)
+{
+    struct arena mem = {0};
+    struct karchive one = {a->call, a->prefix, g->id, &mem};
+    void *content;
+    enum err e = karchive_get(&one, KSAVED_CLUSTER, &content, &g->written_ms);
+    const struct saved_cluster *c = content;
+    if (c) {
+        g->cluster_id = arena_copy(a->mem, c->cluster_id);
+        g->topics = c->topics_n;
+    } else {
+        g->written_ms = -1;
+    }
+    arena_fini(&mem);
+    return e == ERR_NOTFOUND || e == ERR_CORRUPT ? ERR_OK : e;
+}
+
+static int compare_ages(const void *a, const void *b)
+{
+    const struct restore_cluster_response_generation *x = a, *y = b;
+    int order = (x->written_ms < y->written_ms) - (x->written_ms > y->written_ms);
+    return order ? order : compare_ids(&x->id, &y->id);
+}
+
+enum err karchive_list(const struct karchive *a, struct restore_cluster_response *to)
+{
+    const char *folder = arena_fmt(a->mem, "%s" FOLDER, a->prefix);
+    to->generations = kmsg_make(a->mem, &kmsg_restore_cluster_response_generation, GENERATIONS_MAX);
+    to->generations_n = 0;
+    enum err e =
+        kbucket_list(a->call, folder, add_generation, &(struct listing){strlen(folder), to});
+    for (int32_t i = 0; i < to->generations_n && !e; i++) {
+        e = describe(a, &to->generations[i]);
+    }
+    qsort(to->generations, (size_t)to->generations_n, sizeof(*to->generations), compare_ages);
+    return e;
+}

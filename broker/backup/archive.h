@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The backups of clusters in the bucket. Each owner of the prefix is a generation, and writes only
+// its own folder, so a new and empty cluster cannot overwrite the backup that it is to get:
+//
+//   PREFIX.reeve/cluster/GENERATION/metadata     a saved_cluster (metadata/saved.h)
+//   PREFIX.reeve/cluster/GENERATION/groups-N     a saved_groups
+//
+// The calls block like those of the bucket, and have its errors.
+#pragma once
+
+#include "broker/metadata/saved.h"
+#include "broker/outbound/bucket/bucket.h"
+
+struct karchive {
+    struct kbucket_call *call;
+    const char *prefix;
+    struct kmsg_uuid generation;
+    struct arena *mem; // for the results
+};
+
+// *content becomes the object's struct.
+must_check enum err karchive_get(const struct karchive *a, int32_t object, void **content,
+                                 int64_t *time_ms);
+// Writes an encoded object. A saved_cluster keeps the topics of its predecessor for as long as the
+// bucket has their records, because controllers that were restored from a backup may lack them.
+must_check enum err karchive_put(const struct karchive *a, int32_t object, struct slice bytes);
+// Fills to->generations. It does not use a->generation.
+must_check enum err karchive_list(const struct karchive *a, struct restore_cluster_response *to);

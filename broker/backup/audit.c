@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The check of what belongs to no partition: the owner, the cluster's backup, and the objects of
+// topics that the cluster does not have.
+#include "broker/backup/audit.h"
+
+#include "base/slice_text.h"
+#include "broker/backup/archive.h"
+#include "broker/backup/inspect.h"
+#include "broker/config/remote.h"
+#include "broker/storage/tier/manifest.h"
+#include "broker/wire/kid.h"
+
+enum { LISTED_MAX = 100, FOLDERS_MAX = 1 << 20 };
+
+void kaudit_refuse(struct kaudit *op, int16_t error, const char *why)
+{
+    op->response.error_code = error;
+    op->response.error_message = arena_copy(op->mem, slice_str(why));
+}
+
+void kaudit_add_fault(struct kaudit *op, const char *why)
+{
+    struct verify_tier_response *r = &op->response;
+    r->fault_count++;
+    if (r->faults_n < LISTED_MAX) {
+        r->faults[r->faults_n++] = arena_copy(op->mem, slice_str(why));
+    }
+}
+
+void kaudit_add_stray(struct kaudit *op, const char *name, int64_t bytes)
+{
+    struct verify_tier_response *r = &op->response;
+    r->stray_count++;
+    r->stray_bytes += bytes;
+    if (r->strays_n < LISTED_MAX) {
+        r->strays[r->strays_n++] = arena_copy(op->mem, slice_str(name));
+    }
+}
+
+// ---- on the thread
+
+// The segments or the backups of one topic.
+struct folder {
+    struct kname name; // first
+    struct kmsg_uuid topic_id;
+    int64_t bytes;
+};
+
+struct work {
+    struct kprefix_claim own;
+    bool expects_backup;
+    struct knames folders;
+};
+
+static bool add_object(void *audit, const char *name, uint64_t size)
+{
+    static const struct slice backups = SLICE_LIT(".reeve/partitions/");
+    struct kaudit *op = audit;
+    struct work *w = op->work;
+    struct slice whole = slice_str(name), rest = slice_skip(whole, strlen(op->prefix)), suffix;
+    struct ktier_record r;
+    bool is_backup = slice_has_prefix(rest, backups);
+    if (!is_backup && !ktier_name_parse(rest, &r, &suffix)) {
+        return true;
+    }
+    rest = slice_skip(rest, is_backup ? backups.n : 0);
+    struct slice first = slice_cut(&rest, '/'), path = slice_head(whole, whole.n - rest.n);
+    if (is_backup && !kid_parse(first, r.of.topic_id)) {
+        return true;
+    }
+    struct folder *f = (struct folder *)knames_get(&w->folders, path);
+    if (!f) {
+        f = arena_zalloc(op->mem, sizeof(*f));
+        f->name.name = slice_str(arena_fmt(op->mem, "%.*s", SLICE_ARG(path)));
+        memcpy(f->topic_id.bytes, r.of.topic_id, KTIER_ID);
+        knames_put(&w->folders, &f->name);
+    }
+    f->bytes += (int64_t)(size & INT32_MAX);
+    return w->folders.n < FOLDERS_MAX;
+}
+
+static enum err check_object(struct kaudit *op, int32_t object, int32_t *group_partitions)
+{
+    struct arena mem = {0};
+    struct karchive a = {&op->transfer.call, op->prefix, .mem = &mem};
+    memcpy(a.generation.bytes, ((struct work *)op->work)->own.id, KTIER_ID);
+    void *content;
+    int64_t time_ms;
+    enum err e = karchive_get(&a, object, &content, &time_ms);
+    if (!e && object == KSAVED_CLUSTER) {
+        *group_partitions = ((struct saved_cluster *)content)->group_partitions;
+    }
+    arena_fini(&mem);
+    if (kinspect_is_fault(e)) {
+        kaudit_add_fault(op, op->transfer.call.why);
+        return ERR_OK;
+    }
+    return e;
+}
+
+static enum err run(struct ktransfer *t)
+{
+    struct kaudit *op = (struct kaudit *)t;
+    const struct work *w = op->work;
+    struct kprefix_claim c;
+    enum err e = kprefix_claim_get(&t->call, op->prefix, KPREFIX_CLAIM_OWNER, &c);
+    bool is_ours = !e && kprefix_claim_same_owner(&c, &w->own);
+    if (kinspect_is_fault(e)) {
+        kaudit_add_fault(op, t->call.why);
+        e = ERR_OK;
+    } else if (!e && !is_ours) {
+        kaudit_add_fault(op,
+                         arena_fmt(op->mem, "the prefix belongs to another cluster, with the id %s",
+                                   c.cluster_id));
+    }
+    int32_t end = 0;
+    for (int32_t i = KSAVED_CLUSTER; is_ours && w->expects_backup && i < end && !e; i++) {
+        e = check_object(op, i, &end);
+    }
+    return e ? e : kbucket_list(&t->call, op->prefix, add_object, op);
+}
+
+// ---- on the loop
+
+static void on_run(struct ktransfer *t)
+{
+    struct kaudit *op = (struct kaudit *)t;
+    struct work *w = op->work;
+    struct kname **all = knames_sorted(&w->folders, op->mem);
+    for (size_t i = 0; i < w->folders.n && !t->err; i++) {
+        const struct folder *f = (struct folder *)all[i];
+        if (!ktopics_get_id(&op->remote->meta->topics, &f->topic_id)) {
+            kaudit_add_stray(op, (const char *)f->name.name.p, f->bytes);
+        }
+    }
+    knames_fini(&w->folders);
+    if (t->err) {
+        kaudit_refuse(op, KERR_UNKNOWN_SERVER_ERROR, t->call.why);
+    }
+    op->done(op);
+}
+
+bool kaudit_begin(struct kremote *r, struct kreplicas *replicas, struct kaudit *op)
+{
+    kmsg_init(&kmsg_verify_tier_response, &op->response);
+    if (!r->bucket) {
+        kaudit_refuse(op, KERR_INVALID_CONFIG,
+                      "it has no store: remote.log.storage.system.enable is not set");
+        return false;
+    }
+    op->response.faults = arena_alloc(op->mem, LISTED_MAX * sizeof(struct slice));
+    op->response.strays = arena_alloc(op->mem, LISTED_MAX * sizeof(struct slice));
+    op->remote = r;
+    op->replicas = replicas;
+    op->prefix = r->conf->prefix;
+    if (op->request->topic.p) {
+        return kaudit_begin_partition(op);
+    }
+    struct work *w = op->work = arena_zalloc(op->mem, sizeof(*w));
+    w->expects_backup = kowner_own_claim(r, &w->own) && r->set->remote_backup_ms >= 0;
+    knames_init(&w->folders, r->env->seed);
+    op->transfer = (struct ktransfer){.kind = KTRANSFER_OTHER, .run = run, .done = on_run};
+    ktransfer_begin(&r->transfers, &op->transfer);
+    return true;
+}

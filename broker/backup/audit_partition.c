@@ -1,0 +1,263 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The check of one partition: its segments, its backup, and that they leave out no offset. One
+// listing of each folder settles most objects. Only the others are read, unless all are to be.
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "broker/backup/audit.h"
+#include "broker/backup/inspect.h"
+#include "broker/replication/backup/call.h"
+#include "broker/replication/backup/view.h"
+#include "broker/replication/replica/tier.h"
+#include "broker/storage/tier/manifest.h"
+
+enum { STRAYS_MAX = 100000 };
+enum { HAS_LOG = 1, HAS_INDEXES = 2, HAS_MANIFEST = 4, HAS_ALL = 7 };
+
+struct segment {
+    struct ktier_record record; // first
+    unsigned has;               // in the listing; the log with its size
+    const char *fault;
+};
+
+struct stray {
+    const char *name;
+    int64_t size, start;
+    uint8_t id[KTIER_ID];
+};
+
+struct work {
+    struct ktier_partition of;
+    struct segment *segments; // the copied ones, by start and id
+    size_t segments_n;
+    struct stray *strays;
+    size_t strays_n, strays_cap;
+
+    bool expects_backup;
+    const char *folder; // of the backup
+    struct kbackup_state state;
+    bool *is_listed; // for each piece
+};
+
+static int compare_segments(const void *a, const void *b)
+{
+    const struct ktier_record *x = a, *y = b;
+    int order = (x->start > y->start) - (x->start < y->start);
+    return order ? order : memcmp(x->id, y->id, KTIER_ID);
+}
+
+// ---- on the thread
+
+static bool add_object(void *audit, const char *name, uint64_t size)
+{
+    struct kaudit *op = audit;
+    struct work *w = op->work;
+    struct ktier_record r = {0};
+    struct slice suffix;
+    bool is_known = ktier_name_parse(slice_skip(slice_str(name), strlen(op->prefix)), &r, &suffix);
+    struct segment *s =
+        is_known ? bsearch(&r, w->segments, w->segments_n, sizeof(*s), compare_segments) : NULL;
+    if (s && slice_eq_str(suffix, KTIER_LOG)) {
+        s->has |= size == (uint64_t)s->record.size ? HAS_LOG : 0;
+    } else if (s) {
+        s->has |= !size ? 0 : slice_eq_str(suffix, KTIER_INDEXES) ? HAS_INDEXES : HAS_MANIFEST;
+    } else if (w->strays_n < STRAYS_MAX) {
+        mem_grow((void **)&w->strays, &w->strays_cap, w->strays_n + 1, sizeof(*w->strays));
+        struct stray *x = &w->strays[w->strays_n++];
+        *x = (struct stray){.name = arena_fmt(op->mem, "%s", name),
+                            .size = (int64_t)(size & INT32_MAX),
+                            .start = is_known ? r.start : -1};
+        memcpy(x->id, r.id, KTIER_ID);
+    }
+    return true;
+}
+
+static enum err check_segments(struct kaudit *op)
+{
+    struct work *w = op->work;
+    struct kbucket_call *call = &op->transfer.call;
+    qsort(w->segments, w->segments_n, sizeof(*w->segments), compare_segments);
+    enum err e = kbucket_list(call, ktier_folder_name(op->mem, op->prefix, &w->of), add_object, op);
+    for (struct segment *s = w->segments; s < w->segments + w->segments_n && !e; s++) {
+        if (op->request->reads || s->has != HAS_ALL) {
+            e = kinspect_segment(call, op->prefix, &s->record, op->request->reads);
+        }
+        if (kinspect_is_fault(e)) {
+            s->fault = arena_fmt(op->mem, "%s", call->why);
+            e = ERR_OK;
+        }
+    }
+    return e;
+}
+
+// A piece that the state does not name is being written, or the leader will delete it.
+static bool add_piece(void *work, const char *name, uint64_t size)
+{
+    struct work *w = work;
+    struct kbackup_piece key;
+    const struct kbackup_piece *p = kbackup_piece_parse(name + strlen(w->folder), &key)
+                                        ? kbackup_pieces_find(&w->state.pieces, &key)
+                                        : NULL;
+    if (p && p->size == size) {
+        w->is_listed[p - w->state.pieces.v] = true;
+    }
+    return true;
+}
+
+// The leader deletes a piece only after it has written a state without it.
+static enum err check_pieces(struct kaudit *op)
+{
+    struct work *w = op->work;
+    struct kbucket_call *call = &op->transfer.call;
+    const struct kbackup_pieces *all = &w->state.pieces;
+    const char **faults = arena_zalloc(op->mem, (all->n + 1) * sizeof(*faults));
+    bool has_fault = false;
+    w->is_listed = arena_zalloc(op->mem, all->n + 1);
+    enum err e = kbucket_list(call, w->folder, add_piece, w);
+    for (size_t i = 0; i < all->n && !e; i++) {
+        op->response.pieces++;
+        op->response.bytes += all->v[i].size;
+        if (op->request->reads || !w->is_listed[i]) {
+            e = kinspect_piece(call, w->folder, &all->v[i], op->request->reads);
+        }
+        if (kinspect_is_fault(e)) {
+            faults[i] = arena_fmt(op->mem, "%s", call->why);
+            has_fault = true;
+            e = ERR_OK;
+        }
+    }
+    struct kbackup_state later = {0};
+    e = !e && has_fault ? kbackup_get_state(call, w->folder, &later) : e;
+    for (size_t i = 0; i < all->n && !e; i++) {
+        if (faults[i] && kbackup_pieces_find(&later.pieces, &all->v[i])) {
+            kaudit_add_fault(op, faults[i]);
+        }
+    }
+    kbackup_state_fini(&later);
+    return e;
+}
+
+static enum err run(struct ktransfer *t)
+{
+    struct kaudit *op = (struct kaudit *)t;
+    struct work *w = op->work;
+    enum err e = check_segments(op);
+    if (e || !w->expects_backup) {
+        return e;
+    }
+    e = kbackup_get_state(&t->call, w->folder, &w->state);
+    e = e ? e : check_pieces(op);
+    if (kinspect_is_fault(e)) {
+        kaudit_add_fault(op, t->call.why);
+        return ERR_OK;
+    }
+    return e;
+}
+
+// ---- on the loop
+
+// NULL: the response has an error, after which the client asks again.
+static struct kreplica *find_leader(struct kaudit *op)
+{
+    const struct verify_tier_request *q = op->request;
+    struct kreplica *p =
+        kreplica_find(op->replicas, q->topic, q->partition, -1, &op->response.error_code);
+    struct ktier_view view = p ? kreplica_tier_view(p) : (struct ktier_view){0};
+    if (view.is_tiered && !view.is_loaded) {
+        kaudit_refuse(op, KERR_REPLICA_NOT_AVAILABLE, "the list of its segments is not loaded yet");
+        return NULL;
+    }
+    return p;
+}
+
+static const struct ktier_list *list_of(const struct kreplica *p)
+{
+    static const struct ktier_list none;
+    return kreplica_tier_view(p).is_tiered ? &p->tier->log.list : &none;
+}
+
+static void find_gaps(struct kaudit *op, const struct kreplica *p)
+{
+    const struct ktier_list *list = list_of(p);
+    int64_t at = p->log.state.start, limit = p->log.state.local_start;
+    while (at < limit) {
+        int64_t end = limit;
+        if (!ktier_list_find(list, &p->epochs, at, &end)) {
+            size_t i = ktier_list_seek(list, at);
+            while (i < list->n && list->v[i].start <= at) {
+                i++;
+            }
+            end = i < list->n && list->v[i].start < limit ? list->v[i].start : limit;
+            kaudit_add_fault(op, arena_fmt(op->mem, "no segment has the offsets %lld to %lld",
+                                           (long long)at, (long long)end - 1));
+        }
+        at = end;
+    }
+}
+
+static void confirm(struct kaudit *op, const struct kreplica *p)
+{
+    const struct work *w = op->work;
+    const struct ktier_list *list = list_of(p);
+    for (const struct segment *s = w->segments; s < w->segments + w->segments_n; s++) {
+        const struct ktier_segment *now =
+            s->fault ? ktier_list_get(list, s->record.id, s->record.start) : NULL;
+        op->response.segments++;
+        op->response.bytes += s->record.size;
+        if (now && now->state == KTIER_COPIED && now->end > p->log.state.start) {
+            kaudit_add_fault(op, s->fault);
+        }
+    }
+    for (size_t i = 0; i < w->strays_n; i++) {
+        const struct stray *x = &w->strays[i];
+        if (x->start < 0 || !ktier_list_get(list, x->id, x->start)) {
+            kaudit_add_stray(op, x->name, x->size);
+        }
+    }
+    find_gaps(op, p);
+}
+
+static void on_run(struct ktransfer *t)
+{
+    struct kaudit *op = (struct kaudit *)t;
+    struct work *w = op->work;
+    const struct kreplica *p = t->err ? NULL : find_leader(op);
+    if (t->err) {
+        kaudit_refuse(op, KERR_UNKNOWN_SERVER_ERROR, t->call.why);
+    } else if (p) {
+        confirm(op, p);
+    }
+    kbackup_state_fini(&w->state);
+    mem_free(w->strays);
+    op->done(op);
+}
+
+bool kaudit_begin_partition(struct kaudit *op)
+{
+    const struct kreplica *p = find_leader(op);
+    if (!p) {
+        return false;
+    }
+    const struct ktier_list *list = list_of(p);
+    struct kbackup_view backup = kbackup_view_of(p);
+    if (!kreplica_tier_view(p).is_tiered && !backup.is_kept) {
+        return false;
+    }
+    struct work *w = op->work = arena_zalloc(op->mem, sizeof(*w));
+    w->of = (struct ktier_partition){.topic = op->request->topic, .index = p->index};
+    memcpy(w->of.topic_id, p->topic->image->id, KTIER_ID);
+    w->expects_backup = backup.is_kept && backup.bytes > 0;
+    w->folder = ktier_backup_folder_name(op->mem, op->prefix, w->of.topic_id, p->index);
+    w->segments = arena_alloc(op->mem, (list->n + 1) * sizeof(*w->segments));
+    for (size_t i = 0; i < list->n; i++) {
+        if (list->v[i].state == KTIER_COPIED) {
+            struct segment *s = &w->segments[w->segments_n++];
+            *s = (struct segment){.record = ktier_segment_record(&list->v[i], op->mem)};
+            s->record.of = w->of;
+        }
+    }
+    op->transfer = (struct ktransfer){.kind = KTRANSFER_OTHER, .run = run, .done = on_run};
+    ktransfer_begin(&op->remote->transfers, &op->transfer);
+    return true;
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct krecovery: an operation that carries out one step of a cluster's restore (enum
+// ksaved_step). The command decides, and the broker keeps nothing between two steps.
+#pragma once
+
+#include "broker/backup/contents.h"
+#include "broker/replication/remote/remote.h"
+
+struct krecovery {
+    struct ktransfer transfer; // first
+    // Set by the caller.
+    const struct restore_cluster_request *request;
+    struct arena *mem; // only the operation may use it until `done`
+    void (*done)(struct krecovery *op);
+    void *owner;
+
+    struct restore_cluster_response response;
+
+    // Private.
+    struct kremote *remote;
+    const char *prefix;
+    struct kprefix_claim own;
+    void *content;
+    int64_t content_ms;
+    struct kcontents_change *changes;
+};
+
+// False: the response is complete, and `done` is not called.
+must_check bool krecovery_begin(struct kremote *r, struct krecovery *op);

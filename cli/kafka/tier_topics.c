@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The topics of `tier restore`. One broker rebuilds all partitions of a topic, so the topics are
+// spread over the brokers, and each has several at a time.
+#include "cli/kafka/tier_restore.h"
+
+enum { TOPICS_PER_BROKER = 8, NAMED_MAX = 10 }; // the latter: partitions of one topic in a report
+
+// A topic on which a broker works.
+struct job {
+    struct krestore_topic *topic; // NULL: none
+    struct restore_topic_request request;
+    struct kcall *call;
+};
+
+static const char *name_of(const struct krestore *r, const struct krestore_topic *t)
+{
+    return kshell_text(r->k, t->saved->name);
+}
+
+static int64_t *make_ends(struct krestore *r, const struct krestore_topic *t)
+{
+    size_t size = (size_t)t->saved->partitions * sizeof(int64_t);
+    return memset(arena_alloc(&r->k->mem, size), -1, size);
+}
+
+// A topic with the same id has been restored before.
+static void take_present(struct krestore *r, struct krestore_topic *t,
+                         const struct kmanage_topic *is)
+{
+    if (memcmp(&is->id, &t->saved->id, sizeof(is->id)) != 0) {
+        t->state = KRESTORE_FAILED;
+        krestore_add(r, &r->failures, "topic %s: another topic has its name; delete that one first",
+                     name_of(r, t));
+        return;
+    }
+    t->state = KRESTORE_PRESENT;
+    t->ends = make_ends(r, t);
+    for (int32_t i = 0; i < t->saved->partitions; i++) {
+        const struct kmanage_partition *p = kmanage_partition_find(is, i);
+        t->ends[i] = p ? p->end_offset : -1;
+    }
+}
+
+static void make_request(struct krestore *r, struct job *j)
+{
+    const struct saved_topic *t = j->topic->saved;
+    const struct saved_cluster *c = r->saved;
+    int32_t brokers = r->present.metadata->brokers_n;
+    struct restore_topic_request *q = &j->request;
+    *q = (struct restore_topic_request){
+        .topic = t->name,
+        .topic_id = t->id,
+        .configs = KSHELL_ARRAY(r->k, restore_topic_request_config, t->settings_n + c->defaults_n),
+        .partitions = t->partitions,
+        .replication_factor =
+            (int16_t)(t->replication_factor < brokers ? t->replication_factor : brokers),
+        .accepts_holes = kshell_has(r->k, "force")};
+    for (int32_t i = 0; i < t->settings_n + c->defaults_n; i++) {
+        bool is_own = i < t->settings_n;
+        const struct saved_setting *x = is_own ? &t->settings[i] : &c->defaults[i - t->settings_n];
+        if (is_own || !ksaved_setting_find(t->settings, t->settings_n, x->name)) {
+            q->configs[q->configs_n++] = (struct restore_topic_request_config){x->name, x->value};
+        }
+    }
+}
+
+static void take_result(struct krestore *r, const struct job *j,
+                        const struct restore_topic_response *a)
+{
+    struct krestore_topic *t = j->topic;
+    const char *name = name_of(r, t);
+    int64_t aborted = 0, unsaved = 0, incomplete = 0;
+    t->state = KRESTORE_RESTORED;
+    t->ends = make_ends(r, t);
+    for (int32_t i = 0; i < a->partitions_n; i++) {
+        const struct restore_topic_response_partition *p = &a->partitions[i];
+        if (p->index >= 0 && p->index < t->saved->partitions) {
+            t->ends[p->index] = p->end;
+        }
+        kmanage_add(&t->records, p->start >= 0 && p->end >= p->start ? p->end - p->start : 0);
+        aborted += p->aborted_transactions;
+        unsaved += p->backup_ms < 0;
+        if (p->backup_ms >= 0 && (t->backup_ms < 0 || p->backup_ms < t->backup_ms)) {
+            t->backup_ms = p->backup_ms;
+        }
+        if (p->missing.p && incomplete++ < NAMED_MAX) {
+            krestore_add(r, &r->losses, "records of %s-%d: %s", name, p->index,
+                         kshell_text(r->k, p->missing));
+        }
+    }
+    if (incomplete > NAMED_MAX) {
+        krestore_add(r, &r->losses, "records of %lld more partitions of %s",
+                     (long long)incomplete - NAMED_MAX, name);
+    }
+    if (!t->saved->has_records && !t->records) {
+        krestore_add(r, &r->losses, "the records of %s, which was neither tiered nor compacted",
+                     name);
+    } else if (unsaved) {
+        krestore_add(r, &r->losses,
+                     "the records of %s that were in no copied segment: %lld of its partitions had "
+                     "no backup",
+                     name, (long long)unsaved);
+    }
+    if (aborted) {
+        krestore_add(r, &r->losses, "transactions that were open in %s: %lld are aborted", name,
+                     (long long)aborted);
+    }
+    if (j->request.replication_factor < t->saved->replication_factor) {
+        krestore_add(r, &r->losses, "replicas of %s: it has %d instead of %d", name,
+                     j->request.replication_factor, t->saved->replication_factor);
+    }
+}
+
+static void take_response(struct krestore *r, struct job *j)
+{
+    const struct restore_topic_response *a = j->call->response;
+    if (a && (a->error_code == KERR_THROTTLING_QUOTA_EXCEEDED || (!a->error_code && !a->is_done))) {
+        return;
+    }
+    if (a && !a->error_code) {
+        take_result(r, j, a);
+    } else {
+        struct slice why = !a                   ? slice_str(j->call->failure.text)
+                           : a->error_message.n ? a->error_message
+                                                : slice_str(kerr_name(a->error_code));
+        j->topic->state = KRESTORE_FAILED;
+        krestore_add(r, &r->failures, "topic %s: %s", name_of(r, j->topic), kshell_text(r->k, why));
+    }
+    j->topic = NULL;
+}
+
+// Gives each free job the next topic, and asks for the progress of all. False: none is left.
+static bool send_round(struct krestore *r, struct ktask *task, struct job *jobs, int32_t jobs_n,
+                       int32_t *next)
+{
+    const struct metadata_response *m = r->present.metadata;
+    bool has_work = false;
+    for (int32_t i = 0; i < jobs_n; i++) {
+        struct job *j = &jobs[i];
+        while (!j->topic && *next < r->topics_n) {
+            struct krestore_topic *t = &r->topics[(*next)++];
+            const struct kmanage_topic *is = kmanage_topic_find(&r->present, t->saved->name);
+            if (is) {
+                take_present(r, t, is);
+            } else {
+                j->topic = t;
+                make_request(r, j);
+            }
+        }
+        if (j->topic) {
+            j->call = ktask_send(task, kto_node(m->brokers[i % m->brokers_n].node_id),
+                                 KAPI_restore_topic, &j->request);
+            has_work = true;
+        }
+    }
+    return has_work;
+}
+
+int krestore_topics(struct krestore *r)
+{
+    struct kshell *k = r->k;
+    int32_t jobs_n = TOPICS_PER_BROKER * r->present.metadata->brokers_n, next = 0, ended = 0;
+    struct job *jobs = arena_zalloc(&k->mem, ((size_t)jobs_n + 1) * sizeof(*jobs));
+    for (int32_t i = 0; i < r->saved->defaults_n; i++) {
+        const struct saved_setting *x = &r->saved->defaults[i];
+        out_note(&k->out, "these brokers have another default, so topics without a value get %s=%s",
+                 kshell_text(k, x->name), kshell_text(k, x->value));
+    }
+    int code = CLI_OK;
+    for (bool has_work = true; has_work && code == CLI_OK;) {
+        struct ktask task;
+        has_work = send_round(r, kshell_task(k, &task), jobs, jobs_n, &next);
+        code = kshell_wait(k, &task);
+        for (struct job *j = jobs; j < jobs + jobs_n && code == CLI_OK; j++) {
+            if (j->topic) {
+                take_response(r, j);
+                ended += !j->topic;
+            }
+        }
+        ktask_fini(&task);
+        out_progress(&k->out, "%d of %d topics", ended, r->topics_n);
+        code = code == CLI_OK && has_work && !kshell_sleep(k, KRESTORE_POLL_MS) ? CLI_INTERRUPTED
+                                                                                : code;
+    }
+    return code;
+}
