@@ -189,7 +189,7 @@ $(BUILD)/examples/%: examples/%.c $(BUILD)/libreeve.a
 
 # The load and the bare server of bench/broker. It is not installed.
 $(BUILD)/kbench: $(patsubst %.c,$(BUILD)/rel/obj/%.o,$(wildcard bench/kbench/*.c)) \
-                 $(call archives,rel,broker/storage/batch broker/wire src/base)
+                 $(call archives,rel,broker/storage/tier broker/storage/batch broker/wire src/base)
 	$(call say,LINK,$@)
 	$(Q)$(cc_rel) $(LDFLAGS_rel) $^ $(LIBS_rel) -o $@
 
@@ -279,8 +279,8 @@ endif
         sim-seeds e2e bench bench-broker sim sim-broker fuzz e2e-long releases tidy format install \
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
         search-requests search-histories kafka-histories kafka-suites kafka-answers kafka-configs \
-        run-broker-cluster sim-backup lint search-server tls-verdicts fuzz-replay races runnable \
-        bench-failures false-alarms test-all model shipped dist decoder
+        run-broker-cluster run-broker-tiered sim-backup lint search-server tls-verdicts \
+        fuzz-replay races runnable bench-failures false-alarms test-all model shipped dist decoder
 
 all: $(call programs,) $(BUILD)/kbench lib decoder ## build build/reeved and its company
 all: $(BUILD)/kscale
@@ -312,7 +312,7 @@ runnable:
 	    $(MAKE_ON_ALL_CORES) $(TO_RUN) $(if $(filter reeve-broker,$(SERVER)),decoder) && \
 	    mv $(STAMP).new $(STAMP); fi
 
-run run-ensemble run-broker run-broker-cluster: runnable
+run run-ensemble run-broker run-broker-cluster run-broker-tiered: runnable
 
 run: ## install what is missing, build, and serve on 127.0.0.1:2181 (PORT=, DATA=./data)
 	@exec $(BUILD)/reeved --client-port $(PORT) --data-dir $(DATA) \
@@ -331,6 +331,11 @@ run-broker-cluster: ## the same, but a Kafka cluster of three processes, on 127.
 	@$(SHELL_HINT)
 	@exec $(PYTHON) tools/ensemble --reeved $(BUILD)/reeved --port $(PORT) --servers 0 --brokers 3 \
 	    --data $(DATA)/cluster $(if $(BROKER_PORT),--broker-port $(BROKER_PORT))
+
+run-broker-tiered: ## the same with tiered storage, in MinIO or else in a folder
+	@$(SHELL_HINT)
+	@exec $(PYTHON) tools/ensemble --reeved $(BUILD)/reeved --servers 0 --brokers 3 --tiered \
+	    --data $(DATA)/tiered $(if $(BROKER_PORT),--broker-port $(BROKER_PORT))
 
 san: $(call programs,san/) ## the programs with AddressSanitizer and UBSan, in build/san
 test-bins: $(TEST_BINS)
