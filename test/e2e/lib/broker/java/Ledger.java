@@ -15,7 +15,8 @@ import org.apache.kafka.common.serialization.StringSerializer;
  * Runs numbered transactions until a byte comes on stdin. Each writes its number to all partitions of
  * a topic and commits it as the offset of a group. Every fifth is aborted; the numbers of the others
  * are printed. As many transactional ids and groups as there are partitions take turns. Their names
- * have consecutive hashes, and so different coordinators. Arguments: addresses, topic, partitions.
+ * have consecutive hashes, and so different coordinators. Arguments: addresses, topic, partitions,
+ * and optionally the bytes of a header that each record gets.
  */
 public class Ledger {
     static KafkaProducer<String, String> producer(String addresses, String id) {
@@ -40,7 +41,12 @@ public class Ledger {
             KafkaProducer<String, String> producer = all.get(n % partitions);
             producer.beginTransaction();
             for (int i = 0; i < partitions; i++) {
-                producer.send(new ProducerRecord<>(args[1], i, null, String.valueOf(n)));
+                ProducerRecord<String, String> record =
+                        new ProducerRecord<>(args[1], i, null, String.valueOf(n));
+                if (args.length > 3) {
+                    record.headers().add("padding", new byte[Integer.parseInt(args[3])]);
+                }
+                producer.send(record);
             }
             producer.sendOffsetsToTransaction(
                     Map.of(new TopicPartition(args[1], 0), new OffsetAndMetadata(n)),
