@@ -81,7 +81,8 @@ static void on_topic_deleted(struct kremote *r, const struct ktopic *t)
     struct ktier_partition of = {.topic = t->image->name};
     memcpy(of.topic_id, t->image->id, KTIER_ID);
     bool may_have_objects = c->remote || c->remote_delete || (c->cleanup & KCLEANUP_COMPACT);
-    for (; t->has_id && may_have_objects && of.index < t->image->partitions_n; of.index++) {
+    bool has_id = !ktopic_id_is_null((const struct kmsg_uuid *)of.topic_id); // also if removed
+    for (; has_id && may_have_objects && of.index < t->image->partitions_n; of.index++) {
         const struct kcluster_partition *p = &t->image->partitions[of.index];
         if (kcluster_ids_have(p->replicas, p->replicas_n, r->meta->self.id) ||
             kfeed_leads(r, &of, false)) {
