@@ -226,24 +226,30 @@ static const char *allowed_values(struct search *x, const struct ksetting *k)
     return text;
 }
 
+// What the store's keys ask for has been judged when the file was read.
+static void examine_tiered_topic(struct search *x, struct slice name)
+{
+    if (x->s->is_broker && !x->s->remote) {
+        const char *options =
+            arena_fmt(&x->mem,
+                      "--alter --topic %s --add-config "
+                      "remote.storage.enable=false,remote.log.delete.on.disable=true",
+                      quote(x, name));
+        report(
+            x, ALL_WAYS, (struct remedy){"configs", options},
+            "topic %.*s has tiered storage, but this broker has no store that reeve-broker can "
+            "use; give it remote.log.storage.system.enable=true and the keys of Aiven's plug-in, "
+            "or copy the records that you need to another topic, because this command DELETES "
+            "those that are only in the remote storage",
+            SLICE_ARG(name));
+    }
+}
+
 static void examine_topic_key(struct search *x, struct slice name, struct kcluster_setting v)
 {
     const struct ksetting *k = ktopic_setting_find(v.key);
-    if (slice_has_prefix(v.key, SLICE_LIT("remote.")) ||
-        slice_has_prefix(v.key, SLICE_LIT("local.retention."))) {
-        if (slice_eq_str(v.key, "remote.storage.enable") && !ksetting_is_default(k, v.value)) {
-            report(x, ALL_WAYS,
-                   (struct remedy){
-                       "configs",
-                       arena_fmt(&x->mem,
-                                 "--alter --topic %s --add-config "
-                                 "remote.storage.enable=false,remote.log.delete.on.disable=true",
-                                 quote(x, name))},
-                   "topic %.*s has tiered storage, which reeve-broker lacks; copy the records that "
-                   "you need to another topic, because this command DELETES those that are only in "
-                   "the remote storage",
-                   SLICE_ARG(name));
-        }
+    if (slice_eq_str(v.key, "remote.storage.enable") && !ksetting_is_default(k, v.value)) {
+        examine_tiered_topic(x, name);
     } else if (!k || (k->flags & KSETTING_IGNORED && !ksetting_is_default(k, v.value))) {
         report(x, WARNING, none, "topic %.*s: %.*s will have no effect: %s", SLICE_ARG(name),
                SLICE_ARG(v.key), k ? k->help : "reeve-broker has no such key");

@@ -49,7 +49,7 @@ def test_the_commands_remove_the_obstacles(tmp_path):
             done = node.command("--check-config")
             assert (done.returncode, done.stderr.count("? yes")) == (0, ways), done.stderr
 
-        done = broker.command("--check-config", "--set", "remote.log.storage.system.enable=true",
+        done = broker.command("--check-config", "--set", "alter.config.policy.class.name=a.Policy",
                               "--set", "create.topic.policy.class.name=a.Policy")
         assert (done.returncode, done.stderr.count("take the line out")) == (1, 2), done.stderr
         assert done.stderr.count("? no") == 2
@@ -57,7 +57,7 @@ def test_the_commands_remove_the_obstacles(tmp_path):
 
 @pytest.mark.long
 def test_tiered_topics_and_tokens(tmp_path):
-    """Only the controller has tiered storage on, because a broker would need a class for it."""
+    """Only the controller has tiered storage on, so the broker has no store."""
     with Cluster(tmp_path, ["controller", "broker"],
                  {"delegation.token.secret.key": "secret"}, mode=KRAFT) as c:
         controller, broker = c.secure().nodes

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "broker/cluster/takeover/obstacles.h"
+#include "broker/config/remote.h"
 #include "broker/metadata/acl.h"
 
 enum { BOTH = KWAY_BESIDE | KWAY_STOPPED };
@@ -71,6 +72,7 @@ static int begin(void **state)
     r = (struct rig){.log = {on_line, &r, LOG_INFO, NULL}};
     ksettings_init(&r.set);
     r.set.broker_id = 1;
+    r.set.is_broker = true;
     kraft_image_init(&r.m, 1);
     set_level(&r, KRAFT_LEVEL_FEATURE, KRAFT_LEVEL_MAX);
     add_broker(&r, 1, "one", 0, true);
@@ -165,6 +167,7 @@ static void settings(void **state)
         {KRAFT_OF_TOPIC, "t", "remote.storage.enable", " TRUE", BOTH, "DELETES"},
         {KRAFT_OF_TOPIC, "t", "remote.storage.enable", "false", 0, NULL},
         {KRAFT_OF_TOPIC, "t", "remote.log.delete.on.disable", "true", 0, NULL},
+        {KRAFT_OF_TOPIC, "t", "local.retention.ms", "5", 0, NULL},
         {KRAFT_OF_TOPIC, "t", "retention.ms", "-7", BOTH, "--topic t --delete-config retention.ms"},
         {KRAFT_OF_TOPIC, "t", "preallocate", "true", 0, "WARN topic t: preallocate"},
         {KRAFT_OF_TOPIC, "t", "preallocate", "false", 0, NULL},
@@ -193,6 +196,19 @@ static void settings(void **state)
         expect(r, cases[i].blocked, cases[i].says);
         store(r, (int8_t)cases[i].type, cases[i].name, cases[i].key, NULL);
     }
+}
+
+static void only_a_broker_needs_a_store(void **state)
+{
+    static const struct kremote_settings remote = {.kind = KREMOTE_FOLDER};
+    struct rig *r = *state;
+    store(r, KRAFT_OF_TOPIC, "t", "remote.storage.enable", "true");
+    expect(r, BOTH, "has no store");
+    r->set.is_broker = false;
+    expect(r, 0, NULL);
+    r->set.is_broker = true;
+    r->set.remote = &remote;
+    expect(r, 0, NULL);
 }
 
 static void a_range_of_hosts_that_kafka_ignores(void **state)
@@ -257,6 +273,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(unclean_elections_in_the_file_of_a_broker, begin, end),
         cmocka_unit_test_setup_teardown(the_cluster, begin, end),
         cmocka_unit_test_setup_teardown(settings, begin, end),
+        cmocka_unit_test_setup_teardown(only_a_broker_needs_a_store, begin, end),
         cmocka_unit_test_setup_teardown(a_range_of_hosts_that_kafka_ignores, begin, end),
         cmocka_unit_test_setup_teardown(groups_that_a_key_has_turned_on, begin, end),
         cmocka_unit_test_setup_teardown(many_warnings_hide_no_obstacle, begin, end),
