@@ -449,6 +449,7 @@ SEEDED := $(call test_bin,san,kbroker_crash_test) $(call test_bin,san,kctl_net_t
 sim-broker: ## simulate Kafka clusters, then one broker and the controller: SEEDS=1000 of each
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --brokers sim-long
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --kraft sim-long
+	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --tiered sim-long
 	@$(MAKE) --no-print-directory $(SEEDED)
 	@for t in $(SEEDED); do REEVE_SEEDS=$(or $(SEEDS),1000) $$t || exit 1; done
 bench: all ## measure Reeve beside Apache's server and a bare one; see bench/

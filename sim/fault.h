@@ -56,6 +56,7 @@
     FAULT(HANGING, "hanging-disk")     \
     FAULT(MUTE, "mute-controller")     \
     FAULT(SUSPICION, "wrong-suspect")  \
+    FAULT(STORE, "faulty-store")       \
     /* of quorums: */                  \
     FAULT(WIPE, "wiped-voter")         \
     FAULT(CATCH_UP, "cut-catch-up")    \

@@ -28,6 +28,7 @@ static const char usage[] =
     "  --brokers N    a Kafka cluster instead of clients (1..5; 0: by chance)\n"
     "  --roles N      its nodes have process.roles (1) or zookeeper.connect (0)\n"
     "  --kraft        such a cluster under a model of Kafka's controllers\n"
+    "  --tiered       such a cluster with tiered storage; also with --roles or --kraft\n"
     "  --quorum       only the controllers of such nodes, with a simple writer\n"
     "  --readers N    threads that answer reads early (0, 1, 2: several; by chance)\n"
     "  --clients N    how many clients (1..12) --no-faults   only load\n"
@@ -56,6 +57,7 @@ static void add(struct total *t, const struct figures *f)
     t->fig.calls += f->calls;
     t->fig.batches += f->batches;
     t->fig.eligible_leaders += f->eligible_leaders;
+    t->fig.copies += f->copies;
     t->fig.losses += f->losses;
     t->fig.sim_ns += f->sim_ns;
     for (int k = 0; k < FAULTS; k++) {
@@ -93,8 +95,12 @@ static void print_total(const struct options *o, const struct total *t)
                f->commits, f->boots, f->leaders, f->losses);
     } else if (cluster) {
         printf("%" PRIu64 " batches, %" PRIu64 " transactions, %" PRIu64 " starts, %" PRIu64
-               " leaders, %" PRIu64 " from the ELR, %" PRIu64 " allowed losses\n",
+               " leaders, %" PRIu64 " from the ELR, %" PRIu64 " allowed losses",
                f->batches, f->commits, f->boots, f->leaders, f->eligible_leaders, f->losses);
+        if (o->tiered) {
+            printf(", %" PRIu64 " copied segments", f->copies);
+        }
+        printf("\n");
     } else {
         printf("%" PRIu64 " notifications, %" PRIu64 " transactions, %" PRIu64 " sessions, %" PRIu64
                " starts, %" PRIu64 " leaders, %" PRIu64 " calls and %" PRIu64 " grants of guests\n",
@@ -159,7 +165,12 @@ static const struct scenario *scenario_of(int plant)
 
 static bool needs_kraft(int plant)
 {
-    return plant >= PLANTS_OF_KRAFT && plant < PLANTS_OF_QUORUMS;
+    return plant >= PLANTS_OF_KRAFT && plant < PLANTS_OF_TIERS;
+}
+
+static bool needs_tiers(int plant)
+{
+    return plant >= PLANTS_OF_TIERS && plant < PLANTS_OF_QUORUMS;
 }
 
 static int run_plants(struct options *o, uint64_t from)
@@ -167,7 +178,8 @@ static int run_plants(struct options *o, uint64_t from)
     int missed = 0;
     o->silent = true;
     for (int p = PLANT_NONE + 1; p < PLANTS_COUNT; p++) {
-        if (scenario_of(p) != o->scenario || needs_kraft(p) != o->kraft) {
+        if (scenario_of(p) != o->scenario || needs_kraft(p) != o->kraft ||
+            needs_tiers(p) != o->tiered) {
             continue;
         }
         struct total t = {0};
@@ -197,6 +209,7 @@ static bool parse_plant(struct options *o, const char *name)
             o->parts = plant_parts(o->plant);
             o->scenario = p >= PLANTS_OF_CLUSTERS ? scenario_of(p) : o->scenario;
             o->kraft |= needs_kraft(p);
+            o->tiered |= needs_tiers(p);
             return true;
         }
     }
@@ -302,6 +315,9 @@ static bool parse(struct command *c, int argc, char **argv)
         } else if (strcmp(argv[i], "--kraft") == 0) {
             c->o.scenario = &cluster_scenario;
             c->o.kraft = true;
+        } else if (strcmp(argv[i], "--tiered") == 0) {
+            c->o.scenario = &cluster_scenario;
+            c->o.tiered = true;
         } else if (strcmp(argv[i], "--no-faults") == 0) {
             c->o.faults = 0;
         } else if (strcmp(argv[i], "--quiet-node") == 0) {

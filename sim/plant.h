@@ -80,6 +80,14 @@
     /* under Kafka's controllers: */                                                             \
     PLANT(EARLY_METADATA, 0, "early-metadata", "brokers apply metadata before it is committed")  \
     PLANT(HIDDEN_CRASH, 0, "hidden-crash", "a broker that has crashed stays eligible")           \
+    /* with tiered storage: */                                                                   \
+    PLANT(SHORT_OBJECT, 0, "short-object", "a segment is recorded whose copy lacks a byte")      \
+    PLANT(EARLY_OFFLOAD, 0, "early-offload", "a segment leaves a disk when its copy begins")     \
+    PLANT(LOST_PIECE, 0, "lost-piece", "a piece is deleted that a backup still names")           \
+    PLANT(DEPOSED_DELETES, 0, "deposed-deletes", "a deposed leader deletes its unfinished copy") \
+    PLANT(KEPT_OBJECT, 0, "kept-object", "the objects of deleted records stay in the store")     \
+    PLANT(EARLY_RETENTION, 0, "early-retention", "records are deleted before they expire")       \
+    PLANT(NEEDS_STORE, 0, "needs-store", "brokers wait for the store")                           \
     /* of quorums: */                                                                            \
     PLANT(HASTY_FOUNDING, 0, "hasty-founding", "a majority of empty nodes founds a quorum")      \
     PLANT(BLANK_VOTE, 0, "blank-vote", "a node that joins without data has a vote")              \
@@ -93,6 +101,7 @@ enum plant {
         PLANTS_COUNT,
     PLANTS_OF_CLUSTERS = PLANT_EARLY_ACK, // the first of them
     PLANTS_OF_KRAFT = PLANT_EARLY_METADATA,
+    PLANTS_OF_TIERS = PLANT_SHORT_OBJECT,
     PLANTS_OF_QUORUMS = PLANT_HASTY_FOUNDING
 };
 

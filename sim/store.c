@@ -206,8 +206,9 @@ static const char *take_response(struct exchange *x)
     struct env_fetch *f = x->f;
     struct s3_response *a = &x->response;
     const char *failure = NULL;
-    if (x->trouble == TROUBLE_FLIPPING) {
+    if (x->trouble == TROUBLE_FLIPPING && a->status / 100 == 2 && !strchr(f->url, '?')) {
         flip_bit(x->store->w, &a->body);
+        x->store->has_served_damage |= a->body.n > 0;
     } else if (x->trouble == TROUBLE_CUTTING && a->body.n) {
         a->body.n = world_below(x->store->w, a->body.n);
         failure = "the response is incomplete";

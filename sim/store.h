@@ -33,7 +33,7 @@
     TROUBLE(MUTE, "executes requests and loses the responses")        \
     TROUBLE(LATE, "executes requests after the connection has ended") \
     TROUBLE(CUTTING, "cuts responses")                                \
-    TROUBLE(FLIPPING, "flips a bit in requests and responses")        \
+    TROUBLE(FLIPPING, "flips a bit in the objects in transit")        \
     TROUBLE(CRASHING, "sees its client crash after a write") /* between a segment's objects */
 
 enum trouble {
@@ -55,6 +55,7 @@ struct store {
     int64_t until_ns;
     uint32_t hosts;  // that have the trouble, as bits
     uint64_t one_in; // of their requests
+    bool has_served_damage;
 
     struct late_request {
         int64_t at_ns;

@@ -16,6 +16,9 @@ static void create(struct user *u, int topic, int32_t partitions)
     struct create_topics_request_topic t = {.name = slice_str(topic_names[topic]),
                                             .num_partitions = partitions,
                                             .replication_factor = u->cluster->replicas};
+    struct create_topics_request_config settings[TIERS_SETTINGS_MAX];
+    t.configs = settings;
+    t.configs_n = tiers_topic_settings(u->cluster, topic, &u->mem, settings);
     struct create_topics_request q = {.topics = &t, .topics_n = 1, .timeout_ms = BROKER_TIMEOUT_MS};
     ((struct admin *)u)->creates = topic;
     user_ask(u, u->controller, KAPI_create_topics, 5, &q);
@@ -37,6 +40,9 @@ static void change_scratch(struct user *u, const struct topic *t)
 {
     struct slice name = slice_str(t->name);
     uint64_t what = world_below(u->w, 4);
+    if (what == 0 && u->w->opt.tiered && world_chance(u->w, 2, 3)) { // it needs time to grow
+        return;
+    }
     if (what == 0) {
         struct delete_topics_request q = {
             .topic_names = &name, .topic_names_n = 1, .timeout_ms = BROKER_TIMEOUT_MS};
@@ -51,6 +57,9 @@ static void change_scratch(struct user *u, const struct topic *t)
     } else {
         struct delete_records_request_partition p = {0, t->partitions[0].end -
                                                             (int64_t)world_below(u->w, 4)};
+        p.offset = u->w->opt.tiered ? (p.offset + 3 * t->partitions[0].start) / 4 : p.offset;
+        int64_t *asked = &u->cluster->truth.asked_start; // -1 stands for the high watermark
+        *asked = p.offset == -1 ? INT64_MAX : p.offset > *asked ? p.offset : *asked;
         struct delete_records_request_topic topic = {name, &p, 1};
         user_ask(u, t->partitions[0].leader, KAPI_delete_records, 2,
                  &(struct delete_records_request){&topic, 1, BROKER_TIMEOUT_MS});
@@ -120,6 +129,8 @@ static void begin_round(struct user *u)
         create(u, STEADY, STEADY_PARTITIONS);
     } else if (!scratch || !scratch->exists) {
         create(u, SCRATCH, 2);
+    } else if (tiers_configure(u)) {
+        return;
     } else if (u->cluster->stage != STAGE_STORM || u->cluster->trial.kind != FAULTS) {
         user_succeed(u);
     } else if (b->settings.dirs_n > 1 && world_chance(u->w, 2, 3)) {
@@ -145,6 +156,9 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
         if (!a->topics->error_code && !truth_topic(&u->cluster->truth, name)) {
             report_fail(&u->w->report, "topic %s is reported as created and does not exist", name);
         }
+    }
+    if (key == KAPI_incremental_alter_configs && u->w->opt.tiered) {
+        tiers_on_configured(u, answer);
     }
     if (world_chance(u->w, 1, 3)) {
         u->controller = -1;

@@ -5,17 +5,20 @@
 #include "sim/broker/ledger.h"
 #include "sim/broker/user.h"
 #include "sim/kafka/controllers.h"
+#include "sim/store.h"
 
 enum {
     LOOK_MS = 250,
     // For a stage to reach its goal. A broker gives up a silent connection after 30 s, and a
     // transaction may meet two of them in a row.
     PATIENCE_S = 100,
-    AWAY_PATIENCE_S = 30 // between two successes of a user while the service is away
+    AWAY_PATIENCE_S = 30, // between two successes of a user while the service is away
+    OUTAGE_S = 25,
+    OUTAGE_PATIENCE_S = 15
 };
 
-static const char *const stage_names[] = {"begin", "storm", "calm",  "away", "back",
-                                          "drain", "stop",  "again", "drill"};
+static const char *const stage_names[] = {"begin", "storm", "calm", "outage", "away",
+                                          "back",  "drain", "stop", "again",  "drill"};
 
 struct broker *cluster_broker(const struct host *h)
 {
@@ -62,7 +65,8 @@ static void begin(struct world *w)
         &admin_role,      &plain_producer_role, &producer_role, &transactor_role,
         &transactor_role, &transactor_role,     &consumer_role, &committed_consumer_role,
         &member_role,     &member_role,         &owner_role,    &owner_role,
-        &owner_role,      &sharer_role,         &sharer_role,   &steward_role};
+        &owner_role,      &sharer_role,         &sharer_role,   &steward_role,
+        &historian_role};
     struct cluster *c = mem_zalloc(sizeof(*c));
     w->cluster = c;
     c->w = c->truth.w = w;
@@ -76,6 +80,7 @@ static void begin(struct world *w)
     c->brokers_n = w->opt.brokers ? w->opt.brokers : 3 + (int32_t)world_below(w, BROKERS_MAX - 2);
     c->away_ns = world_chance(w, 1, 4) ? (120 + (int64_t)world_below(w, 120)) * SIM_S : 0;
     c->away_ns = c->first_broker ? c->away_ns : 0; // the service would take brokers with it
+    tiers_begin(c);
     cluster_draw_settings(c);
     if (w->opt.kraft) {
         cluster_add_kafka(c);
@@ -88,7 +93,8 @@ static void begin(struct world *w)
         broker_draw_settings(c, &c->brokers[i]);
     }
     cluster_draw_faults(c);
-    for (; c->users_n < (c->has_storm ? USERS_MAX : 1); c->users_n++) {
+    size_t users_n = !c->has_storm ? 1 : w->opt.tiered ? USERS_MAX : USERS_MAX - 1;
+    for (; c->users_n < users_n; c->users_n++) {
         c->users[c->users_n] = user_new(c, c->has_storm ? roles[c->users_n] : &plain_producer_role);
     }
     look_later(w);
@@ -117,6 +123,7 @@ static void end(struct world *w)
         user_free(&c->users[i]);
     }
     receipts_fini(&c->receipts);
+    copies_fini(&c->tiers);
     queue_fini(&c->queue);
     truth_fini(&c->truth);
     mem_free(c);
@@ -135,7 +142,8 @@ static bool users_got_on(const struct cluster *c, int64_t since_ns, struct buf *
 {
     for (size_t i = 0; i < c->users_n; i++) {
         const struct user *u = c->users[i];
-        if (user_works(u) && u->success_ns < since_ns) {
+        bool is_excused = c->stage == STAGE_OUTAGE && user_may_need_store(u);
+        if (user_works(u) && !is_excused && u->success_ns < since_ns) {
             buf_fmt(why, "%s makes no progress (%s)", u->name, u->trouble);
             return false;
         }
@@ -164,6 +172,12 @@ static bool is_reached(const struct cluster *c, struct buf *why)
                (cluster_is_healthy(c, why) && users_got_on(c, 1, why));
     case STAGE_STORM:
         return for_ns >= w->opt.storm_s * SIM_S;
+    case STAGE_OUTAGE:
+        if (for_ns > OUTAGE_PATIENCE_S * SIM_S &&
+            !users_got_on(c, w->now_ns - OUTAGE_PATIENCE_S * SIM_S, why)) {
+            report_fail(&w->report, "without the store %.*s", SLICE_ARG(*why));
+        }
+        return for_ns >= OUTAGE_S * SIM_S;
     case STAGE_AWAY:
         if (for_ns > AWAY_PATIENCE_S * SIM_S &&
             !users_got_on(c, w->now_ns - AWAY_PATIENCE_S * SIM_S, why)) {
@@ -185,6 +199,13 @@ static bool is_reached(const struct cluster *c, struct buf *why)
     }
 }
 
+static enum stage stage_after(const struct cluster *c)
+{
+    enum stage next = c->stage + 1;
+    next = next == STAGE_OUTAGE && !c->tiers.has_outage ? STAGE_AWAY : next;
+    return next == STAGE_AWAY && !c->away_ns ? STAGE_DRAIN : next;
+}
+
 static void next_stage(struct cluster *c)
 {
     struct world *w = c->w;
@@ -197,7 +218,7 @@ static void next_stage(struct cluster *c)
         w->phase = PHASE_OVER;
         return;
     }
-    enter(c, c->stage == STAGE_CALM && !c->away_ns ? STAGE_DRAIN : c->stage + 1);
+    enter(c, stage_after(c));
     switch (c->stage) {
     case STAGE_STORM:
         world_later(w, 0, (struct sched_event){.kind = SCHED_FAULT});
@@ -208,6 +229,10 @@ static void next_stage(struct cluster *c)
         if (c->trial.kind != FAULTS) {
             trial_end(c);
         }
+        break;
+    case STAGE_OUTAGE:
+        store_trouble(w->store, world_chance(w, 1, 2) ? TROUBLE_DOWN : TROUBLE_HANGING,
+                      OUTAGE_S * SIM_S);
         break;
     case STAGE_AWAY:
         cluster_stop_service(c, c->away_ns);
@@ -235,6 +260,7 @@ static void look(struct world *w)
     struct buf why = {0};
     cluster_look_for_faults(c);
     cluster_check_full_disks(c);
+    tiers_look(c);
     if (c->trial.kind != FAULTS && c->stage == STAGE_STORM) {
         trial_look(c);
     }

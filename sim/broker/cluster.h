@@ -15,6 +15,7 @@
 //   failures.h   failures that brokers find by heartbeats, and their deadlines
 //   truth.h      what is committed, and all checks of safety
 //   queue.h      the same for the records of a share group
+//   tiers.h      the same for tiered storage
 //   health.c     whether the cluster has recovered
 //   user.h       producers, consumers, members of a group, an administrator
 //   drills.c     what happens to whole clusters; operator.h and receipts.h have their checks
@@ -28,23 +29,25 @@
 #include "sim/broker/quorum_loop.h"
 #include "sim/broker/receipts.h"
 #include "sim/broker/session.h"
+#include "sim/broker/tiers.h"
 #include "sim/broker/truth.h"
 #include "sim/world.h"
 
-enum { USERS_MAX = 16, CONTROLLERS_MAX = 3, PORT_KAFKA = 9092 };
+enum { USERS_MAX = 17, CONTROLLERS_MAX = 3, PORT_KAFKA = 9092 };
 
 enum { OWNER_SESSION_MS = 6000 }; // of owner.c
 
 enum stage {
     STAGE_BEGIN, // the cluster forms
     STAGE_STORM,
-    STAGE_CALM,  // no more faults: the cluster recovers, and every user makes progress
-    STAGE_AWAY,  // the coordination service is down for minutes, and the users go on
-    STAGE_BACK,  // as CALM
-    STAGE_DRAIN, // no more writes: transactions end, and all replicas become equal
-    STAGE_STOP,  // the brokers stop cleanly and then lose their power
-    STAGE_AGAIN, // they start, and the consumers read everything again
-    STAGE_DRILL  // an operator takes the place of the users, and the truth is not followed
+    STAGE_CALM,   // no more faults: the cluster recovers, and every user makes progress
+    STAGE_OUTAGE, // the store is down, and the users that need no old records go on
+    STAGE_AWAY,   // the coordination service is down for minutes, and the users go on
+    STAGE_BACK,   // as CALM
+    STAGE_DRAIN,  // no more writes: transactions end, and all replicas become equal
+    STAGE_STOP,   // the brokers stop cleanly and then lose their power
+    STAGE_AGAIN,  // they start, and the consumers read everything again
+    STAGE_DRILL   // an operator takes the place of the users, and the truth is not followed
 };
 
 // What happens to the files of a broker before its next start.
@@ -111,6 +114,7 @@ struct cluster {
     bool has_load;       // the plain producer writes during the drill
     struct shell *shell; // of the operator
     struct queue queue;
+    struct tiers tiers;
     struct trial trial;
     enum stage stage;
     int64_t stage_ns; // when it began

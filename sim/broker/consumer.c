@@ -100,6 +100,18 @@ static void ask_latest(struct user *u, int32_t i)
     user_ask(u, u->leaders[STEADY][i], KAPI_list_offsets, 6, &q);
 }
 
+static bool is_at_tail(const struct consumer *c)
+{
+    bool is = true;
+    for (int32_t i = 0; i < STEADY_PARTITIONS; i++) {
+        const struct partition *p = partition_of(&c->user, i);
+        for (int32_t id = 0; id < BROKERS_MAX; id++) {
+            is &= !p->replicas[id].open || p->replicas[id].local_start <= c->places[i].offset;
+        }
+    }
+    return is;
+}
+
 static void begin_round(struct user *u)
 {
     struct consumer *c = (struct consumer *)u;
@@ -121,6 +133,7 @@ static void begin_round(struct user *u)
         }
         set_goals(c);
     }
+    u->is_at_tail = is_at_tail(c);
     if (c->stage == STAGE_STORM && world_chance(u->w, 1, 20)) {
         c->places[i].offset = (int64_t)world_below(u->w, (uint64_t)c->places[i].offset + 1);
     }
@@ -161,7 +174,8 @@ static void take_records(struct consumer *c, const struct fetch_response_partiti
     struct slice rest = a->records;
     for (struct kbatch b; kbatch_next(&rest, &b) == ERR_OK; *offset = kbatch_last_offset(&b) + 1) {
         const struct entry *e = *offset < p->end ? &p->entries[*offset] : NULL;
-        if (!e || e->base != b.base_offset || e->crc != b.crc || !kbatch_crc_is_valid(&b)) {
+        if (!e || e->base != b.base_offset || e->crc != b.crc ||
+            e->leader_epoch != b.leader_epoch || !kbatch_crc_is_valid(&b)) {
             report_fail(&u->w->report,
                         "%s gets a batch from broker %d that is not committed at %" PRId64 " of %s",
                         u->name, u->broker, *offset, p->name);

@@ -4,6 +4,7 @@
 #include "broker/server/parts.h"
 #include "sim/broker/user.h"
 #include "sim/kafka/controllers.h"
+#include "sim/store.h"
 
 void cluster_draw_faults(struct cluster *c)
 {
@@ -11,12 +12,15 @@ void cluster_draw_faults(struct cluster *c)
     unsigned *weight = w->faults.weight;
     faults_init(w, w->hosts_n);
     weight[FAULT_ROT] = weight[FAULT_LOSS] = weight[FAULT_STALL] = 0;
-    for (int k = FAULT_AWAY; k < FAULT_WIPE; k++) {
+    for (int k = FAULT_AWAY; k < FAULT_STORE; k++) {
         unsigned most = k == FAULT_EXPIRY || k == FAULT_OUTAGE || (k == FAULT_MUTE && w->kafka) ? 7
                         : fault_is_failure((enum fault_kind)k)                                  ? 1
                                                                                                 : 2;
         bool only = w->opt.faults == fault_bit(k);
         weight[k] = w->opt.faults & fault_bit(k) ? only + (unsigned)world_below(w, most + 1) : 0;
+    }
+    if (w->opt.tiered && w->opt.faults & fault_bit(FAULT_STORE)) {
+        weight[FAULT_STORE] = 1 + (unsigned)world_below(w, 40);
     }
     if (c->trial.kind != FAULTS) {
         memset(weight, 0, sizeof(w->faults.weight));
@@ -244,6 +248,8 @@ void cluster_strike(struct world *w, enum fault_kind k)
         f.begin_ns = w->now_ns;
         f.end_ns = w->now_ns + for_ns / (1 + (int64_t)world_below(w, 3));
         failure_inflict(c, &f);
+    } else if (k == FAULT_STORE) {
+        store_strike(w->store, for_ns / (1 + (int64_t)world_below(w, 3)));
     } else if (k == FAULT_AWAY) {
         cluster_stop_service(c, for_ns);
     } else if (k == FAULT_EXPIRY) {

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "broker/server/parts.h"
+#include "broker/storage/log/log.h"
 #include "sim/broker/user.h"
 
 static bool broker_is_healthy(const struct cluster *c, const struct broker *b, struct buf *why)
@@ -88,14 +89,26 @@ bool cluster_is_healthy(const struct cluster *c, struct buf *why)
     return why->n == 0;
 }
 
+// The offset from which all replicas have their records on the disk.
+static int64_t common_start(const struct partition *p)
+{
+    int64_t start = 0;
+    for (int32_t id = 0; id < BROKERS_MAX; id++) {
+        const struct kreplica *is = p->replicas[id].open;
+        start = is && plog_first_base(is->log.plog) > start ? plog_first_base(is->log.plog) : start;
+    }
+    return start;
+}
+
 static bool replicas_are_equal(const struct cluster *c, struct buf *why)
 {
     const struct topic *t = truth_topic(&c->truth, topic_names[STEADY]);
     for (int32_t i = 0; i < t->partitions_n; i++) {
         const struct partition *p = &t->partitions[i];
-        uint32_t sum = truth_sum_of_log(&c->truth, p, p->leader);
+        int64_t from = c->w->opt.tiered ? common_start(p) : 0;
+        uint32_t sum = truth_sum_of_log(&c->truth, p, p->leader, from);
         for (int32_t id = 0; id < BROKERS_MAX; id++) {
-            if (p->replicas[id].open && truth_sum_of_log(&c->truth, p, id) != sum) {
+            if (p->replicas[id].open && truth_sum_of_log(&c->truth, p, id, from) != sum) {
                 buf_fmt(why, "%s has other bytes on broker %d than on its leader", p->name, id);
                 return false;
             }
@@ -113,6 +126,7 @@ bool cluster_is_at_rest(const struct cluster *c, struct buf *why)
         }
     }
     return (c->truth.lost || all_partitions(c, partition_is_at_rest, why)) &&
+           (c->truth.lost || !c->w->opt.tiered || tiers_are_at_rest(c, why)) &&
            (c->truth.serves_holes || replicas_are_equal(c, why));
 }
 

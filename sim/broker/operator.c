@@ -121,6 +121,12 @@ static bool explains_wait(const struct operator_state *o, const struct status *s
             replicas_without(o, o->replaced) <= 0);
 }
 
+// The list of segments in the store is a topic, so it loses records like any other.
+static bool explains_hole(const struct operator_state *o, const struct status *s)
+{
+    return o->has_given_up && strstr(s->summary, "no segment in " KTIER_TOPIC " has offset");
+}
+
 // Repeats a job until it succeeds. False: she leaves the cluster waiting, or the run has failed.
 static bool achieve(struct operator_state *o, bool (*job)(struct operator_state *o), bool insists)
 {
@@ -132,6 +138,9 @@ static bool achieve(struct operator_state *o, bool (*job)(struct operator_state 
             continue;
         }
         struct status s = shell_status(&o->shell);
+        if (explains_hole(o, &s)) {
+            return false;
+        }
         if (w->now_ns - since_ns > BOUND_S * SIM_S) {
             report_fail(&w->report, "after %d s with the nodes 0x%x of 0x%x%s, %s; status: %s",
                         BOUND_S, o->started, o->nodes, may_wait(o) ? "" : " and no reason to wait",
@@ -141,6 +150,7 @@ static bool achieve(struct operator_state *o, bool (*job)(struct operator_state 
                 return false;
             }
             receipts_give_up(&o->cluster->receipts, o->started >> o->cluster->first_broker);
+            o->has_given_up = true;
             (void)shell_elect_unclean(&o->shell);
         }
     }

@@ -18,6 +18,7 @@ struct operator_state {
     int32_t least_replicas; // of any partition
     size_t deleted_to;      // the last batch that a former scratch topic may have had
     bool has_old_metadata;
+    bool has_given_up; // she has ordered an unclean election
 
     // Sets of hosts.
     unsigned nodes, brokers, voters;

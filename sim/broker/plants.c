@@ -57,6 +57,17 @@ bool plant_drops_event(struct broker *b, const struct env_event *ev)
              w->cluster->stage == STAGE_CALM));
 }
 
+static void take_copies_for_finished(struct ktier_list *l)
+{
+    for (struct ktier_segment *s = l->v; l->unready && s < l->v + l->n; s++) {
+        if (s->state == KTIER_COPYING) {
+            s->state = KTIER_COPIED;
+            l->bytes += s->size;
+            l->unready--;
+        }
+    }
+}
+
 static void plant_in_partition(struct broker *b, struct kreplica *p)
 {
     struct world *w = b->host->w;
@@ -71,6 +82,8 @@ static void plant_in_partition(struct broker *b, struct kreplica *p)
         core->role = KPART_LEADER; // only for the check, because the broker would not survive it
         truth_check_broker(&w->cluster->truth, b->id, b->run.broker);
         core->role = KPART_FOLLOWER;
+    } else if (w->opt.plant == PLANT_EARLY_OFFLOAD && core->role == KPART_FOLLOWER && p->tier) {
+        take_copies_for_finished(&p->tier->log.list);
     }
 }
 
@@ -134,6 +147,9 @@ void plant_in_broker(struct broker *b)
     }
     if (w->opt.plant == PLANT_NEEDS_SERVICE && w->cluster->stage == STAGE_AWAY) {
         host_pause(b->host, w->cluster->away_ns, false);
+    }
+    if (w->opt.plant == PLANT_NEEDS_STORE && w->cluster->stage == STAGE_OUTAGE) {
+        host_pause(b->host, 60 * SIM_S, false);
     }
     if (w->opt.plant == PLANT_OVERTAKING) {
         let_requests_overtake(core);

@@ -29,10 +29,11 @@ static struct slice encode(struct user *u, const struct outgoing *o, bool transa
     struct buf batch = {0};
     struct kbatch_builder m;
     be32_put(value, (uint32_t)o->sent);
-    kbatch_begin(&m, &batch, transactional ? KBATCH_TRANSACTIONAL : 0, CLOCK_EPOCH_MS);
+    int64_t ms = u->cluster->truth.sent[o->sent].ms;
+    bool is_large = o->sent % (u->w->opt.tiered ? 8 : 16) == 0;
+    kbatch_begin(&m, &batch, transactional ? KBATCH_TRANSACTIONAL : 0, ms);
     for (int32_t i = 0; i < outgoing_records(o->sent); i++) {
-        kbatch_put(&m, SLICE_NULL, slice_of(value, o->sent % 16 ? 4 : sizeof(value)),
-                   CLOCK_EPOCH_MS);
+        kbatch_put(&m, SLICE_NULL, slice_of(value, is_large ? sizeof(value) : 4), ms);
     }
     if (transactional || (o->producer_id >= 0 && u->w->opt.plant != PLANT_NO_SEQUENCE)) {
         kbatch_set_producer(&m, o->producer_id, o->producer_epoch, o->sequence);

@@ -39,17 +39,39 @@ struct copies {
     char folder[TOPIC_NAME_MAX];
     struct kbatch *v;
     size_t n, cap;
+    int64_t local_start; // the lowest base of a segment in its folder; INT64_MAX: it has none
+    struct arena mem;
 };
+
+static void take_batches(struct copies *c, struct slice log, int64_t below)
+{
+    struct kbatch b;
+    while (kbatch_next(&log, &b) == ERR_OK && kbatch_crc_is_valid(&b) && b.base_offset < below) {
+        mem_grow((void **)&c->v, &c->cap, c->n + 1, sizeof(*c->v));
+        c->v[c->n++] = b;
+    }
+}
 
 static void find_copies(void *ctx, const char *path, struct slice content)
 {
     struct copies *c = ctx;
-    struct kbatch b;
-    bool is_log = strstr(path, c->folder) && strstr(path, ".log");
-    while (is_log && kbatch_next(&content, &b) == ERR_OK && kbatch_crc_is_valid(&b)) {
-        mem_grow((void **)&c->v, &c->cap, c->n + 1, sizeof(*c->v));
-        c->v[c->n++] = b;
+    const char *folder = strstr(path, c->folder);
+    if (!folder || !strstr(path, ".log")) {
+        return;
     }
+    take_batches(c, content, INT64_MAX);
+    const char *name = folder + strlen(c->folder);
+    char *suffix;
+    int64_t base = strtoll(name + 1, &suffix, 10);
+    if (*name == '/' && strcmp(suffix, ".log") == 0 && base < c->local_start) {
+        c->local_start = base;
+    }
+}
+
+static void find_remote_copies(void *ctx, struct slice log)
+{
+    struct copies *c = ctx;
+    take_batches(c, log, c->local_start);
 }
 
 static int by_offset(const void *a, const void *b)
@@ -81,21 +103,32 @@ static void note_copy(struct receipts *r, const struct copies *c, size_t i, int3
     }
 }
 
-// The caller frees the array.
-static struct copies copies_of(const struct broker *b, int32_t partition)
+static void free_copies(struct copies *c)
 {
-    struct copies c = {0};
+    mem_free(c->v);
+    arena_fini(&c->mem);
+}
+
+// The id cluster.brokers_n stands for the store.
+static struct copies copies_of(const struct cluster *cluster, int32_t id, int32_t partition)
+{
+    struct copies c = {.local_start = INT64_MAX};
     snprintf(c.folder, sizeof(c.folder), "/%s-%d", topic_names[STEADY], partition);
-    crashdisk_walk(b->host->disk, find_copies, &c);
+    if (id < cluster->brokers_n) {
+        crashdisk_walk(cluster->brokers[id].host->disk, find_copies, &c);
+    }
+    if (id == cluster->brokers_n || c.local_start < INT64_MAX) {
+        copies_walk(cluster, topic_names[STEADY], partition, &c.mem, find_remote_copies, &c);
+    }
     if (c.n) {
         qsort(c.v, c.n, sizeof(*c.v), by_offset);
     }
     return c;
 }
 
-static void look_at_disk(struct receipts *r, const struct broker *b, int32_t partition)
+static void look_at_disk(struct receipts *r, int32_t id, int32_t partition)
 {
-    struct copies c = copies_of(b, partition);
+    struct copies c = copies_of(r->cluster, id, partition);
     int64_t end = 0;
     for (size_t i = 0; i < c.n; i++) {
         bool is_whole = c.v[i].base_offset <= end;
@@ -103,10 +136,10 @@ static void look_at_disk(struct receipts *r, const struct broker *b, int32_t par
             end = kbatch_last_offset(&c.v[i]) + 1;
         }
         if (!(c.v[i].attributes & KBATCH_CONTROL)) {
-            note_copy(r, &c, i, b->id, is_whole);
+            note_copy(r, &c, i, id, is_whole && id < r->cluster->brokers_n);
         }
     }
-    mem_free(c.v);
+    free_copies(&c);
 }
 
 static void look_at_disks(struct receipts *r)
@@ -114,9 +147,9 @@ static void look_at_disks(struct receipts *r)
     for (size_t i = 0; i < r->n; i++) {
         r->v[i].whole_on = r->v[i].kept_on = 0;
     }
-    for (int32_t id = 0; id < r->cluster->brokers_n; id++) {
+    for (int32_t id = 0; id <= r->cluster->brokers_n; id++) {
         for (int32_t partition = 0; partition < STEADY_PARTITIONS; partition++) {
-            look_at_disk(r, &r->cluster->brokers[id], partition);
+            look_at_disk(r, id, partition);
         }
     }
 }
@@ -167,12 +200,12 @@ static bool is_behind_newer_marker(const struct receipts *r, const struct receip
 {
     bool is = false;
     for (int32_t id = 0; id < r->cluster->brokers_n; id++) {
-        struct copies c = copies_of(&r->cluster->brokers[id], x->partition);
+        struct copies c = copies_of(r->cluster, id, x->partition);
         for (size_t i = 0; i < c.n && c.v[i].base_offset <= x->offset; i++) {
             is |= (c.v[i].attributes & KBATCH_CONTROL) && c.v[i].leader_epoch > x->epoch &&
                   c.v[i].base_offset < r->read_to[x->partition];
         }
-        mem_free(c.v);
+        free_copies(&c);
     }
     return is;
 }

@@ -9,7 +9,8 @@
 //   place, or the operator has given it up, it is still on a disk, and `status` says so.
 //
 // The marker of a transaction is an acknowledged record once consumers can read past it.
-// A copy is whole if its checksum holds and its disk has a batch for each offset before it.
+// A copy is whole if its checksum holds and its disk has a batch for each offset before it. With
+// tiered storage, the segments in the store count for a disk as far as its log says that they do.
 #pragma once
 
 #include "sim/world.h"

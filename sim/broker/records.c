@@ -9,12 +9,14 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
-#include "sim/broker/queue.h"
+#include "sim/broker/cluster.h"
 
 size_t truth_new_sent(struct truth *truth, size_t txn, size_t behind)
 {
     mem_grow((void **)&truth->sent, &truth->sent_cap, truth->sent_n + 2, sizeof(*truth->sent));
-    truth->sent[++truth->sent_n] = (struct sent){.txn = txn, .behind = behind, .offset = -1};
+    int64_t ms = CLOCK_EPOCH_MS + (truth->w->opt.tiered ? truth->w->now_ns / SIM_MS : 0);
+    truth->sent[++truth->sent_n] =
+        (struct sent){.txn = txn, .behind = behind, .ms = ms, .offset = -1};
     return truth->sent_n;
 }
 
@@ -82,6 +84,7 @@ static void take_marker(struct truth *truth, struct partition *p, const struct k
         struct entry *e = &p->entries[at];
         if (e->fate == FATE_OPEN && e->producer_id == b->producer_id) {
             e->fate = fate;
+            e->marker = b->base_offset;
             if (e->sent) {
                 truth_on_fate(truth, truth->sent[e->sent].txn, fate, p->name);
                 check_epoch(truth, p, e, b);
@@ -129,11 +132,15 @@ void truth_commit(struct truth *truth, struct partition *p, const struct kbatch 
                       .producer_epoch = b->producer_epoch,
                       .leader_epoch = b->leader_epoch,
                       .crc = b->crc,
+                      .size = (int32_t)b->bytes.n,
+                      .ms = b->max_timestamp,
                       .fate = FATE_COMMITTED};
     if (b->attributes & KBATCH_CONTROL) {
         take_marker(truth, p, b);
     } else if (strcmp(p->topic->name, "__transaction_state") == 0) {
         take_epoch(truth, b);
+    } else if (strcmp(p->topic->name, KTIER_TOPIC) == 0) {
+        copies_on_batch(truth->w->cluster, b);
     } else if (strcmp(p->topic->name, QUEUE_LETTERS) == 0) {
         queue_on_letters(truth->w->cluster, b);
     } else {

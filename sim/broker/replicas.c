@@ -36,12 +36,18 @@ static struct slice file_of(const struct truth *truth, int32_t id, const struct 
     return crashdisk_peek(truth->w->cluster->brokers[id].host->disk, path);
 }
 
-uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, int32_t id)
+uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, int32_t id,
+                          int64_t from)
 {
     const struct plog *log = p->replicas[id].open->log.plog;
     uint32_t sum = 0;
     for (size_t i = 0; i < log->segments_n; i++) {
-        sum = log->segments[i].size ? crc32c(sum, file_of(truth, id, log, i)) : sum;
+        struct slice bytes = log->segments[i].size ? file_of(truth, id, log, i) : SLICE_NULL;
+        struct kbatch b;
+        for (struct slice rest = bytes; kbatch_next(&rest, &b) == ERR_OK && b.base_offset < from;) {
+            bytes = rest;
+        }
+        sum = bytes.n ? crc32c(sum, bytes) : sum;
     }
     return sum;
 }
@@ -91,7 +97,10 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
         return;
     }
     r->end = log->end;
-    r->hole = log->end > r->hole ? r->hole : 0; // a repair has cut it off
+    r->hole = log->end > r->hole ? r->hole : 0;                    // a repair has cut it off
+    if (truth->w->opt.tiered && plog_first_base(log) >= r->hole) { // the store has that segment
+        r->hole = 0;
+    }
     if (r->hole) {
         return;
     }
@@ -107,7 +116,12 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
         r->old_bytes = log->old_bytes;
         r->segment = -1;
     }
-    r->checked = r->checked < log->start ? log->start : r->checked;
+    int64_t start = log->start;
+    if (truth->w->opt.tiered && !p->topic->internal) {
+        gaps_check_log(truth->w->cluster, p, id, log);
+        start = plog_first_base(log) > start ? plog_first_base(log) : start;
+    }
+    r->checked = r->checked < start ? start : r->checked;
     to = to < log->end ? to : log->end;
     for (size_t i = 0; r->checked < to && i < log->segments_n; i++) {
         if (plog_segment_end(log, i) <= r->checked) {

@@ -116,7 +116,8 @@ static void put_own(struct buf *text, const struct cluster *c, const struct brok
     buf_fmt(text, "num.threads=%d\n", 1 + (int)world_below(w, 4));
     buf_fmt(text, "log.dirs=%s\n", world_chance(w, 1, 3) ? "/one,/two" : "/one");
     buf_fmt(text, "replica.alter.log.dirs.io.max.bytes.per.second=%d\n", 8192 << world_below(w, 6));
-    buf_fmt(text, "log.segment.bytes=%d\n", 4096 << world_below(w, 6));
+    buf_fmt(text, "log.segment.bytes=%d\n",
+            w->opt.tiered ? 2048 << world_below(w, 3) : 4096 << world_below(w, 6));
     buf_fmt(text, "log.index.interval.bytes=%d\n", 128 << world_below(w, 6));
     buf_fmt(text, "offsets.topic.segment.bytes=%d\n", 2048 << world_below(w, 5));
     buf_fmt(text, "transaction.state.log.segment.bytes=%d\n", 2048 << world_below(w, 5));
@@ -157,6 +158,7 @@ void broker_draw_settings(struct cluster *c, struct broker *b)
     b->port = PORT_KAFKA;
     put_cluster(&b->drawn, c);
     put_own(&b->drawn, c, b);
+    tiers_put_settings(c, &b->drawn);
     broker_read_settings(c, b);
     if (c->has_roles) {
         ledger_add(c->w->ledger, b->host, &b->settings);

@@ -163,9 +163,15 @@ struct status shell_status(struct shell *s)
 int16_t shell_create(struct shell *s, int topic)
 {
     struct slice name = slice_str(topic_names[topic]);
+    struct create_topics_request_config v[TIERS_SETTINGS_MAX];
+    struct kmanage_edit settings[TIERS_SETTINGS_MAX];
     struct kmanage_topic_change op = {
-        .names = &name, .names_n = 1, .partitions = STEADY_PARTITIONS};
+        .names = &name, .names_n = 1, .partitions = STEADY_PARTITIONS, .settings = settings};
     begin(s, &op.task);
+    op.settings_n = tiers_topic_settings(s->cluster, topic, &op.task.mem, v);
+    for (int32_t i = 0; i < op.settings_n; i++) {
+        settings[i] = (struct kmanage_edit){v[i].name, v[i].value, KMANAGE_SET};
+    }
     kmanage_create_topics_begin(&op);
     return end(s, &op.task, "topic create", await_outcomes(s, &op.task, &op.outcomes));
 }
@@ -240,7 +246,7 @@ static struct kfailure write_batch(struct shell *s, struct kwriter *w, struct kt
     uint8_t value[300] = {0};
     be32_put(value, (uint32_t)batch);
     struct kmanage_record r = {.partition = partition,
-                               .timestamp = CLOCK_EPOCH_MS,
+                               .timestamp = c->truth.sent[batch].ms,
                                .value = slice_of(value, sizeof(value))};
     struct kfailure f = {0};
     for (kwriter_put(w, &r, 0); !f.code && w->queued;) {

@@ -36,6 +36,9 @@ struct entry {
     int16_t producer_epoch;
     int32_t leader_epoch;
     uint32_t crc;
+    int32_t size;   // of its batch
+    int64_t ms;     // its timestamp
+    int64_t marker; // the offset at which its transaction has ended; 0: none
     size_t sent;    // index in truth.sent; 0: a marker, or a coordinator's record
     enum fate fate; // OPEN: of a transaction without a marker here
 };
@@ -44,6 +47,7 @@ struct entry {
 struct replica {
     const struct kreplica *open; // NULL: its log is closed, or its broker is down
     int64_t end;
+    int64_t local_start;        // with --tiered: where its first segment begins
     int32_t last_epoch;         // of the record before `end`
     int64_t checked;            // it equals the truth below this offset
     uint64_t cuts, old_bytes;   // of its log, at that time
@@ -80,6 +84,10 @@ struct partition {
     size_t leaders_n, leaders_cap;
     struct entry *entries;
     int64_t start, end; // a leader has deleted the records below start
+    // With --tiered: the highest start of any replica, and of __remote_log_metadata.
+    int64_t trimmed, recorded_start;
+    int32_t recorded_epoch; // the highest of a leader that has written there
+    int64_t removed_ns;     // when its deletion was recorded there
     size_t entries_cap;
     int64_t stable; // no transaction is open below
     struct replica replicas[BROKERS_MAX];
@@ -90,7 +98,7 @@ struct topic {
     struct topic *older;
     char name[TOPIC_NAME_MAX];
     int64_t created; // czxid of its znode
-    uint8_t id[16];  // only under Kafka's controllers
+    uint8_t id[16];
     bool internal;
     bool exists, deleted; // deleted: its deletion has begun or ended
     struct partition partitions[PARTITIONS_MAX];
@@ -107,6 +115,7 @@ struct topic {
 struct sent {
     size_t txn;     // index in truth.txns; 0: none
     size_t behind;  // the batch that must be committed before it; 0: none
+    int64_t ms;     // the timestamp of its records
     int64_t offset; // -1: it is not committed
 };
 
@@ -125,6 +134,8 @@ struct truth {
     int64_t born[BROKERS_MAX]; // the zxid of the first registration of each broker's process
     int32_t controller;
     bool wishes;          // a reassignment or an election is asked for
+    int64_t asked_start;  // the highest offset of a DeleteRecords
+    bool has_dropped;     // a topic was asked to leave the store
     struct topic *topics; // the newest first
     struct sent *sent;
     size_t sent_n, sent_cap;
@@ -157,7 +168,9 @@ void truth_check_in_sync(struct truth *truth, struct partition *p);
 bool truth_leads(const struct partition *p, int32_t id); // and knows its present epoch
 bool truth_has_intact(const struct partition *p, unsigned among);
 void truth_on_loss(struct truth *truth, const struct partition *p);
-uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, int32_t id);
+// Of the batches from an offset on.
+uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, int32_t id,
+                          int64_t from);
 void truth_on_exit(struct truth *truth, int32_t id);
 // Whether others have all that a broker is relied on for. at_once: they run, and are in sync.
 bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once);

@@ -28,6 +28,12 @@ bool user_works(const struct user *u)
     return stage < STAGE_DRAIN || u->role->reads;
 }
 
+bool user_may_need_store(const struct user *u)
+{
+    return u->role != &admin_role && u->role != &plain_producer_role && u->role != &producer_role &&
+           u->role != &transactor_role && !u->is_at_tail;
+}
+
 void user_succeed(struct user *u)
 {
     u->success_ns = u->w->now_ns;
@@ -52,6 +58,9 @@ bool user_retries(struct user *u, int16_t error)
 {
     if (error) {
         note_trouble(u, kerr_name(error));
+    }
+    if (error == KERR_UNKNOWN_SERVER_ERROR && tiers_explain_error(u)) {
+        return true;
     }
     switch (error) {
     case KERR_UNKNOWN_TOPIC_OR_PARTITION:

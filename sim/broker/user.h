@@ -29,7 +29,8 @@ struct role {
 };
 
 extern const struct role admin_role, plain_producer_role, producer_role, transactor_role,
-    consumer_role, committed_consumer_role, member_role, owner_role, sharer_role, steward_role;
+    consumer_role, committed_consumer_role, member_role, owner_role, sharer_role, steward_role,
+    historian_role;
 
 struct user {
     const struct role *role;
@@ -41,6 +42,7 @@ struct user {
     int64_t success_ns; // when it last finished a piece of its work
     char trouble[96];   // what went wrong last
     bool in_doubt;      // a request had no answer and may still be executed; the role clears it
+    bool is_at_tail;    // of a consumer: the disks of all replicas have its next records
 
     // What it believes; -1: nothing.
     int32_t leaders[TOPICS][PARTITIONS_MAX], epochs[TOPICS][PARTITIONS_MAX];
@@ -61,6 +63,7 @@ struct user {
 struct user *user_new(struct cluster *c, const struct role *role);
 void user_free(struct user **u);
 bool user_works(const struct user *u); // in this stage
+bool user_may_need_store(const struct user *u);
 
 // These return a broker, or -1 if they have used the round to look for it.
 int32_t user_leader(struct user *u, int topic, int32_t partition);

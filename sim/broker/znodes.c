@@ -26,6 +26,7 @@ static void read_topic(struct truth *truth, const struct tree *tree, uint32_t no
         report_fail(&truth->w->report, "topic %s has lost partitions", t->name);
     }
     t->exists = true;
+    memcpy(t->id, is.id, sizeof(t->id));
     t->deleted |= find(tree, arena_fmt(a, "/admin/delete_topics/%s", t->name)) != 0;
     t->partitions_n = is.partitions_n;
     for (int32_t i = 0; i < is.partitions_n && !t->deleted; i++) {

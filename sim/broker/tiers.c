@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "sim/broker/tiers.h"
+
+#include <inttypes.h>
+
+#include "sim/broker/user.h"
+#include "sim/store.h"
+
+void tiers_begin(struct cluster *c)
+{
+    struct world *w = c->w;
+    struct tiers *t = &c->tiers;
+    if (!w->opt.tiered) {
+        return;
+    }
+    w->store = store_new(w);
+    copies_init(c);
+    t->begins_late = world_chance(w, 1, 4) && c->has_storm;
+    t->pauses = world_chance(w, 1, 4);
+    t->drops = world_chance(w, 1, 4);
+    t->has_outage = world_chance(w, 1, 4) || w->opt.plant == PLANT_NEEDS_STORE;
+    t->retention_bytes = world_chance(w, 1, 2) ? 4096 << world_below(w, 3) : -1;
+    t->retention_ms = world_chance(w, 1, 2) ? 4000 + (int64_t)world_below(w, 8000) : -1;
+    t->backup_ms = world_chance(w, 1, 2) ? 2000 << world_below(w, 3) : -1;
+    t->is_steady_tiered = !t->begins_late;
+    c->away_ns = world_chance(w, 1, 4) ? c->away_ns / 2 : 0; // the log would get too long
+}
+
+// ---- settings
+
+static void put_store(struct buf *text, struct world *w)
+{
+    buf_fmt(text, STORE_SETTINGS "rsm.config.key.prefix=" TIERS_PREFIX "\n");
+    buf_fmt(text, "rsm.config.chunk.size=%d\n", 1024 << world_below(w, 8));
+    if (world_chance(w, 1, 5)) {
+        buf_fmt(text, "rsm.config.compression.enabled=true\n");
+    }
+    if (world_chance(w, 1, 2)) {
+        buf_fmt(text, "rsm.config.storage.s3.api.call.attempt.timeout=%d\n",
+                2000 << world_below(w, 3));
+    }
+}
+
+// Brokers differ, so that their segments overlap, and a follower's log may begin before or behind
+// that of its leader.
+void tiers_put_settings(struct cluster *c, struct buf *text)
+{
+    struct world *w = c->w;
+    if (!w->opt.tiered) {
+        return;
+    }
+    put_store(text, w);
+    buf_fmt(text, "rlmm.config.remote.log.metadata.topic.num.partitions=2\n");
+    buf_fmt(text, "rlmm.config.remote.log.metadata.topic.replication.factor=%d\n", c->replicas);
+    buf_fmt(text, "rlmm.config.remote.log.metadata.topic.min.isr=%d\n", c->min_insync);
+    buf_fmt(text, "remote.log.backup.max.lag.ms=%d\n", c->tiers.backup_ms);
+    buf_fmt(text, "remote.log.manager.task.interval.ms=%d\n", 500 << world_below(w, 3));
+    buf_fmt(text, "remote.list.offsets.request.timeout.ms=%d\n", BROKER_TIMEOUT_MS);
+    buf_fmt(text, "remote.log.reader.threads=%d\n", 2 << world_below(w, 3));
+    buf_fmt(text, "remote.log.manager.copier.thread.pool.size=%d\n", 1 << world_below(w, 4));
+    buf_fmt(text, "follower.fetch.last.tiered.offset.enable=%s\n",
+            world_chance(w, 1, 2) ? "true" : "false");
+    buf_fmt(text, "log.local.retention.bytes=%d\n", world_chance(w, 1, 2) ? 1 : 4096);
+    if (world_chance(w, 1, 2) || !c->has_storm) { // a drill writes too little to fill a segment
+        buf_fmt(text, "log.local.retention.ms=%d\n", 500 << world_below(w, 4));
+    }
+}
+
+int32_t tiers_topic_settings(const struct cluster *c, int topic, struct arena *mem,
+                             struct create_topics_request_config v[TIERS_SETTINGS_MAX])
+{
+    const struct tiers *t = &c->tiers;
+    if (!c->w->opt.tiered || (topic == STEADY && t->begins_late)) {
+        return 0;
+    }
+    int64_t ms = c->w->opt.plant == PLANT_EARLY_RETENTION ? 4000 : t->retention_ms;
+    v[0] = (struct create_topics_request_config){SLICE_LIT("remote.storage.enable"),
+                                                 SLICE_LIT("true")};
+    v[1] = (struct create_topics_request_config){
+        SLICE_LIT("retention.bytes"), slice_str(arena_fmt(mem, "%" PRId64, t->retention_bytes))};
+    v[2] = (struct create_topics_request_config){SLICE_LIT("retention.ms"),
+                                                 slice_str(arena_fmt(mem, "%" PRId64, ms))};
+    return topic == STEADY ? 1 : 3;
+}
+
+// ---- the administrator
+
+enum { OF_TOPIC = 2, SET = 0, DELETE = 1 };
+
+static void alter(struct user *u, int topic, struct incremental_alter_configs_request_config *v,
+                  int32_t n)
+{
+    struct incremental_alter_configs_request_resource r = {OF_TOPIC, slice_str(topic_names[topic]),
+                                                           v, n};
+    user_ask(u, u->controller, KAPI_incremental_alter_configs, 1,
+             &(struct incremental_alter_configs_request){&r, 1, false});
+}
+
+// Without copies, the local retention has to be the total one.
+static void configure_steady(struct user *u, bool pauses)
+{
+    int8_t op = pauses ? SET : DELETE;
+    struct incremental_alter_configs_request_config v[] = {
+        {SLICE_LIT("remote.storage.enable"), SET, SLICE_LIT("true")},
+        {SLICE_LIT("remote.log.copy.disable"), op, SLICE_LIT("true")},
+        {SLICE_LIT("local.retention.bytes"), op, SLICE_LIT("-2")},
+        {SLICE_LIT("local.retention.ms"), op, SLICE_LIT("-2")}};
+    u->cluster->tiers.asks_pause = pauses;
+    u->cluster->tiers.is_paused |= pauses;
+    alter(u, STEADY, v, sizeof(v) / sizeof(*v));
+}
+
+// The request may reach a later topic with that name, so the excuse holds for the whole run.
+static void configure_scratch(struct user *u, bool drops)
+{
+    struct incremental_alter_configs_request_config v[] = {
+        {SLICE_LIT("remote.storage.enable"), SET, slice_str(drops ? "false" : "true")},
+        {SLICE_LIT("remote.log.delete.on.disable"), SET, SLICE_LIT("true")}};
+    u->cluster->truth.has_dropped |= drops;
+    alter(u, SCRATCH, v, sizeof(v) / sizeof(*v));
+}
+
+bool tiers_configure(struct user *u)
+{
+    const struct tiers *t = &u->cluster->tiers;
+    enum stage stage = u->cluster->stage;
+    if (!u->w->opt.tiered || stage == STAGE_BEGIN) {
+        return false;
+    }
+    bool is_unusual = !t->is_steady_tiered || t->is_paused;
+    if (is_unusual && (stage != STAGE_STORM || world_chance(u->w, 1, 20))) {
+        configure_steady(u, false);
+    } else if (stage == STAGE_STORM && t->pauses && world_chance(u->w, 1, 20)) {
+        configure_steady(u, true);
+    } else if (stage == STAGE_STORM && t->drops && world_chance(u->w, 1, 10)) {
+        configure_scratch(u, world_chance(u->w, 1, 2));
+    }
+    return u->waiting;
+}
+
+void tiers_on_configured(struct user *u, const struct incremental_alter_configs_response *a)
+{
+    struct tiers *t = &u->cluster->tiers;
+    const struct incremental_alter_configs_response_result *r = a->responses;
+    if (!user_retries(u, r->error_code) && !r->error_code &&
+        slice_eq_str(r->resource_name, topic_names[STEADY])) {
+        t->is_steady_tiered = true;
+        t->is_paused = t->asks_pause;
+    }
+}
+
+// ---- the store
+
+bool tiers_explain_error(const struct user *u)
+{
+    bool reads = u->key == KAPI_fetch || u->key == KAPI_share_fetch || u->key == KAPI_list_offsets;
+    return reads && u->w->store && u->w->store->has_served_damage;
+}
+
+static void plant_deposed_leader(struct cluster *c)
+{
+    for (size_t i = 0; i < c->tiers.copies_n; i++) {
+        const struct copy *x = &c->tiers.copies[i];
+        struct arena mem = {0};
+        if (x->state == KTIER_COPYING && x->leader_epoch < x->of->epoch) {
+            s3_del(&c->w->store->s3, arena_fmt(&mem, "%s.log", x->name));
+        }
+        arena_fini(&mem);
+    }
+}
+
+static void plant_lost_piece(struct s3 *s3)
+{
+    for (size_t i = s3->n; i-- > 0;) {
+        if (strstr(s3->v[i].name, ".reeve/partitions/") && strstr(s3->v[i].name, ".log")) {
+            s3_del(s3, s3->v[i].name);
+        }
+    }
+}
+
+void tiers_look(struct cluster *c)
+{
+    if (c->w->opt.tiered) {
+        store_catch_up(c->w->store);
+    }
+    if (c->w->opt.plant == PLANT_DEPOSED_DELETES) {
+        plant_deposed_leader(c);
+    } else if (c->w->opt.plant == PLANT_LOST_PIECE) {
+        plant_lost_piece(&c->w->store->s3);
+    }
+}
+
+bool tiers_follow_truth(const struct cluster *c)
+{
+    return !c->truth.lost && c->stage != STAGE_DRILL;
+}
+
+bool tiers_are_at_rest(const struct cluster *c, struct buf *why)
+{
+    return gaps_are_at_rest(c, why) && copies_are_at_rest(c, why) && backups_are_at_rest(c, why);
+}

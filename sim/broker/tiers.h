@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct tiers: a cluster with --tiered, whose topics move their segments to the store within
+// seconds. The steady topic keeps all records, and the scratch topic may have a retention.
+//
+//   tiers.c      the settings, the administrator's changes, the faults of the store
+//   copies.c     which segments are in the store
+//   gaps.c       what a replica has only in the store
+//   backups.c    the objects with the records that are in no copied segment yet
+//   historian.c  a consumer of old records
+//
+// The truth follows __remote_log_metadata like any topic. A copy counts while that topic has it as
+// copied, and its three objects are in the store with the committed batches. The checks are:
+// - A segment is recorded as copied only if it is whole, and has only committed batches.
+// - The records between the start of a log and its first segment are in copies that count. So no
+//   segment leaves a disk too early, and no object is deleted that a replica relies on.
+// - An object is deleted only with its topic, or after a leader has recorded that. The record does
+//   not count if a later leader has written before it.
+// - A replica has the leader epochs and the open transactions of those records, too.
+// - The start of a log passes a record only if retention or DeleteRecords allows it.
+// - The state of a backup names only pieces that are there, and they begin where the copies end.
+// - At rest all closed segments are copied, the disks keep to the local retention, no start is
+//   below a recorded one, and the store has no objects of deleted, expired or unfinished segments.
+#pragma once
+
+#include "broker/storage/tier/record.h"
+#include "broker/wire/api.h"
+#include "sim/broker/truth.h"
+
+#define TIERS_PREFIX "sim/"
+
+enum { TIERS_SETTINGS_MAX = 4 };
+
+struct broker;
+struct cluster;
+struct plog;
+struct s3_object;
+struct user;
+
+struct copy {
+    struct partition *of;
+    char *name; // of its objects, without the suffix
+    uint8_t id[KTIER_ID];
+    int64_t start, end;
+    int32_t leader_epoch; // of the broker that began it
+    int8_t state;
+    bool is_whole;
+    int64_t doomed_ns; // when its deletion was recorded
+};
+
+struct tiers {
+    // Drawn from the seed.
+    bool begins_late; // the steady topic becomes tiered during the storm
+    bool pauses;      // its copies are turned off and on
+    bool drops;       // the scratch topic leaves the store, and loses the records there
+    bool has_outage;  // the run has STAGE_OUTAGE
+    int64_t retention_bytes, retention_ms; // of the scratch topic; -1: none
+    int32_t backup_ms;
+
+    bool is_steady_tiered, is_paused; // as the administrator has last been told
+    bool asks_pause;
+    int64_t clock_ahead_ms; // no broker's time of day has been further ahead
+
+    struct copy *copies;
+    size_t copies_n, copies_cap;
+};
+
+// tiers.c. These do nothing without --tiered.
+void tiers_begin(struct cluster *c);
+void tiers_put_settings(struct cluster *c, struct buf *text); // of one broker
+// Of a new topic. Returns how many there are.
+int32_t tiers_topic_settings(const struct cluster *c, int topic, struct arena *mem,
+                             struct create_topics_request_config v[TIERS_SETTINGS_MAX]);
+bool tiers_configure(struct user *admin); // false: it has sent no request
+void tiers_on_configured(struct user *admin, const struct incremental_alter_configs_response *a);
+bool tiers_explain_error(const struct user *u); // it may have asked for a damaged object
+void tiers_look(struct cluster *c);
+bool tiers_follow_truth(const struct cluster *c); // no allowed loss or drill has ended the checks
+bool tiers_are_at_rest(const struct cluster *c, struct buf *why); // only with --tiered
+
+// copies.c
+void copies_init(struct cluster *c);
+void copies_fini(struct tiers *t);
+void copies_on_batch(struct cluster *c, const struct kbatch *b); // of __remote_log_metadata
+// The first offset from `from` on that is in no copy which counts.
+int64_t copies_end(const struct tiers *t, const struct partition *p, int64_t from);
+// Whether these bytes are the committed batches between two offsets.
+bool copies_are_committed(const struct partition *p, struct slice log, int64_t start, int64_t end);
+bool copies_are_at_rest(const struct cluster *c, struct buf *why);
+// Calls each() with the plain log of each segment of a partition whose objects are all there,
+// whether it is recorded or not. The bytes are in the arena.
+void copies_walk(const struct cluster *c, const char *topic, int32_t partition, struct arena *mem,
+                 void (*each)(void *ctx, struct slice log), void *ctx);
+
+// gaps.c
+void gaps_check_log(struct cluster *c, struct partition *p, int32_t id, const struct plog *log);
+void gaps_check_all(struct cluster *c, const struct partition *p); // after the loss of a copy
+bool gaps_are_at_rest(const struct cluster *c, struct buf *why);
+
+// backups.c. These take any object.
+void backups_on_put(struct cluster *c, const struct s3_object *o);
+void backups_on_delete(struct cluster *c, const struct s3_object *o);
+bool backups_may_keep(const struct cluster *c, const struct s3_object *o);
+bool backups_are_at_rest(const struct cluster *c, struct buf *why);
