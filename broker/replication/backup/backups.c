@@ -10,8 +10,10 @@ enum {
     VISIT_MIN_MS = 20,
     VISIT_MAX_MS = 1000,
     MEMORY_SHARE = 8, // one part in so many of remote.log.transfer.memory.bytes
-    SLOTS_MIN = 2,    // one for backups, and one for restores
-    SLOTS_MAX = 8     // so that threads remain for the owner of the prefix
+    SLOT_MIN_BYTES = 1 << 20,
+    SLOT_MAX_BYTES = 32 << 20,
+    SLOTS_MIN = 2, // one for backups, and one for restores
+    SLOTS_MAX = 8  // so that threads remain for the owner of the prefix
 };
 
 static int64_t clamp(int64_t n, int64_t least, int64_t most)
@@ -21,8 +23,14 @@ static int64_t clamp(int64_t n, int64_t least, int64_t most)
 
 int64_t kbackups_slots(const struct kbackups *all)
 {
-    return clamp(all->set->remote_memory_bytes / MEMORY_SHARE / KBACKUP_SLOT_BYTES, SLOTS_MIN,
+    return clamp(all->set->remote_memory_bytes / MEMORY_SHARE / SLOT_MIN_BYTES, SLOTS_MIN,
                  SLOTS_MAX);
+}
+
+int64_t kbackups_slot_bytes(const struct kbackups *all)
+{
+    return clamp(all->set->remote_memory_bytes / MEMORY_SHARE / SLOTS_MAX, SLOT_MIN_BYTES,
+                 SLOT_MAX_BYTES);
 }
 
 bool kbackups_cover(const struct ktopic_conf *conf)

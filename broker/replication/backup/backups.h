@@ -8,10 +8,6 @@
 #include "broker/replication/remote/remote.h"
 #include "broker/replication/replica/manager.h"
 
-// A backup or a restore needs a slot for each partition that it works on, and may use about so much
-// memory in it.
-enum { KBACKUP_SLOT_BYTES = 1 << 20 };
-
 struct kbackups {
     struct env *env;
     struct kloop *loop;
@@ -30,6 +26,9 @@ struct kbackups {
 void kbackups_init(struct kbackups *all); // the caller has set all members up to `remote`
 void kbackups_fini(struct kbackups *all); // when the store and the transfers are idle
 void kbackups_run(struct kbackups *all);  // in each round
+// A backup or a restore needs a slot for each partition that it works on, and may use about so much
+// memory in it.
 int64_t kbackups_slots(const struct kbackups *all);
+int64_t kbackups_slot_bytes(const struct kbackups *all);
 bool kbackups_cover(const struct ktopic_conf *conf); // whether such a topic has backups
 void kbackups_find(const struct kreplicas *rm, struct kfindings *to);

@@ -20,7 +20,6 @@
 enum {
     ATTEMPTS = 6, // of one step, with pauses that double
     RETRY_MS = 200,
-    CHUNK_BYTES = KBACKUP_SLOT_BYTES / 2,
     LISTED_BYTES = 256 * 1024, // of the records for one write
     SEGMENT_BYTES = 1024,      // at most of the two records of a segment, without its epochs
     EPOCH_BYTES = 16,
@@ -41,6 +40,7 @@ struct kbackup_progress {
     bool is_discarded;
 
     struct kbackup_survey survey;
+    uint32_t chunk_bytes; // of one read; its buffer may grow to twice that
     size_t piece;         // the one that is being fetched
     uint32_t at, crc;     // of its bytes so far
     int64_t end_before;   // of the log, without that piece
@@ -78,7 +78,7 @@ static enum err run_transfer(struct ktransfer *t)
         return kbackup_survey_run(&g->survey, &t->call);
     }
     struct arena mem = {0};
-    uint32_t left = piece_of(g)->size - g->at, n = left < CHUNK_BYTES ? left : CHUNK_BYTES;
+    uint32_t left = piece_of(g)->size - g->at, n = left < g->chunk_bytes ? left : g->chunk_bytes;
     uint8_t *p = buf_reserve(&g->bytes, n);
     enum err e = kbucket_get_range(&t->call, piece_name(g, &mem), g->at, p, n);
     if (e) {
@@ -428,6 +428,7 @@ void kbackup_rebuild_begin(struct kbackup_rebuild *r)
     g->survey.of = target->of;
     g->survey.of.index = r->index;
     g->survey.is_tiered = target->conf.tiered;
+    g->chunk_bytes = (uint32_t)(kbackups_slot_bytes(target->backups) / 2);
     r->log.flush_ms = INT64_MAX;
     ktimer_init(&g->pause, on_pause, r);
     proceed(r, SURVEY);

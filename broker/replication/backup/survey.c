@@ -122,9 +122,10 @@ static enum err tolerate(struct kbackup_survey *s, const struct kbucket_call *c,
     if (e != ERR_CORRUPT && e != ERR_NOTFOUND) {
         return e;
     }
-    s->unusable_low = *s->unusable && s->unusable_low < start ? s->unusable_low : start;
-    s->unusable_high = *s->unusable && s->unusable_high > start ? s->unusable_high : start;
-    memcpy(s->unusable, c->why, sizeof(s->unusable));
+    struct kbackup_flaw flaw = {.start = start};
+    memcpy(flaw.why, c->why, sizeof(flaw.why));
+    s->low = *s->low.why && s->low.start <= start ? s->low : flaw;
+    s->high = *s->high.why && s->high.start >= start ? s->high : flaw;
     return ERR_OK;
 }
 
@@ -283,12 +284,20 @@ static void lay_out(struct kbackup_survey *s, const struct ktier_segment *base, 
         skip_gap(s, s->start, end);
     }
     s->copied_end = s->start < end ? base->end : s->start;
-    bool lacks_front = !s->state.writes || s->start > first;
-    bool lacks_end = s->unusable_high >= (s->state.pieces.n ? s->state.end : s->copied_end);
-    if (*s->unusable && (s->has_hole || lacks_end || (lacks_front && s->unusable_low < s->start))) {
-        kbackup_survey_miss(s, s->unusable);
-        s->has_hole = true;
+
+    // A flaw does not matter if other objects have those offsets, or if they are deleted.
+    int64_t lost_end = s->state.writes && s->start == first ? 0 : s->start;
+    int64_t last = s->state.pieces.n ? s->state.end : s->copied_end;
+    bool names_low = *s->low.why && s->low.start < lost_end;
+    bool names_high =
+        *s->high.why && (s->high.start >= last || (names_low && s->high.start < lost_end));
+    if (names_low) {
+        kbackup_survey_miss(s, s->low.why);
     }
+    if (names_high && !(names_low && s->low.start == s->high.start)) {
+        kbackup_survey_miss(s, s->high.why);
+    }
+    s->has_hole |= names_low || names_high;
 }
 
 static void forget(struct kbackup_survey *s, const struct ktier_segment *g)

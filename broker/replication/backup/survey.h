@@ -28,8 +28,10 @@ struct kbackup_survey {
     enum { KSURVEY_STATE, KSURVEY_NAMES, KSURVEY_MANIFESTS } stage;
     struct kbackup_object *objects;
     size_t objects_n, objects_cap, objects_read;
-    int64_t unusable_low, unusable_high; // the first offsets of such segments, if `unusable` is set
-    char unusable[KBUCKET_WHY_MAX];      // what is wrong with the last one
+    struct kbackup_flaw {
+        int64_t start;
+        char why[KBUCKET_WHY_MAX]; // "": there is none
+    } low, high;                   // of the segments that cannot be used, the first and the last
 };
 
 // It blocks like the calls of the bucket. After an error, another call goes on where it has failed.

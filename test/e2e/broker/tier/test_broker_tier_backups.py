@@ -3,6 +3,7 @@
 copies its objects to the bucket of another, in which it is then restored."""
 import base64
 import pathlib
+import shutil
 import struct
 import time
 
@@ -21,21 +22,22 @@ COMPACTED = {"remote.storage.enable": None, "local.retention.bytes": None, "rete
              "cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0}
 
 
-@pytest.fixture(scope="module")
-def old(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("old")
+def run_cluster(folder):
     with (stores.FaultyS3(folder / "store") as store,
           TieredCluster(folder, NODES, SETTINGS, store) as c):
         yield c.start().wait_brokers_known()
-        c.stop()
+        for node in c.brokers:
+            node.stop()
+
+
+@pytest.fixture(scope="module")
+def old(tmp_path_factory):
+    yield from run_cluster(tmp_path_factory.mktemp("old"))
 
 
 @pytest.fixture(scope="module")
 def new(tmp_path_factory):
-    with TieredCluster(tmp_path_factory.mktemp("new"), NODES,
-                       SETTINGS) as c:
-        yield c.start().wait_brokers_known()
-        c.stop()
+    yield from run_cluster(tmp_path_factory.mktemp("new"))
 
 
 class Backup:
@@ -130,7 +132,7 @@ def test_a_tiered_log_returns_with_its_start_its_tail_and_its_transactions(old, 
     assert log.me["producer_id"] > 1e15 and copy.client.producer()["producer_id"] > 1e15
     copy.fill(12).lead(new.brokers[0])
     copy.check(3)
-    Backup(copy).wait(3)
+    copy.wait(lambda: Backup(copy).state()[1:3] == (3, end + 13), "its backup goes on")
     assert refusal(new, "whole", backup.id)[0] == "TOPIC_ALREADY_EXISTS"
 
 
@@ -164,16 +166,16 @@ def test_a_bucket_of_kafka_is_restored_from_its_manifests(new, topic):
 
 
 def test_a_compacted_backup_stays_bounded_and_has_the_last_values(old, new):
-    log, last = old.topic("keys", COMPACTED), {}
+    log, last = old.topic("keys", {**COMPACTED, "internal.segment.bytes": 16000}), {}
     backup, me = Backup(log), log.client.producer()
-    for n in range(120):
-        value = f"{n}".ljust(1800, ".").encode()
+    for n in range(18):
+        value = f"{n}".ljust(15000, ".").encode()
         last[n % 3] = log.append(me, n, value, key=b"%d" % (n % 3)), value
-        if n % 20 == 0:
+        if n % 4 == 0:
             backup.wait()
-    log.wait(lambda: sum(backup.wait().state()[3].values()) < 90000, "the backup has shrunk")
+    log.wait(lambda: sum(backup.wait().state()[3].values()) < 200000, "the backup has shrunk")
     copy = backup.copy_to(new)
-    assert restored(new, "keys", backup.id, COMPACTED)["end"] == 120
+    assert restored(new, "keys", backup.id, COMPACTED)["end"] == 18
     assert copy.read()[-3:] == sorted(last.values())
 
     log.configure({"cleanup.policy": "delete"})
@@ -209,6 +211,49 @@ def test_a_missing_segment_needs_consent_and_costs_no_other_object(old, new):
     copy.fill(10).wait_offloaded()
     copy.check(20)
     assert copy.remote() == [0, 20, 30]
+
+
+def test_a_large_tail_and_an_old_folder_are_both_kept(old, new):
+    """The tail needs several pieces and many reads, and the log begins inside a batch."""
+    settings = {**COMPACTED, "cleanup.policy": "compact,delete", "min.compaction.lag.ms": 1 << 40,
+                "internal.segment.bytes": 3 << 20}
+    log = old.topic("large", settings)
+    backup, values = Backup(log), [bytes([n]) * 300000 for n in range(3)]
+    batch = kwire.batch(values, keys=[b"k"] * 3, time=int(time.time() * 1000))
+    with old.store.failing(stores.FULL, lambda _, name: backup.text in name):
+        for _ in range(20):
+            log.ask("produce", 8, acks=-1, timeout_ms=10000, topic_data=[
+                {"name": "large", "partition_data": [{"index": 0, "records": batch}]}])
+        log.records = dict(enumerate(values * 20))
+        log.delete_records(1)
+    log.wait(lambda: backup.state()[1:3] == (1, 60), "the backup is complete")
+    copy, node = backup.copy_to(new), new.brokers[1]
+    shutil.copytree(old.brokers[0].folders("large-0")[0], f"{node.data}/large-0")
+    part = restored(new, "large", backup.id, settings)
+    assert (part["start"], part["end"], len(node.folders("large-0*-stray"))) == (1, 60, 1), part
+    copy.check(1)
+
+
+@pytest.mark.parametrize("event", ["created", "stopped"])
+def test_an_interrupted_restore_leaves_no_log(old, new, event):
+    backup, node = Backup(old.topic(event).fill(5)).wait(), new.brokers[1]
+    copy = backup.copy_to(new)
+    with new.store.failing(stores.HANG, lambda _, name: name.endswith(LOG)):
+        assert ask_restore(new, event, backup.id)["error_code"] == 0
+        copy.wait(lambda: ("GET", backup.pieces()[0]) in new.store.seen(), "the log is open")
+        if event == "created":
+            other = new.topic(event)
+        else:
+            node.stop()
+            assert not node.folders(f"{event}-*")
+    if event == "created":
+        assert "during the restore" in refusal(new, event, backup.id)[1]
+        assert other.fill(1).read() == list(other.records.items())
+        assert len(node.folders(f"{event}-*")) == 1
+    else:
+        new.start([node]).settle()
+        restored(new, event, backup.id)
+        copy.check()
 
 
 def test_a_new_leader_keeps_the_pieces_and_mends_what_another_writer_did(old):
