@@ -11,8 +11,17 @@ import kclient
 import kwire
 import pytest
 import stores
-from tiered import (FIRST_LOCAL, LATEST, LOG, MANIFEST, SEGMENT_BYTES, TIERED, Log, TieredCluster,
-                    start_of)
+from tiered import (
+    FIRST_LOCAL,
+    LATEST,
+    LOG,
+    MANIFEST,
+    SEGMENT_BYTES,
+    TIERED,
+    Log,
+    TieredCluster,
+    start_of,
+)
 
 GOLDEN = pathlib.Path(__file__).parents[3] / "golden/kafka/tier"
 NODES = ["controller", "broker", "broker"]
@@ -213,6 +222,7 @@ def test_a_missing_segment_needs_consent_and_costs_no_other_object(old, new):
     assert copy.remote() == [0, 20, 30]
 
 
+@pytest.mark.long
 def test_a_large_tail_and_an_old_folder_are_both_kept(old, new):
     """The tail needs several pieces and many reads, and the log begins inside a batch."""
     settings = {**COMPACTED, "cleanup.policy": "compact,delete", "min.compaction.lag.ms": 1 << 40,
