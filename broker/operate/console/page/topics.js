@@ -76,7 +76,7 @@ function partitions(route, name) {
     { name: "Start offset", kind: "wide", by: (p) => p.start_offset, cell: (p) => whole(p.start_offset) },
     { name: "End offset", kind: "wide", by: (p) => p.end_offset, cell: (p) => whole(p.end_offset) },
     { name: "Records", by: held, cell: (p) => amount(held(p)) },
-    { name: "Size", by: (p) => p.bytes, cell: (p) => [sizes(p), meter(p.bytes / largest)] },
+    { name: "Size", by: (p) => p.bytes, cell: (p) => [...sizes(p), meter(p.bytes / largest)] },
   ], "Partition");
   const show = (topic) => {
     largest = topic.partitions.reduce((n, p) => Math.max(n, p.bytes), 0);
