@@ -218,7 +218,6 @@ static void on_copied(struct kremote_change *c)
     struct kreplica_tier *t = c->owner;
     t->replica->rm->tiers.copies--;
     t->damaged_base = c->is_damaged ? c->segments->start : -1;
-    t->behind_since = c->why ? t->behind_since : c->remote->env->now;
     end_duty(t, &t->copy, c->why);
 }
 

@@ -13,7 +13,7 @@ struct ktier_view {
     bool is_loaded;     // false: the list of segments is not known yet, and nor is the rest
     int64_t copied_end; // the bucket has all records of the log below this offset
     int64_t remote_bytes, remote_segments;
-    // The closed segments that are not copied yet, and how long the oldest has been due.
+    // The closed segments that are not copied yet, and for how long some have been due.
     int64_t lag_bytes, lag_segments, lag_ms;
     const char *trouble; // why the last copy or deletion has failed, or NULL
 };
