@@ -10,6 +10,7 @@
 #include "broker/inbound/net/request_metrics.h"
 
 struct kbroker;
+struct ktopic;
 
 // Where the page goes on. It holds no pointer, because topics come and go between two parts.
 struct kmetrics_cursor {
@@ -38,6 +39,12 @@ void kmetrics_fini(struct kbroker *b);
 bool kmetrics_on_event(struct kbroker *b, const struct env_event *ev); // false: not about metrics
 
 void kmetrics_on_session(struct kbroker *b, enum kcluster_session state);
+
+// metrics_tier.c: the families with a sample for each topic, and the others.
+enum { KMETRICS_TIER_NAMES = 6 };
+extern const char *const kmetrics_tier_names[KMETRICS_TIER_NAMES];
+double kmetrics_tier_value(const struct ktopic *t, size_t what); // negative: it has none here
+void kmetrics_put_store(const struct kbroker *b, struct prom *p);
 
 const char *kmetrics_why_not_ready(struct kbroker *b);              // ready.c; NULL: it is ready
 bool kmetrics_write_part(struct kbroker *b, struct prom *to);       // metrics_page.c

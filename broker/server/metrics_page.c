@@ -63,6 +63,27 @@ static bool put_traffic(const struct kbroker *b, struct page *p, size_t what)
     return true;
 }
 
+static bool put_tiers(const struct kbroker *b, struct page *p, size_t what)
+{
+    const struct ktopics *all = &b->meta.topics;
+    if (!p->at->topic.n) {
+        (void)prom_family(&p->prom, kmetrics_tier_names[what], "gauge", NULL);
+    }
+    for (size_t i = first_topic(all, p); i < all->table.n; i++) {
+        const struct ktopic *t = all->by_name[i];
+        if (p->cost >= PART_COST) {
+            return pause_at(p, t, 0);
+        }
+        double value = kmetrics_tier_value(t, what);
+        p->cost += SAMPLE_COST + t->replicas_n;
+        if (value >= 0) {
+            prom_put_label(&p->labels, "topic", t->image->name);
+            put(p, kmetrics_tier_names[what], value);
+        }
+    }
+    return true;
+}
+
 // The start offset is read first, so it is not above the end offset of a log that grows.
 static const char *const log_names[] = {"kafka_log_log_size", "kafka_log_log_numlogsegments",
                                         "kafka_log_log_logstartoffset",
@@ -433,6 +454,7 @@ static void put_activity(struct kbroker *b, struct page *p)
     put_lag(klag_result(&b->lag), p);
     put_share_state(b, p);
     put_shares(&b->shares, p);
+    kmetrics_put_store(b, &p->prom);
 }
 
 enum {
@@ -441,7 +463,8 @@ enum {
     TRAFFIC,
     ACTIVITY = TRAFFIC + KTRAFFIC_N,
     LOGS,
-    CONNECTIONS = LOGS + sizeof(log_names) / sizeof(*log_names),
+    TIERS = LOGS + sizeof(log_names) / sizeof(*log_names),
+    CONNECTIONS = TIERS + KMETRICS_TIER_NAMES,
     SECTIONS
 };
 
@@ -462,7 +485,8 @@ static bool put_section(struct kbroker *b, struct page *p, size_t section)
         return true;
     default:
         return section < ACTIVITY ? put_traffic(b, p, section - TRAFFIC)
-                                  : put_logs(b, p, section - LOGS);
+               : section < TIERS  ? put_logs(b, p, section - LOGS)
+                                  : !b->set->remote || put_tiers(b, p, section - TIERS);
     }
 }
 

@@ -2,6 +2,7 @@
 #include "broker/inbound/api/findings.h"
 
 #include "broker/backup/saver.h"
+#include "broker/inbound/api/remote_status.h"
 #include "broker/replication/backup/backups.h"
 #include "broker/replication/replica/leaderless.h"
 #include "broker/replication/replica/manager.h"
@@ -23,6 +24,7 @@ static void kfindings_of_state(const struct khandlers *h, struct kfindings *to)
     kremote_find(h->replicas->remote, to);
     kbackups_find(h->replicas, to);
     ksaver_find(h->saver, to);
+    kremote_status_find(h, to);
     kbroker_config_find(h->meta, to);
 }
 

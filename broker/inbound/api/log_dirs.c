@@ -4,6 +4,7 @@
 // AlterReplicaLogDirs begins or cancels its move to another one.
 #include "broker/config/log_dirs.h"
 #include "broker/inbound/api/findings.h"
+#include "broker/inbound/api/remote_status.h"
 #include "broker/inbound/api/totals.h"
 #include "broker/replication/replica/manager.h"
 
@@ -77,6 +78,9 @@ static struct describe_log_dirs_response *describe(struct khandlers *h, struct k
             const struct ktopic *t = wanted ? ktopics_get(&h->meta->topics, wanted->topic) : all[i];
             to->topics_n += t && put_topic(r, dir, t, wanted, &to->topics[to->topics_n]);
         }
+    }
+    if (q->include_tier) {
+        kremote_status_put(r, out);
     }
     return out;
 }
