@@ -149,6 +149,32 @@ groups:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} will be full within four hours"
           description: Shorten the retention, add space, or move replicas with `reeve kafka balance`.
 
+  - name: reeve-broker-store
+    rules:
+      - alert: ReeveStoreFails
+        expr: max by (job) (reeve_broker_store_troubled or reeve_broker_store_failing_partitions) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The brokers of {{ $labels.job }} have trouble with their store
+          description: "`reeve kafka tier status` names the cause. Meanwhile the disks keep all new segments."
+      - alert: ReeveUploadsFallBehind
+        expr: max by (job, topic) (reeve_broker_upload_lag_seconds) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The uploads of {{ $labels.topic }} have not caught up for over 15 minutes
+          description: Look at the store, the network and remote.log.manager.copy.max.bytes.per.second.
+      - alert: ReeveBackupFallsBehind
+        expr: |
+          max by (job) (reeve_broker_backup_lag_seconds or reeve_broker_metadata_backup_lag_seconds)
+            > 2 * max by (job) (reeve_broker_backup_max_lag_seconds)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The backup of {{ $labels.job }} is older than remote.log.backup.max.lag.ms allows
+          description: A restore would lose more than planned. `reeve kafka tier status` names the topics.
+
   - name: reeve-broker-clients
     rules:
       - alert: ReeveRequestsFail

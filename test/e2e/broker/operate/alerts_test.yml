@@ -451,3 +451,60 @@ tests:
             exp_annotations:
               summary: Group slow falls behind in t
               description: Its consumers are too slow or have stopped. Delete it if it is abandoned.
+
+  - name: the store fails for two minutes, and later for one topic and then for a broker
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_store_troubled{job="k",instance="a"}'
+        values: 1 1 0x16 1x10
+      - series: 'reeve_broker_store_failing_partitions{job="k",instance="a",topic="t"}'
+        values: 0x7 2x7 0x13
+    alert_rule_test:
+      - {eval_time: 7m, alertname: ReeveStoreFails}
+      - eval_time: 14m
+        alertname: ReeveStoreFails
+        exp_alerts: &store_fails
+          - exp_labels: {job: k, severity: warning}
+            exp_annotations:
+              summary: The brokers of k have trouble with their store
+              description: "`reeve kafka tier status` names the cause. Meanwhile the disks keep all new segments."
+      - {eval_time: 17m, alertname: ReeveStoreFails}
+      - {eval_time: 26m, alertname: ReeveStoreFails, exp_alerts: *store_fails}
+
+  - name: one topic is always a little behind, and the uploads of another one stand still
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_upload_lag_seconds{job="k",instance="a",topic="busy"}'
+        values: 30x25
+      - series: 'reeve_broker_upload_lag_seconds{job="k",instance="a",topic="stuck"}'
+        values: 0+60x25
+    alert_rule_test:
+      - {eval_time: 15m, alertname: ReeveUploadsFallBehind}
+      - eval_time: 22m
+        alertname: ReeveUploadsFallBehind
+        exp_alerts:
+          - exp_labels: {job: k, topic: stuck, severity: warning}
+            exp_annotations:
+              summary: The uploads of stuck have not caught up for over 15 minutes
+              description: Look at the store, the network and remote.log.manager.copy.max.bytes.per.second.
+
+  - name: the backup of a topic falls behind, and later that of the metadata
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_backup_max_lag_seconds{job="k",instance="a"}'
+        values: 60x30
+      - series: 'reeve_broker_backup_lag_seconds{job="k",instance="a",topic="t"}'
+        values: 70x7 130+60x7 0x14
+      - series: 'reeve_broker_metadata_backup_lag_seconds{job="k",instance="a"}'
+        values: 30x19 130+60x10
+    alert_rule_test:
+      - {eval_time: 7m, alertname: ReeveBackupFallsBehind}
+      - eval_time: 14m
+        alertname: ReeveBackupFallsBehind
+        exp_alerts: &backup_behind
+          - exp_labels: {job: k, severity: warning}
+            exp_annotations:
+              summary: The backup of k is older than remote.log.backup.max.lag.ms allows
+              description: A restore would lose more than planned. `reeve kafka tier status` names the topics.
+      - {eval_time: 18m, alertname: ReeveBackupFallsBehind}
+      - {eval_time: 27m, alertname: ReeveBackupFallsBehind, exp_alerts: *backup_behind}

@@ -11,10 +11,12 @@ import urllib.request
 from pathlib import Path
 
 import brokers
+import stores
 import yaml
 from cluster import Cluster
 from harness import REPO, free_port, poll_until
 from metrics_port import await_ready, get, readiness
+from tiered import TIERED, tier_defaults
 
 RULES = Path(REPO, "packaging/monitoring/reeve-broker-alerts.yml")
 DASHBOARD = Path(REPO, "packaging/monitoring/reeve-broker-dashboard.json")
@@ -32,8 +34,8 @@ def rules():
 
 
 @contextlib.contextmanager
-def cluster(directory, roles):
-    with Cluster(directory, roles, SETTINGS) as made:
+def cluster(directory, roles, more=None):
+    with Cluster(directory, roles, {**SETTINGS, **(more or {})}) as made:
         for node in made.nodes:
             node.properties["metrics.listener"] = f"http://127.0.0.1:{free_port()}"
         yield made
@@ -155,12 +157,14 @@ def share_fetches_are_quick(node):
 
 
 def test_prometheus_watches_a_cluster(tmp_path):
-    with cluster(tmp_path, ["controller", "broker", "broker"]) as c, \
+    store = {**tier_defaults(2), **stores.Folder(tmp_path / "bucket").properties}
+    with cluster(tmp_path, ["controller", "broker", "broker"], store) as c, \
             Prometheus(tmp_path, c.nodes) as prometheus:
         controller, victim, survivor = c.start().nodes
         await_ready(*c.nodes)
         create_topic(survivor, "t", [victim.id], [survivor.id])
         create_topic(survivor, "busy", [survivor.id, victim.id])
+        c.create("tiered", [[survivor.id]], TIERED)
         for partition in range(2):
             brokers.kcat(survivor, "-P", "-t", "t", "-p", partition, stdin="v\n" * 5)
         make_groups(c)
