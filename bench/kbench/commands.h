@@ -10,5 +10,6 @@ void consume_run(const struct options *o);
 void transact_run(const struct options *o);
 void group_run(const struct options *o);
 void share_run(const struct options *o);
+void segments_run(const struct options *o);
 void bare_run(const struct options *o);
 void node_run(const struct options *o);

@@ -10,7 +10,7 @@
 #include "fatal.h"
 
 static const char usage[] =
-    "usage: kbench produce|consume|transact|group|share|bare|node --port N [OPTION ...]\n"
+    "usage: kbench produce|consume|transact|group|share|segments|bare|node --port N [OPTION ...]\n"
     "\n"
     "A load prints the line \"measuring\" after its warm-up, and one line of JSON at its end.\n"
     "  --port N          on 127.0.0.1; if repeated, the leaders of the partitions in turn\n"
@@ -36,6 +36,9 @@ static const char usage[] =
     "share, which counts accepted records as requests:\n"
     "  --connections N   the members, a multiple of the partitions\n"
     "  --megabytes N     that the topic has, in records of --size bytes\n"
+    "segments, which lists segments of a tiered topic that no bucket has:\n"
+    "  --topic-id HEX    the id of --topic\n"
+    "  --segments N      each has one offset of its partition 0\n"
     "bare:\n"
     "  --dir FOLDER      an empty folder for the logs (.)\n"
     "  --follower PORT   another bare server that gets all batches; may be repeated\n"
@@ -79,6 +82,8 @@ static const struct flag {
     {"--megabytes", .number = &options.megabytes, .min = 1, .max = INT32_MAX},
     {"--acks-all", .on = &options.acks_all},
     {"--tail", .on = &options.tail},
+    {"--topic-id", .text = &options.topic_id},
+    {"--segments", .number = &options.segments, .max = INT32_MAX},
     {"--dir", .text = &options.dir},
     {"--follower", .list = &options.followers, .min = 1, .max = UINT16_MAX},
     {"--tls-port", .number = &options.tls_port, .min = 1, .max = UINT16_MAX},
@@ -91,10 +96,9 @@ static const struct command {
     const char *name;
     void (*run)(const struct options *o);
 } commands[] = {
-    {"produce", produce_run},   {"consume", consume_run},
-    {"transact", transact_run}, {"group", group_run},
-    {"share", share_run},       {"bare", bare_run},
-    {"node", node_run},         {0},
+    {"produce", produce_run}, {"consume", consume_run},   {"transact", transact_run},
+    {"group", group_run},     {"share", share_run},       {"bare", bare_run},
+    {"node", node_run},       {"segments", segments_run}, {0},
 };
 
 static int parse_number(const struct flag *f, const char *text)

@@ -17,8 +17,9 @@ struct numbers {
 
 struct options {
     struct numbers ports, pids, followers;
-    const char *topic, *dir, *identity;
+    const char *topic, *topic_id, *dir, *identity;
     int partitions, connections, depth, records, size, rate, megabytes, milliseconds, tls_port, id;
+    int segments;
     enum kbatch_codec codec;
     bool acks_all, tls, tail;
 };

@@ -14,11 +14,18 @@
 // The defaults of Kafka's clients.
 enum { TIMEOUT_MS = 30000, FETCH_WAIT_MS = 500, FETCH_BYTES = 1 << 20 };
 
+static const char *client_id = "kbench";
+
+void request_set_client(const char *id)
+{
+    client_id = id;
+}
+
 void request_encode(struct buf *out, enum kapi_key key, int16_t version, const void *message)
 {
     size_t at = out->n;
     struct kapi_header header = {
-        .key = (int16_t)key, .version = version, .client = SLICE_LIT("kbench")};
+        .key = (int16_t)key, .version = version, .client = slice_str(client_id)};
     buf_put_i32(out, 0);
     kapi_put_header(out, &header);
     kmsg_encode(out, kapi_request_form(kapi_find(header.key), version), message);

@@ -9,6 +9,8 @@
 
 enum { REQUEST_PRODUCE_VERSION = 8, REQUEST_FETCH_VERSION = 11 };
 
+void request_set_client(const char *id); // for all later requests
+
 // Each of these appends to *out.
 void request_encode(struct buf *out, enum kapi_key key, int16_t version, const void *message);
 // A batch of text, which the codecs shrink about as much as they shrink lines of a log.
