@@ -4,6 +4,8 @@ import contextlib
 import itertools
 import json
 import os
+import pathlib
+import re
 import shutil
 import subprocess
 import time
@@ -22,6 +24,7 @@ from tiered import LATEST, TIERED, Log, TieredCluster
 
 DISK_MB, PARTITIONS, RECORD_BYTES = 64, 3, 700_000
 LOCAL_DISKS = {"internal.segment.bytes": 1 << 20}
+MANUAL = pathlib.Path(harness.REPO, "docs/operate/broker/restore-from-bucket.md")
 
 
 def give_small_disk(c, node):
@@ -30,6 +33,10 @@ def give_small_disk(c, node):
     c.stack.callback(disk.close)
     node.launcher, node.properties["log.dirs"] = disk.launcher, f"{disk.path}/data"
     return disk
+
+
+def is_full(disk):
+    return not os.path.exists(f"{disk.outside}/data/reeve-reserve")
 
 
 @pytest.mark.long
@@ -103,9 +110,10 @@ class Ledger:
         assert self.process.poll() is None, self.err.read_text()[-3000:]
         return len(self.committed()) * PARTITIONS * RECORD_BYTES >> 20
 
-    def writes(self, megabytes):
+    def writes(self, megabytes, unless=lambda: False):
         goal = self.megabytes() + megabytes
-        self.cluster.wait(lambda: self.megabytes() >= goal, lambda: self.err.read_text()[-3000:])
+        self.cluster.wait(lambda: self.megabytes() >= goal or unless(),
+                          lambda: self.err.read_text()[-3000:])
 
     def finish(self):
         """Returns the numbers of the committed transactions."""
@@ -153,7 +161,7 @@ def test_ten_times_the_disks_and_a_return_from_the_bucket(tmp_path):
             victim.start()
             c.settle()
             store.stop()
-            ledger.writes(DISK_MB // 8)
+            ledger.writes(DISK_MB // 8, unless=lambda: any(map(is_full, disks)))
             store.start()
         committed = ledger.finish()
         c.settle()
@@ -172,7 +180,9 @@ def test_ten_times_the_disks_and_a_return_from_the_bucket(tmp_path):
         for disk in disks:
             shutil.rmtree(f"{disk.outside}/data")
         c.start().settle()
-        print(kshell.Shell(c.addresses).ok("tier", "restore", "--yes"))
+        command = re.search(r"## Restoring a cluster.*?^ +reeve kafka (.*?)$", MANUAL.read_text(),
+                            re.DOTALL | re.MULTILINE)[1]
+        print(kshell.Shell(c.addresses).ok(*command.split()))
         after = read_as_group(c.nodes[1], "-e")
         assert [a + b for a, b in zip(before, after, strict=True)] == [committed] * PARTITIONS
         kcat(c.nodes[2], "-P", "-t", "ledger", "-p", 0, stdin="new\n")
