@@ -5,6 +5,7 @@
 #include "broker/config/remote.h"
 
 enum { UNLIMITED = -1, AS_TOTAL = -2 };
+enum { LIST_BATCH_MAX = 1 << 20 }; // bytes that a broker writes to the list at once
 
 // A topic's limits in one unit.
 struct limits {
@@ -118,5 +119,8 @@ void ktier_rules_enforce(const struct ksettings *set, struct slice topic, struct
         c->retention_bytes = c->retention_ms = UNLIMITED;
         c->unclean_election = false;
         c->flush_messages = 1; // Local segments are deleted on the strength of its records.
+        c->segment_bytes = c->segment_bytes > LIST_BATCH_MAX ? c->segment_bytes : LIST_BATCH_MAX;
+        c->max_message_bytes =
+            c->max_message_bytes > LIST_BATCH_MAX ? c->max_message_bytes : LIST_BATCH_MAX;
     }
 }
