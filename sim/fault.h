@@ -73,7 +73,8 @@
     FAULT(OLD_BROKERS, "old-brokers")  \
     FAULT(OLD_TREE, "old-metadata")    \
     FAULT(EMPTY, "empty-disks")        \
-    FAULT(UNMOUNTED, "unmounted")
+    FAULT(UNMOUNTED, "unmounted")      \
+    FAULT(RESTORE, "lost-cluster")
 
 enum fault_kind {
 #define FAULT(id, name) FAULT_##id,

@@ -87,6 +87,7 @@
     PLANT(DEPOSED_DELETES, 0, "deposed-deletes", "a deposed leader deletes its unfinished copy") \
     PLANT(KEPT_OBJECT, 0, "kept-object", "the objects of deleted records stay in the store")     \
     PLANT(EARLY_RETENTION, 0, "early-retention", "records are deleted before they expire")       \
+    PLANT(OLD_BACKUP, 0, "old-backup", "the backup is older than its setting allows")            \
     PLANT(NEEDS_STORE, 0, "needs-store", "brokers wait for the store")                           \
     /* of quorums: */                                                                            \
     PLANT(HASTY_FOUNDING, 0, "hasty-founding", "a majority of empty nodes founds a quorum")      \

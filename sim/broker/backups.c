@@ -106,7 +106,9 @@ static void check_front(struct cluster *c, const struct backup *b)
     const struct kbackup_state *s = &b->state;
     int64_t first = s->pieces.n ? s->pieces.v[0].start : s->end;
     int64_t end = copies_end(&c->tiers, b->of, b->of->trimmed);
-    if (s->start > b->of->trimmed || end < first) {
+    bool has_left = c->truth.has_dropped && s->start == s->end &&
+                    strcmp(b->of->topic->name, topic_names[SCRATCH]) == 0;
+    if (!has_left && (s->start > b->of->trimmed || end < first)) {
         report_fail(&c->w->report,
                     "the backup of %s starts at %" PRId64 ", and its pieces at %" PRId64
                     ", but the log starts at %" PRId64 ", and its copies end at %" PRId64,
@@ -142,7 +144,7 @@ void backups_on_delete(struct cluster *c, const struct s3_object *o)
 bool backups_may_keep(const struct cluster *c, const struct s3_object *o)
 {
     struct backup b = backup_with(c, o);
-    bool may = !b.of || !b.of->topic->deleted || (b.of->removed_ns && o->note >= b.of->removed_ns);
+    bool may = !b.of || !b.of->topic->deleted || tiers_excuse_leftover(c, b.of, o);
     kbackup_state_fini(&b.state);
     return may;
 }

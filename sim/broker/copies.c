@@ -241,7 +241,8 @@ void copies_init(struct cluster *c)
 
 // ---- at rest
 
-// A write that arrives after the deletion has begun may come from a broker that is dead by now.
+// An unfinished copy stays until others have its offsets. A write that arrives after the deletion
+// has begun may come from a broker that is dead by now.
 static bool may_stay(const struct cluster *c, const struct s3_object *o)
 {
     struct ktier_record r = {0};
@@ -256,9 +257,14 @@ static bool may_stay(const struct cluster *c, const struct s3_object *o)
     }
     const struct partition *p = x->of;
     const struct kreplica *leader = p->leader >= 0 ? p->replicas[p->leader].open : NULL;
-    return (x->doomed_ns && o->note >= x->doomed_ns) ||
-           (p->removed_ns && o->note >= p->removed_ns) ||
-           (!p->topic->deleted && x->is_whole && leader && x->end > leader->core.log.start);
+    if (p->topic->deleted) {
+        return tiers_excuse_leftover(c, p, o) || (x->doomed_ns && o->note >= x->doomed_ns);
+    }
+    int64_t start = leader ? leader->core.log.start : 0;
+    bool is_unfinished = x->state == KTIER_COPYING &&
+                         copies_end(&c->tiers, p, x->start > start ? x->start : start) < x->end;
+    return x->doomed_ns ? o->note >= x->doomed_ns
+                        : is_unfinished || (x->is_whole && x->end > start);
 }
 
 bool copies_are_at_rest(const struct cluster *c, struct buf *why)

@@ -259,6 +259,31 @@ static void unmounted_disks(struct operator_state *o)
     o->replaced = 0;
 }
 
+// All disks are lost under load, and new nodes get the topics from the store.
+static void lost_cluster(struct operator_state *o)
+{
+    struct cluster *c = o->cluster;
+    struct world *w = o->w;
+    int64_t lag_ns = c->tiers.backup_ms * SIM_MS + SIM_S;
+    c->has_load = true;
+    operator_pause(o, lag_ns + faults_up_to(w, 5000));
+    c->has_load = false;
+    crash(o, o->nodes, o->nodes);
+    receipts_keep_until(&c->receipts, w->now_ns - lag_ns);
+    for (uint32_t i = 0; o->nodes & 1U << i; i++) {
+        bool is_server = !w->ledger && i < c->first_broker; // it keeps its myid
+        crashdisk_lose(w->hosts[i]->disk, is_server ? "/data/version-2" : "/");
+        if (is_server) {
+            crashdisk_lose(w->hosts[i]->disk, "/log");
+            crashdisk_place(w->hosts[i]->disk, "/data/initialize", SLICE_LIT(""));
+        } else if (w->ledger && i < w->conf.voters) {
+            ledger_on_loss(w->ledger, w->hosts[i]);
+        }
+    }
+    operator_start(o, o->nodes);
+    operator_restore(o);
+}
+
 // ---- a run
 
 enum fault_kind drill_kind_of(const struct options *o)
@@ -267,8 +292,9 @@ enum fault_kind drill_kind_of(const struct options *o)
         [PLANT_NO_RESCUE] = FAULT_TOTAL_CRASH,  [PLANT_NO_ROLL_CALL] = FAULT_LOST_NODE,
         [PLANT_HELD_ADDRESS] = FAULT_MOVED,     [PLANT_NO_CLEANUP] = FAULT_NODE_DOWN,
         [PLANT_NO_MEMBERS] = FAULT_NODE_DOWN,   [PLANT_NO_STAMPS] = FAULT_OLD_TREE,
-        [PLANT_BLANK_LEADER] = FAULT_UNMOUNTED, [PLANT_NO_ADVICE] = FAULT_UNMOUNTED};
-    for (enum fault_kind k = FAULT_TOTAL_CRASH; k < FAULTS; k++) {
+        [PLANT_BLANK_LEADER] = FAULT_UNMOUNTED, [PLANT_NO_ADVICE] = FAULT_UNMOUNTED,
+        [PLANT_OLD_BACKUP] = FAULT_RESTORE};
+    for (enum fault_kind k = FAULT_TOTAL_CRASH; k < (o->tiered ? FAULTS : FAULT_RESTORE); k++) {
         if ((o->faults == fault_bit(k) || of_plant[o->plant] == k) && !o->kraft) {
             return k;
         }
@@ -282,7 +308,8 @@ void drill_run(struct cluster *c)
         [FAULT_TOTAL_CRASH] = total_crash, [FAULT_LOST_NODE] = lost_node,
         [FAULT_NODE_DOWN] = node_down,     [FAULT_MOVED] = moved_nodes,
         [FAULT_OLD_BROKERS] = old_brokers, [FAULT_OLD_TREE] = old_metadata,
-        [FAULT_EMPTY] = empty_disks,       [FAULT_UNMOUNTED] = unmounted_disks};
+        [FAULT_EMPTY] = empty_disks,       [FAULT_UNMOUNTED] = unmounted_disks,
+        [FAULT_RESTORE] = lost_cluster};
     struct world *w = c->w;
     struct operator_state o;
     enum fault_kind k = drill_kind_of(&w->opt);
@@ -291,7 +318,10 @@ void drill_run(struct cluster *c)
         operator_audit(&o); // of the storm
     }
     if (k == FAULTS && w->opt.faults == UINT64_MAX && !w->opt.plant) {
-        k = (enum fault_kind)(FAULT_TOTAL_CRASH + world_below(w, FAULTS - FAULT_TOTAL_CRASH));
+        bool restores = w->opt.tiered && c->tiers.backup_ms >= 0 && world_chance(w, 1, 3);
+        k = restores ? FAULT_RESTORE
+                     : (enum fault_kind)(FAULT_TOTAL_CRASH +
+                                         world_below(w, FAULT_RESTORE - FAULT_TOTAL_CRASH));
     }
     if (k != FAULTS) {
         operator_prepare(&o);

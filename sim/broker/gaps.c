@@ -130,7 +130,8 @@ static bool replica_is_at_rest(const struct cluster *c, const struct partition *
     int64_t copied = copies_end(&c->tiers, p, log->start);
     int64_t kept_bytes = (int64_t)(log->old_bytes + plog_active(log)->size - log->segments[0].size);
     bool copies = topic->conf.remote && !topic->conf.remote_copy_off;
-    if (log->start < p->recorded_start) {
+    // As without tiers, a crash may undo a DeleteRecords within the segments on the disk.
+    if (log->start < p->recorded_start && log->start < plog_first_base(log)) {
         buf_fmt(why, "the deleted records of %s below %" PRId64 " are back on broker %d", p->name,
                 p->recorded_start, id);
     } else if (copies && id == p->leader && copied < plog_active(log)->base) {

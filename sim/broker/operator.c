@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "sim/broker/user.h"
+#include "sim/store.h"
 
 enum {
     RETRY_MS = 500,
@@ -214,6 +215,22 @@ static bool see_aside(struct operator_state *o)
     struct status s = shell_status(&o->shell);
     snprintf(o->shell.error, sizeof(o->shell.error), "nobody says that records are set aside");
     return strstr(s.summary, "aside");
+}
+
+static bool restore(struct operator_state *o)
+{
+    if (o->strikes > 0 && world_chance(o->w, 1, 10)) {
+        o->strikes--;
+        store_strike(o->w->store, faults_up_to(o->w, 3000));
+    }
+    return !shell_restore(&o->shell);
+}
+
+void operator_restore(struct operator_state *o)
+{
+    o->crashed = o->behind = o->replaced = 0;
+    o->strikes = (int)world_below(o->w, 4);
+    (void)achieve(o, restore, false);
 }
 
 void operator_prepare(struct operator_state *o)

@@ -18,6 +18,7 @@ struct operator_state {
     int32_t least_replicas; // of any partition
     size_t deleted_to;      // the last batch that a former scratch topic may have had
     bool has_old_metadata;
+    int strikes;       // faults of the store that may still hit her restore
     bool has_given_up; // she has ordered an unclean election
 
     // Sets of hosts.
@@ -38,5 +39,6 @@ void operator_prepare(struct operator_state *o); // creates the topics and write
 // Uses the cluster, if enough nodes run. False: they do not, or it rightly waits. If she `insists`,
 // she ends the wait with the command that `status` names.
 bool operator_use(struct operator_state *o, bool insists);
+void operator_restore(struct operator_state *o); // from the store, which may have a fault
 // Starts all nodes, waits until the cluster is complete, and checks the receipts.
 void operator_audit(struct operator_state *o);

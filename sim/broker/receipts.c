@@ -172,6 +172,15 @@ void receipts_after_fault(struct receipts *r)
     }
 }
 
+void receipts_keep_until(struct receipts *r, int64_t ns)
+{
+    for (struct receipt *x = r->v; x < r->v + r->n; x++) {
+        if (x->acknowledged_ns > ns || (x->acknowledged_ns <= r->reading_ns && !x->is_served)) {
+            x->destroyed_ns = r->cluster->w->now_ns;
+        }
+    }
+}
+
 void receipts_give_up(struct receipts *r, unsigned running)
 {
     look_at_disks(r);

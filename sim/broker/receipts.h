@@ -46,6 +46,8 @@ void receipts_on_acknowledged(struct receipts *r, size_t batch, int32_t partitio
 // These two enclose each fault that takes bytes from a disk for good.
 void receipts_before_fault(struct receipts *r);
 void receipts_after_fault(struct receipts *r);
+// All disks are lost. The store has to have what was acknowledged until then, and not set aside.
+void receipts_keep_until(struct receipts *r, int64_t ns);
 // The operator orders the cluster to go on without what only other brokers than these have.
 void receipts_give_up(struct receipts *r, unsigned running);
 

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "broker/metadata/saved.h"
 #include "broker/operate/manage/cluster.h"
 #include "broker/operate/manage/read.h"
 #include "broker/operate/manage/reset.h"
@@ -311,5 +312,100 @@ int16_t shell_read(struct shell *s, int topic, size_t *oldest_batch)
     *oldest_batch = all.oldest;
     int16_t code = end(s, &t, "read", f);
     arena_fini(&mem);
+    return code;
+}
+
+// ---- a restore
+
+struct restoring {
+    struct shell *shell;
+    struct ktask task;
+    struct arena mem;
+    struct kfailure failure;
+};
+
+// Returns the response, which is valid until the next call, or NULL after any failure.
+static const void *call(struct restoring *r, int32_t broker, int16_t key, const void *request)
+{
+    if (r->failure.code) {
+        return NULL;
+    }
+    struct kcall *c = ktask_send(begin(r->shell, &r->task), kto_node(broker), key, request);
+    r->failure = await(r->shell, &r->task);
+    r->failure = r->failure.code ? r->failure : c->failure;
+    return r->failure.code ? NULL : c->response;
+}
+
+static bool has_ended(struct restoring *r, int16_t error, struct slice why, bool is_done)
+{
+    if (error || !is_done) {
+        r->failure.code = error ? error : KERR_REQUEST_TIMED_OUT;
+        r->failure.text = error ? arena_fmt(&r->mem, "%.*s", SLICE_ARG(why)) : "it is under way";
+    }
+    return !r->failure.code;
+}
+
+static const struct restore_cluster_response *take_step(struct restoring *r, int32_t broker,
+                                                        struct restore_cluster_request q)
+{
+    const struct restore_cluster_response *a = call(r, broker, KAPI_restore_cluster, &q);
+    bool waits = q.step == KSAVED_AWAIT;
+    return a && has_ended(r, a->error_code, a->error_message, a->is_done || !waits) ? a : NULL;
+}
+
+static void restore_topic(struct restoring *r, int32_t broker, const struct saved_topic *t)
+{
+    struct restore_topic_request q = {.topic = t->name,
+                                      .topic_id = t->id,
+                                      .partitions = t->partitions,
+                                      .replication_factor = t->replication_factor};
+    q.configs = arena_alloc(&r->mem, ((size_t)t->settings_n + 1) * sizeof(*q.configs));
+    for (const struct saved_setting *x = t->settings; q.configs_n < t->settings_n; x++) {
+        q.configs[q.configs_n++] = (struct restore_topic_request_config){x->name, x->value};
+    }
+    const struct restore_topic_response *a = call(r, broker, KAPI_restore_topic, &q);
+    if (a && a->error_code != KERR_TOPIC_ALREADY_EXISTS) {
+        (void)has_ended(r, a->error_code, a->error_message, a->is_done);
+    }
+}
+
+static void restore_topics(struct restoring *r, struct kmsg_uuid generation)
+{
+    const struct restore_cluster_response *a = take_step(
+        r, 0, (struct restore_cluster_request){KSAVED_READ, generation, .object = KSAVED_CLUSTER});
+    int64_t time_ms;
+    const struct saved_cluster *saved =
+        a ? ksaved_decode(arena_copy(&r->mem, a->content), KSAVED_CLUSTER, &r->mem, &time_ms)
+          : NULL;
+    must(!a || saved);
+    for (int32_t i = 0; saved && i < saved->topics_n; i++) {
+        if (!saved->topics[i].is_gone) {
+            restore_topic(r, i % r->shell->cluster->brokers_n, &saved->topics[i]);
+        }
+    }
+}
+
+int16_t shell_restore(struct shell *s)
+{
+    struct restoring r = {.shell = s};
+    const struct restore_cluster_response *a =
+        take_step(&r, 0, (struct restore_cluster_request){.step = KSAVED_LOOK});
+    struct kmsg_uuid generation = {0};
+    if (a) {
+        generation = a->owner.is_self ? a->owner.source : a->owner.id;
+    }
+    if (a && !a->owner.is_self) {
+        (void)take_step(&r, 0,
+                        (struct restore_cluster_request){KSAVED_TAKE, generation, generation,
+                                                         .is_restoring = true});
+    }
+    for (int32_t id = 0; id < s->cluster->brokers_n; id++) {
+        (void)take_step(&r, id, (struct restore_cluster_request){.step = KSAVED_AWAIT});
+    }
+    restore_topics(&r, generation);
+    (void)take_step(
+        &r, 0, (struct restore_cluster_request){.step = KSAVED_ACLS, .generation = generation});
+    int16_t code = end(s, &r.task, "tier restore", r.failure);
+    arena_fini(&r.mem);
     return code;
 }

@@ -38,4 +38,6 @@ int16_t shell_write(struct shell *s, int topic); // a few batches to each partit
 int16_t shell_read(struct shell *s, int topic, size_t *oldest_batch); // SIZE_MAX: it is empty
 int16_t shell_start_group(struct shell *s);                           // commits its first offsets
 int16_t shell_dismiss(struct shell *s, int topic); // sends what `adopt --dismiss` sends
+// Sends the requests of `tier restore` for the topics, until one of them has to be repeated.
+int16_t shell_restore(struct shell *s);
 int16_t shell_elect_unclean(struct shell *s);

@@ -21,7 +21,8 @@ void tiers_begin(struct cluster *c)
     t->has_outage = world_chance(w, 1, 4) || w->opt.plant == PLANT_NEEDS_STORE;
     t->retention_bytes = world_chance(w, 1, 2) ? 4096 << world_below(w, 3) : -1;
     t->retention_ms = world_chance(w, 1, 2) ? 4000 + (int64_t)world_below(w, 8000) : -1;
-    t->backup_ms = world_chance(w, 1, 2) ? 2000 << world_below(w, 3) : -1;
+    bool has_backups = world_chance(w, 1, 2) || drill_kind_of(&w->opt) == FAULT_RESTORE;
+    t->backup_ms = has_backups ? 2000 << world_below(w, 3) : -1;
     t->is_steady_tiered = !t->begins_late;
     c->away_ns = world_chance(w, 1, 4) ? c->away_ns / 2 : 0; // the log would get too long
 }
@@ -53,7 +54,8 @@ void tiers_put_settings(struct cluster *c, struct buf *text)
     buf_fmt(text, "rlmm.config.remote.log.metadata.topic.num.partitions=2\n");
     buf_fmt(text, "rlmm.config.remote.log.metadata.topic.replication.factor=%d\n", c->replicas);
     buf_fmt(text, "rlmm.config.remote.log.metadata.topic.min.isr=%d\n", c->min_insync);
-    buf_fmt(text, "remote.log.backup.max.lag.ms=%d\n", c->tiers.backup_ms);
+    buf_fmt(text, "remote.log.backup.max.lag.ms=%d\n",
+            c->tiers.backup_ms * (w->opt.plant == PLANT_OLD_BACKUP ? 8 : 1));
     buf_fmt(text, "remote.log.manager.task.interval.ms=%d\n", 500 << world_below(w, 3));
     buf_fmt(text, "remote.list.offsets.request.timeout.ms=%d\n", BROKER_TIMEOUT_MS);
     buf_fmt(text, "remote.log.reader.threads=%d\n", 2 << world_below(w, 3));
@@ -178,9 +180,34 @@ static void plant_lost_piece(struct s3 *s3)
     }
 }
 
+static void note_times(struct cluster *c)
+{
+    for (int32_t id = 0; id < c->brokers_n; id++) {
+        if (c->tiers.boots[id] != c->brokers[id].host->boots) {
+            c->tiers.boots[id] = c->brokers[id].host->boots;
+            c->tiers.booted_ns[id] = c->w->now_ns;
+        }
+    }
+    for (struct topic *t = c->truth.topics; t; t = t->older) {
+        t->seen_ns = t->deleted ? t->seen_ns : c->w->now_ns;
+    }
+}
+
+// Only the brokers of its replicas know of a deletion until one of them has recorded it.
+bool tiers_excuse_leftover(const struct cluster *c, const struct partition *p,
+                           const struct s3_object *o)
+{
+    bool is_forgotten = true;
+    for (int32_t id = 0; id < c->brokers_n; id++) {
+        is_forgotten &= !(p->assigned & 1U << id) || c->tiers.booted_ns[id] > p->topic->seen_ns;
+    }
+    return p->removed_ns ? o->note >= p->removed_ns : is_forgotten;
+}
+
 void tiers_look(struct cluster *c)
 {
     if (c->w->opt.tiered) {
+        note_times(c);
         store_catch_up(c->w->store);
     }
     if (c->w->opt.plant == PLANT_DEPOSED_DELETES) {

@@ -19,8 +19,8 @@
 // - A replica has the leader epochs and the open transactions of those records, too.
 // - The start of a log passes a record only if retention or DeleteRecords allows it.
 // - The state of a backup names only pieces that are there, and they begin where the copies end.
-// - At rest all closed segments are copied, the disks keep to the local retention, no start is
-//   below a recorded one, and the store has no objects of deleted, expired or unfinished segments.
+// - At rest all closed segments are copied, the disks keep to the local retention, no deleted
+//   record is back from the store, and the store has no objects that nobody needs.
 #pragma once
 
 #include "broker/storage/tier/record.h"
@@ -60,6 +60,8 @@ struct tiers {
     bool is_steady_tiered, is_paused; // as the administrator has last been told
     bool asks_pause;
     int64_t clock_ahead_ms; // no broker's time of day has been further ahead
+    uint64_t boots[BROKERS_MAX];
+    int64_t booted_ns[BROKERS_MAX];
 
     struct copy *copies;
     size_t copies_n, copies_cap;
@@ -76,6 +78,9 @@ void tiers_on_configured(struct user *admin, const struct incremental_alter_conf
 bool tiers_explain_error(const struct user *u); // it may have asked for a damaged object
 void tiers_look(struct cluster *c);
 bool tiers_follow_truth(const struct cluster *c); // no allowed loss or drill has ended the checks
+// Whether an object of a deleted partition may stay.
+bool tiers_excuse_leftover(const struct cluster *c, const struct partition *p,
+                           const struct s3_object *o);
 bool tiers_are_at_rest(const struct cluster *c, struct buf *why); // only with --tiered
 
 // copies.c

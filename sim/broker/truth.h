@@ -101,6 +101,7 @@ struct topic {
     uint8_t id[16];
     bool internal;
     bool exists, deleted; // deleted: its deletion has begun or ended
+    int64_t seen_ns;      // with --tiered: the last look at which it was not deleted
     struct partition partitions[PARTITIONS_MAX];
     int32_t partitions_n;
     // What each broker's process has got from its source (contract.h).
