@@ -11,7 +11,11 @@
 #include "broker/storage/tier/manifest.h"
 #include "broker/wire/kid.h"
 
-enum { LISTED_MAX = 100, FOLDERS_MAX = 1 << 20 };
+enum {
+    LISTED_MAX = 100,
+    FOLDERS_MAX = 1 << 20,
+    FIRST_BACKUP_MS = 10000 // which a new owner gets to write its backup
+};
 
 void kaudit_refuse(struct kaudit *op, int16_t error, const char *why)
 {
@@ -58,6 +62,7 @@ static bool add_object(void *audit, const char *name, uint64_t size)
     static const struct slice backups = SLICE_LIT(".reeve/partitions/");
     struct kaudit *op = audit;
     struct work *w = op->work;
+    must(name);
     struct slice whole = slice_str(name), rest = slice_skip(whole, strlen(op->prefix)), suffix;
     struct ktier_record r;
     bool is_backup = slice_has_prefix(rest, backups);
@@ -114,8 +119,10 @@ static enum err run(struct ktransfer *t)
                          arena_fmt(op->mem, "the prefix belongs to another cluster, with the id %s",
                                    c.cluster_id));
     }
+    bool has_backup = is_ours && w->expects_backup &&
+                      w->own.written_ms - c.written_ms > c.wait_ms + FIRST_BACKUP_MS;
     int32_t end = 0;
-    for (int32_t i = KSAVED_CLUSTER; is_ours && w->expects_backup && i < end && !e; i++) {
+    for (int32_t i = KSAVED_CLUSTER; has_backup && i < end && !e; i++) {
         e = check_object(op, i, &end);
     }
     return e ? e : kbucket_list(&t->call, op->prefix, add_object, op);

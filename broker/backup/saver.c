@@ -191,7 +191,7 @@ static void on_timer(void *saver)
     if (kloop_is_stopping(r->loop)) {
         return;
     }
-    bool is_urgent = follow_roles(s) || s->failures;
+    bool is_urgent = follow_roles(s) || s->failures || s->saw_restore;
     if (s->object == NO_ROUND) {
         int64_t pause_ms = is_urgent ? least(round_ms(s), LOOK_MS) : round_ms(s);
         int64_t left_ms = pause_ms - mono_diff_ms(r->env->now, s->began);
@@ -200,6 +200,7 @@ static void on_timer(void *saver)
             return;
         }
         s->began = r->env->now;
+        s->saw_restore = r->owner.claim.is_restoring && kowner_speaks(r);
         s->object = KSAVED_CLUSTER;
     }
     int32_t end = (int32_t)s->objects_n + KSAVED_CLUSTER;

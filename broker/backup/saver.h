@@ -30,6 +30,7 @@ struct ksaver {
     struct mono began;         // the round
     int failures;              // rounds in a row
     bool has_failed;           // this round
+    bool saw_restore;          // at its beginning; the next one then follows soon
     char why[KBUCKET_WHY_MAX]; // of the last failure
     struct ktimer timer;
 

@@ -189,6 +189,7 @@ static int choose_generation(struct krestore *r, const struct restore_cluster_re
 static int choose_topics(struct krestore *r)
 {
     struct kshell *k = r->k;
+    must(r->saved);
     bool *is_named = arena_zalloc(&k->mem, (size_t)r->saved->topics_n + 1);
     for (int i = 0; i < k->args.n; i++) {
         const struct saved_topic *t = find_saved(r, k->args.arg[i]);
