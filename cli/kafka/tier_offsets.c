@@ -71,12 +71,14 @@ static int64_t end_of(const struct krestore_topic *t, int32_t partition)
     return partition >= 0 && partition < t->saved->partitions ? t->ends[partition] : -1;
 }
 
+// The end of a topic that was present before may have grown since it was asked for.
 static void lower_present(struct run *x, const struct kmanage_group *g)
 {
     for (int32_t i = 0; i < g->positions_n; i++) {
         const struct kmanage_position *p = &g->positions[i];
         const struct by_name *t = kmanage_find(x->by_name, x->topics_n, sizeof(*t), p->topic);
-        int64_t end = t ? end_of(t->topic, p->partition) : -1;
+        bool is_new = t && t->topic->state == KRESTORE_RESTORED;
+        int64_t end = is_new ? end_of(t->topic, p->partition) : -1;
         if (end >= 0 && p->offset > end) {
             add(x,
                 (struct offset){g->name, p->topic, p->metadata, p->partition, p->offset,

@@ -153,12 +153,12 @@ def test_a_cluster_returns_from_its_bucket(lost, bucket, tmp_path):
         assert offsets == {("ahead", "orders"): (35, ""), ("billing", "clicks"): (0, ""),
                            ("billing", "orders"): (12, "note"), ("workers", "orders"): (7, "")}
 
-        client.commit("billing", "orders", 20)
+        client.commit("billing", "orders", 90)  # as if it had read on during the command
         assert restore(c)["topics"] == []
         again = restore(c, "--from", report["generation"])
         assert set(again["states"].values()) == {"present"}
         assert (again["offsets"], again["settings"], again["acls"]) == (0, 0, 0)
-        assert client.committed("billing", "orders") == 20
+        assert client.committed("billing", "orders") == 90
         wait_saved(c)
         assert [g["is_owner"] for g in sh.json("tier", "restore", "--list")["generations"]] == [
             True, False]
