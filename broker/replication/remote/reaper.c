@@ -75,19 +75,34 @@ static void on_deletion(struct kremote *r, const struct ktier_partition *of, boo
     }
 }
 
-static void on_topic_deleted(struct kremote *r, const struct ktopic *t)
+static void on_partition_deleted(struct kremote *r, const struct ktopic *t, int32_t index,
+                                 bool has_led)
 {
     const struct ktopic_conf *c = &t->conf;
-    struct ktier_partition of = {.topic = t->image->name};
+    const struct kcluster_partition *p = &t->image->partitions[index];
+    struct ktier_partition of = {.topic = t->image->name, .index = index};
     memcpy(of.topic_id, t->image->id, KTIER_ID);
     bool may_have_objects = c->remote || c->remote_delete || (c->cleanup & KCLEANUP_COMPACT);
     bool has_id = !ktopic_id_is_null((const struct kmsg_uuid *)of.topic_id); // also if removed
-    for (; has_id && may_have_objects && of.index < t->image->partitions_n; of.index++) {
-        const struct kcluster_partition *p = &t->image->partitions[of.index];
-        if (kcluster_ids_have(p->replicas, p->replicas_n, r->meta->self.id) ||
-            kfeed_leads(r, &of, false)) {
-            on_deletion(r, &of, p->leader == r->meta->self.id);
-        }
+    if (has_id && may_have_objects &&
+        (kcluster_ids_have(p->replicas, p->replicas_n, r->meta->self.id) ||
+         kfeed_leads(r, &of, false))) {
+        on_deletion(r, &of, has_led);
+    }
+}
+
+static void on_topic_deleted(struct kremote *r, const struct ktopic *t)
+{
+    for (int32_t i = 0; i < t->image->partitions_n; i++) {
+        on_partition_deleted(r, t, i, t->image->partitions[i].leader == r->meta->self.id);
+    }
+}
+
+// The controller has taken the leader away by now, so each replica acts as the last one.
+void kreaper_on_stop(struct kremote *r, const struct ktopic *t, int32_t index)
+{
+    if (r->bucket) {
+        on_partition_deleted(r, t, index, true);
     }
 }
 

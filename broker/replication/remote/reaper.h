@@ -24,5 +24,7 @@ void kreaper_init(struct kremote *r);
 void kreaper_fini(struct kremote *r);
 void kreaper_on_metadata(struct kremote *r, const struct kmetadata_delta *d);
 void kreaper_on_removals(struct kremote *r, const struct kcluster_update *n); // KCLUSTER_REMOVALS
+// Kafka's controller in ZooKeeper mode has stopped a replica because its topic is deleted.
+void kreaper_on_stop(struct kremote *r, const struct ktopic *t, int32_t index);
 void kreaper_on_record(struct kremote *r, const struct ktier_record *removal);
 void kreaper_run(struct kremote *r); // in each round

@@ -76,6 +76,9 @@ int16_t kfrom_controller_stop(struct kreplicas *rm, struct slice topic, int32_t 
     state->until = epoch >= 0    ? epoch
                    : epoch == -2 ? INT32_MAX
                                  : kleaders_latest(p->topic, p->index)->leader_epoch;
+    if (deletes && epoch == -2) {
+        kreaper_on_stop(rm->remote, p->topic, index);
+    }
     kreplica_update(p);
     return KERR_NONE;
 }

@@ -44,7 +44,8 @@ def test_there_and_back(tmp_path, kill):
         whole, cut, idle = c.topic("whole"), c.topic("cut"), c.topic("idle")
         write_history(c, whole, "kafka")
         cut.fill(45).wait_offloaded()
-        cut.delete_records(15)
+        first = 10 if kill else 15  # a killed Kafka forgets a start inside a segment
+        cut.delete_records(first)
         idle.fill(15).configure({"local.retention.ms": 1})
         idle.wait(lambda: all(idle.local(n) == [15] for n in c.brokers), "no record is local")
         cut.wait_remote(10, 20, 30)
@@ -52,7 +53,7 @@ def test_there_and_back(tmp_path, kill):
         assert not any(map(obstacles, c.nodes))
 
         switch(c, REEVE, kill)
-        for log, start in (whole, 0), (cut, 15), (idle, 0):
+        for log, start in (whole, 0), (cut, first), (idle, 0):
             check_everywhere(c, log, start)
         assert whole.objects() == of_kafka
         write_history(c, whole, "reeve")

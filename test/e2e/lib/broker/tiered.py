@@ -211,7 +211,8 @@ class Log:
 
     def offset(self, time_ms):
         """The leader's result of ListOffsets for a time, or for one of the special times."""
-        response = self.ask("list_offsets", 11, **self.search(time_ms))
+        version = 11 if time_ms == NEXT_TO_UPLOAD else 9  # Kafka 3.9 has no later one
+        response = self.ask("list_offsets", version, **self.search(time_ms))
         return response["topics"][0]["partitions"][0]["offset"]
 
     def local(self, node):
