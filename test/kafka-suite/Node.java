@@ -22,6 +22,7 @@ class Node {
     final int id;
     final Settings settings;
     ControllerServer controller;
+    Store store;
     volatile Process process;
     File file, log;
 
@@ -140,6 +141,9 @@ class Node {
     void discard() {
         stop(true);
         relays.forEach(Relay::close);
+        if (store != null) {
+            store.server.stop(0);
+        }
         all.remove(shared);
     }
 

@@ -13,6 +13,7 @@ import org.apache.kafka.common.message.MetadataResponseData.*;
 import org.apache.kafka.common.quota.ClientQuotaFilter;
 import org.apache.kafka.common.requests.*;
 import org.apache.kafka.metadata.BrokerRegistration;
+import org.apache.kafka.storage.internals.log.EpochEntry;
 
 /** Finds out the state of a node from outside: with Kafka's protocol, and in its files. */
 record Probe(Node node) {
@@ -101,7 +102,7 @@ record Probe(Node node) {
         return feature == null ? 0 : feature.maxVersionLevel();
     }
 
-    long startOffset(TopicPartition of) throws IOException {
+    EpochEntry start(TopicPartition of) throws IOException {
         var partition = new ListOffsetsRequestData.ListOffsetsPartition()
             .setPartitionIndex(of.partition()).setTimestamp(ListOffsetsRequest.EARLIEST_TIMESTAMP);
         var topic = new ListOffsetsRequestData.ListOffsetsTopic()
@@ -109,7 +110,8 @@ record Probe(Node node) {
         int anyReplica = ListOffsetsRequest.DEBUGGING_REPLICA_ID;
         var request = ListOffsetsRequest.Builder.forReplica((short) 5, anyReplica);
         ListOffsetsResponseData found = ask(request.setTargetTimes(List.of(topic)).build());
-        return found.topics().get(0).partitions().get(0).offset();
+        var first = found.topics().get(0).partitions().get(0);
+        return new EpochEntry(first.leaderEpoch(), first.offset());
     }
 
     Properties configs(ConfigResource.Type type, String name, boolean onlyDynamic)

@@ -4,6 +4,7 @@ package suite;
 import java.util.*;
 import java.util.concurrent.*;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.apache.kafka.server.log.remote.storage.RemoteLogSegmentMetadata;
 
 /** What belongs to one variant of a test: its nodes, their ports, and what has gone wrong. */
 class Run {
@@ -17,6 +18,9 @@ class Run {
     final Thread thread = Thread.currentThread();
     final List<Node> nodes = new CopyOnWriteArrayList<>();
     final Map<String, Integer> ports = new ConcurrentHashMap<>();
+    // The bucket, and the segments in it by the names of their objects. `objects` is the lock.
+    final SortedMap<String, byte[]> objects = new TreeMap<>();
+    final Map<String, RemoteLogSegmentMetadata> segments = new HashMap<>();
     volatile String internal, refused, died;
     volatile Throwable tolerated;
 

@@ -79,7 +79,19 @@ class Settings extends Properties {
         if (node.run.test.startsWith("DynamicBroker")) { // Otherwise no password is stored.
             put("password.encoder.secret", "a secret of the tests");
         }
+        if (isBroker() && text("remote.log.storage.system.enable").equals("true")) {
+            adaptStore();
+        }
         put("console.listener", "off");
+    }
+
+    /** Puts a Store in the place of the test's classes for tiered storage. */
+    void adaptStore() throws Exception {
+        String prefix = getProperty("remote.log.storage.manager.impl.prefix", "rsm.config.");
+        node.store = new Store(node, getProperty(prefix + "dir", "store-" + node.run.hashCode()));
+        keySet().removeIf(key -> key.toString().startsWith(prefix)
+                                 || key.toString().matches("remote.log.*class.name"));
+        node.store.keys().forEach((key, value) -> put(prefix + key, value));
     }
 
     /** Chooses real ports for port 0, and adds a listener if none is open to the shim. */

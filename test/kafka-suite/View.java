@@ -37,7 +37,8 @@ record View(Node node, String name, TopicPartition partition) {
     static final Set<String> PARTS = Set.of("socketServer", "metadataCache", "replicaManager",
         "logManager", "groupCoordinator", "transactionCoordinator", "controller", "loader",
         "raftManager", "dataPlaneRequestProcessor", "raftLog", "client", "logDirFailureChannel",
-        "quotaManagers", "quotas", "currentImage", "cluster");
+        "quotaManagers", "quotas", "currentImage", "cluster", "remoteLogManagerOpt",
+        "leaderEpochCache");
     static final Map<String, String> QUOTA_KEYS = Map.of(
         "produce", "producer_byte_rate",
         "fetch", "consumer_byte_rate",
@@ -98,11 +99,12 @@ record View(Node node, String name, TopicPartition partition) {
             return part(called);
         }
         return switch (name) {
-            case "server", "socketServer", "dataPlaneRequestProcessor" -> ofServer(called, args);
+            case "server", "socketServer", "dataPlaneRequestProcessor", "remoteLogManagerOpt" ->
+                ofServer(called, args);
             case "controller", "loader", "raftLog", "client" -> ofController(called);
             case "metadataCache", "cluster" -> ofMetadata(called, args);
             case "replicaManager", "logManager", "logDirFailureChannel" -> ofReplicas(called, args);
-            case "partition", "log" -> ofPartition(called);
+            case "partition", "log", "leaderEpochCache" -> ofPartition(called);
             case "groupCoordinator" -> ofGroups(called, args);
             case "authorizerPlugin", "authorizer" -> ofAuthorizer(called, args);
             default -> ofQuotas(called, args);
@@ -126,6 +128,7 @@ record View(Node node, String name, TopicPartition partition) {
             case "boundPort" ->
                 node.settings.ports.get(((ListenerName) args[0]).value().toUpperCase());
             case "config" -> config();
+            case "storageManager" -> node.store.watched;
             case "authorizerPlugin" -> node.settings.hasAuthorizer() ? part(called) : null;
             case "isConsumerGroupProtocolEnabled" -> node.probe.featureLevel("group.version") > 0
                 && config().getList("group.coordinator.rebalance.protocols").contains("consumer");
@@ -248,7 +251,8 @@ record View(Node node, String name, TopicPartition partition) {
             case "inSyncReplicaIds" -> probe.state(partition).map(p -> Set.copyOf(p.isrNodes()));
             case "dir" -> probe.folder(partition);
             case "parentDir" -> probe.folder(partition).map(folder -> folder.getParent());
-            case "logStartOffset" -> probe.startOffset(partition);
+            case "logStartOffset" -> probe.start(partition).startOffset();
+            case "earliestEntry" -> probe.start(partition);
             case "logEndOffset" -> probe.endOffset(partition);
             case "config" -> new LogConfig(probe.configs(TOPIC, partition.topic(), false),
                 probe.configs(TOPIC, partition.topic(), true).stringPropertyNames());
