@@ -7,6 +7,7 @@ import subprocess
 import brokers
 import kwire
 import pytest
+import stores
 
 TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "..")
 BUILD = os.path.dirname(brokers.BIN)
@@ -56,6 +57,12 @@ def smoke(tmp_path, *args):
 def test_every_row_of_one_and_three_brokers_gives_its_figures(tmp_path):
     tables = smoke(tmp_path, "--only", "single", "three", "loops", "group", "many", "combined")
     assert len(tables) == 6
+
+
+@pytest.mark.long
+def test_every_row_about_tiered_storage_gives_its_figures(tmp_path):
+    stores.program("minio")
+    assert len(smoke(tmp_path, "--tiered")) == 3
 
 
 @pytest.mark.parametrize("client", CLIENTS)

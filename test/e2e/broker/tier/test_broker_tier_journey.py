@@ -182,7 +182,7 @@ def test_ten_times_the_disks_and_a_return_from_the_bucket(tmp_path):
         c.start().settle()
         command = re.search(r"## Restoring a cluster.*?^ +reeve kafka (.*?)$", MANUAL.read_text(),
                             re.DOTALL | re.MULTILINE)[1]
-        print(kshell.Shell(c.addresses).ok(*command.split()))
+        print(kshell.Shell(c.addresses).ok(*command.split(), "--yes"))
         after = read_as_group(c.nodes[1], "-e")
         assert [a + b for a, b in zip(before, after, strict=True)] == [committed] * PARTITIONS
         kcat(c.nodes[2], "-P", "-t", "ledger", "-p", 0, stdin="new\n")

@@ -136,8 +136,7 @@ def test_a_segment_that_is_damaged_on_the_disk_is_not_recorded_as_copied(tier):
         segment.seek(5 * BATCH_BYTES + 100)
         segment.write(b"?")
     log.fill(5)
-    tier.wait(lambda: "rotten-0" in findings(tier), lambda: findings(tier))
-    log.lead(tier.brokers[1])
+    leader.wait_logged("rotten-0 is repaired")
     log.wait_offloaded()
     log.check()
 
