@@ -21,7 +21,7 @@ struct ktier_pass {
     struct kstore_task task; // first
     struct kwork work;
     struct kreplica_tier *tier; // NULL: the role has ended
-    int64_t start, first_kept, copied_end, stable, damaged_base;
+    int64_t start, first_kept, copied_end, stable, damaged_base, roll_ms;
     bool is_full, may_copy;
     struct ktier_policy policy;
 
@@ -276,7 +276,7 @@ static void run_pass(struct kstore *s, struct kstore_task *task)
     }
     x->work.error = x->start >= 0 ? plog_delete_records(log, x->start) : KERR_NONE;
     x->was_busy = plog_state(log).has_expired;
-    x->was_busy |= plog_offload(log, x->copied_end, x->is_full, task->now) == ERR_BUSY;
+    x->was_busy |= plog_offload(log, x->copied_end, x->is_full, x->roll_ms, task->now) == ERR_BUSY;
     int64_t local_start = plog_state(log).local_start;
     int64_t next = x->copied_end > local_start ? x->copied_end : local_start;
     x->err = plog_backlog_of(log, next, task->now, &x->backlog);
@@ -391,6 +391,7 @@ static void begin_pass(struct kreplica_tier *t, bool may_copy)
                              .copied_end = ktier_copied_end(&r),
                              .stable = kpart_limit(&p->core, true),
                              .damaged_base = t->damaged_base,
+                             .roll_ms = rm->set->retention_check_ms,
                              .is_full = rm->store->dirs_full[p->log.dir],
                              .may_copy = may_copy && wants_copies(p) && !t->copy.change,
                              .policy = policy_of(&p->topic->conf)};

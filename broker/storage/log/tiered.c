@@ -104,19 +104,21 @@ static enum err is_due(struct plog *log, struct plog_segment *s, int64_t kept, s
     return e;
 }
 
-enum err plog_offload(struct plog *log, int64_t copied_end, bool is_full, struct wall now)
+enum err plog_offload(struct plog *log, int64_t copied_end, bool is_full, int64_t roll_ms,
+                      struct wall now)
 {
     if (log->failed || !log->conf.tiered || log->compaction || log->expired.n) {
         return log->failed ? ERR_IO : ERR_OK;
     }
     int64_t kept = (int64_t)(log->old_bytes + plog_active(log)->size);
+    bool may_roll = plog_active(log)->size && now.ms - log->active_since.ms >= roll_ms;
     enum err e = ERR_OK;
     size_t n = 0;
     for (bool due = true; !e && due; n += due) {
         struct plog_segment *s = &log->segments[n];
         int64_t end = plog_segment_end(log, n);
         bool is_active = s == plog_active(log);
-        if (end > log->high_watermark || (is_active ? s->size == 0 : end > copied_end)) {
+        if (end > log->high_watermark || (is_active ? !may_roll : end > copied_end)) {
             break;
         }
         due = !is_active && (is_full || end <= log->start);

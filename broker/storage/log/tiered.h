@@ -17,9 +17,10 @@ bool plog_has_offloaded(const struct plog *log); // whether it has that file [me
 
 // Deletes the oldest segments by local.retention.*, as far as they end at or below `copied_end`. On
 // a full disk it deletes all of those. An active segment that is due is rolled, so that it can be
-// copied. The rules of plog_apply_retention() hold. [disk]
+// copied, but only after it has been written for `roll_ms`: records with old timestamps are due at
+// once. The rules of plog_apply_retention() hold. [disk]
 must_check enum err plog_offload(struct plog *log, int64_t copied_end, bool is_full,
-                                 struct wall now);
+                                 int64_t roll_ms, struct wall now);
 
 // The closed segments from the one on that has a given offset.
 struct plog_backlog {

@@ -13,7 +13,7 @@
 #include "sim/crashdisk.h"
 #include "test/support/plog_kit.h"
 
-enum { SEGMENTS = 8, PRODUCER = 7 };
+enum { ROLL_MS = 1500, SEGMENTS = 8, PRODUCER = 7 };
 
 static struct pkit_batch batch_at(int32_t sequence, int64_t ms)
 {
@@ -45,7 +45,7 @@ static void fill(struct pkit *k)
 
 static enum err offload(struct pkit *k, int64_t copied_end)
 {
-    enum err e = plog_offload(k->log, copied_end, false, k->now);
+    enum err e = plog_offload(k->log, copied_end, false, ROLL_MS, k->now);
     struct plog_sync *s = plog_sync_begin_deletion(k->log);
     plog_sync_run(s);
     enum err deleted = plog_sync_end(&s);
@@ -119,6 +119,24 @@ static void test_an_idle_segment_is_rolled_even_with_a_record_from_the_future(vo
     assert_int_equal(plog_state(k.log).segments, 2);
     assert_int_equal(offload(&k, 1), ERR_OK);
     assert_offsets(&k, 0, 1, 1);
+    pkit_fini(&k);
+}
+
+static void test_old_timestamps_do_not_roll_a_segment_for_each_batch(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k, 1);
+    k.conf.segment_bytes = 1 << 20;
+    k.conf.local_retention_ms = 1000;
+    plog_configure(k.log, &k.conf);
+    for (int i = 0; i < 8; i++, k.now.ms += ROLL_MS / 3) {
+        struct pkit_batch b = batch_at(i, 1);
+        assert_int_equal(pkit_append(&k, &b).error, KERR_NONE);
+        plog_set_high_watermark(k.log, i + 1);
+        assert_int_equal(offload(&k, i), ERR_OK);
+        assert_int_equal(plog_state(k.log).active_base, (i + 1) / 4 * 4);
+    }
     pkit_fini(&k);
 }
 
@@ -218,6 +236,7 @@ int main(void)
         cmocka_unit_test(test_only_copied_segments_leave_the_disk),
         cmocka_unit_test(test_the_start_outlives_metadata_that_know_no_bucket),
         cmocka_unit_test(test_an_idle_segment_is_rolled_even_with_a_record_from_the_future),
+        cmocka_unit_test(test_old_timestamps_do_not_roll_a_segment_for_each_batch),
         cmocka_unit_test(test_the_power_fails_while_segments_leave),
         cmocka_unit_test(test_the_power_fails_while_a_follower_skips_to_a_segment),
         cmocka_unit_test(test_a_truncation_into_the_bucket_empties_the_log),
