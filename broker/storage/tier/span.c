@@ -82,7 +82,7 @@ static void pass(struct ktier_cursor *c, const struct kbatch *b, bool is_checked
 {
     *c = (struct ktier_cursor){.at = c->at + b->bytes.n,
                                .next = kbatch_last_offset(b) + 1,
-                               .mark = -1,
+                               .mark = kbatch_last_offset(b) < c->mark ? c->mark : -1,
                                .unchecked = is_checked ? 0 : b->bytes.n};
 }
 
@@ -102,7 +102,7 @@ enum ktier_seek ktier_span_seek(const struct ktier_span *s, const struct ktier_w
             *need = up_to(s, c->at, KBATCH_HEADER);
             return KTIER_NEEDS;
         }
-        if (c->mark >= 0 && (e || kbatch_last_offset(&b) != c->mark)) {
+        if (c->mark >= 0 && (e || kbatch_last_offset(&b) > c->mark)) {
             return KTIER_MISPLACED;
         }
         if (e) {

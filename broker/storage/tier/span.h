@@ -22,9 +22,11 @@ struct ktier_span {
 
 // Where a search stands.
 struct ktier_cursor {
-    uint64_t at;        // a batch begins here
-    int64_t next;       // its first offset is not below this
-    int64_t mark;       // its last offset, according to an index; -1: no index says
+    uint64_t at;  // a batch begins here
+    int64_t next; // its first offset is not below this
+    // Its last offset according to an index, or -1. It may also be that of a later batch, because a
+    // follower of Kafka 3 makes one entry for all batches of a fetch.
+    int64_t mark;
     uint64_t unchecked; // the size of the batch before it, if only its header was seen
     bool checks;        // the batch here needs its checksum checked before it is passed over
 };

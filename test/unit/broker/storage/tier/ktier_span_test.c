@@ -65,6 +65,24 @@ static void test_a_read_in_a_gap_goes_on_behind_it(void **state)
     buf_fini(&segment);
 }
 
+static void test_a_mark_may_have_the_offset_of_a_later_batch(void **state)
+{
+    (void)state;
+    struct buf segment = {0};
+    make_segment(&segment, RECORDS);
+    size_t size = segment.n / BATCHES, need;
+    struct ktier_span s = span_of(&segment, END, size, segment.n - size);
+    struct ktier_wish wish = {.offset = END - 1, .limit = END};
+    for (int64_t mark = BASE; mark < END; mark++) {
+        struct ktier_cursor c = {.at = size, .next = BASE, .mark = mark};
+        bool is_right = mark >= BASE + RECORDS && (mark + 1 - BASE) % RECORDS == 0;
+        assert_int_equal(ktier_span_seek(&s, &wish, &c, &need),
+                         is_right ? KTIER_FOUND : KTIER_MISPLACED);
+        assert_true(!is_right || c.at == segment.n - size);
+    }
+    buf_fini(&segment);
+}
+
 // No checksum covers a batch's leader epoch, so that alone may be served wrong.
 static void test_no_flipped_bit_makes_a_consumer_jump(void **state)
 {
@@ -99,6 +117,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_read_in_a_gap_goes_on_behind_it),
+        cmocka_unit_test(test_a_mark_may_have_the_offset_of_a_later_batch),
         cmocka_unit_test(test_no_flipped_bit_makes_a_consumer_jump),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
