@@ -245,6 +245,9 @@ static void add(struct ktier_list *l, const struct ktier_record *r)
     if (r->epochs_n > 1 || r->custom.n) {
         s->extra = new_extra(r->epochs, r->epochs_n, r->custom);
     }
+    if (r->leader_epoch < 0 && s->start < l->deleted.start) {
+        l->deleted.start = s->start; // infer_deletion() was wrong: tiering was only turned off
+    }
     l->span = s->end - s->start > l->span ? s->end - s->start : l->span;
     l->leader_epoch = s->epoch > l->leader_epoch ? s->epoch : l->leader_epoch;
     count(l, s, 1);

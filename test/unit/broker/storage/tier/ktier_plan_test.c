@@ -18,6 +18,7 @@ struct rig {
     struct plog_epochs epochs;
     struct ktier_replica replica;
     uint32_t ids;
+    bool is_kafka; // its records lack the writer's epoch
 };
 
 static void begin(struct rig *r, int64_t local_start)
@@ -57,13 +58,13 @@ static uint32_t add(struct rig *r, int64_t start, int64_t end, int32_t epoch, in
                              .size = SIZE,
                              .epochs = &(struct plog_epoch){epoch, start},
                              .epochs_n = 1,
-                             .leader_epoch = epoch,
+                             .leader_epoch = r->is_kafka ? -1 : epoch,
                              .log_start = -1,
                              .indexes_crc = -1};
     be32_put(x.id, ++r->ids);
     ktier_list_apply(&r->list, &x);
     ktier_list_apply(&r->list, &x); // a write may be repeated
-    update(r, r->ids, state, epoch, -1);
+    update(r, r->ids, state, x.leader_epoch, -1);
     return r->ids;
 }
 
@@ -183,6 +184,23 @@ static void test_a_leader_with_an_old_start_learns_of_deletions(void **state)
     }
 }
 
+// Kafka then deletes the copies of local segments, too, and makes them again later.
+static void test_tiering_that_kafka_has_turned_off_and_on_expires_nothing(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 30);
+    r.is_kafka = true;
+    r.replica.start = 10;
+    for (int64_t start = 0; start < 30; start += 10) {
+        update(&r, add(&r, start, start + 10, 0, KTIER_COPIED), KTIER_DELETED, -1, -1);
+    }
+    add(&r, 10, 20, 0, KTIER_COPIED);
+    add(&r, 20, 30, 0, KTIER_COPIED);
+    assert_int_equal(expire(&r, -1, -1), 10);
+    end(&r);
+}
+
 static void test_a_search_by_time_stops_at_a_hole(void **state)
 {
     (void)state;
@@ -246,6 +264,7 @@ int main(void)
         cmocka_unit_test(test_a_half_copied_segment_goes_when_others_have_its_offsets),
         cmocka_unit_test(test_a_deposed_leader_deletes_nothing),
         cmocka_unit_test(test_a_leader_with_an_old_start_learns_of_deletions),
+        cmocka_unit_test(test_tiering_that_kafka_has_turned_off_and_on_expires_nothing),
         cmocka_unit_test(test_a_search_by_time_stops_at_a_hole),
         cmocka_unit_test(test_the_segments_behind_which_a_follower_may_go_on),
         cmocka_unit_test(test_the_memory_of_a_long_list_follows_its_length),
