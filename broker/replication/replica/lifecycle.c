@@ -64,10 +64,8 @@ struct plog_conf kreplicas_log_conf(const struct kreplicas *rm, const struct kto
     conf.tiered = c->remote;
     conf.untiered = !c->remote && c->remote_delete;
     conf.local_retention_bytes =
-        conf.cleanup_delete ? ktier_local_retention(c->local_retention_bytes, c->retention_bytes)
-                            : -1;
-    conf.local_retention_ms =
-        conf.cleanup_delete ? ktier_local_retention(c->local_retention_ms, c->retention_ms) : -1;
+        ktier_local_retention(c->local_retention_bytes, c->retention_bytes);
+    conf.local_retention_ms = ktier_local_retention(c->local_retention_ms, c->retention_ms);
     conf.log_append_time = c->timestamp_type == 1;
     conf.codec = (int8_t)(c->compression - 1); // "producer" is the first value of compression.type
     return conf;
