@@ -207,7 +207,7 @@ static bool may_begin(struct kreplica_tier *t, const struct ktier_duty *d)
         return false;
     }
     if (!kowner_permits(rm->remote)) {
-        wake_within(t, rm->remote->owner.state == KOWNER_ANOTHERS ? RETRY_MS_MAX / 5 : RETRY_MS);
+        set_queued(t, KTIER_FOR_OWNER, true);
         return false;
     }
     return true;
@@ -425,6 +425,11 @@ void ktiers_run(struct kreplicas *rm)
     }
     all->last_round = rm->env->now;
     for (struct kreplica_tier *t;
+         (t = TAILQ_FIRST(&all->queues[KTIER_FOR_OWNER])) && kowner_permits(rm->remote);) {
+        set_queued(t, KTIER_FOR_OWNER, false);
+        set_due(t);
+    }
+    for (struct kreplica_tier *t;
          (t = TAILQ_FIRST(&all->queues[KTIER_FOR_COPY])) && has_turn(rm);) {
         set_queued(t, KTIER_FOR_COPY, false);
         if (!t->pass) { // or else that pass queues it again
@@ -443,8 +448,9 @@ void ktiers_init(struct kreplicas *rm)
 {
     struct mono now = rm->env->now;
     rm->tiers = (struct ktiers){.rate.at = now, .last_round = now, .caught_up = now};
-    TAILQ_INIT(&rm->tiers.queues[KTIER_FOR_PASS]);
-    TAILQ_INIT(&rm->tiers.queues[KTIER_FOR_COPY]);
+    for (enum ktier_queue queue = 0; queue < KTIER_QUEUES; queue++) {
+        TAILQ_INIT(&rm->tiers.queues[queue]);
+    }
 }
 
 void ktiers_fini(struct kreplicas *rm)
@@ -507,8 +513,9 @@ void kreplica_tier_stop(struct kreplica *p)
     t->epoch = -1;
     t->bases_skipped = 0;
     t->based_at = 0;
-    set_queued(t, KTIER_FOR_PASS, false);
-    set_queued(t, KTIER_FOR_COPY, false);
+    for (enum ktier_queue queue = 0; queue < KTIER_QUEUES; queue++) {
+        set_queued(t, queue, false);
+    }
 }
 
 void kreplica_tier_free(struct kreplica *p)

@@ -14,7 +14,7 @@
 
 struct kreplicas;
 
-enum ktier_queue { KTIER_FOR_PASS, KTIER_FOR_COPY, KTIER_QUEUES };
+enum ktier_queue { KTIER_FOR_PASS, KTIER_FOR_COPY, KTIER_FOR_OWNER, KTIER_QUEUES };
 
 // What the leader does again and again, with growing pauses after failures.
 struct ktier_duty {
