@@ -78,10 +78,21 @@ static bool is_idle_for(const struct kcached *x, int64_t ms)
     return mono_diff_ms(now_of(x->pool->cache), x->used) >= ms;
 }
 
+// An outline needs far more memory while it loads than afterwards. If those could take the whole
+// pool, a few would evict all others, whose readers would then demand them again.
+static size_t loading_outlines_max(const struct kcache *c)
+{
+    return kcache_max(&c->outlines) / 4 * 3;
+}
+
 // An item that is larger than the pool gets it alone.
 static bool make_room(struct kcache_pool *pool, size_t bytes, bool is_demand)
 {
     size_t max = kcache_max(pool);
+    if (pool == &pool->cache->outlines && pool->loading &&
+        pool->loading + bytes > loading_outlines_max(pool->cache)) {
+        return false;
+    }
     for (struct kcached *x = TAILQ_FIRST(&pool->lru), *next; x && pool->bytes + bytes > max;
          x = next) {
         next = TAILQ_NEXT(x, link);
@@ -189,6 +200,7 @@ static void on_loaded(struct ktransfer *t)
     struct kcached *x = (struct kcached *)t;
     struct kcache *c = x->pool->cache;
     x->state = t->err ? KCACHED_FAILED : KCACHED_READY;
+    x->pool->loading -= x->bytes;
     x->used = now_of(c);
     if (x->is_demanded) {
         x->kept_until = mono_add_ms(x->used, t->err ? RETRY_MS : RETURN_MS);
@@ -206,6 +218,7 @@ static void begin_load(struct kcached *x)
     struct kcache *c = x->pool->cache;
     x->state = KCACHED_LOADING;
     x->pool->bytes += x->bytes;
+    x->pool->loading += x->bytes;
     x->transfer = (struct ktransfer){.kind = KTRANSFER_READ,
                                      .run = is_window(x) ? load_window : load_outline,
                                      .done = on_loaded};
@@ -267,6 +280,7 @@ struct kcached_segment *kcache_segment(struct kcache *c, const struct ktier_part
         drop(&g->item);
     }
     size_t bytes = SEGMENT_BYTES + (size_t)s->size / INDEXES_RATIO;
+    bytes = bytes < loading_outlines_max(c) ? bytes : loading_outlines_max(c);
     if (!is_demand && !may_read_ahead(&c->outlines, bytes)) {
         return NULL;
     }

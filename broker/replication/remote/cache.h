@@ -66,7 +66,7 @@ struct kcached_segment {
 struct kcache_pool {
     struct kcache *cache;
     int eighths;                       // of the budget
-    size_t bytes;                      // of the items that are not queued
+    size_t bytes, loading;             // of the items that are not queued; of those that load
     TAILQ_HEAD(, kcached) queued, lru; // the latter has those that are ready or have failed
 };
 

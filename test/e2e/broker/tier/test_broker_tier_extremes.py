@@ -54,3 +54,25 @@ def test_many_partitions_wait_idly_for_a_store_that_is_down(tmp_path):
             assert len(c.nodes[0].folders("many-*/*.log")) == 2 * count
             c.wait(lambda: cpu_share(c.nodes[0]) < 0.02, "the broker rests")
         c.wait(lambda: sum(n.endswith(MANIFEST) for n in c.objects()) == count, "all are copied")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("compresses", ["false", "true"])
+def test_huge_records_and_segments_are_read_with_the_least_memory(tmp_path, compresses):
+    size, count = 20 << 20, 11  # the indexes of such a segment may be larger than their pool
+    with stores.FaultyS3(tmp_path / "store") as store, TieredCluster(tmp_path, ALONE, {
+            "remote.log.transfer.memory.bytes": 4 << 20, "remote.log.backup.max.lag.ms": -1,
+            "rsm.config.compression.enabled": compresses}, store) as c:
+        log = c.start().topic("huge", {"internal.segment.bytes": count * size + SEGMENT_BYTES,
+                                       "max.message.bytes": 2 * size})
+        me, undone = log.client.producer(), log.client.producer("undone")
+        log.fill(1, undone)
+        for i in range(count + 1):
+            if i == count - 1:  # the next record, and the abort, go to the second segment
+                log.configure({"internal.segment.bytes": count * size})
+            log.records[log.append(me, i, bytes([i]) * size)] = bytes([i]) * size
+        log.end(undone, commits=False)
+        log.configure({"internal.segment.bytes": 2 * count * size, "local.retention.ms": 0})
+        log.wait_offloaded()
+        log.check()
+        assert log.requests("GET", MANIFEST) == log.objects(MANIFEST)
