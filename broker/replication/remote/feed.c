@@ -28,6 +28,13 @@ void kfeed_key_of(const struct ktier_partition *of, uint8_t key[KFEED_KEY])
     be32_put(key + KTIER_ID, (uint32_t)of->index);
 }
 
+struct kfeed_log *kfeed_get(const struct kremote *r, const struct ktier_partition *of)
+{
+    uint8_t key[KFEED_KEY];
+    kfeed_key_of(of, key);
+    return (struct kfeed_log *)knames_get(&r->feed.logs, slice_of(key, sizeof(key)));
+}
+
 static struct kfeed_log *next_log(const struct kfeed *f, size_t *i)
 {
     return (struct kfeed_log *)knames_next(&f->logs, i);
@@ -125,9 +132,7 @@ static void apply_record(struct kremote *r, struct kfeed_partition *at, const st
         }
         return;
     }
-    uint8_t key[KFEED_KEY];
-    kfeed_key_of(&record.of, key);
-    struct kfeed_log *l = (struct kfeed_log *)knames_get(&r->feed.logs, slice_of(key, sizeof(key)));
+    struct kfeed_log *l = kfeed_get(r, &record.of);
     if (l && l->at == at && offset >= l->next) {
         l->next = offset + 1;
         ktier_list_apply(&l->list, &record);

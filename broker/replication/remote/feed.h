@@ -98,6 +98,7 @@ void kfeed_find(const struct kremote *r, struct kfindings *to);
 void kfeed_add(struct kremote *r, struct kfeed_log *l);
 void kfeed_refresh(struct kremote *r, struct kfeed_log *l); // a new leader needs the latest list
 void kfeed_remove(struct kremote *r, struct kfeed_log *l);
+struct kfeed_log *kfeed_get(const struct kremote *r, const struct ktier_partition *of); // or NULL
 void kfeed_key_of(const struct ktier_partition *of, uint8_t key[KFEED_KEY]);
 // Whether this broker leads the partition of __remote_log_metadata that has the records of `of`,
 // and with `has_read` also has read it to its end.

@@ -15,7 +15,7 @@ enum { READ_MIN = 64 * 1024, READ_MAX = 1024 * 1024, BATCH_MAX = 256 * 1024 * 10
 static void on_done(struct ktransfer *t)
 {
     struct klookup *x = (struct klookup *)t;
-    kremote_on_read(x->remote, t);
+    kremote_on_read(x->remote, t, &x->segment);
     if (x->done) {
         x->done(x);
     }

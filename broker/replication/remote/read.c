@@ -139,6 +139,9 @@ static enum kremote_poll on_hole(struct kremote_read *q, int64_t offset)
         kremote_wait_begin(&q->log->waits, q->wait);
         return KREMOTE_WAITS;
     }
+    if (offset < ktier_list_start(&q->log->list, q->epochs)) {
+        return fail(q, ERR_IO); // a crash has set the log's start back, which does not last
+    }
     kremote_on_hole(q->remote, &q->log->of, offset);
     return fail(q, ERR_NOTFOUND);
 }

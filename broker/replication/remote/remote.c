@@ -195,10 +195,20 @@ void kremote_on_hole(struct kremote *r, const struct ktier_partition *of, int64_
                     SLICE_ARG(of->topic), of->index, (long long)offset);
 }
 
-void kremote_on_read(struct kremote *r, const struct ktransfer *t)
+static bool is_listed(const struct kremote *r, const struct ktier_record *segment)
+{
+    const struct kfeed_log *l = kfeed_get(r, &segment->of);
+    const struct ktier_segment *s =
+        l ? ktier_list_get(&l->list, segment->id, segment->start) : NULL;
+    return s && s->state == KTIER_COPIED;
+}
+
+void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_record *segment)
 {
     if (!t->err) {
         r->outage.why[0] = '\0';
+    } else if (!is_listed(r, segment)) {
+        t->err = ERR_IO;
     } else if (is_loss(t->err)) {
         kremote_on_loss(r, "%s", t->call.why);
     } else if (!t->call.is_cancelled) {

@@ -68,6 +68,9 @@ static void on_lookup(struct klookup *x)
 static bool search_bucket(struct ksearch *s, struct kreplica *p)
 {
     struct ktier_replica r = kreplica_tier_state(p);
+    int64_t deleted_end = ktier_list_start(r.list, r.epochs); // a crash may set the start back
+    deleted_end = deleted_end < r.local_start ? deleted_end : r.local_start;
+    r.start = deleted_end > r.start ? deleted_end : r.start;
     r.start = s->from > r.start ? s->from : r.start;
     if (s->wanted == PLOG_MAX_TIMESTAMP) {
         s->ms = ktier_max_time(&r);

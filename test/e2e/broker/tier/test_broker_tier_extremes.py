@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tiered storage with rare settings, at its limits, and after events that seldom come together."""
+import concurrent.futures
 import pathlib
 import time
 
+import kclient
+import kshell
 import kwire
 import pytest
 import stores
@@ -24,6 +27,42 @@ def test_an_empty_cleanup_policy_keeps_all_records_but_not_on_the_disk(alone):
     log = alone.topic("kept", {"cleanup.policy": "", "retention.bytes": 1}).fill(25)
     assert log.wait_offloaded() == 20
     log.check()
+
+
+def has_lost_records(c):
+    return b"bucket_lacks_records" in kshell.Shell(c.addresses).run("status", "--json").stdout
+
+
+def test_a_segment_that_expires_while_it_is_read_is_no_loss(alone):
+    log = alone.topic("expiring").fill(25)
+    log.wait_offloaded()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        with log.failing(stores.Fault(pause_s=None), "GET"):
+            search = pool.submit(alone.nodes[0].ask, "list_offsets", 11, **log.search(0))
+            assert not log.fetch(0, max_wait_ms=0)["records"]
+            log.wait(lambda: len(log.requests("GET")) == 2, "both downloads have begun")
+            log.delete_records(10)
+            log.wait_remote(10)
+        assert kclient.errors(search.result()) == {"KAFKA_STORAGE_ERROR"}
+    log.check(10)
+    assert not has_lost_records(alone)
+
+
+@pytest.mark.long
+def test_a_start_that_a_crash_has_set_back_is_no_loss(tmp_path):
+    with TieredCluster(tmp_path, ALONE) as c:
+        log, node = c.start().topic("back").fill(25), c.nodes[0]
+        log.wait_offloaded()
+        (checkpoint,) = node.folders("log-start-offset-checkpoint")
+        old = checkpoint.read_bytes()
+        log.delete_records(10)
+        log.wait_remote(10)
+        node.kill()
+        checkpoint.write_bytes(old)
+        node.start()
+        assert log.offset(0) == 10
+        log.wait_start(10)
+        assert not has_lost_records(c)
 
 
 def cpu_share(node, seconds=2):
