@@ -253,6 +253,7 @@ static void begin_deletion(struct kreplica_tier *t)
     }
     size_t n = ktier_find_waste(&r, &waste, found, KREMOTE_DELETIONS_MAX);
     if (n && !p->rm->loop->health.is_cut_off && may_begin(t, &t->deletion)) {
+        t->deletes_all = waste.is_all;
         t->deletion.change = kremote_delete(&options, found, n);
     } else if (!n) {
         set_trouble(&t->deletion, NULL);
@@ -377,6 +378,8 @@ static void begin_pass(struct kreplica_tier *t, bool may_copy)
     }
     wake_within(t, least(rm->set->remote_task_ms, rm->set->retention_check_ms));
     struct ktier_replica r = kreplica_tier_state(p);
+    // Tiering may be on again before the list shows the deletion.
+    bool has_copies = !t->deletion.change || !t->deletes_all;
     struct ktier_pass *x = t->pass = mem_alloc(sizeof(*x));
     *x = (struct ktier_pass){.task = {.op = KSTORE_RUN,
                                       .work = &x->work,
@@ -388,7 +391,7 @@ static void begin_pass(struct kreplica_tier *t, bool may_copy)
                                       .awaits_deletion = true},
                              .work.log = &p->log,
                              .tier = t,
-                             .copied_end = ktier_copied_end(&r),
+                             .copied_end = has_copies ? ktier_copied_end(&r) : r.local_start,
                              .stable = kpart_limit(&p->core, true),
                              .damaged_base = t->damaged_base,
                              .roll_ms = rm->set->retention_check_ms,

@@ -41,6 +41,7 @@ struct kreplica_tier {
     struct mono behind_since;
 
     struct ktier_duty copy, deletion;
+    bool deletes_all; // the deletion in flight may take the copies of local segments
     uint8_t copy_id[KTIER_ID];
     int64_t damaged_base; // of a segment that a copy has found damaged, or -1
 

@@ -79,7 +79,9 @@ int64_t ktier_expire(const struct ktier_replica *r, const struct ktier_policy *p
         }
         start = c.end > start ? c.end : start;
     }
-    start = start < r->local_start ? start : r->local_start;
+    // The replica was away while tiering was turned off.
+    bool is_emptied = !r->list->n && r->list->leader_epoch >= 0;
+    start = start < r->local_start && !is_emptied ? start : r->local_start;
     return start > r->start ? start : r->start;
 }
 

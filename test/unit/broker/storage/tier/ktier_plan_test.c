@@ -201,6 +201,17 @@ static void test_tiering_that_kafka_has_turned_off_and_on_expires_nothing(void *
     end(&r);
 }
 
+static void test_a_log_begins_on_the_disk_if_all_its_segments_were_deleted(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 10);
+    assert_int_equal(expire(&r, -1, -1), 0); // the list may be of other metadata
+    update(&r, add(&r, 0, 10, 0, KTIER_COPIED), KTIER_DELETED, 0, 0);
+    assert_int_equal(expire(&r, -1, -1), 10);
+    end(&r);
+}
+
 static void test_a_search_by_time_stops_at_a_hole(void **state)
 {
     (void)state;
@@ -265,6 +276,7 @@ int main(void)
         cmocka_unit_test(test_a_deposed_leader_deletes_nothing),
         cmocka_unit_test(test_a_leader_with_an_old_start_learns_of_deletions),
         cmocka_unit_test(test_tiering_that_kafka_has_turned_off_and_on_expires_nothing),
+        cmocka_unit_test(test_a_log_begins_on_the_disk_if_all_its_segments_were_deleted),
         cmocka_unit_test(test_a_search_by_time_stops_at_a_hole),
         cmocka_unit_test(test_the_segments_behind_which_a_follower_may_go_on),
         cmocka_unit_test(test_the_memory_of_a_long_list_follows_its_length),
