@@ -141,7 +141,7 @@ static bool look_at_log(const struct kbackup *b, struct kbackup_log *log)
         .tombstone_ms = conf->cleanup & KCLEANUP_COMPACT ? conf->delete_retention_ms : -1,
         .now_ms = b->all->env->wall.ms,
         .is_damaged = s->damaged >= 0};
-    if (!kbackups_cover(conf)) {
+    if (!kreplica_has_backup(p)) {
         log->start = log->floor = log->high_watermark = log->end;
     }
     return !conf->remote || tier.is_loaded;
@@ -440,7 +440,7 @@ void kbackup_tick(struct kbackup *b)
         return;
     }
     bool is_empty = b->is_loaded && !b->progress && !b->saved.state.pieces.n && !b->unused.n;
-    if (is_empty && !kbackups_cover(&b->replica->topic->conf)) {
+    if (is_empty && !kreplica_has_backup(b->replica)) {
         kbackup_drop(b);
         return;
     }

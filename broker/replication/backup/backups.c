@@ -4,6 +4,7 @@
 #include "broker/replication/backup/backups.h"
 
 #include "broker/replication/backup/backup.h"
+#include "broker/replication/backup/refill.h"
 #include "broker/replication/backup/view.h"
 
 enum {
@@ -33,16 +34,9 @@ int64_t kbackups_slot_bytes(const struct kbackups *all)
                  SLOT_MAX_BYTES);
 }
 
-bool kbackups_cover(const struct ktopic_conf *conf)
-{
-    return conf->remote || conf->cleanup & KCLEANUP_COMPACT;
-}
-
-// What the coordinators' topics hold is in the backup of the cluster.
 static bool needs_backup(const struct kreplica *p)
 {
-    return p->state == KREPLICA_OPEN && p->core.role == KPART_LEADER && p->topic->has_id &&
-           kbackups_cover(&p->topic->conf) && !ktopic_name_is_internal(p->topic->image->name);
+    return p->state == KREPLICA_OPEN && p->core.role == KPART_LEADER && kreplica_has_backup(p);
 }
 
 static void drop_all(struct kbackups *all)
@@ -61,12 +55,13 @@ static bool is_off(const struct kbackups *all)
 static void visit(void *owner)
 {
     struct kbackups *all = owner;
-    if (is_off(all)) {
+    if (kloop_is_stopping(all->loop)) {
         return;
     }
     struct kreplica *p;
     TAILQ_FOREACH (p, &all->replicas->all, link) {
-        if (needs_backup(p) && !kbackup_of(p)) {
+        kbackup_refill_tick(all, p);
+        if (!is_off(all) && needs_backup(p) && !kbackup_of(p)) {
             kbackup_new(all, p);
         }
     }
@@ -74,8 +69,13 @@ static void visit(void *owner)
         next = LIST_NEXT(b, link);
         kbackup_tick(b);
     }
-    kloop_after(all->loop, &all->timer,
-                clamp(all->set->remote_backup_ms / 8, VISIT_MIN_MS, VISIT_MAX_MS));
+    int64_t ms = is_off(all) ? VISIT_MAX_MS : all->set->remote_backup_ms / 8;
+    kloop_after(all->loop, &all->timer, clamp(ms, VISIT_MIN_MS, VISIT_MAX_MS));
+}
+
+void kbackups_visit_soon(struct kbackups *all)
+{
+    kloop_after(all->loop, &all->timer, VISIT_MIN_MS);
 }
 
 void kbackups_init(struct kbackups *all)
@@ -85,7 +85,7 @@ void kbackups_init(struct kbackups *all)
     all->rng.state = all->env->salt ^ (uint64_t)all->env->wall.ms;
     ktimer_init(&all->timer, visit, all);
     if (all->remote->bucket) {
-        kloop_after(all->loop, &all->timer, VISIT_MIN_MS);
+        kbackups_visit_soon(all);
     }
 }
 
@@ -124,6 +124,7 @@ void kbackups_find(const struct kreplicas *rm, struct kfindings *to)
     const struct kreplica *p;
     TAILQ_FOREACH (p, &rm->all, link) {
         struct kbackup_view v = kbackup_view_of(p);
+        kbackup_refill_find(p, to);
         if (v.trouble && v.lag_ms > rm->set->remote_backup_ms) {
             kfindings_add(to, "backup_behind", KFINDING_DEGRADED,
                           "the backup of %.*s-%d is behind by more than "

@@ -18,7 +18,7 @@ struct kbackups {
 
     LIST_HEAD(, kbackup) all;
     TAILQ_HEAD(, kbackup) waiting; // for a slot
-    int64_t slots_used;
+    int64_t slots_used, refills;
     struct rng rng;
     struct ktimer timer;
 };
@@ -30,5 +30,5 @@ void kbackups_run(struct kbackups *all);  // in each round
 // memory in it.
 int64_t kbackups_slots(const struct kbackups *all);
 int64_t kbackups_slot_bytes(const struct kbackups *all);
-bool kbackups_cover(const struct ktopic_conf *conf); // whether such a topic has backups
+void kbackups_visit_soon(struct kbackups *all);
 void kbackups_find(const struct kreplicas *rm, struct kfindings *to);

@@ -5,6 +5,8 @@
 //   SURVEY -> OPEN -> BEGIN -> FETCH <-> APPEND -> END -> CLOSE -> LIST
 //              ^  '-> SET_ASIDE  '-> UNDO, after a piece that is damaged or missing
 //
+// The log of a replica is open already, and stays so.
+//
 // The high watermark stays low until END, so that retention and compaction leave the log alone.
 #include "broker/replication/backup/rebuild.h"
 
@@ -101,7 +103,7 @@ static enum err begin_log(struct plog *log, const struct kbackup_survey *s)
     if (s->start < s->copied_end) {
         return plog_continue_at(log, s->start, s->copied_end, &s->epochs, buf_slice(&s->producers));
     }
-    return s->start ? plog_reset(log, s->start) : ERR_OK;
+    return s->start || plog_state(log).end ? plog_reset(log, s->start) : ERR_OK;
 }
 
 // The first piece may have batches that are deleted, or are in tiered segments.
@@ -131,14 +133,14 @@ static int16_t abort_transactions(struct kbackup_rebuild *r, struct wall now)
 {
     struct plog_producer_info *all;
     struct plog_appended out = {0};
-    size_t n = plog_list_producers(r->log.plog, &all);
+    size_t n = plog_list_producers(r->log->plog, &all);
     for (const struct plog_producer_info *p = all; p < all + n && !out.error; p++) {
         if (p->txn_start >= 0) {
             struct plog_txn t = {.producer_id = p->id,
                                  .producer_epoch = p->epoch,
                                  .coordinator_epoch =
                                      p->coordinator_epoch < 0 ? 0 : p->coordinator_epoch};
-            plog_end_txn(r->log.plog, &t, r->last_epoch, now, &out);
+            plog_end_txn(r->log->plog, &t, r->last_epoch, now, &out);
             r->aborted_transactions++;
         }
     }
@@ -149,16 +151,16 @@ static int16_t abort_transactions(struct kbackup_rebuild *r, struct wall now)
 // A log takes the start of its first batch, and only the checkpoint keeps a later one.
 static int16_t end_log(struct kstore *store, struct kbackup_rebuild *r, struct wall now)
 {
-    struct plog *log = r->log.plog;
+    struct plog *log = r->log->plog;
     int64_t start = r->progress->survey.start;
     int16_t error = abort_transactions(r, now);
     struct plog_state s = plog_state(log);
     plog_set_high_watermark(log, s.end);
     if (!error && s.start < start) {
         error = s.end < start ? error_of(plog_reset(log, start)) : plog_delete_records(log, start);
-        error = error ? error : error_of(plog_dir_checkpoint(store->dirs[r->log.dir]));
+        error = error ? error : error_of(plog_dir_checkpoint(store->dirs[r->log->dir]));
     }
-    return error;
+    return error ? error : error_of(plog_flush(log));
 }
 
 static void run_task(struct kstore *store, struct kstore_task *t)
@@ -167,13 +169,13 @@ static void run_task(struct kstore *store, struct kstore_task *t)
     struct kbackup_progress *g = r->progress;
     switch (g->step) {
     case BEGIN:
-        t->work->error = error_of(begin_log(r->log.plog, &g->survey));
+        t->work->error = error_of(begin_log(r->log->plog, &g->survey));
         break;
     case APPEND:
-        t->work->error = append(r->log.plog, g, t->now);
+        t->work->error = append(r->log->plog, g, t->now);
         break;
     case UNDO:
-        t->work->error = error_of(plog_truncate(r->log.plog, g->end_before));
+        t->work->error = error_of(plog_truncate(r->log->plog, g->end_before));
         break;
     default:
         t->work->error = end_log(store, r, t->now);
@@ -258,6 +260,14 @@ static void lose_piece(struct kbackup_rebuild *r, const char *fault)
     }
 }
 
+// Objects of a later epoch than the replica's show that the metadata are old ones.
+static bool has_more_than(const struct kbackup_survey *s, const struct kreplica *p)
+{
+    int64_t end = s->state.pieces.n ? s->state.end : s->copied_end, own_end = p->log.state.end;
+    return s->last_epoch <= p->core.epoch && end > own_end &&
+           plog_epochs_at(&s->epochs, end - 1) >= plog_epochs_at(&p->epochs, own_end - 1);
+}
+
 static void on_surveyed(struct kbackup_rebuild *r)
 {
     const struct kbackup_survey *s = &r->progress->survey;
@@ -266,6 +276,9 @@ static void on_surveyed(struct kbackup_rebuild *r)
         finish(r, KERR_CORRUPT_MESSAGE, "An object has a leader epoch that is too high");
     } else if (s->has_hole && !r->target->accepts_holes) {
         finish(r, KERR_CORRUPT_MESSAGE, NULL);
+    } else if (r->replica) {
+        r->last_epoch = r->replica->core.epoch;
+        proceed(r, has_more_than(s, r->replica) ? BEGIN : LIST);
     } else {
         r->last_epoch = s->last_epoch + 1;
         proceed(r, s->copied_end || s->state.pieces.n ? OPEN : LIST);
@@ -309,6 +322,9 @@ static void on_task(struct kstore_task *t)
     if (ends_discarded(r)) {
         return;
     }
+    if (r->replica) {
+        kreplica_on_work(t->work, 0);
+    }
     if (t->work->state.segments) {
         r->start = t->work->state.start;
         r->end = t->work->state.end;
@@ -326,6 +342,8 @@ static void on_task(struct kstore_task *t)
         proceed(r, FETCH);
     } else if (g->step == APPEND || (g->step == UNDO && r->target->conf.cleanup_compact)) {
         fetch_from(r, g->piece + 1);
+    } else if (g->step == END && r->replica) {
+        proceed(r, LIST);
     } else {
         proceed(r, g->step == SET_ASIDE ? OPEN : g->step + 1);
     }
@@ -334,7 +352,7 @@ static void on_task(struct kstore_task *t)
 static void put_task(struct kbackup_rebuild *r, struct kstore_task *t, struct kwork *w)
 {
     const struct kbackup_target *target = r->target;
-    *w = (struct kwork){.log = &r->log,
+    *w = (struct kwork){.log = r->log,
                         .epoch = -1,
                         .open = {.id = {.topic = target->of.topic, .partition = r->index},
                                  .conf = target->conf,
@@ -369,17 +387,24 @@ static void list_segments(struct kbackup_rebuild *r)
     const struct kbackup_survey *s = &g->survey;
     struct arena mem = {0};
     struct ktier_record *v = arena_alloc(&mem, 2 * (LISTED_BYTES / SEGMENT_BYTES) * sizeof(*v));
+    const struct kfeed_log *log = kfeed_get(remote_of(r), &s->of); // only a replica has one
     size_t n = 0, bytes = 0;
     for (g->lists = g->listed; g->lists < s->list.n && bytes < LISTED_BYTES; g->lists++) {
-        if (!s->has_hole || s->list.v[g->lists].end > s->start) {
-            v[n] = ktier_segment_record(&s->list.v[g->lists], &mem);
-            v[n].of = s->of;
-            v[n + 1] = v[n];
-            v[n].state = KTIER_COPYING;
-            v[n + 1].type = KTIER_UPDATE;
-            bytes += SEGMENT_BYTES + EPOCH_BYTES * (size_t)v[n].epochs_n;
-            n += 2;
+        const struct ktier_segment *x = &s->list.v[g->lists];
+        const struct ktier_segment *known =
+            log ? ktier_list_get(&log->list, x->id, x->start) : NULL;
+        if ((s->has_hole && x->end <= s->start) || (known && known->state != KTIER_COPYING)) {
+            continue;
         }
+        struct ktier_record record = ktier_segment_record(x, &mem);
+        record.of = s->of;
+        if (!known) {
+            v[n] = record;
+            v[n++].state = KTIER_COPYING;
+        }
+        v[n] = record;
+        v[n++].type = KTIER_UPDATE;
+        bytes += SEGMENT_BYTES + EPOCH_BYTES * (size_t)record.epochs_n;
     }
     if (n) {
         g->waits = BY_WRITE;
@@ -429,7 +454,9 @@ void kbackup_rebuild_begin(struct kbackup_rebuild *r)
     g->survey.of.index = r->index;
     g->survey.is_tiered = target->conf.tiered;
     g->chunk_bytes = (uint32_t)(kbackups_slot_bytes(target->backups) / 2);
-    r->log.flush_ms = INT64_MAX;
+    g->survey.keeps_holes = r->replica;
+    r->own.flush_ms = INT64_MAX;
+    r->log = r->replica ? &r->replica->log : &r->own;
     ktimer_init(&g->pause, on_pause, r);
     proceed(r, SURVEY);
 }

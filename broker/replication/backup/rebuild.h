@@ -2,6 +2,7 @@
 //
 // struct kbackup_rebuild: an operation that makes the log of one partition from the bucket, before
 // its topic exists. It leaves a closed log, and the list of its segments in __remote_log_metadata.
+// It can also fill the open log of a replica (refill.h).
 #pragma once
 
 #include "broker/replication/backup/backups.h"
@@ -20,6 +21,9 @@ struct kbackup_rebuild {
     // Set by the caller, who zeroes the rest.
     struct kbackup_target *target;
     int32_t index;
+    // Or NULL. Its log is replaced if the bucket has more, and otherwise `end` stays 0. The caller
+    // discards the operation before that log is closed.
+    struct kreplica *replica;
     void (*done)(struct kbackup_rebuild *r);
     void *owner;
 
@@ -30,7 +34,7 @@ struct kbackup_rebuild {
     int32_t aborted_transactions;
 
     // Private.
-    struct kstore_log log;
+    struct kstore_log own, *log;
     enum { KREBUILD_NO_FOLDER, KREBUILD_OLD_FOLDER, KREBUILD_OWN_FOLDER } folder;
     struct kbackup_progress *progress; // until it is done
 };

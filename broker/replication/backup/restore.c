@@ -248,7 +248,7 @@ void krestores_add(struct krestores *all, struct kcluster_change *message, bool 
     r->target.of.topic = arena_copy(&r->target.mem, t->name);
     memcpy(r->target.of.topic_id, t->id, KTIER_ID);
     r->partitions = arena_zalloc(&r->target.mem, (size_t)t->partitions_n * sizeof(*r->partitions));
-    if (!kbackups_cover(&conf)) {
+    if (!kreplicas_back_up(&conf)) {
         for (; r->built_n < r->partitions_n; r->built_n++, r->begun_n++) {
             r->partitions[r->built_n] =
                 (struct kbackup_rebuild){.index = r->built_n, .backup_ms = -1};

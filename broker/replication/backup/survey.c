@@ -298,6 +298,13 @@ static void lay_out(struct kbackup_survey *s, const struct ktier_segment *base, 
         kbackup_survey_miss(s, s->high.why);
     }
     s->has_hole |= names_low || names_high;
+    if (s->keeps_holes && s->has_hole && first < s->start) {
+        if (s->start == s->copied_end) {
+            buf_clear(&s->producers);
+            plog_producers_encode(&(struct plog_producers){0}, &s->producers);
+        }
+        s->start = first;
+    }
 }
 
 static void forget(struct kbackup_survey *s, const struct ktier_segment *g)

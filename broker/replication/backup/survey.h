@@ -13,6 +13,7 @@ struct kbackup_survey {
     const char *prefix;
     struct ktier_partition of;
     bool is_tiered;
+    bool keeps_holes; // the log begins before them, or its leader would delete those segments
 
     // The log to be built has tiered segments from `start` to `copied_end`, and then the pieces.
     int64_t start, copied_end;

@@ -163,6 +163,17 @@ void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
              SLICE_ARG(topic), p->index, SLICE_ARG(topic), p->index);
 }
 
+static void end_blank(struct kreplica *p)
+{
+    p->condition.is_blank = p->condition.may_refill = false;
+    begin_task(p, unmark_blank);
+}
+
+void kcondition_on_refilled(struct kreplica *p)
+{
+    end_blank(p);
+}
+
 void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state)
 {
     struct kcondition *c = &p->condition;
@@ -178,9 +189,10 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
         c->is_incomplete = false;
         begin_task(p, unmark);
     }
-    if (c->is_blank && !c->is_incomplete && state->leader >= 0 && is_in_isr(p->rm, state)) {
-        c->is_blank = false;
-        begin_task(p, unmark_blank);
+    c->refills = c->may_refill && state->leader == p->rm->self && kreplica_has_backup(p);
+    if ((c->is_blank || c->may_refill) && !c->is_incomplete && !c->refills && state->leader >= 0 &&
+        is_in_isr(p->rm, state)) {
+        end_blank(p);
     }
     if (fitness.needs_restart && c->is_damaged && c->is_offline && !c->has_advised) {
         c->has_advised = true;
@@ -196,7 +208,7 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
 
 int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partition *state)
 {
-    return judge(p, state).takes_role ? state->leader : -1;
+    return judge(p, state).takes_role && !p->condition.refills ? state->leader : -1;
 }
 
 bool kcondition_pauses(const struct kreplica *p, const struct kcluster_partition *state)
@@ -257,8 +269,8 @@ void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *sta
 
 bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p)
 {
-    if (p->condition.is_incomplete) { // OFFSET_OUT_OF_RANGE would reset a consumer's position
-        return true;
+    if (p->condition.is_incomplete || p->condition.refills) {
+        return true; // OFFSET_OUT_OF_RANGE would reset a consumer's position
     }
     const struct kcluster_partition *state = p->condition.is_damaged ? latest_state(p) : NULL;
     return state && (state->isr_n + state->elr_n > 1 || !is_in_isr(rm, state)) &&

@@ -15,7 +15,11 @@ struct kcondition {
     int32_t incomplete_in; // the leader epoch in which that was found
     bool has_followed;     // in KRaft: it was outside of the ISR and had a leader since then
     bool is_blank;         // see plog_is_blank()
-    bool is_paused;        // in its present role
+    // The log is blank, has not followed since it was opened, and the broker has a bucket. If such a
+    // replica is to lead a topic with backups, it refills the log first (backup/refill.h).
+    bool may_refill, refills;
+    struct mono next_refill;
+    bool is_paused; // in its present role
     bool is_damaged;
     int64_t damaged_at;
     struct mono damaged_since;
@@ -45,6 +49,7 @@ bool kcondition_is_relied_on(const struct kreplica *p);
 // Whether a leader after this epoch may have lacked committed records.
 bool kcondition_may_have_lost(const struct kreplica *p, int32_t epoch);
 void kcondition_on_opened(struct kreplica *p, bool is_incomplete);
+void kcondition_on_refilled(struct kreplica *p); // it may lead after kreplica_update()
 // A task has reported the state of the log.
 void kcondition_on_log(struct kreplica *p);
 // The leader and ISR are known, and the open replica is about to act on them.

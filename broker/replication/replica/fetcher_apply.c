@@ -243,6 +243,7 @@ static bool has_later_epoch(struct slice records, int32_t epoch)
 static void receive(struct kreplica *p, const struct fetch_response_partition *from)
 {
     bool has_new_start = from->log_start_offset > p->follow.leader_start;
+    p->condition.may_refill = false;
     p->follow.fetcher->records = from->records;
     p->follow.leader_start = from->log_start_offset;
     kreplica_step(p, (struct kpart_event){.type = KPART_RECEIVED,

@@ -295,6 +295,8 @@ static void on_opened(struct kreplica *p, const struct kwork *w)
             check_epoch(p, w->state.leader_epoch);
         }
         p->condition.is_blank = w->open.is_blank && may_be_elsewhere(p);
+        p->condition.may_refill = w->open.is_blank && p->rm->remote->bucket;
+        p->condition.next_refill = p->rm->env->now;
         kcondition_on_opened(p, w->open.is_incomplete);
         enter(p, w->open.is_incomplete ? -1 : w->epoch);
     }

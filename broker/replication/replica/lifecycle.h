@@ -15,6 +15,7 @@ void kreplica_configure(struct kreplica *p); // the same, after an update of the
 bool kreplica_is_in_sync(const struct kreplica *p);
 void kreplica_free(struct kreplica *p); // its log must be closed
 struct plog_conf kreplicas_log_conf(const struct kreplicas *rm, const struct ktopic_conf *c);
+bool kreplicas_back_up(const struct ktopic_conf *conf); // whether such a topic has backups
 // Retries the logs that could not be opened for lack of space.
 void kreplicas_reopen(struct kreplicas *rm);
 // Takes the replicas from a topic that was removed. Each is freed when its log is closed.

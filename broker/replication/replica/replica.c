@@ -92,6 +92,17 @@ void kreplica_await_commit(struct kreplica *p, int64_t offset, struct kcommit_wa
     kreplica_step(p, (struct kpart_event){.type = KPART_PRODUCED, .producer = &w->producer});
 }
 
+bool kreplicas_back_up(const struct ktopic_conf *conf)
+{
+    return conf->remote || conf->cleanup & KCLEANUP_COMPACT;
+}
+
+bool kreplica_has_backup(const struct kreplica *p)
+{
+    const struct ktopic *t = p->topic;
+    return t->has_id && kreplicas_back_up(&t->conf) && !ktopic_name_is_internal(t->image->name);
+}
+
 // ---- roles
 
 static struct kpart_log log_of(const struct plog_state *s)

@@ -124,6 +124,10 @@ static inline bool kreplica_is_closed(const struct kreplica *p)
     return p->state == KREPLICA_ELSEWHERE || p->state == KREPLICA_OFFLINE;
 }
 
+// Whether its leader keeps a backup, if there is a bucket. What the coordinators' topics hold is in
+// the backup of the cluster.
+bool kreplica_has_backup(const struct kreplica *p);
+
 // Gives an event to the partition's core, and carries out the actions that result.
 void kreplica_step(struct kreplica *p, struct kpart_event ev);
 // Calls w->done when the high watermark passes `offset` or the leadership ends. Unlike the `done`

@@ -2,6 +2,7 @@
 """Tiered storage with rare settings, at its limits, and after events that seldom come together."""
 import concurrent.futures
 import pathlib
+import struct
 import time
 
 import kclient
@@ -9,7 +10,7 @@ import kshell
 import kwire
 import pytest
 import stores
-from tiered import MANIFEST, SEGMENT_BYTES, TIERED, TieredCluster
+from tiered import LATEST, LOG, MANIFEST, SEGMENT_BYTES, TIERED, TieredCluster
 
 ALONE = ["broker,controller"]
 
@@ -95,23 +96,93 @@ def test_many_partitions_wait_idly_for_a_store_that_is_down(tmp_path):
         c.wait(lambda: sum(n.endswith(MANIFEST) for n in c.objects()) == count, "all are copied")
 
 
+@pytest.fixture(scope="module")
+def huge():
+    """A value of 20 MB and its batch, whose checksum takes Python seconds."""
+    value = bytes(range(256)) * (20 << 12)
+    return value, kwire.batch([value], time=int(time.time() * 1000))
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("compresses", ["false", "true"])
-def test_huge_records_and_segments_are_read_with_the_least_memory(tmp_path, compresses):
-    size, count = 20 << 20, 11  # the indexes of such a segment may be larger than their pool
+def test_huge_records_and_segments_are_read_with_the_least_memory(tmp_path, huge, compresses):
+    value, batch = huge
+    size, count = len(value), 11  # the indexes of such a segment may be larger than their pool
     with stores.FaultyS3(tmp_path / "store") as store, TieredCluster(tmp_path, ALONE, {
             "remote.log.transfer.memory.bytes": 4 << 20, "remote.log.backup.max.lag.ms": -1,
             "rsm.config.compression.enabled": compresses}, store) as c:
         log = c.start().topic("huge", {"internal.segment.bytes": count * size + SEGMENT_BYTES,
                                        "max.message.bytes": 2 * size})
-        me, undone = log.client.producer(), log.client.producer("undone")
+        undone = log.client.producer("undone")
         log.fill(1, undone)
-        for i in range(count + 1):
-            if i == count - 1:  # the next record, and the abort, go to the second segment
-                log.configure({"internal.segment.bytes": count * size})
-            log.records[log.append(me, i, bytes([i]) * size)] = bytes([i]) * size
+        for i in range(count + 1):  # the last one, and the abort, go to a second segment
+            log.ask("produce", 8, acks=-1, timeout_ms=10000, topic_data=[
+                {"name": "huge", "partition_data": [{"index": 0, "records": batch}]}])
+            log.records[i + 1] = value
         log.end(undone, commits=False)
-        log.configure({"internal.segment.bytes": 2 * count * size, "local.retention.ms": 0})
+        log.configure({"local.retention.ms": 0})
         log.wait_offloaded()
         log.check()
         assert log.requests("GET", MANIFEST) == log.objects(MANIFEST)
+
+
+COMPACTED = {"remote.storage.enable": None, "local.retention.bytes": None, "retention.ms": None,
+             "cleanup.policy": "compact", "min.compaction.lag.ms": 3600000}
+BACKUPS = {"remote.log.backup.max.lag.ms": 100}
+
+
+def wait_backups(c, *logs):
+    def ends():
+        states = (c.store.get(n) for n in c.objects() if n.endswith("/state"))
+        return sorted(struct.unpack_from(">36xq", state)[0] for state in states)
+    c.wait(lambda: ends() == sorted(log.offset(LATEST) for log in logs), "complete backups")
+
+
+def test_the_only_replica_takes_its_lost_log_from_the_bucket(tmp_path):
+    with TieredCluster(tmp_path, ["controller", "broker"], BACKUPS) as c:
+        tiered = c.start().topic("tiered").fill(25)
+        table = c.topic("table", COMPACTED).fill(5, key=b"key")
+        tiered.delete_records(3)
+        tiered.wait_offloaded()
+        wait_backups(c, tiered, table)
+        c.brokers[0].wipe()
+        c.brokers[0].start()
+        tiered.fill(10).check(3)
+        table.fill(1, key=b"key").check()
+        wait_backups(c, tiered, table)
+        assert tiered.wait_offloaded() > 25
+        c.brokers[0].stop()
+        c.brokers[0].start()
+        tiered.check(3)
+        c.stop()
+
+
+@pytest.mark.long
+def test_all_replicas_lose_their_disks_while_the_store_is_down_and_lacks_a_segment(tmp_path):
+    with stores.FaultyS3(tmp_path / "store") as store, TieredCluster(
+            tmp_path, ["controller", "broker", "broker", "broker"], BACKUPS, store) as c:
+        lost = c.brokers[1:]
+        log = c.start().wait_brokers_known().topic("lost", replicas=[n.id for n in lost]).fill(35)
+        log.wait_offloaded()
+        log.fill(2, log.client.producer("open"))
+        wait_backups(c, log)
+        missing = log.objects(LOG)[1]
+        data = store.get(missing)
+        store.delete(missing)
+        for node in lost:
+            node.wipe()
+        with store.failing(stores.DOWN):
+            c.start(lost)
+            shell = kshell.Shell(c.addresses)
+            c.wait(lambda: shell.run("topic", "elect", "--unclean", "--yes") and
+                   b"waits_for_bucket" in shell.run("status", "--json").stdout, "an election")
+            for node in lost:  # a refill neither holds up a stop, nor is forgotten by it
+                node.stop()
+            c.start(lost)
+        log.fill(10).wait_offloaded()
+        store.put(missing, data)
+        log.wait(lambda: log.fetch(10)["records"], "the segment is back")
+        log.check()
+        log.lead(next(n for n in lost if n is not log.leader()))
+        log.check()
+        c.stop()

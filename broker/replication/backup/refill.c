@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replication/backup/refill.h"
+
+#include "base/log_rate.h"
+#include "broker/replication/backup/rebuild.h"
+#include "broker/replication/replica/lifecycle.h"
+
+enum { RETRY_MS = 2000 };
+
+struct refill {
+    struct kbackup_target target;
+    struct kbackup_rebuild rebuild;
+    struct kreplica_watch watch; // until the replica's role ends
+    struct kreplica *replica;    // NULL after that
+};
+
+static void on_replica(void *owner, bool has_stopped)
+{
+    struct refill *x = owner;
+    if (has_stopped) {
+        LIST_REMOVE(&x->watch, link);
+        x->replica = NULL;
+        kbackup_rebuild_discard(&x->rebuild);
+    }
+}
+
+static bool is_running(const struct kreplica *p)
+{
+    const struct kreplica_watch *w = LIST_FIRST(&p->watches);
+    while (w && w->on_event != on_replica) {
+        w = LIST_NEXT(w, link);
+    }
+    return w;
+}
+
+static void take_result(struct kreplica *p, const struct kbackup_rebuild *r)
+{
+    struct slice topic = p->topic->image->name;
+    if (r->error) {
+        log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
+                 "%.*s-%d has lost its log, and cannot take it from the bucket yet. %.*s",
+                 SLICE_ARG(topic), p->index, SLICE_ARG(r->text));
+        p->condition.next_refill = mono_add_ms(p->rm->env->now, RETRY_MS);
+        return;
+    }
+    if (r->end) {
+        log_warn(
+            &p->rm->env->log,
+            "%.*s-%d has lost its log, and has taken the offsets %lld to %lld from the bucket; "
+            "later records are lost%s%.*s",
+            SLICE_ARG(topic), p->index, (long long)r->start, (long long)r->end - 1,
+            r->text.n ? ". " : "", SLICE_ARG(r->text.n ? r->text : SLICE_LIT("")));
+    }
+    kcondition_on_refilled(p);
+    kreplica_update(p);
+}
+
+static void on_rebuilt(struct kbackup_rebuild *r)
+{
+    struct refill *x = r->owner;
+    struct kbackups *all = x->target.backups;
+    all->refills--;
+    all->slots_used--;
+    if (x->replica) {
+        LIST_REMOVE(&x->watch, link);
+        take_result(x->replica, r);
+    }
+    kbackups_visit_soon(all);
+    arena_fini(&x->target.mem);
+    mem_free(x);
+}
+
+static bool is_due(const struct kbackups *all, const struct kreplica *p)
+{
+    const struct kcondition *c = &p->condition;
+    return p->state == KREPLICA_OPEN && c->refills && !c->is_incomplete &&
+           c->next_refill.ns <= all->env->now.ns && (!p->tier || p->tier->log.is_loaded) &&
+           !is_running(p);
+}
+
+// Like restores, refills take at most half of the slots.
+void kbackup_refill_tick(struct kbackups *all, struct kreplica *p)
+{
+    if (!is_due(all, p) || all->refills >= kbackups_slots(all) / 2) {
+        return;
+    }
+    struct refill *x = mem_alloc(sizeof(*x));
+    *x = (struct refill){.target = {.backups = all,
+                                    .conf = kreplicas_log_conf(p->rm, &p->topic->conf),
+                                    .accepts_holes = true},
+                         .rebuild = {.target = &x->target,
+                                     .index = p->index,
+                                     .replica = p,
+                                     .done = on_rebuilt,
+                                     .owner = x},
+                         .watch = {.on_event = on_replica, .owner = x},
+                         .replica = p};
+    x->target.of.topic = arena_copy(&x->target.mem, p->topic->image->name);
+    memcpy(x->target.of.topic_id, p->topic->image->id, KTIER_ID);
+    LIST_INSERT_HEAD(&p->watches, &x->watch, link);
+    all->refills++;
+    all->slots_used++;
+    kbackup_rebuild_begin(&x->rebuild);
+}
+
+void kbackup_refill_find(const struct kreplica *p, struct kfindings *to)
+{
+    if (p->state == KREPLICA_OPEN && p->condition.refills) {
+        kfindings_add(to, "waits_for_bucket", KFINDING_FAILING,
+                      "%.*s-%d has lost its log, and is not served until broker %d has taken it "
+                      "from the bucket",
+                      SLICE_ARG(p->topic->image->name), p->index, p->rm->self);
+    }
+}
