@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tiered storage with rare settings, at its limits, and after events that seldom come together."""
 import concurrent.futures
+import os
 import pathlib
 import struct
 import time
@@ -10,7 +11,8 @@ import kshell
 import kwire
 import pytest
 import stores
-from tiered import LATEST, LOG, MANIFEST, SEGMENT_BYTES, TIERED, TieredCluster
+from tiered import (BATCH_BYTES, KEEPS_LOCAL, LATEST, LOG, MANIFEST, SEGMENT_BYTES, TIERED, Log,
+                    TieredCluster)
 
 ALONE = ["broker,controller"]
 
@@ -28,6 +30,54 @@ def test_an_empty_cleanup_policy_keeps_all_records_but_not_on_the_disk(alone):
     log = alone.topic("kept", {"cleanup.policy": "", "retention.bytes": 1}).fill(25)
     assert log.wait_offloaded() == 20
     log.check()
+
+
+@pytest.mark.long
+def test_tiering_is_turned_off_and_on_again_and_a_partition_is_added(alone):
+    log = alone.topic("again", {"local.retention.bytes": SEGMENT_BYTES}).fill(35)
+    log.wait(lambda: log.local(alone.nodes[0]) == [20, 30], "one copy has a local segment")
+    log.wait_remote(0, 10, 20)
+    log.configure({"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"})
+    log.wait_remote()
+    log.configure(TIERED)
+    log.fill(10).wait_offloaded()
+    log.wait_remote(20, 30)
+    log.check(20)
+    log.client.ask("create_partitions", 2, timeout_ms=10000,
+                   topics=[{"name": "again", "count": 2, "assignments": None}])
+    added = Log(alone, "again", 1).fill(15)
+    assert added.wait_offloaded() == 10
+    added.check()
+
+
+@pytest.mark.long
+def test_a_power_cut_takes_records_that_are_copied_already(tmp_path):
+    with TieredCluster(tmp_path, ALONE) as c:
+        log, node = c.start().topic("cut", KEEPS_LOCAL).fill(25), c.nodes[0]
+        log.wait_remote(0, 10)
+        node.kill()
+        for file in node.folders("cut-0/*20.*") + node.folders("*-checkpoint"):
+            file.unlink()
+        os.truncate(node.folders("cut-0/*10.log")[0], 5 * BATCH_BYTES)
+        node.start()
+        log.me, log.records = None, {at: value for at, value in log.records.items() if at < 15}
+        log.fill(20).configure(TIERED)
+        assert log.wait_offloaded() == 30
+        log.check()
+
+
+@pytest.mark.long
+def test_brokers_that_are_no_super_users_need_only_cluster_action(tmp_path):
+    with TieredCluster(tmp_path, ["controller", "broker", "broker"]).secure() as c:
+        c.nodes[0].start()
+        for node in c.brokers:
+            node.properties["super.users"] = "User:ANONYMOUS"
+        c.start(c.brokers)
+        kshell.Shell(c.addresses).ok("acl", "create", "--allow-principal", "node", "--cluster",
+                                     "--operation", "ClusterAction")
+        log = c.wait_brokers_known().topic("guarded").fill(25)
+        assert log.wait_offloaded() == 20
+        log.check()
 
 
 def has_lost_records(c):
