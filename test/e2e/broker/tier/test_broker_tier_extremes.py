@@ -146,17 +146,10 @@ def test_many_partitions_wait_idly_for_a_store_that_is_down(tmp_path):
         c.wait(lambda: sum(n.endswith(MANIFEST) for n in c.objects()) == count, "all are copied")
 
 
-@pytest.fixture(scope="module")
-def huge():
-    """A value of 20 MB and its batch, whose checksum takes Python seconds."""
-    value = bytes(range(256)) * (20 << 12)
-    return value, kwire.batch([value], time=int(time.time() * 1000))
-
-
 @pytest.mark.long
 @pytest.mark.parametrize("compresses", ["false", "true"])
-def test_huge_records_and_segments_are_read_with_the_least_memory(tmp_path, huge, compresses):
-    value, batch = huge
+def test_huge_records_and_segments_are_read_with_the_least_memory(tmp_path, compresses):
+    value = bytes(range(256)) * (20 << 12)
     size, count = len(value), 11  # the indexes of such a segment may be larger than their pool
     with stores.FaultyS3(tmp_path / "store") as store, TieredCluster(tmp_path, ALONE, {
             "remote.log.transfer.memory.bytes": 4 << 20, "remote.log.backup.max.lag.ms": -1,
@@ -166,8 +159,7 @@ def test_huge_records_and_segments_are_read_with_the_least_memory(tmp_path, huge
         undone = log.client.producer("undone")
         log.fill(1, undone)
         for i in range(count + 1):  # the last one, and the abort, go to a second segment
-            log.ask("produce", 8, acks=-1, timeout_ms=10000, topic_data=[
-                {"name": "huge", "partition_data": [{"index": 0, "records": batch}]}])
+            kshell.Shell(c.addresses).ok("produce", "huge", "--whole", input=value)
             log.records[i + 1] = value
         log.end(undone, commits=False)
         log.configure({"local.retention.ms": 0})
