@@ -75,7 +75,9 @@ def lost(tmp_path_factory):
     store = stores.Folder(folder / "bucket")
     with cluster(folder, store, 2, **{"log.retention.ms": -1}) as c:
         client = kclient.Client(c.start().wait_brokers_known().brokers)
-        orders = c.topic("orders", {"max.message.bytes": 5000}).fill(35)
+        orders = c.topic("orders", {"max.message.bytes": 5000}).fill(21)
+        orders.wait_offloaded()  # or else one piece of the backup may have all records
+        orders.fill(14)
         prices = c.topic("prices", {**COMPACTED, "min.cleanable.dirty.ratio": 1}).fill(5, key=b"k")
         clicks = c.topic("clicks", PLAIN).fill(5)
         client.ask_group("offset_commit", 7, "billing", topics=[{"name": "orders", "partitions": [
@@ -91,6 +93,9 @@ def lost(tmp_path_factory):
         client.set_quota({"user": "alice"}, 1234)
         client.set_password("alice", b"s" * 32)
         orders.wait_offloaded()
+        pieces = f".reeve/partitions/{orders.objects()[0].split('/')[0][-22:]}/0/0"
+        c.wait(lambda: all(start_of(n) >= 20 for n in store.names() if n.startswith(pieces)),
+               "only the segments have the first records")
         wait_saved(c)
         ids = {log.topic: client.topic_id(log.topic) for log in (orders, prices, clicks)}
         acls = shell(c).json("acl", "list")
