@@ -68,8 +68,8 @@ must_check enum err kremote_get_indexes(struct kbucket_call *c, const char *name
                                         const struct ktier_record *segment, struct arena *mem,
                                         struct ktier_manifest *m, struct buf *bytes,
                                         struct slice parts[KTIER_INDEX_KINDS]);
-// A transfer that reads this segment has ended. A failure is logged and reported, unless the segment
-// was deleted meanwhile. Then the error becomes one after which clients retry.
+// A transfer that reads this segment has ended. A failure is logged and reported, unless the
+// segment was deleted meanwhile. Then the error becomes one after which clients retry.
 void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_record *segment);
 // Records are missing or damaged.
 void kremote_on_loss(struct kremote *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

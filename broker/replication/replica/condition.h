@@ -15,8 +15,8 @@ struct kcondition {
     int32_t incomplete_in; // the leader epoch in which that was found
     bool has_followed;     // in KRaft: it was outside of the ISR and had a leader since then
     bool is_blank;         // see plog_is_blank()
-    // The log is blank, has not followed since it was opened, and the broker has a bucket. If such a
-    // replica is to lead a topic with backups, it refills the log first (backup/refill.h).
+    // The log is blank, has not followed since it was opened, and the broker has a bucket. If such
+    // a replica is to lead a topic with backups, it refills the log first (backup/refill.h).
     bool may_refill, refills;
     struct mono next_refill;
     bool is_paused; // in its present role

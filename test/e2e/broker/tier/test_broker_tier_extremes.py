@@ -11,8 +11,17 @@ import kshell
 import kwire
 import pytest
 import stores
-from tiered import (BATCH_BYTES, KEEPS_LOCAL, LATEST, LOG, MANIFEST, SEGMENT_BYTES, TIERED, Log,
-                    TieredCluster)
+from tiered import (
+    BATCH_BYTES,
+    KEEPS_LOCAL,
+    LATEST,
+    LOG,
+    MANIFEST,
+    SEGMENT_BYTES,
+    TIERED,
+    Log,
+    TieredCluster,
+)
 
 ALONE = ["broker,controller"]
 
