@@ -113,6 +113,7 @@ struct env_fetch {
     struct slice headers; // lines "name: value", each with a newline at its end
     struct env_upload upload;
     uint8_t *into;              // has room for bytes_max; if set, it takes the body of a status 2xx
+    int32_t delay_ms;           // a short pause before the request, which no timeout includes
     int32_t stall_ms;           // the request fails if no byte moves for so long; 0: it waits
     bool trusts_all;            // the server's certificate is not checked
     bool is_direct;             // no proxy is used, whatever the environment says

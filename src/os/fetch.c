@@ -366,6 +366,9 @@ enum err fetch_url(struct env *env, struct env_fetch *f, struct buf *why)
         buf_fmt(why, "%s", curl.why);
         return ERR_UNSUPPORTED;
     }
+    if (f->delay_ms) {
+        uv_sleep((unsigned)f->delay_ms);
+    }
     struct env_uv *e = env_uv_of(env);
     char text[TLS_WHY] = "there is no memory";
     buf_clear(&f->head);

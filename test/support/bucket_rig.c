@@ -25,6 +25,7 @@ static enum err fetch(struct env *env, struct env_fetch *f, struct buf *why)
     must(rig->requests_n < rig->replies_n);
     struct bucket_reply reply = rig->replies[rig->requests_n];
     rig->requests[rig->requests_n++] = text_of(f);
+    fake_env_pass_ms(rig->f, f->delay_ms);
     void (*on_request)(struct bucket_rig *) = rig->on_request;
     rig->on_request = NULL;
     if (on_request) {

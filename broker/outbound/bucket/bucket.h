@@ -6,7 +6,7 @@
 // The calls block, so they belong in a job of env.aside(), or before the loop runs. Any number of
 // threads may make them at the same time. A call makes up to three attempts. It repeats a write or
 // a deletion only after an error of the store itself, or if the server closes a reused connection.
-// The caller owns the longer backoff.
+// The pauses take at most 250 ms together, and the caller owns the longer backoff.
 #pragma once
 
 #include "broker/config/settings.h"

@@ -19,6 +19,7 @@ enum {
     STALL_MS = 30 * 1000,            // as in Amazon's client
     STORED_BYTES_PER_MS = 10 * 1000, // at least, by a store that is silent after an upload
     ATTEMPTS_MAX = 3,
+    PAUSE_MS = 50,                    // at most, before the second attempt; it grows fourfold
     PAGE_BYTES_MAX = 8 * 1024 * 1024, // 1,000 of the longest names, with every byte encoded
     PAGES_MAX = 1000 * 1000
 };
@@ -107,9 +108,10 @@ static void put_headers(struct buf *to, struct request *r, const struct ks3_cano
     }
 }
 
+// What remains of the call's timeout after the pause.
 static int64_t time_left_ms(const struct request *r)
 {
-    int64_t spent_ms = mono_diff_ms(kbucket_now(r->c), r->began);
+    int64_t spent_ms = mono_diff_ms(kbucket_now(r->c), r->began) + r->fetch.delay_ms;
     return r->s->call_timeout_ms ? r->s->call_timeout_ms - spent_ms : INT64_MAX;
 }
 
@@ -176,6 +178,7 @@ static enum err attempt(struct request *r, const struct ks3_keys *keys)
 static enum err attempt_with_renewal(struct request *r, struct ks3_keys *keys)
 {
     enum err e = attempt(r, keys);
+    r->fetch.delay_ms = 0;
     bool has_others =
         r->refusal.needs_keys && ks3_credentials_replace(&r->s->credentials, r->c, keys);
     return has_others ? attempt(r, keys) : e;
@@ -186,7 +189,7 @@ static bool may_repeat(const struct request *r)
 {
     bool is_read = strcmp(r->fetch.method, "GET") == 0;
     return (is_read || r->refusal.is_from_store) && !r->fetch.is_too_long && !r->c->is_cancelled &&
-           time_left_ms(r) > 1;
+           time_left_ms(r) > 0;
 }
 
 // ERR_OK: the status is 2xx.
@@ -198,7 +201,12 @@ static enum err send_request(struct request *r)
         return e;
     }
     e = attempt_with_renewal(r, &keys);
-    for (int i = 1; i < ATTEMPTS_MAX && e == ERR_IO && may_repeat(r); i++) {
+    for (int i = 1, ms = PAUSE_MS; i < ATTEMPTS_MAX && e == ERR_IO; i++, ms *= 4) {
+        // The clock's last digits keep the threads from retrying together.
+        r->fetch.delay_ms = ms - (int32_t)((uint64_t)kbucket_now(r->c).ns % (uint64_t)(ms / 2));
+        if (!may_repeat(r)) {
+            break;
+        }
         e = attempt_with_renewal(r, &keys);
     }
     if ((e == ERR_CUT && !r->range) || (e == ERR_NOTFOUND && !r->name)) {

@@ -174,11 +174,13 @@ static void cancel(struct bucket_rig *r)
 static void a_read_has_three_attempts(void **state)
 {
     struct bucket_rig *r = *state;
+    struct mono began = r->f->env.now;
     bucket_rig_reply(r, 503, "", ERROR("SlowDown"));
     bucket_rig_reply(r, 200, TAGGED, "hel");
     r->replies[1].is_cut = true;
     bucket_rig_reply(r, 200, TAGGED, "hello");
     assert_int_equal(get(r, 5), ERR_OK);
+    assert_in_range(mono_diff_ms(r->f->env.now, began), 125, 250);
 
     for (int i = 0; i < 4; i++) {
         bucket_rig_reply(r, 502, "", "");
