@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Jobs with a thread of their own. A thread that has ended is joined when the next one starts.
+#include <sys/resource.h>
+
 #include "base/mem.h"
 #include "os/os.h"
+
+enum { BULK_NICE = 10 };
 
 struct aside {
     struct aside *next;
@@ -15,6 +19,9 @@ static void *work(void *arg)
 {
     struct aside *a = arg;
     struct env *env = a->job->env;
+    if (a->job->weight) { // a large transfer must not keep the loop from its processor
+        (void)!setpriority(PRIO_PROCESS, 0, BULK_NICE); // on Linux this changes only this thread
+    }
     a->job->run(a->job);
     a->has_ended = true;
     env->ops->post(env, a->job);

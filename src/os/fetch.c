@@ -105,7 +105,7 @@ static bool use_key(CURL *c, const struct env_stores *s, char why[TLS_WHY])
 // ---- the request --------------------------------------------------------------------------------
 
 enum {
-    BUFFER_BYTES = 256 * 1024, // for each direction, and only during a request
+    BUFFER_BYTES = 128 * 1024, // for each direction and request; malloc would map a larger one
     HEAD_BYTES_MAX = 64 * 1024,
     // A larger body waits for "100 Continue", so that a server can refuse it before it is sent.
     UNANNOUNCED_BYTES_MAX = 1024 * 1024,

@@ -7,6 +7,7 @@
 #include "broker/config/remote.h"
 #include "broker/replication/remote/objects.h"
 #include "broker/replication/remote/remote.h"
+#include "broker/storage/store/store.h"
 
 enum {
     RETURN_MS = 1000, // for a consumer whose fetch has ended before its records came
@@ -28,12 +29,32 @@ static bool is_window(const struct kcached *x)
     return x != &x->segment->item;
 }
 
+// Outlines may have two eighths of the budget, and windows four and what the outlines leave. One
+// eighth is for responses (read.c), and one for backups.
 size_t kcache_max(const struct kcache_pool *pool)
 {
-    return (size_t)(pool->cache->remote->set->remote_memory_bytes / 8 * pool->eighths);
+    const struct kcache *c = pool->cache;
+    size_t eighth = (size_t)c->remote->set->remote_memory_bytes / 8, outlines = 2 * eighth;
+    size_t unused = c->outlines.bytes < outlines ? outlines - c->outlines.bytes : 0;
+    return pool == &c->outlines ? outlines : 4 * eighth + unused;
 }
 
 // ---- eviction
+
+static void keep_spare(struct kcache *c, const struct kwindow *w)
+{
+    if (w->p) {
+        buf_fini(&c->spare);
+        c->spare = (struct buf){.p = w->p, .cap = (size_t)w->n};
+    }
+}
+
+static uint8_t *take_memory(struct kcache *c, size_t n)
+{
+    uint8_t *p = c->spare.p;
+    c->spare = (struct buf){0};
+    return mem_realloc(p, n);
+}
 
 static void drop(struct kcached *x)
 {
@@ -48,7 +69,7 @@ static void drop(struct kcached *x)
     }
     if (is_window(x)) {
         LIST_REMOVE((struct kwindow *)x, sibling);
-        mem_free(((struct kwindow *)x)->p);
+        keep_spare(pool->cache, (struct kwindow *)x);
     } else {
         while (!LIST_EMPTY(&g->windows)) {
             drop(&LIST_FIRST(&g->windows)->item);
@@ -224,7 +245,8 @@ static void begin_load(struct kcached *x)
                                      .done = on_loaded};
     if (is_window(x)) {
         struct kwindow *w = (struct kwindow *)x;
-        w->p = mem_alloc((size_t)w->n);
+        w->p = take_memory(c, (size_t)w->n);
+        kreads_keep_spare(&c->remote->store->reads, true);
         kaccount_owe(&c->rate, now_of(c), (double)w->n);
     }
     ktransfer_begin(&c->remote->transfers, &x->transfer);
@@ -362,6 +384,8 @@ static void on_timer(void *owner)
             drop(x);
         }
     }
+    buf_fini(&c->spare);
+    kreads_keep_spare(&c->remote->store->reads, c->windows.bytes > 0);
 }
 
 void kcache_run(struct kcache *c)
@@ -378,20 +402,19 @@ void kcache_run(struct kcache *c)
     }
 }
 
-static void init_pool(struct kcache *c, struct kcache_pool *pool, int eighths)
+static void init_pool(struct kcache *c, struct kcache_pool *pool)
 {
-    *pool = (struct kcache_pool){.cache = c, .eighths = eighths};
+    *pool = (struct kcache_pool){.cache = c};
     TAILQ_INIT(&pool->queued);
     TAILQ_INIT(&pool->lru);
 }
 
-// One eighth of the budget is for responses (read.c), and one for backups.
 void kcache_init(struct kcache *c, struct kremote *r)
 {
     *c = (struct kcache){.remote = r, .rate.at = r->env->now, .short_until = r->env->now};
     knames_init(&c->segments, r->env->seed);
-    init_pool(c, &c->outlines, 2);
-    init_pool(c, &c->windows, 4);
+    init_pool(c, &c->outlines);
+    init_pool(c, &c->windows);
     ktimer_init(&c->timer, on_timer, c);
 }
 
@@ -401,6 +424,7 @@ void kcache_fini(struct kcache *c)
          (x = TAILQ_FIRST(&c->outlines.lru)) || (x = TAILQ_FIRST(&c->outlines.queued));) {
         drop(x);
     }
+    buf_fini(&c->spare);
     knames_fini(&c->segments);
     kloop_cancel(c->remote->loop, &c->timer);
 }

@@ -65,7 +65,6 @@ struct kcached_segment {
 
 struct kcache_pool {
     struct kcache *cache;
-    int eighths;                       // of the budget
     size_t bytes, loading;             // of the items that are not queued; of those that load
     TAILQ_HEAD(, kcached) queued, lru; // the latter has those that are ready or have failed
 };
@@ -74,6 +73,7 @@ struct kcache {
     struct kremote *remote;
     struct knames segments;
     struct kcache_pool outlines, windows;
+    struct buf spare; // of the last window that was dropped; new memory costs more than a download
     struct kaccount rate;
     struct ktimer timer;
     struct mono short_until; // a demand has had to wait for memory

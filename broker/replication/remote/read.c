@@ -8,7 +8,7 @@
 enum {
     DEMAND_MIN = 64 * 1024,
     DEMAND_MAX = 1024 * 1024, // unless one batch is larger
-    AHEAD_WINDOW = 2 * 1024 * 1024,
+    AHEAD_WINDOW = 4 * 1024 * 1024,
     AHEAD_SEGMENTS = 32,
     AHEAD_GROWTH = 4,              // a reader gets so many times what it has read in a row
     BATCH_MAX = 256 * 1024 * 1024, // a greater length is taken for damage

@@ -30,6 +30,8 @@ static size_t smaller(size_t a, size_t b)
     return a < b ? a : b;
 }
 
+enum { SPARE_MAX = 2 << 20 };
+
 static bool is_pending(const struct kwork *w)
 {
     return !w->read.found && !w->error;
@@ -256,6 +258,10 @@ bool kstore_read(struct kstore *s, struct kstore_task *t)
     const struct kbudget *budget = &s->loop->budget;
     bool saves_memory = t->all_excess && budget->responses > kbudget_responses_max(budget) / 4;
     t->op = KSTORE_READ;
+    if (t->work->read.source && !t->data.p) {
+        t->data = s->reads.spare;
+        s->reads.spare = (struct buf){0};
+    }
     for (int32_t i = 0; t->in_place && !saves_memory && i < t->work_n; i++) {
         cached +=
             is_pending(&t->work[i]) && !t->work[i].read.source && find_cached(s, t, &t->work[i]);
@@ -335,6 +341,7 @@ void kreads_init(struct kreads *r)
 
 void kreads_fini(struct kreads *r)
 {
+    buf_fini(&r->spare);
     mem_free(r->closing.v);
     mem_free(r->to_close.v);
 }
@@ -354,10 +361,23 @@ void kreads_close(struct kreads *r, struct plog_range *range)
     }
 }
 
+void kreads_keep_spare(struct kreads *r, bool keeps)
+{
+    r->keeps_spare = keeps;
+    if (!keeps) {
+        buf_fini(&r->spare);
+    }
+}
+
 void krecords_fini(struct kstore *s, struct krecords *records)
 {
     for (int32_t i = 0; i < records->ranges_n; i++) {
         kreads_close(&s->reads, &records->ranges[i]);
+    }
+    if (records->data.p && s->reads.keeps_spare && !s->reads.spare.p &&
+        records->data.cap <= SPARE_MAX) {
+        s->reads.spare = (struct buf){.p = records->data.p, .cap = records->data.cap};
+        records->data = (struct buf){0};
     }
     buf_fini(&records->data);
     ktail_unpin(&records->pin);
