@@ -283,10 +283,11 @@ static struct ktier_segment *find_id(struct ktier_list *l, const uint8_t id[KTIE
     return NULL;
 }
 
-static void note_deletion(struct ktier_list *l, int32_t epoch, int64_t start)
+static void note_deletion(struct ktier_list *l, int32_t epoch, int64_t start, bool is_inferred)
 {
     if (epoch > l->deleted.epoch || (epoch == l->deleted.epoch && start > l->deleted.start)) {
         l->deleted = (struct plog_epoch){epoch, start};
+        l->is_inferred = is_inferred;
     }
 }
 
@@ -300,7 +301,7 @@ static void infer_deletion(struct ktier_list *l, const struct ktier_segment *s)
         }
     }
     if (start > s->start) {
-        note_deletion(l, s->epoch, start);
+        note_deletion(l, s->epoch, start, true);
     }
 }
 
@@ -342,7 +343,7 @@ void ktier_list_apply(struct ktier_list *l, const struct ktier_record *r)
         return;
     }
     if (r->leader_epoch >= 0 && r->log_start >= 0) {
-        note_deletion(l, r->leader_epoch, r->log_start);
+        note_deletion(l, r->leader_epoch, r->log_start, false);
     }
     l->leader_epoch = r->leader_epoch > l->leader_epoch ? r->leader_epoch : l->leader_epoch;
 }

@@ -65,6 +65,7 @@ static bool is_too_old(const struct ktier_replica *r, const struct ktier_policy 
 int64_t ktier_expire(const struct ktier_replica *r, const struct ktier_policy *policy)
 {
     int64_t kept = r->local_bytes, start = ktier_list_start(r->list, r->epochs);
+    int64_t recorded = start < r->high_watermark ? start : r->high_watermark;
     bool may_be_large =
         policy->retention_bytes >= 0 && kept + r->list->bytes >= policy->retention_bytes;
     struct chain c = begin_chain(r);
@@ -82,6 +83,7 @@ int64_t ktier_expire(const struct ktier_replica *r, const struct ktier_policy *p
     // The replica was away while tiering was turned off.
     bool is_emptied = !r->list->n && r->list->leader_epoch >= 0;
     start = start < r->local_start && !is_emptied ? start : r->local_start;
+    start = start > recorded || r->list->is_inferred ? start : recorded; // a crash has undone it
     return start > r->start ? start : r->start;
 }
 

@@ -35,8 +35,8 @@ int64_t ktier_copied_end(const struct ktier_replica *r);
 bool ktier_is_current(const struct ktier_replica *r);
 bool ktier_copy_is_due(const struct ktier_policy *policy, int64_t age_ms, int64_t bytes_behind);
 
-// The log start offset after retention. It stops at the local start, from where the log's own
-// retention goes on. A segment counts once, and only if it is copied.
+// The log start offset after retention and the deletions that the list knows of. Retention stops at
+// the local start, from where the log's own goes on. A segment counts once, if it is copied.
 int64_t ktier_expire(const struct ktier_replica *r, const struct ktier_policy *policy);
 // The first offset from the start on that is in the bucket or on the disk.
 int64_t ktier_first_kept(const struct ktier_replica *r);

@@ -180,6 +180,8 @@ static void test_a_leader_with_an_old_start_learns_of_deletions(void **state)
         update(&r, first, KTIER_DELETING, writer, writer < 0 ? -1 : 10);
         assert_int_equal(ktier_find_hole(&r.replica), 0);
         assert_int_equal(expire(&r, -1, -1), 10);
+        r.replica.local_start = 0;
+        assert_int_equal(expire(&r, -1, -1), writer < 0 ? 0 : 10);
         end(&r);
     }
 }
