@@ -278,7 +278,7 @@ static void on_surveyed(struct kbackup_rebuild *r)
         finish(r, KERR_CORRUPT_MESSAGE, NULL);
     } else if (r->replica) {
         r->last_epoch = r->replica->core.epoch;
-        proceed(r, has_more_than(s, r->replica) ? BEGIN : LIST);
+        proceed(r, !r->only_lists && has_more_than(s, r->replica) ? BEGIN : LIST);
     } else {
         r->last_epoch = s->last_epoch + 1;
         proceed(r, s->copied_end || s->state.pieces.n ? OPEN : LIST);

@@ -24,6 +24,7 @@ struct kbackup_rebuild {
     // Or NULL. Its log is replaced if the bucket has more, and otherwise `end` stays 0. The caller
     // discards the operation before that log is closed.
     struct kreplica *replica;
+    bool only_lists; // the log of that replica stays as it is
     void (*done)(struct kbackup_rebuild *r);
     void *owner;
 

@@ -55,6 +55,18 @@ static void take_result(struct kreplica *p, const struct kbackup_rebuild *r)
     kreplica_update(p);
 }
 
+static void take_listing(struct kreplica *p, const struct kbackup_rebuild *r)
+{
+    log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
+             "%.*s-%d lacks segments in " KTIER_TOPIC ", and %s those of the bucket again%s%.*s",
+             SLICE_ARG(p->topic->image->name), p->index, r->error ? "cannot list" : "has listed",
+             r->text.n ? ". " : "", SLICE_ARG(r->text.n ? r->text : SLICE_LIT("")));
+    if (r->error) {
+        p->tier->checked_round = 0;
+        p->condition.next_refill = mono_add_ms(p->rm->env->now, RETRY_MS);
+    }
+}
+
 static void on_rebuilt(struct kbackup_rebuild *r)
 {
     struct refill *x = r->owner;
@@ -63,7 +75,7 @@ static void on_rebuilt(struct kbackup_rebuild *r)
     all->slots_used--;
     if (x->replica) {
         LIST_REMOVE(&x->watch, link);
-        take_result(x->replica, r);
+        (r->only_lists ? take_listing : take_result)(x->replica, r);
     }
     kbackups_visit_soon(all);
     arena_fini(&x->target.mem);
@@ -78,10 +90,26 @@ static bool is_due(const struct kbackups *all, const struct kreplica *p)
            !is_running(p);
 }
 
+// A leader looks for a hole once after each load of its list.
+static bool needs_listing(const struct kbackups *all, struct kreplica *p)
+{
+    struct kreplica_tier *t = p->tier;
+    if (!t || p->state != KREPLICA_OPEN || p->core.role != KPART_LEADER || !t->log.is_loaded ||
+        t->checked_round == t->log.wanted_round || !p->topic->conf.remote ||
+        p->condition.next_refill.ns > all->env->now.ns || is_running(p)) {
+        return false;
+    }
+    t->checked_round = t->log.wanted_round;
+    struct ktier_replica r = kreplica_tier_state(p);
+    r.start = ktier_expire(&r, &(struct ktier_policy){.retention_bytes = -1, .retention_ms = -1});
+    return ktier_is_current(&r) && ktier_find_hole(&r) >= 0;
+}
+
 // Like restores, refills take at most half of the slots.
 void kbackup_refill_tick(struct kbackups *all, struct kreplica *p)
 {
-    if (!is_due(all, p) || all->refills >= kbackups_slots(all) / 2) {
+    bool refills = is_due(all, p);
+    if (all->refills >= kbackups_slots(all) / 2 || (!refills && !needs_listing(all, p))) {
         return;
     }
     struct refill *x = mem_alloc(sizeof(*x));
@@ -91,6 +119,7 @@ void kbackup_refill_tick(struct kbackups *all, struct kreplica *p)
                          .rebuild = {.target = &x->target,
                                      .index = p->index,
                                      .replica = p,
+                                     .only_lists = !refills,
                                      .done = on_rebuilt,
                                      .owner = x},
                          .watch = {.on_event = on_replica, .owner = x},

@@ -9,6 +9,7 @@
 enum {
     PASSES_MAX = 4,
     RETRY_MS = 100, // after the first failure, and while something else is awaited
+    RETRY_BYTES_PER_MS = 20000,
     RETRY_MS_MAX = 5000,
     // After so long without a round, the broker may have stood still and missed changes of the
     // metadata. Retention then waits for them.
@@ -219,6 +220,10 @@ static void on_copied(struct kremote_change *c)
     t->replica->rm->tiers.copies--;
     t->damaged_base = c->is_damaged ? c->segments->start : -1;
     end_duty(t, &t->copy, c->why);
+    if (t->copy.failures > 1) { // each attempt reads the whole segment
+        t->copy.not_before =
+            mono_add_ms(t->copy.not_before, c->segments->size / RETRY_BYTES_PER_MS);
+    }
 }
 
 static void on_deleted(struct kremote_change *c)
@@ -292,6 +297,9 @@ static void begin_copy(struct kreplica_tier *t, struct plog_closed *closed)
 {
     struct ktiers *all = &t->replica->rm->tiers;
     struct kremote_change options = options_of(t, on_copied);
+    if (options.log_start < t->replica->log.state.start) {
+        options.log_start = -1; // it would replace a higher one of an earlier leader
+    }
     all->copies++;
     kaccount_owe(&all->rate, options.remote->env->now, (double)closed->size);
     t->copy.change = kremote_copy(&options, closed, &t->replica->epochs, t->copy_id);

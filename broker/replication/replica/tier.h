@@ -40,6 +40,7 @@ struct kreplica_tier {
     struct plog_backlog backlog;
     struct mono behind_since;
 
+    uint64_t checked_round; // log.wanted_round when the list was last searched for holes
     struct ktier_duty copy, deletion;
     bool deletes_all; // the deletion in flight may take the copies of local segments
     uint8_t copy_id[KTIER_ID];

@@ -3,6 +3,7 @@
 import concurrent.futures
 import os
 import pathlib
+import shutil
 import struct
 import time
 
@@ -205,6 +206,20 @@ def test_the_only_replica_takes_its_lost_log_from_the_bucket(tmp_path):
         c.brokers[0].stop()
         c.brokers[0].start()
         tiered.check(3)
+        c.stop()
+
+
+def test_a_lost_list_of_segments_is_made_again_from_the_bucket(tmp_path):
+    with TieredCluster(tmp_path, ["controller", "broker"], BACKUPS) as c:
+        log, node = c.start().topic("listed").fill(35), c.brokers[0]
+        assert log.wait_offloaded() == 30
+        node.stop()
+        for folder in node.folders("__remote_log_metadata-*"):
+            shutil.rmtree(folder)
+        node.start()
+        log.wait(lambda: log.fetch(0)["records"], "the first segment is listed again")
+        log.fill(10).wait_remote(0, 10, 20, 30)
+        log.check()
         c.stop()
 
 
