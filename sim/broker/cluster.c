@@ -142,7 +142,8 @@ static bool users_got_on(const struct cluster *c, int64_t since_ns, struct buf *
 {
     for (size_t i = 0; i < c->users_n; i++) {
         const struct user *u = c->users[i];
-        bool is_excused = c->stage == STAGE_OUTAGE && user_may_need_store(u);
+        bool is_excused =
+            c->stage == STAGE_OUTAGE && (user_may_need_store(u) || u->behind_ns > since_ns);
         if (user_works(u) && !is_excused && u->success_ns < since_ns) {
             buf_fmt(why, "%s makes no progress (%s)", u->name, u->trouble);
             return false;

@@ -134,6 +134,7 @@ static void begin_round(struct user *u)
         set_goals(c);
     }
     u->is_at_tail = is_at_tail(c);
+    u->behind_ns = u->is_at_tail ? u->behind_ns : u->w->now_ns;
     if (c->stage == STAGE_STORM && world_chance(u->w, 1, 20)) {
         c->places[i].offset = (int64_t)world_below(u->w, (uint64_t)c->places[i].offset + 1);
     }

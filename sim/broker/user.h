@@ -43,6 +43,7 @@ struct user {
     char trouble[96];   // what went wrong last
     bool in_doubt;      // a request had no answer and may still be executed; the role clears it
     bool is_at_tail;    // of a consumer: the disks of all replicas have its next records
+    int64_t behind_ns;  // when that was last false
 
     // What it believes; -1: nothing.
     int32_t leaders[TOPICS][PARTITIONS_MAX], epochs[TOPICS][PARTITIONS_MAX];
