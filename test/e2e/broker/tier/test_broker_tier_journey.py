@@ -136,7 +136,7 @@ def wait_backed_up(c):
         passed_ms = (time.monotonic() - began) * 1000
         shown.update(json.loads(kshell.Shell(c.addresses).run("tier", "status", "--json").stdout))
         of_metadata = [b["metadata_backup_lag_ms"] for b in shown["brokers"]]
-        lags = [min((lag for lag in of_metadata if lag is not None), default=None),
+        lags = [max((lag for lag in of_metadata if lag is not None), default=None),
                 *(t["tier"]["backup_lag_ms"] for t in shown["topics"])]
         return all(lag is not None and lag < passed_ms for lag in lags)
 
