@@ -209,9 +209,11 @@ def test_a_damaged_piece_is_named_and_leaves_nothing_behind(old, new):
 
 
 def test_a_missing_segment_needs_consent_and_costs_no_other_object(old, new):
-    log = old.topic("holed").fill(35)
-    log.wait_offloaded()
+    log = old.topic("holed").fill(21)
+    log.wait_offloaded()  # or else a piece of the backup may also have the second segment's records
+    log.fill(14).wait_offloaded()
     backup = Backup(log).wait()
+    log.wait(lambda: min(map(start_of, backup.pieces()), default=0) >= 20, "old pieces have gone")
     copy = backup.copy_to(new)
     new.store.delete(copy.objects(MANIFEST)[1])
     error, text = refusal(new, "holed", backup.id)
