@@ -265,7 +265,7 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
     *failed = b->loop.has_failed;
     // A timer may have begun another job.
     return b->loop.phase == KPHASE_LEFT && kstore_is_idle(&b->store) && kauth_is_idle(&b->auth) &&
-           kremote_is_idle(&b->remote) && !b->handlers.queries;
+           kremote_is_idle(&b->remote) && LIST_EMPTY(&b->replicas.pauses) && !b->handlers.queries;
 }
 
 // ---- updates of the cluster

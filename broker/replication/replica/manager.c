@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "broker/metadata/rules.h"
+#include "broker/replication/replica/pause.h"
 
 static void link_replica(struct kreplicas *rm, struct kreplica *p)
 {
@@ -173,6 +174,9 @@ void kreplicas_run(struct kreplicas *rm)
     if (rm->store->dirs_changed) {
         rm->store->dirs_changed = false;
         kreplicas_update(rm);
+    }
+    if (kloop_is_stopping(rm->loop)) {
+        kreplica_pauses_end(rm);
     }
     kfetches_run(rm);
     if (rm->waits_are_due) {

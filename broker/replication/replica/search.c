@@ -129,7 +129,7 @@ static void step(struct kreplica_pause *pause)
     if (s->is_on_disk) {
         return;
     }
-    if (!p || kloop_is_stopping(pause->loop)) {
+    if (!p || kloop_is_stopping(pause->rm->loop)) {
         finish(s, KERR_NOT_LEADER_OR_FOLLOWER);
         return;
     }
@@ -138,7 +138,7 @@ static void step(struct kreplica_pause *pause)
         finish(s, p->tier ? KERR_REQUEST_TIMED_OUT : KERR_KAFKA_STORAGE_ERROR);
         return;
     }
-    kloop_at(pause->loop, &pause->timer, s->deadline);
+    kloop_at(pause->rm->loop, &pause->timer, s->deadline);
     if (uses_bucket && !s->lookup && !p->tier->log.is_loaded) {
         kremote_wait_begin(&p->tier->log.waits, &pause->wait);
     } else if (s->wanted < PLOG_MAX_TIMESTAMP) {
