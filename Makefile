@@ -233,6 +233,7 @@ FUZZED   := $(SUPPORT) $(addprefix broker/,cluster/format cluster/kraft outbound
 ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk src/node/window \
             $(addprefix broker/cluster/quorum/,founding nodes status) \
             broker/cluster/takeover/folders broker/replication/backup/state \
+            broker/replication/remote/claim \
             $(addprefix broker/operate/manage/,fetched record_json kcat_json)) \
             $(call archives,fuzz,$(FUZZED))
 
