@@ -111,7 +111,7 @@ static enum err scan(struct walk *w)
             kbatch_last_offset(&b) > x->segment.last) {
             snprintf(x->transfer.call.why, sizeof(x->transfer.call.why),
                      "%s" KTIER_LOG " in %s has a damaged batch at position %llu", x->name,
-                     kbucket_name(x->transfer.call.bucket), (unsigned long long)(w->at + w->used));
+                     kbucket_name(x->transfer.call.bucket), (unsigned long long)w->at + w->used);
             return ERR_CORRUPT;
         }
         kbatch_guess_time(&b);
