@@ -51,9 +51,13 @@ static void keep_spare(struct kcache *c, const struct kwindow *w)
 
 static uint8_t *take_memory(struct kcache *c, size_t n)
 {
+    if (c->spare.cap != n) {
+        buf_fini(&c->spare);
+        return mem_alloc(n);
+    }
     uint8_t *p = c->spare.p;
     c->spare = (struct buf){0};
-    return mem_realloc(p, n);
+    return p;
 }
 
 static void drop(struct kcached *x)
@@ -109,7 +113,8 @@ static size_t loading_outlines_max(const struct kcache *c)
 // An item that is larger than the pool gets it alone.
 static bool make_room(struct kcache_pool *pool, size_t bytes, bool is_demand)
 {
-    size_t max = kcache_max(pool);
+    size_t max = kcache_max(pool), half = (size_t)pool->cache->remote->set->remote_memory_bytes / 2;
+    max = is_demand && max > half ? half : max; // many readers also need memory outside the cache
     if (pool == &pool->cache->outlines && pool->loading &&
         pool->loading + bytes > loading_outlines_max(pool->cache)) {
         return false;
