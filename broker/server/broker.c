@@ -139,9 +139,9 @@ void kbroker_free(struct kbroker **bp)
     krestores_fini(&b->restores);
     kbackups_fini(&b->backups);
     kreplicas_fini(&b->replicas);
-    kremote_fini(&b->remote);
     kadmin_fini(&b->admin);
     knet_fini(&b->net);
+    kremote_fini(&b->remote); // responses use its cache
     mem_free(b->routes);
     kpeers_fini(&b->peers);
     klag_fini(&b->lag);

@@ -7,7 +7,6 @@
 #include "broker/config/remote.h"
 #include "broker/replication/remote/objects.h"
 #include "broker/replication/remote/remote.h"
-#include "broker/storage/store/store.h"
 
 enum {
     RETURN_MS = 1000, // for a consumer whose fetch has ended before its records came
@@ -251,7 +250,6 @@ static void begin_load(struct kcached *x)
     if (is_window(x)) {
         struct kwindow *w = (struct kwindow *)x;
         w->p = take_memory(c, (size_t)w->n);
-        kreads_keep_spare(&c->remote->store->reads, true);
         kaccount_owe(&c->rate, now_of(c), (double)w->n);
     }
     ktransfer_begin(&c->remote->transfers, &x->transfer);
@@ -390,7 +388,6 @@ static void on_timer(void *owner)
         }
     }
     buf_fini(&c->spare);
-    kreads_keep_spare(&c->remote->store->reads, c->windows.bytes > 0);
 }
 
 void kcache_run(struct kcache *c)

@@ -27,7 +27,7 @@ struct kcached {
     struct kcached_segment *segment; // that it is, or belongs to
     enum kcached_state state;
     size_t bytes;
-    int32_t users; // reads in jobs
+    int32_t users; // reads in jobs, and responses that are being sent
     bool is_demanded, is_spent;
     struct mono used, kept_until;
     struct kremote_waits waits;

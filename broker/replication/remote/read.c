@@ -35,7 +35,7 @@ struct kplace {
     struct mono used;
 };
 
-// A read that a job has.
+// A read that a job has, and then a response.
 struct taken {
     struct kread_source source; // first
     struct kremote *remote;
@@ -361,17 +361,11 @@ static void read_ahead(struct kremote_read *q)
 
 // ---- taking
 
-static void release(struct kread_source *source)
+static void on_read(struct kread_source *source)
 {
     struct taken *t = (struct taken *)source;
     const struct ktier_cursor *c = &source->cursor;
-    for (size_t i = 0; i < source->span.pieces_n; i++) {
-        kcache_unpin(t->windows[i]);
-    }
-    spend_passed(t->windows, source->span.pieces_n, c->at);
-    if (source->is_damaged) {
-        note_damage(t->remote, t->segment, c->at);
-    } else if (c->at > source->span.at) {
+    if (c->at > source->span.at) {
         note_progress(t->remote, t->segment, c->at);
         t->place.key.offset = t->place.offset = c->next;
         t->place.run += (int64_t)(c->at - source->span.at);
@@ -381,6 +375,18 @@ static void release(struct kread_source *source)
     }
     t->remote->places.copying -= t->bytes;
     kremote_wake_all(&t->remote->places.waits);
+}
+
+static void release(struct kread_source *source)
+{
+    struct taken *t = (struct taken *)source;
+    for (size_t i = 0; i < source->span.pieces_n; i++) {
+        kcache_unpin(t->windows[i]);
+    }
+    spend_passed(t->windows, source->span.pieces_n, source->cursor.at);
+    if (source->is_damaged) {
+        note_damage(t->remote, t->segment, source->cursor.at);
+    }
     mem_free(t);
 }
 
@@ -393,10 +399,13 @@ void kremote_read_take(struct kremote_read *q, struct kwork *w)
         s->n -= s->pieces[--s->pieces_n].n;
     }
     struct taken *t = mem_alloc(sizeof(*t));
-    *t = (struct taken){
-        .source = {.span = *s, .cursor = q->place->cursor, .aborts_from = -1, .release = release},
-        .remote = q->remote,
-        .segment = q->segment};
+    *t = (struct taken){.source = {.span = *s,
+                                   .cursor = q->place->cursor,
+                                   .aborts_from = -1,
+                                   .on_read = on_read,
+                                   .release = release},
+                        .remote = q->remote,
+                        .segment = q->segment};
     for (size_t i = 0; i < s->pieces_n; i++) {
         kcache_pin(t->windows[i] = q->windows[i]);
     }

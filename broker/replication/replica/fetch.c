@@ -182,7 +182,8 @@ static bool has_memory(const struct kfetch *f)
     size_t bytes = t->data.n;
     for (int32_t i = 0; i < t->work_n; i++) {
         const struct kwork *w = &t->work[i];
-        bytes += w->read.tail.entry || (copies_files && w->read.range.file) ? w->read.n : 0;
+        bool is_in_memory = w->read.tail.entry || w->read.source;
+        bytes += is_in_memory || (copies_files && w->read.range.file) ? w->read.n : 0;
     }
     return f->session->replica_id >= 0 || bytes <= KBUDGET_SMALL ||
            !kbudget_responses_are_short(&f->rm->loop->budget);

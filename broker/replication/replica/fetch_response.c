@@ -19,11 +19,12 @@ static int64_t end_of(struct slice records)
     return end;
 }
 
-// Lists the aborted transactions that may have records in what was read. That was copied.
+// Lists the aborted transactions that may have records in what was read, which is no file.
 static void put_aborted(const struct kfetch *f, const struct kwork *w,
                         struct fetch_response_partition *to)
 {
-    int64_t end = end_of(slice_of(f->task.data.p + w->read.at, w->read.n));
+    int64_t end = w->read.source ? w->read.source->cursor.next
+                                 : end_of(slice_of(f->task.data.p + w->read.at, w->read.n));
     to->aborted_transactions =
         kmsg_make(f->mem, &kmsg_fetch_response_aborted, (int32_t)w->read.aborted_n);
     for (size_t i = 0; i < w->read.aborted_n; i++) {
@@ -39,6 +40,7 @@ static size_t count_pieces(const struct kstore_task *t)
 {
     size_t n = (size_t)t->work_n;
     for (int32_t i = 0; i < t->work_n; i++) {
+        n += t->work[i].read.source ? t->work[i].read.source->span.pieces_n : 0;
         for (struct ktail_span rest = t->work[i].read.tail; rest.n; n += rest.n > 0) {
             ktail_take(&rest);
         }
@@ -46,12 +48,29 @@ static size_t count_pieces(const struct kstore_task *t)
     return n;
 }
 
+static void take_source(struct krecords *all, struct kwork *w)
+{
+    struct kread_source *s = w->read.source;
+    for (size_t done = 0; done < w->read.n; done += all->pieces[all->pieces_n++].n) {
+        all->pieces[all->pieces_n] =
+            ktier_span_piece(&s->span, s->span.at + done, w->read.n - done);
+    }
+    s->next = all->sources;
+    all->sources = s;
+    w->read.source = NULL;
+}
+
 static void put_records(struct kfetch *f, const struct kslot *x,
                         struct fetch_response_partition *to)
 {
     struct kwork *w = x->found.read;
     struct krecords *all = &f->records;
-    if (!w->read.range.file && !w->read.tail.entry) {
+    if (w->read.aborted_n) {
+        put_aborted(f, w, to);
+    }
+    if (w->read.source) {
+        take_source(all, w);
+    } else if (!w->read.range.file && !w->read.tail.entry) {
         all->pieces[all->pieces_n++] = slice_of(f->task.data.p + w->read.at, w->read.n);
     }
     while (w->read.tail.n) {
@@ -61,9 +80,6 @@ static void put_records(struct kfetch *f, const struct kslot *x,
     all->ranges[all->ranges_n++] = w->read.range;
     w->read.range.file = NULL;
     to->records = (struct slice){NULL, w->read.n};
-    if (w->read.aborted_n) {
-        put_aborted(f, w, to);
-    }
     if (f->session->replica_id < 0) {
         kreplica_count(x->replica, KTRAFFIC_BYTES_OUT, (int64_t)w->read.n);
     } else if (x->replica->throttles_leader) {
@@ -75,6 +91,7 @@ void kfetch_forget_records(struct kfetch *f)
 {
     for (int32_t i = 0; i < f->task.work_n; i++) {
         kreads_close(&f->rm->store->reads, &f->task.work[i].read.range);
+        kreads_release(&f->task.work[i].read.source);
         mem_free(f->task.work[i].read.aborted);
     }
     f->task.work_n = 0;

@@ -174,8 +174,6 @@ struct kreads {
     struct kstore_job job;             // first; on the read lane
     struct kstore_tasks next, running; // these convert to an old format
     bool runs;
-    struct buf spare; // of the last response, for the next read from a bucket
-    bool keeps_spare;
     struct kranges {
         struct plog_range *v;
         size_t n, cap;
@@ -184,7 +182,6 @@ struct kreads {
 
 void kreads_init(struct kreads *r);
 void kreads_fini(struct kreads *r);
-void kreads_keep_spare(struct kreads *r, bool keeps); // frees the present one, if not
 bool kreads_is_idle(const struct kreads *r);
 bool kreads_needs_search(const struct kwork *w);
 void kreads_search(struct kwork *w);                           // in a job of its log

@@ -30,8 +30,6 @@ static size_t smaller(size_t a, size_t b)
     return a < b ? a : b;
 }
 
-enum { SPARE_MAX = 2 << 20 };
-
 static bool is_pending(const struct kwork *w)
 {
     return !w->read.found && !w->error;
@@ -155,17 +153,22 @@ static void copy_range(struct kstore_task *t, struct kwork *w, const struct plog
 static void read_source(struct kstore_task *t, struct kwork *w, size_t max)
 {
     struct kread_source *s = w->read.source;
-    size_t at = t->data.n;
     bool first_whole = !t->has_records && !lacks_memory(t, true);
-    s->is_damaged = !lacks_memory(t, false) && !ktier_span_copy(&s->span, &s->cursor, w->read.limit,
-                                                                max, first_whole, &t->data);
+    s->is_damaged = !lacks_memory(t, false) &&
+                    !ktier_span_check(&s->span, &s->cursor, w->read.limit, max, first_whole);
+    size_t at = t->data.n, n = (size_t)(s->cursor.at - s->span.at);
     if (s->is_damaged) {
         w->error = KERR_UNKNOWN_SERVER_ERROR;
-    } else if (t->take_range && t->data.n) {
-        struct plog_range none = {.fd = -1, .n = t->data.n};
-        w->error = t->take_range(t, w, &none) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
-    } else {
-        take_copied(t, w, at, max);
+    } else if (t->in_place) {
+        w->read.n = n;
+    } else if (n) {
+        ktier_span_copy(&s->span, s->span.at, buf_reserve(&t->data, n), n);
+        if (t->take_range) {
+            struct plog_range none = {.fd = -1, .n = n};
+            w->error = t->take_range(t, w, &none) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+        } else {
+            take_copied(t, w, at, max);
+        }
     }
     w->read.next = -1;
 }
@@ -258,10 +261,6 @@ bool kstore_read(struct kstore *s, struct kstore_task *t)
     const struct kbudget *budget = &s->loop->budget;
     bool saves_memory = t->all_excess && budget->responses > kbudget_responses_max(budget) / 4;
     t->op = KSTORE_READ;
-    if (t->work->read.source && !t->data.p) {
-        t->data = s->reads.spare;
-        s->reads.spare = (struct buf){0};
-    }
     for (int32_t i = 0; t->in_place && !saves_memory && i < t->work_n; i++) {
         cached +=
             is_pending(&t->work[i]) && !t->work[i].read.source && find_cached(s, t, &t->work[i]);
@@ -288,7 +287,10 @@ static void on_read(struct kstore *s, struct kstore_task *t)
     for (struct kwork *w = t->work; w < t->work + t->work_n; w++) {
         w->log->queue->users--;
         if (w->read.source) {
-            w->read.source->release(w->read.source);
+            w->read.source->on_read(w->read.source);
+        }
+        if (w->read.source && !t->in_place) {
+            kreads_release(&w->read.source);
         }
     }
     kstore_end_task(s, t);
@@ -341,7 +343,6 @@ void kreads_init(struct kreads *r)
 
 void kreads_fini(struct kreads *r)
 {
-    buf_fini(&r->spare);
     mem_free(r->closing.v);
     mem_free(r->to_close.v);
 }
@@ -361,11 +362,11 @@ void kreads_close(struct kreads *r, struct plog_range *range)
     }
 }
 
-void kreads_keep_spare(struct kreads *r, bool keeps)
+void kreads_release(struct kread_source **sources)
 {
-    r->keeps_spare = keeps;
-    if (!keeps) {
-        buf_fini(&r->spare);
+    for (struct kread_source *s; (s = *sources);) {
+        *sources = s->next;
+        s->release(s);
     }
 }
 
@@ -374,11 +375,7 @@ void krecords_fini(struct kstore *s, struct krecords *records)
     for (int32_t i = 0; i < records->ranges_n; i++) {
         kreads_close(&s->reads, &records->ranges[i]);
     }
-    if (records->data.p && s->reads.keeps_spare && !s->reads.spare.p &&
-        records->data.cap <= SPARE_MAX) {
-        s->reads.spare = (struct buf){.p = records->data.p, .cap = records->data.cap};
-        records->data = (struct buf){0};
-    }
+    kreads_release(&records->sources);
     buf_fini(&records->data);
     ktail_unpin(&records->pin);
 }

@@ -83,6 +83,7 @@ bool kopener_is_idle(const struct kstore *s);     // no log is being opened, clo
 
 // Frees a range that a task has read. Closing a deleted file is slow, so the read lane does that.
 void kreads_close(struct kreads *r, struct plog_range *range);
+void kreads_release(struct kread_source **sources);
 void krecords_fini(struct kstore *s, struct krecords *records);
 
 // A write of at most `bytes` has got KAFKA_STORAGE_ERROR in a directory that has not failed.

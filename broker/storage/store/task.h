@@ -55,11 +55,13 @@ struct kaborted {
 
 // Bytes from a bucket, which a read takes instead of those of the log's files.
 struct kread_source {
-    struct ktier_span span;
-    struct ktier_cursor cursor; // at the first batch; out: behind the last
+    struct ktier_span span;     // it begins at the first batch
+    struct ktier_cursor cursor; // there; out: behind the last
     int64_t aborts_from;        // the log adds the aborted transactions with markers from here on
     bool is_damaged;            // out
-    void (*release)(struct kread_source *s); // on the loop, before the task is done
+    void (*on_read)(struct kread_source *s); // on the loop, before the task is done
+    void (*release)(struct kread_source *s); // afterwards, when nobody needs the bytes
+    struct kread_source *next;               // in struct krecords
 };
 
 // One partition's part of a task. Results are marked "out", and the owner frees their memory.
@@ -106,7 +108,7 @@ struct kwork {
         struct {
             int64_t offset, limit;       // records at and above the limit are not read
             size_t max;                  // bytes for this partition
-            struct kread_source *source; // or NULL
+            struct kread_source *source; // or NULL; out, with `in_place`: the bytes are there
             size_t at, n;                // out: n bytes, at this position in kstore_task.data
             struct plog_range range;     // out: or in this file; see kreads_close()
             struct ktail_span tail;      // out: or in the cache, where it may be longer
@@ -176,7 +178,7 @@ struct kstore_task {
     // Bytes copied beyond the limits: by all consumers' tasks (NULL: a follower), and by this task.
     _Atomic size_t *all_excess;
     size_t excess, all_excess_max;
-    bool in_place;           // batches may stay in the cache, and a large range in its file
+    bool in_place;           // batches may stay in memory, and a large range in its file
     struct ktail_chunk *pin; // out: keeps those in the cache
     bool committed;          // lists the aborted transactions
     bool converts;           // the consumer knows only message formats up to `format`
@@ -194,8 +196,9 @@ TAILQ_HEAD(kstore_tasks, kstore_task);
 struct krecords {
     struct plog_range *ranges; // one for each partition; without a file, it is the next pieces
     int32_t ranges_n;
-    struct slice *pieces; // in `data` or in the cache
+    struct slice *pieces; // in `data`, in the cache or in `sources`
     size_t pieces_n;
     struct buf data;
     struct ktail_chunk *pin;
+    struct kread_source *sources;
 };

@@ -14,19 +14,23 @@ static size_t up_to(const struct ktier_span *s, uint64_t at, uint64_t n)
     return (size_t)(n < s->size - at ? n : s->size - at);
 }
 
-static void gather(const struct ktier_span *s, uint64_t at, uint8_t *p, size_t n)
+struct slice ktier_span_piece(const struct ktier_span *s, uint64_t at, size_t n)
 {
     uint64_t skipped = at - s->at;
-    for (const struct slice *piece = s->pieces; n; piece++) {
-        if (skipped >= piece->n) {
-            skipped -= piece->n;
-            continue;
-        }
-        size_t taken = piece->n - skipped < n ? (size_t)(piece->n - skipped) : n;
-        memcpy(p, piece->p + skipped, taken);
-        p += taken;
-        n -= taken;
-        skipped = 0;
+    const struct slice *piece = s->pieces;
+    for (; skipped >= piece->n; piece++) {
+        skipped -= piece->n;
+    }
+    struct slice rest = slice_skip(*piece, (size_t)skipped);
+    return rest.n < n ? rest : slice_head(rest, n);
+}
+
+void ktier_span_copy(const struct ktier_span *s, uint64_t at, uint8_t *to, size_t n)
+{
+    for (size_t done = 0; done < n;) {
+        struct slice piece = ktier_span_piece(s, at + done, n - done);
+        memcpy(to + done, piece.p, piece.n);
+        done += piece.n;
     }
 }
 
@@ -39,7 +43,7 @@ static enum err peek(const struct ktier_span *s, const struct ktier_cursor *c, s
     if (!has(s, c->at, n)) {
         return ERR_CUT;
     }
-    gather(s, c->at, header, n);
+    ktier_span_copy(s, c->at, header, n);
     if (kbatch_peek(slice_of(header, n), b)) {
         return ERR_MALFORMED;
     }
@@ -55,25 +59,21 @@ static size_t extent_of(const struct ktier_span *s, uint64_t at, const struct kb
     return up_to(s, at, b->bytes.n + OFFSET_BYTES);
 }
 
-static bool append_checked(const struct ktier_span *s, uint64_t at, const struct kbatch *b,
-                           struct buf *to)
-{
-    size_t before = to->n, n = extent_of(s, at, b);
-    uint8_t *p = buf_reserve(to, n);
-    gather(s, at, p, n);
-    struct kbatch whole;
-    bool is_last = n == b->bytes.n;
-    bool is_sound = kbatch_peek(slice_of(p, n), &whole) == ERR_OK && kbatch_crc_is_valid(&whole) &&
-                    (is_last || (n == b->bytes.n + OFFSET_BYTES &&
-                                 (int64_t)be64_get(p + b->bytes.n) > kbatch_last_offset(b)));
-    to->n = before + (is_sound ? b->bytes.n : 0);
-    return is_sound;
-}
-
+// A batch is copied for that only if it lies in several pieces.
 static bool is_sound(const struct ktier_span *s, uint64_t at, const struct kbatch *b)
 {
+    size_t n = extent_of(s, at, b);
+    struct slice bytes = ktier_span_piece(s, at, n);
     struct buf copy = {0};
-    bool result = append_checked(s, at, b, &copy);
+    if (bytes.n < n) {
+        ktier_span_copy(s, at, buf_reserve(&copy, n), n);
+        bytes = buf_slice(&copy);
+    }
+    struct kbatch whole;
+    bool is_last = n == b->bytes.n;
+    bool result = kbatch_peek(bytes, &whole) == ERR_OK && kbatch_crc_is_valid(&whole) &&
+                  (is_last || (n == b->bytes.n + OFFSET_BYTES &&
+                               (int64_t)be64_get(bytes.p + b->bytes.n) > kbatch_last_offset(b)));
     buf_fini(&copy);
     return result;
 }
@@ -139,20 +139,18 @@ enum ktier_seek ktier_span_seek(const struct ktier_span *s, const struct ktier_w
     }
 }
 
-bool ktier_span_copy(const struct ktier_span *s, struct ktier_cursor *c, int64_t limit, size_t max,
-                     bool first_whole, struct buf *to)
+bool ktier_span_check(const struct ktier_span *s, struct ktier_cursor *c, int64_t limit, size_t max,
+                      bool first_whole)
 {
-    size_t before = to->n;
-    uint64_t left = s->at + s->n - c->at;
-    buf_grow(to, (size_t)(left < max ? left : max) + OFFSET_BYTES);
+    uint64_t from = c->at;
     struct kbatch b;
     while (c->at < s->size && peek(s, c, &b) == ERR_OK && b.base_offset < limit &&
            has(s, c->at, extent_of(s, c->at, &b))) {
-        bool is_first = to->n == before;
-        if (to->n - before + b.bytes.n > max && !(is_first && first_whole)) {
+        bool is_first = c->at == from;
+        if (c->at - from + b.bytes.n > max && !(is_first && first_whole)) {
             break;
         }
-        if (!append_checked(s, c->at, &b, to)) {
+        if (!is_sound(s, c->at, &b)) {
             return !is_first;
         }
         pass(c, &b, true);

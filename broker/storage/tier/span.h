@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Finds and copies batches in those parts of a segment that have come from the bucket.
+// Finds and checks batches in those parts of a segment that have come from the bucket.
 //
 // A damaged byte must not make a consumer jump, but a batch's checksum does not cover its offset.
 // So a batch is served only if the next one begins above it. It is passed over only if the next one
@@ -32,7 +32,7 @@ struct ktier_cursor {
 };
 
 enum ktier_seek {
-    KTIER_FOUND,     // the span has the whole batch at the cursor, and what ktier_span_copy() needs
+    KTIER_FOUND,     // the span has the whole batch at the cursor, and the offset of the next one
     KTIER_NEEDS,     // the span must have `need` bytes from the cursor on
     KTIER_ENDED,     // the segment has no further batch below `limit`
     KTIER_MISPLACED, // the mark is wrong
@@ -47,7 +47,11 @@ struct ktier_wish {
 // Moves the cursor towards the first batch with records at or above the offset.
 enum ktier_seek ktier_span_seek(const struct ktier_span *s, const struct ktier_wish *wish,
                                 struct ktier_cursor *c, size_t *need);
-// Appends the whole batches from the cursor on that begin below `limit`, up to `max` bytes or with
-// `first_whole` at least one, and moves the cursor behind them. False: the first is damaged.
-must_check bool ktier_span_copy(const struct ktier_span *s, struct ktier_cursor *c, int64_t limit,
-                                size_t max, bool first_whole, struct buf *to);
+// Moves the cursor behind the sound batches that begin below `limit`, up to `max` bytes or with
+// `first_whole` at least one. False: the first is damaged.
+must_check bool ktier_span_check(const struct ktier_span *s, struct ktier_cursor *c, int64_t limit,
+                                 size_t max, bool first_whole);
+
+// The span must have these n bytes. The piece is as many of them as lie together.
+struct slice ktier_span_piece(const struct ktier_span *s, uint64_t at, size_t n);
+void ktier_span_copy(const struct ktier_span *s, uint64_t at, uint8_t *to, size_t n);

@@ -46,8 +46,15 @@ static enum ktier_seek fetch(const struct buf *segment, int64_t end, int64_t off
         s = span_of(segment, end, c.at, need);
         result = ktier_span_seek(&s, &wish, &c, &need);
     }
-    bool is_copied = result == KTIER_FOUND && ktier_span_copy(&s, &c, end, 1, true, to);
-    return result == KTIER_FOUND && !is_copied ? KTIER_DAMAGED : result;
+    if (result != KTIER_FOUND) {
+        return result;
+    }
+    uint64_t at = c.at;
+    if (!ktier_span_check(&s, &c, end, 1, true)) {
+        return KTIER_DAMAGED;
+    }
+    ktier_span_copy(&s, at, buf_reserve(to, c.at - at), c.at - at);
+    return KTIER_FOUND;
 }
 
 static void test_a_read_in_a_gap_goes_on_behind_it(void **state)
