@@ -1,16 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replication/replica/tier.h"
 
-#include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/config/remote.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/replication/replica/tier_duty.h"
 
 enum {
     PASSES_MAX = 4,
-    RETRY_MS = 100, // after the first failure, and while something else is awaited
-    RETRY_BYTES_PER_MS = 20000,
-    RETRY_MS_MAX = 5000,
     // After so long without a round, the broker may have stood still and missed changes of the
     // metadata. Retention then waits for them.
     STANDSTILL_MS = 2000,
@@ -33,14 +30,9 @@ struct ktier_pass {
     struct plog_closed closed; // without files: there is nothing to copy now
 };
 
-static int64_t least(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 // ---- when a pass is due
 
-static void set_queued(struct kreplica_tier *t, enum ktier_queue queue, bool is_queued)
+void kreplica_tier_set_queued(struct kreplica_tier *t, enum ktier_queue queue, bool is_queued)
 {
     struct ktiers *all = &t->replica->rm->tiers;
     if (is_queued && !t->is_queued[queue]) {
@@ -51,18 +43,18 @@ static void set_queued(struct kreplica_tier *t, enum ktier_queue queue, bool is_
     t->is_queued[queue] = is_queued;
 }
 
-static void set_due(struct kreplica_tier *t)
+void kreplica_tier_set_due(struct kreplica_tier *t)
 {
     t->is_due = true;
-    set_queued(t, KTIER_FOR_PASS, !t->pass);
+    kreplica_tier_set_queued(t, KTIER_FOR_PASS, !t->pass);
 }
 
 static void on_timer(void *owner)
 {
-    set_due(owner);
+    kreplica_tier_set_due(owner);
 }
 
-static void wake_at(struct kreplica_tier *t, struct mono at)
+void kreplica_tier_wake_at(struct kreplica_tier *t, struct mono at)
 {
     if (!t->timer.place || at.ns < t->timer.at.ns) {
         kloop_at(t->replica->rm->loop, &t->timer, at);
@@ -71,13 +63,13 @@ static void wake_at(struct kreplica_tier *t, struct mono at)
 
 static void wake_within(struct kreplica_tier *t, int64_t ms)
 {
-    wake_at(t, mono_add_ms(t->replica->rm->env->now, ms));
+    kreplica_tier_wake_at(t, mono_add_ms(t->replica->rm->env->now, ms));
 }
 
 static void on_list(struct kfeed_log *l)
 {
     if (l->is_loaded) {
-        set_due(l->owner);
+        kreplica_tier_set_due(l->owner);
     }
 }
 
@@ -90,27 +82,15 @@ void kreplica_tier_on_step(struct kreplica *p)
         if (p->core.role == KPART_LEADER) {
             kfeed_refresh(p->rm->remote, &t->log);
         }
-        set_due(t);
+        kreplica_tier_set_due(t);
     }
     if (t->start != p->log.state.start || t->active_base != p->log.state.active_base ||
         kpart_limit(&p->core, true) >= t->awaited) {
-        set_due(t);
+        kreplica_tier_set_due(t);
     }
 }
 
 // ---- what the replica is
-
-struct ktier_replica kreplica_tier_state(const struct kreplica *p)
-{
-    return (struct ktier_replica){.list = &p->tier->log.list,
-                                  .epochs = &p->epochs,
-                                  .leader_epoch = p->core.epoch,
-                                  .start = p->log.state.start,
-                                  .local_start = p->log.state.local_start,
-                                  .high_watermark = p->core.high_watermark,
-                                  .local_bytes = p->log.state.bytes,
-                                  .now_ms = p->rm->env->wall.ms};
-}
 
 static struct ktier_policy policy_of(const struct ktopic_conf *c)
 {
@@ -133,136 +113,6 @@ static bool is_in_charge(const struct kreplica *p)
 static bool wants_copies(const struct kreplica *p)
 {
     return is_in_charge(p) && p->topic->conf.remote && !p->topic->conf.remote_copy_off;
-}
-
-// The start that all in-sync replicas have reached.
-static int64_t common_start(const struct kreplica *p)
-{
-    int64_t start = p->log.state.start;
-    for (const struct kpart_replica *r = p->core.replicas;
-         r < p->core.replicas + p->core.replicas_n; r++) {
-        if (r->id != p->rm->self && (r->in_sync || r->proposed)) {
-            start = r->end < 0 ? 0 : least(start, r->start);
-        }
-    }
-    return start;
-}
-
-struct ktier_view kreplica_tier_view(const struct kreplica *p)
-{
-    const struct kreplica_tier *t = p->tier;
-    bool is_tiered = t && p->topic && (p->topic->conf.remote || t->log.list.n);
-    if (!is_tiered || !t->log.is_loaded || p->state != KREPLICA_OPEN) {
-        return (struct ktier_view){.is_tiered = is_tiered};
-    }
-    struct ktier_replica r = kreplica_tier_state(p);
-    bool lags = t->backlog.segments && p->topic->conf.remote && !p->topic->conf.remote_copy_off;
-    const char *trouble = t->copy.trouble ? t->copy.trouble : t->deletion.trouble;
-    if (p->core.role == KPART_LEADER && !ktier_is_current(&r)) {
-        trouble = "a later leader epoch has changed the list of its segments";
-    }
-    return (struct ktier_view){.is_tiered = true,
-                               .is_loaded = true,
-                               .copied_end = ktier_copied_end(&r),
-                               .remote_bytes = r.list->bytes,
-                               .remote_segments = (int64_t)r.list->n - r.list->unready,
-                               .lag_bytes = lags ? t->backlog.bytes : 0,
-                               .lag_segments = lags ? t->backlog.segments : 0,
-                               .lag_ms = lags ? mono_diff_ms(p->rm->env->now, t->behind_since) : 0,
-                               .trouble = trouble};
-}
-
-// ---- copies and deletions
-
-static void set_trouble(struct ktier_duty *d, const char *why)
-{
-    mem_free(d->trouble);
-    d->trouble = why ? mem_strdup(why) : NULL;
-}
-
-static void end_duty(struct kreplica_tier *t, struct ktier_duty *d, const char *why)
-{
-    struct kreplicas *rm = t->replica->rm;
-    d->change = NULL;
-    d->failures = why ? d->failures + (d->failures < 8) : 0;
-    d->not_before =
-        mono_add_ms(rm->env->now, why ? least(RETRY_MS << (d->failures - 1), RETRY_MS_MAX) : 0);
-    set_trouble(d, d->failures > 1 ? why : NULL); // one failure is usual after an election
-    if (d->trouble && !kloop_is_stopping(rm->loop)) {
-        log_some(&rm->env->log, LOG_WARN, LOG_ONE, 0, "%.*s-%d cannot %s the bucket: %s",
-                 SLICE_ARG(t->log.of.topic), t->log.of.index,
-                 d == &t->copy ? "copy a segment to" : "delete segments in", why);
-    }
-    set_due(t);
-}
-
-// Arranges another pass if it may not begin now.
-static bool may_begin(struct kreplica_tier *t, const struct ktier_duty *d)
-{
-    struct kreplicas *rm = t->replica->rm;
-    if (d->change) {
-        return false;
-    }
-    if (d->not_before.ns > rm->env->now.ns) {
-        wake_at(t, d->not_before);
-        return false;
-    }
-    if (!kowner_permits(rm->remote)) {
-        set_queued(t, KTIER_FOR_OWNER, true);
-        return false;
-    }
-    return true;
-}
-
-static void on_copied(struct kremote_change *c)
-{
-    struct kreplica_tier *t = c->owner;
-    t->replica->rm->tiers.copies--;
-    t->damaged_base = c->is_damaged ? c->segments->start : -1;
-    end_duty(t, &t->copy, c->why);
-    if (t->copy.failures > 1) { // each attempt reads the whole segment
-        t->copy.not_before =
-            mono_add_ms(t->copy.not_before, c->segments->size / RETRY_BYTES_PER_MS);
-    }
-}
-
-static void on_deleted(struct kremote_change *c)
-{
-    struct kreplica_tier *t = c->owner;
-    end_duty(t, &t->deletion, c->why);
-}
-
-static struct kremote_change options_of(struct kreplica_tier *t,
-                                        void (*done)(struct kremote_change *c))
-{
-    return (struct kremote_change){.remote = t->replica->rm->remote,
-                                   .log = &t->log,
-                                   .leader_epoch = t->replica->core.epoch,
-                                   .log_start = common_start(t->replica),
-                                   .done = done,
-                                   .owner = t};
-}
-
-static void begin_deletion(struct kreplica_tier *t)
-{
-    const struct kreplica *p = t->replica;
-    struct ktier_replica r = kreplica_tier_state(p);
-    struct kremote_change options = options_of(t, on_deleted);
-    const struct ktier_segment *found[KREMOTE_DELETIONS_MAX];
-    bool is_off = !p->topic->conf.remote && p->topic->conf.remote_delete;
-    struct ktier_waste waste = {.deleted_end = options.log_start,
-                                .is_all = is_off && options.log_start >= r.local_start,
-                                .kept = t->copy.change ? t->copy_id : NULL};
-    if (options.log_start < r.start && r.list->n) {
-        wake_within(t, 2 * RETRY_MS); // nothing else tells that the followers have the start
-    }
-    size_t n = ktier_find_waste(&r, &waste, found, KREMOTE_DELETIONS_MAX);
-    if (n && !p->rm->loop->health.is_cut_off && may_begin(t, &t->deletion)) {
-        t->deletes_all = waste.is_all;
-        t->deletion.change = kremote_delete(&options, found, n);
-    } else if (!n) {
-        set_trouble(&t->deletion, NULL);
-    }
 }
 
 // ---- passes
@@ -293,31 +143,20 @@ static void run_pass(struct kstore *s, struct kstore_task *task)
     }
 }
 
-static void begin_copy(struct kreplica_tier *t, struct plog_closed *closed)
-{
-    struct ktiers *all = &t->replica->rm->tiers;
-    struct kremote_change options = options_of(t, on_copied);
-    if (options.log_start < t->replica->log.state.start) {
-        options.log_start = -1; // it would replace a higher one of an earlier leader
-    }
-    all->copies++;
-    kaccount_owe(&all->rate, options.remote->env->now, (double)closed->size);
-    t->copy.change = kremote_copy(&options, closed, &t->replica->epochs, t->copy_id);
-}
-
 static void continue_copies(struct kreplica_tier *t, struct ktier_pass *x)
 {
     if (x->closed.files[PLOG_KIND_LOG]) {
-        begin_copy(t, &x->closed);
+        ktier_duty_begin_copy(t, &x->closed);
     } else if (x->err && x->may_copy) {
-        end_duty(t, &t->copy, x->err == ERR_CORRUPT ? "the segment is damaged" : err_text(x->err));
+        ktier_duty_end(t, &t->copy,
+                       x->err == ERR_CORRUPT ? "the segment is damaged" : err_text(x->err));
     } else if (!x->backlog.segments) {
-        set_trouble(&t->copy, NULL);
+        ktier_duty_set_trouble(&t->copy, NULL);
     } else if (x->backlog.end > x->stable) {
         t->awaited = x->backlog.end;
         t->is_due |= kpart_limit(&t->replica->core, true) >= t->awaited;
-    } else if (x->is_due && may_begin(t, &t->copy)) {
-        set_queued(t, KTIER_FOR_COPY, true);
+    } else if (x->is_due && ktier_duty_may_begin(t, &t->copy)) {
+        kreplica_tier_set_queued(t, KTIER_FOR_COPY, true);
     }
 }
 
@@ -330,16 +169,16 @@ static void end_pass(struct kreplica_tier *t, struct ktier_pass *x)
     }
     t->backlog = x->backlog;
     if (x->was_busy) {
-        wake_within(t, RETRY_MS);
+        wake_within(t, KTIER_RETRY_MS);
     }
     if (is_in_charge(p)) {
-        begin_deletion(t);
+        ktier_duty_begin_deletion(t);
     }
     if (wants_copies(p)) {
         continue_copies(t, x);
     }
     if (t->is_due) {
-        set_due(t);
+        kreplica_tier_set_due(t);
     }
 }
 
@@ -366,7 +205,7 @@ static bool may_expire(struct kreplica_tier *t)
         return false;
     }
     if (rm->tiers.caught_up.ns > rm->env->now.ns) {
-        wake_at(t, rm->tiers.caught_up);
+        kreplica_tier_wake_at(t, rm->tiers.caught_up);
         return false;
     }
     return true;
@@ -376,7 +215,7 @@ static void begin_pass(struct kreplica_tier *t, bool may_copy)
 {
     struct kreplica *p = t->replica;
     struct kreplicas *rm = p->rm;
-    set_queued(t, KTIER_FOR_PASS, false);
+    kreplica_tier_set_queued(t, KTIER_FOR_PASS, false);
     t->is_due = false;
     t->start = p->log.state.start;
     t->active_base = p->log.state.active_base;
@@ -384,7 +223,8 @@ static void begin_pass(struct kreplica_tier *t, bool may_copy)
     if (p->state != KREPLICA_OPEN || !t->log.is_loaded || kloop_is_stopping(rm->loop)) {
         return;
     }
-    wake_within(t, least(rm->set->remote_task_ms, rm->set->retention_check_ms));
+    wake_within(t, rm->set->remote_task_ms);
+    wake_within(t, rm->set->retention_check_ms);
     struct ktier_replica r = kreplica_tier_state(p);
     // Tiering may be on again before the list shows the deletion.
     bool has_copies = !t->deletion.change || !t->deletes_all;
@@ -420,8 +260,9 @@ static bool has_turn(struct kreplicas *rm)
     if (all->copies >= ktransfers_max(&rm->remote->transfers, KTRANSFER_COPY)) {
         return false;
     }
-    all->rate.rate = (double)least(rm->set->remote_copy_rate, rm->remote->conf->copy_rate);
-    int32_t ms = kaccount_wait_ms(&all->rate, rm->env->now, 1000, RETRY_MS_MAX);
+    int64_t kafkas = rm->set->remote_copy_rate, plugins = rm->remote->conf->copy_rate;
+    all->rate.rate = (double)(kafkas < plugins ? kafkas : plugins);
+    int32_t ms = kaccount_wait_ms(&all->rate, rm->env->now, 1000, KTIER_RETRY_MS_MAX);
     if (ms) {
         kloop_after(rm->loop, &all->timer, ms);
     }
@@ -437,12 +278,12 @@ void ktiers_run(struct kreplicas *rm)
     all->last_round = rm->env->now;
     for (struct kreplica_tier *t;
          (t = TAILQ_FIRST(&all->queues[KTIER_FOR_OWNER])) && kowner_permits(rm->remote);) {
-        set_queued(t, KTIER_FOR_OWNER, false);
-        set_due(t);
+        kreplica_tier_set_queued(t, KTIER_FOR_OWNER, false);
+        kreplica_tier_set_due(t);
     }
     for (struct kreplica_tier *t;
          (t = TAILQ_FIRST(&all->queues[KTIER_FOR_COPY])) && has_turn(rm);) {
-        set_queued(t, KTIER_FOR_COPY, false);
+        kreplica_tier_set_queued(t, KTIER_FOR_COPY, false);
         if (!t->pass) { // or else that pass queues it again
             begin_pass(t, true);
         }
@@ -501,7 +342,7 @@ void kreplica_tier_update(struct kreplica *p)
         kreplica_tier_require(p);
     }
     if (p->tier && p->state == KREPLICA_OPEN) {
-        set_due(p->tier);
+        kreplica_tier_set_due(p->tier);
     }
 }
 
@@ -519,13 +360,13 @@ void kreplica_tier_stop(struct kreplica *p)
     kremote_change_cancel(&t->copy.change);
     kremote_change_cancel(&t->deletion.change);
     klookup_cancel(&t->base);
-    set_trouble(&t->copy, NULL);
-    set_trouble(&t->deletion, NULL);
+    ktier_duty_set_trouble(&t->copy, NULL);
+    ktier_duty_set_trouble(&t->deletion, NULL);
     t->epoch = -1;
     t->bases_skipped = 0;
     t->based_at = 0;
     for (enum ktier_queue queue = 0; queue < KTIER_QUEUES; queue++) {
-        set_queued(t, queue, false);
+        kreplica_tier_set_queued(t, queue, false);
     }
 }
 

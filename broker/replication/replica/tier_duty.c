@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replication/replica/tier_duty.h"
+
+#include "base/log_rate.h"
+#include "base/mem.h"
+#include "broker/replication/replica/manager.h"
+
+enum { RETRY_BYTES_PER_MS = 20000 };
+
+static int64_t least(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+// The start that all in-sync replicas have reached.
+static int64_t common_start(const struct kreplica *p)
+{
+    int64_t start = p->log.state.start;
+    for (const struct kpart_replica *r = p->core.replicas;
+         r < p->core.replicas + p->core.replicas_n; r++) {
+        if (r->id != p->rm->self && (r->in_sync || r->proposed)) {
+            start = r->end < 0 ? 0 : least(start, r->start);
+        }
+    }
+    return start;
+}
+
+void ktier_duty_set_trouble(struct ktier_duty *d, const char *why)
+{
+    mem_free(d->trouble);
+    d->trouble = why ? mem_strdup(why) : NULL;
+}
+
+void ktier_duty_end(struct kreplica_tier *t, struct ktier_duty *d, const char *why)
+{
+    struct kreplicas *rm = t->replica->rm;
+    d->change = NULL;
+    d->failures = why ? d->failures + (d->failures < 8) : 0;
+    d->not_before = mono_add_ms(
+        rm->env->now, why ? least(KTIER_RETRY_MS << (d->failures - 1), KTIER_RETRY_MS_MAX) : 0);
+    ktier_duty_set_trouble(d,
+                           d->failures > 1 ? why : NULL); // one failure is usual after an election
+    if (d->trouble && !kloop_is_stopping(rm->loop)) {
+        log_some(&rm->env->log, LOG_WARN, LOG_ONE, 0, "%.*s-%d cannot %s the bucket: %s",
+                 SLICE_ARG(t->log.of.topic), t->log.of.index,
+                 d == &t->copy ? "copy a segment to" : "delete segments in", why);
+    }
+    kreplica_tier_set_due(t);
+}
+
+bool ktier_duty_may_begin(struct kreplica_tier *t, const struct ktier_duty *d)
+{
+    struct kreplicas *rm = t->replica->rm;
+    if (d->change) {
+        return false;
+    }
+    if (d->not_before.ns > rm->env->now.ns) {
+        kreplica_tier_wake_at(t, d->not_before);
+        return false;
+    }
+    if (!kowner_permits(rm->remote)) {
+        kreplica_tier_set_queued(t, KTIER_FOR_OWNER, true);
+        return false;
+    }
+    return true;
+}
+
+static void on_copied(struct kremote_change *c)
+{
+    struct kreplica_tier *t = c->owner;
+    t->replica->rm->tiers.copies--;
+    t->damaged_base = c->is_damaged ? c->segments->start : -1;
+    ktier_duty_end(t, &t->copy, c->why);
+    if (t->copy.failures > 1) { // each attempt reads the whole segment
+        t->copy.not_before =
+            mono_add_ms(t->copy.not_before, c->segments->size / RETRY_BYTES_PER_MS);
+    }
+}
+
+static void on_deleted(struct kremote_change *c)
+{
+    struct kreplica_tier *t = c->owner;
+    ktier_duty_end(t, &t->deletion, c->why);
+}
+
+static struct kremote_change options_of(struct kreplica_tier *t,
+                                        void (*done)(struct kremote_change *c))
+{
+    return (struct kremote_change){.remote = t->replica->rm->remote,
+                                   .log = &t->log,
+                                   .leader_epoch = t->replica->core.epoch,
+                                   .log_start = common_start(t->replica),
+                                   .done = done,
+                                   .owner = t};
+}
+
+void ktier_duty_begin_deletion(struct kreplica_tier *t)
+{
+    const struct kreplica *p = t->replica;
+    struct ktier_replica r = kreplica_tier_state(p);
+    struct kremote_change options = options_of(t, on_deleted);
+    const struct ktier_segment *found[KREMOTE_DELETIONS_MAX];
+    bool is_off = !p->topic->conf.remote && p->topic->conf.remote_delete;
+    struct ktier_waste waste = {.deleted_end = options.log_start,
+                                .is_all = is_off && options.log_start >= r.local_start,
+                                .kept = t->copy.change ? t->copy_id : NULL};
+    if (options.log_start < r.start && r.list->n) {
+        // Nothing else tells that the followers have the start.
+        kreplica_tier_wake_at(t, mono_add_ms(p->rm->env->now, 2 * KTIER_RETRY_MS));
+    }
+    size_t n = ktier_find_waste(&r, &waste, found, KREMOTE_DELETIONS_MAX);
+    if (n && !p->rm->loop->health.is_cut_off && ktier_duty_may_begin(t, &t->deletion)) {
+        t->deletes_all = waste.is_all;
+        t->deletion.change = kremote_delete(&options, found, n);
+    } else if (!n) {
+        ktier_duty_set_trouble(&t->deletion, NULL);
+    }
+}
+
+void ktier_duty_begin_copy(struct kreplica_tier *t, struct plog_closed *closed)
+{
+    struct ktiers *all = &t->replica->rm->tiers;
+    struct kremote_change options = options_of(t, on_copied);
+    if (options.log_start < t->replica->log.state.start) {
+        options.log_start = -1; // it would replace a higher one of an earlier leader
+    }
+    all->copies++;
+    kaccount_owe(&all->rate, options.remote->env->now, (double)closed->size);
+    t->copy.change = kremote_copy(&options, closed, &t->replica->epochs, t->copy_id);
+}
