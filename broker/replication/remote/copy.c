@@ -136,7 +136,8 @@ static enum err upload(struct ktransfer *t)
                                    .log = c->closed.files[PLOG_KIND_LOG],
                                    .chunk_bytes = (uint32_t)set->chunk_bytes,
                                    .compresses = set->compresses,
-                                   .guesses = set->guesses};
+                                   .guesses = set->guesses,
+                                   .keeps_damage = c->closed.is_damaged};
     struct buf indexes[KTIER_INDEX_KINDS] = {0};
     enum err e = ERR_OK;
     for (int i = 0; i < KTIER_INDEX_KINDS && !e; i++) {

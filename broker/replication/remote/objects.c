@@ -177,7 +177,7 @@ static enum err survey(struct upload *u, struct kbucket_body *body)
         if (e) {
             return e;
         }
-        if (!check_piece(&k, buf_slice(&u->plain))) {
+        if (!u->from->keeps_damage && !check_piece(&k, buf_slice(&u->plain))) {
             break;
         }
         struct slice sent = buf_slice(u->chunk_ends ? &u->packed : &u->plain);
@@ -187,7 +187,7 @@ static enum err survey(struct upload *u, struct kbucket_body *body)
             u->chunk_ends[i] = body->size;
         }
     }
-    if (k.at != (uint64_t)r->size) {
+    if (!u->from->keeps_damage && k.at != (uint64_t)r->size) {
         snprintf(u->call->why, sizeof(u->call->why),
                  "The file %.400s has a damaged batch at byte %llu", u->from->log->path,
                  (unsigned long long)k.at);

@@ -16,6 +16,7 @@ struct kobjects_source {
     uint32_t chunk_bytes; // rsm.config.chunk.size
     bool compresses;      // rsm.config.compression.enabled
     bool guesses;         // rsm.config.compression.heuristic.enabled
+    bool keeps_damage;    // its batches are not checked
 
     int64_t indexes_crc; // out
     bool is_damaged;     // out: the error is about the file, not about the bucket

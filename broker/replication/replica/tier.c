@@ -20,7 +20,7 @@ struct ktier_pass {
     struct kwork work;
     struct kreplica_tier *tier; // NULL: the role has ended
     int64_t start, first_kept, copied_end, stable, damaged_base, roll_ms;
-    bool is_full, may_copy;
+    bool is_full, may_copy, is_only_replica;
     struct ktier_policy policy;
 
     enum err err;
@@ -141,6 +141,12 @@ static void run_pass(struct kstore *s, struct kstore_task *task)
     if (!x->err && x->may_copy && x->is_due && x->backlog.segments && x->backlog.end <= x->stable) {
         x->err = plog_closed_open(log, next, x->stable, &x->closed);
     }
+    // The other replicas would delete their intact segments after such a copy. Without any, nothing
+    // can repair it, and it must not keep all later segments on the disk.
+    if (x->closed.is_damaged && !x->is_only_replica) {
+        plog_closed_fini(&x->closed);
+        x->err = x->err ? x->err : ERR_CORRUPT;
+    }
 }
 
 static void continue_copies(struct kreplica_tier *t, struct ktier_pass *x)
@@ -245,6 +251,7 @@ static void begin_pass(struct kreplica_tier *t, bool may_copy)
                              .roll_ms = rm->set->retention_check_ms,
                              .is_full = rm->store->dirs_full[p->log.dir],
                              .may_copy = may_copy && wants_copies(p) && !t->copy.change,
+                             .is_only_replica = p->core.replicas_n == 1,
                              .policy = policy_of(&p->topic->conf)};
     x->start = may_expire(t) ? ktier_expire(&r, &x->policy) : -1;
     x->first_kept = x->start >= 0 && !rm->remote->feed.unreadable ? ktier_first_kept(&r) : -1;

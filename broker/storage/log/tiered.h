@@ -39,13 +39,14 @@ struct plog_closed {
     int64_t base, end;
     int64_t max_ms;
     uint64_t size;
+    bool is_damaged; // it may lack records
     // An index that is missing or cannot be trusted is NULL. The snapshot is the one at `end`.
     struct plog_file *files[PLOG_KINDS];
     struct plog_epochs epochs; // of its offsets; at least one
 };
 
 // Opens the segment that has this offset. ERR_NOTFOUND: there is none, or it does not end at or
-// below `limit`. ERR_CORRUPT: it lacks records. [disk]
+// below `limit`. [disk]
 must_check enum err plog_closed_open(struct plog *log, int64_t offset, int64_t limit,
                                      struct plog_closed *c);
 // Appends one of the files to *to. Any thread. [disk]

@@ -141,6 +141,23 @@ def test_a_segment_that_is_damaged_on_the_disk_is_not_recorded_as_copied(tier):
     log.check()
 
 
+@pytest.mark.parametrize("at", [9, 100], ids=["length", "record"])
+def test_damage_that_nothing_can_repair_does_not_keep_later_segments_on_the_disk(tier, at):
+    leader = tier.brokers[0]
+    log = tier.topic(f"alone-{at}", replicas=[leader.id]).fill(10)
+    (file,) = leader.folders(f"alone-{at}-0/*.log")
+    with open(file, "r+b") as segment:
+        segment.seek(5 * BATCH_BYTES + at)
+        segment.write(b"?")
+        segment.seek(0)
+        damaged = segment.read(10 * BATCH_BYTES)
+    assert log.fill(25).wait_offloaded() == 30
+    assert tier.store.get(log.objects(LOG)[0]) == damaged
+    assert list(committed(log.fetch(0))) == sorted(log.records.items())[:5]
+    assert kclient.errors(log.fetch(5)) == {"UNKNOWN_SERVER_ERROR"}
+    assert log.read(10) == sorted(log.records.items())[10:]
+
+
 @pytest.mark.long
 @harness.best_of_three
 def test_a_stop_does_not_wait_for_a_hanging_store(tier):
