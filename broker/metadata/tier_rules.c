@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+//
+// Programs match on the texts of these errors, so they are Kafka's. Kafka: LogConfig.validate.
 #include "broker/metadata/tier_rules.h"
 
 #include "broker/base/text.h"
@@ -25,16 +27,24 @@ static bool check_limits(const struct ktopic_conf *c, bool is_time, struct buf *
     struct limits l = limits_of(c, is_time);
     int64_t kept = l.local == AS_TOTAL ? l.total : l.local;
     if (kremote_exceeds_total(l.local, l.total)) {
-        buf_fmt(why, "local.retention.%s=%lld: must be neither -1 nor more than retention.%s=%lld",
-                unit, (long long)l.local, unit, (long long)l.total);
+        buf_fmt(why, "Invalid value %lld for configuration local.retention.%s: Value must not be ",
+                (long long)l.local, unit);
+        if (l.local == UNLIMITED) {
+            buf_fmt(why, "-1 as retention.%s value is set as %lld.", unit, (long long)l.total);
+        } else {
+            buf_fmt(why, "more than retention.%s property value: %lld", unit, (long long)l.total);
+        }
     } else if (c->remote_copy_off && kept != l.total) {
         buf_fmt(why,
-                "with remote.log.copy.disable=true new segments stay on the disks, so "
-                "local.retention.%s must be -2 or the same as retention.%s",
+                "When `remote.log.copy.disable` is set to true, the `local.retention.%s` and "
+                "`retention.%s` must be set to the identical value because there will be no more "
+                "logs copied to the remote storage.",
                 unit, unit);
     } else if (kept > UNLIMITED && l.lag > kept) {
-        buf_fmt(why, "remote.copy.lag.%s=%lld: must not be more than the local retention of %lld",
-                unit, (long long)l.lag, (long long)kept);
+        buf_fmt(why,
+                "Invalid value %lld for configuration remote.copy.lag.%s: Value must not exceed "
+                "local.retention.%s (effective value: %lld)",
+                (long long)l.lag, unit, unit, (long long)kept);
     } else {
         return true;
     }
@@ -65,17 +75,21 @@ bool ktier_rules_check(const struct ksettings *set, struct slice topic,
     const char *refusal = NULL;
     if (!after->remote) {
         refusal = was_tiered && !after->remote_delete
-                      ? "remote.storage.enable=false deletes the topic's records in the store, so "
-                        "it needs remote.log.delete.on.disable=true; remote.log.copy.disable=true "
-                        "keeps them and only ends the uploads"
+                      ? "It is invalid to disable remote storage without deleting remote data. If "
+                        "you want to keep the remote data and turn to read only, please set "
+                        "`remote.storage.enable=true,remote.log.copy.disable=true`. If you want to "
+                        "disable remote storage and delete all remote data, please set "
+                        "`remote.storage.enable=false,remote.log.delete.on.disable=true`."
                       : NULL;
     } else if (!set->remote_enabled && !was_tiered) {
-        refusal = "remote.storage.enable=true needs a store, and this node does not have "
-                  "remote.log.storage.system.enable=true";
+        refusal = "Tiered Storage functionality is disabled in the broker. Topic cannot be "
+                  "configured with remote log storage. Each node needs a store and "
+                  "remote.log.storage.system.enable=true.";
     } else if (is_brokers_own(set, topic)) {
         refusal = "remote.storage.enable=true is not possible for an internal topic";
     } else if (after->cleanup & KCLEANUP_COMPACT) {
-        refusal = "remote.storage.enable=true is not possible with cleanup.policy=compact";
+        refusal = "Remote log storage only supports topics with cleanup.policy=delete or "
+                  "cleanup.policy being an empty list.";
     }
     if (refusal) {
         buf_fmt(why, "%s", refusal);

@@ -47,11 +47,11 @@ def expect(said, words):
 
 def test_the_settings_of_a_new_topic(single):
     for settings, words in [
-            ({"cleanup.policy": "compact,delete"}, "cleanup.policy=compact"),
-            ({"retention.ms": 5, "local.retention.ms": 6}, "more than retention.ms=5"),
-            ({"retention.bytes": 5, "local.retention.bytes": -1}, "neither -1"),
-            ({"local.retention.ms": 5, "remote.copy.lag.ms": 6}, "the local retention of 5"),
-            ({**NO_COPIES, "local.retention.ms": 5}, "must be -2 or the same"),
+            ({"cleanup.policy": "compact,delete"}, "topics with cleanup.policy=delete"),
+            ({"retention.ms": 5, "local.retention.ms": 6}, "retention.ms property value: 5"),
+            ({"retention.bytes": 5, "local.retention.bytes": -1}, "not be -1 as retention.bytes"),
+            ({"local.retention.ms": 5, "remote.copy.lag.ms": 6}, "(effective value: 5)"),
+            ({**NO_COPIES, "local.retention.ms": 5}, "must be set to the identical value"),
             ({**NO_COPIES, "local.retention.ms": 5, "retention.ms": 5}, ""),
             ({"retention.ms": -1, "local.retention.ms": -1}, ""),
             ({"remote.storage.enable": "false", "retention.ms": 5, "local.retention.ms": 6}, "")]:
@@ -60,11 +60,11 @@ def test_the_settings_of_a_new_topic(single):
 
 def test_changes_of_a_tiered_topic(single):
     for settings, words in [
-            ({"remote.storage.enable": "false"}, "needs remote.log.delete.on.disable=true"),
-            ({"remote.storage.enable": None}, "needs remote.log.delete.on.disable=true"),
+            ({"remote.storage.enable": "false"}, "remote.log.delete.on.disable=true"),
+            ({"remote.storage.enable": None}, "remote.log.delete.on.disable=true"),
             ({"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"}, ""),
-            ({"cleanup.policy": "compact"}, "cleanup.policy=compact"),
-            (NO_COPIES, "must be -2 or the same"),
+            ({"cleanup.policy": "compact"}, "topics with cleanup.policy=delete"),
+            (NO_COPIES, "must be set to the identical value"),
             ({**NO_COPIES, "local.retention.bytes": None}, "")]:
         expect(try_to_change(single.nodes[0], "orders", settings), words)
 
@@ -123,7 +123,7 @@ def test_a_broker_does_not_start_without_the_store_of_its_topics(tmp_path):
         node.properties[ENABLE] = "false"
         node.start()
         log.check(20)
-        expect(try_to_create(node, REMOTE), f"does not have {ENABLE}=true")
+        expect(try_to_create(node, REMOTE), f"needs a store and {ENABLE}=true")
         node.stop()
 
 
