@@ -101,13 +101,15 @@ static void find_bound(struct ksearch *s, const struct kreplica *p)
     int64_t offset = -1;
     if (s->wanted == KSEARCH_LOCAL_START) {
         offset = log->local_start;
-    } else if (s->wanted == KSEARCH_LAST_COPIED && view.copied_end > log->start) {
-        offset = view.copied_end - 1;
+    } else if (s->wanted == KSEARCH_LAST_COPIED && view.is_loaded && p->topic->conf.remote) {
+        struct ktier_replica r = kreplica_tier_state(p);
+        offset = ktier_last_copied(&r);
     } else if (s->wanted == KSEARCH_FIRST_UNCOPIED && p->topic->conf.remote &&
                log->start < log->end) {
         offset = view.copied_end;
     }
-    s->found = (struct plog_timestamp_offset){offset, -1, plog_epochs_at(&p->epochs, offset)};
+    int32_t epoch = offset < log->start ? -1 : plog_epochs_at(&p->epochs, offset);
+    s->found = (struct plog_timestamp_offset){offset, -1, epoch};
     finish(s, KERR_NONE);
 }
 

@@ -204,6 +204,7 @@ static void count(struct ktier_list *l, const struct ktier_segment *s, int sign)
 {
     l->bytes += s->state == KTIER_COPIED ? sign * (int64_t)s->size : 0;
     l->unready += s->state == KTIER_COPIED ? 0 : sign;
+    l->highest_end = s->state == KTIER_COPIED && s->end > l->highest_end ? s->end : l->highest_end;
 }
 
 // Gives the array a quarter more elements than it uses.

@@ -35,6 +35,7 @@ struct ktier_list {
     size_t gap, cap;           // unused elements before `v`, and all elements
     int64_t span;              // no segment has had more offsets
     int64_t bytes, unready;    // of the copied segments; how many have another state
+    int64_t highest_end;       // of a copied segment, even if it has been deleted since
     struct plog_epoch deleted; // the leader of this epoch has deleted the records below `start`
     bool is_inferred;          // that, from a deletion by a broker of Kafka
     int32_t leader_epoch;      // the highest that a record has shown; -1: none

@@ -6,6 +6,13 @@ int64_t ktier_copied_end(const struct ktier_replica *r)
     return ktier_list_copied_end(r->list, r->epochs, r->local_start, r->high_watermark);
 }
 
+// From the start on, the highest copy may be of a lost history.
+int64_t ktier_last_copied(const struct ktier_replica *r)
+{
+    int64_t end = ktier_copied_end(r), highest = r->list->highest_end;
+    return (end > r->start || end < highest ? end : highest) - 1;
+}
+
 bool ktier_is_current(const struct ktier_replica *r)
 {
     return r->list->leader_epoch <= r->leader_epoch;

@@ -31,6 +31,8 @@ struct ktier_replica {
 
 // The bucket has all local records below this offset, so their segments may go.
 int64_t ktier_copied_end(const struct ktier_replica *r);
+// The last offset that has reached the bucket, even if the log begins behind it. -1: none.
+int64_t ktier_last_copied(const struct ktier_replica *r);
 // Whether the leader may write and delete: no later leader has.
 bool ktier_is_current(const struct ktier_replica *r);
 bool ktier_copy_is_due(const struct ktier_policy *policy, int64_t age_ms, int64_t bytes_behind);

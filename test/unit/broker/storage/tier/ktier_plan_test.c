@@ -154,6 +154,25 @@ static void test_a_half_copied_segment_goes_when_others_have_its_offsets(void **
     end(&r);
 }
 
+static void test_the_last_copied_offset_outlives_its_segment(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 5);
+    r.replica.start = 5;
+    add(&r, 0, 30, 0, KTIER_COPYING);
+    assert_int_equal(ktier_last_copied(&r.replica), -1);
+    uint32_t id = add(&r, 0, 10, 0, KTIER_COPIED);
+    assert_int_equal(ktier_last_copied(&r.replica), 9);
+    r.replica.start = r.replica.local_start = 13;
+    update(&r, id, KTIER_DELETED, 0, 13);
+    assert_int_equal(ktier_last_copied(&r.replica), 9);
+    add(&r, 10, 20, 0, KTIER_COPIED);
+    plog_epochs_assign(&r.epochs, 1, 13);
+    assert_int_equal(ktier_last_copied(&r.replica), 12);
+    end(&r);
+}
+
 static void test_a_deposed_leader_deletes_nothing(void **state)
 {
     (void)state;
@@ -275,6 +294,7 @@ int main(void)
         cmocka_unit_test(test_retention_counts_a_segment_once_and_only_if_it_is_copied),
         cmocka_unit_test(test_retention_by_time_with_overlapping_segments),
         cmocka_unit_test(test_a_half_copied_segment_goes_when_others_have_its_offsets),
+        cmocka_unit_test(test_the_last_copied_offset_outlives_its_segment),
         cmocka_unit_test(test_a_deposed_leader_deletes_nothing),
         cmocka_unit_test(test_a_leader_with_an_old_start_learns_of_deletions),
         cmocka_unit_test(test_tiering_that_kafka_has_turned_off_and_on_expires_nothing),
