@@ -18,7 +18,6 @@ import org.apache.kafka.clients.admin.AlterConfigsResult;
 public class Agent {
     static final String KIT = "org.apache.kafka.common.test.";
     static final String NODES = KIT + "TestKitNodes$Builder";
-    static final String TIERED = "org.apache.kafka.tiered.storage.utils.TieredStorageTestUtils";
     static final String SERVER = """
         startup shutdown awaitShutdown isShutdown boundPort brokerState socketServer metadataCache
         replicaManager logManager groupCoordinator transactionCoordinator shareCoordinator
@@ -51,7 +50,8 @@ public class Agent {
         String[] names = diverted.keySet().toArray(String[]::new);
         new AgentBuilder.Default().disableClassFormatChanges()
             .with(AgentBuilder.PoolStrategy.Default.FAST)
-            .ignore(not(namedOneOf(names).or(namedOneOf(NODES, TIERED)))).type(namedOneOf(names))
+            .ignore(not(namedOneOf(names).or(namedOneOf(NODES, Tiered.UTILS, Tiered.LIST_OFFSETS))))
+            .type(namedOneOf(names))
             .transform((builder, type, loader, module, domain) -> builder.visit(
                 Advice.to(Divert.class).on(
                     namedOneOf(diverted.get(type.getName()).split("\\s")).and(not(isBridge())))))
@@ -61,9 +61,12 @@ public class Agent {
             .type(named(NODES))
             .transform((builder, type, loader, module, domain) -> builder.visit(
                 Advice.to(Separate.class).on(named("setCombined"))))
-            .type(named(TIERED))
+            .type(named(Tiered.UTILS))
             .transform((builder, type, loader, module, domain) -> builder.visit(
-                Advice.to(RollBySize.class).on(named("createTopicConfigForRemoteStorage"))))
+                Advice.to(Tiered.RollBySize.class).on(named("createTopicConfigForRemoteStorage"))))
+            .type(named(Tiered.LIST_OFFSETS))
+            .transform((builder, type, loader, module, domain) -> builder.visit(
+                Advice.to(Tiered.ExpectOurEpoch.class).on(isConstructor())))
             .installOn(jvm);
     }
 
@@ -79,15 +82,6 @@ public class Agent {
         return !Main.KAFKA && Run.current().test.matches(
             "UncleanLeaderElectionTest#.*|TopicCommandTest#testDescribeUnderReplicatedPartitions"
             + "|TransactionsTest#test(FailureToFenceEpoch|BumpTransactionalEpoch).*");
-    }
-
-    /** The tests end a segment by a full index, but the indexes of reeve-broker have no limit. */
-    public static class RollBySize {
-        @Advice.OnMethodExit
-        static void exit(@Advice.Argument(1) int batches, @Advice.Return Map<String, String> keys) {
-            final int smallestBatch = 72;
-            keys.put("internal.segment.bytes", String.valueOf(smallestBatch * (batches + 1) - 1));
-        }
     }
 
     /** One test stops its brokers at once, and relies on that being slower than its request. */
@@ -136,8 +130,8 @@ public class Agent {
         AssertionError failure =
             assertionFailure().message(message).expected(expected).actual(actual).build();
         String a = String.valueOf(expected), b = String.valueOf(actual);
-        boolean countsReads = String.valueOf(message).contains("requests count from broker");
-        if (!countsReads && (a.equals(b) || !withoutIntended(a).equals(withoutIntended(b)))) {
+        boolean readsLess = Tiered.readsLess(String.valueOf(message));
+        if (!readsLess && (a.equals(b) || !withoutIntended(a).equals(withoutIntended(b)))) {
             throw failure;
         }
         Run.current().tolerated = failure;

@@ -58,7 +58,8 @@ class Store {
         } else if (x.getRequestMethod().equals("DELETE")) {
             run.objects.remove(name);
             if (name.endsWith(LOG) && run.segments.containsKey(stem)) {
-                watched.deleteLogSegmentData(run.segments.remove(stem));
+                RemoteLogSegmentMetadata segment = run.segments.remove(stem);
+                Tiered.expectedDeleter(this, segment).watched.deleteLogSegmentData(segment);
             }
             x.sendResponseHeaders(204, -1);
         } else if (name.isEmpty()) {
@@ -88,6 +89,9 @@ class Store {
             m.get("startOffset").asLong(), m.get("endOffset").asLong(),
             m.get("maxTimestampMs").asLong(), m.get("brokerId").asInt(),
             m.get("eventTimestampMs").asLong(), bytes.length, epochs);
+        if (Tiered.hidesCopy(run, segment)) {
+            return;
+        }
         Path log = Files.write(Files.createTempFile("segment", LOG), bytes);
         Path none = Files.createTempFile("segment", ".index");
         watched.copyLogSegmentData(segment,
