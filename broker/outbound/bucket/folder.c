@@ -24,7 +24,8 @@ enum {
     COMPARED_BYTES_MAX = 64 * 1024 * 1024,
     CLAIM_LIFE_MS = 10 * 1000,
     LEFTOVER_LIFE_MS = 3600 * 1000, // since its last write
-    MOVES_MAX = 8
+    MOVES_MAX = 8,
+    PART_BYTES_MAX = 255 // of a path, in the usual file systems
 };
 
 struct folder {
@@ -88,13 +89,26 @@ static bool stays_below_root(const char *name, bool is_prefix)
     }
 }
 
+// A topic with its id can be too long for the name of a folder.
+static bool has_long_part(const char *name)
+{
+    size_t n = 0;
+    for (; *name && n <= PART_BYTES_MAX; name++) {
+        n = *name == '/' ? 0 : n + 1;
+    }
+    return n > PART_BYTES_MAX;
+}
+
+// ERR_NOTFOUND: no object can have this name.
 static enum err begin(struct access *a, struct kbucket_call *c, const char *name, bool is_prefix)
 {
     struct kbucket *b = c->bucket;
     *a = (struct access){.c = c, .f = (struct folder *)b, .env = b->env, .root = b->name};
     a->path = arena_fmt(&a->mem, "%s/%s", a->root, name);
     c->requests++;
-    return stays_below_root(name, is_prefix) ? ERR_OK : ERR_INVALID;
+    return !stays_below_root(name, is_prefix) ? ERR_INVALID
+           : has_long_part(name)              ? ERR_NOTFOUND
+                                              : ERR_OK;
 }
 
 static enum err find_root(const struct access *a)
@@ -119,6 +133,8 @@ static enum err explain(const struct access *a, enum err e)
     case ERR_INVALID:
         return kbucket_fail(a->c, ERR_DENIED,
                             "the name is no path below the folder; check key.prefix");
+    case ERR_UNSUPPORTED:
+        return kbucket_fail(a->c, ERR_DENIED, "the topic's name is too long for a folder");
     case ERR_EXISTS:
         return kbucket_fail(a->c, e, "another writer has changed the object");
     case ERR_BUSY:
@@ -233,7 +249,7 @@ static enum err list(struct kbucket_call *c, const char *prefix, kbucket_each *e
     enum err e = begin(&a, c, prefix, true);
     char *slash = strrchr(a.path, '/');
     *slash = '\0';
-    return end(&a, e ? e : walk(&a, &w, a.path, slash + 1));
+    return end(&a, e == ERR_NOTFOUND ? find_root(&a) : e ? e : walk(&a, &w, a.path, slash + 1));
 }
 
 // ---- writes
@@ -382,7 +398,7 @@ static enum err put(struct kbucket_call *c, const char *name, const struct kbuck
 {
     struct access a;
     enum err e = begin(&a, c, name, false);
-    e = e ? e : find_root(&a);
+    e = e == ERR_NOTFOUND ? ERR_UNSUPPORTED : e ? e : find_root(&a);
     if (!e) {
         sweep_if_due(&a);
         e = store(&a, name, body, etag);
@@ -399,7 +415,10 @@ static enum err del(struct kbucket_call *c, const char *name)
 {
     struct access a;
     enum err e = begin(&a, c, name, false);
-    e = e ? e : a.env->ops->unlink(a.env, a.path);
+    if (e) {
+        return end(&a, e);
+    }
+    e = a.env->ops->unlink(a.env, a.path);
     if (!e || e == ERR_NOTFOUND) {
         go_up(&a, a.path);
         e = a.env->ops->sync_dir(a.env, a.path);

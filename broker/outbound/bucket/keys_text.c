@@ -2,6 +2,7 @@
 #include "broker/outbound/bucket/keys_text.h"
 
 #include <jansson.h>
+#include <strings.h>
 
 #include "base/properties.h"
 #include "base/slice_text.h"
@@ -52,6 +53,14 @@ static bool parse_time(struct slice text, struct wall *t)
     return true;
 }
 
+// No client takes quotes away, and the store would only say that it does not know the key.
+static bool set_typed(struct ks3_keys *k, const struct slice v[PARTS])
+{
+    struct slice id = slice_trim(v[ID]);
+    return id.n && id.p[0] != '"' && id.p[0] != '\'' &&
+           ks3_keys_set(k, id, slice_trim(v[SECRET]), slice_trim(v[TOKEN]));
+}
+
 bool ks3_keys_from_properties(struct slice text, struct ks3_keys *k)
 {
     static const char *const names[PARTS] = {"aws.access.key.id", "aws.secret.access.key",
@@ -69,7 +78,7 @@ bool ks3_keys_from_properties(struct slice text, struct ks3_keys *k)
             }
         }
     }
-    bool ok = !e && ks3_keys_set(k, v[ID], v[SECRET], v[TOKEN]);
+    bool ok = !e && set_typed(k, v);
     properties_fini(&p);
     arena_fini(&mem);
     return ok;
@@ -123,6 +132,33 @@ static bool is_section(struct slice line, const char *name)
     return slice_eq_str(line, name);
 }
 
+// Takes the text up to the first of these characters, and that one.
+static struct slice cut_any(struct slice *rest, uint8_t a, uint8_t b)
+{
+    size_t n = 0;
+    while (n < rest->n && rest->p[n] != a && rest->p[n] != b) {
+        n++;
+    }
+    struct slice head = slice_head(*rest, n);
+    *rest = slice_skip(*rest, n + (n < rest->n));
+    return head;
+}
+
+// The text may consist of several files, so any line may begin with a byte-order mark.
+static struct slice next_line(struct slice *rest)
+{
+    static const struct slice mark = SLICE_LIT("\xef\xbb\xbf");
+    struct slice line = cut_any(rest, '\n', '\r');
+    return without_comment(slice_skip(line, slice_has_prefix(line, mark) ? mark.n : 0));
+}
+
+static bool is_key(struct slice key, const char *name)
+{
+    return key.n == strlen(name) && strncasecmp((const char *)key.p, name, key.n) == 0;
+}
+
+// As in Amazon's command line, a key has any case, and may end with a colon. A profile that is not
+// understood would let the chain go on to another identity.
 enum err ks3_keys_from_profile(struct slice text, const char *name, struct ks3_keys *k)
 {
     static const char *const names[PARTS] = {"aws_access_key_id", "aws_secret_access_key",
@@ -130,24 +166,24 @@ enum err ks3_keys_from_profile(struct slice text, const char *name, struct ks3_k
     struct slice v[PARTS] = {0};
     bool is_inside = false, has_role = false, has_program = false;
     while (text.n) {
-        struct slice value = without_comment(slice_cut(&text, '\n'));
+        struct slice value = next_line(&text);
         if (value.n && value.p[0] == '[') {
             is_inside = is_section(value, name);
         } else if (value.n && is_inside) {
-            struct slice key = slice_trim(slice_cut(&value, '='));
+            struct slice key = slice_trim(cut_any(&value, '=', ':'));
             for (size_t i = 0; i < PARTS; i++) {
-                v[i] = slice_eq_str(key, names[i]) ? slice_trim(value) : v[i];
+                v[i] = is_key(key, names[i]) ? slice_trim(value) : v[i];
             }
-            has_role |= slice_eq_str(key, "role_arn");
+            has_role |= is_key(key, "role_arn");
             has_program |=
-                slice_eq_str(key, "credential_process") || slice_has_prefix(key, SLICE_LIT("sso_"));
+                is_key(key, "credential_process") || slice_has_prefix(key, SLICE_LIT("sso_"));
         }
     }
     if (has_role || (has_program && !v[ID].n)) {
         return ERR_UNSUPPORTED;
     }
-    if (!v[ID].n) {
+    if (!v[ID].n && !v[SECRET].n) {
         return ERR_NOTFOUND;
     }
-    return ks3_keys_set(k, v[ID], v[SECRET], v[TOKEN]) ? ERR_OK : ERR_MALFORMED;
+    return set_typed(k, v) ? ERR_OK : ERR_MALFORMED;
 }

@@ -144,6 +144,29 @@ static void a_provider_that_fails_ends_the_chain(void **state)
     expect_failure(r, ERR_DENIED, "STS gives no credentials (400 InvalidIdentityToken)");
 }
 
+static void a_profile_is_read_as_people_write_it(void **state)
+{
+    static const char *const good[] = {
+        "\xef\xbb\xbf[default]\naws_access_key_id=typed\naws_secret_access_key=hush",
+        "[default]\raws_access_key_id=typed\raws_secret_access_key=hush\r",
+        "[default]\nAWS_ACCESS_KEY_ID: typed\nAws_Secret_Access_Key = hu:sh=\n"};
+    static const char *const bad[] = {
+        "[default]\naws_access_key_id=\"typed\"\naws_secret_access_key=\"hush\"",
+        "[default]\naws_acces_key_id=typed\naws_secret_access_key=hush"};
+    struct bucket_rig *r = *state;
+    r->set.aws.shared_credentials_file = "/keys";
+    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+        plant(r, "/keys", good[i]);
+        use_container(r);
+        expect_key(r, "typed");
+    }
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        plant(r, "/keys", bad[i]);
+        use_container(r);
+        expect_failure(r, ERR_DENIED, "no usable credentials in the profile default");
+    }
+}
+
 static enum err open_nothing(struct env *env, const char *path, unsigned flags, int *fd)
 {
     (void)env, (void)path, (void)flags;
@@ -303,6 +326,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(each_provider_comes_before_the_later_ones, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_profile_is_read_as_people_write_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(anonymous_requests_have_no_signature, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_provider_that_fails_ends_the_chain, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_home_that_cannot_be_read_has_no_profile, set_up,

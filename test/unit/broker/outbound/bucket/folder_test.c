@@ -82,6 +82,14 @@ static void objects_are_files_below_the_root(void **state)
         assert_int_equal(kbucket_delete(c, outside[i]), ERR_DENIED);
     }
     assert_int_equal(kbucket_list(c, "../", add_size, NULL), ERR_DENIED);
+
+    const char *too_long = arena_fmt(&r.mem, "%0256d/0/x", 0);
+    assert_int_equal(put(c, too_long + 1, "x"), ERR_OK);
+    assert_int_equal(put(c, too_long, "x"), ERR_DENIED);
+    assert_non_null(strstr(c->why, "too long for a folder"));
+    assert_int_equal(kbucket_get(c, too_long, 4, &b), ERR_NOTFOUND);
+    assert_int_equal(kbucket_delete(c, too_long), ERR_OK);
+    assert_int_equal(bytes_below(c, too_long), 0);
     bucket_rig_fini(&r);
 }
 
