@@ -193,11 +193,12 @@ static void note_times(struct cluster *c)
     }
 }
 
-// Only the brokers of its replicas know of a deletion until one of them has recorded it.
+// Kafka's controllers keep no evidence of a deletion. So there only the brokers of its replicas
+// know of it, until one of them has recorded it.
 bool tiers_excuse_leftover(const struct cluster *c, const struct partition *p,
                            const struct s3_object *o)
 {
-    bool is_forgotten = true;
+    bool is_forgotten = c->w->opt.kraft;
     for (int32_t id = 0; id < c->brokers_n; id++) {
         is_forgotten &= !(p->assigned & 1U << id) || c->tiers.booted_ns[id] > p->topic->seen_ns;
     }

@@ -3,6 +3,10 @@
 // Deletes topics. The brokers that run delete their logs first, and then the znodes are deleted. A
 // member that is down gets a removal instead, which it carries out when it returns. So does one
 // from which a replica moves away. docs/decisions/0036 says when a deletion still has to wait.
+//
+// With tiered storage, each broker with a replica gets a removal. It keeps that until it has
+// recorded the deletion in the list of segments, so no crash leaves the topic's objects in the
+// bucket.
 #include "base/mem.h"
 #include "broker/cluster/controller/state.h"
 
@@ -54,14 +58,16 @@ static bool may_skip(const struct kctl *c, const struct kctl_topic *t, int32_t i
                                       : !b && !klist_has(c->members, id);
 }
 
-// Whether the write takes partition `i` from a broker that may still have its folder.
-static bool leaves_folder(const struct kctl *c, const struct kctl_write *w, int32_t i, int32_t id)
+// Whether the write takes partition `i` from a broker that may still have its folder or its
+// objects.
+static bool leaves_work(const struct kctl *c, const struct kctl_write *w, bool has_bucket,
+                        int32_t i, int32_t id)
 {
     const struct kctl_partition *p = &w->owner->partitions[i];
     const struct kcluster_partition *next = w->assignment ? &w->assignment->partitions[i] : NULL;
     return klist_has(p->replicas, id) &&
            !(next ? kcluster_ids_have(next->replicas, next->replicas_n, id)
-                  : has_deleted(c, w->owner, p, id));
+                  : !has_bucket && has_deleted(c, w->owner, p, id));
 }
 
 void kctl_add_removals(const struct kctl *c, struct kctl_write *w, struct arena *mem)
@@ -70,6 +76,7 @@ void kctl_add_removals(const struct kctl *c, struct kctl_write *w, struct arena 
     int32_t brokers_n = has_id(t) ? klist_n(c->cleaning) : 0;
     struct kcluster_removal *all = arena_alloc(mem, ((size_t)brokers_n + 1) * sizeof(*all));
     int32_t *found = arena_alloc(mem, ((size_t)t->partitions_n + 1) * sizeof(*found));
+    bool has_bucket = kctl_find_topic(c, SLICE_LIT("__remote_log_metadata")) != NULL;
     w->removals = all;
     for (int32_t k = 0; k < brokers_n; k++) {
         struct kcluster_removal r = {.broker = c->cleaning->id[k],
@@ -77,7 +84,7 @@ void kctl_add_removals(const struct kctl *c, struct kctl_write *w, struct arena 
                                      .version = w->assignment ? w->version + 1 : -1};
         for (int32_t i = 0; i < t->partitions_n; i++) {
             found[r.partitions_n] = i;
-            r.partitions_n += leaves_folder(c, w, i, r.broker);
+            r.partitions_n += leaves_work(c, w, has_bucket, i, r.broker);
         }
         if (r.partitions_n) {
             memcpy(r.topic_id, t->id, sizeof(r.topic_id));

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/config/remote.h"
 #include "broker/metadata/rules.h"
+#include "broker/outbound/changes/change.h"
 #include "broker/replication/remote/remote.h"
 
 enum {
@@ -44,14 +45,20 @@ static void settle(struct kremoval *x)
     }
 }
 
-static struct kremoval *removal_of(struct kremote *r, const struct ktier_partition *of)
+static struct kremoval *find_removal(const struct kremote *r, const struct ktier_partition *of)
 {
     uint8_t key[KFEED_KEY];
     kfeed_key_of(of, key);
-    struct kremoval *x = (struct kremoval *)knames_get(&r->reaper.table, slice_of(key, KFEED_KEY));
+    return (struct kremoval *)knames_get(&r->reaper.table, slice_of(key, KFEED_KEY));
+}
+
+static struct kremoval *removal_of(struct kremote *r, const struct ktier_partition *of)
+{
+    struct kremoval *x = find_removal(r, of);
     if (!x) {
         x = mem_zalloc(sizeof(*x) + of->topic.n);
-        x->key.name = slice_of(memcpy(x->key_bytes, key, KFEED_KEY), KFEED_KEY);
+        kfeed_key_of(of, x->key_bytes);
+        x->key.name = slice_of(x->key_bytes, KFEED_KEY);
         x->remote = r;
         x->of = *of;
         x->of.topic.p = memcpy(x->name, of->topic.p, of->topic.n);
@@ -141,6 +148,57 @@ void kreaper_on_record(struct kremote *r, const struct ktier_record *removal)
     }
 }
 
+// ---- the end of the controllers' removals
+
+struct kreceipt {
+    STAILQ_ENTRY(kreceipt) link;
+    uint8_t topic_id[KTIER_ID];
+    int32_t partitions_n; // those behind are recorded
+    int32_t partitions[];
+};
+
+static void send_receipt(struct kremote *r, const uint8_t topic_id[KTIER_ID], int32_t version)
+{
+    struct kcluster_change *change = kcluster_change_new(KCLUSTER_REMOVED, 0);
+    memcpy(change->topic.id, topic_id, KTIER_ID);
+    change->topic.version = version;
+    kchange_send(r->admin, change);
+}
+
+// Only the first one is looked at, so that a round costs nothing. No client waits for the others.
+static void send_receipts(struct kremote *r)
+{
+    for (struct kreceipt *x; (x = STAILQ_FIRST(&r->reaper.receipts));) {
+        struct ktier_partition of = {0};
+        memcpy(of.topic_id, x->topic_id, KTIER_ID);
+        for (; x->partitions_n; x->partitions_n--) {
+            of.index = x->partitions[x->partitions_n - 1];
+            const struct kremoval *open = find_removal(r, &of);
+            if (open && open->must_record) {
+                return;
+            }
+        }
+        send_receipt(r, x->topic_id, -1);
+        STAILQ_REMOVE_HEAD(&r->reaper.receipts, link);
+        mem_free(x);
+    }
+}
+
+void kreaper_end_removal(struct kremote *r, const struct kcluster_removal *removal)
+{
+    if (!r->bucket || removal->version >= 0) {
+        send_receipt(r, removal->topic_id, removal->version);
+        return;
+    }
+    size_t bytes = (size_t)removal->partitions_n * sizeof(*removal->partitions);
+    struct kreceipt *x = mem_alloc(sizeof(*x) + bytes);
+    x->partitions_n = removal->partitions_n;
+    memcpy(x->topic_id, removal->topic_id, KTIER_ID);
+    memcpy(x->partitions, removal->partitions, bytes);
+    STAILQ_INSERT_TAIL(&r->reaper.receipts, x, link);
+    send_receipts(r);
+}
+
 // ---- steps
 
 static void end_step(struct kremoval *x)
@@ -155,7 +213,11 @@ static void on_marked(struct kfeed_write *w)
     struct kremoval *x = w->owner;
     x->must_record = w->error != KERR_NONE;
     x->is_recorded |= x->has_led && !w->error;
+    struct kremote *r = x->remote;
     end_step(x);
+    if (!kloop_is_stopping(r->loop)) {
+        send_receipts(r);
+    }
 }
 
 static void on_finished(struct kfeed_write *w)
@@ -209,6 +271,7 @@ static enum err delete_objects(struct ktransfer *t)
 static void on_deleted(struct ktransfer *t)
 {
     struct kremoval *x = t->owner;
+    TAILQ_REMOVE(&x->remote->reaper.sweeps, x, link);
     if (t->err && !t->call.is_cancelled) {
         log_some(&x->remote->env->log, LOG_WARN, LOG_ONE, 0,
                  "the objects of the deleted partition %.*s-%d stay for now: %s",
@@ -222,12 +285,12 @@ static void on_deleted(struct ktransfer *t)
 }
 
 // A topic with this id may have been restored from the bucket since.
-static bool may_delete(struct kremote *r, const struct kremoval *x)
+static bool may_sweep(struct kremote *r, const struct kremoval *x)
 {
     const struct ktopic *t =
         ktopics_get_id(&r->meta->topics, (const struct kmsg_uuid *)x->of.topic_id);
     return r->meta->ready && !r->loop->health.is_cut_off && (!t || t->image->deleting) &&
-           (x->has_led || kfeed_leads(r, &x->of, true)) && kowner_permits(r);
+           kowner_permits(r);
 }
 
 static void step(struct kremote *r, struct kremoval *x)
@@ -239,18 +302,31 @@ static void step(struct kremote *r, struct kremoval *x)
     x->is_recorded &= x->has_led || kfeed_leads(r, &x->of, false);
     if (x->must_record) {
         record(x, KTIER_REMOVAL_MARKED, on_marked);
-    } else if (x->is_recorded && may_delete(r, x)) {
+    } else if (x->is_recorded && (x->has_led || kfeed_leads(r, &x->of, true)) && may_sweep(r, x)) {
         x->transfer = (struct ktransfer){
             .kind = KTRANSFER_DELETE, .run = delete_objects, .done = on_deleted, .owner = x};
+        TAILQ_INSERT_TAIL(&r->reaper.sweeps, x, link);
         ktransfer_begin(&r->transfers, &x->transfer);
     } else {
         end_step(x);
     }
 }
 
+// A large partition takes much longer than a lease, and the prefix may get another owner meanwhile.
+static void check_sweeps(struct kremote *r)
+{
+    struct kremoval *x;
+    TAILQ_FOREACH (x, &r->reaper.sweeps, link) {
+        if (!may_sweep(r, x)) {
+            ktransfer_cancel(&x->transfer);
+        }
+    }
+}
+
 void kreaper_run(struct kremote *r)
 {
     struct kreaper *all = &r->reaper;
+    check_sweeps(r);
     for (struct kremoval *x;
          (x = TAILQ_FIRST(&all->idle)) && all->busy < BUSY_MAX && !kloop_is_stopping(r->loop);) {
         if (x->due.ns > r->env->now.ns) {
@@ -268,6 +344,8 @@ void kreaper_init(struct kremote *r)
     r->reaper = (struct kreaper){0};
     knames_init(&r->reaper.table, r->env->seed);
     TAILQ_INIT(&r->reaper.idle);
+    TAILQ_INIT(&r->reaper.sweeps);
+    STAILQ_INIT(&r->reaper.receipts);
 }
 
 void kreaper_fini(struct kremote *r)
@@ -275,6 +353,10 @@ void kreaper_fini(struct kremote *r)
     size_t i = 0;
     for (struct kremoval *x; (x = (struct kremoval *)knames_next(&r->reaper.table, &i));) {
         kfeed_write_cancel(&x->write);
+        mem_free(x);
+    }
+    for (struct kreceipt *x; (x = STAILQ_FIRST(&r->reaper.receipts));) {
+        STAILQ_REMOVE_HEAD(&r->reaper.receipts, link);
         mem_free(x);
     }
     knames_fini(&r->reaper.table);

@@ -5,6 +5,8 @@
 // Brokers that see a deletion record it in __remote_log_metadata, so it survives them. The leader
 // of that record's partition deletes the objects, and records that, too. A topic that is only
 // missing in the metadata, as after a restore of the controllers, is left alone.
+//
+// Our controllers keep the evidence of a deletion as a removal, until the broker has recorded it.
 #pragma once
 
 #include "broker/base/names.h"
@@ -17,6 +19,8 @@ struct kreaper {
     struct knames table;
     TAILQ_HEAD(, kremoval) idle; // by the time of their next step
     int32_t busy;
+    TAILQ_HEAD(, kremoval) sweeps;    // the busy ones that delete objects
+    STAILQ_HEAD(, kreceipt) receipts; // in the order of kreaper_end_removal()
     struct ktimer timer;
 };
 
@@ -24,6 +28,9 @@ void kreaper_init(struct kremote *r);
 void kreaper_fini(struct kremote *r);
 void kreaper_on_metadata(struct kremote *r, const struct kmetadata_delta *d);
 void kreaper_on_removals(struct kremote *r, const struct kcluster_update *n); // KCLUSTER_REMOVALS
+// The folders of a removal are gone. Tells the controllers, when its deletion is recorded, too. A
+// broker without a bucket tells them at once.
+void kreaper_end_removal(struct kremote *r, const struct kcluster_removal *removal);
 // Kafka's controller in ZooKeeper mode has stopped a replica because its topic is deleted.
 void kreaper_on_stop(struct kremote *r, const struct ktopic *t, int32_t index);
 void kreaper_on_record(struct kremote *r, const struct ktier_record *removal);

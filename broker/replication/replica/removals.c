@@ -84,10 +84,7 @@ static void on_done(struct kstore_task *task)
                  x->folders);
     }
     for (int32_t i = 0; i < x->update->removals_n && !x->has_failed; i++) {
-        struct kcluster_change *change = kcluster_change_new(KCLUSTER_REMOVED, 0);
-        memcpy(change->topic.id, x->update->removals[i].topic_id, sizeof(change->topic.id));
-        change->topic.version = x->update->removals[i].version;
-        kchange_send(rm->admin, change);
+        kreaper_end_removal(rm->remote, &x->update->removals[i]);
     }
     kcluster_update_free(&x->update);
     mem_free(x);

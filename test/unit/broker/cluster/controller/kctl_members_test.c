@@ -62,6 +62,26 @@ static void test_a_suspect_gets_a_removal(void **state)
     kctl_out_fini(&out);
 }
 
+static void test_with_a_bucket_all_replicas_get_a_removal(void **state)
+{
+    (void)state;
+    struct kcluster_topic list = {.name = SLICE_LIT("__remote_log_metadata")};
+    step((struct kctl_event){.type = KCTL_TOPIC, .topic = &list});
+    members("ccc");
+    rig.topic.id[0] = 1;
+    rig.topic.deleting = rig.silent = true;
+    feed_topic();
+    step((struct kctl_event){.type = KCTL_SENT, .sent = {1, 10, true}});
+    step((struct kctl_event){.type = KCTL_SENT, .sent = {2, 20, true}});
+    struct kctl_out out = {0};
+    kctl_step(rig.c, &(struct kctl_event){.type = KCTL_SENT, .sent = {3, 30, true}}, &out);
+    const struct kctl_write *w = &out.actions[0].write;
+    assert_int_equal(w->type, KCTL_REMOVE);
+    assert_false(w->skips_brokers);
+    assert_int_equal(w->removals_n, 3);
+    kctl_out_fini(&out);
+}
+
 static void test_a_reassignment_adds_only_members(void **state)
 {
     (void)state;
@@ -155,6 +175,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_for_whom_a_deletion_waits),
         RULE(test_a_suspect_gets_a_removal),
+        RULE(test_with_a_bucket_all_replicas_get_a_removal),
         RULE(test_a_reassignment_adds_only_members),
         RULE(test_a_cancellation_ends_at_once_if_the_old_replicas_are_in_sync),
         RULE(test_a_cancellation_keeps_a_needed_replica_until_the_old_ones_are_in_sync),
