@@ -12,6 +12,7 @@
 
 // An owner whose last sign of life is older by this much is silent, however wrong its clock is.
 enum { SKEW_MS = 300000 };
+enum { AWAIT_MS = 300 }; // between two looks at the brokers
 
 void krestore_add(struct krestore *r, struct krestore_sentences *to, const char *fmt, ...)
 {
@@ -37,6 +38,12 @@ static bool is_null(const struct kmsg_uuid *id)
 
 // ---- steps
 
+static bool is_transient(const struct restore_cluster_response *a)
+{
+    return a->error_code == KERR_KAFKA_STORAGE_ERROR ||
+           a->error_code == KERR_THROTTLING_QUOTA_EXCEEDED;
+}
+
 // Repeats a step while the store or the broker is not ready. The response may have an error.
 static const struct restore_cluster_response *ask(struct kshell *k, struct kto to,
                                                   struct restore_cluster_request q, int *code)
@@ -45,10 +52,8 @@ static const struct restore_cluster_response *ask(struct kshell *k, struct kto t
     const struct restore_cluster_response *a;
     do {
         a = kshell_call(k, to, KAPI_restore_cluster, &q, code);
-    } while (a &&
-             (a->error_code == KERR_KAFKA_STORAGE_ERROR ||
-              a->error_code == KERR_THROTTLING_QUOTA_EXCEEDED) &&
-             mono_diff_ms(k->env->now, began) < k->timeout_ms && kshell_sleep(k, KRESTORE_POLL_MS));
+    } while (a && is_transient(a) && mono_diff_ms(k->env->now, began) < k->timeout_ms &&
+             kshell_sleep(k, KRESTORE_POLL_MS));
     return a;
 }
 
@@ -246,30 +251,56 @@ static int await_silence(struct kshell *k, const struct restore_cluster_response
     return CLI_INTERRUPTED;
 }
 
-// The brokers wait until the lease of the former owner has ended, which is within its silence.
+static int read_present(struct krestore *r)
+{
+    ktask_fini(&r->present.task);
+    r->present = (struct kmanage_topics){.details = KMANAGE_WITH_OFFSETS};
+    kmanage_topics_begin(kshell_task(r->k, &r->present.task));
+    return kshell_wait(r->k, &r->present.task);
+}
+
+// *why stays NULL if the broker may write to the store.
+static int ask_broker(struct kshell *k, int32_t id, const char **why)
+{
+    struct ktask t;
+    struct restore_cluster_request q = {.step = KSAVED_AWAIT};
+    const struct kcall *c = ktask_send(kshell_task(k, &t), kto_node(id), KAPI_restore_cluster, &q);
+    int code = kshell_wait(k, &t);
+    const struct restore_cluster_response *a = c->response;
+    if (code == CLI_OK && !a) {
+        *why = kshell_text(k, slice_str(c->failure.text));
+    } else if (code == CLI_OK && a->error_code && !is_transient(a)) {
+        code = check(k, a);
+    } else if (code == CLI_OK && !a->is_done) {
+        *why = arena_fmt(&k->mem,
+                         "broker %d may not write to the store; `reeve kafka status` says why", id);
+    }
+    ktask_fini(&t);
+    return code;
+}
+
+// The brokers wait until the lease of the former owner has ended, which is within its silence. One
+// that has just failed is listed until its session ends.
 static int await_brokers(struct krestore *r, int64_t silence_ms)
 {
     struct kshell *k = r->k;
-    const struct metadata_response *m = r->present.metadata;
-    struct mono began = k->env->now;
-    int code = CLI_OK;
-    for (int32_t i = 0; i < m->brokers_n;) {
-        int32_t id = m->brokers[i].node_id;
-        const struct restore_cluster_response *a =
-            step(k, kto_node(id), (struct restore_cluster_request){.step = KSAVED_AWAIT}, &code);
-        if (!a) {
+    for (struct mono began = k->env->now;;) {
+        const char *why = NULL;
+        int code = read_present(r);
+        const struct metadata_response *m = r->present.metadata;
+        for (int32_t i = 0; code == CLI_OK && !why && i < m->brokers_n; i++) {
+            code = ask_broker(k, m->brokers[i].node_id, &why);
+        }
+        if (code != CLI_OK || !why) {
             return code;
         }
-        if (a->is_done) {
-            i++;
-        } else if (mono_diff_ms(k->env->now, began) > silence_ms + k->timeout_ms) {
-            return kshell_refuse(
-                k, "broker %d may not write to the store; `reeve kafka status` says why", id);
-        } else if (!kshell_sleep(k, KRESTORE_POLL_MS)) {
+        if (mono_diff_ms(k->env->now, began) > silence_ms + k->timeout_ms) {
+            return kshell_refuse(k, "%s", why);
+        }
+        if (!kshell_sleep(k, AWAIT_MS)) {
             return CLI_INTERRUPTED;
         }
     }
-    return code;
 }
 
 static int take_over(struct krestore *r, const struct restore_cluster_response *first)
@@ -483,17 +514,14 @@ static int run(struct krestore *r, const struct restore_cluster_response *first)
     code = kshell_confirm(k, "%s %d topic%s?",
                           owner->is_self ? "Restore" : "Take the prefix over, and restore",
                           r->topics_n, r->topics_n == 1 ? "" : "s");
-    if (code == CLI_OK) {
-        kmanage_topics_begin(kshell_task(k, &r->present.task));
-        code = kshell_wait(k, &r->present.task);
-    }
+    r->is_repeated = owner->is_self && owner->is_restoring;
     code = code == CLI_OK ? take_over(r, first) : code;
     return code == CLI_OK ? report(r, execute(r)) : code;
 }
 
 int kcmd_tier_restore(struct kshell *k)
 {
-    struct krestore r = {.k = k, .present.details = KMANAGE_WITH_OFFSETS};
+    struct krestore r = {.k = k};
     int code;
     const struct restore_cluster_response *first = look(k, &code);
     if (first) {

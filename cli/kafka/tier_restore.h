@@ -37,6 +37,8 @@ struct krestore {
     int64_t saved_ms;
     struct krestore_topic *topics; // those to restore
     int32_t topics_n;
+    bool is_repeated;     // an earlier run has not ended, and may have printed no report
+    int32_t replicas_max; // the brokers have refused a higher replication factor
 
     int64_t settings, acls, groups, offsets, lowered; // how many this run has restored
     // What is lost for good, and what another run may restore.

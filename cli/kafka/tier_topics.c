@@ -1,13 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The topics of `tier restore`. One broker rebuilds all partitions of a topic, so the topics are
-// spread over the brokers, and each has several at a time.
+// spread over the brokers, and each has several at a time. A topic's place in the backup decides
+// which broker gets it, so a repeated command finds the work that an interrupted one has begun.
+#include <stdlib.h>
+
 #include "cli/kafka/tier_restore.h"
 
-enum { TOPICS_PER_BROKER = 8, NAMED_MAX = 10 }; // the latter: partitions of one topic in a report
+enum {
+    TOPICS_PER_BROKER = 8,
+    NAMED_MAX = 10, // partitions of one topic in a report
+    DOWN_MAX = 8    // so many brokers that are down may get replicas
+};
+
+struct broker {
+    int32_t id;
+    int32_t next; // the index of its next topic
+};
 
 // A topic on which a broker works.
 struct job {
+    struct broker *broker;
     struct krestore_topic *topic; // NULL: none
     struct restore_topic_request request;
     struct kcall *call;
@@ -24,6 +37,12 @@ static int64_t *make_ends(struct krestore *r, const struct krestore_topic *t)
     return memset(arena_alloc(&r->k->mem, size), -1, size);
 }
 
+static void add_unsaved(struct krestore *r, const struct krestore_topic *t)
+{
+    krestore_add(r, &r->losses, "the records of %s, which was neither tiered nor compacted",
+                 name_of(r, t));
+}
+
 // A topic with the same id has been restored before.
 static void take_present(struct krestore *r, struct krestore_topic *t,
                          const struct kmanage_topic *is)
@@ -33,6 +52,15 @@ static void take_present(struct krestore *r, struct krestore_topic *t,
         krestore_add(r, &r->failures, "topic %s: another topic has its name; delete that one first",
                      name_of(r, t));
         return;
+    }
+    if (is->partitions_n < t->saved->partitions) {
+        krestore_add(r, &r->failures,
+                     "topic %s: it has only %d of its %d partitions; `reeve kafka adopt` "
+                     "adds those that a broker has",
+                     name_of(r, t), is->partitions_n, t->saved->partitions);
+    }
+    if (r->is_repeated && !t->saved->has_records) {
+        add_unsaved(r, t);
     }
     t->state = KRESTORE_PRESENT;
     t->ends = make_ends(r, t);
@@ -46,7 +74,6 @@ static void make_request(struct krestore *r, struct job *j)
 {
     const struct saved_topic *t = j->topic->saved;
     const struct saved_cluster *c = r->saved;
-    int32_t brokers = r->present.metadata->brokers_n;
     struct restore_topic_request *q = &j->request;
     *q = (struct restore_topic_request){
         .topic = t->name,
@@ -54,7 +81,8 @@ static void make_request(struct krestore *r, struct job *j)
         .configs = KSHELL_ARRAY(r->k, restore_topic_request_config, t->settings_n + c->defaults_n),
         .partitions = t->partitions,
         .replication_factor =
-            (int16_t)(t->replication_factor < brokers ? t->replication_factor : brokers),
+            (int16_t)(t->replication_factor < r->replicas_max ? t->replication_factor
+                                                              : r->replicas_max),
         .accepts_holes = kshell_has(r->k, "force")};
     for (int32_t i = 0; i < t->settings_n + c->defaults_n; i++) {
         bool is_own = i < t->settings_n;
@@ -94,8 +122,7 @@ static void take_result(struct krestore *r, const struct job *j,
                      (long long)incomplete - NAMED_MAX, name);
     }
     if (!t->saved->has_records && !t->records) {
-        krestore_add(r, &r->losses, "the records of %s, which was neither tiered nor compacted",
-                     name);
+        add_unsaved(r, t);
     } else if (unsaved) {
         krestore_add(r, &r->losses,
                      "the records of %s that were in no copied segment: %lld of its partitions had "
@@ -118,6 +145,12 @@ static void take_response(struct krestore *r, struct job *j)
     if (a && (a->error_code == KERR_THROTTLING_QUOTA_EXCEEDED || (!a->error_code && !a->is_done))) {
         return;
     }
+    // Only a broker knows the members that are down, and those that take no new replicas.
+    if (a && a->error_code == KERR_INVALID_REPLICATION_FACTOR &&
+        j->request.replication_factor > 1) {
+        r->replicas_max = --j->request.replication_factor;
+        return;
+    }
     if (a && !a->error_code) {
         take_result(r, j, a);
     } else {
@@ -131,15 +164,14 @@ static void take_response(struct krestore *r, struct job *j)
 }
 
 // Gives each free job the next topic, and asks for the progress of all. False: none is left.
-static bool send_round(struct krestore *r, struct ktask *task, struct job *jobs, int32_t jobs_n,
-                       int32_t *next)
+static bool send_round(struct krestore *r, struct ktask *task, struct job *jobs, int32_t jobs_n)
 {
     const struct metadata_response *m = r->present.metadata;
     bool has_work = false;
     for (int32_t i = 0; i < jobs_n; i++) {
         struct job *j = &jobs[i];
-        while (!j->topic && *next < r->topics_n) {
-            struct krestore_topic *t = &r->topics[(*next)++];
+        for (; !j->topic && j->broker->next < r->topics_n; j->broker->next += m->brokers_n) {
+            struct krestore_topic *t = &r->topics[j->broker->next];
             const struct kmanage_topic *is = kmanage_topic_find(&r->present, t->saved->name);
             if (is) {
                 take_present(r, t, is);
@@ -149,19 +181,41 @@ static bool send_round(struct krestore *r, struct ktask *task, struct job *jobs,
             }
         }
         if (j->topic) {
-            j->call = ktask_send(task, kto_node(m->brokers[i % m->brokers_n].node_id),
-                                 KAPI_restore_topic, &j->request);
+            j->call = ktask_send(task, kto_node(j->broker->id), KAPI_restore_topic, &j->request);
             has_work = true;
         }
     }
     return has_work;
 }
 
+static int compare_brokers(const void *a, const void *b)
+{
+    const struct broker *x = a, *y = b;
+    return (x->id > y->id) - (x->id < y->id);
+}
+
+static struct job *make_jobs(struct krestore *r, int32_t jobs_n)
+{
+    const struct metadata_response *m = r->present.metadata;
+    struct broker *brokers = arena_alloc(&r->k->mem, ((size_t)m->brokers_n + 1) * sizeof(*brokers));
+    for (int32_t i = 0; i < m->brokers_n; i++) {
+        brokers[i].id = m->brokers[i].node_id;
+    }
+    qsort(brokers, (size_t)m->brokers_n, sizeof(*brokers), compare_brokers);
+    struct job *jobs = arena_zalloc(&r->k->mem, ((size_t)jobs_n + 1) * sizeof(*jobs));
+    for (int32_t i = 0; i < jobs_n; i++) {
+        jobs[i].broker = &brokers[i % m->brokers_n];
+        jobs[i].broker->next = i % m->brokers_n;
+    }
+    return jobs;
+}
+
 int krestore_topics(struct krestore *r)
 {
     struct kshell *k = r->k;
-    int32_t jobs_n = TOPICS_PER_BROKER * r->present.metadata->brokers_n, next = 0, ended = 0;
-    struct job *jobs = arena_zalloc(&k->mem, ((size_t)jobs_n + 1) * sizeof(*jobs));
+    int32_t jobs_n = TOPICS_PER_BROKER * r->present.metadata->brokers_n, ended = 0;
+    struct job *jobs = make_jobs(r, jobs_n);
+    r->replicas_max = r->present.metadata->brokers_n + DOWN_MAX;
     for (int32_t i = 0; i < r->saved->defaults_n; i++) {
         const struct saved_setting *x = &r->saved->defaults[i];
         out_note(&k->out, "these brokers have another default, so topics without a value get %s=%s",
@@ -170,7 +224,7 @@ int krestore_topics(struct krestore *r)
     int code = CLI_OK;
     for (bool has_work = true; has_work && code == CLI_OK;) {
         struct ktask task;
-        has_work = send_round(r, kshell_task(k, &task), jobs, jobs_n, &next);
+        has_work = send_round(r, kshell_task(k, &task), jobs, jobs_n);
         code = kshell_wait(k, &task);
         for (struct job *j = jobs; j < jobs + jobs_n && code == CLI_OK; j++) {
             if (j->topic) {

@@ -107,11 +107,23 @@ static void describe(struct krequest *r, const struct krestore *restore,
     }
 }
 
+// The result of a command that was interrupted must not answer another question.
+static bool is_outdated(const struct khandlers *h, const struct krestore *restore,
+                        const struct restore_topic_request *q)
+{
+    return restore->has_ended && (restore->error ? q->accepts_holes != restore->target.accepts_holes
+                                                 : !ktopics_get_id(&h->meta->topics, &q->topic_id));
+}
+
 void kserve_restore_topic(struct khandlers *h, struct krequest *r)
 {
     const struct restore_topic_request *q = r->msg;
     struct restore_topic_response *to = krequest_make(r, &kmsg_restore_topic_response, 1);
     struct krestore *restore = krestores_get(h->restores, q->topic_id.bytes);
+    if (restore && is_outdated(h, restore, q)) {
+        krestore_take(restore);
+        restore = NULL;
+    }
     if (!restore) {
         if (check(h, r, to)) {
             begin(h, r, to);

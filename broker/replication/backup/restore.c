@@ -2,13 +2,16 @@
 //
 //   WAITS, until the prefix is this cluster's -> BUILDS -> CREATES, until the topic is shown
 //
-// No client sees a topic that is half restored. A failure deletes the logs that were built.
+// No client sees a topic that is half restored. A failure deletes the logs that were built. Only
+// a topic with many hundreds of partitions needs several transactions, and grows with each.
 #include "broker/replication/backup/restore.h"
 
 #include "broker/metadata/brokers.h"
 
 enum {
     POLL_MS = 100,
+    CHANGE_BYTES = 600000, // of one transaction, well below jute.maxbuffer
+    STATE_BYTES = 400,     // of a partition in it, without the two times that it names the topic
     STAGE_MS = 30000,      // for the prefix, and for the metadata
     RESULT_MS = 10 * 60000 // for which a result is kept that nobody takes
 };
@@ -31,12 +34,19 @@ static void end(struct krestore *r, int16_t error, const char *why)
     } else {
         log_info(log, "topic %.*s is restored from the bucket", SLICE_ARG(r->target.of.topic));
     }
+    for (const struct kbackup_rebuild *p = r->partitions; !error && p < r->partitions + r->built_n;
+         p++) {
+        if (p->text.n) { // the command may not run any more
+            log_warn(log, "%.*s-%d lacks records. %.*s", SLICE_ARG(r->target.of.topic), p->index,
+                     SLICE_ARG(p->text));
+        }
+    }
 }
 
 static void fail(struct krestore *r, int16_t error, const char *why)
 {
     end(r, error, why);
-    for (int32_t i = 0; i < r->begun_n; i++) {
+    for (int32_t i = 0; i < r->begun_n && !r->shown_n; i++) {
         kbackup_rebuild_discard(&r->partitions[i]);
     }
 }
@@ -72,26 +82,51 @@ static void on_created(void *owner, const struct kcluster_update *result)
     }
 }
 
-// Any broker can lead a partition that has never had a record.
+static struct kcluster_change *copy_message(const struct krestore *r)
+{
+    const struct kcluster_topic *t = &r->message->topic;
+    struct kcluster_change *c = kchange_message(r->all->admin, KCLUSTER_ADOPT, t->name);
+    struct kcluster_setting *all = arena_alloc(&c->mem, ((size_t)t->settings_n + 1) * sizeof(*all));
+    for (int32_t i = 0; i < t->settings_n; i++) {
+        all[i] = (struct kcluster_setting){arena_copy(&c->mem, t->settings[i].key),
+                                           arena_copy(&c->mem, t->settings[i].value)};
+    }
+    c->topic.settings = all;
+    c->topic.settings_n = t->settings_n;
+    memcpy(c->topic.id, t->id, sizeof(t->id));
+    return c;
+}
+
+// Adds the next partitions to the topic. Any broker can lead one that has never had a record.
 static void create(struct krestore *r)
 {
-    struct kcluster_change *c = r->message;
-    c->items = arena_alloc(&c->mem, (size_t)r->partitions_n * sizeof(*c->items));
-    for (; c->items_n < r->partitions_n; c->items_n++) {
-        const struct kcluster_partition *p = &c->topic.partitions[c->items_n];
-        const struct kbackup_rebuild *built = &r->partitions[c->items_n];
-        c->items[c->items_n] = (struct kctl_item){
-            .partition = c->items_n,
+    struct kcluster_change *c = copy_message(r);
+    size_t most = CHANGE_BYTES / (STATE_BYTES + 2 * c->topic.name.n);
+    c->items = arena_alloc(&c->mem, most * sizeof(*c->items));
+    for (; r->sent_n < r->partitions_n && (size_t)c->items_n < most; r->sent_n++) {
+        const struct kcluster_partition *p = &r->message->topic.partitions[r->sent_n];
+        const struct kbackup_rebuild *built = &r->partitions[r->sent_n];
+        c->items[c->items_n++] = (struct kctl_item){
+            .partition = r->sent_n,
             .state = {.leader_epoch = built->last_epoch,
-                      .replicas = built->end ? lead(r->all->admin->meta, p, &c->mem) : p->replicas,
+                      .replicas = built->end
+                                      ? lead(r->all->admin->meta, p, &c->mem)
+                                      : kcluster_ids_copy(&c->mem, p->replicas, p->replicas_n),
                       .replicas_n = p->replicas_n}};
     }
-    c->topic.partitions = NULL;
-    c->topic.partitions_n = 0;
     r->stage = KRESTORE_CREATES;
-    r->message = NULL;
     kchange_await(r->all->admin, &r->change, c, on_created, r);
     kchange_send(r->all->admin, c);
+}
+
+static void on_shown(struct krestore *r, int32_t partitions_n)
+{
+    r->shown_n = partitions_n;
+    if (r->shown_n >= r->partitions_n) {
+        end(r, KERR_NONE, NULL);
+    } else if (r->shown_n == r->sent_n) {
+        create(r);
+    }
 }
 
 void krestores_on_metadata(struct krestores *all, const struct kmetadata_delta *d)
@@ -104,7 +139,7 @@ void krestores_on_metadata(struct krestores *all, const struct kmetadata_delta *
         bool has_name = slice_eq(d->topic->image->name, r->target.of.topic);
         bool has_id = memcmp(d->topic->image->id, r->target.of.topic_id, KTIER_ID) == 0;
         if (has_name && has_id && r->stage == KRESTORE_CREATES) {
-            end(r, KERR_NONE, NULL);
+            on_shown(r, d->topic->image->partitions_n);
         } else if (has_name || has_id) {
             fail(r, KERR_TOPIC_ALREADY_EXISTS,
                  "A topic with this name or id was created during the restore.");
@@ -181,9 +216,7 @@ static void free_restore(struct krestore *r)
     must(!r->target.tasks);
     TAILQ_REMOVE(&r->all->all, r, link);
     kchange_cancel(r->all->admin, &r->change);
-    if (r->message) {
-        kcluster_change_free(&r->message);
-    }
+    kcluster_change_free(&r->message);
     arena_fini(&r->target.mem);
     mem_free(r);
 }

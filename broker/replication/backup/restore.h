@@ -21,7 +21,8 @@ struct krestore {
     struct krestores *all;
     enum { KRESTORE_WAITS, KRESTORE_BUILDS, KRESTORE_CREATES } stage;
     int32_t begun_n, building_n;
-    struct kcluster_change *message; // until it is sent
+    struct kcluster_change *message; // with all partitions
+    int32_t sent_n, shown_n;         // partitions, while it creates the topic
     struct kchange change;
     struct mono deadline; // of its stage, or for somebody to take its result
     bool is_taken;

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`reeve kafka tier restore` and `verify`, the backup of a cluster, and the owner of a prefix."""
+import base64
+import contextlib
 import json
 import os
 import shutil
@@ -9,14 +11,16 @@ import types
 
 import kclient
 import kshell
+import logins
 import pytest
 import stores
-from logins import AUTHORIZER
-from tiered import INDEXES, LOG, MANIFEST, Log, TieredCluster, start_of
+from cluster import ZOOKEEPER
+from smalldisk import SmallDisk
+from tiered import INDEXES, LOG, MANIFEST, METADATA_TOPIC, Log, TieredCluster, start_of
 
 NO, PREFIXED = 1, 4
 SETTINGS = {"remote.log.backup.max.lag.ms": 100, "auto.create.topics.enable": "false",
-            **AUTHORIZER, "super.users": "User:ANONYMOUS"}
+            **logins.AUTHORIZER, "super.users": "User:ANONYMOUS"}
 PLAIN = {"remote.storage.enable": None, "local.retention.bytes": None, "retention.ms": None}
 COMPACTED = {**PLAIN, "cleanup.policy": "compact"}
 OWNER, ALIVE = ".reeve/owner", ".reeve/alive"
@@ -345,3 +349,196 @@ def test_many_topics_groups_and_acls(tmp_path):
         assert (report["groups"], report["acls"], report["losses"]) == (60, 60, [])
         wait_saved(c)
         assert len(shell(c).json("tier", "verify")["topics"]) == 60
+
+
+def check_returned(lost, c):
+    moved(lost.orders, c).fill(3).check()
+    moved(lost.prices, c).check()
+    assert kclient.Client(c.live()).committed("billing", "orders") == 12
+
+
+def age_claims(store):
+    for name in {OWNER, ALIVE} & set(store.names()):
+        store.put(name, long_ago(store.get(name)))
+
+
+@pytest.mark.long
+def test_into_a_cluster_in_zookeeper_mode(lost, bucket, tmp_path, server):
+    settings = {**SETTINGS, "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"}
+    with TieredCluster(tmp_path, ["broker"] * 2, settings, bucket, mode=ZOOKEEPER,
+                       service=server) as c:
+        report = restore(c.start().wait_brokers_known())
+        assert report["states"] == dict.fromkeys(lost.ids, "restored")
+        check_returned(lost, c)
+        assert shell(c).json("acl", "list") == lost.acls
+
+
+@pytest.mark.long
+def test_into_a_cluster_whose_clients_log_in(lost, bucket, tmp_path):
+    def as_user(name):
+        file = tmp_path / f"{name}.properties"
+        file.write_text(f"security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n"
+                        f"ssl.truststore.type=PEM\nssl.truststore.location={c.authority.trust}\n"
+                        f'sasl.jaas.config={logins.PLAIN}username="{name}" password="secret";\n')
+        return kshell.Shell(c.brokers[0].login_address, "-F", file)
+
+    with cluster(tmp_path, bucket, 2).secure() as c:
+        key, before = "listener.name.login.plain.sasl.jaas.config", contents(bucket)
+        c.set({key: c.common[key][:-1] + ' user_alice="secret" user_root="secret";',
+               "super.users": "User:node;User:root"})
+        c.start()
+        assert "needs a right" in as_user("alice").fails(NO, "tier", "restore", "--yes")
+        assert contents(bucket) == before
+        report = as_user("root").json("tier", "restore", "--yes")
+        assert (report["offsets"], report["acls"]) == (4, 2)
+        c.wait(lambda: [row["TOPIC"] for row in as_user("alice").table("topic", "list")] == [
+            "orders", "prices"], "her ACLs are in force")
+        as_user("root").ok("tier", "verify", "--read")
+
+
+@pytest.mark.long
+def test_a_broker_that_is_down_gets_its_replicas(lost, bucket, tmp_path):
+    with cluster(tmp_path, bucket, 2, **{"broker.session.timeout.ms": 4000}) as c:
+        c.start().wait_brokers_known()
+        c.wait(lambda: (METADATA_TOPIC, 0) in c.nodes[0].partitions(), METADATA_TOPIC)
+        c.settle()
+        c.nodes[1].kill()
+        report = restore(c)
+        assert report["states"] == dict.fromkeys(lost.ids, "restored")
+        assert not any("replicas" in loss for loss in report["losses"])
+        c.start([c.nodes[1]]).settle()
+        check_returned(lost, c)
+        assert moved(lost.prices, c).local(c.nodes[1])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("victim", ["command", "brokers"])
+def test_a_restore_is_killed_halfway(lost, tmp_path, victim):
+    def is_piece(method, key):
+        return method == "GET" and f"/partitions/{prices}/" in key and key.endswith(LOG)
+
+    def downloads():
+        return sum(is_piece(*request) for request in store.seen())
+
+    prices = base64.urlsafe_b64encode(lost.ids["prices"]).decode()[:22]
+    with stores.FaultyS3(tmp_path / "store") as store, cluster(tmp_path, store, 2) as c:
+        for name, data in lost.objects.items():
+            store.put(name, data)
+        age_claims(store)
+        c.start().wait_brokers_known()
+        with store.failing(stores.HANG, is_piece):
+            with shell(c).start("tier", "restore", "--yes") as command:
+                c.wait(lambda: downloads() and {("orders", 0), ("clicks", 0)} <= set(
+                    c.nodes[0].partitions()), "only one topic is left")
+                command.kill()
+            if victim == "brokers":
+                c.kill()
+        c.start([n for n in c.nodes if not n.alive()]).wait_brokers_known()
+        report = restore(c)
+        assert report["states"]["orders"] == "present"
+        assert any("records of clicks" in loss for loss in report["losses"])
+        check_returned(lost, c)
+
+
+@pytest.mark.long
+def test_a_restore_onto_a_full_disk_is_repeated(tmp_path):
+    store = stores.Folder(tmp_path / "bucket")
+    with cluster(tmp_path / "a", store) as c:
+        log = c.start().topic("big", {**COMPACTED, "internal.segment.bytes": None})
+        me = log.client.producer()
+        for i in range(30):
+            log.append(me, i, b"v" * 900000, key=b"%d" % i)
+        log.client.commit("g", "big", 20)
+        wait_saved(c)
+    age_claims(store)
+    with (contextlib.closing(SmallDisk(tmp_path / "disk", 200000)) as disk,
+          cluster(tmp_path / "b", store) as c):
+        c.nodes[0].launcher = disk.launcher
+        c.set({"log.dirs": disk.path + "/data", "metadata.log.dir": tmp_path / "metadata"})
+        c.start().wait(lambda: "bucket_of_another_cluster" in findings(c), "the owner is known")
+        disk.fill(10 << 20)
+        assert "the disk may be full" in restore(c, code=NO)["failures"][0]
+        c.wait(lambda: "big-0" not in os.listdir(disk.outside + "/data"), "its folder is gone")
+        disk.free()
+        assert restore(c)["topics"][0]["records"] == 30
+        assert kclient.Client(c.brokers).committed("g", "big") == 20
+
+
+@pytest.mark.long
+def test_odd_names(tmp_path):
+    def state(c):
+        return ([kclient.Client(c.brokers).committed(group, "-") for group in names],
+                *(shell(c).json(noun, "list") for noun in ("acl", "quota", "user")))
+
+    store = stores.Folder(tmp_path / "bucket")
+    topics = [".reeve", "...", "-", "--force", "a.b_c-0", "A" * 22, "a-stray", "__mine", "x" * 249]
+    names = [" ", "a/b", "..", ".", "<default>", "%2F", "\xfc\U0001f600", "a\nb", "a\0", "*",
+             "CN=a b,O=c\\,d", "g" * 5000, "\x1b[31m"]
+    with cluster(tmp_path / "a", store, **{"remote.log.backup.secrets.enable": "true"}) as c:
+        client = kclient.Client(c.start().brokers)
+        logs = [c.topic(name).fill(15) for name in topics]
+        for i, name in enumerate(names):
+            client.commit(name, "-", i)
+        for name in set(names) - {".", "..", "g" * 5000}:  # these cannot be stored
+            client.allow(name.strip("\0"), "t")
+            client.set_quota({"user": name, "client-id": name}, 1234)
+            client.set_password(name, b"s" * 32)
+        client.set_quota({"user": None}, 7777777)
+        wait_saved(c)
+        before = state(c)
+    age_claims(store)
+    with cluster(tmp_path / "b", store) as c:
+        report = restore(c.start())
+        assert (report["states"], report["losses"]) == (dict.fromkeys(topics, "restored"), [])
+        assert state(c) == before
+        for log in logs:
+            moved(log, c).check()
+        shell(c).ok("tier", "verify", "--read")
+
+
+@pytest.mark.long
+def test_a_topic_with_more_partitions_than_one_transaction_takes(tmp_path):
+    store, name, count = stores.Folder(tmp_path / "bucket"), "w" * 240, 1500
+    with cluster(tmp_path / "a", store) as c:
+        c.start().create(name, [[1]] * count, {"max.message.bytes": 5000})
+        wait_saved(c)
+    age_claims(store)
+    with cluster(tmp_path / "b", store) as c:
+        assert restore(c.start())["states"] == {name: "restored"}
+        assert sum(topic == name for topic, _ in c.nodes[0].partitions()) == count
+        assert kclient.Client(c.brokers).settings(kclient.TOPIC, name, "max.message.bytes") == {
+            "5000"}
+
+
+@pytest.mark.long
+def test_a_deletion_outlasts_the_crash_of_all_replicas(tmp_path):
+    store = stores.Folder(tmp_path / "bucket")
+    with cluster(tmp_path, store, 2, **{"rlmm.config.remote.log.metadata.topic.min.isr": 2}) as c:
+        log = c.start().wait_brokers_known().topic("orders", replicas=[1]).fill(25)
+        log.wait_offloaded()
+        c.nodes[1].stop()  # so that the deletion cannot be recorded
+        shell(c).ok("topic", "delete", "orders", "--yes")
+        c.wait(lambda: not log.local(c.nodes[0]), "its folder is gone")
+        c.kill()
+        assert log.objects()
+        c.start()
+        log.wait_remote()
+        c.wait(lambda: not any("/partitions/" in n for n in store.names()), "its backup is gone")
+
+
+@pytest.mark.long
+def test_the_deletion_of_a_topic_ends_with_the_lease(tmp_path):
+    with stores.FaultyS3(tmp_path / "store") as store, cluster(tmp_path, store) as c:
+        log = c.start().topic("orders").fill(205)
+        log.wait_offloaded()
+        claim = store.get(OWNER)
+        with log.failing(stores.Fault(pause_s=0.2), "DELETE"):
+            shell(c).ok("topic", "delete", "orders", "--yes")
+            c.wait(lambda: log.requests("DELETE"), "the deletion begins")
+            store.put(OWNER, long_ago(claim.replace(b"cluster.id=", b"cluster.id=other")))
+            c.wait(lambda: "bucket_of_another_cluster" in findings(c), "it has lost the prefix")
+        looks, left = store.seen().count(("GET", OWNER)), len(log.objects())
+        c.wait(lambda: store.seen().count(("GET", OWNER)) > looks + 2, "some time has passed")
+        assert len(log.objects()) >= max(left - 1, 1)  # one request may have been under way
+        store.put(OWNER, claim)
+        log.wait_remote()
