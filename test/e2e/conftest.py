@@ -34,6 +34,7 @@ only their own `root` path. Tests that kill, configure or starve a server get th
 `server.is_apache`. Where Reeve is meant to do better than Apache (see
 docs/reference/reeved/compatibility.md), the test has the mark `reeve_only` with the reason.
 """
+import fcntl
 import itertools
 import json
 import os
@@ -69,6 +70,16 @@ def pytest_configure(config):
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_make_scheduler(config, log):
     return units.make_scheduler(config, log)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_collection():
+    """Compiling the test files is most of this work. The workers take turns, so that only the first
+    compiles them, into the cache."""
+    sys.pycache_prefix, sys.dont_write_bytecode = str(harness.cache_dir() / "python"), False
+    with open(__file__, "rb") as turn:
+        fcntl.flock(turn, fcntl.LOCK_EX)
+        yield
 
 
 def pytest_collection_modifyitems(config, items):

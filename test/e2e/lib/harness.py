@@ -19,7 +19,9 @@ import signal
 import socket
 import subprocess
 import time
+from pathlib import Path
 
+import class_archive
 import pytest
 import timeouts
 
@@ -257,6 +259,7 @@ class Server:
         self.config.update(config or {})
         self.proc = None
         self.stderr_path = os.path.join(self.dir, "stderr.log")
+        self.archive = None
         os.makedirs(self.data_dir, exist_ok=True)
 
     @property
@@ -300,9 +303,11 @@ class Server:
         for key, value in self.config.items():
             if key not in ZOO_CFG_KEYS:
                 props += [f"-Dzookeeper.{key}={value}", f"-D{key}={value}"]
-        return (self.launcher + JAVA + props + ["-Dorg.slf4j.simpleLogger.showDateTime=true",
-                "-cp", class_path(self.release),
-                "org.apache.zookeeper.server.quorum.QuorumPeerMain", cfg])
+        path = class_path(self.release)
+        self.archive = archive_of("zookeeper", path, self.dir)
+        return [*self.launcher, *JAVA, *self.archive.options, *props,
+                "-Dorg.slf4j.simpleLogger.showDateTime=true", "-cp", path,
+                "org.apache.zookeeper.server.quorum.QuorumPeerMain", cfg]
 
     def start(self, wait=True, env=None, preexec_fn=None):
         assert self.proc is None, "already running"
@@ -332,6 +337,8 @@ class Server:
             except OSError:
                 return False
         poll_until(ready, timeout_s, lambda: "server ready\n" + self.stderr_tail())
+        if self.archive:
+            self.archive.on_started()
 
     @property
     def pid(self):
@@ -444,6 +451,14 @@ def release_of(kind):
 def fetch_release(name):
     return subprocess.run([os.path.join(REPO, "tools", "apache-release"), name], text=True,
                           capture_output=True, check=False)
+
+
+def cache_dir():
+    return Path(os.environ.get("REEVE_CACHE") or Path(REPO, "build", "cache"))
+
+
+def archive_of(program, path, folder):
+    return class_archive.Archive(cache_dir(), JAVA, program, path, folder)
 
 
 def class_path(release):

@@ -27,7 +27,7 @@ from kazoo.exceptions import NoNodeError
 from kazoo.retry import KazooRetry
 
 import harness
-from harness import lacking, poll_until
+from harness import cache_dir, lacking, poll_until
 
 PACKAGE = "kafka-please@1.0.1"
 PACKAGE_SHA512 = ("BSqWhHmLZOTW0yJVvU96UJBWNSzFcKX1FTtIz95AnVxmKFZx8FyG2gmBHBT2e4UA"
@@ -65,10 +65,6 @@ def spawn(argv, out, err):
     with open(out, "ab") as out_file, open(err, "ab") as err_file:
         return subprocess.Popen([*LAUNCHER, *map(str, argv)], stdin=subprocess.DEVNULL,
                                 stdout=out_file, stderr=err_file)
-
-
-def cache_dir():
-    return Path(os.environ.get("REEVE_CACHE") or Path(harness.REPO, "build", "cache"))
 
 
 def kafka_jars():

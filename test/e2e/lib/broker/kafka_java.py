@@ -92,7 +92,9 @@ class Kafka:
         return kwire.ask(self.port, name, version, **values)
 
     def start(self):
-        argv = [*JAVA, f"-Dorg.slf4j.simpleLogger.defaultLogLevel={self.log_level}",
+        archive = harness.archive_of("kafka", class_path(self.release), self.out.parent)
+        argv = [*JAVA, *archive.options,
+                f"-Dorg.slf4j.simpleLogger.defaultLogLevel={self.log_level}",
                 "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaServer=info",
                 *os.environ.get("KAFKA_OPTS", "").split(), "-cp",
                 class_path(self.release), "kafka.Kafka", str(self.conf)]
@@ -101,6 +103,7 @@ class Kafka:
         poll_until(lambda: re.search(r"\[KafkaServer id=\d+\] started", self.log(0)) or
                    self.process.poll(), 120, self.log, every_s=0.2)
         assert self.process.poll() is None, self.log()
+        archive.on_started()
         return self
 
     def end(self, how=signal.SIGTERM):
@@ -151,7 +154,9 @@ class Kafka4(Kafka):
     def start(self):
         java("kafka.tools.StorageTool", "format", "--ignore-formatted", "-c", self.conf,
              "-t", CLUSTER_ID, release=RELEASE_4)
-        argv = [*JAVA, "-Xmx512m", f"-Dorg.slf4j.simpleLogger.defaultLogLevel={self.log_level}",
+        archive = harness.archive_of("kafka", class_path(RELEASE_4), self.out.parent)
+        argv = [*JAVA, "-Xmx512m", *archive.options,
+                f"-Dorg.slf4j.simpleLogger.defaultLogLevel={self.log_level}",
                 "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaRaftServer=info",
                 *os.environ.get("KAFKA_OPTS", "").split(), "-cp", class_path(RELEASE_4),
                 "kafka.Kafka", str(self.conf)]
@@ -160,4 +165,5 @@ class Kafka4(Kafka):
         poll_until(lambda: "Kafka Server started" in self.log(0) or self.process.poll(), 200,
                    self.log, every_s=0.2)
         assert self.process.poll() is None, self.log()
+        archive.on_started()
         return self

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node of cluster.py: one server.properties and its directories, on which any program can run."""
-import contextlib
 import json
 import os
 import pathlib
@@ -14,7 +13,6 @@ import harness
 import kwire
 import releases
 from harness import free_port, poll_until
-from kafka_env import cache_dir
 from kafka_java import BACKGROUND_JAVA, RELEASE_4, class_path
 
 KAFKA = "Kafka"
@@ -26,7 +24,7 @@ class Node(brokers.Broker):
 
     A program is REEVE, a commit of releases.py, or KAFKA of `release`. A node that starts without
     an argument runs its last program."""
-    release, new_archive = RELEASE_4, None
+    release, archive = RELEASE_4, None
     options = ()  # of reeve-broker
 
     def __init__(self, directory, node_id, roles="broker,controller", host="127.0.0.1"):
@@ -63,21 +61,12 @@ class Node(brokers.Broker):
 
     # ---- its process
 
-    def sharing(self):
-        """An archive of loaded classes halves the cost of a start. The long tests make it."""
-        archive = cache_dir() / f"kafka-{self.release}.jsa"
-        if archive.exists():
-            return [f"-XX:SharedArchiveFile={archive}"]
-        if not harness.LONG_S or "broker" not in self.roles:
-            return []
-        self.new_archive = archive
-        return [f"-XX:ArchiveClassesAtExit={archive}.{self.port}"]
-
     def argv(self):
         if self.program != KAFKA:
             return [releases.binary(self.program), *self.options]
         option = "-Dorg.slf4j.simpleLogger."
-        return [*BACKGROUND_JAVA, "-Xmx512m", *self.sharing(), f"{option}showDateTime=true",
+        self.archive = harness.archive_of("kafka", class_path(self.release), self.directory)
+        return [*BACKGROUND_JAVA, "-Xmx512m", *self.archive.options, f"{option}showDateTime=true",
                 f"{option}log.kafka.server.KafkaRaftServer=info",
                 f"{option}log.kafka.server.KafkaServer=info",
                 *os.environ.get("KAFKA_OPTS", "").split(),
@@ -86,7 +75,7 @@ class Node(brokers.Broker):
     def launch(self, program=None):
         """Starts the process with an empty log, and does not wait."""
         assert not self.alive()
-        self.program, self.new_archive = program or self.program, None
+        self.program = program or self.program
         if os.path.exists(self.stderr):
             with open(self.stderr + ".earlier", "a", encoding="utf-8") as file:
                 file.write(self.log(0))
@@ -104,6 +93,8 @@ class Node(brokers.Broker):
 
         if self.program == KAFKA:
             assert logs(r"(Kafka Server|\[KafkaServer id=\d+\]) started", 2 * WAIT_S), self.log()
+            if "broker" in self.roles:
+                self.archive.on_started()
         elif "broker" in self.roles:
             assert logs("registered as broker"), self.log()
             logs("serves Kafka clients")  # another thread opens the console, and then prints this
@@ -125,9 +116,6 @@ class Node(brokers.Broker):
             super().wait_stopped()
             return
         assert self.process.wait(4 * WAIT_S) == 128 + signal.SIGTERM, self.log()
-        if self.new_archive:
-            with contextlib.suppress(FileNotFoundError):
-                os.replace(f"{self.new_archive}.{self.port}", self.new_archive)
 
     def replace(self, program, kill=False):
         if kill:
