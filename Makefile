@@ -221,16 +221,18 @@ $(BUILD)/reeve-decode: $(patsubst %,$(BUILD)/rel/obj/%.o,broker/outbound/decode/
 
 ALL_SAN  := $(call archives,san,$(SUPPORT) $(FOLDERS))
 
-# Clang takes half a second for each object, so layers that no fuzzer uses are left out.
-FUZZED   := $(SUPPORT) $(addprefix broker/,cluster/format cluster/kraft outbound/decode \
+# Clang takes half a second for each object, so layers and rigs that no fuzzer uses are left out.
+FUZZED   := $(addprefix broker/,cluster/format cluster/kraft outbound/decode \
             outbound/bucket \
             $(addprefix coordination/group/,share consumer modern classic offsets common) \
             $(addprefix coordination/,group share_state assign frame) \
             $(addprefix storage/,tier compact log producers segment files batch) \
             auth metadata config wire base) \
-            $(filter-out broker/% offline recipes src/node src/fle src/os $(LIB_TLS) \
+            $(filter-out broker/% offline recipes src/admin src/node src/fle src/os $(LIB_TLS) \
             $(LIB_GSS),$(LAYERS))
 ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk src/node/window \
+            $(addprefix $(SUPPORT)/,disk_kit fake_env fake_net kgroup_rig kraft_kit plog_kit \
+            serve_rig token_kit) \
             $(addprefix broker/cluster/quorum/,founding nodes status) \
             broker/cluster/takeover/folders broker/replication/backup/state \
             broker/replication/remote/claim \
@@ -348,9 +350,9 @@ RINGS = $(PYTHON) tools/test.py --build $(BUILD) --cc '$(CC)' --clang '$(CLANG)'
         $(if $(ONLY),--only '$(ONLY)') $(if $(TIME),--time $(TIME)) $(if $(SEEDS),--seeds $(SEEDS))
 SETUP_TEST = tools/setup.sh test || { echo '0 passed, 1 failed, 0 skipped'; exit 1; }
 
-test: ## install what the tests need and run those for every day
+test: ## install what the tests need and run those for every day (ALSO='fuzz lint' adds kinds)
 	@$(SETUP_TEST)
-	@$(RINGS) gates unit golden sim-quick e2e-daily
+	@$(RINGS) gates unit golden sim-quick e2e-daily $(ALSO)
 
 test-all: ## all tests, for hours; resumes where it stopped (PARTS='broker_kraft* unit')
 	@tools/setup.sh test-all

@@ -4,6 +4,7 @@
 # and not on the Makefile, so a change of flags rebuilds everything, and a new target nothing.
 
 COMMA    := ,
+if_known  = $(shell $(CC) -Werror $(1) -E -x c /dev/null >/dev/null 2>&1 && echo $(1))
 WARN     := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes $(WERROR)
 CPPFLAGS += -Isrc -Iinclude -I. -MMD -MP
 STD      := -std=gnu11 -pthread
@@ -20,8 +21,7 @@ LIBS_pic := -lpthread
 HARDEN   := -fstack-protector-strong -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
 # On x86, gcc clears a struct of more than 80 bytes with `rep stos`, which takes long to start. A
 # write passes dozens of such events and actions. With this flag gcc uses plain stores, like clang.
-STORES   := -mstringop-strategy=libcall
-STORES   := $(shell $(CC) -Werror $(STORES) -E -x c /dev/null >/dev/null 2>&1 && echo $(STORES))
+STORES   := $(call if_known,-mstringop-strategy=libcall)
 
 CFLAGS_rel   = -O2 -g -fno-omit-frame-pointer $(STORES) $(HARDEN) $(CFLAGS)
 LDFLAGS_rel  = -Wl,-z,relro,-z,now $(LDFLAGS)
@@ -32,9 +32,16 @@ LDFLAGS_pic  = $(LDFLAGS_rel) -Wl,-z,defs
 CFLAGS_san   = -O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined \
                -fno-sanitize-recover=all -Wno-error=maybe-uninitialized \
                -Wno-error=stringop-overflow $(CFLAGS)
-# There are many test programs. lld, where it is installed, links them in half the time.
-FAST_LD     := $(if $(shell command -v ld.lld),-fuse-ld=lld)
-LDFLAGS_san  = -fsanitize=address,undefined $(FAST_LD) $(LDFLAGS)
+# The file of a test mostly calls other code, so optimizing it takes more time than it saves. Only
+# those that simulate a network run long by themselves.
+$(BUILD)/san/obj/%_test.o: CFLAGS_san += $(if $(filter %_net_test.o,$@),,-O0)
+# There are many test programs. lld, where it is installed, links them in half the time. A fixed
+# address halves it again, because the tables of the sanitizers then need no relocations.
+FAST_LD     := -no-pie $(if $(shell command -v ld.lld),-fuse-ld=lld)
+# Most functions call the runtime of the sanitizers, which is faster as a part of the program. clang
+# links it that way by itself.
+STATIC_SAN  := $(call if_known,-static-libasan -static-libubsan)
+LDFLAGS_san  = -fsanitize=address,undefined $(STATIC_SAN) $(FAST_LD) $(LDFLAGS)
 CFLAGS_fuzz  = -O1 -g1 -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined \
                -fno-sanitize-recover=all $(CFLAGS)
 LDFLAGS_fuzz = -fsanitize=fuzzer,address,undefined $(FAST_LD) $(LDFLAGS)

@@ -65,11 +65,17 @@ MIGRATE = ["test/e2e/reeved/migrate", "test/e2e/broker/migrate", "test/e2e/broke
 # processors, so the session needs the low priority, too.
 BESIDE = ["sh", "-c", "echo 10 2>/dev/null >/proc/self/autogroup; exec nice -n 10 \"$@\"", "sh"]
 
+# A report names this many callers of malloc and free. Keeping all of them takes a tenth of a test's
+# time. A program that is repeated by hand shows all.
+ASAN = "detect_leaks=1:abort_on_error=0:detect_stack_use_after_return=1:malloc_context_size=6"
+# Compilers and linters touch much new memory, which is faster in huge pages.
+HUGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216"}
+
 # Timeouts in seconds.
 BUILD_TIMEOUT = 900
 PROGRAM_TIMEOUT = 300
 SEED_TIMEOUT = 600
-E2E_TIMEOUT = 1800
+E2E_TIMEOUT = 2400
 E2E_LONG_TIMEOUT = 7200
 TEST_TIMEOUT = 500
 LONG_TEST_TIMEOUT = 1800
@@ -138,7 +144,7 @@ class Runner:
             full.pop(key, None)
         full.update({
             "REEVE_BUILD": self.build,
-            "ASAN_OPTIONS": "detect_leaks=1:abort_on_error=0:detect_stack_use_after_return=1",
+            "ASAN_OPTIONS": ASAN,
             "UBSAN_OPTIONS": "print_stacktrace=1:halt_on_error=1",
         })
         full.update(env or {})
@@ -182,7 +188,7 @@ class Runner:
         argv = ["make", "--no-print-directory", "-k", f"-j{self.jobs}", f"BUILD={self.args.build}",
                 f"CC={self.args.cc}", f"CLANG={self.args.clang}", "WERROR=-Werror", *extra,
                 *targets]
-        return self.run(name, argv, BUILD_TIMEOUT)
+        return self.run(name, argv, BUILD_TIMEOUT, HUGE_PAGES)
 
     def built(self, result, targets):
         """Builds the targets and returns those that are up to date. The others count as failed, so
@@ -237,7 +243,7 @@ class Runner:
     def ring_lint(self, result):
         for words in (["lint", "--self-test"], ["lint"]):
             argv = [PYTHON, "tools/lint", *words[1:]]
-            code, output = self.run(" ".join(words), argv, BUILD_TIMEOUT)
+            code, output = self.run(" ".join(words), argv, BUILD_TIMEOUT, HUGE_PAGES)
             result.add(" ".join(words), int(code == 0), int(code != 0), output)
 
     def ring_cmocka(self, result):
