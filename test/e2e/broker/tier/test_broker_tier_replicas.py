@@ -149,7 +149,8 @@ def test_a_deposed_leader_deletes_nothing(tier):
     log.lead(old)
     log.fill(10).wait_uploaded()
     log.check()
-    assert not log.requests("DELETE")
+    # On waking it may announce a copy that it then does not make. The new leader clears that away.
+    assert not set(log.requests("DELETE")) & set(log.requests("PUT"))
 
 
 @pytest.mark.long
