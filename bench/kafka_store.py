@@ -137,11 +137,11 @@ class Tiered(Brokers):
                             stores.Folder(folder).properties)
 
     def use_minio(self, delay_s: float | None = None) -> None:
-        """With a delay, all requests pass `relay`. MinIO has the lowest priority, because a real
+        """With a delay, all requests pass `relay`. MinIO gets only idle cores, because a real
         store takes no CPU time from a broker's machine."""
         if not self.is_running():
             self.minio = stores.MinIO(self.folder)
-            self.minio.command = lambda: ["nice", "-19", *stores.MinIO.command(self.minio)]
+            self.minio.command = lambda: ["chrt", "--idle", "0", *stores.MinIO.command(self.minio)]
             self.store_port = self.stack.enter_context(self.minio).port
             if delay_s is not None:
                 self.relay = Relay(self.minio.port, delay_s)

@@ -3,6 +3,7 @@
 // Jobs with a thread of their own. A thread that has ended is joined when the next one starts.
 #include <sys/resource.h>
 
+#include "base/give_way.h"
 #include "base/mem.h"
 #include "os/os.h"
 
@@ -12,8 +13,15 @@ struct aside {
     struct aside *next;
     pthread_t thread;
     struct env_job *job;
+    int64_t yield_ns;
     _Atomic bool has_ended;
 };
+
+static void yield(void *aside)
+{
+    struct aside *a = aside;
+    pool_yield(a->job->env, &a->yield_ns);
+}
 
 static void *work(void *arg)
 {
@@ -21,6 +29,7 @@ static void *work(void *arg)
     struct env *env = a->job->env;
     if (a->job->weight) { // a large transfer must not keep the loop from its processor
         (void)!setpriority(PRIO_PROCESS, 0, BULK_NICE); // on Linux this changes only this thread
+        give_way_with(yield, a);
     }
     a->job->run(a->job);
     a->has_ended = true;

@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 #include <strings.h>
 
+#include "base/give_way.h"
 #include "os/os.h"
 #include "tls/store.h"
 
@@ -158,6 +159,7 @@ static size_t on_body(char *p, size_t one, size_t n, void *exchange)
         buf_put(&f->body, p, kept);
         return kept;
     }
+    give_way();
     size_t taken = least(n, f->bytes_max - (f->into ? f->into_n : f->body.n));
     if (f->into) {
         memcpy(f->into + f->into_n, p, taken);
@@ -178,6 +180,7 @@ static size_t on_room(char *p, size_t one, size_t room, void *exchange)
     if (n && u->read(u->ctx, x->sent, (uint8_t *)p, n)) {
         return CURL_READFUNC_ABORT;
     }
+    give_way();
     x->sent += n;
     x->moved_ns = uv_hrtime(); // the time in read() is not the server's fault
     return n;

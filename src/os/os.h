@@ -171,6 +171,7 @@ must_check enum err pool_new(struct env_uv *e, size_t width); // pool_free() fol
 void pool_free(struct env_uv *e);
 void pool_run(struct pool *p); // until the user has stopped
 struct env_times pool_times(struct env *env);
+void pool_yield(struct env *env, int64_t *next_ns); // offers the core, unless it is too early
 void pool_spawn(struct env *env, enum env_work kind, struct env_job *job);
 
 // readers.c

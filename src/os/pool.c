@@ -302,18 +302,22 @@ static void before_job(struct pool *p, const struct queue *q, const struct env_j
     }
 }
 
-// The hook of give_way(), without the mutex. A job computes at least as long as it has waited, so
-// that other busy threads do not starve it.
+// A job computes at least as long as it has waited, so a busy machine does not starve it.
+void pool_yield(struct env *env, int64_t *next_ns)
+{
+    int64_t before_ns = env->ops->clock(env).ns;
+    if (before_ns >= *next_ns) {
+        sched_yield();
+        int64_t after_ns = env->ops->clock(env).ns, waited_ns = after_ns - before_ns;
+        *next_ns = after_ns + (waited_ns > YIELD_NS ? waited_ns : YIELD_NS);
+    }
+}
+
+// The hook of give_way(), without the mutex.
 static void yield(void *worker)
 {
     struct worker *w = worker;
-    struct env *env = &w->pool->e->env;
-    int64_t before_ns = env->ops->clock(env).ns;
-    if (before_ns >= w->yield_ns) {
-        sched_yield();
-        int64_t after_ns = env->ops->clock(env).ns, waited_ns = after_ns - before_ns;
-        w->yield_ns = after_ns + (waited_ns > YIELD_NS ? waited_ns : YIELD_NS);
-    }
+    pool_yield(&w->pool->e->env, &w->yield_ns);
 }
 
 static void run_job(struct worker *w)

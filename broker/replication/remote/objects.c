@@ -10,11 +10,12 @@
 #include <zstd.h>
 
 #include "base/crc32c.h"
+#include "base/give_way.h"
 #include "base/hash.h"
 #include "broker/storage/batch/codec.h"
 #include "sasl/md5.h"
 
-enum { PIECE_BYTES = 256 * 1024, OLD_SUM_AT = 12, OLD_SUMMED_AT = 16 };
+enum { PIECE_BYTES = 64 * 1024, OLD_SUM_AT = 12, OLD_SUMMED_AT = 16 };
 
 static const char *object_name(char out[PLOG_PATH_MAX], const char *name, const char *suffix)
 {
@@ -182,6 +183,7 @@ static enum err survey(struct upload *u, struct kbucket_body *body)
         }
         struct slice sent = buf_slice(u->chunk_ends ? &u->packed : &u->plain);
         md5_add(&md5, sent);
+        give_way();
         body->size += sent.n;
         if (u->chunk_ends) {
             u->chunk_ends[i] = body->size;

@@ -8,9 +8,10 @@
 enum {
     DEMAND_MIN = 64 * 1024,
     DEMAND_MAX = 1024 * 1024, // unless one batch is larger
-    AHEAD_WINDOW = 4 * 1024 * 1024,
+    AHEAD_WINDOWS = 16,       // of the largest size fit into the budget
+    AHEAD_WINDOW_MAX = 16 * 1024 * 1024,
     AHEAD_SEGMENTS = 32,
-    AHEAD_GROWTH = 4,              // a reader gets so many times what it has read in a row
+    AHEAD_GROWTH = 8,              // a reader gets so many times what it has read in a row
     BATCH_MAX = 256 * 1024 * 1024, // a greater length is taken for damage
     DAMAGED_MS = 1000,             // until a damaged range is downloaded again
     SILENT_SEGMENTS = 16,          // see search_later()
@@ -42,7 +43,7 @@ struct taken {
     struct kplace place;
     struct kcached_segment *segment;
     struct kwindow *windows[KTIER_PIECES_MAX];
-    size_t bytes; // that it may copy
+    size_t bytes; // that it may check
 };
 
 // ---- places
@@ -70,8 +71,8 @@ static struct kplace *place_of(struct kremote *r, const struct kplace_key *key)
     return x;
 }
 
-// The read-ahead that one reader may have.
-static uint64_t share_of(struct kremote *r, struct kplace *x)
+// The read-ahead that one reader may have when it takes so many bytes.
+static uint64_t share_of(struct kremote *r, struct kplace *x, size_t bytes)
 {
     struct kplaces *all = &r->places;
     int64_t second = r->env->now.ns / 1000000000;
@@ -84,12 +85,13 @@ static uint64_t share_of(struct kremote *r, struct kplace *x)
     x->second = second;
     int64_t readers = all->readers > all->last_readers ? all->readers : all->last_readers;
     uint64_t share = kcache_max(&r->cache.windows) / 8 * 7 / (uint64_t)(readers ? readers : 1);
-    return (uint64_t)x->run < share / AHEAD_GROWTH ? (uint64_t)x->run * AHEAD_GROWTH : share;
+    uint64_t run = (uint64_t)x->run + bytes;
+    return run < share / AHEAD_GROWTH ? run * AHEAD_GROWTH : share;
 }
 
-// Jobs may be copying so many bytes for responses. If as many are unsent, further responses are so
+// Jobs may be checking so many bytes for responses. If as many are unsent, further responses are so
 // small that their sockets take them at once.
-static size_t copies_max(const struct kremote *r)
+static size_t checks_max(const struct kremote *r)
 {
     return (size_t)r->set->remote_memory_bytes / 16;
 }
@@ -298,7 +300,7 @@ enum kremote_poll kremote_read_poll(struct kremote *r, struct kremote_read *q,
                              .skips_markers = q->skips_markers};
     memcpy(key.partition, q->log->key_bytes, KFEED_KEY);
     struct kplace *x = q->place = place_of(r, &key);
-    size_t most = r->loop->budget.responses > copies_max(r) ? DEMAND_MIN : copies_max(r);
+    size_t most = r->loop->budget.responses > checks_max(r) ? DEMAND_MIN : checks_max(r);
     q->max = q->max < most ? q->max : most;
     for (; x->offset < q->local_start; x->offset = q->valid_end) {
         const struct ktier_segment *s =
@@ -310,7 +312,7 @@ enum kremote_poll kremote_read_poll(struct kremote *r, struct kremote_read *q,
         enum kremote_poll result = await(q, &q->segment->item);
         result = result == KREMOTE_READY && q->committed ? search_later(q) : result;
         result = result == KREMOTE_READY ? seek(q) : result;
-        if (result == KREMOTE_READY && r->places.copying >= copies_max(r)) {
+        if (result == KREMOTE_READY && r->places.checking >= checks_max(r)) {
             kremote_wait_begin(&r->places.waits, wait);
             return KREMOTE_WAITS;
         }
@@ -338,13 +340,16 @@ static bool fill(struct kcached_segment *g, uint64_t at, uint64_t end, uint64_t 
 }
 
 // A window needs its outline, so those are loaded twice as far ahead.
-static void read_ahead(struct kremote_read *q)
+static void read_ahead(struct kremote_read *q, size_t bytes)
 {
-    uint64_t ahead = share_of(q->remote, q->place), step = ahead / 4, at = q->place->cursor.at;
+    uint64_t ahead = share_of(q->remote, q->place, bytes), step = ahead / 4,
+             at = q->place->cursor.at;
     if (step < DEMAND_MIN) {
         return;
     }
-    step = step < AHEAD_WINDOW ? step : AHEAD_WINDOW;
+    uint64_t most = (uint64_t)q->remote->set->remote_memory_bytes / AHEAD_WINDOWS;
+    most = most < AHEAD_WINDOW_MAX ? most : AHEAD_WINDOW_MAX;
+    step = step < most ? step : most;
     bool has_room = fill(q->segment, at, at + ahead, step);
     uint64_t distance = (uint64_t)q->segment->record.size - at;
     int64_t offset = q->valid_end;
@@ -373,7 +378,7 @@ static void on_read(struct kread_source *source)
         t->place.used = t->remote->env->now;
         *place_of(t->remote, &t->place.key) = t->place;
     }
-    t->remote->places.copying -= t->bytes;
+    t->remote->places.checking -= t->bytes;
     kremote_wake_all(&t->remote->places.waits);
 }
 
@@ -410,7 +415,7 @@ void kremote_read_take(struct kremote_read *q, struct kwork *w)
         kcache_pin(t->windows[i] = q->windows[i]);
     }
     t->bytes = q->need > q->max ? q->need : s->n < q->max ? (size_t)s->n : q->max;
-    q->remote->places.copying += t->bytes;
+    q->remote->places.checking += t->bytes;
     w->read.max = q->max;
     w->read.source = &t->source;
     w->read.limit = w->read.limit < q->valid_end ? w->read.limit : q->valid_end;
@@ -421,6 +426,6 @@ void kremote_read_take(struct kremote_read *q, struct kwork *w)
         list_aborted(&g->later, q->offset, to, INT64_MAX, w);
         t->source.aborts_from = g->is_settled ? -1 : g->searched;
     }
-    read_ahead(q);
+    read_ahead(q, t->bytes);
     t->place = *q->place;
 }

@@ -42,7 +42,7 @@ struct kplaces {
     struct kplace *v;
     int64_t second;                // of the clock
     int64_t readers, last_readers; // that have gone on in this second, and in the one before
-    size_t copying;                // bytes that jobs may be copying for them
+    size_t checking;               // bytes that jobs may be checking for them
     struct kremote_waits waits;    // until that is less
 };
 

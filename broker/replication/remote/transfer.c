@@ -57,7 +57,8 @@ void ktransfer_begin(struct ktransfers *all, struct ktransfer *t)
 {
     must(t->run);
     must(t->done);
-    t->job = (struct env_job){.run = run, .owner = all, .weight = t->kind == KTRANSFER_COPY};
+    bool is_bulk = t->kind == KTRANSFER_COPY || t->kind == KTRANSFER_READ;
+    t->job = (struct env_job){.run = run, .owner = all, .weight = is_bulk};
     kbucket_call_init(&t->call, all->bucket);
     t->call.is_cancelled = kloop_is_stopping(all->loop);
     TAILQ_INSERT_TAIL(&all->kinds[t->kind].waiting, t, link);
