@@ -185,6 +185,9 @@ enum {
     KLIMIT_SHARE_STATE_BATCHES = 36000,
     // Of those states, each about 300 bytes and 24 for each range. New ones get half of it.
     KLIMIT_SHARE_STATE_BYTES = 256 << 20,
+    // Links to other clusters, and the settings of the client of one, with its certificates.
+    KLIMIT_LINKS = 16,
+    KLIMIT_LINK_CLIENT_BYTES = 256 << 10,
     // The body of a request to the console. A record of a megabyte fits, however it is escaped.
     KLIMIT_CONSOLE_REQUEST_BYTES = 8 << 20,
     // Failed logins in a row from one address. After them it may try once in two seconds.

@@ -79,6 +79,13 @@ struct env_stores {
     const char *trust_store, *trust_text, *trust_password;
 };
 
+// The TLS of connections to servers of another cluster. NULL: the default.
+struct env_dial_tls {
+    struct env_stores stores;
+    const char *protocols, *ciphers;
+    bool checks_hosts;
+};
+
 enum env_renewal {
     ENV_RENEW_TAKE = 1,         // new connections use the stores; otherwise they are only checked
     ENV_RENEW_SAME_SUBJECT = 2, // as the certificate in use
@@ -504,6 +511,14 @@ struct env_ops {
                           unsigned how, struct buf *why);
     // ERR_OK: a response has come, with any status.
     enum err (*fetch)(struct env *e, struct env_fetch *f, struct buf *why);
+
+    // A kind of TLS for dials, with rules of its own. NULL in an env without renew_tls().
+    // ERR_LIMIT: there are too many. load_dial_tls() blocks, and comes before the first dial.
+    // The kind is closed when its last connection has ended.
+    enum err (*open_dial_tls)(struct env *e, enum env_security *kind);
+    enum err (*load_dial_tls)(struct env *e, enum env_security kind,
+                              const struct env_dial_tls *rules, struct buf *why);
+    void (*close_dial_tls)(struct env *e, enum env_security kind);
 
     // Child processes. These calls block, too. NULL in an env that has none.
     //

@@ -3,6 +3,7 @@
 
 #include "base/slice_text.h"
 #include "broker/base/common.h"
+#include "broker/metadata/links.h"
 #include "broker/metadata/stored_settings.h"
 #include "broker/storage/tier/record.h"
 
@@ -66,7 +67,9 @@ static bool may_save(const struct kmetadata *meta, struct slice path, struct sli
 static void add_entity(const struct kmetadata *meta, const struct kcluster_topic *image,
                        struct arena *mem, struct saved_cluster *c)
 {
-    if (!image->settings_n || slice_eq_str(image->name, KCOMMON_ENTITY)) {
+    // A restored topic has another id and may lack records, so it is no mirror.
+    if (!image->settings_n || slice_eq_str(image->name, KCOMMON_ENTITY) ||
+        klinks_own_path(image->name)) {
         return;
     }
     struct saved_entity *to = &c->entities[c->entities_n++];

@@ -398,6 +398,9 @@ struct kcluster_change {
     const struct kcluster_dir *failed, *cordoned;
     int32_t failed_n, cordoned_n;
     bool removes_acls;
+    // With a key, the change of an entity fails with KERR_INVALID_UPDATE_VERSION unless that key
+    // has this value, which is null if it is missing.
+    struct kcluster_setting expected;
     struct kfeatures features;
     struct kcluster_condition *conditions;
     int32_t conditions_n;

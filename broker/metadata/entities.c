@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/metadata/acl.h"
 #include "broker/metadata/group_config.h"
+#include "broker/metadata/links.h"
 #include "broker/metadata/metadata.h"
 
 #define DEFAULTS "<default>" // instead of a name
@@ -79,6 +80,7 @@ void kentities_apply(struct kmetadata *meta, struct kcluster_update *n, struct k
     d->removed_entity = (struct kentity *)knames_get(table, n->topic->name);
     if (d->removed_entity) {
         meta->entities.groups_n -= of_group;
+        meta->entities.links_n -= klinks_own_path(n->topic->name);
         knames_del(table, &d->removed_entity->name);
     }
     if (!n->topic->settings_version) { // the entity has been deleted
@@ -89,6 +91,7 @@ void kentities_apply(struct kmetadata *meta, struct kcluster_update *n, struct k
     *d->entity = (struct kentity){.name.name = n->topic->name, .update = n, .image = n->topic};
     knames_put(table, &d->entity->name);
     meta->entities.groups_n += of_group;
+    meta->entities.links_n += klinks_own_path(n->topic->name);
     if (slice_has_prefix(n->topic->name, of_acls)) {
         read_acls(meta, d->entity);
     }

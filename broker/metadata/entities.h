@@ -23,6 +23,7 @@ struct kentity {
 struct kentities {
     struct knames table;
     size_t groups_n; // of the entities, so many are settings of groups
+    size_t links_n;  // and so many are links or mirrors (links.h)
 };
 
 void kentities_fini(struct kentities *es);

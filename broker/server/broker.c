@@ -61,6 +61,9 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     kbackups_init(&b->backups);
     b->restores = (struct krestores){.backups = &b->backups, .admin = &b->admin};
     krestores_init(&b->restores);
+    b->foreigns = (struct kforeigns){.loop = &b->loop, .peers = &b->peers, .meta = &b->meta};
+    b->mirrors = (struct kmirrors){COMMON, .replicas = &b->replicas, .foreigns = &b->foreigns};
+    kkeeper_init(&b->keeper, &b->mirrors);
     b->coordinators = (struct kcoordinators){COMMON,
                                              .auth = &b->auth,
                                              .store = &b->store,
@@ -81,6 +84,7 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
                                      .coordinators = &b->coordinators,
                                      .shares = &b->shares,
                                      .restores = &b->restores,
+                                     .keeper = &b->keeper,
                                      .saver = &b->saver,
                                      .quorum = parts->quorum};
     krefusals_init(&b->handlers.refusals, b->env->seed);
@@ -136,6 +140,9 @@ void kbroker_free(struct kbroker **bp)
     krefusals_fini(&b->handlers.refusals);
     kshares_fini(&b->shares);
     kcoordinators_fini(&b->coordinators);
+    kkeeper_fini(&b->keeper);
+    kmirrors_fini(&b->mirrors);
+    kforeigns_fini(&b->foreigns);
     krestores_fini(&b->restores);
     kbackups_fini(&b->backups);
     kreplicas_fini(&b->replicas);
@@ -207,6 +214,13 @@ bool kbroker_has_joined(const struct kbroker *b)
     return b->meta.ready;
 }
 
+static void run_links(struct kbroker *b)
+{
+    kmirrors_run(&b->mirrors);
+    kkeeper_run(&b->keeper);
+    kforeigns_run(&b->foreigns);
+}
+
 // ---- stop
 
 static void stop(void *owner)
@@ -220,6 +234,7 @@ static void stop(void *owner)
         kmetrics_close(b);
         kconsole_close(b->console);
         kremote_stop(&b->remote);
+        run_links(b);
         kpeers_close(&b->peers);
     }
 }
@@ -248,7 +263,8 @@ static void continue_stop(struct kbroker *b)
     }
     if (b->loop.phase == KPHASE_DISCONNECTING && b->loop.files.connections == 0 &&
         kpeers_are_closed(&b->peers) && kconsole_is_closed(b->console) &&
-        kremote_is_closed(&b->remote) && kheartbeats_are_closed(b) && kmetrics_are_closed(b)) {
+        kremote_is_closed(&b->remote) && kkeeper_is_closed(&b->keeper) &&
+        kheartbeats_are_closed(b) && kmetrics_are_closed(b)) {
         b->loop.phase = KPHASE_CLOSING;
         kpurgatory_check(&b->admin.waits);
         kpurgatory_check(&b->replicas.waits);
@@ -265,7 +281,8 @@ bool kbroker_stopped(const struct kbroker *b, bool *failed)
     *failed = b->loop.has_failed;
     // A timer may have begun another job.
     return b->loop.phase == KPHASE_LEFT && kstore_is_idle(&b->store) && kauth_is_idle(&b->auth) &&
-           kremote_is_idle(&b->remote) && LIST_EMPTY(&b->replicas.pauses) && !b->handlers.queries;
+           kremote_is_idle(&b->remote) && kforeigns_are_idle(&b->foreigns) &&
+           LIST_EMPTY(&b->replicas.pauses) && !b->handlers.queries;
 }
 
 // ---- updates of the cluster
@@ -294,6 +311,8 @@ static void on_metadata(struct kbroker *b, struct kcluster_update *n)
     kremote_on_metadata(&b->remote, &d);
     krestores_on_metadata(&b->restores, &d);
     kreplicas_on_metadata(&b->replicas, &d);
+    kmirrors_on_metadata(&b->mirrors, &d);
+    kkeeper_on_metadata(&b->keeper, &d);
     kshares_on_metadata(&b->shares, &d);
     kmetadata_delta_fini(&d);
 }
@@ -392,7 +411,8 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
         if (kquery_of(ev->job)) {
             kquery_end(kquery_of(ev->job));
         } else if (!kstore_on_job(&b->store, ev->job) && !kauth_on_job(&b->auth, ev->job) &&
-                   !kremote_on_job(&b->remote, ev->job)) {
+                   !kremote_on_job(&b->remote, ev->job) &&
+                   !kforeigns_on_job(&b->foreigns, ev->job)) {
             STAILQ_INSERT_TAIL(&b->updates.queued, ev->job, link);
             apply_updates(b);
         }
@@ -426,6 +446,7 @@ void kbroker_turn(struct kbroker *b)
         kremote_run(&b->remote);
     } while (kfetches_are_due(&b->replicas) || kcoordinators_are_due(&b->coordinators) ||
              kshares_are_due(&b->shares));
+    run_links(b);
     kreplicas_end_round(&b->replicas);
     krestores_run(&b->restores);
     kbackups_run(&b->backups);

@@ -14,6 +14,7 @@
 #include "broker/operate/console/console.h"
 #include "broker/outbound/changes/admin.h"
 #include "broker/replication/backup/restore.h"
+#include "broker/replication/link/keeper.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/server/broker.h"
 #include "broker/server/heartbeats.h"
@@ -35,6 +36,9 @@ struct kbroker {
     struct kreplicas replicas;
     struct kbackups backups;
     struct krestores restores;
+    struct kforeigns foreigns;
+    struct kmirrors mirrors;
+    struct kkeeper keeper;
     struct kcoordinators coordinators;
     struct klag lag;
     struct kshares shares;

@@ -238,11 +238,12 @@ static void make_parent(struct changes *c)
     submit(c, kzk_create(c->k, part, NULL, 0, REEVE_PERSISTENT), on_parent);
 }
 
-// The number of groups with settings is limited, so their znodes do not wait for a sweep. Kafka 3.9
-// does not know their settings.
-static bool is_of_group(const struct changes *c)
+// Kafka 3.9 does not know these entities. Their number is limited, so their znodes do not wait for
+// a sweep.
+static bool is_unknown_to_kafka(const struct changes *c)
 {
-    return slice_has_prefix(c->name.name, SLICE_LIT("groups/"));
+    return kznode_below(c->path, KZ_GROUPS) || kznode_below(c->path, KZ_LINKS) ||
+           kznode_below(c->path, KZ_MIRRORS);
 }
 
 static void on_deleted(void *ctx, const struct reeve_result *r)
@@ -270,7 +271,7 @@ static void on_written(void *ctx, const struct reeve_result *r)
         if (c->place->of_acls) {
             kzk_notify_acls(c->k, c->place->cache == KZK_PREFIXED_ACLS,
                             slice_skip(c->name.name, strlen(c->place->name)));
-        } else if (!is_of_group(c)) {
+        } else if (!is_unknown_to_kafka(c)) {
             kzk_notify_config(c->k, "", c->name.name);
         }
         await_cache(c, (r->parts_n ? r->parts[1].stat : r->stat).mzxid);
@@ -344,7 +345,7 @@ static const char *encode_changed(const struct changes *c, bool exists, struct s
         why = "its znode is malformed; correct or delete it in the coordination service";
     } else {
         apply(c, c->queue[c->done], &t, &a);
-        if (t.settings_n || (exists && !is_of_group(c))) {
+        if (t.settings_n || (exists && !is_unknown_to_kafka(c))) {
             (c->place->of_acls ? kznode_put_acls : kznode_put_settings)(json, &t);
         }
         if (json->n > KZK_NODE_MAX) {
@@ -355,6 +356,21 @@ static const char *encode_changed(const struct changes *c, bool exists, struct s
     }
     arena_fini(&a);
     return why;
+}
+
+static bool is_as_expected(const struct changes *c, struct slice data)
+{
+    struct kcluster_setting expected = c->queue[c->done]->expected;
+    struct arena a = {0};
+    struct kcluster_topic t = {0};
+    struct slice value = SLICE_NULL;
+    bool is_read = expected.key.p && read_entity(c->place, data, &a, &t);
+    for (int32_t i = 0; is_read && i < t.settings_n; i++) {
+        value = slice_eq(t.settings[i].key, expected.key) ? t.settings[i].value : value;
+    }
+    bool is = slice_eq(value, expected.value);
+    arena_fini(&a);
+    return is;
 }
 
 static void on_read(void *ctx, const struct reeve_result *r)
@@ -370,6 +386,8 @@ static void on_read(void *ctx, const struct reeve_result *r)
     const char *path = kzk_path(c->k, &c->queue[c->done]->mem, "%s", c->path);
     if (why) {
         end(c, KERR_INVALID_REQUEST, why);
+    } else if (!is_as_expected(c, data)) {
+        end(c, KERR_INVALID_UPDATE_VERSION, "it has changed meanwhile");
     } else if (!json.n && r->error) {
         end(c, KERR_NONE, NULL);
     } else if (!json.n) {

@@ -27,6 +27,7 @@ struct khandlers {
     struct kcoordinators *coordinators;
     struct kshares *shares;
     struct krestores *restores;
+    struct kkeeper *keeper; // of links
     const struct ksaver *saver;
     struct kquorum_port *quorum; // NULL: the node has no process.roles
     size_t queries;              // that wait for their answers (query.h)

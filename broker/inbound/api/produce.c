@@ -10,6 +10,7 @@
 #include "broker/inbound/api/handlers.h"
 #include "broker/inbound/api/redirect.h"
 #include "broker/inbound/net/conn.h"
+#include "broker/metadata/links.h"
 #include "broker/replication/replica/append.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/wire/batch.h"
@@ -158,7 +159,7 @@ static struct kverification *verification_of(struct khandlers *h, struct kreques
             const struct kreplica *p =
                 kreplica_find(h->replicas, t->name, t->partition_data[k].index, -1, &error);
             if (!p || p->listener || !is_unverified(p, t->partition_data[k].records, &batch) ||
-                check(r, t->partition_data[k].records)) {
+                check(r, t->partition_data[k].records) || kmirror_writer(h->meta, p->topic).p) {
                 continue;
             }
             if (!x) {
@@ -211,6 +212,13 @@ static void add(struct khandlers *h, struct krequest *r, struct produce *p,
     } else if (at && ktopic_name_is_internal(topic)) {
         to->error_code = KERR_INVALID_TOPIC; // only the broker itself writes there
         at = NULL;
+    } else if (at && kmirror_writer(h->meta, at->topic).p) {
+        to->error_code = KERR_POLICY_VIOLATION;
+        to->error_message =
+            slice_str(arena_fmt(&r->mem,
+                                "%.*s is a mirror of the link %.*s, and takes records after `reeve "
+                                "kafka link promote` or `failover`",
+                                SLICE_ARG(topic), SLICE_ARG(kmirror_writer(h->meta, at->topic))));
     }
     struct slice records = q->records;
     if (at && !to->error_code) {

@@ -98,7 +98,7 @@ bool kexchange_encode(struct kexchange *x, const struct kpeer *p, const char *wh
 void kexchange_decode(struct kexchange *x, struct slice body, const char *who)
 {
     struct kcall *c = x->call;
-    struct kin in = kin_of(arena_copy(c->mem, body));
+    struct kin in = kin_of(c->keeps ? body : arena_copy(c->mem, body));
     char name[64];
     const struct envelope_response *e =
         x->waiter->caller ? kmessage_get_response(&in, KAPI_envelope, 0, 0, c->mem) : NULL;

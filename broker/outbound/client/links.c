@@ -276,12 +276,15 @@ static bool on_frame(struct kpeer *p, struct slice body)
             return true;
         }
     }
+    struct buf *keeps = l->exchange ? l->exchange->call->keeps : NULL;
     if (l->exchange) {
         kexchange_decode(l->exchange, body, who(l->station, name));
         complete(l->exchange);
         l->station->has_answered = c->links.has_answered = true;
     }
-    if (body.n > KEPT_MAX) {
+    if (keeps) {
+        kpeer_keep_response(p, keeps);
+    } else if (body.n > KEPT_MAX) {
         struct buf large = {0};
         kpeer_keep_response(p, &large);
         buf_fini(&large);

@@ -22,12 +22,6 @@ enum { KCLIENT_SHOWN_MAX = 300 }; // bytes of a name in a message
 #define KCLIENT_SHOWN(s) \
     SLICE_ARG(slice_head(s, (s).n < KCLIENT_SHOWN_MAX ? (s).n : KCLIENT_SHOWN_MAX))
 
-// ---- task.c
-
-// The next stage waits until each hold is released.
-void ktask_hold(struct ktask *t);
-void ktask_release(struct ktask *t);
-
 // ---- exchange.c
 
 TAILQ_HEAD(kexchanges, kexchange);

@@ -25,6 +25,7 @@
 
 #include <sys/queue.h>
 
+#include "base/buf.h"
 #include "broker/base/loop.h"
 #include "broker/wire/api.h"
 
@@ -105,6 +106,9 @@ struct kcall {
     // at once. Not for ktask_send_to_leaders().
     const void *(*adapt)(struct kcall *c);
     void *owner;
+    // Optional, for large responses. It gets the connection's buffer in exchange for its own, and
+    // the response points into it.
+    struct buf *keeps;
 
     // The result.
     const void *response; // a struct of kmsg.h; NULL: see `failure`
@@ -167,6 +171,9 @@ void ktask_fini(struct ktask *t);
 
 void ktask_then(struct ktask *t, void (*next)(struct ktask *t));
 void ktask_after(struct ktask *t, int64_t ms, void (*next)(struct ktask *t)); // not before `ms`
+// The next stage waits until each hold is released, so a task can wait for any other operation.
+void ktask_hold(struct ktask *t);
+void ktask_release(struct ktask *t);
 // Ends the task, and cancels its calls and children. The first failure counts.
 void ktask_fail(struct ktask *t, int16_t code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

@@ -8,6 +8,7 @@
 //   release         the last part has ended, and `done` sends the response (api/produce.c)
 #include "broker/replication/replica/append.h"
 
+#include "broker/metadata/links.h"
 #include "broker/replication/replica/manager.h"
 
 enum { MARKER_BYTES = 78 }; // of a batch with a marker
@@ -99,7 +100,7 @@ void kappend_init(struct kreplicas *rm, struct kappend *a, struct arena *mem, si
     ktimer_init(&a->timer, on_timeout, a);
 }
 
-void kappend_add_batch(struct kappend *a, struct kreplica *p, struct slice batch, bool continues)
+static struct kwork *add(struct kappend *a, struct kreplica *p, struct slice batch, bool continues)
 {
     must(p->state == KREPLICA_OPEN);
     struct kwork *w = &a->task.work[a->task.work_n++];
@@ -109,6 +110,28 @@ void kappend_add_batch(struct kappend *a, struct kreplica *p, struct slice batch
         .epoch = p->core.epoch,
         .append = {.batch = (uint8_t *)(uintptr_t)batch.p, .n = batch.n, .continues = continues}};
     a->parts[a->parts_n++] = (struct kappend_part){.wait.done = end_part, .of = a, .work = w};
+    return w;
+}
+
+void kappend_add_batch(struct kappend *a, struct kreplica *p, struct slice batch, bool continues)
+{
+    if (kmirror_writer(a->rm->meta, p->topic).p) {
+        a->parts[a->parts_n++] = (struct kappend_part){.error = KERR_POLICY_VIOLATION};
+    } else {
+        add(a, p, batch, continues);
+    }
+}
+
+void kappend_add_mirrored(struct kappend *a, struct kreplica *p, struct slice batches)
+{
+    a->task.op = KSTORE_MIRROR;
+    add(a, p, batches, false);
+}
+
+void kappend_add_mirror_end(struct kappend *a, struct kreplica *p, int64_t stamp_ms)
+{
+    a->task.op = KSTORE_END_MIRROR;
+    add(a, p, (struct slice){NULL, MARKER_BYTES}, false)->append.stamp_ms = stamp_ms;
 }
 
 void kappend_add_marker(struct kappend *a, struct slice topic, int32_t partition,
@@ -121,13 +144,13 @@ void kappend_add_marker(struct kappend *a, struct slice topic, int32_t partition
     } else if (p && !kpart_has_enough(&p->core)) {
         error = KERR_NOT_ENOUGH_REPLICAS;
     }
-    if (!p || error) {
+    // A mirror has no transaction of this cluster. The link brings the ends of former ones.
+    if (!p || error || kmirror_writer(a->rm->meta, p->topic).p) {
         a->parts[a->parts_n++] = (struct kappend_part){.error = error};
         return;
     }
     a->task.op = KSTORE_END_TXN;
-    kappend_add_batch(a, p, (struct slice){NULL, MARKER_BYTES}, false);
-    a->task.work[a->task.work_n - 1].append.txn = *txn;
+    add(a, p, (struct slice){NULL, MARKER_BYTES}, false)->append.txn = *txn;
     ktxn_guards_forget(&p->txn_guards, txn->producer_id);
 }
 

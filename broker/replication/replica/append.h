@@ -43,5 +43,8 @@ void kappend_add_batch(struct kappend *a, struct kreplica *p, struct slice batch
 // An operation has either batches or markers.
 void kappend_add_marker(struct kappend *a, struct slice topic, int32_t partition,
                         const struct plog_txn *txn);
+// Or it has one of these two, for mirrors: see storage/log/mirror.h.
+void kappend_add_mirrored(struct kappend *a, struct kreplica *p, struct slice batches);
+void kappend_add_mirror_end(struct kappend *a, struct kreplica *p, int64_t stamp_ms);
 // Returns false if no part needs a log. Then all have their results, and `done` is not called.
 must_check bool kappend_begin(struct kappend *a);

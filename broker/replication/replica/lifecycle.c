@@ -9,6 +9,7 @@
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/storage/log/mirror.h"
 
 struct log_task {
     struct kstore_task task; // first
@@ -154,6 +155,7 @@ static void enter(struct kreplica *p, int32_t epoch)
         kcondition_on_role(p, state);
         kreplica_assign(p, state);
     }
+    p->rm->leads += leads;
     if (leads && p->listener) {
         p->coordinates = true;
         p->listener->on_lead(p->listener, p);
@@ -242,6 +244,32 @@ void kreplica_update(struct kreplica *p)
     kreplica_tier_update(p);
 }
 
+static void move_end(struct kstore *s, struct kstore_task *task)
+{
+    (void)s;
+    struct kwork *w = task->work;
+    w->error =
+        plog_move_end(w->log->plog, w->truncate, w->epoch) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+}
+
+void kreplica_move_end(struct kreplica *p, int64_t offset)
+{
+    must(p->core.role == KPART_LEADER);
+    must(!p->core.proposes);
+    struct log_task *t = mem_zalloc(sizeof(*t));
+    t->task = (struct kstore_task){.op = KSTORE_RUN,
+                                   .work = &t->work,
+                                   .work_n = 1,
+                                   .run = move_end,
+                                   .done = on_task,
+                                   .excludes_syncs = true};
+    t->work = (struct kwork){.log = &p->log, .epoch = p->core.epoch, .truncate = offset};
+    set_state(p, KREPLICA_OPENING);
+    kreplica_stop(p);
+    p->last_task = &t->task;
+    kstore_put(p->rm->store, &t->task);
+}
+
 void kreplica_configure(struct kreplica *p)
 {
     p->log.flush_ms = p->topic->conf.flush_ms;
@@ -314,7 +342,8 @@ static void on_task(struct kstore_task *task)
     kreplica_on_work(task->work, 0);
     if (task->op == KSTORE_OPEN && p->state != KREPLICA_CLOSING) { // else it was abandoned
         on_opened(p, task->work);
-    } else if (task->op == KSTORE_CONFIGURE && p->state == KREPLICA_OPENING && is_last) {
+    } else if ((task->op == KSTORE_CONFIGURE || task->op == KSTORE_RUN) &&
+               p->state == KREPLICA_OPENING && is_last) {
         enter(p, task->work->epoch);
     } else if (task->op == KSTORE_CLOSE || task->op == KSTORE_DELETE) {
         p->removed = task->op == KSTORE_DELETE;

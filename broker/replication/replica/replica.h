@@ -112,6 +112,8 @@ struct kreplica {
     struct kproposal proposal;
     struct kassignment assignment;
     struct kreplica_tier *tier; // NULL: it has nothing in a bucket
+    struct kcopy *copy;         // of replication/mirror; NULL: it leads no mirror
+    int64_t skipped;            // offsets that the source of its mirror had deleted
 };
 
 static inline struct kreplica *kreplica_of(const struct kwork *w)

@@ -227,6 +227,9 @@ void plog_txn_end(struct plog *log, const struct kbatch *b, bool listed)
 {
     struct plog_marker m = plog_marker_of(b);
     int64_t first = m.is_marker ? plog_producers_end_txn(&log->producers, b, &m) : -1;
+    if (m.forgets) {
+        plog_producers_clear(&log->producers);
+    }
     if (listed || !m.aborted || first < 0) {
         return;
     }

@@ -273,8 +273,11 @@ struct plog_marker plog_marker_of(const struct kbatch *b)
     int16_t type = kin_i16(&key);
     kin_i16(&value);
     int32_t epoch = kin_i32(&value);
-    bool good = !in.err && !key.err && !value.err && (type == 0 || type == 1);
-    return (struct plog_marker){good, good && type == 0, epoch};
+    bool is_whole = !in.err && !key.err && !value.err;
+    return (struct plog_marker){.is_marker = is_whole && (type == 0 || type == 1),
+                                .forgets = is_whole && type == PLOG_CONTROL_FORGETS,
+                                .aborted = is_whole && type == 0,
+                                .coordinator_epoch = epoch};
 }
 
 int64_t plog_producers_end_txn(struct plog_producers *p, const struct kbatch *b,

@@ -65,9 +65,13 @@ int16_t plog_producers_check(const struct plog_producers *p, const struct kbatch
 // Updates the state with an appended batch. Ignores control batches and those without a producer.
 void plog_producers_note(struct plog_producers *p, const struct kbatch *b);
 
+// The type of a control batch that is Reeve's own, and that clients skip: see plog_end_mirror().
+enum { PLOG_CONTROL_FORGETS = 30000 };
+
 // The content of a transaction marker.
 struct plog_marker {
     bool is_marker;
+    bool forgets; // it is no marker, but ends all that is known of producers
     bool aborted;
     int32_t coordinator_epoch;
 };

@@ -26,7 +26,8 @@ static inline struct kstore_task *kstore_task_of_job(struct kstore_job *j)
 
 static inline bool kstore_task_appends(const struct kstore_task *t)
 {
-    return t->op == KSTORE_APPEND || t->op == KSTORE_END_TXN || t->op == KSTORE_FOLLOW;
+    return t->op == KSTORE_APPEND || t->op == KSTORE_END_TXN || t->op == KSTORE_FOLLOW ||
+           t->op == KSTORE_MIRROR || t->op == KSTORE_END_MIRROR;
 }
 
 // ---- queue.c

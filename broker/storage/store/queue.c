@@ -311,9 +311,9 @@ static void on_job(struct kstore *s, struct kstore_job *job)
 static size_t weight_of(const struct kwork *w)
 {
     enum kstore_task_op op = w->task->op;
-    return KWORK_WEIGHT + (op == KSTORE_APPEND   ? w->append.n
-                           : op == KSTORE_FOLLOW ? w->follow.n
-                                                 : 0);
+    return KWORK_WEIGHT + (op == KSTORE_APPEND || op == KSTORE_MIRROR ? w->append.n
+                           : op == KSTORE_FOLLOW                      ? w->follow.n
+                                                                      : 0);
 }
 
 static bool mixes(const struct kwork *w)

@@ -2,6 +2,7 @@
 //
 // The job of one log: runs its works in order, as calls of broker/storage/log.
 #include "broker/storage/log/journal.h"
+#include "broker/storage/log/mirror.h"
 #include "broker/storage/store/store.h"
 #include "broker/wire/batch.h"
 
@@ -106,6 +107,14 @@ static void run_work(struct klog_job *j, struct kwork *w)
         break;
     case KSTORE_FOLLOW:
         w->error = follow(log, w->follow, j->now);
+        break;
+    case KSTORE_MIRROR:
+        plog_append_mirrored(log, w->append.batch, w->append.n, w->epoch, j->now, &w->append.out);
+        w->error = w->append.out.error;
+        break;
+    case KSTORE_END_MIRROR:
+        plog_end_mirror(log, w->append.stamp_ms, w->epoch, &w->append.out);
+        w->error = w->append.out.error;
         break;
     case KSTORE_TRUNCATE:
         w->error = truncate_at(log, w->truncate);

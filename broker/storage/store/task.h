@@ -43,6 +43,8 @@ enum kstore_task_op {
     KSTORE_DELETE_RECORDS,
     KSTORE_END_TXN,
     KSTORE_FOLLOW, // appends the batches that the leader has sent
+    KSTORE_MIRROR, // the same for a leader, with those of another cluster
+    KSTORE_END_MIRROR,
     KSTORE_TRUNCATE,
     KSTORE_SYNC, // only for the store's own use
     KSTORE_RUN   // calls the task's own function
@@ -74,7 +76,7 @@ struct kwork {
         bool is_needed;
         uint64_t sync, journal_write; // it waits for those with these numbers
     } durable;
-    int32_t epoch;           // of the leader: OPEN, CONFIGURE, APPEND, END_TXN
+    int32_t epoch;           // of the leader: OPEN, CONFIGURE, and all that append
     int16_t error;           // out
     struct plog_state state; // out: the log after this work; no segments: unknown
     union {
@@ -98,7 +100,8 @@ struct kwork {
             struct plog_txn txn; // END_TXN
             uint8_t *batch;
             size_t n;
-            bool continues; // see plog_append_later()
+            bool continues;   // see plog_append_later()
+            int64_t stamp_ms; // see plog_end_mirror()
             struct plog_appended out;
             // Only for check.c.
             bool is_checked;

@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/metadata/links.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/hex.h"
+#include "broker/metadata/metadata.h"
+
+#define STAMP "state" // its name and since_ms, as in "copying 1700000000000"
+
+static const char *const state_names[KMIRROR_STATES] = {"none",   "creating", "copying",  "stopped",
+                                                        "ending", "ended",    "rewinding"};
+
+static const struct kentity *find(const struct kmetadata *meta, const char *folder,
+                                  struct slice name)
+{
+    char path[sizeof(KMIRRORS_FOLDER) + KTOPIC_NAME_MAX];
+    if (!meta->entities.links_n || !ktopic_name_is_valid(name)) {
+        return NULL;
+    }
+    snprintf(path, sizeof(path), "%s%.*s", folder, SLICE_ARG(name));
+    const struct kentity *e = kentities_get(&meta->entities, slice_str(path));
+    return e && e->image->settings_n ? e : NULL;
+}
+
+static int64_t number_of(struct slice text)
+{
+    int64_t n;
+    return text.n && ksetting_read_rate(text, &n) ? n : 0;
+}
+
+static struct slice text_of(const struct kentity *e, const char *key)
+{
+    struct slice value = kentity_value(e, key);
+    return value.p ? value : SLICE_LIT("");
+}
+
+// ---- links
+
+struct klink_conf klink_conf_get(const struct kmetadata *meta, struct slice name)
+{
+    const struct kentity *e = find(meta, KLINKS_FOLDER, name);
+    if (!kentity_value(e, KLINK_CLIENT).p) {
+        return (struct klink_conf){0};
+    }
+    return (struct klink_conf){.entity = e,
+                               .name = slice_skip(e->image->name, strlen(KLINKS_FOLDER)),
+                               .client = text_of(e, KLINK_CLIENT),
+                               .from = text_of(e, KLINK_FROM),
+                               .cluster_id = text_of(e, KLINK_CLUSTER_ID),
+                               .topics = text_of(e, KLINK_TOPICS),
+                               .groups = text_of(e, KLINK_GROUPS),
+                               .copies_acls = slice_eq_str(text_of(e, KLINK_ACLS), "true"),
+                               .is_paused = slice_eq_str(text_of(e, KLINK_PAUSED), "true"),
+                               .rate = number_of(text_of(e, KLINK_RATE)),
+                               .replicas = number_of(text_of(e, KLINK_REPLICAS))};
+}
+
+struct kconfig klink_conf_below(const struct klink_conf *c, const char *prefix, struct arena *mem)
+{
+    int32_t all_n = c->entity ? c->entity->image->settings_n : 0, n = 0;
+    struct kcluster_setting *found = arena_alloc(mem, (size_t)all_n * sizeof(*found));
+    for (int32_t i = 0; i < all_n; i++) {
+        const struct kcluster_setting *x = &c->entity->image->settings[i];
+        if (slice_has_prefix(x->key, slice_str(prefix))) {
+            found[n++] = (struct kcluster_setting){
+                arena_copy(mem, slice_skip(x->key, strlen(prefix))), arena_copy(mem, x->value)};
+        }
+    }
+    return (struct kconfig){found, n};
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return kname_compare(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+struct slice *klinks_list(const struct kmetadata *meta, const char *folder, struct arena *mem)
+{
+    size_t n = 0, at = 0;
+    struct slice *names = arena_zalloc(mem, (meta->entities.links_n + 1) * sizeof(*names));
+    for (struct kname *x;
+         meta->entities.links_n && (x = knames_next(&meta->entities.table, &at));) {
+        if (slice_has_prefix(x->name, slice_str(folder))) {
+            names[n++] = arena_copy(mem, slice_skip(x->name, strlen(folder)));
+        }
+    }
+    qsort(names, n, sizeof(*names), compare_names);
+    return names;
+}
+
+bool klinks_own_path(struct slice path)
+{
+    return slice_has_prefix(path, SLICE_LIT(KLINKS_FOLDER)) ||
+           slice_has_prefix(path, SLICE_LIT(KMIRRORS_FOLDER));
+}
+
+// ---- mirrors
+
+const char *kmirror_state_name(enum kmirror_state state)
+{
+    return state < KMIRROR_STATES ? state_names[state] : "unknown";
+}
+
+static struct kmsg_uuid read_id(struct slice text)
+{
+    struct kmsg_uuid id;
+    size_t n = sizeof(id.bytes);
+    return text.n == 2 * n && hex_decode(id.bytes, &n, text) ? id : (struct kmsg_uuid){0};
+}
+
+// A state of a later release counts as STOPPED, in which nothing is written.
+struct kmirror kmirror_stored(const struct kmetadata *meta, struct slice topic)
+{
+    const struct kentity *e = find(meta, KMIRRORS_FOLDER, topic);
+    struct slice stamp = kentity_value(e, STAMP), rest = stamp;
+    if (!stamp.p) {
+        return (struct kmirror){0};
+    }
+    struct slice name = ksetting_next_word(&rest, ' ');
+    struct kmirror m = {.state = KMIRROR_STOPPED,
+                        .since_ms = number_of(rest),
+                        .link = text_of(e, "link"),
+                        .id = read_id(text_of(e, "id")),
+                        .source_id = read_id(text_of(e, "source.id")),
+                        .why = kentity_value(e, "why"),
+                        .ends = kentity_value(e, "ends"),
+                        .stamp = stamp};
+    for (enum kmirror_state state = KMIRROR_CREATING; state < KMIRROR_STATES; state++) {
+        m.state = slice_eq_str(name, state_names[state]) ? state : m.state;
+    }
+    return m;
+}
+
+struct kmirror kmirror_of(const struct kmetadata *meta, const struct ktopic *t)
+{
+    struct kmirror m = t ? kmirror_stored(meta, t->image->name) : (struct kmirror){0};
+    bool applies = m.state == KMIRROR_CREATING ||
+                   (m.state && memcmp(m.id.bytes, t->image->id, sizeof(m.id.bytes)) == 0);
+    return applies ? m : (struct kmirror){0};
+}
+
+struct slice kmirror_writer(const struct kmetadata *meta, const struct ktopic *t)
+{
+    if (!meta->entities.links_n) {
+        return SLICE_NULL;
+    }
+    struct kmirror m = kmirror_of(meta, t);
+    return m.state == KMIRROR_ENDED ? SLICE_NULL : m.link;
+}
+
+int64_t *kmirror_ends(const struct kmirror *m, struct arena *mem, int32_t *n)
+{
+    int64_t *ends = arena_alloc(mem, m->ends.n * sizeof(*ends));
+    *n = 0;
+    for (struct slice rest = m->ends; rest.n;) {
+        struct slice word = ksetting_next_word(&rest, ',');
+        if (!ksetting_read_rate(word, &ends[*n])) {
+            break;
+        }
+        ++*n;
+    }
+    return ends;
+}
+
+struct slice kmirror_fmt_ends(const int64_t *ends, int32_t n, struct arena *mem)
+{
+    struct buf text = {0};
+    for (int32_t i = 0; i < n; i++) {
+        buf_fmt(&text, "%s%lld", i ? "," : "", (long long)ends[i]);
+    }
+    struct slice result = arena_copy(mem, buf_slice(&text));
+    buf_fini(&text);
+    return result;
+}
+
+static struct slice fmt_id(const struct kmsg_uuid *id, struct arena *mem)
+{
+    char *text = arena_alloc(mem, 2 * sizeof(id->bytes));
+    hex_encode(text, slice_of(id->bytes, sizeof(id->bytes)));
+    return slice_of(text, 2 * sizeof(id->bytes));
+}
+
+void kmirror_confirm(struct kcluster_change *c, struct slice topic, const struct kmirror *m)
+{
+    c->topic.name = slice_str(arena_fmt(&c->mem, KMIRRORS_FOLDER "%.*s", SLICE_ARG(topic)));
+    c->expected = (struct kcluster_setting){SLICE_LIT(STAMP), arena_copy(&c->mem, m->stamp)};
+}
+
+void kmirror_put(struct kcluster_change *c, struct slice topic, const struct kmirror *m,
+                 int64_t now_ms)
+{
+    struct arena *mem = &c->mem;
+    long long since_ms = now_ms > m->since_ms ? now_ms : m->since_ms + 1;
+    bool has_ends = m->state == KMIRROR_ENDED || m->state == KMIRROR_REWINDING;
+    struct kcluster_setting all[] = {
+        {SLICE_LIT(STAMP), slice_str(arena_fmt(mem, "%s %lld", state_names[m->state], since_ms))},
+        {SLICE_LIT("link"), arena_copy(mem, m->link)},
+        {SLICE_LIT("id"), fmt_id(&m->id, mem)},
+        {SLICE_LIT("source.id"), fmt_id(&m->source_id, mem)},
+        {SLICE_LIT("why"), m->state == KMIRROR_STOPPED ? arena_copy(mem, m->why) : SLICE_NULL},
+        {SLICE_LIT("ends"), has_ends ? arena_copy(mem, m->ends) : SLICE_NULL}};
+    c->topic.settings_n = sizeof(all) / sizeof(*all);
+    for (int32_t i = 0; i < c->topic.settings_n && m->state == KMIRROR_NONE; i++) {
+        all[i].value = SLICE_NULL;
+    }
+    c->topic.settings = memcpy(arena_alloc(mem, sizeof(all)), all, sizeof(all));
+    kmirror_confirm(c, topic, m);
+}

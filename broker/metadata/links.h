@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the cluster stores about its links to other clusters: the entities links/NAME and
+// mirrors/TOPIC. Each change of a mirror's state names the state that it replaces, so brokers with
+// old metadata cannot undo one.
+//
+//   CREATING ----------> COPYING <--> STOPPED
+//                         ^   |          |
+//   (a topic) -> REWINDING    '-> ENDING <'
+//                   ^               |
+//                   '---- ENDED <---'
+#pragma once
+
+#include "broker/metadata/topic_config.h"
+#include "broker/wire/kmsg.h"
+
+#define KLINKS_FOLDER   "links/"
+#define KMIRRORS_FOLDER "mirrors/"
+
+// The keys of a link. The last two are prefixes.
+#define KLINK_CLIENT     "client"
+#define KLINK_FROM       "from"
+#define KLINK_CLUSTER_ID "cluster.id"
+#define KLINK_TOPICS     "topics"
+#define KLINK_GROUPS     "groups"
+#define KLINK_ACLS       "acls"
+#define KLINK_PAUSED     "paused"
+#define KLINK_RATE       "rate"
+#define KLINK_REPLICAS   "replicas"
+#define KLINK_SETTING    "set."
+#define KLINK_MADE_ACL   "acl."
+
+struct kentity;
+struct ktopic;
+
+enum klink_action { // on the wire
+    KLINK_CREATE,
+    KLINK_ALTER,
+    KLINK_PAUSE,
+    KLINK_RESUME,
+    KLINK_PROMOTE,
+    KLINK_FAILOVER,
+    KLINK_REVERSE,
+    KLINK_DELETE
+};
+
+enum kmirror_state { // on the wire
+    KMIRROR_NONE,
+    KMIRROR_CREATING, // the topic is about to be created
+    KMIRROR_COPYING,
+    KMIRROR_STOPPED,   // the source no longer continues its records
+    KMIRROR_ENDING,    // its leaders end the open transactions
+    KMIRROR_ENDED,     // it is an ordinary topic
+    KMIRROR_REWINDING, // its leaders set aside what the new source lacks
+    KMIRROR_STATES
+};
+
+// The slices of these two structs are valid until the metadata change.
+struct klink_conf {
+    const struct kentity *entity; // NULL: there is no such link
+    struct slice name, client, from, cluster_id, topics, groups;
+    bool copies_acls, is_paused;
+    int64_t rate, replicas;
+};
+
+struct kmirror {
+    enum kmirror_state state;
+    int64_t since_ms; // it grows with each change
+    struct slice link;
+    struct kmsg_uuid id, source_id; // of the topics; zero: not known
+    struct slice why;               // STOPPED
+    struct slice ends;              // ENDED, REWINDING: see kmirror_ends()
+    struct slice stamp;             // for kmirror_put()
+};
+
+struct klink_conf klink_conf_get(const struct kmetadata *meta, struct slice name);
+// The keys with this prefix, without it, in the arena.
+struct kconfig klink_conf_below(const struct klink_conf *c, const char *prefix, struct arena *mem);
+// The names below one of the two folders, sorted, in the arena. The list ends with a null slice.
+struct slice *klinks_list(const struct kmetadata *meta, const char *folder, struct arena *mem);
+bool klinks_own_path(struct slice path); // of an entity
+
+// What is stored under the name, which may be left from a deleted topic.
+struct kmirror kmirror_stored(const struct kmetadata *meta, struct slice topic);
+struct kmirror kmirror_of(const struct kmetadata *meta, const struct ktopic *t); // t may be NULL
+// Null if the topic takes the records of producers, and otherwise the link that writes it.
+struct slice kmirror_writer(const struct kmetadata *meta, const struct ktopic *t);
+const char *kmirror_state_name(enum kmirror_state state); // "copying"
+
+// The offsets at which the partitions part from the source, in the arena.
+int64_t *kmirror_ends(const struct kmirror *m, struct arena *mem, int32_t *n);
+struct slice kmirror_fmt_ends(const int64_t *ends, int32_t n, struct arena *mem);
+
+// Fills a change of type CONFIGURE_ENTITY, which succeeds only if the stored mirror still has
+// m->stamp. It stores *m with a later since_ms, or deletes the mirror if the state is NONE.
+void kmirror_put(struct kcluster_change *c, struct slice topic, const struct kmirror *m,
+                 int64_t now_ms);
+// The same without an effect. Its success shows that the state is not out of date.
+void kmirror_confirm(struct kcluster_change *c, struct slice topic, const struct kmirror *m);

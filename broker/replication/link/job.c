@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replication/link/job.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "broker/outbound/changes/admin.h"
+
+enum { TIMEOUT_MS = 15000, TROUBLE_MAX = 600, PATTERN_STEPS = 100000 };
+
+// ---- life
+
+void *klink_job_new(struct kkeeper *k, struct slice name, size_t size)
+{
+    k->own = k->own ? k->own : kclient_new_own(k->admin->peers, "reeve-link", TIMEOUT_MS);
+    if (!k->own) {
+        return NULL;
+    }
+    struct klink_job *j = mem_zalloc(size);
+    ktask_init(&j->task, k->own, NULL);
+    j->keeper = k;
+    j->root = j;
+    j->name = arena_copy(&j->task.mem, name);
+    return j;
+}
+
+static void on_child(struct ktask *t)
+{
+    if (t->failure.code) {
+        klink_trouble((struct klink_job *)t, "%s", t->failure.text);
+    }
+}
+
+void *klink_job_child(struct klink_job *parent, size_t size)
+{
+    struct klink_job *j = arena_zalloc(&parent->task.mem, size);
+    ktask_init_child(&j->task, &parent->task);
+    j->task.done = on_child;
+    j->keeper = parent->keeper;
+    j->root = parent->root;
+    j->name = parent->name;
+    j->source = parent->source;
+    return j;
+}
+
+void klink_job_free(struct klink_job **root)
+{
+    struct klink_job *j = *root;
+    struct klink_write *w;
+    *root = NULL;
+    if (j) {
+        LIST_FOREACH (w, &j->writes, link) {
+            kchange_cancel(j->keeper->admin, &w->change);
+        }
+        ktask_fini(&j->task);
+        mem_free(j);
+    }
+}
+
+void klink_trouble(struct klink_job *j, const char *fmt, ...)
+{
+    struct klink_job *root = j->root;
+    char text[TROUBLE_MAX];
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof(text), fmt, ap);
+    va_end(ap);
+    for (int32_t i = 0; i < root->troubles_n; i++) {
+        if (slice_eq_str(root->troubles[i], text)) {
+            return;
+        }
+    }
+    if (root->troubles_n < KLINK_TROUBLES_MAX) {
+        root->troubles[root->troubles_n++] = arena_copy(&root->task.mem, slice_str(text));
+    }
+}
+
+// ---- the source
+
+struct ktask *klink_at_source(const struct klink_job *j, struct ktask *t)
+{
+    struct ktask *child = arena_alloc(&t->mem, sizeof(*child));
+    ktask_init_child(child, t);
+    child->client = j->source;
+    return child;
+}
+
+struct kcall *klink_list_topics(struct klink_job *j, bool with_rights)
+{
+    struct metadata_request *q = KTASK_NEW(&j->task, metadata_request);
+    q->topics = NULL;
+    q->allow_auto_topic_creation = false;
+    q->include_topic_authorized_operations = with_rights;
+    return ktask_send(klink_at_source(j, &j->task), kto_any(), KAPI_metadata, q);
+}
+
+const struct metadata_response *klink_topics_of(struct klink_job *j, const struct kcall *call)
+{
+    const struct metadata_response *r = ktask_response(&j->task, call);
+    struct klink_conf conf = klink_conf_get(j->keeper->meta, j->name);
+    if (r && conf.entity && !slice_eq(r->cluster_id, conf.cluster_id)) {
+        ktask_fail(&j->task, KERR_INCONSISTENT_CLUSTER_ID,
+                   "the address leads to the cluster %.*s, but the link's source is %.*s",
+                   SLICE_ARG(r->cluster_id), SLICE_ARG(conf.cluster_id));
+        return NULL;
+    }
+    return r;
+}
+
+// ---- the metadata
+
+static void on_written(void *write, const struct kcluster_update *result)
+{
+    struct klink_write *w = write;
+    struct ktask *t = &w->job->task;
+    w->error = result->error;
+    ktask_release(t);
+    if (w->error && w->is_needed && !t->is_done) {
+        ktask_fail(t, w->error, "the cluster has not stored a change of the link: %.*s",
+                   SLICE_ARG(result->text.n ? result->text : slice_str(kerr_name(w->error))));
+    }
+}
+
+static struct klink_write *send_change(struct klink_job *j, struct kcluster_change *change)
+{
+    struct klink_write *w = arena_alloc(&j->root->task.mem, sizeof(*w));
+    *w = (struct klink_write){.job = j, .is_needed = true};
+    LIST_INSERT_HEAD(&j->root->writes, w, link);
+    ktask_hold(&j->task);
+    kchange_await(j->keeper->admin, &w->change, change, on_written, w);
+    kchange_send(j->keeper->admin, change);
+    return w;
+}
+
+struct klink_write *klink_put_mirror(struct klink_job *j, struct slice topic,
+                                     const struct kmirror *m)
+{
+    struct kcluster_change *change =
+        kchange_message(j->keeper->admin, KCLUSTER_CONFIGURE_ENTITY, topic);
+    kmirror_put(change, topic, m, j->keeper->meta->env->wall.ms);
+    return send_change(j, change);
+}
+
+struct klink_write *klink_put_keys(struct klink_job *j, struct slice cluster_id,
+                                   struct kconfig keys)
+{
+    const char *path = arena_fmt(&j->task.mem, KLINKS_FOLDER "%.*s", SLICE_ARG(j->name));
+    struct kcluster_change *c =
+        kchange_message(j->keeper->admin, KCLUSTER_CONFIGURE_ENTITY, slice_str(path));
+    struct kcluster_setting *all = arena_alloc(&c->mem, (size_t)keys.own_n * sizeof(*all));
+    for (int32_t i = 0; i < keys.own_n; i++) {
+        all[i] = (struct kcluster_setting){arena_copy(&c->mem, keys.own[i].key),
+                                           arena_copy(&c->mem, keys.own[i].value)};
+    }
+    c->topic.settings = all;
+    c->topic.settings_n = keys.own_n;
+    c->expected =
+        (struct kcluster_setting){SLICE_LIT(KLINK_CLUSTER_ID), arena_copy(&c->mem, cluster_id)};
+    return send_change(j, c);
+}
+
+struct kmirror klink_mirror(const struct klink_job *j, struct slice topic)
+{
+    const struct kmetadata *meta = j->keeper->meta;
+    const struct ktopic *t = ktopics_get(&meta->topics, topic);
+    struct kmirror m = kmirror_of(meta, t);
+    return slice_eq(m.link, j->name) && !t->image->deleting ? m : (struct kmirror){0};
+}
+
+// ---- patterns
+
+bool klink_read_pattern(struct slice text, struct arena *mem, struct regex *to)
+{
+    bool is_read = regex_read(text, REGEX_RE2, mem, to);
+    to->ops = is_read ? to->ops : NULL;
+    return is_read;
+}
+
+bool klink_matches(const struct regex *pattern, struct slice name)
+{
+    size_t steps = 0;
+    return pattern->ops && regex_test(pattern, name, PATTERN_STEPS, &steps) == REGEX_MATCH;
+}
+
+// Two underscores begin the names of the topics that belong to the cluster itself.
+bool klink_wants(const struct regex *pattern, const struct metadata_response_topic *t)
+{
+    return t->name.p && ktopic_name_is_valid(t->name) && !t->is_internal &&
+           !slice_has_prefix(t->name, SLICE_LIT("__")) && klink_matches(pattern, t->name);
+}

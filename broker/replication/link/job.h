@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct klink_job: a task for one link, which sends requests to both clusters and changes the
+// metadata. Each file of this folder has one kind of it.
+#pragma once
+
+#include "base/regex.h"
+#include "broker/metadata/links.h"
+#include "broker/replication/link/keeper.h"
+
+enum { KLINK_TROUBLES_MAX = 8 };
+
+struct klink_job {
+    struct ktask task; // first; its client is that of the own cluster
+    struct kkeeper *keeper;
+    struct klink_job *root;
+    struct slice name;      // of the link
+    struct kclient *source; // or NULL
+    bool lacks_some;        // it has ended without a failure, but has not done all
+    // Only of the root.
+    LIST_HEAD(, klink_write) writes;
+    struct slice troubles[KLINK_TROUBLES_MAX];
+    int32_t troubles_n;
+};
+
+// A change of an entity, for which the job's next stage waits.
+struct klink_write {
+    struct kchange change;
+    struct klink_job *job;
+    LIST_ENTRY(klink_write) link;
+    int16_t error;
+    bool is_needed; // its failure is the job's
+};
+
+// Both return zeroed memory of `size` bytes that begins with the job. NULL: the cluster has not
+// accepted this broker yet.
+void *klink_job_new(struct kkeeper *k, struct slice name, size_t size);
+void *klink_job_child(struct klink_job *parent, size_t size); // its failure becomes a trouble
+void klink_job_free(struct klink_job **root);
+// A child of `t` whose requests go to the source.
+struct ktask *klink_at_source(const struct klink_job *j, struct ktask *t);
+struct kcall *klink_list_topics(struct klink_job *j, bool with_rights); // at the source
+// Fails the job unless it is a response of the link's source.
+const struct metadata_response *klink_topics_of(struct klink_job *j, const struct kcall *call);
+void klink_trouble(struct klink_job *j, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+struct klink_write *klink_put_mirror(struct klink_job *j, struct slice topic,
+                                     const struct kmirror *m);
+// Changes keys of the link, if its source is this cluster. Null: there must be no such link.
+struct klink_write *klink_put_keys(struct klink_job *j, struct slice cluster_id,
+                                   struct kconfig keys);
+
+// False: the text is no pattern. Nothing matches a pattern that could not be read.
+bool klink_read_pattern(struct slice text, struct arena *mem, struct regex *to);
+bool klink_matches(const struct regex *pattern, struct slice name);
+bool klink_wants(const struct regex *pattern, const struct metadata_response_topic *t);
+struct kmirror klink_mirror(const struct klink_job *j,
+                            struct slice topic); // NONE: not of this link
+
+// ---- the kinds. Each begins a child.
+
+struct klink_job *klink_copy_topics(struct klink_job *parent);
+void klink_copy_acls(struct klink_job *parent);
+struct kcall *klink_list_acls(struct klink_job *j);
+const struct describe_acls_response *klink_acls_of(struct ktask *t,
+                                                   const struct kcall *call); // or fails t
+
+// Checksums of the offsets that groups have had at the source.
+struct klink_marks {
+    struct klink_mark *v;
+    size_t n;
+};
+
+// It replaces *marks, unless that is NULL. With the own cluster as the source, it lowers the
+// offsets in the topics that are REWINDING.
+struct klink_job *klink_copy_groups(struct klink_job *parent, struct klink_marks *marks);
+bool klink_settle(struct klink_job *parent); // false: no mirror waits

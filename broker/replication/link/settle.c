@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Completes the states ENDING and REWINDING of the mirrors whose partitions have all done their
+// part. It needs no source.
+#include <stdlib.h>
+
+#include "broker/replication/link/job.h"
+
+enum { ANSWER_MS = 2000 }; // a broker that hangs loses its partitions
+
+struct mirror {
+    struct slice topic; // first
+    int64_t since_ms;
+    int64_t *ends; // -1: not reported
+    int32_t n, reported;
+};
+
+struct settling {
+    struct klink_job job; // first
+    struct kcalls *calls;
+    struct mirror *v; // sorted by name
+    size_t n;
+    struct klink_job *groups; // or NULL
+};
+
+static int compare_names(const void *a, const void *b)
+{
+    return kname_compare(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+static void take_link(struct settling *x, const struct describe_links_link *from)
+{
+    for (const struct describe_links_mirror *y = from->mirrors; y < from->mirrors + from->mirrors_n;
+         y++) {
+        struct mirror *m = bsearch(&y->topic, x->v, x->n, sizeof(*m), compare_names);
+        for (int32_t i = 0; m && m->since_ms == y->since_ms && i < y->partitions_n; i++) {
+            const struct describe_links_partition *p = &y->partitions[i];
+            if (p->settled >= 0 && p->index >= 0 && p->index < m->n && m->ends[p->index] < 0) {
+                m->ends[p->index] = p->settled;
+                m->reported++;
+            }
+        }
+    }
+}
+
+// Returns the mirror as it is stored, or none if it is not complete or has changed meanwhile.
+static struct kmirror complete(const struct settling *x, const struct mirror *m)
+{
+    const struct ktopic *t = ktopics_get(&x->job.keeper->meta->topics, m->topic);
+    struct kmirror stored = klink_mirror(&x->job, m->topic);
+    bool is =
+        stored.state && stored.since_ms == m->since_ms && m->reported == t->image->partitions_n;
+    return is ? stored : (struct kmirror){0};
+}
+
+static void on_groups(struct ktask *t)
+{
+    struct settling *x = (struct settling *)t;
+    for (size_t i = 0; i < x->n && !x->groups->task.failure.code && !x->groups->lacks_some; i++) {
+        struct kmirror m = complete(x, &x->v[i]);
+        if (m.state == KMIRROR_REWINDING) {
+            m.state = KMIRROR_COPYING;
+            klink_put_mirror(&x->job, x->v[i].topic, &m);
+        }
+    }
+}
+
+static void on_described(struct ktask *t)
+{
+    struct settling *x = (struct settling *)t;
+    for (int32_t i = 0; i < x->calls->n; i++) {
+        const struct describe_links_response *r = x->calls->v[i]->response;
+        if (r && r->error_code) {
+            klink_trouble(
+                &x->job,
+                "broker %d refuses DescribeLinks with %s; the brokers' user must be a super user",
+                x->calls->v[i]->node, kerr_name(r->error_code));
+        } else if (r && r->links_n) {
+            take_link(x, r->links);
+        }
+    }
+    for (size_t i = 0; i < x->n; i++) {
+        struct kmirror m = complete(x, &x->v[i]);
+        if (m.state == KMIRROR_ENDING) {
+            m.state = KMIRROR_ENDED;
+            m.ends = kmirror_fmt_ends(x->v[i].ends, x->v[i].n, &t->mem);
+            klink_put_mirror(&x->job, x->v[i].topic, &m);
+        } else if (m.state == KMIRROR_REWINDING && !x->groups) {
+            x->groups = klink_copy_groups(&x->job, NULL);
+            ktask_then(t, on_groups);
+        }
+    }
+}
+
+bool klink_settle(struct klink_job *parent)
+{
+    const struct kmetadata *meta = parent->keeper->meta;
+    struct settling *x = klink_job_child(parent, sizeof(*x));
+    struct ktask *t = &x->job.task;
+    x->job.source = t->client;
+    x->v = arena_alloc(&t->mem, meta->entities.links_n * sizeof(*x->v));
+    for (const struct slice *name = klinks_list(meta, KMIRRORS_FOLDER, &t->mem); name->p; name++) {
+        struct kmirror m = klink_mirror(&x->job, *name);
+        if (m.state == KMIRROR_ENDING || m.state == KMIRROR_REWINDING) {
+            int32_t n = ktopics_get(&meta->topics, *name)->image->partitions_n;
+            size_t size = (size_t)n * sizeof(int64_t);
+            x->v[x->n++] = (struct mirror){*name, m.since_ms,
+                                           memset(arena_alloc(&t->mem, size), -1, size), n, 0};
+        }
+    }
+    if (x->n) {
+        struct describe_links_request *q = KTASK_NEW(t, describe_links_request);
+        q->name = x->job.name;
+        x->calls = ktask_send_to_all(t, KAPI_describe_links, q);
+        x->calls->like.timeout_ms = ANSWER_MS;
+        ktask_then(t, on_described);
+    }
+    return x->n > 0;
+}

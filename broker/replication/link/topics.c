@@ -1,0 +1,422 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Makes the mirrors like the source's topics: creates new ones, adds partitions, copies settings,
+// and stops those whose topic has gone.
+//
+// A name is reserved before its topic is created, so no producer ever writes to a mirror.
+#include <stdlib.h>
+
+#include "base/log_rate.h"
+#include "broker/config/roles.h"
+#include "broker/replication/link/job.h"
+
+#define DELETED \
+    "the source has deleted the topic, or no longer allows the link's user to Describe it"
+
+enum {
+    NEW_TOPICS_MAX = 200, // in one round
+    VERSION_IDS = 7,      // of CreateTopics
+    LEFTOVER_MS = 5000    // a topic may appear in this broker's metadata after its mirror
+};
+
+// These say what the records mean and how long they are kept. The others belong to the cluster.
+static const char *const copied[] = {"cleanup.policy",
+                                     "compression.type",
+                                     "delete.retention.ms",
+                                     "max.compaction.lag.ms",
+                                     "max.message.bytes",
+                                     "message.timestamp.after.max.ms",
+                                     "message.timestamp.before.max.ms",
+                                     "message.timestamp.type",
+                                     "min.cleanable.dirty.ratio",
+                                     "min.compaction.lag.ms",
+                                     "retention.bytes",
+                                     "retention.ms",
+                                     "segment.bytes",
+                                     "segment.ms"};
+enum { COPIED = sizeof(copied) / sizeof(*copied) };
+
+struct topic {
+    struct kname name; // first
+    const struct metadata_response_topic *theirs;
+    struct kconfig settings;         // that have to be set
+    bool is_new;                     // and nothing has refused it so far
+    struct klink_write *reservation; // or NULL
+};
+
+struct topics {
+    struct klink_job job; // first
+    struct kcall *listing, *configs, *creation, *growth, *changes;
+    struct topic *v; // sorted by name
+    int32_t n;
+};
+
+static int compare_topics(const void *a, const void *b)
+{
+    return kname_compare(((const struct topic *)a)->name.name,
+                         ((const struct topic *)b)->name.name);
+}
+
+static struct topic *find(const struct topics *x, struct slice name)
+{
+    struct topic key = {.name.name = name};
+    return name.p ? bsearch(&key, x->v, (size_t)x->n, sizeof(key), compare_topics) : NULL;
+}
+
+static void refused(struct topics *x, const char *what, struct slice topic, int16_t error,
+                    struct slice text)
+{
+    if (error) {
+        klink_trouble(&x->job, "this cluster does not %s %.*s: %.*s", what, SLICE_ARG(topic),
+                      SLICE_ARG(text.n ? text : slice_str(kerr_name(error))));
+    }
+}
+
+// ---- new mirrors
+
+static void bind_id(struct topics *x, struct slice name, const uint8_t id[16])
+{
+    struct kmirror m = kmirror_stored(x->job.keeper->meta, name);
+    if (m.state == KMIRROR_CREATING && slice_eq(m.link, x->job.name)) {
+        m.state = KMIRROR_COPYING;
+        memcpy(m.id.bytes, id, sizeof(m.id.bytes));
+        klink_put_mirror(&x->job, name, &m)->is_needed = false;
+    }
+}
+
+static void ask_to_create(struct topics *x, bool only_validates, void (*next)(struct ktask *t))
+{
+    struct ktask *t = &x->job.task;
+    int64_t replicas = klink_conf_get(x->job.keeper->meta, x->job.name).replicas;
+    struct create_topics_request *q = KTASK_NEW(t, create_topics_request);
+    q->topics = KTASK_ARRAY(t, create_topics_request_topic, NEW_TOPICS_MAX);
+    q->timeout_ms = t->timeout_ms / 2;
+    q->validate_only = only_validates;
+    for (struct topic *p = x->v; p < x->v + x->n; p++) {
+        p->is_new &= q->topics_n < NEW_TOPICS_MAX;
+        if (!p->is_new) {
+            continue;
+        }
+        struct create_topics_request_topic *to = &q->topics[q->topics_n++];
+        to->name = p->name.name;
+        to->num_partitions = p->theirs->partitions_n;
+        to->replication_factor = (int16_t)(replicas ? replicas : -1);
+        to->configs = KTASK_ARRAY(t, create_topics_request_config, p->settings.own_n);
+        for (; to->configs_n < p->settings.own_n; to->configs_n++) {
+            struct kcluster_setting s = p->settings.own[to->configs_n];
+            to->configs[to->configs_n] = (struct create_topics_request_config){s.key, s.value};
+        }
+    }
+    if (q->topics_n) {
+        x->creation = ktask_send(t, kto_controller(), KAPI_create_topics, q);
+        x->creation->version_min = VERSION_IDS;
+        ktask_then(t, next);
+    }
+}
+
+// After a timeout the topic may exist, and then the next round binds it.
+static void on_created(struct ktask *t)
+{
+    struct topics *x = (struct topics *)t;
+    const struct create_topics_response *r = ktask_response(t, x->creation);
+    for (int32_t i = 0; r && i < r->topics_n; i++) {
+        const struct create_topics_response_topic *y = &r->topics[i];
+        refused(x, "create", y->name, y->error_code, y->error_message);
+        if (!y->error_code) {
+            bind_id(x, y->name, y->topic_id.bytes);
+        }
+    }
+}
+
+// A topic that is there before the reservation is complete may have a producer's records.
+static void on_reserved(struct ktask *t)
+{
+    struct topics *x = (struct topics *)t;
+    const struct kmetadata *meta = x->job.keeper->meta;
+    for (struct topic *p = x->v; p < x->v + x->n; p++) {
+        struct kmirror m = kmirror_stored(meta, p->name.name);
+        bool is_reserved = m.state == KMIRROR_CREATING && slice_eq(m.link, x->job.name);
+        bool exists = ktopics_get(&meta->topics, p->name.name);
+        if (is_reserved && exists && p->reservation && !p->reservation->error) {
+            m.state = KMIRROR_NONE;
+            klink_put_mirror(&x->job, p->name.name, &m);
+        }
+        p->is_new &= is_reserved && !exists;
+    }
+    ask_to_create(x, false, on_created);
+}
+
+static bool is_leftover(const struct kmetadata *meta, struct slice name, const struct kmirror *m)
+{
+    return !kmirror_of(meta, ktopics_get(&meta->topics, name)).state &&
+           llabs(meta->env->wall.ms - m->since_ms) >= LEFTOVER_MS;
+}
+
+static void on_validated(struct ktask *t)
+{
+    struct topics *x = (struct topics *)t;
+    const struct kmetadata *meta = x->job.keeper->meta;
+    const struct create_topics_response *r = ktask_response(t, x->creation);
+    for (int32_t i = 0; r && i < r->topics_n; i++) {
+        const struct create_topics_response_topic *y = &r->topics[i];
+        struct topic *p = find(x, y->name);
+        struct kmirror m = kmirror_stored(meta, y->name);
+        refused(x, "create", y->name, y->error_code, y->error_message);
+        if (p && !y->error_code && !m.state) {
+            m = (struct kmirror){
+                .state = KMIRROR_CREATING, .link = x->job.name, .source_id = p->theirs->topic_id};
+            p->reservation = klink_put_mirror(&x->job, y->name, &m);
+            p->reservation->is_needed = false;
+        } else if (p && y->error_code) {
+            p->is_new = false;
+        }
+    }
+    ktask_then(t, on_reserved);
+}
+
+// ---- partitions and settings
+
+static void on_changed(struct ktask *t)
+{
+    struct topics *x = (struct topics *)t;
+    const struct create_partitions_response *grown =
+        x->growth ? ktask_response(t, x->growth) : NULL;
+    const struct incremental_alter_configs_response *set =
+        x->changes ? ktask_response(t, x->changes) : NULL;
+    for (int32_t i = 0; grown && i < grown->results_n; i++) {
+        const struct create_partitions_response_result *y = &grown->results[i];
+        refused(x, "add partitions to", y->name, y->error_code, y->error_message);
+    }
+    for (int32_t i = 0; set && i < set->responses_n; i++) {
+        const struct incremental_alter_configs_response_result *y = &set->responses[i];
+        refused(x, "take the settings of", y->resource_name, y->error_code, y->error_message);
+    }
+    ask_to_create(x, true, on_validated);
+}
+
+static void put_settings(struct ktask *t, const struct topic *p,
+                         struct incremental_alter_configs_request_resource *to)
+{
+    to->resource_type = KCONFIG_OF_TOPIC;
+    to->resource_name = p->name.name;
+    to->configs = KTASK_ARRAY(t, incremental_alter_configs_request_config, p->settings.own_n);
+    for (; to->configs_n < p->settings.own_n; to->configs_n++) {
+        struct kcluster_setting s = p->settings.own[to->configs_n];
+        to->configs[to->configs_n] =
+            (struct incremental_alter_configs_request_config){s.key, KCONFIG_SET, s.value};
+    }
+}
+
+static void change_mirrors(struct topics *x)
+{
+    struct ktask *t = &x->job.task;
+    struct create_partitions_request *grow = KTASK_NEW(t, create_partitions_request);
+    struct incremental_alter_configs_request *set = KTASK_NEW(t, incremental_alter_configs_request);
+    grow->topics = KTASK_ARRAY(t, create_partitions_request_topic, x->n);
+    grow->timeout_ms = t->timeout_ms / 2;
+    set->resources = KTASK_ARRAY(t, incremental_alter_configs_request_resource, x->n);
+    for (const struct topic *p = x->v; p < x->v + x->n; p++) {
+        const struct ktopic *own = ktopics_get(&x->job.keeper->meta->topics, p->name.name);
+        if (klink_mirror(&x->job, p->name.name).state != KMIRROR_COPYING) {
+            continue;
+        }
+        if (own->image->partitions_n < p->theirs->partitions_n) {
+            grow->topics[grow->topics_n++] = (struct create_partitions_request_topic){
+                .name = p->name.name, .count = p->theirs->partitions_n};
+        }
+        if (p->settings.own_n) {
+            put_settings(t, p, &set->resources[set->resources_n++]);
+        }
+    }
+    x->growth =
+        grow->topics_n ? ktask_send(t, kto_controller(), KAPI_create_partitions, grow) : NULL;
+    x->changes = set->resources_n
+                     ? ktask_send(t, kto_controller(), KAPI_incremental_alter_configs, set)
+                     : NULL;
+    ktask_then(t, on_changed);
+}
+
+static bool is_copied(struct slice key)
+{
+    for (size_t i = 0; i < COPIED; i++) {
+        if (slice_eq_str(key, copied[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// Kafka 3 allows smaller segments.
+static bool is_allowed(const struct kmetadata *meta, struct kcluster_setting s)
+{
+    struct buf why = {0};
+    int64_t bytes;
+    bool is = s.value.p && kconfig_check(meta, s.key, s.value, &why) &&
+              !(slice_eq_str(s.key, "segment.bytes") && ksetting_read_rate(s.value, &bytes) &&
+                !kroles_allow_segment_bytes(meta->set, bytes));
+    buf_fini(&why);
+    return is;
+}
+
+// Compares the values in force, because the defaults of the clusters may differ.
+static struct kconfig choose_settings(struct topics *x,
+                                      const struct describe_configs_response_result *theirs,
+                                      struct kconfig fixed)
+{
+    const struct kmetadata *meta = x->job.keeper->meta;
+    const struct ktopic *own = ktopics_get(&meta->topics, theirs->resource_name);
+    struct kconfig ours = {own ? own->image->settings : NULL, own ? own->image->settings_n : 0};
+    struct arena *mem = &x->job.task.mem;
+    struct kcluster_setting *v = arena_alloc(mem, (size_t)(COPIED + fixed.own_n) * sizeof(*v));
+    struct kconfig wanted = {v, 0};
+    for (int32_t i = 0; i < fixed.own_n + theirs->configs_n; i++) {
+        const struct describe_configs_response_config *c =
+            i < fixed.own_n ? NULL : &theirs->configs[i - fixed.own_n];
+        struct kcluster_setting s = c ? (struct kcluster_setting){c->name, c->value} : fixed.own[i];
+        if ((!c || is_copied(s.key)) && !kconfig_own(wanted, s.key).p && is_allowed(meta, s)) {
+            v[wanted.own_n++] = s;
+        }
+    }
+    struct ktopic_conf conf =
+        ktopic_conf_of(meta, &(struct kcluster_topic){.settings = v, .settings_n = wanted.own_n});
+    int32_t n = 0;
+    for (int32_t i = 0; i < wanted.own_n; i++) {
+        const struct ksetting *k = ktopic_setting_find(v[i].key);
+        int8_t source;
+        bool applies =
+            !(conf.cleanup & KCLEANUP_COMPACT) || !slice_eq_str(v[i].key, "remote.storage.enable");
+        if (applies && !slice_eq(ksetting_spell(k, v[i].value, mem),
+                                 kconfig_value(meta, ours, k, mem, &source))) {
+            v[n++] = v[i];
+        }
+    }
+    return (struct kconfig){v, n};
+}
+
+static void on_configs(struct ktask *t)
+{
+    struct topics *x = (struct topics *)t;
+    const struct kmetadata *meta = x->job.keeper->meta;
+    const struct describe_configs_response *r = ktask_response(t, x->configs);
+    struct klink_conf conf = klink_conf_get(meta, x->job.name);
+    struct kconfig fixed = klink_conf_below(&conf, KLINK_SETTING, &t->mem);
+    for (int32_t i = 0; r && i < r->results_n; i++) {
+        const struct describe_configs_response_result *y = &r->results[i];
+        struct topic *p = find(x, y->resource_name);
+        if (p && y->error_code == KERR_TOPIC_AUTHORIZATION_FAILED) {
+            klink_trouble(
+                &x->job,
+                "no ACL at the source allows the link's user to DescribeConfigs of the topic %.*s",
+                SLICE_ARG(p->name.name));
+        } else if (p && !y->error_code) {
+            p->settings = choose_settings(x, y, fixed);
+            p->is_new = !ktopics_get(&meta->topics, p->name.name);
+        }
+    }
+    if (r) {
+        change_mirrors(x);
+    }
+}
+
+static void ask_for_configs(struct topics *x)
+{
+    struct ktask *t = &x->job.task;
+    struct slice *keys = arena_alloc(&t->mem, COPIED * sizeof(*keys));
+    struct describe_configs_request *q = KTASK_NEW(t, describe_configs_request);
+    for (size_t i = 0; i < COPIED; i++) {
+        keys[i] = slice_str(copied[i]);
+    }
+    q->resources = KTASK_ARRAY(t, describe_configs_request_resource, x->n);
+    for (; q->resources_n < x->n; q->resources_n++) {
+        q->resources[q->resources_n] = (struct describe_configs_request_resource){
+            .resource_type = KCONFIG_OF_TOPIC,
+            .resource_name = x->v[q->resources_n].name.name,
+            .configuration_keys = keys,
+            .configuration_keys_n = COPIED};
+    }
+    x->configs = ktask_send(klink_at_source(&x->job, t), kto_any(), KAPI_describe_configs, q);
+    ktask_then(t, on_configs);
+}
+
+// ---- which topics
+
+static void set_state(struct topics *x, struct slice name, struct kmirror m,
+                      enum kmirror_state state, const char *why)
+{
+    if (why) {
+        log_some(&x->job.keeper->meta->env->log, LOG_ERROR, LOG_MANY, 0,
+                 "the mirror %.*s stops, and keeps its records; %s", SLICE_ARG(name), why);
+    }
+    m.state = state;
+    m.why = slice_str(why);
+    klink_put_mirror(&x->job, name, &m)->is_needed = false;
+}
+
+// A broker of the source that has just started may list too few topics. So a mirror goes on if its
+// topic returns with the same id.
+static void review(struct topics *x, struct slice name)
+{
+    const struct kmetadata *meta = x->job.keeper->meta;
+    const struct ktopic *own = ktopics_get(&meta->topics, name);
+    const struct topic *p = find(x, name);
+    struct kmirror m = kmirror_stored(meta, name);
+    if (!slice_eq(m.link, x->job.name)) {
+        return;
+    }
+    bool has_ids =
+        p && !ktopic_id_is_null(&m.source_id) && !ktopic_id_is_null(&p->theirs->topic_id);
+    bool is_same = has_ids && memcmp(&m.source_id, &p->theirs->topic_id, sizeof(m.source_id)) == 0;
+    bool was_missing = m.state == KMIRROR_STOPPED && slice_eq_str(m.why, DELETED);
+    if (!kmirror_of(meta, own).state) {
+        if (is_leftover(meta, name, &m)) {
+            set_state(x, name, m, KMIRROR_NONE, NULL);
+        }
+    } else if (m.state == KMIRROR_CREATING) {
+        bind_id(x, name, own->image->id);
+    } else if (m.state == KMIRROR_COPYING && !p) {
+        set_state(x, name, m, KMIRROR_STOPPED, DELETED);
+    } else if ((m.state == KMIRROR_COPYING || was_missing) && has_ids && !is_same) {
+        set_state(x, name, m, KMIRROR_STOPPED,
+                  "the source has deleted the topic, and has made another one of this name");
+    } else if (was_missing && is_same) {
+        set_state(x, name, m, KMIRROR_COPYING, NULL);
+    }
+}
+
+static void on_listed(struct ktask *t)
+{
+    struct topics *x = (struct topics *)t;
+    const struct kmetadata *meta = x->job.keeper->meta;
+    const struct metadata_response *r = klink_topics_of(&x->job, x->listing);
+    struct regex pattern;
+    if (!r || !klink_read_pattern(klink_conf_get(meta, x->job.name).topics, &t->mem, &pattern)) {
+        return;
+    }
+    x->v = arena_alloc(&t->mem, (size_t)r->topics_n * sizeof(*x->v));
+    for (const struct metadata_response_topic *y = r->topics; y < r->topics + r->topics_n; y++) {
+        bool is_mirror = y->name.p && klink_mirror(&x->job, y->name).state;
+        const struct ktopic *own = y->name.p ? ktopics_get(&meta->topics, y->name) : NULL;
+        if (is_mirror || (!own && klink_wants(&pattern, y))) {
+            x->v[x->n++] = (struct topic){.name.name = y->name, .theirs = y};
+        } else if (own && !own->image->deleting && klink_wants(&pattern, y)) {
+            klink_trouble(&x->job,
+                          "%.*s is not mirrored, because this cluster has a topic of that name",
+                          SLICE_ARG(y->name));
+        }
+    }
+    qsort(x->v, (size_t)x->n, sizeof(*x->v), compare_topics);
+    for (const struct slice *name = klinks_list(meta, KMIRRORS_FOLDER, &t->mem); name->p; name++) {
+        review(x, *name);
+    }
+    if (x->n) {
+        ask_for_configs(x);
+    }
+}
+
+struct klink_job *klink_copy_topics(struct klink_job *parent)
+{
+    struct topics *x = klink_job_child(parent, sizeof(*x));
+    x->listing = klink_list_topics(&x->job, false);
+    ktask_then(&x->job.task, on_listed);
+    return &x->job;
+}

@@ -1,0 +1,321 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/log_rate.h"
+#include "base/mem.h"
+#include "broker/replication/mirror/parts.h"
+
+enum {
+    RETRY_MIN_MS = 50,
+    RETRY_MAX_MS = 2000,
+    DOUBT_MS = 3000,     // a broker of the source with old metadata may seem to lack records
+    PAUSE_MIN_MS = 5000, // a shorter one is usual, and counts as none
+    TROUBLE_MAX = 600
+};
+
+// ---- life
+
+static void on_replica(void *copy, bool has_stopped)
+{
+    if (has_stopped) {
+        kcopy_end(copy);
+    }
+}
+
+void kcopy_new(struct ksource *s, struct kreplica *p, const struct kmirror *m)
+{
+    struct kcopy *c = p->copy = mem_alloc(sizeof(*c));
+    *c = (struct kcopy){.replica = p,
+                        .source = s,
+                        .users = 1,
+                        .watch = {.on_event = on_replica, .owner = c},
+                        .state = m->state,
+                        .since_ms = m->since_ms,
+                        .settled = -1,
+                        .source_start = -1,
+                        .source_end = -1,
+                        .synced_ms = s->all->env->wall.ms};
+    LIST_INSERT_HEAD(&p->watches, &c->watch, link);
+    LIST_INSERT_HEAD(&s->copies, c, of_source);
+    kcopy_move(c, m->state == KMIRROR_STOPPED ? NULL : &s->fresh);
+}
+
+bool kcopy_release(struct kcopy *c)
+{
+    bool goes_on = c->replica;
+    if (--c->users == 0) {
+        mem_free(c->trouble);
+        mem_free(c);
+    }
+    return goes_on;
+}
+
+void kcopy_interrupt(struct kcopy *c)
+{
+    c->history.is_verified = false;
+    if (c->lane) {
+        c->heard_ms = kcopy_heard_ms(c);
+        c->synced_ms = c->history.next == c->source_end ? c->heard_ms : c->synced_ms;
+        c->lane->is_stale = true;
+        c->lane = NULL;
+    }
+}
+
+void kcopy_end(struct kcopy *c)
+{
+    kcopy_interrupt(c);
+    kcopy_move(c, NULL);
+    LIST_REMOVE(&c->watch, link);
+    LIST_REMOVE(c, of_source);
+    c->replica->copy = NULL;
+    c->replica = NULL;
+    kcopy_release(c);
+}
+
+void kcopy_move(struct kcopy *c, struct kcopies *to)
+{
+    if (c->queue) {
+        TAILQ_REMOVE(c->queue, c, in_queue);
+    }
+    c->queue = to;
+    if (to) {
+        TAILQ_INSERT_TAIL(to, c, in_queue);
+    }
+}
+
+// A response leaves out the partitions that have nothing new.
+int64_t kcopy_heard_ms(const struct kcopy *c)
+{
+    bool is_idle = c->lane && c->is_listed && c->history.next == c->source_end;
+    return is_idle && c->lane->heard_ms > c->heard_ms ? c->lane->heard_ms : c->heard_ms;
+}
+
+// ---- failures
+
+void kcopy_set_trouble(struct kcopy *c, const char *text)
+{
+    mem_free(c->trouble);
+    c->trouble = text ? mem_strdup(text) : NULL;
+}
+
+void kcopy_retry(struct kcopy *c, const char *fmt, ...)
+{
+    struct ksource *s = c->source;
+    struct mono now = s->all->env->now;
+    char text[TROUBLE_MAX];
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof(text), fmt, ap);
+    va_end(ap);
+    kcopy_set_trouble(c, text);
+    kcopy_interrupt(c);
+    kcopy_move(c, &s->delayed);
+    if (!s->retry.place) {
+        bool is_new = mono_diff_ms(now, s->delayed_at) > 2 * (int64_t)RETRY_MAX_MS;
+        s->retry_ms = is_new ? RETRY_MIN_MS : s->retry_ms + s->retry_ms / 2 + RETRY_MIN_MS;
+        s->retry_ms = s->retry_ms < RETRY_MAX_MS ? s->retry_ms : RETRY_MAX_MS;
+        s->delayed_at = now;
+        kloop_after(s->all->loop, &s->retry, s->retry_ms);
+    }
+}
+
+// The new state of the mirror ends this copy. Until then it comes here again.
+static void stop(struct kcopy *c, const char *why)
+{
+    struct kmirrors *all = c->source->all;
+    const struct kreplica *p = c->replica;
+    struct slice topic = p->topic->image->name;
+    struct kcluster_change *change =
+        kchange_message(all->replicas->admin, KCLUSTER_CONFIGURE_ENTITY, topic);
+    struct kmirror m = kmirror_of(all->meta, p->topic);
+    m.state = KMIRROR_STOPPED;
+    m.why = slice_str(arena_fmt(&change->mem, "partition %d: %s, at offset %lld or before",
+                                p->index, why, (long long)c->history.next));
+    log_some(&all->env->log, LOG_ERROR, LOG_MANY, 0,
+             "the mirror %.*s stops, and keeps its records; %.*s", SLICE_ARG(topic),
+             SLICE_ARG(m.why));
+    kmirror_put(change, topic, &m, all->env->wall.ms);
+    kchange_send(all->replicas->admin, change);
+    kcopy_retry(c, "%s", why);
+}
+
+static void doubt(struct kcopy *c, const char *why)
+{
+    struct mono now = c->source->all->env->now;
+    c->doubted = c->doubted.ns ? c->doubted : now;
+    if (mono_diff_ms(now, c->doubted) >= DOUBT_MS) {
+        stop(c, why);
+    } else {
+        kcopy_retry(c, "%s", why);
+    }
+}
+
+#define TRUNCATED "the source was truncated, and lacks records that the mirror has"
+
+// ---- the start of the log
+
+struct trim {
+    struct kstore_task task; // first
+    struct kwork work;
+};
+
+static void on_trimmed(struct kstore_task *t)
+{
+    struct kcopy *c = t->owner;
+    bool has_worked = !t->work->error;
+    kreplica_on_work(t->work, 0);
+    mem_free(t);
+    c->trims = false;
+    if (kcopy_release(c) && has_worked) {
+        kcopy_follow_start(c);
+    }
+}
+
+void kcopy_follow_start(struct kcopy *c)
+{
+    struct kreplica *p = c->replica;
+    int64_t start =
+        c->source_start < p->core.high_watermark ? c->source_start : p->core.high_watermark;
+    if (c->source->follows_start && c->history.is_verified && !c->trims &&
+        start > p->core.log.start) {
+        struct trim *x = mem_alloc(sizeof(*x));
+        *x = (struct trim){.task = {.op = KSTORE_DELETE_RECORDS,
+                                    .work = &x->work,
+                                    .work_n = 1,
+                                    .owner = c,
+                                    .done = on_trimmed},
+                           .work = {.log = &p->log, .delete_before = start}};
+        c->trims = true;
+        c->users++;
+        kstore_put(p->rm->store, &x->task);
+    }
+}
+
+static void report_hole(struct kcopy *c, int64_t source_start)
+{
+    struct kreplica *p = c->replica;
+    if (c->history.next > 0) {
+        p->skipped += source_start - c->history.next;
+        log_some(&p->rm->env->log, LOG_ERROR, LOG_MANY, 0,
+                 "the mirror %.*s-%d lacks the offsets %lld to %lld, which the source has deleted "
+                 "before they were copied",
+                 SLICE_ARG(p->topic->image->name), p->index, (long long)c->history.next,
+                 (long long)source_start - 1);
+    }
+}
+
+void kcopy_on_start(struct kcopy *c, int64_t source_start)
+{
+    struct kreplica *p = c->replica;
+    struct khistory *h = &c->history;
+    if (source_start <= c->refused) {
+        doubt(c, TRUNCATED);
+    } else if (source_start > h->next &&
+               (c->source->follows_start || p->core.log.start == p->core.log.end)) {
+        if (p->core.proposes) {
+            kcopy_retry(c, "its ISR is changing");
+        } else {
+            report_hole(c, source_start);
+            kreplica_move_end(p, source_start);
+        }
+    } else if (source_start > h->next && p->core.log.open_txn >= 0) {
+        stop(c, "the source has deleted what follows an open transaction");
+    } else {
+        if (source_start > h->next) {
+            report_hole(c, source_start);
+        }
+        h->next = source_start;
+        h->has_last = false; // there is nothing to compare it with
+        kcopy_move(c, &c->source->unplaced);
+    }
+}
+
+// ---- responses
+
+static void on_error(struct kcopy *c, int16_t error)
+{
+    if (error == KERR_OFFSET_OUT_OF_RANGE) {
+        c->refused = khistory_fetch_offset(&c->history);
+        c->last_epoch = -1; // the source may have forgotten it
+        kcopy_interrupt(c);
+        kcopy_move(c, &c->source->lost);
+    } else if (error == KERR_TOPIC_AUTHORIZATION_FAILED) {
+        kcopy_retry(c, "no ACL at the source allows the link's user to Read this topic");
+    } else {
+        kcopy_retry(c, "the source responds with %s", kerr_name(error));
+    }
+}
+
+// After delete.retention.ms, compaction may have removed tombstones and markers of records that the
+// mirror has.
+static void guard_pause(struct kcopy *c, int64_t source_end)
+{
+    const struct ktopic_conf *conf = &c->replica->topic->conf;
+    int64_t pause_ms = c->source->all->env->wall.ms - kcopy_heard_ms(c);
+    if ((conf->cleanup & KCLEANUP_COMPACT) && c->history.has_last && pause_ms > PAUSE_MIN_MS &&
+        pause_ms > conf->delete_retention_ms) {
+        c->history.guarded_end = source_end;
+    }
+}
+
+static void note_progress(struct kcopy *c, const struct fetch_response_partition *from,
+                          bool has_records)
+{
+    const struct khistory *h = &c->history;
+    int64_t now_ms = c->source->all->env->wall.ms;
+    bool is_synced = h->next >= from->high_watermark;
+    c->source_start = from->log_start_offset;
+    c->source_end = from->high_watermark;
+    c->is_listed = true;
+    c->heard_ms = has_records || is_synced ? now_ms : c->heard_ms;
+    if (is_synced) {
+        c->synced_ms = now_ms;
+    } else if (has_records && h->last.max_timestamp > c->synced_ms) {
+        c->synced_ms = h->last.max_timestamp < now_ms ? h->last.max_timestamp : now_ms;
+    }
+}
+
+struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_partition *from)
+{
+    struct khistory *h = &c->history;
+    struct slice fresh = SLICE_NULL;
+    if (from->error_code) {
+        on_error(c, from->error_code);
+        return fresh;
+    }
+    if (from->diverging_epoch.epoch >= 0) {
+        doubt(c, TRUNCATED);
+        return fresh;
+    }
+    if (from->records.n && !kpart_has_enough(&c->replica->core)) {
+        kcopy_retry(c, "it has fewer replicas in sync than min.insync.replicas");
+        return fresh;
+    }
+    guard_pause(c, from->high_watermark);
+    c->heard_ms = kcopy_heard_ms(c);
+    c->synced_ms = h->next == c->source_end ? c->heard_ms : c->synced_ms;
+    int64_t asked = khistory_fetch_offset(h);
+    enum khistory_verdict verdict = khistory_take(h, from->records, &fresh);
+    if (verdict == KHISTORY_DAMAGED) {
+        kcopy_retry(c, "the source has sent a damaged batch at offset %lld or later",
+                    (long long)asked);
+    } else if (verdict == KHISTORY_DIVERGES) {
+        doubt(c, "the source was truncated, and has other records than the mirror");
+    } else if (verdict == KHISTORY_THINNED) {
+        stop(c, "the link has paused for longer than delete.retention.ms, and the source may have "
+                "compacted tombstones away");
+    } else {
+        bool is_behind = from->high_watermark < h->next;
+        c->last_epoch = fresh.n ? h->last.leader_epoch : c->last_epoch;
+        c->doubted = is_behind ? c->doubted : (struct mono){0};
+        kcopy_set_trouble(c, is_behind ? "the source's high watermark is below the mirror's end"
+                                       : NULL);
+        note_progress(c, from, fresh.n > 0);
+        kcopy_follow_start(c);
+        if (khistory_fetch_offset(h) != asked) {
+            kcopy_move(c, &c->lane->due);
+        }
+    }
+    return fresh;
+}

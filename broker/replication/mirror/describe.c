@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replication/mirror/parts.h"
+
+// A lane that has had no response for so long may be missing records.
+enum { SILENCE_MS = 2000 };
+
+static int64_t lag_ms_of(const struct kcopy *c)
+{
+    int64_t now_ms = c->source->all->env->wall.ms;
+    bool is_synced = c->history.next == c->source_end;
+    int64_t synced_ms = is_synced ? kcopy_heard_ms(c) : c->synced_ms ? c->synced_ms : c->since_ms;
+    return (is_synced && now_ms - synced_ms < SILENCE_MS) || now_ms < synced_ms
+               ? 0
+               : now_ms - synced_ms;
+}
+
+static int64_t settled_of(const struct kcopy *c)
+{
+    return c->state != KMIRROR_REWINDING || kprepare_is_rewound(c) ? c->settled : -1;
+}
+
+static void put_mirror(const struct ktopic *t, const struct kmirror *m, struct arena *mem,
+                       struct describe_links_mirror *to)
+{
+    *to = (struct describe_links_mirror){.topic = t->image->name,
+                                         .source_topic_id = m->source_id,
+                                         .state = (int8_t)m->state,
+                                         .since_ms = m->since_ms,
+                                         .why = m->why,
+                                         .partition_count = t->image->partitions_n};
+    to->ends = kmirror_ends(m, mem, &to->ends_n);
+    to->partitions = arena_alloc(mem, (size_t)t->replicas_n * sizeof(*to->partitions));
+    for (int32_t i = 0; i < t->replicas_n; i++) {
+        const struct kreplica *p = t->replicas[i];
+        const struct kcopy *c = p ? p->copy : NULL;
+        if (c) {
+            to->partitions[to->partitions_n++] = (struct describe_links_partition){
+                .index = i,
+                .end = p->core.high_watermark,
+                .source_end = c->source_end,
+                .lag_ms = lag_ms_of(c),
+                .skipped = p->skipped,
+                .settled = settled_of(c),
+                .trouble = arena_copy(mem, slice_str(c->trouble))};
+        }
+    }
+}
+
+static void put_link(const struct kmirrors *all, const struct klink_conf *c, struct arena *mem,
+                     struct describe_links_link *to)
+{
+    const struct ksource *s = ksource_find(all, c->name);
+    struct kconfig settings = klink_conf_below(c, KLINK_SETTING, mem);
+    *to =
+        (struct describe_links_link){.name = c->name,
+                                     .from = c->from,
+                                     .source_cluster_id = c->cluster_id,
+                                     .topics = c->topics,
+                                     .groups = c->groups,
+                                     .copies_acls = c->copies_acls,
+                                     .is_paused = c->is_paused,
+                                     .rate = c->rate,
+                                     .replicas = (int16_t)c->replicas,
+                                     .settings = kmsg_make(mem, &kmsg_link_setting, settings.own_n),
+                                     .settings_n = settings.own_n,
+                                     .bytes = s ? s->bytes : 0};
+    for (int32_t i = 0; i < settings.own_n; i++) {
+        to->settings[i] = (struct link_setting){settings.own[i].key, settings.own[i].value};
+    }
+    to->mirrors = arena_alloc(mem, all->meta->entities.links_n * sizeof(*to->mirrors));
+    for (const struct slice *name = klinks_list(all->meta, KMIRRORS_FOLDER, mem); name->p; name++) {
+        const struct ktopic *t = ktopics_get(&all->meta->topics, *name);
+        struct kmirror m = kmirror_of(all->meta, t);
+        if (m.state && slice_eq(m.link, c->name) && !t->image->deleting) {
+            put_mirror(t, &m, mem, &to->mirrors[to->mirrors_n++]);
+        }
+    }
+}
+
+struct describe_links_response *kmirrors_describe(const struct kmirrors *all, struct slice link,
+                                                  struct arena *mem)
+{
+    struct describe_links_response *r = kmsg_make(mem, &kmsg_describe_links_response, 1);
+    r->links = arena_alloc(mem, all->meta->entities.links_n * sizeof(*r->links));
+    for (const struct slice *name = klinks_list(all->meta, KLINKS_FOLDER, mem); name->p; name++) {
+        struct klink_conf c = klink_conf_get(all->meta, *name);
+        if (c.entity && (!link.p || slice_eq(link, *name))) {
+            put_link(all, &c, mem, &r->links[r->links_n++]);
+        }
+    }
+    return r;
+}

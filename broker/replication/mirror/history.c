@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/replication/mirror/history.h"
+
+#include "broker/storage/log/plog.h"
+
+static bool must_compare(const struct khistory *h)
+{
+    return h->has_last && !h->is_verified;
+}
+
+int64_t khistory_fetch_offset(const struct khistory *h)
+{
+    return must_compare(h) ? kbatch_last_offset(&h->last) : h->next;
+}
+
+static uint32_t sum_of(const struct kbatch *b)
+{
+    return b->magic == KBATCH_MAGIC ? b->crc : be32_get(b->bytes.p + KBATCH_LENGTH_AT);
+}
+
+void khistory_set_last(struct khistory *h, const struct kbatch *b)
+{
+    h->has_last = true;
+    h->last = *b;
+    h->last.crc = sum_of(b);
+    h->last.bytes = h->last.records = SLICE_NULL;
+}
+
+static bool lacks_records(const struct kbatch *b)
+{
+    return b->magic == KBATCH_MAGIC && b->count <= b->last_delta;
+}
+
+// Compaction, at either side, keeps the offsets of a batch and its producer. It may empty the
+// producer's fields together with the batch.
+static bool is_same(const struct kbatch *ours, const struct kbatch *theirs)
+{
+    if (ours->base_offset != theirs->base_offset || ours->last_delta != theirs->last_delta) {
+        return false;
+    }
+    bool is_rewritten = lacks_records(ours) || lacks_records(theirs) ||
+                        ((ours->attributes | theirs->attributes) & KBATCH_DELETE_HORIZON);
+    if (!is_rewritten) {
+        return ours->crc == sum_of(theirs) && ours->max_timestamp == theirs->max_timestamp;
+    }
+    return kbatch_is_empty(ours) || kbatch_is_empty(theirs) ||
+           (ours->producer_id == theirs->producer_id &&
+            ours->producer_epoch == theirs->producer_epoch &&
+            ours->base_sequence == theirs->base_sequence);
+}
+
+static bool is_in_range(const struct kbatch *b)
+{
+    return b->base_offset >= 0 && b->base_offset <= PLOG_OFFSET_MAX && b->last_delta >= 0;
+}
+
+// Skips the batch that the mirror has. If the source lacks it, its compaction has removed it.
+static enum khistory_verdict verify(struct khistory *h, struct slice *records)
+{
+    struct kbatch b;
+    struct slice rest = *records;
+    if (kbatch_next(&rest, &b)) {
+        return KHISTORY_CONTINUES; // the caller meets the same error
+    }
+    if (!is_in_range(&b) || !kbatch_crc_is_valid(&b)) {
+        return KHISTORY_DAMAGED;
+    }
+    if (b.base_offset < h->next) {
+        if (!is_same(&h->last, &b)) {
+            return KHISTORY_DIVERGES;
+        }
+        *records = rest;
+    }
+    h->is_verified = true;
+    return KHISTORY_CONTINUES;
+}
+
+enum khistory_verdict khistory_take(struct khistory *h, struct slice records, struct slice *fresh)
+{
+    *fresh = SLICE_NULL;
+    enum khistory_verdict verdict = must_compare(h) ? verify(h, &records) : KHISTORY_CONTINUES;
+    struct khistory after = *h;
+    struct slice rest = records;
+    enum err e = ERR_OK;
+    for (struct kbatch b; !verdict && rest.n && !(e = kbatch_next(&rest, &b));) {
+        // The source's log may begin inside its first batch.
+        int64_t first = after.has_last ? b.base_offset : kbatch_last_offset(&b);
+        if (!is_in_range(&b) || first < after.next) {
+            return KHISTORY_DAMAGED;
+        }
+        bool has_gap = b.magic == KBATCH_MAGIC && b.base_offset > after.next;
+        if (after.next < h->guarded_end && (has_gap || lacks_records(&b))) {
+            return KHISTORY_THINNED;
+        }
+        after.next = kbatch_last_offset(&b) + 1;
+        khistory_set_last(&after, &b);
+        after.is_verified = true;
+    }
+    if (verdict || (e && e != ERR_CUT)) {
+        return verdict ? verdict : KHISTORY_DAMAGED;
+    }
+    *h = after;
+    h->is_verified |= !h->has_last;
+    *fresh = slice_head(records, records.n - rest.n);
+    return KHISTORY_CONTINUES;
+}

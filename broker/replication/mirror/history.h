@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Decides whether the batches that a source has sent continue a mirror. All functions are pure.
+//
+// A mirror has the leader epochs of its own cluster, so they say nothing about the source. Instead,
+// after any interruption the mirror fetches its last batch again, and compares the two.
+#pragma once
+
+#include "broker/wire/batch.h"
+
+// Where a mirror stands. It begins as zeros, with `next` at the end of its log.
+struct khistory {
+    int64_t next;       // the first offset that it lacks
+    struct kbatch last; // without its bytes
+    bool has_last;
+    bool is_verified;    // the source has shown `last` since the last interruption
+    int64_t guarded_end; // below this offset the source must not have compacted anything
+};
+
+enum khistory_verdict {
+    KHISTORY_CONTINUES,
+    KHISTORY_DAMAGED,  // the bytes are no batches in ascending order
+    KHISTORY_DIVERGES, // the source has other records at these offsets
+    KHISTORY_THINNED   // see `guarded_end`
+};
+
+void khistory_set_last(struct khistory *h, const struct kbatch *b);
+int64_t khistory_fetch_offset(const struct khistory *h);
+// Takes the records of a response to a fetch from that offset. *fresh gets the whole batches that
+// are new, and *h moves behind them. Their checksums are left to the log.
+enum khistory_verdict khistory_take(struct khistory *h, struct slice records, struct slice *fresh);

@@ -1,0 +1,300 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A lane is a fetch session at one broker of the source. It fetches the next response while the
+// last one is appended and replicated, and no further. So the ISR sets the pace. A broker has
+// several lanes, because a connection over a long distance carries only so much.
+#include "base/mem.h"
+#include "broker/replication/mirror/parts.h"
+#include "broker/replication/replica/append.h"
+
+enum {
+    LANES = 4, // for each broker
+    VERSION_SESSIONS = 7,
+    WAIT_MS = 500,
+    TIMEOUT_MS = 15000,
+    SLOW_MS = 2000,   // a response that takes longer is followed by a smaller one
+    COMMIT_MS = 2000, // so long one partition's followers may hold up the others
+    ROOM_MIN = 1 << 20,
+    ROOM_MAX = 16 << 20,
+    BUFFERS = 3 // the connection's, the waiting response, and the one being appended
+};
+
+// The append of one response, directly from its bytes. It may outlive the lane.
+struct kdelivery {
+    struct kappend append; // first
+    struct arena mem;
+    struct buf bytes;
+    struct kcopy **copies; // one for each part
+    struct klane *lane;
+};
+
+void klane_add(struct kcopy *c, int32_t node)
+{
+    struct ksource *s = c->source;
+    int32_t number = (int32_t)(s->placed++ % LANES);
+    struct klane *l = LIST_FIRST(&s->lanes);
+    while (l && (l->node != node || l->number != number)) {
+        l = LIST_NEXT(l, link);
+    }
+    if (!l) {
+        l = mem_alloc(sizeof(*l));
+        *l = (struct klane){.source = s, .node = node, .number = number, .room = ROOM_MIN};
+        TAILQ_INIT(&l->due);
+        TAILQ_INIT(&l->requested);
+        LIST_INSERT_HEAD(&s->lanes, l, link);
+    }
+    c->lane = l;
+    c->is_listed = false;
+    kcopy_move(c, &l->due);
+}
+
+static void free_lane(struct klane *l)
+{
+    if (l->delivery) {
+        l->delivery->lane = NULL;
+    }
+    ktask_fini(&l->task);
+    buf_fini(&l->in);
+    buf_fini(&l->spare);
+    LIST_REMOVE(l, link);
+    mem_free(l);
+}
+
+// ---- appends
+
+static void on_part(struct kappend *a, int32_t index)
+{
+    struct kcopy *c = ((struct kdelivery *)a)->copies[index];
+    int16_t error = a->parts[index].work->error;
+    if (c->replica && error) {
+        c->is_prepared = false;
+        kcopy_retry(c, "%s",
+                    error == KERR_CORRUPT_MESSAGE
+                        ? "the source has sent a batch with a wrong checksum"
+                        : "its log does not take the records");
+    }
+}
+
+static void on_delivered(struct kappend *a)
+{
+    struct kdelivery *d = (struct kdelivery *)a;
+    for (int32_t i = 0; i < a->parts_n; i++) {
+        if (kcopy_release(d->copies[i])) {
+            kcopy_follow_start(d->copies[i]);
+        }
+    }
+    if (d->lane) {
+        buf_fini(&d->lane->spare);
+        d->lane->spare = d->bytes;
+        d->lane->delivery = NULL;
+    } else {
+        buf_fini(&d->bytes);
+    }
+    arena_fini(&d->mem);
+    mem_free(d);
+}
+
+static void deliver(struct klane *l, struct kcopy *c, struct slice batches, size_t parts_max)
+{
+    struct kdelivery *d = l->delivery;
+    if (!d) {
+        d = l->delivery = mem_alloc(sizeof(*d));
+        *d = (struct kdelivery){.bytes = l->in, .lane = l};
+        l->in = l->spare;
+        l->spare = (struct buf){0};
+        buf_clear(&l->in);
+        d->copies = arena_alloc(&d->mem, parts_max * sizeof(struct kcopy *));
+        kappend_init(c->replica->rm, &d->append, &d->mem, parts_max);
+        d->append.timeout_ms = COMMIT_MS;
+        d->append.on_part = on_part;
+        d->append.done = on_delivered;
+    }
+    c->users++;
+    d->copies[d->append.parts_n] = c;
+    kappend_add_mirrored(&d->append, c->replica, batches);
+}
+
+// ---- responses
+
+static void fail(struct klane *l, const char *why)
+{
+    for (struct kcopy *c; (c = TAILQ_FIRST(&l->requested)) || (c = TAILQ_FIRST(&l->due));) {
+        kcopy_retry(c, "%s", why);
+    }
+}
+
+// Returns the bytes of the records.
+static size_t take_records(struct klane *l, const struct fetch_response *r)
+{
+    size_t bytes = 0, parts_max = 0;
+    for (int32_t i = 0; i < r->responses_n; i++) {
+        for (int32_t k = 0; k < r->responses[i].partitions_n; k++) {
+            parts_max += r->responses[i].partitions[k].records.n > 0;
+        }
+    }
+    for (const struct fetch_response_topic *t = r->responses; t < r->responses + r->responses_n;
+         t++) {
+        for (const struct fetch_response_partition *x = t->partitions;
+             x < t->partitions + t->partitions_n; x++) {
+            const struct kreplica *p =
+                kreplica_get(l->source->all->replicas, t->topic, x->partition_index);
+            struct kcopy *c = p && p->copy && p->copy->queue == &l->requested ? p->copy : NULL;
+            struct slice fresh = c ? kcopy_on_fetched(c, x) : SLICE_NULL;
+            if (fresh.n) {
+                deliver(l, c, fresh, parts_max);
+            }
+            bytes += x->records.n;
+            l->source->bytes += (int64_t)fresh.n;
+        }
+    }
+    if (l->delivery) {
+        must(kappend_begin(&l->delivery->append));
+    }
+    return bytes;
+}
+
+static void resize(struct klane *l, size_t bytes)
+{
+    bool is_slow = l->took_ms > SLOW_MS;
+    if (is_slow || bytes < l->room / 4) {
+        l->room = l->room / 2 > ROOM_MIN ? l->room / 2 : ROOM_MIN;
+    } else if (bytes > l->room / 2) {
+        l->room = 2 * l->room < ROOM_MAX ? 2 * l->room : ROOM_MAX;
+    }
+    if (!bytes) {
+        buf_fini(&l->in);
+        buf_fini(&l->spare);
+    }
+}
+
+static void take_response(struct klane *l)
+{
+    const struct fetch_response *r = l->call->response;
+    if (!r) {
+        fail(l, l->call->failure.text);
+    } else if (r->error_code) {
+        fail(l, arena_fmt(&l->task.mem, "the source responds with %s", kerr_name(r->error_code)));
+    } else {
+        size_t bytes = take_records(l, r);
+        l->heard_ms = l->source->all->env->wall.ms;
+        l->session_id = r->session_id;
+        l->session_epoch = r->session_id ? ksession_next_epoch(l->session_epoch) : 0;
+        kaccount_owe(l->source->rate.rate > 0 ? &l->source->rate : NULL, l->source->all->env->now,
+                     (double)bytes);
+        resize(l, bytes);
+    }
+    l->call = NULL;
+    ktask_fini(&l->task);
+}
+
+static void on_response(struct ktask *t)
+{
+    struct klane *l = t->owner;
+    l->took_ms = mono_diff_ms(l->source->all->env->now, l->sent);
+}
+
+// ---- requests
+
+// The lanes that have a backlog share link.fetch.memory.bytes.
+static int32_t choose_max_bytes(const struct klane *l)
+{
+    const struct ksource *s;
+    const struct klane *other;
+    int64_t busy = 0, most = (int64_t)l->room;
+    LIST_FOREACH (s, &l->source->all->sources, link) {
+        LIST_FOREACH (other, &s->lanes, link) {
+            busy += other == l || other->room > ROOM_MIN;
+        }
+    }
+    int64_t share = l->source->all->set->link_memory_bytes / BUFFERS / (busy ? busy : 1);
+    int64_t paced = (int64_t)(l->source->rate.rate / LANES);
+    most = share < most ? share : most;
+    return (int32_t)(paced > 0 && paced < most ? paced : most);
+}
+
+static void put_due(struct klane *l, struct fetch_request *q)
+{
+    int32_t n = 0;
+    struct kcopy *c;
+    TAILQ_FOREACH (c, &l->due, in_queue) {
+        n++;
+    }
+    struct fetch_request_partition *to = KTASK_ARRAY(&l->task, fetch_request_partition, n);
+    q->topics = KTASK_ARRAY(&l->task, fetch_request_topic, n);
+    for (const struct ktopic *last = NULL; (c = TAILQ_FIRST(&l->due)); to++) {
+        if (c->replica->topic != last) {
+            last = c->replica->topic;
+            q->topics[q->topics_n].topic = arena_copy(&l->task.mem, last->image->name);
+            q->topics[q->topics_n++].partitions = to;
+        }
+        q->topics[q->topics_n - 1].partitions_n++;
+        to->partition = c->replica->index;
+        to->current_leader_epoch = c->leader_epoch;
+        to->fetch_offset = khistory_fetch_offset(&c->history);
+        to->last_fetched_epoch = c->history.has_last ? c->last_epoch : -1;
+        to->partition_max_bytes = q->max_bytes;
+        kcopy_move(c, &l->requested);
+    }
+}
+
+// A request that names all partitions has those first that have waited longest.
+static void begin_session(struct klane *l)
+{
+    for (struct kcopy *c; (c = TAILQ_FIRST(&l->due));) {
+        kcopy_move(c, &l->requested);
+    }
+    for (struct kcopy *c; (c = TAILQ_FIRST(&l->requested));) {
+        kcopy_move(c, &l->due);
+    }
+    l->session_epoch = 0;
+    l->is_stale = false;
+}
+
+// It is not repeated, because the source may have restarted and lost records meanwhile.
+static void send_fetch(struct klane *l)
+{
+    if (l->is_stale || !l->session_epoch) {
+        begin_session(l);
+    }
+    ktask_init(&l->task, l->source->foreign->client, NULL);
+    l->task.done = on_response;
+    l->task.owner = l;
+    struct fetch_request *q = KTASK_NEW(&l->task, fetch_request);
+    q->max_wait_ms = WAIT_MS;
+    q->min_bytes = 1;
+    q->max_bytes = choose_max_bytes(l);
+    q->session_id = l->session_id;
+    q->session_epoch = l->session_epoch;
+    q->rack_id = SLICE_LIT("");
+    put_due(l, q);
+    l->sent = l->source->all->env->now;
+    l->call = ktask_send(&l->task, kto_node(l->node), KAPI_fetch, q);
+    l->call->version_min = VERSION_SESSIONS;
+    l->call->timeout_ms = TIMEOUT_MS;
+    l->call->retry_ms = 0;
+    l->call->keeps = &l->in;
+}
+
+static bool may_fetch(struct ksource *s)
+{
+    int32_t ms = kaccount_wait_ms(s->rate.rate > 0 ? &s->rate : NULL, s->all->env->now, 0, WAIT_MS);
+    if (ms) {
+        kloop_after(s->all->loop, &s->throttle, ms);
+    }
+    return !ms;
+}
+
+void klanes_run(struct ksource *s)
+{
+    for (struct klane *l = LIST_FIRST(&s->lanes), *next; l; l = next) {
+        next = LIST_NEXT(l, link);
+        if (l->call && l->task.is_done && !l->delivery) {
+            take_response(l);
+        }
+        if (TAILQ_EMPTY(&l->due) && TAILQ_EMPTY(&l->requested)) {
+            free_lane(l);
+        } else if (!l->call && may_fetch(s)) {
+            send_fetch(l);
+        }
+    }
+}

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the files of this folder share:
+//
+//   history.c   whether batches continue a mirror
+//   copy.c      one partition: its queues, and what it does with a response
+//   prepare.c   what it does before it fetches, or instead
+//   lookup.c    asks the source for leaders and first offsets
+//   lane.c      a fetch session, and the appends of its responses
+//   mirrors.c   makes and ends the copies and the sources
+//   describe.c  the response to DescribeLinks
+//
+// A copy waits in one queue at a time. Each failure leads back to `unplaced`, or to `fresh` if the
+// log may have changed.
+//
+//   fresh -> (confirmed, log read) -> unplaced -> asking -> lane: due <-> requested
+//     ^                                  ^                                  |
+//     '------------- delayed ------------'------- seeking <- lost <---------'
+#pragma once
+
+#include "broker/base/rate.h"
+#include "broker/metadata/links.h"
+#include "broker/replication/mirror/history.h"
+#include "broker/replication/mirror/mirrors.h"
+
+TAILQ_HEAD(kcopies, kcopy);
+
+// It lasts while the replica leads and the mirror's state stays the same.
+struct kcopy {
+    struct kreplica *replica; // NULL: it has ended, and is freed when no operation uses it
+    struct ksource *source;
+    int32_t users;
+    struct kreplica_watch watch;
+    LIST_ENTRY(kcopy) of_source;
+    struct kcopies *queue; // or NULL
+    TAILQ_ENTRY(kcopy) in_queue;
+    struct klane *lane; // that has that queue, or NULL
+
+    enum kmirror_state state;
+    int64_t since_ms; // of that state
+    int64_t settled;  // ENDING: where the copy has ended, or -1. REWINDING: where it has to end
+    bool is_prepared; // `history` describes the log
+    bool trims;       // a task moves the log's start
+    bool is_listed;   // the source has responded for it since it came into its lane
+
+    struct khistory history;
+    int32_t leader_epoch, last_epoch; // at the source: the present one, and that of the last batch
+    int64_t source_start, source_end; // -1: not known
+    int64_t refused;                  // the last offset that was out of range
+    int64_t heard_ms;                 // when the source last sent records, or had none
+    int64_t synced_ms;                // the mirror has what the source had then
+    struct mono doubted;              // since when the source seems to differ; 0 ns: it does not
+    char *trouble;                    // or NULL
+};
+
+// This broker's side of one link.
+struct ksource {
+    struct kmirrors *all;
+    LIST_ENTRY(ksource) link;
+    struct slice name, client, cluster_id; // copies
+    bool is_paused, follows_start;
+    struct kforeign *foreign; // NULL until a copy needs it
+    struct kaccount rate;
+    int64_t bytes;
+
+    LIST_HEAD(, kcopy) copies;
+    struct kcopies fresh, unplaced, asking, lost, seeking, delayed;
+    LIST_HEAD(, kconfirm) confirms;
+    LIST_HEAD(, klane) lanes;
+    uint32_t placed; // copies, for the choice of a lane
+    struct ktask lookup;
+    struct kcall *leaders, *starts;
+    struct ktimer retry, throttle;
+    struct mono delayed_at; // the last time at which a copy was
+    int64_t retry_ms;
+};
+
+struct klane {
+    struct ksource *source;
+    LIST_ENTRY(klane) link;
+    int32_t node, number;
+    struct kcopies due, requested; // the source's session has the offsets of the latter
+    int32_t session_id, session_epoch;
+    bool is_stale; // a copy has left, so the next fetch begins a new session
+    size_t room;   // for the next response
+    struct ktask task;
+    struct kcall *call; // NULL: no fetch is in flight, and no response waits
+    struct mono sent;
+    int64_t took_ms;  // of the last fetch
+    int64_t heard_ms; // of the last response
+    struct buf in, spare;
+    struct kdelivery *delivery; // the append in flight, or NULL
+};
+
+// ---- copy.c
+
+void kcopy_new(struct ksource *s, struct kreplica *p, const struct kmirror *m);
+void kcopy_end(struct kcopy *c);
+bool kcopy_release(struct kcopy *c); // ends a use. False: the copy has ended
+void kcopy_move(struct kcopy *c, struct kcopies *to);
+void kcopy_retry(struct kcopy *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+// Returns the batches to append.
+struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_partition *from);
+void kcopy_on_start(struct kcopy *c, int64_t source_start); // after OFFSET_OUT_OF_RANGE
+void kcopy_follow_start(struct kcopy *c);
+// The time up to which the source is known to have nothing else for it.
+int64_t kcopy_heard_ms(const struct kcopy *c);
+void kcopy_set_trouble(struct kcopy *c, const char *text); // NULL: none
+void kcopy_interrupt(struct kcopy *c); // it leaves its lane, and is verified again
+
+// ---- prepare.c
+
+void kprepare_run(struct ksource *s);
+void kprepare_cancel(struct ksource *s);
+bool kprepare_is_rewound(const struct kcopy *c);
+
+// ---- lookup.c
+
+void klookups_run(struct ksource *s);
+
+// ---- mirrors.c
+
+struct ksource *ksource_find(const struct kmirrors *all, struct slice name); // or NULL
+
+// ---- lane.c
+
+void klane_add(struct kcopy *c, int32_t node);
+void klanes_run(struct ksource *s);

@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A broker can learn that it leads before it learns of the mirror's last change. It would then copy
+// into a topic that has been promoted, or cut one that is no longer rewinding. So each copy first
+// has its state confirmed by the cluster. Then it waits for earlier appends, and does what the
+// state asks for.
+#include "base/mem.h"
+#include "broker/replication/mirror/parts.h"
+#include "broker/replication/replica/append.h"
+#include "broker/replication/replica/read.h"
+#include "broker/storage/log/mirror.h"
+
+// For copies of one topic.
+struct kconfirm {
+    struct kchange change;
+    struct kcopies copies;
+    LIST_ENTRY(kconfirm) link;
+};
+
+struct look {
+    struct kstore_task task; // first
+    struct kwork work;
+    struct wall written;
+};
+
+// ---- COPYING
+
+static void begin_copying(struct kcopy *c)
+{
+    c->is_prepared = true;
+    c->last_epoch = -1;
+    kcopy_move(c, &c->source->unplaced);
+}
+
+static void on_last_batch(struct kstore_task *t)
+{
+    struct kcopy *c = t->owner;
+    struct kwork *w = t->work;
+    if (kcopy_release(c)) {
+        struct kbatch b;
+        if (!w->error && w->read.n &&
+            kbatch_peek(slice_of(t->data.p + w->read.at, w->read.n), &b) == ERR_OK) {
+            khistory_set_last(&c->history, &b);
+        }
+        if (w->error) {
+            kcopy_retry(c, "its last batch cannot be read: %s", kerr_name(w->error));
+        } else {
+            begin_copying(c);
+        }
+    }
+    buf_fini(&t->data);
+    mem_free(t);
+}
+
+static void read_last_batch(struct kcopy *c, struct wall written)
+{
+    struct kreplica *p = c->replica;
+    c->history = (struct khistory){.next = p->core.log.end, .guarded_end = c->history.guarded_end};
+    if (p->core.log.start == p->core.log.end) {
+        c->synced_ms = c->source_end < 0 ? 0 : c->synced_ms;
+        begin_copying(c);
+        return;
+    }
+    c->heard_ms = c->heard_ms ? c->heard_ms : written.ms;
+    c->synced_ms = c->source_end < 0 ? written.ms : c->synced_ms;
+    struct look *x = mem_alloc(sizeof(*x));
+    x->task = (struct kstore_task){.work = &x->work, .room = 1, .owner = c, .done = on_last_batch};
+    c->users++;
+    kreplica_read_add(&x->task, p, p->core.log.end - 1, p->core.log.end, 1);
+    kreplica_read_one(&x->task);
+}
+
+// ---- ENDING
+
+struct ending {
+    struct kappend append; // first
+    struct arena mem;
+};
+
+static void on_ended(struct kappend *a)
+{
+    struct kcopy *c = a->owner;
+    if (kcopy_release(c)) {
+        if (a->parts->error) {
+            kcopy_retry(c, "the end of the mirror is not committed: %s",
+                        kerr_name(a->parts->error));
+        } else {
+            c->settled = a->parts->work->append.out.base_offset;
+            kcopy_set_trouble(c, NULL);
+        }
+    }
+    arena_fini(&((struct ending *)a)->mem);
+    mem_free(a);
+}
+
+static void end_mirror(struct kcopy *c)
+{
+    struct ending *x = mem_zalloc(sizeof(*x));
+    kappend_init(c->replica->rm, &x->append, &x->mem, 1);
+    x->append.timeout_ms = KAPPEND_MARKERS_TIMEOUT_MS;
+    x->append.done = on_ended;
+    x->append.owner = c;
+    c->users++;
+    kappend_add_mirror_end(&x->append, c->replica, c->since_ms);
+    must(kappend_begin(&x->append));
+}
+
+// ---- REWINDING
+
+// It fails if the partition has changed meanwhile.
+static void raise_epoch(struct kreplica *p)
+{
+    struct kcluster_change *change =
+        kchange_message(p->rm->admin, KCLUSTER_ALTER_ISR, p->topic->image->name);
+    kisr_put_state(p, false, change);
+    struct kcluster_partition *state = arena_alloc(&change->mem, sizeof(*state));
+    *state = *change->topic.partitions;
+    state->leader_epoch++;
+    change->topic.partitions = state;
+    change->topic.version = p->topic->image->version;
+    change->brokers_version = -1;
+    kchange_send(p->rm->admin, change);
+}
+
+// Followers find the cut by their epochs, so the records that replace the old ones need a later
+// epoch. A compacted log may have dropped earlier records for those that are cut, on any replica.
+static void rewind_log(struct kcopy *c)
+{
+    struct kreplica *p = c->replica;
+    if (p->core.log.end <= c->settled) {
+        c->is_prepared = true;
+        kcopy_set_trouble(c, NULL);
+    } else if (p->core.proposes) {
+        kcopy_retry(c, "its ISR is changing");
+    } else if (plog_epochs_at(&p->epochs, p->core.log.end - 1) >= p->core.epoch) {
+        raise_epoch(p);
+        kcopy_retry(c, "it waits for a new leader epoch");
+    } else if (!c->trouble) { // so a cut that fails is not repeated without a pause
+        kcopy_retry(c, "it is about to set its last records aside");
+    } else {
+        bool is_compacted = p->topic->conf.cleanup & KCLEANUP_COMPACT;
+        int64_t end =
+            is_compacted && p->core.log.start < c->settled ? p->core.log.start : c->settled;
+        log_warn(&p->rm->env->log,
+                 "%.*s-%d becomes a mirror, and moves the records from offset %lld on to files "
+                 "*.aside in its folder",
+                 SLICE_ARG(p->topic->image->name), p->index, (long long)end);
+        kreplica_move_end(p, end);
+    }
+}
+
+// A follower's fetch counts only if its log does not diverge.
+bool kprepare_is_rewound(const struct kcopy *c)
+{
+    const struct kpart *core = &c->replica->core;
+    bool is = c->is_prepared && kpart_has_enough(core);
+    for (const struct kpart_replica *r = core->replicas; r < core->replicas + core->replicas_n;
+         r++) {
+        is &= r->id == core->self || !r->in_sync || r->end >= 0;
+    }
+    return is;
+}
+
+// ---- all states
+
+static void run_look(struct kstore *s, struct kstore_task *t)
+{
+    (void)s;
+    enum err e = plog_written_at(t->work->log->plog, &((struct look *)t)->written);
+    t->work->error = e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+}
+
+static void on_looked(struct kstore_task *t)
+{
+    struct kcopy *c = t->owner;
+    kreplica_on_work(t->work, 0);
+    if (!kcopy_release(c)) {
+        mem_free(t);
+        return;
+    }
+    if (t->work->error) {
+        kcopy_retry(c, "its log cannot be read");
+    } else if (c->state == KMIRROR_COPYING) {
+        read_last_batch(c, ((struct look *)t)->written);
+    } else if (c->state == KMIRROR_ENDING) {
+        end_mirror(c);
+    } else {
+        rewind_log(c);
+    }
+    mem_free(t);
+}
+
+static void begin_look(struct kcopy *c)
+{
+    struct look *x = mem_alloc(sizeof(*x));
+    *x = (struct look){.task = {.op = KSTORE_RUN,
+                                .work = &x->work,
+                                .work_n = 1,
+                                .owner = c,
+                                .run = run_look,
+                                .is_short = true,
+                                .done = on_looked},
+                       .work.log = &c->replica->log};
+    kcopy_move(c, NULL);
+    c->users++;
+    kstore_put(c->replica->rm->store, &x->task);
+}
+
+static void on_confirmed(void *confirm, const struct kcluster_update *result)
+{
+    struct kconfirm *x = confirm;
+    for (struct kcopy *c; (c = TAILQ_FIRST(&x->copies));) {
+        if (result->error) {
+            kcopy_retry(c, "the controllers do not confirm the state of the mirror");
+        } else {
+            begin_look(c);
+        }
+    }
+    LIST_REMOVE(x, link);
+    mem_free(x);
+}
+
+void kprepare_run(struct ksource *s)
+{
+    struct kadmin *admin = s->all->replicas->admin;
+    for (struct kcopy *c; (c = TAILQ_FIRST(&s->fresh));) {
+        const struct ktopic *t = c->replica->topic;
+        struct kmirror m = kmirror_of(s->all->meta, t);
+        struct kcluster_change *change =
+            kchange_message(admin, KCLUSTER_CONFIGURE_ENTITY, t->image->name);
+        struct kconfirm *x = mem_zalloc(sizeof(*x));
+        int32_t ends_n;
+        const int64_t *ends = kmirror_ends(&m, &change->mem, &ends_n);
+        TAILQ_INIT(&x->copies);
+        LIST_INSERT_HEAD(&s->confirms, x, link);
+        while ((c = TAILQ_FIRST(&s->fresh)) && c->replica->topic == t) {
+            int32_t index = c->replica->index;
+            c->settled = c->state != KMIRROR_REWINDING ? -1 : index < ends_n ? ends[index] : 0;
+            kcopy_move(c, &x->copies);
+        }
+        kmirror_confirm(change, t->image->name, &m);
+        kchange_await(admin, &x->change, change, on_confirmed, x);
+        kchange_send(admin, change);
+    }
+}
+
+void kprepare_cancel(struct ksource *s)
+{
+    for (struct kconfirm *x = LIST_FIRST(&s->confirms), *next; x; x = next) {
+        next = LIST_NEXT(x, link);
+        must(TAILQ_EMPTY(&x->copies));
+        kchange_cancel(s->all->replicas->admin, &x->change);
+        mem_free(x);
+    }
+}

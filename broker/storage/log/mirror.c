@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/storage/log/mirror.h"
+
+#include "broker/storage/log/log.h"
+#include "broker/storage/log/salvage.h"
+
+void plog_append_mirrored(struct plog *log, uint8_t *batches, size_t n, int32_t leader_epoch,
+                          struct wall now, struct plog_appended *r)
+{
+    struct kbatch b;
+    for (struct slice in = slice_of(batches, n); in.n && kbatch_next(&in, &b) == ERR_OK;) {
+        if (b.magic == KBATCH_MAGIC) {
+            kbatch_assign_offset(batches + (b.bytes.p - batches), b.base_offset, leader_epoch);
+        }
+    }
+    plog_append_as_follower(log, slice_of(batches, n), now, r);
+}
+
+// ---- the end of a mirror
+
+static int16_t is_stamped(struct plog *log, int64_t offset, int64_t stamp_ms, bool *is)
+{
+    struct plog_seek seek;
+    struct plog_range range = {.fd = -1};
+    uint8_t header[KBATCH_HEADER];
+    size_t got = 0;
+    int64_t next;
+    struct kbatch b;
+    int16_t error = plog_seek_begin(log, offset, offset + 1, &seek);
+    error = error ? error : plog_seek_end(&seek, 1, true, &range, &next);
+    if (!error && range.n &&
+        log->env->ops->file_read(log->env, range.fd, range.at, header, sizeof(header), &got)) {
+        error = KERR_KAFKA_STORAGE_ERROR;
+    }
+    plog_range_free(&range);
+    *is = !error && kbatch_peek(slice_of(header, got), &b) == ERR_OK && b.base_offset == offset &&
+          (b.attributes & KBATCH_CONTROL) && b.max_timestamp == stamp_ms;
+    return error;
+}
+
+static int16_t abort_open(struct plog *log, int32_t leader_epoch, struct wall stamp)
+{
+    struct plog_appended out = {0};
+    for (size_t i = 0; i < log->producers.n && !out.error; i++) {
+        const struct plog_producer *p = &log->producers.v[i];
+        struct plog_txn t = {.producer_id = p->id,
+                             .producer_epoch = p->epoch,
+                             .coordinator_epoch =
+                                 p->coordinator_epoch < 0 ? 0 : p->coordinator_epoch};
+        if (p->txn_start >= 0) {
+            plog_end_txn(log, &t, leader_epoch, stamp, &out);
+        }
+    }
+    return out.error;
+}
+
+// Both clusters may have given out the same producer id.
+static int16_t forget_producers(struct plog *log, int32_t leader_epoch, struct wall stamp)
+{
+    uint8_t key[4] = {0}, value[6] = {0}; // they have the form of a transaction's marker
+    be16_put(key + 2, PLOG_CONTROL_FORGETS);
+    struct buf b = {0};
+    struct kbatch_builder m;
+    struct plog_appended out;
+    kbatch_begin(&m, &b, KBATCH_CONTROL, stamp.ms);
+    kbatch_put(&m, slice_of(key, sizeof(key)), slice_of(value, sizeof(value)), stamp.ms);
+    kbatch_end(&m);
+    kbatch_assign_offset(b.p, log->end, leader_epoch);
+    plog_append_as_follower(log, buf_slice(&b), stamp, &out);
+    buf_fini(&b);
+    return out.error;
+}
+
+void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch,
+                     struct plog_appended *r)
+{
+    struct wall stamp = {stamp_ms};
+    int16_t error = KERR_NONE;
+    int64_t first = log->end;
+    for (bool is = true; is && first > plog_local_start(log); first -= is) {
+        error = is_stamped(log, first - 1, stamp_ms, &is);
+    }
+    error = error ? error : abort_open(log, leader_epoch, stamp);
+    error = error || !log->producers.n ? error : forget_producers(log, leader_epoch, stamp);
+    *r = (struct plog_appended){.error = error, .base_offset = first, .last_offset = log->end - 1};
+}
+
+// ---- its history
+
+enum err plog_written_at(struct plog *log, struct wall *at)
+{
+    struct plog_segment *s = plog_active(log);
+    struct plog_file *f = NULL;
+    s -= s > log->segments && !s->size;
+    enum err e = plog_segment_file(s, log->env, log->path, &f);
+    e = e ? e : log->env->ops->file_time(log->env, f->fd, at);
+    plog_file_drop(&f);
+    return e;
+}
+
+enum err plog_move_end(struct plog *log, int64_t offset, int32_t leader_epoch)
+{
+    enum err e = offset > log->end ? plog_reset(log, offset) : plog_salvage_from(log, offset);
+    if (!e) {
+        plog_begin_epoch(log, leader_epoch);
+    }
+    return e;
+}

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The log of a leader that copies a partition of another cluster (docs/decisions/0050).
+#pragma once
+
+#include "broker/storage/log/plog.h"
+
+// As plog_append_as_follower(), but it first writes this leader's epoch into the batches. [cache]
+void plog_append_mirrored(struct plog *log, uint8_t *batches, size_t n, int32_t leader_epoch,
+                          struct wall now, struct plog_appended *r);
+// Aborts the open transactions, and appends a batch that makes every replica forget the producers.
+// These batches have the time `stamp_ms`, by which a repeated call knows them. r->base_offset is
+// where they begin, and r->last_offset is the log's last one. [disk]
+void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch,
+                     struct plog_appended *r);
+// When the last record was written. [cache]
+must_check enum err plog_written_at(struct plog *log, struct wall *at);
+// Sets the records from `offset` on aside, or begins an empty log there if it is above the end.
+// Then it begins the epoch again. [disk]
+must_check enum err plog_move_end(struct plog *log, int64_t offset, int32_t leader_epoch);
