@@ -8,7 +8,6 @@
 
 #include "base/mem.h"
 #include "broker/auth/auth.h"
-#include "broker/config/client.h"
 #include "broker/config/kcat_file.h"
 #include "broker/outbound/client/job.h"
 #include "broker/outbound/os/java_options.h"
@@ -149,6 +148,16 @@ static enum err read_jaas_file(struct ksettings *s, struct buf *why)
     return e;
 }
 
+enum err kown_client_finish(struct kown_client *c, struct kclient_settings *out,
+                            struct buf *warnings, struct buf *why)
+{
+    struct ksettings *s = &c->set;
+    enum err e = read_pem(s, "ssl.key.location", "ssl.keystore.key", why);
+    e = e ? e : read_pem(s, "ssl.certificate.location", "ssl.keystore.certificate.chain", why);
+    e = e ? e : read_jaas_file(s, why);
+    return e ? e : kclient_settings_finish(s, out, warnings, why);
+}
+
 // ---- life
 
 static enum err set_up(struct kown_client *c, int32_t timeout_ms)
@@ -156,10 +165,7 @@ static enum err set_up(struct kown_client *c, int32_t timeout_ms)
     struct ksettings *s = &c->set;
     struct kclient_settings own;
     struct env *env;
-    enum err e = read_pem(s, "ssl.key.location", "ssl.keystore.key", c->why);
-    e = e ? e : read_pem(s, "ssl.certificate.location", "ssl.keystore.certificate.chain", c->why);
-    e = e ? e : read_jaas_file(s, c->why);
-    e = e ? e : kclient_settings_finish(s, &own, c->warnings, c->why);
+    enum err e = kown_client_finish(c, &own, c->warnings, c->why);
     e = e ? e : env_uv_new(LOG_WARN, &env);
     if (e) {
         return e;

@@ -4,6 +4,7 @@
 // is not a broker. The loop runs only inside kown_client_round().
 #pragma once
 
+#include "broker/config/client.h"
 #include "broker/outbound/client/client.h"
 
 struct kown_client;
@@ -18,6 +19,9 @@ struct ksettings *kown_client_settings(struct kown_client *c);
 // default.api.timeout.ms, or 15 s. False: `why` has the reason.
 bool kown_client_start(struct kown_client *c, int32_t timeout_ms, struct buf *warnings,
                        struct buf *why);
+// Instead of the start, for a caller that wants only the checked settings.
+must_check enum err kown_client_finish(struct kown_client *c, struct kclient_settings *out,
+                                       struct buf *warnings, struct buf *why);
 void kown_client_free(struct kown_client **c); // after ktask_fini() of all tasks; *c may be NULL
 struct kclient *kown_client_get(struct kown_client *c);
 // Runs one round of the loop; the arguments are those of env_uv_round().
