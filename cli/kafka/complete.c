@@ -60,6 +60,7 @@ struct asking {
     struct choices *choices;
     struct kcall *metadata;
     struct kcalls *groups;
+    struct kcall *links;
 };
 
 static void on_topics(struct ktask *t)
@@ -93,6 +94,15 @@ static void on_groups(struct ktask *t)
     }
 }
 
+static void on_links(struct ktask *t)
+{
+    struct asking *a = (struct asking *)t;
+    const struct describe_links_response *r = a->links->response;
+    for (int32_t i = 0; r && i < r->links_n; i++) {
+        offer(a->choices, r->links[i].name);
+    }
+}
+
 static void ask_cluster(struct choices *c, void (*on_response)(struct ktask *t))
 {
     struct kshell *k = c->k;
@@ -104,6 +114,10 @@ static void ask_cluster(struct choices *c, void (*on_response)(struct ktask *t))
     struct ktask *t = kshell_task(k, &a.task);
     if (on_response == on_groups) {
         a.groups = ktask_send_to_all(t, KAPI_list_groups, KTASK_NEW(t, list_groups_request));
+    } else if (on_response == on_links) {
+        struct describe_links_request *q = KTASK_NEW(t, describe_links_request);
+        q->name = SLICE_NULL;
+        a.links = ktask_send(t, kto_any(), KAPI_describe_links, q);
     } else {
         a.metadata = kmanage_ask_metadata(t, NULL, on_response == on_topics ? -1 : 0);
     }
@@ -126,6 +140,8 @@ static void offer_values(struct choices *c, const char *what)
         ask_cluster(c, on_groups);
     } else if (slice_eq_str(kind, "BROKER")) {
         ask_cluster(c, on_brokers);
+    } else if (slice_eq_str(kind, "LINK")) {
+        ask_cluster(c, on_links);
     } else if (slice_eq_str(kind, "CLUSTER")) {
         for (const char **name = kclusters_names(c->k); *name; name++) {
             offer(c, slice_str(*name));

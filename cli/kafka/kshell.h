@@ -97,6 +97,8 @@ bool kshell_try(struct kshell *k, struct ktask *t);
 // the exit code. KSHELL_NEW() makes requests.
 const void *kshell_call(struct kshell *k, struct kto to, int16_t key, const void *request,
                         int *code);
+// Its first half, for a caller that sets options of the call, and then waits for its task.
+struct kcall *kshell_send(struct kshell *k, struct kto to, int16_t key, const void *request);
 #define KSHELL_NEW(k, type)      KSHELL_ARRAY(k, type, 1)
 #define KSHELL_ARRAY(k, type, n) ((struct type *)kmsg_make(&(k)->mem, &kmsg_##type, n))
 

@@ -130,14 +130,19 @@ int kshell_wait(struct kshell *k, struct ktask *t)
     return t->is_done ? kshell_fail(k, &t->failure) : CLI_INTERRUPTED;
 }
 
-const void *kshell_call(struct kshell *k, struct kto to, int16_t key, const void *request,
-                        int *code)
+struct kcall *kshell_send(struct kshell *k, struct kto to, int16_t key, const void *request)
 {
     struct ktask *t = kshell_task(k, arena_zalloc(&k->mem, sizeof(*t)));
     t->owner = k->calls;
     k->calls = t;
-    const struct kcall *c = ktask_send(t, to, key, request);
-    *code = kshell_wait(k, t);
+    return ktask_send(t, to, key, request);
+}
+
+const void *kshell_call(struct kshell *k, struct kto to, int16_t key, const void *request,
+                        int *code)
+{
+    const struct kcall *c = kshell_send(k, to, key, request);
+    *code = kshell_wait(k, c->task);
     *code = *code == CLI_OK && !c->response ? kshell_fail(k, &c->failure) : *code;
     return *code == CLI_OK ? c->response : NULL;
 }

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// link create, alter, pause, resume and delete, and the request of all commands that change a link.
+#include "broker/config/setting_table.h"
+#include "broker/outbound/os/link_text.h"
+#include "cli/kafka/config.h"
+#include "cli/kafka/link.h"
+
+enum {
+    SOURCE_MS = 60000, // that the broker may spend on its own requests to the source
+    AGREE_MS = 3000
+};
+
+// ---- the request
+
+static int read_source(struct kshell *k, struct alter_link_request *q)
+{
+    const char *from = kshell_option(k, "from");
+    if (!from && (q->action == KLINK_CREATE || q->action == KLINK_REVERSE)) {
+        return kshell_usage(k, "name brokers of the source with --from HOST:PORT");
+    }
+    if (!from && kshell_has(k, "source-config")) {
+        return kshell_usage(k, "--source-config needs --from, because it replaces all settings");
+    }
+    if (!from) {
+        return CLI_OK;
+    }
+    struct buf text = {0}, warnings = {0}, why = {0};
+    bool is_made = klink_text_make(from, kshell_option(k, "source-config"), &text, &warnings, &why);
+    for (struct slice rest = buf_slice(&warnings); rest.n;) {
+        struct slice line = ksetting_next_word(&rest, '\n');
+        out_note(&k->out, "%.*s", SLICE_ARG(line));
+    }
+    int code = is_made ? CLI_OK : kshell_usage(k, "%.*s", SLICE_ARG(buf_slice(&why)));
+    q->from = slice_str(from);
+    q->client = arena_copy(&k->mem, buf_slice(&text));
+    buf_fini(&text);
+    buf_fini(&warnings);
+    buf_fini(&why);
+    return code;
+}
+
+static bool read_settings(struct kshell *k, struct alter_link_request *q)
+{
+    struct kmanage_edit *v = arena_zalloc(&k->mem, (size_t)(k->args.flags_n + 1) * sizeof(*v));
+    int32_t n = 0;
+    for (const char *text; (text = kshell_option_at(k, "set", (size_t)n)); n++) {
+        if (!kshell_read_edit(k, text, &v[n])) {
+            return false;
+        }
+        if (v[n].kind != KMANAGE_SET) {
+            kshell_usage(k, "--set takes a whole value, and neither += nor -=");
+            return false;
+        }
+    }
+    for (size_t i = 0; kshell_option_at(k, "unset", i); i++) {
+        v[n++] = (struct kmanage_edit){.kind = KMANAGE_UNSET,
+                                       .name = slice_str(kshell_option_at(k, "unset", i))};
+    }
+    q->settings = KSHELL_ARRAY(k, link_setting, n);
+    for (; q->settings_n < n; q->settings_n++) {
+        q->settings[q->settings_n] =
+            (struct link_setting){v[q->settings_n].name, v[q->settings_n].value};
+    }
+    return kshell_edits_agree(k, v, n);
+}
+
+int kshell_link_request(struct kshell *k, enum klink_action action, struct alter_link_request *q)
+{
+    int64_t replicas = -1;
+    *q = (struct alter_link_request){.name = slice_str(k->args.arg[0]),
+                                     .action = (int8_t)action,
+                                     .topics = slice_str(kshell_option(k, "topics")),
+                                     .groups = slice_str(kshell_option(k, "groups")),
+                                     .copies_acls = -1,
+                                     .rate = -1};
+    q->only = kshell_names(k, 1, &q->only_n);
+    q->only_n = kmanage_sort_unique(q->only, q->only_n, sizeof(*q->only));
+    if (!kshell_at_most_one(k, "acls no-acls") || !kshell_at_most_one(k, "groups no-groups") ||
+        !kshell_bytes(k, "rate", &q->rate) ||
+        !kshell_number(k, "replicas", 0, INT16_MAX, &replicas) || !read_settings(k, q)) {
+        return CLI_USAGE;
+    }
+    q->replicas = (int16_t)replicas;
+    if (kshell_has(k, "acls") || kshell_has(k, "no-acls")) {
+        q->copies_acls = (int8_t)kshell_has(k, "acls");
+    }
+    q->groups = kshell_has(k, "no-groups") ? SLICE_LIT("") : q->groups;
+    return read_source(k, q);
+}
+
+static int check(struct kshell *k, const struct kcall *c)
+{
+    const struct alter_link_response *r = c->response;
+    if (!r) {
+        return c->failure.code == KERR_UNSUPPORTED_VERSION
+                   ? kshell_refuse(k, "this cluster cannot have links, which need reeve-broker")
+                   : kshell_fail(k, &c->failure);
+    }
+    for (int32_t i = 0; i < r->warnings_n; i++) {
+        if (!slice_eq(r->warnings[i], r->error_message)) {
+            out_note(&k->out, "warning: %s", kshell_text(k, r->warnings[i]));
+        }
+    }
+    // The code may be the source's, so the usual sentence for it would blame the wrong cluster.
+    return r->error_code && r->error_message.n
+               ? kshell_refuse(k, "%s", kshell_text(k, r->error_message))
+               : kshell_check(k, r->error_code, SLICE_NULL, "link", slice_str(k->args.arg[0]));
+}
+
+int kshell_link_alter(struct kshell *k, const struct alter_link_request *q,
+                      const struct alter_link_response **r)
+{
+    struct kcall *c = kshell_send(k, kto_any(), KAPI_alter_link, q);
+    bool asks_source = q->action == KLINK_CREATE || q->action == KLINK_ALTER ||
+                       q->action == KLINK_PROMOTE || q->action == KLINK_REVERSE;
+    c->retry_ms = k->timeout_ms;
+    c->timeout_ms += asks_source && k->timeout_ms < INT32_MAX - SOURCE_MS ? SOURCE_MS : 0;
+    int code = kshell_wait(k, c->task);
+    *r = c->response;
+    return code == CLI_OK ? check(k, c) : code;
+}
+
+static void put_texts(struct json *j, const char *key, const struct slice *v, int32_t n)
+{
+    json_begin_array(j, key);
+    for (int32_t i = 0; i < n; i++) {
+        json_text(j, NULL, v[i]);
+    }
+    json_array_end(j);
+}
+
+struct json *kshell_link_json(struct kshell *k, const struct alter_link_response *r)
+{
+    struct json *j = kshell_json(k);
+    json_begin_object(j, NULL);
+    json_text(j, "name", slice_str(k->args.arg[0]));
+    put_texts(j, "topics", r->topics, r->topics_n);
+    put_texts(j, "warnings", r->warnings, r->warnings_n);
+    return j;
+}
+
+// ---- commands
+
+static bool is_known(const struct kmanage_links *op, const struct alter_link_request *q)
+{
+    if (q->action == KLINK_DELETE || !op->links_n) {
+        return q->action == KLINK_DELETE && !op->links_n;
+    }
+    bool is = op->links->is_agreed;
+    for (int32_t i = 0; q->action == KLINK_RESUME && i < op->links->mirrors_n; i++) {
+        is &= op->links->mirrors[i].is_agreed;
+    }
+    return is;
+}
+
+// The next command may ask any broker. The change is stored, so a broker that lags is no error.
+static void let_brokers_learn(struct kshell *k, const struct alter_link_request *q)
+{
+    struct mono until = mono_add_ms(k->env->now, AGREE_MS);
+    for (bool is_done = false; !is_done;) {
+        struct kmanage_links op = {.name = q->name};
+        kshell_task(k, &op.task);
+        op.task.timeout_ms = AGREE_MS;
+        kmanage_links_begin(&op);
+        is_done = !kshell_try(k, &op.task) || is_known(&op, q) || k->env->now.ns > until.ns ||
+                  !kshell_sleep(k, KSHELL_LINK_POLL_MS);
+        ktask_fini(&op.task);
+    }
+}
+
+static int change(struct kshell *k, enum klink_action action, const char *done, const char *each)
+{
+    struct alter_link_request q;
+    const struct alter_link_response *r = NULL;
+    int code = kshell_link_request(k, action, &q);
+    code = code == CLI_OK ? kshell_link_alter(k, &q, &r) : code;
+    if (code != CLI_OK) {
+        return code;
+    }
+    let_brokers_learn(k, &q);
+    if (k->out.json) {
+        json_object_end(kshell_link_json(k, r));
+        kshell_json_end(k);
+        return CLI_OK;
+    }
+    if (!q.only_n) {
+        out_printf(&k->out, "%s link %s\n", done, kshell_text(k, q.name));
+    } else if (!r->topics_n) {
+        out_note(&k->out, "none of these mirrors has stopped");
+    }
+    for (int32_t i = 0; each && i < r->topics_n; i++) {
+        out_printf(&k->out, "%s topic %s\n", each, kshell_text(k, r->topics[i]));
+    }
+    return CLI_OK;
+}
+
+int kcmd_link_create(struct kshell *k)
+{
+    return kshell_has(k, "topics")
+               ? change(k, KLINK_CREATE, "created", "mirroring")
+               : kshell_usage(k, "choose the topics with --topics PATTERN; '.*' takes all");
+}
+
+int kcmd_link_alter(struct kshell *k)
+{
+    static const char *const options[] = {"from",      "source-config", "topics",  "groups",
+                                          "no-groups", "acls",          "no-acls", "rate",
+                                          "replicas",  "set",           "unset"};
+    for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
+        if (kshell_has(k, options[i])) {
+            return change(k, KLINK_ALTER, "altered", "mirroring");
+        }
+    }
+    return kshell_usage(k, "no option says what to change");
+}
+
+int kcmd_link_pause(struct kshell *k)
+{
+    return change(k, KLINK_PAUSE, "paused", NULL);
+}
+
+int kcmd_link_resume(struct kshell *k)
+{
+    return change(k, KLINK_RESUME, "resumed", "retrying");
+}
+
+int kcmd_link_delete(struct kshell *k)
+{
+    struct kmanage_links op;
+    int code = kshell_link_describe(k, &op);
+    // The broker refuses otherwise, and says why.
+    bool has_ended = code == CLI_OK && op.links->counts[KMIRROR_ENDED] == op.links->mirrors_n;
+    if (has_ended) {
+        code = kshell_confirm(k, "Delete the link %s? Its topics stay, but cannot be reversed.",
+                              k->args.arg[0]);
+    }
+    ktask_fini(&op.task);
+    return code == CLI_OK ? change(k, KLINK_DELETE, "deleted", NULL) : code;
+}
