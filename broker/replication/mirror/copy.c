@@ -265,7 +265,7 @@ static void note_progress(struct kcopy *c, const struct fetch_response_partition
     const struct khistory *h = &c->history;
     int64_t now_ms = c->source->all->env->wall.ms;
     bool is_synced = h->next >= from->high_watermark;
-    c->source_start = from->log_start_offset;
+    c->source_start = from->log_start_offset <= from->high_watermark ? from->log_start_offset : -1;
     c->source_end = from->high_watermark;
     c->is_listed = true;
     c->heard_ms = has_records || is_synced ? now_ms : c->heard_ms;
@@ -296,7 +296,9 @@ struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_parti
     c->heard_ms = kcopy_heard_ms(c);
     c->synced_ms = h->next == c->source_end ? c->heard_ms : c->synced_ms;
     int64_t asked = khistory_fetch_offset(h);
-    enum khistory_verdict verdict = khistory_take(h, from->records, &fresh);
+    enum khistory_verdict verdict = khistory_leaps(h, from->records, from->high_watermark)
+                                        ? KHISTORY_DAMAGED
+                                        : khistory_take(h, from->records, &fresh);
     if (verdict == KHISTORY_DAMAGED) {
         kcopy_retry(c, "the source has sent a damaged batch at offset %lld or later",
                     (long long)asked);

@@ -3,6 +3,8 @@
 
 #include "broker/storage/log/plog.h"
 
+enum { CONTROL_KEY_BYTES = 4 }; // a version and a type
+
 static bool must_compare(const struct khistory *h)
 {
     return h->has_last && !h->is_verified;
@@ -49,9 +51,24 @@ static bool is_same(const struct kbatch *ours, const struct kbatch *theirs)
             ours->base_sequence == theirs->base_sequence);
 }
 
-static bool is_in_range(const struct kbatch *b)
+// The log reads the record of a control batch, and no other.
+static bool has_marker(const struct kbatch *b)
 {
-    return b->base_offset >= 0 && b->base_offset <= PLOG_OFFSET_MAX && b->last_delta >= 0;
+    struct kin in = kin_of(b->records);
+    struct krecord r;
+    krecord_next(&in, &r);
+    return kbatch_codec(b) == KBATCH_PLAIN && !in.err && r.key.n >= CONTROL_KEY_BYTES;
+}
+
+static bool is_well_formed(const struct kbatch *b)
+{
+    if (b->base_offset < 0 || b->last_delta < 0 ||
+        b->base_offset > PLOG_OFFSET_MAX - b->last_delta) {
+        return false;
+    }
+    return b->magic != KBATCH_MAGIC ||
+           (b->count >= 0 && b->count - 1 <= b->last_delta && kbatch_codec(b) <= KBATCH_ZSTD &&
+            (!(b->attributes & KBATCH_CONTROL) || !b->count || has_marker(b)));
 }
 
 // Skips the batch that the mirror has. If the source lacks it, its compaction has removed it.
@@ -62,7 +79,7 @@ static enum khistory_verdict verify(struct khistory *h, struct slice *records)
     if (kbatch_next(&rest, &b)) {
         return KHISTORY_CONTINUES; // the caller meets the same error
     }
-    if (!is_in_range(&b) || !kbatch_crc_is_valid(&b)) {
+    if (!is_well_formed(&b) || !kbatch_crc_is_valid(&b)) {
         return KHISTORY_DAMAGED;
     }
     if (b.base_offset < h->next) {
@@ -75,6 +92,18 @@ static enum khistory_verdict verify(struct khistory *h, struct slice *records)
     return KHISTORY_CONTINUES;
 }
 
+bool khistory_leaps(const struct khistory *h, struct slice records, int64_t source_end)
+{
+    int64_t last = h->next - 1;
+    for (struct kbatch b; kbatch_next(&records, &b) == ERR_OK; last = kbatch_last_offset(&b)) {
+        if (b.magic == KBATCH_MAGIC && b.base_offset > source_end && b.base_offset > last &&
+            b.base_offset - 1 != last) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum khistory_verdict khistory_take(struct khistory *h, struct slice records, struct slice *fresh)
 {
     *fresh = SLICE_NULL;
@@ -85,7 +114,7 @@ enum khistory_verdict khistory_take(struct khistory *h, struct slice records, st
     for (struct kbatch b; !verdict && rest.n && !(e = kbatch_next(&rest, &b));) {
         // The source's log may begin inside its first batch.
         int64_t first = after.has_last ? b.base_offset : kbatch_last_offset(&b);
-        if (!is_in_range(&b) || first < after.next) {
+        if (!is_well_formed(&b) || first < after.next) {
             return KHISTORY_DAMAGED;
         }
         bool has_gap = b.magic == KBATCH_MAGIC && b.base_offset > after.next;
