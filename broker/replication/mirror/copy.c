@@ -295,6 +295,8 @@ struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_parti
     guard_pause(c, from->high_watermark);
     c->heard_ms = kcopy_heard_ms(c);
     c->synced_ms = h->next == c->source_end ? c->heard_ms : c->synced_ms;
+    c->stored.heard_ms = c->heard_ms;
+    c->stored.synced_ms = c->synced_ms;
     int64_t asked = khistory_fetch_offset(h);
     enum khistory_verdict verdict = khistory_leaps(h, from->records, from->high_watermark)
                                         ? KHISTORY_DAMAGED
@@ -320,4 +322,16 @@ struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_parti
         }
     }
     return fresh;
+}
+
+void kcopy_on_refused(struct kcopy *c, int16_t error)
+{
+    c->is_prepared = false;
+    c->history.next = c->replica->core.log.end;
+    kcopy_retry(c, "%s",
+                error == KERR_CORRUPT_MESSAGE ? "the source has sent a batch with a wrong checksum"
+                : error == KERR_KAFKA_STORAGE_ERROR ? "its disk has no space, or has failed"
+                                                    : "its log does not take the records");
+    c->heard_ms = c->stored.heard_ms;
+    c->synced_ms = c->stored.synced_ms;
 }

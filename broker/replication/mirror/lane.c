@@ -67,11 +67,7 @@ static void on_part(struct kappend *a, int32_t index)
     struct kcopy *c = ((struct kdelivery *)a)->copies[index];
     int16_t error = a->parts[index].work->error;
     if (c->replica && error) {
-        c->is_prepared = false;
-        kcopy_retry(c, "%s",
-                    error == KERR_CORRUPT_MESSAGE
-                        ? "the source has sent a batch with a wrong checksum"
-                        : "its log does not take the records");
+        kcopy_on_refused(c, error);
     }
 }
 

@@ -49,8 +49,11 @@ struct kcopy {
     int64_t refused;                  // the last offset that was out of range
     int64_t heard_ms;                 // when the source last sent records, or had none
     int64_t synced_ms;                // the mirror has what the source had then
-    struct mono doubted;              // since when the source seems to differ; 0 ns: it does not
-    char *trouble;                    // or NULL
+    struct {
+        int64_t heard_ms, synced_ms;
+    } stored;            // those two without the records that are being appended
+    struct mono doubted; // since when the source seems to differ; 0 ns: it does not
+    char *trouble;       // or NULL
 };
 
 // This broker's side of one link.
@@ -101,6 +104,7 @@ void kcopy_move(struct kcopy *c, struct kcopies *to);
 void kcopy_retry(struct kcopy *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 // Returns the batches to append.
 struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_partition *from);
+void kcopy_on_refused(struct kcopy *c, int16_t error);      // its log has not taken those batches
 void kcopy_on_start(struct kcopy *c, int64_t source_start); // after OFFSET_OUT_OF_RANGE
 void kcopy_follow_start(struct kcopy *c);
 // The time up to which the source is known to have nothing else for it.
