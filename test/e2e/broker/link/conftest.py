@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The fixtures `source` and `target` are single nodes that all files share, so each test has topics
+"""The fixtures `source` and `target` are single nodes that a file shares, so each test has topics
 and groups that begin with its `name`. sites(roles, roles, ...) gives clusters of its own."""
 import contextlib
 import itertools
@@ -11,7 +11,7 @@ from linked import Link, Site
 from logins import AUTHORIZER
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def shared_sites(tmp_path_factory):
     folder = tmp_path_factory.mktemp("link")
     with (Site(folder / "source", properties=AUTHORIZER) as a,
@@ -50,8 +50,7 @@ def link(source, target, name):
     made = Link(target, name).create(source, name + ".*", groups=name + ".*")
     yield made
     if made.describe():  # a cluster has only so many links, and each one costs time
-        made.end(linked.FAILOVER)
-        made.ask(linked.DELETE)
+        made.remove()
 
 
 @pytest.fixture

@@ -8,7 +8,9 @@
         link.wait_copied("orders")                          # both have the same batches
         link.end(PROMOTE)                                   # returns {"orders": [35]}
 """
+import itertools
 import struct
+import time
 
 import kclient
 import kwire
@@ -45,6 +47,9 @@ class Site(Cluster):
 
     def log(self, topic, index=0):
         return Log(self, topic, index)
+
+    def delete(self, topic):
+        self.client.ask("delete_topics", 4, topic_names=[topic], timeout_ms=30000)
 
     def objects(self):
         """A Log asks for the bucket's objects when it reports a failure."""
@@ -88,6 +93,20 @@ def produce(cluster, topic, records, index=0):
     )["responses"][0]["partition_responses"][0]
 
 
+def put(cluster, topic, key, value, **more):
+    """Writes one record of the present time, and returns its offset."""
+    response = produce(cluster, topic, kwire.batch([value], keys=[key],
+                                                   time=int(time.time() * 1000), **more))
+    assert not response["error_code"], response
+    return response["base_offset"]
+
+
+def set_aside(node, topic, index=0):
+    """The whole_batches() that a reversal has taken out of a replica."""
+    return [b for file in sorted(node.folders(f"{topic}-{index}/*.aside*"))
+            for b in whole_batches(file.read_bytes())]
+
+
 def error_of(response):
     return kwire.error_names()[response["error_code"]]
 
@@ -97,6 +116,7 @@ class Link:
 
     def __init__(self, target, name, source=None):
         self.target, self.name, self.source = target, name, source
+        self.rounds = itertools.count()
 
     def send(self, action, *only, **fields):
         """Returns the response, whatever its error."""
@@ -180,6 +200,22 @@ class Link:
         assert [b[:2] for b in found] == [b[:2] for b in wanted]
         assert found == wanted
         return found
+
+    def wait_offset(self, group, topic, offset):
+        self.wait(lambda: kclient.Client(self.target.live()).committed(group, topic) == offset,
+                  f"{group} is at {offset}")
+
+    def wait_round(self, prefix):
+        """Waits until the link has copied all that the source has now besides the records. Two new
+        topics with this prefix show that a whole round has passed."""
+        for _ in range(2):
+            topic = f"{prefix}-round{next(self.rounds)}"
+            self.source.topic(topic)
+            self.wait_state(topic, COPYING)
+
+    def remove(self):
+        self.end(FAILOVER)
+        self.ask(DELETE)
 
     def end(self, action, *only):
         """Promotes or fails over. Returns for each topic where its partitions part from the

@@ -1,0 +1,269 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Links between clusters of three nodes that crash, elect and lose each other, under load."""
+import contextlib
+
+import kclient
+import kwire
+import linked
+import pytest
+from link_load import Cable, Load
+from linked import (
+    ALTER,
+    COPYING,
+    DELETE,
+    ENDED,
+    FAILOVER,
+    ONE,
+    PAUSE,
+    PROMOTE,
+    RESUME,
+    THREE,
+    Link,
+    batches_of,
+    put,
+    set_aside,
+)
+from smalldisk import SmallDisk
+from tiered import LATEST
+
+pytestmark = pytest.mark.long
+PARTITIONS = range(3)
+
+
+def logs_of(cluster):
+    return [cluster.log("t", i) for i in PARTITIONS]
+
+
+def flows(link, load):
+    """Waits until new records of each partition have reached the target."""
+    load.goes_on()
+    for log in load.logs:
+        link.wait_end("t", log.offset(LATEST), log.index)
+
+
+def check_copy(link, logs):
+    for log in logs:
+        link.wait_copied("t", log.index)
+        mirror = link.target.log("t", log.index)
+        mirror.records = log.records
+        mirror.check()
+    assert link.mirror("t")["state"] == COPYING
+    link.target.check_replicas()
+
+
+def crash(*clusters):
+    for cluster in clusters:
+        cluster.kill()
+    linked.start(*clusters)
+    for cluster in clusters:
+        cluster.settle()
+
+
+def test_failover_under_load_and_the_return(sites):
+    east, west = sites(THREE, THREE, start=False)
+    cable = Cable(east)
+    linked.start(east, west)
+    east.topic("t", partitions=3)
+    link = Link(west, "dr").create(cable, ".*")
+    with Load(logs_of(east)) as load:
+        flows(link, load)
+        east.client.commit("g", "t", 4)
+        link.wait_offset("g", "t", 4)
+        with cable.broken("cut"):
+            load.goes_on()
+            east.kill()
+            load.abandon()
+    ends = link.end(FAILOVER)["t"]
+    assert west.client.committed("g", "t") == 4
+
+    with Load(logs_of(west)) as load:
+        load.goes_on()
+        west.client.commit("g", "t", 6)
+        east.revive()
+        old = [batches_of(east, "t", i) for i in PARTITIONS]
+        back = Link(east, "dr").reverse(west)
+        back.wait_state("t", COPYING)
+        flows(back, load)
+    ended = back.end(PROMOTE)["t"]
+    assert east.client.committed("g", "t") == 6
+
+    for log, end, before in zip(load.logs, ends, old):
+        now = batches_of(east, "t", log.index)
+        shared, beyond = [b for b in before if b[0] < end], [b for b in before if b[0] >= end]
+        assert now[:len(shared)] == shared and shared[-1][1] + 1 == end
+        assert [b for b in now if b[0] < ended[log.index]] == batches_of(west, "t", log.index)
+        assert beyond and any(set_aside(n, "t", log.index)[:len(beyond)] == beyond
+                              for n in east.nodes)
+        assert east.log("t", log.index).read(end) == sorted(log.records.items())
+    with Load(logs_of(east)) as load:
+        link.reverse(east).wait_state("t", COPYING)
+        flows(link, load)
+    for log in load.logs:
+        link.wait_copied("t", log.index)
+        assert west.log("t", log.index).read(ended[log.index]) == sorted(log.records.items())
+    east.check_replicas()
+    west.check_replicas()
+
+
+@pytest.mark.parametrize("side", ["source", "target"])
+def test_kills_and_elections_lose_and_double_nothing(sites, side):
+    source, target = sites(THREE, THREE)
+    source.topic("t", partitions=3)
+    link, victim = Link(target, "dr").create(source, "t"), source if side == "source" else target
+    with Load(logs_of(source)) as load:
+        flows(link, load)
+        for node in victim.nodes:
+            node.kill()
+            flows(link, load)
+            victim.revive()
+            victim.prefer_leaders()
+            flows(link, load)
+        crash(victim)
+        flows(link, load)
+    check_copy(link, load.logs)
+
+
+def test_a_cut_between_the_clusters_loses_and_doubles_nothing(sites):
+    source, target = sites(THREE, THREE, start=False)
+    cable = Cable(source)
+    linked.start(source, target)
+    source.topic("t", partitions=3)
+    link = Link(target, "dr").create(cable, "t")
+    with Load(logs_of(source)) as load:
+        for mode, node in ("cut", 1), ("hold", 2), ("cut", 0):
+            flows(link, load)
+            with cable.broken(mode):
+                link.wait_partition("t", lambda p: p["lag_ms"] > 2000)
+                for cluster in source, target:
+                    cluster.log("t").lead(cluster.nodes[node])
+                load.goes_on()
+        flows(link, load)
+    check_copy(link, load.logs)
+
+
+@pytest.mark.parametrize("end", [PROMOTE, FAILOVER], ids=["promote", "failover"])
+@pytest.mark.parametrize("fault", ["one node is down", "all crash"])
+def test_each_action(sites, fault, end):
+    """Either a node of each cluster is down all the time, or both crash after each action."""
+    def disturb():
+        if fault == "all crash":
+            crash(source, target)
+
+    source, target = sites(THREE, THREE)
+    source.topic("t", partitions=3)
+    logs = [log.fill(2) for log in logs_of(source)]
+    for cluster in source, target:
+        cluster.client.coordinator("g")()  # its topic needs three brokers
+        if fault == "one node is down":
+            cluster.leader().kill()
+            cluster.settle()
+    link = Link(target, "dr").create(source, "t", replicas=len(target.live()))
+    disturb()
+    for action, fields in (PAUSE, {}), (ALTER, {"rate": 1 << 20}), (RESUME, {}):
+        link.ask(action, **fields)
+        disturb()
+        link.wait(lambda a=action: link.describe()["is_paused"] == (a != RESUME), "the pause")
+    assert link.describe()["rate"] == 1 << 20
+    source.client.commit("g", "t", 1)
+    link.wait_offset("g", "t", 1)
+    for log in logs:
+        link.wait_copied("t", log.fill(1).index)
+    link.ask(end)
+    disturb()
+    assert link.wait_state("t", ENDED)["ends"] == [3, 3, 3]
+
+    for log in logs:
+        log.fill(2)
+    own = [log.fill(3) for log in logs_of(target)]
+    back = Link(source, "dr").reverse(target)
+    disturb()
+    back.wait_state("t", COPYING)
+    link.ask(DELETE)
+    disturb()
+    for cluster in source, target:
+        cluster.revive()
+    link.wait(lambda: link.describe() is None, "the link is deleted")
+    for log in own:
+        assert len(back.wait_copied("t", log.index)) == 7
+    source.check_replicas()
+    target.check_replicas()
+
+
+def test_a_replica_that_missed_the_failover_forgets_the_producers(sites):
+    source, target = sites(ONE, THREE)
+    source.topic("t")
+    put(source, "t", None, b"theirs", producer=900, producer_epoch=5, sequence=0)
+    link = Link(target, "dr").create(source, "t")
+    link.wait_copied("t")
+    late = target.log("t").leader()
+    late.kill()
+    target.settle()
+    link.end(FAILOVER)
+    target.revive()
+    target.log("t").lead(late)
+    assert put(target, "t", None, b"ours", producer=900, producer_epoch=0, sequence=0) == 2
+
+
+def test_a_new_replica_of_a_compacted_topic_forgets_the_producers(sites):
+    def is_compacted_often():
+        put(target, "t", b"filler", b"filler")
+        return next(iter(log.read(2)))[0] > 20
+
+    source, target = sites(ONE, THREE)
+    source.topic("t", {"cleanup.policy": "compact", "delete.retention.ms": 0,
+                       "min.cleanable.dirty.ratio": 0})
+    put(source, "t", b"key", b"theirs", producer=900, producer_epoch=5, sequence=0)
+    link = Link(target, "dr").create(source, "t", replicas=2, settings=[
+        {"name": "internal.segment.bytes", "value": "100"}])
+    link.wait_copied("t")
+    link.end(FAILOVER)
+    log = target.log("t")
+    log.wait(is_compacted_often, "compactions")
+    log.move(*sorted(target.nodes, key=lambda n: bool(n.folders("t-0"))))
+    end = log.offset(LATEST)
+    assert put(target, "t", b"key", b"ours", producer=900, producer_epoch=0, sequence=0) == end
+
+
+def test_a_target_stops_cleanly_during_a_promotion(sites):
+    source, target = sites(ONE, ONE)
+    log = source.topic("t").fill(2)
+    link = Link(target, "dr").create(source, "t")
+    link.wait_copied("t")
+    with kwire.Conn(target.nodes[0].port) as conn:
+        conn.send(conn.frame("alter_link", 0, {"name": "dr", "action": PROMOTE}))
+        link.wait_end("t", log.fill(1).offset(LATEST))
+        target.stop()
+    target.revive()
+    assert link.end(PROMOTE) == {"t": [3]}
+
+
+def test_a_new_controller_goes_on_with_topics_and_groups(sites):
+    source, target = sites(ONE, THREE)
+    source.topic("t").fill(9)
+    link = Link(target, "dr").create(source, "t.*", replicas=2)
+    for offset in 1, 2, 3:
+        source.client.commit("g", "t", offset)
+        link.wait_offset("g", "t", offset)
+        target.revive()
+        target.leader().kill()
+        link.wait_round("t")
+    assert kclient.Client(target.live()).committed("g", "t") == 3
+
+
+def test_a_full_disk_at_the_target_only_delays_the_copy(sites, tmp_path):
+    source, target = sites(ONE, ONE, start=False)
+    disk = target.stack.enter_context(contextlib.closing(SmallDisk(tmp_path / "disk", 96 << 10)))
+    (node,) = target.nodes
+    node.launcher = disk.launcher
+    node.properties.update({"log.dirs": f"{disk.path}/logs", "metadata.log.dir": node.data})
+    linked.start(source, target)
+    log = source.topic("t").fill(3)
+    link = Link(target, "dr").create(source, "t")
+    link.wait_copied("t")
+    disk.fill()
+    log.fill(100)
+    link.wait_trouble("t", "no space")
+    assert link.wait_partition("t", lambda p: p["lag_ms"] > 3000)["end"] < 103
+    assert target.log("t").read()[:3] == sorted(log.records.items())[:3]
+    disk.free()
+    assert len(link.wait_copied("t")) == 103

@@ -1,0 +1,241 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sources whose logs begin late or have gaps, and a mock that sends what no broker would."""
+import time
+
+import kwire
+import pytest
+from answer_cases.records import CODEC_GZIP, CONTROL, TRANSACTIONAL
+from link_mock import MockSource, Partition
+from linked import (
+    ALTER,
+    COPYING,
+    FAILOVER,
+    ONE,
+    PAUSE,
+    RESUME,
+    SETTINGS,
+    THREE,
+    Link,
+    batches_of,
+    produce,
+    put,
+    whole_batches,
+)
+from tiered import EARLIEST, LATEST, TieredCluster
+
+NOW_MS = int(time.time() * 1000)
+COMPACTED = {"cleanup.policy": "compact", "internal.segment.bytes": 100,
+             "min.cleanable.dirty.ratio": 0}
+
+
+def batch(base, n=1, **more):
+    return kwire.batch([b"value"] * n, **{"base": base, "epoch": 7, "time": NOW_MS,
+                                              "keys": [b"key"] * n, **more})
+
+
+# ---- logs that brokers have
+
+
+@pytest.mark.parametrize("roles", [ONE, pytest.param(THREE, marks=pytest.mark.long)],
+                         ids=["one node", "three nodes"])
+def test_logs_that_begin_late_also_after_a_crash(source, sites, name, roles):
+    def check():
+        for topic, start in starts.items():
+            link.wait_copied(topic)
+            link.wait(lambda t=topic, s=start: target.log(t).offset(EARLIEST) == s, topic)
+            assert target.log(topic).read() == source.log(topic).read()
+            assert link.mirror(topic)["partitions"][0]["skipped"] == 0
+
+    (target,) = sites(roles)
+    starts = {f"{name}-between": 5, f"{name}-inside": 7, f"{name}-empty": 10}
+    for topic, start in starts.items():
+        log = source.topic(topic)
+        for _ in range(2):
+            assert not produce(source, topic, batch(0, 5, epoch=-1))["error_code"]
+        log.delete_records(start)
+    link = Link(target, name).create(source, name + ".*", groups=name)
+    check()
+    for _ in range(2):
+        target.kill()
+        for topic in starts:
+            put(source, topic, None, b"later")
+        target.revive()
+        check()
+    assert link.end(FAILOVER) == {topic: [12] for topic in starts}
+
+
+@pytest.mark.parametrize("roles", [ONE, pytest.param(THREE, marks=pytest.mark.long)],
+                         ids=["one node", "three nodes"])
+def test_a_compacted_source_has_gaps_also_after_a_crash(source, sites, name, roles):
+    def write(keys, left):
+        for key in keys:
+            put(source, name, key.encode(), b"value")
+        log.wait(lambda: [at for at, _ in log.read()] == left, "a compaction")
+
+    (target,) = sites(roles)
+    log = source.topic(name, COMPACTED)
+    write("aabbbcd", [1, 4, 5, 6])
+    link = Link(target, name).create(source, name, groups=name)
+    link.wait_copied(name)
+    target.kill()
+    write("ddeef", [1, 4, 5, 8, 10, 11])  # the mirror's last batch has gone
+    target.revive()
+    link.wait_end(name, 12)
+    assert [at for at, _ in target.log(name).read()] == [1, 4, 5, 6, 8, 10, 11]
+    target.check_replicas()
+
+
+def test_a_mirror_is_compacted_and_goes_on_after_a_crash(source, target, link, name):
+    link.ask(ALTER, settings=[{"name": k, "value": str(v)} for k, v in COMPACTED.items()])
+    source.topic(name)
+    for key in b"a", b"b", b"a", b"b", b"c":
+        link.wait_end(name, put(source, name, key, b"value") + 1)
+    mirror = target.log(name)
+    mirror.wait(lambda: [at for at, _ in mirror.read()] == [2, 3, 4], "a compaction")
+    target.kill()
+    target.revive()
+    link.wait_end(name, put(source, name, b"d", b"value") + 1)
+    assert [at for at, _ in mirror.read()] == [2, 3, 4, 5]
+
+
+def test_a_hole_that_swallows_the_end_of_a_transaction(source, target, link, name):
+    me = source.client.producer(name)
+    log = source.topic(name).fill(2, me)
+    link.wait_copied(name)
+    link.ask(PAUSE)
+    log.end(me)
+    log.fill(3).delete_records(4)
+    link.ask(RESUME)
+    link.wait_copied(name)
+    assert target.log(name).read() == log.read()
+
+
+def test_a_source_whose_records_are_in_the_bucket(target, tmp_path, name):
+    with TieredCluster(tmp_path, ONE, SETTINGS) as source:
+        log = source.start().topic(name).fill(35)
+        assert log.wait_offloaded() == 30
+        link = Link(target, name).create(source, ".*")
+        assert len(link.wait_copied(name)) == 35
+        assert list(link.describe()["mirrors"]) == [name]
+        link.remove()
+
+
+# ---- the mock
+
+
+@pytest.fixture
+def mock():
+    with MockSource() as made:
+        yield made
+
+
+@pytest.fixture
+def mocked(mock, target, name):
+    made = Link(target, name).create(mock, ".*")
+    yield made
+    made.remove()
+
+
+GOOD = batch(0, 2)
+DAMAGED = {
+    "checksum": batch(2, crc=1),
+    "negative-length": batch(2, length=-5),
+    "short-length": batch(2, length=20),
+    "format": batch(2, magic=9),
+    "negative-offset": batch(-7),
+    "earlier-offset": batch(1),
+    "largest-offset": batch(2**63 - 1),
+    "beyond-the-end": batch(2**40),
+    "last-offset-overflows": batch(2**62 - 1, last=2**31 - 1),
+    "negative-last-offset": batch(2, last=-3),
+    "offsets-go-back": batch(2, 3) + batch(3),
+    "negative-count": batch(2, count=-1),
+    "more-records-than-offsets": batch(2, 3, last=0),
+    "unknown-codec": batch(2, attributes=7),
+    "marker-without-a-record": batch(2, attributes=CONTROL | TRANSACTIONAL, data=b"\xff" * 9,
+                                     producer=4, producer_epoch=0),
+    "noise": bytes(range(256))}
+
+
+def test_damaged_batches_are_not_stored_and_the_copy_goes_on(mock, mocked, target, name):
+    def has_failed(topic):
+        p = (mocked.mirror(topic) or {}).get("partitions", {}).get(0)
+        return p and (p["end"] > 2 or (p["end"] == 2 and p["trouble"]))
+
+    logs = {f"{name}-{case}": Partition({0: GOOD, 1: GOOD, 2: data}, end=3)
+            for case, data in DAMAGED.items()}
+    mock.topics.update(logs)
+    for topic in logs:
+        mocked.wait(lambda t=topic: has_failed(t), topic)
+    assert [t for t in logs if target.log(t).offset(LATEST) != 2] == []
+    for log in logs.values():
+        log.records[2] = batch(2)
+    for topic in logs:
+        mocked.wait_partition(topic, lambda p: p["end"] == 3 and not p["trouble"])
+        assert batches_of(target, topic) == list(whole_batches(GOOD + batch(2)))
+
+
+def test_a_batch_that_is_cut_is_fetched_again(mock, mocked, target, name):
+    mock.topics[name] = Partition({0: GOOD + batch(2)[:-1], 2: batch(2) + batch(3)[:5]}, end=3)
+    assert not mocked.wait_end(name, 3)["trouble"]
+    assert batches_of(target, name) == list(whole_batches(GOOD + batch(2)))
+
+
+def test_huge_gaps_survive_a_crash(mock, mocked, target, name):
+    offsets = [0, 2**31 + 5, 2**40, 2**61]
+    data = b"".join(map(batch, offsets))
+    mock.topics[name] = Partition({0: data, 2**61: batch(2**61)}, end=2**61 + 1)
+    mocked.wait_end(name, 2**61 + 1)
+    target.kill()
+    target.revive()
+    assert batches_of(target, name) == list(whole_batches(data))
+    assert mocked.end(FAILOVER) == {name: [2**61 + 1]}
+    assert put(target, name, None, b"own") == 2**61 + 1
+
+
+def test_absurd_ends_and_starts_harm_no_record(mock, mocked, target, name):
+    lies = {"end-negative": {"high_watermark": -2**63}, "end-huge": {"high_watermark": 2**63 - 1},
+            "start-negative": {"log_start_offset": -2**63},
+            "start-above-end": {"log_start_offset": 2**63 - 1}}
+    logs = {f"{name}-{case}": Partition({0: GOOD, 1: GOOD}, end=2) for case in lies}
+    mock.topics.update(logs)
+    for (topic, log), lie in zip(logs.items(), lies.values()):
+        mocked.wait_end(topic, 2)
+        log.lies, log.fetched = lie, []
+    for topic, log in logs.items():
+        mocked.wait(lambda x=log: len(x.fetched) > 2, "further fetches")
+        assert batches_of(target, topic) == list(whole_batches(GOOD)), topic
+        assert mocked.mirror(topic)["partitions"][0]["lag_ms"] >= 0
+
+
+def test_a_start_beyond_all_offsets_is_not_followed(mock, mocked, target, name):
+    log = mock.topics[name] = Partition({0: GOOD, 1: GOOD}, end=2)
+    mocked.wait_end(name, 2)
+    log.start = 2**63 - 1
+    mocked.wait_trouble(name, "where its log begins")
+    assert batches_of(target, name) == list(whole_batches(GOOD))
+
+
+def test_records_that_cannot_be_decoded_do_not_end_the_broker(mock, mocked, target, name):
+    """A follower takes them too. Here a search by time and the compaction meet them."""
+    mocked.ask(ALTER, settings=[{"name": k, "value": str(v)} for k, v in COMPACTED.items()])
+    records = [batch(0, data=b"\xff" * 40), batch(1, attributes=CODEC_GZIP, data=b"\xff" * 40),
+               batch(2), batch(3)]
+    mock.topics[name] = Partition(dict(enumerate(records)), end=4)
+    mocked.wait_end(name, 4)
+    target.nodes[0].ask("list_offsets", 7, **target.log(name).search(NOW_MS))
+    target.kill()
+    target.revive()
+    assert target.log(name).offset(LATEST) == 4
+
+
+def test_an_address_that_leads_to_another_cluster_is_not_followed(mock, mocked, target, name):
+    log = mock.topics[name] = Partition({0: GOOD, 1: GOOD}, end=2)
+    mocked.wait_end(name, 2)
+    target.kill()
+    mock.cluster_id, log.records[2], log.end = "another", batch(2), 3
+    target.revive()
+    assert mocked.wait_trouble(name, "another cluster")["end"] == 2
+    mock.cluster_id = "mock"
+    mocked.wait_end(name, 3)
+    assert mocked.mirror(name)["state"] == COPYING

@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The source of a link on loopback, which sends whatever bytes a test gives it as records."""
+import contextlib
+import socket
+import socketserver
+import struct
+import threading
+
+import kwire
+
+VERSIONS = {"api_versions": (0, 3), "metadata": (4, 12), "fetch": (7, 12), "list_offsets": (2, 7),
+            "describe_configs": (1, 4), "list_groups": (0, 4)}
+OFFSET_OUT_OF_RANGE, EARLIEST, EPOCH, IDLE_S = 1, -2, 7, 0.05
+
+
+class Partition:
+    """A fetch at an offset of `records` gets those bytes. `lies` replace fields of the response."""
+
+    def __init__(self, records=None, start=0, end=0, settings=None, **lies):
+        self.records, self.start, self.end, self.lies = records or {}, start, end, lies
+        self.settings, self.fetched = settings or {}, []
+
+    def fetch(self, offset):
+        self.fetched.append(offset)
+        return {"error_code": OFFSET_OUT_OF_RANGE * (offset < self.start),
+                "high_watermark": self.end, "log_start_offset": self.start,
+                "records": self.records.get(offset, b""), **self.lies}
+
+
+class Handler(socketserver.StreamRequestHandler):
+    def handle(self):
+        with contextlib.suppress(ConnectionError):
+            while len(head := self.rfile.read(4)) == 4:
+                response = self.server.respond(self.rfile.read(int.from_bytes(head, "big")))
+                self.wfile.write(struct.pack(">i", len(response)) + response)
+
+
+class MockSource(socketserver.ThreadingTCPServer):
+    """For a `with` statement. `topics` has one Partition for each name."""
+    daemon_threads, request_queue_size = True, socket.SOMAXCONN
+
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.topics, self.cluster_id, self.closed = {}, "mock", threading.Event()
+        self.addresses = f"127.0.0.1:{self.server_address[1]}"
+        threading.Thread(target=self.serve_forever, args=(IDLE_S,), daemon=True).start()
+
+    def __exit__(self, *_):
+        self.closed.set()
+        self.shutdown()
+        self.server_close()
+
+    def respond(self, frame):
+        key, version, correlation, client_n = struct.unpack_from(">hhih", frame)
+        api = next(api for api in kwire.tables()[1].values() if api.key == key)
+        head = struct.pack(">i", correlation)
+        if version > VERSIONS[api.name][1]:
+            return head + kwire.Writer(0, False).struct("api_versions_response", {
+                **self.on_api_versions(None), "error_code": 35})
+        flexible = version >= api.flexible
+        request = kwire.Reader(frame[10 + max(client_n, 0) + flexible:], version,
+                               flexible).struct(api.name + "_request")
+        return head + bytes(flexible and api.name != "api_versions") + kwire.Writer(
+            version, flexible).struct(api.name + "_response",
+                                      getattr(self, "on_" + api.name)(request))
+
+    def on_api_versions(self, _):
+        return {"api_keys": [{"api_key": kwire.tables()[1][name].key, "min_version": first,
+                              "max_version": last} for name, (first, last) in VERSIONS.items()]}
+
+    def on_metadata(self, _):
+        return {"cluster_id": self.cluster_id, "controller_id": 1,
+                "brokers": [{"node_id": 1, "host": "127.0.0.1", "port": self.server_address[1]}],
+                "topics": [{"name": name, "partitions": [{"leader_id": 1, "leader_epoch": EPOCH}]}
+                           for name in list(self.topics)]}
+
+    def on_describe_configs(self, request):
+        return {"results": [
+            {"resource_type": r["resource_type"], "resource_name": r["resource_name"], "configs": [
+                {"name": k, "value": v}
+                for k, v in self.topics[r["resource_name"]].settings.items()]}
+            for r in request["resources"]]}
+
+    def on_list_groups(self, _):
+        return {}
+
+    def on_list_offsets(self, request):
+        def offset(log, p):
+            return log.start if p["timestamp"] == EARLIEST else log.end
+        return {"topics": [
+            {"name": t["name"],
+             "partitions": [{"offset": offset(self.topics[t["name"]], p)} for p in t["partitions"]]}
+            for t in request["topics"]]}
+
+    def on_fetch(self, request):
+        self.closed.wait(IDLE_S)
+        return {"responses": [
+            {"topic": t["topic"], "partitions": [self.topics[t["topic"]].fetch(p["fetch_offset"])
+                                                 for p in t["partitions"]]}
+            for t in request["topics"]]}
