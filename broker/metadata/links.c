@@ -111,9 +111,8 @@ static struct kmsg_uuid read_id(struct slice text)
 }
 
 // A state of a later release counts as STOPPED, in which nothing is written.
-struct kmirror kmirror_stored(const struct kmetadata *meta, struct slice topic)
+static struct kmirror read_mirror(const struct kentity *e)
 {
-    const struct kentity *e = find(meta, KMIRRORS_FOLDER, topic);
     struct slice stamp = kentity_value(e, STAMP), rest = stamp;
     if (!stamp.p) {
         return (struct kmirror){0};
@@ -133,12 +132,23 @@ struct kmirror kmirror_stored(const struct kmetadata *meta, struct slice topic)
     return m;
 }
 
+struct kmirror kmirror_stored(const struct kmetadata *meta, struct slice topic)
+{
+    return read_mirror(find(meta, KMIRRORS_FOLDER, topic));
+}
+
+struct kmirror kmirror_read(const struct kentity *e, const struct kcluster_topic *t)
+{
+    struct kmirror m = read_mirror(e);
+    bool applies = m.state == KMIRROR_CREATING ||
+                   (m.state && memcmp(m.id.bytes, t->id, sizeof(m.id.bytes)) == 0);
+    return applies ? m : (struct kmirror){0};
+}
+
 struct kmirror kmirror_of(const struct kmetadata *meta, const struct ktopic *t)
 {
-    struct kmirror m = t ? kmirror_stored(meta, t->image->name) : (struct kmirror){0};
-    bool applies = m.state == KMIRROR_CREATING ||
-                   (m.state && memcmp(m.id.bytes, t->image->id, sizeof(m.id.bytes)) == 0);
-    return applies ? m : (struct kmirror){0};
+    return t ? kmirror_read(find(meta, KMIRRORS_FOLDER, t->image->name), t->image)
+             : (struct kmirror){0};
 }
 
 struct slice kmirror_writer(const struct kmetadata *meta, const struct ktopic *t)

@@ -83,6 +83,8 @@ bool klinks_own_path(struct slice path); // of an entity
 // What is stored under the name, which may be left from a deleted topic.
 struct kmirror kmirror_stored(const struct kmetadata *meta, struct slice topic);
 struct kmirror kmirror_of(const struct kmetadata *meta, const struct ktopic *t); // t may be NULL
+// The same without metadata. `e` is the entity with the name of the topic, or NULL.
+struct kmirror kmirror_read(const struct kentity *e, const struct kcluster_topic *t);
 // Null if the topic takes the records of producers, and otherwise the link that writes it.
 struct slice kmirror_writer(const struct kmetadata *meta, const struct ktopic *t);
 const char *kmirror_state_name(enum kmirror_state state); // "copying"

@@ -327,8 +327,19 @@ static void put_patterns(struct kexport *x, const char *folder, enum kacl_patter
     }
 }
 
+static void note_links(struct kexport *x)
+{
+    for (uint32_t node = kexport_first(x, kexport_find(x, KZ_LINKS)); node;
+         node = tree_next_sibling(x->tree, node)) {
+        if (read_settings(x, node).settings_n) {
+            note(x, node, SLICE_LIT("the link"), "is left out, because Kafka has no links");
+        }
+    }
+}
+
 void kexport_entities(struct kexport *x)
 {
+    note_links(x);
     put_resources(x, KZ_BROKER_CONFIGS, KRAFT_OF_BROKER);
     put_resources(x, KZ_GROUPS, KRAFT_OF_GROUP);
     put_resources(x, KZ_CLIENT_METRICS, KRAFT_OF_CLIENT_METRICS);

@@ -6,6 +6,8 @@
 
 #include "broker/cluster/takeover/export.h"
 #include "broker/cluster/znodes/znodes.h"
+#include "broker/metadata/entities.h"
+#include "broker/metadata/links.h"
 #include "broker/storage/files/checkpoint.h"
 
 struct exporting {
@@ -159,6 +161,26 @@ static struct kmsg_uuid id_of(struct exporting *e, int64_t created)
                                       SLICE_ARG(e->topic.name), created));
 }
 
+// Kafka would let producers write to a mirror, whose open transactions would never end.
+static void check_mirror(struct exporting *e)
+{
+    struct kexport *x = e->x;
+    struct kcluster_topic stored = {0};
+    uint32_t node = kexport_find(x, "%s/%.*s", KZ_MIRRORS, SLICE_ARG(e->topic.name));
+    struct slice data = node ? tree_node_data(x->tree, node) : SLICE_NULL;
+    if (data.n && !kznode_get_settings(data, &e->mem, &stored)) {
+        kexport_refuse(x, "the state of the mirror %.*s is malformed", SLICE_ARG(e->topic.name));
+        return;
+    }
+    struct kmirror m = kmirror_read(&(struct kentity){.image = &stored}, &e->topic);
+    if (m.state && m.state != KMIRROR_ENDED) {
+        kexport_refuse(x,
+                       "topic %.*s is a mirror of the link %.*s; start the cluster, and end it "
+                       "with `reeve kafka link promote` or `failover`",
+                       SLICE_ARG(e->topic.name), SLICE_ARG(m.link));
+    }
+}
+
 static void put_topic(struct exporting *e, uint32_t node)
 {
     struct kexport *x = e->x;
@@ -180,6 +202,7 @@ static void put_topic(struct exporting *e, uint32_t node)
     if (config) {
         tree_node_stat(x->tree, config, &config_stat);
     }
+    check_mirror(e);
     check_hash(e, config_stat.czxid == stat.czxid);
     struct kraft_record r = kraft_record_of(KRAFT_TOPIC_RECORD);
     r.topic = (struct topic_record){name, id_of(e, stat.czxid)};
