@@ -254,8 +254,8 @@ static void try_at_start(struct kissuer *s)
     }
 }
 
-struct kissuer *kissuer_new(struct kloop *loop, const struct koauth_settings *set,
-                            const struct koauth_place *place)
+struct kissuer *kissuer_new_unchecked(struct kloop *loop, const struct koauth_settings *set,
+                                      const struct koauth_place *place)
 {
     struct kissuer *s = mem_alloc(sizeof(*s));
     bool wants_token = place == &set->token;
@@ -273,6 +273,14 @@ struct kissuer *kissuer_new(struct kloop *loop, const struct koauth_settings *se
                                     .bytes_max = KLIMIT_ISSUER_BYTES}};
     TAILQ_INIT(&s->waits);
     ktimer_init(&s->timer, on_timer, s);
+    kloop_after(loop, &s->timer, 0);
+    return s;
+}
+
+struct kissuer *kissuer_new(struct kloop *loop, const struct koauth_settings *set,
+                            const struct koauth_place *place)
+{
+    struct kissuer *s = kissuer_new_unchecked(loop, set, place);
     try_at_start(s);
     if (s->why.n) {
         log_error(&loop->env->log, "%s=%s: %.*s", place->key, place->url,
@@ -280,8 +288,6 @@ struct kissuer *kissuer_new(struct kloop *loop, const struct koauth_settings *se
         kissuer_free(&s);
     } else if (place->path) {
         kissuer_on_job(s);
-    } else {
-        kloop_after(loop, &s->timer, 0);
     }
     return s;
 }

@@ -52,6 +52,9 @@ struct kissuer {
 // follows on the loop. NULL: the reason has been logged.
 struct kissuer *kissuer_new(struct kloop *loop, const struct koauth_settings *set,
                             const struct koauth_place *place);
+// For a loop that runs already: it does not block, and the first attempt follows on the loop.
+struct kissuer *kissuer_new_unchecked(struct kloop *loop, const struct koauth_settings *set,
+                                      const struct koauth_place *place);
 void kissuer_free(struct kissuer **s); // its job must not be running; *s may be NULL
 void kissuer_stop(struct kissuer *s);  // lets a running job end soon
 void kissuer_on_job(struct kissuer *s);

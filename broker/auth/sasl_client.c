@@ -108,7 +108,8 @@ static bool take_response(struct ksasl_client *l, struct kin *in, struct arena *
         buf_fmt(why, "%s",
                 l->as->own_mechanism == KSASL_OAUTHBEARER
                     ? "it does not accept the token, and its log says why"
-                    : "it does not know the password either");
+                : l->scram.is_too_costly ? "the user's SCRAM credential has too many iterations"
+                                         : "it does not know the password either");
         return false;
     }
     return true;

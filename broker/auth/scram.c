@@ -241,7 +241,8 @@ void scram_server_fini(struct scram_server *s)
 void scram_client_begin(struct scram_client *c, enum scram_digest digest, struct slice user,
                         struct slice nonce, struct buf *out)
 {
-    *c = (struct scram_client){.digest = digest, .nonce_n = nonce.n};
+    *c = (struct scram_client){
+        .digest = digest, .iterations_max = ITERATIONS_MAX, .nonce_n = nonce.n};
     buf_fmt(&c->auth_message, "n=");
     for (size_t i = 0; i < user.n; i++) {
         uint8_t u = user.p[i];
@@ -252,7 +253,7 @@ void scram_client_begin(struct scram_client *c, enum scram_digest digest, struct
     buf_put_slice(out, buf_slice(&c->auth_message));
 }
 
-static bool read_challenge(const struct scram_client *c, struct slice token, struct slice *nonce,
+static bool read_challenge(struct scram_client *c, struct slice token, struct slice *nonce,
                            struct buf *salt, int32_t *iterations)
 {
     struct slice rest = token, text;
@@ -260,7 +261,8 @@ static bool read_challenge(const struct scram_client *c, struct slice token, str
     *nonce = take_attribute(&rest, 'r');
     text = take_attribute(&rest, 's');
     *iterations = read_number(take_attribute(&rest, 'i'));
-    bool ok = nonce->n > c->nonce_n && text.n && *iterations > 0 && *iterations <= ITERATIONS_MAX &&
+    c->is_too_costly = *iterations > c->iterations_max;
+    bool ok = nonce->n > c->nonce_n && text.n && *iterations > 0 && !c->is_too_costly &&
               memcmp(nonce->p, c->auth_message.p + c->auth_message.n - c->nonce_n, c->nonce_n) == 0;
     buf_grow(salt, text.n + 3);
     ok = ok && base64_decode(salt->p, &n, text);

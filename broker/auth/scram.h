@@ -61,6 +61,8 @@ void scram_server_fini(struct scram_server *s);
 struct scram_client {
     enum scram_digest digest;
     struct buf auth_message;
+    int32_t iterations_max;           // may be lowered after the beginning
+    bool is_too_costly;               // the server demands more
     size_t nonce_n;                   // the nonce ends `auth_message` until the server responds
     uint8_t signature[SCRAM_KEY_MAX]; // the signature that the server must send
 };

@@ -218,6 +218,32 @@ enum err keys_renew(struct keys *k, const struct env_stores *stores, unsigned ho
     return good ? ERR_OK : ERR_INVALID;
 }
 
+// ---- keys for dials -----------------------------------------------------------------------------
+
+enum err keys_load(struct keys *k, const struct tls_settings *s, struct buf *why)
+{
+    char text[TLS_WHY];
+    struct tls_context *c = tls_context_new(s, text);
+    if (!c) {
+        buf_fmt(why, "%s", text);
+        return ERR_INVALID;
+    }
+    pthread_mutex_lock(&k->mutex);
+    k->settings = (struct tls_settings){.key_store = s->key_store}; // for warnings
+    copy_texts(&k->settings, &k->texts);
+    take(k, c);
+    pthread_mutex_unlock(&k->mutex);
+    return ERR_OK;
+}
+
+void keys_unload(struct keys *k)
+{
+    pthread_mutex_lock(&k->mutex);
+    tls_context_free(&k->context);
+    arena_fini(&k->texts);
+    pthread_mutex_unlock(&k->mutex);
+}
+
 void keys_fini(struct keys *k)
 {
     tls_context_free(&k->context);

@@ -280,8 +280,12 @@ int64_t secure_cert_ends(const struct env_uv *e, bool servers); // as in struct 
 void secure_say_failed(struct env_uv *e, const struct peer *p);
 enum err secure_renew(struct env *env, enum env_security kind, const struct env_stores *stores,
                       unsigned how, struct buf *why);
+enum err secure_open_dial(struct env *env, enum env_security *kind);
+enum err secure_load_dial(struct env *env, enum env_security kind, const struct env_dial_tls *rules,
+                          struct buf *why);
+void secure_close_dial(struct env *env, enum env_security kind);
 
-// keys.c: except for the first call and the last one, only for the thread for handshakes
+// keys.c: keys_look() is for the thread for handshakes
 struct keys {
     const struct logger *log;
     struct tls_settings first; // of the start
@@ -300,6 +304,9 @@ must_check enum err keys_read(struct keys *k);
 void keys_look(struct keys *k); // from time to time: whether the files have changed
 must_check enum err keys_renew(struct keys *k, const struct env_stores *stores, unsigned how,
                                struct buf *why);
+// Instead of keys_read(), in a job. Files are not watched.
+must_check enum err keys_load(struct keys *k, const struct tls_settings *s, struct buf *why);
+void keys_unload(struct keys *k); // it may be loaded again
 void keys_fini(struct keys *k);
 
 // names.c

@@ -25,16 +25,21 @@
 #include "os/os.h"
 
 enum {
-    LOOK_MS = 1000,  // between looks at the files of certificates
-    LINGER_MS = 1000 // for a refused peer to read the reason
+    LOOK_MS = 1000,         // between looks at the files of certificates
+    DIAL_ANSWER_MS = 10000, // for a step of a handshake of open_dial_tls()
+    LINGER_MS = 1000        // for a refused peer to read the reason
 };
 
-// In the order of enum env_security.
-enum { CLIENTS, SERVERS, WEB, METRICS, NUMBERED, KINDS = NUMBERED + ENV_NUMBERED_MAX };
+// In the order of enum env_security. The kinds of open_dial_tls() follow the numbered ones.
+enum { CLIENTS, SERVERS, WEB, METRICS, NUMBERED, DIALS = NUMBERED + ENV_NUMBERED_MAX };
+enum { DIALS_MAX = 128, KINDS = DIALS + DIALS_MAX };
 
 struct secure {
     struct env_uv *e;
     struct keys keys[KINDS];
+    // For the core thread: the owner of a kind for dials, and each of its handshakes. One may
+    // outlive its dial, and must not find the keys of the next owner.
+    size_t users[KINDS];
     _Atomic int64_t pending;
 
     pthread_t thread;
@@ -158,18 +163,18 @@ static size_t read_record(struct handshake *k, uint8_t *to, size_t room)
 
 // ---- the handshake ------------------------------------------------------------------------------
 
-static struct keys *keys_of_kind(struct secure *s, enum env_security kind)
+static size_t index_of(enum env_security kind)
 {
     must(kind != ENV_PLAIN);
     size_t i = kind < ENV_NUMBERED_TLS ? (size_t)(kind - ENV_CLIENTS_TLS) / 2
                                        : NUMBERED + (size_t)(kind - ENV_NUMBERED_TLS);
     must(i < KINDS);
-    return &s->keys[i];
+    return i;
 }
 
 static struct keys *keys_of(struct secure *s, const struct peer *p)
 {
-    return keys_of_kind(s, p->security);
+    return &s->keys[index_of(p->security)];
 }
 
 static bool may_be_plain(const struct peer *p)
@@ -444,12 +449,21 @@ static void peer_free(struct peer *p)
     mem_free(p);
 }
 
+static void drop_user(struct secure *s, enum env_security kind)
+{
+    size_t i = index_of(kind);
+    if (--s->users[i] == 0 && i >= DIALS) {
+        keys_unload(&s->keys[i]);
+    }
+}
+
 static void on_done(uv_async_t *a)
 {
     struct secure *s = a->data;
     for (struct peer *p = take(s, &s->done), *next; p; p = next) {
         next = p->next;
         atomic_fetch_sub(&s->pending, 1);
+        drop_user(s, p->security);
         if (!s->e->user) {
             peer_free(p); // the env is being freed
             continue;
@@ -471,6 +485,7 @@ void secure_begin(struct env_uv *e, const struct peer *p)
     must(s->running);
     *copy = *p;
     atomic_fetch_add(&s->pending, 1);
+    s->users[index_of(p->security)]++;
     pthread_mutex_lock(&s->mutex);
     copy->next = s->todo;
     s->todo = copy;
@@ -493,7 +508,7 @@ enum err secure_renew(struct env *env, enum env_security kind, const struct env_
 {
     struct secure *s = env_uv_of(env)->secure;
     must(s);
-    return keys_renew(keys_of_kind(s, kind), stores, how, why);
+    return keys_renew(&s->keys[index_of(kind)], stores, how, why);
 }
 
 // ---- life ---------------------------------------------------------------------------------------
@@ -565,6 +580,50 @@ enum err env_uv_secure_numbered(struct env *env, const struct env_uv_keys *v, si
         }
     }
     return start_thread(s);
+}
+
+enum err secure_open_dial(struct env *env, enum env_security *kind)
+{
+    struct env_uv *e = env_uv_of(env);
+    if (!e->secure) {
+        e->secure = secure_new(e);
+    }
+    struct secure *s = e->secure;
+    if (!s->running && start_thread(s)) {
+        return ERR_IO;
+    }
+    for (size_t i = DIALS; i < KINDS; i++) {
+        if (!s->users[i]) {
+            s->users[i] = 1;
+            s->keys[i].log = &env->log;
+            s->keys[i].answer_ms = DIAL_ANSWER_MS;
+            *kind = env_numbered_tls(i - NUMBERED);
+            return ERR_OK;
+        }
+    }
+    return ERR_LIMIT;
+}
+
+enum err secure_load_dial(struct env *env, enum env_security kind, const struct env_dial_tls *rules,
+                          struct buf *why)
+{
+    struct env_uv *e = env_uv_of(env);
+    struct tls_settings settings = {.trust_store = e->default_trust,
+                                    .trust_password = e->default_trust_password,
+                                    .protocols = rules->protocols,
+                                    .ciphers = rules->ciphers,
+                                    .check_hosts = rules->checks_hosts,
+                                    .system_issuers = true,
+                                    .trust_key_entries = true};
+    must(index_of(kind) >= DIALS);
+    env_uv_put_stores(&settings, &rules->stores);
+    return keys_load(&e->secure->keys[index_of(kind)], &settings, why);
+}
+
+void secure_close_dial(struct env *env, enum env_security kind)
+{
+    must(index_of(kind) >= DIALS);
+    drop_user(env_uv_of(env)->secure, kind);
 }
 
 void secure_fini(struct env_uv *e)

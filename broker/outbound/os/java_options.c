@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/config/java_option.h"
 #include "limits.h"
 #include "os/config_file.h"
 
@@ -20,16 +21,9 @@ enum err java_options_read_file(const char *path, struct buf *text, struct buf *
 
 bool java_option(const char *name, char *value, size_t size)
 {
-    char flag[128];
-    snprintf(flag, sizeof(flag), "-D%s=", name);
-    const char *at = NULL;
-    for (const char *p = getenv("KAFKA_OPTS"); p && (p = strstr(p, flag)); p++) {
-        at = p; // the last one counts, as in Java
+    struct slice found = kjava_option(getenv("KAFKA_OPTS"), name);
+    if (found.p) {
+        snprintf(value, size, "%.*s", SLICE_ARG(found));
     }
-    if (at) {
-        at += strlen(flag);
-        at += *at == '='; // in Java, "==" makes the file replace the default files
-        snprintf(value, size, "%.*s", (int)strcspn(at, " \t\n"), at);
-    }
-    return at != NULL;
+    return found.p != NULL;
 }

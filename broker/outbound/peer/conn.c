@@ -256,6 +256,10 @@ static void begin_login(void *peer)
     kauth_nonce(p->peers->auth, nonce);
     ksasl_client_begin(&p->login, p->as->login,
                        own ? own->now.token : slice_of(nonce, sizeof(nonce)), &out);
+    if (p->as->is_outsider &&
+        !p->peers->set->is_client) { // another cluster must not stall a broker
+        p->login.scram.iterations_max = SCRAM_ITERATIONS_MAX;
+    }
     send_and_free(p, &out);
 }
 

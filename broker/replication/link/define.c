@@ -2,6 +2,7 @@
 //
 // Creates, changes or reverses a link. It first tries the source, so that a wrong address or a
 // missing right is named at once.
+#include "broker/auth/sealed.h"
 #include "broker/metadata/acl.h"
 #include "broker/replication/link/alter.h"
 
@@ -298,6 +299,9 @@ static void check_request(struct kalteration *x)
                q->settings_n > KLIMIT_CHANGES) {
         ktask_fail(t, KERR_INVALID_REQUEST, "the settings of a link's client have at most %d bytes",
                    KLIMIT_LINK_CLIENT_BYTES);
+    } else if (ksealed_is(q->client)) { // a refusal could tell about another stored secret
+        ktask_fail(t, KERR_INVALID_REQUEST,
+                   "the settings of a link's client must not be encrypted");
     }
     check_pattern(t, "topics", q->topics);
     check_pattern(t, "groups", q->groups);
