@@ -31,6 +31,10 @@ struct kdelivery {
 void klane_add(struct kcopy *c, int32_t node)
 {
     struct ksource *s = c->source;
+    if (s->is_paused) { // since its leader was asked for
+        kcopy_move(c, &s->unplaced);
+        return;
+    }
     int32_t number = (int32_t)(s->placed++ % LANES);
     struct klane *l = LIST_FIRST(&s->lanes);
     while (l && (l->node != node || l->number != number)) {
