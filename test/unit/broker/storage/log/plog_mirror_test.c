@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The log of a mirror's leader.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "broker/storage/log/mirror.h"
+#include "broker/wire/batch.h"
+#include "test/support/plog_kit.h"
+
+enum { SOURCE_EPOCH = 40, EPOCH = 2, STAMP_MS = 5000, PRODUCER = 7 };
+
+static void copy(struct pkit *k, int64_t offset, struct pkit_batch what)
+{
+    struct buf b = {0};
+    struct plog_appended r;
+    what.tag = "a";
+    what.n = 2;
+    what.ms = k->now.ms;
+    pkit_make(&b, &what);
+    kbatch_assign_offset(b.p, offset, SOURCE_EPOCH);
+    plog_append_mirrored(k->log, b.p, b.n, EPOCH, k->now, &r);
+    assert_int_equal(r.error, KERR_NONE);
+    buf_fini(&b);
+}
+
+static void begin(struct pkit *k)
+{
+    pkit_init(k, 1);
+    k->conf.segment_bytes = 200;
+    k->leader_epoch = EPOCH;
+    pkit_must_open(k);
+}
+
+static void assert_ends(struct pkit *k, int64_t copied_end, int64_t end)
+{
+    struct plog_appended r;
+    plog_end_mirror(k->log, STAMP_MS, EPOCH, &r);
+    assert_int_equal(r.error, KERR_NONE);
+    assert_int_equal(r.base_offset, copied_end);
+    assert_int_equal(r.last_offset, end - 1);
+    assert_int_equal(plog_state(k->log).open_txn, -1);
+}
+
+static void test_gaps_are_no_damage_and_the_epoch_is_the_own(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k);
+    for (int64_t offset = 10; offset < 100; offset += 10) {
+        copy(&k, offset, (struct pkit_batch){.producer = -1});
+    }
+    for (int clean = 0; clean < 2; clean++) {
+        pkit_reopen(&k, clean);
+        assert_int_equal(plog_state(k.log).end, 92);
+        assert_int_equal(plog_state(k.log).damaged, -1);
+        assert_int_equal(plog_state(k.log).leader_epoch, EPOCH);
+    }
+    assert_ends(&k, 92, 92); // it knows no producer
+    pkit_fini(&k);
+}
+
+static void test_the_end_aborts_forgets_and_can_be_repeated(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k);
+    copy(&k, 0, (struct pkit_batch){.producer = PRODUCER, .epoch = 3});
+    copy(&k, 2, (struct pkit_batch){.producer = PRODUCER + 1, .attributes = KBATCH_TRANSACTIONAL});
+    copy(&k, 4, (struct pkit_batch){.producer = PRODUCER + 2, .attributes = KBATCH_TRANSACTIONAL});
+    assert_ends(&k, 6, 9);
+    pkit_reopen(&k, false);
+    assert_ends(&k, 6, 9);
+    struct plog_appended r = pkit_append(
+        &k, &(struct pkit_batch){.tag = "b", .n = 2, .ms = k.now.ms, .producer = PRODUCER});
+    assert_int_equal(r.error, KERR_NONE);
+    assert_int_equal(r.base_offset, 9);
+    pkit_fini(&k);
+}
+
+// A new leader may have only the first batches of the end.
+static void test_a_part_of_the_end_is_completed(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k);
+    copy(&k, 0, (struct pkit_batch){.producer = PRODUCER, .attributes = KBATCH_TRANSACTIONAL});
+    copy(&k, 2, (struct pkit_batch){.producer = PRODUCER + 1, .attributes = KBATCH_TRANSACTIONAL});
+    assert_ends(&k, 4, 7);
+    for (int64_t cut = 6; cut >= 4; cut--) {
+        assert_int_equal(plog_truncate(k.log, cut), ERR_OK);
+        assert_ends(&k, 4, 7);
+    }
+    pkit_fini(&k);
+}
+
+static void test_a_moved_end_begins_the_epoch_there(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k);
+    copy(&k, 0, (struct pkit_batch){.producer = -1});
+    copy(&k, 2, (struct pkit_batch){.producer = -1});
+    plog_begin_epoch(k.log, EPOCH + 1);
+    assert_int_equal(plog_move_end(k.log, 2, EPOCH + 1), ERR_OK);
+    assert_int_equal(plog_epoch_end(k.log, EPOCH).end_offset, 2);
+    assert_int_equal(plog_state(k.log).leader_epoch, EPOCH + 1);
+    assert_int_equal(plog_move_end(k.log, 1000, EPOCH + 1), ERR_OK);
+    assert_int_equal(plog_state(k.log).start, 1000);
+    assert_int_equal(plog_state(k.log).leader_epoch, EPOCH + 1);
+    pkit_fini(&k);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_gaps_are_no_damage_and_the_epoch_is_the_own),
+        cmocka_unit_test(test_the_end_aborts_forgets_and_can_be_repeated),
+        cmocka_unit_test(test_a_part_of_the_end_is_completed),
+        cmocka_unit_test(test_a_moved_end_begins_the_epoch_there),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
