@@ -53,6 +53,9 @@ class Relay:
         self.listener.shutdown(socket.SHUT_RDWR)
         self.listener.close()
 
+    def is_request(self, data: bytes) -> bool:
+        return data.startswith((b"GET /", b"PUT /", b"DELETE /"))
+
     def accept(self) -> None:
         with contextlib.suppress(OSError):
             while True:
@@ -68,7 +71,7 @@ class Relay:
             back.start()
             with contextlib.suppress(OSError):
                 while data := client.recv(PIPE_BYTES):
-                    if data.startswith((b"GET /", b"PUT /", b"DELETE /")):
+                    if self.is_request(data):
                         self.requests.append(data[:data.find(b"\r")])
                         time.sleep(self.delay_s)
                     server.sendall(data)

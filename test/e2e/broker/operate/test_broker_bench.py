@@ -65,6 +65,11 @@ def test_every_row_about_tiered_storage_gives_its_figures(tmp_path):
     assert len(smoke(tmp_path, "--tiered")) == 3
 
 
+@pytest.mark.long
+def test_every_row_about_links_gives_its_figures(tmp_path):
+    assert len(smoke(tmp_path, "--only", "link", "link-alone")) == 2
+
+
 @pytest.mark.parametrize("client", CLIENTS)
 def test_every_row_with_a_real_client_gives_its_figures(tmp_path, client):
     [lines] = smoke(tmp_path, "--only", "real", "--clients", client, "--seconds=0.05",
