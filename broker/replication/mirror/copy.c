@@ -38,7 +38,7 @@ void kcopy_new(struct ksource *s, struct kreplica *p, const struct kmirror *m)
                         .synced_ms = s->all->env->wall.ms};
     LIST_INSERT_HEAD(&p->watches, &c->watch, link);
     LIST_INSERT_HEAD(&s->copies, c, of_source);
-    kcopy_move(c, m->state == KMIRROR_STOPPED ? NULL : &s->fresh);
+    kcopy_move(c, &s->fresh);
 }
 
 bool kcopy_release(struct kcopy *c)
@@ -69,6 +69,7 @@ void kcopy_end(struct kcopy *c)
     LIST_REMOVE(&c->watch, link);
     LIST_REMOVE(c, of_source);
     c->replica->copy = NULL;
+    c->replica->is_surely_mirror = false;
     c->replica = NULL;
     kcopy_release(c);
 }

@@ -212,6 +212,12 @@ static void on_confirmed(void *confirm, const struct kcluster_update *result)
     for (struct kcopy *c; (c = TAILQ_FIRST(&x->copies));) {
         if (result->error) {
             kcopy_retry(c, "the controllers do not confirm the state of the mirror");
+            continue;
+        }
+        c->replica->is_surely_mirror = true;
+        if (c->state == KMIRROR_STOPPED) {
+            kcopy_set_trouble(c, NULL);
+            kcopy_move(c, NULL);
         } else {
             begin_look(c);
         }

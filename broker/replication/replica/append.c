@@ -144,8 +144,13 @@ void kappend_add_marker(struct kappend *a, struct slice topic, int32_t partition
     } else if (p && !kpart_has_enough(&p->core)) {
         error = KERR_NOT_ENOUGH_REPLICAS;
     }
-    // A mirror has no transaction of this cluster. The link brings the ends of former ones.
-    if (!p || error || kmirror_writer(a->rm->meta, p->topic).p) {
+    // A mirror has no transaction of this cluster, and the link brings the ends of former ones. But
+    // a new leader may not know yet that the topic has been promoted.
+    bool is_mirror = p && kmirror_writer(a->rm->meta, p->topic).p;
+    if (is_mirror && !error && !p->is_surely_mirror) {
+        error = KERR_NOT_LEADER_OR_FOLLOWER;
+    }
+    if (!p || error || is_mirror) {
         a->parts[a->parts_n++] = (struct kappend_part){.error = error};
         return;
     }

@@ -113,6 +113,7 @@ struct kreplica {
     struct kassignment assignment;
     struct kreplica_tier *tier; // NULL: it has nothing in a bucket
     struct kcopy *copy;         // of replication/mirror; NULL: it leads no mirror
+    bool is_surely_mirror;      // the controllers have confirmed the state of that copy
     int64_t skipped;            // offsets that the source of its mirror had deleted
 };
 
