@@ -252,6 +252,14 @@ static void move_end(struct kstore *s, struct kstore_task *task)
         plog_move_end(w->log->plog, w->truncate, w->epoch) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
+// An earlier task may have copied the epochs since the replica stopped. The latest one is still the
+// same, but begins elsewhere.
+static void on_end_moved(struct kstore_task *task)
+{
+    plog_epochs_fini(&kreplica_of(task->work)->epochs);
+    on_task(task);
+}
+
 void kreplica_move_end(struct kreplica *p, int64_t offset)
 {
     must(p->core.role == KPART_LEADER);
@@ -261,7 +269,7 @@ void kreplica_move_end(struct kreplica *p, int64_t offset)
                                    .work = &t->work,
                                    .work_n = 1,
                                    .run = move_end,
-                                   .done = on_task,
+                                   .done = on_end_moved,
                                    .excludes_syncs = true};
     t->work = (struct kwork){.log = &p->log, .epoch = p->core.epoch, .truncate = offset};
     set_state(p, KREPLICA_OPENING);
