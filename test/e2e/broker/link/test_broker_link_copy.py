@@ -39,6 +39,7 @@ def test_offsets_times_headers_and_codecs_stay(source, target, link, name):
     assert ours == theirs and ours.count("codec=") == len(codecs)
 
 
+@pytest.mark.long
 def test_a_batch_above_the_rate_and_the_first_fetch_is_copied(source, link, name):
     link.ask(ALTER, rate=1 << 20)
     source.topic(name, {"max.message.bytes": 4 << 20})
@@ -206,6 +207,7 @@ def test_wrong_links_are_refused(source, target, link, name):
     assert other.describe() is None
 
 
+@pytest.mark.long
 def test_a_chain_of_two_links(source, target, link, name, sites):
     (third,) = sites(ONE)
     further = Link(third, "further").create(target, name, groups=name)

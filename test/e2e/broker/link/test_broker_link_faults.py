@@ -1,7 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Links between clusters of three nodes that crash, elect and lose each other, under load."""
 import contextlib
+import copy
+import random
+import signal
+import time
 
+import harness
 import kclient
 import kwire
 import linked
@@ -139,6 +144,90 @@ def test_a_cut_between_the_clusters_loses_and_doubles_nothing(sites):
                 load.goes_on()
         flows(link, load)
     check_copy(link, load.logs)
+
+
+def test_a_storm_at_both_sides_with_changes_of_the_direction(sites):
+    """A failover of a quiet source loses nothing, so each round adds to the same records."""
+    seed = random.randrange(1 << 32)
+    print("seed", seed)
+    rng, clusters = random.Random(seed), sites(THREE, THREE)
+    clusters[0].topic("t", partitions=3)
+    link = Link(clusters[1], "dr").create(clusters[0], "t")
+    link.wait_state("t", COPYING)
+    records, deadline = [{} for _ in PARTITIONS], time.monotonic() + harness.LONG_S
+
+    def kill_some():
+        for cluster in rng.sample(clusters, rng.randint(1, 2)):
+            cluster.revive()
+            rng.choice(cluster.nodes).kill()
+
+    while True:
+        with Load(logs_of(link.source)) as load:
+            for _ in range(2):
+                flows(link, load)
+                kill_some()
+        for cluster in clusters:
+            cluster.revive()
+        for log in load.logs:
+            records[log.index].update(log.records)
+            log.records = records[log.index]
+        check_copy(link, load.logs)
+        if time.monotonic() > deadline:
+            break
+        link.ask(FAILOVER)
+        rng.choice(link.target.nodes).kill()
+        link.wait_state("t", ENDED)
+        link.target.revive()
+        for log in logs_of(link.source):
+            log.fill(rng.randrange(3))  # these are set aside
+        link = Link(link.source, "dr").reverse(link.target)
+        rng.choice(link.target.nodes).kill()
+        link.wait_state("t", COPYING)
+
+
+@pytest.mark.parametrize("victim", range(3))
+def test_a_replica_that_dies_in_a_reversal_is_cut_when_it_returns(sites, victim):
+    """By then the new records reach beyond its old ones."""
+    source, target = sites(THREE, ONE)
+    source.topic("t", partitions=12)
+    logs = [source.log("t", i).fill(1) for i in range(12)]
+    link = Link(target, "dr").create(source, "t")
+    for log in logs:
+        link.wait_copied("t", log.index)
+    link.end(FAILOVER)
+    for log in logs:
+        log.fill(2)
+        target.log("t", log.index).fill(4)
+    back = Link(source, "dr").reverse(target)
+    source.nodes[victim].kill()
+    back.wait_state("t", COPYING)
+    for log in logs:
+        back.wait_copied("t", log.index)
+    source.revive()
+    source.check_replicas()
+
+
+def test_a_leader_that_sleeps_through_the_failover_copies_no_more(sites):
+    source, target = sites(ONE, THREE)
+    log = source.topic("t").fill(3)
+    link = Link(target, "dr").create(source, "t")
+    link.wait_copied("t")
+    sleeper = target.log("t").leader()
+    harness.freeze(sleeper.process.pid)
+    awake = copy.copy(target)
+    awake.nodes = [n for n in target.nodes if n is not sleeper]
+    awake.settle()
+    log.fill(2)
+    Link(awake, "dr", source).wait_copied("t")
+    assert Link(awake, "dr").end(FAILOVER) == {"t": [5]}
+    own = awake.log("t").fill(2)
+    own.records.update(log.records)
+    log.fill(9)
+    sleeper.process.send_signal(signal.SIGCONT)
+    target.settle()
+    target.log("t").lead(sleeper)
+    target.check_replicas()
+    assert target.log("t").read() == sorted(own.records.items())
 
 
 @pytest.mark.parametrize("end", [PROMOTE, FAILOVER], ids=["promote", "failover"])

@@ -110,6 +110,7 @@ def test_a_hole_that_swallows_the_end_of_a_transaction(source, target, link, nam
     assert target.log(name).read() == log.read()
 
 
+@pytest.mark.long
 def test_a_source_whose_records_are_in_the_bucket(target, tmp_path, name):
     with TieredCluster(tmp_path, ONE, SETTINGS) as source:
         log = source.start().topic(name).fill(35)
