@@ -68,11 +68,20 @@ static void put_link(const struct kmirrors *all, const struct klink_conf *c, str
         to->settings[i] = (struct link_setting){settings.own[i].key, settings.own[i].value};
     }
     to->mirrors = arena_alloc(mem, all->meta->entities.links_n * sizeof(*to->mirrors));
+}
+
+// One pass serves all links, because each scrape of the metrics describes them.
+static void put_mirrors(const struct kmirrors *all, struct arena *mem,
+                        struct describe_links_response *r)
+{
     for (const struct slice *name = klinks_list(all->meta, KMIRRORS_FOLDER, mem); name->p; name++) {
         const struct ktopic *t = ktopics_get(&all->meta->topics, *name);
         struct kmirror m = kmirror_of(all->meta, t);
-        if (m.state && slice_eq(m.link, c->name) && !t->image->deleting) {
-            put_mirror(t, &m, mem, &to->mirrors[to->mirrors_n++]);
+        for (struct describe_links_link *to = r->links; m.state && to < r->links + r->links_n;
+             to++) {
+            if (slice_eq(m.link, to->name) && !t->image->deleting) {
+                put_mirror(t, &m, mem, &to->mirrors[to->mirrors_n++]);
+            }
         }
     }
 }
@@ -87,6 +96,9 @@ struct describe_links_response *kmirrors_describe(const struct kmirrors *all, st
         if (c.entity && (!link.p || slice_eq(link, *name))) {
             put_link(all, &c, mem, &r->links[r->links_n++]);
         }
+    }
+    if (r->links_n) {
+        put_mirrors(all, mem, r);
     }
     return r;
 }
