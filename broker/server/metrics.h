@@ -48,4 +48,5 @@ void kmetrics_put_store(const struct kbroker *b, struct prom *p);
 
 const char *kmetrics_why_not_ready(struct kbroker *b);              // ready.c; NULL: it is ready
 bool kmetrics_write_part(struct kbroker *b, struct prom *to);       // metrics_page.c
+void kmetrics_put_links(const struct kbroker *b, struct prom *p);   // metrics_link.c
 void kmetrics_put_requests(const struct knet *net, struct prom *p); // metrics_requests.c

@@ -455,6 +455,7 @@ static void put_activity(struct kbroker *b, struct page *p)
     put_share_state(b, p);
     put_shares(&b->shares, p);
     kmetrics_put_store(b, &p->prom);
+    kmetrics_put_links(b, &p->prom);
 }
 
 enum {

@@ -175,6 +175,25 @@ groups:
           summary: The backup of {{ $labels.job }} is older than remote.log.backup.max.lag.ms allows
           description: A restore would lose more than planned. `reeve kafka tier status` names the topics.
 
+  - name: reeve-broker-links
+    rules:
+      - alert: ReeveLinkLags
+        expr: |
+          max by (job, link) (reeve_broker_link_lag_seconds) > 300
+            unless max by (job, link) (reeve_broker_link_paused) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The link {{ $labels.link }} is over 5 minutes behind its source
+          description: A failover would lose that much. `reeve kafka link status` names the mirrors and the cause.
+      - alert: ReeveMirrorStopped
+        expr: max by (job, link) (reeve_broker_link_mirrors{state="stopped"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A mirror of the link {{ $labels.link }} has stopped
+          description: It does not go on by itself. `reeve kafka link status` says why, and names the ways out.
+
   - name: reeve-broker-clients
     rules:
       - alert: ReeveRequestsFail

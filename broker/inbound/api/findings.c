@@ -25,6 +25,7 @@ static void kfindings_of_state(const struct khandlers *h, struct kfindings *to)
     kbackups_find(h->replicas, to);
     ksaver_find(h->saver, to);
     kremote_status_find(h, to);
+    kfindings_of_links(h, to);
     kbroker_config_find(h->meta, to);
 }
 

@@ -8,7 +8,8 @@
 #include "broker/base/findings.h"
 #include "broker/inbound/api/handlers.h"
 
-void kfindings_of_disks(struct kstore *store, struct kfindings *to); // in a job
+void kfindings_of_disks(struct kstore *store, struct kfindings *to);      // in a job
+void kfindings_of_links(const struct khandlers *h, struct kfindings *to); // link_findings.c
 // Adds the findings that need no disk, and moves all into the response.
 void kfindings_put(struct krequest *r, struct kfindings *all,
                    struct describe_log_dirs_response *out);

@@ -488,6 +488,51 @@ tests:
               summary: The uploads of stuck have not caught up for over 15 minutes
               description: Look at the store, the network and remote.log.manager.copy.max.bytes.per.second.
 
+  - name: a link falls behind, beside one that is paused and one that catches up
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_link_lag_seconds{job="k",instance="a",link="east"}'
+        values: 0+60x20
+      - series: 'reeve_broker_link_lag_seconds{job="k",instance="b",link="east"}'
+        values: 0x20
+      - series: 'reeve_broker_link_paused{job="k",instance="a",link="east"}'
+        values: 0x20
+      - series: 'reeve_broker_link_lag_seconds{job="k",instance="a",link="paused"}'
+        values: 600+60x20
+      - series: 'reeve_broker_link_paused{job="k",instance="a",link="paused"}'
+        values: 1x20
+      - series: 'reeve_broker_link_lag_seconds{job="k",instance="a",link="brief"}'
+        values: 0x8 400x3 0x8
+    alert_rule_test:
+      - {eval_time: 10m, alertname: ReeveLinkLags}
+      - eval_time: 12m
+        alertname: ReeveLinkLags
+        exp_alerts:
+          - exp_labels: {job: k, link: east, severity: warning}
+            exp_annotations:
+              summary: The link east is over 5 minutes behind its source
+              description: A failover would lose that much. `reeve kafka link status` names the mirrors and the cause.
+
+  - name: a mirror stops, and is resumed
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_link_mirrors{job="k",instance="a",link="east",state="copying"}'
+        values: 3x4 2x4 3x4
+      - series: 'reeve_broker_link_mirrors{job="k",instance="a",link="east",state="stopped"}'
+        values: 0x4 1x4 0x4
+      - series: 'reeve_broker_link_mirrors{job="k",instance="b",link="east",state="stopped"}'
+        values: 0x4 1x4 0x4
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ReeveMirrorStopped}
+      - eval_time: 7m
+        alertname: ReeveMirrorStopped
+        exp_alerts:
+          - exp_labels: {job: k, link: east, severity: warning}
+            exp_annotations:
+              summary: A mirror of the link east has stopped
+              description: It does not go on by itself. `reeve kafka link status` says why, and names the ways out.
+      - {eval_time: 11m, alertname: ReeveMirrorStopped}
+
   - name: the backup of a topic falls behind, and later that of the metadata
     interval: 1m
     input_series:

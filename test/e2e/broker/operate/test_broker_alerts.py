@@ -11,10 +11,12 @@ import urllib.request
 from pathlib import Path
 
 import brokers
+import kshell
 import stores
 import yaml
 from cluster import Cluster
 from harness import REPO, free_port, poll_until
+from linked import Site, start
 from metrics_port import await_ready, get, readiness
 from tiered import TIERED, tier_defaults
 
@@ -159,9 +161,12 @@ def share_fetches_are_quick(node):
 def test_prometheus_watches_a_cluster(tmp_path):
     store = {**tier_defaults(2), **stores.Folder(tmp_path / "bucket").properties}
     with cluster(tmp_path, ["controller", "broker", "broker"], store) as c, \
-            Prometheus(tmp_path, c.nodes) as prometheus:
-        controller, victim, survivor = c.start().nodes
+            Site(tmp_path / "source") as source, Prometheus(tmp_path, c.nodes) as prometheus:
+        start(c, source)
+        controller, victim, survivor = c.nodes
         await_ready(*c.nodes)
+        kshell.Shell(c.addresses).ok("link", "create", "east", "--from", source.addresses,
+                                     "--topics", "none")
         create_topic(survivor, "t", [victim.id], [survivor.id])
         create_topic(survivor, "busy", [survivor.id, victim.id])
         c.create("tiered", [[survivor.id]], TIERED)

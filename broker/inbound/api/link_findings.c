@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The findings about links. A link has at most one of each kind, which names the first case. The
+// source's words come last, so that they cannot push the way out beyond the bound of a text.
+#include "broker/inbound/api/findings.h"
+#include "broker/metadata/links.h"
+#include "broker/replication/link/keeper.h"
+
+// A trouble lasts when its partition is behind by the shorter of these times.
+enum { LASTING_MS = 30000, LASTING_SYNCS = 6 };
+
+struct cases {
+    int32_t n;
+    const struct describe_links_mirror *mirror; // of the first
+    const struct describe_links_partition *partition;
+};
+
+static void count(struct cases *c, bool is_one, const struct describe_links_mirror *m,
+                  const struct describe_links_partition *p)
+{
+    if (is_one && !c->n++) {
+        c->mirror = m;
+        c->partition = p;
+    }
+}
+
+static const char *others(const struct cases *c, struct arena *mem)
+{
+    return c->n > 1 ? arena_fmt(mem, " and %d more", c->n - 1) : "";
+}
+
+static void find_in(const struct describe_links_link *l, int64_t lasting_ms, struct kfindings *to)
+{
+    struct cases stopped = {0}, skipping = {0}, failing = {0};
+    for (const struct describe_links_mirror *m = l->mirrors; m < l->mirrors + l->mirrors_n; m++) {
+        bool has_work = !l->is_paused || m->state != KMIRROR_COPYING;
+        count(&stopped, m->state == KMIRROR_STOPPED, m, NULL);
+        for (int32_t i = 0; i < m->partitions_n; i++) {
+            const struct describe_links_partition *p = &m->partitions[i];
+            count(&skipping, p->skipped > 0, m, p);
+            count(&failing, has_work && p->trouble.p && p->lag_ms >= lasting_ms, m, p);
+        }
+    }
+    if (stopped.n) {
+        kfindings_add(to, "mirror_stopped", KFINDING_DEGRADED,
+                      "the link %.*s has stopped copying %.*s%s, and `reeve kafka link status` "
+                      "names the ways out: %.*s",
+                      SLICE_ARG(l->name), SLICE_ARG(stopped.mirror->topic),
+                      others(&stopped, &to->mem), SLICE_ARG(stopped.mirror->why));
+    }
+    if (failing.n) {
+        kfindings_add(to, "link_fails", KFINDING_DEGRADED,
+                      "broker %d cannot mirror %.*s-%d%s for the link %.*s, and retries: %.*s",
+                      to->self, SLICE_ARG(failing.mirror->topic), failing.partition->index,
+                      others(&failing, &to->mem), SLICE_ARG(l->name),
+                      SLICE_ARG(failing.partition->trouble));
+    }
+    if (skipping.n) {
+        kfindings_add(to, "mirror_skipped", KFINDING_NOTICE,
+                      "the source of the link %.*s has deleted records of %.*s-%d%s before broker "
+                      "%d could copy them; raise the retention there, or the link's rate",
+                      SLICE_ARG(l->name), SLICE_ARG(skipping.mirror->topic),
+                      skipping.partition->index, others(&skipping, &to->mem), to->self);
+    }
+    if (l->troubles_n) {
+        kfindings_add(to, "link_incomplete", KFINDING_NOTICE,
+                      "the link %.*s leaves something out, see `reeve kafka link status`: %.*s",
+                      SLICE_ARG(l->name), SLICE_ARG(l->troubles[0]));
+    }
+}
+
+void kfindings_of_links(const struct khandlers *h, struct kfindings *to)
+{
+    struct arena mem = {0};
+    int64_t syncs_ms = LASTING_SYNCS * (int64_t)h->set->link_sync_ms;
+    const struct describe_links_response *r = kkeeper_describe(h->keeper, SLICE_NULL, &mem);
+    for (int32_t i = 0; i < r->links_n; i++) {
+        find_in(&r->links[i], syncs_ms < LASTING_MS ? syncs_ms : LASTING_MS, to);
+    }
+    arena_fini(&mem);
+}
