@@ -4,7 +4,7 @@
 #include <glob.h>
 #include <stdlib.h>
 
-#include "broker/operate/manage/manage.h"
+#include "broker/operate/manage/links.h"
 #include "cli/complete.h"
 #include "cli/kafka/program.h"
 #include "cli/kafka/rows.h"
@@ -60,7 +60,7 @@ struct asking {
     struct choices *choices;
     struct kcall *metadata;
     struct kcalls *groups;
-    struct kcall *links;
+    struct kmanage_links links;
 };
 
 static void on_topics(struct ktask *t)
@@ -97,9 +97,8 @@ static void on_groups(struct ktask *t)
 static void on_links(struct ktask *t)
 {
     struct asking *a = (struct asking *)t;
-    const struct describe_links_response *r = a->links->response;
-    for (int32_t i = 0; r && i < r->links_n; i++) {
-        offer(a->choices, r->links[i].name);
+    for (int32_t i = 0; i < a->links.links_n; i++) {
+        offer(a->choices, a->links.links[i].name);
     }
 }
 
@@ -115,9 +114,8 @@ static void ask_cluster(struct choices *c, void (*on_response)(struct ktask *t))
     if (on_response == on_groups) {
         a.groups = ktask_send_to_all(t, KAPI_list_groups, KTASK_NEW(t, list_groups_request));
     } else if (on_response == on_links) {
-        struct describe_links_request *q = KTASK_NEW(t, describe_links_request);
-        q->name = SLICE_NULL;
-        a.links = ktask_send(t, kto_any(), KAPI_describe_links, q);
+        ktask_init_child(&a.links.task, t);
+        kmanage_links_begin(&a.links);
     } else {
         a.metadata = kmanage_ask_metadata(t, NULL, on_response == on_topics ? -1 : 0);
     }

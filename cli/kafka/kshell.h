@@ -131,6 +131,7 @@ void kshell_json_end(struct kshell *k);
 // failure. Returns the exit code.
 int kshell_outcomes(struct kshell *k, const struct kmanage_outcomes *o, const char *done);
 void kshell_table(struct kshell *k, struct table *t); // prints it, and calls table_fini()
+void kshell_fact(struct kshell *k, const char *title, const char *text); // a line above a table
 
 // Texts for cells and messages, in k->mem.
 //

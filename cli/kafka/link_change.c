@@ -93,9 +93,7 @@ static int check(struct kshell *k, const struct kcall *c)
 {
     const struct alter_link_response *r = c->response;
     if (!r) {
-        return c->failure.code == KERR_UNSUPPORTED_VERSION
-                   ? kshell_refuse(k, "this cluster cannot have links, which need reeve-broker")
-                   : kshell_fail(k, &c->failure);
+        return kshell_fail(k, &c->failure);
     }
     for (int32_t i = 0; i < r->warnings_n; i++) {
         if (!slice_eq(r->warnings[i], r->error_message)) {
@@ -106,6 +104,16 @@ static int check(struct kshell *k, const struct kcall *c)
     return r->error_code && r->error_message.n
                ? kshell_refuse(k, "%s", kshell_text(k, r->error_message))
                : kshell_check(k, r->error_code, SLICE_NULL, "link", slice_str(k->args.arg[0]));
+}
+
+// Apache Kafka would only close the connection, which leaves open what it has done.
+int kshell_link_check_cluster(struct kshell *k)
+{
+    struct kmanage_links op = {.name = slice_str(k->args.arg[0])};
+    kmanage_links_begin(kshell_task(k, &op.task));
+    int code = kshell_wait(k, &op.task);
+    ktask_fini(&op.task);
+    return code;
 }
 
 int kshell_link_alter(struct kshell *k, const struct alter_link_request *q,
@@ -174,6 +182,7 @@ static int change(struct kshell *k, enum klink_action action, const char *done, 
     struct alter_link_request q;
     const struct alter_link_response *r = NULL;
     int code = kshell_link_request(k, action, &q);
+    code = code == CLI_OK ? kshell_link_check_cluster(k) : code;
     code = code == CLI_OK ? kshell_link_alter(k, &q, &r) : code;
     if (code != CLI_OK) {
         return code;
@@ -229,9 +238,15 @@ int kcmd_link_delete(struct kshell *k)
 {
     struct kmanage_links op;
     int code = kshell_link_describe(k, &op);
-    // The broker refuses otherwise, and says why.
-    bool has_ended = code == CLI_OK && op.links->counts[KMIRROR_ENDED] == op.links->mirrors_n;
-    if (has_ended) {
+    for (int32_t i = 0; code == CLI_OK && i < op.links->mirrors_n; i++) {
+        if (op.links->mirrors[i].state != KMIRROR_ENDED) {
+            code = kshell_refuse(k,
+                                 "%s is still a mirror; first promote the link or fail it over, "
+                                 "or pause it and delete its mirrors",
+                                 kshell_text(k, op.links->mirrors[i].topic));
+        }
+    }
+    if (code == CLI_OK) {
         code = kshell_confirm(k, "Delete the link %s? Its topics stay, but cannot be reversed.",
                               k->args.arg[0]);
     }

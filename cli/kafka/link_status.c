@@ -45,7 +45,7 @@ void kshell_link_name_silent(struct kshell *k, const struct kmanage_links *op)
     for (int32_t i = 0; i < op->calls->n; i++) {
         const struct kcall *c = op->calls->v[i];
         if (!c->response) {
-            out_note(&k->out, "broker %d does not respond: %s", c->to.number,
+            out_note(&k->out, "the figures of broker %d are missing: %s", c->to.number,
                      kshell_text(k, slice_str(c->failure.text)));
         }
     }
@@ -169,34 +169,28 @@ static void print_partitions(struct kshell *k, const struct kmanage_link *l)
     kshell_table(k, &t);
 }
 
-static void print_fact(struct kshell *k, const char *title, const char *text)
-{
-    out_printf(&k->out, "%s%-12s%s%s\n", out_color(&k->out, OUT_BOLD), title,
-               out_color_end(&k->out), text);
-}
-
 static void print_link(struct kshell *k, const struct kmanage_link *l)
 {
     const struct describe_links_link *is = l->is;
-    print_fact(k, "link", kshell_text(k, l->name));
-    print_fact(k, "state", kmanage_link_state(l));
-    print_fact(k, "from",
-               arena_fmt(&k->mem, "%s, cluster %s", kshell_text(k, is->from),
-                         kshell_text(k, is->source_cluster_id)));
-    print_fact(k, "topics", kshell_text(k, is->topics));
-    print_fact(k, "groups", kshell_text(k, is->groups));
-    print_fact(k, "ACLs", is->copies_acls ? "copied" : "not copied");
+    kshell_fact(k, "link", kshell_text(k, l->name));
+    kshell_fact(k, "state", kmanage_link_state(l));
+    kshell_fact(k, "from",
+                arena_fmt(&k->mem, "%s, cluster %s", kshell_text(k, is->from),
+                          kshell_text(k, is->source_cluster_id)));
+    kshell_fact(k, "topics", kshell_text(k, is->topics));
+    kshell_fact(k, "groups", kshell_text(k, is->groups));
+    kshell_fact(k, "ACLs", is->copies_acls ? "copied" : "not copied");
     if (is->rate > 0) {
-        print_fact(k, "rate",
-                   arena_fmt(&k->mem, "%s/s for each broker", kshell_bytes_text(k, is->rate)));
+        kshell_fact(k, "rate",
+                    arena_fmt(&k->mem, "%s/s for each broker", kshell_bytes_text(k, is->rate)));
     }
     if (is->replicas > 0) {
-        print_fact(k, "replicas", kshell_number_text(k, is->replicas));
+        kshell_fact(k, "replicas", kshell_number_text(k, is->replicas));
     }
     for (int32_t i = 0; i < is->settings_n; i++) {
-        print_fact(k, i ? "" : "settings",
-                   arena_fmt(&k->mem, "%s=%s", kshell_text(k, is->settings[i].name),
-                             kshell_text(k, is->settings[i].value)));
+        kshell_fact(k, i ? "" : "settings",
+                    arena_fmt(&k->mem, "%s=%s", kshell_text(k, is->settings[i].name),
+                              kshell_text(k, is->settings[i].value)));
     }
     if (l->mirrors_n) {
         out_printf(&k->out, "\n");

@@ -42,14 +42,14 @@ static int32_t count_waiting(const struct switching *s)
 static int wait_for_brokers(struct switching *s)
 {
     struct kshell *k = s->k;
-    struct mono until = mono_add_ms(k->env->now, s->wait_ms);
+    struct mono began = k->env->now;
     for (int pause_ms = KSHELL_LINK_POLL_MS;; pause_ms += pause_ms < POLL_MAX_MS ? 10 : 0) {
         ktask_fini(&s->after.task);
         s->after = (struct kmanage_links){.name = s->request.name};
         kmanage_links_begin(kshell_task(k, &s->after.task));
         kshell_try(k, &s->after.task);
         int32_t n = count_waiting(s);
-        if (!n || k->env->now.ns >= until.ns) {
+        if (!n || mono_diff_ms(k->env->now, began) >= s->wait_ms) {
             break;
         }
         out_progress(&k->out, "waiting for %d of %d topics", n, s->response->topics_n);
@@ -115,24 +115,23 @@ static int name_late(const struct switching *s)
 
 // ---- where the copies have ended
 
-// What the leader knew of the source's end before the change. -1: nothing.
-static int64_t source_end(const struct kmanage_mirror *before, int32_t index, int32_t *at)
+// The partition, or NULL. The indexes rise from call to call, and *at keeps the place.
+static const struct describe_links_partition *next_copy(const struct kmanage_mirror *m,
+                                                        int32_t index, int32_t *at)
 {
-    while (before && *at < before->copies_n && before->copies[*at].is->index < index) {
+    while (m && *at < m->copies_n && m->copies[*at].is->index < index) {
         ++*at;
     }
-    bool is_reported = before && *at < before->copies_n && before->copies[*at].is->index == index;
-    return is_reported ? before->copies[*at].is->source_end : -1;
+    return m && *at < m->copies_n && m->copies[*at].is->index == index ? m->copies[*at].is : NULL;
 }
 
-static void put_end(struct kshell *k, struct table *t, const struct kmanage_mirror *m,
-                    int32_t index, int64_t source)
+static void put_end(struct kshell *k, struct table *t, struct slice topic, int32_t index,
+                    int64_t end, int64_t source)
 {
-    int64_t end = m->is->ends[index];
     int64_t missing = source < 0 || end < 0 ? -1 : source > end ? source - end : 0;
     if (k->out.json) {
         json_begin_object(&k->json, NULL);
-        json_text(&k->json, "topic", m->topic);
+        json_text(&k->json, "topic", topic);
         json_int(&k->json, "partition", index);
         json_int_or_null(&k->json, "end_offset", end);
         json_int_or_null(&k->json, "source_end_offset", source);
@@ -141,10 +140,30 @@ static void put_end(struct kshell *k, struct table *t, const struct kmanage_mirr
         return;
     }
     table_row(t);
-    table_cell(t, OUT_PLAIN, "%s-%d", kshell_text(k, m->topic), index);
+    table_cell(t, OUT_PLAIN, "%s-%d", kshell_text(k, topic), index);
     table_cell(t, OUT_PLAIN, "%s", kshell_number_text(k, end));
     table_cell(t, OUT_PLAIN, "%s", kshell_number_text(k, source));
     table_cell(t, missing > 0 ? OUT_RED : OUT_PLAIN, "%s", kshell_number_text(k, missing));
+}
+
+// The brokers forget the source's ends with the failover, so a mirror that is late shows them, too.
+static void put_ends(const struct switching *s, struct table *t, struct slice topic)
+{
+    const struct kmanage_mirror *before = mirror_of(&s->before, topic);
+    const struct kmanage_mirror *after = mirror_of(&s->after, topic);
+    int32_t at = 0;
+    if (after && after->state == KMIRROR_ENDED) {
+        for (int32_t i = 0; i < after->is->ends_n; i++) {
+            const struct describe_links_partition *was = next_copy(before, i, &at);
+            put_end(s->k, t, topic, i, after->is->ends[i], was ? was->source_end : -1);
+        }
+        return;
+    }
+    for (int32_t i = 0; before && i < before->copies_n; i++) {
+        const struct describe_links_partition *was = before->copies[i].is;
+        const struct describe_links_partition *is = next_copy(after, was->index, &at);
+        put_end(s->k, t, topic, was->index, is ? is->settled : -1, was->source_end);
+    }
 }
 
 static void print_ends(const struct switching *s)
@@ -158,11 +177,7 @@ static void print_ends(const struct switching *s)
     struct kshell *k = s->k;
     struct table t = {.columns = columns, .columns_n = sizeof(columns) / sizeof(columns[0])};
     for (int32_t i = 0; i < s->response->topics_n; i++) {
-        const struct kmanage_mirror *m = mirror_of(&s->after, s->response->topics[i]);
-        const struct kmanage_mirror *before = mirror_of(&s->before, s->response->topics[i]);
-        for (int32_t p = 0, at = 0; has_arrived(s, m) && p < m->is->ends_n; p++) {
-            put_end(k, &t, m, p, source_end(before, p, &at));
-        }
+        put_ends(s, &t, s->response->topics[i]);
     }
     if (t.rows_n) {
         out_printf(&k->out, "\n");
@@ -233,6 +248,10 @@ static int confirm_end(struct switching *s)
 static int confirm_reversal(struct switching *s)
 {
     const struct alter_link_request *q = &s->request;
+    int code = kshell_link_check_cluster(s->k);
+    if (code != CLI_OK) {
+        return code;
+    }
     return kshell_confirm(s->k,
                           "Mirror %s from %s, and set aside the records that only this "
                           "cluster has?",

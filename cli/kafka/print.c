@@ -117,6 +117,12 @@ void kshell_table(struct kshell *k, struct table *t)
     table_fini(t);
 }
 
+void kshell_fact(struct kshell *k, const char *title, const char *text)
+{
+    out_printf(&k->out, "%s%-12s%s%s\n", out_color(&k->out, OUT_BOLD), title,
+               out_color_end(&k->out), text);
+}
+
 const char *kshell_text(struct kshell *k, struct slice s)
 {
     if (s.n == 0) {

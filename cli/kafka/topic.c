@@ -166,37 +166,36 @@ static void print_partitions(struct kshell *k, const struct kmanage_topic *x)
     kshell_table(k, &t);
 }
 
-static void print_fact(struct kshell *k, const char *title, const char *text)
-{
-    out_printf(&k->out, "%s%-12s%s%s\n", out_color(&k->out, OUT_BOLD), title,
-               out_color_end(&k->out), text);
-}
-
 static void print_topic(struct kshell *k, const struct kmanage_topic *x)
 {
     char id[KID_TEXT + 1];
     const char *title = "settings";
-    print_fact(k, "topic", kshell_text(k, x->name));
-    print_fact(k, "id", kshell_text(k, kmanage_id_text(&x->id, id)));
-    print_fact(k, "partitions", kshell_number_text(k, x->partitions_n));
-    print_fact(k, "replicas",
-               arena_fmt(&k->mem, "%d, min.insync.replicas %s", x->replication_factor,
-                         kshell_number_text(k, x->min_isr)));
-    print_fact(k, "records", kshell_number_text(k, x->records));
-    print_fact(k, "size",
-               arena_fmt(&k->mem, "%s, with all replicas %s", kshell_bytes_text(k, x->bytes),
-                         kshell_bytes_text(k, x->all_bytes)));
+    kshell_fact(k, "topic", kshell_text(k, x->name));
+    kshell_fact(k, "id", kshell_text(k, kmanage_id_text(&x->id, id)));
+    if (x->link.p) {
+        kshell_fact(k, "mirror",
+                    arena_fmt(&k->mem, "of the link %s, %s; it refuses producers",
+                              kshell_text(k, x->link), x->mirror_state));
+    }
+    kshell_fact(k, "partitions", kshell_number_text(k, x->partitions_n));
+    kshell_fact(k, "replicas",
+                arena_fmt(&k->mem, "%d, min.insync.replicas %s", x->replication_factor,
+                          kshell_number_text(k, x->min_isr)));
+    kshell_fact(k, "records", kshell_number_text(k, x->records));
+    kshell_fact(k, "size",
+                arena_fmt(&k->mem, "%s, with all replicas %s", kshell_bytes_text(k, x->bytes),
+                          kshell_bytes_text(k, x->all_bytes)));
     if (remote_bytes(&x->tier) >= 0) {
-        print_fact(k, "remote",
-                   arena_fmt(&k->mem, "%s, to upload %s, upload lag %s",
-                             kshell_bytes_text(k, x->tier.remote_bytes),
-                             kshell_bytes_text(k, x->tier.upload_lag_bytes),
-                             kshell_duration_text(k, x->tier.upload_lag_ms)));
+        kshell_fact(k, "remote",
+                    arena_fmt(&k->mem, "%s, to upload %s, upload lag %s",
+                              kshell_bytes_text(k, x->tier.remote_bytes),
+                              kshell_bytes_text(k, x->tier.upload_lag_bytes),
+                              kshell_duration_text(k, x->tier.upload_lag_ms)));
     }
     for (int32_t i = 0; x->config && i < x->config->settings_n; i++) {
         const struct kmanage_setting *s = &x->config->settings[i];
         if (s->is_own) {
-            print_fact(
+            kshell_fact(
                 k, title,
                 arena_fmt(&k->mem, "%s=%s", kshell_text(k, s->name), kshell_value_text(k, s)));
             title = "";
@@ -228,7 +227,7 @@ int kcmd_topic_describe(struct kshell *k)
 {
     struct kmanage_topics op = {.details = KMANAGE_WITH_SIZES | KMANAGE_WITH_OFFSETS |
                                            KMANAGE_WITH_HEALTH | KMANAGE_WITH_SETTINGS |
-                                           KMANAGE_WITH_ELIGIBLE};
+                                           KMANAGE_WITH_ELIGIBLE | KMANAGE_WITH_MIRRORS};
     op.names = kshell_names(k, 0, &op.names_n);
     kmanage_topics_begin(kshell_task(k, &op.task));
     int code = kshell_wait(k, &op.task);

@@ -11,6 +11,7 @@ static bool may_be_inside(int16_t key)
                                    KAPI_describe_cluster,
                                    KAPI_describe_quorum,
                                    KAPI_describe_log_dirs,
+                                   KAPI_describe_links,
                                    KAPI_describe_configs,
                                    KAPI_list_partition_reassignments,
                                    KAPI_list_offsets,

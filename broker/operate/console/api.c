@@ -14,6 +14,7 @@
 #include "broker/operate/console/removals.h"
 #include "broker/operate/console/traffic.h"
 #include "broker/operate/manage/cluster.h"
+#include "broker/operate/manage/links.h"
 #include "broker/operate/manage/reassignments.h"
 #include "broker/operate/manage/reset.h"
 #include "broker/operate/manage/setting_value.h"
@@ -115,6 +116,25 @@ static void get_reassignments(struct kweb_request *x)
     }
 }
 
+static void put_links(struct ktask *t)
+{
+    const struct kmanage_links *op = kweb_result(t);
+    if (op && op->name.p && !op->links_n) {
+        kmanage_check(t, KERR_RESOURCE_NOT_FOUND, SLICE_NULL, "link", op->name);
+    } else if (op) {
+        kmanage_links_json(kweb_json(t), op);
+    }
+}
+
+static void get_links(struct kweb_request *x)
+{
+    struct kmanage_links *op = NEW(x, kmanage_links);
+    op->name = kweb_text(x, "link").p ? kweb_name(x, "link") : SLICE_NULL;
+    if (kweb_start(x, &op->task, put_links)) {
+        kmanage_links_begin(op);
+    }
+}
+
 // ---- topics
 
 static void put_topics(struct ktask *t)
@@ -149,7 +169,8 @@ static void choose_topics(struct ktask *t)
     struct kmanage_topics *op = KMANAGE_ARRAY(t, struct kmanage_topics, 1);
     op->names = names;
     op->names_n = n;
-    op->details = KMANAGE_WITH_SIZES | KMANAGE_WITH_OFFSETS | KMANAGE_WITH_HEALTH;
+    op->details =
+        KMANAGE_WITH_SIZES | KMANAGE_WITH_OFFSETS | KMANAGE_WITH_HEALTH | KMANAGE_WITH_MIRRORS;
     if (kweb_start((struct kweb_request *)t, &op->task, put_topics)) {
         kmanage_topics_begin(op);
     }
@@ -177,8 +198,8 @@ static void get_topic(struct kweb_request *x)
     struct kmanage_topics *op = NEW(x, kmanage_topics);
     op->names = keep(x, kweb_name(x, "topic"));
     op->names_n = 1;
-    op->details =
-        KMANAGE_WITH_SIZES | KMANAGE_WITH_OFFSETS | KMANAGE_WITH_HEALTH | KMANAGE_WITH_SETTINGS;
+    op->details = KMANAGE_WITH_SIZES | KMANAGE_WITH_OFFSETS | KMANAGE_WITH_HEALTH |
+                  KMANAGE_WITH_SETTINGS | KMANAGE_WITH_MIRRORS;
     if (kweb_start(x, &op->task, put_topic)) {
         kmanage_topics_begin(op);
     }
@@ -467,6 +488,7 @@ const struct kconsole_route *kconsole_find_route(struct slice name, enum kconsol
         {"group", KWEB_READ, get_group},
         {"lag", KWEB_LOCAL, kconsole_get_lag},
         {"reassignments", KWEB_SURVEY, get_reassignments},
+        {"links", KWEB_SURVEY, get_links},
         {"create-topic", KWEB_CHANGE, create_topic},
         {"set-config", KWEB_CHANGE, set_config},
         {"produce", KWEB_CHANGE, kconsole_produce},

@@ -42,6 +42,7 @@
 // GET   lag         group=.  {"samples": [[time_ms, lag], ...]}: one every five seconds, for up to
 //                   an hour. They begin with the user's first request for this group.
 // GET   reassignments     manage/reassignments.h
+// GET   links       link=(all).  manage/links.h
 //
 // POST  create-topic      topic= partitions= replicas=, and config=KEY=VALUE for each setting
 // POST  set-config        topic= or node=, key=, and value=; without a value the key is deleted

@@ -23,6 +23,7 @@ WEB_EMBED(kconsole_lag_time_js, "broker/operate/console/page/lag_time.js");
 WEB_EMBED(kconsole_settings_js, "broker/operate/console/page/settings.js");
 WEB_EMBED(kconsole_groups_js, "broker/operate/console/page/groups.js");
 WEB_EMBED(kconsole_reassignments_js, "broker/operate/console/page/reassignments.js");
+WEB_EMBED(kconsole_links_js, "broker/operate/console/page/links.js");
 
 static const struct web_file files[] = {
     {"", kconsole_index_html, kconsole_index_html_end},
@@ -45,6 +46,7 @@ static const struct web_file files[] = {
     {"settings.js", kconsole_settings_js, kconsole_settings_js_end},
     {"groups.js", kconsole_groups_js, kconsole_groups_js_end},
     {"reassignments.js", kconsole_reassignments_js, kconsole_reassignments_js_end},
+    {"links.js", kconsole_links_js, kconsole_links_js_end},
     {0},
 };
 

@@ -149,15 +149,6 @@ static struct kmanage_link join_link(struct ktask *t, const struct view *v, int3
     return l;
 }
 
-static void fail_without_response(struct ktask *t, const struct kcalls *all)
-{
-    const struct kfailure *f = all->n ? &all->v[0]->failure : &all->like.failure;
-    if (f->code == KERR_UNSUPPORTED_VERSION) {
-        ktask_fail(t, f->code, "this cluster cannot have links, which need reeve-broker");
-    }
-    kmanage_pass(t, f);
-}
-
 static void on_described(struct ktask *t)
 {
     struct kmanage_links *op = (struct kmanage_links *)t;
@@ -171,14 +162,15 @@ static void on_described(struct ktask *t)
         }
     }
     if (!brokers_n || t->failure.code) {
-        fail_without_response(t, op->calls);
+        kmanage_pass(t, op->calls->n ? &op->calls->v[0]->failure : &op->calls->like.failure);
         return;
     }
     struct view *v = KMANAGE_ARRAY(t, struct view, all + 1);
     for (int32_t i = 0; i < op->calls->n; i++) {
         const struct describe_links_response *r = op->calls->v[i]->response;
         for (int32_t k = 0; r && k < r->links_n; k++) {
-            v[n++] = (struct view){r->links[k].name, op->calls->v[i]->node, &r->links[k], NULL};
+            v[n++] =
+                (struct view){r->links[k].name, op->calls->v[i]->to.number, &r->links[k], NULL};
         }
     }
     kmanage_sort(v, n, sizeof(*v));
@@ -189,15 +181,50 @@ static void on_described(struct ktask *t)
     }
 }
 
+// A broker that is down must not slow each poll.
+static void hurry(struct kcall *c, const struct ktask *t)
+{
+    c->timeout_ms = kmanage_optional_ms(t);
+    c->retry_ms = 0;
+}
+
+static void on_probed(struct ktask *t)
+{
+    struct kmanage_links *op = (struct kmanage_links *)t;
+    struct describe_links_request *q = KTASK_NEW(t, describe_links_request);
+    q->name = op->name;
+    for (int32_t i = 0; i < op->calls->n; i++) {
+        struct kcall **c = &op->calls->v[i];
+        const struct describe_log_dirs_response *r = (*c)->response;
+        if (r && r->error_code == KERR_CLUSTER_AUTHORIZATION_FAILED) {
+            kmanage_check(t, r->error_code, SLICE_NULL, "describing links", SLICE_NULL);
+            return;
+        }
+        if (r && r->totals_n) {
+            *c = ktask_send(t, (*c)->to, KAPI_describe_links, q);
+            hurry(*c, t);
+        } else if (r) {
+            (*c)->response = NULL;
+            (*c)->failure = (struct kfailure){
+                KERR_UNSUPPORTED_VERSION,
+                arena_fmt(&t->mem, "broker %d is no reeve-broker, so it cannot have links",
+                          (*c)->to.number)};
+        }
+    }
+    ktask_then(t, on_described);
+}
+
+// Apache Kafka closes the connection at a request that it does not know, and logs an error.
+// ApiVersions does not list Reeve's own requests, but only Reeve has the totals of DescribeLogDirs.
 void kmanage_links_begin(struct kmanage_links *op)
 {
     struct ktask *t = &op->task;
-    struct describe_links_request *q = KTASK_NEW(t, describe_links_request);
-    q->name = op->name;
-    op->calls = ktask_send_to_all(t, KAPI_describe_links, q);
-    op->calls->like.timeout_ms = kmanage_optional_ms(t);
-    op->calls->like.retry_ms = 0; // a broker that is down must not slow each poll
-    ktask_then(t, on_described);
+    struct describe_log_dirs_request *q = KTASK_NEW(t, describe_log_dirs_request);
+    q->topics = KTASK_NEW(t, describe_log_dirs_request_topic); // an empty list; null means all
+    q->only_totals = true;
+    op->calls = ktask_send_to_all(t, KAPI_describe_log_dirs, q);
+    hurry(&op->calls->like, t);
+    ktask_then(t, on_probed);
 }
 
 struct kmanage_mirror *kmanage_mirror_find(const struct kmanage_link *l, struct slice topic)

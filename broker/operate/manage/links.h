@@ -44,12 +44,12 @@ struct kmanage_link {
     struct kmanage_link_lag lag;
 };
 
-// It fails if no broker responds, or if one refuses.
+// It fails if no broker responds, or if one refuses. UNSUPPORTED_VERSION: they are Apache Kafka.
 struct kmanage_links {
     struct ktask task;
     struct slice name; // null: all links
 
-    struct kcalls *calls;
+    struct kcalls *calls; // one for each broker, with its response to DescribeLinks or its failure
     struct kmanage_link *links; // sorted by name
     int32_t links_n;
 };

@@ -6,11 +6,14 @@
 
 #include <stdlib.h>
 
+#include "broker/operate/manage/links.h"
+
 enum { LATEST = -1, EARLIEST = -2, LEADER_WAIT_MS = 1000 };
 
 struct kmanage_topics_work {
     struct kcall *metadata, *starts, *ends, *moves, *eligible;
     struct kmanage_configs configs;
+    struct kmanage_links links;
 };
 
 struct kmanage_topic *kmanage_topic_find(const struct kmanage_topics *op, struct slice name)
@@ -163,6 +166,20 @@ static void take_eligible(struct kmanage_topics *op, const struct kcall *call)
     }
 }
 
+static void take_mirrors(struct kmanage_topics *op, const struct kmanage_links *links)
+{
+    for (int32_t i = 0; i < links->links_n; i++) {
+        const struct kmanage_link *l = &links->links[i];
+        for (const struct kmanage_mirror *m = l->mirrors; m < l->mirrors + l->mirrors_n; m++) {
+            struct kmanage_topic *topic = kmanage_topic_find(op, m->topic);
+            if (topic && m->state != KMIRROR_ENDED) {
+                topic->link = l->name;
+                topic->mirror_state = kmirror_state_name(m->state);
+            }
+        }
+    }
+}
+
 static void take_configs(struct kmanage_topics *op, const struct kmanage_configs *configs)
 {
     for (int32_t i = 0; i < configs->resources_n; i++) {
@@ -185,6 +202,7 @@ static void on_details(struct ktask *t)
     take_offsets(op, w->ends, true);
     take_moves(op, w->moves);
     take_eligible(op, w->eligible);
+    take_mirrors(op, &w->links);
     take_configs(op, &w->configs);
     for (int32_t i = 0; i < op->topics_n; i++) {
         kmanage_topic_judge(&op->topics[i]);
@@ -307,6 +325,10 @@ static void ask_details(struct kmanage_topics *op, bool has_trouble)
     }
     if (op->details & KMANAGE_WITH_ELIGIBLE && has_trouble) {
         ask_eligible(op);
+    }
+    if (op->details & KMANAGE_WITH_MIRRORS) {
+        ktask_init_child(&op->work->links.task, &op->task);
+        kmanage_links_begin(&op->work->links);
     }
 }
 

@@ -42,6 +42,8 @@ struct kmanage_topic {
     int64_t records;          // -1: that of a partition is unknown
     int64_t bytes, all_bytes; // sums of the partitions; -1: none is known
     struct kmanage_tier tier;
+    struct slice link;                   // that writes it as a mirror; null: none is known
+    const char *mirror_state;            // with a link
     const struct kmanage_config *config; // NULL: it was not requested
 };
 
@@ -53,6 +55,7 @@ enum kmanage_topic_detail {
     KMANAGE_WITH_SETTINGS = 8,  // all settings, not only the topic's own
     KMANAGE_WITH_ELIGIBLE = 16, // only together with names
     KMANAGE_WITH_FINDINGS = 32, // in `log_dirs`, so only with the sizes
+    KMANAGE_WITH_MIRRORS = 64,
 };
 
 struct kmanage_topics {
@@ -84,6 +87,7 @@ void kmanage_topic_judge(struct kmanage_topic *t);
 //   "records": 1200, "bytes": 70000, "all_bytes": 210000}]}
 // Each partition counts only for its worst state. "records" is the sum of end minus start offsets.
 // "bytes" are those on the disks. What has more in a store also has the "tier" of tier.h.
+// A mirror also has "mirror": {"link": "east", "state": "copying"}.
 void kmanage_topics_json(struct json *j, const struct kmanage_topics *op);
 // The same, and each topic also has
 //   "partitions": [{"partition": 0, "leader": 1, "leader_epoch": 4, "replicas": [1, 2], "isr": [1],

@@ -47,6 +47,12 @@ static void put_topic(struct json *j, const struct kmanage_topic *t, bool is_who
     json_int_or_null(j, "bytes", t->bytes);
     json_int_or_null(j, "all_bytes", t->all_bytes);
     kmanage_tier_json(j, &t->tier);
+    if (t->link.p) {
+        json_begin_object(j, "mirror");
+        json_text(j, "link", t->link);
+        json_text(j, "state", slice_str(t->mirror_state));
+        json_object_end(j);
+    }
     if (is_whole) {
         json_begin_array(j, "partitions");
         for (int32_t i = 0; i < t->partitions_n; i++) {

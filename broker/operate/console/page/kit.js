@@ -132,6 +132,7 @@ const NUMBERS = new Intl.NumberFormat("en");
 export const whole = (n) => n == null ? "–" : NUMBERS.format(n);
 export const size = (n) => n == null ? "–" : bytes(Number(n));
 export const amount = (n) => n == null ? "–" : count(Number(n));
+export const seconds = (ms) => ms == null ? "–" : `${whole(Math.round(Number(ms) / 1000))} s`;
 export const plural = (n, noun) => `${whole(n)} ${noun}${n === 1 ? "" : "s"}`;
 export const absent = (text) => el("i", { className: "none" }, text);
 export const tag = (text) => el("i", { className: "tag" }, text);

@@ -6,6 +6,7 @@ import { aclsView, usersView } from "/console/accounts.js";
 import { brokerView, clusterView } from "/console/cluster.js";
 import { groupView, groupsView } from "/console/groups.js";
 import { change, cluster, failure, field, get, input, notice, pause } from "/console/kit.js";
+import { linkView, linksView } from "/console/links.js";
 import { reassignmentsView } from "/console/reassignments.js";
 import { topicView, topicsView } from "/console/topics.js";
 import { $, el, headers, label, markView, safe, shorten, showTrouble, startFrame, update, visible } from "/console/ui.js";
@@ -19,6 +20,7 @@ const views = new Map([
   ["reassignments", ["reassignments", reassignmentsView]],
   ["users", ["users", usersView]],
   ["acls", ["acls", aclsView]],
+  ["links", ["links", linksView, linkView]],
 ]);
 
 let session = null, leave = new AbortController();

@@ -4,8 +4,8 @@
 
 import { groupList } from "/console/groups.js";
 import {
-  address, amount, badge, change, confirmChange, field, filter, get, heading, healthBadge, healthColumn, input, list, listNotes,
-  meter, option, pairs, panel, poll, replicasColumn, size, table, tabs, tag, topicLink, whole,
+  address, amount, badge, change, confirmChange, field, filter, get, heading, healthBadge, healthColumn, input, linkTo, list,
+  listNotes, meter, option, pairs, panel, poll, replicasColumn, seconds, size, table, tabs, tag, topicLink, whole,
 } from "/console/kit.js";
 import { numberInput, readNumber } from "/console/numbers.js";
 import { records } from "/console/records.js";
@@ -33,18 +33,17 @@ function create() {
 
 // The size on the disks, and behind it that in the store of tiered storage.
 const sizes = (x) => [size(x.bytes), x.tier?.remote_bytes != null && el("small", {}, `, ${size(x.tier.remote_bytes)} remote`)];
-const lag = (ms) => ms == null ? "–" : `${whole(Math.round(Number(ms) / 1000))} s`;
 
 function tierFacts(tier) {
-  const upload = [["Remote", size(tier.remote_bytes)], ["To upload", size(tier.upload_lag_bytes)], ["Upload lag", lag(tier.upload_lag_ms)]];
+  const upload = [["Remote", size(tier.remote_bytes)], ["To upload", size(tier.upload_lag_bytes)], ["Upload lag", seconds(tier.upload_lag_ms)]];
   return [["Store", tier.trouble ? badge("bad", label(tier.trouble, 40)) : badge(tier.state === "ok" ? "good" : "warn", tier.state)],
-    ...tier.remote_bytes === null ? [] : upload, ...tier.backup_lag_ms === null ? [] : [["Backup lag", lag(tier.backup_lag_ms)]]];
+    ...tier.remote_bytes === null ? [] : upload, ...tier.backup_lag_ms === null ? [] : [["Backup lag", seconds(tier.backup_lag_ms)]]];
 }
 
 export function topicsView(route) {
   const total = el("small"), notes = el("div");
   const rows = table(route, [
-    { name: "Topic", kind: "left", by: (t) => t.name, cell: (t) => [topicLink(t.name), t.internal && tag("internal")] },
+    { name: "Topic", kind: "left", by: (t) => t.name, cell: (t) => [topicLink(t.name), t.internal && tag("internal"), t.mirror && tag("mirror")] },
     healthColumn,
     { name: "Partitions", by: (t) => t.partition_count, cell: (t) => whole(t.partition_count) },
     { name: "Replicas", kind: "wide", by: (t) => t.replication_factor, cell: (t) => whole(t.replication_factor) },
@@ -89,7 +88,8 @@ function facts(t) {
   const setting = (name) => t.settings?.find((s) => s.name === name)?.value ?? "–";
   return terms([["Health", healthBadge(t.health)], ["Partitions", whole(t.partition_count)], ["Replicas", whole(t.replication_factor)],
     ["Min ISR", whole(t.min_isr)], ["Records", whole(t.records)], ["Size", size(t.bytes)], ["With replicas", size(t.all_bytes)],
-    ["Cleanup", label(setting("cleanup.policy"))], ...t.tier ? tierFacts(t.tier) : []]);
+    ["Cleanup", label(setting("cleanup.policy"))], ...t.tier ? tierFacts(t.tier) : [],
+    ...t.mirror ? [["Mirror of the link", [linkTo(["links", t.mirror.link], t.mirror.link, 30), tag(t.mirror.state)]]] : []]);
 }
 
 export function topicView(route) {
@@ -102,7 +102,7 @@ export function topicView(route) {
   const reload = () => dispatchEvent(new Event("hashchange"));
   const show = (t) => {
     update(tools, !t.internal && [button("Empty", () => emptyTopic(t, reload), "danger needs-all"),
-      button("Delete", () => deleteTopic(t), "danger needs-all"), button("Send a record", () => send(topic), "main needs-edit")]);
+      button("Delete", () => deleteTopic(t), "danger needs-all"), !t.mirror && button("Send a record", () => send(topic), "main needs-edit")]);
     update(figures, facts(t));
     part.show?.(t);
   };

@@ -59,6 +59,8 @@ def test_topics_are_created_listed_and_changed(plain):
     poll_until(lambda: retention() == "604800000")
     assert page.get("cluster")["verdict"] == "healthy"
     assert page.get("reassignments") == {"reassignments": []}
+    assert page.get("links") == {"links": []}
+    assert page.status("GET", "links", link="east") == 404
 
 
 def test_records_are_sent_browsed_and_followed(plain):
@@ -236,11 +238,12 @@ def test_a_user_sees_and_changes_what_her_acls_allow(secured):
     for what, parameters in [
             ("records", {"topic": "secret"}), ("topic", {"topic": "secret"}), ("traffic", {}),
             ("group", {"group": "secret"}), ("configs", {"topic": "open"}), ("reassignments", {}),
-            ("create-topic", {"topic": "new"}),
+            ("links", {}), ("create-topic", {"topic": "new"}),
             ("produce", {"topic": "open", "record": '{"value": "v"}'}),
             ("set-config", {"topic": "open", "key": "retention.ms", "value": "1"}),
             ("reset-offsets", {"group": "secret", "to": "latest", "execute": 1})]:
         assert elsewhere.status("POST", what, **parameters) == 403, what
+    assert admin.get("links") == {"links": []}
     assert bob.get("lag", group="secret") == {"samples": []}
     first = admin.get("lag", group="secret")["samples"][0]
     for n in range(70):

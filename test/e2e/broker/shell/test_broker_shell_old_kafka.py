@@ -67,3 +67,12 @@ def test_what_only_newer_releases_have(kafka, words, lacking):
         assert lacking in sh.fails(NO, *words.split())
     else:
         sh.ok(*words.split())
+
+
+def test_kafka_gets_no_request_about_links(kafka):
+    sh = Shell(kafka.address)
+    sh.ok("topic", "create", "plain", "-p", 1, "-r", 1)
+    assert "mirror" not in sh.json("topic", "describe", "plain")["topics"][0]
+    for words in ("list", "pause east"):
+        assert "broker 1 is no reeve-broker" in sh.fails(NO, "link", *words.split())
+    assert "key: 30031" not in kafka.log(0) and "key 30031" not in kafka.log(0)
