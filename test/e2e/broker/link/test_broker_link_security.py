@@ -15,6 +15,7 @@ import pytest
 import stores
 from certificates import Authority
 from cluster import ZOOKEEPER
+from console_client import Browser
 from harness import free_port
 from issuer import AUDIENCE, NAME, Issuer, Key, key_set
 from kazoo.exceptions import NoAuthError
@@ -222,6 +223,7 @@ def test_the_password_can_be_changed(pair):
         link.wait_copied("changed")
 
 
+@pytest.mark.long
 def test_rules_for_tls_are_given_back(pair):
     text = "security.protocol=SSL\nssl.truststore.certificates=none"
     assert all("has no certificate" in pair.refusal("MUTUAL", text) for _ in range(150))
@@ -328,6 +330,7 @@ def test_a_password_is_shown_and_stored_nowhere(pair):
     with pair.copying("hidden", "OPEN", login()) as link:
         shell = kshell.Shell(node.address)
         shown = [link.describe(), shell.ok("link", "status", "hidden"), shell.json("link", "list"),
+                 Browser(pair.console).ready().get("links", link="hidden"),
                  administer.settings(node.port, administer.TOPIC, "hidden"),
                  *(administer.settings(node.port, administer.BROKER, x) for x in (node.id, ""))]
         assert not [x for x in shown if PASSWORD in str(x) or "encryptedPassword" in str(x)]
@@ -339,6 +342,7 @@ def test_a_password_is_shown_and_stored_nowhere(pair):
     assert not files_with(node.directory, PASSWORD)
 
 
+@pytest.mark.long
 def test_the_secret_of_the_cluster_can_be_changed(pair, sites):
     (target,) = sites(linked.ONE)
     link = Link(target, "sealed", pair.source)
