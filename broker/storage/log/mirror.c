@@ -76,13 +76,16 @@ void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch,
 {
     struct wall stamp = {stamp_ms};
     int16_t error = KERR_NONE;
-    int64_t first = log->end;
+    int64_t first = log->end, end = log->end;
     for (bool is = true; is && first > plog_local_start(log); first -= is) {
         error = is_stamped(log, first - 1, stamp_ms, &is);
     }
     error = error ? error : abort_open(log, leader_epoch, stamp);
     error = error || !log->producers.n ? error : forget_producers(log, leader_epoch, stamp);
-    *r = (struct plog_appended){.error = error, .base_offset = first, .last_offset = log->end - 1};
+    *r = (struct plog_appended){.error = error,
+                                .base_offset = first,
+                                .last_offset = log->end - 1,
+                                .duplicate = log->end == end};
 }
 
 // ---- its history
