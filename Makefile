@@ -453,6 +453,7 @@ sim-broker: ## simulate Kafka clusters, then one broker and the controller: SEED
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --brokers sim-long
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --kraft sim-long
 	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --tiered sim-long
+	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --linked sim-long
 	@$(MAKE) --no-print-directory $(SEEDED)
 	@for t in $(SEEDED); do REEVE_SEEDS=$(or $(SEEDS),1000) $$t || exit 1; done
 bench: all ## measure Reeve beside Apache's server and a bare one; see bench/

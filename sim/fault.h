@@ -57,6 +57,7 @@
     FAULT(MUTE, "mute-controller")     \
     FAULT(SUSPICION, "wrong-suspect")  \
     FAULT(STORE, "faulty-store")       \
+    FAULT(APART, "clusters-apart")     \
     /* of quorums: */                  \
     FAULT(WIPE, "wiped-voter")         \
     FAULT(CATCH_UP, "cut-catch-up")    \

@@ -29,6 +29,7 @@ static const char usage[] =
     "  --roles N      its nodes have process.roles (1) or zookeeper.connect (0)\n"
     "  --kraft        such a cluster under a model of Kafka's controllers\n"
     "  --tiered       such a cluster with tiered storage; also with --roles or --kraft\n"
+    "  --linked       such a cluster and a second one that mirrors it; also with --roles\n"
     "  --quorum       only the controllers of such nodes, with a simple writer\n"
     "  --readers N    threads that answer reads early (0, 1, 2: several; by chance)\n"
     "  --clients N    how many clients (1..12) --no-faults   only load\n"
@@ -58,6 +59,8 @@ static void add(struct total *t, const struct figures *f)
     t->fig.batches += f->batches;
     t->fig.eligible_leaders += f->eligible_leaders;
     t->fig.copies += f->copies;
+    t->fig.mirrored += f->mirrored;
+    t->fig.promotions += f->promotions;
     t->fig.losses += f->losses;
     t->fig.sim_ns += f->sim_ns;
     for (int k = 0; k < FAULTS; k++) {
@@ -99,6 +102,10 @@ static void print_total(const struct options *o, const struct total *t)
                f->batches, f->commits, f->boots, f->leaders, f->eligible_leaders, f->losses);
         if (o->tiered) {
             printf(", %" PRIu64 " copied segments", f->copies);
+        }
+        if (o->linked) {
+            printf(", %" PRIu64 " mirrored batches, %" PRIu64 " promoted mirrors", f->mirrored,
+                   f->promotions);
         }
         printf("\n");
     } else {
@@ -170,7 +177,12 @@ static bool needs_kraft(int plant)
 
 static bool needs_tiers(int plant)
 {
-    return plant >= PLANTS_OF_TIERS && plant < PLANTS_OF_QUORUMS;
+    return plant >= PLANTS_OF_TIERS && plant < PLANTS_OF_LINKS;
+}
+
+static bool needs_link(int plant)
+{
+    return plant >= PLANTS_OF_LINKS && plant < PLANTS_OF_QUORUMS;
 }
 
 static int run_plants(struct options *o, uint64_t from)
@@ -179,7 +191,7 @@ static int run_plants(struct options *o, uint64_t from)
     o->silent = true;
     for (int p = PLANT_NONE + 1; p < PLANTS_COUNT; p++) {
         if (scenario_of(p) != o->scenario || needs_kraft(p) != o->kraft ||
-            needs_tiers(p) != o->tiered) {
+            needs_tiers(p) != o->tiered || needs_link(p) != o->linked) {
             continue;
         }
         struct total t = {0};
@@ -210,6 +222,7 @@ static bool parse_plant(struct options *o, const char *name)
             o->scenario = p >= PLANTS_OF_CLUSTERS ? scenario_of(p) : o->scenario;
             o->kraft |= needs_kraft(p);
             o->tiered |= needs_tiers(p);
+            o->linked |= needs_link(p);
             return true;
         }
     }
@@ -318,6 +331,9 @@ static bool parse(struct command *c, int argc, char **argv)
         } else if (strcmp(argv[i], "--tiered") == 0) {
             c->o.scenario = &cluster_scenario;
             c->o.tiered = true;
+        } else if (strcmp(argv[i], "--linked") == 0) {
+            c->o.scenario = &cluster_scenario;
+            c->o.linked = true;
         } else if (strcmp(argv[i], "--no-faults") == 0) {
             c->o.faults = 0;
         } else if (strcmp(argv[i], "--quiet-node") == 0) {
@@ -327,6 +343,9 @@ static bool parse(struct command *c, int argc, char **argv)
         } else {
             return false;
         }
+    }
+    if (c->o.linked && (c->o.kraft || c->o.tiered || drill_kind_of(&c->o) != FAULTS)) {
+        return false;
     }
     return c->backups ? c->seeds && !c->plants : c->seeds || c->plants;
 }

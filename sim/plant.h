@@ -89,6 +89,10 @@
     PLANT(EARLY_RETENTION, 0, "early-retention", "records are deleted before they expire")       \
     PLANT(OLD_BACKUP, 0, "old-backup", "the backup is older than its setting allows")            \
     PLANT(NEEDS_STORE, 0, "needs-store", "brokers wait for the store")                           \
+    /* of linked clusters: */                                                                    \
+    PLANT(OTHER_MIRROR, 0, "other-mirror", "a mirror's leader changes a batch of the source")    \
+    PLANT(FALSE_STOP, 0, "false-stop", "a mirror takes the source's last batch for another one") \
+    PLANT(HASTY_PROMOTION, 0, "hasty-promotion", "a promotion does not wait for the mirrors")    \
     /* of quorums: */                                                                            \
     PLANT(HASTY_FOUNDING, 0, "hasty-founding", "a majority of empty nodes founds a quorum")      \
     PLANT(BLANK_VOTE, 0, "blank-vote", "a node that joins without data has a vote")              \
@@ -103,6 +107,7 @@ enum plant {
     PLANTS_OF_CLUSTERS = PLANT_EARLY_ACK, // the first of them
     PLANTS_OF_KRAFT = PLANT_EARLY_METADATA,
     PLANTS_OF_TIERS = PLANT_SHORT_OBJECT,
+    PLANTS_OF_LINKS = PLANT_OTHER_MIRROR,
     PLANTS_OF_QUORUMS = PLANT_HASTY_FOUNDING
 };
 

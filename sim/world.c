@@ -82,6 +82,7 @@ struct host *world_add_host(struct world *w, const struct program *program)
 {
     must(w->hosts_n < HOSTS_MAX);
     struct host *h = host_new(w, w->hosts_n, program);
+    h->cluster = w->cluster;
     w->hosts[w->hosts_n++] = h;
     host_boot_later(h, 0);
     return h;
@@ -202,7 +203,8 @@ bool world_step(struct world *w)
     }
     must(ev.at_ns >= w->now_ns);
     w->now_ns = w->report.now_ns = w->fig.sim_ns = ev.at_ns;
-    if (++w->fig.steps > STEPS_MAX * (1 + (uint64_t)w->opt.storm_s / 60)) {
+    uint64_t storms = w->opt.linked ? 3 : 1;
+    if (++w->fig.steps > storms * STEPS_MAX * (1 + (uint64_t)w->opt.storm_s / 60)) {
         report_fail(&w->report, "too many steps");
     }
     step(w, &ev);

@@ -65,6 +65,7 @@ struct options {
     int roles;         // of a cluster: whether its nodes have process.roles; -1: by the seed
     bool kraft;        // of a cluster: its brokers are under Kafka's controllers
     bool tiered;       // of a cluster: it has tiered storage
+    bool linked;       // of a cluster: a second one mirrors it
     uint64_t faults;   // the kinds that may happen, as fault_bit()
     bool verbose_node; // the history includes the servers' own log lines
 };
@@ -92,7 +93,7 @@ enum reached {
 struct figures {
     uint64_t steps, turns, requests, replies, notifications, sessions, boots, commits, leaders,
         grants, calls;
-    uint64_t batches, losses, eligible_leaders, copies; // of clusters
+    uint64_t batches, losses, eligible_leaders, copies, mirrored, promotions; // of clusters
     uint64_t faults[FAULTS], reached[REACHED_COUNT];
     int64_t sim_ns;
 };
@@ -121,8 +122,8 @@ struct world {
     struct check_tree *check;
     struct guest_common *guests;
     struct thing things[THINGS];
-    struct cluster *cluster;
-    struct ledger *ledger;     // of nodes with process.roles
+    struct cluster *cluster;   // with --linked: the source
+    struct ledger *ledger;     // of its nodes with process.roles
     struct controllers *kafka; // with --kraft
     struct quorum_run *quorum_run;
     struct store *store; // with --tiered

@@ -563,6 +563,8 @@ def main():
                         help="sim-long runs brokers under a model of Kafka's controllers")
     parser.add_argument("--tiered", action="store_const", dest="world", const=["--tiered"],
                         help="sim-long runs Kafka clusters with tiered storage")
+    parser.add_argument("--linked", action="store_const", dest="world", const=["--linked"],
+                        help="sim-long runs two Kafka clusters with a link")
     parser.add_argument("--quorum", action="store_const", dest="world", const=["--quorum"],
                         help="sim-long runs the controllers of process.roles alone")
     parser.add_argument("--backups", action="store_const", dest="world", const=["--backups"],

@@ -40,6 +40,9 @@ static void change_scratch(struct user *u, const struct topic *t)
 {
     struct slice name = slice_str(t->name);
     uint64_t what = world_below(u->w, 4);
+    if (u->cluster->pair && (what == 0 || u->cluster != u->w->cluster)) { // a mirror would stop
+        return;
+    }
     if (what == 0 && u->w->opt.tiered && world_chance(u->w, 2, 3)) { // it needs time to grow
         return;
     }

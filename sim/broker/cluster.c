@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "sim/broker/ledger.h"
-#include "sim/broker/user.h"
+#include "sim/broker/pair.h"
 #include "sim/kafka/controllers.h"
 #include "sim/store.h"
 
@@ -20,9 +20,16 @@ enum {
 static const char *const stage_names[] = {"begin", "storm", "calm", "outage", "away",
                                           "back",  "drain", "stop", "again",  "drill"};
 
+struct host *cluster_add_host(struct cluster *c, const struct program *program)
+{
+    struct host *h = world_add_host(c->w, program);
+    h->cluster = c;
+    return h;
+}
+
 struct broker *cluster_broker(const struct host *h)
 {
-    struct cluster *c = h->w->cluster;
+    struct cluster *c = h->cluster;
     return h->index < c->first_broker ? &c->controllers[h->index]
                                       : &c->brokers[h->index - c->first_broker];
 }
@@ -50,13 +57,66 @@ static void add_service(struct cluster *c)
     // A trial's failure must not hit the service, too.
     bool is_combined = world_chance(w, 3, 4) && c->trial.kind == FAULTS;
     bool is_small = is_combined ? w->opt.brokers == 1 || w->opt.brokers == 2 : n == 1;
-    w->ledger = ledger_new(w);
+    c->ledger = w->ledger = ledger_new(w);
     w->conf.voters = is_small ? 1 : CONTROLLERS_MAX;
     c->names_voters = world_chance(w, 1, 2);
     for (uint32_t i = 0; !is_combined && i < w->conf.voters; i++) {
         c->controllers[i] = (struct broker){.host = world_add_host(w, &broker_program),
                                             .id = BROKERS_MAX + (int32_t)i};
     }
+}
+
+static struct cluster *new_cluster(struct world *w)
+{
+    struct cluster *c = mem_zalloc(sizeof(*c));
+    c->w = c->truth.w = w;
+    c->truth.cluster = c->receipts.cluster = c;
+    c->has_storm = drill_kind_of(&w->opt) == FAULTS;
+    c->trial.kind = w->opt.kraft || w->opt.linked ? FAULTS : trial_kind_of(&w->opt);
+    return c;
+}
+
+static void add_brokers(struct cluster *c)
+{
+    for (int32_t i = 0; i < c->brokers_n; i++) {
+        c->brokers[i] = (struct broker){.host = cluster_add_host(c, &broker_program), .id = i};
+        broker_draw_settings(c, &c->brokers[i]);
+    }
+}
+
+static void add_users(struct cluster *c, const struct role *const *roles, size_t n)
+{
+    for (; c->users_n < n; c->users_n++) {
+        c->users[c->users_n] = user_new(c, roles[c->users_n]);
+    }
+}
+
+static void add_target(struct cluster *source)
+{
+    static const struct role *const source_roles[] = {
+        &linker_role,     &admin_role,      &plain_producer_role, &producer_role,
+        &transactor_role, &transactor_role, &transactor_role,     &committed_consumer_role,
+        &member_role,     &member_role};
+    static const struct role *const roles[] = {&linker_role,     &admin_role,
+                                               &producer_role,   &transactor_role,
+                                               &transactor_role, &committed_consumer_role};
+    struct world *w = source->w;
+    struct cluster *c = new_cluster(w);
+    c->pair = source->pair = mem_alloc(sizeof(*c->pair));
+    *c->pair = (struct pair){.source = source,
+                             .target = c,
+                             .promotes = w->opt.seed % 2 || w->opt.plant == PLANT_HASTY_PROMOTION,
+                             .last_round = w->opt.seed % 4 < 2 ? ROUND_END : ROUND_REVERSE};
+    c->has_roles = true;
+    c->ledger = ledger_new(w);
+    c->first_host = c->first_broker = w->hosts_n;
+    c->voters = CONTROLLERS_MAX;
+    c->brokers_n = CONTROLLERS_MAX;
+    cluster_draw_settings(c);
+    add_brokers(c);
+    cluster_draw_faults(c);
+    add_users(source, source_roles, sizeof(source_roles) / sizeof(const struct role *));
+    add_users(c, roles, sizeof(roles) / sizeof(const struct role *));
 }
 
 static void begin(struct world *w)
@@ -67,35 +127,32 @@ static void begin(struct world *w)
         &member_role,     &member_role,         &owner_role,    &owner_role,
         &owner_role,      &sharer_role,         &sharer_role,   &steward_role,
         &historian_role};
-    struct cluster *c = mem_zalloc(sizeof(*c));
-    w->cluster = c;
-    c->w = c->truth.w = w;
-    c->receipts.cluster = c;
-    c->has_storm = drill_kind_of(&w->opt) == FAULTS;
-    c->trial.kind = w->opt.kraft ? FAULTS : trial_kind_of(&w->opt);
+    static const struct role *const drill_role = &plain_producer_role;
+    struct cluster *c = w->cluster = new_cluster(w);
     if (!w->opt.kraft) {
         add_service(c);
     }
     c->first_broker = w->opt.kraft ? KAFKA_VOTERS : w->hosts_n;
     c->brokers_n = w->opt.brokers ? w->opt.brokers : 3 + (int32_t)world_below(w, BROKERS_MAX - 2);
     c->away_ns = world_chance(w, 1, 4) ? (120 + (int64_t)world_below(w, 120)) * SIM_S : 0;
-    c->away_ns = c->first_broker ? c->away_ns : 0; // the service would take brokers with it
+    // Without hosts of its own, the service would take brokers with it.
+    c->away_ns = c->first_broker && !w->opt.linked ? c->away_ns : 0;
     tiers_begin(c);
     cluster_draw_settings(c);
     if (w->opt.kraft) {
         cluster_add_kafka(c);
     }
+    c->voters = w->conf.voters;
     for (uint32_t i = 0; c->has_roles && i < c->first_broker; i++) {
         broker_draw_settings(c, &c->controllers[i]);
     }
-    for (int32_t i = 0; i < c->brokers_n; i++) {
-        c->brokers[i] = (struct broker){.host = world_add_host(w, &broker_program), .id = i};
-        broker_draw_settings(c, &c->brokers[i]);
-    }
-    cluster_draw_faults(c);
-    size_t users_n = !c->has_storm ? 1 : w->opt.tiered ? USERS_MAX : USERS_MAX - 1;
-    for (; c->users_n < users_n; c->users_n++) {
-        c->users[c->users_n] = user_new(c, c->has_storm ? roles[c->users_n] : &plain_producer_role);
+    add_brokers(c);
+    if (w->opt.linked) {
+        add_target(c);
+    } else {
+        cluster_draw_faults(c);
+        add_users(c, c->has_storm ? roles : &drill_role,
+                  c->has_storm ? USERS_MAX - !w->opt.tiered : 1);
     }
     look_later(w);
 }
@@ -108,17 +165,15 @@ static void free_broker(struct broker *b)
     arena_fini(&b->format_mem);
 }
 
-static void end(struct world *w)
+static void free_cluster(struct cluster *c)
 {
-    struct cluster *c = w->cluster;
     for (int32_t i = 0; i < c->brokers_n; i++) {
         free_broker(&c->brokers[i]);
     }
-    for (uint32_t i = 0; c->has_roles && i < c->first_broker; i++) {
+    for (uint32_t i = 0; c->has_roles && i < c->first_broker - c->first_host; i++) {
         free_broker(&c->controllers[i]);
     }
-    ledger_free(&w->ledger);
-    controllers_free(&w->kafka);
+    ledger_free(&c->ledger);
     for (size_t i = 0; i < c->users_n; i++) {
         user_free(&c->users[i]);
     }
@@ -127,6 +182,17 @@ static void end(struct world *w)
     queue_fini(&c->queue);
     truth_fini(&c->truth);
     mem_free(c);
+}
+
+static void end(struct world *w)
+{
+    struct pair *pair = w->cluster->pair;
+    controllers_free(&w->kafka);
+    free_cluster(w->cluster);
+    if (pair) {
+        free_cluster(pair->target);
+        mem_free(pair);
+    }
 }
 
 // ---- stages ----------------------------------------------------------------------------------
@@ -203,6 +269,9 @@ static bool is_reached(const struct cluster *c, struct buf *why)
 static enum stage stage_after(const struct cluster *c)
 {
     enum stage next = c->stage + 1;
+    if (c->stage == STAGE_CALM && c->pair && c->pair->round < c->pair->last_round) {
+        return STAGE_STORM;
+    }
     next = next == STAGE_OUTAGE && !c->tiers.has_outage ? STAGE_AWAY : next;
     return next == STAGE_AWAY && !c->away_ns ? STAGE_DRAIN : next;
 }
@@ -211,7 +280,7 @@ static void next_stage(struct cluster *c)
 {
     struct world *w = c->w;
     if (c->stage == STAGE_AGAIN || !c->has_storm) {
-        if (!w->kafka) {
+        if (!w->kafka && !c->pair) {
             enter(c, STAGE_DRILL);
             w->phase = PHASE_STOP; // the operator decides which nodes start
             drill_run(c);
@@ -222,7 +291,10 @@ static void next_stage(struct cluster *c)
     enter(c, stage_after(c));
     switch (c->stage) {
     case STAGE_STORM:
-        world_later(w, 0, (struct sched_event){.kind = SCHED_FAULT});
+        w->phase = PHASE_STORM;
+        if (c == w->cluster) {
+            world_later(w, 0, (struct sched_event){.kind = SCHED_FAULT});
+        }
         break;
     case STAGE_CALM:
         w->phase = PHASE_CALM;
@@ -255,6 +327,25 @@ static void next_stage(struct cluster *c)
     }
 }
 
+// Two linked clusters go through the stages together.
+static bool advance(struct cluster *c, struct buf *why)
+{
+    struct pair *pair = c->pair;
+    bool repeats = c->stage == STAGE_CALM && stage_after(c) == STAGE_STORM;
+    if (!is_reached(c, why) ||
+        (pair && (!is_reached(pair->target, why) || !pair_is_done(pair, why)))) {
+        return false;
+    }
+    next_stage(c);
+    if (pair) {
+        next_stage(pair->target);
+    }
+    if (pair && repeats) {
+        pair_next_round(pair);
+    }
+    return true;
+}
+
 static void look(struct world *w)
 {
     struct cluster *c = w->cluster;
@@ -265,9 +356,11 @@ static void look(struct world *w)
     if (c->trial.kind != FAULTS && c->stage == STAGE_STORM) {
         trial_look(c);
     }
-    if (is_reached(c, &why)) {
-        next_stage(c);
-    } else if (why.n && w->now_ns - c->stage_ns > PATIENCE_S * SIM_S) {
+    if (c->pair) {
+        cluster_look_for_faults(c->pair->target);
+        pair_look(c->pair);
+    }
+    if (!advance(c, &why) && why.n && w->now_ns - c->stage_ns > PATIENCE_S * SIM_S) {
         report_fail(&w->report, "after %d s of stage %s, %.*s", PATIENCE_S, stage_names[c->stage],
                     SLICE_ARG(why));
     }
@@ -280,7 +373,7 @@ static void look(struct world *w)
 static void follow(struct host *h)
 {
     if (h->node) {
-        truth_read_znodes(&h->w->cluster->truth, h->node);
+        truth_read_znodes(&h->cluster->truth, h->node);
     }
 }
 

@@ -16,6 +16,7 @@
 //   truth.h      what is committed, and all checks of safety
 //   queue.h      the same for the records of a share group
 //   tiers.h      the same for tiered storage
+//   pair.h       a second cluster that mirrors the first one
 //   health.c     whether the cluster has recovered
 //   user.h       producers, consumers, members of a group, an administrator
 //   drills.c     what happens to whole clusters; operator.h and receipts.h have their checks
@@ -103,9 +104,12 @@ struct cluster {
     struct world *w;
     struct broker brokers[BROKERS_MAX];
     int32_t brokers_n;
+    uint32_t first_host, voters;                // the voters of its metadata come first
     uint32_t first_broker;                      // the index of its host
     struct broker controllers[CONTROLLERS_MAX]; // those that have no other role
     bool has_roles, names_voters;
+    struct ledger *ledger; // with process.roles
+    struct pair *pair;     // with --linked
     struct user *users[USERS_MAX];
     size_t users_n;
     struct truth truth;
@@ -138,6 +142,7 @@ struct cluster {
 extern const struct scenario cluster_scenario;
 extern const struct program broker_program;
 
+struct host *cluster_add_host(struct cluster *c, const struct program *program);
 struct broker *cluster_broker(const struct host *h); // of a host with broker_program
 
 // settings.c

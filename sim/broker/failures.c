@@ -74,8 +74,8 @@ static void cut_paths(struct cluster *c, const struct failure *f)
         cut_link(w, f->victim->host, f->other->host, world_below(w, 3));
     } else {
         uint64_t ways = world_below(w, 3);
-        for (uint32_t i = 0; i < w->conf.voters; i++) {
-            cut_link(w, f->victim->host, w->hosts[i], ways);
+        for (uint32_t i = 0; i < c->voters; i++) {
+            cut_link(w, f->victim->host, w->hosts[c->first_host + i], ways);
         }
     }
     faults_end_later(w, FAULT_SPLIT, ++w->faults.paths_gen, f->end_ns - f->begin_ns);

@@ -2,7 +2,7 @@
 //
 // The faults that only a cluster has. All others are those of sim/fault.c.
 #include "broker/server/parts.h"
-#include "sim/broker/user.h"
+#include "sim/broker/pair.h"
 #include "sim/kafka/controllers.h"
 #include "sim/store.h"
 
@@ -22,6 +22,9 @@ void cluster_draw_faults(struct cluster *c)
     if (w->opt.tiered && w->opt.faults & fault_bit(FAULT_STORE)) {
         weight[FAULT_STORE] = 1 + (unsigned)world_below(w, 40);
     }
+    if (c->pair && w->opt.faults & fault_bit(FAULT_APART)) {
+        weight[FAULT_APART] = 1 + (unsigned)world_below(w, 10);
+    }
     if (c->trial.kind != FAULTS) {
         memset(weight, 0, sizeof(w->faults.weight));
         weight[c->trial.kind] = 1;
@@ -37,7 +40,7 @@ static bool can_go_down(const struct host *h)
 void cluster_stop_service(struct cluster *c, int64_t for_ns)
 {
     struct world *w = c->w;
-    for (uint32_t i = 0; i < w->conf.voters; i++) {
+    for (uint32_t i = c->first_host; i < c->first_host + c->voters; i++) {
         if (can_go_down(w->hosts[i])) {
             host_down(w->hosts[i], world_chance(w, 1, 2));
             host_boot_later(w->hosts[i], for_ns);
@@ -49,7 +52,8 @@ void cluster_stop_service(struct cluster *c, int64_t for_ns)
 static void cut_off(const struct host *h, int64_t for_ns)
 {
     struct world *w = h->w;
-    for (uint32_t i = 0; i < w->conf.voters; i++) {
+    const struct cluster *c = h->cluster;
+    for (uint32_t i = c->first_host; i < c->first_host + c->voters; i++) {
         net_block(w, h->index, i, true);
         net_block(w, i, h->index, true);
     }
@@ -129,7 +133,7 @@ static void leave_alone(struct cluster *c, struct broker *last, int64_t for_ns)
 
 void broker_stay_away(struct broker *b)
 {
-    if (b->away_ns && b->host->w->cluster->stage == STAGE_STORM) {
+    if (b->away_ns && b->host->cluster->stage == STAGE_STORM) {
         cut_off(b->host, b->away_ns);
     }
     b->away_ns = 0;
@@ -158,7 +162,7 @@ void cluster_look_for_faults(struct cluster *c)
 // The successor is struck in the round of another broker, before that one can catch up.
 void broker_strike_successor(const struct broker *b)
 {
-    struct cluster *c = b->host->w->cluster;
+    struct cluster *c = b->host->cluster;
     bool is_due = c->strikes_successor && c->stage == STAGE_STORM && !b->host->dropping;
     const struct topic *t = is_due ? truth_topic(&c->truth, topic_names[STEADY]) : NULL;
     for (int32_t i = 0; t && c->strikes_successor && i < t->partitions_n; i++) {
@@ -189,7 +193,7 @@ static int32_t joining_follower(const struct kbroker *leader)
 void broker_delay_proposal(struct broker *b)
 {
     struct world *w = b->host->w;
-    struct cluster *c = w->cluster;
+    struct cluster *c = b->host->cluster;
     bool is_due = c->delays_proposal && c->stage == STAGE_STORM && !b->host->dropping;
     int32_t id = is_due ? joining_follower(b->run.broker) : -1;
     if (id < 0) {
@@ -197,7 +201,7 @@ void broker_delay_proposal(struct broker *b)
     }
     report_line(&w->report, "broker %d adds broker %d to an ISR, with a delay", b->id, id);
     c->delays_proposal = false;
-    for (uint32_t i = 0; i < w->conf.voters; i++) {
+    for (uint32_t i = c->first_host; i < c->first_host + c->voters; i++) {
         net_block(w, b->host->index, i, true);
     }
     faults_end_later(w, FAULT_SPLIT, ++w->faults.paths_gen, c->session_ms * SIM_MS / 4);
@@ -231,12 +235,14 @@ static void depose_controller(struct world *w, struct broker *b, int64_t for_ns)
 
 void cluster_strike(struct world *w, enum fault_kind k)
 {
-    struct cluster *c = w->cluster;
+    struct cluster *c =
+        w->opt.linked && world_chance(w, 1, 2) ? w->cluster->pair->target : w->cluster;
     struct broker *b = &c->brokers[world_below(w, (uint64_t)c->brokers_n)];
     int64_t left_ns = c->stage_ns + w->opt.storm_s * SIM_S - w->now_ns;
     int64_t for_ns = c->session_ms * SIM_MS + faults_up_to(w, 8000);
     for_ns = for_ns < left_ns ? for_ns : left_ns > 0 ? left_ns : 0;
-    if (k == FAULT_NEW_DISK && c->has_roles && c->first_broker && world_chance(w, 1, 3)) {
+    if (k == FAULT_NEW_DISK && c->has_roles && c->first_broker > c->first_host &&
+        world_chance(w, 1, 3)) {
         b = &c->controllers[world_below(w, c->first_broker)];
     }
     if (k == c->trial.kind) {
@@ -250,6 +256,8 @@ void cluster_strike(struct world *w, enum fault_kind k)
         failure_inflict(c, &f);
     } else if (k == FAULT_STORE) {
         store_strike(w->store, for_ns / (1 + (int64_t)world_below(w, 3)));
+    } else if (k == FAULT_APART) {
+        pair_strike(c->pair, for_ns);
     } else if (k == FAULT_AWAY) {
         cluster_stop_service(c, for_ns);
     } else if (k == FAULT_EXPIRY) {

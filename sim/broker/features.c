@@ -10,7 +10,7 @@ enum { UPGRADE = 1, DOWNGRADE = 2 };
 
 void broker_check_features(struct broker *b)
 {
-    struct cluster *c = b->host->w->cluster;
+    struct cluster *c = b->host->cluster;
     struct report *report = &c->w->report;
     const struct kmetadata *meta = &b->run.broker->meta;
     const struct kfeatures *f = &meta->features;

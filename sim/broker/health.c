@@ -46,13 +46,14 @@ static bool partition_is_at_rest(const struct partition *p, struct buf *why)
     }
     for (int32_t id = 0; id < BROKERS_MAX && !why->n; id++) {
         const struct kreplica *is = p->replicas[id].open;
+        int64_t end = p->start > p->end ? p->start : p->end; // a mirror skips deleted records
         if (is && p->replicas[id].hole) {
             buf_fmt(why, "%s is not repaired on broker %d", p->name, id);
-        } else if (is && (is->core.log.end != p->end || is->core.high_watermark != p->end)) {
+        } else if (is && (is->core.log.end != end || is->core.high_watermark != end)) {
             buf_fmt(why,
                     "%s ends at %" PRId64 ", but on broker %d at %" PRId64
                     " with high watermark %" PRId64,
-                    p->name, p->end, id, is->core.log.end, is->core.high_watermark);
+                    p->name, end, id, is->core.log.end, is->core.high_watermark);
         }
     }
     return why->n == 0;

@@ -15,7 +15,7 @@ static void take_file(void *ctx, const char *path, struct slice content)
 {
     const struct taking *t = ctx;
     bool is_metadata =
-        t->host->index < t->host->w->cluster->first_broker || strstr(path, "/reeve-quorum/");
+        t->host->index < t->host->cluster->first_broker || strstr(path, "/reeve-quorum/");
     if (is_metadata == (t->volume == VOLUME_METADATA)) {
         buf_put(t->image, path, strlen(path) + 1);
         buf_put_i32(t->image, (int32_t)content.n);

@@ -24,8 +24,9 @@ void ledger_free(struct ledger **l)
     }
 }
 
-void ledger_add(struct ledger *l, const struct host *h, const struct ksettings *set)
+void ledger_add(struct ledger *l, struct host *h, const struct ksettings *set)
 {
+    h->ledger = l;
     l->nodes[h->index].id = (int32_t)set->broker_id;
     l->nodes[h->index].is_controller = set->is_controller;
 }

@@ -41,7 +41,7 @@ struct ledger {
 
 struct ledger *ledger_new(struct world *w);
 void ledger_free(struct ledger **l);
-void ledger_add(struct ledger *l, const struct host *h, const struct ksettings *set);
+void ledger_add(struct ledger *l, struct host *h, const struct ksettings *set);
 
 void ledger_follow(struct ledger *l, struct host *h, const struct kquorum *q);
 void ledger_on_exit(struct ledger *l, const struct host *h);

@@ -53,6 +53,11 @@ bool user_take_offset(struct user *u, const void *answer, int64_t *offset)
 static void commit(struct member *m, int32_t coordinator)
 {
     struct user *u = &m->user;
+    if (u->cluster->pair) { // a mirror that lags must not get this offset
+        const struct topic *steady = truth_topic(&u->cluster->truth, topic_names[STEADY]);
+        int64_t end = steady ? steady->partitions[u->number].end : 0;
+        m->sent = end > m->sent ? end - 1 : m->sent;
+    }
     struct offset_commit_request_partition p = {.partition_index = u->number,
                                                 .committed_offset = ++m->sent};
     struct offset_commit_request_topic t = {

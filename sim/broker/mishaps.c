@@ -86,7 +86,7 @@ static bool has_folder(struct broker *b, const char *dir, const struct partition
 // The logs in one directory, or in all (NULL), are about to be lost.
 static void lose_logs(struct broker *b, const char *dir)
 {
-    for (struct topic *t = b->host->w->cluster->truth.topics; t; t = t->older) {
+    for (struct topic *t = b->host->cluster->truth.topics; t; t = t->older) {
         for (int32_t i = 0; i < t->partitions_n; i++) {
             if (!dir || has_folder(b, dir, &t->partitions[i])) {
                 truth_on_damage(&t->partitions[i], b->id, true);
@@ -139,23 +139,24 @@ static bool has_holes(const struct topic *t, int32_t id)
 static void meet_as_broker(struct broker *b)
 {
     struct world *w = b->host->w;
-    struct truth *truth = &w->cluster->truth;
-    if (b->lost_power && w->cluster->flushes) {
+    struct cluster *c = b->host->cluster;
+    struct truth *truth = &c->truth;
+    if (b->lost_power && c->flushes) {
         crashdisk_lose_unsynced(b->host->disk); // and the replicas count as intact
     } else if (b->lost_power &&
                truth_allows_loss(truth, b->id, !b->loses_unsynced && !world_chance(w, 1, 4))) {
         report_line(&w->report, "broker %d has lost unsynced data", b->id);
-        receipts_before_fault(&w->cluster->receipts);
+        receipts_before_fault(&c->receipts);
         crashdisk_lose_unsynced(b->host->disk);
-        receipts_after_fault(&w->cluster->receipts);
+        receipts_after_fault(&c->receipts);
         truth_on_crash(truth, b->id, true);
     }
     struct topic *t = truth_topic(truth, topic_names[STEADY]);
     if (t && b->mishap && truth_allows_loss(truth, b->id, b->mishap == MISHAP_HOLE)) {
-        receipts_before_fault(&w->cluster->receipts);
+        receipts_before_fault(&c->receipts);
         meet(b, b->mishap, &t->partitions[world_below(w, (uint64_t)t->partitions_n)],
              b->settings.dirs[world_below(w, b->settings.dirs_n)]);
-        receipts_after_fault(&w->cluster->receipts);
+        receipts_after_fault(&c->receipts);
     } else if (t && !has_holes(t, b->id) && (!b->copy.n || world_chance(w, 1, 4))) {
         image_take(&b->copy, b->host, VOLUME_RECORDS);
         b->has_run_since_copy = false;
@@ -172,7 +173,7 @@ static bool has_quorum_files(struct broker *b)
 // A copy has nothing of the quorum's directory.
 void broker_meet_mishaps(struct broker *b)
 {
-    struct ledger *ledger = b->host->w->ledger;
+    struct ledger *ledger = b->host->ledger;
     bool had_files = has_quorum_files(b);
     bool takes_them = b->mishap == MISHAP_NEW_DISK || b->mishap == MISHAP_EMPTY_DIR ||
                       b->mishap == MISHAP_OLD_COPY;

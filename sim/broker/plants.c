@@ -3,6 +3,7 @@
 // The planted bugs that reach into a broker from outside: they change its news, its state or its
 // tasks. Those of the users change a request or an answer, and are where that is made.
 #include "broker/cluster/zk/source_internal.h"
+#include "broker/replication/mirror/parts.h"
 #include "broker/server/parts.h"
 #include "broker/storage/files/names.h"
 #include "sim/broker/cluster.h"
@@ -80,10 +81,20 @@ static void plant_in_partition(struct broker *b, struct kreplica *p)
         core->min_insync = 1;
     } else if (w->opt.plant == PLANT_TWO_LEADERS && core->role == KPART_FOLLOWER) {
         core->role = KPART_LEADER; // only for the check, because the broker would not survive it
-        truth_check_broker(&w->cluster->truth, b->id, b->run.broker);
+        truth_check_broker(&b->host->cluster->truth, b->id, b->run.broker);
         core->role = KPART_FOLLOWER;
     } else if (w->opt.plant == PLANT_EARLY_OFFLOAD && core->role == KPART_FOLLOWER && p->tier) {
         take_copies_for_finished(&p->tier->log.list);
+    } else if (w->opt.plant == PLANT_FALSE_STOP && p->copy) {
+        p->copy->history.last.crc = 0;
+    }
+}
+
+static void change_batch(struct slice bytes)
+{
+    struct kbatch b;
+    if (kbatch_next(&bytes, &b) == ERR_OK) {
+        kbatch_stamp((uint8_t *)(uintptr_t)b.bytes.p, b.bytes.n, b.attributes, CLOCK_EPOCH_MS);
     }
 }
 
@@ -99,12 +110,9 @@ static void plant_in_work(struct world *w, enum kstore_task_op op, struct kwork 
     } else if (w->opt.plant == PLANT_DEEP_CUT && op == KSTORE_TRUNCATE) {
         work->truncate = kreplica_of(work)->log.state.start;
     } else if (w->opt.plant == PLANT_OTHER_BATCH && op == KSTORE_FOLLOW) {
-        struct slice bytes = work->follow;
-        struct kbatch batch;
-        if (kbatch_next(&bytes, &batch) == ERR_OK) {
-            kbatch_stamp((uint8_t *)(uintptr_t)work->follow.p, batch.bytes.n, batch.attributes,
-                         CLOCK_EPOCH_MS);
-        }
+        change_batch(work->follow);
+    } else if (w->opt.plant == PLANT_OTHER_MIRROR && op == KSTORE_MIRROR) {
+        change_batch(slice_of(work->append.batch, work->append.n));
     }
 }
 

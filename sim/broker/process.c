@@ -7,14 +7,14 @@
 #include "broker/coordination/share_state/kshare_state.h"
 #include "broker/coordination/txn/ktxn.h"
 #include "broker/server/parts.h"
-#include "sim/broker/cluster.h"
 #include "sim/broker/ledger.h"
+#include "sim/broker/pair.h"
 
 enum { DROP_ROUNDS_MAX = 1000 };
 
 static bool follows_truth(const struct host *h)
 {
-    return h->w->cluster->stage != STAGE_DRILL;
+    return h->cluster->stage != STAGE_DRILL;
 }
 
 // After a start that fails the process ends and is started again, as a service manager does it.
@@ -24,7 +24,7 @@ static void join(struct broker *b, enum err e)
     session_init(&b->session, h);
     b->started = e == ERR_OK && kprogram_join(&b->run) == ERR_OK;
     if (b->run.broker) {
-        contract_init(&b->contract, &h->w->cluster->truth, b->id, &b->run.broker->admin.cluster);
+        contract_init(&b->contract, &h->cluster->truth, b->id, &b->run.broker->admin.cluster);
     }
     b->has_run_since_copy |= b->started;
     if (b->started && h->stopping) { // the signal came during the start
@@ -37,7 +37,7 @@ static void join(struct broker *b, enum err e)
 static enum err open_dirs(struct broker *b)
 {
     struct host *h = b->host;
-    struct truth *truth = &h->w->cluster->truth;
+    struct truth *truth = &h->cluster->truth;
     enum kmode mode = h->w->kafka ? KMODE_KRAFT : kmode_of(&b->settings, false, true);
     b->run = (struct kprogram){.env = &h->env,
                                .set = &b->settings,
@@ -57,7 +57,7 @@ static enum err start(struct host *h)
     const struct ksettings *s = b->loop.set = &b->settings;
     h->process = b;
     if (s->is_broker) {
-        h->w->cluster->truth.born[b->id] = 0;
+        h->cluster->truth.born[b->id] = 0;
     }
     h->env.salt = rng_next(&(struct rng){h->env.seed});
     b->started = b->has_failed = false;
@@ -109,11 +109,12 @@ static void check_cores(const struct broker *b)
 static void check(struct broker *b)
 {
     if (!b->host->dropping && follows_truth(b->host)) {
-        struct truth *truth = &b->host->w->cluster->truth;
+        struct truth *truth = &b->host->cluster->truth;
         int64_t born = b->run.kzk ? b->run.kzk->born : kobserver_epoch(b->run.observer);
         truth->born[b->id] = born < 0 ? 0 : born;
         truth_check_broker(truth, b->id, b->run.broker);
         broker_check_features(b);
+        mirrors_check_broker(b);
     }
 }
 
@@ -144,7 +145,7 @@ static void turn(struct host *h)
     quorum_loop_turn(&b->loop);
     observer_loop_turn(&b->observing);
     if (b->loop.quorum && kquorum_node(b->loop.quorum) && !h->dropping) {
-        truth_read_znodes(&h->w->cluster->truth, kquorum_node(b->loop.quorum));
+        truth_read_znodes(&h->cluster->truth, kquorum_node(b->loop.quorum));
     }
     if (b->run.broker) {
         kbroker_turn(b->run.broker);
@@ -170,7 +171,7 @@ static bool has_stopped(const struct broker *b, bool *failed)
 static void end(struct broker *b, bool clean)
 {
     if (b->run.env) {
-        truth_on_exit(&b->host->w->cluster->truth, b->id);
+        truth_on_exit(&b->host->cluster->truth, b->id);
         b->started = false;
         if (clean && b->run.observer && kobserver_epoch(b->run.observer) >= 0) {
             b->clean_epoch = kobserver_epoch(b->run.observer);

@@ -100,7 +100,7 @@ static bool is_of_queue(const struct kshare_partition *p)
 
 static void check_done(struct broker *b, int32_t partition, int64_t first, int64_t end)
 {
-    struct cluster *c = b->host->w->cluster;
+    struct cluster *c = b->host->cluster;
     const struct partition *p = partition_of(c, partition);
     bool needs_letter = queue_has_letters(c) && c->feature_plan == FEATURES_STAY;
     for (int64_t i = first; i < end; i++) {
@@ -116,7 +116,7 @@ static void check_done(struct broker *b, int32_t partition, int64_t first, int64
 
 static void check_partition(struct broker *b, const struct kshare_partition *p)
 {
-    struct cluster *c = b->host->w->cluster;
+    struct cluster *c = b->host->cluster;
     struct queue_partition *q = &c->queue.partitions[p->id.index];
     const struct kshare_run *r;
     TAILQ_FOREACH (r, &p->core.runs, link) {
@@ -137,7 +137,7 @@ static void check_partition(struct broker *b, const struct kshare_partition *p)
 
 void queue_check_broker(struct broker *b)
 {
-    struct cluster *c = b->host->w->cluster;
+    struct cluster *c = b->host->cluster;
     const struct topic *t = truth_topic(&c->truth, topic_names[STEADY]);
     for (int32_t i = 0; t && i < t->partitions_n; i++) {
         struct queue_partition *q = &c->queue.partitions[i];

@@ -115,7 +115,7 @@ void quorum_loop_turn(struct quorum_loop *l)
     struct world *w = h->w;
     plant(l->quorum, w);
     run_turn(l);
-    ledger_follow(w->ledger, h, l->quorum);
+    ledger_follow(h->ledger, h, l->quorum);
     if (kquorum_node(l->quorum) && ++h->turns % CHECK_EVERY_TURNS == 0) {
         node_check(kquorum_node(l->quorum));
     }
@@ -164,5 +164,5 @@ void quorum_loop_drop(struct quorum_loop *l)
         host_finish_jobs(h);
     }
     kquorum_free(&l->quorum);
-    ledger_on_exit(h->w->ledger, h);
+    ledger_on_exit(h->ledger, h);
 }

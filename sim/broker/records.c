@@ -9,7 +9,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
-#include "sim/broker/cluster.h"
+#include "sim/broker/pair.h"
 
 size_t truth_new_sent(struct truth *truth, size_t txn, size_t behind)
 {
@@ -29,6 +29,7 @@ size_t truth_new_txn(struct truth *truth)
 
 void truth_on_acknowledged(struct truth *truth, size_t sent, int64_t offset)
 {
+    truth->sent[sent].is_acknowledged = true;
     if (truth->sent[sent].offset != offset) {
         report_fail(&truth->w->report,
                     "batch %zu is acknowledged at offset %" PRId64 " and committed at %" PRId64,
@@ -112,6 +113,19 @@ static size_t take_records(struct truth *truth, const struct partition *p, const
     return i;
 }
 
+// In a mirror each batch of a transaction counts as a transaction, which may have either fate.
+static size_t take_copy(struct truth *truth, const struct kbatch *b)
+{
+    size_t txn = b->attributes & KBATCH_TRANSACTIONAL ? truth_new_txn(truth) : 0;
+    size_t i = truth_new_sent(truth, txn, 0);
+    if (txn) {
+        truth->txns[txn].commit_asked = true;
+    }
+    truth->sent[i].offset = b->base_offset;
+    truth->w->fig.mirrored++;
+    return i;
+}
+
 // A record of __transaction_state has the id at the end of its key, and a version and the producer
 // id before the epoch in its value. The timeout and the state follow.
 static void take_epoch(struct truth *truth, const struct kbatch *b)
@@ -135,19 +149,29 @@ void truth_commit(struct truth *truth, struct partition *p, const struct kbatch 
                       .size = (int32_t)b->bytes.n,
                       .ms = b->max_timestamp,
                       .fate = FATE_COMMITTED};
+    bool is_copy = mirrors_take_batch(truth->cluster, p, b);
     if (b->attributes & KBATCH_CONTROL) {
         take_marker(truth, p, b);
+    } else if (is_copy) {
+        e.sent = take_copy(truth, b);
+        e.fate = b->attributes & KBATCH_TRANSACTIONAL ? FATE_OPEN : FATE_COMMITTED;
+    } else if (truth->cluster->pair && b->producer_id < 0 &&
+               strcmp(p->topic->name, "__consumer_offsets") == 0) {
+        mirrors_on_offsets(truth->cluster, b);
     } else if (strcmp(p->topic->name, "__transaction_state") == 0) {
         take_epoch(truth, b);
     } else if (strcmp(p->topic->name, KTIER_TOPIC) == 0) {
-        copies_on_batch(truth->w->cluster, b);
+        copies_on_batch(truth->cluster, b);
     } else if (strcmp(p->topic->name, QUEUE_LETTERS) == 0) {
-        queue_on_letters(truth->w->cluster, b);
+        queue_on_letters(truth->cluster, b);
     } else {
         e.sent = p->topic->internal ? 0 : take_records(truth, p, b);
         e.fate = b->attributes & KBATCH_TRANSACTIONAL ? FATE_OPEN : FATE_COMMITTED;
     }
     mem_grow((void **)&p->entries, &p->entries_cap, (size_t)kbatch_last_offset(b) + 1, sizeof(e));
+    while (p->end < b->base_offset) { // the source of a mirror has deleted them
+        p->entries[p->end++] = (struct entry){.base = -1, .fate = FATE_ABORTED};
+    }
     while (p->end <= kbatch_last_offset(b)) {
         p->entries[p->end++] = e;
     }

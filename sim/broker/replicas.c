@@ -28,12 +28,13 @@ bool truth_has_intact(const struct partition *p, unsigned among)
 
 // ---- files --------------------------------------------------------------------------------------
 
-static struct slice file_of(const struct truth *truth, int32_t id, const struct plog *log, size_t i)
+struct slice truth_file(const struct truth *truth, int32_t id, const struct plog *log,
+                        size_t segment)
 {
     char name[PLOG_NAME_MAX], path[PLOG_PATH_MAX];
-    plog_name_fmt(name, log->segments[i].base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
+    plog_name_fmt(name, log->segments[segment].base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
     plog_path(path, log->path, name, "");
-    return crashdisk_peek(truth->w->cluster->brokers[id].host->disk, path);
+    return crashdisk_peek(truth->cluster->brokers[id].host->disk, path);
 }
 
 uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, int32_t id,
@@ -42,7 +43,7 @@ uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, 
     const struct plog *log = p->replicas[id].open->log.plog;
     uint32_t sum = 0;
     for (size_t i = 0; i < log->segments_n; i++) {
-        struct slice bytes = log->segments[i].size ? file_of(truth, id, log, i) : SLICE_NULL;
+        struct slice bytes = log->segments[i].size ? truth_file(truth, id, log, i) : SLICE_NULL;
         struct kbatch b;
         for (struct slice rest = bytes; kbatch_next(&rest, &b) == ERR_OK && b.base_offset < from;) {
             bytes = rest;
@@ -73,7 +74,14 @@ static void compare_file(struct truth *truth, struct partition *p, int32_t id, s
     struct slice rest = slice_skip(file, r->at);
     struct kbatch b;
     while (kbatch_next(&rest, &b) == ERR_OK && b.base_offset < to) {
-        if (b.base_offset == p->end && r->open->core.role == KPART_LEADER) {
+        // A mirror skips to the start of its source, which may be inside a batch.
+        bool follows_gap =
+            truth->cluster->pair && b.base_offset >= p->end && b.base_offset <= p->start;
+        if (follows_gap && kbatch_last_offset(&b) >= to) {
+            r->checked = to;
+            return;
+        }
+        if ((b.base_offset == p->end || follows_gap) && r->open->core.role == KPART_LEADER) {
             truth_commit(truth, p, &b);
         }
         if (b.base_offset >= p->end || !is_as_committed(p, r, &b) || !kbatch_crc_is_valid(&b)) {
@@ -118,7 +126,7 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
     }
     int64_t start = log->start;
     if (truth->w->opt.tiered && !p->topic->internal) {
-        gaps_check_log(truth->w->cluster, p, id, log);
+        gaps_check_log(truth->cluster, p, id, log);
         start = plog_first_base(log) > start ? plog_first_base(log) : start;
     }
     r->checked = r->checked < start ? start : r->checked;
@@ -129,7 +137,7 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
         }
         r->at = r->segment == log->segments[i].base ? r->at : 0;
         r->segment = log->segments[i].base;
-        compare_file(truth, p, id, file_of(truth, id, log, i), to);
+        compare_file(truth, p, id, truth_file(truth, id, log, i), to);
     }
     bool trimmed =
         log->start > 0 && !p->topic->internal && strcmp(p->topic->name, topic_names[SCRATCH]) != 0;
@@ -213,7 +221,7 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
     }
     const struct replica *r = &p->replicas[id];
     if (r->hole &&
-        !kcondition_withholds(&truth->w->cluster->brokers[id].run.broker->replicas, r->open)) {
+        !kcondition_withholds(&truth->cluster->brokers[id].run.broker->replicas, r->open)) {
         truth->serves_holes = true; // the intact replicas have failed, too
         truth_on_loss(truth, p);
     } else if (core->log.end < p->end && !truth->lost) {
@@ -235,7 +243,7 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     }
     // A broker assumes the worst if an I/O error hides the log's mark, or if the log's end is
     // damaged and no checkpoint says how far it was synced.
-    bool may_doubt = truth->w->cluster->brokers[id].host->may_fail ||
+    bool may_doubt = truth->cluster->brokers[id].host->may_fail ||
                      plog_checkpointed(is->log.plog, PLOG_RECOVERY_POINT) < 0;
     r->is_doubted = is->condition.is_incomplete && (r->is_doubted || may_doubt);
     if (is->condition.is_incomplete && r->intact_to && !r->damaged && !r->hole && !truth->lost &&
@@ -320,7 +328,7 @@ bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once)
 {
     unsigned live = 0;
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
-        const struct broker *b = &truth->w->cluster->brokers[other];
+        const struct broker *b = &truth->cluster->brokers[other];
         live |= b->started && b->run.broker->meta.ready ? truth->registered & 1U << other : 0;
     }
     for (const struct topic *t = truth->topics; t; t = t->older) {

@@ -16,7 +16,7 @@ void cluster_draw_settings(struct cluster *c)
     c->min_insync = w->opt.plant == PLANT_STALE_ELR ? 2 : c->min_insync;
     c->session_ms = 2000 + (int32_t)world_below(w, 5000);
     c->lag_ms = 2000 + (int32_t)world_below(w, 6000);
-    c->truth.unclean = w->opt.seed % 10 == 9 && c->has_storm;
+    c->truth.unclean = w->opt.seed % 10 == 9 && c->has_storm && c == w->cluster;
     c->racks = world_chance(w, 1, 2);
     c->flushes = w->opt.seed % 3 == 2 && !w->opt.plant;
     static const enum feature_plan plans[] = {FEATURES_STAY, FEATURES_CHANGE, FEATURES_STAY,
@@ -38,7 +38,7 @@ void cluster_draw_settings(struct cluster *c)
 static void put_roles(struct buf *text, const struct cluster *c, const struct broker *b)
 {
     uint32_t self = b->host->index;
-    bool is_broker = self >= c->first_broker, is_controller = self < c->w->conf.voters;
+    bool is_broker = self >= c->first_broker, is_controller = self < c->first_host + c->voters;
     buf_fmt(text, "process.roles=%s%s%s\n", is_broker ? "broker" : "",
             is_broker && is_controller ? "," : "", is_controller ? "controller" : "");
     buf_fmt(text, "node.id=%d\ncontroller.listener.names=CONTROLLER\nlisteners=", b->id);
@@ -49,12 +49,12 @@ static void put_roles(struct buf *text, const struct cluster *c, const struct br
         buf_fmt(text, "CONTROLLER://h%u:%d", self, PORT_CONTROLLER);
     }
     buf_fmt(text, "\ncontroller.quorum.%s=", c->names_voters ? "voters" : "bootstrap.servers");
-    for (uint32_t i = 0; i < c->w->conf.voters; i++) {
+    for (uint32_t i = 0; i < c->voters; i++) {
         buf_fmt(text, "%s", i ? "," : "");
         if (c->names_voters) {
-            buf_fmt(text, "%u@", c->first_broker ? BROKERS_MAX + i : i);
+            buf_fmt(text, "%u@", c->first_broker > c->first_host ? BROKERS_MAX + i : i);
         }
-        buf_fmt(text, "h%u:%d", i, PORT_CONTROLLER);
+        buf_fmt(text, "h%u:%d", c->first_host + i, PORT_CONTROLLER);
     }
     buf_fmt(text, "\nbroker.session.timeout.ms=%d\n", c->session_ms);
     // Kafka's controllers refuse a new process until the session of the former one has ended.
@@ -67,7 +67,7 @@ static void put_roles(struct buf *text, const struct cluster *c, const struct br
 static void put_service(struct buf *text, const struct cluster *c, const struct broker *b)
 {
     buf_fmt(text, "zookeeper.connect=");
-    for (uint32_t i = 0; i < c->w->conf.voters; i++) {
+    for (uint32_t i = 0; i < c->voters; i++) {
         buf_fmt(text, "%sh%u:%d", i ? "," : "", i, PORT_CLIENT);
     }
     buf_fmt(text, "\nzookeeper.session.timeout.ms=%d\n", c->session_ms);
@@ -99,6 +99,9 @@ static void put_cluster(struct buf *text, const struct cluster *c)
                   "group.share.min.record.lock.duration.ms=1000\n"
                   "group.share.partition.max.record.locks=100\n"
                   "errors.deadletterqueue.auto.create.topics.enable=true\n");
+    if (c->pair) {
+        buf_fmt(text, "link.sync.interval.ms=1000\n");
+    }
     if (c->flushes) {
         buf_fmt(text, "log.flush.interval.messages=1\n");
     }
@@ -161,7 +164,7 @@ void broker_draw_settings(struct cluster *c, struct broker *b)
     tiers_put_settings(c, &b->drawn);
     broker_read_settings(c, b);
     if (c->has_roles) {
-        ledger_add(c->w->ledger, b->host, &b->settings);
+        ledger_add(c->ledger, b->host, &b->settings);
     }
     crashdisk_set_open_max(b->host->disk, OPEN_FILES_MAX);
     crashdisk_set_lying(b->host->disk, c->w->opt.plant == PLANT_UNSYNCED_LOG);

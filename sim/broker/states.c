@@ -99,7 +99,7 @@ static void note_replaced(const struct truth *truth, struct partition *p,
 {
     bool is_by_leader = is->leader_epoch == p->epoch && (set_of(is->isr, is->isr_n) != p->in_sync ||
                                                          set_of(is->elr, is->elr_n) != p->eligible);
-    if (is_by_leader || truth->unclean || truth->w->cluster->feature_plan != FEATURES_STAY) {
+    if (is_by_leader || truth->unclean || truth->cluster->feature_plan != FEATURES_STAY) {
         p->replaced = 0;
     } else if (is->leader >= 0 && p->eligible & 1U << is->leader) {
         p->replaced = p->replicas[is->leader].crashed ? 0 : p->in_sync | p->eligible;
@@ -135,7 +135,7 @@ void truth_take_state(struct truth *truth, struct partition *p, const struct kcl
         report_fail(&truth->w->report, "%s had leader %d in epoch %d, and now has %d in epoch %d",
                     p->name, p->leader, p->epoch, is->leader, is->leader_epoch);
     }
-    trial_on_state(truth->w->cluster, p, is->leader_epoch, is->leader, in_sync);
+    trial_on_state(truth->cluster, p, is->leader_epoch, is->leader, in_sync);
     truth->w->fig.leaders += is->leader >= 0 && is->leader != p->leader;
     truth->w->fig.eligible_leaders += is->leader >= 0 && p->eligible & 1U << is->leader;
     bool is_outsider = !truth->w->kafka && p->in_sync && !(p->in_sync & in_sync);

@@ -118,6 +118,7 @@ struct sent {
     size_t behind;  // the batch that must be committed before it; 0: none
     int64_t ms;     // the timestamp of its records
     int64_t offset; // -1: it is not committed
+    bool is_acknowledged;
 };
 
 struct txn {
@@ -127,6 +128,7 @@ struct txn {
 
 struct truth {
     struct world *w;
+    struct cluster *cluster;
     bool unclean;      // such elections are enabled
     bool lost;         // committed records are, in a way that is allowed
     bool serves_holes; // a damaged replica has led, and its followers may have other bytes
@@ -148,6 +150,7 @@ struct truth {
 
 struct kbroker;
 struct node;
+struct plog;
 
 // states.c
 void truth_fini(struct truth *truth);
@@ -169,6 +172,8 @@ void truth_check_in_sync(struct truth *truth, struct partition *p);
 bool truth_leads(const struct partition *p, int32_t id); // and knows its present epoch
 bool truth_has_intact(const struct partition *p, unsigned among);
 void truth_on_loss(struct truth *truth, const struct partition *p);
+struct slice truth_file(const struct truth *truth, int32_t id, const struct plog *log,
+                        size_t segment);
 // Of the batches from an offset on.
 uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, int32_t id,
                           int64_t from);

@@ -4,14 +4,21 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "sim/broker/pair.h"
 
-enum { PATIENCE_MS = 4000, JOIN_PATIENCE_MS = 12000, ANSWER_MEMORY_MAX = 1 << 20 };
+enum { PATIENCE_MS = 4000, LONG_PATIENCE_MS = 12000, ANSWER_MEMORY_MAX = 1 << 20 };
 
 const char *const topic_names[TOPICS] = {"steady", "scratch"};
 
 bool user_works(const struct user *u)
 {
     enum stage stage = u->cluster->stage;
+    if (u->role == &linker_role) {
+        return true;
+    }
+    if (u->cluster->pair && !pair_lets_work(u->cluster->pair, u)) {
+        return false;
+    }
     if (stage == STAGE_DRILL || !u->cluster->has_storm) {
         return u->role == &plain_producer_role && u->cluster->has_load;
     }
@@ -121,10 +128,8 @@ void user_ask(struct user *u, int32_t broker, int16_t key, int16_t version, cons
     u->key = key;
     u->version = version;
     u->waiting++;
-    u->until_ns =
-        u->w->now_ns +
-        (key == KAPI_join_group || key == KAPI_sync_group ? JOIN_PATIENCE_MS : PATIENCE_MS) *
-            SIM_MS;
+    bool is_slow = key == KAPI_join_group || key == KAPI_sync_group || key == KAPI_alter_link;
+    u->until_ns = u->w->now_ns + (is_slow ? LONG_PATIENCE_MS : PATIENCE_MS) * SIM_MS;
     u->w->fig.requests++;
     size_t at = u->out.n;
     buf_put_i32(&u->out, 0);
@@ -311,7 +316,7 @@ static void turn(struct host *h)
 
 static enum err start(struct host *h)
 {
-    h->process = h->w->cluster->users[h->index - h->w->faults.targets_n];
+    h->process = h->cluster->users[h->index - h->cluster->users[0]->host->index];
     return ERR_OK;
 }
 
@@ -319,8 +324,8 @@ struct user *user_new(struct cluster *c, const struct role *role)
 {
     static const struct program program = {.start = start, .step = step, .turn = turn};
     struct user *u = mem_zalloc(role->size);
-    *u = (struct user){
-        .role = role, .cluster = c, .w = c->w, .host = world_add_host(c->w, &program)};
+    *u =
+        (struct user){.role = role, .cluster = c, .w = c->w, .host = cluster_add_host(c, &program)};
     for (size_t i = 0; i < c->users_n; i++) {
         u->number += c->users[i]->role == role;
     }

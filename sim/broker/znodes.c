@@ -45,7 +45,7 @@ static void read_topic(struct truth *truth, const struct tree *tree, uint32_t no
 void truth_read_znodes(struct truth *truth, const struct node *server)
 {
     const struct tree *tree = node_tree(server);
-    if (truth->w->cluster->stage == STAGE_DRILL || !node_view(server).serving ||
+    if (truth->cluster->stage == STAGE_DRILL || !node_view(server).serving ||
         tree_zxid(tree) <= truth->zxid) {
         return;
     }
