@@ -139,7 +139,9 @@ static int16_t respond(struct kclient_rig *r, int32_t id, struct slice request, 
     void *q = kmsg_make(&mem, api->request, 1), *a = kmsg_make(&mem, api->response, 1);
     kmsg_decode(&in, kapi_request_form(api, h.version), SIZE_MAX, &mem, q);
     must(!in.err && !kin_left(&in));
-    r->nodes[id].requests[h.key]++;
+    if (h.key < KRIG_KEYS) { // Reeve's own requests are not counted
+        r->nodes[id].requests[h.key]++;
+    }
     r->nodes[id].version = h.version;
     if (h.key == KAPI_envelope) {
         open_envelope(r, id, q, a, &mem);

@@ -15,6 +15,7 @@
 #include "base/rng.h"
 #include "broker/operate/manage/cluster.h"
 #include "broker/operate/manage/lag_time.h"
+#include "broker/operate/manage/links.h"
 #include "broker/operate/manage/page.h"
 #include "broker/operate/manage/reassignments.h"
 #include "broker/operate/manage/reset.h"
@@ -234,6 +235,12 @@ static void try_topics(struct json *j)
 {
     struct kmanage_topics op = {.names = names, .names_n = some_names(), .details = 31};
     TRY(op, kmanage_topics_begin, kmanage_topics_describe_json(j, &op));
+}
+
+static void try_links(struct json *j)
+{
+    struct kmanage_links op = {0};
+    TRY(op, kmanage_links_begin, kmanage_links_json(j, &op));
 }
 
 static void try_topic_change(struct json *j)
@@ -459,6 +466,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         OPERATION(try_cluster),
         OPERATION(try_topics),
+        OPERATION(try_links),
         OPERATION(try_topic_change),
         OPERATION(try_trim),
         OPERATION(try_election),
