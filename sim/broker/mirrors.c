@@ -21,11 +21,11 @@ static struct partition *partition_of(const struct cluster *c, int topic, int32_
 
 // ---- records
 
-// The checksum covers all bytes behind the leader epoch, and replicas.c checks it.
 bool mirrors_is_copy(const struct partition *from, const struct kbatch *b)
 {
     const struct entry *e = b->base_offset < from->end ? &from->entries[b->base_offset] : NULL;
-    return e && e->base == b->base_offset && e->crc == b->crc && (size_t)e->size == b->bytes.n;
+    return e && e->base == b->base_offset && e->content == batch_content(b) &&
+           (size_t)e->size == b->bytes.n;
 }
 
 // The batches that end a mirror have the time of its state.

@@ -8,6 +8,7 @@
 //   producer. It is committed only if the producer has asked for that.
 #include <inttypes.h>
 
+#include "base/crc32c.h"
 #include "base/mem.h"
 #include "sim/broker/pair.h"
 
@@ -63,6 +64,16 @@ static struct krecord first_record(const struct kbatch *b)
 enum fate marker_fate(const struct kbatch *marker)
 {
     return be32_get(first_record(marker).key.p) == 1 ? FATE_COMMITTED : FATE_ABORTED;
+}
+
+// Outside of a transaction, the producer's id, epoch and sequence mean nothing to a consumer.
+uint32_t batch_content(const struct kbatch *b)
+{
+    int64_t header[] = {b->attributes, b->last_delta, b->base_timestamp, b->max_timestamp,
+                        b->count};
+    return b->attributes & KBATCH_TRANSACTIONAL
+               ? b->crc
+               : crc32c(crc32c(0, slice_of(header, sizeof(header))), b->records);
 }
 
 static void check_epoch(struct truth *truth, const struct partition *p, const struct entry *e,
@@ -146,6 +157,7 @@ void truth_commit(struct truth *truth, struct partition *p, const struct kbatch 
                       .producer_epoch = b->producer_epoch,
                       .leader_epoch = b->leader_epoch,
                       .crc = b->crc,
+                      .content = batch_content(b),
                       .size = (int32_t)b->bytes.n,
                       .ms = b->max_timestamp,
                       .fate = FATE_COMMITTED};

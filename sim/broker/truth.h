@@ -36,11 +36,12 @@ struct entry {
     int16_t producer_epoch;
     int32_t leader_epoch;
     uint32_t crc;
-    int32_t size;   // of its batch
-    int64_t ms;     // its timestamp
-    int64_t marker; // the offset at which its transaction has ended; 0: none
-    size_t sent;    // index in truth.sent; 0: a marker, or a coordinator's record
-    enum fate fate; // OPEN: of a transaction without a marker here
+    uint32_t content; // see batch_content()
+    int32_t size;     // of its batch
+    int64_t ms;       // its timestamp
+    int64_t marker;   // the offset at which its transaction has ended; 0: none
+    size_t sent;      // index in truth.sent; 0: a marker, or a coordinator's record
+    enum fate fate;   // OPEN: of a transaction without a marker here
 };
 
 // What was last seen of a replica.
@@ -192,3 +193,4 @@ void truth_commit(struct truth *truth, struct partition *p, const struct kbatch 
 void truth_on_acknowledged(struct truth *truth, size_t sent, int64_t offset);
 void truth_on_fate(struct truth *truth, size_t txn, enum fate fate, const char *witness);
 enum fate marker_fate(const struct kbatch *marker);
+uint32_t batch_content(const struct kbatch *b); // a checksum of what a mirror has to keep
