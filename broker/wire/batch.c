@@ -113,6 +113,27 @@ void kbatch_stamp(uint8_t *batch, size_t n, int16_t attributes, int64_t max_time
     be32_put(batch + AT_SUM, sum_of(batch, n));
 }
 
+static void put_producer(uint8_t *batch, int64_t id, int16_t epoch, int32_t sequence)
+{
+    be64_put(batch + AT_PRODUCER, (uint64_t)id);
+    be16_put(batch + AT_PRODUCER_EPOCH, (uint16_t)epoch);
+    be32_put(batch + AT_SEQUENCE, (uint32_t)sequence);
+}
+
+void kbatch_drop_producer(uint8_t *batch, size_t n)
+{
+    put_producer(batch, -1, -1, -1);
+    be32_put(batch + AT_SUM, sum_of(batch, n));
+}
+
+uint32_t kbatch_crc_with_producer(const struct kbatch *b, const struct kbatch *other)
+{
+    uint8_t header[KBATCH_HEADER];
+    memcpy(header, b->bytes.p, sizeof(header));
+    put_producer(header, other->producer_id, other->producer_epoch, other->base_sequence);
+    return crc32c(sum_of(header, sizeof(header)), b->records);
+}
+
 void kbatch_encode(struct buf *out, const struct kbatch *b, struct slice records)
 {
     size_t at = out->n, n = KBATCH_HEADER + records.n;
@@ -220,10 +241,7 @@ void kbatch_put(struct kbatch_builder *m, struct slice key, struct slice value, 
 
 void kbatch_set_producer(struct kbatch_builder *m, int64_t id, int16_t epoch, int32_t sequence)
 {
-    uint8_t *p = m->b->p + m->at;
-    be64_put(p + AT_PRODUCER, (uint64_t)id);
-    be16_put(p + AT_PRODUCER_EPOCH, (uint16_t)epoch);
-    be32_put(p + AT_SEQUENCE, (uint32_t)sequence);
+    put_producer(m->b->p + m->at, id, epoch, sequence);
 }
 
 void kbatch_end(struct kbatch_builder *m)

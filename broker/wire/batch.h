@@ -83,6 +83,10 @@ bool kbatch_crc_is_valid(const struct kbatch *b); // of any format
 void kbatch_assign_offset(uint8_t *batch, int64_t base_offset, int32_t leader_epoch);
 // Replaces two fields of the header, and the checksum.
 void kbatch_stamp(uint8_t *batch, size_t n, int16_t attributes, int64_t max_timestamp);
+// Makes it a batch without a producer, with a new checksum.
+void kbatch_drop_producer(uint8_t *batch, size_t n);
+// The checksum that `b` would have with the producer's id, epoch and sequence of `other`.
+uint32_t kbatch_crc_with_producer(const struct kbatch *b, const struct kbatch *other);
 
 struct krecord {
     int64_t timestamp_delta;

@@ -325,14 +325,27 @@ struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_parti
     return fresh;
 }
 
+static const char *refusal_of(int16_t error)
+{
+    switch (error) {
+    case KERR_CORRUPT_MESSAGE:
+        return "the source has sent a batch with a wrong checksum";
+    case KERR_INVALID_RECORD:
+        return "the source has sent a batch whose records cannot be decoded";
+    case KERR_MESSAGE_TOO_LARGE:
+        return "the source has sent a batch that is too large when it is decompressed";
+    case KERR_KAFKA_STORAGE_ERROR:
+        return "its disk has no space, or has failed";
+    default:
+        return "its log does not take the records";
+    }
+}
+
 void kcopy_on_refused(struct kcopy *c, int16_t error)
 {
     c->is_prepared = false;
     c->history.next = c->replica->core.log.end;
-    kcopy_retry(c, "%s",
-                error == KERR_CORRUPT_MESSAGE ? "the source has sent a batch with a wrong checksum"
-                : error == KERR_KAFKA_STORAGE_ERROR ? "its disk has no space, or has failed"
-                                                    : "its log does not take the records");
+    kcopy_retry(c, "%s", refusal_of(error));
     c->heard_ms = c->stored.heard_ms;
     c->synced_ms = c->stored.synced_ms;
 }

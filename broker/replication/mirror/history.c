@@ -33,6 +33,22 @@ static bool lacks_records(const struct kbatch *b)
     return b->magic == KBATCH_MAGIC && b->count <= b->last_delta;
 }
 
+// A mirror drops the producer of a batch outside transactions. After a reversal it is the source
+// that lacks it.
+static bool may_have_same_producer(const struct kbatch *a, const struct kbatch *b)
+{
+    return a->producer_id < 0 || b->producer_id < 0 ||
+           (a->producer_id == b->producer_id && a->producer_epoch == b->producer_epoch &&
+            a->base_sequence == b->base_sequence);
+}
+
+// Whether `part` has a later record than a batch from which no record has been removed.
+static bool is_later(const struct kbatch *part, const struct kbatch *whole)
+{
+    return !lacks_records(whole) && whole->max_timestamp >= 0 &&
+           part->max_timestamp > whole->max_timestamp;
+}
+
 // Compaction, at either side, keeps the offsets of a batch and its producer. It may empty the
 // producer's fields together with the batch.
 static bool is_same(const struct kbatch *ours, const struct kbatch *theirs)
@@ -40,15 +56,19 @@ static bool is_same(const struct kbatch *ours, const struct kbatch *theirs)
     if (ours->base_offset != theirs->base_offset || ours->last_delta != theirs->last_delta) {
         return false;
     }
-    bool is_rewritten = lacks_records(ours) || lacks_records(theirs) ||
-                        ((ours->attributes | theirs->attributes) & KBATCH_DELETE_HORIZON);
-    if (!is_rewritten) {
-        return ours->crc == sum_of(theirs) && ours->max_timestamp == theirs->max_timestamp;
+    if (kbatch_is_empty(ours) || kbatch_is_empty(theirs)) {
+        return true;
     }
-    return kbatch_is_empty(ours) || kbatch_is_empty(theirs) ||
-           (ours->producer_id == theirs->producer_id &&
-            ours->producer_epoch == theirs->producer_epoch &&
-            ours->base_sequence == theirs->base_sequence);
+    if (!may_have_same_producer(ours, theirs)) {
+        return false;
+    }
+    if (lacks_records(ours) || lacks_records(theirs) ||
+        ((ours->attributes | theirs->attributes) & KBATCH_DELETE_HORIZON)) {
+        return !is_later(ours, theirs) && !is_later(theirs, ours);
+    }
+    uint32_t sum =
+        theirs->magic == KBATCH_MAGIC ? kbatch_crc_with_producer(theirs, ours) : sum_of(theirs);
+    return ours->crc == sum && ours->max_timestamp == theirs->max_timestamp;
 }
 
 // The log reads the record of a control batch, and no other.

@@ -30,5 +30,5 @@ int64_t khistory_fetch_offset(const struct khistory *h);
 // offset. Without a gap they may pass it, because Kafka takes the watermark before it reads them.
 bool khistory_leaps(const struct khistory *h, struct slice records, int64_t source_end);
 // Takes the records of a response to a fetch from that offset. *fresh gets the whole batches that
-// are new, and *h moves behind them. Their checksums are left to the log.
+// are new, and *h moves behind them. Their checksums and records are left to the log.
 enum khistory_verdict khistory_take(struct khistory *h, struct slice records, struct slice *fresh);

@@ -3,17 +3,33 @@
 
 #include "broker/storage/log/log.h"
 #include "broker/storage/log/salvage.h"
+#include "broker/storage/log/validate.h"
 
-void plog_append_mirrored(struct plog *log, uint8_t *batches, size_t n, int32_t leader_epoch,
-                          struct wall now, struct plog_appended *r)
+static void make_own(uint8_t *bytes, const struct kbatch *b, int32_t leader_epoch)
 {
+    kbatch_assign_offset(bytes, b->base_offset, leader_epoch);
+    if (b->producer_id >= 0 && !(b->attributes & (KBATCH_TRANSACTIONAL | KBATCH_CONTROL))) {
+        kbatch_drop_producer(bytes, b->bytes.n);
+    }
+}
+
+void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *batches, size_t n,
+                          int32_t leader_epoch, struct wall now, struct plog_appended *r)
+{
+    int16_t error = KERR_NONE;
+    size_t good = 0;
     struct kbatch b;
-    for (struct slice in = slice_of(batches, n); in.n && kbatch_next(&in, &b) == ERR_OK;) {
+    for (struct slice in = slice_of(batches, n); in.n; good += b.bytes.n) {
+        error = kbatch_next(&in, &b) ? KERR_CORRUPT_MESSAGE : plog_validate_foreign(v, &b);
+        if (error) {
+            break;
+        }
         if (b.magic == KBATCH_MAGIC) {
-            kbatch_assign_offset(batches + (b.bytes.p - batches), b.base_offset, leader_epoch);
+            make_own(batches + good, &b, leader_epoch);
         }
     }
-    plog_append_as_follower(log, slice_of(batches, n), now, r);
+    plog_append_as_follower(log, slice_of(batches, good), now, r);
+    r->error = r->error ? r->error : error;
 }
 
 // ---- the end of a mirror
@@ -54,7 +70,18 @@ static int16_t abort_open(struct plog *log, int32_t leader_epoch, struct wall st
     return out.error;
 }
 
-// Both clusters may have given out the same producer id.
+// Both clusters may have given out the same producer id. Only those of transactions are copied, and
+// each of them has had a marker by now.
+static bool knows_foreign_producer(const struct plog *log)
+{
+    for (size_t i = 0; i < log->producers.n; i++) {
+        if (log->producers.v[i].coordinator_epoch >= 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int16_t forget_producers(struct plog *log, int32_t leader_epoch, struct wall stamp)
 {
     uint8_t key[4] = {0}, value[6] = {0}; // they have the form of a transaction's marker
@@ -81,7 +108,9 @@ void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch,
         error = is_stamped(log, first - 1, stamp_ms, &is);
     }
     error = error ? error : abort_open(log, leader_epoch, stamp);
-    error = error || !log->producers.n ? error : forget_producers(log, leader_epoch, stamp);
+    if (!error && knows_foreign_producer(log)) {
+        error = forget_producers(log, leader_epoch, stamp);
+    }
     *r = (struct plog_appended){.error = error,
                                 .base_offset = first,
                                 .last_offset = log->end - 1,

@@ -5,12 +5,13 @@
 
 #include "broker/storage/log/plog.h"
 
-// As plog_append_as_follower(), but it first writes this leader's epoch into the batches. [cache]
-void plog_append_mirrored(struct plog *log, uint8_t *batches, size_t n, int32_t leader_epoch,
-                          struct wall now, struct plog_appended *r);
-// Aborts the open transactions, and appends a batch that makes every replica forget the producers.
-// These batches have the time `stamp_ms`, by which a repeated call knows them. r->base_offset is
-// where they begin, and r->last_offset is the log's last one. [disk]
+// Appends batches at their own offsets, up to the first one that plog_validate_foreign() refuses.
+// They get this leader's epoch, and those outside transactions lose their producer. [cache]
+void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *batches, size_t n,
+                          int32_t leader_epoch, struct wall now, struct plog_appended *r);
+// If the log has transactions, it aborts the open ones, and appends a batch that makes every
+// replica forget the producers. These batches have the time `stamp_ms`, by which a repeated call
+// knows them. r->base_offset is where they begin, and r->last_offset is the log's last one. [disk]
 void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch,
                      struct plog_appended *r);
 // When the last record was written. [cache]

@@ -349,6 +349,31 @@ int16_t plog_validate(struct plog_validator *v, const struct plog_conf *conf, ui
     return validate(&c, slice_of(bytes, n), remade);
 }
 
+// Compaction leaves gaps between the offsets of a batch, and the records of an empty one may be
+// missing even if it names a codec.
+int16_t plog_validate_foreign(struct plog_validator *v, const struct kbatch *b)
+{
+    if (!kbatch_crc_is_valid(b)) {
+        return KERR_CORRUPT_MESSAGE;
+    }
+    if (b->magic < KBATCH_MAGIC || (kbatch_is_empty(b) && !b->records.n)) {
+        return KERR_NONE;
+    }
+    struct plog_scan *s = &v->scan;
+    struct plog_scanned r;
+    plog_scan_begin(s, b, KLIMIT_REQUEST_PLAIN_BYTES + (uint64_t)b->bytes.n * KLIMIT_PLAIN_RATIO);
+    for (int32_t i = 0; i < b->count; i++) {
+        struct plog_usual u = plog_scan_usual(s, i, b->count);
+        plog_scan_pass(s, &u);
+        i += u.n;
+        if (i == b->count || !plog_scan_next(s, &r)) {
+            break;
+        }
+    }
+    enum err e = plog_scan_end(s);
+    return e == ERR_LIMIT ? KERR_MESSAGE_TOO_LARGE : e ? KERR_INVALID_RECORD : KERR_NONE;
+}
+
 // ---- apart from the append
 
 static bool is_old_format(struct slice batch)

@@ -16,3 +16,6 @@
 int16_t plog_validate(struct plog_validator *v, const struct plog_conf *conf, uint8_t *bytes,
                       size_t n, struct wall now, struct kbatch *b, struct buf *remade,
                       struct plog_appended *r);
+// For a batch that another cluster has accepted. It checks the checksum, and that the records can
+// be read within the limits of one request, but no rule of the topic.
+int16_t plog_validate_foreign(struct plog_validator *v, const struct kbatch *b);

@@ -109,7 +109,8 @@ static void run_work(struct klog_job *j, struct kwork *w)
         w->error = follow(log, w->follow, j->now);
         break;
     case KSTORE_MIRROR:
-        plog_append_mirrored(log, w->append.batch, w->append.n, w->epoch, j->now, &w->append.out);
+        plog_append_mirrored(log, j->validator, w->append.batch, w->append.n, w->epoch, j->now,
+                             &w->append.out);
         w->error = w->append.out.error;
         break;
     case KSTORE_END_MIRROR:

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sources whose logs begin late or have gaps, and a mock that sends what no broker would."""
+import gzip
 import time
 
 import kwire
@@ -155,6 +156,9 @@ DAMAGED = {
     "unknown-codec": batch(2, attributes=7),
     "marker-without-a-record": batch(2, attributes=CONTROL | TRANSACTIONAL, data=b"\xff" * 9,
                                      producer=4, producer_epoch=0),
+    "no-records": batch(2, data=b"\xff" * 40),
+    "no-gzip": batch(2, attributes=CODEC_GZIP, data=b"\xff" * 40),
+    "more-records-than-its-count": batch(2, 3, count=2),
     "noise": bytes(range(256))}
 
 
@@ -217,17 +221,15 @@ def test_a_start_beyond_all_offsets_is_not_followed(mock, mocked, target, name):
     assert batches_of(target, name) == list(whole_batches(GOOD))
 
 
-def test_records_that_cannot_be_decoded_do_not_end_the_broker(mock, mocked, target, name):
-    """A follower takes them too. Here a search by time and the compaction meet them."""
-    mocked.ask(ALTER, settings=[{"name": k, "value": str(v)} for k, v in COMPACTED.items()])
-    records = [batch(0, data=b"\xff" * 40), batch(1, attributes=CODEC_GZIP, data=b"\xff" * 40),
-               batch(2), batch(3)]
-    mock.topics[name] = Partition(dict(enumerate(records)), end=4)
-    mocked.wait_end(name, 4)
-    target.nodes[0].ask("list_offsets", 7, **target.log(name).search(NOW_MS))
-    target.kill()
-    target.revive()
-    assert target.log(name).offset(LATEST) == 4
+def test_a_batch_that_expands_beyond_the_limit_is_not_stored(mock, mocked, target, name):
+    size = 140 << 20
+    head = kwire.varint(size + 10) + bytes(3) + kwire.varint(-1) + kwire.varint(size)
+    data = gzip.compress(head) + gzip.compress(bytes(1 << 20)) * (size >> 20) + gzip.compress(b"\0")
+    mock.topics[name] = Partition(
+        dict.fromkeys(range(3), GOOD + batch(2, attributes=CODEC_GZIP, data=data)), end=3)
+    mocked.wait_trouble(name, "too large when it is decompressed")
+    mocked.wait_end(name, 2)
+    assert batches_of(target, name) == list(whole_batches(GOOD))
 
 
 def test_an_address_that_leads_to_another_cluster_is_not_followed(mock, mocked, target, name):

@@ -42,6 +42,7 @@ def test_a_single_topic_ends(source, target, link, name, action):
     link.wait_round(name)
     assert refuses(target, other.topic)
     assert batches_of(target, name)[:3] == copied and own.read(3) == list(own.records.items())
+    assert list(own.records) == [3]  # no control batch, which some clients would show as a record
     assert target.client.committed(name, name) == 3
 
 
@@ -104,7 +105,7 @@ def test_a_reversal_of_a_source_that_has_deleted_beyond_the_cut(source, target, 
     back = Link(source, name).reverse(target)
     back.wait_state(name, COPYING)
     back.wait_end(name, own.offset(LATEST))
-    assert log.read(4) == sorted(own.records.items())
+    assert log.read(3) == sorted(own.records.items())
     assert [first for first, *_ in set_aside(source.nodes[0], name)][-2:] == [7, 8]
     back.remove()
 

@@ -120,7 +120,7 @@ def test_the_way_back(source, target, link, name):
     link.end(FAILOVER)
     log.fill(4)
     beyond = batches_of(source, name)[3:]
-    target.log(name).fill(3)  # so both end at the same offset
+    target.log(name).fill(4)  # so both end at the same offset
     assert target.log(name).offset(LATEST) == log.offset(LATEST)
     back = Link(source, name).reverse(target)
     back.wait_state(name, COPYING)
@@ -144,20 +144,28 @@ def test_a_transaction_is_open_at_the_failover(source, target, link, name):
         f"{at} {value.decode()}\n" for at, value in wanted)
 
 
+@pytest.mark.parametrize("has_transaction", [False, True], ids=["idempotent", "transactional"])
 @pytest.mark.parametrize("crashes", [False, True], ids=["at once", "after a crash"])
-def test_both_clusters_gave_out_one_producer_id(source, target, link, name, crashes):
-    source.topic(name)
+def test_both_clusters_gave_out_one_producer_id(source, target, link, name, crashes,
+                                                has_transaction):
+    log, ids = source.topic(name), [900, 901]
     put(source, name, None, b"theirs", producer=900, producer_epoch=0, sequence=0)
     put(source, name, None, b"theirs", producer=901, producer_epoch=5, sequence=0)
+    if has_transaction:
+        source.client.producer(name)  # so the next one has a higher epoch
+        them = source.client.producer(name)
+        log.fill(1, them).end(them)
+        ids.append(them["producer_id"])
     link.wait_copied(name)
-    link.end(FAILOVER)
+    end = link.end(FAILOVER)[name][0] + has_transaction
     if crashes:
         target.kill()
         target.revive()
     offsets = [put(target, name, None, b"ours", producer=producer, producer_epoch=0, sequence=0)
-               for producer in (900, 901, 900)]
-    assert offsets == [3, 4, 3]  # the last one is a retry
-    assert [value for _, value in target.log(name).read()] == [b"theirs"] * 2 + [b"ours"] * 2
+               for producer in (*ids, 900)]
+    assert offsets == [*range(end, end + len(ids)), end]  # the last one is a retry
+    values = [value for _, value in target.log(name).read()]
+    assert values[:2] == [b"theirs"] * 2 and values[2 + has_transaction:] == [b"ours"] * len(ids)
 
 
 def test_a_groups_offset_is_ahead_of_the_copy(source, link, name):

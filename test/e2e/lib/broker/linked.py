@@ -20,6 +20,7 @@ from tiered import EARLIEST, LATEST, Log
 
 CREATE, ALTER, PAUSE, RESUME, PROMOTE, FAILOVER, REVERSE, DELETE = range(8)
 CREATING, COPYING, STOPPED, ENDING, ENDED, REWINDING = range(1, 7)
+TRANSACTIONAL = 0x10
 ONE, THREE = ("broker,controller",), ("broker,controller",) * 3
 SETTINGS = {
     "link.sync.interval.ms": 100, "auto.create.topics.enable": "false",
@@ -66,12 +67,17 @@ def start(*clusters):
 
 
 def whole_batches(data):
-    """Yields the first offset, the last one and the bytes of each batch, without a leader epoch."""
+    """Yields the first offset, the last one and the bytes of each batch. What a mirror changes is
+    blanked: the leader epoch, and outside transactions the producer and the checksum."""
     at = 0
     while len(data) - at >= 61 and len(data) - at >= (
             size := 12 + struct.unpack_from(">i", data, at + 8)[0]):
-        base, last = struct.unpack_from(">q15xi", data, at)
-        yield base, base + last, data[at:at + 12] + bytes(4) + data[at + 16:at + size]
+        base, magic, attributes, last = struct.unpack_from(">q8xb4xhi", data, at)
+        batch = bytearray(data[at:at + size])
+        batch[12:16] = bytes(4)
+        if magic == 2 and not attributes & TRANSACTIONAL:
+            batch[17:21], batch[43:57] = bytes(4), bytes(14)
+        yield base, base + last, bytes(batch)
         at += size
 
 
@@ -190,7 +196,7 @@ class Link:
         return self.wait_partition(topic, lambda p: p["end"] >= end, index)
 
     def wait_copied(self, topic, index=0):
-        """Waits for the source's end. The mirror then has the source's batches, byte for byte."""
+        """Waits for the source's end. The mirror then has the source's whole_batches()."""
         theirs = Log(self.source, topic, index)
         self.wait_end(topic, theirs.offset(LATEST), index)
         with timeouts.verdict():

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -13,12 +14,15 @@
 
 enum { BASE = 100, RECORDS = 3, END = BASE + RECORDS, PRODUCER = 7 };
 
-// With fewer records than RECORDS it is what compaction leaves of such a batch.
+// With fewer records than RECORDS it is what compaction leaves of such a batch. The tag "later" has
+// another time.
 static void put(struct buf *to, int64_t offset, const char *tag, int records, int64_t producer)
 {
     struct buf made = {0};
     struct kbatch b;
-    pkit_make(&made, &(struct pkit_batch){.tag = tag, .n = records, .producer = producer});
+    int64_t ms = strcmp(tag, "later") == 0 ? RECORDS : 0;
+    pkit_make(&made,
+              &(struct pkit_batch){.tag = tag, .n = records, .ms = ms, .producer = producer});
     assert_int_equal(kbatch_peek(buf_slice(&made), &b), ERR_OK);
     b.base_offset = offset;
     b.last_delta = RECORDS - 1;
@@ -71,6 +75,30 @@ static void test_compaction_may_have_changed_the_last_batch(void **state)
     (void)state;
     assert_int_equal(resume(BASE, "a", 1, PRODUCER), KHISTORY_CONTINUES);
     assert_int_equal(resume(BASE, "a", 1, PRODUCER + 1), KHISTORY_DIVERGES);
+    assert_int_equal(resume(BASE, "a", 1, -1), KHISTORY_CONTINUES);
+    assert_int_equal(resume(BASE, "later", 1, -1), KHISTORY_DIVERGES);
+}
+
+static void test_either_side_may_lack_the_producer(void **state)
+{
+    (void)state;
+    assert_int_equal(resume(BASE, "a", RECORDS, -1), KHISTORY_CONTINUES);
+    assert_int_equal(resume(BASE, "x", RECORDS, -1), KHISTORY_DIVERGES);
+    assert_int_equal(resume(BASE, "a", RECORDS, PRODUCER + 1), KHISTORY_DIVERGES);
+
+    struct buf ours = {0}, theirs = {0};
+    struct kbatch stored;
+    struct khistory h = {.next = END};
+    struct slice fresh;
+    put(&ours, BASE, "a", RECORDS, PRODUCER);
+    put(&theirs, BASE, "a", RECORDS, PRODUCER);
+    kbatch_drop_producer(ours.p, ours.n);
+    assert_int_equal(kbatch_peek(buf_slice(&ours), &stored), ERR_OK);
+    khistory_set_last(&h, &stored);
+    assert_int_equal(khistory_take(&h, buf_slice(&theirs), &fresh), KHISTORY_CONTINUES);
+    assert_true(h.is_verified);
+    buf_fini(&ours);
+    buf_fini(&theirs);
 }
 
 static void test_a_gap_is_refused_only_where_it_is_guarded(void **state)
@@ -126,6 +154,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_the_same_last_batch_lets_it_go_on),
         cmocka_unit_test(test_compaction_may_have_changed_the_last_batch),
+        cmocka_unit_test(test_either_side_may_lack_the_producer),
         cmocka_unit_test(test_a_gap_is_refused_only_where_it_is_guarded),
         cmocka_unit_test(test_a_response_may_end_anywhere),
         cmocka_unit_test(test_offsets_must_ascend_within_bounds),

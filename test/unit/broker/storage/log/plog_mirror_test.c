@@ -14,18 +14,31 @@
 
 enum { SOURCE_EPOCH = 40, EPOCH = 2, STAMP_MS = 5000, PRODUCER = 7 };
 
-static void copy(struct pkit *k, int64_t offset, struct pkit_batch what)
+static int16_t append(struct pkit *k, struct buf *b)
+{
+    struct plog_validator *v = plog_validator_new();
+    struct plog_appended r;
+    plog_append_mirrored(k->log, v, b->p, b->n, EPOCH, k->now, &r);
+    plog_validator_free(&v);
+    buf_fini(b);
+    return r.error;
+}
+
+static struct buf batch_at(const struct pkit *k, int64_t offset, struct pkit_batch what)
 {
     struct buf b = {0};
-    struct plog_appended r;
     what.tag = "a";
     what.n = 2;
     what.ms = k->now.ms;
     pkit_make(&b, &what);
     kbatch_assign_offset(b.p, offset, SOURCE_EPOCH);
-    plog_append_mirrored(k->log, b.p, b.n, EPOCH, k->now, &r);
-    assert_int_equal(r.error, KERR_NONE);
-    buf_fini(&b);
+    return b;
+}
+
+static void copy(struct pkit *k, int64_t offset, struct pkit_batch what)
+{
+    struct buf b = batch_at(k, offset, what);
+    assert_int_equal(append(k, &b), KERR_NONE);
 }
 
 static void begin(struct pkit *k)
@@ -69,8 +82,9 @@ static void test_the_end_aborts_forgets_and_can_be_repeated(void **state)
     (void)state;
     struct pkit k;
     begin(&k);
-    copy(&k, 0, (struct pkit_batch){.producer = PRODUCER, .epoch = 3});
-    copy(&k, 2, (struct pkit_batch){.producer = PRODUCER + 1, .attributes = KBATCH_TRANSACTIONAL});
+    copy(&k, 0, (struct pkit_batch){.producer = PRODUCER + 1});
+    copy(&k, 2,
+         (struct pkit_batch){.producer = PRODUCER, .epoch = 3, .attributes = KBATCH_TRANSACTIONAL});
     copy(&k, 4, (struct pkit_batch){.producer = PRODUCER + 2, .attributes = KBATCH_TRANSACTIONAL});
     assert_ends(&k, 6, 9);
     pkit_reopen(&k, false);
@@ -79,6 +93,46 @@ static void test_the_end_aborts_forgets_and_can_be_repeated(void **state)
         &k, &(struct pkit_batch){.tag = "b", .n = 2, .ms = k.now.ms, .producer = PRODUCER});
     assert_int_equal(r.error, KERR_NONE);
     assert_int_equal(r.base_offset, 9);
+    pkit_fini(&k);
+}
+
+// Some clients show control batches as records, so a topic without transactions must have none.
+static void test_without_transactions_the_end_takes_no_offset(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k);
+    struct pkit_batch own = {.tag = "b", .n = 2, .ms = k.now.ms, .producer = PRODUCER + 1};
+    assert_int_equal(pkit_append(&k, &own).error, KERR_NONE); // before a reversal
+    copy(&k, 2, (struct pkit_batch){.producer = PRODUCER});
+    assert_ends(&k, 4, 4);
+    pkit_reopen(&k, false);
+    own.producer = PRODUCER;
+    struct plog_appended r = pkit_append(&k, &own);
+    assert_int_equal(r.error, KERR_NONE);
+    assert_int_equal(r.base_offset, 4);
+    pkit_fini(&k);
+}
+
+static void test_it_takes_the_batches_before_a_wrong_one(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k);
+    for (int64_t wrong = 0; wrong < 3; wrong++) {
+        int64_t end = 2 * wrong + 2;
+        struct buf b = batch_at(&k, end - 2, (struct pkit_batch){.producer = PRODUCER});
+        struct buf next = batch_at(&k, end, (struct pkit_batch){.producer = PRODUCER});
+        struct kbatch header;
+        assert_int_equal(kbatch_peek(buf_slice(&next), &header), ERR_OK);
+        header.count -= wrong == 0;
+        header.attributes |= wrong == 1 ? KBATCH_LZ4 : 0;
+        kbatch_encode(&b, &header, header.records);
+        b.p[b.n - 2] ^= wrong == 2; // a new checksum must not hide this
+        assert_int_equal(append(&k, &b), wrong == 2 ? KERR_CORRUPT_MESSAGE : KERR_INVALID_RECORD);
+        assert_int_equal(plog_state(k.log).end, end);
+        buf_fini(&next);
+    }
     pkit_fini(&k);
 }
 
@@ -120,6 +174,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_gaps_are_no_damage_and_the_epoch_is_the_own),
         cmocka_unit_test(test_the_end_aborts_forgets_and_can_be_repeated),
+        cmocka_unit_test(test_without_transactions_the_end_takes_no_offset),
+        cmocka_unit_test(test_it_takes_the_batches_before_a_wrong_one),
         cmocka_unit_test(test_a_part_of_the_end_is_completed),
         cmocka_unit_test(test_a_moved_end_begins_the_epoch_there),
     };
