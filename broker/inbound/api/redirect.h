@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Adds the current leaders of partitions to a response (KIP-951), so that the client can retry
-// there at once, without a Metadata request.
+// there at once, without a Metadata request. A consumer that keeps coming back also gets them as
+// its preferred replicas.
 #pragma once
 #include "broker/wire/api.h"
 

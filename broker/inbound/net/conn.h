@@ -21,14 +21,22 @@
 
 TAILQ_HEAD(kconn_list, kconn);
 
+// A partition for which a consumer was told that another broker leads it.
+struct kconn_misdirected {
+    uint64_t topic; // the hash of its name
+    int32_t index, leader_epoch;
+    struct mono since; // 0: there is none
+};
+
 struct kconn {
     struct knet *net;
     // The handler of Fetch keeps its session here, and sets on_close to release it.
     struct ksession *session;
     void (*on_close)(struct khandlers *h, struct kconn *c);
-    uint32_t id;       // env's connection id
-    uint32_t listener; // index in the settings
-    uint64_t serial;   // unlike `id`, it is never used again
+    struct kconn_misdirected misdirected; // see api/redirect.c
+    uint32_t id;                          // env's connection id
+    uint32_t listener;                    // index in the settings
+    uint64_t serial;                      // unlike `id`, it is never used again
     struct net_addr peer;
     char ip[KADDRESS_TEXT];   // `peer` as text
     struct kaddress *address; // NULL: it does not count for the limits

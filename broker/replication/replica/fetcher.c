@@ -472,6 +472,11 @@ bool kfetcher_is_active(const struct kfetcher *f)
     return !f->rests && (has_work(f) || has(f, KFOLLOW_BUSY) || has(f, KFOLLOW_SEEKING));
 }
 
+bool kfetchers_reach_leader(const struct kreplica *p)
+{
+    return p->follow.state != KFOLLOW_NONE && p->follow.fetcher->peer.is_ready;
+}
+
 static void run(struct kfetcher *f)
 {
     if (f->rests && has(f, KFOLLOW_DUE)) {

@@ -64,6 +64,8 @@ void kfetchers_truncate(struct kreplica *p, int64_t offset);
 void kfetchers_on_brokers(struct kreplicas *rm);   // the registrations of brokers have changed
 void kfetchers_run(struct kreplicas *rm);          // ends a round: sends what is due
 bool kfetcher_is_active(const struct kfetcher *f); // it has partitions, and does not rest
+// Whether the replica follows, and has a connection to its leader.
+bool kfetchers_reach_leader(const struct kreplica *p);
 
 // ---- fetcher.c, for fetcher_apply.c
 void kfetcher_set_state(struct kreplica *p, enum kfollow_state to);

@@ -107,6 +107,54 @@ static void test_a_follower_checks_the_epoch_first_and_answers_tools(void **stat
     assert_int_equal(list_latest(2, -1, 2), -KERR_UNKNOWN_LEADER_EPOCH);
 }
 
+// Fetches from a broker that does not lead, and returns the preferred replica.
+static int32_t fetch_in_vain(int32_t id, int16_t version)
+{
+    struct fetch_request_partition p = {
+        .current_leader_epoch = -1, .last_fetched_epoch = -1, .partition_max_bytes = 1 << 20};
+    struct fetch_request_topic t = {
+        .topic = SLICE_LIT("t"), .topic_id = {{1}}, .partitions = &p, .partitions_n = 1};
+    struct fetch_request q = {.replica_id = -1,
+                              .max_bytes = 1 << 20,
+                              .session_epoch = -1,
+                              .topics = &t,
+                              .topics_n = 1,
+                              .rack_id = SLICE_LIT(""),
+                              .replica_state = {-1, -1}};
+    krig_ask(w.r[id], w.client[id], KAPI_fetch, version, 6, &q);
+    const struct fetch_response *a = krig_answer(w.r[id], w.client[id], KAPI_fetch, version, 6);
+    assert_int_equal(a->responses->partitions->error_code, KERR_NOT_LEADER_OR_FOLLOWER);
+    return a->responses->partitions->preferred_read_replica;
+}
+
+static void test_a_consumer_that_stays_at_a_follower_is_sent_to_the_leader(void **state)
+{
+    (void)state;
+    for (int16_t version = 11; version <= 16; version++) {
+        assert_int_equal(fetch_in_vain(2, version), -1);
+        pass_ms(500);
+        assert_int_equal(fetch_in_vain(2, version), -1);
+        pass_ms(500);
+        assert_int_equal(fetch_in_vain(2, version), 1);
+    }
+    assert_int_equal(fetch_in_vain(2, 11), -1);
+    decide(1, 2, 1); // the consumer gets time to learn of each epoch
+    pass_ms(3000);
+    assert_int_equal(fetch_in_vain(2, 11), -1);
+    pass_ms(1000);
+    assert_int_equal(fetch_in_vain(2, 11), 1);
+}
+
+static void test_no_consumer_is_sent_to_a_leader_that_may_be_down(void **state)
+{
+    (void)state;
+    assert_int_equal(fetch_in_vain(2, 11), -1);
+    w.cut = true;
+    krig_disconnect(w.r[2], w.out[2]);
+    pass_ms(1000);
+    assert_int_equal(fetch_in_vain(2, 11), -1);
+}
+
 // Its messages have no epochs, and are of a former leader that had not committed them.
 static void expect_an_old_format_to_diverge(bool in_a_later_epoch)
 {
@@ -375,6 +423,8 @@ int main(void)
                                                  "log.flush.interval.messages=1\n"),
         WITH_TWO(test_every_replica_describes_producers),
         WITH_TWO(test_a_follower_checks_the_epoch_first_and_answers_tools),
+        WITH_TWO(test_a_consumer_that_stays_at_a_follower_is_sent_to_the_leader),
+        WITH_TWO(test_no_consumer_is_sent_to_a_leader_that_may_be_down),
         cmocka_unit_test_prestate_setup_teardown(
             test_producers_expire_between_the_checks_of_retention, setup, teardown,
             "producer.id.expiration.ms=5000\nproducer.id.expiration.check.interval.ms=500\n"),
