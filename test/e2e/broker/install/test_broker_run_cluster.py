@@ -32,9 +32,6 @@ def test_a_producer_goes_on_while_each_kind_of_process_is_killed(tmp_path, serve
             stdin=subprocess.PIPE, stdout=out, stderr=out)
     try:
         addresses = tool.wait(r"Kafka clients connect to (\S+);")[1]
-        # kcat's consumer exits if its topic is missing.
-        create = ["topic", "create", "t", "--if-not-exists"]
-        poll_until(lambda: kshell.Shell(addresses).run(*create).returncode == kshell.OK)
         with Stream(tmp_path, addresses) as stream:
             stream.flows()
             controller = tool.wait(r"(broker b\d) is the controller")[1]
