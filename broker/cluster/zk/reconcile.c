@@ -501,8 +501,11 @@ static void reconcile(void *ctx)
         kzk_register(k);
         kzk_stamp(k);
     }
-    if (!reeve_cache_in_sync(k->caches[KZK_BROKERS])) {
-        return; // the cache mixes old and new znodes
+    // A cache mixes old and new znodes until then. A new leader must also know the topic's present
+    // settings, and whether it has become a mirror.
+    if (!reeve_cache_in_sync(k->caches[KZK_BROKERS]) ||
+        !reeve_cache_in_sync(k->caches[KZK_CONFIGS])) {
+        return;
     }
     if (k->is_visitor) {
         visit(k);

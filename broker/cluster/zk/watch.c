@@ -315,7 +315,8 @@ enum err kzk_watch_start(struct kzk *k)
         struct reeve_cache_options o = {.event = on_cache,
                                         .ctx = k,
                                         .one_node = i == KZK_CONTROLLER || i == KZK_PRODUCER_IDS,
-                                        .reads_max = i == KZK_BROKERS ? READS_MAX : 0,
+                                        .reads_max =
+                                            i == KZK_BROKERS || i == KZK_CONFIGS ? READS_MAX : 0,
                                         .nodes_max = 16 * 1024 * 1024,
                                         .bytes_max = (uint64_t)4 << 30};
         e = reeve_cache_new(&k->caches[i], k->zk, kzk_path(k, &a, "%s", cached[i]), &o);
