@@ -71,7 +71,7 @@ struct kconfig klink_conf_below(const struct klink_conf *c, const char *prefix, 
     return (struct kconfig){found, n};
 }
 
-static int compare_names(const void *a, const void *b)
+int klinks_compare(const void *a, const void *b)
 {
     return kname_compare(*(const struct slice *)a, *(const struct slice *)b);
 }
@@ -86,7 +86,7 @@ struct slice *klinks_list(const struct kmetadata *meta, const char *folder, stru
             names[n++] = arena_copy(mem, slice_skip(x->name, strlen(folder)));
         }
     }
-    qsort(names, n, sizeof(*names), compare_names);
+    qsort(names, n, sizeof(*names), klinks_compare);
     return names;
 }
 

@@ -78,7 +78,8 @@ struct klink_conf klink_conf_get(const struct kmetadata *meta, struct slice name
 struct kconfig klink_conf_below(const struct klink_conf *c, const char *prefix, struct arena *mem);
 // The names below one of the two folders, sorted, in the arena. The list ends with a null slice.
 struct slice *klinks_list(const struct kmetadata *meta, const char *folder, struct arena *mem);
-bool klinks_own_path(struct slice path); // of an entity
+int klinks_compare(const void *a, const void *b); // of such names, for bsearch()
+bool klinks_own_path(struct slice path);          // of an entity
 
 // What is stored under the name, which may be left from a deleted topic.
 struct kmirror kmirror_stored(const struct kmetadata *meta, struct slice topic);

@@ -18,11 +18,12 @@ int kshell_link_describe(struct kshell *k, struct kmanage_links *op);
 int kshell_link_choose(struct kshell *k, struct kmanage_link *l);
 // Makes the request from the arguments and options.
 int kshell_link_request(struct kshell *k, enum klink_action action, struct alter_link_request *q);
-int kshell_link_check_cluster(struct kshell *k); // It can have links.
+int kshell_link_check_cluster(struct kshell *k, struct kto *to); // It can have links.
 // Sends the request, and prints the warnings. *r lives as long as the command.
-int kshell_link_alter(struct kshell *k, const struct alter_link_request *q,
+int kshell_link_alter(struct kshell *k, struct kto to, const struct alter_link_request *q,
                       const struct alter_link_response **r);
 
+struct kto kshell_link_route(const struct kmanage_links *op); // where AlterLink goes
 // Begins the object of a change: {"name": "east", "topics": ["orders"], "warnings": []
 struct json *kshell_link_json(struct kshell *k, const struct alter_link_response *r);
 // Prints a note for each broker that has not responded.

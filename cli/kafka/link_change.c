@@ -106,20 +106,34 @@ static int check(struct kshell *k, const struct kcall *c)
                : kshell_check(k, r->error_code, SLICE_NULL, "link", slice_str(k->args.arg[0]));
 }
 
-// Apache Kafka would only close the connection, which leaves open what it has done.
-int kshell_link_check_cluster(struct kshell *k)
+// Only the controller knows whether an offset at the source has just been reset. But a broker of
+// Apache Kafka would close the connection, which leaves open what it has done.
+struct kto kshell_link_route(const struct kmanage_links *op)
+{
+    struct kto own = kto_controller();
+    bool has_kafka = false;
+    for (int32_t i = 0; op->calls && i < op->calls->n; i++) {
+        const struct kcall *c = op->calls->v[i];
+        own = c->response ? kto_node(c->to.number) : own;
+        has_kafka |= c->failure.code == KERR_UNSUPPORTED_VERSION;
+    }
+    return has_kafka ? own : kto_controller();
+}
+
+int kshell_link_check_cluster(struct kshell *k, struct kto *to)
 {
     struct kmanage_links op = {.name = slice_str(k->args.arg[0])};
     kmanage_links_begin(kshell_task(k, &op.task));
     int code = kshell_wait(k, &op.task);
+    *to = kshell_link_route(&op);
     ktask_fini(&op.task);
     return code;
 }
 
-int kshell_link_alter(struct kshell *k, const struct alter_link_request *q,
+int kshell_link_alter(struct kshell *k, struct kto to, const struct alter_link_request *q,
                       const struct alter_link_response **r)
 {
-    struct kcall *c = kshell_send(k, kto_any(), KAPI_alter_link, q);
+    struct kcall *c = kshell_send(k, to, KAPI_alter_link, q);
     bool asks_source = q->action == KLINK_CREATE || q->action == KLINK_ALTER ||
                        q->action == KLINK_PROMOTE || q->action == KLINK_REVERSE;
     c->retry_ms = k->timeout_ms;
@@ -181,9 +195,10 @@ static int change(struct kshell *k, enum klink_action action, const char *done, 
 {
     struct alter_link_request q;
     const struct alter_link_response *r = NULL;
+    struct kto to = kto_controller();
     int code = kshell_link_request(k, action, &q);
-    code = code == CLI_OK ? kshell_link_check_cluster(k) : code;
-    code = code == CLI_OK ? kshell_link_alter(k, &q, &r) : code;
+    code = code == CLI_OK ? kshell_link_check_cluster(k, &to) : code;
+    code = code == CLI_OK ? kshell_link_alter(k, to, &q, &r) : code;
     if (code != CLI_OK) {
         return code;
     }

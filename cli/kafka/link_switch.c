@@ -9,6 +9,7 @@ enum { WAIT_MS = 60000, POLL_MAX_MS = 500 };
 
 struct switching {
     struct kshell *k;
+    struct kto to;
     struct alter_link_request request;
     const struct alter_link_response *response;
     enum kmirror_state goal;
@@ -222,6 +223,7 @@ static int confirm_end(struct switching *s)
     if (code != CLI_OK) {
         return code;
     }
+    s->to = kshell_link_route(&s->before);
     const struct kmanage_link *l = s->before.links;
     struct slice *names = arena_alloc(&k->mem, (size_t)(l->mirrors_n + 1) * sizeof(*names));
     int32_t n = 0;
@@ -248,7 +250,7 @@ static int confirm_end(struct switching *s)
 static int confirm_reversal(struct switching *s)
 {
     const struct alter_link_request *q = &s->request;
-    int code = kshell_link_check_cluster(s->k);
+    int code = kshell_link_check_cluster(s->k, &s->to);
     if (code != CLI_OK) {
         return code;
     }
@@ -268,7 +270,7 @@ static int run(struct kshell *k, enum klink_action action, const char *done)
     int code = kshell_duration(k, "wait", &s.wait_ms) ? kshell_link_request(k, action, &s.request)
                                                       : CLI_USAGE;
     code = code == CLI_OK ? (reverses ? confirm_reversal : confirm_end)(&s) : code;
-    code = code == CLI_OK ? kshell_link_alter(k, &s.request, &s.response) : code;
+    code = code == CLI_OK ? kshell_link_alter(k, s.to, &s.request, &s.response) : code;
     code = code == CLI_OK ? wait_for_brokers(&s) : code;
     if (code == CLI_OK) {
         print_result(&s, done);

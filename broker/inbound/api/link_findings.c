@@ -69,6 +69,26 @@ static void find_in(const struct describe_links_link *l, int64_t lasting_ms, str
     }
 }
 
+// Kafka takes a mirror for an ordinary topic, and nothing keeps it from joining through ZooKeeper.
+static void find_kafka(const struct kmetadata *meta, const struct describe_links_link *l,
+                       struct kfindings *to)
+{
+    struct cases open = {0};
+    for (const struct describe_links_mirror *m = l->mirrors; m < l->mirrors + l->mirrors_n; m++) {
+        count(&open, m->state != KMIRROR_ENDED, m, NULL);
+    }
+    for (int32_t i = 0; open.n && i < meta->brokers->brokers_n; i++) {
+        if (!meta->brokers->brokers[i].is_reeve) {
+            kfindings_add(to, "mirror_beside_kafka", KFINDING_DEGRADED,
+                          "broker %d is Apache Kafka, which would let producers write to %.*s%s of "
+                          "the link %.*s; start reeve-broker there, and end the mirrors first",
+                          meta->brokers->brokers[i].id, SLICE_ARG(open.mirror->topic),
+                          others(&open, &to->mem), SLICE_ARG(l->name));
+            return;
+        }
+    }
+}
+
 void kfindings_of_links(const struct khandlers *h, struct kfindings *to)
 {
     struct arena mem = {0};
@@ -76,6 +96,7 @@ void kfindings_of_links(const struct khandlers *h, struct kfindings *to)
     const struct describe_links_response *r = kkeeper_describe(h->keeper, SLICE_NULL, &mem);
     for (int32_t i = 0; i < r->links_n; i++) {
         find_in(&r->links[i], syncs_ms < LASTING_MS ? syncs_ms : LASTING_MS, to);
+        find_kafka(h->meta, &r->links[i], to);
     }
     arena_fini(&mem);
 }

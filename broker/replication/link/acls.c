@@ -5,15 +5,34 @@
 //
 // The link records each ACL before it creates it, and deletes no other one. It deletes none of a
 // topic that has been promoted, because the source is then about to be given up.
+#include <stdlib.h>
+
 #include "broker/metadata/acl.h"
 #include "broker/replication/link/job.h"
 
-enum { CHANGES_MAX = 500 }; // of each kind in one round
+enum {
+    CHANGES_MAX = 500,   // of each kind in one round
+    RECORD_MAX = 600000, // bytes; the link's znode needs room for its client, and for a pause
+    KEY_EXTRA = 10       // bytes that the znode has for each key
+};
+
+struct acl {
+    struct kname key; // first
+    struct create_acls_request_creation is;
+    bool is_missing, is_recorded;
+};
+
+struct names {
+    struct slice *v; // sorted
+    size_t n;
+};
 
 struct acls {
     struct klink_job job; // first
     struct kcall *call, *deletion;
-    struct slice *mirrors; // their names
+    struct names mirrors, ended;
+    struct acl *theirs;
+    size_t theirs_n, recorded_bytes;
     struct create_acls_request create;
     struct delete_acls_request delete;
     struct kcluster_setting made[CHANGES_MAX], forgotten[CHANGES_MAX];
@@ -53,17 +72,32 @@ static struct delete_acls_request_filter read_key(struct slice key, struct arena
 
 // ---- which ACLs
 
-static bool covers_mirror(const struct acls *x, int8_t pattern, struct slice name, bool has_ended)
+static void list_mirrors(struct acls *x)
 {
-    for (const struct slice *topic = x->mirrors; topic->p; topic++) {
-        bool covers = pattern == KACL_PREFIXED ? slice_has_prefix(*topic, name)
-                                               : slice_eq(*topic, name) || slice_eq_str(name, "*");
-        enum kmirror_state state = covers ? klink_mirror(&x->job, *topic).state : KMIRROR_NONE;
-        if (state && (state == KMIRROR_ENDED) == has_ended) {
-            return true;
+    const struct kmetadata *meta = x->job.keeper->meta;
+    x->mirrors.v = klinks_list(meta, KMIRRORS_FOLDER, &x->job.task.mem);
+    x->ended.v = arena_alloc(&x->job.task.mem, meta->entities.links_n * sizeof(*x->ended.v));
+    for (const struct slice *name = x->mirrors.v; name->p; name++) {
+        enum kmirror_state state = klink_mirror(&x->job, *name).state;
+        struct names *to = state == KMIRROR_ENDED ? &x->ended : &x->mirrors;
+        if (state) {
+            to->v[to->n++] = *name;
         }
     }
-    return false;
+}
+
+static int compare_prefix(const void *prefix, const void *name)
+{
+    bool has = slice_has_prefix(*(const struct slice *)name, *(const struct slice *)prefix);
+    return has ? 0 : klinks_compare(prefix, name);
+}
+
+static bool covers(struct names topics, int8_t pattern, struct slice name)
+{
+    bool is_prefix = pattern == KACL_PREFIXED;
+    return topics.n && ((!is_prefix && slice_eq_str(name, "*")) ||
+                        bsearch(&name, topics.v, topics.n, sizeof(name),
+                                is_prefix ? compare_prefix : klinks_compare));
 }
 
 // A filter would take any other number for a wildcard.
@@ -76,65 +110,80 @@ static bool is_plain(const struct create_acls_request_creation *a)
            a->resource_name.n && a->principal.n && a->host.n;
 }
 
-static bool exists(const struct kmetadata *meta, const struct create_acls_request_creation *a)
-{
-    struct buf path = {0};
-    kacl_put_path(
-        &path, &(struct kacl_target){a->resource_type, a->resource_pattern_type, a->resource_name});
-    const struct kentity *e = kentities_get(&meta->entities, buf_slice(&path));
-    buf_fini(&path);
-    for (int32_t i = 0; e && i < e->acls_n; i++) {
-        const struct kacl *own = &e->acls[i];
-        if (own->operation == a->operation && own->permission == a->permission_type &&
-            slice_eq(own->principal, a->principal) && slice_eq(own->host, a->host)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void take_resource(struct acls *x, const struct describe_acls_response_resource *r,
                           struct knames *theirs)
 {
     struct arena *mem = &x->job.task.mem;
-    bool is_wanted = r->resource_type == KACL_GROUP || r->resource_type == KACL_TRANSACTIONAL_ID ||
-                     (r->resource_type == KACL_TOPIC &&
-                      covers_mirror(x, r->pattern_type, r->resource_name, false));
+    bool is_wanted =
+        r->resource_type == KACL_GROUP || r->resource_type == KACL_TRANSACTIONAL_ID ||
+        (r->resource_type == KACL_TOPIC && covers(x->mirrors, r->pattern_type, r->resource_name));
+    bool misses = false;
     for (const struct describe_acls_response_resource_acl *y = r->acls; y < r->acls + r->acls_n;
          y++) {
-        struct create_acls_request_creation a = {
-            r->resource_type, r->resource_name, r->pattern_type,   y->principal,
-            y->host,          y->operation,     y->permission_type};
-        struct kname *key = arena_alloc(mem, sizeof(*key));
-        key->name = key_of(&a, mem);
-        if (knames_get(theirs, key->name)) {
-            continue;
+        struct acl *a = &x->theirs[x->theirs_n];
+        *a = (struct acl){.is = {r->resource_type, r->resource_name, r->pattern_type, y->principal,
+                                 y->host, y->operation, y->permission_type}};
+        a->key.name = key_of(&a->is, mem);
+        if (!knames_get(theirs, a->key.name)) {
+            misses |= a->is_missing = is_wanted && is_plain(&a->is);
+            knames_put(theirs, &a->key);
+            x->theirs_n++;
         }
-        knames_put(theirs, key);
-        if (is_wanted && is_plain(&a) && x->create.creations_n < CHANGES_MAX &&
-            !exists(x->job.keeper->meta, &a)) {
-            x->made[x->create.creations_n] =
-                (struct kcluster_setting){key->name, SLICE_LIT("made")};
-            x->create.creations[x->create.creations_n++] = a;
+    }
+    if (!misses) {
+        return;
+    }
+    struct buf path = {0};
+    kacl_put_path(&path,
+                  &(struct kacl_target){r->resource_type, r->pattern_type, r->resource_name});
+    const struct kentity *e = kentities_get(&x->job.keeper->meta->entities, buf_slice(&path));
+    buf_fini(&path);
+    for (int32_t i = 0; e && i < e->acls_n; i++) {
+        const struct kacl *y = &e->acls[i];
+        struct create_acls_request_creation own = {
+            r->resource_type, r->resource_name, r->pattern_type, y->principal,
+            y->host,          y->operation,     y->permission};
+        struct acl *a = (struct acl *)knames_get(theirs, key_of(&own, mem));
+        if (a) {
+            a->is_missing = false;
         }
     }
 }
 
-static void find_removed(struct acls *x, const struct kcluster_topic *link,
-                         const struct knames *theirs)
+static void take_recorded(struct acls *x, struct slice key, const struct knames *theirs)
 {
     struct arena *mem = &x->job.task.mem;
-    for (int32_t i = 0; i < link->settings_n && x->delete.filters_n < CHANGES_MAX; i++) {
-        struct slice key = link->settings[i].key;
-        if (!slice_has_prefix(key, SLICE_LIT(KLINK_MADE_ACL)) || knames_get(theirs, key)) {
+    struct acl *a = (struct acl *)knames_get(theirs, key);
+    x->recorded_bytes += key.n + KEY_EXTRA;
+    if (a) {
+        a->is_recorded = true;
+        return;
+    }
+    struct delete_acls_request_filter f = read_key(key, mem);
+    if (x->delete.filters_n < CHANGES_MAX &&
+        (f.resource_type_filter != KACL_TOPIC ||
+         !covers(x->ended, f.pattern_type_filter, f.resource_name_filter))) {
+        x->forgotten[x->delete.filters_n] =
+            (struct kcluster_setting){arena_copy(mem, key), SLICE_NULL};
+        x->delete.filters[x->delete.filters_n++] = f;
+    }
+}
+
+static void choose_missing(struct acls *x, int8_t permission)
+{
+    for (const struct acl *a = x->theirs; a < x->theirs + x->theirs_n; a++) {
+        if (!a->is_missing || a->is.permission_type != permission ||
+            x->create.creations_n == CHANGES_MAX) {
             continue;
         }
-        struct delete_acls_request_filter f = read_key(key, mem);
-        if (f.resource_type_filter != KACL_TOPIC ||
-            !covers_mirror(x, f.pattern_type_filter, f.resource_name_filter, true)) {
-            x->forgotten[x->delete.filters_n] =
-                (struct kcluster_setting){arena_copy(mem, key), SLICE_NULL};
-            x->delete.filters[x->delete.filters_n++] = f;
+        x->recorded_bytes += a->is_recorded ? 0 : a->key.name.n + KEY_EXTRA;
+        if (x->recorded_bytes > RECORD_MAX && !a->is_recorded) {
+            klink_trouble(&x->job, "the source has more ACLs than a link can keep track of; copy "
+                                   "the others with `reeve kafka acl create`");
+        } else {
+            x->made[x->create.creations_n] =
+                (struct kcluster_setting){a->key.name, SLICE_LIT("made")};
+            x->create.creations[x->create.creations_n++] = a->is;
         }
     }
 }
@@ -144,8 +193,7 @@ static void find_removed(struct acls *x, const struct kcluster_topic *link,
 static void put_keys(struct acls *x, const struct kcluster_setting *keys, int32_t n)
 {
     if (n) {
-        klink_put_keys(&x->job, klink_conf_get(x->job.keeper->meta, x->job.name).cluster_id,
-                       (struct kconfig){keys, n});
+        klink_put_keys(&x->job, klink_conf_of(&x->job).cluster_id, (struct kconfig){keys, n});
     }
 }
 
@@ -189,20 +237,31 @@ static void on_described(struct ktask *t)
     struct acls *x = (struct acls *)t;
     const struct kmetadata *meta = x->job.keeper->meta;
     const struct describe_acls_response *r = klink_acls_of(t, x->call);
-    const struct kentity *link = klink_conf_get(meta, x->job.name).entity;
+    const struct kentity *link = klink_conf_of(&x->job).entity;
     if (!r || !link) {
         return;
     }
     struct knames theirs;
     knames_init(&theirs, meta->env->seed);
-    x->mirrors = klinks_list(meta, KMIRRORS_FOLDER, &t->mem);
+    size_t most = 0;
+    for (int32_t i = 0; i < r->resources_n; i++) {
+        most += (size_t)r->resources[i].acls_n;
+    }
+    list_mirrors(x);
+    x->theirs = arena_alloc(&t->mem, most * sizeof(*x->theirs));
     x->create.creations = KTASK_ARRAY(t, create_acls_request_creation, CHANGES_MAX);
     x->delete.filters = KTASK_ARRAY(t, delete_acls_request_filter, CHANGES_MAX);
     for (int32_t i = 0; i < r->resources_n; i++) {
         take_resource(x, &r->resources[i], &theirs);
     }
-    find_removed(x, link->image, &theirs);
+    for (int32_t i = 0; i < link->image->settings_n; i++) {
+        if (slice_has_prefix(link->image->settings[i].key, SLICE_LIT(KLINK_MADE_ACL))) {
+            take_recorded(x, link->image->settings[i].key, &theirs);
+        }
+    }
     knames_fini(&theirs);
+    choose_missing(x, KACL_DENY); // first, so that a part of the ACLs allows no more than all
+    choose_missing(x, KACL_ALLOW);
     put_keys(x, x->made, x->create.creations_n);
     ktask_then(t, on_recorded);
 }

@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replication/link/alter.h"
 
-#include "broker/metadata/rules.h"
+#include <stdlib.h>
 
-static struct klink_conf conf_of(const struct kalteration *x)
-{
-    return klink_conf_get(x->job.keeper->meta, x->job.name);
-}
+#include "broker/metadata/rules.h"
 
 // ---- what actions share
 
@@ -29,12 +26,8 @@ void kalteration_connect(struct kalteration *x, struct slice client, void (*next
 
 bool kalteration_names(const struct kalteration *x, struct slice topic)
 {
-    for (int32_t i = 0; i < x->q->only_n; i++) {
-        if (slice_eq(x->q->only[i], topic)) {
-            return true;
-        }
-    }
-    return !x->q->only_n;
+    size_t n = (size_t)x->q->only_n;
+    return !n || bsearch(&topic, x->only, n, sizeof(topic), klinks_compare);
 }
 
 bool kalteration_choose(struct kalteration *x)
@@ -60,7 +53,7 @@ static void set_paused(struct kalteration *x, bool is_paused)
 {
     struct kcluster_setting key = {SLICE_LIT(KLINK_PAUSED),
                                    is_paused ? SLICE_LIT("true") : SLICE_NULL};
-    klink_put_keys(&x->job, conf_of(x).cluster_id, (struct kconfig){&key, 1});
+    klink_put_keys(&x->job, klink_conf_of(&x->job).cluster_id, (struct kconfig){&key, 1});
 }
 
 // A link whose mirrors have all ended must not make new ones when its source returns.
@@ -75,7 +68,7 @@ void kalteration_end_mirrors(struct ktask *t)
             return;
         }
     }
-    if (!x->q->only_n && conf_of(x).entity) {
+    if (!x->q->only_n && klink_conf_of(&x->job).entity) {
         set_paused(x, true);
     }
     for (int32_t i = 0; i < x->topics_n; i++) {
@@ -111,7 +104,7 @@ static void resume(struct kalteration *x)
 static void delete_keys(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
-    struct klink_conf conf = conf_of(x);
+    struct klink_conf conf = klink_conf_of(&x->job);
     struct kconfig all = klink_conf_below(&conf, "", &t->mem);
     struct kcluster_setting *keys = arena_alloc(&t->mem, (size_t)all.own_n * sizeof(*keys));
     for (int32_t i = 0; i < all.own_n; i++) {
@@ -150,9 +143,9 @@ static void act(struct ktask *t)
     struct kalteration *x = (struct kalteration *)t;
     int8_t action = x->q->action;
     if (action == KLINK_CREATE || action == KLINK_REVERSE ||
-        (action == KLINK_ALTER && conf_of(x).entity)) {
+        (action == KLINK_ALTER && klink_conf_of(&x->job).entity)) {
         kalteration_define(x);
-    } else if (!conf_of(x).entity) {
+    } else if (!klink_conf_of(&x->job).entity) {
         ktask_fail(t, KERR_RESOURCE_NOT_FOUND, "there is no link %.*s", SLICE_ARG(x->job.name));
     } else if (action == KLINK_PAUSE) {
         set_paused(x, true);
@@ -228,6 +221,10 @@ bool kalter_link_begin(struct kkeeper *k, struct kalter_link *op)
     }
     x->op = op;
     x->q = q;
+    x->only = copy_all(&x->job.task.mem, q->only, q->only_n);
+    if (q->only_n) {
+        qsort(x->only, (size_t)q->only_n, sizeof(*x->only), klinks_compare);
+    }
     x->job.task.done = on_done;
     ktask_then(&x->job.task, act);
     return true;

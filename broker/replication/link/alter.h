@@ -9,6 +9,7 @@ struct kalteration {
     struct klink_job job; // first
     struct kalter_link *op;
     const struct alter_link_request *q;
+    struct slice *only;       // those of the request, sorted
     struct kforeign *foreign; // or NULL
     struct slice *topics;     // that it concerns
     int32_t topics_n;

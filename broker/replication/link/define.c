@@ -2,6 +2,8 @@
 //
 // Creates, changes or reverses a link. It first tries the source, so that a wrong address or a
 // missing right is named at once.
+#include <stdlib.h>
+
 #include "broker/auth/sealed.h"
 #include "broker/metadata/acl.h"
 #include "broker/replication/link/alter.h"
@@ -12,14 +14,10 @@ struct definition {
     struct kcall *listing, *acls, *links;
     struct kcalls *brokers;
     const struct metadata_response *source;
+    struct listed *sorted;       // REVERSE: its topics
     struct slice topics, groups; // the patterns to store, or null
     struct kmirror *mirrors;     // REVERSE: one for each of kalteration.topics
 };
-
-static struct klink_conf conf_of(const struct kalteration *x)
-{
-    return klink_conf_get(x->job.keeper->meta, x->job.name);
-}
 
 // ---- storing
 
@@ -69,7 +67,8 @@ static void store(struct kalteration *x)
         const char *key = arena_fmt(&t->mem, KLINK_SETTING "%.*s", SLICE_ARG(s->name));
         v[keys.own_n++] = (struct kcluster_setting){slice_str(key), s->value};
     }
-    klink_put_keys(&x->job, q->action == KLINK_CREATE ? SLICE_NULL : conf_of(x).cluster_id, keys);
+    klink_put_keys(
+        &x->job, q->action == KLINK_CREATE ? SLICE_NULL : klink_conf_of(&x->job).cluster_id, keys);
     if (d->mirrors) {
         ktask_then(t, put_mirrors);
     }
@@ -77,15 +76,19 @@ static void store(struct kalteration *x)
 
 // ---- the reversal
 
-static const struct metadata_response_topic *find_topic(const struct metadata_response *r,
-                                                        struct slice name)
+struct listed {
+    struct slice name; // first
+    const struct metadata_response_topic *is;
+};
+
+static struct listed *sort_topics(const struct metadata_response *r, struct arena *mem)
 {
+    struct listed *v = arena_alloc(mem, (size_t)(r->topics_n + 1) * sizeof(*v));
     for (int32_t i = 0; i < r->topics_n; i++) {
-        if (slice_eq(r->topics[i].name, name)) {
-            return &r->topics[i];
-        }
+        v[i] = (struct listed){r->topics[i].name, &r->topics[i]};
     }
-    return NULL;
+    qsort(v, (size_t)r->topics_n, sizeof(*v), klinks_compare);
+    return v;
 }
 
 // Returns why the topic cannot follow its former mirror, or NULL. *to stays NONE if it does
@@ -95,8 +98,9 @@ static const char *reverse_topic(struct kalteration *x, const struct describe_li
 {
     const struct kmetadata *meta = x->job.keeper->meta;
     const struct ktopic *own = ktopics_get(&meta->topics, from->topic);
-    const struct metadata_response_topic *theirs =
-        find_topic(((struct definition *)x->state)->source, from->topic);
+    const struct definition *d = x->state;
+    const struct listed *theirs = bsearch(&from->topic, d->sorted, (size_t)d->source->topics_n,
+                                          sizeof(*theirs), klinks_compare);
     struct kmirror m = kmirror_of(meta, own);
     if (from->state != KMIRROR_ENDED) {
         return "it has been neither promoted nor failed over there";
@@ -111,7 +115,7 @@ static const char *reverse_topic(struct kalteration *x, const struct describe_li
     if (m.since_ms > from->since_ms) {
         return "it was promoted here after it was promoted there";
     }
-    if (!theirs || own->image->partitions_n > theirs->partitions_n) {
+    if (!theirs || own->image->partitions_n > theirs->is->partitions_n) {
         return "the link's user does not see it there, or it has fewer partitions there";
     }
     struct arena *mem = &x->job.task.mem;
@@ -119,7 +123,7 @@ static const char *reverse_topic(struct kalteration *x, const struct describe_li
     *to = (struct kmirror){.state = KMIRROR_REWINDING,
                            .since_ms = m.since_ms > from->since_ms ? m.since_ms : from->since_ms,
                            .link = x->job.name,
-                           .source_id = theirs->topic_id,
+                           .source_id = theirs->is->topic_id,
                            .ends = kmirror_fmt_ends(from->ends, from->ends_n, mem),
                            .stamp = arena_copy(mem, m.stamp)};
     memcpy(to->id.bytes, own->image->id, sizeof(to->id.bytes));
@@ -144,8 +148,9 @@ static void reverse(struct kalteration *x)
     if (t->failure.code || !link) {
         return;
     }
-    d->topics = d->topics.p || conf_of(x).entity ? d->topics : link->topics;
-    d->groups = x->q->groups.p || conf_of(x).entity ? d->groups : link->groups;
+    d->topics = d->topics.p || klink_conf_of(&x->job).entity ? d->topics : link->topics;
+    d->groups = x->q->groups.p || klink_conf_of(&x->job).entity ? d->groups : link->groups;
+    d->sorted = sort_topics(d->source, &t->mem);
     x->topics = arena_alloc(&t->mem, (size_t)link->mirrors_n * sizeof(*x->topics));
     d->mirrors = arena_zalloc(&t->mem, (size_t)link->mirrors_n * sizeof(*d->mirrors));
     for (const struct describe_links_mirror *m = link->mirrors; m < link->mirrors + link->mirrors_n;
@@ -175,7 +180,7 @@ static void check_topics(struct kalteration *x)
     const struct metadata_response *r = d->source;
     bool lists = x->q->action != KLINK_REVERSE;
     struct regex pattern;
-    klink_read_pattern(d->topics.p ? d->topics : conf_of(x).topics, &t->mem, &pattern);
+    klink_read_pattern(d->topics.p ? d->topics : klink_conf_of(&x->job).topics, &t->mem, &pattern);
     x->topics = lists ? arena_alloc(&t->mem, (size_t)r->topics_n * sizeof(*x->topics)) : x->topics;
     for (const struct metadata_response_topic *y = r->topics; y < r->topics + r->topics_n; y++) {
         int32_t lacks = y->topic_authorized_operations < 0 ? 0 : ~y->topic_authorized_operations;
@@ -257,14 +262,14 @@ static void try_source(struct ktask *t)
     struct describe_links_request *links = KTASK_NEW(t, describe_links_request);
     links->name = x->job.name;
     d->listing = klink_list_topics(&x->job, true);
-    if (x->q->copies_acls > 0 || (x->q->copies_acls < 0 && conf_of(x).copies_acls)) {
+    if (x->q->copies_acls > 0 || (x->q->copies_acls < 0 && klink_conf_of(&x->job).copies_acls)) {
         d->acls = klink_list_acls(&x->job);
     }
     if (x->q->action == KLINK_REVERSE) {
         d->links = ktask_send(klink_at_source(&x->job, t), kto_any(), KAPI_describe_links, links);
         d->links->retry_ms = 0;
     }
-    if (!conf_of(x).entity) {
+    if (!klink_conf_of(&x->job).entity) {
         d->brokers = ktask_send_to_all(t, KAPI_describe_links, links);
     }
     ktask_then(t, on_tried);
@@ -284,7 +289,7 @@ static void check_request(struct kalteration *x)
     const struct alter_link_request *q = x->q;
     const struct kmetadata *meta = x->job.keeper->meta;
     struct ktask *t = &x->job.task;
-    bool exists = conf_of(x).entity;
+    bool exists = klink_conf_of(&x->job).entity;
     int32_t links_n = 0;
     for (const struct slice *name = klinks_list(meta, KLINKS_FOLDER, &t->mem); name->p; name++) {
         links_n++;
@@ -318,7 +323,7 @@ static void check_request(struct kalteration *x)
 void kalteration_define(struct kalteration *x)
 {
     const struct alter_link_request *q = x->q;
-    struct klink_conf conf = conf_of(x);
+    struct klink_conf conf = klink_conf_of(&x->job);
     struct definition *d = x->state = arena_zalloc(&x->job.task.mem, sizeof(*d));
     d->topics = q->topics;
     d->groups = q->groups.p || conf.entity ? q->groups : SLICE_LIT(".*");

@@ -4,31 +4,38 @@
 // has no leader epoch, because those of the source mean nothing here.
 //
 // A group may have moved to this cluster. Its coordinator refuses the commit while it has members.
-// At other times an offset moves back only if the group has committed at the source again.
+// At other times an offset moves back only if the source's offset of that partition has changed.
 #include <stdlib.h>
 
 #include "base/hash.h"
 #include "base/mem.h"
 #include "broker/replication/link/job.h"
 
-enum { AT_ONCE = 16, VERSION_ALL_TOPICS = 2, VERSION_ONE_GROUP = 7, LEADERLESS_MS = 1000 };
+enum {
+    AT_ONCE = 16,
+    VERSION_ALL_TOPICS = 2,
+    VERSION_ONE_GROUP = 7,
+    LEADERLESS_MS = 1000,
+    MARK_MS = 3600000 // so long a mark outlasts a group that cannot be read
+};
 
 struct klink_mark {
-    uint64_t group, offsets; // hashes; the latter is 0 if it is not known
+    uint64_t key; // a hash of the group, the topic and the partition
+    int64_t offset;
+    struct mono seen;
 };
 
 struct position {
     struct slice topic;
     const struct offset_fetch_response_partition *theirs;
     int64_t ours; // -1: none
+    uint64_t key;
 };
 
 struct group {
     struct ktask task; // first
     struct groups *of;
     struct slice name;
-    struct klink_mark *mark;
-    uint64_t offsets;
     struct kcall *call;
     struct position *v;
     int32_t n;
@@ -42,8 +49,7 @@ struct worker {
 struct groups {
     struct klink_job job; // first
     struct kcalls *lists;
-    struct klink_marks *marks;
-    struct klink_mark *new_marks; // one for each name
+    bool is_last;
     struct slice *names;
     size_t n, next;
 };
@@ -59,6 +65,59 @@ static bool follows(const struct groups *x, struct slice topic)
     return state == (rewinds(x) ? KMIRROR_REWINDING : KMIRROR_COPYING);
 }
 
+// ---- marks
+
+static int compare_marks(const void *x, const void *y)
+{
+    const struct klink_mark *a = x, *b = y;
+    return (a->key > b->key) - (a->key < b->key);
+}
+
+static struct klink_marks *marks_of(const struct groups *x)
+{
+    return rewinds(x) ? NULL : kkeeper_marks(x->job.keeper, x->job.name);
+}
+
+static struct klink_mark *find_mark(const struct klink_marks *all, uint64_t key)
+{
+    return all && all->sorted_n ? bsearch(&(struct klink_mark){.key = key}, all->v, all->sorted_n,
+                                          sizeof(*all->v), compare_marks)
+                                : NULL;
+}
+
+static void put_mark(const struct groups *x, const struct position *p)
+{
+    struct klink_marks *all = marks_of(x);
+    struct klink_mark *m = find_mark(all, p->key);
+    if (all && !m) {
+        mem_grow((void **)&all->v, &all->cap, all->n + 1, sizeof(*all->v));
+        m = &all->v[all->n++];
+    }
+    if (m) {
+        *m =
+            (struct klink_mark){p->key, p->theirs->committed_offset, x->job.keeper->meta->env->now};
+    }
+}
+
+static void sort_marks(struct ktask *t)
+{
+    const struct groups *x = (struct groups *)t;
+    struct klink_marks *all = marks_of(x);
+    size_t n = 0;
+    if (!all || !all->n) {
+        return;
+    }
+    if (all->n > all->sorted_n) {
+        qsort(all->v, all->n, sizeof(*all->v), compare_marks);
+    }
+    for (size_t i = 0; i < all->n; i++) {
+        if (mono_diff_ms(x->job.keeper->meta->env->now, all->v[i].seen) < MARK_MS) {
+            all->v[n++] = all->v[i];
+        }
+    }
+    all->n = all->sorted_n = n;
+}
+
 // ---- one group
 
 static void refused(struct group *g, const char *where, int16_t error)
@@ -69,6 +128,7 @@ static void refused(struct group *g, const char *where, int16_t error)
             &g->of->job,
             "the offsets of the group %.*s are not copied while it has members in this cluster",
             SLICE_ARG(g->name));
+        g->of->job.lacks_some |= rewinds(g->of); // the group would skip the new records
     } else if (error && error != KERR_GROUP_ID_NOT_FOUND) {
         ktask_fail(&g->task, error, "%s responds with %s", where, kerr_name(error));
     }
@@ -83,12 +143,20 @@ static void on_committed(struct ktask *t)
             refused(g, "this cluster", r->topics[i].partitions[k].error_code);
         }
     }
-    g->mark->offsets = t->failure.code ? g->mark->offsets : g->offsets;
+    for (int32_t i = 0; i < g->n && !t->failure.code; i++) {
+        put_mark(g->of, &g->v[i]);
+    }
 }
 
-static bool may_move_back(const struct group *g)
+static bool may_move_back(struct group *g, const struct position *p)
 {
-    return rewinds(g->of) || (g->mark->offsets && g->mark->offsets != g->offsets);
+    const struct klink_mark *m = find_mark(marks_of(g->of), p->key);
+    bool may = rewinds(g->of) || (m && m->offset != p->theirs->committed_offset);
+    if (!may && g->of->is_last) {
+        klink_trouble(&g->of->job, "the group %.*s keeps offsets that are ahead of the source's",
+                      SLICE_ARG(g->name));
+    }
+    return may;
 }
 
 static void on_ends(struct ktask *t)
@@ -107,22 +175,25 @@ static void on_ends(struct ktask *t)
         if (end->error_code) {
             klink_trouble(&g->of->job, "the offsets of groups in %.*s-%d are not copied: %s",
                           SLICE_ARG(p->topic), end->partition_index, kerr_name(end->error_code));
+            g->of->job.lacks_some = true;
         } else if (follows(g->of, p->topic) &&
-                   (offset > p->ours || (offset < p->ours && may_move_back(g)))) {
+                   (offset > p->ours || (offset < p->ours && may_move_back(g, p)))) {
             struct offset_commit_request_partition *to =
                 KTASK_NEW(t, offset_commit_request_partition);
             to->partition_index = p->theirs->partition_index;
             to->committed_offset = offset;
             to->committed_metadata = p->theirs->metadata;
-            q->topics[q->topics_n++] = (struct offset_commit_request_topic){
+            q->topics[q->topics_n] = (struct offset_commit_request_topic){
                 .name = p->topic, .partitions = to, .partitions_n = 1};
+            g->v[q->topics_n++] = *p;
+        } else {
+            put_mark(g->of, p);
         }
     }
-    if (q->topics_n) {
+    g->n = q->topics_n;
+    if (g->n) {
         g->call = ktask_send(t, kto_coordinator(KTO_GROUP, g->name), KAPI_offset_commit, q);
         ktask_then(t, on_committed);
-    } else {
-        g->mark->offsets = g->offsets;
     }
 }
 
@@ -150,6 +221,8 @@ static void ask_for_ends(struct group *g)
             q->topics[q->topics_n] = (struct list_offsets_request_topic){
                 .name = p->topic, .partitions = to, .partitions_n = 1};
             g->v[q->topics_n++] = *p;
+        } else {
+            put_mark(g->of, p);
         }
     }
     g->n = q->topics_n;
@@ -157,8 +230,6 @@ static void ask_for_ends(struct group *g)
         g->call = ktask_send_to_leaders(t, KAPI_list_offsets, q);
         g->call->retry_ms = LEADERLESS_MS;
         ktask_then(t, on_ends);
-    } else {
-        g->mark->offsets = g->offsets;
     }
 }
 
@@ -172,7 +243,8 @@ static void on_ours(struct ktask *t)
     }
     for (int32_t i = 0; i < r->topics_n; i++) {
         for (int32_t k = 0; k < r->topics[i].partitions_n; k++) {
-            struct position key = {r->topics[i].name, &r->topics[i].partitions[k], -1};
+            struct position key = {.topic = r->topics[i].name,
+                                   .theirs = &r->topics[i].partitions[k]};
             struct position *p = bsearch(&key, g->v, (size_t)g->n, sizeof(key), compare_positions);
             if (p) {
                 p->ours = key.theirs->committed_offset;
@@ -197,14 +269,12 @@ static void take_topic(struct group *g, const struct offset_fetch_response_topic
 {
     const struct kmetadata *meta = g->of->job.keeper->meta;
     const struct ktopic *own = ktopics_get(&meta->topics, from->name);
+    uint64_t key = hash_bytes(hash_bytes(meta->env->seed, g->name), from->name);
     for (int32_t k = 0; k < from->partitions_n; k++) {
         const struct offset_fetch_response_partition *p = &from->partitions[k];
         if (!p->error_code && p->committed_offset >= 0 && p->partition_index >= 0 &&
             p->partition_index < own->image->partitions_n) {
-            int64_t position[] = {p->partition_index, p->committed_offset};
-            g->v[g->n++] = (struct position){from->name, p, -1};
-            g->offsets += hash_bytes(hash_bytes(meta->env->seed, from->name),
-                                     slice_of(position, sizeof(position)));
+            g->v[g->n++] = (struct position){from->name, p, -1, key + (uint64_t)p->partition_index};
         }
     }
 }
@@ -246,39 +316,11 @@ static void take_next(struct ktask *t)
     }
     ktask_fini(&g->task);
     if (x->next < x->n) {
-        *g = (struct group){.of = x, .name = x->names[x->next], .mark = &x->new_marks[x->next]};
-        x->next++;
+        *g = (struct group){.of = x, .name = x->names[x->next++]};
         ktask_init_child(&g->task, t);
         ask_for_offsets(g, klink_at_source(&x->job, &g->task), on_theirs);
         ktask_then(t, take_next);
     }
-}
-
-static int compare_marks(const void *x, const void *y)
-{
-    const struct klink_mark *a = x, *b = y;
-    return (a->group > b->group) - (a->group < b->group);
-}
-
-static void keep_marks(struct ktask *t)
-{
-    struct groups *x = (struct groups *)t;
-    if (x->marks && x->n) {
-        size_t size = x->n * sizeof(*x->new_marks);
-        qsort(x->new_marks, x->n, sizeof(*x->new_marks), compare_marks);
-        *x->marks =
-            (struct klink_marks){memcpy(mem_realloc(x->marks->v, size), x->new_marks, size), x->n};
-    }
-}
-
-static void add_group(struct groups *x, struct slice name)
-{
-    struct klink_mark key = {.group = hash_bytes(x->job.keeper->meta->env->seed, name)};
-    const struct klink_mark *old = x->marks && x->marks->n ? bsearch(&key, x->marks->v, x->marks->n,
-                                                                     sizeof(key), compare_marks)
-                                                           : NULL;
-    x->new_marks[x->n] = old ? *old : key;
-    x->names[x->n++] = name;
 }
 
 static void on_listed(struct ktask *t)
@@ -301,15 +343,14 @@ static void on_listed(struct ktask *t)
         }
     }
     x->names = arena_alloc(&t->mem, most * sizeof(*x->names));
-    x->new_marks = arena_alloc(&t->mem, most * sizeof(*x->new_marks));
-    struct slice text = klink_conf_get(x->job.keeper->meta, x->job.name).groups;
+    struct slice text = klink_conf_of(&x->job).groups;
     klink_read_pattern(rewinds(x) ? SLICE_LIT("(?s).*") : text, &t->mem, &pattern);
     for (int32_t i = 0; i < x->lists->n; i++) {
         const struct list_groups_response *r = x->lists->v[i]->response;
         for (int32_t k = 0; r && k < r->groups_n; k++) {
             if (!slice_eq_str(r->groups[k].protocol_type, "share") &&
                 klink_matches(&pattern, r->groups[k].group_id)) {
-                add_group(x, r->groups[k].group_id);
+                x->names[x->n++] = r->groups[k].group_id;
             }
         }
     }
@@ -319,16 +360,18 @@ static void on_listed(struct ktask *t)
         w->task.owner = x;
         ktask_then(&w->task, take_next);
     }
-    ktask_then(t, keep_marks);
+    ktask_then(t, sort_marks);
 }
 
-struct klink_job *klink_copy_groups(struct klink_job *parent, struct klink_marks *marks)
+struct klink_job *klink_copy_groups(struct klink_job *parent, bool is_last)
 {
     struct groups *x = klink_job_child(parent, sizeof(*x));
     struct ktask *t = &x->job.task;
-    x->marks = marks;
-    x->lists = ktask_send_to_all(klink_at_source(&x->job, t), KAPI_list_groups,
-                                 KTASK_NEW(t, list_groups_request));
-    ktask_then(t, on_listed);
+    x->is_last = is_last;
+    if (rewinds(x) || klink_conf_of(&x->job).groups.n) {
+        x->lists = ktask_send_to_all(klink_at_source(&x->job, t), KAPI_list_groups,
+                                     KTASK_NEW(t, list_groups_request));
+        ktask_then(t, on_listed);
+    }
     return &x->job;
 }

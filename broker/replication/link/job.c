@@ -58,6 +58,11 @@ void klink_job_free(struct klink_job **root)
     }
 }
 
+struct klink_conf klink_conf_of(const struct klink_job *j)
+{
+    return klink_conf_get(j->keeper->meta, j->name);
+}
+
 void klink_trouble(struct klink_job *j, const char *fmt, ...)
 {
     struct klink_job *root = j->root;
@@ -98,7 +103,7 @@ struct kcall *klink_list_topics(struct klink_job *j, bool with_rights)
 const struct metadata_response *klink_topics_of(struct klink_job *j, const struct kcall *call)
 {
     const struct metadata_response *r = ktask_response(&j->task, call);
-    struct klink_conf conf = klink_conf_get(j->keeper->meta, j->name);
+    struct klink_conf conf = klink_conf_of(j);
     if (r && conf.entity && !slice_eq(r->cluster_id, conf.cluster_id)) {
         ktask_fail(&j->task, KERR_INCONSISTENT_CLUSTER_ID,
                    "the address leads to the cluster %.*s, but the link's source is %.*s",

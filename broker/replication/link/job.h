@@ -37,6 +37,7 @@ struct klink_write {
 void *klink_job_new(struct kkeeper *k, struct slice name, size_t size);
 void *klink_job_child(struct klink_job *parent, size_t size); // its failure becomes a trouble
 void klink_job_free(struct klink_job **root);
+struct klink_conf klink_conf_of(const struct klink_job *j);
 // A child of `t` whose requests go to the source.
 struct ktask *klink_at_source(const struct klink_job *j, struct ktask *t);
 struct kcall *klink_list_topics(struct klink_job *j, bool with_rights); // at the source
@@ -59,19 +60,21 @@ struct kmirror klink_mirror(const struct klink_job *j,
 
 // ---- the kinds. Each begins a child.
 
-struct klink_job *klink_copy_topics(struct klink_job *parent);
+struct klink_job *klink_copy_topics(struct klink_job *parent, uint32_t round);
 void klink_copy_acls(struct klink_job *parent);
 struct kcall *klink_list_acls(struct klink_job *j);
 const struct describe_acls_response *klink_acls_of(struct ktask *t,
                                                    const struct kcall *call); // or fails t
 
-// Checksums of the offsets that groups have had at the source.
+// The offsets that groups have had at the source.
 struct klink_marks {
     struct klink_mark *v;
-    size_t n;
+    size_t n, sorted_n, cap;
 };
 
-// It replaces *marks, unless that is NULL. With the own cluster as the source, it lowers the
-// offsets in the topics that are REWINDING.
-struct klink_job *klink_copy_groups(struct klink_job *parent, struct klink_marks *marks);
+struct klink_marks *kkeeper_marks(const struct kkeeper *k,
+                                  struct slice link); // NULL: not in charge
+// With the own cluster as the source, it lowers the offsets in the topics that are REWINDING. The
+// last copy before a promotion also names the groups that stay ahead of the source.
+struct klink_job *klink_copy_groups(struct klink_job *parent, bool is_last);
 bool klink_settle(struct klink_job *parent); // false: no mirror waits

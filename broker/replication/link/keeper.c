@@ -25,6 +25,7 @@ struct kkept {
     struct kforeign *foreign;  // or NULL
     struct routine copying, settling;
     struct klink_marks marks;
+    uint32_t rounds;
 };
 
 static struct kloop *loop_of(const struct kkeeper *k)
@@ -100,12 +101,11 @@ static void settle(void *routine)
 static void after_topics(struct ktask *t)
 {
     struct routine *r = t->owner;
-    struct klink_conf conf = klink_conf_get(r->of->keeper->meta, r->of->name);
     if (r->topics->task.failure.code) { // the address may lead to another cluster
         return;
     }
-    klink_copy_groups(r->job, &r->of->marks);
-    if (conf.copies_acls) {
+    klink_copy_groups(r->job, false);
+    if (klink_conf_of(r->job).copies_acls) {
         klink_copy_acls(r->job);
     }
 }
@@ -132,7 +132,7 @@ static void copy(void *routine)
         x->foreign = kforeign_open(x->keeper->mirrors->foreigns, x->client, on_opened, x);
     } else if (x->foreign->client && begin(r, x->keeper->meta->set->link_sync_ms)) {
         r->job->source = x->foreign->client;
-        r->topics = klink_copy_topics(r->job);
+        r->topics = klink_copy_topics(r->job, x->rounds++);
         ktask_then(&r->job->task, after_topics);
     }
 }
@@ -146,6 +146,12 @@ static struct kkept *find(const struct kkeeper *k, struct slice name)
         x = LIST_NEXT(x, link);
     }
     return x;
+}
+
+struct klink_marks *kkeeper_marks(const struct kkeeper *k, struct slice link)
+{
+    struct kkept *x = find(k, link);
+    return x ? &x->marks : NULL;
 }
 
 static void stop_copying(struct kkept *x)

@@ -62,9 +62,28 @@ static bool stands_still(struct kalteration *x)
     return !d.topic.p;
 }
 
+// Returns how many of the mirrors have not begun to end. It fails the job if one does not copy.
+static int32_t count_copying(struct kalteration *x)
+{
+    int32_t n = 0;
+    for (int32_t i = 0; i < x->topics_n; i++) {
+        enum kmirror_state state = klink_mirror(&x->job, x->topics[i]).state;
+        n += state == KMIRROR_COPYING;
+        if (state != KMIRROR_COPYING && state != KMIRROR_ENDING && state != KMIRROR_ENDED) {
+            ktask_fail(
+                &x->job.task, KERR_INVALID_REQUEST,
+                "the mirror %.*s is %s; `reeve kafka link failover` makes it writable as it is",
+                SLICE_ARG(x->topics[i]), kmirror_state_name(state));
+        }
+    }
+    return n;
+}
+
 static void on_last_ends(struct ktask *t)
 {
-    if (stands_still((struct kalteration *)t)) {
+    struct kalteration *x = (struct kalteration *)t;
+    count_copying(x); // one may have stopped meanwhile
+    if (stands_still(x) && !t->failure.code) {
         kalteration_end_mirrors(t);
     }
 }
@@ -89,7 +108,7 @@ static void on_our_ends(struct ktask *t)
     struct promotion *p = x->state;
     struct difference d = compare(t, p->ends, p->ours);
     if (!d.topic.p) {
-        p->groups = klink_copy_groups(&x->job, NULL);
+        p->groups = klink_copy_groups(&x->job, true);
         ktask_then(t, on_groups);
     } else if (mono_diff_ms(x->job.keeper->meta->env->now, p->began) < CATCH_UP_MS) {
         ktask_after(t, POLL_MS, poll_mirrors);
@@ -171,7 +190,7 @@ static void on_listed(struct ktask *t)
     if (!r) {
         return;
     }
-    klink_read_pattern(klink_conf_get(meta, x->job.name).topics, &t->mem, &pattern);
+    klink_read_pattern(klink_conf_of(&x->job).topics, &t->mem, &pattern);
     p->latest = (struct list_offsets_request){
         .replica_id = -1,
         .timeout_ms = t->timeout_ms,
@@ -208,18 +227,11 @@ static void list_topics(struct ktask *t)
 void kalteration_promote(struct kalteration *x)
 {
     struct ktask *t = &x->job.task;
-    struct klink_conf conf = klink_conf_get(x->job.keeper->meta, x->job.name);
+    struct klink_conf conf = klink_conf_of(&x->job);
     struct promotion *p = x->state = arena_zalloc(&t->mem, sizeof(*p));
-    for (int32_t i = 0; i < x->topics_n; i++) {
-        enum kmirror_state state = klink_mirror(&x->job, x->topics[i]).state;
-        p->copying += state == KMIRROR_COPYING;
-        if (state != KMIRROR_COPYING && state != KMIRROR_ENDING && state != KMIRROR_ENDED) {
-            ktask_fail(
-                t, KERR_INVALID_REQUEST,
-                "the mirror %.*s is %s; `reeve kafka link failover` makes it writable as it is",
-                SLICE_ARG(x->topics[i]), kmirror_state_name(state));
-            return;
-        }
+    p->copying = count_copying(x);
+    if (t->failure.code) {
+        return;
     }
     if (!p->copying) {
         kalteration_end_mirrors(t);

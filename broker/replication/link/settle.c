@@ -23,16 +23,11 @@ struct settling {
     struct klink_job *groups; // or NULL
 };
 
-static int compare_names(const void *a, const void *b)
-{
-    return kname_compare(*(const struct slice *)a, *(const struct slice *)b);
-}
-
 static void take_link(struct settling *x, const struct describe_links_link *from)
 {
     for (const struct describe_links_mirror *y = from->mirrors; y < from->mirrors + from->mirrors_n;
          y++) {
-        struct mirror *m = bsearch(&y->topic, x->v, x->n, sizeof(*m), compare_names);
+        struct mirror *m = bsearch(&y->topic, x->v, x->n, sizeof(*m), klinks_compare);
         for (int32_t i = 0; m && m->since_ms == y->since_ms && i < y->partitions_n; i++) {
             const struct describe_links_partition *p = &y->partitions[i];
             if (p->settled >= 0 && p->index >= 0 && p->index < m->n && m->ends[p->index] < 0) {
@@ -86,7 +81,7 @@ static void on_described(struct ktask *t)
             m.ends = kmirror_fmt_ends(x->v[i].ends, x->v[i].n, &t->mem);
             klink_put_mirror(&x->job, x->v[i].topic, &m);
         } else if (m.state == KMIRROR_REWINDING && !x->groups) {
-            x->groups = klink_copy_groups(&x->job, NULL);
+            x->groups = klink_copy_groups(&x->job, false);
             ktask_then(t, on_groups);
         }
     }

@@ -15,6 +15,7 @@
 
 enum {
     NEW_TOPICS_MAX = 200, // in one round
+    COMPARED_MAX = 1000,  // mirrors whose settings are read in one round
     VERSION_IDS = 7,      // of CreateTopics
     LEFTOVER_MS = 5000    // a topic may appear in this broker's metadata after its mirror
 };
@@ -37,7 +38,7 @@ static const char *const copied[] = {"cleanup.policy",
 enum { COPIED = sizeof(copied) / sizeof(*copied) };
 
 struct topic {
-    struct kname name; // first
+    struct slice name; // first
     const struct metadata_response_topic *theirs;
     struct kconfig settings;         // that have to be set
     bool is_new;                     // and nothing has refused it so far
@@ -49,18 +50,12 @@ struct topics {
     struct kcall *listing, *configs, *creation, *growth, *changes;
     struct topic *v; // sorted by name
     int32_t n;
+    uint32_t round;
 };
-
-static int compare_topics(const void *a, const void *b)
-{
-    return kname_compare(((const struct topic *)a)->name.name,
-                         ((const struct topic *)b)->name.name);
-}
 
 static struct topic *find(const struct topics *x, struct slice name)
 {
-    struct topic key = {.name.name = name};
-    return name.p ? bsearch(&key, x->v, (size_t)x->n, sizeof(key), compare_topics) : NULL;
+    return name.p ? bsearch(&name, x->v, (size_t)x->n, sizeof(*x->v), klinks_compare) : NULL;
 }
 
 static void refused(struct topics *x, const char *what, struct slice topic, int16_t error,
@@ -87,7 +82,7 @@ static void bind_id(struct topics *x, struct slice name, const uint8_t id[16])
 static void ask_to_create(struct topics *x, bool only_validates, void (*next)(struct ktask *t))
 {
     struct ktask *t = &x->job.task;
-    int64_t replicas = klink_conf_get(x->job.keeper->meta, x->job.name).replicas;
+    int64_t replicas = klink_conf_of(&x->job).replicas;
     struct create_topics_request *q = KTASK_NEW(t, create_topics_request);
     q->topics = KTASK_ARRAY(t, create_topics_request_topic, NEW_TOPICS_MAX);
     q->timeout_ms = t->timeout_ms / 2;
@@ -98,7 +93,7 @@ static void ask_to_create(struct topics *x, bool only_validates, void (*next)(st
             continue;
         }
         struct create_topics_request_topic *to = &q->topics[q->topics_n++];
-        to->name = p->name.name;
+        to->name = p->name;
         to->num_partitions = p->theirs->partitions_n;
         to->replication_factor = (int16_t)(replicas ? replicas : -1);
         to->configs = KTASK_ARRAY(t, create_topics_request_config, p->settings.own_n);
@@ -134,12 +129,12 @@ static void on_reserved(struct ktask *t)
     struct topics *x = (struct topics *)t;
     const struct kmetadata *meta = x->job.keeper->meta;
     for (struct topic *p = x->v; p < x->v + x->n; p++) {
-        struct kmirror m = kmirror_stored(meta, p->name.name);
+        struct kmirror m = kmirror_stored(meta, p->name);
         bool is_reserved = m.state == KMIRROR_CREATING && slice_eq(m.link, x->job.name);
-        bool exists = ktopics_get(&meta->topics, p->name.name);
+        bool exists = ktopics_get(&meta->topics, p->name);
         if (is_reserved && exists && p->reservation && !p->reservation->error) {
             m.state = KMIRROR_NONE;
-            klink_put_mirror(&x->job, p->name.name, &m);
+            klink_put_mirror(&x->job, p->name, &m);
         }
         p->is_new &= is_reserved && !exists;
     }
@@ -198,7 +193,7 @@ static void put_settings(struct ktask *t, const struct topic *p,
                          struct incremental_alter_configs_request_resource *to)
 {
     to->resource_type = KCONFIG_OF_TOPIC;
-    to->resource_name = p->name.name;
+    to->resource_name = p->name;
     to->configs = KTASK_ARRAY(t, incremental_alter_configs_request_config, p->settings.own_n);
     for (; to->configs_n < p->settings.own_n; to->configs_n++) {
         struct kcluster_setting s = p->settings.own[to->configs_n];
@@ -216,13 +211,13 @@ static void change_mirrors(struct topics *x)
     grow->timeout_ms = t->timeout_ms / 2;
     set->resources = KTASK_ARRAY(t, incremental_alter_configs_request_resource, x->n);
     for (const struct topic *p = x->v; p < x->v + x->n; p++) {
-        const struct ktopic *own = ktopics_get(&x->job.keeper->meta->topics, p->name.name);
-        if (klink_mirror(&x->job, p->name.name).state != KMIRROR_COPYING) {
+        const struct ktopic *own = ktopics_get(&x->job.keeper->meta->topics, p->name);
+        if (klink_mirror(&x->job, p->name).state != KMIRROR_COPYING) {
             continue;
         }
         if (own->image->partitions_n < p->theirs->partitions_n) {
             grow->topics[grow->topics_n++] = (struct create_partitions_request_topic){
-                .name = p->name.name, .count = p->theirs->partitions_n};
+                .name = p->name, .count = p->theirs->partitions_n};
         }
         if (p->settings.own_n) {
             put_settings(t, p, &set->resources[set->resources_n++]);
@@ -246,16 +241,22 @@ static bool is_copied(struct slice key)
     return false;
 }
 
-// Kafka 3 allows smaller segments.
-static bool is_allowed(const struct kmetadata *meta, struct kcluster_setting s)
+// Kafka 3 allows smaller segments, and their size is not worth a trouble.
+static bool is_allowed(struct topics *x, struct slice topic, struct kcluster_setting s)
 {
+    const struct kmetadata *meta = x->job.keeper->meta;
     struct buf why = {0};
     int64_t bytes;
-    bool is = s.value.p && kconfig_check(meta, s.key, s.value, &why) &&
-              !(slice_eq_str(s.key, "segment.bytes") && ksetting_read_rate(s.value, &bytes) &&
-                !kroles_allow_segment_bytes(meta->set, bytes));
+    bool is = kconfig_check(meta, s.key, s.value, &why);
     buf_fini(&why);
-    return is;
+    if (!is) {
+        klink_trouble(&x->job,
+                      "this cluster does not take %.*s=%.*s of %.*s; choose a value with `reeve "
+                      "kafka link alter --set`",
+                      SLICE_ARG(s.key), SLICE_ARG(s.value), SLICE_ARG(topic));
+    }
+    return is && !(slice_eq_str(s.key, "segment.bytes") && ksetting_read_rate(s.value, &bytes) &&
+                   !kroles_allow_segment_bytes(meta->set, bytes));
 }
 
 // Compares the values in force, because the defaults of the clusters may differ.
@@ -273,7 +274,8 @@ static struct kconfig choose_settings(struct topics *x,
         const struct describe_configs_response_config *c =
             i < fixed.own_n ? NULL : &theirs->configs[i - fixed.own_n];
         struct kcluster_setting s = c ? (struct kcluster_setting){c->name, c->value} : fixed.own[i];
-        if ((!c || is_copied(s.key)) && !kconfig_own(wanted, s.key).p && is_allowed(meta, s)) {
+        if ((!c || is_copied(s.key)) && s.value.p && !kconfig_own(wanted, s.key).p &&
+            is_allowed(x, theirs->resource_name, s)) {
             v[wanted.own_n++] = s;
         }
     }
@@ -297,8 +299,8 @@ static void on_configs(struct ktask *t)
 {
     struct topics *x = (struct topics *)t;
     const struct kmetadata *meta = x->job.keeper->meta;
-    const struct describe_configs_response *r = ktask_response(t, x->configs);
-    struct klink_conf conf = klink_conf_get(meta, x->job.name);
+    const struct describe_configs_response *r = x->configs->response;
+    struct klink_conf conf = klink_conf_of(&x->job);
     struct kconfig fixed = klink_conf_below(&conf, KLINK_SETTING, &t->mem);
     for (int32_t i = 0; r && i < r->results_n; i++) {
         const struct describe_configs_response_result *y = &r->results[i];
@@ -307,14 +309,35 @@ static void on_configs(struct ktask *t)
             klink_trouble(
                 &x->job,
                 "no ACL at the source allows the link's user to DescribeConfigs of the topic %.*s",
-                SLICE_ARG(p->name.name));
-        } else if (p && !y->error_code) {
+                SLICE_ARG(p->name));
+        } else if (p && y->error_code) {
+            klink_trouble(&x->job, "the source does not show the settings of %.*s: %s",
+                          SLICE_ARG(p->name), kerr_name(y->error_code));
+        } else if (p) {
             p->settings = choose_settings(x, y, fixed);
-            p->is_new = !ktopics_get(&meta->topics, p->name.name);
+            p->is_new = !ktopics_get(&meta->topics, p->name);
         }
     }
-    if (r) {
-        change_mirrors(x);
+    if (!r) { // partitions and groups can follow all the same
+        klink_trouble(&x->job, "%s", x->configs->failure.text);
+    }
+    change_mirrors(x);
+}
+
+// The topics take turns, so a round has a bounded cost, and refused ones do not hold up the others.
+static void add_turns(struct topics *x, bool of_new, size_t most,
+                      struct describe_configs_request *q)
+{
+    struct slice *names = arena_alloc(&x->job.task.mem, (size_t)x->n * sizeof(*names));
+    size_t n = 0;
+    for (const struct topic *p = x->v; p < x->v + x->n; p++) {
+        if (of_new ? !ktopics_get(&x->job.keeper->meta->topics, p->name)
+                   : klink_mirror(&x->job, p->name).state == KMIRROR_COPYING) {
+            names[n++] = p->name;
+        }
+    }
+    for (size_t i = 0; i < most && i < n; i++) {
+        q->resources[q->resources_n++].resource_name = names[(x->round * most + i) % n];
     }
 }
 
@@ -326,16 +349,18 @@ static void ask_for_configs(struct topics *x)
     for (size_t i = 0; i < COPIED; i++) {
         keys[i] = slice_str(copied[i]);
     }
-    q->resources = KTASK_ARRAY(t, describe_configs_request_resource, x->n);
-    for (; q->resources_n < x->n; q->resources_n++) {
-        q->resources[q->resources_n] = (struct describe_configs_request_resource){
-            .resource_type = KCONFIG_OF_TOPIC,
-            .resource_name = x->v[q->resources_n].name.name,
-            .configuration_keys = keys,
-            .configuration_keys_n = COPIED};
+    q->resources = KTASK_ARRAY(t, describe_configs_request_resource, NEW_TOPICS_MAX + COMPARED_MAX);
+    add_turns(x, true, NEW_TOPICS_MAX, q);
+    add_turns(x, false, COMPARED_MAX, q);
+    for (int32_t i = 0; i < q->resources_n; i++) {
+        q->resources[i].resource_type = KCONFIG_OF_TOPIC;
+        q->resources[i].configuration_keys = keys;
+        q->resources[i].configuration_keys_n = COPIED;
     }
-    x->configs = ktask_send(klink_at_source(&x->job, t), kto_any(), KAPI_describe_configs, q);
-    ktask_then(t, on_configs);
+    if (q->resources_n) {
+        x->configs = ktask_send(klink_at_source(&x->job, t), kto_any(), KAPI_describe_configs, q);
+        ktask_then(t, on_configs);
+    }
 }
 
 // ---- which topics
@@ -389,7 +414,7 @@ static void on_listed(struct ktask *t)
     const struct kmetadata *meta = x->job.keeper->meta;
     const struct metadata_response *r = klink_topics_of(&x->job, x->listing);
     struct regex pattern;
-    if (!r || !klink_read_pattern(klink_conf_get(meta, x->job.name).topics, &t->mem, &pattern)) {
+    if (!r || !klink_read_pattern(klink_conf_of(&x->job).topics, &t->mem, &pattern)) {
         return;
     }
     x->v = arena_alloc(&t->mem, (size_t)r->topics_n * sizeof(*x->v));
@@ -397,25 +422,24 @@ static void on_listed(struct ktask *t)
         bool is_mirror = y->name.p && klink_mirror(&x->job, y->name).state;
         const struct ktopic *own = y->name.p ? ktopics_get(&meta->topics, y->name) : NULL;
         if (is_mirror || (!own && klink_wants(&pattern, y))) {
-            x->v[x->n++] = (struct topic){.name.name = y->name, .theirs = y};
+            x->v[x->n++] = (struct topic){.name = y->name, .theirs = y};
         } else if (own && !own->image->deleting && klink_wants(&pattern, y)) {
             klink_trouble(&x->job,
                           "%.*s is not mirrored, because this cluster has a topic of that name",
                           SLICE_ARG(y->name));
         }
     }
-    qsort(x->v, (size_t)x->n, sizeof(*x->v), compare_topics);
+    qsort(x->v, (size_t)x->n, sizeof(*x->v), klinks_compare);
     for (const struct slice *name = klinks_list(meta, KMIRRORS_FOLDER, &t->mem); name->p; name++) {
         review(x, *name);
     }
-    if (x->n) {
-        ask_for_configs(x);
-    }
+    ask_for_configs(x);
 }
 
-struct klink_job *klink_copy_topics(struct klink_job *parent)
+struct klink_job *klink_copy_topics(struct klink_job *parent, uint32_t round)
 {
     struct topics *x = klink_job_child(parent, sizeof(*x));
+    x->round = round;
     x->listing = klink_list_topics(&x->job, false);
     ktask_then(&x->job.task, on_listed);
     return &x->job;

@@ -11,6 +11,7 @@ enum {
     RETRY_MAX_MS = 2000,
     DOUBT_MS = 3000,     // a broker of the source with old metadata may seem to lack records
     PAUSE_MIN_MS = 5000, // a shorter one is usual, and counts as none
+    LAG_MIN_SYNCS = 120, // of link.sync.interval.ms; the same for a lag, as during the first copy
     TROUBLE_MAX = 600
 };
 
@@ -249,13 +250,17 @@ static void on_error(struct kcopy *c, int16_t error)
 }
 
 // After delete.retention.ms, compaction may have removed tombstones and markers of records that the
-// mirror has.
+// mirror has. A link that lags by so much misses them like one that pauses.
 static void guard_pause(struct kcopy *c, int64_t source_end)
 {
+    const struct kmirrors *all = c->source->all;
     const struct ktopic_conf *conf = &c->replica->topic->conf;
-    int64_t pause_ms = c->source->all->env->wall.ms - kcopy_heard_ms(c);
-    if ((conf->cleanup & KCLEANUP_COMPACT) && c->history.has_last && pause_ms > PAUSE_MIN_MS &&
-        pause_ms > conf->delete_retention_ms) {
+    int64_t pause_ms = all->env->wall.ms - c->heard_ms;
+    int64_t lag_ms = all->env->wall.ms - (c->synced_ms > c->since_ms ? c->synced_ms : c->since_ms);
+    bool has_paused = pause_ms > PAUSE_MIN_MS && pause_ms > conf->delete_retention_ms;
+    bool lags = lag_ms > LAG_MIN_SYNCS * (int64_t)all->set->link_sync_ms &&
+                lag_ms > conf->delete_retention_ms;
+    if ((conf->cleanup & KCLEANUP_COMPACT) && c->history.has_last && (has_paused || lags)) {
         c->history.guarded_end = source_end;
     }
 }
@@ -293,9 +298,9 @@ struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_parti
         kcopy_retry(c, "it has fewer replicas in sync than min.insync.replicas");
         return fresh;
     }
-    guard_pause(c, from->high_watermark);
     c->heard_ms = kcopy_heard_ms(c);
     c->synced_ms = h->next == c->source_end ? c->heard_ms : c->synced_ms;
+    guard_pause(c, from->high_watermark);
     c->stored.heard_ms = c->heard_ms;
     c->stored.synced_ms = c->synced_ms;
     int64_t asked = khistory_fetch_offset(h);
@@ -308,8 +313,8 @@ struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_parti
     } else if (verdict == KHISTORY_DIVERGES) {
         doubt(c, "the source was truncated, and has other records than the mirror");
     } else if (verdict == KHISTORY_THINNED) {
-        stop(c, "the link has paused for longer than delete.retention.ms, and the source may have "
-                "compacted tombstones away");
+        stop(c, "the link has paused or lagged for longer than delete.retention.ms, and the source "
+                "may have compacted tombstones away");
     } else {
         bool is_behind = from->high_watermark < h->next;
         c->last_epoch = fresh.n ? h->last.leader_epoch : c->last_epoch;

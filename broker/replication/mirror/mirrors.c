@@ -122,6 +122,14 @@ void kmirrors_on_metadata(struct kmirrors *all, const struct kmetadata_delta *d)
 
 // ---- rounds
 
+// NULL: there is no such link.
+static struct ksource *source_of(struct kmirrors *all, struct slice link)
+{
+    struct ksource *s = ksource_find(all, link);
+    struct klink_conf conf = s ? (struct klink_conf){0} : klink_conf_get(all->meta, link);
+    return conf.entity ? new_source(all, &conf) : s;
+}
+
 static void add_copies(struct kmirrors *all)
 {
     const struct ktopic *topic = NULL;
@@ -135,10 +143,8 @@ static void add_copies(struct kmirrors *all)
         if (p->topic != topic) {
             topic = p->topic;
             m = kmirror_of(all->meta, topic);
-            struct klink_conf conf = klink_conf_get(all->meta, m.link);
-            bool has_work = conf.entity && m.state != KMIRROR_CREATING && m.state != KMIRROR_ENDED;
-            s = has_work ? ksource_find(all, m.link) : NULL;
-            s = has_work && !s ? new_source(all, &conf) : s;
+            bool has_work = m.state && m.state != KMIRROR_CREATING && m.state != KMIRROR_ENDED;
+            s = has_work ? source_of(all, m.link) : NULL;
         }
         if (s) {
             kcopy_new(s, p, &m);

@@ -8,9 +8,11 @@ import time
 
 import harness
 import kclient
+import kshell
 import kwire
 import linked
 import pytest
+from cluster import ZOOKEEPER
 from link_load import Cable, Load
 from linked import (
     ALTER,
@@ -24,10 +26,13 @@ from linked import (
     RESUME,
     THREE,
     Link,
+    Site,
     batches_of,
     put,
     set_aside,
 )
+from nodes import KAFKA
+from relay import Relay
 from smalldisk import SmallDisk
 from tiered import LATEST
 
@@ -228,6 +233,55 @@ def test_a_leader_that_sleeps_through_the_failover_copies_no_more(sites):
     target.log("t").lead(sleeper)
     target.check_replicas()
     assert target.log("t").read() == sorted(own.records.items())
+
+
+def test_a_leader_that_has_missed_a_reversal_refuses_producers(sites, make_server, tmp_path):
+    """It learns that it leads while it still reads the many settings of the cluster again."""
+    def answer():
+        (topic,) = late.ask("produce", 9, acks=1, timeout_ms=10000, topic_data=[{
+            "name": "t", "partition_data": [{"records": kwire.batch([b"own"])}]}])["responses"]
+        error = linked.error_of(topic["partition_responses"][0])
+        return error != "NOT_LEADER_OR_FOLLOWER" and error
+
+    (target,), service, port = sites(ONE), make_server({"tickTime": 6000}), harness.free_port()
+    patient = {"zookeeper.session.timeout.ms": 120000, "broker.session.timeout.ms": 120000}
+    with (contextlib.closing(Relay([(0, 1, "service", port, service.port)])) as relay,
+          Site(tmp_path / "old", ["broker"] * 2, patient, mode=ZOOKEEPER, service=service) as old):
+        first, late = old.nodes
+        late.properties["zookeeper.connect"] = f"127.0.0.1:{port}"
+        old.zk.ensure_path("/config/many")
+        for made in [old.zk.create_async(f"/config/many/{i}") for i in range(5000)]:
+            made.get()
+        old.start().topic("t").fill(2)
+        link = Link(target, "dr").create(old, "t")
+        link.wait_copied("t")
+        link.end(FAILOVER)
+        relay.set(1, 0, "cut")
+        awake = copy.copy(old)
+        awake.nodes = [first]
+        Link(awake, "dr").reverse(target).wait_state("t", COPYING)
+        first.ask("alter_partition_reassignments", 0, topics=[
+            {"name": "t", "partitions": [{"replicas": [late.id, first.id]}]}])
+        awake.prefer_leaders()
+        relay.set(1, 0, "open", delay_s=0.05)
+        assert old.wait(answer, "it leads") == "POLICY_VIOLATION"
+
+
+def test_a_broker_of_kafka_beside_mirrors_is_a_finding(sites, make_server, tmp_path):
+    def findings():
+        return kshell.Shell(own.address).run("status").stdout.decode()
+
+    (source,) = sites(ONE)
+    source.topic("t").fill(2)
+    with Site(tmp_path / "zk", ["broker"] * 2, {"log.cleaner.enable": "false"}, mode=ZOOKEEPER,
+              service=make_server({"tickTime": 2000})) as target:
+        own, other = target.nodes
+        link = Link(target.start([own]), "dr").create(source, "t", replicas=1)
+        link.wait_end("t", 2)
+        target.start([other], KAFKA)
+        target.wait(lambda: f"broker {other.id} is Apache Kafka" in findings(), findings)
+        kshell.Shell(own.address).ok("link", "failover", "dr", "--yes")
+        assert "is Apache Kafka" not in findings()
 
 
 @pytest.mark.parametrize("end", [PROMOTE, FAILOVER], ids=["promote", "failover"])

@@ -6,6 +6,7 @@ import time
 import kwire
 import pytest
 from answer_cases.records import CODEC_GZIP, CONTROL, TRANSACTIONAL
+from kclient import TOPIC
 from link_mock import MockSource, Partition
 from linked import (
     ALTER,
@@ -13,8 +14,10 @@ from linked import (
     FAILOVER,
     ONE,
     PAUSE,
+    PROMOTE,
     RESUME,
     SETTINGS,
+    STOPPED,
     THREE,
     Link,
     batches_of,
@@ -24,7 +27,7 @@ from linked import (
 )
 from tiered import EARLIEST, LATEST, TieredCluster
 
-NOW_MS = int(time.time() * 1000)
+NOW_MS, POLICY_VIOLATION = int(time.time() * 1000), 44
 COMPACTED = {"cleanup.policy": "compact", "internal.segment.bytes": 100,
              "min.cleanable.dirty.ratio": 0}
 
@@ -242,3 +245,48 @@ def test_an_address_that_leads_to_another_cluster_is_not_followed(mock, mocked, 
     mock.cluster_id = "mock"
     mocked.wait_end(name, 3)
     assert mocked.mirror(name)["state"] == COPYING
+
+
+def wait_trouble(link, words):
+    link.wait(lambda: any(words in text for text in link.describe()["troubles"]), words)
+
+
+def test_settings_that_are_refused_at_either_side_are_named(mock, mocked, target, name):
+    hidden = Partition()
+    hidden.settings_error = POLICY_VIOLATION
+    mock.topics.update({f"{name}-hidden": hidden, name: Partition(settings={
+        "delete.retention.ms": "-1", "cleanup.policy": "", "retention.ms": "-1", "segment.ms": None,
+        "vendor.tier.enable": "true"})})
+    wait_trouble(mocked, f"the settings of {name}-hidden: POLICY_VIOLATION")
+    wait_trouble(mocked, f"delete.retention.ms=-1 of {name}")
+    mocked.wait_state(name, COPYING)
+    assert not mocked.mirror(f"{name}-hidden")
+    for key, value in ("cleanup.policy", ""), ("retention.ms", "-1"):
+        assert target.client.settings(TOPIC, name, key) == {value}
+    hidden.settings_error = 0
+    mocked.ask(ALTER, settings=[{"name": "delete.retention.ms", "value": "1000"}])
+    mocked.wait_state(f"{name}-hidden", COPYING)
+    mocked.wait(lambda: not mocked.describe()["troubles"], "no trouble")
+
+
+@pytest.mark.long
+def test_a_source_that_does_not_list_groups_is_promoted_without_them(mock, target, name):
+    mock.lacks.add("list_groups")
+    mock.topics[name] = Partition({0: GOOD, 1: GOOD}, end=2)
+    link = Link(target, name).create(mock, name)
+    link.wait_end(name, 2)
+    wait_trouble(link, "does not support ListGroups")
+    assert "not all offsets of groups" in link.refusal(PROMOTE)
+    link.ask(ALTER, groups="")
+    assert link.end(PROMOTE) == {name: [2]}
+    link.remove()
+
+
+@pytest.mark.long
+def test_a_link_that_lags_for_longer_than_delete_retention_ms_stops(mock, mocked, name):
+    """Each response has one old record behind a gap, so the link never pauses."""
+    records = {at: batch(at + 1, time=1000) for at in range(0, 20000, 2)}
+    mock.topics[name] = Partition(records, end=20000, settings={
+        "cleanup.policy": "compact", "delete.retention.ms": "100"})
+    mocked.wait_end(name, 10)
+    assert "delete.retention.ms" in mocked.wait_state(name, STOPPED)["why"]

@@ -4,6 +4,7 @@ brokers, and where their secrets go."""
 import contextlib
 import json
 import pathlib
+import subprocess
 import types
 
 import administer
@@ -19,6 +20,7 @@ from console_client import Browser
 from harness import free_port
 from issuer import AUDIENCE, NAME, Issuer, Key, key_set
 from kazoo.exceptions import NoAuthError
+from link_mock import MockSource
 from linked import ALTER, CREATE, DELETE, FAILOVER, Link, Site
 from logins import ALLOW, AUTHORIZER, PLAIN, SCRAM, set_password
 from tiered import tier_defaults
@@ -54,7 +56,7 @@ class Pair(types.SimpleNamespace):
 
     def arguments(self, action, name, listener, text):
         file = self.folder / f"{name}.properties"
-        file.write_text(text)
+        file.write_text(text, "utf-8")
         return ("link", action, name, "--from", self.at[listener], "--source-config", file,
                 "--topics", name)
 
@@ -134,6 +136,34 @@ def test_plain_over_tls_in_the_spelling_of_librdkafka(pair):
         pass
 
 
+def test_a_file_from_windows(pair):
+    with pair.copying("windows", "OPEN", "\ufeff" + login().replace("\n", "\r\n")):
+        pass
+
+
+@pytest.mark.long
+def test_stores_of_keytool_and_a_jaas_file(pair, monkeypatch):
+    def keytool(*args):
+        subprocess.run(["keytool", "-noprompt", *map(str, args)], check=True, capture_output=True)
+
+    key, trust, jaas = (pair.folder / name for name in ("key.jks", "trust.jks", "client.jaas"))
+    own = pair.ca.issue("admin", password=PASSWORD, kind="p12")
+    keytool("-importkeystore", "-srckeystore", own, "-srcstorepass", PASSWORD, "-srcalias", "admin",
+            "-destkeystore", key, "-deststoretype", "JKS", "-deststorepass", PASSWORD,
+            "-destkeypass", "of-the-key")
+    keytool("-importcert", "-file", pair.ca.trust, "-keystore", trust, "-storetype", "JKS",
+            "-storepass", PASSWORD)
+    trusts = f"ssl.truststore.location={trust}\nssl.truststore.password={PASSWORD}\n"
+    with pair.copying("jks", "MUTUAL", f"security.protocol=SSL\nssl.keystore.location={key}\n"
+                      f"ssl.keystore.password={PASSWORD}\nssl.key.password=of-the-key\n{trusts}"):
+        pass
+    jaas.write_text(f'KafkaClient {{\n {PLAIN}\n username="admin" password="{PASSWORD}";\n}};\n')
+    monkeypatch.setenv("KAFKA_OPTS", f"-Djava.security.auth.login.config={jaas}")
+    with pair.copying("jaas", "LOGIN",
+                      f"security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n{trusts}"):
+        pass
+
+
 def test_a_password_from_a_config_provider_keeps_every_character(pair):
     password = ' a"b\\c=${é}\t; '
     set_scram(pair, password)
@@ -208,6 +238,14 @@ def test_a_wrong_password_issuer_or_host_is_named(pair):
     with by_address.copying("unchecked", "LOGIN",
                             f"{text}{pair.trust}ssl.endpoint.identification.algorithm="):
         pass
+
+
+def test_a_source_cannot_make_a_broker_compute_for_long(pair):
+    with MockSource() as mock:
+        link = Link(pair.target, "costly")
+        fields = link.fields_for(mock, login(mechanism="SCRAM-SHA-512"))
+        for mock.iterations, words in (16384, "it has got a proof"), (16385, "too many iterations"):
+            assert words in link.refusal(CREATE, topics="x", **fields)
 
 
 def test_the_password_can_be_changed(pair):

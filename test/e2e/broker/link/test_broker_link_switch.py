@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Promotion, failover and reversal between two single nodes."""
+import kshell
 import kwire
 import pytest
 from link_load import Load
@@ -9,7 +10,9 @@ from linked import (
     ONE,
     PAUSE,
     PROMOTE,
+    RESUME,
     REVERSE,
+    THREE,
     Link,
     batches_of,
     error_of,
@@ -58,6 +61,39 @@ def test_promote_takes_the_last_records_and_offsets(sites):
     assert target.client.committed("g", "t") == 6
     assert target.log("t").read() == sorted(log.records.items())
     assert link.end(PROMOTE) == {"t": [7]}  # a script may repeat it
+
+
+def test_a_group_that_has_moved_here_stays_when_another_mirror_ends(source, target, link, name):
+    other = name + "-other"
+    for topic in name, other:
+        source.topic(topic).fill(5)
+        source.client.commit(name, topic, 2)
+        link.wait_offset(name, topic, 2)
+    link.wait_round(name)
+    target.client.commit(name, name, 5)
+    link.end(FAILOVER, other)
+    link.wait_round(name)
+    assert target.client.committed(name, name) == 5
+
+
+@pytest.mark.long
+def test_promote_takes_a_reset_of_offsets_and_names_a_group_that_is_ahead(sites):
+    source, target = sites(ONE, THREE, properties={"link.sync.interval.ms": 600000})
+    source.topic("t").fill(7)
+    link = Link(target, "east").create(source, "t")
+    link.wait_copied("t")
+    link.ask(PAUSE)
+    for group in "reset", "ahead":
+        source.client.commit(group, "t", 6)
+    link.ask(RESUME)  # it begins a round
+    for group in "reset", "ahead":
+        link.wait_offset(group, "t", 6)
+    source.client.commit("reset", "t", 1)
+    target.client.commit("ahead", "t", 7)
+    done = kshell.Shell(target.addresses).run("link", "promote", "east", "--yes")
+    assert (done.returncode, done.stderr.decode().count("warning")) == (0, 1), done
+    assert "the group ahead keeps offsets" in done.stderr.decode()
+    assert [target.client.committed(group, "t") for group in ("reset", "ahead")] == [1, 7]
 
 
 def test_promote_is_refused_while_a_transaction_is_open(source, target, link, name):
@@ -119,6 +155,24 @@ def test_a_reversal_moves_groups_back_to_the_cut(source, target, link, name):
     target.log(name).fill(9)
     back = Link(source, name).reverse(target)
     back.wait_copied(name)
+    assert source.client.committed(name, name) == 3
+    back.remove()
+
+
+def test_a_reversal_waits_for_members_of_a_group_beyond_the_cut(source, target, link, name):
+    """A source that returns still has the members of its groups, until their sessions end."""
+    log = source.topic(name).fill(3)
+    link.wait_copied(name)
+    link.end(FAILOVER)
+    log.fill(5)
+    source.client.commit(name, name, 8)
+    me = source.client.join_classic(name)
+    target.log(name).fill(9)
+    back = Link(source, name).reverse(target)
+    back.wait(lambda: any("has members" in t for t in back.describe()["troubles"]) or
+              back.mirror(name)["state"] == COPYING, "the refusal")
+    source.client.ask_group("leave_group", 1, name, member_id=me["member_id"])
+    back.wait_state(name, COPYING)
     assert source.client.committed(name, name) == 3
     back.remove()
 

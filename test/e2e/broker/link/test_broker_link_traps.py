@@ -262,13 +262,16 @@ def test_acls_are_copied(source, target, link, name):
     source.topic(name)
     for user in "copied", "both":
         source.client.allow(user, name)
-    source.client.allow("stranger", "other-" + name)
+    source.client.allow("copied-by-prefix", name[:-1], kclient.PREFIXED)
+    for other, pattern in (("other-" + name, kclient.LITERAL), (name[:-1], kclient.LITERAL),
+                           (name + "x", kclient.PREFIXED)):
+        source.client.allow("stranger", other, pattern)
     for user in "own", "both":
         target.client.allow(user, name)
     link.wait_round(name)
     assert users() == {"own", "both"}
     link.ask(ALTER, copies_acls=1)
-    link.wait(lambda: users() == {"own", "both", "copied"}, "an ACL is copied")
+    link.wait(lambda: users() == {"own", "both", "copied", "copied-by-prefix"}, "ACLs are copied")
     source.client.ask("delete_acls", 1, filters=[kclient.ALL_ACLS])
     link.wait(lambda: "copied" not in users(), "it is deleted")
     link.wait_round(name)

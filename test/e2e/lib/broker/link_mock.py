@@ -9,8 +9,9 @@ import threading
 import kwire
 
 VERSIONS = {"api_versions": (0, 3), "metadata": (4, 12), "fetch": (7, 12), "list_offsets": (2, 7),
-            "describe_configs": (1, 4), "list_groups": (0, 4)}
-OFFSET_OUT_OF_RANGE, EARLIEST, EPOCH, IDLE_S = 1, -2, 7, 0.05
+            "describe_configs": (1, 4), "list_groups": (0, 4), "sasl_handshake": (1, 1),
+            "sasl_authenticate": (0, 2)}
+OFFSET_OUT_OF_RANGE, AUTHENTICATION_FAILED, EARLIEST, EPOCH, IDLE_S = 1, 58, -2, 7, 0.05
 
 
 class Partition:
@@ -18,7 +19,7 @@ class Partition:
 
     def __init__(self, records=None, start=0, end=0, settings=None, **lies):
         self.records, self.start, self.end, self.lies = records or {}, start, end, lies
-        self.settings, self.fetched = settings or {}, []
+        self.settings, self.settings_error, self.fetched = settings or {}, 0, []
 
     def fetch(self, offset):
         self.fetched.append(offset)
@@ -36,12 +37,14 @@ class Handler(socketserver.StreamRequestHandler):
 
 
 class MockSource(socketserver.ThreadingTCPServer):
-    """For a `with` statement. `topics` has one Partition for each name."""
+    """For a `with` statement. `topics` has one Partition for each name. It does not announce the
+    requests in `lacks`."""
     daemon_threads, request_queue_size = True, socket.SOMAXCONN
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
         self.topics, self.cluster_id, self.closed = {}, "mock", threading.Event()
+        self.lacks, self.iterations = set(), 4096
         self.addresses = f"127.0.0.1:{self.server_address[1]}"
         threading.Thread(target=self.serve_forever, args=(IDLE_S,), daemon=True).start()
 
@@ -66,7 +69,18 @@ class MockSource(socketserver.ThreadingTCPServer):
 
     def on_api_versions(self, _):
         return {"api_keys": [{"api_key": kwire.tables()[1][name].key, "min_version": first,
-                              "max_version": last} for name, (first, last) in VERSIONS.items()]}
+                              "max_version": last} for name, (first, last) in VERSIONS.items()
+                             if name not in self.lacks]}
+
+    def on_sasl_handshake(self, request):
+        return {"mechanisms": [request["mechanism"]]}
+
+    def on_sasl_authenticate(self, request):
+        """It begins SCRAM, and accepts no proof."""
+        if not request["auth_bytes"].startswith(b"n,"):
+            return {"error_code": AUTHENTICATION_FAILED, "error_message": "it has got a proof"}
+        nonce = request["auth_bytes"].partition(b",r=")[2]
+        return {"auth_bytes": b"r=%sx,s=c2FsdA==,i=%d" % (nonce, self.iterations)}
 
     def on_metadata(self, _):
         return {"cluster_id": self.cluster_id, "controller_id": 1,
@@ -76,10 +90,10 @@ class MockSource(socketserver.ThreadingTCPServer):
 
     def on_describe_configs(self, request):
         return {"results": [
-            {"resource_type": r["resource_type"], "resource_name": r["resource_name"], "configs": [
-                {"name": k, "value": v}
-                for k, v in self.topics[r["resource_name"]].settings.items()]}
-            for r in request["resources"]]}
+            {"resource_type": r["resource_type"], "resource_name": r["resource_name"],
+             "error_code": log.settings_error,
+             "configs": [{"name": k, "value": v} for k, v in log.settings.items()]}
+            for r in request["resources"] for log in [self.topics[r["resource_name"]]]]}
 
     def on_list_groups(self, _):
         return {}
