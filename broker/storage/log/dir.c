@@ -333,14 +333,24 @@ static enum err change(struct plog_dir *d, struct plog_entry *e, enum plog_check
     return err;
 }
 
-enum err plog_lower_recovery(struct plog_dir *d, struct plog_entry *e, int64_t offset)
+static enum err lower(struct plog_dir *d, struct plog_entry *e, enum plog_checkpoint kind,
+                      int64_t offset)
 {
     lock(d);
-    if (e->published[PLOG_RECOVERY_POINT] > offset) {
-        e->published[PLOG_RECOVERY_POINT] = offset;
+    if (e->published[kind] > offset) {
+        e->published[kind] = offset;
     }
-    bool is_above = e->offsets[PLOG_RECOVERY_POINT] > offset;
-    return unlock(d, is_above ? change(d, e, PLOG_RECOVERY_POINT, offset) : ERR_OK);
+    return unlock(d, e->offsets[kind] > offset ? change(d, e, kind, offset) : ERR_OK);
+}
+
+enum err plog_lower_recovery(struct plog_dir *d, struct plog_entry *e, int64_t offset)
+{
+    return lower(d, e, PLOG_RECOVERY_POINT, offset);
+}
+
+enum err plog_lower_watermark(struct plog_dir *d, struct plog_entry *e, int64_t offset)
+{
+    return lower(d, e, PLOG_HIGH_WATERMARK, offset);
 }
 
 enum err plog_dir_set_start(struct plog_dir *d, struct plog_entry *e, int64_t offset)

@@ -83,6 +83,8 @@ void plog_dir_forget(struct plog_dir *d, struct plog_entry *e);
 // Lowers the log's checkpointed recovery point to `offset`, durably, if it is higher. It stays so
 // until the next plog_publish().
 must_check enum err plog_lower_recovery(struct plog_dir *d, struct plog_entry *e, int64_t offset);
+// The same for the high watermark.
+must_check enum err plog_lower_watermark(struct plog_dir *d, struct plog_entry *e, int64_t offset);
 // Removes the checkpointed offsets of a former log of this name, before a new one is created.
 must_check enum err plog_dir_renew(struct plog_dir *d, struct plog_entry *e);
 // Checkpoints the offsets of a log that is about to move here, and whose copy is synced.

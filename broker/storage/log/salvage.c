@@ -78,6 +78,9 @@ static enum err salvage(struct plog *log, size_t first, int64_t offset, const ch
     // Whatever needs space comes before the first change.
     enum err e = log->failed ? ERR_IO : plog_quiesce(log);
     e = e ? e : plog_lower_recovery(log->dir, log->entry, offset);
+    // After a crash the old watermark would count new records as committed, or the cut ones as
+    // lost. Those that damage has cost are lost.
+    e = e || suffix ? e : plog_lower_watermark(log->dir, log->entry, offset);
     if (!e && first == 0) {
         e = plog_dir_set_start(log->dir, log->entry, offset);
     } else if (!e && plog_segment_end(log, first - 1) > offset) {

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "broker/storage/log/incomplete.h"
 #include "broker/storage/log/mirror.h"
 #include "broker/wire/batch.h"
 #include "test/support/plog_kit.h"
@@ -169,6 +170,28 @@ static void test_a_moved_end_begins_the_epoch_there(void **state)
     pkit_fini(&k);
 }
 
+// The checkpoint must make the cut records no loss, and the new ones not committed.
+static void test_a_crash_does_not_bring_back_the_watermark_of_cut_records(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k);
+    for (int64_t offset = 0; offset < 8; offset += 2) {
+        copy(&k, offset, (struct pkit_batch){.producer = -1});
+    }
+    plog_set_high_watermark(k.log, 8);
+    pkit_reopen(&k, true);
+    assert_int_equal(plog_state(k.log).high_watermark, 8);
+    assert_int_equal(plog_move_end(k.log, 2, EPOCH), ERR_OK);
+    copy(&k, 2, (struct pkit_batch){.producer = -1});
+    pkit_reboot(&k, false);
+    pkit_must_open(&k);
+    assert_false(plog_is_incomplete(k.log, true));
+    assert_int_equal(plog_state(k.log).end, 4);
+    assert_int_equal(plog_state(k.log).high_watermark, 2);
+    pkit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -178,6 +201,7 @@ int main(void)
         cmocka_unit_test(test_it_takes_the_batches_before_a_wrong_one),
         cmocka_unit_test(test_a_part_of_the_end_is_completed),
         cmocka_unit_test(test_a_moved_end_begins_the_epoch_there),
+        cmocka_unit_test(test_a_crash_does_not_bring_back_the_watermark_of_cut_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
