@@ -9,6 +9,9 @@
 
 #define STAMP "state" // its name and since_ms, as in "copying 1700000000000"
 
+// The hexadecimal digits of a cut. Their number is fixed, because each replica looks up its own.
+enum { OFFSET_DIGITS = 16, EPOCH_DIGITS = 8, CUT_DIGITS = OFFSET_DIGITS + EPOCH_DIGITS };
+
 static const char *const state_names[KMIRROR_STATES] = {"none",   "creating", "copying",  "stopped",
                                                         "ending", "ended",    "rewinding"};
 
@@ -125,6 +128,7 @@ static struct kmirror read_mirror(const struct kentity *e)
                         .source_id = read_id(text_of(e, "source.id")),
                         .why = kentity_value(e, "why"),
                         .ends = kentity_value(e, "ends"),
+                        .cuts = kentity_value(e, "cuts"),
                         .stamp = stamp};
     for (enum kmirror_state state = KMIRROR_CREATING; state < KMIRROR_STATES; state++) {
         m.state = slice_eq_str(name, state_names[state]) ? state : m.state;
@@ -185,6 +189,24 @@ struct slice kmirror_fmt_ends(const int64_t *ends, int32_t n, struct arena *mem)
     return result;
 }
 
+struct kmirror_cut kmirror_cut(const struct kmirror *m, int32_t partition)
+{
+    if ((size_t)partition >= m->cuts.n / CUT_DIGITS) {
+        return (struct kmirror_cut){0};
+    }
+    const uint8_t *text = m->cuts.p + (size_t)partition * CUT_DIGITS;
+    int64_t offset = hex_number(slice_of(text, OFFSET_DIGITS));
+    int64_t epoch = hex_number(slice_of(text + OFFSET_DIGITS, EPOCH_DIGITS));
+    bool is_valid = offset >= 0 && epoch >= 0 && epoch <= INT32_MAX;
+    return is_valid ? (struct kmirror_cut){offset, (int32_t)epoch} : (struct kmirror_cut){0};
+}
+
+void kmirror_fmt_cut(struct buf *cuts, struct kmirror_cut cut)
+{
+    buf_fmt(cuts, "%0*llx%0*x", OFFSET_DIGITS, (unsigned long long)cut.offset, EPOCH_DIGITS,
+            (unsigned)cut.epoch);
+}
+
 static struct slice fmt_id(const struct kmsg_uuid *id, struct arena *mem)
 {
     char *text = arena_alloc(mem, 2 * sizeof(id->bytes));
@@ -210,6 +232,7 @@ void kmirror_put(struct kcluster_change *c, struct slice topic, const struct kmi
         {SLICE_LIT("id"), fmt_id(&m->id, mem)},
         {SLICE_LIT("source.id"), fmt_id(&m->source_id, mem)},
         {SLICE_LIT("why"), m->state == KMIRROR_STOPPED ? arena_copy(mem, m->why) : SLICE_NULL},
+        {SLICE_LIT("cuts"), arena_copy(mem, m->cuts)},
         {SLICE_LIT("ends"), has_ends ? arena_copy(mem, m->ends) : SLICE_NULL}};
     c->topic.settings_n = sizeof(all) / sizeof(*all);
     for (int32_t i = 0; i < c->topic.settings_n && m->state == KMIRROR_NONE; i++) {

@@ -70,6 +70,7 @@ struct kmirror {
     struct kmsg_uuid id, source_id; // of the topics; zero: not known
     struct slice why;               // STOPPED
     struct slice ends;              // ENDED, REWINDING: see kmirror_ends()
+    struct slice cuts;              // after REWINDING: see kmirror_cut()
     struct slice stamp;             // for kmirror_put()
 };
 
@@ -93,6 +94,16 @@ const char *kmirror_state_name(enum kmirror_state state); // "copying"
 // The offsets at which the partitions part from the source, in the arena.
 int64_t *kmirror_ends(const struct kmirror *m, struct arena *mem, int32_t *n);
 struct slice kmirror_fmt_ends(const int64_t *ends, int32_t n, struct arena *mem);
+
+// Where the last reversal has left the log of a partition, and in which leader epoch. A log that
+// goes on behind that offset in an earlier epoch has missed the reversal.
+struct kmirror_cut {
+    int64_t offset;
+    int32_t epoch; // 0: no log has
+};
+
+struct kmirror_cut kmirror_cut(const struct kmirror *m, int32_t partition);
+void kmirror_fmt_cut(struct buf *cuts, struct kmirror_cut cut); // of the next partition
 
 // Fills a change of type CONFIGURE_ENTITY, which succeeds only if the stored mirror still has
 // m->stamp. It stores *m with a later since_ms, or deletes the mirror if the state is NONE.

@@ -4,6 +4,7 @@
 // part. It needs no source.
 #include <stdlib.h>
 
+#include "broker/metadata/leaders.h"
 #include "broker/replication/link/job.h"
 
 enum { ANSWER_MS = 2000 }; // a broker that hangs loses its partitions
@@ -13,6 +14,7 @@ struct mirror {
     int64_t since_ms;
     int64_t *ends; // -1: not reported
     int32_t n, reported;
+    int64_t epochs; // see sum_epochs()
 };
 
 struct settling {
@@ -38,6 +40,16 @@ static void take_link(struct settling *x, const struct describe_links_link *from
     }
 }
 
+// While this stays the same, no partition gets a new leader epoch.
+static int64_t sum_epochs(const struct ktopic *t)
+{
+    int64_t sum = 0;
+    for (int32_t i = 0; i < t->image->partitions_n; i++) {
+        sum += kleaders_latest(t, i)->leader_epoch;
+    }
+    return sum;
+}
+
 // Returns the mirror as it is stored, or none if it is not complete or has changed meanwhile.
 static struct kmirror complete(const struct settling *x, const struct mirror *m)
 {
@@ -48,14 +60,32 @@ static struct kmirror complete(const struct settling *x, const struct mirror *m)
     return is ? stored : (struct kmirror){0};
 }
 
+// The replicas outside of the ISR may still have the old records, and cut their logs when they
+// return. So the epochs must be those in which the leaders have reported their ends.
+static void begin_copying(struct settling *x, const struct mirror *from, struct kmirror m)
+{
+    const struct ktopic *t = ktopics_get(&x->job.keeper->meta->topics, from->topic);
+    if (sum_epochs(t) != from->epochs) {
+        return;
+    }
+    struct buf cuts = {0};
+    for (int32_t i = 0; i < from->n; i++) {
+        kmirror_fmt_cut(&cuts,
+                        (struct kmirror_cut){from->ends[i], kleaders_latest(t, i)->leader_epoch});
+    }
+    m.state = KMIRROR_COPYING;
+    m.cuts = buf_slice(&cuts);
+    klink_put_mirror(&x->job, from->topic, &m);
+    buf_fini(&cuts);
+}
+
 static void on_groups(struct ktask *t)
 {
     struct settling *x = (struct settling *)t;
     for (size_t i = 0; i < x->n && !x->groups->task.failure.code && !x->groups->lacks_some; i++) {
         struct kmirror m = complete(x, &x->v[i]);
         if (m.state == KMIRROR_REWINDING) {
-            m.state = KMIRROR_COPYING;
-            klink_put_mirror(&x->job, x->v[i].topic, &m);
+            begin_copying(x, &x->v[i], m);
         }
     }
 }
@@ -97,10 +127,12 @@ bool klink_settle(struct klink_job *parent)
     for (const struct slice *name = klinks_list(meta, KMIRRORS_FOLDER, &t->mem); name->p; name++) {
         struct kmirror m = klink_mirror(&x->job, *name);
         if (m.state == KMIRROR_ENDING || m.state == KMIRROR_REWINDING) {
-            int32_t n = ktopics_get(&meta->topics, *name)->image->partitions_n;
+            const struct ktopic *own = ktopics_get(&meta->topics, *name);
+            int32_t n = own->image->partitions_n;
             size_t size = (size_t)n * sizeof(int64_t);
-            x->v[x->n++] = (struct mirror){*name, m.since_ms,
-                                           memset(arena_alloc(&t->mem, size), -1, size), n, 0};
+            x->v[x->n++] =
+                (struct mirror){*name, m.since_ms, memset(arena_alloc(&t->mem, size), -1, size),
+                                n,     0,          sum_epochs(own)};
         }
     }
     if (x->n) {

@@ -16,7 +16,9 @@ static int64_t lag_ms_of(const struct kcopy *c)
 
 static int64_t settled_of(const struct kcopy *c)
 {
-    return c->state != KMIRROR_REWINDING || kprepare_is_rewound(c) ? c->settled : -1;
+    return c->state != KMIRROR_REWINDING ? c->settled
+           : kprepare_is_rewound(c)      ? c->replica->core.log.end
+                                         : -1;
 }
 
 static void put_mirror(const struct ktopic *t, const struct kmirror *m, struct arena *mem,

@@ -7,6 +7,7 @@
 #include "broker/config/remote.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
+#include "broker/metadata/links.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/storage/log/mirror.h"
@@ -260,10 +261,8 @@ static void on_end_moved(struct kstore_task *task)
     on_task(task);
 }
 
-void kreplica_move_end(struct kreplica *p, int64_t offset)
+static void begin_move(struct kreplica *p, int64_t offset, int32_t epoch)
 {
-    must(p->core.role == KPART_LEADER);
-    must(!p->core.proposes);
     struct log_task *t = mem_zalloc(sizeof(*t));
     t->task = (struct kstore_task){.op = KSTORE_RUN,
                                    .work = &t->work,
@@ -271,11 +270,39 @@ void kreplica_move_end(struct kreplica *p, int64_t offset)
                                    .run = move_end,
                                    .done = on_end_moved,
                                    .excludes_syncs = true};
-    t->work = (struct kwork){.log = &p->log, .epoch = p->core.epoch, .truncate = offset};
-    set_state(p, KREPLICA_OPENING);
-    kreplica_stop(p);
+    t->work = (struct kwork){.log = &p->log, .epoch = epoch, .truncate = offset};
     p->last_task = &t->task;
     kstore_put(p->rm->store, &t->task);
+}
+
+void kreplica_move_end(struct kreplica *p, int64_t offset)
+{
+    must(p->core.role == KPART_LEADER);
+    must(!p->core.proposes);
+    int32_t epoch = p->core.epoch;
+    set_state(p, KREPLICA_OPENING);
+    kreplica_stop(p);
+    begin_move(p, offset, epoch);
+}
+
+// A replica that has missed the reversal of a link has records that no other one has. They would
+// win it a comparison of logs, so it sets them aside before it takes a role.
+static void cut_and_enter(struct kreplica *p, int32_t epoch)
+{
+    const struct plog_state *log = &p->log.state;
+    struct kmirror m = kmirror_of(p->rm->meta, p->topic);
+    struct kmirror_cut cut = kmirror_cut(&m, p->index);
+    bool goes_on = cut.epoch && log->end > cut.offset && log->end > log->start;
+    int32_t last = goes_on ? plog_epochs_at(&p->epochs, log->end - 1) : -1;
+    if (last >= 0 && last < cut.epoch) {
+        log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
+                 "%.*s-%d has missed the reversal of its link, and moves the records from offset "
+                 "%lld on to files *.aside in its folder",
+                 SLICE_ARG(p->topic->image->name), p->index, (long long)cut.offset);
+        begin_move(p, cut.offset, epoch);
+    } else {
+        enter(p, epoch);
+    }
 }
 
 void kreplica_configure(struct kreplica *p)
@@ -334,7 +361,7 @@ static void on_opened(struct kreplica *p, const struct kwork *w)
         p->condition.may_refill = w->open.is_blank && p->rm->remote->bucket;
         p->condition.next_refill = p->rm->env->now;
         kcondition_on_opened(p, w->open.is_incomplete);
-        enter(p, w->open.is_incomplete ? -1 : w->epoch);
+        cut_and_enter(p, w->open.is_incomplete ? -1 : w->epoch);
     }
     if (p->no_space) {
         kreplica_on_no_space(p);
@@ -352,7 +379,7 @@ static void on_task(struct kstore_task *task)
         on_opened(p, task->work);
     } else if ((task->op == KSTORE_CONFIGURE || task->op == KSTORE_RUN) &&
                p->state == KREPLICA_OPENING && is_last) {
-        enter(p, task->work->epoch);
+        (task->op == KSTORE_RUN ? enter : cut_and_enter)(p, task->work->epoch); // a cut may fail
     } else if (task->op == KSTORE_CLOSE || task->op == KSTORE_DELETE) {
         p->removed = task->op == KSTORE_DELETE;
         bool is_offline = !p->removed && rm->store->dirs_failed[atomic_load(&p->log.dir)];

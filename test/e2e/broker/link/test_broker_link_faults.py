@@ -212,6 +212,29 @@ def test_a_replica_that_dies_in_a_reversal_is_cut_when_it_returns(sites, victim)
     source.check_replicas()
 
 
+def test_a_replica_that_misses_a_reversal_does_not_bring_its_records_back(sites):
+    """After a crash of all others its log looks like the only complete one."""
+    source, target = sites(THREE, ONE)
+    log = source.topic("t").fill(2)
+    link = Link(target, "dr").create(source, "t")
+    link.wait_copied("t")
+    [end] = link.end(FAILOVER)["t"]
+    log.fill(3)
+    source.check_replicas()
+    source.kill()
+    awake = copy.copy(source)
+    awake.nodes = source.nodes[1:]
+    awake.revive()
+    back = Link(awake, "dr").reverse(target)
+    back.wait_state("t", COPYING)
+    source.revive()
+    source.check_replicas()
+    assert log.offset(LATEST) == end
+    target.log("t").fill(1)
+    back.wait_copied("t")
+    assert batches_of(source, "t") == batches_of(target, "t")
+
+
 def test_a_leader_that_sleeps_through_the_failover_copies_no_more(sites):
     source, target = sites(ONE, THREE)
     log = source.topic("t").fill(3)
