@@ -60,6 +60,7 @@ static void add(struct total *t, const struct figures *f)
     t->fig.eligible_leaders += f->eligible_leaders;
     t->fig.copies += f->copies;
     t->fig.mirrored += f->mirrored;
+    t->fig.cut_records += f->cut_records;
     t->fig.promotions += f->promotions;
     t->fig.losses += f->losses;
     t->fig.sim_ns += f->sim_ns;
@@ -104,8 +105,9 @@ static void print_total(const struct options *o, const struct total *t)
             printf(", %" PRIu64 " copied segments", f->copies);
         }
         if (o->linked) {
-            printf(", %" PRIu64 " mirrored batches, %" PRIu64 " promoted mirrors", f->mirrored,
-                   f->promotions);
+            printf(", %" PRIu64 " mirrored batches, %" PRIu64 " promoted mirrors, %" PRIu64
+                   " cut records",
+                   f->mirrored, f->promotions, f->cut_records);
         }
         printf("\n");
     } else {

@@ -93,7 +93,8 @@ enum reached {
 struct figures {
     uint64_t steps, turns, requests, replies, notifications, sessions, boots, commits, leaders,
         grants, calls;
-    uint64_t batches, losses, eligible_leaders, copies, mirrored, promotions; // of clusters
+    uint64_t batches, losses, eligible_leaders, copies; // of clusters
+    uint64_t mirrored, promotions, cut_records;         // of links
     uint64_t faults[FAULTS], reached[REACHED_COUNT];
     int64_t sim_ns;
 };

@@ -4,7 +4,7 @@
 // topics between brokers and directories, cancels moves, asks for preferred leaders, and creates,
 // grows, trims and deletes the scratch topic. Most answers do not matter: whatever has begun must
 // end, and lose nothing.
-#include "sim/broker/user.h"
+#include "sim/broker/pair.h"
 
 struct admin {
     struct user user;
@@ -40,7 +40,8 @@ static void change_scratch(struct user *u, const struct topic *t)
 {
     struct slice name = slice_str(t->name);
     uint64_t what = world_below(u->w, 4);
-    if (u->cluster->pair && (what == 0 || u->cluster != u->w->cluster)) { // a mirror would stop
+    if (u->cluster->pair &&
+        (what == 0 || u->cluster != u->cluster->pair->source)) { // a mirror would stop
         return;
     }
     if (what == 0 && u->w->opt.tiered && world_chance(u->w, 2, 3)) { // it needs time to grow

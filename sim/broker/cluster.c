@@ -91,22 +91,14 @@ static void add_users(struct cluster *c, const struct role *const *roles, size_t
     }
 }
 
-static void add_target(struct cluster *source)
+static void add_second(struct cluster *first)
 {
-    static const struct role *const source_roles[] = {
-        &linker_role,     &admin_role,      &plain_producer_role, &producer_role,
-        &transactor_role, &transactor_role, &transactor_role,     &committed_consumer_role,
-        &member_role,     &member_role};
-    static const struct role *const roles[] = {&linker_role,     &admin_role,
-                                               &producer_role,   &transactor_role,
-                                               &transactor_role, &committed_consumer_role};
-    struct world *w = source->w;
+    static const struct role *const roles[] = {
+        &linker_role,     &admin_role,      &plain_producer_role,     &producer_role,
+        &transactor_role, &transactor_role, &committed_consumer_role, &member_role};
+    struct world *w = first->w;
     struct cluster *c = new_cluster(w);
-    c->pair = source->pair = mem_alloc(sizeof(*c->pair));
-    *c->pair = (struct pair){.source = source,
-                             .target = c,
-                             .promotes = w->opt.seed % 2 || w->opt.plant == PLANT_HASTY_PROMOTION,
-                             .last_round = w->opt.seed % 4 < 2 ? ROUND_END : ROUND_REVERSE};
+    pair_init(mem_alloc(sizeof(struct pair)), first, c);
     c->has_roles = true;
     c->ledger = ledger_new(w);
     c->first_host = c->first_broker = w->hosts_n;
@@ -115,7 +107,7 @@ static void add_target(struct cluster *source)
     cluster_draw_settings(c);
     add_brokers(c);
     cluster_draw_faults(c);
-    add_users(source, source_roles, sizeof(source_roles) / sizeof(const struct role *));
+    add_users(first, roles, sizeof(roles) / sizeof(const struct role *));
     add_users(c, roles, sizeof(roles) / sizeof(const struct role *));
 }
 
@@ -148,7 +140,7 @@ static void begin(struct world *w)
     }
     add_brokers(c);
     if (w->opt.linked) {
-        add_target(c);
+        add_second(c);
     } else {
         cluster_draw_faults(c);
         add_users(c, c->has_storm ? roles : &drill_role,
@@ -190,7 +182,7 @@ static void end(struct world *w)
     controllers_free(&w->kafka);
     free_cluster(w->cluster);
     if (pair) {
-        free_cluster(pair->target);
+        free_cluster(pair->second);
         mem_free(pair);
     }
 }
@@ -202,6 +194,12 @@ static void enter(struct cluster *c, enum stage stage)
     report_line(&c->w->report, "stage: %s", stage_names[stage]);
     c->stage = stage;
     c->stage_ns = c->w->now_ns;
+}
+
+// Linked clusters have several storms, which are shorter.
+int64_t cluster_storm_end_ns(const struct cluster *c)
+{
+    return c->stage_ns + c->w->opt.storm_s * SIM_S / (c->pair ? 2 : 1);
 }
 
 static bool users_got_on(const struct cluster *c, int64_t since_ns, struct buf *why)
@@ -238,7 +236,7 @@ static bool is_reached(const struct cluster *c, struct buf *why)
         return (w->opt.seed % 8 == 0 && c->has_storm && c->trial.kind == FAULTS) ||
                (cluster_is_healthy(c, why) && users_got_on(c, 1, why));
     case STAGE_STORM:
-        return for_ns >= w->opt.storm_s * SIM_S;
+        return w->now_ns >= cluster_storm_end_ns(c);
     case STAGE_OUTAGE:
         if (for_ns > OUTAGE_PATIENCE_S * SIM_S &&
             !users_got_on(c, w->now_ns - OUTAGE_PATIENCE_S * SIM_S, why)) {
@@ -254,7 +252,8 @@ static bool is_reached(const struct cluster *c, struct buf *why)
     case STAGE_CALM:
     case STAGE_BACK: {
         // Until then a session may still expire because of what has happened before.
-        int64_t settled_ns = c->stage_ns + 20 * SIM_S;
+        // If another storm follows, that may as well happen there.
+        int64_t settled_ns = c->stage_ns + (c->pair && c->pair->rounds_left ? 1 : 20) * SIM_S;
         return w->now_ns > settled_ns && cluster_is_healthy(c, why) &&
                users_got_on(c, settled_ns, why);
     }
@@ -269,7 +268,7 @@ static bool is_reached(const struct cluster *c, struct buf *why)
 static enum stage stage_after(const struct cluster *c)
 {
     enum stage next = c->stage + 1;
-    if (c->stage == STAGE_CALM && c->pair && c->pair->round < c->pair->last_round) {
+    if (c->stage == STAGE_CALM && c->pair && c->pair->rounds_left) {
         return STAGE_STORM;
     }
     next = next == STAGE_OUTAGE && !c->tiers.has_outage ? STAGE_AWAY : next;
@@ -333,12 +332,12 @@ static bool advance(struct cluster *c, struct buf *why)
     struct pair *pair = c->pair;
     bool repeats = c->stage == STAGE_CALM && stage_after(c) == STAGE_STORM;
     if (!is_reached(c, why) ||
-        (pair && (!is_reached(pair->target, why) || !pair_is_done(pair, why)))) {
+        (pair && (!is_reached(pair->second, why) || !pair_is_done(pair, why)))) {
         return false;
     }
     next_stage(c);
     if (pair) {
-        next_stage(pair->target);
+        next_stage(pair->second);
     }
     if (pair && repeats) {
         pair_next_round(pair);
@@ -357,7 +356,7 @@ static void look(struct world *w)
         trial_look(c);
     }
     if (c->pair) {
-        cluster_look_for_faults(c->pair->target);
+        cluster_look_for_faults(c->pair->second);
         pair_look(c->pair);
     }
     if (!advance(c, &why) && why.n && w->now_ns - c->stage_ns > PATIENCE_S * SIM_S) {

@@ -143,7 +143,8 @@ extern const struct scenario cluster_scenario;
 extern const struct program broker_program;
 
 struct host *cluster_add_host(struct cluster *c, const struct program *program);
-struct broker *cluster_broker(const struct host *h); // of a host with broker_program
+struct broker *cluster_broker(const struct host *h);   // of a host with broker_program
+int64_t cluster_storm_end_ns(const struct cluster *c); // during the storm
 
 // settings.c
 void cluster_draw_settings(struct cluster *c);

@@ -236,9 +236,9 @@ static void depose_controller(struct world *w, struct broker *b, int64_t for_ns)
 void cluster_strike(struct world *w, enum fault_kind k)
 {
     struct cluster *c =
-        w->opt.linked && world_chance(w, 1, 2) ? w->cluster->pair->target : w->cluster;
+        w->opt.linked && world_chance(w, 1, 2) ? w->cluster->pair->second : w->cluster;
     struct broker *b = &c->brokers[world_below(w, (uint64_t)c->brokers_n)];
-    int64_t left_ns = c->stage_ns + w->opt.storm_s * SIM_S - w->now_ns;
+    int64_t left_ns = cluster_storm_end_ns(c) - w->now_ns;
     int64_t for_ns = c->session_ms * SIM_MS + faults_up_to(w, 8000);
     for_ns = for_ns < left_ns ? for_ns : left_ns > 0 ? left_ns : 0;
     if (k == FAULT_NEW_DISK && c->has_roles && c->first_broker > c->first_host &&

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 
 #include "broker/base/text.h"
-#include "sim/broker/user.h"
+#include "sim/broker/pair.h"
 
 enum { SESSION_MS = 6000, REBALANCE_MS = 3000, MEMBER_ID_MAX = 128, OFFSETS_MAX = 1 << 16 };
 #define GROUP SLICE_LIT("group")
@@ -57,6 +57,7 @@ static void commit(struct member *m, int32_t coordinator)
         const struct topic *steady = truth_topic(&u->cluster->truth, topic_names[STEADY]);
         int64_t end = steady ? steady->partitions[u->number].end : 0;
         m->sent = end > m->sent ? end - 1 : m->sent;
+        mirrors_on_position(u->cluster, u->number, m->sent + 1);
     }
     struct offset_commit_request_partition p = {.partition_index = u->number,
                                                 .committed_offset = ++m->sent};
@@ -138,7 +139,8 @@ static void on_offset(struct member *m, int64_t offset)
 {
     struct user *u = &m->user;
     bool late = offset > 0 && !m->answered[offset % OFFSETS_MAX];
-    if (offset > m->sent || (m->committed && offset < m->committed && !late)) {
+    bool is_inherited = u->cluster->pair && !m->committed; // from the link, or a former member
+    if ((offset > m->sent && !is_inherited) || (m->committed && offset < m->committed && !late)) {
         report_fail(&u->w->report, "%s has committed offset %" PRId64 " and finds %" PRId64,
                     u->name, m->committed, offset);
     }

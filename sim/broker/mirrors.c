@@ -2,11 +2,11 @@
 //
 // Compares the truths of two linked clusters:
 // - A mirror commits only the batch that the source has committed at that offset, until it ends.
-//   It lacks only records that the source has deleted.
-// - A mirror stops only if the source has lost records. After the faults it catches up.
+//   So it never has a producer's record. It lacks only records that the source has deleted.
+// - A mirror stops only if records were lost. After the faults it catches up.
 // - The copy of a group's offset is above neither the mirror's end nor the source's offset.
-// - When a mirror has ended, it has no open transaction, and reports where it parts from the
-// source. - After a promotion it has all that the source has acknowledged.
+// - A mirror that has ended has no open transaction, and reports where it parts from the source.
+// - After a promotion it has all that the source has acknowledged.
 #include <inttypes.h>
 
 #include "broker/metadata/links.h"
@@ -19,9 +19,25 @@ static struct partition *partition_of(const struct cluster *c, int topic, int32_
     return t && index < t->partitions_n ? &t->partitions[index] : NULL;
 }
 
+static int topic_of(const struct partition *p)
+{
+    return strcmp(p->topic->name, topic_names[STEADY]) == 0 ? STEADY : SCRATCH;
+}
+
+static bool is_mirror(const struct cluster *c, int topic)
+{
+    int8_t state = pair_site(c)->mirrors[topic].state;
+    return state != KMIRROR_NONE && state != KMIRROR_ENDED;
+}
+
+bool mirrors_exist(const struct cluster *c)
+{
+    return is_mirror(c, STEADY) || is_mirror(c, SCRATCH);
+}
+
 // ---- records
 
-bool mirrors_is_copy(const struct partition *from, const struct kbatch *b)
+static bool is_copy(const struct partition *from, const struct kbatch *b)
 {
     const struct entry *e = b->base_offset < from->end ? &from->entries[b->base_offset] : NULL;
     return e && e->base == b->base_offset && e->content == batch_content(b) &&
@@ -32,27 +48,38 @@ bool mirrors_is_copy(const struct partition *from, const struct kbatch *b)
 bool mirrors_take_batch(struct cluster *c, struct partition *p, const struct kbatch *b)
 {
     struct pair *pair = c->pair;
-    if (!pair || c != pair->target || p->topic->internal) {
+    if (!pair || p->topic->internal || !is_mirror(c, topic_of(p))) {
         return false;
     }
-    int topic = strcmp(p->topic->name, topic_names[STEADY]) == 0 ? STEADY : SCRATCH;
-    struct mirror *m = &pair->mirrors[topic];
+    int topic = topic_of(p);
+    struct mirror *m = &pair_site(c)->mirrors[topic];
     struct parting *parting = &m->partings[p->index];
     bool is_control = b->attributes & KBATCH_CONTROL;
     if (m->state == KMIRROR_ENDING && is_control && b->max_timestamp == m->since_ms &&
         !parting->is) {
         *parting = (struct parting){true, b->base_offset};
     }
-    if (parting->is && m->state != KMIRROR_ENDED && !is_control) {
+    if (parting->is && !is_control) {
         report_fail(&c->w->report, "the mirror %s has records at %" PRId64 ", behind its end",
                     p->name, b->base_offset);
     } else if (!parting->is && !pair->source->truth.lost &&
-               !mirrors_is_copy(partition_of(pair->source, topic, p->index), b)) {
+               !is_copy(partition_of(pair->source, topic, p->index), b)) {
         report_fail(&c->w->report,
                     "the mirror %s commits a batch at %" PRId64 " that the source has not", p->name,
                     b->base_offset);
     }
     return !parting->is;
+}
+
+void mirrors_on_start(const struct cluster *c, const struct partition *p)
+{
+    const struct cluster *source = c->pair ? c->pair->source : NULL;
+    if (source && !p->topic->internal && is_mirror(c, topic_of(p)) && !p->cut.is_pending &&
+        !source->truth.lost && !(c->truth.lost && p->cut.is) &&
+        p->start > partition_of(source, topic_of(p), p->index)->start) {
+        report_fail(&c->w->report, "the mirror %s begins at %" PRId64 ", and the source earlier",
+                    p->name, p->start);
+    }
 }
 
 // ---- the offsets of the group
@@ -63,26 +90,32 @@ static struct slice take_name(struct kin *in)
     return slice_of(kin_take(in, n), n);
 }
 
-static void take_offset(struct cluster *c, int32_t index, int64_t offset)
+void mirrors_on_position(struct cluster *c, int32_t index, int64_t offset)
 {
-    struct pair *pair = c->pair;
-    struct position *at = &pair->positions[index];
-    if (c == pair->source) {
-        at->last = offset;
-        at->highest = offset > at->highest ? offset : at->highest;
-        return;
-    }
+    struct position *at = &pair_site(c)->positions[index];
+    at->highest = offset > at->highest ? offset : at->highest;
+}
+
+// A reversal lowers the offsets, if need be in several steps.
+static void take_offset(struct cluster *c, int32_t index, int64_t offset, bool is_of_link)
+{
+    const struct cluster *source = c->pair->source;
     const struct partition *p = partition_of(c, STEADY, index);
-    at->copied = offset;
-    if (offset > p->end || (offset > at->highest && !pair->source->truth.lost)) {
+    int64_t highest = pair_site(source)->positions[index].highest;
+    bool is_lowered = p->cut.is_pending || (p->cut.is && offset <= p->cut.offset);
+    if (is_of_link && !is_lowered &&
+        (offset > p->end || (offset > highest && !source->truth.lost))) {
         report_fail(&c->w->report,
                     "the group's offset in the mirror %s is %" PRId64 ", which ends at %" PRId64
                     "; at the source it is %" PRId64,
-                    p->name, offset, p->end, at->highest);
+                    p->name, offset, p->end, highest);
     }
+    pair_site(c)->positions[index].last = offset;
+    mirrors_on_position(c, index, offset);
 }
 
-// The key of an offset has the version 1, the group, the topic and the partition.
+// The key of an offset has the version 1, the group, the topic and the partition. The value has
+// a version, the offset, and a leader epoch, which only the link leaves out.
 void mirrors_on_offsets(struct cluster *c, const struct kbatch *b)
 {
     struct kin records = kin_of(b->records);
@@ -93,7 +126,8 @@ void mirrors_on_offsets(struct cluster *c, const struct kbatch *b)
         if (r.value.p && kin_i16(&key) == 1 && slice_eq_str(take_name(&key), PAIR_GROUP)) {
             (void)take_name(&key);
             (void)kin_i16(&value);
-            take_offset(c, kin_i32(&key), kin_i64(&value));
+            int64_t offset = kin_i64(&value);
+            take_offset(c, kin_i32(&key), offset, kin_i32(&value) < 0);
         }
     }
 }
@@ -115,15 +149,21 @@ static void check_promoted(const struct pair *pair, const struct partition *from
     }
 }
 
-static void on_ended(struct pair *pair, int topic, const struct kmirror *is)
+// After a loss the truth does not have the end of the mirror.
+static void on_ended(struct cluster *c, int topic, const struct kmirror *is)
 {
-    struct report *report = &pair->target->w->report;
+    struct pair *pair = c->pair;
+    struct report *report = &c->w->report;
     struct arena mem = {0};
     int32_t n;
     const int64_t *ends = kmirror_ends(is, &mem, &n);
     const struct partition *p;
-    for (int32_t i = 0; (p = partition_of(pair->target, topic, i)) && !report->failed; i++) {
-        struct parting *parting = &pair->mirrors[topic].partings[i];
+    for (int32_t i = 0; (p = partition_of(c, topic, i)) && !report->failed; i++) {
+        struct parting *parting = &pair_site(c)->mirrors[topic].partings[i];
+        if (c->truth.lost) {
+            *parting = (struct parting){true, i < n ? ends[i] : 0};
+            continue;
+        }
         if (!parting->is) {
             *parting = (struct parting){true, p->end > p->start ? p->end : p->start};
         }
@@ -138,56 +178,69 @@ static void on_ended(struct pair *pair, int topic, const struct kmirror *is)
         }
     }
     arena_fini(&mem);
+    c->w->fig.promotions += pair->promotes;
+    for (size_t i = 0; i < c->users_n; i++) { // the applications are started anew
+        c->users[i]->restarts = true;
+    }
 }
 
-static void on_state(struct pair *pair, int topic, const struct kmirror *is)
+static bool may_follow(const struct pair *pair, enum kmirror_state was, enum kmirror_state is)
 {
-    struct report *report = &pair->target->w->report;
-    struct mirror *m = &pair->mirrors[topic];
-    report_line(report, "the mirror %s is %s", topic_names[topic], kmirror_state_name(is->state));
-    if (is->state == KMIRROR_STOPPED && !pair->source->truth.lost) {
-        report_fail(report, "the source has lost nothing, but the mirror %s stops: %.*s",
-                    topic_names[topic], SLICE_ARG(is->why));
-    } else if (m->state >= KMIRROR_ENDING && is->state != KMIRROR_ENDED) {
-        report_fail(report, "the end of the mirror %s is undone", topic_names[topic]);
-    } else if (is->state == KMIRROR_ENDED && !pair->target->truth.lost) {
-        pair->target->w->fig.promotions += pair->promotes;
-        on_ended(pair, topic, is);
+    return was == KMIRROR_ENDING      ? is == KMIRROR_ENDED
+           : was == KMIRROR_REWINDING ? is == KMIRROR_COPYING
+           : was == KMIRROR_ENDED     ? is == KMIRROR_REWINDING && pair->round == ROUND_REVERSE
+                                      : true;
+}
+
+static void on_state(struct cluster *c, int topic, const struct kmirror *is)
+{
+    struct pair *pair = c->pair;
+    struct report *report = &c->w->report;
+    struct mirror *m = &pair_site(c)->mirrors[topic];
+    struct topic *t = truth_topic(&c->truth, topic_names[topic]);
+    bool may_differ = pair->source->truth.lost || (c->truth.lost && t->partitions->cut.is);
+    report_line(report, "the mirror %s is %s", t->name, kmirror_state_name(is->state));
+    if (is->state == KMIRROR_STOPPED && !may_differ) {
+        report_fail(report, "the source has lost nothing, but the mirror %s stops: %.*s", t->name,
+                    SLICE_ARG(is->why));
+    } else if (c != pair->target || !may_follow(pair, m->state, is->state)) {
+        report_fail(report, "the mirror %s was %s, and is %s", t->name,
+                    kmirror_state_name(m->state), kmirror_state_name(is->state));
+    } else if (is->state == KMIRROR_ENDED) {
+        on_ended(c, topic, is);
+    } else if (is->state == KMIRROR_REWINDING) {
+        reversal_begin(&c->truth, t, pair_site(pair->source)->mirrors[topic].partings);
+        memset(m->partings, 0, sizeof(m->partings));
+    } else if (m->state == KMIRROR_REWINDING) {
+        reversal_end(&c->truth, t);
     }
     m->state = (int8_t)is->state;
     m->since_ms = is->since_ms;
 }
 
-static void check_start(const struct pair *pair, int topic)
+// The refusal of a batch is final, so the next batch of its producer does not wait for it.
+static void note_refusals(struct broker *b, bool refuses)
 {
-    const struct partition *p;
-    for (int32_t i = 0; (p = partition_of(pair->target, topic, i)); i++) {
-        if (!pair->source->truth.lost && p->start > partition_of(pair->source, topic, i)->start) {
-            report_fail(&pair->target->w->report,
-                        "the mirror %s begins at %" PRId64 ", and the source earlier", p->name,
-                        p->start);
-        }
-    }
+    struct cluster *c = b->host->cluster;
+    unsigned *refusing = &pair_site(c)->refusing, bit = 1U << b->id;
+    c->truth.refused_sent = *refusing & bit ? c->truth.sent_n : c->truth.refused_sent;
+    *refusing = refuses ? *refusing | bit : *refusing & ~bit;
 }
 
-void mirrors_check_broker(struct broker *b)
+void mirrors_on_metadata(struct broker *b)
 {
-    struct pair *pair = b->host->cluster->pair;
+    struct cluster *c = b->host->cluster;
     const struct kmetadata *meta = &b->run.broker->meta;
-    for (int topic = 0; pair && b->host->cluster == pair->target && topic < TOPICS; topic++) {
+    for (int topic = 0; c->pair && topic < TOPICS; topic++) {
         struct kmirror is =
             kmirror_of(meta, ktopics_get(&meta->topics, slice_str(topic_names[topic])));
-        if (is.state && is.since_ms > pair->mirrors[topic].since_ms) {
-            on_state(pair, topic, &is);
+        if (is.state && is.since_ms > pair_site(c)->mirrors[topic].since_ms) {
+            on_state(c, topic, &is);
         }
-        check_start(pair, topic);
+        if (topic == STEADY) {
+            note_refusals(b, is.state && is.state != KMIRROR_ENDED);
+        }
     }
-}
-
-bool mirrors_have_ended(const struct pair *pair)
-{
-    return pair->mirrors[STEADY].state == KMIRROR_ENDED &&
-           pair->mirrors[SCRATCH].state == KMIRROR_ENDED;
 }
 
 // ---- after the faults
@@ -201,32 +254,38 @@ static void set_goals(struct pair *pair)
 {
     for (int32_t i = 0; i < PARTITIONS_MAX; i++) {
         for (int topic = 0; topic < TOPICS; topic++) {
-            pair->mirrors[topic].goals[i] = high_watermark(partition_of(pair->source, topic, i));
+            pair->end_goals[topic][i] = high_watermark(partition_of(pair->source, topic, i));
         }
-        int64_t last = pair->positions[i].last, end = pair->mirrors[STEADY].goals[i];
-        pair->positions[i].goal = last < end ? last : end;
+        int64_t last = pair_site(pair->source)->positions[i].last, end = pair->end_goals[STEADY][i];
+        pair->offset_goals[i] = last < end ? last : end;
     }
-    pair->has_goals = true;
+    pair->goals_ns = pair->source->stage_ns;
 }
 
 static bool has_caught_up(const struct pair *pair, int topic, int32_t i, struct buf *why)
 {
-    const struct mirror *m = &pair->mirrors[topic];
-    const struct position *at = &pair->positions[i];
+    const struct site *site = pair_site(pair->target);
+    const struct mirror *m = &site->mirrors[topic];
     int64_t end = high_watermark(partition_of(pair->target, topic, i));
     bool knows_offsets = topic == STEADY && !pair->source->truth.lost && !pair->target->truth.lost;
-    if (m->state != KMIRROR_STOPPED && end < m->goals[i]) {
+    if (m->state == KMIRROR_STOPPED || (m->may_stay && !is_mirror(pair->target, topic))) {
+        return true;
+    }
+    if (m->state != KMIRROR_COPYING) {
+        buf_fmt(why, "the mirror %s is %s", topic_names[topic], kmirror_state_name(m->state));
+    } else if (end < pair->end_goals[topic][i]) {
         buf_fmt(why, "the mirror %s-%d ends at %" PRId64 ", and the source at %" PRId64,
-                topic_names[topic], i, end, m->goals[i]);
-    } else if (knows_offsets && at->copied < at->goal) {
-        buf_fmt(why, "the group's offset %" PRId64 " in partition %d is not copied", at->goal, i);
+                topic_names[topic], i, end, pair->end_goals[topic][i]);
+    } else if (knows_offsets && site->positions[i].last < pair->offset_goals[i]) {
+        buf_fmt(why, "the group's offset %" PRId64 " in partition %d is not copied",
+                pair->offset_goals[i], i);
     }
     return !why->n;
 }
 
 bool mirrors_have_caught_up(struct pair *pair, struct buf *why)
 {
-    if (!pair->has_goals) {
+    if (pair->goals_ns != pair->source->stage_ns) {
         set_goals(pair);
     }
     for (int32_t i = 0; i < TOPICS * PARTITIONS_MAX; i++) {

@@ -5,20 +5,50 @@
 
 #include "broker/metadata/links.h"
 
+void pair_init(struct pair *pair, struct cluster *first, struct cluster *second)
+{
+    const struct options *o = &first->w->opt;
+    *pair = (struct pair){.second = second,
+                          .source = first,
+                          .target = second,
+                          .promotes = o->seed % 2 || o->plant == PLANT_HASTY_PROMOTION,
+                          .rounds_left = 1 + (int)(o->seed / 2 % 4)};
+    first->pair = second->pair = pair;
+}
+
+struct site *pair_site(const struct cluster *c)
+{
+    return &c->pair->sites[c == c->pair->second];
+}
+
 // ---- the users
 
+static bool is_producer(const struct user *u)
+{
+    return u->role == &plain_producer_role || u->role == &producer_role ||
+           u->role == &transactor_role;
+}
+
+// In a storm the producers also try the cluster that is a mirror, or is about to become one.
 bool pair_lets_work(const struct pair *pair, const struct user *u)
 {
-    if (u->cluster == pair->source) {
-        return !pair->is_quiet;
+    const struct cluster *c = u->cluster;
+    const struct site *site = pair_site(c);
+    if (c == pair->source) {
+        return !site->is_quiet;
     }
-    if (u->role == &admin_role) { // it would create the topics
-        return pair->mirrors[STEADY].state > KMIRROR_CREATING &&
-               pair->mirrors[SCRATCH].state > KMIRROR_CREATING &&
-               truth_topic(&u->cluster->truth, topic_names[STEADY]) &&
-               truth_topic(&u->cluster->truth, topic_names[SCRATCH]);
+    if (!truth_topic(&c->truth, topic_names[STEADY]) ||
+        !truth_topic(&c->truth, topic_names[SCRATCH])) {
+        return false; // the administrator would create them
     }
-    return pair->mirrors[STEADY].state == KMIRROR_ENDED;
+    return u->role == &admin_role || (pair->round == ROUND_END && !mirrors_exist(c)) ||
+           (is_producer(u) && c->stage == STAGE_STORM && !site->is_quiet);
+}
+
+// The brokers learn of the end of a mirror one after the other.
+bool pair_explains_error(const struct cluster *c, int16_t error)
+{
+    return c->pair && c == c->pair->target && (error == KERR_POLICY_VIOLATION || mirrors_exist(c));
 }
 
 static bool has_open_transaction(const struct cluster *c)
@@ -34,21 +64,46 @@ static bool has_open_transaction(const struct cluster *c)
 // A transaction that is left open delays the promotion until it has timed out.
 void pair_look(struct pair *pair)
 {
-    if (pair->round == ROUND_END && pair->promotes && !pair->is_quiet) {
+    struct site *site = pair_site(pair->source);
+    if (pair->round == ROUND_END && pair->promotes && !site->is_quiet) {
         if (pair->source->w->opt.plant == PLANT_HASTY_PROMOTION) { // it shows only with a lag
             pair_strike(pair, 10 * SIM_S);
         }
-        pair->is_quiet =
+        site->is_quiet =
             world_chance(pair->source->w, 1, has_open_transaction(pair->source) ? 60 : 6);
     }
 }
 
 // ---- the rounds
 
+// A topic that has grown since the end of its mirror is not reversed.
+static void change_places(struct pair *pair)
+{
+    struct cluster *c = pair->source;
+    struct site *site = pair_site(c);
+    pair->source = pair->target;
+    pair->target = c;
+    pair->promotes = world_chance(c->w, 1, 2);
+    pair_site(pair->source)->is_quiet = false;
+    site->is_quiet &= world_chance(c->w, 1, 2);
+    for (int i = 0; i < TOPICS; i++) {
+        site->mirrors[i].may_stay =
+            pair_site(pair->source)->mirrors[i].state != KMIRROR_ENDED ||
+            truth_topic(&c->truth, topic_names[i])->partitions_n >
+                truth_topic(&pair->source->truth, topic_names[i])->partitions_n;
+    }
+    for (size_t i = 0; i < c->users_n; i++) {
+        c->users[i]->restarts |= !is_producer(c->users[i]);
+    }
+}
+
 void pair_next_round(struct pair *pair)
 {
-    if (++pair->round == ROUND_REVERSE) {
-        reversal_begin(pair);
+    pair->rounds_left--;
+    pair->has_asked = pair->is_answered = false;
+    pair->round = pair->round == ROUND_END ? ROUND_REVERSE : ROUND_END;
+    if (pair->round == ROUND_REVERSE) {
+        change_places(pair);
     }
 }
 
@@ -58,20 +113,21 @@ bool pair_is_done(struct pair *pair, struct buf *why)
     if (stage < STAGE_CALM || stage == STAGE_STOP) {
         return true;
     }
-    if (pair->round == ROUND_END && !mirrors_have_ended(pair)) {
+    if (pair->round != ROUND_END) {
+        return mirrors_have_caught_up(pair, why);
+    }
+    if (mirrors_exist(pair->target)) {
         buf_fmt(why, "the mirrors have not ended");
     }
-    return pair->round == ROUND_COPY  ? mirrors_have_caught_up(pair, why)
-           : pair->round == ROUND_END ? !why->n
-                                      : reversal_is_done(pair, why);
+    return !why->n;
 }
 
 void pair_strike(struct pair *pair, int64_t for_ns)
 {
     struct world *w = pair->source->w;
     uint64_t ways = world_below(w, 3);
-    for (uint32_t a = 0; a < pair->target->first_host; a++) {
-        for (uint32_t b = pair->target->first_host; b < w->faults.targets_n; b++) {
+    for (uint32_t a = 0; a < pair->second->first_host; a++) {
+        for (uint32_t b = pair->second->first_host; b < w->faults.targets_n; b++) {
             net_block(w, a, b, ways != 0);
             net_block(w, b, a, ways != 1);
         }
@@ -98,12 +154,10 @@ static struct slice client_of(const struct cluster *source, struct arena *mem)
 static void ask(struct user *u, enum klink_action action)
 {
     struct alter_link_request *q = kmsg_make(&u->mem, &kmsg_alter_link_request, 1);
-    const struct pair *pair = u->cluster->pair;
-    const struct cluster *other = u->cluster == pair->source ? pair->target : pair->source;
     bool creates = action == KLINK_CREATE, connects = creates || action == KLINK_REVERSE;
     q->name = SLICE_LIT("link");
     q->action = ((struct linker *)u)->action = (int8_t)action;
-    q->client = connects ? client_of(other, &u->mem) : SLICE_NULL;
+    q->client = connects ? client_of(u->cluster->pair->source, &u->mem) : SLICE_NULL;
     q->from = connects ? SLICE_LIT("the other cluster") : SLICE_NULL;
     q->topics = creates ? SLICE_LIT("steady|scratch") : SLICE_NULL;
     q->groups = creates ? SLICE_LIT(PAIR_GROUP) : SLICE_NULL;
@@ -112,7 +166,7 @@ static void ask(struct user *u, enum klink_action action)
 
 static bool source_is_silent(const struct pair *pair)
 {
-    bool is = pair->is_quiet;
+    bool is = pair_site(pair->source)->is_quiet;
     for (size_t i = 0; i < pair->source->users_n; i++) {
         is &= !pair->source->users[i]->waiting;
     }
@@ -125,13 +179,15 @@ static void begin_round(struct user *u)
 {
     struct pair *pair = u->cluster->pair;
     pair->promotes &= !pair->source->truth.lost && !pair->target->truth.lost;
-    if (u->cluster == pair->source && pair->round == ROUND_REVERSE && !pair->is_reversed &&
-        world_chance(u->w, 1, 15)) {
-        ask(u, KLINK_REVERSE);
-    } else if (u->cluster == pair->target && !pair->is_linked) {
-        ask(u, KLINK_CREATE);
-    } else if (u->cluster == pair->source || pair->round != ROUND_END || mirrors_have_ended(pair)) {
+    if (u->cluster == pair->source ||
+        (pair->round == ROUND_END ? !mirrors_exist(u->cluster) : pair->is_answered)) {
         user_succeed(u);
+    } else if (pair->round == ROUND_COPY) {
+        ask(u, KLINK_CREATE);
+    } else if (pair->round == ROUND_REVERSE) {
+        if (pair->has_asked |= world_chance(u->w, 1, 10)) {
+            ask(u, KLINK_REVERSE);
+        }
     } else if (pair->promotes ? source_is_silent(pair)
                               : pair->has_asked || world_chance(u->w, 1, 10)) {
         bool hurries = u->w->opt.plant == PLANT_HASTY_PROMOTION;
@@ -149,8 +205,7 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
     report_line(&u->w->report, "%s: broker %d responds to action %d with %s %.*s", u->name,
                 u->broker, ((struct linker *)u)->action, kerr_name(a->error_code),
                 SLICE_ARG(a->error_message));
-    pair->is_linked |= !a->error_code || a->error_code == KERR_DUPLICATE_RESOURCE;
-    pair->is_reversed |= !a->error_code && u->cluster == pair->source;
+    pair->is_answered |= !a->error_code || a->error_code == KERR_DUPLICATE_RESOURCE;
 }
 
 const struct role linker_role = {"operator", sizeof(struct linker), 400,

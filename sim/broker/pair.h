@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct pair: two clusters and a link between them (--linked). The source is the world's usual
-// cluster. The target has three nodes with both roles, and a truth of its own. So all checks of a
-// cluster hold for the mirrors, too. A run has up to three
-// rounds. Each is a storm, and a calm that lasts until the round has reached its goal.
+// struct pair: two clusters and a link between them (--linked). The first one is the world's usual
+// cluster. The second one has three nodes with both roles, and a truth of its own. So all checks of
+// a cluster hold for the mirrors, too.
+//
+// A run has two to five rounds. Each is a storm, and a calm that lasts until the round has reached
+// its goal:
+//
+//   ROUND_COPY -> ROUND_END -> ROUND_REVERSE -> ROUND_END -> ROUND_REVERSE
 //
 //   pair.c      the rounds, and the operator
 //   mirrors.c   the checks of the mirrors
-//   reversal.c  those of the old source
+//   reversal.c  what a reversal does to the truth of the old source
 #pragma once
 
 #include "sim/broker/truth.h"
@@ -18,41 +22,53 @@
 enum pair_round {
     ROUND_COPY,   // the operator creates the link, and the mirrors catch up
     ROUND_END,    // she promotes them or fails over, and the target's users write to them
-    ROUND_REVERSE // the old source becomes a mirror of the target
+    ROUND_REVERSE // source and target change places, and the new mirrors catch up
+};
+
+struct mirror {
+    int8_t state; // the newest enum kmirror_state that a broker has had
+    int64_t since_ms;
+    bool may_stay; // the reversal may leave this topic out
+    struct parting {
+        bool is;
+        int64_t offset; // from here on the records are this cluster's own
+    } partings[PARTITIONS_MAX];
+};
+
+// What the link has to do with one cluster.
+struct site {
+    struct mirror mirrors[TOPICS];
+    bool is_quiet;     // its users have been stopped
+    unsigned refusing; // the brokers that take the steady topic for a mirror
+    // Of PAIR_GROUP in the steady topic.
+    struct position {
+        int64_t highest; // that was sent to this cluster; a deposed coordinator may report it
+        int64_t last;    // that it has committed
+    } positions[PARTITIONS_MAX];
 };
 
 struct pair {
+    struct cluster *second;
     struct cluster *source, *target;
-    enum pair_round round, last_round;
-    bool promotes;  // otherwise the operator fails over, and the source's users go on
-    bool is_linked; // she has created the link
-    bool is_reversed;
-    bool had_loss;  // of the source, before that
-    bool is_quiet;  // the source's users have been stopped
-    bool has_asked; // for the end of the mirrors
-    bool has_goals;
+    struct site sites[2];
+    enum pair_round round;
+    int rounds_left;
+    bool promotes;    // otherwise the operator fails over, and the source's users go on
+    bool has_asked;   // for the end of the mirrors
+    bool is_answered; // the link is created or reversed
 
-    struct mirror {
-        int8_t state; // the newest enum kmirror_state that a broker has had
-        int64_t since_ms;
-        int64_t goals[PARTITIONS_MAX]; // the source's ends when it had recovered
-        struct parting {
-            bool is;
-            int64_t offset; // from here on the records are the target's own
-        } partings[PARTITIONS_MAX];
-    } mirrors[TOPICS];
-
-    // Of PAIR_GROUP in the steady topic, as each cluster has committed them.
-    struct position {
-        int64_t highest, last; // at the source
-        int64_t goal, copied;
-    } positions[PARTITIONS_MAX];
+    // What the source had when it had recovered in the stage that began at that time.
+    int64_t goals_ns;
+    int64_t end_goals[TOPICS][PARTITIONS_MAX], offset_goals[PARTITIONS_MAX];
 };
 
 extern const struct role linker_role;
 
 // pair.c
+void pair_init(struct pair *pair, struct cluster *first, struct cluster *second);
+struct site *pair_site(const struct cluster *c);
 bool pair_lets_work(const struct pair *pair, const struct user *u);
+bool pair_explains_error(const struct cluster *c, int16_t error); // that ends an application
 void pair_next_round(struct pair *pair);
 bool pair_is_done(struct pair *pair, struct buf *why); // with this stage, if both clusters are
 void pair_look(struct pair *pair);
@@ -61,11 +77,14 @@ void pair_strike(struct pair *pair, int64_t for_ns); // cuts the paths between t
 // mirrors.c. The first two take a batch that either cluster commits.
 void mirrors_on_offsets(struct cluster *c, const struct kbatch *b);
 bool mirrors_take_batch(struct cluster *c, struct partition *p, const struct kbatch *b); // a copy
-void mirrors_check_broker(struct broker *b);
-bool mirrors_have_ended(const struct pair *pair);
+void mirrors_on_start(const struct cluster *c, const struct partition *p);  // it has moved
+void mirrors_on_position(struct cluster *c, int32_t index, int64_t offset); // of PAIR_GROUP
+void mirrors_on_metadata(struct broker *b);
+bool mirrors_exist(const struct cluster *c); // that have not ended
 bool mirrors_have_caught_up(struct pair *pair, struct buf *why);
-bool mirrors_is_copy(const struct partition *from, const struct kbatch *b);
 
 // reversal.c
-void reversal_begin(struct pair *pair);
-bool reversal_is_done(const struct pair *pair, struct buf *why);
+void reversal_begin(struct truth *truth, struct topic *t, const struct parting *at);
+void reversal_end(struct truth *truth, struct topic *t);
+// Whether the log may end with records that the reversal has cut from the truth.
+bool reversal_is_ahead(struct partition *p, const struct plog *log);

@@ -114,7 +114,6 @@ static void check(struct broker *b)
         truth->born[b->id] = born < 0 ? 0 : born;
         truth_check_broker(truth, b->id, b->run.broker);
         broker_check_features(b);
-        mirrors_check_broker(b);
     }
 }
 
@@ -132,6 +131,9 @@ static void step(struct host *h, const struct env_event *ev)
             contract_on_update(&b->contract, u);
         }
         kbroker_step(b->run.broker, ev);
+        if (u && !h->dropping) {
+            mirrors_on_metadata(b);
+        }
         check(b);
     } else if (ev->type == ENV_JOB_DONE) {
         struct kcluster_update *n = kcluster_update_of(ev->job);

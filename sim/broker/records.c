@@ -31,7 +31,7 @@ size_t truth_new_txn(struct truth *truth)
 void truth_on_acknowledged(struct truth *truth, size_t sent, int64_t offset)
 {
     truth->sent[sent].is_acknowledged = true;
-    if (truth->sent[sent].offset != offset) {
+    if (truth->sent[sent].offset != offset && !truth->rewinding && sent > truth->rewound_sent) {
         report_fail(&truth->w->report,
                     "batch %zu is acknowledged at offset %" PRId64 " and committed at %" PRId64,
                     sent, offset, truth->sent[sent].offset);
@@ -116,7 +116,8 @@ static size_t take_records(struct truth *truth, const struct partition *p, const
         report_fail(&truth->w->report,
                     "batch %zu is committed at %" PRId64 ", and again at %" PRId64 " of %s", i,
                     s->offset, b->base_offset, p->name);
-    } else if (s->behind && truth->sent[s->behind].offset < 0) {
+    } else if (s->behind > (s->txn ? 0 : truth->refused_sent) &&
+               truth->sent[s->behind].offset < 0) {
         report_fail(&truth->w->report, "batch %zu has overtaken batch %zu in %s", i, s->behind,
                     p->name);
     }
@@ -125,15 +126,14 @@ static size_t take_records(struct truth *truth, const struct partition *p, const
 }
 
 // In a mirror each batch of a transaction counts as a transaction, which may have either fate.
-static size_t take_copy(struct truth *truth, const struct kbatch *b)
+size_t truth_new_copy(struct truth *truth, int64_t offset, bool is_transactional)
 {
-    size_t txn = b->attributes & KBATCH_TRANSACTIONAL ? truth_new_txn(truth) : 0;
+    size_t txn = is_transactional ? truth_new_txn(truth) : 0;
     size_t i = truth_new_sent(truth, txn, 0);
     if (txn) {
         truth->txns[txn].commit_asked = true;
     }
-    truth->sent[i].offset = b->base_offset;
-    truth->w->fig.mirrored++;
+    truth->sent[i].offset = offset;
     return i;
 }
 
@@ -165,7 +165,8 @@ void truth_commit(struct truth *truth, struct partition *p, const struct kbatch 
     if (b->attributes & KBATCH_CONTROL) {
         take_marker(truth, p, b);
     } else if (is_copy) {
-        e.sent = take_copy(truth, b);
+        e.sent = truth_new_copy(truth, b->base_offset, b->attributes & KBATCH_TRANSACTIONAL);
+        truth->w->fig.mirrored++;
         e.fate = b->attributes & KBATCH_TRANSACTIONAL ? FATE_OPEN : FATE_COMMITTED;
     } else if (truth->cluster->pair && b->producer_id < 0 &&
                strcmp(p->topic->name, "__consumer_offsets") == 0) {

@@ -14,7 +14,7 @@
 #include "broker/server/parts.h"
 #include "broker/storage/log/dir.h"
 #include "broker/storage/log/log.h"
-#include "sim/broker/user.h"
+#include "sim/broker/pair.h"
 
 bool truth_has_intact(const struct partition *p, unsigned among)
 {
@@ -96,6 +96,11 @@ static void compare_file(struct truth *truth, struct partition *p, int32_t id, s
     }
 }
 
+static int64_t end_of(struct partition *p, const struct plog *log)
+{
+    return reversal_is_ahead(p, log) ? p->cut.offset : log->end;
+}
+
 // Checks an open replica below the offset `to`. What a leader has beyond the truth is added to it.
 static void compare(struct truth *truth, struct partition *p, int32_t id, int64_t to)
 {
@@ -104,7 +109,7 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
     if (!log) {
         return;
     }
-    r->end = log->end;
+    r->end = end_of(p, log);
     r->hole = log->end > r->hole ? r->hole : 0;                    // a repair has cut it off
     if (truth->w->opt.tiered && plog_first_base(log) >= r->hole) { // the store has that segment
         r->hole = 0;
@@ -130,7 +135,7 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
         start = plog_first_base(log) > start ? plog_first_base(log) : start;
     }
     r->checked = r->checked < start ? start : r->checked;
-    to = to < log->end ? to : log->end;
+    to = to < r->end ? to : r->end;
     for (size_t i = 0; r->checked < to && i < log->segments_n; i++) {
         if (plog_segment_end(log, i) <= r->checked) {
             continue;
@@ -215,11 +220,20 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
                     p->name, core->epoch);
     }
     *leader = id;
-    p->start = core->log.start > p->start ? core->log.start : p->start;
+    const struct replica *r = &p->replicas[id];
+    bool is_ahead = reversal_is_ahead(p, r->open->log.plog);
+    int64_t start = is_ahead && core->log.start > r->end ? r->end : core->log.start;
+    if (start > p->start) {
+        p->start = start;
+        mirrors_on_start(truth->cluster, p);
+    }
     if (core->epoch < p->epoch || p->topic->deleted) {
         return;
     }
-    const struct replica *r = &p->replicas[id];
+    if (is_ahead && !p->cut.is_pending && !truth->lost) {
+        report_fail(&truth->w->report, "broker %d leads the mirror %s with records that were cut",
+                    id, p->name);
+    }
     if (r->hole &&
         !kcondition_withholds(&truth->cluster->brokers[id].run.broker->replicas, r->open)) {
         truth->serves_holes = true; // the intact replicas have failed, too
@@ -236,7 +250,7 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     struct replica *r = &p->replicas[id];
     int64_t committed = p->end, end = r->end;
     r->open = is;
-    r->end = is->log.plog->end;
+    r->end = end_of(p, is->log.plog);
     r->last_epoch = plog_epochs_at(&is->log.plog->epochs, r->end - 1);
     if (is->core.role == KPART_LEADER) {
         check_leader(truth, p, id, &is->core);

@@ -1,81 +1,80 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// After a reversal the old source gives up committed records, so its truth is not followed any
-// more. Instead its files are compared with the target's truth when both clusters are at rest: each
-// replica has the target's batches up to the target's end, and no others.
+// A reversal makes the old source give up committed records. Its truth is cut as soon as a broker
+// knows of the reversal, and nothing is committed until the mirror begins to copy. All checks go on
+// for the records below the cut.
+//
+// A replica that is down or behind keeps the old records for longer. They are told from the copies
+// by their leader epochs, as the replica itself has to tell them.
 #include <inttypes.h>
 
-#include "broker/metadata/links.h"
-#include "broker/server/parts.h"
 #include "broker/storage/log/log.h"
 #include "sim/broker/pair.h"
 
-void reversal_begin(struct pair *pair)
+static int64_t lower(int64_t a, int64_t b)
 {
-    pair->had_loss = pair->source->truth.lost;
-    pair->source->truth.lost = pair->is_quiet = true;
+    return a < b ? a : b;
 }
 
-static bool replica_is_copy(const struct cluster *c, const struct partition *p, int32_t id,
-                            const struct partition *from, struct buf *why)
+// The new source has decided the transactions whose markers are cut.
+static void reopen_transactions(struct truth *truth, struct partition *p)
 {
-    const struct plog *log = p->replicas[id].open->log.plog;
-    int64_t next = log->start > from->start ? log->start : from->start;
-    for (size_t i = 0; i < log->segments_n; i++) {
-        struct slice rest = log->segments[i].size ? truth_file(&c->truth, id, log, i) : SLICE_NULL;
-        for (struct kbatch b; kbatch_next(&rest, &b) == ERR_OK;) {
-            if (kbatch_last_offset(&b) < next) {
-                continue;
-            }
-            if (b.base_offset > next || !mirrors_is_copy(from, &b) || !kbatch_crc_is_valid(&b)) {
-                buf_fmt(why, "%s on broker %d of the old source is no copy at %" PRId64, p->name,
-                        id, next);
-                return false;
-            }
-            next = kbatch_last_offset(&b) + 1;
+    p->stable = p->end;
+    for (int64_t i = p->end; i-- > 0;) {
+        struct entry *e = &p->entries[i];
+        if (e->fate == FATE_OPEN || e->marker >= p->end) {
+            e->sent = truth_new_copy(truth, e->base, true);
+            e->fate = FATE_OPEN;
+            e->marker = 0;
+            p->stable = i;
         }
     }
-    if (next < from->end) {
-        buf_fmt(why, "%s on broker %d of the old source ends at %" PRId64 ", and not at %" PRId64,
-                p->name, id, next, from->end);
-    }
-    return !why->n;
 }
 
-static bool topic_is_copy(const struct cluster *c, const struct topic *t, const struct topic *from,
-                          struct buf *why)
+// A mirror that has skipped to the start of its source may have ended inside a batch.
+static void cut(struct truth *truth, struct partition *p, int64_t offset)
 {
+    bool has_more = offset < p->end;
+    p->cut.is = p->cut.is_pending = true;
+    p->cut.epoch = has_more ? p->entries[p->end - 1].leader_epoch : -1;
+    offset = has_more && p->entries[offset].base >= 0 ? p->entries[offset].base : offset;
+    report_line(&truth->w->report, "%s is cut from %" PRId64 " to %" PRId64, p->name, p->end,
+                offset);
+    truth->w->fig.cut_records += (uint64_t)(has_more ? p->end - offset : 0);
+    p->cut.offset = offset;
+    p->end = lower(p->end, offset);
+    p->start = lower(p->start, offset);
+    reopen_transactions(truth, p);
+    for (struct replica *r = p->replicas; r < p->replicas + BROKERS_MAX; r++) {
+        r->end = lower(r->end, offset);
+        r->intact_to = lower(r->intact_to, offset);
+        r->checked = r->segment = -1;
+    }
+}
+
+void reversal_begin(struct truth *truth, struct topic *t, const struct parting *at)
+{
+    truth->rewinding++;
     for (int32_t i = 0; i < t->partitions_n; i++) {
-        for (int32_t id = 0; id < c->brokers_n; id++) {
-            if (t->partitions[i].replicas[id].open &&
-                !replica_is_copy(c, &t->partitions[i], id, &from->partitions[i], why)) {
-                return false;
-            }
-        }
+        cut(truth, &t->partitions[i], at[i].offset);
     }
-    return true;
 }
 
-// A topic that has grown since the end of its mirror is not reversed.
-bool reversal_is_done(const struct pair *pair, struct buf *why)
+void reversal_end(struct truth *truth, struct topic *t)
 {
-    const struct cluster *c = pair->source;
-    const struct kmetadata *meta = &c->brokers[0].run.broker->meta;
-    bool has_loss = pair->had_loss || pair->target->truth.lost;
-    for (int topic = 0; topic < TOPICS && !why->n; topic++) {
-        const char *name = topic_names[topic];
-        const struct topic *t = truth_topic(&c->truth, name);
-        const struct topic *from = truth_topic(&pair->target->truth, name);
-        struct kmirror m = kmirror_of(meta, ktopics_get(&meta->topics, slice_str(name)));
-        if (t->partitions_n > from->partitions_n || (m.state == KMIRROR_STOPPED && has_loss)) {
-            continue;
-        }
-        if (m.state != KMIRROR_COPYING) {
-            buf_fmt(why, "after the reversal %s is %s %.*s", name, kmirror_state_name(m.state),
-                    SLICE_ARG(m.why));
-        } else if (c->stage >= STAGE_DRAIN && !has_loss && !c->truth.serves_holes) {
-            (void)topic_is_copy(c, t, from, why);
-        }
+    truth->rewinding--;
+    truth->rewound_sent = truth->sent_n;
+    for (int32_t i = 0; i < t->partitions_n; i++) {
+        t->partitions[i].cut.is_pending = false;
     }
-    return !why->n;
+}
+
+bool reversal_is_ahead(struct partition *p, const struct plog *log)
+{
+    if (!p->cut.is || log->end <= p->cut.offset) {
+        return false;
+    }
+    int32_t epoch = plog_epochs_at(&log->epochs, log->end - 1);
+    p->cut.epoch = p->cut.is_pending && epoch > p->cut.epoch ? epoch : p->cut.epoch;
+    return p->cut.is_pending || (log->start < log->end && epoch <= p->cut.epoch);
 }

@@ -244,9 +244,7 @@ static int16_t error_of(const struct user *u, const struct produce_response_part
     const struct topic *t = truth_topic(&u->cluster->truth, topic_names[STEADY]);
     bool deposed = a->error_code == KERR_OUT_OF_ORDER_SEQUENCE_NUMBER &&
                    !truth_leads(&t->partitions[a->index], u->broker);
-    // An application starts when no broker takes the topic for a mirror, and these start earlier.
-    bool is_early = a->error_code == KERR_POLICY_VIOLATION && u->cluster != u->w->cluster;
-    return deposed || is_early ? KERR_NOT_LEADER_OR_FOLLOWER : a->error_code;
+    return deposed ? KERR_NOT_LEADER_OR_FOLLOWER : a->error_code;
 }
 
 static int16_t take_result(struct sender *s, const struct produce_response_partition *a)

@@ -236,10 +236,12 @@ static void on_offset(struct transactor *t, const void *answer)
     if (!user_take_offset(u, answer, &offset)) {
         return;
     }
-    if (offset > 0) {
+    // A reversal takes the number for a position, and lowers it.
+    bool is_kept = !u->cluster->truth.rewinding && !u->cluster->truth.rewound_sent;
+    if (is_kept && offset > 0) {
         truth_on_fate(&u->cluster->truth, (size_t)offset, FATE_COMMITTED, "its group");
     }
-    if (t->offset && offset < t->offset) {
+    if (is_kept && t->offset && offset < t->offset) {
         report_fail(&u->w->report, "%s has committed offset %" PRId64 " and finds %" PRId64,
                     u->name, t->offset, offset);
     }

@@ -91,6 +91,11 @@ struct partition {
     int64_t removed_ns;     // when its deletion was recorded there
     size_t entries_cap;
     int64_t stable; // no transaction is open below
+    struct {
+        bool is, is_pending; // pending: the mirror does not copy yet
+        int64_t offset;
+        int32_t epoch; // the highest of the records behind that offset; -1: there were none
+    } cut;             // with --linked: by a reversal
     struct replica replicas[BROKERS_MAX];
 };
 
@@ -140,6 +145,9 @@ struct truth {
     bool wishes;          // a reassignment or an election is asked for
     int64_t asked_start;  // the highest offset of a DeleteRecords
     bool has_dropped;     // a topic was asked to leave the store
+    int rewinding;        // topics whose cut is pending
+    size_t rewound_sent;  // the batches up to this one may have been acknowledged and cut
+    size_t refused_sent;  // those up to this one may have met a mirror
     struct topic *topics; // the newest first
     struct sent *sent;
     size_t sent_n, sent_cap;
@@ -189,6 +197,7 @@ void truth_on_short_leader(struct truth *truth, struct partition *p, int32_t id,
 // records.c
 size_t truth_new_sent(struct truth *truth, size_t txn, size_t behind);
 size_t truth_new_txn(struct truth *truth);
+size_t truth_new_copy(struct truth *truth, int64_t offset, bool is_transactional); // in a mirror
 void truth_commit(struct truth *truth, struct partition *p, const struct kbatch *b);
 void truth_on_acknowledged(struct truth *truth, size_t sent, int64_t offset);
 void truth_on_fate(struct truth *truth, size_t txn, enum fate fate, const char *witness);

@@ -97,6 +97,10 @@ bool user_retries(struct user *u, int16_t error)
 
 void user_end(struct user *u, int16_t error)
 {
+    if (pair_explains_error(u->cluster, error)) {
+        u->restarts = true;
+        return;
+    }
     report_fail(&u->w->report, "%s gets a fatal error: %s at broker %d: %s", u->name,
                 kapi_find(u->key)->name, u->broker, kerr_name(error));
 }
@@ -222,8 +226,8 @@ static void take_frame(struct user *u, struct slice frame)
     } else if (u->key == KAPI_find_coordinator) {
         const struct find_coordinator_response *a = answer;
         u->coordinators[u->seeks] = user_failed(u, a->error_code) ? -1 : a->node_id;
-    } else if ((!u->cluster->truth.lost && u->cluster->stage != STAGE_DRILL) ||
-               u->role == &plain_producer_role || user_works(u)) {
+    } else if (!u->restarts && ((!u->cluster->truth.lost && u->cluster->stage != STAGE_DRILL) ||
+                                u->role == &plain_producer_role || user_works(u))) {
         u->role->on_answer(u, u->key, answer);
     }
 }
@@ -298,6 +302,10 @@ static void turn(struct host *h)
     if (u->until_ns <= u->w->now_ns && u->waiting) {
         give_up(u, "no answer");
     } else if (u->until_ns <= u->w->now_ns && user_works(u)) {
+        if (u->restarts) {
+            memset(u + 1, 0, u->role->size - sizeof(*u));
+            u->restarts = false;
+        }
         arena_reset(&u->mem);
         u->has_sent = false;
         u->send_ns = 0;

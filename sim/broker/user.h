@@ -42,6 +42,7 @@ struct user {
     int64_t success_ns; // when it last finished a piece of its work
     char trouble[96];   // what went wrong last
     bool in_doubt;      // a request had no answer and may still be executed; the role clears it
+    bool restarts;      // its role ignores the answers of this round, and then begins as zeros
     bool is_at_tail;    // of a consumer: the disks of all replicas have its next records
     int64_t behind_ns;  // when that was last false
 
@@ -77,7 +78,7 @@ void user_ask(struct user *u, int32_t broker, int16_t key, int16_t version, cons
 bool user_retries(struct user *u, int16_t error);
 // The same where every other error would make an application fail, and so fails the run.
 bool user_failed(struct user *u, int16_t error);
-// Fails the run, because an application would get this error.
+// Fails the run, because an application would get this error. One that has met a mirror restarts.
 void user_end(struct user *u, int16_t error);
 void user_succeed(struct user *u);
 
