@@ -94,10 +94,11 @@ def preloading(name, folder):
 
 def kcat(broker, *args, stdin=None, timeout=80):
     """Runs kcat and returns what it prints. Without -E it would end instead of connecting again
-    when the last broker disconnects it after the death of another one."""
+    when the last broker disconnects it after the death of another one. Without -m it gives a new
+    coordinator of transactions only five seconds."""
     data = stdin.encode() if isinstance(stdin, str) else stdin
-    done = subprocess.run(["kcat", "-E", "-b", broker.address, *map(str, args)], input=data,
-                          stdin=subprocess.DEVNULL if data is None else None,
+    done = subprocess.run(["kcat", "-E", "-m", "60", "-b", broker.address, *map(str, args)],
+                          input=data, stdin=subprocess.DEVNULL if data is None else None,
                           capture_output=True, timeout=timeout, check=False)
     with timeouts.limit(done.stderr.rstrip().endswith(b"Local: Timed out")):
         assert done.returncode == 0, done.stderr.decode() + broker.log()
