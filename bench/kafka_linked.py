@@ -19,7 +19,7 @@ from kafka_sides import Brokers
 from kafka_store import LIBRARY, Relay, output_of
 from kafka_wire import LIST_OFFSETS, Connection, by_topic, int32
 
-BACKLOG_MB, FAR_S = 800, 0.1
+BACKLOG_MB, FAR_S = 2000, 0.1
 LOAD = BULK._replace(partitions=8, connections=8, role="bulk")
 
 

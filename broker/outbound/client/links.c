@@ -305,8 +305,12 @@ static bool on_versions(struct kpeer *p)
 static void before_event(struct kpeer *p, const struct env_event *ev)
 {
     struct kclient *c = ((struct klink *)p)->client;
+    struct kexchange *x = ((struct klink *)p)->exchange;
     if (ev->type == ENV_CLOSED) {
         run_at(c, now(c)); // to free the link
+    } else if (ev->type == ENV_DATA && x && x->call->keeps) {
+        x->since = now(c);
+        kloop_after(c->loop, &x->timer, x->call->timeout_ms);
     }
 }
 
@@ -359,6 +363,10 @@ static void send_from(struct klink *l, struct kexchanges *queue)
         x->link = l;
         x->was_sent = true;
         l->exchange = x;
+        if (x->call->keeps && !l->peer.in.n) {
+            buf_clear(x->call->keeps);
+            kpeer_keep_response(&l->peer, x->call->keeps);
+        }
         kpeer_expect(&l->peer, KPEER_FOREVER); // the timer of the exchange runs since it was queued
         kpeer_send(&l->peer, &frame);
     }
@@ -411,6 +419,18 @@ static void fail_unrouted(const struct kstation *s, struct kexchanges *queue)
     buf_fini(&f.why);
 }
 
+// A fetch holds its link for long, so each one that waits gets another. They are opened at the same
+// time, because each takes several round trips, unless the station has ever refused one.
+static void open_for_fetches(struct kclient *c, struct kstation *s)
+{
+    size_t ready = count(s, KLANE_FETCH, READY), all = ready + count(s, KLANE_FETCH, OPENING);
+    for (const struct kexchange *x = TAILQ_NEXT(TAILQ_FIRST(&s->queues[KLANE_FETCH]), in_queue);
+         x && ready && !s->opens_at.ns && all < links_max[KLANE_FETCH];
+         x = TAILQ_NEXT(x, in_queue), all++) {
+        open_link(c, s, KLANE_FETCH);
+    }
+}
+
 static void widen(struct kclient *c, struct kstation *s, enum klane lane)
 {
     const struct kexchange *x = TAILQ_FIRST(&s->queues[lane]);
@@ -420,6 +440,9 @@ static void widen(struct kclient *c, struct kstation *s, enum klane lane)
                (!count(s, lane, READY) ||
                 (is_due(c, mono_add_ms(x->since, WIDEN_MS)) && is_due(c, s->opens_at)))) {
         open_link(c, s, lane);
+        if (lane == KLANE_FETCH) {
+            open_for_fetches(c, s);
+        }
     }
 }
 

@@ -106,8 +106,8 @@ struct kcall {
     // at once. Not for ktask_send_to_leaders().
     const void *(*adapt)(struct kcall *c);
     void *owner;
-    // Optional, for large responses. It gets the connection's buffer in exchange for its own, and
-    // the response points into it.
+    // Optional, for large responses. The connection borrows its memory and returns it with the
+    // response, which points into it. `timeout_ms` then begins again whenever bytes arrive.
     struct buf *keeps;
 
     // The result.

@@ -101,6 +101,7 @@ void kpeer_encode(const struct kpeer *p, struct buf *frame, int16_t key, int16_t
 void kpeer_encode_header(const struct kpeer *p, struct buf *frame, int16_t key, int16_t version);
 void kpeer_send(struct kpeer *p, struct buf *frame); // frees the frame
 // Inside on_response: moves the bytes of the response to *to, and reuses the memory that *to had.
+// Before a request it lends the connection an empty *to.
 void kpeer_keep_response(struct kpeer *p, struct buf *to);
 void kpeer_on_event(struct kpeer *p, const struct env_event *ev); // for kpeers_on_event()
 uint32_t kpeer_release(struct kpeer *p); // The caller takes the connection over.

@@ -1,22 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A lane is a fetch session at one broker of the source. It fetches the next response while the
-// last one is appended and replicated, and no further. So the ISR sets the pace. A broker has
-// several lanes, because a connection over a long distance carries only so much.
+// A lane is a fetch session at one broker of the source. If its share of the memory allows, it
+// fetches the next response while the last one is appended and replicated, and no further. So the
+// ISR sets the pace. A broker has several lanes, because a connection over a long distance carries
+// only so much.
 #include "base/mem.h"
 #include "broker/replication/mirror/parts.h"
 #include "broker/replication/replica/append.h"
 
 enum {
-    LANES = 4, // for each broker
+    LANES = 8, // for each broker
     VERSION_SESSIONS = 7,
     WAIT_MS = 500,
-    TIMEOUT_MS = 15000,
-    SLOW_MS = 2000,   // a response that takes longer is followed by a smaller one
-    COMMIT_MS = 2000, // so long one partition's followers may hold up the others
+    TIMEOUT_MS = 15000, // without a byte
+    FAST_MS = 500,      // a full response that takes less time is followed by the largest
+    SLOW_MS = 2000,     // a response that takes longer is followed by a smaller one
+    COMMIT_MS = 2000,   // so long one partition's followers may hold up the others
     ROOM_MIN = 1 << 20,
-    ROOM_MAX = 16 << 20,
-    BUFFERS = 3 // the connection's, the waiting response, and the one being appended
+    ROOM_MAX = 8 << 20
 };
 
 // The append of one response, directly from its bytes. It may outlive the lane.
@@ -100,9 +101,7 @@ static void deliver(struct klane *l, struct kcopy *c, struct slice batches, size
     if (!d) {
         d = l->delivery = mem_alloc(sizeof(*d));
         *d = (struct kdelivery){.bytes = l->in, .lane = l};
-        l->in = l->spare;
-        l->spare = (struct buf){0};
-        buf_clear(&l->in);
+        l->in = (struct buf){0};
         d->copies = arena_alloc(&d->mem, parts_max * sizeof(struct kcopy *));
         kappend_init(c->replica->rm, &d->append, &d->mem, parts_max);
         d->append.timeout_ms = COMMIT_MS;
@@ -159,7 +158,7 @@ static void resize(struct klane *l, size_t bytes)
     if (is_slow || bytes < l->room / 4) {
         l->room = l->room / 2 > ROOM_MIN ? l->room / 2 : ROOM_MIN;
     } else if (bytes > l->room / 2) {
-        l->room = 2 * l->room < ROOM_MAX ? 2 * l->room : ROOM_MAX;
+        l->room = l->took_ms > FAST_MS && 2 * l->room < ROOM_MAX ? 2 * l->room : ROOM_MAX;
     }
     if (!bytes) {
         buf_fini(&l->in);
@@ -176,7 +175,9 @@ static void take_response(struct klane *l)
         fail(l, arena_fmt(&l->task.mem, "the source responds with %s", kerr_name(r->error_code)));
     } else {
         size_t bytes = take_records(l, r);
-        l->heard_ms = l->source->all->env->wall.ms;
+        if (r->responses_n || !r->throttle_time_ms) { // a quota empties the response
+            l->heard_ms = l->source->all->env->wall.ms;
+        }
         l->session_id = r->session_id;
         l->session_epoch = r->session_id ? ksession_next_epoch(l->session_epoch) : 0;
         kaccount_owe(l->source->rate.rate > 0 ? &l->source->rate : NULL, l->source->all->env->now,
@@ -196,19 +197,23 @@ static void on_response(struct ktask *t)
 // ---- requests
 
 // The lanes that have a backlog share link.fetch.memory.bytes.
-static int32_t choose_max_bytes(const struct klane *l)
+static int64_t share_of(const struct klane *l)
 {
     const struct ksource *s;
     const struct klane *other;
-    int64_t busy = 0, most = (int64_t)l->room;
+    int64_t busy = 0;
     LIST_FOREACH (s, &l->source->all->sources, link) {
         LIST_FOREACH (other, &s->lanes, link) {
             busy += other == l || other->room > ROOM_MIN;
         }
     }
-    int64_t share = l->source->all->set->link_memory_bytes / BUFFERS / (busy ? busy : 1);
+    return l->source->all->set->link_memory_bytes / (busy ? busy : 1);
+}
+
+static int32_t choose_max_bytes(const struct klane *l)
+{
+    int64_t share = share_of(l), most = share < (int64_t)l->room ? share : (int64_t)l->room;
     int64_t paced = (int64_t)(l->source->rate.rate / LANES);
-    most = share < most ? share : most;
     return (int32_t)(paced > 0 && paced < most ? paced : most);
 }
 
@@ -273,10 +278,22 @@ static void send_fetch(struct klane *l)
     l->call->timeout_ms = TIMEOUT_MS;
     l->call->retry_ms = 0;
     l->call->keeps = &l->in;
+    if (l->spare.p) {
+        buf_fini(&l->in);
+        l->in = l->spare;
+        l->spare = (struct buf){0};
+    }
+    if (l->in.cap > 2 * ((size_t)q->max_bytes + ROOM_MIN)) { // its share has shrunk
+        buf_fini(&l->in);
+    }
 }
 
-static bool may_fetch(struct ksource *s)
+static bool may_fetch(struct klane *l)
 {
+    struct ksource *s = l->source;
+    if (l->delivery && 2 * (int64_t)choose_max_bytes(l) > share_of(l)) {
+        return false;
+    }
     int32_t ms = kaccount_wait_ms(s->rate.rate > 0 ? &s->rate : NULL, s->all->env->now, 0, WAIT_MS);
     if (ms) {
         kloop_after(s->all->loop, &s->throttle, ms);
@@ -293,7 +310,7 @@ void klanes_run(struct ksource *s)
         }
         if (TAILQ_EMPTY(&l->due) && TAILQ_EMPTY(&l->requested)) {
             free_lane(l);
-        } else if (!l->call && may_fetch(s)) {
+        } else if (!l->call && may_fetch(l)) {
             send_fetch(l);
         }
     }

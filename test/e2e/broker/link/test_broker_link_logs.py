@@ -189,6 +189,13 @@ def test_a_batch_that_is_cut_is_fetched_again(mock, mocked, target, name):
     assert batches_of(target, name) == list(whole_batches(GOOD + batch(2)))
 
 
+@pytest.mark.long
+def test_a_batch_may_take_longer_than_the_timeout_of_a_fetch(mock, mocked, name):
+    mock.bytes_per_s = 5000
+    mock.topics[name] = Partition({0: kwire.batch([bytes(20 * mock.bytes_per_s)])}, end=1)
+    mocked.wait_end(name, 1)
+
+
 def test_huge_gaps_survive_a_crash(mock, mocked, target, name):
     offsets = [0, 2**31 + 5, 2**40, 2**61]
     data = b"".join(map(batch, offsets))

@@ -33,13 +33,17 @@ class Handler(socketserver.StreamRequestHandler):
         with contextlib.suppress(ConnectionError):
             while len(head := self.rfile.read(4)) == 4:
                 response = self.server.respond(self.rfile.read(int.from_bytes(head, "big")))
-                self.wfile.write(struct.pack(">i", len(response)) + response)
+                data, step = struct.pack(">i", len(response)) + response, self.server.bytes_per_s
+                for at in range(0, len(data), step):
+                    self.server.closed.wait(1 if at else 0)
+                    self.wfile.write(data[at:at + step])
 
 
 class MockSource(socketserver.ThreadingTCPServer):
     """For a `with` statement. `topics` has one Partition for each name. It does not announce the
     requests in `lacks`."""
     daemon_threads, request_queue_size = True, socket.SOMAXCONN
+    bytes_per_s = 1 << 30
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
