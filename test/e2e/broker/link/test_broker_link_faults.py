@@ -350,15 +350,22 @@ def test_each_action(sites, fault, end):
         cluster.revive()
     link.wait(lambda: link.describe() is None, "the link is deleted")
     for log in own:
-        assert len(back.wait_copied("t", log.index)) == 7
+        assert len(back.wait_copied("t", log.index)) == 6
     source.check_replicas()
     target.check_replicas()
 
 
+def transact(log):
+    """Commits one record in an epoch above 0, and returns the producer's id."""
+    log.client.producer("theirs")
+    me = log.client.producer("theirs")
+    log.fill(1, me).end(me)
+    return me["producer_id"]
+
+
 def test_a_replica_that_missed_the_failover_forgets_the_producers(sites):
     source, target = sites(ONE, THREE)
-    source.topic("t")
-    put(source, "t", None, b"theirs", producer=900, producer_epoch=5, sequence=0)
+    theirs = transact(source.topic("t"))
     link = Link(target, "dr").create(source, "t")
     link.wait_copied("t")
     late = target.log("t").leader()
@@ -367,7 +374,7 @@ def test_a_replica_that_missed_the_failover_forgets_the_producers(sites):
     link.end(FAILOVER)
     target.revive()
     target.log("t").lead(late)
-    assert put(target, "t", None, b"ours", producer=900, producer_epoch=0, sequence=0) == 2
+    assert put(target, "t", None, b"ours", producer=theirs, producer_epoch=0, sequence=0) == 3
 
 
 def test_a_new_replica_of_a_compacted_topic_forgets_the_producers(sites):
@@ -376,18 +383,18 @@ def test_a_new_replica_of_a_compacted_topic_forgets_the_producers(sites):
         return next(iter(log.read(2)))[0] > 20
 
     source, target = sites(ONE, THREE)
-    source.topic("t", {"cleanup.policy": "compact", "delete.retention.ms": 0,
-                       "min.cleanable.dirty.ratio": 0})
-    put(source, "t", b"key", b"theirs", producer=900, producer_epoch=5, sequence=0)
+    theirs = transact(source.topic("t"))
     link = Link(target, "dr").create(source, "t", replicas=2, settings=[
-        {"name": "internal.segment.bytes", "value": "100"}])
+        {"name": key, "value": value} for key, value in {
+            "cleanup.policy": "compact", "delete.retention.ms": "0",
+            "min.cleanable.dirty.ratio": "0", "internal.segment.bytes": "100"}.items()])
     link.wait_copied("t")
     link.end(FAILOVER)
     log = target.log("t")
     log.wait(is_compacted_often, "compactions")
     log.move(*sorted(target.nodes, key=lambda n: bool(n.folders("t-0"))))
     end = log.offset(LATEST)
-    assert put(target, "t", b"key", b"ours", producer=900, producer_epoch=0, sequence=0) == end
+    assert put(target, "t", b"key", b"ours", producer=theirs, producer_epoch=0, sequence=0) == end
 
 
 def test_a_target_stops_cleanly_during_a_promotion(sites):

@@ -27,7 +27,7 @@ from linked import (
 )
 from tiered import EARLIEST, LATEST, TieredCluster
 
-NOW_MS, POLICY_VIOLATION = int(time.time() * 1000), 44
+NOW_MS, NOT_LEADER, POLICY_VIOLATION = int(time.time() * 1000), 6, 44
 COMPACTED = {"cleanup.policy": "compact", "internal.segment.bytes": 100,
              "min.cleanable.dirty.ratio": 0}
 
@@ -252,6 +252,32 @@ def test_an_address_that_leads_to_another_cluster_is_not_followed(mock, mocked, 
     mock.cluster_id = "mock"
     mocked.wait_end(name, 3)
     assert mocked.mirror(name)["state"] == COPYING
+
+
+@pytest.mark.parametrize("words", ["has other records", "another topic of this name"])
+def test_a_source_that_changes_during_an_interruption_is_not_followed(mock, mocked, name, words):
+    """Neither its leader epochs nor its list of topics show the change."""
+    log = Partition({0: GOOD, 1: GOOD}, end=2)
+    log.id = log.listed_id = b"1" * 16
+    mock.topics[name] = log
+    mocked.wait_end(name, 2)
+    log.lies = {"error_code": NOT_LEADER}
+    mocked.wait_trouble(name, "NOT_LEADER")
+    if "records" in words:
+        log.records[1] = batch(0, 2, time=NOW_MS + 1)
+    else:
+        log.id = b"2" * 16
+        mocked.wait_trouble(name, words)
+    log.records[2], log.end, log.lies = batch(2), 3, {}
+    mocked.wait(lambda: words in str(mocked.mirror(name)), words)
+    assert mocked.end(FAILOVER) == {name: [2]}
+
+
+@pytest.mark.long
+def test_promote_is_refused_while_records_are_missing(mock, mocked, name):
+    mock.topics[name] = Partition({0: GOOD, 1: GOOD}, end=3)
+    mocked.wait_end(name, 2)
+    assert "ends at 3 at the source, and at 2 here" in mocked.refusal(PROMOTE)
 
 
 def wait_trouble(link, words):

@@ -4,6 +4,7 @@ import json
 import re
 
 import kshell
+import kwire
 import linked
 import page_steps
 import pytest
@@ -221,5 +222,7 @@ def test_a_failover_waits_for_a_broker_that_is_down(source, sites, name):
     assert missing in late.stderr.decode() and b"not complete after 100ms" in late.stderr, late
     assert [(p["partition"], p["source_end_offset"])
             for p in json.loads(late.stdout)["partitions"]] == [(1 - lost, [2, 0][1 - lost])]
+    refused = linked.produce(target, name, kwire.batch([b"early"]), 1 - lost)
+    assert linked.error_of(refused) == "POLICY_VIOLATION"
     target.revive()
     assert [p["end_offset"] for p in shell.json("link", "failover", "east")["partitions"]] == [2, 0]

@@ -126,6 +126,8 @@ def test_the_way_back(source, target, link, name):
     back.wait_state(name, COPYING)
     back.wait_copied(name)
     assert set_aside(source.nodes[0], name) == beyond
+    old, new = (struct.unpack_from(">i", log.first_records(at)["records"], 12) for at in (2, 3))
+    assert new > old  # leader epochs, by which followers find the cut
     back.remove()
 
 

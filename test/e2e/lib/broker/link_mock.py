@@ -19,6 +19,7 @@ class Partition:
 
     def __init__(self, records=None, start=0, end=0, settings=None, **lies):
         self.records, self.start, self.end, self.lies = records or {}, start, end, lies
+        self.id = self.listed_id = bytes(16)  # the latter is in the list of all topics
         self.settings, self.settings_error, self.fetched = settings or {}, 0, []
 
     def fetch(self, offset):
@@ -86,11 +87,12 @@ class MockSource(socketserver.ThreadingTCPServer):
         nonce = request["auth_bytes"].partition(b",r=")[2]
         return {"auth_bytes": b"r=%sx,s=c2FsdA==,i=%d" % (nonce, self.iterations)}
 
-    def on_metadata(self, _):
+    def on_metadata(self, request):
         return {"cluster_id": self.cluster_id, "controller_id": 1,
                 "brokers": [{"node_id": 1, "host": "127.0.0.1", "port": self.server_address[1]}],
-                "topics": [{"name": name, "partitions": [{"leader_id": 1, "leader_epoch": EPOCH}]}
-                           for name in list(self.topics)]}
+                "topics": [{"name": name, "partitions": [{"leader_id": 1, "leader_epoch": EPOCH}],
+                            "topic_id": log.id if request["topics"] else log.listed_id}
+                           for name, log in list(self.topics.items())]}
 
     def on_describe_configs(self, request):
         return {"results": [
