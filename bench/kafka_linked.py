@@ -104,12 +104,9 @@ class Link(Pair):
 
 def connect_class_path(folder: str) -> str:
     """The connectors are those of Kafka 4.3, and need two classes that 4.4 has moved."""
-    pins, package = os.path.join(LIBRARY, "broker", "jars.txt"), "org.apache.kafka.common.utils"
+    pins = os.path.join(LIBRARY, "broker", "jars.txt")
     path = f"{kafka.class_path()}:{output_of('apache-release', '--pins', pins, 'connect')}"
-    sources = [pathlib.Path(folder, f"{name}.java") for name in ("AppInfoParser", "Exit")]
-    for file in sources:
-        file.write_text(f"package {package}; public class {file.stem} "
-                        f"extends {package}.internals.{file.stem} {{}}")
+    sources = pathlib.Path(LIBRARY, "broker", "java_connect").glob("*.java")
     subprocess.run(["javac", "-proc:none", "-cp", path, "-d", folder, *sources], check=True)
     return f"{path}:{folder}"
 

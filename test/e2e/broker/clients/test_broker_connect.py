@@ -2,6 +2,7 @@
 """Kafka Connect and MirrorMaker 2 of Kafka 4. `make e2e-long ONLY=broker_connect` runs this."""
 import contextlib
 import json
+import pathlib
 import subprocess
 import urllib.request
 
@@ -24,12 +25,9 @@ TOPIC = 2
 def class_path(folder):
     """The connectors are those of Kafka 4.3, and need two classes that 4.4 has moved."""
     path = ":".join(map(kafka_java.class_path, [kafka_java.RELEASE_4, "connect"]))
-    package = "org.apache.kafka.common.utils"
-    for name in "AppInfoParser", "Exit":
-        (folder / f"{name}.java").write_text(
-            f"package {package}; public class {name} extends {package}.internals.{name} {{}}")
-    subprocess.run(["javac", "-proc:none", "-cp", path, "-d", folder / "classes",
-                    *folder.glob("*.java")], check=True, timeout=120)
+    sources = pathlib.Path(kafka_java.HERE, "java_connect").glob("*.java")
+    subprocess.run(["javac", "-proc:none", "-cp", path, "-d", folder / "classes", *sources],
+                   check=True, timeout=120)
     return f"{path}:{folder / 'classes'}"
 
 
