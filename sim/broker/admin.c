@@ -19,6 +19,12 @@ static void create(struct user *u, int topic, int32_t partitions)
     struct create_topics_request_config settings[TIERS_SETTINGS_MAX];
     t.configs = settings;
     t.configs_n = tiers_topic_settings(u->cluster, topic, &u->mem, settings);
+    if (topic == SCRATCH && u->cluster->pair && u->cluster->pair->compacts) {
+        settings[t.configs_n++] = (struct create_topics_request_config){SLICE_LIT("cleanup.policy"),
+                                                                        SLICE_LIT("compact")};
+        settings[t.configs_n++] = (struct create_topics_request_config){
+            SLICE_LIT("max.compaction.lag.ms"), SLICE_LIT("1000")};
+    }
     struct create_topics_request q = {.topics = &t, .topics_n = 1, .timeout_ms = BROKER_TIMEOUT_MS};
     ((struct admin *)u)->creates = topic;
     user_ask(u, u->controller, KAPI_create_topics, 5, &q);

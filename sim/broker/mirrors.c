@@ -40,8 +40,9 @@ bool mirrors_exist(const struct cluster *c)
 static bool is_copy(const struct partition *from, const struct kbatch *b)
 {
     const struct entry *e = b->base_offset < from->end ? &from->entries[b->base_offset] : NULL;
-    return e && e->base == b->base_offset && e->content == batch_content(b) &&
-           (size_t)e->size == b->bytes.n;
+    bool is_thinned = from->topic->is_compacted && b->count <= b->last_delta;
+    return e && e->base == b->base_offset &&
+           (is_thinned || (e->content == batch_content(b) && (size_t)e->size == b->bytes.n));
 }
 
 // The batches that end a mirror have the time of its state.
@@ -134,6 +135,7 @@ void mirrors_on_offsets(struct cluster *c, const struct kbatch *b)
 
 // ---- states
 
+// What a compacted mirror may lack is left to keys.c.
 static void check_promoted(const struct pair *pair, const struct partition *from,
                            const struct partition *p, int64_t end)
 {
@@ -141,7 +143,7 @@ static void check_promoted(const struct pair *pair, const struct partition *from
     for (int64_t i = from->start; i < from->end; i++) {
         const struct entry *e = &from->entries[i];
         if (e->sent && truth->sent[e->sent].is_acknowledged && e->fate == FATE_COMMITTED &&
-            (i >= end || p->entries[i].fate != FATE_COMMITTED)) {
+            (i >= end || (p->entries[i].fate != FATE_COMMITTED && !p->topic->is_compacted))) {
             report_fail(&truth->w->report,
                         "%s is promoted without the acknowledged record at %" PRId64, p->name, i);
             return;
@@ -266,8 +268,10 @@ static bool has_caught_up(const struct pair *pair, int topic, int32_t i, struct 
 {
     const struct site *site = pair_site(pair->target);
     const struct mirror *m = &site->mirrors[topic];
-    int64_t end = high_watermark(partition_of(pair->target, topic, i));
-    bool knows_offsets = topic == STEADY && !pair->source->truth.lost && !pair->target->truth.lost;
+    const struct partition *from = partition_of(pair->source, topic, i);
+    const struct partition *p = partition_of(pair->target, topic, i);
+    int64_t end = high_watermark(p);
+    bool is_intact = !pair->source->truth.lost && !pair->target->truth.lost;
     if (m->state == KMIRROR_STOPPED || (m->may_stay && !is_mirror(pair->target, topic))) {
         return true;
     }
@@ -276,9 +280,11 @@ static bool has_caught_up(const struct pair *pair, int topic, int32_t i, struct 
     } else if (end < pair->end_goals[topic][i]) {
         buf_fmt(why, "the mirror %s-%d ends at %" PRId64 ", and the source at %" PRId64,
                 topic_names[topic], i, end, pair->end_goals[topic][i]);
-    } else if (knows_offsets && site->positions[i].last < pair->offset_goals[i]) {
+    } else if (is_intact && topic == STEADY && site->positions[i].last < pair->offset_goals[i]) {
         buf_fmt(why, "the group's offset %" PRId64 " in partition %d is not copied",
                 pair->offset_goals[i], i);
+    } else if (is_intact && from && p && p->topic->is_compacted) {
+        keys_check(pair, from, p);
     }
     return !why->n;
 }

@@ -11,6 +11,7 @@
 //
 //   pair.c      the rounds, and the operator
 //   mirrors.c   the checks of the mirrors
+//   keys.c      those of a compacted one
 //   reversal.c  what a reversal does to the truth of the old source
 #pragma once
 
@@ -18,6 +19,8 @@
 #include "sim/broker/user.h"
 
 #define PAIR_GROUP "group" // the link copies only its offsets; those of others are no positions
+
+enum { PAIR_KEYS = 128 }; // of a compacted topic
 
 enum pair_round {
     ROUND_COPY,   // the operator creates the link, and the mirrors catch up
@@ -53,6 +56,7 @@ struct pair {
     struct site sites[2];
     enum pair_round round;
     int rounds_left;
+    bool compacts;    // the scratch topic; only in runs without a reversal
     bool promotes;    // otherwise the operator fails over, and the source's users go on
     bool has_asked;   // for the end of the mirrors
     bool is_answered; // the link is created or reversed
@@ -82,6 +86,9 @@ void mirrors_on_position(struct cluster *c, int32_t index, int64_t offset); // o
 void mirrors_on_metadata(struct broker *b);
 bool mirrors_exist(const struct cluster *c); // that have not ended
 bool mirrors_have_caught_up(struct pair *pair, struct buf *why);
+
+// keys.c
+void keys_check(const struct pair *pair, const struct partition *from, const struct partition *p);
 
 // reversal.c
 void reversal_begin(struct truth *truth, struct topic *t, const struct parting *at);

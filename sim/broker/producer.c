@@ -3,6 +3,7 @@
 // Two producers without transactions, each with up to five requests in flight. The plain one sends
 // each batch once, with acks=1 or all. The idempotent one leaves its batches to a struct sender.
 #include "broker/storage/batch/codec.h"
+#include "sim/broker/pair.h"
 #include "sim/broker/sender.h"
 
 int32_t outgoing_records(size_t sent)
@@ -23,7 +24,7 @@ static void compress(struct buf *batch)
     *batch = out;
 }
 
-static struct slice encode(struct user *u, const struct outgoing *o, bool transactional)
+static struct slice encode(struct user *u, int topic, const struct outgoing *o, bool transactional)
 {
     uint8_t value[600] = {0};
     struct buf batch = {0};
@@ -31,9 +32,12 @@ static struct slice encode(struct user *u, const struct outgoing *o, bool transa
     be32_put(value, (uint32_t)o->sent);
     int64_t ms = u->cluster->truth.sent[o->sent].ms;
     bool is_large = o->sent % (u->w->opt.tiered ? 8 : 16) == 0;
+    bool has_keys = topic == SCRATCH && u->cluster->pair && u->cluster->pair->compacts;
     kbatch_begin(&m, &batch, transactional ? KBATCH_TRANSACTIONAL : 0, ms);
     for (int32_t i = 0; i < outgoing_records(o->sent); i++) {
-        kbatch_put(&m, SLICE_NULL, slice_of(value, is_large ? sizeof(value) : 4), ms);
+        uint8_t key = (uint8_t)((o->sent + 37 * (size_t)i) % PAIR_KEYS);
+        kbatch_put(&m, has_keys ? slice_of(&key, 1) : SLICE_NULL,
+                   slice_of(value, is_large ? sizeof(value) : 4), ms);
     }
     if (transactional || (o->producer_id >= 0 && u->w->opt.plant != PLANT_NO_SEQUENCE)) {
         kbatch_set_producer(&m, o->producer_id, o->producer_epoch, o->sequence);
@@ -53,7 +57,7 @@ void user_produce(struct user *u, int32_t broker, const struct produce *p)
     for (size_t i = 0; i < p->batches_n; i++) {
         parts[i] = (struct produce_request_partition){
             .index = p->batches[i].partition,
-            .records = encode(u, &p->batches[i], p->transactional_id.n)};
+            .records = encode(u, p->topic, &p->batches[i], p->transactional_id.n)};
     }
     struct produce_request_topic t = {.name = slice_str(topic_names[p->topic]),
                                       .partition_data = parts,

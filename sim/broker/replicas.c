@@ -64,7 +64,7 @@ static bool is_as_committed(const struct partition *p, const struct replica *r,
     }
     return e->base == b->base_offset && e->leader_epoch == b->leader_epoch &&
            (e->producer_id == b->producer_id || b->count == 0) &&
-           (p->topic->internal || (e->crc == b->crc && b->base_offset <= r->checked));
+           (p->topic->is_compacted || (e->crc == b->crc && b->base_offset <= r->checked));
 }
 
 static void compare_file(struct truth *truth, struct partition *p, int32_t id, struct slice file,
@@ -75,8 +75,11 @@ static void compare_file(struct truth *truth, struct partition *p, int32_t id, s
     struct kbatch b;
     while (kbatch_next(&rest, &b) == ERR_OK && b.base_offset < to) {
         // A mirror skips to the start of its source, which may be inside a batch.
+        // It also lacks what the source has compacted.
         bool follows_gap =
-            truth->cluster->pair && b.base_offset >= p->end && b.base_offset <= p->start;
+            truth->cluster->pair && b.base_offset >= p->end &&
+            (b.base_offset <= p->start ||
+             (p->topic->is_compacted && !p->topic->internal && mirrors_exist(truth->cluster)));
         if (follows_gap && kbatch_last_offset(&b) >= to) {
             r->checked = to;
             return;
@@ -146,7 +149,7 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
     }
     bool trimmed =
         log->start > 0 && !p->topic->internal && strcmp(p->topic->name, topic_names[SCRATCH]) != 0;
-    if (trimmed || (r->checked < to && !p->topic->internal)) {
+    if (trimmed || (r->checked < to && !p->topic->is_compacted)) {
         report_fail(&truth->w->report, "the files of %s on broker %d lack records below %" PRId64,
                     p->name, id, to);
     }

@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "broker/replication/replica/replica.h"
-#include "sim/broker/cluster.h"
+#include "sim/broker/pair.h"
 
 void truth_fini(struct truth *truth)
 {
@@ -57,6 +57,8 @@ struct topic *truth_add_topic(struct truth *truth, struct slice name, int64_t cr
     snprintf(t->name, sizeof(t->name), "%.*s", SLICE_ARG(name));
     t->created = created;
     t->internal = t->name[0] == '_';
+    t->is_compacted = t->internal || (truth->cluster->pair && truth->cluster->pair->compacts &&
+                                      slice_eq_str(name, topic_names[SCRATCH]));
     for (int32_t i = 0; i < PARTITIONS_MAX; i++) {
         struct partition *p = &t->partitions[i];
         *p = (struct partition){.topic = t, .index = i, .leader = -1, .epoch = -1, .version = -1};

@@ -105,7 +105,7 @@ struct topic {
     char name[TOPIC_NAME_MAX];
     int64_t created; // czxid of its znode
     uint8_t id[16];
-    bool internal;
+    bool internal, is_compacted;
     bool exists, deleted; // deleted: its deletion has begun or ended
     int64_t seen_ns;      // with --tiered: the last look at which it was not deleted
     struct partition partitions[PARTITIONS_MAX];
