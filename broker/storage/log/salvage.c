@@ -72,15 +72,19 @@ static size_t first_from(const struct plog *log, int64_t offset)
     return first;
 }
 
+enum err plog_uncommit_from(struct plog *log, int64_t offset)
+{
+    return offset < log->end && !log->failed ? plog_lower_watermark(log->dir, log->entry, offset)
+                                             : ERR_OK;
+}
+
 // Segments from `first` on are renamed whole, and the log then ends at `offset`.
 static enum err salvage(struct plog *log, size_t first, int64_t offset, const char *suffix)
 {
     // Whatever needs space comes before the first change.
     enum err e = log->failed ? ERR_IO : plog_quiesce(log);
     e = e ? e : plog_lower_recovery(log->dir, log->entry, offset);
-    // After a crash the old watermark would count new records as committed, or the cut ones as
-    // lost. Those that damage has cost are lost.
-    e = e || suffix ? e : plog_lower_watermark(log->dir, log->entry, offset);
+    e = e || suffix ? e : plog_uncommit_from(log, offset); // what damage has cost is lost
     if (!e && first == 0) {
         e = plog_dir_set_start(log->dir, log->entry, offset);
     } else if (!e && plog_segment_end(log, first - 1) > offset) {

@@ -7,6 +7,9 @@
 
 #include "broker/storage/log/plog.h"
 
+// Precedes a truncation that is on purpose. After a crash, a checkpointed high watermark above it
+// would count the cut records as lost, or new ones as committed.
+must_check enum err plog_uncommit_from(struct plog *log, int64_t offset);
 // As plog_truncate(). ERR_NOSPACE: the log has not changed.
 must_check enum err plog_salvage_from(struct plog *log, int64_t offset);
 // The same from the start of a damaged segment on, which copies nothing. ERR_EXISTS: this was done

@@ -3,6 +3,7 @@
 // The job of one log: runs its works in order, as calls of broker/storage/log.
 #include "broker/storage/log/journal.h"
 #include "broker/storage/log/mirror.h"
+#include "broker/storage/log/salvage.h"
 #include "broker/storage/store/store.h"
 #include "broker/wire/batch.h"
 
@@ -74,6 +75,7 @@ static int16_t follow(struct plog *log, struct slice batches, struct wall now)
 
 static int16_t truncate_at(struct plog *log, int64_t offset)
 {
+    (void)!plog_uncommit_from(log, offset); // a full disk must not prevent the truncation
     enum err e =
         offset > plog_state(log).end ? plog_reset(log, offset) : plog_truncate(log, offset);
     return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
