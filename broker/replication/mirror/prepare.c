@@ -124,10 +124,13 @@ static void raise_epoch(struct kreplica *p)
 
 // Followers find the cut by their epochs, so the records that replace the old ones need a later
 // epoch. A compacted log may have dropped earlier records for those that are cut, on any replica.
+// So it is kept only if it ends at the cut: a shorter one may be the rest or a copy of such a log.
 static void rewind_log(struct kcopy *c)
 {
     struct kreplica *p = c->replica;
-    if (p->core.log.end <= c->settled) {
+    bool is_compacted = p->topic->conf.cleanup & KCLEANUP_COMPACT;
+    bool is_suspect = is_compacted && p->core.log.start < p->core.log.end;
+    if (p->core.log.end == c->settled || (p->core.log.end < c->settled && !is_suspect)) {
         c->is_prepared = true;
         kcopy_set_trouble(c, NULL);
     } else if (p->core.proposes) {
@@ -138,7 +141,6 @@ static void rewind_log(struct kcopy *c)
     } else if (!c->trouble) { // so a cut that fails is not repeated without a pause
         kcopy_retry(c, "it is about to set its last records aside");
     } else {
-        bool is_compacted = p->topic->conf.cleanup & KCLEANUP_COMPACT;
         int64_t end =
             is_compacted && p->core.log.start < c->settled ? p->core.log.start : c->settled;
         log_warn(&p->rm->env->log,

@@ -3,6 +3,7 @@
 
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
+#include "broker/metadata/links.h"
 #include "broker/replication/replica/manager.h"
 
 // Kafka and earlier releases would leave the follower waiting. A missing broker is soon replaced.
@@ -25,6 +26,9 @@ bool kclaim_is_possible(const struct kreplica *p, const struct fetch_response_pa
     int64_t at = diverged->diverging_epoch.end_offset;
     if (!state->lossy_epoch || epoch < 0 || at >= log->end || log->start == log->end ||
         diverged->high_watermark > at) {
+        return false;
+    }
+    if (kmirror_of(p->rm->meta, p->topic).state == KMIRROR_REWINDING) { // the cut is on purpose
         return false;
     }
     struct plog_epoch ours = plog_epochs_end(&p->epochs, epoch, log->end);
