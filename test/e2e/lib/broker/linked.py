@@ -42,6 +42,9 @@ class Site(Cluster):
     def topic(self, name, settings=None, partitions=1):
         """Creates a topic whose leaders take turns, and returns its partition 0."""
         ids = [n.id for n in self.brokers[:3]]
+        if len(ids) > 1:
+            self.wait(lambda: all(set(ids) <= n.known_brokers() for n in self.live()),
+                      "the brokers know each other")
         self.create(name, [ids[i % len(ids):] + ids[:i % len(ids)] for i in range(partitions)],
                     settings)
         return self.log(name)
