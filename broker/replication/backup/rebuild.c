@@ -128,32 +128,14 @@ static int16_t append(struct plog *log, struct kbackup_progress *g, struct wall 
     return out.error;
 }
 
-// No coordinator knows these transactions, and an open one would hold up read_committed for ever.
-static int16_t abort_transactions(struct kbackup_rebuild *r, struct wall now)
-{
-    struct plog_producer_info *all;
-    struct plog_appended out = {0};
-    size_t n = plog_list_producers(r->log->plog, &all);
-    for (const struct plog_producer_info *p = all; p < all + n && !out.error; p++) {
-        if (p->txn_start >= 0) {
-            struct plog_txn t = {.producer_id = p->id,
-                                 .producer_epoch = p->epoch,
-                                 .coordinator_epoch =
-                                     p->coordinator_epoch < 0 ? 0 : p->coordinator_epoch};
-            plog_end_txn(r->log->plog, &t, r->last_epoch, now, &out);
-            r->aborted_transactions++;
-        }
-    }
-    mem_free(all);
-    return out.error;
-}
-
 // A log takes the start of its first batch, and only the checkpoint keeps a later one.
 static int16_t end_log(struct kstore *store, struct kbackup_rebuild *r, struct wall now)
 {
     struct plog *log = r->log->plog;
     int64_t start = r->progress->survey.start;
-    int16_t error = abort_transactions(r, now);
+    int32_t aborted;
+    int16_t error = plog_abort_open(log, r->last_epoch, now, &aborted);
+    r->aborted_transactions += aborted;
     struct plog_state s = plog_state(log);
     plog_set_high_watermark(log, s.end);
     if (!error && s.start < start) {

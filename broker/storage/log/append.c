@@ -404,6 +404,24 @@ void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epo
     buf_fini(&b);
 }
 
+int16_t plog_abort_open(struct plog *log, int32_t leader_epoch, struct wall now, int32_t *count)
+{
+    struct plog_appended out = {0};
+    *count = 0;
+    for (size_t i = 0; i < log->producers.n && !out.error; i++) {
+        const struct plog_producer *p = &log->producers.v[i];
+        struct plog_txn t = {.producer_id = p->id,
+                             .producer_epoch = p->epoch,
+                             .coordinator_epoch =
+                                 p->coordinator_epoch < 0 ? 0 : p->coordinator_epoch};
+        if (p->txn_start >= 0) {
+            plog_end_txn(log, &t, leader_epoch, now, &out);
+            ++*count;
+        }
+    }
+    return out.error;
+}
+
 // ---- a follower
 
 // An empty log begins where its leader's does, which DeleteRecords may have put inside a batch.

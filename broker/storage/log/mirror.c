@@ -54,22 +54,6 @@ static int16_t is_stamped(struct plog *log, int64_t offset, int64_t stamp_ms, bo
     return error;
 }
 
-static int16_t abort_open(struct plog *log, int32_t leader_epoch, struct wall stamp)
-{
-    struct plog_appended out = {0};
-    for (size_t i = 0; i < log->producers.n && !out.error; i++) {
-        const struct plog_producer *p = &log->producers.v[i];
-        struct plog_txn t = {.producer_id = p->id,
-                             .producer_epoch = p->epoch,
-                             .coordinator_epoch =
-                                 p->coordinator_epoch < 0 ? 0 : p->coordinator_epoch};
-        if (p->txn_start >= 0) {
-            plog_end_txn(log, &t, leader_epoch, stamp, &out);
-        }
-    }
-    return out.error;
-}
-
 // Both clusters may have given out the same producer id. Only those of transactions are copied, and
 // each of them has had a marker by now.
 static bool knows_foreign_producer(const struct plog *log)
@@ -107,7 +91,7 @@ void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch,
     for (bool is = true; is && first > plog_local_start(log); first -= is) {
         error = is_stamped(log, first - 1, stamp_ms, &is);
     }
-    error = error ? error : abort_open(log, leader_epoch, stamp);
+    error = error ? error : plog_abort_open(log, leader_epoch, stamp, &(int32_t){0});
     if (!error && knows_foreign_producer(log)) {
         error = forget_producers(log, leader_epoch, stamp);
     }

@@ -259,6 +259,9 @@ struct plog_txn {
 // replaced), KAFKA_STORAGE_ERROR. [cache]
 void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epoch, struct wall now,
                   struct plog_appended *r);
+// Aborts all open transactions, for a log whose coordinators are gone. One that stayed open would
+// hold up read_committed for ever. [cache]
+int16_t plog_abort_open(struct plog *log, int32_t leader_epoch, struct wall now, int32_t *count);
 
 // ---- read ---------------------------------------------------------------------------------------
 
