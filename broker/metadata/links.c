@@ -141,12 +141,16 @@ struct kmirror kmirror_stored(const struct kmetadata *meta, struct slice topic)
     return read_mirror(find(meta, KMIRRORS_FOLDER, topic));
 }
 
+bool kmirror_applies(const struct kmirror *m, const struct kcluster_topic *t)
+{
+    return m->state == KMIRROR_CREATING ||
+           (m->state && memcmp(m->id.bytes, t->id, sizeof(m->id.bytes)) == 0);
+}
+
 struct kmirror kmirror_read(const struct kentity *e, const struct kcluster_topic *t)
 {
     struct kmirror m = read_mirror(e);
-    bool applies = m.state == KMIRROR_CREATING ||
-                   (m.state && memcmp(m.id.bytes, t->id, sizeof(m.id.bytes)) == 0);
-    return applies ? m : (struct kmirror){0};
+    return kmirror_applies(&m, t) ? m : (struct kmirror){0};
 }
 
 struct kmirror kmirror_of(const struct kmetadata *meta, const struct ktopic *t)

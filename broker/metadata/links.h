@@ -87,6 +87,8 @@ struct kmirror kmirror_stored(const struct kmetadata *meta, struct slice topic);
 struct kmirror kmirror_of(const struct kmetadata *meta, const struct ktopic *t); // t may be NULL
 // The same without metadata. `e` is the entity with the name of the topic, or NULL.
 struct kmirror kmirror_read(const struct kentity *e, const struct kcluster_topic *t);
+// Whether a stored mirror is that of this topic, and not of an earlier one with its name.
+bool kmirror_applies(const struct kmirror *m, const struct kcluster_topic *t);
 // Null if the topic takes the records of producers, and otherwise the link that writes it.
 struct slice kmirror_writer(const struct kmetadata *meta, const struct ktopic *t);
 const char *kmirror_state_name(enum kmirror_state state); // "copying"

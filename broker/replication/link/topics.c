@@ -40,6 +40,7 @@ enum { COPIED = sizeof(copied) / sizeof(*copied) };
 struct topic {
     struct slice name; // first
     const struct metadata_response_topic *theirs;
+    enum kmirror_state state;        // of its mirror when the round began
     struct kconfig settings;         // that have to be set
     bool is_new;                     // and nothing has refused it so far
     struct klink_write *reservation; // or NULL
@@ -141,12 +142,6 @@ static void on_reserved(struct ktask *t)
     ask_to_create(x, false, on_created);
 }
 
-static bool is_leftover(const struct kmetadata *meta, struct slice name, const struct kmirror *m)
-{
-    return !kmirror_of(meta, ktopics_get(&meta->topics, name)).state &&
-           llabs(meta->env->wall.ms - m->since_ms) >= LEFTOVER_MS;
-}
-
 static void on_validated(struct ktask *t)
 {
     struct topics *x = (struct topics *)t;
@@ -212,10 +207,12 @@ static void change_mirrors(struct topics *x)
     set->resources = KTASK_ARRAY(t, incremental_alter_configs_request_resource, x->n);
     for (const struct topic *p = x->v; p < x->v + x->n; p++) {
         const struct ktopic *own = ktopics_get(&x->job.keeper->meta->topics, p->name);
-        if (klink_mirror(&x->job, p->name).state != KMIRROR_COPYING) {
+        bool grows = own && own->image->partitions_n < p->theirs->partitions_n;
+        if ((!grows && !p->settings.own_n) ||
+            klink_mirror(&x->job, p->name).state != KMIRROR_COPYING) {
             continue;
         }
-        if (own->image->partitions_n < p->theirs->partitions_n) {
+        if (grows) {
             grow->topics[grow->topics_n++] = (struct create_partitions_request_topic){
                 .name = p->name, .count = p->theirs->partitions_n};
         }
@@ -331,8 +328,7 @@ static void add_turns(struct topics *x, bool of_new, size_t most,
     struct slice *names = arena_alloc(&x->job.task.mem, (size_t)x->n * sizeof(*names));
     size_t n = 0;
     for (const struct topic *p = x->v; p < x->v + x->n; p++) {
-        if (of_new ? !ktopics_get(&x->job.keeper->meta->topics, p->name)
-                   : klink_mirror(&x->job, p->name).state == KMIRROR_COPYING) {
+        if (of_new ? !p->state : p->state == KMIRROR_COPYING) {
             names[n++] = p->name;
         }
     }
@@ -383,17 +379,21 @@ static void review(struct topics *x, struct slice name)
 {
     const struct kmetadata *meta = x->job.keeper->meta;
     const struct ktopic *own = ktopics_get(&meta->topics, name);
-    const struct topic *p = find(x, name);
+    struct topic *p = find(x, name);
     struct kmirror m = kmirror_stored(meta, name);
     if (!slice_eq(m.link, x->job.name)) {
         return;
+    }
+    bool applies = own && kmirror_applies(&m, own->image);
+    if (p && applies && !own->image->deleting) {
+        p->state = m.state;
     }
     bool has_ids =
         p && !ktopic_id_is_null(&m.source_id) && !ktopic_id_is_null(&p->theirs->topic_id);
     bool is_same = has_ids && memcmp(&m.source_id, &p->theirs->topic_id, sizeof(m.source_id)) == 0;
     bool was_missing = m.state == KMIRROR_STOPPED && slice_eq_str(m.why, DELETED);
-    if (!kmirror_of(meta, own).state) {
-        if (is_leftover(meta, name, &m)) {
+    if (!applies) {
+        if (llabs(meta->env->wall.ms - m.since_ms) >= LEFTOVER_MS) {
             set_state(x, name, m, KMIRROR_NONE, NULL);
         }
     } else if (m.state == KMIRROR_CREATING) {
@@ -408,6 +408,26 @@ static void review(struct topics *x, struct slice name)
     }
 }
 
+// What remains are the mirrors, and the topics that have to become ones.
+static void keep_wanted(struct topics *x, const struct regex *pattern)
+{
+    const struct topic *end = x->v + x->n;
+    x->n = 0;
+    for (const struct topic *p = x->v; p < end; p++) {
+        if (!p->state && !klink_wants(pattern, p->theirs)) {
+            continue;
+        }
+        const struct ktopic *own = ktopics_get(&x->job.keeper->meta->topics, p->name);
+        if (p->state || !own) {
+            x->v[x->n++] = *p;
+        } else if (!own->image->deleting) {
+            klink_trouble(&x->job,
+                          "%.*s is not mirrored, because this cluster has a topic of that name",
+                          SLICE_ARG(p->name));
+        }
+    }
+}
+
 static void on_listed(struct ktask *t)
 {
     struct topics *x = (struct topics *)t;
@@ -419,20 +439,15 @@ static void on_listed(struct ktask *t)
     }
     x->v = arena_alloc(&t->mem, (size_t)r->topics_n * sizeof(*x->v));
     for (const struct metadata_response_topic *y = r->topics; y < r->topics + r->topics_n; y++) {
-        bool is_mirror = y->name.p && klink_mirror(&x->job, y->name).state;
-        const struct ktopic *own = y->name.p ? ktopics_get(&meta->topics, y->name) : NULL;
-        if (is_mirror || (!own && klink_wants(&pattern, y))) {
+        if (y->name.p) {
             x->v[x->n++] = (struct topic){.name = y->name, .theirs = y};
-        } else if (own && !own->image->deleting && klink_wants(&pattern, y)) {
-            klink_trouble(&x->job,
-                          "%.*s is not mirrored, because this cluster has a topic of that name",
-                          SLICE_ARG(y->name));
         }
     }
     qsort(x->v, (size_t)x->n, sizeof(*x->v), klinks_compare);
     for (const struct slice *name = klinks_list(meta, KMIRRORS_FOLDER, &t->mem); name->p; name++) {
         review(x, *name);
     }
+    keep_wanted(x, &pattern);
     ask_for_configs(x);
 }
 
