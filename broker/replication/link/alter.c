@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
 
 // ---- what actions share
@@ -113,18 +114,39 @@ static void delete_keys(struct ktask *t)
     klink_put_keys(&x->job, conf.cluster_id, (struct kconfig){keys, all.own_n});
 }
 
+// Returns a partition with a replica that may not have cut its log yet, or -1.
+static int32_t find_uncut(const struct kmetadata *meta, struct slice topic, const struct kmirror *m)
+{
+    const struct ktopic *t = ktopics_get(&meta->topics, topic);
+    for (int32_t i = 0; m->cuts.n && i < t->image->partitions_n; i++) {
+        const struct kcluster_partition *p = kleaders_latest(t, i);
+        if (kmirror_cut(m, i).epoch && p->isr_n < t->image->partitions[i].replicas_n) {
+            return i;
+        }
+    }
+    return -1;
+}
+
 static void delete_link(struct kalteration *x)
 {
     const struct kmetadata *meta = x->job.keeper->meta;
     struct ktask *t = &x->job.task;
     const struct slice *names = klinks_list(meta, KMIRRORS_FOLDER, &t->mem);
     for (const struct slice *name = names; name->p; name++) {
-        enum kmirror_state state = klink_mirror(&x->job, *name).state;
-        if (state && state != KMIRROR_ENDED) {
+        struct kmirror m = klink_mirror(&x->job, *name);
+        if (m.state && m.state != KMIRROR_ENDED) {
             ktask_fail(t, KERR_INVALID_REQUEST,
                        "%.*s is still a mirror; first promote the link or fail it over, or pause "
                        "it and delete its mirrors",
                        SLICE_ARG(*name));
+            return;
+        }
+        int32_t uncut = find_uncut(meta, *name, &m);
+        if (uncut >= 0) {
+            ktask_fail(t, KERR_INVALID_REQUEST,
+                       "a replica of %.*s-%d is not in sync, and needs the link if it has missed "
+                       "the reversal; first start its broker, or move the replica",
+                       SLICE_ARG(*name), uncut);
             return;
         }
     }

@@ -6,6 +6,7 @@
 
 #include "broker/auth/sealed.h"
 #include "broker/metadata/acl.h"
+#include "broker/metadata/brokers.h"
 #include "broker/replication/link/alter.h"
 
 enum { KEYS_MAX = 9, PATTERN_MAX = 16384, FROM_MAX = 4096 };
@@ -207,17 +208,19 @@ static void check_topics(struct kalteration *x)
     }
 }
 
-// A broker that does not know mirrors would let producers write to them.
+// A broker that does not know mirrors would let producers write to them. One that is down cannot be
+// asked, and the others may know that before its session has ended.
 static void check_brokers(struct kalteration *x, const struct kcalls *all)
 {
     for (int32_t i = 0; i < all->n; i++) {
         const struct describe_links_response *r = all->v[i]->response;
-        if (!r) {
+        const struct kcluster_broker *b = kbrokers_find(x->job.keeper->meta, all->v[i]->node);
+        if (!r && b && !b->health.verdict) {
             ktask_fail(
                 &x->job.task, all->v[i]->failure.code,
                 "each broker of this cluster must be a release of Reeve that has links, but %s",
                 all->v[i]->failure.text);
-        } else if (r->error_code) {
+        } else if (r && r->error_code) {
             ktask_fail(&x->job.task, r->error_code,
                        "a link needs the brokers' own user in super.users");
         }

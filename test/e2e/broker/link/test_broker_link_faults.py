@@ -235,6 +235,22 @@ def test_a_replica_that_misses_a_reversal_does_not_bring_its_records_back(sites)
     assert batches_of(source, "t") == batches_of(target, "t")
 
 
+@pytest.mark.long
+def test_a_link_stays_until_all_replicas_have_followed_its_reversal(sites):
+    source, target = sites(THREE, ONE)
+    source.topic("t").fill(2)
+    link = Link(target, "dr").create(source, "t")
+    link.wait_copied("t")
+    link.end(FAILOVER)
+    source.nodes[2].kill()
+    back = Link(source, "dr").reverse(target)
+    back.wait_state("t", COPYING)
+    back.end(FAILOVER)
+    assert "t-0 is not in sync" in back.refusal(DELETE)
+    source.revive()
+    back.wait(lambda: not back.send(DELETE)["error_code"], "the link is deleted")
+
+
 def test_a_leader_that_sleeps_through_the_failover_copies_no_more(sites):
     source, target = sites(ONE, THREE)
     log = source.topic("t").fill(3)
