@@ -38,6 +38,13 @@ static bool partition_is_healthy(const struct partition *p, struct buf *why)
     return why->n == 0;
 }
 
+// Kafka's controllers keep a damaged follower in the ISR, where it must not shorten its log. It is
+// marked as offline, and asks the operator for a restart.
+static bool awaits_restart(const struct replica *r)
+{
+    return r->hole && r->open->condition.has_advised && r->open->condition.is_offline;
+}
+
 static bool partition_is_at_rest(const struct partition *p, struct buf *why)
 {
     if (p->stable < p->end) {
@@ -47,7 +54,7 @@ static bool partition_is_at_rest(const struct partition *p, struct buf *why)
     for (int32_t id = 0; id < BROKERS_MAX && !why->n; id++) {
         const struct kreplica *is = p->replicas[id].open;
         int64_t end = p->start > p->end ? p->start : p->end; // a mirror skips deleted records
-        if (is && p->replicas[id].hole) {
+        if (is && p->replicas[id].hole && !awaits_restart(&p->replicas[id])) {
             buf_fmt(why, "%s is not repaired on broker %d", p->name, id);
         } else if (is && (is->core.log.end != end || is->core.high_watermark != end)) {
             buf_fmt(why,
@@ -109,7 +116,8 @@ static bool replicas_are_equal(const struct cluster *c, struct buf *why)
         int64_t from = c->w->opt.tiered ? common_start(p) : 0;
         uint32_t sum = truth_sum_of_log(&c->truth, p, p->leader, from);
         for (int32_t id = 0; id < BROKERS_MAX; id++) {
-            if (p->replicas[id].open && truth_sum_of_log(&c->truth, p, id, from) != sum) {
+            if (p->replicas[id].open && !awaits_restart(&p->replicas[id]) &&
+                truth_sum_of_log(&c->truth, p, id, from) != sum) {
                 buf_fmt(why, "%s has other bytes on broker %d than on its leader", p->name, id);
                 return false;
             }

@@ -272,6 +272,9 @@ bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p)
     if (p->condition.is_incomplete || p->condition.refills) {
         return true; // OFFSET_OUT_OF_RANGE would reset a consumer's position
     }
+    if (p->condition.is_damaged && p->core.role != KPART_LEADER) {
+        return true; // a consumer of its rack would skip records that the leader has
+    }
     const struct kcluster_partition *state = p->condition.is_damaged ? latest_state(p) : NULL;
     return state && (state->isr_n + state->elr_n > 1 || !is_in_isr(rm, state)) &&
            mono_diff_ms(rm->env->now, p->condition.damaged_since) < WITHHOLD_MS;

@@ -4,6 +4,7 @@
 // or at a follower in its rack (KIP-392). A follower reads up to the end of the leader's log, and
 // its fetch offset acknowledges all records below.
 #include "broker/metadata/brokers.h"
+#include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/replica/manager.h"
 
@@ -165,6 +166,18 @@ static void examine_for_follower(struct kreplicas *rm, struct kslot *x)
 
 // ---- consumers
 
+// Under Kafka's controllers a damaged replica can be in the ISR, with its directory marked as lost.
+static bool is_offline(const struct kreplica *p, const struct kcluster_broker *at)
+{
+    const struct kcluster_partition *state = kleaders_latest(p->topic, p->index);
+    for (int32_t i = 0; state->dirs && i < state->replicas_n; i++) {
+        if (state->replicas[i] == at->id) {
+            return !kbrokers_has_online_dir(at, state->dirs[i]);
+        }
+    }
+    return false;
+}
+
 // Kafka: RackAwareReplicaSelector. Of the ISR's followers in the rack that have the offset, returns
 // the one with the most records. Returns -1 if there is none, or if the leader is in the rack.
 static int32_t choose_replica(const struct kreplicas *rm, const struct kslot *x, struct slice rack)
@@ -179,7 +192,8 @@ static int32_t choose_replica(const struct kreplicas *rm, const struct kslot *x,
         const struct kpart_replica *r = &core->replicas[i];
         const struct kcluster_broker *at = kbrokers_find(rm->meta, r->id);
         if (at && r->id != rm->self && r->in_sync && r->start <= offset && offset <= r->end &&
-            at->rack.p && slice_eq(at->rack, rack) && (!best || r->end > best->end)) {
+            at->rack.p && slice_eq(at->rack, rack) && (!best || r->end > best->end) &&
+            !is_offline(x->replica, at)) {
             best = r;
         }
     }

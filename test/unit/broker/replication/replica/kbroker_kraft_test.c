@@ -28,7 +28,7 @@ static struct {
     struct krig *r;
     uint32_t client;
     int32_t leader, epoch, version, replicas, isr, elr, last_elr;
-    struct kcluster_dir dir;
+    struct kcluster_dir dir, other_dir;
     uint8_t topic_id;
     struct kcluster_setting setting;
     int64_t other_epoch;
@@ -45,6 +45,7 @@ static void tell_brokers(void)
     kbroker_endpoints(w.r->b, &n->mem, &all[1]);
     all[0].epoch = SELF_EPOCH;
     all[1].id = OTHER;
+    all[1].rack = SLICE_LIT("other");
     all[1].epoch = w.other_epoch;
     all[1].is_stopping = w.other_stops;
     ((struct kcluster_endpoint *)all[1].endpoints)->port = OTHER_PORT;
@@ -72,7 +73,7 @@ static void tell_topic(void)
         .leader = w.leader,
         .leader_epoch = w.epoch,
         .version = ++w.version,
-        .dirs = kcluster_dirs_copy(&n->mem, (struct kcluster_dir[]){w.dir, unassigned}, 2)};
+        .dirs = kcluster_dirs_copy(&n->mem, (struct kcluster_dir[]){w.dir, w.other_dir}, 2)};
     p->replicas = ids_of(w.replicas == IT ? IT : BOTH, &p->replicas_n);
     p->isr = ids_of(w.isr, &p->isr_n);
     p->elr = ids_of(w.elr, &p->elr_n);
@@ -266,7 +267,7 @@ static int setup(void **state)
     w.r = krig_new_under_kafka(*state ? *state : "");
     w.topic_id = 1;
     w.other_epoch = 20;
-    w.dir = unassigned;
+    w.dir = w.other_dir = unassigned;
     tell_brokers();
     decide(SELF, BOTH, NONE);
     take_assignment(1);
@@ -571,6 +572,34 @@ static void test_a_full_replica_that_rejoins_is_taken_out_again(void **state)
     set_full(false);
 }
 
+static const struct fetch_response_partition *consume_in_other_rack(void)
+{
+    struct fetch_request_partition p = {
+        .current_leader_epoch = -1, .last_fetched_epoch = -1, .partition_max_bytes = 1 << 20};
+    struct fetch_request_topic t = {.topic = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+    struct fetch_request q = {.replica_id = -1,
+                              .max_bytes = 1 << 20,
+                              .session_epoch = -1,
+                              .topics = &t,
+                              .topics_n = 1,
+                              .rack_id = SLICE_LIT("other")};
+    uint32_t conn = krig_connect(w.r);
+    krig_ask(w.r, conn, KAPI_fetch, 12, 1, &q);
+    const struct fetch_response *a = krig_answer(w.r, conn, KAPI_fetch, 12, 1);
+    return a->responses->partitions;
+}
+
+static void test_no_consumer_is_sent_to_an_offline_replica_in_the_isr(void **state)
+{
+    (void)state;
+    produce();
+    assert_int_equal(fetch(1, w.other_epoch), KERR_NONE);
+    assert_int_equal(consume_in_other_rack()->preferred_read_replica, OTHER);
+    w.other_dir = lost;
+    tell_topic();
+    assert_int_equal(consume_in_other_rack()->preferred_read_replica, -1);
+}
+
 static void test_a_damaged_replica_that_rejoins_stays(void **state)
 {
     (void)state;
@@ -586,6 +615,8 @@ static void test_a_damaged_replica_that_rejoins_stays(void **state)
     assert_null(asked(KCLUSTER_ASSIGN_DIRS));
     assert_int_equal(count_offline(), 1);
     assert_true(fake_env_logged(w.r->f, "To repair it, restart this broker"));
+    krig_pass_ms(w.r, 6000);
+    assert_int_equal(consume_in_other_rack()->error_code, KERR_NOT_LEADER_OR_FOLLOWER);
 }
 
 // The response that it has missed may have had the last high watermark.
@@ -725,6 +756,10 @@ int main(void)
         TEST(test_a_short_replica_leads_when_no_other_is_eligible),
         TEST(test_a_full_replica_that_rejoins_is_taken_out_again),
         TEST(test_a_damaged_replica_that_rejoins_stays),
+        TEST_WITH(
+            test_no_consumer_is_sent_to_an_offline_replica_in_the_isr,
+            "broker.rack=own\n"
+            "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector\n"),
         TEST(test_a_replica_that_follows_again_in_an_epoch_begins_a_new_session),
         TEST(test_a_change_of_the_leader_keeps_nothing_aside),
         TEST(test_what_a_returning_leader_lacks_is_kept_aside),
