@@ -63,7 +63,7 @@ bool mirrors_take_batch(struct cluster *c, struct partition *p, const struct kba
     if (parting->is && !is_control) {
         report_fail(&c->w->report, "the mirror %s has records at %" PRId64 ", behind its end",
                     p->name, b->base_offset);
-    } else if (!parting->is && !pair->source->truth.lost &&
+    } else if (!parting->is && !pair->source->truth.lost && b->base_offset >= p->cut.offset &&
                !is_copy(partition_of(pair->source, topic, p->index), b)) {
         report_fail(&c->w->report,
                     "the mirror %s commits a batch at %" PRId64 " that the source has not", p->name,

@@ -11,7 +11,7 @@ void pair_init(struct pair *pair, struct cluster *first, struct cluster *second)
     *pair = (struct pair){.second = second,
                           .source = first,
                           .target = second,
-                          .compacts = o->seed % 16 < 2,
+                          .compacts = o->seed % 11 < 3,
                           .promotes = o->seed % 2 || o->plant == PLANT_HASTY_PROMOTION,
                           .rounds_left = 1 + (int)(o->seed / 2 % 4)};
     first->pair = second->pair = pair;

@@ -56,7 +56,7 @@ struct pair {
     struct site sites[2];
     enum pair_round round;
     int rounds_left;
-    bool compacts;    // the scratch topic; only in runs without a reversal
+    bool compacts;    // the scratch topic
     bool promotes;    // otherwise the operator fails over, and the source's users go on
     bool has_asked;   // for the end of the mirrors
     bool is_answered; // the link is created or reversed
@@ -92,6 +92,7 @@ void keys_check(const struct pair *pair, const struct partition *from, const str
 
 // reversal.c
 void reversal_begin(struct truth *truth, struct topic *t, const struct parting *at);
+void reversal_on_replica(struct truth *truth, struct partition *p, int32_t id);
 void reversal_end(struct truth *truth, struct topic *t);
 // Whether the log may end with records that the reversal has cut from the truth.
 bool reversal_is_ahead(struct partition *p, const struct plog *log);

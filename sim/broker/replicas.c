@@ -253,6 +253,7 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     struct replica *r = &p->replicas[id];
     int64_t committed = p->end, end = r->end;
     r->open = is;
+    reversal_on_replica(truth, p, id);
     r->end = end_of(p, is->log.plog);
     r->last_epoch = plog_epochs_at(&is->log.plog->epochs, r->end - 1);
     if (is->core.role == KPART_LEADER) {

@@ -8,6 +8,7 @@
 // by their leader epochs, as the replica itself has to tell them.
 #include <inttypes.h>
 
+#include "broker/replication/replica/replica.h"
 #include "broker/storage/log/log.h"
 #include "sim/broker/pair.h"
 
@@ -35,8 +36,9 @@ static void reopen_transactions(struct truth *truth, struct partition *p)
 static void cut(struct truth *truth, struct partition *p, int64_t offset)
 {
     bool has_more = offset < p->end;
+    int32_t epoch = has_more ? p->entries[p->end - 1].leader_epoch : -1;
+    p->cut.epoch = p->cut.is && p->cut.epoch > epoch ? p->cut.epoch : epoch;
     p->cut.is = p->cut.is_pending = true;
-    p->cut.epoch = has_more ? p->entries[p->end - 1].leader_epoch : -1;
     offset = has_more && p->entries[offset].base >= 0 ? p->entries[offset].base : offset;
     report_line(&truth->w->report, "%s is cut from %" PRId64 " to %" PRId64, p->name, p->end,
                 offset);
@@ -57,6 +59,23 @@ void reversal_begin(struct truth *truth, struct topic *t, const struct parting *
     truth->rewinding++;
     for (int32_t i = 0; i < t->partitions_n; i++) {
         cut(truth, &t->partitions[i], at[i].offset);
+        t->partitions[i].cut.shared = t->partitions[i].cut.offset;
+    }
+}
+
+// A compacted partition is copied as a whole if its leader has had anything to cut. But its next
+// leader may have a log that ends where the clusters part, and keep it.
+void reversal_on_replica(struct truth *truth, struct partition *p, int32_t id)
+{
+    const struct replica *r = &p->replicas[id];
+    bool is_empty = !r->open->log.plog->end;
+    if (!p->cut.is_pending || !p->topic->is_compacted) {
+        return;
+    }
+    if (is_empty && p->end && p->in_sync & 1U << id && !r->damaged) {
+        cut(truth, p, 0);
+    } else if (truth_leads(p, id) && !p->end) {
+        p->cut.offset = is_empty ? 0 : p->cut.shared;
     }
 }
 

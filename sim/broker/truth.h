@@ -93,9 +93,10 @@ struct partition {
     int64_t stable; // no transaction is open below
     struct {
         bool is, is_pending; // pending: the mirror does not copy yet
-        int64_t offset;
-        int32_t epoch; // the highest of the records behind that offset; -1: there were none
-    } cut;             // with --linked: by a reversal
+        int64_t shared;      // both clusters have had the records below
+        int64_t offset;      // the same, or 0 if the partition is copied as a whole
+        int32_t epoch;       // the highest of the records behind that offset; -1: there were none
+    } cut;                   // with --linked: by a reversal
     struct replica replicas[BROKERS_MAX];
 };
 
