@@ -186,7 +186,8 @@ static void begin_round(struct user *u)
     } else if (pair->round == ROUND_COPY) {
         ask(u, KLINK_CREATE);
     } else if (pair->round == ROUND_REVERSE) {
-        if (pair->has_asked |= world_chance(u->w, 1, 10)) {
+        pair->has_asked |= world_chance(u->w, 1, 10);
+        if (pair->has_asked) {
             ask(u, KLINK_REVERSE);
         }
     } else if (pair->promotes ? source_is_silent(pair)
