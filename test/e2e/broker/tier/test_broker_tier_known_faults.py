@@ -157,14 +157,16 @@ def test_kafka_17801_each_fetch_names_the_aborted_transactions_of_its_records(ti
 
 
 def test_redpanda_9597_a_repeated_copy_outlives_the_removal_of_the_first(tier):
-    """A leader repeats its own copy under the same name, and the next one takes another."""
+    """A leader repeats its own copy under the same name, and the next one takes another. So does
+    the former leader, if it tries again in the epoch that the reassignment begins."""
     for log, names in (tier.topic("repeated"), 1), (tier.topic("replaced"), 2):
         with log.failing(stores.LOSE_RESPONSE, "PUT", MANIFEST):
             log.fill(15).wait(lambda log=log: len(log.requests("PUT", LOG)) > 1, "a second attempt")
             log.lead(tier.brokers[names - 1])
         log.wait_offloaded()
         log.wait_remote(0)
-        assert len(set(log.requests("PUT", LOG))) == names
+        epoch = log.leader().partitions()[log.topic, 0]["leader_epoch"]
+        assert names <= len(set(log.requests("PUT", LOG))) <= epoch + 1
         log.check()
 
 
