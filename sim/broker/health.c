@@ -5,6 +5,7 @@
 
 #include "broker/server/parts.h"
 #include "broker/storage/log/log.h"
+#include "sim/broker/pair.h"
 #include "sim/broker/user.h"
 
 static bool broker_is_healthy(const struct cluster *c, const struct broker *b, struct buf *why)
@@ -23,8 +24,10 @@ static bool broker_is_healthy(const struct cluster *c, const struct broker *b, s
     return why->n == 0 && !contract_is_overdue(&b->contract, why);
 }
 
-static bool partition_is_healthy(const struct partition *p, struct buf *why)
+static bool partition_is_healthy(const struct cluster *c, const struct partition *p,
+                                 struct buf *why)
 {
+    (void)c;
     if (p->leader < 0 || p->in_sync != p->assigned || p->moving) {
         buf_fmt(why, "%s has leader %d and in-sync replicas 0x%x of 0x%x%s", p->name, p->leader,
                 p->in_sync, p->assigned, p->moving ? ", and is being moved" : "");
@@ -45,9 +48,10 @@ static bool awaits_restart(const struct replica *r)
     return r->hole && r->open->condition.has_advised && r->open->condition.is_offline;
 }
 
-static bool partition_is_at_rest(const struct partition *p, struct buf *why)
+static bool partition_is_at_rest(const struct cluster *c, const struct partition *p,
+                                 struct buf *why)
 {
-    if (p->stable < p->end) {
+    if (p->stable < p->end && !mirrors_have_stopped(c, p)) { // only a failover ends those
         buf_fmt(why, "a transaction of producer %" PRId64 " is open at %" PRId64 " of %s",
                 p->entries[p->stable].producer_id, p->stable, p->name);
     }
@@ -67,7 +71,8 @@ static bool partition_is_at_rest(const struct partition *p, struct buf *why)
 }
 
 static bool all_partitions(const struct cluster *c,
-                           bool (*good)(const struct partition *p, struct buf *why),
+                           bool (*good)(const struct cluster *c, const struct partition *p,
+                                        struct buf *why),
                            struct buf *why)
 {
     for (const struct topic *t = c->truth.topics; t; t = t->older) {
@@ -76,7 +81,7 @@ static bool all_partitions(const struct cluster *c,
             return false;
         }
         for (int32_t i = 0; t->exists && i < t->partitions_n; i++) {
-            if (!good(&t->partitions[i], why)) {
+            if (!good(c, &t->partitions[i], why)) {
                 return false;
             }
         }

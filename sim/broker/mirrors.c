@@ -30,6 +30,12 @@ static bool is_mirror(const struct cluster *c, int topic)
     return state != KMIRROR_NONE && state != KMIRROR_ENDED;
 }
 
+bool mirrors_have_stopped(const struct cluster *c, const struct partition *p)
+{
+    return c->pair && !p->topic->internal &&
+           pair_site(c)->mirrors[topic_of(p)].state == KMIRROR_STOPPED;
+}
+
 bool mirrors_exist(const struct cluster *c)
 {
     return is_mirror(c, STEADY) || is_mirror(c, SCRATCH);
