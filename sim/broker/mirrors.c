@@ -168,16 +168,17 @@ static void on_ended(struct cluster *c, int topic, const struct kmirror *is)
     const struct partition *p;
     for (int32_t i = 0; (p = partition_of(c, topic, i)) && !report->failed; i++) {
         struct parting *parting = &pair_site(c)->mirrors[topic].partings[i];
+        int64_t reported = i < n ? ends[i] : 0; // a partition that is added meanwhile has no copies
         if (c->truth.lost) {
-            *parting = (struct parting){true, i < n ? ends[i] : 0};
+            *parting = (struct parting){true, reported};
             continue;
         }
         if (!parting->is) {
             *parting = (struct parting){true, p->end > p->start ? p->end : p->start};
         }
-        if (i >= n || ends[i] != parting->offset) {
+        if (reported != parting->offset) {
             report_fail(report, "the mirror %s has ended at %" PRId64 ", and reports %" PRId64,
-                        p->name, parting->offset, i < n ? ends[i] : -1);
+                        p->name, parting->offset, reported);
         } else if (p->stable < p->end) {
             report_fail(report, "the mirror %s has ended with an open transaction at %" PRId64,
                         p->name, p->stable);
