@@ -3,7 +3,7 @@
 // Copies the ACLs of the mirrors, of groups and of transactional ids. Those of the cluster are left
 // out, or the source's administrators would be this cluster's, too.
 //
-// The link records each ACL before it creates it, and deletes no other one. It deletes none of a
+// The link records an ACL before it creates it, and deletes no other one. It deletes none of a
 // topic that has been promoted, because the source is then about to be given up.
 #include <stdlib.h>
 
@@ -33,6 +33,7 @@ struct acls {
     struct names mirrors, ended;
     struct acl *theirs;
     size_t theirs_n, recorded_bytes;
+    int32_t made_n;
     struct create_acls_request create;
     struct delete_acls_request delete;
     struct kcluster_setting made[CHANGES_MAX], forgotten[CHANGES_MAX];
@@ -177,12 +178,14 @@ static void choose_missing(struct acls *x, int8_t permission)
             continue;
         }
         x->recorded_bytes += a->is_recorded ? 0 : a->key.name.n + KEY_EXTRA;
-        if (x->recorded_bytes > RECORD_MAX && !a->is_recorded) {
+        bool fits = x->recorded_bytes <= RECORD_MAX || a->is_recorded;
+        if (fits) {
+            x->made[x->made_n++] = (struct kcluster_setting){a->key.name, SLICE_LIT("made")};
+        } else {
             klink_trouble(&x->job, "the source has more ACLs than a link can keep track of; copy "
                                    "the others with `reeve kafka acl create`");
-        } else {
-            x->made[x->create.creations_n] =
-                (struct kcluster_setting){a->key.name, SLICE_LIT("made")};
+        }
+        if (fits || permission == KACL_DENY) { // it then stays when the source deletes it
             x->create.creations[x->create.creations_n++] = a->is;
         }
     }
@@ -262,7 +265,7 @@ static void on_described(struct ktask *t)
     knames_fini(&theirs);
     choose_missing(x, KACL_DENY); // first, so that a part of the ACLs allows no more than all
     choose_missing(x, KACL_ALLOW);
-    put_keys(x, x->made, x->create.creations_n);
+    put_keys(x, x->made, x->made_n);
     ktask_then(t, on_recorded);
 }
 
