@@ -11,6 +11,7 @@
 
 #include "broker/metadata/links.h"
 #include "broker/server/parts.h"
+#include "broker/storage/log/mirror.h"
 #include "sim/broker/pair.h"
 
 static struct partition *partition_of(const struct cluster *c, int topic, int32_t index)
@@ -45,10 +46,22 @@ bool mirrors_exist(const struct cluster *c)
 
 static bool is_copy(const struct partition *from, const struct kbatch *b)
 {
+    if (plog_is_filler(b) && b->base_offset < from->start) {
+        return true;
+    }
     const struct entry *e = b->base_offset < from->end ? &from->entries[b->base_offset] : NULL;
     bool is_thinned = from->topic->is_compacted && b->count <= b->last_delta;
     return e && e->base == b->base_offset &&
            (is_thinned || (e->content == batch_content(b) && (size_t)e->size == b->bytes.n));
+}
+
+// It may lack what the source has deleted or compacted.
+bool mirrors_may_skip_to(const struct cluster *c, const struct partition *p, int64_t offset)
+{
+    const struct cluster *source = c->pair ? c->pair->source : NULL;
+    return source && !p->topic->internal && is_mirror(c, topic_of(p)) &&
+           (p->topic->is_compacted || source->truth.lost ||
+            offset <= partition_of(source, topic_of(p), p->index)->start);
 }
 
 // The batches that end a mirror have the time of its state.

@@ -80,6 +80,7 @@ void pair_strike(struct pair *pair, int64_t for_ns); // cuts the paths between t
 
 // mirrors.c. The first two take a batch that either cluster commits.
 void mirrors_on_offsets(struct cluster *c, const struct kbatch *b);
+bool mirrors_may_skip_to(const struct cluster *c, const struct partition *p, int64_t offset);
 bool mirrors_take_batch(struct cluster *c, struct partition *p, const struct kbatch *b); // a copy
 void mirrors_on_start(const struct cluster *c, const struct partition *p);  // it has moved
 void mirrors_on_position(struct cluster *c, int32_t index, int64_t offset); // of PAIR_GROUP

@@ -94,7 +94,9 @@ static void take_marker(struct truth *truth, struct partition *p, const struct k
                 b->base_offset);
     for (int64_t at = p->stable; at < p->end; at++) {
         struct entry *e = &p->entries[at];
-        if (e->fate == FATE_OPEN && e->producer_id == b->producer_id) {
+        if (e->fate == FATE_OPEN && b->producer_id < 0 && at < p->start) {
+            e->fate = FATE_ABORTED; // a mirror has deleted the transaction, and forgets it
+        } else if (e->fate == FATE_OPEN && e->producer_id == b->producer_id) {
             e->fate = fate;
             e->marker = b->base_offset;
             if (e->sent) {

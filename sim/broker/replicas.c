@@ -62,9 +62,13 @@ static bool is_as_committed(const struct partition *p, const struct replica *r,
     if (kbatch_last_offset(b) < p->start) {
         return true;
     }
+    int64_t next = r->checked;
+    while (next < b->base_offset && p->entries[next].base < 0) { // the hole of a mirror
+        next++;
+    }
     return e->base == b->base_offset && e->leader_epoch == b->leader_epoch &&
            (e->producer_id == b->producer_id || b->count == 0) &&
-           (p->topic->is_compacted || (e->crc == b->crc && b->base_offset <= r->checked));
+           (p->topic->is_compacted || (e->crc == b->crc && b->base_offset <= next));
 }
 
 static void compare_file(struct truth *truth, struct partition *p, int32_t id, struct slice file,
@@ -74,16 +78,8 @@ static void compare_file(struct truth *truth, struct partition *p, int32_t id, s
     struct slice rest = slice_skip(file, r->at);
     struct kbatch b;
     while (kbatch_next(&rest, &b) == ERR_OK && b.base_offset < to) {
-        // A mirror skips to the start of its source, which may be inside a batch.
-        // It also lacks what the source has compacted.
         bool follows_gap =
-            truth->cluster->pair && b.base_offset >= p->end &&
-            (b.base_offset <= p->start ||
-             (p->topic->is_compacted && !p->topic->internal && mirrors_exist(truth->cluster)));
-        if (follows_gap && kbatch_last_offset(&b) >= to) {
-            r->checked = to;
-            return;
-        }
+            b.base_offset > p->end && mirrors_may_skip_to(truth->cluster, p, b.base_offset);
         if ((b.base_offset == p->end || follows_gap) && r->open->core.role == KPART_LEADER) {
             truth_commit(truth, p, &b);
         }

@@ -123,7 +123,7 @@ void kcopy_retry(struct kcopy *c, const char *fmt, ...)
 }
 
 // The new state of the mirror ends this copy. Until then it comes here again.
-static void stop(struct kcopy *c, const char *why)
+void kcopy_stop(struct kcopy *c, const char *why)
 {
     struct kmirrors *all = c->source->all;
     const struct kreplica *p = c->replica;
@@ -147,7 +147,7 @@ static void doubt(struct kcopy *c, const char *why)
     struct mono now = c->source->all->env->now;
     c->doubted = c->doubted.ns ? c->doubted : now;
     if (mono_diff_ms(now, c->doubted) >= DOUBT_MS) {
-        stop(c, why);
+        kcopy_stop(c, why);
     } else {
         kcopy_retry(c, "%s", why);
     }
@@ -155,85 +155,20 @@ static void doubt(struct kcopy *c, const char *why)
 
 #define TRUNCATED "the source was truncated, and lacks records that the mirror has"
 
-// ---- the start of the log
-
-struct trim {
-    struct kstore_task task; // first
-    struct kwork work;
-};
-
-static void on_trimmed(struct kstore_task *t)
-{
-    struct kcopy *c = t->owner;
-    bool has_worked = !t->work->error;
-    kreplica_on_work(t->work, 0);
-    mem_free(t);
-    c->trims = false;
-    if (kcopy_release(c) && has_worked) {
-        kcopy_follow_start(c);
-    }
-}
-
-void kcopy_follow_start(struct kcopy *c)
-{
-    struct kreplica *p = c->replica;
-    int64_t start =
-        c->source_start < p->core.high_watermark ? c->source_start : p->core.high_watermark;
-    if (c->source->follows_start && c->history.is_verified && !c->trims &&
-        start > p->core.log.start) {
-        struct trim *x = mem_alloc(sizeof(*x));
-        *x = (struct trim){.task = {.op = KSTORE_DELETE_RECORDS,
-                                    .work = &x->work,
-                                    .work_n = 1,
-                                    .owner = c,
-                                    .done = on_trimmed},
-                           .work = {.log = &p->log, .delete_before = start}};
-        c->trims = true;
-        c->users++;
-        kstore_put(p->rm->store, &x->task);
-    }
-}
-
-static void report_hole(struct kcopy *c, int64_t source_start)
-{
-    struct kreplica *p = c->replica;
-    if (c->history.next > 0) {
-        p->skipped += source_start - c->history.next;
-        log_some(&p->rm->env->log, LOG_ERROR, LOG_MANY, 0,
-                 "the mirror %.*s-%d lacks the offsets %lld to %lld, which the source has deleted "
-                 "before they were copied",
-                 SLICE_ARG(p->topic->image->name), p->index, (long long)c->history.next,
-                 (long long)source_start - 1);
-    }
-}
+// ---- responses
 
 void kcopy_on_start(struct kcopy *c, int64_t source_start)
 {
-    struct kreplica *p = c->replica;
     struct khistory *h = &c->history;
     if (source_start <= c->refused) {
         doubt(c, TRUNCATED);
-    } else if (source_start > h->next &&
-               (c->source->follows_start || p->core.log.start == p->core.log.end)) {
-        if (p->core.proposes) {
-            kcopy_retry(c, "its ISR is changing");
-        } else {
-            report_hole(c, source_start);
-            kreplica_move_end(p, source_start);
-        }
-    } else if (source_start > h->next && p->core.log.open_txn >= 0) {
-        stop(c, "the source has deleted what follows an open transaction");
     } else {
-        if (source_start > h->next) {
-            report_hole(c, source_start);
-        }
+        h->hole += source_start - h->next;
         h->next = source_start;
         h->has_last = false; // there is nothing to compare it with
         kcopy_move(c, &c->source->unplaced);
     }
 }
-
-// ---- responses
 
 static void on_error(struct kcopy *c, int16_t error)
 {
@@ -282,7 +217,8 @@ static void note_progress(struct kcopy *c, const struct fetch_response_partition
     }
 }
 
-struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_partition *from)
+struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_partition *from,
+                              struct buf *filler)
 {
     struct khistory *h = &c->history;
     struct slice fresh = SLICE_NULL;
@@ -294,7 +230,7 @@ struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_parti
         doubt(c, TRUNCATED);
         return fresh;
     }
-    if (from->records.n && !kpart_has_enough(&c->replica->core)) {
+    if ((from->records.n || h->hole) && !kpart_has_enough(&c->replica->core)) {
         kcopy_retry(c, "it has fewer replicas in sync than min.insync.replicas");
         return fresh;
     }
@@ -303,6 +239,7 @@ struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_parti
     guard_pause(c, from->high_watermark);
     c->stored.heard_ms = c->heard_ms;
     c->stored.synced_ms = c->synced_ms;
+    const struct khistory was = *h;
     int64_t asked = khistory_fetch_offset(h);
     enum khistory_verdict verdict = khistory_leaps(h, from->records, from->high_watermark)
                                         ? KHISTORY_DAMAGED
@@ -313,8 +250,9 @@ struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_parti
     } else if (verdict == KHISTORY_DIVERGES) {
         doubt(c, "the source was truncated, and has other records than the mirror");
     } else if (verdict == KHISTORY_THINNED) {
-        stop(c, "the link has paused or lagged for longer than delete.retention.ms, and the source "
-                "may have compacted tombstones away");
+        kcopy_stop(
+            c, "the link has paused or lagged for longer than delete.retention.ms, and the source "
+               "may have compacted tombstones away");
     } else {
         bool is_behind = from->high_watermark < h->next;
         c->last_epoch = fresh.n ? h->last.leader_epoch : c->last_epoch;
@@ -322,8 +260,9 @@ struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_parti
         kcopy_set_trouble(c, is_behind ? "the source's high watermark is below the mirror's end"
                                        : NULL);
         note_progress(c, from, fresh.n > 0);
-        kcopy_follow_start(c);
-        if (khistory_fetch_offset(h) != asked) {
+        kstart_follow(c);
+        fresh = was.hole ? kstart_pass_hole(c, &was, fresh, filler) : fresh;
+        if (c->lane && khistory_fetch_offset(h) != asked) {
             kcopy_move(c, &c->lane->due);
         }
     }

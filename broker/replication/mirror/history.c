@@ -142,6 +142,7 @@ enum khistory_verdict khistory_take(struct khistory *h, struct slice records, st
             return KHISTORY_THINNED;
         }
         after.next = kbatch_last_offset(&b) + 1;
+        after.hole = 0;
         khistory_set_last(&after, &b);
         after.is_verified = true;
     }

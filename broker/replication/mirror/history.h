@@ -10,7 +10,8 @@
 
 // Where a mirror stands. It begins as zeros, with `next` at the end of its log.
 struct khistory {
-    int64_t next;       // the first offset that it lacks
+    int64_t next;       // the first offset that it lacks, and that the source has
+    int64_t hole;       // how many offsets before that one the source has deleted, and it lacks
     struct kbatch last; // without its bytes
     bool has_last;
     bool is_verified;    // the source has shown `last` since the last interruption

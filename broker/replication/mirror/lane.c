@@ -81,7 +81,7 @@ static void on_delivered(struct kappend *a)
     struct kdelivery *d = (struct kdelivery *)a;
     for (int32_t i = 0; i < a->parts_n; i++) {
         if (kcopy_release(d->copies[i])) {
-            kcopy_follow_start(d->copies[i]);
+            kstart_follow(d->copies[i]);
         }
     }
     if (d->lane) {
@@ -95,7 +95,8 @@ static void on_delivered(struct kappend *a)
     mem_free(d);
 }
 
-static void deliver(struct klane *l, struct kcopy *c, struct slice batches, size_t parts_max)
+static void deliver(struct klane *l, struct kcopy *c, struct slice batches, bool is_filler,
+                    size_t parts_max)
 {
     struct kdelivery *d = l->delivery;
     if (!d) {
@@ -110,7 +111,8 @@ static void deliver(struct klane *l, struct kcopy *c, struct slice batches, size
     }
     c->users++;
     d->copies[d->append.parts_n] = c;
-    kappend_add_mirrored(&d->append, c->replica, batches);
+    kappend_add_mirrored(&d->append, c->replica,
+                         is_filler ? arena_copy(&d->mem, batches) : batches);
 }
 
 // ---- responses
@@ -127,9 +129,7 @@ static size_t take_records(struct klane *l, const struct fetch_response *r)
 {
     size_t bytes = 0, parts_max = 0;
     for (int32_t i = 0; i < r->responses_n; i++) {
-        for (int32_t k = 0; k < r->responses[i].partitions_n; k++) {
-            parts_max += r->responses[i].partitions[k].records.n > 0;
-        }
+        parts_max += (size_t)r->responses[i].partitions_n;
     }
     for (const struct fetch_response_topic *t = r->responses; t < r->responses + r->responses_n;
          t++) {
@@ -138,12 +138,14 @@ static size_t take_records(struct klane *l, const struct fetch_response *r)
             const struct kreplica *p =
                 kreplica_get(l->source->all->replicas, t->topic, x->partition_index);
             struct kcopy *c = p && p->copy && p->copy->queue == &l->requested ? p->copy : NULL;
-            struct slice fresh = c ? kcopy_on_fetched(c, x) : SLICE_NULL;
+            struct buf filler = {0};
+            struct slice fresh = c ? kcopy_on_fetched(c, x, &filler) : SLICE_NULL;
             if (fresh.n) {
-                deliver(l, c, fresh, parts_max);
+                deliver(l, c, fresh, filler.n > 0, parts_max);
             }
             bytes += x->records.n;
-            l->source->bytes += (int64_t)fresh.n;
+            l->source->bytes += filler.n ? 0 : (int64_t)fresh.n;
+            buf_fini(&filler);
         }
     }
     if (l->delivery) {

@@ -4,6 +4,7 @@
 //
 //   history.c   whether batches continue a mirror
 //   copy.c      one partition: its queues, and what it does with a response
+//   start.c     how it follows the start of the source's log, and passes what is deleted there
 //   prepare.c   what it does before it fetches, or instead
 //   lookup.c    asks the source for leaders and first offsets
 //   lane.c      a fetch session, and the appends of its responses
@@ -46,6 +47,7 @@ struct kcopy {
     struct khistory history;
     int32_t leader_epoch, last_epoch; // at the source: the present one, and that of the last batch
     int64_t source_start, source_end; // -1: not known
+    int64_t empty_to;                 // the log has nothing below this offset
     int64_t refused;                  // the last offset that was out of range
     int64_t heard_ms;                 // when the source last sent records, or had none
     int64_t synced_ms;                // the mirror has what the source had then
@@ -102,15 +104,24 @@ void kcopy_end(struct kcopy *c);
 bool kcopy_release(struct kcopy *c); // ends a use. False: the copy has ended
 void kcopy_move(struct kcopy *c, struct kcopies *to);
 void kcopy_retry(struct kcopy *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-// Returns the batches to append.
-struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_partition *from);
+void kcopy_stop(struct kcopy *c, const char *why); // the whole mirror
+// Returns the batches to append. They are in the response, or else in `filler`.
+struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_partition *from,
+                              struct buf *filler);
 void kcopy_on_refused(struct kcopy *c, int16_t error);      // its log has not taken those batches
 void kcopy_on_start(struct kcopy *c, int64_t source_start); // after OFFSET_OUT_OF_RANGE
-void kcopy_follow_start(struct kcopy *c);
 // The time up to which the source is known to have nothing else for it.
 int64_t kcopy_heard_ms(const struct kcopy *c);
 void kcopy_set_trouble(struct kcopy *c, const char *text); // NULL: none
 void kcopy_interrupt(struct kcopy *c); // it leaves its lane, and is verified again
+
+// ---- start.c
+
+void kstart_follow(struct kcopy *c);
+// For a response that khistory_take() has accepted, while c->history had a hole. `was` is the
+// history before it. Returns what to append: `fresh`, a filler or nothing.
+struct slice kstart_pass_hole(struct kcopy *c, const struct khistory *was, struct slice fresh,
+                              struct buf *filler);
 
 // ---- prepare.c
 

@@ -39,7 +39,8 @@ static void on_last_batch(struct kstore_task *t)
     if (kcopy_release(c)) {
         struct kbatch b;
         if (!w->error && w->read.n &&
-            kbatch_peek(slice_of(t->data.p + w->read.at, w->read.n), &b) == ERR_OK) {
+            kbatch_peek(slice_of(t->data.p + w->read.at, w->read.n), &b) == ERR_OK &&
+            !plog_is_filler(&b)) {
             khistory_set_last(&c->history, &b);
         }
         if (w->error) {
@@ -147,7 +148,7 @@ static void rewind_log(struct kcopy *c)
                  "%.*s-%d becomes a mirror, and moves the records from offset %lld on to files "
                  "*.aside in its folder",
                  SLICE_ARG(p->topic->image->name), p->index, (long long)end);
-        kreplica_move_end(p, end);
+        kreplica_rewind(p, end);
     }
 }
 

@@ -245,44 +245,44 @@ void kreplica_update(struct kreplica *p)
     kreplica_tier_update(p);
 }
 
-static void move_end(struct kstore *s, struct kstore_task *task)
+static void run_rewind(struct kstore *s, struct kstore_task *task)
 {
     (void)s;
     struct kwork *w = task->work;
     w->error =
-        plog_move_end(w->log->plog, w->truncate, w->epoch) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+        plog_rewind(w->log->plog, w->truncate, w->epoch) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
 // An earlier task may have copied the epochs since the replica stopped. The latest one is still the
 // same, but begins elsewhere.
-static void on_end_moved(struct kstore_task *task)
+static void on_rewound(struct kstore_task *task)
 {
     plog_epochs_fini(&kreplica_of(task->work)->epochs);
     on_task(task);
 }
 
-static void begin_move(struct kreplica *p, int64_t offset, int32_t epoch)
+static void begin_rewind(struct kreplica *p, int64_t offset, int32_t epoch)
 {
     struct log_task *t = mem_zalloc(sizeof(*t));
     t->task = (struct kstore_task){.op = KSTORE_RUN,
                                    .work = &t->work,
                                    .work_n = 1,
-                                   .run = move_end,
-                                   .done = on_end_moved,
+                                   .run = run_rewind,
+                                   .done = on_rewound,
                                    .excludes_syncs = true};
     t->work = (struct kwork){.log = &p->log, .epoch = epoch, .truncate = offset};
     p->last_task = &t->task;
     kstore_put(p->rm->store, &t->task);
 }
 
-void kreplica_move_end(struct kreplica *p, int64_t offset)
+void kreplica_rewind(struct kreplica *p, int64_t offset)
 {
     must(p->core.role == KPART_LEADER);
     must(!p->core.proposes);
     int32_t epoch = p->core.epoch;
     set_state(p, KREPLICA_OPENING);
     kreplica_stop(p);
-    begin_move(p, offset, epoch);
+    begin_rewind(p, offset, epoch);
 }
 
 // A replica that has missed the reversal of a link has records that no other one has. They would
@@ -299,7 +299,7 @@ static void cut_and_enter(struct kreplica *p, int32_t epoch)
                  "%.*s-%d has missed the reversal of its link, and moves the records from offset "
                  "%lld on to files *.aside in its folder",
                  SLICE_ARG(p->topic->image->name), p->index, (long long)cut.offset);
-        begin_move(p, cut.offset, epoch);
+        begin_rewind(p, cut.offset, epoch);
     } else {
         enter(p, epoch);
     }

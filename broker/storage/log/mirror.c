@@ -32,6 +32,38 @@ void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *b
     r->error = r->error ? r->error : error;
 }
 
+static void put_forgetting(struct buf *to, int64_t offset, int32_t leader_epoch, int64_t ms)
+{
+    uint8_t key[4] = {0}, value[6] = {0}; // they have the form of a transaction's marker
+    be16_put(key + 2, PLOG_CONTROL_FORGETS);
+    struct kbatch_builder m;
+    kbatch_begin(&m, to, KBATCH_CONTROL, ms);
+    kbatch_put(&m, slice_of(key, sizeof(key)), slice_of(value, sizeof(value)), ms);
+    kbatch_end(&m);
+    kbatch_assign_offset(to->p + m.at, offset, leader_epoch);
+}
+
+void plog_put_filler(struct buf *to, int64_t offset, bool forgets)
+{
+    struct kbatch empty = {.base_offset = offset,
+                           .base_timestamp = -1,
+                           .max_timestamp = -1,
+                           .producer_id = -1,
+                           .producer_epoch = -1,
+                           .base_sequence = -1};
+    if (forgets) {
+        put_forgetting(to, offset, 0, -1);
+    } else {
+        kbatch_encode(to, &empty, SLICE_NULL);
+    }
+}
+
+bool plog_is_filler(const struct kbatch *b)
+{
+    return b->max_timestamp < 0 && b->producer_id < 0 && b->last_delta == 0 &&
+           (kbatch_is_empty(b) || (b->attributes & KBATCH_CONTROL));
+}
+
 // ---- the end of a mirror
 
 static int16_t is_stamped(struct plog *log, int64_t offset, int64_t stamp_ms, bool *is)
@@ -68,15 +100,9 @@ static bool knows_foreign_producer(const struct plog *log)
 
 static int16_t forget_producers(struct plog *log, int32_t leader_epoch, struct wall stamp)
 {
-    uint8_t key[4] = {0}, value[6] = {0}; // they have the form of a transaction's marker
-    be16_put(key + 2, PLOG_CONTROL_FORGETS);
     struct buf b = {0};
-    struct kbatch_builder m;
     struct plog_appended out;
-    kbatch_begin(&m, &b, KBATCH_CONTROL, stamp.ms);
-    kbatch_put(&m, slice_of(key, sizeof(key)), slice_of(value, sizeof(value)), stamp.ms);
-    kbatch_end(&m);
-    kbatch_assign_offset(b.p, log->end, leader_epoch);
+    put_forgetting(&b, log->end, leader_epoch, stamp.ms);
     plog_append_as_follower(log, buf_slice(&b), stamp, &out);
     buf_fini(&b);
     return out.error;
@@ -114,9 +140,9 @@ enum err plog_written_at(struct plog *log, struct wall *at)
     return e;
 }
 
-enum err plog_move_end(struct plog *log, int64_t offset, int32_t leader_epoch)
+enum err plog_rewind(struct plog *log, int64_t offset, int32_t leader_epoch)
 {
-    enum err e = offset > log->end ? plog_reset(log, offset) : plog_salvage_from(log, offset);
+    enum err e = plog_salvage_from(log, offset);
     if (!e) {
         plog_begin_epoch(log, leader_epoch);
     }

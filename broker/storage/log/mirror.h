@@ -9,6 +9,10 @@
 // They get this leader's epoch, and those outside transactions lose their producer. [cache]
 void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *batches, size_t n,
                           int32_t leader_epoch, struct wall now, struct plog_appended *r);
+// A filler has no record and no time. It takes the last offset of a range that the source has
+// deleted, so that the followers pass that range, too. It may make them forget the producers.
+void plog_put_filler(struct buf *to, int64_t offset, bool forgets);
+bool plog_is_filler(const struct kbatch *b);
 // If the log has transactions, it aborts the open ones, and appends a batch that makes every
 // replica forget the producers. These batches have the time `stamp_ms`, by which a repeated call
 // knows them. r->base_offset is where they begin, and r->last_offset is the log's last one. [disk]
@@ -16,6 +20,5 @@ void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch,
                      struct plog_appended *r);
 // When the last record was written. [cache]
 must_check enum err plog_written_at(struct plog *log, struct wall *at);
-// Sets the records from `offset` on aside, or begins an empty log there if it is above the end.
-// Then it begins the epoch again. [disk]
-must_check enum err plog_move_end(struct plog *log, int64_t offset, int32_t leader_epoch);
+// Sets the records from `offset` on aside, and begins the epoch again. [disk]
+must_check enum err plog_rewind(struct plog *log, int64_t offset, int32_t leader_epoch);

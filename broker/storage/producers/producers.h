@@ -65,7 +65,7 @@ int16_t plog_producers_check(const struct plog_producers *p, const struct kbatch
 // Updates the state with an appended batch. Ignores control batches and those without a producer.
 void plog_producers_note(struct plog_producers *p, const struct kbatch *b);
 
-// The type of a control batch that is Reeve's own, and that clients skip: see plog_end_mirror().
+// The type of a control batch that is Reeve's own, and that clients skip: see log/mirror.h.
 enum { PLOG_CONTROL_FORGETS = 30000 };
 
 // The content of a transaction marker.

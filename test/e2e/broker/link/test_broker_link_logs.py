@@ -165,6 +165,15 @@ DAMAGED = {
     "noise": bytes(range(256))}
 
 
+def test_a_response_that_a_quota_has_emptied_counts_as_lag(mock, mocked, name):
+    mock.topics[name] = Partition({0: GOOD, 1: GOOD}, end=2)
+    mocked.wait_end(name, 2)
+    mock.is_throttled = True
+    mocked.wait_partition(name, lambda p: p["lag_ms"] > 0)
+    mock.is_throttled = False
+    mocked.wait_partition(name, lambda p: p["lag_ms"] == 0)
+
+
 def test_damaged_batches_are_not_stored_and_the_copy_goes_on(mock, mocked, target, name):
     def has_failed(topic):
         p = (mocked.mirror(topic) or {}).get("partitions", {}).get(0)

@@ -28,8 +28,10 @@ from linked import (
     put,
     set_aside,
 )
+from logins import AUTHORIZER
 from tiered import EARLIEST, LATEST, Log, TieredCluster
 
+ACL_GROUP = 3
 APART = ("controller", "broker", "broker")
 COMPACTED = {"cleanup.policy": "compact", "internal.segment.bytes": 100,
              "min.cleanable.dirty.ratio": 0}
@@ -208,6 +210,26 @@ def test_the_source_has_deleted_what_is_next(source, target, link, name, retenti
     assert [at for at, _ in target.log(name).read()] == [0, 1, 2] * bool(retention) + [8, 9]
 
 
+@pytest.mark.parametrize("retention", [None, "-1"])
+@pytest.mark.parametrize("copied", [0, 3])
+def test_the_source_has_deleted_all(source, target, link, name, retention, copied):
+    link.ask(ALTER, settings=[{"name": "retention.ms", "value": retention}])
+    log, mirror = source.topic(name).fill(copied), target.log(name)
+    link.wait_copied(name)
+    link.ask(PAUSE)
+    log.fill(9 - copied).delete_records(9)
+    link.ask(RESUME)
+    link.wait_end(name, 9)
+    start = 0 if retention and copied else 9
+    link.wait(lambda: mirror.offset(EARLIEST) == start, f"the mirror begins at {start}")
+    link.ask(PAUSE)
+    log.fill(1)
+    link.ask(RESUME)
+    link.wait_copied(name)
+    assert link.end(PROMOTE) == {name: [10]}
+    assert [at for at, _ in mirror.read()] == [0, 1, 2] * (start == 0) + [9]
+
+
 @pytest.mark.long
 def test_the_link_pauses_for_longer_than_delete_retention_ms(source, target, link, name):
     def is_forgotten():
@@ -278,6 +300,28 @@ def test_acls_are_copied(source, target, link, name):
     link.wait(lambda: "copied" not in users(), "it is deleted")
     link.wait_round(name)
     assert users() == {"own", "both"}
+
+
+def test_a_denial_is_copied_beyond_the_limit_of_acls(sites, name):
+    def users():
+        found = target.client.ask("describe_acls", 1, **kclient.ALL_ACLS)["resources"]
+        return {acl["principal"].removeprefix("User:") for r in found for acl in r["acls"]}
+
+    def create(permission, *names):
+        source.client.ask("create_acls", 1, creations=[
+            kclient.acl_entry(ACL_GROUP, user, f"User:{user}", kclient.READ, permission)
+            for user in names])
+
+    source, target = sites(ONE, ONE, properties=AUTHORIZER)
+    for first in range(0, 1500, 100):
+        create(kclient.ALLOW, *(f"{first + i:0200}" for i in range(100)))
+    link = Link(target, name).create(source, name, copies_acls=1)
+    link.wait(lambda: "keep track" in str(link.describe()), "the limit is reported")
+    allowed, denied = "a" * 200, "d" * 200
+    create(kclient.ALLOW, allowed)
+    create(kclient.DENY, denied)
+    link.wait(lambda: denied in users(), "the denial is copied")
+    assert allowed not in users()
 
 
 def test_the_target_has_tiered_storage(source, tmp_path, name):

@@ -44,7 +44,7 @@ class MockSource(socketserver.ThreadingTCPServer):
     """For a `with` statement. `topics` has one Partition for each name. It does not announce the
     requests in `lacks`."""
     daemon_threads, request_queue_size = True, socket.SOMAXCONN
-    bytes_per_s = 1 << 30
+    bytes_per_s, is_throttled = 1 << 30, False
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
@@ -114,6 +114,8 @@ class MockSource(socketserver.ThreadingTCPServer):
 
     def on_fetch(self, request):
         self.closed.wait(IDLE_S)
+        if self.is_throttled:
+            return {"throttle_time_ms": 1}
         return {"responses": [
             {"topic": t["topic"], "partitions": [self.topics[t["topic"]].fetch(p["fetch_offset"])
                                                  for p in t["partitions"]]}

@@ -153,7 +153,7 @@ static void test_a_part_of_the_end_is_completed(void **state)
     pkit_fini(&k);
 }
 
-static void test_a_moved_end_begins_the_epoch_there(void **state)
+static void test_the_epoch_begins_again_at_a_cut(void **state)
 {
     (void)state;
     struct pkit k;
@@ -161,11 +161,8 @@ static void test_a_moved_end_begins_the_epoch_there(void **state)
     copy(&k, 0, (struct pkit_batch){.producer = -1});
     copy(&k, 2, (struct pkit_batch){.producer = -1});
     plog_begin_epoch(k.log, EPOCH + 1);
-    assert_int_equal(plog_move_end(k.log, 2, EPOCH + 1), ERR_OK);
+    assert_int_equal(plog_rewind(k.log, 2, EPOCH + 1), ERR_OK);
     assert_int_equal(plog_epoch_end(k.log, EPOCH).end_offset, 2);
-    assert_int_equal(plog_state(k.log).leader_epoch, EPOCH + 1);
-    assert_int_equal(plog_move_end(k.log, 1000, EPOCH + 1), ERR_OK);
-    assert_int_equal(plog_state(k.log).start, 1000);
     assert_int_equal(plog_state(k.log).leader_epoch, EPOCH + 1);
     pkit_fini(&k);
 }
@@ -182,7 +179,7 @@ static void test_a_crash_does_not_bring_back_the_watermark_of_cut_records(void *
     plog_set_high_watermark(k.log, 8);
     pkit_reopen(&k, true);
     assert_int_equal(plog_state(k.log).high_watermark, 8);
-    assert_int_equal(plog_move_end(k.log, 2, EPOCH), ERR_OK);
+    assert_int_equal(plog_rewind(k.log, 2, EPOCH), ERR_OK);
     copy(&k, 2, (struct pkit_batch){.producer = -1});
     pkit_reboot(&k, false);
     pkit_must_open(&k);
@@ -200,7 +197,7 @@ int main(void)
         cmocka_unit_test(test_without_transactions_the_end_takes_no_offset),
         cmocka_unit_test(test_it_takes_the_batches_before_a_wrong_one),
         cmocka_unit_test(test_a_part_of_the_end_is_completed),
-        cmocka_unit_test(test_a_moved_end_begins_the_epoch_there),
+        cmocka_unit_test(test_the_epoch_begins_again_at_a_cut),
         cmocka_unit_test(test_a_crash_does_not_bring_back_the_watermark_of_cut_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
