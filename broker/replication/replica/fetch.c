@@ -249,6 +249,7 @@ static void begin_read(struct kfetch *f, int32_t n)
                               .done = on_read,
                               .room = f->room,
                               .committed = f->session->committed,
+                              .keeps_empty = f->session->replica_id >= 0,
                               .in_place = f->version >= KFETCH_VERSION_FORMAT_2};
     for (struct kslot *x = TAILQ_FIRST(&f->session->dirty); x && t->work_n < n;
          x = TAILQ_NEXT(x, dirty_link)) {

@@ -128,8 +128,8 @@ static void take_copied(struct kstore_task *t, struct kwork *w, size_t at, size_
     }
 }
 
-// The search continues after batches without records. librdkafka takes a response that has only
-// such batches for a response whose first record did not fit.
+// The search continues after batches without records, unless nothing follows them. librdkafka takes
+// a response that has only such batches for a response whose first record did not fit.
 static void copy_range(struct kstore_task *t, struct kwork *w, const struct plog_range *r,
                        size_t max)
 {
@@ -145,7 +145,8 @@ static void copy_range(struct kstore_task *t, struct kwork *w, const struct plog
     }
     if (n) {
         t->data.n = at + n;
-        w->read.next = end_of_empty(slice_of(t->data.p + at, n));
+        int64_t end = t->keeps_empty ? -1 : end_of_empty(slice_of(t->data.p + at, n));
+        w->read.next = end < w->read.limit ? end : -1;
         take_copied(t, w, at, max);
     }
 }

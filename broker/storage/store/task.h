@@ -184,6 +184,7 @@ struct kstore_task {
     bool in_place;           // batches may stay in memory, and a large range in its file
     struct ktail_chunk *pin; // out: keeps those in the cache
     bool committed;          // lists the aborted transactions
+    bool keeps_empty;        // a follower needs the batches without records, too
     bool converts;           // the consumer knows only message formats up to `format`
     int8_t format;
     bool has_records; // so far
