@@ -46,7 +46,7 @@ bool mirrors_exist(const struct cluster *c)
 
 static bool is_copy(const struct partition *from, const struct kbatch *b)
 {
-    if (plog_is_filler(b) && b->base_offset < from->start) {
+    if (plog_is_filler(b) && (b->base_offset < from->start || from->topic->is_compacted)) {
         return true;
     }
     const struct entry *e = b->base_offset < from->end ? &from->entries[b->base_offset] : NULL;

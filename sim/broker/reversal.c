@@ -79,12 +79,15 @@ void reversal_on_replica(struct truth *truth, struct partition *p, int32_t id)
     }
 }
 
+// A former leader that knows nothing of the reversal may still append in its epoch.
 void reversal_end(struct truth *truth, struct topic *t)
 {
     truth->rewinding--;
     truth->rewound_sent = truth->sent_n;
     for (int32_t i = 0; i < t->partitions_n; i++) {
-        t->partitions[i].cut.is_pending = false;
+        struct partition *p = &t->partitions[i];
+        p->cut.is_pending = false;
+        p->cut.epoch = p->cut.epoch < p->epoch ? p->epoch - 1 : p->cut.epoch;
     }
 }
 

@@ -163,7 +163,7 @@ void kcopy_on_start(struct kcopy *c, int64_t source_start)
     if (source_start <= c->refused) {
         doubt(c, TRUNCATED);
     } else {
-        h->hole += source_start - h->next;
+        h->has_hole |= source_start > h->next;
         h->next = source_start;
         h->has_last = false; // there is nothing to compare it with
         kcopy_move(c, &c->source->unplaced);
@@ -230,7 +230,7 @@ struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_parti
         doubt(c, TRUNCATED);
         return fresh;
     }
-    if ((from->records.n || h->hole) && !kpart_has_enough(&c->replica->core)) {
+    if ((from->records.n || h->has_hole) && !kpart_has_enough(&c->replica->core)) {
         kcopy_retry(c, "it has fewer replicas in sync than min.insync.replicas");
         return fresh;
     }
@@ -261,7 +261,7 @@ struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_parti
                                        : NULL);
         note_progress(c, from, fresh.n > 0);
         kstart_follow(c);
-        fresh = was.hole ? kstart_pass_hole(c, &was, fresh, filler) : fresh;
+        fresh = was.has_hole ? kstart_pass_hole(c, &was, fresh, filler) : fresh;
         if (c->lane && khistory_fetch_offset(h) != asked) {
             kcopy_move(c, &c->lane->due);
         }

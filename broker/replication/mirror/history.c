@@ -124,10 +124,23 @@ bool khistory_leaps(const struct khistory *h, struct slice records, int64_t sour
     return false;
 }
 
+// A filler has taken an offset of this batch, because another broker of the source lacked it.
+static void skip_filled(struct khistory *h, struct slice *records)
+{
+    struct kbatch b;
+    struct slice rest = *records;
+    if (kbatch_next(&rest, &b) == ERR_OK && is_well_formed(&b) && b.base_offset < h->filled &&
+        kbatch_last_offset(&b) >= h->next && !h->has_last) {
+        h->next = kbatch_last_offset(&b) + 1;
+        *records = rest;
+    }
+}
+
 enum khistory_verdict khistory_take(struct khistory *h, struct slice records, struct slice *fresh)
 {
     *fresh = SLICE_NULL;
     enum khistory_verdict verdict = must_compare(h) ? verify(h, &records) : KHISTORY_CONTINUES;
+    skip_filled(h, &records);
     struct khistory after = *h;
     struct slice rest = records;
     enum err e = ERR_OK;
@@ -142,7 +155,7 @@ enum khistory_verdict khistory_take(struct khistory *h, struct slice records, st
             return KHISTORY_THINNED;
         }
         after.next = kbatch_last_offset(&b) + 1;
-        after.hole = 0;
+        after.has_hole = false;
         khistory_set_last(&after, &b);
         after.is_verified = true;
     }

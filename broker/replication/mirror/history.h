@@ -10,12 +10,13 @@
 
 // Where a mirror stands. It begins as zeros, with `next` at the end of its log.
 struct khistory {
-    int64_t next;       // the first offset that it lacks, and that the source has
-    int64_t hole;       // how many offsets before that one the source has deleted, and it lacks
-    struct kbatch last; // without its bytes
-    bool has_last;
-    bool is_verified;    // the source has shown `last` since the last interruption
+    int64_t next;        // the first offset that it lacks, and that the source has
+    int64_t filled;      // the end of its log, if that is a filler
     int64_t guarded_end; // below this offset the source must not have compacted anything
+    struct kbatch last;  // without its bytes
+    bool has_last;
+    bool is_verified; // the source has shown `last` since the last interruption
+    bool has_hole;    // the source has deleted offsets before `next`, which it lacks, too
 };
 
 enum khistory_verdict {

@@ -52,8 +52,8 @@ static struct ksource *new_source(struct kmirrors *all, const struct klink_conf 
                           .client = ktext_keep(conf->client),
                           .cluster_id = ktext_keep(conf->cluster_id),
                           .rate.at = all->env->now};
-    struct kcopies *queues[] = {&s->fresh, &s->unplaced, &s->asking,
-                                &s->lost,  &s->seeking,  &s->delayed};
+    struct kcopies *queues[] = {&s->fresh, &s->confirmed, &s->unplaced, &s->asking,
+                                &s->lost,  &s->seeking,   &s->delayed};
     for (size_t i = 0; i < sizeof(queues) / sizeof(struct kcopies *); i++) {
         TAILQ_INIT(queues[i]);
     }

@@ -16,6 +16,7 @@ struct kmirrors {
     struct kreplicas *replicas;
     struct kforeigns *foreigns;
     LIST_HEAD(, ksource) sources;
+    int32_t looks;  // tasks of prepare.c that read a log
     uint64_t leads; // of `replicas`, at the last look
     bool is_stale;  // a link or a mirror has changed since then
 };

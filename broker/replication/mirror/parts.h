@@ -14,7 +14,7 @@
 // A copy waits in one queue at a time. Each failure leads back to `unplaced`, or to `fresh` if the
 // log may have changed.
 //
-//   fresh -> (confirmed, log read) -> unplaced -> asking -> lane: due <-> requested
+//   fresh -> confirmed -> (read) ---> unplaced -> asking -> lane: due <-> requested
 //     ^                                  ^                                  |
 //     '------------- delayed ------------'------- seeking <- lost <---------'
 #pragma once
@@ -30,13 +30,13 @@ TAILQ_HEAD(kcopies, kcopy);
 struct kcopy {
     struct kreplica *replica; // NULL: it has ended, and is freed when no operation uses it
     struct ksource *source;
-    int32_t users;
     struct kreplica_watch watch;
     LIST_ENTRY(kcopy) of_source;
     struct kcopies *queue; // or NULL
     TAILQ_ENTRY(kcopy) in_queue;
     struct klane *lane; // that has that queue, or NULL
 
+    int32_t users;
     enum kmirror_state state;
     int64_t since_ms; // of that state
     int64_t settled;  // ENDING: where the copy has ended, or -1. REWINDING: where it has to end
@@ -69,7 +69,7 @@ struct ksource {
     int64_t bytes;
 
     LIST_HEAD(, kcopy) copies;
-    struct kcopies fresh, unplaced, asking, lost, seeking, delayed;
+    struct kcopies fresh, confirmed, unplaced, asking, lost, seeking, delayed;
     LIST_HEAD(, kconfirm) confirms;
     LIST_HEAD(, klane) lanes;
     uint32_t placed; // copies, for the choice of a lane

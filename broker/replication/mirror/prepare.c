@@ -10,6 +10,8 @@
 #include "broker/replication/replica/read.h"
 #include "broker/storage/log/mirror.h"
 
+enum { LOOKS_MAX = 256 }; // each one may hold a batch in memory
+
 // For copies of one topic.
 struct kconfirm {
     struct kchange change;
@@ -21,7 +23,24 @@ struct look {
     struct kstore_task task; // first
     struct kwork work;
     struct wall written;
+    struct kmirrors *all;
 };
+
+static struct look *new_look(struct kcopy *c)
+{
+    struct look *x = mem_zalloc(sizeof(*x));
+    x->all = c->source->all;
+    x->all->looks++;
+    c->users++;
+    return x;
+}
+
+static void free_look(struct kstore_task *t)
+{
+    ((struct look *)t)->all->looks--;
+    buf_fini(&t->data);
+    mem_free(t);
+}
 
 // ---- COPYING
 
@@ -38,9 +57,11 @@ static void on_last_batch(struct kstore_task *t)
     struct kwork *w = t->work;
     if (kcopy_release(c)) {
         struct kbatch b;
-        if (!w->error && w->read.n &&
-            kbatch_peek(slice_of(t->data.p + w->read.at, w->read.n), &b) == ERR_OK &&
-            !plog_is_filler(&b)) {
+        bool has_batch = !w->error && w->read.n &&
+                         kbatch_peek(slice_of(t->data.p + w->read.at, w->read.n), &b) == ERR_OK;
+        if (has_batch && plog_is_filler(&b)) {
+            c->history.filled = c->history.next;
+        } else if (has_batch) {
             khistory_set_last(&c->history, &b);
         }
         if (w->error) {
@@ -49,8 +70,7 @@ static void on_last_batch(struct kstore_task *t)
             begin_copying(c);
         }
     }
-    buf_fini(&t->data);
-    mem_free(t);
+    free_look(t);
 }
 
 static void read_last_batch(struct kcopy *c, struct wall written)
@@ -64,9 +84,8 @@ static void read_last_batch(struct kcopy *c, struct wall written)
     }
     c->heard_ms = c->heard_ms ? c->heard_ms : written.ms;
     c->synced_ms = c->source_end < 0 ? written.ms : c->synced_ms;
-    struct look *x = mem_alloc(sizeof(*x));
+    struct look *x = new_look(c);
     x->task = (struct kstore_task){.work = &x->work, .room = 1, .owner = c, .done = on_last_batch};
-    c->users++;
     kreplica_read_add(&x->task, p, p->core.log.end - 1, p->core.log.end, 1);
     kreplica_read_one(&x->task);
 }
@@ -178,7 +197,7 @@ static void on_looked(struct kstore_task *t)
     struct kcopy *c = t->owner;
     kreplica_on_work(t->work, 0);
     if (!kcopy_release(c)) {
-        mem_free(t);
+        free_look(t);
         return;
     }
     if (t->work->error) {
@@ -190,22 +209,21 @@ static void on_looked(struct kstore_task *t)
     } else {
         rewind_log(c);
     }
-    mem_free(t);
+    free_look(t);
 }
 
 static void begin_look(struct kcopy *c)
 {
-    struct look *x = mem_alloc(sizeof(*x));
-    *x = (struct look){.task = {.op = KSTORE_RUN,
-                                .work = &x->work,
-                                .work_n = 1,
-                                .owner = c,
-                                .run = run_look,
-                                .is_short = true,
-                                .done = on_looked},
-                       .work.log = &c->replica->log};
+    struct look *x = new_look(c);
+    x->task = (struct kstore_task){.op = KSTORE_RUN,
+                                   .work = &x->work,
+                                   .work_n = 1,
+                                   .owner = c,
+                                   .run = run_look,
+                                   .is_short = true,
+                                   .done = on_looked};
+    x->work.log = &c->replica->log;
     kcopy_move(c, NULL);
-    c->users++;
     kstore_put(c->replica->rm->store, &x->task);
 }
 
@@ -222,7 +240,7 @@ static void on_confirmed(void *confirm, const struct kcluster_update *result)
             kcopy_set_trouble(c, NULL);
             kcopy_move(c, NULL);
         } else {
-            begin_look(c);
+            kcopy_move(c, &c->source->confirmed);
         }
     }
     LIST_REMOVE(x, link);
@@ -232,6 +250,9 @@ static void on_confirmed(void *confirm, const struct kcluster_update *result)
 void kprepare_run(struct ksource *s)
 {
     struct kadmin *admin = s->all->replicas->admin;
+    while (!TAILQ_EMPTY(&s->confirmed) && s->all->looks < LOOKS_MAX) {
+        begin_look(TAILQ_FIRST(&s->confirmed));
+    }
     for (struct kcopy *c; (c = TAILQ_FIRST(&s->fresh));) {
         const struct ktopic *t = c->replica->topic;
         struct kmirror m = kmirror_of(s->all->meta, t);

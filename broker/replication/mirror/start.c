@@ -79,11 +79,11 @@ struct slice kstart_pass_hole(struct kcopy *c, const struct khistory *was, struc
     if (!has_batch && c->source_end != was->next) {
         return SLICE_NULL; // the source has records, or its high watermark lags
     }
-    int64_t first = was->next - was->hole;
+    int64_t first = core->log.end;
     int64_t end = has_batch && b.base_offset < was->next ? b.base_offset : was->next;
     bool forgets = first < end && core->log.open_txn >= 0;
     bool is_empty = core->log.start == first;
-    bool is_appending = core->log.end < first;
+    bool is_appending = c->users > 1 + c->trims;
     if (is_appending || (forgets && !is_empty_in_isr(core))) {
         c->history = *was;
         if (is_appending || is_empty || c->source->follows_start) {
@@ -99,7 +99,7 @@ struct slice kstart_pass_hole(struct kcopy *c, const struct khistory *was, struc
         return fresh;
     }
     c->history = *was;
-    c->history.hole = was->next - end;
+    c->history.has_hole = false;
     c->history.is_verified = true;
     plog_put_filler(filler, end - 1, forgets);
     return buf_slice(filler);

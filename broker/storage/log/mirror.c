@@ -5,32 +5,7 @@
 #include "broker/storage/log/salvage.h"
 #include "broker/storage/log/validate.h"
 
-static void make_own(uint8_t *bytes, const struct kbatch *b, int32_t leader_epoch)
-{
-    kbatch_assign_offset(bytes, b->base_offset, leader_epoch);
-    if (b->producer_id >= 0 && !(b->attributes & (KBATCH_TRANSACTIONAL | KBATCH_CONTROL))) {
-        kbatch_drop_producer(bytes, b->bytes.n);
-    }
-}
-
-void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *batches, size_t n,
-                          int32_t leader_epoch, struct wall now, struct plog_appended *r)
-{
-    int16_t error = KERR_NONE;
-    size_t good = 0;
-    struct kbatch b;
-    for (struct slice in = slice_of(batches, n); in.n; good += b.bytes.n) {
-        error = kbatch_next(&in, &b) ? KERR_CORRUPT_MESSAGE : plog_validate_foreign(v, &b);
-        if (error) {
-            break;
-        }
-        if (b.magic == KBATCH_MAGIC) {
-            make_own(batches + good, &b, leader_epoch);
-        }
-    }
-    plog_append_as_follower(log, slice_of(batches, good), now, r);
-    r->error = r->error ? r->error : error;
-}
+// ---- batches of its own
 
 static void put_forgetting(struct buf *to, int64_t offset, int32_t leader_epoch, int64_t ms)
 {
@@ -62,6 +37,59 @@ bool plog_is_filler(const struct kbatch *b)
 {
     return b->max_timestamp < 0 && b->producer_id < 0 && b->last_delta == 0 &&
            (kbatch_is_empty(b) || (b->attributes & KBATCH_CONTROL));
+}
+
+// ---- appends
+
+static void make_own(uint8_t *bytes, const struct kbatch *b, int32_t leader_epoch)
+{
+    kbatch_assign_offset(bytes, b->base_offset, leader_epoch);
+    if (b->producer_id >= 0 && !(b->attributes & (KBATCH_TRANSACTIONAL | KBATCH_CONTROL))) {
+        kbatch_drop_producer(bytes, b->bytes.n);
+    }
+}
+
+// A follower takes the first batch of an epoch for its beginning. If that were behind a gap, a
+// former leader would keep what it has in the gap, or truncate its log to an offset inside it.
+static int16_t begin_without_gap(struct plog *log, struct slice batches, int32_t leader_epoch,
+                                 struct wall now)
+{
+    struct kbatch first;
+    if (kbatch_peek(batches, &first) || first.magic != KBATCH_MAGIC ||
+        first.base_offset <= log->end ||
+        plog_epochs_at(&log->epochs, log->end - 1) == leader_epoch) {
+        return KERR_NONE;
+    }
+    struct buf b = {0};
+    struct plog_appended out;
+    plog_put_filler(&b, log->end, false);
+    kbatch_assign_offset(b.p, log->end, leader_epoch);
+    plog_append_as_follower(log, buf_slice(&b), now, &out);
+    buf_fini(&b);
+    return out.error;
+}
+
+void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *batches, size_t n,
+                          int32_t leader_epoch, struct wall now, struct plog_appended *r)
+{
+    int16_t error = KERR_NONE;
+    size_t good = 0;
+    struct kbatch b;
+    for (struct slice in = slice_of(batches, n); in.n; good += b.bytes.n) {
+        error = kbatch_next(&in, &b) ? KERR_CORRUPT_MESSAGE : plog_validate_foreign(v, &b);
+        if (error) {
+            break;
+        }
+        if (b.magic == KBATCH_MAGIC) {
+            make_own(batches + good, &b, leader_epoch);
+        }
+    }
+    *r = PLOG_NOT_APPENDED;
+    r->error = begin_without_gap(log, slice_of(batches, good), leader_epoch, now);
+    if (!r->error) {
+        plog_append_as_follower(log, slice_of(batches, good), now, r);
+    }
+    r->error = r->error ? r->error : error;
 }
 
 // ---- the end of a mirror

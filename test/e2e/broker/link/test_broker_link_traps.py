@@ -230,6 +230,20 @@ def test_the_source_has_deleted_all(source, target, link, name, retention, copie
     assert [at for at, _ in mirror.read()] == [0, 1, 2] * (start == 0) + [9]
 
 
+def test_followers_and_consumers_pass_what_the_source_has_deleted(source, sites, name):
+    (target,) = sites(THREE)
+    log = source.topic(name).fill(3)
+    link = Link(target, name).create(source, name,
+                                     settings=[{"name": "retention.ms", "value": "-1"}])
+    link.wait_copied(name)
+    link.ask(PAUSE)
+    log.fill(6).delete_records(9)
+    link.ask(RESUME)
+    link.wait_end(name, 9)
+    assert [b[:2] for b in batches_of(target, name, first=3)] == [(8, 8)]
+    target.check_replicas()
+
+
 @pytest.mark.long
 def test_the_link_pauses_for_longer_than_delete_retention_ms(source, target, link, name):
     def is_forgotten():

@@ -84,6 +84,11 @@ def whole_batches(data):
         at += size
 
 
+def is_filler(batch):
+    """A mirror's own batch in a gap of its source has no time and no record."""
+    return struct.unpack_from(">q14xi", batch, 35) == (-1, 0)
+
+
 def batches_of(cluster, topic, index=0, first=None):
     """The whole_batches() that a consumer gets, from the log's start to the high watermark."""
     log, found = Log(cluster, topic, index), []
@@ -205,7 +210,8 @@ class Link:
         with timeouts.verdict():
             first = theirs.offset(EARLIEST)
             wanted = batches_of(self.source, topic, index)
-            found = batches_of(self.target, topic, index, first)
+            found = [b for b in batches_of(self.target, topic, index, first)
+                     if b in wanted or not is_filler(b[2])]
         assert [b[:2] for b in found] == [b[:2] for b in wanted]
         assert found == wanted
         return found

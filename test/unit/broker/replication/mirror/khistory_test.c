@@ -70,6 +70,21 @@ static void test_only_the_same_last_batch_lets_it_go_on(void **state)
     assert_int_equal(resume(BASE + 1, "a", RECORDS, PRODUCER), KHISTORY_DIVERGES);
 }
 
+static void test_a_batch_with_the_offset_of_a_filler_is_skipped(void **state)
+{
+    (void)state;
+    struct khistory h = {.next = BASE + 1, .filled = BASE + 1};
+    struct buf b = {0};
+    struct slice fresh;
+    put(&b, BASE, "a", RECORDS, PRODUCER);
+    size_t first = b.n;
+    put(&b, END, "b", RECORDS, PRODUCER);
+    assert_int_equal(khistory_take(&h, buf_slice(&b), &fresh), KHISTORY_CONTINUES);
+    assert_ptr_equal(fresh.p, b.p + first);
+    assert_int_equal(h.next, END + RECORDS);
+    buf_fini(&b);
+}
+
 static void test_compaction_may_have_changed_the_last_batch(void **state)
 {
     (void)state;
@@ -153,6 +168,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_the_same_last_batch_lets_it_go_on),
+        cmocka_unit_test(test_a_batch_with_the_offset_of_a_filler_is_skipped),
         cmocka_unit_test(test_compaction_may_have_changed_the_last_batch),
         cmocka_unit_test(test_either_side_may_lack_the_producer),
         cmocka_unit_test(test_a_gap_is_refused_only_where_it_is_guarded),

@@ -153,6 +153,22 @@ static void test_a_part_of_the_end_is_completed(void **state)
     pkit_fini(&k);
 }
 
+static void test_an_epoch_begins_without_a_gap(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k);
+    struct buf b = batch_at(&k, 0, (struct pkit_batch){.producer = -1});
+    struct plog_appended r;
+    kbatch_assign_offset(b.p, 0, EPOCH - 1);
+    plog_append_as_follower(k.log, buf_slice(&b), k.now, &r);
+    buf_fini(&b);
+    copy(&k, 10, (struct pkit_batch){.producer = -1}); // only the batches tell of its epoch
+    assert_int_equal(plog_epoch_end(k.log, EPOCH - 1).end_offset, 2);
+    assert_int_equal(plog_state(k.log).end, 12);
+    pkit_fini(&k);
+}
+
 static void test_the_epoch_begins_again_at_a_cut(void **state)
 {
     (void)state;
@@ -197,6 +213,7 @@ int main(void)
         cmocka_unit_test(test_without_transactions_the_end_takes_no_offset),
         cmocka_unit_test(test_it_takes_the_batches_before_a_wrong_one),
         cmocka_unit_test(test_a_part_of_the_end_is_completed),
+        cmocka_unit_test(test_an_epoch_begins_without_a_gap),
         cmocka_unit_test(test_the_epoch_begins_again_at_a_cut),
         cmocka_unit_test(test_a_crash_does_not_bring_back_the_watermark_of_cut_records),
     };
