@@ -77,7 +77,7 @@ static void begin_epoch(const struct truth *truth, struct partition *p, unsigned
     p->compared = 0;
     for (int32_t id = 0; id < BROKERS_MAX; id++) {
         const struct kreplica *is = p->replicas[id].open;
-        p->compared |= is && is->condition.is_reported && p->leader < 0 ? 1U << id : 0;
+        p->compared |= is && is->condition.report && p->leader < 0 ? 1U << id : 0;
     }
     p->compared &= truth->registered; // a report ends with its broker's session
 }

@@ -8,7 +8,8 @@
 #include "base/mem.h"
 #include "base/must.h"
 
-enum { CHUNK_MIN = 16 * 1024 - 64, ALIGN = 16 };
+// Many arenas hold only a few names, and some of them for as long as a topic or an ACL exists.
+enum { CHUNK_FIRST = 1024 - 64, CHUNK_MIN = 16 * 1024 - 64, ALIGN = 16 };
 
 struct arena_chunk {
     struct arena_chunk *next;
@@ -21,7 +22,7 @@ void *arena_alloc(struct arena *a, size_t n)
     must(n <= SIZE_MAX / 2);
     n = (n + ALIGN - 1) & ~(size_t)(ALIGN - 1);
     if (!a->head || a->head->cap - a->used < n) {
-        size_t cap = n > CHUNK_MIN ? n : CHUNK_MIN;
+        size_t cap = n > CHUNK_MIN ? n : a->head || n > CHUNK_FIRST ? CHUNK_MIN : CHUNK_FIRST;
         struct arena_chunk *c = mem_alloc(sizeof(*c) + cap);
         c->next = a->head;
         c->cap = cap;
@@ -64,14 +65,14 @@ char *arena_fmt(struct arena *a, const char *fmt, ...)
     return p;
 }
 
-// Keeps one chunk of the usual size, and frees large ones of unusual requests.
+// Keeps the latest chunk of a usual size, and frees large ones of unusual requests.
 void arena_reset(struct arena *a)
 {
     struct arena_chunk *keep = NULL;
     while (a->head) {
         struct arena_chunk *c = a->head;
         a->head = c->next;
-        if (!keep && c->cap == CHUNK_MIN) {
+        if (!keep && c->cap <= CHUNK_MIN) {
             keep = c;
         } else {
             mem_free(c);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct arena: memory for one step or one request, which is freed all at once. A zeroed struct is
-// valid and empty. arena_reset keeps the first chunk, so steady use allocates nothing.
+// valid and empty. arena_reset keeps a chunk, so steady use allocates nothing.
 #pragma once
 
 #include <stddef.h>

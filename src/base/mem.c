@@ -76,7 +76,8 @@ void mem_free(void *p)
 
 void mem_enlarge(void **v, size_t *cap, size_t need, size_t size)
 {
-    size_t n = *cap ? *cap : 8;
+    enum { FIRST_BYTES = 32 }; // each partition has several arrays, and most stay short
+    size_t n = *cap ? *cap : (FIRST_BYTES + size - 1) / size;
     while (n < need) {
         must(n <= SIZE_MAX / 2 / size);
         n *= 2;

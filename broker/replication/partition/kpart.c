@@ -21,6 +21,9 @@ void kpart_fini(struct kpart *p)
     must(TAILQ_EMPTY(&p->producers));
     mem_free(p->replicas);
     p->replicas = NULL;
+    mem_free(p->marks);
+    p->marks = NULL;
+    p->marks_n = 0;
 }
 
 void kpart_out_fini(struct kpart_out *out)

@@ -98,7 +98,7 @@ struct kpart {
     // The state of `version` lists eligible leader replicas. They get no new records, so nothing is
     // committed. A proposal with at least kpart_minimum() replicas lists none.
     bool has_elr;
-    struct kpart_mark marks[KPART_MARKS];
+    struct kpart_mark *marks; // room for KPART_MARKS; NULL while there is none
     int marks_n;
     int64_t bytes_committed;
     TAILQ_HEAD(kpart_producers, kpart_producer) producers; // by last_offset

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What waits at a leader for the high watermark: producers, and bytes that become readable.
+#include "base/mem.h"
 #include "broker/replication/partition/part.h"
 
 // ---- bytes that become readable
@@ -11,6 +12,7 @@ void kpart_mark(struct kpart *p, int64_t bytes)
         return;
     }
     int64_t before = kpart_bytes(p, false);
+    p->marks = p->marks ? p->marks : mem_alloc(KPART_MARKS * sizeof(*p->marks));
     if (p->marks_n < KPART_MARKS) {
         p->marks_n++;
     }
@@ -26,6 +28,10 @@ static void take_marks(struct kpart *p)
     p->marks_n -= n;
     for (int i = 0; n && i < p->marks_n; i++) {
         p->marks[i] = p->marks[i + n];
+    }
+    if (n && !p->marks_n) {
+        mem_free(p->marks);
+        p->marks = NULL;
     }
 }
 

@@ -298,6 +298,16 @@ static void put_tail(const struct kreplica *p, struct kcluster_condition *to)
     }
 }
 
+static void set_report(struct kreplica *p, const struct kcluster_condition *now)
+{
+    struct kcluster_condition *was = p->condition.report;
+    bool is_same = now && was && now->flaw == was->flaw && now->leader_epoch == was->leader_epoch &&
+                   now->end == was->end && now->claims == was->claims;
+    p->rm->conditions.changed |= (now || was) && !is_same;
+    mem_free(was);
+    p->condition.report = now ? memcpy(mem_alloc(sizeof(*now)), now, sizeof(*now)) : NULL;
+}
+
 void kcondition_review(struct kreplica *p)
 {
     struct kcondition *c = &p->condition;
@@ -318,12 +328,7 @@ void kcondition_review(struct kreplica *p)
     if (reports_end) {
         put_tail(p, &now);
     }
-    bool is_reported = reports_end || now.flaw != KFLAW_NONE || now.claims;
-    bool differs = now.flaw != c->report.flaw || now.leader_epoch != c->report.leader_epoch ||
-                   now.end != c->report.end || now.claims != c->report.claims;
-    p->rm->conditions.changed |= is_reported != c->is_reported || (is_reported && differs);
-    c->is_reported = is_reported;
-    c->report = now;
+    set_report(p, reports_end || now.flaw != KFLAW_NONE || now.claims ? &now : NULL);
     p->rm->conditions.offline_changed |= fitness.is_offline != c->is_offline;
     c->is_offline = fitness.is_offline;
     kdirectories_review(p);
@@ -335,13 +340,13 @@ static int32_t collect(const struct kreplicas *rm, struct kcluster_condition *to
     int32_t n = 0;
     const struct kreplica *p, *last = NULL;
     TAILQ_FOREACH (p, &rm->all, link) {
-        if (p->condition.is_reported && to) {
-            to[n] = p->condition.report;
+        if (p->condition.report && to) {
+            to[n] = *p->condition.report;
             to[n].topic = last && last->topic == p->topic ? to[n - 1].topic
                                                           : arena_copy(mem, p->topic->image->name);
             last = p;
         }
-        n += p->condition.is_reported;
+        n += p->condition.report != NULL;
     }
     return n;
 }

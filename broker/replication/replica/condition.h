@@ -11,28 +11,27 @@ struct kreplica;
 struct kreplicas;
 
 struct kcondition {
+    int32_t incomplete_in; // the leader epoch in which `is_incomplete` was found
     bool is_incomplete;
-    int32_t incomplete_in; // the leader epoch in which that was found
-    bool has_followed;     // in KRaft: it was outside of the ISR and had a leader since then
-    bool is_blank;         // see plog_is_blank()
+    bool has_followed; // in KRaft: it was outside of the ISR and had a leader since then
+    bool is_blank;     // see plog_is_blank()
     // The log is blank, has not followed since it was opened, and the broker has a bucket. If such
     // a replica is to lead a topic with backups, it refills the log first (backup/refill.h).
     bool may_refill, refills;
-    struct mono next_refill;
     bool is_paused; // in its present role
-    bool is_damaged;
-    int64_t damaged_at;
-    struct mono damaged_since;
-    bool repairs;           // the log is truncated at the damage before the first fetch
-    int32_t unfetched_from; // the first leader epoch in which the replica has not fetched
+    bool is_offline, is_damaged;
+    bool repairs; // the log is truncated at the damage before the first fetch
     bool was_repaired;
-    bool has_advised;    // in KRaft: the log has said how the replica can be repaired
-    int64_t repaired_at; // where the damage was
+    bool has_advised; // in KRaft: the log has said how the replica can be repaired
     // The files that the repair has set aside are deleted when the replica is in the ISR again.
     bool drops_salvage;
-    int32_t salvaged_epoch;           // of the last record in those files
-    struct kcluster_condition report; // for the controller; without the topic
-    bool is_reported, is_offline;
+    int32_t salvaged_epoch; // of the last record in those files
+    int32_t unfetched_from; // the first leader epoch in which the replica has not fetched
+    struct mono next_refill;
+    int64_t damaged_at;
+    struct mono damaged_since;
+    int64_t repaired_at;               // where the damage was
+    struct kcluster_condition *report; // for the controller, without the topic; NULL: none
 };
 
 struct kconditions {

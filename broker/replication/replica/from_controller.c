@@ -103,7 +103,7 @@ void kfrom_controller_on_change(struct kreplicas *rm)
         if (restarts && state->stopped && !state->deletes) {
             state->stopped = false;
             kreplica_update(p);
-        } else if (p->condition.is_reported) { // the report depends on the kind of controller
+        } else if (p->condition.report) { // the report depends on the kind of controller
             kcondition_review(p);
         }
     }

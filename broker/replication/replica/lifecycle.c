@@ -26,6 +26,7 @@ void kreplica_free(struct kreplica *p)
     kreplica_tier_free(p);
     ktxn_guards_clear(&p->txn_guards);
     kpart_fini(&p->core);
+    mem_free(p->condition.report);
     plog_epochs_fini(&p->epochs);
     mem_free(p);
 }

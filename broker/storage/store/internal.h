@@ -38,25 +38,25 @@ struct kqueue {
     struct kstore_log *log;
     struct kworks reads, ordered; // wait for a job
     struct kworks written;        // have run, and wait for a sync or for a work before them
-    bool searches;                // `reads` has a search by time
     struct klog_job *job;         // that has the log, or NULL
-    bool is_due;                  // in kqueues.due
     STAILQ_ENTRY(kqueue) due_link;
-    int32_t users;          // works that have not completed, and the cleaner; the log stays open
-    int32_t holders;        // those of them for which kstore_is_held() is true
-    int32_t openers;        // tasks of opener.c
-    bool closes;            // one of those closes the log
-    bool is_listed;         // in kstore.logs
-    size_t index;           // there
-    int64_t high_watermark; // for the next job; -1: it has not changed
+    bool is_due;     // in kqueues.due
+    bool searches;   // `reads` has a search by time
+    int32_t users;   // works that have not completed, and the cleaner; the log stays open
+    int32_t holders; // those of them for which kstore_is_held() is true
+    int32_t openers; // tasks of opener.c
+    bool closes;     // one of those closes the log
+    bool is_listed;  // in kstore.logs
     // After two jobs in a row have overrun, the next ones are not taken for short. A single one may
     // just have waited for a core.
     bool has_overrun;
     struct mono slow_until;
+    size_t index;           // in kstore.logs
+    int64_t high_watermark; // for the next job; -1: it has not changed
     struct ktail tail;
 
-    bool checks;         // a job of check.c has the works before `ordered`
     uint64_t cost_ratio; // of the last checks, to the size of their batches
+    bool checks;         // a job of check.c has the works before `ordered`
 
     enum { KSYNC_NONE, KSYNC_RUNS, KSYNC_HAS_RUN } sync_state;
     bool wants_sync, only_deletes;
