@@ -163,6 +163,9 @@ void truth_check_in_sync(struct truth *truth, struct partition *p)
         if (r->open) {
             compare(truth, p, id, p->end);
         }
+        if (r->end < p->end && p->cut.is_pending && p->topic->is_compacted) {
+            continue; // see reversal_on_replica()
+        }
         if (r->end < p->end) {
             report_fail(&truth->w->report,
                         "%s is committed below %" PRId64 ", but ends at %" PRId64

@@ -72,7 +72,8 @@ void reversal_on_replica(struct truth *truth, struct partition *p, int32_t id)
     if (!p->cut.is_pending || !p->topic->is_compacted) {
         return;
     }
-    if (is_empty && p->end && p->in_sync & 1U << id && !r->damaged) {
+    bool is_short = truth_leads(p, id) ? r->open->log.plog->end < p->end : is_empty && p->end;
+    if (is_short && p->in_sync & 1U << id && !r->damaged) {
         cut(truth, p, 0);
     } else if (truth_leads(p, id) && !p->end) {
         p->cut.offset = is_empty ? 0 : p->cut.shared;

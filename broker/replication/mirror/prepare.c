@@ -171,14 +171,15 @@ static void rewind_log(struct kcopy *c)
     }
 }
 
-// A follower's fetch counts only if its log does not diverge.
+// A follower's fetch counts only if its log does not diverge. It may have emptied its log for an
+// earlier leader, although this one keeps its own.
 bool kprepare_is_rewound(const struct kcopy *c)
 {
     const struct kpart *core = &c->replica->core;
     bool is = c->is_prepared && kpart_has_enough(core);
     for (const struct kpart_replica *r = core->replicas; r < core->replicas + core->replicas_n;
          r++) {
-        is &= r->id == core->self || !r->in_sync || r->end >= 0;
+        is &= r->id == core->self || !(r->in_sync || r->proposed) || r->end >= core->log.end;
     }
     return is;
 }
