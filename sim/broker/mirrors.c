@@ -64,7 +64,7 @@ bool mirrors_may_skip_to(const struct cluster *c, const struct partition *p, int
             offset <= partition_of(source, topic_of(p), p->index)->start);
 }
 
-// The batches that end a mirror have the time of its state.
+// The batches that end a mirror have the time of its state, counted from 0.
 bool mirrors_take_batch(struct cluster *c, struct partition *p, const struct kbatch *b)
 {
     struct pair *pair = c->pair;
@@ -75,8 +75,8 @@ bool mirrors_take_batch(struct cluster *c, struct partition *p, const struct kba
     struct mirror *m = &pair_site(c)->mirrors[topic];
     struct parting *parting = &m->partings[p->index];
     bool is_control = b->attributes & KBATCH_CONTROL;
-    if (m->state == KMIRROR_ENDING && is_control && b->max_timestamp == m->since_ms &&
-        !parting->is) {
+    if (m->state == KMIRROR_ENDING && is_control && b->base_timestamp == 0 &&
+        b->max_timestamp == m->since_ms && !parting->is) {
         *parting = (struct parting){true, b->base_offset};
     }
     if (parting->is && !is_control) {

@@ -75,8 +75,9 @@ void reversal_on_replica(struct truth *truth, struct partition *p, int32_t id)
     bool is_short = truth_leads(p, id) ? r->open->log.plog->end < p->end : is_empty && p->end;
     if (is_short && p->in_sync & 1U << id && !r->damaged) {
         cut(truth, p, 0);
-    } else if (truth_leads(p, id) && !p->end) {
-        p->cut.offset = is_empty ? 0 : p->cut.shared;
+    } else if (truth_leads(p, id) && !p->end) { // the entries are still there
+        p->end = p->cut.offset = lower(r->open->log.plog->end, p->cut.shared);
+        reopen_transactions(truth, p);
     }
 }
 

@@ -374,8 +374,8 @@ static bool is_late(const struct plog_txn *t, const struct plog_producer *p)
 }
 
 // Kafka: ProducerAppendInfo.checkCoordinatorEpoch, EndTransactionMarker.
-void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epoch, struct wall now,
-                  struct plog_appended *r)
+static void end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epoch,
+                    struct wall now, int64_t base_ms, struct plog_appended *r)
 {
     *r = PLOG_NOT_APPENDED;
     const struct plog_producer *p = plog_producers_find(&log->producers, t->producer_id);
@@ -394,7 +394,7 @@ void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epo
     be32_put(value + 2, (uint32_t)t->coordinator_epoch);
     struct buf b = {0};
     struct kbatch_builder m;
-    kbatch_begin(&m, &b, KBATCH_CONTROL | KBATCH_TRANSACTIONAL, now.ms);
+    kbatch_begin(&m, &b, KBATCH_CONTROL | KBATCH_TRANSACTIONAL, base_ms);
     kbatch_set_producer(&m, t->producer_id, t->producer_epoch, -1);
     kbatch_put(&m, slice_of(key, sizeof(key)), slice_of(value, sizeof(value)), now.ms);
     kbatch_end(&m);
@@ -404,6 +404,13 @@ void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epo
     buf_fini(&b);
 }
 
+void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epoch, struct wall now,
+                  struct plog_appended *r)
+{
+    end_txn(log, t, leader_epoch, now, now.ms, r);
+}
+
+// These markers count their time from 0, which tells them from those of any coordinator.
 int16_t plog_abort_open(struct plog *log, int32_t leader_epoch, struct wall now, int32_t *count)
 {
     struct plog_appended out = {0};
@@ -415,7 +422,7 @@ int16_t plog_abort_open(struct plog *log, int32_t leader_epoch, struct wall now,
                              .coordinator_epoch =
                                  p->coordinator_epoch < 0 ? 0 : p->coordinator_epoch};
         if (p->txn_start >= 0) {
-            plog_end_txn(log, &t, leader_epoch, now, &out);
+            end_txn(log, &t, leader_epoch, now, 0, &out);
             ++*count;
         }
     }

@@ -12,7 +12,7 @@ static void put_forgetting(struct buf *to, int64_t offset, int32_t leader_epoch,
     uint8_t key[4] = {0}, value[6] = {0}; // they have the form of a transaction's marker
     be16_put(key + 2, PLOG_CONTROL_FORGETS);
     struct kbatch_builder m;
-    kbatch_begin(&m, to, KBATCH_CONTROL, ms);
+    kbatch_begin(&m, to, KBATCH_CONTROL, ms < 0 ? ms : 0); // as in plog_abort_open()
     kbatch_put(&m, slice_of(key, sizeof(key)), slice_of(value, sizeof(value)), ms);
     kbatch_end(&m);
     kbatch_assign_offset(to->p + m.at, offset, leader_epoch);
@@ -110,7 +110,7 @@ static int16_t is_stamped(struct plog *log, int64_t offset, int64_t stamp_ms, bo
     }
     plog_range_free(&range);
     *is = !error && kbatch_peek(slice_of(header, got), &b) == ERR_OK && b.base_offset == offset &&
-          (b.attributes & KBATCH_CONTROL) && b.max_timestamp == stamp_ms;
+          (b.attributes & KBATCH_CONTROL) && b.base_timestamp == 0 && b.max_timestamp == stamp_ms;
     return error;
 }
 
