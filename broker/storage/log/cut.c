@@ -235,7 +235,7 @@ int16_t plog_delete_records(struct plog *log, int64_t offset)
     if (offset > log->start) {
         log->start = offset;
         plog_publish(log);
-        plog_epochs_cut(&log->epochs, offset, log->end);
+        plog_epochs_cut(&log->epochs, offset, log->end + 1); // an epoch may begin at the end
     }
     return KERR_NONE;
 }

@@ -22,7 +22,7 @@ static enum err take_out(struct plog *log, size_t n, int64_t start)
     log->has_retained = true;
     log->start = start;
     plog_publish(log);
-    plog_epochs_cut(&log->epochs, log->start, log->end);
+    plog_epochs_cut(&log->epochs, log->start, log->end + 1); // an epoch may begin at the end
     return ERR_OK;
 }
 

@@ -183,6 +183,25 @@ static void test_the_epoch_begins_again_at_a_cut(void **state)
     pkit_fini(&k);
 }
 
+static void test_an_epoch_without_records_outlasts_a_deletion(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k);
+    for (int64_t offset = 0; offset < 8; offset += 2) {
+        copy(&k, offset, (struct pkit_batch){.producer = -1});
+    }
+    plog_set_high_watermark(k.log, 8);
+    plog_begin_epoch(k.log, EPOCH + 2);
+    assert_int_equal(plog_delete_records(k.log, 6), KERR_NONE);
+    assert_int_equal(plog_epoch_end(k.log, EPOCH + 1).end_offset, 8);
+    int64_t segments = plog_state(k.log).segments;
+    assert_int_equal(plog_apply_retention(k.log, k.now), ERR_OK);
+    assert_true(plog_state(k.log).segments < segments);
+    assert_int_equal(plog_epoch_end(k.log, EPOCH + 1).end_offset, 8);
+    pkit_fini(&k);
+}
+
 // The checkpoint must make the cut records no loss, and the new ones not committed.
 static void test_a_crash_does_not_bring_back_the_watermark_of_cut_records(void **state)
 {
@@ -214,6 +233,7 @@ int main(void)
         cmocka_unit_test(test_it_takes_the_batches_before_a_wrong_one),
         cmocka_unit_test(test_a_part_of_the_end_is_completed),
         cmocka_unit_test(test_an_epoch_begins_without_a_gap),
+        cmocka_unit_test(test_an_epoch_without_records_outlasts_a_deletion),
         cmocka_unit_test(test_the_epoch_begins_again_at_a_cut),
         cmocka_unit_test(test_a_crash_does_not_bring_back_the_watermark_of_cut_records),
     };
