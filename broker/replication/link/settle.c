@@ -14,7 +14,8 @@ struct mirror {
     int64_t since_ms;
     int64_t *ends; // -1: not reported
     int32_t n, reported;
-    int64_t epochs; // see sum_epochs()
+    int64_t epochs;   // see sum_epochs()
+    bool is_outdated; // another broker knows more partitions
 };
 
 struct settling {
@@ -30,6 +31,9 @@ static void take_link(struct settling *x, const struct describe_links_link *from
     for (const struct describe_links_mirror *y = from->mirrors; y < from->mirrors + from->mirrors_n;
          y++) {
         struct mirror *m = bsearch(&y->topic, x->v, x->n, sizeof(*m), klinks_compare);
+        if (m && y->partition_count > m->n) {
+            m->is_outdated = true;
+        }
         for (int32_t i = 0; m && m->since_ms == y->since_ms && i < y->partitions_n; i++) {
             const struct describe_links_partition *p = &y->partitions[i];
             if (p->settled >= 0 && p->index >= 0 && p->index < m->n && m->ends[p->index] < 0) {
@@ -55,8 +59,8 @@ static struct kmirror complete(const struct settling *x, const struct mirror *m)
 {
     const struct ktopic *t = ktopics_get(&x->job.keeper->meta->topics, m->topic);
     struct kmirror stored = klink_mirror(&x->job, m->topic);
-    bool is =
-        stored.state && stored.since_ms == m->since_ms && m->reported == t->image->partitions_n;
+    bool is = stored.state && stored.since_ms == m->since_ms && !m->is_outdated &&
+              m->reported == t->image->partitions_n;
     return is ? stored : (struct kmirror){0};
 }
 
@@ -130,9 +134,9 @@ bool klink_settle(struct klink_job *parent)
             const struct ktopic *own = ktopics_get(&meta->topics, *name);
             int32_t n = own->image->partitions_n;
             size_t size = (size_t)n * sizeof(int64_t);
-            x->v[x->n++] =
-                (struct mirror){*name, m.since_ms, memset(arena_alloc(&t->mem, size), -1, size),
-                                n,     0,          sum_epochs(own)};
+            x->v[x->n++] = (struct mirror){
+                *name,           m.since_ms, memset(arena_alloc(&t->mem, size), -1, size), n, 0,
+                sum_epochs(own), false};
         }
     }
     if (x->n) {
