@@ -30,6 +30,9 @@ enum err plog_aside_file(struct plog *log, const struct plog_name *n, const char
     char from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
     plog_name_path(from, log->path, n->offset, n->kind, n->stage);
     enum err e = choose_path(log, n, ending, to);
+    if (!e && n->stage == PLOG_STAGE_LIVE) { // no later sync of the log covers it
+        (void)!plog_name_sync(log->env, log->path, n->offset, n->kind);
+    }
     e = e ? e : log->env->ops->rename(log->env, from, to);
     if (!e) {
         plog_survey_watch(log->dir, log->path);
