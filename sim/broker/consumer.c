@@ -116,6 +116,9 @@ static void begin_round(struct user *u)
 {
     struct consumer *c = (struct consumer *)u;
     int32_t i = c->rounds++ % STEADY_PARTITIONS;
+    for (int k = 1; k < STEADY_PARTITIONS && c->stage == STAGE_AGAIN; k++) { // no idle fetches
+        i = c->places[i].offset < c->places[i].goal ? i : (i + 1) % STEADY_PARTITIONS;
+    }
     if (u->in_doubt) {
         u->in_doubt = false;
         memset(c->sessions, 0, sizeof(c->sessions));
@@ -175,8 +178,8 @@ static void take_records(struct consumer *c, const struct fetch_response_partiti
     struct slice rest = a->records;
     for (struct kbatch b; kbatch_next(&rest, &b) == ERR_OK; *offset = kbatch_last_offset(&b) + 1) {
         const struct entry *e = *offset < p->end ? &p->entries[*offset] : NULL;
-        if (!e || e->base != b.base_offset || e->crc != b.crc ||
-            e->leader_epoch != b.leader_epoch || !kbatch_crc_is_valid(&b)) {
+        if (!e || e->base != b.base_offset || e->crc != b.crc || !tiers_allow_epoch(u, p, e, &b) ||
+            !kbatch_crc_is_valid(&b)) {
             report_fail(&u->w->report,
                         "%s gets a batch from broker %d that is not committed at %" PRId64 " of %s",
                         u->name, u->broker, *offset, p->name);

@@ -214,8 +214,10 @@ static void make_span(struct kremote_read *q)
 {
     const struct ktier_record *of = &q->segment->record;
     struct ktier_span *s = &q->span;
-    *s = (struct ktier_span){
-        .at = q->place->cursor.at, .size = (uint64_t)of->size, .end = of->last + 1};
+    *s = (struct ktier_span){.at = q->place->cursor.at,
+                             .size = (uint64_t)of->size,
+                             .end = of->last + 1,
+                             .epoch = plog_epochs_latest(q->epochs)};
     while (s->pieces_n < KTIER_PIECES_MAX) {
         struct kwindow *w = kcache_window_at(q->segment, s->at + s->n);
         if (!w || w->item.state != KCACHED_READY) {

@@ -49,7 +49,8 @@ static enum err peek(const struct ktier_span *s, const struct ktier_cursor *c, s
     }
     b->bytes.p = b->records.p = NULL;
     bool fits = b->bytes.n <= s->size - c->at && b->base_offset >= c->next &&
-                b->base_offset < s->end && b->last_delta >= 0 && kbatch_last_offset(b) < s->end;
+                b->base_offset < s->end && b->last_delta >= 0 && kbatch_last_offset(b) < s->end &&
+                b->leader_epoch <= s->epoch;
     return fits ? ERR_OK : ERR_MALFORMED;
 }
 

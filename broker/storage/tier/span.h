@@ -18,6 +18,7 @@ struct ktier_span {
     uint64_t at, n;
     uint64_t size; // of the segment
     int64_t end;   // the offset behind the segment
+    int32_t epoch; // the log's latest; a consumer would wait for a later one for ever
 };
 
 // Where a search stands.

@@ -25,7 +25,7 @@ static void make_segment(struct buf *b, int64_t stride)
 // It has only the n bytes from the cursor on.
 static struct ktier_span span_of(const struct buf *segment, int64_t end, uint64_t at, size_t n)
 {
-    struct ktier_span s = {.at = at, .n = n, .size = segment->n, .end = end};
+    struct ktier_span s = {.at = at, .n = n, .size = segment->n, .end = end, .epoch = INT32_MAX};
     size_t step = n / KTIER_PIECES_MAX + PIECE;
     for (size_t done = 0; done < n; done += step) {
         s.pieces[s.pieces_n++] =
