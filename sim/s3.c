@@ -43,7 +43,7 @@ static struct md5 md5_of(struct slice bytes)
     return m;
 }
 
-void s3_put(struct s3 *s, const char *name, struct slice content)
+static void write_object(struct s3 *s, const char *name, struct slice content, bool is_outdated)
 {
     struct s3_object *o = s3_get(s, name);
     if (!o) {
@@ -56,11 +56,17 @@ void s3_put(struct s3 *s, const char *name, struct slice content)
     struct md5 m = md5_of(content);
     md5_end_hex(&m, o->etag + 1);
     o->etag[0] = o->etag[MD5_HEX + 1] = '"';
+    o->is_outdated = is_outdated;
     buf_clear(&o->bytes);
     buf_put_slice(&o->bytes, content);
     if (s->on_put) {
         s->on_put(s->owner, o);
     }
+}
+
+void s3_put(struct s3 *s, const char *name, struct slice content)
+{
+    write_object(s, name, content, false);
 }
 
 static void free_object(struct s3_object *o)
@@ -160,16 +166,15 @@ static void put(struct s3 *s, const char *name, const struct s3_request *q, stru
                 struct arena *mem)
 {
     const struct s3_object *was = s3_get(s, name);
-    struct slice wanted = s->ignores_conditions ? SLICE_NULL : header(q, "if-match");
-    bool must_be_new = !s->ignores_conditions && header(q, "if-none-match").p;
+    struct slice wanted = header(q, "if-match");
+    bool is_outdated = (wanted.p && (!was || !slice_eq_str(wanted, was->etag))) ||
+                       (was && header(q, "if-none-match").p);
     if (!has_right_digest(q, mem)) {
         s3_refuse(a, 400, "BadDigest");
-    } else if (wanted.p && !was) {
-        s3_refuse(a, 404, "NoSuchKey");
-    } else if ((wanted.p && !slice_eq_str(wanted, was->etag)) || (must_be_new && was)) {
-        s3_refuse(a, 412, "PreconditionFailed");
+    } else if (is_outdated && !s->ignores_conditions) {
+        s3_refuse(a, was ? 412 : 404, was ? "PreconditionFailed" : "NoSuchKey");
     } else {
-        s3_put(s, name, q->body);
+        write_object(s, name, q->body, is_outdated);
         a->status = 200;
         buf_fmt(&a->head, "ETag: %s\n", s3_get(s, name)->etag);
     }

@@ -17,6 +17,7 @@ struct s3_object {
     char *name;
     struct buf bytes;
     char etag[MD5_HEX + 3]; // in quotes
+    bool is_outdated;       // its write had a condition that did not hold, and that was ignored
     int64_t note;           // for the owner's hooks
 };
 

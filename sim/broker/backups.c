@@ -116,9 +116,12 @@ static void check_front(struct cluster *c, const struct backup *b)
     }
 }
 
+// A store that ignores conditions may take an old state, which the leader has to replace.
 static bool is_checked(const struct cluster *c, const struct backup *b)
 {
-    return b->of && !b->of->topic->deleted && !b->of->topic->internal && tiers_follow_truth(c);
+    const struct s3_object *state = b->of ? object_of(c, b, KBACKUP_STATE) : NULL;
+    return b->of && !b->of->topic->deleted && !b->of->topic->internal && tiers_follow_truth(c) &&
+           !(state && state->is_outdated);
 }
 
 void backups_on_put(struct cluster *c, const struct s3_object *o)
@@ -159,6 +162,12 @@ bool backups_are_at_rest(const struct cluster *c, struct buf *why)
         if (b.state.end < b.of->end) {
             buf_fmt(why, "the backup of %s ends at %" PRId64 ", and its log at %" PRId64,
                     b.of->name, b.state.end, b.of->end);
+        }
+        for (size_t k = 0; k < b.state.pieces.n && !why->n && tiers_follow_truth(c); k++) {
+            const char *fault = fault_of(c, &b, &b.state.pieces.v[k]);
+            if (fault) {
+                buf_fmt(why, "a piece of the backup of %s %s", b.of->name, fault);
+            }
         }
         kbackup_state_fini(&b.state);
     }

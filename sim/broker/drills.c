@@ -319,9 +319,10 @@ void drill_run(struct cluster *c)
     }
     if (k == FAULTS && w->opt.faults == UINT64_MAX && !w->opt.plant) {
         bool restores = w->opt.tiered && c->tiers.backup_ms >= 0 && world_chance(w, 1, 3);
-        k = restores ? FAULT_RESTORE
-                     : (enum fault_kind)(FAULT_TOTAL_CRASH +
-                                         world_below(w, FAULT_RESTORE - FAULT_TOTAL_CRASH));
+        k = restores && c->tiers.is_steady_tiered
+                ? FAULT_RESTORE
+                : (enum fault_kind)(FAULT_TOTAL_CRASH +
+                                    world_below(w, FAULT_RESTORE - FAULT_TOTAL_CRASH));
     }
     if (k != FAULTS) {
         operator_prepare(&o);

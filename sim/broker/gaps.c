@@ -11,7 +11,8 @@ static void check_gap(struct cluster *c, const struct partition *p, int32_t id)
 {
     const struct replica *r = &p->replicas[id];
     int64_t end = copies_end(&c->tiers, p, p->trimmed);
-    if (end < r->local_start && !p->topic->deleted) {
+    bool may_lack = c->truth.has_dropped && strcmp(p->topic->name, topic_names[SCRATCH]) == 0;
+    if (end < r->local_start && !p->topic->deleted && !may_lack) {
         report_fail(&c->w->report,
                     "%s starts at %" PRId64 ", and on the disk of broker %d at %" PRId64
                     ", but the store has no recorded and whole copy of offset %" PRId64,
