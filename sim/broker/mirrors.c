@@ -214,6 +214,9 @@ static bool may_follow(const struct pair *pair, enum kmirror_state was, enum kmi
                                       : true;
 }
 
+// A broker of the source that is cut off may not know the topic yet.
+#define UNLISTED "the source has deleted the topic, or"
+
 static void on_state(struct cluster *c, int topic, const struct kmirror *is)
 {
     struct pair *pair = c->pair;
@@ -222,7 +225,8 @@ static void on_state(struct cluster *c, int topic, const struct kmirror *is)
     struct topic *t = truth_topic(&c->truth, topic_names[topic]);
     bool may_differ = pair->source->truth.lost || (c->truth.lost && t->partitions->cut.is);
     report_line(report, "the mirror %s is %s", t->name, kmirror_state_name(is->state));
-    if (is->state == KMIRROR_STOPPED && !may_differ) {
+    m->must_resume = is->state == KMIRROR_STOPPED && !may_differ;
+    if (m->must_resume && !slice_has_prefix(is->why, SLICE_LIT(UNLISTED))) {
         report_fail(report, "the source has lost nothing, but the mirror %s stops: %.*s", t->name,
                     SLICE_ARG(is->why));
     } else if (c != pair->target || !may_follow(pair, m->state, is->state)) {
@@ -292,7 +296,8 @@ static bool has_caught_up(const struct pair *pair, int topic, int32_t i, struct 
     const struct partition *p = partition_of(pair->target, topic, i);
     int64_t end = high_watermark(p);
     bool is_intact = !pair->source->truth.lost && !pair->target->truth.lost;
-    if (m->state == KMIRROR_STOPPED || (m->may_stay && !is_mirror(pair->target, topic))) {
+    if ((m->state == KMIRROR_STOPPED && !m->must_resume) ||
+        (m->may_stay && !is_mirror(pair->target, topic))) {
         return true;
     }
     if (m->state != KMIRROR_COPYING) {

@@ -31,7 +31,8 @@ enum pair_round {
 struct mirror {
     int8_t state; // the newest enum kmirror_state that a broker has had
     int64_t since_ms;
-    bool may_stay; // the reversal may leave this topic out
+    bool may_stay;    // the reversal may leave this topic out
+    bool must_resume; // it has stopped, although the source has lost nothing
     struct parting {
         bool is;
         int64_t offset; // from here on the records are this cluster's own
