@@ -59,7 +59,7 @@ void reversal_begin(struct truth *truth, struct topic *t, const struct parting *
     truth->rewinding++;
     for (int32_t i = 0; i < t->partitions_n; i++) {
         cut(truth, &t->partitions[i], at[i].offset);
-        t->partitions[i].cut.shared = t->partitions[i].cut.offset;
+        t->partitions[i].cut.shared = t->partitions[i].end;
     }
 }
 

@@ -10,6 +10,12 @@
 
 enum { KLINK_TROUBLES_MAX = 8 };
 
+// What the rounds of one link remember.
+struct klink_rounds {
+    uint32_t n;
+    struct mono leftovers_since; // each round since then has seen a mirror without its topic
+};
+
 struct klink_job {
     struct ktask task; // first; its client is that of the own cluster
     struct kkeeper *keeper;
@@ -60,7 +66,7 @@ struct kmirror klink_mirror(const struct klink_job *j,
 
 // ---- the kinds. Each begins a child.
 
-struct klink_job *klink_copy_topics(struct klink_job *parent, uint32_t round);
+struct klink_job *klink_copy_topics(struct klink_job *parent, struct klink_rounds *rounds);
 void klink_copy_acls(struct klink_job *parent);
 struct kcall *klink_list_acls(struct klink_job *j);
 const struct describe_acls_response *klink_acls_of(struct ktask *t,
