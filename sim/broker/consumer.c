@@ -207,7 +207,12 @@ static void take_partition(struct consumer *c, const struct fetch_response_parti
         p->at_follower = false;
         return;
     }
+    int64_t before = p->offset;
     take_records(c, a);
+    // What it has missed while the store was down may take longer than the patience of this stage.
+    if (c->stage == STAGE_AWAY && before < p->goal && p->offset > before) {
+        user_succeed(&c->user);
+    }
     if (a->preferred_read_replica >= 0) {
         p->at_follower = true;
         p->follower = a->preferred_read_replica;

@@ -46,7 +46,11 @@ static void check_transactions(struct cluster *c, const struct partition *p, int
                                const struct plog *log)
 {
     int64_t local_start = plog_first_base(log);
-    for (int64_t at = p->trimmed; at < local_start && log->end <= p->end; at++) {
+    if (!log->end || log->end > p->end ||
+        plog_epochs_at(&log->epochs, log->end - 1) != p->entries[log->end - 1].leader_epoch) {
+        return; // its last records are not the committed ones
+    }
+    for (int64_t at = p->trimmed; at < local_start; at++) {
         const struct entry *e = &p->entries[at];
         const struct plog_producer *x = plog_producers_find(&log->producers, e->producer_id);
         bool is_open = e->fate == FATE_OPEN || e->marker >= log->end;
