@@ -7,6 +7,8 @@
 #include "broker/storage/folders/overlap.h"
 #include "broker/storage/log/dir.h"
 #include "broker/storage/log/folder.h"
+#include "broker/storage/log/incomplete.h"
+#include "broker/storage/log/survey.h"
 
 static const uint8_t no_id[16];
 
@@ -18,8 +20,27 @@ struct folder {
     char path[PLOG_PATH_MAX];
     bool exists; // a checkpoint file may name a log that is gone
     bool is_copy;
+    bool is_unwritten;
     uint8_t topic_id[16];
 };
+
+// A log that stands for a lost one does not count, because its marks say what the broker lacks.
+static enum err check_unwritten(struct folder *f)
+{
+    struct plog_listing files = {0};
+    enum err e = plog_listing_read(&files, f->dir->env, f->path);
+    size_t at = 0;
+    f->is_unwritten = !e;
+    for (size_t i = 0; i < files.n; i++) {
+        const struct plog_listed *x = &files.v[i];
+        f->is_unwritten &= !x->name.offset && (x->name.kind != PLOG_KIND_LOG || !x->size);
+    }
+    for (const char *name; (name = plog_listing_next_other(&files, &at));) {
+        f->is_unwritten &= !plog_is_aside(name) && strcmp(name, PLOG_BLANK_FILE) != 0;
+    }
+    plog_listing_fini(&files);
+    return e;
+}
 
 static enum err look(struct folder *f)
 {
@@ -33,7 +54,8 @@ static enum err look(struct folder *f)
     e = plog_small_load(env, f->path, PLOG_COPY_MARK, &content);
     buf_fini(&content);
     f->is_copy = !e;
-    return e && e != ERR_NOTFOUND ? e : plog_topic_id_check(env, f->path, no_id, f->topic_id);
+    e = e && e != ERR_NOTFOUND ? e : check_unwritten(f);
+    return e ? e : plog_topic_id_check(env, f->path, no_id, f->topic_id);
 }
 
 // The move had not reached its commit point. Its offsets in the checkpoints count for nothing.
@@ -73,6 +95,12 @@ static enum err compare(struct plog_dir *one, struct plog_dir *other)
         }
         if (a.is_copy != b.is_copy) {
             e = withdraw(a.is_copy ? &a : &b);
+        } else if (a.is_unwritten || b.is_unwritten) {
+            const struct folder *f = b.is_unwritten ? &b : &a;
+            log_warn(&one->env->log,
+                     "%s and %s are the same partition; %s is empty, and is removed", a.path,
+                     b.path, f->path);
+            e = plog_folder_remove(f->dir, f->path);
         } else {
             log_error(&one->env->log,
                       "%s and %s are the same partition; move the one that is out of date out of "

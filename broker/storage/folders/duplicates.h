@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A partition with several folders in the log directories. A move (move.h) was interrupted, or
-// somebody has copied the folder, or Kafka has crashed at the end of a move. In the last two cases
-// nothing shows which folder has the latest records.
+// A partition with several folders in the log directories. A move (move.h) was interrupted, or a
+// directory has failed while a log was created in it, or somebody has copied the folder, or Kafka
+// has crashed at the end of a move. In the last two cases nothing shows which folder has the latest
+// records.
 #pragma once
 
 #include "broker/storage/log/plog.h"

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "broker/storage/folders/duplicates.h"
+#include "broker/storage/log/incomplete.h"
 #include "test/support/plog_plant.h"
 
 enum { BATCH = 70 }; // bytes of a batch with one record like "1:a=x"
@@ -546,16 +547,20 @@ static void test_a_directory_gets_the_id_of_its_cluster(void **state)
     pkit_fini(&k);
 }
 
-static void test_a_partition_in_two_directories_is_refused(void **state)
+static void test_a_partition_in_two_directories_is_refused_unless_one_is_empty(void **state)
 {
     (void)state;
     static const struct {
         const char *path, *content;
         enum err result;
-    } cases[] = {{"/two/t-0/00000000000000000000.log", "", ERR_INVALID},
-                 {"/two/t-0/partition.metadata", "topic_id: AQIDAAAAAAAAAAAAAAAAAA", ERR_INVALID},
-                 {"/two/t-0/partition.metadata", "topic_id: BQIDAAAAAAAAAAAAAAAAAA", ERR_OK},
-                 {"/two/recovery-point-offset-checkpoint", "0\n1\nt 0 5\n", ERR_OK}};
+        bool is_removed;
+    } cases[] = {{"/two/t-0/00000000000000000000.log", "x", ERR_INVALID, false},
+                 {"/two/t-0/00000000000000000007.log", "", ERR_INVALID, false},
+                 {"/two/t-0/" PLOG_BLANK_FILE, "", ERR_INVALID, false},
+                 {"/two/t-0/00000000000000000000.log", "", ERR_OK, true},
+                 {"/two/t-0/partition.metadata", "topic_id: AQIDAAAAAAAAAAAAAAAAAA", ERR_OK, true},
+                 {"/two/t-0/partition.metadata", "topic_id: BQIDAAAAAAAAAAAAAAAAAA", ERR_OK, false},
+                 {"/two/recovery-point-offset-checkpoint", "0\n1\nt 0 5\n", ERR_OK, false}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         struct pkit k;
         setup_stopped(&k);
@@ -564,7 +569,9 @@ static void test_a_partition_in_two_directories_is_refused(void **state)
         assert_int_equal(plog_dir_open(&k.f->env, PKIT_DIR, &dirs[0]), ERR_OK);
         assert_int_equal(plog_dir_open(&k.f->env, "/two", &dirs[1]), ERR_OK);
         assert_int_equal(plog_resolve_duplicates(dirs, 2), cases[i].result);
-        assert_int_equal(fake_env_logged(k.f, PKIT_LOG " and /two/t-0"), cases[i].result != ERR_OK);
+        assert_int_equal(fake_env_logged(k.f, PKIT_LOG " and /two/t-0"),
+                         cases[i].result != ERR_OK || cases[i].is_removed);
+        assert_int_equal(!fake_env_peek(k.f, cases[i].path).p, cases[i].is_removed);
         plog_dir_close(&dirs[0], false, -1);
         plog_dir_close(&dirs[1], false, -1);
         pkit_fini(&k);
@@ -624,7 +631,7 @@ int main(void)
         cmocka_unit_test(test_lost_leader_epochs_come_back),
         cmocka_unit_test(test_what_an_interrupted_compaction_has_left),
         cmocka_unit_test(test_a_directory_gets_the_id_of_its_cluster),
-        cmocka_unit_test(test_a_partition_in_two_directories_is_refused),
+        cmocka_unit_test(test_a_partition_in_two_directories_is_refused_unless_one_is_empty),
         cmocka_unit_test(test_kafka_finds_no_stale_epoch_after_a_crash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
