@@ -189,10 +189,22 @@ void kremote_on_loss(struct kremote *r, const char *fmt, ...)
              "records cannot be read from the bucket: %s", r->loss.why);
 }
 
+#define HOLE_OF "%.*s-%d: no segment in " KTIER_TOPIC
+
 void kremote_on_hole(struct kremote *r, const struct ktier_partition *of, int64_t offset)
 {
-    kremote_on_loss(r, "%.*s-%d: no segment in " KTIER_TOPIC " has offset %lld",
-                    SLICE_ARG(of->topic), of->index, (long long)offset);
+    kremote_on_loss(r, HOLE_OF " has offset %lld", SLICE_ARG(of->topic), of->index,
+                    (long long)offset);
+}
+
+// If the hole is still there, the next reader reports it again.
+void kremote_on_relisted(struct kremote *r, const struct ktier_partition *of)
+{
+    char hole[sizeof(r->loss.why)];
+    snprintf(hole, sizeof(hole), HOLE_OF, SLICE_ARG(of->topic), of->index);
+    if (slice_has_prefix(slice_str(r->loss.why), slice_str(hole))) {
+        r->loss.why[0] = '\0';
+    }
 }
 
 static bool is_listed(const struct kremote *r, const struct ktier_record *segment)

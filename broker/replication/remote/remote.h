@@ -74,5 +74,7 @@ void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_
 // Records are missing or damaged.
 void kremote_on_loss(struct kremote *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void kremote_on_hole(struct kremote *r, const struct ktier_partition *of, int64_t offset);
+void kremote_on_relisted(struct kremote *r,
+                         const struct ktier_partition *of); // its holes may be gone
 // What a client is told. All clients retry after KAFKA_STORAGE_ERROR, which stands for an outage.
 int16_t kremote_error_of(enum err e);
