@@ -401,6 +401,9 @@ struct kcluster_change {
     // With a key, the change of an entity fails with KERR_INVALID_UPDATE_VERSION unless that key
     // has this value, which is null if it is missing.
     struct kcluster_setting expected;
+    // The removal of an entity fails in the same way while a topic of this name is stored, and has
+    // topic.id or that is zero.
+    struct slice missing_topic;
     struct kfeatures features;
     struct kcluster_condition *conditions;
     int32_t conditions_n;

@@ -133,6 +133,7 @@ struct changes {
     size_t queue_n, queue_cap, done;
     size_t made;           // the length of the prefix of `path` that is known to exist
     int32_t sweep_version; // before the read
+    int32_t version;       // that it has found
     int64_t written;       // the zxid that the cache must reach
     int32_t pause_ms;      // until the next look at the cache
 };
@@ -254,6 +255,43 @@ static void on_deleted(void *ctx, const struct reeve_result *r)
         fail(ctx, r);
     } else {
         end(ctx, KERR_NONE, NULL);
+    }
+}
+
+static void delete_entity(struct changes *c)
+{
+    const char *path = kzk_path(c->k, &c->queue[c->done]->mem, "%s", c->path);
+    submit(c, kzk_versioned(REEVE_OP_DELETE, path, c->version), on_deleted);
+}
+
+static void on_topic_read(void *ctx, const struct reeve_result *r)
+{
+    static const uint8_t any[16];
+    struct changes *c = ctx;
+    struct kcluster_change *change = c->queue[c->done];
+    struct kcluster_topic t = {0};
+    if (r->error && r->error != REEVE_NO_NODE) {
+        fail(c, r);
+    } else if (r->error || (memcmp(change->topic.id, any, sizeof(any)) != 0 &&
+                            kznode_get_topic(slice_of(r->data, r->data_len), &change->mem, &t) &&
+                            memcmp(change->topic.id, t.id, sizeof(t.id)) != 0)) {
+        delete_entity(c);
+    } else {
+        end(c, KERR_INVALID_UPDATE_VERSION, "its topic exists");
+    }
+}
+
+// The cache may lack a topic that is older than the entity. A read behind the entity's cannot.
+static void remove_entity(struct changes *c, int32_t version)
+{
+    struct kcluster_change *change = c->queue[c->done];
+    c->version = version;
+    if (change->missing_topic.n) {
+        const char *path =
+            kzk_path(c->k, &change->mem, "%s/%.*s", KZ_TOPICS, SLICE_ARG(change->missing_topic));
+        submit(c, reeve_request_of(REEVE_OP_GET, path), on_topic_read);
+    } else {
+        delete_entity(c);
     }
 }
 
@@ -391,7 +429,7 @@ static void on_read(void *ctx, const struct reeve_result *r)
     } else if (!json.n && r->error) {
         end(c, KERR_NONE, NULL);
     } else if (!json.n) {
-        submit(c, kzk_versioned(REEVE_OP_DELETE, path, r->stat.version), on_deleted);
+        remove_entity(c, r->stat.version);
     } else if (r->error) {
         submit(c, kzk_create(c->k, path, json.p, json.n, REEVE_PERSISTENT), on_written);
     } else if (slice_eq(data, buf_slice(&json))) {

@@ -147,6 +147,17 @@ struct klink_write *klink_put_mirror(struct klink_job *j, struct slice topic,
     return send_change(j, change);
 }
 
+void klink_remove_leftover(struct klink_job *j, struct slice topic, struct kmirror m)
+{
+    struct kcluster_change *change =
+        kchange_message(j->keeper->admin, KCLUSTER_CONFIGURE_ENTITY, topic);
+    m.state = KMIRROR_NONE;
+    kmirror_put(change, topic, &m, j->keeper->meta->env->wall.ms);
+    change->missing_topic = arena_copy(&change->mem, topic);
+    memcpy(change->topic.id, m.id.bytes, sizeof(m.id.bytes));
+    send_change(j, change)->is_needed = false;
+}
+
 struct klink_write *klink_put_keys(struct klink_job *j, struct slice cluster_id,
                                    struct kconfig keys)
 {

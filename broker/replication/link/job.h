@@ -10,12 +10,6 @@
 
 enum { KLINK_TROUBLES_MAX = 8 };
 
-// What the rounds of one link remember.
-struct klink_rounds {
-    uint32_t n;
-    struct mono leftovers_since; // each round since then has seen a mirror without its topic
-};
-
 struct klink_job {
     struct ktask task; // first; its client is that of the own cluster
     struct kkeeper *keeper;
@@ -53,6 +47,8 @@ void klink_trouble(struct klink_job *j, const char *fmt, ...) __attribute__((for
 
 struct klink_write *klink_put_mirror(struct klink_job *j, struct slice topic,
                                      const struct kmirror *m);
+// Removes a mirror unless its topic is stored, which this broker may not have seen yet.
+void klink_remove_leftover(struct klink_job *j, struct slice topic, struct kmirror m);
 // Changes keys of the link, if its source is this cluster. Null: there must be no such link.
 struct klink_write *klink_put_keys(struct klink_job *j, struct slice cluster_id,
                                    struct kconfig keys);
@@ -66,7 +62,7 @@ struct kmirror klink_mirror(const struct klink_job *j,
 
 // ---- the kinds. Each begins a child.
 
-struct klink_job *klink_copy_topics(struct klink_job *parent, struct klink_rounds *rounds);
+struct klink_job *klink_copy_topics(struct klink_job *parent, uint32_t round);
 void klink_copy_acls(struct klink_job *parent);
 struct kcall *klink_list_acls(struct klink_job *j);
 const struct describe_acls_response *klink_acls_of(struct ktask *t,

@@ -25,7 +25,7 @@ struct kkept {
     struct kforeign *foreign;  // or NULL
     struct routine copying, settling;
     struct klink_marks marks;
-    struct klink_rounds rounds;
+    uint32_t rounds;
 };
 
 static struct kloop *loop_of(const struct kkeeper *k)
@@ -132,7 +132,7 @@ static void copy(void *routine)
         x->foreign = kforeign_open(x->keeper->mirrors->foreigns, x->client, on_opened, x);
     } else if (x->foreign->client && begin(r, x->keeper->meta->set->link_sync_ms)) {
         r->job->source = x->foreign->client;
-        r->topics = klink_copy_topics(r->job, &x->rounds);
+        r->topics = klink_copy_topics(r->job, x->rounds++);
         ktask_then(&r->job->task, after_topics);
     }
 }

@@ -17,7 +17,7 @@ enum {
     NEW_TOPICS_MAX = 200, // in one round
     COMPARED_MAX = 1000,  // mirrors whose settings are read in one round
     VERSION_IDS = 7,      // of CreateTopics
-    LEFTOVER_MS = 5000
+    LEFTOVER_MS = 5000    // for the creation of a topic whose name is reserved
 };
 
 // These say what the records mean and how long they are kept. The others belong to the cluster.
@@ -51,9 +51,7 @@ struct topics {
     struct kcall *listing, *configs, *creation, *growth, *changes;
     struct topic *v; // sorted by name
     int32_t n;
-    struct klink_rounds *rounds;
     uint32_t round;
-    bool has_leftovers;
 };
 
 static struct topic *find(const struct topics *x, struct slice name)
@@ -375,19 +373,6 @@ static void set_state(struct topics *x, struct slice name, struct kmirror m,
     klink_put_mirror(&x->job, name, &m)->is_needed = false;
 }
 
-// This broker may learn of a topic after its mirror, also of an old one when it has been cut off.
-static void remove_leftover(struct topics *x, struct slice name, struct kmirror m)
-{
-    const struct env *env = x->job.keeper->meta->env;
-    struct mono *since = &x->rounds->leftovers_since;
-    *since = since->ns ? *since : env->now;
-    x->has_leftovers = true;
-    if (mono_diff_ms(env->now, *since) >= LEFTOVER_MS &&
-        llabs(env->wall.ms - m.since_ms) >= LEFTOVER_MS) {
-        set_state(x, name, m, KMIRROR_NONE, NULL);
-    }
-}
-
 // A broker of the source that has just started may list too few topics. So a mirror goes on if its
 // topic returns with the same id.
 static void review(struct topics *x, struct slice name)
@@ -408,7 +393,9 @@ static void review(struct topics *x, struct slice name)
     bool is_same = has_ids && memcmp(&m.source_id, &p->theirs->topic_id, sizeof(m.source_id)) == 0;
     bool was_missing = m.state == KMIRROR_STOPPED && slice_eq_str(m.why, DELETED);
     if (!applies) {
-        remove_leftover(x, name, m);
+        if (llabs(meta->env->wall.ms - m.since_ms) >= LEFTOVER_MS) {
+            klink_remove_leftover(&x->job, name, m);
+        }
     } else if (m.state == KMIRROR_CREATING) {
         bind_id(x, name, own->image->id);
     } else if (m.state == KMIRROR_COPYING && !p) {
@@ -460,18 +447,14 @@ static void on_listed(struct ktask *t)
     for (const struct slice *name = klinks_list(meta, KMIRRORS_FOLDER, &t->mem); name->p; name++) {
         review(x, *name);
     }
-    if (!x->has_leftovers) {
-        x->rounds->leftovers_since = (struct mono){0};
-    }
     keep_wanted(x, &pattern);
     ask_for_configs(x);
 }
 
-struct klink_job *klink_copy_topics(struct klink_job *parent, struct klink_rounds *rounds)
+struct klink_job *klink_copy_topics(struct klink_job *parent, uint32_t round)
 {
     struct topics *x = klink_job_child(parent, sizeof(*x));
-    x->rounds = rounds;
-    x->round = rounds->n++;
+    x->round = round;
     x->listing = klink_list_topics(&x->job, false);
     ktask_then(&x->job.task, on_listed);
     return &x->job;
