@@ -95,6 +95,7 @@ static void begin_lookup(struct lookups *all, struct kreplica *at, int64_t time,
 {
     struct krequest *r = all->request;
     const struct list_offsets_request *q = r->msg;
+    int64_t start = kreplica_start(at);
     if (at->tier && time != PLOG_LATEST && time != PLOG_EARLIEST) {
         struct tiered_lookup *x = arena_alloc(&r->mem, sizeof(*x));
         int64_t ms =
@@ -104,6 +105,10 @@ static void begin_lookup(struct lookups *all, struct kreplica *at, int64_t time,
             to};
         all->running++;
         ksearch_begin(at, &x->search);
+    } else if (time == PLOG_EARLIEST && start > at->core.log.start) {
+        struct plog_timestamp_offset found = {.offset = start,
+                                              .leader_epoch = plog_epochs_at(&at->epochs, start)};
+        put_found(r, time, KERR_NONE, found, to);
     } else if (time >= KSEARCH_LOCAL_START) {
         time = time == KSEARCH_LOCAL_START ? PLOG_EARLIEST : time;
         klog_task_add(all->task,

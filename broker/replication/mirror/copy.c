@@ -71,6 +71,7 @@ void kcopy_end(struct kcopy *c)
     LIST_REMOVE(c, of_source);
     c->replica->copy = NULL;
     c->replica->is_surely_mirror = false;
+    c->replica->hole_end = 0;
     c->replica = NULL;
     kcopy_release(c);
 }
@@ -278,6 +279,8 @@ static const char *refusal_of(int16_t error)
         return "the source has sent a batch whose records cannot be decoded";
     case KERR_MESSAGE_TOO_LARGE:
         return "the source has sent a batch that is too large when it is decompressed";
+    case KERR_CONCURRENT_TRANSACTIONS:
+        return KCOPY_AWAITS_REPLICAS; // its start follows the source's only up to what is committed
     case KERR_KAFKA_STORAGE_ERROR:
         return "its disk has no space, or has failed";
     default:
@@ -288,8 +291,13 @@ static const char *refusal_of(int16_t error)
 void kcopy_on_refused(struct kcopy *c, int16_t error)
 {
     c->is_prepared = false;
+    c->replica->hole_end = 0;
     c->history.next = c->replica->core.log.end;
-    kcopy_retry(c, "%s", refusal_of(error));
+    if (error == KERR_CONCURRENT_TRANSACTIONS && !c->source->follows_start) {
+        kcopy_stop(c, "the source has deleted what follows an open transaction");
+    } else {
+        kcopy_retry(c, "%s", refusal_of(error));
+    }
     c->heard_ms = c->stored.heard_ms;
     c->synced_ms = c->stored.synced_ms;
 }

@@ -80,6 +80,7 @@ static void on_delivered(struct kappend *a)
 {
     struct kdelivery *d = (struct kdelivery *)a;
     for (int32_t i = 0; i < a->parts_n; i++) {
+        d->copies[i]->appends--;
         if (kcopy_release(d->copies[i])) {
             kstart_follow(d->copies[i]);
         }
@@ -110,6 +111,7 @@ static void deliver(struct klane *l, struct kcopy *c, struct slice batches, bool
         d->append.done = on_delivered;
     }
     c->users++;
+    c->appends++;
     d->copies[d->append.parts_n] = c;
     kappend_add_mirrored(&d->append, c->replica,
                          is_filler ? arena_copy(&d->mem, batches) : batches);

@@ -24,6 +24,9 @@
 #include "broker/replication/mirror/history.h"
 #include "broker/replication/mirror/mirrors.h"
 
+#define KCOPY_AWAITS_REPLICAS \
+    "the source has deleted what comes next, and it waits for its replicas"
+
 TAILQ_HEAD(kcopies, kcopy);
 
 // It lasts while the replica leads and the mirror's state stays the same.
@@ -37,6 +40,7 @@ struct kcopy {
     struct klane *lane; // that has that queue, or NULL
 
     int32_t users;
+    int32_t appends; // of its batches, in flight
     enum kmirror_state state;
     int64_t since_ms; // of that state
     int64_t settled;  // ENDING: where the copy has ended, or -1. REWINDING: where it has to end
@@ -47,7 +51,6 @@ struct kcopy {
     struct khistory history;
     int32_t leader_epoch, last_epoch; // at the source: the present one, and that of the last batch
     int64_t source_start, source_end; // -1: not known
-    int64_t empty_to;                 // the log has nothing below this offset
     int64_t refused;                  // the last offset that was out of range
     int64_t heard_ms;                 // when the source last sent records, or had none
     int64_t synced_ms;                // the mirror has what the source had then

@@ -240,8 +240,10 @@ static void on_confirmed(void *confirm, const struct kcluster_update *result)
         if (c->state == KMIRROR_STOPPED) {
             kcopy_set_trouble(c, NULL);
             kcopy_move(c, NULL);
-        } else {
+        } else if (c->state == KMIRROR_COPYING) {
             kcopy_move(c, &c->source->confirmed);
+        } else {
+            begin_look(c); // it reads no batch, and must not wait for those that need the bucket
         }
     }
     LIST_REMOVE(x, link);

@@ -28,7 +28,7 @@ static void on_trimmed(struct kstore_task *t)
 void kstart_follow(struct kcopy *c)
 {
     struct kreplica *p = c->replica;
-    int64_t start = c->source->follows_start ? c->source_start : c->empty_to;
+    int64_t start = c->source->follows_start ? c->source_start : p->hole_end;
     start = start < p->core.high_watermark ? start : p->core.high_watermark;
     if (c->history.is_verified && !c->trims && start > p->core.log.start) {
         struct trim *x = mem_alloc(sizeof(*x));
@@ -48,8 +48,10 @@ void kstart_follow(struct kcopy *c)
 
 static void report(struct kreplica *p, int64_t first, int64_t end)
 {
+    first = first > p->skipped_to ? first : p->skipped_to; // the append may have been refused
     if (first > 0 && first < end) {
         p->skipped += end - first;
+        p->skipped_to = end;
         log_some(&p->rm->env->log, LOG_ERROR, LOG_MANY, 0,
                  "the mirror %.*s-%d lacks the offsets %lld to %lld, which the source has deleted "
                  "before they were copied",
@@ -57,19 +59,10 @@ static void report(struct kreplica *p, int64_t first, int64_t end)
     }
 }
 
-static bool is_empty_in_isr(const struct kpart *core)
-{
-    bool is = core->log.start == core->log.end;
-    for (const struct kpart_replica *r = core->replicas; r < core->replicas + core->replicas_n;
-         r++) {
-        is &= r->id == core->self || !(r->in_sync || r->proposed) ||
-              (r->end >= 0 && r->start >= core->log.end);
-    }
-    return is;
-}
-
-// The marker of an open transaction may be in the hole. The transaction is forgotten when no
-// replica has its records any longer, because they would then count as committed.
+// The marker of an open transaction may be in the hole, so the filler forgets the transactions. If
+// this log has lost its first records, another replica may know transactions that it does not.
+// But some clients show a control batch as a record, so it is written on that suspicion only where
+// no consumer gets it.
 struct slice kstart_pass_hole(struct kcopy *c, const struct khistory *was, struct slice fresh,
                               struct buf *filler)
 {
@@ -81,20 +74,15 @@ struct slice kstart_pass_hole(struct kcopy *c, const struct khistory *was, struc
     }
     int64_t first = core->log.end;
     int64_t end = has_batch && b.base_offset < was->next ? b.base_offset : was->next;
-    bool forgets = first < end && core->log.open_txn >= 0;
-    bool is_empty = core->log.start == first;
-    bool is_appending = c->users > 1 + c->trims;
-    if (is_appending || (forgets && !is_empty_in_isr(core))) {
+    bool is_hidden = core->log.start == first || c->source->follows_start;
+    bool forgets = first < end && (core->log.open_txn >= 0 || (is_hidden && core->log.start > 0));
+    if (c->appends) {
         c->history = *was;
-        if (is_appending || is_empty || c->source->follows_start) {
-            kcopy_retry(c, "the source has deleted what comes next, and it waits for its replicas");
-        } else {
-            kcopy_stop(c, "the source has deleted what follows an open transaction");
-        }
+        kcopy_retry(c, KCOPY_AWAITS_REPLICAS);
         return SLICE_NULL;
     }
     report(c->replica, first, end);
-    c->empty_to = is_empty ? was->next : c->empty_to;
+    c->replica->hole_end = is_hidden ? was->next : c->replica->hole_end;
     if (has_batch && !forgets) {
         return fresh;
     }

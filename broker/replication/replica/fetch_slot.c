@@ -275,7 +275,8 @@ void kslot_examine(struct kreplicas *rm, struct kslot *x)
     if (found->error || found->diverging.epoch >= 0) {
         return;
     }
-    if (offset < core->log.start || offset > core->log.end) {
+    int64_t start = is_follower(x) ? core->log.start : kreplica_start(x->replica);
+    if (offset < start || offset > core->log.end) {
         found->error = KERR_OFFSET_OUT_OF_RANGE;
         return;
     }

@@ -115,11 +115,20 @@ struct kreplica {
     struct kcopy *copy;         // of replication/mirror; NULL: it leads no mirror
     bool is_surely_mirror;      // the controllers have confirmed the state of that copy
     int64_t skipped;            // offsets that the source of its mirror had deleted
+    int64_t skipped_to;         // behind the last of them
+    int64_t hole_end;           // of that copy: the log's start moves there after a commit
 };
 
 static inline struct kreplica *kreplica_of(const struct kwork *w)
 {
     return (struct kreplica *)w->log;
+}
+
+// The first offset for consumers. One that would read across a mirror's hole must be out of range.
+static inline int64_t kreplica_start(const struct kreplica *p)
+{
+    int64_t due = p->hole_end < p->core.high_watermark ? p->hole_end : p->core.high_watermark;
+    return due > p->core.log.start ? due : p->core.log.start;
 }
 
 static inline bool kreplica_is_closed(const struct kreplica *p)

@@ -445,8 +445,54 @@ static enum err begin_with(struct plog *log, struct slice batches)
     return inside ? plog_reset(log, b.base_offset) : ERR_OK;
 }
 
-void plog_append_as_follower(struct plog *log, struct slice batches, struct wall now,
-                             struct plog_appended *r)
+// The records of a transaction that is forgotten would count as committed. So they must be below
+// the log's start, also after a crash.
+static int16_t prepare_to_forget(struct plog *log, bool may_delete)
+{
+    int64_t start = plog_producers_open_end(&log->producers);
+    if (start < 0) {
+        return KERR_NONE;
+    }
+    if (start > log->start && !may_delete) {
+        return KERR_CONCURRENT_TRANSACTIONS;
+    }
+    start = start > log->start ? start : log->start;
+    if (plog_dir_set_start(log->dir, log->entry, start)) {
+        return KERR_KAFKA_STORAGE_ERROR;
+    }
+    if (log->high_watermark < start) {
+        plog_set_high_watermark(log, start);
+    }
+    return plog_delete_records(log, start);
+}
+
+static bool forgets(const struct kbatch *b)
+{
+    return b->magic == KBATCH_MAGIC && (b->attributes & KBATCH_CONTROL) && b->producer_id < 0 &&
+           plog_marker_of(b).forgets;
+}
+
+// Writes valid batches in runs, of which only the first batch may forget.
+static int16_t write_copied(struct plog *log, struct slice in, bool may_delete, struct wall now)
+{
+    int16_t error = KERR_NONE;
+    struct kbatch b;
+    while (!error && in.n) {
+        struct slice run = {in.p, 0};
+        for (struct slice rest = in; !error && rest.n && !kbatch_next(&rest, &b); in = rest) {
+            if (forgets(&b) && run.n) {
+                break;
+            }
+            error = forgets(&b) ? prepare_to_forget(log, may_delete) : KERR_NONE;
+            run.n += b.bytes.n;
+        }
+        error = error ? error : write_batches(log, &run, 1, now);
+    }
+    return error;
+}
+
+void plog_append_copied(struct plog *log, struct slice batches, bool may_delete, struct wall now,
+                        struct plog_appended *r)
 {
     *r = PLOG_NOT_APPENDED;
     enum err e = log->failed ? ERR_IO : begin_with(log, batches);
@@ -473,7 +519,11 @@ void plog_append_as_follower(struct plog *log, struct slice batches, struct wall
         return;
     }
     batches.n -= in.n;
-    if (batches.n) {
-        r->error = write_batches(log, &batches, 1, now);
-    }
+    r->error = write_copied(log, batches, may_delete, now);
+}
+
+void plog_append_as_follower(struct plog *log, struct slice batches, struct wall now,
+                             struct plog_appended *r)
+{
+    plog_append_copied(log, batches, true, now, r);
 }

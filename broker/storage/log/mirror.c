@@ -87,7 +87,7 @@ void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *b
     *r = PLOG_NOT_APPENDED;
     r->error = begin_without_gap(log, slice_of(batches, good), leader_epoch, now);
     if (!r->error) {
-        plog_append_as_follower(log, slice_of(batches, good), now, r);
+        plog_append_copied(log, slice_of(batches, good), false, now, r);
     }
     r->error = r->error ? r->error : error;
 }
@@ -110,7 +110,8 @@ static int16_t is_stamped(struct plog *log, int64_t offset, int64_t stamp_ms, bo
     }
     plog_range_free(&range);
     *is = !error && kbatch_peek(slice_of(header, got), &b) == ERR_OK && b.base_offset == offset &&
-          (b.attributes & KBATCH_CONTROL) && b.base_timestamp == 0 && b.max_timestamp == stamp_ms;
+          (b.attributes & KBATCH_CONTROL) && b.max_timestamp == stamp_ms &&
+          (b.base_timestamp == 0 || (b.attributes & KBATCH_DELETE_HORIZON)); // compaction's
     return error;
 }
 

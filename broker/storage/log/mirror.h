@@ -7,11 +7,13 @@
 
 // Appends batches at their own offsets, up to the first one that plog_validate_foreign() refuses.
 // They get this leader's epoch, and those outside transactions lose their producer. If the epoch
-// would begin with a gap, a filler comes first. [cache]
+// would begin with a gap, a filler comes first. CONCURRENT_TRANSACTIONS: a batch would forget a
+// transaction that still has records in the log. [cache]
 void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *batches, size_t n,
                           int32_t leader_epoch, struct wall now, struct plog_appended *r);
 // A filler has no record and no time. It takes an offset that the source has deleted or compacted.
-// It may make every replica forget the producers.
+// It may make every replica forget the producers. A follower then first deletes the records of its
+// open transactions, as its leader has.
 void plog_put_filler(struct buf *to, int64_t offset, bool forgets);
 bool plog_is_filler(const struct kbatch *b);
 // If the log has transactions, it aborts the open ones, and appends a batch that makes every

@@ -401,6 +401,17 @@ bool plog_producers_may_decode(struct slice head, uint64_t size)
                SNAPSHOT_HEADER + (uint64_t)be32_get(head.p + SNAPSHOT_SUMMED_AT) * SNAPSHOT_ENTRY;
 }
 
+int64_t plog_producers_open_end(const struct plog_producers *p)
+{
+    int64_t end = -1;
+    for (size_t i = 0; i < p->n; i++) {
+        const struct plog_producer *e = &p->v[i];
+        int64_t last = e->sent_n ? e->sent[e->sent_n - 1].last_offset : e->txn_start;
+        end = e->txn_start >= 0 && last >= end ? last + 1 : end;
+    }
+    return end;
+}
+
 bool plog_producers_are_below(const struct plog_producers *p, int64_t offset)
 {
     for (size_t i = 0; i < p->n; i++) {

@@ -83,6 +83,8 @@ int64_t plog_producers_end_txn(struct plog_producers *p, const struct kbatch *b,
                                const struct plog_marker *m);
 
 int64_t plog_producers_open_txn(const struct plog_producers *p); // the oldest's start; -1: none
+// The offset behind the last record of any open transaction; -1: none is open.
+int64_t plog_producers_open_end(const struct plog_producers *p);
 // Removes the producers that have been idle for idle_ms. As in Kafka, that counts from the
 // timestamp of the last batch. But a client's clock cannot make it count from the future, or end it
 // within an hour.

@@ -2,6 +2,7 @@
 """Sources whose logs begin late or have gaps, and a mock that sends what no broker would."""
 import gzip
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import kwire
 import pytest
@@ -27,7 +28,8 @@ from linked import (
 )
 from tiered import EARLIEST, LATEST, TieredCluster
 
-NOW_MS, NOT_LEADER, POLICY_VIOLATION = int(time.time() * 1000), 6, 44
+NOW_MS, OUT_OF_RANGE, NOT_LEADER, POLICY_VIOLATION = int(time.time() * 1000), 1, 6, 44
+RARE_CHECKPOINTS = {"log.retention.check.interval.ms": 300000, "log.cleaner.backoff.ms": 300000}
 COMPACTED = {"cleanup.policy": "compact", "internal.segment.bytes": 100,
              "min.cleanable.dirty.ratio": 0}
 
@@ -35,6 +37,14 @@ COMPACTED = {"cleanup.policy": "compact", "internal.segment.bytes": 100,
 def batch(base, n=1, **more):
     return kwire.batch([b"value"] * n, **{"base": base, "epoch": 7, "time": NOW_MS,
                                               "keys": [b"key"] * n, **more})
+
+
+def swallow_abort(link, log, producer):
+    """The source deletes the marker at offset 2, and the next record, before they are copied."""
+    link.ask(PAUSE)
+    log.end(producer, commits=False)
+    log.fill(3).delete_records(4)
+    link.ask(RESUME)
 
 
 # ---- logs that brokers have
@@ -102,16 +112,74 @@ def test_a_mirror_is_compacted_and_goes_on_after_a_crash(source, target, link, n
     assert [at for at, _ in mirror.read()] == [2, 3, 4, 5]
 
 
-def test_a_hole_that_swallows_the_end_of_a_transaction(source, target, link, name):
+@pytest.mark.parametrize("roles", [ONE, pytest.param(THREE, marks=pytest.mark.long)],
+                         ids=["one node", "three nodes"])
+def test_a_hole_that_swallows_the_end_of_a_transaction(source, sites, name, roles):
+    (target,) = sites(roles, properties=RARE_CHECKPOINTS)
     me = source.client.producer(name)
     log = source.topic(name).fill(2, me)
+    link = Link(target, name).create(source, name)
     link.wait_copied(name)
-    link.ask(PAUSE)
-    log.end(me)
-    log.fill(3).delete_records(4)
-    link.ask(RESUME)
+    swallow_abort(link, log, me)
     link.wait_copied(name)
     assert target.log(name).read() == log.read()
+    link.ask(PAUSE)  # the source must not tell the start again
+    target.kill()
+    target.revive()
+    assert target.log(name).read() == log.read()
+
+
+def test_a_mirror_with_its_own_retention_stops_at_such_a_hole_also_in_a_chain(source, sites, name):
+    middle, last = sites(ONE, ONE)
+    me = source.client.producer(name)
+    log = source.topic(name).fill(2, me)
+    link = Link(middle, name).create(source, name)
+    link.wait_copied(name)
+    keeping = Link(last, name).create(middle, name,
+                                      settings=[{"name": "retention.ms", "value": "-1"}])
+    keeping.wait_copied(name)
+    swallow_abort(link, log, me)
+    assert "follows an open transaction" in keeping.wait_state(name, STOPPED)["why"]
+    keeping.end(FAILOVER)
+    assert last.log(name).offset(EARLIEST) == 0
+    assert last.log(name).read() == []
+
+
+@pytest.mark.long
+def test_a_hole_ends_a_transaction_that_its_leader_has_never_seen(source, sites, name):
+    (target,) = sites(THREE)
+    old, other, new = target.nodes
+    target.wait_brokers_known()
+    me = source.client.producer(name)
+    log = source.topic(name).fill(1, me)
+    link = Link(target, name).create(source, name)
+    link.wait_copied(name)
+    mirror = target.log(name)
+    mirror.move(old, other)
+    log.fill(1).delete_records(1)
+    mirror.wait(lambda: mirror.offset(EARLIEST) == 1, "the mirror follows the start")
+    mirror.move(old, other, new)
+    mirror.lead(new)
+    swallow_abort(link, log, me)
+    link.wait_copied(name)
+    mirror.lead(old)
+    link.wait_end(name, put(source, name, None, b"later") + 1)
+    assert mirror.read() == log.read()
+
+
+@pytest.mark.parametrize("start", [4, 5], ids=["records follow", "nothing follows"])
+def test_a_consumer_that_waits_before_a_hole_is_out_of_range(source, target, link, name, start):
+    log = source.topic(name).fill(2)
+    link.wait_copied(name)
+    link.ask(PAUSE)
+    log.fill(3).delete_records(start)
+    mirror = target.log(name)
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(mirror.fetch, 2, max_wait_ms=20000)
+        link.ask(RESUME)
+        assert waiting.result()["error_code"] == OUT_OF_RANGE
+    assert mirror.offset(EARLIEST) == start
+    assert mirror.read() == log.read()
 
 
 @pytest.mark.long

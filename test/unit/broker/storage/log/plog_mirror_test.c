@@ -224,6 +224,61 @@ static void test_a_crash_does_not_bring_back_the_watermark_of_cut_records(void *
     pkit_fini(&k);
 }
 
+static void assert_start_outlasts_a_crash(struct pkit *k, int64_t start)
+{
+    assert_int_equal(plog_state(k->log).open_txn, -1);
+    pkit_reboot(k, false);
+    pkit_must_open(k);
+    assert_int_equal(plog_state(k->log).start, start);
+}
+
+static void test_a_leader_forgets_only_a_transaction_that_is_deleted(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k);
+    copy(&k, 0, (struct pkit_batch){.producer = PRODUCER, .attributes = KBATCH_TRANSACTIONAL});
+    copy(&k, 2, (struct pkit_batch){.producer = -1});
+    plog_set_high_watermark(k.log, 4);
+    for (int64_t start = 0; start <= 2; start++) {
+        struct buf b = {0};
+        plog_put_filler(&b, 9, true);
+        assert_int_equal(plog_delete_records(k.log, start), KERR_NONE);
+        assert_int_equal(append(&k, &b), start < 2 ? KERR_CONCURRENT_TRANSACTIONS : KERR_NONE);
+        assert_int_equal(plog_state(k.log).end, start < 2 ? 4 : 10);
+    }
+    assert_start_outlasts_a_crash(&k, 2);
+    pkit_fini(&k);
+}
+
+// The second transaction ends in the same response, so its records stay.
+static void test_a_follower_deletes_the_transaction_that_it_forgets(void **state)
+{
+    (void)state;
+    struct pkit k;
+    struct plog_appended r;
+    struct buf b = {0};
+    struct kbatch_builder m;
+    const uint8_t commit[4] = {0, 0, 0, 1}, value[6] = {0};
+    begin(&k);
+    copy(&k, 0, (struct pkit_batch){.producer = PRODUCER, .attributes = KBATCH_TRANSACTIONAL});
+    copy(&k, 2, (struct pkit_batch){.producer = PRODUCER + 1, .attributes = KBATCH_TRANSACTIONAL});
+    kbatch_begin(&m, &b, KBATCH_CONTROL | KBATCH_TRANSACTIONAL, k.now.ms);
+    kbatch_set_producer(&m, PRODUCER + 1, 0, -1);
+    kbatch_put(&m, slice_of(commit, sizeof(commit)), slice_of(value, sizeof(value)), k.now.ms);
+    kbatch_end(&m);
+    kbatch_assign_offset(b.p, 4, EPOCH);
+    size_t at = b.n;
+    plog_put_filler(&b, 9, true);
+    kbatch_assign_offset(b.p + at, 9, EPOCH);
+    plog_append_as_follower(k.log, buf_slice(&b), k.now, &r);
+    assert_int_equal(r.error, KERR_NONE);
+    assert_int_equal(plog_state(k.log).end, 10);
+    assert_start_outlasts_a_crash(&k, 2);
+    buf_fini(&b);
+    pkit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -236,6 +291,8 @@ int main(void)
         cmocka_unit_test(test_an_epoch_without_records_outlasts_a_deletion),
         cmocka_unit_test(test_the_epoch_begins_again_at_a_cut),
         cmocka_unit_test(test_a_crash_does_not_bring_back_the_watermark_of_cut_records),
+        cmocka_unit_test(test_a_leader_forgets_only_a_transaction_that_is_deleted),
+        cmocka_unit_test(test_a_follower_deletes_the_transaction_that_it_forgets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
