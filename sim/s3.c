@@ -168,7 +168,8 @@ static void put(struct s3 *s, const char *name, const struct s3_request *q, stru
     const struct s3_object *was = s3_get(s, name);
     struct slice wanted = header(q, "if-match");
     bool is_outdated = (wanted.p && (!was || !slice_eq_str(wanted, was->etag))) ||
-                       (was && header(q, "if-none-match").p);
+                       (was && header(q, "if-none-match").p) ||
+                       (was && was->is_outdated && q->is_late); // that write has undone a later one
     if (!has_right_digest(q, mem)) {
         s3_refuse(a, 400, "BadDigest");
     } else if (is_outdated && !s->ignores_conditions) {

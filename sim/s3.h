@@ -38,6 +38,7 @@ struct s3_request {
     const char *method, *url;
     struct slice headers; // lines "name: value"
     struct slice body;
+    bool is_late; // its client has given it up
 };
 
 struct s3_response {

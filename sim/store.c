@@ -97,7 +97,8 @@ void store_catch_up(struct store *s)
             s->late[kept++] = *r;
             continue;
         }
-        struct s3_request q = {r->method, r->url, buf_slice(&r->headers), buf_slice(&r->body)};
+        struct s3_request q = {r->method, r->url, buf_slice(&r->headers), buf_slice(&r->body),
+                               true};
         struct s3_response a = {0};
         s3_serve(&s->s3, &q, &a);
         report_line(&s->w->report, "store: %d for the late %s %s", a.status, r->method,
@@ -180,7 +181,7 @@ static const char *send_request(struct exchange *x)
 static const char *execute(struct exchange *x)
 {
     struct store *s = x->store;
-    struct s3_request q = {x->f->method, x->f->url, x->f->headers, buf_slice(&x->body)};
+    struct s3_request q = {x->f->method, x->f->url, x->f->headers, buf_slice(&x->body), false};
     const char *failure = x->trouble == TROUBLE_LATE ? "the connection has ended" : travel(x);
     bool writes = strcmp(q.method, "GET") != 0;
     store_catch_up(s);

@@ -21,7 +21,8 @@ static int ask(struct s3 *s, const char *method, const char *url, const char *he
                const char *content)
 {
     struct s3_response a = {0};
-    s3_serve(s, &(struct s3_request){method, url, slice_str(headers), slice_str(content)}, &a);
+    s3_serve(s, &(struct s3_request){method, url, slice_str(headers), slice_str(content), false},
+             &a);
     snprintf(head, sizeof(head), "%.*s", SLICE_ARG(a.head));
     snprintf(body, sizeof(body), "%.*s", SLICE_ARG(a.body));
     buf_fini(&a.head);
