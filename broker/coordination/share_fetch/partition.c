@@ -216,9 +216,11 @@ static void on_failure(struct kshare_partition *p, const struct kshare_state_res
                  SLICE_ARG(result->message));
     }
     if (error == KERR_INVALID_REQUEST || error == KERR_UNKNOWN_TOPIC_OR_PARTITION) {
+        // A state that was deleted since its load may be initialized again by now.
+        bool is_outdated = error == KERR_INVALID_REQUEST && p->is_loaded;
         error = error == KERR_INVALID_REQUEST ? KERR_UNKNOWN_SERVER_ERROR : error;
         confirm(p, error);
-        drop(p, error);
+        drop(p, is_outdated ? KERR_NONE : error);
         return;
     }
     if (p->is_loaded) {
