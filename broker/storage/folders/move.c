@@ -45,8 +45,9 @@ static void set_path(char **path, const struct plog_dir *d, const char *name, co
 
 bool plog_move_name_fits(struct slice topic, int32_t partition)
 {
-    int n = snprintf(NULL, 0, "%.*s-%" PRId32 ".", SLICE_ARG(topic), partition);
-    return (size_t)n + PLOG_FOLDER_ID_DIGITS + strlen(PLOG_FUTURE) < PLOG_NAME_MAX;
+    char number[16];
+    size_t n = topic.n + (size_t)snprintf(number, sizeof(number), "-%" PRId32 ".", partition);
+    return n + PLOG_FOLDER_ID_DIGITS + strlen(PLOG_FUTURE) < PLOG_NAME_MAX;
 }
 
 static struct plog_move *make(struct plog_dir *to, struct slice topic, int32_t partition,
