@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/must.h"
+#include "base/rng.h"
 
 enum { STUCK_S = 30 };
 
@@ -68,6 +69,37 @@ int64_t search_cpu_ns(void)
     clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
     return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
 }
+
+#if defined(__SANITIZE_ADDRESS__) || defined(EMULATED)
+bool search_is_too_long(int64_t pause_ms)
+{
+    return pause_ms > 1500;
+}
+#else
+static int compare(const void *a, const void *b)
+{
+    uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
+    return (x > y) - (x < y);
+}
+
+static int64_t time_a_sort_ms(void)
+{
+    enum { N = 1000000 };
+    static uint32_t numbers[N];
+    struct rng rng = {1};
+    for (size_t i = 0; i < N; i++) {
+        numbers[i] = (uint32_t)rng_below(&rng, UINT32_MAX);
+    }
+    int64_t begin = search_cpu_ns();
+    qsort(numbers, N, sizeof(*numbers), compare);
+    return (search_cpu_ns() - begin) / 1000000;
+}
+
+bool search_is_too_long(int64_t pause_ms)
+{
+    return pause_ms > 100 && pause_ms > time_a_sort_ms();
+}
+#endif
 
 uint64_t search_number(const char *variable, uint64_t otherwise)
 {

@@ -10,13 +10,9 @@
 
 #include "base/buf.h"
 
-// A pause is measured in CPU time. With sanitizers or an emulator the limit leaves so much room
-// that only a cost of the wrong order exceeds it.
-#if defined(__SANITIZE_ADDRESS__) || defined(EMULATED)
-enum { SEARCH_PAUSE_MAX_MS = 1500 };
-#else
-enum { SEARCH_PAUSE_MAX_MS = 100 };
-#endif
+// A loop may pause for 100 ms of CPU time, or on a slow machine for as long as that takes just now
+// to sort a million numbers. With sanitizers or an emulator only a cost of the wrong order counts.
+bool search_is_too_long(int64_t pause_ms);
 
 struct search_heap {
     int64_t now, peak; // bytes

@@ -105,8 +105,8 @@ static void judge(struct world *w, int64_t grown, int64_t memory_max)
     const struct crowd *c = w->c;
     struct verdicts *v = w->v;
     int64_t pause_ms = c->pause_ns / 1000000, wait_ms = c->wait_ns / 1000000;
-    bool is_slow = pause_ms > SEARCH_PAUSE_MAX_MS ||
-                   wait_ms > (int64_t)(WAIT_TURNS + w->clients) * SEARCH_PAUSE_MAX_MS || c->wrong;
+    bool is_slow = search_is_too_long(pause_ms) ||
+                   search_is_too_long(wait_ms / (int64_t)(WAIT_TURNS + w->clients)) || c->wrong;
     must(w->stage < STAGES_MAX);
     bool is_suspect = is_slow && v->slow[w->stage] >= v->attempt;
     bool is_fault = (is_suspect && v->attempt == ATTEMPTS - 1) || grown > memory_max;

@@ -610,7 +610,7 @@ static bool try_one(struct world *w, uint64_t seed, int step)
         try_request(w, u);
     }
     buf_clear(&w->r->f->log);
-    bool is_good = w->pause_ns / 1000000 <= SEARCH_PAUSE_MAX_MS && heap.peak <= MEMORY_MAX;
+    bool is_good = !search_is_too_long(w->pause_ns / 1000000) && heap.peak <= MEMORY_MAX;
     if (!is_good) {
         fprintf(stderr, "%.*s: a pause of %lld ms, %lld MB\n", SLICE_ARG(buf_slice(&search_what)),
                 (long long)w->pause_ns / 1000000, (long long)heap.peak >> 20);
