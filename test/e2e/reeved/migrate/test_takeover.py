@@ -67,6 +67,11 @@ def test_there_and_back(make_server, release, settings, kill):
     apache = make_server(config, kind=kind)
     first = Writer(apache, "/by-apache", apache.release)
     first.write()
+    if apache.release < (3, 6) or "closeSessionTxn.enabled" in config:
+        # If a session ends during a snapshot and its record has no paths, Apache's files lose the
+        # pzxid of the ephemeral's parent (ZOOKEEPER-3145). Another child sets it again.
+        with zk.Conn(apache.port) as c:
+            c.create("/by-apache/last")
     before = state_of(apache, first.sessions + first.closed_sessions)
     assert before[1] == first.sessions
     assert len(apache.snapshot_files()) >= 2, "the test wants snapshots and logs"
