@@ -19,7 +19,7 @@ enum err kgssapi_open(struct kauth *auth)
 {
     struct buf why = {0};
     enum err e = ERR_OK;
-    auth->gssapi.talks = (struct kerberos){.env = auth->env, .asks_in_background = true};
+    auth->gssapi.talks = (struct kerberos){.env = auth->env, .asks_aside = true};
     for (size_t i = 0; i < auth->set->listeners_n && e == ERR_OK; i++) {
         const struct klistener *l = &auth->set->listeners[i];
         e = l->sasl.kerberos.principal ? open_listener(auth, i, &why) : ERR_OK;

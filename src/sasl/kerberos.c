@@ -12,6 +12,7 @@ struct kerberos_talk {
     uint64_t tag;
     void *owner;
     bool busy, gone; // its job runs; its connection has ended
+    bool waits;      // for the job of another talk with the same tickets
     struct env_gss_talk *state;
     struct buf token, out;
     enum env_gss_result result;
@@ -59,6 +60,23 @@ static void run(struct env_job *job)
                       : ops->gss_step(job->env, t->gss, &t->state, token, &t->out);
 }
 
+// Talks with the same tickets take turns, so that only the first one has to ask the KDC.
+static void ask_next(struct kerberos *k, const struct env_gss *gss)
+{
+    struct kerberos_talk *oldest = NULL;
+    for (struct kerberos_talk *t = k->first; t; t = t->next) {
+        if (t->gss == gss && t->to && t->busy) {
+            return;
+        }
+        oldest = t->gss == gss && t->waits ? t : oldest;
+    }
+    if (oldest) {
+        oldest->waits = false;
+        oldest->busy = true;
+        k->env->ops->aside(k->env, &oldest->job);
+    }
+}
+
 void kerberos_step(struct kerberos *k, const struct kerberos_ask *a)
 {
     struct kerberos_talk *t = find(k, a->conn);
@@ -72,13 +90,18 @@ void kerberos_step(struct kerberos *k, const struct kerberos_ask *a)
         k->first = t;
     }
     must(!t->busy);
-    t->busy = true;
+    must(!t->waits);
     t->tag = a->tag;
     t->owner = a->owner;
     buf_clear(&t->token);
     buf_put_slice(&t->token, a->token);
-    k->env->ops->job(k->env, t->to && k->asks_in_background ? ENV_LANE_BACKGROUND : ENV_LANE_READ,
-                     &t->job);
+    if (t->to && k->asks_aside) {
+        t->waits = true;
+        ask_next(k, t->gss);
+    } else {
+        t->busy = true;
+        k->env->ops->job(k->env, ENV_LANE_READ, &t->job);
+    }
 }
 
 bool kerberos_owns(const struct kerberos *k, const struct env_job *job)
@@ -94,6 +117,7 @@ bool kerberos_on_job(struct kerberos *k, struct env_job *job, struct kerberos_an
 {
     struct kerberos_talk *t = job->owner;
     t->busy = false;
+    ask_next(k, t->gss);
     if (t->gone) {
         end(k, t);
         return false;

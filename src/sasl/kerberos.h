@@ -14,8 +14,8 @@ struct kerberos_talk;
 struct kerberos {
     struct env *env;
     struct kerberos_talk *first;
-    // Logins at others use the background lane, so that a silent KDC delays no client.
-    bool asks_in_background;
+    // Logins at others use no lane, so a silent KDC delays no client, and no other job delays them.
+    bool asks_aside;
 };
 
 struct kerberos_ask {
