@@ -74,16 +74,22 @@ struct plog_conf kreplicas_log_conf(const struct kreplicas *rm, const struct kto
     return conf;
 }
 
+// Whether the replica has come into being while this broker runs.
+static bool is_young(const struct kreplica *p)
+{
+    const struct kcluster_partition *state = kleaders_latest(p->topic, p->index);
+    const struct kcluster_broker *self = kbrokers_find(p->rm->meta, p->rm->self);
+    return krules_of(p->rm->meta)->marks_initial_metadata
+               ? !p->is_initial
+               : state->version == 0 && self && state->written > self->epoch;
+}
+
 // Whether it is certain that nobody relies on records that this broker has of the partition.
 static bool is_new(const struct kreplica *p)
 {
     const struct kcluster_partition *state = kleaders_latest(p->topic, p->index);
-    const struct kcluster_broker *self = kbrokers_find(p->rm->meta, p->rm->self);
-    bool is_young = krules_of(p->rm->meta)->marks_initial_metadata
-                        ? !p->is_initial
-                        : state->version == 0 && self && state->written > self->epoch;
     bool was_open = p->log.state.segments && !p->removed;
-    return !was_open && (is_young || !kcluster_relies_on(state, p->rm->self));
+    return !was_open && (is_young(p) || !kcluster_relies_on(state, p->rm->self));
 }
 
 static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch)
@@ -99,6 +105,7 @@ static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch
         memcpy(t->work.open.id.topic_id, p->topic->image->id, sizeof(p->topic->image->id));
         t->work.open.is_reassigned = !p->topic->image->deleting;
         t->work.open.is_new = op == KSTORE_OPEN && is_new(p);
+        t->work.open.is_young = op == KSTORE_OPEN && is_young(p);
         t->work.open.had_log = op == KSTORE_OPEN && kcondition_may_have_had_log(p);
         t->work.open.is_relied_on = op == KSTORE_OPEN && kcondition_is_relied_on(p);
         t->work.open.conf = kreplicas_log_conf(p->rm, &p->topic->conf);

@@ -77,6 +77,14 @@ static void prepare_log(struct kwork *w)
     w->state = plog_state(l->plog);
 }
 
+// With a second folder of the partition, the broker could not start after the directory's repair.
+static bool may_pass_over(struct kstore *s, size_t dir, const struct kwork *w)
+{
+    const struct plog_id *id = &w->open.id;
+    return s->dirs_failed[dir] && w->open.is_new &&
+           (w->open.is_young || !plog_dir_entry(s->dirs[dir], id->topic, id->partition, false));
+}
+
 // Opens the log in the directory that has it.
 static void find_log(void *group, size_t i)
 {
@@ -85,7 +93,7 @@ static void find_log(void *group, size_t i)
     struct kwork *w = g->v[i].work;
     enum err e = ERR_NOTFOUND;
     for (size_t dir = 0; dir < s->dirs_n && e == ERR_NOTFOUND; dir++) {
-        if (!s->dirs_failed[dir] || !w->open.is_new) {
+        if (!may_pass_over(s, dir, w)) {
             e = open_existing(s->dirs[dir], w, w->task->now, &g->v[i].is_lost);
             w->log->dir = dir;
         }

@@ -85,7 +85,8 @@ struct kwork {
             struct plog_conf conf;
             int64_t flush_messages;
             size_t wanted_dir;  // for a log that is created; the store's
-            bool is_new;        // so the log cannot be in a directory that has failed
+            bool is_new;        // nobody relies on a log in a directory that has failed
+            bool is_young;      // a log with its name there is that of another topic
             bool had_log;       // the partition is older than this opening
             bool is_relied_on;  // the cluster counts on the records of this replica
             bool keeps_log;     // DELETE: its folder is only renamed to -stray
