@@ -110,7 +110,7 @@ static void plant_in_work(struct world *w, enum kstore_task_op op, struct kwork 
     } else if (w->opt.plant == PLANT_DEEP_CUT && op == KSTORE_TRUNCATE) {
         work->truncate = kreplica_of(work)->log.state.start;
     } else if (w->opt.plant == PLANT_OTHER_BATCH && op == KSTORE_FOLLOW) {
-        change_batch(work->follow);
+        change_batch(work->follow.batches);
     } else if (w->opt.plant == PLANT_OTHER_MIRROR && op == KSTORE_MIRROR) {
         change_batch(slice_of(work->append.batch, work->append.n));
     }

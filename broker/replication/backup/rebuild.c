@@ -123,7 +123,8 @@ static int16_t append(struct plog *log, struct kbackup_progress *g, struct wall 
         return KERR_CORRUPT_MESSAGE;
     }
     struct plog_appended out;
-    plog_append_as_follower(log, slice_head(wanted, wanted.n - in.n), now, &out);
+    struct plog_origin from = {.start = g->survey.start, .is_sole = true};
+    plog_append_copied(log, slice_head(wanted, wanted.n - in.n), from, now, &out);
     buf_consume(&g->bytes, g->bytes.n - in.n);
     return out.error;
 }

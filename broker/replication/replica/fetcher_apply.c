@@ -4,6 +4,7 @@
 // leader lacks, and deletes what the leader has deleted. A partition is BUSY during each change. If
 // its role ends meanwhile, the next role begins after the change.
 #include "base/mem.h"
+#include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/storage/log/salvage.h"
@@ -48,11 +49,37 @@ static void follow_start(struct kreplica *p)
     }
 }
 
+static void on_emptied(struct kstore_task *t)
+{
+    struct kreplica *p = kreplica_of(t->work);
+    p->follow.is_anew = p->follow.state == KFOLLOW_BUSY && !t->work->error;
+    on_changed(t);
+}
+
+// The leader's compaction has removed the marker of a transaction that is open here and has to be
+// forgotten. Only the leader's log shows which records are left of it.
+static void fetch_anew(struct kreplica *p)
+{
+    log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
+             "%.*s-%d has missed the end of a transaction, which compaction has removed since, and "
+             "fetches all records again from broker %d",
+             SLICE_ARG(p->topic->image->name), p->index, p->core.leader);
+    struct change *c = new_change(p, KSTORE_TRUNCATE);
+    c->task.done = on_emptied;
+    c->work.truncate = p->core.log.start;
+    put_change(c);
+}
+
 static void end_change(const struct kwork *w, size_t appended)
 {
     struct kreplica *p = kreplica_of(w);
     kreplica_on_work(w, w->error ? 0 : appended);
     if (p->follow.state != KFOLLOW_BUSY) {
+        return;
+    }
+    if (w->error == KERR_CONCURRENT_TRANSACTIONS &&
+        !kcluster_relies_on(kleaders_latest(p->topic, p->index), p->rm->self)) {
+        fetch_anew(p);
         return;
     }
     if (w->error) {
@@ -204,7 +231,7 @@ static void check_for_gap(struct kreplica *p, struct slice records)
 static void on_partition_appended(struct kstore_task *t, struct kwork *w)
 {
     (void)t;
-    end_change(w, w->follow.n);
+    end_change(w, w->follow.batches.n);
 }
 
 static void on_appended(struct kstore_task *t)
@@ -217,7 +244,8 @@ void kfetchers_append(struct kreplica *p)
     struct kfetcher *f = p->follow.fetcher;
     struct kstore_task *t = &f->append;
     mem_grow((void **)&t->work, &f->append_cap, (size_t)t->work_n + 1, sizeof(*t->work));
-    t->work[t->work_n++] = (struct kwork){.log = &p->log, .follow = f->records};
+    struct plog_origin from = {.start = p->follow.leader_start, .is_sole = p->follow.is_anew};
+    t->work[t->work_n++] = (struct kwork){.log = &p->log, .follow = {f->records, from}};
     kfetcher_set_state(p, KFOLLOW_BUSY);
     if (p->condition.drops_salvage) {
         check_for_gap(p, f->records);

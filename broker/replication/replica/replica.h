@@ -44,6 +44,7 @@ struct kfollow {
     int64_t leader_start;     // of the leader's log
     TAILQ_ENTRY(kreplica) link;
     bool was_delayed; // at any time since it began to follow
+    bool is_anew;     // it has emptied its log since then, to get rid of an open transaction
 };
 
 // A proposed change of the ISR: see isr.h.

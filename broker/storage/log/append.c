@@ -447,21 +447,22 @@ static enum err begin_with(struct plog *log, struct slice batches)
 
 // The records of a transaction that is forgotten would count as committed. So they must be below
 // the log's start, also after a crash.
-static int16_t prepare_to_forget(struct plog *log, bool may_delete)
+static int16_t prepare_to_forget(struct plog *log, struct plog_origin from)
 {
-    int64_t start = plog_producers_open_end(&log->producers);
-    if (start < 0) {
+    int64_t open_end = plog_producers_open_end(&log->producers);
+    if (open_end < 0) {
         return KERR_NONE;
     }
-    if (start > log->start && !may_delete) {
+    int64_t start = open_end < from.start ? open_end : from.start;
+    start = start > log->start ? start : log->start;
+    if (start < open_end && !from.is_sole) {
         return KERR_CONCURRENT_TRANSACTIONS;
     }
-    start = start > log->start ? start : log->start;
+    if (log->high_watermark < start) {
+        plog_set_high_watermark(log, start); // first, because it publishes the present start
+    }
     if (plog_dir_set_start(log->dir, log->entry, start)) {
         return KERR_KAFKA_STORAGE_ERROR;
-    }
-    if (log->high_watermark < start) {
-        plog_set_high_watermark(log, start);
     }
     return plog_delete_records(log, start);
 }
@@ -473,7 +474,8 @@ static bool forgets(const struct kbatch *b)
 }
 
 // Writes valid batches in runs, of which only the first batch may forget.
-static int16_t write_copied(struct plog *log, struct slice in, bool may_delete, struct wall now)
+static int16_t write_copied(struct plog *log, struct slice in, struct plog_origin from,
+                            struct wall now)
 {
     int16_t error = KERR_NONE;
     struct kbatch b;
@@ -483,7 +485,7 @@ static int16_t write_copied(struct plog *log, struct slice in, bool may_delete, 
             if (forgets(&b) && run.n) {
                 break;
             }
-            error = forgets(&b) ? prepare_to_forget(log, may_delete) : KERR_NONE;
+            error = forgets(&b) ? prepare_to_forget(log, from) : KERR_NONE;
             run.n += b.bytes.n;
         }
         error = error ? error : write_batches(log, &run, 1, now);
@@ -491,8 +493,8 @@ static int16_t write_copied(struct plog *log, struct slice in, bool may_delete, 
     return error;
 }
 
-void plog_append_copied(struct plog *log, struct slice batches, bool may_delete, struct wall now,
-                        struct plog_appended *r)
+void plog_append_copied(struct plog *log, struct slice batches, struct plog_origin from,
+                        struct wall now, struct plog_appended *r)
 {
     *r = PLOG_NOT_APPENDED;
     enum err e = log->failed ? ERR_IO : begin_with(log, batches);
@@ -519,11 +521,11 @@ void plog_append_copied(struct plog *log, struct slice batches, bool may_delete,
         return;
     }
     batches.n -= in.n;
-    r->error = write_copied(log, batches, may_delete, now);
+    r->error = write_copied(log, batches, from, now);
 }
 
 void plog_append_as_follower(struct plog *log, struct slice batches, struct wall now,
                              struct plog_appended *r)
 {
-    plog_append_copied(log, batches, true, now, r);
+    plog_append_copied(log, batches, (struct plog_origin){0}, now, r);
 }

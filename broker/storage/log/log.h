@@ -212,9 +212,6 @@ void plog_configure_tiers(struct plog *log);
 void plog_recover_tiers(struct plog *log, const struct plog_listing *files);
 must_check enum err plog_forget_tiers(struct plog *log); // once it has no records in a bucket
 
-// As plog_append_as_follower(), for which `may_delete` is true: see plog_put_filler().
-void plog_append_copied(struct plog *log, struct slice batches, bool may_delete, struct wall now,
-                        struct plog_appended *r);
 // Before a follower appends a batch of that epoch.
 void plog_correct_epochs(struct plog *log, int32_t next);
 

@@ -87,7 +87,7 @@ void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *b
     *r = PLOG_NOT_APPENDED;
     r->error = begin_without_gap(log, slice_of(batches, good), leader_epoch, now);
     if (!r->error) {
-        plog_append_copied(log, slice_of(batches, good), false, now, r);
+        plog_append_as_follower(log, slice_of(batches, good), now, r);
     }
     r->error = r->error ? r->error : error;
 }

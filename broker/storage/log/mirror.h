@@ -13,7 +13,7 @@ void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *b
                           int32_t leader_epoch, struct wall now, struct plog_appended *r);
 // A filler has no record and no time. It takes an offset that the source has deleted or compacted.
 // It may make every replica forget the producers. A follower then first deletes the records of its
-// open transactions, as its leader has.
+// open transactions, if its leader has: see struct plog_origin.
 void plog_put_filler(struct buf *to, int64_t offset, bool forgets);
 bool plog_is_filler(const struct kbatch *b);
 // If the log has transactions, it aborts the open ones, and appends a batch that makes every

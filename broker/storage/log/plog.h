@@ -246,6 +246,19 @@ int64_t plog_append_checked(struct plog *log, struct slice batch, int32_t leader
 void plog_append_as_follower(struct plog *log, struct slice batches, struct wall now,
                              struct plog_appended *r);
 
+// The log from which batches are copied. It matters for a batch that makes a log forget its open
+// transactions (mirror.h), whose records would then count as committed.
+struct plog_origin {
+    int64_t start; // such records below it are deleted first
+    // Whether all records here come from that log as it is now. Then it has the later ones, too,
+    // and they stay. Otherwise they make the append fail with CONCURRENT_TRANSACTIONS.
+    bool is_sole;
+};
+
+// As plog_append_as_follower(), which deletes nothing. [cache]
+void plog_append_copied(struct plog *log, struct slice batches, struct plog_origin from,
+                        struct wall now, struct plog_appended *r);
+
 struct plog_txn {
     int64_t producer_id;
     int16_t producer_epoch;

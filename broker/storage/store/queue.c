@@ -312,7 +312,7 @@ static size_t weight_of(const struct kwork *w)
 {
     enum kstore_task_op op = w->task->op;
     return KWORK_WEIGHT + (op == KSTORE_APPEND || op == KSTORE_MIRROR ? w->append.n
-                           : op == KSTORE_FOLLOW                      ? w->follow.n
+                           : op == KSTORE_FOLLOW                      ? w->follow.batches.n
                                                                       : 0);
 }
 

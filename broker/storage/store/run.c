@@ -66,10 +66,10 @@ static void configure(struct kqueue *q, const struct kwork *w)
     }
 }
 
-static int16_t follow(struct plog *log, struct slice batches, struct wall now)
+static int16_t follow(struct plog *log, const struct kwork *w, struct wall now)
 {
     struct plog_appended out;
-    plog_append_as_follower(log, batches, now, &out);
+    plog_append_copied(log, w->follow.batches, w->follow.from, now, &out);
     return out.error;
 }
 
@@ -108,7 +108,7 @@ static void run_work(struct klog_job *j, struct kwork *w)
         w->error = w->append.out.error;
         break;
     case KSTORE_FOLLOW:
-        w->error = follow(log, w->follow, j->now);
+        w->error = follow(log, w, j->now);
         break;
     case KSTORE_MIRROR:
         plog_append_mirrored(log, j->validator, w->append.batch, w->append.n, w->epoch, j->now,

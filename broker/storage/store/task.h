@@ -136,7 +136,10 @@ struct kwork {
             struct plog_producer_info *v;
             size_t n;
         } producers;
-        struct slice follow;   // FOLLOW: the batches
+        struct {
+            struct slice batches;
+            struct plog_origin from;
+        } follow;
         int64_t delete_before; // DELETE_RECORDS
         int64_t truncate;      // TRUNCATE: the new end; above the present end, it empties the log
         double dirty_ratio;    // of the cleaner, out

@@ -12,6 +12,7 @@ import kshell
 import kwire
 import linked
 import pytest
+import timeouts
 from cluster import ZOOKEEPER
 from link_load import Cable, Load
 from linked import (
@@ -411,6 +412,32 @@ def test_a_new_replica_of_a_compacted_topic_forgets_the_producers(sites):
     log.move(*sorted(target.nodes, key=lambda n: bool(n.folders("t-0"))))
     end = log.offset(LATEST)
     assert put(target, "t", b"key", b"ours", producer=theirs, producer_epoch=0, sequence=0) == end
+
+
+def test_a_replica_that_missed_a_compacted_marker_keeps_the_other_records(sites):
+    def is_marker_gone():
+        put(target, "t", b"filler", b"filler")
+        return not any(batch[22] & linked.TRANSACTIONAL for *_, batch in batches_of(target, "t"))
+
+    source, target = sites(ONE, THREE)
+    theirs = source.topic("t")
+    put(source, "t", b"kept", b"kept")
+    theirs.fill(1, theirs.client.producer("theirs"), key=b"aborted")
+    link = Link(target, "dr").create(source, "t", settings=[
+        {"name": key, "value": value} for key, value in {
+            "cleanup.policy": "compact", "delete.retention.ms": "0",
+            "min.cleanable.dirty.ratio": "0", "internal.segment.bytes": "100"}.items()])
+    link.wait_end("t", 2)
+    log = target.log("t")
+    late = log.leader()
+    late.kill()
+    target.settle()
+    link.end(FAILOVER)
+    log.wait(is_marker_gone, "compactions")
+    target.revive()
+    log.lead(late)
+    with timeouts.verdict():
+        assert [record for record in log.read() if record[1] != b"filler"] == [(0, b"kept")]
 
 
 def test_a_target_stops_cleanly_during_a_promotion(sites):

@@ -252,9 +252,8 @@ static void test_a_leader_forgets_only_a_transaction_that_is_deleted(void **stat
 }
 
 // The second transaction ends in the same response, so its records stay.
-static void test_a_follower_deletes_the_transaction_that_it_forgets(void **state)
+static void follow(struct plog_origin from, int16_t error, int64_t start)
 {
-    (void)state;
     struct pkit k;
     struct plog_appended r;
     struct buf b = {0};
@@ -271,12 +270,29 @@ static void test_a_follower_deletes_the_transaction_that_it_forgets(void **state
     size_t at = b.n;
     plog_put_filler(&b, 9, true);
     kbatch_assign_offset(b.p + at, 9, EPOCH);
-    plog_append_as_follower(k.log, buf_slice(&b), k.now, &r);
-    assert_int_equal(r.error, KERR_NONE);
-    assert_int_equal(plog_state(k.log).end, 10);
-    assert_start_outlasts_a_crash(&k, 2);
+    plog_append_copied(k.log, buf_slice(&b), from, k.now, &r);
+    assert_int_equal(r.error, error);
+    assert_int_equal(plog_state(k.log).end, error ? 5 : 10);
+    assert_int_equal(plog_state(k.log).start, start);
+    if (!error) {
+        assert_start_outlasts_a_crash(&k, start);
+    }
     buf_fini(&b);
     pkit_fini(&k);
+}
+
+static void test_a_follower_deletes_the_transaction_that_it_forgets(void **state)
+{
+    (void)state;
+    follow((struct plog_origin){.start = 2}, KERR_NONE, 2);
+    follow((struct plog_origin){.start = 9}, KERR_NONE, 2);
+}
+
+static void test_a_follower_deletes_no_more_than_its_leader(void **state)
+{
+    (void)state;
+    follow((struct plog_origin){.start = 1}, KERR_CONCURRENT_TRANSACTIONS, 0);
+    follow((struct plog_origin){.start = 1, .is_sole = true}, KERR_NONE, 1);
 }
 
 int main(void)
@@ -293,6 +309,7 @@ int main(void)
         cmocka_unit_test(test_a_crash_does_not_bring_back_the_watermark_of_cut_records),
         cmocka_unit_test(test_a_leader_forgets_only_a_transaction_that_is_deleted),
         cmocka_unit_test(test_a_follower_deletes_the_transaction_that_it_forgets),
+        cmocka_unit_test(test_a_follower_deletes_no_more_than_its_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
