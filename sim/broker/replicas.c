@@ -53,6 +53,15 @@ uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, 
     return sum;
 }
 
+// Passes over the offsets below `to` that a mirror's source had deleted.
+static int64_t skip_hole(const struct partition *p, int64_t at, int64_t to)
+{
+    while (at < to && at < p->end && p->entries[at].base < 0) {
+        at++;
+    }
+    return at;
+}
+
 // Compaction removes batches, and records from batches. What a leader has deleted, it cannot
 // compare with a returning follower's log, and the follower deletes it next.
 static bool is_as_committed(const struct partition *p, const struct replica *r,
@@ -62,10 +71,7 @@ static bool is_as_committed(const struct partition *p, const struct replica *r,
     if (kbatch_last_offset(b) < p->start) {
         return true;
     }
-    int64_t next = r->checked;
-    while (next < b->base_offset && p->entries[next].base < 0) { // the hole of a mirror
-        next++;
-    }
+    int64_t next = skip_hole(p, r->checked, b->base_offset);
     return e->base == b->base_offset && e->leader_epoch == b->leader_epoch &&
            (e->producer_id == b->producer_id || b->count == 0) &&
            (p->topic->is_compacted || (e->crc == b->crc && b->base_offset <= next));
@@ -145,7 +151,7 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
     }
     bool trimmed =
         log->start > 0 && !p->topic->internal && strcmp(p->topic->name, topic_names[SCRATCH]) != 0;
-    if (trimmed || (r->checked < to && !p->topic->is_compacted)) {
+    if (trimmed || (skip_hole(p, r->checked, to) < to && !p->topic->is_compacted)) {
         report_fail(&truth->w->report, "the files of %s on broker %d lack records below %" PRId64,
                     p->name, id, to);
     }
@@ -259,8 +265,11 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
         check_leader(truth, p, id, &is->core);
     }
     // A broker assumes the worst if an I/O error hides the log's mark, or if the log's end is
-    // damaged and no checkpoint says how far it was synced.
-    bool may_doubt = truth->cluster->brokers[id].host->may_fail ||
+    // damaged and no checkpoint says how far it was synced. A checkpoint may also still name
+    // records that an earlier crash has lost, if a reversal has made them needless.
+    int64_t watermark = plog_checkpointed(is->log.plog, PLOG_HIGH_WATERMARK);
+    r->lost_watermark = r->damaged || r->lost_watermark == watermark ? watermark : 0;
+    bool may_doubt = truth->cluster->brokers[id].host->may_fail || r->lost_watermark > r->end ||
                      plog_checkpointed(is->log.plog, PLOG_RECOVERY_POINT) < 0;
     r->is_doubted = is->condition.is_incomplete && (r->is_doubted || may_doubt);
     if (is->condition.is_incomplete && r->intact_to && !r->damaged && !r->hole && !truth->lost &&

@@ -57,9 +57,10 @@ struct replica {
     size_t at;
     bool crashed; // and has not caught up since, so the controller cannot know that it is intact
     bool damaged;
-    bool is_incomplete;  // damaged in a way that its broker has to notice
-    bool is_doubted;     // its broker takes it for incomplete, and cannot know better
-    int64_t hole;        // a segment was cut that ends behind this offset; 0: none
+    bool is_incomplete;     // damaged in a way that its broker has to notice
+    bool is_doubted;        // its broker takes it for incomplete, and cannot know better
+    int64_t lost_watermark; // the checkpoint has had this since the log was damaged; 0: another one
+    int64_t hole;           // a segment was cut that ends behind this offset; 0: none
     int64_t intact_to;   // it has had all committed records below, and has not been damaged since
     int32_t crash_epoch; // in which it was in sync when it started again; -1: it was not
 };
