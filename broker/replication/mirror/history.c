@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replication/mirror/history.h"
 
-#include "broker/storage/log/plog.h"
+#include "broker/storage/log/mirror.h"
 
 enum { CONTROL_KEY_BYTES = 4 }; // a version and a type
 
@@ -91,7 +91,8 @@ static bool is_well_formed(const struct kbatch *b)
             (!(b->attributes & KBATCH_CONTROL) || !b->count || has_marker(b)));
 }
 
-// Skips the batch that the mirror has. If the source lacks it, its compaction has removed it.
+// Skips the batch that the mirror has. If the source lacks it, its compaction has removed it. Or
+// the source was a mirror, and has a filler because the batch was deleted before it was copied.
 static enum khistory_verdict verify(struct khistory *h, struct slice *records)
 {
     struct kbatch b;
@@ -103,7 +104,7 @@ static enum khistory_verdict verify(struct khistory *h, struct slice *records)
         return KHISTORY_DAMAGED;
     }
     if (b.base_offset < h->next) {
-        if (!is_same(&h->last, &b)) {
+        if (!is_same(&h->last, &b) && !plog_is_filler(&b)) {
             return KHISTORY_DIVERGES;
         }
         *records = rest;

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "broker/replication/mirror/history.h"
+#include "broker/storage/log/mirror.h"
 #include "test/support/plog_kit.h"
 
 enum { BASE = 100, RECORDS = 3, END = BASE + RECORDS, PRODUCER = 7 };
@@ -83,6 +84,23 @@ static void test_a_batch_with_the_offset_of_a_filler_is_skipped(void **state)
     assert_ptr_equal(fresh.p, b.p + first);
     assert_int_equal(h.next, END + RECORDS);
     buf_fini(&b);
+}
+
+static void test_a_source_that_was_a_mirror_may_have_a_filler_for_the_last_batch(void **state)
+{
+    (void)state;
+    for (int forgets = 0; forgets < 2; forgets++) {
+        struct khistory h = interrupted();
+        struct buf b = {0};
+        struct slice fresh;
+        plog_put_filler(&b, END - 1, forgets);
+        size_t first = b.n;
+        put(&b, END, "b", RECORDS, PRODUCER);
+        assert_int_equal(khistory_take(&h, buf_slice(&b), &fresh), KHISTORY_CONTINUES);
+        assert_ptr_equal(fresh.p, b.p + first);
+        assert_int_equal(h.next, END + RECORDS);
+        buf_fini(&b);
+    }
 }
 
 static void test_compaction_may_have_changed_the_last_batch(void **state)
@@ -169,6 +187,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_the_same_last_batch_lets_it_go_on),
         cmocka_unit_test(test_a_batch_with_the_offset_of_a_filler_is_skipped),
+        cmocka_unit_test(test_a_source_that_was_a_mirror_may_have_a_filler_for_the_last_batch),
         cmocka_unit_test(test_compaction_may_have_changed_the_last_batch),
         cmocka_unit_test(test_either_side_may_lack_the_producer),
         cmocka_unit_test(test_a_gap_is_refused_only_where_it_is_guarded),
