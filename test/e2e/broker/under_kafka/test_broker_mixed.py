@@ -153,12 +153,16 @@ def cut_connections(c, _load, m):
         c.relay.set(m.id, SERVICE, mode)
 
 
-def lose_session(c, _load, m):
-    """It goes on as a leader, and perhaps as the controller, after others have taken over."""
+def lose_session(c, load, m):
+    """It goes on as a leader, and perhaps as the controller, after others have taken over. Our
+    controller leaves a broker of ours its partitions, as long as it answers heartbeats."""
     c.relay.set(m.id, SERVICE, "cut")
     c.wait_gone(m)
-    c.wait(lambda: all(m.id not in p["isr_nodes"] for other in c.live() if other is not m
-                       for p in other.partitions().values()), "others take over")
+    if KAFKA in (m.program, c.controller().program):
+        c.wait(lambda: all(m.id not in p["isr_nodes"] for other in c.live() if other is not m
+                           for p in other.partitions().values()), "others take over")
+    else:
+        load.goes_on()
     c.relay.set(m.id, SERVICE, "open")
 
 
