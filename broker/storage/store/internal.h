@@ -281,6 +281,7 @@ struct ksyncs {
 void ksyncs_init(struct kstore *s);
 void ksyncs_fini(struct kstore *s);
 void ksyncs_turn(struct kstore *s);
+void ksyncs_on_deleted(struct kstore *s);
 void ksyncs_begin_round(struct ksyncs *y); // unless a round is in progress
 // Schedules the log's next sync, after a job that has left it in this state.
 void ksyncs_watch(struct kqueue *q, const struct plog_state *state);

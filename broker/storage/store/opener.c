@@ -370,6 +370,9 @@ static void on_job(struct kstore *s, struct kstore_job *j)
         } else if (t->work->open.is_durable || (t->op == KSTORE_DELETE && !t->work->error)) {
             kjournal_set_lap(q, 0);
         }
+        if (t->op == KSTORE_DELETE) {
+            ksyncs_on_deleted(s);
+        }
         if (--q->openers == 0 && !q->is_listed) {
             kqueue_free(t->work->log);
         }

@@ -15,6 +15,7 @@ enum {
     // Between the phases of two logs. It is prime, so further logs fill the gaps.
     PHASE_STEP_MS = 293,
     CHECKPOINT_MS = 5000, // after a periodic sync
+    DELETED_MS = 100,     // the same after the deletion of a log
     NS_PER_MS = 1000000
 };
 
@@ -125,6 +126,13 @@ static void on_periodic_sync(struct kstore_task *t, struct kwork *w)
 }
 
 // ---- a log
+
+// Checkpoints have no topic ids. After a crash, the entry of a deleted log would make the log of a
+// new topic with that name count as lost.
+void ksyncs_on_deleted(struct kstore *s)
+{
+    set_no_later(s->loop, &s->syncs.checkpoint_timer, mono_add_ms(s->env->now, DELETED_MS));
+}
 
 static void on_flush_timer(void *owner)
 {

@@ -78,6 +78,25 @@ static void a_log_is_deleted_during_a_round_and_no_other_is_missed(void **state)
     krig_free(&r);
 }
 
+static bool checkpoints_begin_with(struct krig *r, const char *text)
+{
+    return slice_has_prefix(fake_env_peek(r->f, "/kafka/recovery-point-offset-checkpoint"),
+                            slice_str(text));
+}
+
+static void a_deleted_log_soon_leaves_the_checkpoints(void **state)
+{
+    (void)state;
+    struct krig *r = begin_round();
+    krig_turn(r);
+    krig_pass_ms(r, CHECKPOINT_MS);
+    assert_true(checkpoints_begin_with(r, "0\n40\nt0 0 1\n"));
+    tell(r, "t0", (struct kcluster_topic){.deleting = true});
+    krig_pass_ms(r, 100);
+    assert_true(checkpoints_begin_with(r, "0\n39\nt1 0 1\n"));
+    krig_free(&r);
+}
+
 // The sync in progress has begun before the record was written, so it does not count.
 static void flush_messages_is_turned_on_during_a_sync(void **state)
 {
@@ -292,6 +311,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(epochs_begin_and_logs_open),
         cmocka_unit_test(a_log_is_deleted_during_a_round_and_no_other_is_missed),
+        cmocka_unit_test(a_deleted_log_soon_leaves_the_checkpoints),
         cmocka_unit_test(flush_messages_is_turned_on_during_a_sync),
         cmocka_unit_test(logs_are_synced_one_by_one_within_the_period),
         cmocka_unit_test(flush_ms_counts_from_the_oldest_unsynced_record),
