@@ -288,6 +288,7 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     r->damaged &= r->crashed;
     // Outside of the ISR and the ELR, its log is what it seems.
     r->is_incomplete &= r->damaged && (p->in_sync | p->eligible) & 1U << id;
+    r->is_blank &= r->is_incomplete || !(p->in_sync & 1U << id);
     p->replaced = p->end > committed ? 0 : p->replaced;
     if (p->end > committed || r->end < end) {
         truth_check_in_sync(truth, p);
@@ -343,7 +344,7 @@ static bool has_other_copy(const struct partition *p, int32_t id)
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
         const struct replica *r = &p->replicas[other];
         if (other != id && p->assigned & 1U << other && r->intact_to == p->end &&
-            (p->end || !r->is_incomplete)) {
+            (p->end || !r->is_blank)) {
             return true;
         }
     }
@@ -384,6 +385,7 @@ void truth_on_damage(struct partition *p, int32_t id, bool is_incomplete)
     note_crash(p, id);
     r->damaged = true;
     r->is_incomplete |= is_incomplete;
+    r->is_blank |= is_incomplete;
     r->intact_to = r->end = 0;
 }
 

@@ -58,6 +58,7 @@ struct replica {
     bool crashed; // and has not caught up since, so the controller cannot know that it is intact
     bool damaged;
     bool is_incomplete;     // damaged in a way that its broker has to notice
+    bool is_blank;          // it has lost its log, and has not been in sync since
     bool is_doubted;        // its broker takes it for incomplete, and cannot know better
     int64_t lost_watermark; // the checkpoint has had this since the log was damaged; 0: another one
     int64_t hole;           // a segment was cut that ends behind this offset; 0: none
