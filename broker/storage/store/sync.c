@@ -59,9 +59,14 @@ void ksyncs_begin_round(struct ksyncs *y)
     }
 }
 
-static void on_checkpoint_timer(void *syncs)
+// A round in progress may have written the checkpoints already.
+static void on_checkpoint_timer(void *owner)
 {
-    ksyncs_begin_round(syncs);
+    struct kstore *s = owner;
+    if (s->syncs.in_round) {
+        kloop_after(s->loop, &s->syncs.checkpoint_timer, DELETED_MS);
+    }
+    ksyncs_begin_round(&s->syncs);
 }
 
 static void on_round_timer(void *owner)
@@ -173,7 +178,7 @@ void ksyncs_init(struct kstore *s)
         .tour = {.visit.op = KSTORE_SYNC, .wants = is_in_round, .done = on_synced},
         .periodic = {.tour = {.visit = visit, .next = next_due}, .since = s->env->now}};
     ktimer_init(&y->periodic.timer, on_periodic_timer, &y->periodic.tour);
-    ktimer_init(&y->checkpoint_timer, on_checkpoint_timer, y);
+    ktimer_init(&y->checkpoint_timer, on_checkpoint_timer, s);
     ktimer_init(&y->timer, on_round_timer, s);
     kloop_after(s->loop, &y->timer, PERIOD_MS);
 }

@@ -97,6 +97,23 @@ static void a_deleted_log_soon_leaves_the_checkpoints(void **state)
     krig_free(&r);
 }
 
+static void a_log_is_deleted_while_the_checkpoints_are_written(void **state)
+{
+    (void)state;
+    struct krig *r = begin_round();
+    krig_turn(r);
+    krig_pass(r, CHECKPOINT_MS);
+    krig_run_short_jobs(r);
+    struct env_job *write = krig_run_any(r);
+    assert_true(checkpoints_begin_with(r, "0\n40\nt0 0 1\n"));
+    tell(r, "t0", (struct kcluster_topic){.deleting = true});
+    krig_pass_ms(r, 100);
+    krig_step(r, (struct env_event){.type = ENV_JOB_DONE, .job = write});
+    krig_pass_ms(r, 100);
+    assert_true(checkpoints_begin_with(r, "0\n39\nt1 0 1\n"));
+    krig_free(&r);
+}
+
 // The sync in progress has begun before the record was written, so it does not count.
 static void flush_messages_is_turned_on_during_a_sync(void **state)
 {
@@ -312,6 +329,7 @@ int main(void)
         cmocka_unit_test(epochs_begin_and_logs_open),
         cmocka_unit_test(a_log_is_deleted_during_a_round_and_no_other_is_missed),
         cmocka_unit_test(a_deleted_log_soon_leaves_the_checkpoints),
+        cmocka_unit_test(a_log_is_deleted_while_the_checkpoints_are_written),
         cmocka_unit_test(flush_messages_is_turned_on_during_a_sync),
         cmocka_unit_test(logs_are_synced_one_by_one_within_the_period),
         cmocka_unit_test(flush_ms_counts_from_the_oldest_unsynced_record),
