@@ -280,6 +280,7 @@ static void receive(struct kreplica *p, const struct fetch_response_partition *f
                                                        .has_records = from->records.n > 0,
                                                        .diverging = {-1, -1}}});
     if (!from->records.n) {
+        p->follow.is_anew &= p->core.log.end < from->high_watermark; // it may fall behind again
         follow_start(p);
     }
     // Its own retention may have got there first. The leader deletes objects only when it is told.
