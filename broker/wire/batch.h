@@ -34,8 +34,8 @@ struct kbatch {
     int64_t base_offset;
     int32_t leader_epoch;
     int8_t magic;
-    uint32_t crc;
     int16_t attributes;
+    uint32_t crc;
     int32_t last_delta; // of offsets
     int64_t base_timestamp, max_timestamp;
     int64_t producer_id; // -1: none

@@ -40,13 +40,13 @@ struct kcopy {
     struct klane *lane; // that has that queue, or NULL
 
     int32_t users;
-    int32_t appends; // of its batches, in flight
-    enum kmirror_state state;
-    int64_t since_ms; // of that state
-    int64_t settled;  // ENDING: where the copy has ended, or -1. REWINDING: where it has to end
+    int32_t appends;  // of its batches, in flight
     bool is_prepared; // `history` describes the log
     bool trims;       // a task moves the log's start
     bool is_listed;   // the source has responded for it since it came into its lane
+    enum kmirror_state state;
+    int64_t since_ms; // of that state
+    int64_t settled;  // ENDING: where the copy has ended, or -1. REWINDING: where it has to end
 
     struct khistory history;
     int32_t leader_epoch, last_epoch; // at the source: the present one, and that of the last batch

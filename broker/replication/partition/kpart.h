@@ -91,10 +91,10 @@ struct kpart {
     int64_t high_watermark;
 
     // Of a leader.
+    int64_t epoch_start;            // where the log ended when it became leader
     struct kpart_replica *replicas; // assigned
     int32_t replicas_n;
-    int64_t epoch_start; // where the log ended when it became leader
-    bool proposes;       // a change of the ISR is in flight
+    bool proposes; // a change of the ISR is in flight
     // The state of `version` lists eligible leader replicas. They get no new records, so nothing is
     // committed. A proposal with at least kpart_minimum() replicas lists none.
     bool has_elr;

@@ -40,19 +40,19 @@ struct kfollow {
     enum kfollow_state state;
     enum kfollow_seek seek;
     struct kfetcher *fetcher; // unless the state is NONE
-    bool in_session;          // the leader's fetch session has it
     int64_t leader_start;     // of the leader's log
     TAILQ_ENTRY(kreplica) link;
     bool was_delayed; // at any time since it began to follow
-    bool is_anew;     // it has emptied its log since then, to get rid of an open transaction
+    bool is_anew;     // it has emptied its log to get rid of an open transaction, and catches up
+    bool in_session;  // the leader's fetch session has it
 };
 
 // A proposed change of the ISR: see isr.h.
 struct kproposal {
     // These three are for metadata in znodes (to_znodes.h).
     int32_t untried;         // the first version of the partition for which nothing was proposed
-    uint64_t sent;           // the change that was last sent to the controller
     int32_t brokers_version; // of the list of brokers when the open proposal was made
+    uint64_t sent;           // the change that was last sent to the controller
 
     int64_t joiner_epoch; // the broker epoch with which the joining replica has caught up
     // In KRaft: an attempt has got no response, and so may still reach the controller. If a later
@@ -97,24 +97,24 @@ struct kreplica {
     bool keeps_log;       // it was taken away after a gap in the metadata, so it becomes a stray
     bool removed;         // its log was deleted
     bool needs_configure; // the topic has changed since its settings were given to the log
+    bool coordinates;     // `listener` has had on_lead, and no on_resign since
+    bool throttles_leader, throttles_follower; // its topic lists it as throttled
     const struct kstore_task
         *last_task;                     // the newest one in flight that opens, configures or closes
     struct kreplica_listener *listener; // NULL for an ordinary topic
-    bool coordinates;                   // the listener has had on_lead, and no on_resign since
     struct ktxn_guards txn_guards;      // producers with a transaction here
     struct kclaim claim;
     struct kcondition condition; // what is wrong with the replica
     struct kfollow follow;
     TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
     LIST_HEAD(, kreplica_watch) watches;
-    struct plog_epochs epochs; // a copy of the log's, so that a fetch needs no job for them
-    bool throttles_leader, throttles_follower; // its topic lists it as throttled
-    struct kpart_epoch_end diverging;          // the result of the last KPART_FETCHED
+    struct plog_epochs epochs;        // a copy of the log's, so that a fetch needs no job for them
+    struct kpart_epoch_end diverging; // the result of the last KPART_FETCHED
     struct kproposal proposal;
     struct kassignment assignment;
+    bool is_surely_mirror;      // the controllers have confirmed the state of `copy`
     struct kreplica_tier *tier; // NULL: it has nothing in a bucket
     struct kcopy *copy;         // of replication/mirror; NULL: it leads no mirror
-    bool is_surely_mirror;      // the controllers have confirmed the state of that copy
     int64_t skipped;            // offsets that the source of its mirror had deleted
     int64_t skipped_to;         // behind the last of them
     int64_t hole_end;           // of that copy: the log's start moves there after a commit

@@ -87,6 +87,7 @@ struct plog;
 struct plog_conf {
     int64_t segment_bytes, segment_ms;
     int64_t retention_bytes, retention_ms;
+    int64_t local_retention_bytes, local_retention_ms; // see tiered.h
     int64_t index_interval_bytes;
     int64_t max_message_bytes;
     int64_t record_plain_max;       // bytes of one record in a compressed batch
@@ -98,7 +99,6 @@ struct plog_conf {
     bool log_append_time;                 // message.timestamp.type
     int8_t codec;                         // enum kbatch_codec of what is stored; -1: the producer's
     bool tiered, untiered; // remote.storage.enable; it is off, and the objects are deleted
-    int64_t local_retention_bytes, local_retention_ms; // see tiered.h
     // Only this broker writes here. Its batches in a transaction are not numbered: their sequence
     // is -1, and none is treated as a duplicate.
     bool internal;

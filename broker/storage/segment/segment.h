@@ -14,15 +14,15 @@ struct plog_segment {
     int64_t base;
     uint64_t size;             // of the .log file
     int64_t first_ms;          // of its first batch, for segment.ms; -1: none, or not known
+    struct wall modified;      // of the .log file; 0: not known
+    struct plog_file *written; // not synced yet; NULL: this program has not written to it
     struct plog_time latest;   // greatest timestamp, and the last offset of its first batch
     bool latest_known;         // if not, `latest` is that of the last batches
     bool times_damaged;        // the time index does not agree with the batches, and is not used
-    struct wall modified;      // of the .log file; 0: not known
-    struct plog_file *written; // not synced yet; NULL: this program has not written to it
 
     // What recovery has found in the folder.
-    unsigned found;      // a bit for each enum plog_kind
     bool aborts_damaged; // the .txnindex file has a part of an entry
+    unsigned found;      // a bit for each enum plog_kind
     int64_t orphan; // the base of the last index without a segment before the next one; -1: none
 
     // Only for the active segment.

@@ -40,12 +40,11 @@ struct kqueue {
     struct kworks written;        // have run, and wait for a sync or for a work before them
     struct klog_job *job;         // that has the log, or NULL
     STAILQ_ENTRY(kqueue) due_link;
-    bool is_due;     // in kqueues.due
-    bool searches;   // `reads` has a search by time
     int32_t users;   // works that have not completed, and the cleaner; the log stays open
     int32_t holders; // those of them for which kstore_is_held() is true
     int32_t openers; // tasks of opener.c
     bool closes;     // one of those closes the log
+    bool is_due;     // in kqueues.due
     bool is_listed;  // in kstore.logs
     // After two jobs in a row have overrun, the next ones are not taken for short. A single one may
     // just have waited for a core.
@@ -57,9 +56,10 @@ struct kqueue {
 
     uint64_t cost_ratio; // of the last checks, to the size of their batches
     bool checks;         // a job of check.c has the works before `ordered`
+    bool searches;       // `reads` has a search by time
 
-    enum { KSYNC_NONE, KSYNC_RUNS, KSYNC_HAS_RUN } sync_state;
     bool wants_sync, only_deletes;
+    enum { KSYNC_NONE, KSYNC_RUNS, KSYNC_HAS_RUN } sync_state;
     struct kwork *retention; // has run, and waits until the expired segments are deleted
     uint64_t syncs_begun, syncs_ended;
     struct kworks sync_works; // of KSTORE_SYNC
@@ -76,13 +76,12 @@ struct kqueue {
     uint64_t journal_write; // the last one with an entry of the log
     bool retracts;          // the journal had no room for the last entry
 
+    bool is_copied;            // for `move`, so it is not compacted
+    bool changes_dir;          // the last step of a move is in flight, which may be a cancelled one
     bool compacts;             // cleanup.policy has compact
     bool has_unsynced_segment; // other than the active one
+    struct kmove *move;        // to another directory, or NULL
     double dirty_ratio;        // when the cleaner last looked; 0: no compaction is due
-
-    struct kmove *move; // to another directory, or NULL
-    bool is_copied;     // for that move, so it is not compacted
-    bool changes_dir;   // the last step of a move is in flight, which may be a cancelled one
 
     // Only for the job that has the log.
     int64_t flush_messages;
