@@ -175,9 +175,12 @@ def catch_up(turn: Turn) -> list[float]:
 def from_afar(turn: Turn) -> list[float]:
     side = cast(Link, connected(turn))
     rates = []
-    for port in side.far_port, side.source.port:
-        side.shell("alter", "--from", f"127.0.0.1:{port}")
-        rates.append(catch_up(turn)[0])
+    try:
+        for port in side.far_port, side.source.port:
+            side.shell("alter", "--from", f"127.0.0.1:{port}")
+            rates.append(catch_up(turn)[0])
+    finally:
+        side.end()  # a turn leaves 8 GB on the disk
     return [*rates, rates[0] / rates[1]]
 
 
