@@ -32,6 +32,8 @@ enum {
     KLIMIT_RESPONSE_BYTES = 64 << 20,
     // Of records in one response, whatever the client allows. It fetches again at once.
     KLIMIT_FETCH_BYTES = 8 << 20,
+    // The same for a client that allows more than that for one partition, such as a distant link.
+    KLIMIT_BULK_FETCH_BYTES = 16 << 20,
     // Of the records of a Produce request after decompression: so many bytes, plus this multiple of
     // their compressed size. Clients send requests of about 1 MB.
     KLIMIT_REQUEST_PLAIN_BYTES = 128 << 20,

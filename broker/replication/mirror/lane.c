@@ -5,6 +5,7 @@
 // ISR sets the pace. A broker has several lanes, because a connection over a long distance carries
 // only so much.
 #include "base/mem.h"
+#include "broker/limits.h"
 #include "broker/replication/mirror/parts.h"
 #include "broker/replication/replica/append.h"
 
@@ -13,11 +14,12 @@ enum {
     VERSION_SESSIONS = 7,
     WAIT_MS = 500,
     TIMEOUT_MS = 15000, // without a byte
-    FAST_MS = 500,      // a full response that takes less time is followed by the largest
+    FAST_MS = 500,      // a full response that takes less time is followed by a much larger one
     SLOW_MS = 2000,     // a response that takes longer is followed by a smaller one
     COMMIT_MS = 2000,   // so long one partition's followers may hold up the others
+    MEMORY_SHARE = 8,   // all lanes get at most this fraction of the broker's memory limit
     ROOM_MIN = 1 << 20,
-    ROOM_MAX = 8 << 20
+    ROOM_MAX = KLIMIT_BULK_FETCH_BYTES
 };
 
 // The append of one response, directly from its bytes. It may outlive the lane.
@@ -162,7 +164,8 @@ static void resize(struct klane *l, size_t bytes)
     if (is_slow || bytes < l->room / 4) {
         l->room = l->room / 2 > ROOM_MIN ? l->room / 2 : ROOM_MIN;
     } else if (bytes > l->room / 2) {
-        l->room = l->took_ms > FAST_MS && 2 * l->room < ROOM_MAX ? 2 * l->room : ROOM_MAX;
+        size_t room = l->room * (l->took_ms > FAST_MS ? 2 : 8);
+        l->room = room < ROOM_MAX ? room : ROOM_MAX;
     }
     if (!bytes) {
         buf_fini(&l->in);
@@ -211,7 +214,9 @@ static int64_t share_of(const struct klane *l)
             busy += other == l || other->room > ROOM_MIN;
         }
     }
-    return l->source->all->set->link_memory_bytes / (busy ? busy : 1);
+    int64_t bytes = l->source->all->set->link_memory_bytes;
+    int64_t most = (int64_t)(l->source->all->loop->budget.memory_limit / MEMORY_SHARE);
+    return (most && most < bytes ? most : bytes) / (busy ? busy : 1);
 }
 
 static int32_t choose_max_bytes(const struct klane *l)

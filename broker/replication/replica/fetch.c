@@ -368,6 +368,18 @@ bool kfetches_are_due(const struct kreplicas *rm)
 
 // ---- beginning
 
+static int64_t limit_of(const struct fetch_request *q)
+{
+    for (int32_t i = 0; i < q->topics_n; i++) {
+        for (int32_t k = 0; k < q->topics[i].partitions_n; k++) {
+            if (q->topics[i].partitions[k].partition_max_bytes > KLIMIT_FETCH_BYTES) {
+                return KLIMIT_BULK_FETCH_BYTES;
+            }
+        }
+    }
+    return KLIMIT_FETCH_BYTES;
+}
+
 int16_t kfetch_begin(struct kreplicas *rm, struct kfetch *f)
 {
     const struct fetch_request *q = f->request;
@@ -380,12 +392,13 @@ int16_t kfetch_begin(struct kreplicas *rm, struct kfetch *f)
     }
     int64_t room = q->max_bytes < rm->set->fetch_max ? q->max_bytes : rm->set->fetch_max;
     room = room < f->quota_bytes ? room : f->quota_bytes;
+    int64_t limit = limit_of(q);
     bool is_empty = TAILQ_EMPTY(&s->dirty) && TAILQ_EMPTY(&s->clean);
     f->state = KFETCH_DUE;
     f->deadline = mono_add_ms(rm->env->now, q->max_wait_ms);
     f->min_bytes = q->min_bytes;
     f->must_respond = q->max_wait_ms <= 0 || q->min_bytes <= 0 || is_empty;
-    f->room = room > KLIMIT_FETCH_BYTES ? KLIMIT_FETCH_BYTES : room > 0 ? (size_t)room : 0;
+    f->room = room > limit ? (size_t)limit : room > 0 ? (size_t)room : 0;
     TAILQ_INSERT_TAIL(&rm->fetches.due, f, link);
     return KERR_NONE;
 }

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import kwire
 import pytest
 from answer_cases.records import CODEC_GZIP, CONTROL, TRANSACTIONAL
+from cluster import with_memory_limit
 from kclient import TOPIC
 from link_mock import MockSource, Partition
 from linked import (
@@ -271,6 +272,19 @@ def test_a_batch_may_take_longer_than_the_timeout_of_a_fetch(mock, mocked, name)
     mock.bytes_per_s = 5000
     mock.topics[name] = Partition({0: kwire.batch([bytes(20 * mock.bytes_per_s)])}, end=1)
     mocked.wait_end(name, 1)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("limit_mb, fetch_mb", [(4096, 16), (64, 8)])
+def test_fetches_grow_as_far_as_the_memory_allows(mock, sites, limit_mb, fetch_mb):
+    (target,) = sites(ONE, start=False)
+    target.brokers[0].launcher = with_memory_limit(limit_mb)
+    target.start()
+    batches = [kwire.batch([bytes(900_000)], base=i) for i in range(7)]
+    mock.topics["t"] = Partition({0: batches[0], 1: b"".join(batches[1:])}, end=7)
+    Link(target, "dr").create(mock, "t").wait_end("t", 7)
+    target.wait(lambda: 7 in mock.topics["t"].fetched, "the next fetch")
+    assert mock.largest_fetch == fetch_mb << 20
 
 
 def test_huge_gaps_survive_a_crash(mock, mocked, target, name):

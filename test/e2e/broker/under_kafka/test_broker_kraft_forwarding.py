@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import kwire
 import pytest
-from cluster import KRAFT, Cluster
+from cluster import KRAFT, Cluster, with_memory_limit
 from harness import freeze
 from kafka_java import CLUSTER_ID
 from kcat_steps import consume, produce
@@ -18,11 +18,6 @@ from releases import REEVE
 pytestmark = pytest.mark.long
 
 LIMIT_MB = 512
-# The broker reads its limit in a mount namespace of its own. Nothing enforces it.
-SET_LIMIT = ("mount -t tmpfs tmpfs /sys/fs/cgroup && mkdir /sys/fs/cgroup/memory && "
-             f"echo {LIMIT_MB << 20} | tee /sys/fs/cgroup/memory.max "
-             '>/sys/fs/cgroup/memory/memory.limit_in_bytes && exec "$@"')
-LIMITED = ["unshare", "--map-root-user", "--mount", "sh", "-c", SET_LIMIT, "sh"]
 
 
 def voters(broker):
@@ -93,7 +88,7 @@ def test_large_requests_wait_for_frozen_controllers_in_little_memory(tmp_path):
     with Cluster(tmp_path, ["controller"] * 3 + ["broker"],
                  {"broker.session.timeout.ms": None}, mode=KRAFT) as c:
         (broker,) = c.brokers
-        broker.launcher = LIMITED
+        broker.launcher = with_memory_limit(LIMIT_MB)
         c.format(*NO_STREAMS).start(c.controllers)
         broker.start(REEVE).wait_logged(f"allows {LIMIT_MB} MB of memory")
         c.create("served", [[4]])

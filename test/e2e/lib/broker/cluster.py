@@ -64,6 +64,14 @@ def zookeeper_defaults(replicas=3):
             "replica.lag.time.max.ms": 6000, "controlled.shutdown.enable": "true"}
 
 
+def with_memory_limit(megabytes):
+    """A launcher. The broker reads the limit in a mount namespace, and nothing enforces it."""
+    script = ("mount -t tmpfs tmpfs /sys/fs/cgroup && mkdir /sys/fs/cgroup/memory && "
+              f"echo {megabytes << 20} | tee /sys/fs/cgroup/memory.max "
+              '>/sys/fs/cgroup/memory/memory.limit_in_bytes && exec "$@"')
+    return ["unshare", "--map-root-user", "--mount", "sh", "-c", script, "sh"]
+
+
 class Cluster:
     """Nodes 1, 2, ... with the given roles, neither formatted nor started. Their processes end with
     the `with` block. `release` is that of Kafka. The controllers are the voters in all files, or

@@ -44,7 +44,7 @@ class MockSource(socketserver.ThreadingTCPServer):
     """For a `with` statement. `topics` has one Partition for each name. It does not announce the
     requests in `lacks`."""
     daemon_threads, request_queue_size = True, socket.SOMAXCONN
-    bytes_per_s, is_throttled = 1 << 30, False
+    bytes_per_s, is_throttled, largest_fetch = 1 << 30, False, 0
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
@@ -113,6 +113,7 @@ class MockSource(socketserver.ThreadingTCPServer):
             for t in request["topics"]]}
 
     def on_fetch(self, request):
+        self.largest_fetch = max(self.largest_fetch, request["max_bytes"])
         self.closed.wait(IDLE_S)
         if self.is_throttled:
             return {"throttle_time_ms": 1}

@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "broker/limits.h"
 #include "broker/wire/batch.h"
 #include "test/support/kbroker_rig.h"
 
@@ -42,7 +43,7 @@ static void ask(struct krig *r, uint32_t conn, const char *topic, int64_t offset
     struct fetch_request q = {.replica_id = -1,
                               .max_wait_ms = 100,
                               .min_bytes = 1,
-                              .max_bytes = ALL,
+                              .max_bytes = max > ALL ? INT32_MAX : ALL,
                               .session_epoch = -1,
                               .topics = &t,
                               .topics_n = 1,
@@ -125,6 +126,24 @@ static void test_reads_from_files(void **state)
         krig_turn(r);
         assert_int_equal(check(r, conn, "t", 1, &error), 2);
     }
+    krig_free(&r);
+}
+
+static void test_a_bulk_fetch_has_a_higher_limit(void **state)
+{
+    (void)state;
+    enum { MANY = KLIMIT_BULK_FETCH_BYTES / SIZE, FEWER = KLIMIT_FETCH_BYTES / SIZE };
+    int16_t error;
+    struct krig *r = krig_new("");
+    uint32_t conn = krig_connect(r);
+    krig_topic(r, "t", 1);
+    fill(r, conn, "t", 0, MANY + 1);
+    ask(r, conn, "t", 0, KLIMIT_FETCH_BYTES);
+    krig_turn(r);
+    assert_in_range(check(r, conn, "t", 0, &error), FEWER - 5, FEWER);
+    ask(r, conn, "t", 0, INT32_MAX);
+    krig_turn(r);
+    assert_in_range(check(r, conn, "t", 0, &error), MANY - 5, MANY);
     krig_free(&r);
 }
 
@@ -369,6 +388,7 @@ int main(void)
         cmocka_unit_test(test_sessions_share_connections_and_outlive_them),
         cmocka_unit_test(test_another_user_neither_continues_nor_ends_a_session),
         cmocka_unit_test(test_reads_from_files),
+        cmocka_unit_test(test_a_bulk_fetch_has_a_higher_limit),
         cmocka_unit_test(test_a_topic_is_deleted_while_it_is_sent),
         cmocka_unit_test(test_a_topic_is_replaced_while_its_log_is_opened),
         cmocka_unit_test(test_a_file_is_cut_while_it_is_sent),
