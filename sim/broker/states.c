@@ -153,6 +153,11 @@ void truth_take_state(struct truth *truth, struct partition *p, const struct kcl
     if (!truth->w->kafka) {
         note_replaced(truth, p, is);
     }
+    for (int32_t id = 0; id < BROKERS_MAX; id++) {
+        if (p->assigned & ~assigned & 1U << id) { // its broker may delete the log from now on
+            p->replicas[id].intact_to = 0;
+        }
+    }
     p->leader = is->leader;
     p->epoch = is->leader_epoch;
     p->version = is->version;
