@@ -6,6 +6,8 @@
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
 
+enum { ATTEMPTS = 5, CONFLICT_MS = 100 };
+
 // ---- what actions share
 
 static void on_opened(struct kforeign *f)
@@ -195,11 +197,17 @@ static struct slice *copy_all(struct arena *mem, const struct slice *from, int32
     return to;
 }
 
+static bool begin_attempt(struct kkeeper *k, struct kalter_link *op);
+
+// The link itself changes the states of its mirrors, too. After a conflict the action begins again
+// with the new metadata. A reversal does not, because it would report its own work as an obstacle.
 static void on_done(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
     struct kalter_link *op = x->op;
     struct kforeign *foreign = x->foreign;
+    bool repeats = t->failure.code == KERR_INVALID_UPDATE_VERSION && op->attempts < ATTEMPTS &&
+                   x->q->action != KLINK_REVERSE && begin_attempt(x->job.keeper, op);
     int32_t topics_n = t->failure.code ? 0 : x->topics_n;
     op->response = (struct alter_link_response){
         .error_code = t->failure.code,
@@ -208,10 +216,30 @@ static void on_done(struct ktask *t)
         .topics_n = topics_n,
         .warnings = copy_all(op->mem, x->job.troubles, x->job.troubles_n),
         .warnings_n = x->job.troubles_n};
-    op->work = NULL;
     klink_job_free(&(struct klink_job *){&x->job});
     kforeign_release(&foreign);
-    op->done(op);
+    if (!repeats) {
+        op->work = NULL;
+        op->done(op);
+    }
+}
+
+static bool begin_attempt(struct kkeeper *k, struct kalter_link *op)
+{
+    const struct alter_link_request *q = op->request;
+    struct kalteration *x = op->work = klink_job_new(k, q->name, sizeof(*x));
+    if (!x) {
+        return false;
+    }
+    x->op = op;
+    x->q = q;
+    x->only = copy_all(&x->job.task.mem, q->only, q->only_n);
+    if (q->only_n) {
+        qsort(x->only, (size_t)q->only_n, sizeof(*x->only), klinks_compare);
+    }
+    x->job.task.done = on_done;
+    ktask_after(&x->job.task, CONFLICT_MS * (int64_t)op->attempts++, act);
+    return true;
 }
 
 static bool refuse(struct kalter_link *op, int16_t error, const char *why)
@@ -237,19 +265,8 @@ bool kalter_link_begin(struct kkeeper *k, struct kalter_link *op)
         q->only_n > KLIMIT_REQUEST_NEW_TOPICS) {
         return refuse(op, KERR_INVALID_REQUEST, "the action is unknown, or names too many topics");
     }
-    struct kalteration *x = op->work = klink_job_new(k, q->name, sizeof(*x));
-    if (!x) {
-        return refuse(op, KERR_BROKER_NOT_AVAILABLE, "this broker is not in the cluster yet");
-    }
-    x->op = op;
-    x->q = q;
-    x->only = copy_all(&x->job.task.mem, q->only, q->only_n);
-    if (q->only_n) {
-        qsort(x->only, (size_t)q->only_n, sizeof(*x->only), klinks_compare);
-    }
-    x->job.task.done = on_done;
-    ktask_then(&x->job.task, act);
-    return true;
+    return begin_attempt(k, op) ||
+           refuse(op, KERR_BROKER_NOT_AVAILABLE, "this broker is not in the cluster yet");
 }
 
 // A broker that stops waits for no timer.

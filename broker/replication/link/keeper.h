@@ -33,6 +33,7 @@ struct kalter_link {
     void *owner;
     struct alter_link_response response;
     struct kalteration *work;
+    int attempts;
 };
 
 // False: the response is there, and `done` is not called.

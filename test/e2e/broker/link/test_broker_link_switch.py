@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Promotion, failover and reversal between two single nodes."""
+from concurrent.futures import ThreadPoolExecutor
+
 import kshell
 import kwire
 import pytest
@@ -25,6 +27,19 @@ from tiered import LATEST
 
 def refuses(cluster, topic):
     return error_of(produce(cluster, topic, kwire.batch([b"own"]))) == "POLICY_VIOLATION"
+
+
+def test_a_command_is_not_refused_because_a_mirror_changes_meanwhile(source, target, name):
+    topics = [f"{name}-{i}" for i in range(10)]
+    for topic in topics:
+        source.topic(topic).fill(1)
+    link = Link(target, name).create(source, name + ".*", groups=name)
+    for topic in topics:
+        link.wait_copied(topic)
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda topic: link.ask(FAILOVER, topic), sorted(topics * 4)))
+    assert link.end(FAILOVER) == {topic: [1] for topic in topics}
+    link.remove()
 
 
 @pytest.mark.parametrize("action", [PROMOTE, FAILOVER], ids=["promote", "failover"])
