@@ -71,7 +71,7 @@ static bool is_as_committed(const struct partition *p, const struct replica *r,
     if (kbatch_last_offset(b) < p->start) {
         return true;
     }
-    int64_t next = skip_hole(p, r->checked, b->base_offset);
+    int64_t next = skip_hole(p, r->checked > p->start ? r->checked : p->start, b->base_offset);
     return e->base == b->base_offset && e->leader_epoch == b->leader_epoch &&
            (e->producer_id == b->producer_id || b->count == 0) &&
            (p->topic->is_compacted || (e->crc == b->crc && b->base_offset <= next));

@@ -165,8 +165,9 @@ void truth_take_state(struct truth *truth, struct partition *p, const struct kcl
     p->eligible = eligible;
     p->assigned = assigned;
     p->moving = is->adding_n || is->removing_n;
-    // A damaged one is judged when it begins to lead.
-    const struct replica *leader = is_outsider ? &p->replicas[p->leader] : NULL;
+    // A damaged one is judged when it begins to lead, and so is one that a reversal may empty.
+    bool may_be_empty = p->cut.is_pending && p->topic->is_compacted;
+    const struct replica *leader = is_outsider && !may_be_empty ? &p->replicas[p->leader] : NULL;
     if (leader && !truth->lost && !leader->damaged && leader->end < p->end) {
         truth_on_short_leader(truth, p, p->leader, leader->end);
     }
