@@ -405,7 +405,7 @@ def test_a_new_replica_of_a_compacted_topic_forgets_the_producers(sites):
         {"name": key, "value": value} for key, value in {
             "cleanup.policy": "compact", "delete.retention.ms": "0",
             "min.cleanable.dirty.ratio": "0", "internal.segment.bytes": "100"}.items()])
-    link.wait_copied("t")
+    link.wait_end("t", source.log("t").offset(LATEST))
     link.end(FAILOVER)
     log = target.log("t")
     log.wait(is_compacted_often, "compactions")
