@@ -11,7 +11,7 @@
 
 enum {
     PROBE_MS = 1000,
-    PROGRAM_MB = 16,  // stacks, and buffers of a fixed size
+    PROGRAM_MB = 32,  // stacks and buffers of a fixed size, of which a snapshot has two of 8 MB
     BASE_MIN_MB = 32, // its shares still pass a request of the default size
     HEADROOM_MIN_MB = 80
 };
@@ -65,14 +65,16 @@ size_t memory_in_flight(const struct memory *m, size_t learners)
     return each < m->queue_max ? each : m->queue_max;
 }
 
-// Watches leave half of the headroom to the buffers.
+// Watches leave half of the headroom to the buffers. On a small machine that is less than the
+// program and the smallest buffers need.
 static int64_t share_of_watches(const struct memory *m)
 {
     int64_t total = m->s.total;
     if (!total || m->s.embedded) {
         return total ? total / 4 : 512 * MB;
     }
-    int64_t left = total - headroom(total) / 2 - m->tree_bytes - m->uncounted;
+    int64_t needed = lesser((PROGRAM_MB + BASE_MIN_MB / 4 * 3) * MB, headroom(total) / 10 * 7);
+    int64_t left = total - greater(headroom(total) / 2, needed) - m->tree_bytes - m->uncounted;
     return greater(lesser(left, total / 8 * 3), total / 32);
 }
 

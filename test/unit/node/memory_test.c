@@ -270,7 +270,8 @@ static void the_shares_never_add_up_to_more_than_the_memory(void **state)
             int64_t tree = m.tree_share / 8 * eighths;
             for (int64_t watches = 0; watches <= (int64_t)m.watches_max; watches += total / 64) {
                 memory_divide(&m, tree, watches);
-                size_t buffers = budget_max(m.base) + m.base / 16 + m.learners_max + m.log_max +
+                size_t snapshot = m.base / 16 > 16 * MB ? m.base / 16 : 16 * MB; // two buffers
+                size_t buffers = budget_max(m.base) + snapshot + m.learners_max + m.log_max +
                                  2 * m.queue_max + m.history_max;
                 assert_true(tree + m.tree_share / 64 + watches + (int64_t)buffers <
                             total - 16 * MB);
