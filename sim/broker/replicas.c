@@ -189,14 +189,18 @@ bool truth_leads(const struct partition *p, int32_t id)
     return p->leader == id && is && is->core.epoch == p->epoch;
 }
 
-static bool is_loss_wrong(const struct partition *p, int32_t id, int64_t end)
+// With unclean elections no logs are compared. An eligible replica that has crashed is then passed
+// over, even if it has lost nothing.
+static bool is_loss_wrong(const struct truth *truth, const struct partition *p, int32_t id,
+                          int64_t end)
 {
     const struct replica *r = &p->replicas[id];
     bool is_silent = r->damaged && !r->is_incomplete; // it cannot know what it has lost
     bool is_wrong = p->had_intact && truth_has_intact(p, p->in_sync);
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
         const struct replica *o = &p->replicas[other];
-        unsigned known = p->replaced | p->compared | (o->crashed ? 0 : p->was_eligible);
+        unsigned known =
+            p->replaced | p->compared | (o->crashed || truth->unclean ? 0 : p->was_eligible);
         is_wrong |=
             p->assigned & 1U << other && o->intact_to > end && (!is_silent || known & 1U << other);
     }
@@ -205,7 +209,8 @@ static bool is_loss_wrong(const struct partition *p, int32_t id, int64_t end)
 
 void truth_on_short_leader(struct truth *truth, struct partition *p, int32_t id, int64_t end)
 {
-    if (truth->w->kafka ? !truth_kafka_allows_loss(truth, p, id) : is_loss_wrong(p, id, end)) {
+    if (truth->w->kafka ? !truth_kafka_allows_loss(truth, p, id)
+                        : is_loss_wrong(truth, p, id, end)) {
         report_fail(&truth->w->report,
                     "broker %d leads %s in epoch %d without the committed records from %" PRId64
                     " on",
