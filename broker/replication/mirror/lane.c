@@ -5,7 +5,6 @@
 // ISR sets the pace. A broker has several lanes, because a connection over a long distance carries
 // only so much.
 #include "base/mem.h"
-#include "broker/limits.h"
 #include "broker/replication/mirror/parts.h"
 #include "broker/replication/replica/append.h"
 
@@ -19,7 +18,7 @@ enum {
     COMMIT_MS = 2000,   // so long one partition's followers may hold up the others
     MEMORY_SHARE = 8,   // all lanes get at most this fraction of the broker's memory limit
     ROOM_MIN = 1 << 20,
-    ROOM_MAX = KLIMIT_BULK_FETCH_BYTES
+    ROOM_MAX = 16 << 20 // the most that a source of ours sends
 };
 
 // The append of one response, directly from its bytes. It may outlive the lane.
