@@ -71,6 +71,7 @@ void kalteration_end_mirrors(struct ktask *t)
             return;
         }
     }
+    x->is_decided = x->q->action == KLINK_PROMOTE;
     if (!x->q->only_n && klink_conf_of(&x->job).entity) {
         set_paused(x, true);
     }
@@ -92,13 +93,16 @@ static void resume(struct kalteration *x)
     int32_t n = 0;
     for (int32_t i = 0; i < x->topics_n; i++) {
         struct kmirror m = klink_mirror(&x->job, x->topics[i]);
+        if (m.state == KMIRROR_STOPPED || x->is_decided) {
+            x->topics[n++] = x->topics[i];
+        }
         if (m.state == KMIRROR_STOPPED) {
             m.state = KMIRROR_COPYING;
             klink_put_mirror(&x->job, x->topics[i], &m);
-            x->topics[n++] = x->topics[i];
         }
     }
     x->topics_n = n;
+    x->is_decided = true;
     if (!x->q->only_n) {
         set_paused(x, false);
     }
@@ -175,7 +179,7 @@ static void act(struct ktask *t)
         set_paused(x, true);
     } else if (action == KLINK_DELETE) {
         delete_link(x);
-    } else if (!kalteration_choose(x)) {
+    } else if (!x->is_decided && !kalteration_choose(x)) {
         return;
     } else if (action == KLINK_RESUME) {
         resume(x);
@@ -200,7 +204,8 @@ static struct slice *copy_all(struct arena *mem, const struct slice *from, int32
 static bool begin_attempt(struct kkeeper *k, struct kalter_link *op);
 
 // The link itself changes the states of its mirrors, too. After a conflict the action begins again
-// with the new metadata. A reversal does not, because it would report its own work as an obstacle.
+// with the new metadata, but what it has decided stands. A reversal does not begin again, because
+// it would report its own work as an obstacle.
 static void on_done(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
@@ -208,6 +213,11 @@ static void on_done(struct ktask *t)
     struct kforeign *foreign = x->foreign;
     bool repeats = t->failure.code == KERR_INVALID_UPDATE_VERSION && op->attempts < ATTEMPTS &&
                    x->q->action != KLINK_REVERSE && begin_attempt(x->job.keeper, op);
+    if (repeats && x->is_decided) {
+        op->work->is_decided = true;
+        op->work->topics = copy_all(&op->work->job.task.mem, x->topics, x->topics_n);
+        op->work->topics_n = x->topics_n;
+    }
     int32_t topics_n = t->failure.code ? 0 : x->topics_n;
     op->response = (struct alter_link_response){
         .error_code = t->failure.code,
@@ -273,6 +283,7 @@ bool kalter_link_begin(struct kkeeper *k, struct kalter_link *op)
 void kalter_link_cancel(struct kalter_link *op)
 {
     struct ktask *t = &op->work->job.task;
+    op->attempts = ATTEMPTS; // a conflict may have failed the task before
     ktask_fail(t, KERR_REQUEST_TIMED_OUT, "the request was cancelled");
     on_done(t);
 }

@@ -13,7 +13,8 @@ struct kalteration {
     struct kforeign *foreign; // or NULL
     struct slice *topics;     // that it concerns
     int32_t topics_n;
-    void *state; // of the action
+    bool is_decided; // the checks of the action have passed, and `topics` are being changed
+    void *state;     // of the action
 };
 
 // Runs `next` when job.source is a client with these settings.

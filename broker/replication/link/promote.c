@@ -233,7 +233,7 @@ void kalteration_promote(struct kalteration *x)
     if (t->failure.code) {
         return;
     }
-    if (!p->copying) {
+    if (!p->copying || x->is_decided) {
         kalteration_end_mirrors(t);
     } else if (conf.is_paused) {
         ktask_fail(t, KERR_INVALID_REQUEST, "the link is paused; resume it first");
