@@ -15,6 +15,7 @@ A ring is one of
     e2e        pytest in test/e2e, with the programs in the build folder
     all        the above
 or one that `all` does not include:
+    sim-plain  sim without sanitizers
     sim-quick  a few seeds of each world, without sanitizers
     e2e-daily e2e-migrate
                two parts of e2e; the second has the folders that run most of Apache's servers
@@ -57,7 +58,8 @@ import xml.etree.ElementTree
 TOP = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 PYTHON = "/usr/bin/python3"
 RINGS = ["gates", "model", "unit", "golden", "fuzz", "sim", "lint", "e2e"]
-MORE_RINGS = ["sim-quick", "e2e-daily", "e2e-migrate", "e2e-long", "fuzz-long", "sim-long"]
+MORE_RINGS = ["sim-plain", "sim-quick", "e2e-daily", "e2e-migrate", "e2e-long", "fuzz-long",
+              "sim-long"]
 MIGRATE = ["test/e2e/reeved/migrate", "test/e2e/broker/migrate", "test/e2e/broker/under_kafka"]
 
 # The end-to-end tests mostly wait, and the other rings compute. So both run at the same time, and
@@ -302,7 +304,7 @@ class Runner:
     def ring_sim(self, result):
         shipped = f"{self.args.build}/reeve-sim"
         is_quick = result.ring == "sim-quick"
-        usual = shipped if is_quick else f"{self.args.build}/san/reeve-sim"
+        usual = f"{self.args.build}/san/reeve-sim" if result.ring == "sim" else shipped
         programs = sorted({shipped, usual})
         if self.built(result, programs) != programs:
             return
@@ -319,7 +321,7 @@ class Runner:
         for name, code, output in self.each(one, [words for words in lines if words]):
             result.add("seed " + name, int(code == 0), int(code != 0), output)
 
-    ring_sim_quick = ring_sim
+    ring_sim_plain = ring_sim_quick = ring_sim
 
     def ring_sim_long(self, result):
         if not self.built(result, [f"{self.args.build}/reeve-sim"]):
