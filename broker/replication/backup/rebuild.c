@@ -123,7 +123,7 @@ static int16_t append(struct plog *log, struct kbackup_progress *g, struct wall 
         return KERR_CORRUPT_MESSAGE;
     }
     struct plog_appended out;
-    struct plog_origin from = {.start = g->survey.start, .is_sole = true};
+    struct plog_origin from = {.start = g->survey.start, .may_forget = true};
     plog_append_copied(log, slice_head(wanted, wanted.n - in.n), from, now, &out);
     buf_consume(&g->bytes, g->bytes.n - in.n);
     return out.error;
@@ -316,7 +316,8 @@ static void on_task(struct kstore_task *t)
         lose_piece(r, "damaged");
     } else if (t->work->error) {
         finish(r, KERR_KAFKA_STORAGE_ERROR,
-               "The log cannot be written; the disk may be full, and the broker's log says more");
+               "The log cannot be written; a disk may be full or have failed, and the broker's log "
+               "says more");
     } else if (g->step == OPEN) {
         on_opened(r);
     } else if (g->step == BEGIN) {

@@ -4,9 +4,9 @@
 // leader lacks, and deletes what the leader has deleted. A partition is BUSY during each change. If
 // its role ends meanwhile, the next role begins after the change.
 #include "base/mem.h"
-#include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/storage/compact/compact.h"
 #include "broker/storage/log/salvage.h"
 #include "broker/wire/batch.h"
 
@@ -49,24 +49,34 @@ static void follow_start(struct kreplica *p)
     }
 }
 
-static void on_emptied(struct kstore_task *t)
+static void drop_open_txns(struct kstore *s, struct kstore_task *t)
+{
+    (void)s;
+    enum err e = plog_compact_open_txns(t->work->log->plog, t->now);
+    t->work->error = e == ERR_BUSY ? KERR_REQUEST_TIMED_OUT
+                     : e           ? KERR_KAFKA_STORAGE_ERROR
+                                   : KERR_NONE;
+}
+
+static void on_txns_dropped(struct kstore_task *t)
 {
     struct kreplica *p = kreplica_of(t->work);
-    p->follow.is_anew = p->follow.state == KFOLLOW_BUSY && !t->work->error;
+    p->follow.may_forget = p->follow.state == KFOLLOW_BUSY && !t->work->error;
     on_changed(t);
 }
 
-// The leader's compaction has removed the marker of a transaction that is open here and has to be
-// forgotten. Only the leader's log shows which records are left of it.
-static void fetch_anew(struct kreplica *p)
+// The next batch forgets a transaction that is open here, but whose records the leader has not
+// deleted. So its compaction has removed the marker, which it does only after all of those records.
+// The follower removes them, too. It keeps all others, because it may be in the ISR.
+static void catch_up_with_compaction(struct kreplica *p)
 {
     log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
-             "%.*s-%d has missed the end of a transaction, which compaction has removed since, and "
-             "fetches all records again from broker %d",
+             "%.*s-%d has missed the end of a transaction, and removes its records, as the "
+             "compaction at broker %d has",
              SLICE_ARG(p->topic->image->name), p->index, p->core.leader);
-    struct change *c = new_change(p, KSTORE_TRUNCATE);
-    c->task.done = on_emptied;
-    c->work.truncate = p->core.log.start;
+    struct change *c = new_change(p, KSTORE_RUN);
+    c->task.run = drop_open_txns;
+    c->task.done = on_txns_dropped;
     put_change(c);
 }
 
@@ -77,9 +87,8 @@ static void end_change(const struct kwork *w, size_t appended)
     if (p->follow.state != KFOLLOW_BUSY) {
         return;
     }
-    if (w->error == KERR_CONCURRENT_TRANSACTIONS &&
-        !kcluster_relies_on(kleaders_latest(p->topic, p->index), p->rm->self)) {
-        fetch_anew(p);
+    if (w->error == KERR_CONCURRENT_TRANSACTIONS) {
+        catch_up_with_compaction(p);
         return;
     }
     if (w->error) {
@@ -244,7 +253,10 @@ void kfetchers_append(struct kreplica *p)
     struct kfetcher *f = p->follow.fetcher;
     struct kstore_task *t = &f->append;
     mem_grow((void **)&t->work, &f->append_cap, (size_t)t->work_n + 1, sizeof(*t->work));
-    struct plog_origin from = {.start = p->follow.leader_start, .is_sole = p->follow.is_anew};
+    // Without compaction, only damage takes a marker. The leader then has kept the records.
+    bool is_compacted = p->topic->conf.cleanup & KCLEANUP_COMPACT;
+    struct plog_origin from = {p->follow.leader_start, p->follow.may_forget || !is_compacted};
+    p->follow.may_forget = false;
     t->work[t->work_n++] = (struct kwork){.log = &p->log, .follow = {f->records, from}};
     kfetcher_set_state(p, KFOLLOW_BUSY);
     if (p->condition.drops_salvage) {
@@ -280,7 +292,6 @@ static void receive(struct kreplica *p, const struct fetch_response_partition *f
                                                        .has_records = from->records.n > 0,
                                                        .diverging = {-1, -1}}});
     if (!from->records.n) {
-        p->follow.is_anew &= p->core.log.end < from->high_watermark; // it may fall behind again
         follow_start(p);
     }
     // Its own retention may have got there first. The leader deletes objects only when it is told.

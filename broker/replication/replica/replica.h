@@ -43,7 +43,7 @@ struct kfollow {
     int64_t leader_start;     // of the leader's log
     TAILQ_ENTRY(kreplica) link;
     bool was_delayed; // at any time since it began to follow
-    bool is_anew;     // it has emptied its log to get rid of an open transaction, and catches up
+    bool may_forget;  // in the next append, because its open transactions have no records
     bool in_session;  // the leader's fetch session has it
 };
 

@@ -109,30 +109,38 @@ double plog_dirty_ratio(struct plog *log, struct wall now)
     return count_sources(log, now, &ratio) ? ratio : 0;
 }
 
-struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now)
+// Its sources are the n segments from `first` on.
+static struct plog_compaction *new_compaction(struct plog *log, size_t first, size_t n,
+                                              struct wall now)
 {
     must(!log->compaction);
-    double ratio;
-    size_t n = count_sources(log, now, &ratio);
-    if (n == 0) {
-        return NULL;
-    }
-    struct plog_compaction *c = mem_zalloc(sizeof(*c));
+    struct plog_compaction *c = log->compaction = mem_zalloc(sizeof(*c));
     c->log = log;
     c->env = log->env;
     c->path = mem_strdup(log->path);
     c->conf = log->conf;
     c->began_at = now;
-    c->dirty_from = log->entry->offsets[PLOG_FIRST_DIRTY];
-    c->rekeys = !log->compacted;
     c->cuts = log->cuts;
     c->n = n;
-    c->segments_n = log->segments_n;
+    c->segments_n = log->segments_n - first;
     c->sources = mem_alloc(c->segments_n * sizeof(*c->sources));
     for (size_t i = 0; i < c->segments_n; i++) {
-        const struct plog_segment *s = &log->segments[i];
-        c->sources[i] = (struct source){s->base, plog_segment_end(log, i), s->size};
+        const struct plog_segment *s = &log->segments[first + i];
+        c->sources[i] = (struct source){s->base, plog_segment_end(log, first + i), s->size};
     }
+    return c;
+}
+
+struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now)
+{
+    double ratio;
+    size_t n = count_sources(log, now, &ratio);
+    if (n == 0) {
+        return NULL;
+    }
+    struct plog_compaction *c = new_compaction(log, 0, n, now);
+    c->dirty_from = log->entry->offsets[PLOG_FIRST_DIRTY];
+    c->rekeys = !log->compacted;
     struct plog_filter *f = &c->filter;
     f->now_ms = now.ms;
     int64_t longest = INT64_MAX - now.ms, stay = log->conf.delete_retention_ms;
@@ -144,7 +152,6 @@ struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now)
         f->producers[f->producers_n++] =
             (struct plog_filter_producer){p->id, last_offset, p->epoch};
     }
-    log->compaction = c;
     return c;
 }
 
@@ -473,7 +480,7 @@ enum err plog_compact_end(struct plog_compaction **cp)
     if (c->phase == DONE) {
         plog_compact_swap(c);
     }
-    if (c->phase == DONE && !c->err) {
+    if (c->phase == DONE && !c->err && !c->filter.only_aborted) {
         log->entry->offsets[PLOG_FIRST_DIRTY] = c->filter.keys_end;
         log->compacted = true;
     }
@@ -491,4 +498,44 @@ enum err plog_compact_end(struct plog_compaction **cp)
     }
     free_compaction(c);
     return e;
+}
+
+// ---- open transactions
+
+enum err plog_compact_open_txns(struct plog *log, struct wall now)
+{
+    int64_t end = plog_producers_open_end(&log->producers);
+    if (log->failed || log->sync || log->compaction || now.ms < log->compact_from.ms) {
+        return log->failed ? ERR_IO : ERR_BUSY;
+    }
+    if (end <= plog_first_base(log)) {
+        return ERR_OK;
+    }
+    enum err e = end > plog_active(log)->base ? plog_roll(log) : ERR_OK;
+    e = e ? e : plog_flush(log);
+    if (e) {
+        return e == ERR_NOSPACE ? e : plog_fail(log, e, "a compaction");
+    }
+    size_t first = plog_segment_of(log, plog_producers_open_txn(&log->producers));
+    size_t n = plog_segment_of(log, end - 1) + 1 - first;
+    struct plog_compaction *c = new_compaction(log, first, n, now);
+    c->phase = COPYING;
+    c->filter.only_aborted = true;
+    for (size_t i = 0; i < log->producers.n; i++) {
+        const struct plog_producer *p = &log->producers.v[i];
+        if (p->txn_start >= 0) {
+            plog_aborted_add(&c->filter.aborted,
+                             (struct plog_aborted){p->id, p->txn_start, INT64_MAX, -1});
+        }
+    }
+    while (plog_compact_run(c, WRITE_AT)) {
+        plog_compact_swap(c);
+    }
+    plog_compact_swap(c);
+    e = c->err;
+    if (plog_walk_is_damage(e)) {
+        plog_report_damage(log, plog_segment_of(log, c->next)); // a repair takes over
+    }
+    enum err ended = plog_compact_end(&c);
+    return e ? e : ended;
 }

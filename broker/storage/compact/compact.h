@@ -24,3 +24,8 @@ bool plog_compact_can_swap(const struct plog_compaction *c); // a segment is com
 // Swaps in the remaining segments and frees *c. Nothing more changes if the work is not complete or
 // the log was cut meanwhile. [disk]
 must_check enum err plog_compact_end(struct plog_compaction **c);
+
+// Removes the records of the open transactions, and aborted ones beside them, with any policy. The
+// transactions stay open. ERR_BUSY: a sync or a compaction is running, or the last compaction
+// failed a short time ago. [disk]
+must_check enum err plog_compact_open_txns(struct plog *log, struct wall now);

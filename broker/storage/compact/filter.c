@@ -333,6 +333,10 @@ void plog_filter_batch(struct plog_filter *f, const struct kbatch *b, int64_t fr
 {
     bool leaves_trace = is_last || b->leader_epoch > f->epoch;
     f->epoch = b->leader_epoch > f->epoch ? b->leader_epoch : f->epoch;
+    if (f->only_aborted && ((b->attributes & KBATCH_CONTROL) || !is_aborted(f, b))) {
+        buf_put_slice(out, b->bytes);
+        return;
+    }
     if (b->attributes & KBATCH_CONTROL) {
         if (!put_marker(f, b, out) && leaves_trace) {
             put_empty(b, false, out);

@@ -36,6 +36,7 @@ struct plog_filter {
     struct plog_aborted_list aborted;       // sorted by plog_filter_init()
     struct plog_filter_producer *producers; // sorted likewise
     size_t producers_n;
+    bool only_aborted; // nothing changes but the batches of aborted transactions
 
     int32_t epoch; // the highest leader epoch so far
     int64_t *kept; // producers whose open transaction has a retained batch

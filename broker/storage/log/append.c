@@ -455,7 +455,7 @@ static int16_t prepare_to_forget(struct plog *log, struct plog_origin from)
     }
     int64_t start = open_end < from.start ? open_end : from.start;
     start = start > log->start ? start : log->start;
-    if (start < open_end && !from.is_sole) {
+    if (start < open_end && !from.may_forget) {
         return KERR_CONCURRENT_TRANSACTIONS;
     }
     if (log->high_watermark < start) {

@@ -250,9 +250,9 @@ void plog_append_as_follower(struct plog *log, struct slice batches, struct wall
 // transactions (mirror.h), whose records would then count as committed.
 struct plog_origin {
     int64_t start; // such records below it are deleted first
-    // Whether all records here come from that log as it is now. Then it has the later ones, too,
-    // and they stay. Otherwise they make the append fail with CONCURRENT_TRANSACTIONS.
-    bool is_sole;
+    // Whether that log has all of the later ones that are left here, so that they may stay.
+    // Otherwise they make the append fail with CONCURRENT_TRANSACTIONS.
+    bool may_forget;
 };
 
 // As plog_append_as_follower(), which deletes nothing. [cache]

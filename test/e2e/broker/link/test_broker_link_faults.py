@@ -414,30 +414,70 @@ def test_a_new_replica_of_a_compacted_topic_forgets_the_producers(sites):
     assert put(target, "t", b"key", b"ours", producer=theirs, producer_epoch=0, sequence=0) == end
 
 
-def test_a_replica_that_missed_a_compacted_marker_keeps_the_other_records(sites):
-    def is_marker_gone():
-        put(target, "t", b"filler", b"filler")
-        return not any(batch[22] & linked.TRANSACTIONAL for *_, batch in batches_of(target, "t"))
-
+def miss_a_marker(sites):
+    """Returns a link with an open transaction, its producer, the logs at both sides, and a broker
+    that is down."""
     source, target = sites(ONE, THREE)
     theirs = source.topic("t")
+    producer = theirs.client.producer("theirs")
     put(source, "t", b"kept", b"kept")
-    theirs.fill(1, theirs.client.producer("theirs"), key=b"aborted")
+    theirs.fill(1, producer, key=b"aborted")
     link = Link(target, "dr").create(source, "t", settings=[
         {"name": key, "value": value} for key, value in {
-            "cleanup.policy": "compact", "delete.retention.ms": "0",
+            "cleanup.policy": "compact", "delete.retention.ms": "0", "min.insync.replicas": "2",
             "min.cleanable.dirty.ratio": "0", "internal.segment.bytes": "100"}.items()])
     link.wait_end("t", 2)
     log = target.log("t")
     late = log.leader()
     late.kill()
     target.settle()
-    link.end(FAILOVER)
+    return link, producer, theirs, log, late
+
+
+def wait_until_compacted(log, written):
+    def is_marker_gone():
+        put(written.cluster, "t", b"filler", b"filler")
+        return not any(batch[22] & linked.TRANSACTIONAL
+                       for *_, batch in batches_of(log.cluster, "t"))
+
     log.wait(is_marker_gone, "compactions")
-    target.revive()
+
+
+def test_a_replica_that_missed_a_compacted_marker_keeps_the_other_records(sites):
+    link, _, _, log, late = miss_a_marker(sites)
+    link.end(FAILOVER)
+    wait_until_compacted(log, log)
+    link.target.revive()
     log.lead(late)
     with timeouts.verdict():
         assert [record for record in log.read() if record[1] != b"filler"] == [(0, b"kept")]
+
+
+def test_a_failover_can_rely_on_a_replica_that_missed_a_compacted_marker(sites):
+    def let_producers_expire(ms):
+        log.client.ask("incremental_alter_configs", 1, resources=[{
+            "resource_type": kclient.BROKER, "resource_name": "", "configs": [
+                {"name": "producer.id.expiration.ms", "value": str(ms), "config_operation": 0}]}])
+
+    link, producer, theirs, log, late = miss_a_marker(sites)
+    theirs.end(producer, commits=False)
+    let_producers_expire(1)  # compaction keeps the last batch of a producer that it knows
+    wait_until_compacted(log, theirs)
+    let_producers_expire(86_400_000)
+    link.target.revive()
+    log.lead(log.leader())
+    other = theirs.client.producer("other")  # the end of the mirror has to forget this one
+    theirs.fill(1, other, key=b"committed").end(other)
+    link.wait_end("t", theirs.offset(LATEST))
+    third = next(n for n in link.target.brokers if n not in (late, log.leader()))
+    third.kill()
+    link.target.settle()
+    link.end(FAILOVER)
+    link.target.revive()
+    log.lead(late)
+    with timeouts.verdict():
+        assert [record for record in log.read() if record[1] != b"filler"] == [
+            (0, b"kept"), *theirs.records.items()]
 
 
 def test_a_target_stops_cleanly_during_a_promotion(sites):

@@ -14,6 +14,7 @@
 #include <cmocka.h>
 
 #include "broker/storage/compact/compact.h"
+#include "broker/wire/batch.h"
 #include "test/support/plog_kit.h"
 
 enum { OFFSETS_MAX = 4000, KEYS = 12 };
@@ -174,6 +175,94 @@ static void test_crashes(void **state)
     assert_true(one || compactions > 100);
 }
 
+// ---- open transactions
+
+static void append_one(struct pkit *k, const char *tag, int64_t producer, int32_t sequence)
+{
+    struct pkit_batch b = {.tag = tag,
+                           .n = 1,
+                           .ms = k->now.ms,
+                           .producer = producer,
+                           .sequence = sequence,
+                           .attributes = producer < 0 ? 0 : KBATCH_TRANSACTIONAL};
+    assert_int_equal(pkit_append(k, &b).error, KERR_NONE);
+}
+
+static void end_txn(struct pkit *k, int64_t producer, bool commits)
+{
+    struct plog_appended r;
+    struct plog_txn txn = {.producer_id = producer, .commit = commits};
+    plog_end_txn(k->log, &txn, k->leader_epoch, k->now, &r);
+    assert_int_equal(r.error, KERR_NONE);
+}
+
+// Returns whether the power was cut. The records have no keys, and the topic is not compacted.
+static bool remove_open_txns(int64_t segment_bytes, uint64_t crash_after)
+{
+    struct pkit k;
+    pkit_init(&k, crash_after);
+    k.conf.segment_bytes = segment_bytes;
+    pkit_must_open(&k);
+    append_one(&k, "committed", 1, 0);
+    end_txn(&k, 1, true);
+    append_one(&k, "open", 1, 1);
+    append_one(&k, "plain", -1, 0);
+    append_one(&k, "committed", 2, 0);
+    append_one(&k, "open", 3, 0);
+    end_txn(&k, 2, true);
+    append_one(&k, "open", 1, 2);
+    append_one(&k, "plain", -1, 0);
+    assert_int_equal(plog_flush(k.log), ERR_OK);
+    crashdisk_crash_after(k.f->disk, crash_after);
+    enum err e = plog_compact_open_txns(k.log, k.now);
+    bool was_cut = crashdisk_is_down(k.f->disk);
+    assert_true(was_cut || e == ERR_OK);
+    crashdisk_crash_after(k.f->disk, 0);
+    pkit_reboot(&k, true);
+    pkit_must_open(&k);
+    if (e) {
+        assert_int_equal(plog_compact_open_txns(k.log, k.now), ERR_OK);
+    }
+    struct plog_state s = plog_state(k.log);
+    struct buf text = {0};
+    assert_int_equal(s.end, 9);
+    assert_int_equal(s.damaged, -1);
+    pkit_text(&k, 0, s.end, &text);
+    assert_string_equal((char *)text.p, // 1 and 6 are the markers
+                        "0:committed 0 1:= 3:plain 0 4:committed 0 6:= 8:plain 0 ");
+    buf_fini(&text);
+    pkit_fini(&k);
+    return was_cut;
+}
+
+static void test_only_open_transactions_are_removed(void **state)
+{
+    (void)state;
+    for (int64_t segment_bytes = 100; segment_bytes <= 1600; segment_bytes *= 2) {
+        uint64_t calls = 1;
+        while (remove_open_txns(segment_bytes, calls)) {
+            calls++;
+        }
+        assert_true(calls > 10);
+    }
+}
+
+static void test_open_transactions_wait_for_a_sync(void **state)
+{
+    (void)state;
+    struct pkit k;
+    pkit_init(&k, 1);
+    pkit_must_open(&k);
+    append_one(&k, "open", 1, 0);
+    struct plog_sync *sync = plog_sync_begin(k.log);
+    assert_int_equal(plog_compact_open_txns(k.log, k.now), ERR_BUSY);
+    plog_sync_run(sync);
+    assert_int_equal(plog_sync_end(&sync), ERR_OK);
+    assert_int_equal(plog_compact_open_txns(k.log, k.now), ERR_OK);
+    assert_int_equal(plog_state(k.log).end, 1);
+    pkit_fini(&k);
+}
+
 static int say_seed(void **state)
 {
     (void)state;
@@ -185,6 +274,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_crashes, say_seed),
+        cmocka_unit_test(test_only_open_transactions_are_removed),
+        cmocka_unit_test(test_open_transactions_wait_for_a_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -292,7 +292,7 @@ static void test_a_follower_deletes_no_more_than_its_leader(void **state)
 {
     (void)state;
     follow((struct plog_origin){.start = 1}, KERR_CONCURRENT_TRANSACTIONS, 0);
-    follow((struct plog_origin){.start = 1, .is_sole = true}, KERR_NONE, 1);
+    follow((struct plog_origin){.start = 1, .may_forget = true}, KERR_NONE, 1);
 }
 
 int main(void)
