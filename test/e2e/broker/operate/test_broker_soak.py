@@ -32,6 +32,7 @@ SETTINGS = {
     "broker.session.timeout.ms": 60000, "broker.suspicion.timeout.ms": 0,
     "transactional.id.expiration.ms": EXPIRY_MS, "producer.id.expiration.ms": EXPIRY_MS,
     "log.retention.check.interval.ms": 200, "offsets.retention.check.interval.ms": 200,
+    "log.index.interval.bytes": 2**30,  # the indexes of a segment grow in memory until it is full
     "group.consumer.assignment.interval.ms": 0, "group.share.assignment.interval.ms": 0}
 numbers = itertools.count(100)
 
