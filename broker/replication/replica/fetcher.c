@@ -81,6 +81,12 @@ void kfetchers_fini(struct kreplicas *rm)
     }
 }
 
+bool kfetcher_follows_reeve(const struct kfetcher *f)
+{
+    const struct kcluster_broker *leader = kbrokers_find(f->rm->meta, f->peer.id);
+    return leader && leader->is_reeve;
+}
+
 // ---- the states of a partition
 
 static struct kmsg_uuid id_of(const struct ktopic *t)
@@ -349,9 +355,9 @@ static void put_due(struct kfetcher *f, struct fetch_request *q)
     }
 }
 
-// Lists the partitions that have left the session, unless they have come back. In KRaft a replica
-// can stop and follow again within one leader epoch. It may have missed a response meanwhile, and
-// the leader repeats that high watermark only in a new session.
+// Lists the partitions that have left the session, unless they have come back. Such a replica may
+// have missed a response meanwhile. Our leaders repeat its offsets in a new leader epoch, which
+// KRaft may not begin. Kafka's repeat them only in a new session.
 static void put_forgotten(struct kfetcher *f, struct fetch_request *q)
 {
     q->forgotten_topics_data = f->forgotten;
@@ -364,7 +370,8 @@ static void put_forgotten(struct kfetcher *f, struct fetch_request *q)
             q->forgotten_topics_data[q->forgotten_topics_data_n++] = x;
         }
         f->session_is_stale |=
-            p && !p->follow.was_delayed && krules_of(f->rm->meta)->keeps_leader_epoch;
+            p && !p->follow.was_delayed &&
+            (krules_of(f->rm->meta)->keeps_leader_epoch || !kfetcher_follows_reeve(f));
     }
     f->forgotten_n = 0;
 }
@@ -408,8 +415,7 @@ static void choose_naming(struct kfetcher *f)
 // not trusted to ignore the offset of a fetch that diverges.
 static void delay_paused(struct kfetcher *f)
 {
-    const struct kcluster_broker *to = kbrokers_find(f->rm->meta, f->peer.id);
-    bool is_trusted = f->by_id || (to && to->is_reeve);
+    bool is_trusted = f->by_id || kfetcher_follows_reeve(f);
     for (struct kreplica *p = TAILQ_FIRST(&f->partitions[KFOLLOW_DUE]), *next; p; p = next) {
         next = TAILQ_NEXT(p, follow.link);
         if (p->condition.is_paused && (!is_trusted || p->log.state.leader_epoch < 0)) {

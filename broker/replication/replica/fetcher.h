@@ -34,7 +34,7 @@ struct kfetcher {
 
     // The fetch session.
     int32_t session_id, session_epoch; // of the next request; epoch 0 makes it a full one
-    bool session_is_stale;             // the session has a partition whose topic was removed
+    bool session_is_stale;             // it has a removed topic, or offsets that were not received
     bool by_id;                        // the session names topics by their ids
     struct fetch_request_forgotten_topic *forgotten; // each has one partition
     size_t forgotten_n, forgotten_cap;
@@ -69,7 +69,8 @@ bool kfetchers_reach_leader(const struct kreplica *p);
 
 // ---- fetcher.c, for fetcher_apply.c
 void kfetcher_set_state(struct kreplica *p, enum kfollow_state to);
-void kfetcher_retry(struct kreplica *p); // after an error
+bool kfetcher_follows_reeve(const struct kfetcher *f); // false: the leader may be Apache Kafka
+void kfetcher_retry(struct kreplica *p);               // after an error
 void kfetcher_delay(struct kreplica *p, int64_t ms);
 void kfetcher_resume(struct kreplica *p); // after a change of its log
 // Returns the replica if it is followed at this leader and is in this state, or NULL.

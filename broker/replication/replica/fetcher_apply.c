@@ -77,6 +77,7 @@ static void catch_up_with_compaction(struct kreplica *p)
     struct change *c = new_change(p, KSTORE_RUN);
     c->task.run = drop_open_txns;
     c->task.done = on_txns_dropped;
+    c->task.excludes_syncs = true;
     put_change(c);
 }
 
@@ -366,6 +367,8 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
     } else if (kclaim_is_possible(p, from)) {
         claim(p, from);
     } else if (from->diverging_epoch.epoch >= 0) {
+        // The offsets of this response are not used, and Kafka repeats them only in a new session.
+        p->follow.fetcher->session_is_stale |= !kfetcher_follows_reeve(p->follow.fetcher);
         diverge(p, from);
     } else if (from->records.n && would_wait(p)) {
         kfetcher_delay(p, KREPLICA_HELD_MS); // the other partitions must not wait for it

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Brokers of both programs share tiered topics: under the controllers of Kafka 4.4, and in
 ZooKeeper mode beside Kafka 3.9. tiered_kafka.py says which plug-in Kafka has."""
+import signal
+
 import pytest
 from cluster import ZOOKEEPER, zookeeper_defaults
 from kraft_steps import NO_STREAMS
@@ -10,6 +12,7 @@ from tiered import METADATA_TOPIC, SEGMENT_BYTES, Log
 from tiered_kafka import SharedCluster, check
 
 pytestmark = pytest.mark.long
+REQUEST_TIMED_OUT = 7
 
 
 @pytest.fixture(params=["KRaft", "ZooKeeper"])
@@ -61,6 +64,29 @@ def test_an_empty_follower_of_each_kind(mixed):
         log.delete_records(60)
         log.wait(lambda log=log: len(log.remote()) == 1, "it deletes the segments of both")
         check(log, 60)
+
+
+@pytest.mark.parametrize("mixed", ["ZooKeeper"], indirect=True)
+def test_a_follower_that_diverges_learns_of_a_deletion(mixed):
+    """Kafka gives the new log start offset only once: in the response that says it diverges."""
+    def is_deleted():
+        kafka.ask("elect_leaders", 2, timeout_ms=5000, topic_partitions=[
+            {"topic": "t", "partitions": [0]}])
+        response = kafka.ask("delete_records", 1, timeout_ms=0, topics=[
+            {"name": "t", "partitions": [{"partition_index": 0, "offset": 2}]}])
+        return response["topics"][0]["partitions"][0]["error_code"] == REQUEST_TIMED_OUT
+
+    kafka, ours = mixed.brokers
+    log = topic(mixed, "t", kafka, ours).fill(3)
+    log.lead(ours)  # this epoch gets no records, so Kafka's log lacks it
+    log.client.ask("alter_partition_reassignments", 0, timeout_ms=30000, topics=[
+        {"name": "t", "partitions": [{"partition_index": 0, "replicas": [kafka.id, ours.id]}]}])
+    ours.process.send_signal(signal.SIGSTOP)
+    try:
+        log.wait(is_deleted, "Kafka leads")
+    finally:
+        ours.process.send_signal(signal.SIGCONT)
+    log.delete_records(2)
 
 
 def test_a_deleted_topic_leaves_no_segment(mixed):

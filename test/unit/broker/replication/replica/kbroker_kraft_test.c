@@ -634,6 +634,19 @@ static void test_a_replica_that_follows_again_in_an_epoch_begins_a_new_session(v
     assert_int_equal(answer_fetch(conn, none), 0);
 }
 
+// Kafka counts the high watermark and the log start offset of that response as sent.
+static void test_a_replica_that_diverges_from_kafka_begins_a_new_session(void **state)
+{
+    (void)state;
+    const struct fetch_response_diverging_epoch none = {-1, -1};
+    int32_t epoch = w.epoch;
+    produce();
+    uint32_t conn = follow();
+    assert_int_equal(answer_fetch(conn, (struct fetch_response_diverging_epoch){epoch, 0}), 0);
+    assert_int_equal(answer_fetch(conn, none), 0);
+    assert_int_equal(answer_fetch(conn, none), 1);
+}
+
 static void truncate_uncommitted(bool was_leaderless)
 {
     int32_t epoch = w.epoch;
@@ -761,6 +774,7 @@ int main(void)
             "broker.rack=own\n"
             "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector\n"),
         TEST(test_a_replica_that_follows_again_in_an_epoch_begins_a_new_session),
+        TEST(test_a_replica_that_diverges_from_kafka_begins_a_new_session),
         TEST(test_a_change_of_the_leader_keeps_nothing_aside),
         TEST(test_what_a_returning_leader_lacks_is_kept_aside),
         TEST_WITH(test_a_failed_directory_is_reported, "log.dirs=/a,/b\ncordoned.log.dirs=/b\n"),
