@@ -20,8 +20,9 @@ bool plog_is_filler(const struct kbatch *b);
 // replica forget the producers. These batches have the time `stamp_ms`, by which a repeated call
 // knows them. r->base_offset is where they begin, and r->last_offset is the log's last one.
 //
-// A replica that is not known to follow may have more copies from a former leader. With `has_absent`
-// the last batch is also written if the epoch has none, so that those cannot return. [disk]
+// A replica that is not known to follow may have more copies from a former leader. So with
+// `has_absent` the last batch is also written if the epoch has none, and those cannot return.
+// [disk]
 void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch, bool has_absent,
                      struct plog_appended *r);
 // When the last record was written. [cache]

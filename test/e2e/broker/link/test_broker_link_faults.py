@@ -367,7 +367,8 @@ def test_each_action(sites, fault, end):
         cluster.revive()
     link.wait(lambda: link.describe() is None, "the link is deleted")
     for log in own:
-        assert len(back.wait_copied("t", log.index)) == 6
+        batches = back.wait_copied("t", log.index)  # a new leader may have marked the mirror's end
+        assert len([batch for *_, batch in batches if not batch[22] & linked.CONTROL]) == 6
     source.check_replicas()
     target.check_replicas()
 
