@@ -53,7 +53,7 @@ static void drop_open_txns(struct kstore *s, struct kstore_task *t)
 {
     (void)s;
     enum err e = plog_compact_open_txns(t->work->log->plog, t->now);
-    t->work->error = e == ERR_BUSY ? KERR_REQUEST_TIMED_OUT
+    t->work->error = e == ERR_BUSY ? KERR_OPERATION_NOT_ATTEMPTED
                      : e           ? KERR_KAFKA_STORAGE_ERROR
                                    : KERR_NONE;
 }
@@ -67,12 +67,13 @@ static void on_txns_dropped(struct kstore_task *t)
 
 // The next batch forgets a transaction that is open here, but whose records the leader has not
 // deleted. So its compaction has removed the marker, which it does only after all of those records.
-// The follower removes them, too. It keeps all others, because it may be in the ISR.
+// The follower removes them, too. It keeps all others, because it may be in the ISR. It cannot tell
+// this from a marker that damage has taken, so the records are set aside.
 static void catch_up_with_compaction(struct kreplica *p)
 {
     log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
-             "%.*s-%d has missed the end of a transaction, and removes its records, as the "
-             "compaction at broker %d has",
+             "%.*s-%d has missed the end of a transaction, which compaction or damage has removed "
+             "at broker %d, and sets its records aside",
              SLICE_ARG(p->topic->image->name), p->index, p->core.leader);
     struct change *c = new_change(p, KSTORE_RUN);
     c->task.run = drop_open_txns;
@@ -95,7 +96,9 @@ static void end_change(const struct kwork *w, size_t appended)
     if (w->error) {
         log_some(&p->rm->env->log, LOG_WARN, LOG_ONE, 0,
                  "%.*s-%d cannot take what its leader has sent: %s",
-                 SLICE_ARG(p->topic->image->name), p->index, kerr_name(w->error));
+                 SLICE_ARG(p->topic->image->name), p->index,
+                 w->error == KERR_OPERATION_NOT_ATTEMPTED ? "a compaction is running or has failed"
+                                                          : kerr_name(w->error));
         kfetcher_retry(p);
         return;
     }

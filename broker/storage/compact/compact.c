@@ -10,6 +10,7 @@
 #include "broker/storage/compact/compact.h"
 #include "base/mem.h"
 #include "broker/storage/compact/filter.h"
+#include "broker/storage/log/aside.h"
 #include "broker/storage/log/swap.h"
 
 enum {
@@ -28,6 +29,7 @@ struct copy {               // a segment that is being written
     struct plog_segment s;  // its size and indexes
     struct plog_file *file; // NULL: there is none
     struct buf out, aborted;
+    struct plog_aside open; // what it leaves out of open transactions
     uint64_t written;
     struct wall modified; // of its latest source
     bool has_records;
@@ -278,17 +280,28 @@ static enum err write_out(struct copy *o)
     return e;
 }
 
+// Only plog_compact_open_txns() meets such a batch, and its thread may use the log.
+static bool has_open_records(const struct plog_compaction *c, const struct kbatch *b)
+{
+    if (!c->filter.only_aborted || !(b->attributes & KBATCH_TRANSACTIONAL) || kbatch_is_empty(b)) {
+        return false;
+    }
+    const struct plog_producer *p = plog_producers_find(&c->log->producers, b->producer_id);
+    return p && p->txn_start >= 0 && p->txn_start <= b->base_offset;
+}
+
 static enum err copy_batch(struct plog_compaction *c, const struct kbatch *b, bool is_last)
 {
     struct copy *o = &c->copy;
     size_t at = o->out.n;
+    enum err e = has_open_records(c, b) ? plog_aside_put(c->log, &o->open, b->bytes) : ERR_OK;
     plog_filter_batch(&c->filter, b, c->next, is_last, &o->out);
     struct slice left = slice_skip(buf_slice(&o->out), at);
-    if (left.n == 0) {
-        return ERR_OK;
+    if (e || left.n == 0) {
+        return e;
     }
     struct kbatch now;
-    enum err e = kbatch_next(&left, &now);
+    e = kbatch_next(&left, &now);
     must(!e);
     o->has_records |= !kbatch_is_empty(&now);
     plog_segment_note(&o->s, &now, o->s.size, c->conf.index_interval_bytes);
@@ -314,7 +327,8 @@ static enum err write_side(struct plog_compaction *c, int64_t base, enum plog_ki
 static enum err begin_copy(struct plog_compaction *c)
 {
     int64_t base = c->sources[c->at].base;
-    c->copy = (struct copy){.s = {.base = base, .first_ms = -1, .latest = {-1, -1}}};
+    c->copy = (struct copy){.s = {.base = base, .first_ms = -1, .latest = {-1, -1}},
+                            .open = {.base = base, .ending = PLOG_ASIDE}};
     char path[PLOG_PATH_MAX];
     plog_name_path(path, c->path, base, PLOG_KIND_LOG, PLOG_STAGE_CLEANED);
     mem_grow((void **)&c->swaps, &c->swaps_cap, c->swaps_n + 1, sizeof(*c->swaps));
@@ -326,6 +340,7 @@ static enum err begin_copy(struct plog_compaction *c)
 static void free_copy(struct copy *o)
 {
     plog_file_drop(&o->file);
+    plog_aside_close(&o->open);
     plog_segment_fini(&o->s);
     buf_fini(&o->out);
     buf_fini(&o->aborted);
@@ -343,6 +358,11 @@ static enum err finish_copy(struct plog_compaction *c, int64_t end)
     e = e ? e : write_side(c, o->s.base, PLOG_KIND_TIMEINDEX, buf_slice(&o->s.times));
     if (!e && o->aborted.n) {
         e = write_side(c, o->s.base, PLOG_KIND_TXNINDEX, buf_slice(&o->aborted));
+    }
+    e = e ? e : plog_aside_sync(c->log, &o->open);
+    if (!e && o->open.file) {
+        log_warn(&c->env->log, "the records of a transaction without a marker are kept as %s",
+                 o->open.file->path);
     }
     c->swaps[c->swaps_n - 1] =
         (struct plog_swap){.base = o->s.base, .end = end, .size = o->s.size, .latest = o->s.latest};

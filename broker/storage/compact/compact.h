@@ -25,7 +25,7 @@ bool plog_compact_can_swap(const struct plog_compaction *c); // a segment is com
 // the log was cut meanwhile. [disk]
 must_check enum err plog_compact_end(struct plog_compaction **c);
 
-// Removes the records of the open transactions, and aborted ones beside them, with any policy. The
-// transactions stay open. ERR_BUSY: a sync or a compaction is running, or the last compaction
-// failed a short time ago. [disk]
+// Moves the records of the open transactions to files *.aside, and removes aborted ones beside
+// them, with any policy. The transactions stay open. ERR_BUSY: a sync or a compaction is running,
+// or the last compaction failed a short time ago. [disk]
 must_check enum err plog_compact_open_txns(struct plog *log, struct wall now);

@@ -51,6 +51,44 @@ enum err plog_aside_segments(struct plog *log, size_t from)
     return e ? e : plog_remove_segments(log, from);
 }
 
+// ---- copies
+
+enum err plog_aside_put(struct plog *log, struct plog_aside *a, struct slice bytes)
+{
+    struct env *env = log->env;
+    enum err e = ERR_OK;
+    if (!a->file) {
+        char path[PLOG_PATH_MAX];
+        e = choose_path(log, &(struct plog_name){.offset = a->base}, a->ending, path);
+        e = e ? e : plog_file_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &a->file);
+    }
+    e = e ? e : env->ops->file_write(env, a->file->fd, a->size, bytes.p, bytes.n);
+    a->size += bytes.n;
+    return e;
+}
+
+enum err plog_aside_sync(struct plog *log, struct plog_aside *a)
+{
+    if (!a->file) {
+        return ERR_OK;
+    }
+    enum err e = log->env->ops->file_sync(log->env, a->file->fd);
+    if (e) {
+        return e;
+    }
+    a->is_whole = true;
+    plog_survey_watch(log->dir, log->path);
+    return log->env->ops->sync_dir(log->env, log->path);
+}
+
+void plog_aside_close(struct plog_aside *a)
+{
+    if (a->file && !a->is_whole) { // a part of a copy only takes space
+        (void)a->file->env->ops->unlink(a->file->env, a->file->path);
+    }
+    plog_file_drop(&a->file);
+}
+
 // ---- the end of a segment
 
 static enum err read_chunk(const struct plog_segment *s, uint64_t at, struct buf *b)
@@ -100,42 +138,26 @@ enum err plog_tail_is_torn(const struct plog_segment *s, uint64_t at, bool *torn
     return e;
 }
 
-static enum err copy_tail(const struct plog_segment *s, uint64_t from, struct plog_file *to)
-{
-    struct env *env = to->env;
-    struct buf chunk = {0};
-    enum err e = ERR_OK;
-    for (uint64_t at = from; at < s->size && !e; at += chunk.n) {
-        e = read_chunk(s, at, &chunk);
-        e = e ? e : env->ops->file_write(env, to->fd, at - from, chunk.p, chunk.n);
-    }
-    buf_fini(&chunk);
-    return e ? e : env->ops->file_sync(env, to->fd);
-}
-
 enum err plog_aside_tail(struct plog *log, const struct plog_segment *s, uint64_t at,
                          const char *ending)
 {
-    struct env *env = log->env;
-    char path[PLOG_PATH_MAX];
-    struct plog_file *to;
-    enum err e = choose_path(log, &(struct plog_name){.offset = s->base}, ending, path);
-    e = e ? e : plog_file_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &to);
-    if (e) {
-        return e;
+    struct plog_aside to = {.base = s->base, .ending = ending};
+    struct buf chunk = {0};
+    enum err e = ERR_OK;
+    for (uint64_t next = at; next < s->size && !e; next += chunk.n) {
+        e = read_chunk(s, next, &chunk);
+        e = e ? e : plog_aside_put(log, &to, buf_slice(&chunk));
     }
-    e = copy_tail(s, at, to);
-    plog_file_drop(&to);
-    if (e) {
-        (void)env->ops->unlink(env, path); // a part of a copy only takes space
-        return e;
+    buf_fini(&chunk);
+    e = e ? e : plog_aside_sync(log, &to);
+    if (!e && to.file) {
+        log_warn(&log->env->log,
+                 "%s has %" PRIu64 " bytes from position %" PRIu64
+                 " on that cannot be served; they are kept as %s",
+                 s->file->path, to.size, at, to.file->path);
     }
-    plog_survey_watch(log->dir, log->path);
-    log_warn(&env->log,
-             "%s has %" PRIu64 " bytes from position %" PRIu64
-             " on that cannot be served; they are kept as %s",
-             s->file->path, s->size - at, at, path);
-    return env->ops->sync_dir(env, log->path);
+    plog_aside_close(&to);
+    return e;
 }
 
 enum err plog_cut_tail(struct plog_segment *s, uint64_t at)

@@ -13,6 +13,19 @@ must_check enum err plog_aside_file(struct plog *log, const struct plog_name *na
 // Takes segment `from` and all later ones out of the log.
 must_check enum err plog_aside_segments(struct plog *log, size_t from);
 
+// A file for copies of some bytes of a segment. The first of them creates it.
+struct plog_aside {
+    int64_t base; // of the segment
+    const char *ending;
+    struct plog_file *file;
+    uint64_t size;
+    bool is_whole;
+};
+
+must_check enum err plog_aside_put(struct plog *log, struct plog_aside *a, struct slice bytes);
+must_check enum err plog_aside_sync(struct plog *log, struct plog_aside *a); // after the last bytes
+void plog_aside_close(struct plog_aside *a); // removes the file if it was not synced
+
 // Whether the bytes of an open segment from position `at` on are what an interrupted write leaves:
 // zeros, or the beginning of a single batch.
 must_check enum err plog_tail_is_torn(const struct plog_segment *s, uint64_t at, bool *torn);

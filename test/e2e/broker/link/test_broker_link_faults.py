@@ -415,6 +415,33 @@ def test_a_new_replica_of_a_compacted_topic_forgets_the_producers(sites):
     assert put(target, "t", b"key", b"ours", producer=theirs, producer_epoch=0, sequence=0) == end
 
 
+def test_a_new_replica_sets_aside_a_transaction_whose_marker_is_damaged(sites):
+    source, target = sites(ONE, THREE)
+    theirs = source.topic("t")
+    damaged, intact = theirs.client.producer("damaged"), theirs.client.producer("intact")
+    theirs.fill(1, damaged, key=b"damaged").end(damaged)
+    theirs.fill(1, intact, key=b"intact").end(intact)
+    link = Link(target, "dr").create(source, "t", replicas=1, settings=[
+        {"name": key, "value": value} for key, value in {
+            "cleanup.policy": "compact", "min.compaction.lag.ms": "86400000",
+            "internal.segment.bytes": "100"}.items()])
+    link.wait_end("t", 4)
+    link.end(FAILOVER)
+    log = target.log("t")
+    old = log.leader()
+    new = next(n for n in target.brokers if n is not old)
+    old.stop()
+    [marker] = old.folders(f"t-0/{1:020}.log")
+    marker.write_bytes(b"\xff" * marker.stat().st_size)
+    target.revive()
+    assert log.read() == list(theirs.records.items())
+    log.move(new)
+    with timeouts.verdict():
+        assert log.read() == [(2, theirs.records[2])]
+        [(offset, *_, batch)] = set_aside(new, "t")
+        assert offset == 0 and theirs.records[0] in batch
+
+
 def miss_a_marker(sites):
     """Returns a link with an open transaction, its producer, the logs at both sides, and a broker
     that is down."""

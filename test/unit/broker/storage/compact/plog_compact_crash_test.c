@@ -196,8 +196,18 @@ static void end_txn(struct pkit *k, int64_t producer, bool commits)
     assert_int_equal(r.error, KERR_NONE);
 }
 
-// Returns whether the power was cut. The records have no keys, and the topic is not compacted.
-static bool remove_open_txns(int64_t segment_bytes, uint64_t crash_after)
+// Sets the bit of each batch's offset.
+static void note_aside(void *ctx, const char *path, struct slice content)
+{
+    struct kbatch b;
+    while (strstr(path, ".aside") && !kbatch_next(&content, &b) && kbatch_crc_is_valid(&b)) {
+        *(unsigned *)ctx |= 1U << b.base_offset;
+    }
+}
+
+// The power is cut at this call, or the disk has this much room. Returns whether that had an
+// effect. The records have no keys, and the topic is not compacted.
+static bool remove_open_txns(int64_t segment_bytes, uint64_t crash_after, uint64_t room)
 {
     struct pkit k;
     pkit_init(&k, crash_after);
@@ -214,9 +224,11 @@ static bool remove_open_txns(int64_t segment_bytes, uint64_t crash_after)
     append_one(&k, "plain", -1, 0);
     assert_int_equal(plog_flush(k.log), ERR_OK);
     crashdisk_crash_after(k.f->disk, crash_after);
+    crashdisk_set_capacity(k.f->disk, crashdisk_used(k.f->disk) + room);
     enum err e = plog_compact_open_txns(k.log, k.now);
-    bool was_cut = crashdisk_is_down(k.f->disk);
+    bool was_cut = crashdisk_is_down(k.f->disk) || crashdisk_refused(k.f->disk);
     assert_true(was_cut || e == ERR_OK);
+    crashdisk_set_capacity(k.f->disk, UINT64_MAX);
     crashdisk_crash_after(k.f->disk, 0);
     pkit_reboot(&k, true);
     pkit_must_open(&k);
@@ -230,20 +242,26 @@ static bool remove_open_txns(int64_t segment_bytes, uint64_t crash_after)
     pkit_text(&k, 0, s.end, &text);
     assert_string_equal((char *)text.p, // 1 and 6 are the markers
                         "0:committed 0 1:= 3:plain 0 4:committed 0 6:= 8:plain 0 ");
+    unsigned aside = 0;
+    crashdisk_walk(k.f->disk, note_aside, &aside);
+    assert_int_equal(aside, 1 << 2 | 1 << 5 | 1 << 7);
     buf_fini(&text);
     pkit_fini(&k);
     return was_cut;
 }
 
-static void test_only_open_transactions_are_removed(void **state)
+static void test_only_open_transactions_are_set_aside(void **state)
 {
     (void)state;
     for (int64_t segment_bytes = 100; segment_bytes <= 1600; segment_bytes *= 2) {
-        uint64_t calls = 1;
-        while (remove_open_txns(segment_bytes, calls)) {
+        uint64_t calls = 1, room = 0;
+        while (remove_open_txns(segment_bytes, calls, UINT32_MAX)) {
             calls++;
         }
-        assert_true(calls > 10);
+        while (remove_open_txns(segment_bytes, 0, room)) {
+            room += 20;
+        }
+        assert_true(calls > 10 && room > 100);
     }
 }
 
@@ -274,7 +292,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_crashes, say_seed),
-        cmocka_unit_test(test_only_open_transactions_are_removed),
+        cmocka_unit_test(test_only_open_transactions_are_set_aside),
         cmocka_unit_test(test_open_transactions_wait_for_a_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
