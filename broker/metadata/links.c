@@ -129,6 +129,7 @@ static struct kmirror read_mirror(const struct kentity *e)
                         .why = kentity_value(e, "why"),
                         .ends = kentity_value(e, "ends"),
                         .cuts = kentity_value(e, "cuts"),
+                        .end_cuts = kentity_value(e, "end.cuts"),
                         .stamp = stamp};
     for (enum kmirror_state state = KMIRROR_CREATING; state < KMIRROR_STATES; state++) {
         m.state = slice_eq_str(name, state_names[state]) ? state : m.state;
@@ -193,12 +194,12 @@ struct slice kmirror_fmt_ends(const int64_t *ends, int32_t n, struct arena *mem)
     return result;
 }
 
-struct kmirror_cut kmirror_cut(const struct kmirror *m, int32_t partition)
+struct kmirror_cut kmirror_cut(struct slice cuts, int32_t partition)
 {
-    if ((size_t)partition >= m->cuts.n / CUT_DIGITS) {
+    if ((size_t)partition >= cuts.n / CUT_DIGITS) {
         return (struct kmirror_cut){0};
     }
-    const uint8_t *text = m->cuts.p + (size_t)partition * CUT_DIGITS;
+    const uint8_t *text = cuts.p + (size_t)partition * CUT_DIGITS;
     int64_t offset = hex_number(slice_of(text, OFFSET_DIGITS));
     int64_t epoch = hex_number(slice_of(text + OFFSET_DIGITS, EPOCH_DIGITS));
     bool is_valid = offset >= 0 && epoch >= 0 && epoch <= INT32_MAX;
@@ -237,6 +238,7 @@ void kmirror_put(struct kcluster_change *c, struct slice topic, const struct kmi
         {SLICE_LIT("source.id"), fmt_id(&m->source_id, mem)},
         {SLICE_LIT("why"), m->state == KMIRROR_STOPPED ? arena_copy(mem, m->why) : SLICE_NULL},
         {SLICE_LIT("cuts"), arena_copy(mem, m->cuts)},
+        {SLICE_LIT("end.cuts"), arena_copy(mem, m->end_cuts)},
         {SLICE_LIT("ends"), has_ends ? arena_copy(mem, m->ends) : SLICE_NULL}};
     c->topic.settings_n = sizeof(all) / sizeof(*all);
     for (int32_t i = 0; i < c->topic.settings_n && m->state == KMIRROR_NONE; i++) {

@@ -70,7 +70,7 @@ struct kmirror {
     struct kmsg_uuid id, source_id; // of the topics; zero: not known
     struct slice why;               // STOPPED
     struct slice ends;              // ENDED, REWINDING: see kmirror_ends()
-    struct slice cuts;              // after REWINDING: see kmirror_cut()
+    struct slice cuts, end_cuts;    // after REWINDING, and after ENDING: see kmirror_cut()
     struct slice stamp;             // for kmirror_put()
 };
 
@@ -97,14 +97,14 @@ const char *kmirror_state_name(enum kmirror_state state); // "copying"
 int64_t *kmirror_ends(const struct kmirror *m, struct arena *mem, int32_t *n);
 struct slice kmirror_fmt_ends(const int64_t *ends, int32_t n, struct arena *mem);
 
-// Where the last reversal has left the log of a partition, and in which leader epoch. A log that
-// goes on behind that offset in an earlier epoch has missed the reversal.
+// Where a reversal or the end of the mirror has left the log of a partition, and in which leader
+// epoch. A log that goes on behind that offset in an earlier epoch has missed it.
 struct kmirror_cut {
     int64_t offset;
     int32_t epoch; // 0: no log has
 };
 
-struct kmirror_cut kmirror_cut(const struct kmirror *m, int32_t partition);
+struct kmirror_cut kmirror_cut(struct slice cuts, int32_t partition);
 void kmirror_fmt_cut(struct buf *cuts, struct kmirror_cut cut); // of the next partition
 
 // Fills a change of type CONFIGURE_ENTITY, which succeeds only if the stored mirror still has

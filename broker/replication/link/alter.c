@@ -126,7 +126,7 @@ static int32_t find_uncut(const struct kmetadata *meta, struct slice topic, cons
     const struct ktopic *t = ktopics_get(&meta->topics, topic);
     for (int32_t i = 0; m->cuts.n && i < t->image->partitions_n; i++) {
         const struct kcluster_partition *p = kleaders_latest(t, i);
-        if (kmirror_cut(m, i).epoch && p->isr_n < t->image->partitions[i].replicas_n) {
+        if (kmirror_cut(m->cuts, i).epoch && p->isr_n < t->image->partitions[i].replicas_n) {
             return i;
         }
     }

@@ -12,7 +12,7 @@ enum { ANSWER_MS = 2000 }; // a broker that hangs loses its partitions
 struct mirror {
     struct slice topic; // first
     int64_t since_ms;
-    int64_t *ends; // -1: not reported
+    struct kmirror_cut *cuts; // as the leaders report them; the offset is -1 until then
     int32_t n, reported;
     int64_t epochs;   // see sum_epochs()
     bool is_outdated; // another broker knows more partitions
@@ -36,8 +36,9 @@ static void take_link(struct settling *x, const struct describe_links_link *from
         }
         for (int32_t i = 0; m && m->since_ms == y->since_ms && i < y->partitions_n; i++) {
             const struct describe_links_partition *p = &y->partitions[i];
-            if (p->settled >= 0 && p->index >= 0 && p->index < m->n && m->ends[p->index] < 0) {
-                m->ends[p->index] = p->settled;
+            if (p->settled >= 0 && p->index >= 0 && p->index < m->n &&
+                m->cuts[p->index].offset < 0) {
+                m->cuts[p->index] = (struct kmirror_cut){p->settled, p->settled_epoch};
                 m->reported++;
             }
         }
@@ -54,31 +55,46 @@ static int64_t sum_epochs(const struct ktopic *t)
     return sum;
 }
 
-// Returns the mirror as it is stored, or none if it is not complete or has changed meanwhile.
+// Returns the mirror as it is stored, or none if it is not complete or has changed meanwhile. The
+// epochs must still be those in which the leaders have reported their ends.
 static struct kmirror complete(const struct settling *x, const struct mirror *m)
 {
     const struct ktopic *t = ktopics_get(&x->job.keeper->meta->topics, m->topic);
     struct kmirror stored = klink_mirror(&x->job, m->topic);
     bool is = stored.state && stored.since_ms == m->since_ms && !m->is_outdated &&
-              m->reported == t->image->partitions_n;
+              m->reported == t->image->partitions_n && sum_epochs(t) == m->epochs;
     return is ? stored : (struct kmirror){0};
 }
 
 // The replicas outside of the ISR may still have the old records, and cut their logs when they
-// return. So the epochs must be those in which the leaders have reported their ends.
+// return.
 static void begin_copying(struct settling *x, const struct mirror *from, struct kmirror m)
 {
     const struct ktopic *t = ktopics_get(&x->job.keeper->meta->topics, from->topic);
-    if (sum_epochs(t) != from->epochs) {
-        return;
-    }
     struct buf cuts = {0};
     for (int32_t i = 0; i < from->n; i++) {
-        kmirror_fmt_cut(&cuts,
-                        (struct kmirror_cut){from->ends[i], kleaders_latest(t, i)->leader_epoch});
+        kmirror_fmt_cut(
+            &cuts, (struct kmirror_cut){from->cuts[i].offset, kleaders_latest(t, i)->leader_epoch});
     }
     m.state = KMIRROR_COPYING;
     m.cuts = buf_slice(&cuts);
+    klink_put_mirror(&x->job, from->topic, &m);
+    buf_fini(&cuts);
+}
+
+// Those replicas may also have copies that were never committed.
+static void end_mirror(struct settling *x, const struct mirror *from, struct kmirror m)
+{
+    struct arena *mem = &x->job.task.mem;
+    int64_t *ends = arena_alloc(mem, (size_t)from->n * sizeof(*ends));
+    struct buf cuts = {0};
+    for (int32_t i = 0; i < from->n; i++) {
+        ends[i] = from->cuts[i].offset;
+        kmirror_fmt_cut(&cuts, from->cuts[i]);
+    }
+    m.state = KMIRROR_ENDED;
+    m.ends = kmirror_fmt_ends(ends, from->n, mem);
+    m.end_cuts = buf_slice(&cuts);
     klink_put_mirror(&x->job, from->topic, &m);
     buf_fini(&cuts);
 }
@@ -111,9 +127,7 @@ static void on_described(struct ktask *t)
     for (size_t i = 0; i < x->n; i++) {
         struct kmirror m = complete(x, &x->v[i]);
         if (m.state == KMIRROR_ENDING) {
-            m.state = KMIRROR_ENDED;
-            m.ends = kmirror_fmt_ends(x->v[i].ends, x->v[i].n, &t->mem);
-            klink_put_mirror(&x->job, x->v[i].topic, &m);
+            end_mirror(x, &x->v[i], m);
         } else if (m.state == KMIRROR_REWINDING && !x->groups) {
             x->groups = klink_copy_groups(&x->job, false);
             ktask_then(t, on_groups);
@@ -133,7 +147,7 @@ bool klink_settle(struct klink_job *parent)
         if (m.state == KMIRROR_ENDING || m.state == KMIRROR_REWINDING) {
             const struct ktopic *own = ktopics_get(&meta->topics, *name);
             int32_t n = own->image->partitions_n;
-            size_t size = (size_t)n * sizeof(int64_t);
+            size_t size = (size_t)n * sizeof(struct kmirror_cut);
             x->v[x->n++] = (struct mirror){
                 *name,           m.since_ms, memset(arena_alloc(&t->mem, size), -1, size), n, 0,
                 sum_epochs(own), false};

@@ -14,11 +14,29 @@ static int64_t lag_ms_of(const struct kcopy *c)
                : now_ms - synced_ms;
 }
 
-static int64_t settled_of(const struct kcopy *c)
+// Whether any replica that can be elected has the leader's log, and no more: a follower's fetch
+// counts only if its log does not diverge. It may have more copies from an earlier leader, or have
+// emptied its log for that one.
+static bool is_followed(const struct kpart *core)
 {
-    return c->state != KMIRROR_REWINDING ? c->settled
-           : kprepare_is_rewound(c)      ? c->replica->core.log.end
-                                         : -1;
+    bool is = kpart_has_enough(core);
+    for (const struct kpart_replica *r = core->replicas; r < core->replicas + core->replicas_n;
+         r++) {
+        is &= r->id == core->self || !(r->in_sync || r->proposed) || r->end >= core->log.end;
+    }
+    return is;
+}
+
+static void put_settled(const struct kcopy *c, struct describe_links_partition *to)
+{
+    const struct kpart *core = &c->replica->core;
+    to->settled = -1;
+    if (c->state == KMIRROR_REWINDING && c->is_prepared && is_followed(core)) {
+        to->settled = core->log.end;
+    } else if (c->state == KMIRROR_ENDING && is_followed(core)) {
+        to->settled = c->settled;
+        to->settled_epoch = c->settled == core->log.end ? core->epoch : 0;
+    }
 }
 
 static void put_mirror(const struct ktopic *t, const struct kmirror *m, struct arena *mem,
@@ -36,14 +54,14 @@ static void put_mirror(const struct ktopic *t, const struct kmirror *m, struct a
         const struct kreplica *p = t->replicas[i];
         const struct kcopy *c = p ? p->copy : NULL;
         if (c) {
-            to->partitions[to->partitions_n++] = (struct describe_links_partition){
+            to->partitions[to->partitions_n] = (struct describe_links_partition){
                 .index = i,
                 .end = p->core.high_watermark,
                 .source_end = c->source_end,
                 .lag_ms = lag_ms_of(c),
                 .skipped = p->skipped,
-                .settled = settled_of(c),
                 .trouble = arena_copy(mem, slice_str(c->trouble))};
+            put_settled(c, &to->partitions[to->partitions_n++]);
         }
     }
 }

@@ -130,7 +130,6 @@ struct slice kstart_pass_hole(struct kcopy *c, const struct khistory *was, struc
 
 void kprepare_run(struct ksource *s);
 void kprepare_cancel(struct ksource *s);
-bool kprepare_is_rewound(const struct kcopy *c);
 
 // ---- lookup.c
 

@@ -113,8 +113,13 @@ static void on_ended(struct kappend *a)
     mem_free(a);
 }
 
+// Batches that cannot be committed would only keep a replica with more records from claiming.
 static void end_mirror(struct kcopy *c)
 {
+    if (!kpart_has_enough(&c->replica->core)) {
+        kcopy_retry(c, "it has fewer replicas in sync than min.insync.replicas");
+        return;
+    }
     struct ending *x = mem_zalloc(sizeof(*x));
     kappend_init(c->replica->rm, &x->append, &x->mem, 1);
     x->append.timeout_ms = KAPPEND_MARKERS_TIMEOUT_MS;
@@ -169,19 +174,6 @@ static void rewind_log(struct kcopy *c)
                  SLICE_ARG(p->topic->image->name), p->index, (long long)end);
         kreplica_rewind(p, end);
     }
-}
-
-// A follower's fetch counts only if its log does not diverge. It may have emptied its log for an
-// earlier leader, although this one keeps its own.
-bool kprepare_is_rewound(const struct kcopy *c)
-{
-    const struct kpart *core = &c->replica->core;
-    bool is = c->is_prepared && kpart_has_enough(core);
-    for (const struct kpart_replica *r = core->replicas; r < core->replicas + core->replicas_n;
-         r++) {
-        is &= r->id == core->self || !(r->in_sync || r->proposed) || r->end >= core->log.end;
-    }
-    return is;
 }
 
 // ---- all states

@@ -131,12 +131,7 @@ void kappend_add_mirrored(struct kappend *a, struct kreplica *p, struct slice ba
 void kappend_add_mirror_end(struct kappend *a, struct kreplica *p, int64_t stamp_ms)
 {
     a->task.op = KSTORE_END_MIRROR;
-    struct kwork *w = add(a, p, (struct slice){NULL, MARKER_BYTES}, false);
-    w->append.stamp_ms = stamp_ms;
-    for (int32_t i = 0; i < p->core.replicas_n; i++) {
-        const struct kpart_replica *r = &p->core.replicas[i];
-        w->append.has_absent |= r->id != p->core.self && r->end < 0;
-    }
+    add(a, p, (struct slice){NULL, MARKER_BYTES}, false)->append.stamp_ms = stamp_ms;
 }
 
 void kappend_add_marker(struct kappend *a, struct slice topic, int32_t partition,

@@ -293,24 +293,36 @@ void kreplica_rewind(struct kreplica *p, int64_t offset)
     begin_rewind(p, offset, epoch);
 }
 
-// A replica that has missed the reversal of a link has records that no other one has. They would
-// win it a comparison of logs, so it sets them aside before it takes a role.
-static void cut_and_enter(struct kreplica *p, int32_t epoch)
+static bool has_missed(const struct kreplica *p, struct kmirror_cut cut)
 {
     const struct plog_state *log = &p->log.state;
-    struct kmirror m = kmirror_of(p->rm->meta, p->topic);
-    struct kmirror_cut cut = kmirror_cut(&m, p->index);
     bool goes_on = cut.epoch && log->end > cut.offset && log->end > log->start;
     int32_t last = goes_on ? plog_epochs_at(&p->epochs, log->end - 1) : -1;
-    if (last >= 0 && last < cut.epoch) {
-        log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
-                 "%.*s-%d has missed the reversal of its link, and moves the records from offset "
-                 "%lld on to files *.aside in its folder",
-                 SLICE_ARG(p->topic->image->name), p->index, (long long)cut.offset);
-        begin_rewind(p, cut.offset, epoch);
-    } else {
+    return last >= 0 && last < cut.epoch;
+}
+
+// A replica that has missed the reversal of a link or the end of a mirror may have records that no
+// other one has. They would win it a comparison of logs, so it sets them aside before it takes a
+// role. Committed copies behind the end were lost by the others. They may return, unless they leave
+// a transaction open.
+static void cut_and_enter(struct kreplica *p, int32_t epoch)
+{
+    struct kmirror m = kmirror_of(p->rm->meta, p->topic);
+    struct kmirror_cut reversal = kmirror_cut(m.cuts, p->index);
+    struct kmirror_cut end = kmirror_cut(m.end_cuts, p->index);
+    bool is_reversed = has_missed(p, reversal);
+    bool may_return = p->log.state.high_watermark > end.offset && p->log.state.open_txn < 0;
+    if (!is_reversed && (!has_missed(p, end) || may_return)) {
         enter(p, epoch);
+        return;
     }
+    int64_t offset = is_reversed ? reversal.offset : end.offset;
+    log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
+             "%.*s-%d has missed the %s, and moves the records from offset %lld on to files "
+             "*.aside in its folder",
+             SLICE_ARG(p->topic->image->name), p->index,
+             is_reversed ? "reversal of its link" : "end of its mirror", (long long)offset);
+    begin_rewind(p, offset, epoch);
 }
 
 void kreplica_configure(struct kreplica *p)

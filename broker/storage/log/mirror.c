@@ -137,7 +137,7 @@ static int16_t forget_producers(struct plog *log, int32_t leader_epoch, struct w
     return out.error;
 }
 
-void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch, bool has_absent,
+void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch,
                      struct plog_appended *r)
 {
     struct wall stamp = {stamp_ms};
@@ -147,9 +147,7 @@ void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch, b
         error = is_stamped(log, first - 1, stamp_ms, &is);
     }
     error = error ? error : plog_abort_open(log, leader_epoch, stamp, &(int32_t){0});
-    bool may_be_continued =
-        has_absent && leader_epoch > 0 && plog_epochs_at(&log->epochs, log->end - 1) < leader_epoch;
-    if (!error && (may_be_continued || knows_foreign_producer(log))) {
+    if (!error && knows_foreign_producer(log)) {
         error = forget_producers(log, leader_epoch, stamp);
     }
     *r = (struct plog_appended){.error = error,

@@ -18,12 +18,8 @@ void plog_put_filler(struct buf *to, int64_t offset, bool forgets);
 bool plog_is_filler(const struct kbatch *b);
 // If the log has transactions, it aborts the open ones, and appends a batch that makes every
 // replica forget the producers. These batches have the time `stamp_ms`, by which a repeated call
-// knows them. r->base_offset is where they begin, and r->last_offset is the log's last one.
-//
-// A replica that is not known to follow may have more copies from a former leader. So with
-// `has_absent` the last batch is also written if the epoch has none, and those cannot return.
-// [disk]
-void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch, bool has_absent,
+// knows them. r->base_offset is where they begin, and r->last_offset is the log's last one. [disk]
+void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch,
                      struct plog_appended *r);
 // When the last record was written. [cache]
 must_check enum err plog_written_at(struct plog *log, struct wall *at);

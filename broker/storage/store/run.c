@@ -116,7 +116,7 @@ static void run_work(struct klog_job *j, struct kwork *w)
         w->error = w->append.out.error;
         break;
     case KSTORE_END_MIRROR:
-        plog_end_mirror(log, w->append.stamp_ms, w->epoch, w->append.has_absent, &w->append.out);
+        plog_end_mirror(log, w->append.stamp_ms, w->epoch, &w->append.out);
         w->error = w->append.out.error;
         break;
     case KSTORE_TRUNCATE:

@@ -102,8 +102,7 @@ struct kwork {
             uint8_t *batch;
             size_t n;
             bool continues;   // see plog_append_later()
-            bool has_absent;  // see plog_end_mirror()
-            int64_t stamp_ms; // the same
+            int64_t stamp_ms; // see plog_end_mirror()
             struct plog_appended out;
             // Only for check.c.
             bool is_checked;

@@ -367,8 +367,7 @@ def test_each_action(sites, fault, end):
         cluster.revive()
     link.wait(lambda: link.describe() is None, "the link is deleted")
     for log in own:
-        batches = back.wait_copied("t", log.index)  # a new leader may have marked the mirror's end
-        assert len([batch for *_, batch in batches if not batch[22] & linked.CONTROL]) == 6
+        assert len(back.wait_copied("t", log.index)) == 6
     source.check_replicas()
     target.check_replicas()
 
@@ -393,6 +392,38 @@ def test_a_replica_that_missed_the_failover_forgets_the_producers(sites):
     target.revive()
     target.log("t").lead(late)
     assert put(target, "t", None, b"ours", producer=theirs, producer_epoch=0, sequence=0) == 3
+
+
+def test_a_former_leader_sets_aside_its_copies_behind_the_end(sites):
+    """The end takes no offset: clients without transactions take a control batch for a record."""
+    source, target = sites(ONE, THREE)
+    theirs = source.topic("t").fill(1)
+    link = Link(target, "dr").create(source, "t")
+    link.wait_copied("t")
+    log = target.log("t")
+    late = log.leader()
+    others = [n for n in target.brokers if n is not late]
+    [segment] = late.folders("t-0/*.log")
+    for node in others:
+        node.process.send_signal(signal.SIGSTOP)
+    try:
+        for _ in range(2):  # the first one may answer the followers' last fetches
+            theirs.fill(1)
+            theirs.wait(lambda: max(theirs.records.values()) in segment.read_bytes(), "a copy")
+        late.kill()
+        source.nodes[0].kill()
+    finally:
+        for node in others:
+            node.process.send_signal(signal.SIGCONT)
+    target.settle()
+    link.end(FAILOVER)
+    end = log.offset(LATEST)
+    target.revive()
+    log.lead(late)
+    with timeouts.verdict():
+        assert log.offset(LATEST) == end < 3
+        assert log.read() == list(theirs.records.items())[:end]
+        assert [offset for offset, *_ in set_aside(late, "t")] == list(range(end, 3))
 
 
 def test_a_new_replica_of_a_compacted_topic_forgets_the_producers(sites):

@@ -20,7 +20,7 @@ from tiered import EARLIEST, LATEST, Log
 
 CREATE, ALTER, PAUSE, RESUME, PROMOTE, FAILOVER, REVERSE, DELETE = range(8)
 CREATING, COPYING, STOPPED, ENDING, ENDED, REWINDING = range(1, 7)
-TRANSACTIONAL, CONTROL = 0x10, 0x20
+TRANSACTIONAL = 0x10
 ONE, THREE = ("broker,controller",), ("broker,controller",) * 3
 SETTINGS = {
     "link.sync.interval.ms": 100, "auto.create.topics.enable": "false",

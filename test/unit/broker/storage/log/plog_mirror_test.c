@@ -53,7 +53,7 @@ static void begin(struct pkit *k)
 static void assert_ends(struct pkit *k, int64_t copied_end, int64_t end)
 {
     struct plog_appended r;
-    plog_end_mirror(k->log, STAMP_MS, EPOCH, false, &r);
+    plog_end_mirror(k->log, STAMP_MS, EPOCH, &r);
     assert_int_equal(r.error, KERR_NONE);
     assert_int_equal(r.base_offset, copied_end);
     assert_int_equal(r.last_offset, end - 1);
@@ -295,28 +295,6 @@ static void test_a_follower_deletes_no_more_than_its_leader(void **state)
     follow((struct plog_origin){.start = 1, .may_forget = true}, KERR_NONE, 1);
 }
 
-static void test_a_new_leader_marks_the_end_for_an_absent_replica(void **state)
-{
-    (void)state;
-    static const struct {
-        int32_t epoch;
-        bool has_absent;
-        int64_t end;
-    } calls[] = {
-        {EPOCH, true, 2}, {EPOCH + 1, false, 2}, {EPOCH + 1, true, 3}, {EPOCH + 1, true, 3}};
-    struct pkit k;
-    begin(&k);
-    copy(&k, 0, (struct pkit_batch){.producer = -1});
-    for (size_t i = 0; i < sizeof(calls) / sizeof(*calls); i++) {
-        struct plog_appended r;
-        plog_end_mirror(k.log, STAMP_MS, calls[i].epoch, calls[i].has_absent, &r);
-        assert_int_equal(r.error, KERR_NONE);
-        assert_int_equal(r.base_offset, 2);
-        assert_int_equal(plog_state(k.log).end, calls[i].end);
-    }
-    pkit_fini(&k);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -332,7 +310,6 @@ int main(void)
         cmocka_unit_test(test_a_leader_forgets_only_a_transaction_that_is_deleted),
         cmocka_unit_test(test_a_follower_deletes_the_transaction_that_it_forgets),
         cmocka_unit_test(test_a_follower_deletes_no_more_than_its_leader),
-        cmocka_unit_test(test_a_new_leader_marks_the_end_for_an_absent_replica),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
