@@ -217,6 +217,9 @@ static void on_done(struct ktask *t)
         op->work->is_decided = true;
         op->work->topics = copy_all(&op->work->job.task.mem, x->topics, x->topics_n);
         op->work->topics_n = x->topics_n;
+        for (int32_t i = 0; i < x->job.troubles_n; i++) {
+            klink_trouble(&op->work->job, "%.*s", SLICE_ARG(x->job.troubles[i]));
+        }
     }
     int32_t topics_n = t->failure.code ? 0 : x->topics_n;
     op->response = (struct alter_link_response){
