@@ -128,9 +128,10 @@ def test_librdkafka_members_change_their_protocol(tmp_path, client):
     classic = {"partition.assignment.strategy": "cooperative-sticky", "heartbeat.interval.ms": 200}
     consumer = {"group.protocol": "consumer"}
     with Cluster(tmp_path, properties=SETTINGS) as c:
-        with player(c.start().nodes[0].port) as p:
-            p.quiet("create_topics", 4, timeout_ms=30000,
-                    topics=[{"name": "t", "num_partitions": 6, "replication_factor": 3}])
+        with player(c.start().wait_brokers_known().nodes[0].port) as p:
+            made = p.quiet("create_topics", 4, timeout_ms=30000,
+                           topics=[{"name": "t", "num_partitions": 6, "replication_factor": 3}])
+            assert not made["topics"][0]["error_code"], made
         group = Librdkafka(client, c.addresses)
         for _ in range(2):  # the second assignment has the data of the sticky assignor
             group.add("t", classic)
