@@ -131,6 +131,7 @@ def test_a_deposed_leader_deletes_nothing(tier):
     written = int(time.time())
     log = tier.topic(f"deposed-{time.time_ns()}").fill(35, time_ms=written * 1000)
     log.wait_offloaded()
+    copied = set(log.objects())
     expiry = int(time.time()) + 6
     log.configure({"retention.ms": (expiry - written) * 1000})
     old.process.send_signal(signal.SIGSTOP)
@@ -149,8 +150,9 @@ def test_a_deposed_leader_deletes_nothing(tier):
     log.lead(old)
     log.fill(10).wait_uploaded()
     log.check()
-    # On waking it may announce a copy that it then does not make. The new leader clears that away.
-    assert not set(log.requests("DELETE")) & set(log.requests("PUT"))
+    # On waking it may begin a copy that it does not finish. The new leader clears that away.
+    assert copied and not copied & set(log.requests("DELETE"))
+    assert log.remote()[:4] == [0, 10, 20, 30]
 
 
 @pytest.mark.long

@@ -254,6 +254,7 @@ def test_two_clusters_never_write_under_one_prefix(tmp_path):
         assert restore(b)["losses"] == []
         assert "alice" in shell(b).ok("user", "list")
         other.wait_offloaded()
+        wait_saved(b)
 
         a.start().wait(lambda: "bucket_of_another_cluster" in findings(a), "it has lost the prefix")
         restored, before = moved(log, b), log.objects()
@@ -457,7 +458,7 @@ def test_a_restore_onto_a_full_disk_is_repeated(tmp_path):
         c.set({"log.dirs": disk.path + "/data", "metadata.log.dir": tmp_path / "metadata"})
         c.start().wait(lambda: "bucket_of_another_cluster" in findings(c), "the owner is known")
         disk.fill(10 << 20)
-        assert "the disk may be full" in restore(c, code=NO)["failures"][0]
+        assert "a disk may be full" in restore(c, code=NO)["failures"][0]
         c.wait(lambda: "big-0" not in os.listdir(disk.outside + "/data"), "its folder is gone")
         disk.free()
         assert restore(c)["topics"][0]["records"] == 30
