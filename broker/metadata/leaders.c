@@ -89,6 +89,21 @@ bool kleaders_include_self(const struct kmetadata *meta)
     return kleaders_get(&meta->leaders, meta->self.id).partitions > 0;
 }
 
+bool kleaders_rely_on_self(const struct kmetadata *meta)
+{
+    size_t at = 0;
+    for (const struct ktopic *topic; (topic = ktopics_next(&meta->topics, &at));) {
+        const struct kcluster_topic *t = topic->image;
+        for (int32_t i = 0; i < t->partitions_n && !t->deleting; i++) {
+            const struct kcluster_partition *p = &t->partitions[i];
+            if (p->leader >= 0 && kcluster_ids_have(p->isr, p->isr_n, meta->self.id)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 // ---- counts
 
 static size_t find_place(const struct kleaders *all, int32_t id)

@@ -22,6 +22,7 @@ void kleaders_update(struct ktopic *t, int32_t index, int32_t self, struct kclus
 // Whether the first n partitions exist and have leaders that serve. t may be NULL.
 bool kleaders_are_ready(const struct kmetadata *meta, const struct ktopic *t, int32_t n);
 bool kleaders_include_self(const struct kmetadata *meta); // whether this broker leads any partition
+bool kleaders_rely_on_self(const struct kmetadata *meta); // whether any leader has it in its ISR
 
 // ---- how many partitions each broker leads, according to the updates
 

@@ -268,14 +268,25 @@ static void elect(struct kzk *k, struct kcluster_change *c)
     kzk_complete(k, c, k->controller ? KERR_NONE : KERR_NOT_CONTROLLER, NULL, 0);
 }
 
-static void leave(struct kzk *k, struct kcluster_change *c)
+static void finish_leaving(void *kzk)
 {
-    kcluster_change_free(&c);
+    struct kzk *k = kzk;
     kzk_end_term(k); // the results of writes in flight are ignored
     kzk_watch_stop(k);
     reeve_unlisten(k->zk, kzk_on_session, k);
     kzk_publish(k, kcluster_update_new(KCLUSTER_LEFT));
     k->left = true;
+}
+
+// If the quorum ends with this node, the brokers go on with the leaders and ISRs that they know.
+static void leave(struct kzk *k, struct kcluster_change *c)
+{
+    kcluster_change_free(&c);
+    if (k->options.is_controller && k->resigned && k->connected) {
+        kzk_last_call(k, finish_leaving);
+    } else {
+        finish_leaving(k);
+    }
 }
 
 static bool adds_partitions(enum kcluster_change_type type)

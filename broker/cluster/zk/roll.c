@@ -11,6 +11,8 @@
 
 #include "broker/cluster/zk/source_internal.h"
 
+enum { ANSWER_MS = 3000, LOOK_MS = 5 };
+
 const char *kzk_answer_path(const struct kzk *k, struct arena *a, int64_t epoch)
 {
     return kzk_path(k, a, "%s/%lld-present", KZ_REPORTS, (long long)epoch);
@@ -41,9 +43,14 @@ bool kzk_is_silent(const struct kzk *k, const struct kcluster_broker *b, struct 
            !slice_eq(given, answer);
 }
 
-// ---- a call for the holder of this broker's id
+static void make_call(struct kzk *k, reeve_done_fn *done, struct arena *a)
+{
+    struct reeve_request q =
+        reeve_request_set(kzk_path(k, a, KZ_BROKER_IDS), NULL, 0, REEVE_ANY_VERSION);
+    reeve_submit(k->zk, &q, done, k);
+}
 
-enum { ANSWER_MS = 3000 };
+// ---- a call for the holder of this broker's id
 
 static void on_called(void *ctx, const struct reeve_result *r)
 {
@@ -60,9 +67,7 @@ enum kzk_life kzk_call(struct kzk *k, int64_t epoch, struct arena *a)
         return KZK_UNKNOWN;
     }
     if (!k->call.is_open) {
-        struct reeve_request q =
-            reeve_request_set(kzk_path(k, a, KZ_BROKER_IDS), NULL, 0, REEVE_ANY_VERSION);
-        reeve_submit(k->zk, &q, on_called, k);
+        make_call(k, on_called, a);
         return KZK_UNKNOWN;
     }
     // Each look follows a read. While the service holds that read, as during an election, the
@@ -76,4 +81,41 @@ enum kzk_life kzk_call(struct kzk *k, int64_t epoch, struct arena *a)
         return KZK_ALIVE;
     }
     return is_over && reeve_cache_in_sync(k->caches[KZK_ADMIN]) ? KZK_DEAD : KZK_UNKNOWN;
+}
+
+// ---- the last call before a stop
+
+static bool have_all_answered(const struct kzk *k)
+{
+    struct arena a = {0};
+    struct slice answer = kzk_answer(k, &a);
+    bool have = k->brokers_version != k->last_call.version;
+    for (const struct kcluster_broker *b = k->brokers; have && b < k->brokers + k->brokers_n; b++) {
+        have = b->health.verdict || !kzk_is_silent(k, b, answer, &a);
+    }
+    arena_fini(&a);
+    return have;
+}
+
+static void look_for_answers(void *kzk)
+{
+    struct kzk *k = kzk;
+    if (!k->connected || reeve_now_ms(k->zk) >= k->last_call.until_ms || have_all_answered(k)) {
+        k->last_call.done(k);
+    } else {
+        reeve_after(k->zk, LOOK_MS, look_for_answers, k);
+    }
+}
+
+// A broker reads the znodes below /brokers in the order of their changes. So one that has answered
+// this call has the states of the partitions that were written before it.
+void kzk_last_call(struct kzk *k, reeve_task_fn *done)
+{
+    struct arena a = {0};
+    k->last_call.version = k->brokers_version;
+    k->last_call.until_ms = reeve_now_ms(k->zk) + ANSWER_MS;
+    k->last_call.done = done;
+    make_call(k, NULL, &a);
+    look_for_answers(k);
+    arena_fini(&a);
 }

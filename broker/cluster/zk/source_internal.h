@@ -113,6 +113,13 @@ struct kzk {
         int64_t looked_ms, waited_ms;
     } call;
 
+    // roll.c: the last call before a stop
+    struct {
+        int32_t version; // of /brokers/ids before it
+        int64_t until_ms;
+        reeve_task_fn *done;
+    } last_call;
+
     // identity.c
     bool is_verified, is_foreign; // this session has read the right id; the last id was wrong
     int64_t foreign_logged_ms;
@@ -362,6 +369,8 @@ bool kzk_is_silent(const struct kzk *k, const struct kcluster_broker *b, struct 
 enum kzk_life { KZK_UNKNOWN, KZK_ALIVE, KZK_DEAD };
 // Begins or continues a call for the registration with this epoch. The caller repeats it.
 enum kzk_life kzk_call(struct kzk *k, int64_t epoch, struct arena *a);
+// Calls done(k) when the other brokers have read what this one has, or cannot be waited for.
+void kzk_last_call(struct kzk *k, reeve_task_fn *done);
 
 // suspicions.c: the reports on other brokers, and the verdicts
 void kzk_on_sightings(struct kzk *k, struct kcluster_change *change); // takes ownership

@@ -14,7 +14,7 @@ static int64_t lag_ms_of(const struct kcopy *c)
                : now_ms - synced_ms;
 }
 
-// Whether any replica that can be elected has the leader's log, and no more: a follower's fetch
+// Whether every replica that can be elected has the leader's log, and no more: a follower's fetch
 // counts only if its log does not diverge. It may have more copies from an earlier leader, or have
 // emptied its log for that one.
 static bool is_followed(const struct kpart *core)

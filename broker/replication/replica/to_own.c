@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Our controller is sent nothing. It reads the ISR, the flaws and the registrations in the znodes.
+#include "broker/metadata/leaders.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/replication/replica/to_znodes.h"
 
@@ -22,7 +23,11 @@ static void run(struct kreplicas *rm)
     }
 }
 
-const struct kcontroller_ops kto_own = {.propose_isr = propose_isr,
-                                        .run = run,
-                                        .leave = kto_znodes_leave,
-                                        .has_left = kto_znodes_has_left};
+// The quorum may end with this node, and then nobody could take it out of an ISR.
+static bool has_left(const struct kreplicas *rm)
+{
+    return kto_znodes_has_left(rm) && !(rm->set->is_controller && kleaders_rely_on_self(rm->meta));
+}
+
+const struct kcontroller_ops kto_own = {
+    .propose_isr = propose_isr, .run = run, .leave = kto_znodes_leave, .has_left = has_left};

@@ -8,6 +8,7 @@ import socket
 import struct
 import subprocess
 
+from brokers import kcat
 from cluster import QUICK, Cluster
 from harness import free_port, freeze, poll_until
 from kcat_steps import check_records, consume, produce, wait_in_sync
@@ -155,6 +156,23 @@ def test_clients_that_take_all_open_files_leave_the_controller_its_own(tmp_path)
         assert c.leader() in others
         leader.wipe()
         leader.start()
+
+
+def test_brokers_go_on_after_the_stop_of_a_follower_that_is_the_only_controller(tmp_path):
+    with Cluster(tmp_path, ["broker,controller", "broker", "broker"]) as c:
+        first, quick, slow = c.nodes
+        slow.properties["controller.eligible"] = "false"
+        c.start().wait_brokers_known()
+        c.create("t", [[quick.id, slow.id, first.id]])
+        wait_in_sync(slow, 3)
+        freeze(slow.process.pid)
+        first.process.terminate()
+        wait_in_sync(quick, 2)
+        slow.process.send_signal(signal.SIGCONT)
+        first.wait_stopped()
+        wait_in_sync(slow, 2)
+        kcat(quick, "-P", "-t", "t", "-X", "acks=all", stdin="after")
+        check_records(quick, ["after"])
 
 
 def test_a_broker_leaves_a_frozen_controller(tmp_path):
