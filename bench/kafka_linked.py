@@ -17,7 +17,14 @@ from kafka_load import Turn, touch_memory
 from kafka_rows import BULK, THROUGHPUT, Better, Figure, Row
 from kafka_sides import Brokers
 from kafka_store import LIBRARY, Relay, output_of
-from kafka_wire import LIST_OFFSETS, Connection, by_topic, int32
+from kafka_wire import (
+    DELETE_RECORDS,
+    LIST_OFFSETS,
+    TIMEOUT_MS,
+    Connection,
+    by_topic,
+    int32,
+)
 
 BACKLOG_MB, FAR_S = 2000, 0.1
 LOAD = BULK._replace(partitions=8, connections=8, role="bulk")
@@ -41,18 +48,30 @@ def records_of(node: kafka.Node, topic: str, partitions: int) -> int:
     return -1 if any(end[1] for end in ends) else sum(end[3] for end in ends)
 
 
+def delete_records(node: kafka.Node, topic: str, partitions: int) -> None:
+    """Deletes all that a topic has."""
+    body = by_topic([(topic, p) for p in range(partitions)], struct.pack(">q", -1))
+    with Connection(node.port) as c:
+        answer = c.ask(DELETE_RECORDS, 0, body + int32(TIMEOUT_MS))
+    answer.take(">ii")
+    answer.text()
+    if errors := {answer.take(">iqh")[2] for _ in answer.items()} - {0}:
+        raise servers.Failed(f"the records of {topic} are not deleted: error {min(errors)}")
+
+
 class Pair(Brokers):
     """It is the source, and has the target and what copies to it. A row starts them."""
 
     def __init__(self, name: str, source: kafka.ReeveBroker, target: kafka.ReeveBroker,
                  settings: Mapping[str, object]):
-        settings = {"log.retention.check.interval.ms": 300000, **settings}  # the default
         super().__init__(name, [source], settings)
         self.source, self.target = source, Brokers(name, [target], settings)
         self.stack = contextlib.ExitStack()
         self.far_port = 0
 
-    def start(self) -> None:
+    def start(self, retention_check_ms: int = 1000) -> None:
+        for node in self.source, self.target.nodes[0]:
+            node.more_settings["log.retention.check.interval.ms"] = retention_check_ms
         far, near = kafka.reserve_port(), self.source.listeners()
         self.far_port = self.stack.enter_context(contextlib.closing(Distance(far, FAR_S))).port
         self.source.more_settings.update({
@@ -72,6 +91,9 @@ class Pair(Brokers):
 
     def pids(self) -> list[int]:
         return super().pids() + self.target.pids()
+
+    def free_disk(self, topic: str, partitions: int) -> None:
+        delete_records(self.source, topic, partitions)
 
     def connect(self) -> None:
         raise NotImplementedError
@@ -136,6 +158,11 @@ class MirrorMaker(Pair):
         runs = self.child and self.child.poll() is None
         return super().pids() + ([self.child.pid] if self.child and runs else [])
 
+    def free_disk(self, topic: str, partitions: int) -> None:
+        """Unlike a link, MirrorMaker does not follow the start of a partition."""
+        super().free_disk(topic, partitions)
+        delete_records(self.target.nodes[0], topic, partitions)
+
     def pause(self) -> None:
         cast(subprocess.Popen, self.child).send_signal(signal.SIGSTOP)
 
@@ -169,7 +196,9 @@ def catch_up(turn: Turn) -> list[float]:
     begin, cpu_s = time.monotonic(), side.cpu_s()
     side.resume()
     wait_for_copy(side, turn.topic(LOAD), LOAD.partitions)
-    return [megabytes / (time.monotonic() - begin), (side.cpu_s() - cpu_s) * 1e6 / megabytes]
+    figures = [megabytes / (time.monotonic() - begin), (side.cpu_s() - cpu_s) * 1e6 / megabytes]
+    side.free_disk(turn.topic(LOAD), LOAD.partitions)
+    return figures
 
 
 def from_afar(turn: Turn) -> list[float]:
@@ -187,7 +216,7 @@ def from_afar(turn: Turn) -> list[float]:
 def idle(turn: Turn) -> list[float]:
     """The figures are the target's. The source shows what the partitions need anyway."""
     side = cast(Link, turn.side)
-    side.start()
+    side.start(retention_check_ms=300000)  # the default
     try:
         empty = side.resident()
         topics = [side.topic(f"idle{i}-", 100, {}) for i in range(turn.scaled(100))]

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Self
 
 PRODUCE, LIST_OFFSETS, METADATA, CREATE_TOPICS = 0, 2, 3, 19
-OFFSET_COMMIT, FIND_COORDINATOR = 8, 10
+OFFSET_COMMIT, FIND_COORDINATOR, DELETE_RECORDS = 8, 10, 21
 TOPIC_ALREADY_EXISTS = 36
 ZSTD, TRANSACTIONAL = 4, 16  # attributes of a batch
 NO_PRODUCER = (-1, -1, -1)
