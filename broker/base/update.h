@@ -372,7 +372,9 @@ enum kcluster_change_type {
     KCLUSTER_RECOVERED,   // KRaft. The logs are open, so the broker may be unfenced. No result
     KCLUSTER_ASSIGN_DIRS, // KRaft. targets: where replicas are. The result has the first error
     KCLUSTER_DIRS,        // KRaft. failed, cordoned: all such directories of this broker. No result
-    KCLUSTER_LEAVE        // this broker stops. The source posts KCLUSTER_LEFT and ignores the rest
+    // This broker stops. The source posts KCLUSTER_LEFT and ignores the rest. With makes_last_call
+    // it first waits for the other brokers to catch up, unless it gets another change of this type.
+    KCLUSTER_LEAVE
 };
 
 enum { KCLUSTER_PRODUCER_BLOCK = 1000 };
@@ -383,6 +385,7 @@ struct kcluster_change {
     struct arena mem;
     struct kcluster_topic topic;
     int32_t partition;
+    bool makes_last_call;
     // The change fails unless this is still the number of KCLUSTER_BROKERS, because a replica that
     // joins the ISR may have restarted without its records. -1: no replica joins.
     int32_t brokers_version;

@@ -193,7 +193,6 @@ static enum err connect_cluster(struct kprogram *p)
                             .session_ms = (int32_t)s->session_ms,
                             .connect_ms = (int32_t)s->connect_ms,
                             .own = is_alone(p),
-                            .is_controller = s->is_controller,
                             .abstains = !s->eligible,
                             .protects = s->zk_set_acl && !is_inside, // there are no other clients
                             .uses_controllers = s->quorum ? &p->uses_controllers : NULL,

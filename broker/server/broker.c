@@ -243,6 +243,10 @@ static void stop(void *owner)
 // not have to wait. A second signal stops at once.
 static void resign(struct kbroker *b)
 {
+    if (b->wants_last_call && b->loop.phase == KPHASE_LEAVING) {
+        kchange_send(&b->admin, kcluster_change_new(KCLUSTER_LEAVE, 0));
+    }
+    b->wants_last_call = false;
     bool others =
         b->meta.ready && (b->meta.brokers->brokers_n > 1 || krules_of(&b->meta)->always_resigns);
     if (b->loop.phase != KPHASE_RUNNING || !others || !b->set->controlled_shutdown) {
@@ -259,6 +263,8 @@ static void resign(struct kbroker *b)
 static void continue_stop(struct kbroker *b)
 {
     if (b->loop.phase == KPHASE_RESIGNING && kto_controller_has_left(&b->replicas)) {
+        // If the quorum ends with this node, the others go on with the leaders that they know.
+        b->wants_last_call = b->set->is_controller;
         stop(b);
     }
     if (b->loop.phase == KPHASE_DISCONNECTING && b->loop.files.connections == 0 &&
@@ -272,7 +278,9 @@ static void continue_stop(struct kbroker *b)
     }
     if (b->loop.phase == KPHASE_CLOSING && kstore_is_idle(&b->store)) {
         b->loop.phase = KPHASE_LEAVING;
-        kchange_send(&b->admin, kcluster_change_new(KCLUSTER_LEAVE, 0));
+        struct kcluster_change *leave = kcluster_change_new(KCLUSTER_LEAVE, 0);
+        leave->makes_last_call = b->wants_last_call;
+        kchange_send(&b->admin, leave);
     }
 }
 

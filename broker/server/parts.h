@@ -56,4 +56,5 @@ struct kbroker {
     struct klistening listening;
     struct log_rate log_rate;
     struct ktimer log_timer, resign;
+    bool wants_last_call; // of its KCLUSTER_LEAVE
 };

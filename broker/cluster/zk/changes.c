@@ -278,11 +278,12 @@ static void finish_leaving(void *kzk)
     k->left = true;
 }
 
-// If the quorum ends with this node, the brokers go on with the leaders and ISRs that they know.
 static void leave(struct kzk *k, struct kcluster_change *c)
 {
+    bool calls = c->makes_last_call && k->connected && k->is_verified && kzk_is_inside(k);
     kcluster_change_free(&c);
-    if (k->options.is_controller && k->resigned && k->connected) {
+    kzk_cancel_last_call(k);
+    if (calls) {
         kzk_last_call(k, finish_leaving);
     } else {
         finish_leaving(k);

@@ -100,10 +100,9 @@ static bool have_all_answered(const struct kzk *k)
 static void look_for_answers(void *kzk)
 {
     struct kzk *k = kzk;
-    if (!k->connected || reeve_now_ms(k->zk) >= k->last_call.until_ms || have_all_answered(k)) {
+    if (!k->connected || reeve_now_ms(k->zk) >= k->last_call.until_ms || have_all_answered(k) ||
+        reeve_after(k->zk, LOOK_MS, look_for_answers, k) != REEVE_OK) {
         k->last_call.done(k);
-    } else {
-        reeve_after(k->zk, LOOK_MS, look_for_answers, k);
     }
 }
 
@@ -118,4 +117,9 @@ void kzk_last_call(struct kzk *k, reeve_task_fn *done)
     make_call(k, NULL, &a);
     look_for_answers(k);
     arena_fini(&a);
+}
+
+void kzk_cancel_last_call(struct kzk *k)
+{
+    reeve_cancel(k->zk, look_for_answers, k);
 }

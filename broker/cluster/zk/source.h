@@ -25,7 +25,6 @@ struct kzk_options {
     // The coordination service is embedded in this broker, so an existing registration with the
     // same id is from a former run.
     bool own;
-    bool is_controller;       // by process.roles, so the quorum may end when this node stops
     struct kcommon_file file; // of this node
     bool abstains;            // this broker never becomes the controller
     bool no_topic_ids;        // as below inter.broker.protocol.version 2.8

@@ -371,6 +371,7 @@ enum kzk_life { KZK_UNKNOWN, KZK_ALIVE, KZK_DEAD };
 enum kzk_life kzk_call(struct kzk *k, int64_t epoch, struct arena *a);
 // Calls done(k) when the other brokers have read what this one has, or cannot be waited for.
 void kzk_last_call(struct kzk *k, reeve_task_fn *done);
+void kzk_cancel_last_call(struct kzk *k);
 
 // suspicions.c: the reports on other brokers, and the verdicts
 void kzk_on_sightings(struct kzk *k, struct kcluster_change *change); // takes ownership

@@ -414,6 +414,52 @@ static void test_a_follower_that_opens_logs_retries_later(void **state)
     assert_int_equal(count_fetches_while_opening(2), 1);
 }
 
+static void stop_a_follower_that_is_a_controller(void)
+{
+    w.r[2]->b->meta.config.in_force.is_controller = true;
+    krig_step(w.r[2], (struct env_event){.type = ENV_STOP});
+    krig_turn(w.r[2]);
+    assert_false(krig_is_closed(w.r[2], w.client[2]));
+}
+
+// Returns whether the next KCLUSTER_LEAVE of broker 2 asks for a last call.
+static bool makes_last_call(void)
+{
+    struct krig *r = w.r[2];
+    krig_turn(r);
+    for (uint32_t i = 1; i < FAKE_CONNS; i++) {
+        if (r->f->net.conns[i].used && krig_is_closed(r, i)) {
+            krig_disconnect(r, i);
+        }
+    }
+    krig_turn(r);
+    while (r->asks_n && r->asks[0]->type != KCLUSTER_LEAVE) {
+        krig_drop_ask(r);
+    }
+    assert_true(r->asks_n);
+    bool makes = r->asks[0]->makes_last_call;
+    krig_drop_ask(r);
+    return makes;
+}
+
+static void test_a_controller_stops_outside_the_isr_with_a_last_call(void **state)
+{
+    (void)state;
+    stop_a_follower_that_is_a_controller();
+    decide(1, 1, 1);
+    assert_true(makes_last_call());
+    krig_step(w.r[2], (struct env_event){.type = ENV_STOP});
+    assert_false(makes_last_call());
+}
+
+static void test_a_controller_that_stays_in_the_isr_makes_no_last_call(void **state)
+{
+    (void)state;
+    stop_a_follower_that_is_a_controller();
+    krig_pass_ms(w.r[2], 5001);
+    assert_false(makes_last_call());
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -440,6 +486,8 @@ int main(void)
         WITH_TWO(test_producers_that_fill_the_memory_do_not_block_followers),
         WITH_TWO(test_a_leader_that_opens_logs_holds_fetches_longer),
         WITH_TWO(test_a_follower_that_opens_logs_retries_later),
+        WITH_TWO(test_a_controller_stops_outside_the_isr_with_a_last_call),
+        WITH_TWO(test_a_controller_that_stays_in_the_isr_makes_no_last_call),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
