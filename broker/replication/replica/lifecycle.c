@@ -303,15 +303,15 @@ static bool has_missed(const struct kreplica *p, struct kmirror_cut cut)
 
 // A replica that has missed the reversal of a link or the end of a mirror may have records that no
 // other one has. They would win it a comparison of logs, so it sets them aside before it takes a
-// role. Committed copies behind the end were lost by the others. They may return, unless they leave
-// a transaction open.
+// role. Committed copies behind the end were lost by the others. They may return, unless the log
+// has transactions: nothing would end those, or make the replicas forget their producers.
 static void cut_and_enter(struct kreplica *p, int32_t epoch)
 {
     struct kmirror m = kmirror_of(p->rm->meta, p->topic);
     struct kmirror_cut reversal = kmirror_cut(m.cuts, p->index);
     struct kmirror_cut end = kmirror_cut(m.end_cuts, p->index);
     bool is_reversed = has_missed(p, reversal);
-    bool may_return = p->log.state.high_watermark > end.offset && p->log.state.open_txn < 0;
+    bool may_return = p->log.state.high_watermark > end.offset && !p->log.state.is_transactional;
     if (!is_reversed && (!has_missed(p, end) || may_return)) {
         enter(p, epoch);
         return;

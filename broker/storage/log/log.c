@@ -153,6 +153,7 @@ struct plog_state plog_state(const struct plog *log)
         .leader_epoch = plog_epochs_latest(&log->epochs),
         .failed = log->failed,
         .needs_sync = plog_needs_sync(log),
+        .is_transactional = log->producers.has_marker || log->producers.txns.open_n,
         .has_expired = log->expired.n && !log->failed,
     };
     if (log->segments_n) {

@@ -115,18 +115,6 @@ static int16_t is_stamped(struct plog *log, int64_t offset, int64_t stamp_ms, bo
     return error;
 }
 
-// Both clusters may have given out the same producer id. Only those of transactions are copied, and
-// each of them has had a marker by now.
-static bool knows_foreign_producer(const struct plog *log)
-{
-    for (size_t i = 0; i < log->producers.n; i++) {
-        if (log->producers.v[i].coordinator_epoch >= 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static int16_t forget_producers(struct plog *log, int32_t leader_epoch, struct wall stamp)
 {
     struct buf b = {0};
@@ -147,7 +135,9 @@ void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch,
         error = is_stamped(log, first - 1, stamp_ms, &is);
     }
     error = error ? error : plog_abort_open(log, leader_epoch, stamp, &(int32_t){0});
-    if (!error && knows_foreign_producer(log)) {
+    // Both clusters may have given out the same producer id. Only those of transactions are copied,
+    // and each of them has had a marker by now.
+    if (!error && log->producers.has_marker) {
         error = forget_producers(log, leader_epoch, stamp);
     }
     *r = (struct plog_appended){.error = error,

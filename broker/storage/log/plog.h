@@ -154,11 +154,12 @@ struct plog_state {
     // Later records may be there, and are served. It equals `end` if the log has lost its last
     // durable records. plog_truncate() at this offset or below clears it, and so does plog_reset().
     int64_t damaged;
-    int32_t leader_epoch; // the latest one known; -1: none
-    bool failed;          // takes no more writes
-    bool needs_sync;      // plog_sync_begin() has something to do
-    bool has_expired;     // retention has left files for a sync to delete
-    uint8_t topic_id[16]; // of partition.metadata
+    int32_t leader_epoch;  // the latest one known; -1: none
+    bool failed;           // takes no more writes
+    bool needs_sync;       // plog_sync_begin() has something to do
+    bool is_transactional; // it knows a producer that has used a transaction
+    bool has_expired;      // retention has left files for a sync to delete
+    uint8_t topic_id[16];  // of partition.metadata
 };
 
 struct plog_state plog_state(const struct plog *log); // [memory]

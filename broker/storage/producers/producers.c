@@ -287,6 +287,7 @@ int64_t plog_producers_end_txn(struct plog_producers *p, const struct kbatch *b,
     int64_t start = e->txn_start;
     set_epoch(e, b->producer_epoch);
     e->coordinator_epoch = m->coordinator_epoch;
+    p->has_marker = true;
     touch(p, e, b->max_timestamp);
     e->txn_start = -1;
     if (start >= 0) {
@@ -308,12 +309,14 @@ void plog_producers_expire(struct plog_producers *p, int64_t idle_ms)
     int64_t least_ms = idle_ms < KEPT_MIN_MS ? idle_ms : KEPT_MIN_MS;
     size_t kept = 0;
     p->oldest_ms = p->now_ms;
+    p->has_marker = false;
     for (size_t i = 0; i < p->n; i++) {
         const struct plog_producer *e = &p->v[i];
         int64_t since = idle_since(e);
         if (e->txn_start >= 0 || p->now_ms - since < idle_ms ||
             p->now_ms - e->noted_ms < least_ms) {
             p->oldest_ms = since < p->oldest_ms ? since : p->oldest_ms;
+            p->has_marker |= e->coordinator_epoch >= 0;
             p->v[kept++] = *e;
         }
     }
@@ -381,6 +384,7 @@ static void decode_entry(struct plog_producers *p, struct kin *in)
     last.timestamp_ms = kin_i64(in);
     touch(p, e, last.timestamp_ms);
     e->coordinator_epoch = kin_i32(in);
+    p->has_marker |= e->coordinator_epoch >= 0;
     e->txn_start = kin_i64(in);
     last.first_sequence =
         (int32_t)((uint32_t)last.last_sequence - (uint32_t)last.offset_delta) & INT32_MAX;

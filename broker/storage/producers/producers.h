@@ -48,6 +48,7 @@ struct plog_producers {
     size_t slots_n;  // a power of two
     struct plog_txn_starts txns;
     int64_t oldest_ms; // no producer has been idle since before this
+    bool has_marker;   // one of the producers has ended a transaction
     // The owner sets these two, and plog_producers_clear() keeps them.
     uint64_t seed;  // of the hash table, because clients choose their ids; set while it is empty
     int64_t now_ms; // the broker's time

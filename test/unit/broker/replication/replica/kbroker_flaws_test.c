@@ -8,16 +8,6 @@
 #define FOLDER   "/kafka/t-0/"
 #define SEGMENTS "log.segment.bytes=100\n" // one batch in each
 
-static void put_all(int32_t leader, const char *values)
-{
-    for (; *values; values++) {
-        send(leader, -1, (char[]){*values, '\0'});
-        run();
-        assert_int_equal(answer(leader), 0);
-    }
-    pass_ms(1000); // the follower learns the high watermark
-}
-
 // The latest ask of this type. All are dropped at the next accept_proposal().
 static const struct kcluster_change *last_ask(int32_t id, enum kcluster_change_type type)
 {

@@ -292,4 +292,14 @@ static inline int64_t high_watermark(int32_t id)
     return ktopics_get(&w.r[id]->b->meta.topics, SLICE_LIT("t"))->replicas[0]->core.high_watermark;
 }
 
+static inline void put_all(int32_t leader, const char *values)
+{
+    for (; *values; values++) {
+        send(leader, -1, (char[]){*values, '\0'});
+        run();
+        assert_int_equal(answer(leader), 0);
+    }
+    pass_ms(1000); // the follower learns the high watermark
+}
+
 #define WITH_TWO(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
