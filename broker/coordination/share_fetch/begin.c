@@ -156,21 +156,36 @@ static void on_timer(void *owner)
     kshare_fetch_set_due(owner);
 }
 
+static int16_t join_session(struct kshare_fetch *f)
+{
+    int16_t error = find_session(f);
+    if (f->session && !add_partitions(f)) {
+        f->session->fetch = NULL;
+        kshare_session_free(f->session);
+        f->session = NULL;
+        SLIST_INIT(&f->reported);
+        f->reported_n = 0;
+    }
+    return error;
+}
+
+// If the member has opened its session since, that was with a later request.
+bool kshare_fetch_open_late(struct kshare_fetch *f)
+{
+    const struct share_fetch_request *q = f->request;
+    return q->share_session_epoch == KSHARE_EPOCH_OPENS &&
+           !kshare_session_get(f->rt, q->group_id, q->member_id) && !join_session(f) && f->session;
+}
+
 int16_t kshare_fetch_begin(struct kshares *rt, struct kshare_fetch *f)
 {
     const struct share_fetch_request *q = f->request;
     must(f->done);
     must(q->member_id.n <= KSHARE_MEMBER_ID_MAX);
     f->rt = rt;
-    int16_t error = find_session(f);
+    int16_t error = join_session(f);
     if (error) {
         return error;
-    }
-    if (f->session && !add_partitions(f)) {
-        f->session->fetch = NULL;
-        kshare_session_free(f->session);
-        f->session = NULL;
-        SLIST_INIT(&f->reported);
     }
     if (f->session && (f->only_acknowledges || has_acks(q))) {
         acknowledge(f);

@@ -185,7 +185,7 @@ void kshare_fetch_examine(struct kshare_fetch *f)
     f->awaits_records = false;
     if (!f->session && f->deadline.ns > f->rt->env->now.ns) { // or the member would retry at once
         wait_until(f, f->deadline);
-    } else if (!f->session) {
+    } else if (!f->session && !kshare_fetch_open_late(f)) {
         kshare_fetch_abort(f, KERR_SHARE_SESSION_LIMIT_REACHED);
     } else if (!f->unconfirmed && f->room) {
         fetch_records(f);

@@ -36,7 +36,7 @@ struct kshare_fetch {
     struct plog_range *files; // in `mem`
     int32_t files_n;
     struct kshares *rt;
-    struct kshare_session *session; // NULL: it waits, and then reports that there are too many
+    struct kshare_session *session; // NULL: there are too many, so it waits and tries once more
     SLIST_HEAD(, kshare_slot) reported;
     int32_t reported_n;
     int32_t unconfirmed; // slots whose acknowledgements are not yet durable
@@ -69,6 +69,8 @@ void kshare_fetch_report(struct kshare_fetch *f, struct kshare_slot *x); // in t
 struct kreplica *kshare_fetch_find(const struct kshare_fetch *f, const struct kshare_slot *x,
                                    int16_t *error);
 void kshare_fetch_examine(struct kshare_fetch *f); // responds, or goes on waiting
+// Tries again to open the session, because another one may have ended during the wait.
+bool kshare_fetch_open_late(struct kshare_fetch *f);
 
 // Acquires records from these slots, whose partitions have them listed, and calls `done`. If it
 // gets none and `may_be_empty` is false, it returns false instead.
