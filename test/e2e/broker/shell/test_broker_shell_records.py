@@ -361,7 +361,7 @@ def test_a_broker_that_restarts_and_hangs(make_broker):
 @pytest.mark.long
 def test_a_leader_that_hangs_is_replaced(tmp_path):
     with Cluster(tmp_path) as cluster:
-        site = Site(cluster.start().nodes[0], "--timeout=12s")
+        site = Site(cluster.start().wait_brokers_known().nodes[0], "--timeout=12s")
         topic = site.topic(3, replicas=3)
         with running(site, "produce", topic, "--json") as writer, \
                 running(site, "consume", topic, "-f") as reader:
