@@ -23,7 +23,7 @@ struct kplace_key {
     uint8_t partition[KFEED_KEY];
     int32_t epoch; // the log's latest, because an unclean election changes what an offset means
     int64_t offset;
-    int64_t skips_markers;
+    int32_t skips_markers, keeps_empty; // wide enough to leave no padding
 };
 
 struct kplace {
@@ -263,7 +263,7 @@ static enum kremote_poll seek(struct kremote_read *q)
 {
     struct kplace *x = q->place;
     struct kcached_segment *g = q->segment;
-    struct ktier_wish wish = {x->offset, q->valid_end, q->skips_markers};
+    struct ktier_wish wish = {x->offset, q->valid_end, q->skips_markers, q->keeps_empty};
     if (memcmp(x->segment, g->record.id, KTIER_ID) != 0) {
         enter(x, g);
     }
@@ -299,7 +299,8 @@ enum kremote_poll kremote_read_poll(struct kremote *r, struct kremote_read *q,
     kremote_wait_cancel(wait);
     struct kplace_key key = {.epoch = plog_epochs_latest(q->epochs),
                              .offset = q->offset,
-                             .skips_markers = q->skips_markers};
+                             .skips_markers = q->skips_markers,
+                             .keeps_empty = q->keeps_empty};
     memcpy(key.partition, q->log->key_bytes, KFEED_KEY);
     struct kplace *x = q->place = place_of(r, &key);
     size_t most = r->loop->budget.responses > checks_max(r) ? DEMAND_MIN : checks_max(r);

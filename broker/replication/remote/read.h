@@ -14,7 +14,7 @@ struct kremote_read {
     const struct plog_epochs *epochs;
     int64_t local_start, offset;
     size_t max;
-    bool committed, skips_markers;
+    bool committed, skips_markers, keeps_empty;
 
     // After KREMOTE_FAILED. It is never OFFSET_OUT_OF_RANGE, at which a consumer would jump.
     int16_t error;

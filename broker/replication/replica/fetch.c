@@ -151,7 +151,8 @@ static enum kremote_poll poll_bucket(struct kfetch *f, struct kslot *x, struct k
     *q = (struct kremote_read){.offset = x->request.fetch_offset,
                                .max = max > 0 ? (size_t)max : 0,
                                .committed = f->session->committed,
-                               .skips_markers = f->version < KFETCH_VERSION_FORMAT_2};
+                               .skips_markers = f->version < KFETCH_VERSION_FORMAT_2,
+                               .keeps_empty = f->session->replica_id >= 0};
     x->wait.wake = on_bucket;
     return kreplica_read_poll(x->replica, q, &x->wait);
 }
@@ -163,7 +164,6 @@ static bool awaits_bucket(struct kfetch *f, struct kslot *x)
     struct kremote_read q;
     enum kremote_poll result = poll_bucket(f, x, &q);
     if (result == KREMOTE_READY || result == KREMOTE_LOCAL) {
-        f->must_respond = true; // further records are there at once
         return false;
     }
     x->bucket_error = result == KREMOTE_FAILED ? q.error : x->bucket_error;
@@ -307,7 +307,8 @@ static void examine(struct kfetch *f)
 {
     struct kslot *x;
     int32_t n = 0;
-    bool is_all_remote = TAILQ_EMPTY(&f->session->clean) && !TAILQ_EMPTY(&f->session->dirty);
+    bool is_all_remote = f->session->replica_id < 0 && TAILQ_EMPTY(&f->session->clean) &&
+                         !TAILQ_EMPTY(&f->session->dirty);
     f->is_woken = false;
     TAILQ_FOREACH (x, &f->session->dirty, dirty_link) {
         kslot_examine(f->rm, x);
@@ -327,6 +328,7 @@ static void examine(struct kfetch *f)
             wait_at_most(f, KREPLICA_HELD_MS);
         }
         n += x->found.has_records;
+        f->must_respond |= x->found.has_records && x->found.is_remote; // more are there at once
         f->must_respond |= x->found.error || x->found.preferred >= 0 ||
                            x->found.diverging.epoch >= 0 || kslot_is_urgent(f->rm, x);
     }

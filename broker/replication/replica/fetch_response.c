@@ -109,8 +109,8 @@ static bool put_partition(struct kfetch *f, struct kslot *x, struct fetch_respon
     if (!error && found->read) {
         error = found->read->error;
     }
-    if (error == KERR_OFFSET_MOVED_TO_TIERED_STORAGE && f->session->replica_id < 0) {
-        error = KERR_NONE; // the segment has just left the disk, and the next fetch gets it
+    if (error == KERR_OFFSET_MOVED_TO_TIERED_STORAGE && !found->error) {
+        error = KERR_NONE; // the segment has just left the disk, or too much is being checked
     }
     x->bucket_error = KERR_NONE;
     struct kfetch_offsets before = x->sent;

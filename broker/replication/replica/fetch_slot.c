@@ -123,6 +123,16 @@ static bool predates_epochs(const struct kreplicas *rm, const struct kslot *x)
     return at && at->is_reeve;
 }
 
+static bool lacks_base(const struct kslot *x)
+{
+    const struct kreplica *p = x->replica;
+    if (!p->tier || !p->tier->log.is_loaded) {
+        return false;
+    }
+    struct ktier_replica r = kreplica_tier_state(p);
+    return ktier_lacks_base(&r, x->request.fetch_offset);
+}
+
 // Kafka: Partition.fetchRecords
 static void examine_for_follower(struct kreplicas *rm, struct kslot *x)
 {
@@ -281,7 +291,7 @@ void kslot_examine(struct kreplicas *rm, struct kslot *x)
         return;
     }
     found->is_remote = offset < x->replica->log.state.local_start;
-    if (found->is_remote && is_follower(x)) {
+    if (found->is_remote && is_follower(x) && !lacks_base(x)) {
         found->error = KERR_OFFSET_MOVED_TO_TIERED_STORAGE;
         return;
     }

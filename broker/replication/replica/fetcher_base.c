@@ -2,8 +2,9 @@
 //
 // Lets a follower go on behind a segment in the bucket, with the leader epochs and the producers
 // that were copied with it. Its next fetch names the last of those epochs. So if the segment is of
-// a lost history, the leader reports a divergence, and the follower tries the next one. Kafka:
-// TierStateMachine.
+// a lost history, the leader reports a divergence, and the follower tries the next one. If it
+// ends up behind an earlier segment, the leader sends the rest: see ktier_lacks_base().
+// Kafka: TierStateMachine.
 #include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/replication/replica/manager.h"

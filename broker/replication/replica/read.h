@@ -19,7 +19,7 @@ static inline struct kwork *kreplica_read_add(struct kstore_task *t, struct krep
 }
 
 // kremote_read_poll() for an offset below the local start. The caller sets the fields from `offset`
-// to `skips_markers`.
+// to `keeps_empty`.
 enum kremote_poll kreplica_read_poll(struct kreplica *p, struct kremote_read *q,
                                      struct kremote_wait *wait);
 // Gives a part what the poll has found. If that is nothing, the part will end with

@@ -162,16 +162,48 @@ size_t ktier_find_waste(const struct ktier_replica *r, const struct ktier_waste 
 
 // ---- followers
 
+static bool may_be_base(const struct ktier_segment *s, int32_t leader_epoch)
+{
+    return s->state == KTIER_COPIED && s->epoch <= leader_epoch;
+}
+
 const struct ktier_segment *ktier_choose_base(const struct ktier_list *l, int64_t offset,
                                               int32_t leader_epoch, bool is_last, size_t skipped)
 {
-    size_t first = ktier_list_seek(l, offset - 1);
+    size_t first = ktier_list_seek(l, offset - 1), refused = 0;
     for (size_t k = first; k < l->n; k++) {
         const struct ktier_segment *s = &l->v[is_last ? l->n - 1 - (k - first) : k];
-        if (s->state == KTIER_COPIED && s->end >= offset && s->epoch <= leader_epoch &&
-            skipped-- == 0) {
+        if (may_be_base(s, leader_epoch) && s->end >= offset && refused++ == skipped) {
+            return s;
+        }
+    }
+    for (size_t i = l->n; refused && i-- > 0;) {
+        const struct ktier_segment *s = &l->v[i];
+        if (may_be_base(s, leader_epoch) && s->end < offset && refused++ == skipped) {
             return s;
         }
     }
     return NULL;
+}
+
+static bool is_base(const struct ktier_replica *r, const struct ktier_segment *s)
+{
+    return may_be_base(s, r->leader_epoch) && ktier_segment_valid_end(s, r->epochs) == s->end;
+}
+
+// It searches in the same order as a follower, which therefore finds the same segment.
+bool ktier_lacks_base(const struct ktier_replica *r, int64_t offset)
+{
+    const struct ktier_list *l = r->list;
+    for (size_t i = ktier_list_seek(l, r->local_start - 1); i < l->n; i++) {
+        if (l->v[i].end >= r->local_start && is_base(r, &l->v[i])) {
+            return false;
+        }
+    }
+    size_t n = l->n;
+    while (n && !is_base(r, &l->v[n - 1])) {
+        n--;
+    }
+    int64_t end;
+    return (!n || l->v[n - 1].end <= offset) && ktier_list_find(l, r->epochs, offset, &end);
 }

@@ -126,7 +126,7 @@ enum ktier_seek ktier_span_seek(const struct ktier_span *s, const struct ktier_w
             return KTIER_NEEDS;
         }
         bool is_beyond = b.base_offset >= wish->limit;
-        if (!is_below && !is_beyond && !kbatch_is_empty(&b) &&
+        if (!is_below && !is_beyond && (wish->keeps_empty || !kbatch_is_empty(&b)) &&
             !(wish->skips_markers && (b.attributes & KBATCH_CONTROL))) {
             return KTIER_FOUND;
         }

@@ -43,6 +43,7 @@ enum ktier_seek {
 struct ktier_wish {
     int64_t offset, limit;
     bool skips_markers; // the consumer's format has none
+    bool keeps_empty;   // a follower needs the batches without records, too
 };
 
 // Moves the cursor towards the first batch with records at or above the offset.

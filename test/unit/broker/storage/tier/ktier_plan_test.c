@@ -263,8 +263,55 @@ static void test_the_segments_behind_which_a_follower_may_go_on(void **state)
     assert_int_equal(ktier_choose_base(&r.list, 20, 0, false, 0)->end, 20);
     assert_int_equal(ktier_choose_base(&r.list, 20, 0, false, 1)->end, 30);
     assert_int_equal(ktier_choose_base(&r.list, 20, 0, true, 0)->end, 30);
-    assert_null(ktier_choose_base(&r.list, 20, 0, false, 2));
-    assert_null(ktier_choose_base(&r.list, 31, 0, false, 0));
+    assert_int_equal(ktier_choose_base(&r.list, 20, 0, false, 2)->end, 10);
+    assert_null(ktier_choose_base(&r.list, 20, 0, false, 3));
+    assert_null(ktier_choose_base(&r.list, 31, 0, false, 0)); // its list is not current yet
+    end(&r);
+}
+
+static void test_a_leader_that_ends_within_a_segment_sends_that_part(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 25);
+    assert_false(ktier_lacks_base(&r.replica, 20)); // the bucket lacks the records
+    for (int64_t start = 0; start < 40; start += 10) {
+        add(&r, start, start + 10, 0, KTIER_COPIED);
+    }
+    assert_false(ktier_lacks_base(&r.replica, 20));
+
+    plog_epochs_assign(&r.epochs, r.replica.leader_epoch = 1, 25);
+    assert_int_equal(ktier_choose_base(&r.list, 25, 1, false, 0)->end, 30);
+    assert_int_equal(ktier_choose_base(&r.list, 25, 1, false, 1)->end, 40);
+    assert_int_equal(ktier_choose_base(&r.list, 25, 1, false, 2)->end, 20);
+    assert_false(ktier_lacks_base(&r.replica, 19));
+    assert_true(ktier_lacks_base(&r.replica, 20));
+    assert_true(ktier_lacks_base(&r.replica, 24));
+
+    add(&r, 25, 28, 1, KTIER_COPIED);
+    assert_false(ktier_lacks_base(&r.replica, 20));
+    end(&r);
+}
+
+static void test_a_leader_that_ends_within_the_first_segment_sends_all(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 5);
+    add(&r, 0, 10, 0, KTIER_COPIED);
+    plog_epochs_assign(&r.epochs, r.replica.leader_epoch = 1, 5);
+    assert_true(ktier_lacks_base(&r.replica, 0));
+    end(&r);
+}
+
+static void test_a_long_segment_is_a_base_although_a_short_one_begins_later(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 100);
+    add(&r, 0, 100, 0, KTIER_COPIED);
+    add(&r, 10, 20, 0, KTIER_COPIED);
+    assert_false(ktier_lacks_base(&r.replica, 50));
     end(&r);
 }
 
@@ -301,6 +348,9 @@ int main(void)
         cmocka_unit_test(test_a_log_begins_on_the_disk_if_all_its_segments_were_deleted),
         cmocka_unit_test(test_a_search_by_time_stops_at_a_hole),
         cmocka_unit_test(test_the_segments_behind_which_a_follower_may_go_on),
+        cmocka_unit_test(test_a_leader_that_ends_within_a_segment_sends_that_part),
+        cmocka_unit_test(test_a_leader_that_ends_within_the_first_segment_sends_all),
+        cmocka_unit_test(test_a_long_segment_is_a_base_although_a_short_one_begins_later),
         cmocka_unit_test(test_the_memory_of_a_long_list_follows_its_length),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "broker/storage/log/mirror.h"
 #include "broker/storage/tier/span.h"
 #include "test/support/plog_kit.h"
 
@@ -72,6 +73,23 @@ static void test_a_read_in_a_gap_goes_on_behind_it(void **state)
     buf_fini(&segment);
 }
 
+static void test_only_a_follower_gets_a_batch_without_records(void **state)
+{
+    (void)state;
+    struct buf segment = {0}, got = {0};
+    plog_put_filler(&segment, BASE, false);
+    assert_int_equal(fetch(&segment, BASE + 1, BASE, &got), KTIER_ENDED);
+
+    struct ktier_span s = span_of(&segment, BASE + 1, 0, segment.n);
+    struct ktier_wish wish = {.offset = BASE, .limit = BASE + 1, .keeps_empty = true};
+    struct ktier_cursor c = {.next = BASE, .mark = -1};
+    size_t need = 0;
+    assert_int_equal(ktier_span_seek(&s, &wish, &c, &need), KTIER_FOUND);
+    assert_true(ktier_span_check(&s, &c, BASE + 1, 1, true));
+    assert_int_equal(c.at, segment.n);
+    buf_fini(&segment);
+}
+
 static void test_a_mark_may_have_the_offset_of_a_later_batch(void **state)
 {
     (void)state;
@@ -124,6 +142,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_read_in_a_gap_goes_on_behind_it),
+        cmocka_unit_test(test_only_a_follower_gets_a_batch_without_records),
         cmocka_unit_test(test_a_mark_may_have_the_offset_of_a_later_batch),
         cmocka_unit_test(test_no_flipped_bit_makes_a_consumer_jump),
     };
