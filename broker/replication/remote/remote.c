@@ -207,19 +207,27 @@ void kremote_on_relisted(struct kremote *r, const struct ktier_partition *of)
     }
 }
 
-static bool is_listed(const struct kremote *r, const struct ktier_record *segment)
+// A deletion is recorded before it begins, but this replica may lag or still load its list. So only
+// a list that was loaded after an object was missed shows that the object is lost.
+static bool may_be_deleted(struct kremote *r, const struct ktier_record *segment, enum err e)
 {
-    const struct kfeed_log *l = kfeed_get(r, &segment->of);
+    struct kfeed_log *l = kfeed_get(r, &segment->of);
     const struct ktier_segment *s =
         l ? ktier_list_get(&l->list, segment->id, segment->start) : NULL;
-    return s && s->state == KTIER_COPIED;
+    if (!s || s->state != KTIER_COPIED) {
+        return true;
+    }
+    if (e == ERR_NOTFOUND && ktier_list_note_miss(&l->list, s)) {
+        kfeed_refresh(r, l);
+    }
+    return e == ERR_NOTFOUND && !l->is_loaded;
 }
 
 void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_record *segment)
 {
     if (!t->err) {
         r->outage.why[0] = '\0';
-    } else if (!is_listed(r, segment)) {
+    } else if (may_be_deleted(r, segment, t->err)) {
         t->err = ERR_IO;
     } else if (is_loss(t->err)) {
         kremote_on_loss(r, "%s", t->call.why);

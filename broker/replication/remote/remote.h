@@ -69,7 +69,7 @@ must_check enum err kremote_get_indexes(struct kbucket_call *c, const char *name
                                         struct ktier_manifest *m, struct buf *bytes,
                                         struct slice parts[KTIER_INDEX_KINDS]);
 // A transfer that reads this segment has ended. A failure is logged and reported, unless the
-// segment was deleted meanwhile. Then the error becomes one after which clients retry.
+// segment may have been deleted. Then the error becomes one after which clients retry.
 void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_record *segment);
 // Records are missing or damaged.
 void kremote_on_loss(struct kremote *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

@@ -159,6 +159,13 @@ const struct ktier_segment *ktier_list_get(const struct ktier_list *l, const uin
     return NULL;
 }
 
+bool ktier_list_note_miss(struct ktier_list *l, const struct ktier_segment *s)
+{
+    bool is_first = !s->was_missed;
+    l->v[s - l->v].was_missed = true;
+    return is_first;
+}
+
 const struct ktier_segment *ktier_list_find(const struct ktier_list *l,
                                             const struct plog_epochs *epochs, int64_t offset,
                                             int64_t *end)

@@ -27,6 +27,7 @@ struct ktier_segment {
     uint32_t indexes_crc;
     int8_t state;
     bool has_crc, has_no_aborts;
+    bool was_missed; // see ktier_list_note_miss()
 };
 
 struct ktier_list {
@@ -49,6 +50,8 @@ void ktier_list_apply(struct ktier_list *l, const struct ktier_record *r);
 // `start` is only where the search begins. NULL: there is none.
 const struct ktier_segment *ktier_list_get(const struct ktier_list *l, const uint8_t id[KTIER_ID],
                                            int64_t start);
+// Notes that the bucket lacks an object of this segment. Returns true the first time.
+bool ktier_list_note_miss(struct ktier_list *l, const struct ktier_segment *s);
 // The record of type KTIER_SEGMENT, without `of`. It points into the arena.
 struct ktier_record ktier_segment_record(const struct ktier_segment *s, struct arena *mem);
 

@@ -107,7 +107,7 @@ def test_a_damaged_object_is_named_and_never_skipped(tier, damage):
                                         "CORRUPT_MESSAGE"}
         at += len(got)
         assert at < 20, "the damage is not noticed"
-        return part["error_code"]
+        return kclient.errors(part) - {"KAFKA_STORAGE_ERROR"}  # that one may be a deletion
 
     log, at, (suffix, change) = tier.topic(damage).fill(35), 0, DAMAGES[damage]
     log.wait_offloaded()
