@@ -174,6 +174,7 @@ bool kshare_fetch_open_late(struct kshare_fetch *f)
 {
     const struct share_fetch_request *q = f->request;
     return q->share_session_epoch == KSHARE_EPOCH_OPENS &&
+           f->rt->meta->features.levels[KFEATURE_SHARE] &&
            !kshare_session_get(f->rt, q->group_id, q->member_id) && !join_session(f) && f->session;
 }
 

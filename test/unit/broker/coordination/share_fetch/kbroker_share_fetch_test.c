@@ -719,6 +719,21 @@ static void test_a_member_gets_the_session_that_ends_while_it_waits(void **state
     assert_string_equal(fetch(&b), "[0] 0-0:2");
 }
 
+static void test_a_wait_for_room_opens_no_session_after_the_level_was_lowered(void **state)
+{
+    (void)state;
+    begin("group.share.max.share.sessions=1\ngroup.share.max.size=1\n", 0);
+    produce(0, 1, 1);
+    struct member a = join("a"), b = join("b");
+    assert_string_equal(fetch(&a), "[0] 0-0:1");
+    send_fetch(&b, 0, 0, NO_ACK);
+    krig_pass_ms(r, 1);
+    krig_feature(r, KFEATURE_SHARE, 0);
+    krig_pass_ms(r, WAIT_MS);
+    assert_string_equal(receive(&b), "SHARE_SESSION_LIMIT_REACHED");
+    assert_int_equal(r->b->shares.bytes, 0);
+}
+
 // ---- dead letters
 
 static void make_fit(const char *topic)
@@ -857,6 +872,7 @@ int main(void)
         TEST(test_the_right_to_read_a_topic_is_checked_for_each_request),
         TEST(test_a_session_cannot_use_up_the_memory),
         TEST(test_a_member_gets_the_session_that_ends_while_it_waits),
+        TEST(test_a_wait_for_room_opens_no_session_after_the_level_was_lowered),
         TEST(test_a_record_is_archived_only_with_its_letter),
         TEST(test_the_letters_of_many_groups_take_turns),
         TEST(test_batches_of_letters_fit_into_small_segments),
