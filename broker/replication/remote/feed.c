@@ -67,13 +67,23 @@ static void set_loaded(struct kremote *r, struct kfeed_log *l, bool is_loaded)
     }
 }
 
-void kfeed_refresh(struct kremote *r, struct kfeed_log *l)
+void kfeed_catch_up(struct kremote *r, struct kfeed_log *l)
 {
-    set_loaded(r, l, false);
     if (l->at) {
         l->at->wanted_round = l->wanted_round = r->feed.rounds + 1;
         kfeed_set_due(r);
     }
+}
+
+bool kfeed_has_caught_up(const struct kfeed_log *l)
+{
+    return l->is_loaded && l->at->round >= l->wanted_round && l->at->next >= l->at->end;
+}
+
+void kfeed_refresh(struct kremote *r, struct kfeed_log *l)
+{
+    set_loaded(r, l, false);
+    kfeed_catch_up(r, l);
 }
 
 // Takes a log out of its partition, and forgets its list.

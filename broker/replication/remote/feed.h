@@ -97,6 +97,9 @@ void kfeed_find(const struct kremote *r, struct kfindings *to);
 
 void kfeed_add(struct kremote *r, struct kfeed_log *l);
 void kfeed_refresh(struct kremote *r, struct kfeed_log *l); // a new leader needs the latest list
+// Like kfeed_refresh(), but the list stays in use meanwhile.
+void kfeed_catch_up(struct kremote *r, struct kfeed_log *l);
+bool kfeed_has_caught_up(const struct kfeed_log *l);
 void kfeed_remove(struct kremote *r, struct kfeed_log *l);
 struct kfeed_log *kfeed_get(const struct kremote *r, const struct ktier_partition *of); // or NULL
 void kfeed_key_of(const struct ktier_partition *of, uint8_t key[KFEED_KEY]);

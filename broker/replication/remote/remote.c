@@ -208,7 +208,7 @@ void kremote_on_relisted(struct kremote *r, const struct ktier_partition *of)
 }
 
 // A deletion is recorded before it begins, but this replica may lag or still load its list. So only
-// a list that was loaded after an object was missed shows that the object is lost.
+// a list that has caught up after an object was missed shows that the object is lost.
 static bool may_be_deleted(struct kremote *r, const struct ktier_record *segment, enum err e)
 {
     struct kfeed_log *l = kfeed_get(r, &segment->of);
@@ -218,9 +218,9 @@ static bool may_be_deleted(struct kremote *r, const struct ktier_record *segment
         return true;
     }
     if (e == ERR_NOTFOUND && ktier_list_note_miss(&l->list, s)) {
-        kfeed_refresh(r, l);
+        kfeed_catch_up(r, l);
     }
-    return e == ERR_NOTFOUND && !l->is_loaded;
+    return e == ERR_NOTFOUND && !kfeed_has_caught_up(l);
 }
 
 void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_record *segment)

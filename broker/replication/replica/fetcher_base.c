@@ -92,7 +92,9 @@ static const struct ktier_segment *choose(struct kreplica *p, int64_t local_star
 {
     struct kreplica_tier *t = p->tier;
     bool is_last = p->rm->set->remote_follows_last && p->core.log.start == p->core.log.end;
-    t->bases_skipped = p->core.log.end < t->based_at ? t->bases_skipped + 1 : 0;
+    if (t->based_at) { // or else the same segment is tried again
+        t->bases_skipped = p->core.log.end < t->based_at ? t->bases_skipped + 1 : 0;
+    }
     t->based_at = 0;
     const struct ktier_segment *s =
         ktier_choose_base(&t->log.list, local_start, p->core.epoch, is_last, t->bases_skipped);
