@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "broker/server/parts.h"
 #include "broker/storage/log/dir.h"
+#include "broker/storage/log/incomplete.h"
 #include "broker/storage/log/log.h"
 #include "sim/broker/pair.h"
 
@@ -257,6 +258,14 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
     p->replaced = r->crashed ? 0 : p->replaced; // it has won a comparison, which ends the ELR
 }
 
+// A broker that is killed before it has removed the mark does not know that it was in sync.
+static bool has_blank_mark(const struct broker *b, const struct plog *log)
+{
+    char path[PLOG_PATH_MAX];
+    plog_path(path, log->path, PLOG_BLANK_FILE, "");
+    return crashdisk_peek(b->host->disk, path).p;
+}
+
 static void check_replica(struct truth *truth, struct partition *p, int32_t id,
                           const struct kreplica *is)
 {
@@ -293,7 +302,8 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     r->damaged &= r->crashed;
     // Outside of the ISR and the ELR, its log is what it seems.
     r->is_incomplete &= r->damaged && (p->in_sync | p->eligible) & 1U << id;
-    r->is_blank &= r->is_incomplete || !(p->in_sync & 1U << id);
+    r->is_blank = r->is_blank && (r->is_incomplete || !(p->in_sync & 1U << id) ||
+                                  has_blank_mark(&truth->cluster->brokers[id], is->log.plog));
     p->replaced = p->end > committed ? 0 : p->replaced;
     if (p->end > committed || r->end < end) {
         truth_check_in_sync(truth, p);
