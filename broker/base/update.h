@@ -330,7 +330,10 @@ enum kcluster_change_type {
     // topic: name, id and, if it is new, settings; items: partitions in ascending order, each with
     // its replicas and the last leader epoch of its logs. The first replica becomes the leader.
     KCLUSTER_ADOPT,
-    KCLUSTER_CONFIGURE, // topic: name and all settings. The result's number is settings_version
+    // topic: name, created, settings_version and all settings. It fails with
+    // KERR_INVALID_UPDATE_VERSION if the stored settings have another version. The result's number
+    // is the new one.
+    KCLUSTER_CONFIGURE,
     // topic: the name of an entity and the settings to change; a null value removes a setting.
     // ACLs are added, or removed if removes_acls is set. The result's number is settings_version,
     // or 0 if the update has come before it.

@@ -101,43 +101,6 @@ static void create_topic(struct kzk *k, struct kcluster_change *c)
     buf_fini(&settings);
 }
 
-// Existing partitions keep their replicas, whatever the change has for them.
-static void grow_topic(struct kzk *k, struct kcluster_change *c)
-{
-    struct buf text = {0};
-    struct slice data;
-    struct reeve_stat stat;
-    struct kcluster_topic old = {0}, all = c->topic;
-    const char *path = kzk_path(k, &c->mem, "%s/%.*s", KZ_TOPICS, SLICE_ARG(c->topic.name));
-    if (kzk_node(k, KZK_BROKERS, path, &c->mem, &data, &stat)) {
-        (void)kznode_get_topic(data, &c->mem, &old);
-    }
-    // The request was validated against older metadata. A topic must never lose partitions.
-    if (old.partitions_n >= all.partitions_n || memcmp(old.id, all.id, sizeof(old.id)) != 0) {
-        kzk_complete(k, c, KERR_INVALID_PARTITIONS, "the topic has changed meanwhile", 0);
-        return;
-    }
-    struct kcluster_partition *p = arena_alloc(&c->mem, (size_t)all.partitions_n * sizeof(*p));
-    for (int32_t i = 0; i < all.partitions_n; i++) {
-        p[i] = i < old.partitions_n ? old.partitions[i] : all.partitions[i];
-    }
-    all.partitions = p;
-    kznode_put_topic(&text, &all);
-    kzk_submit_change(c, reeve_request_set(path, text.p, text.n, stat.version));
-    buf_fini(&text);
-}
-
-static void configure_topic(struct kzk *k, struct kcluster_change *c)
-{
-    struct buf settings = {0};
-    kznode_put_settings(&settings, &c->topic);
-    const char *path = kzk_path(k, &c->mem, "%s/%.*s", KZ_TOPIC_CONFIGS, SLICE_ARG(c->topic.name));
-    bool exists = kzk_node(k, KZK_CONFIGS, path, &c->mem, NULL, NULL);
-    kzk_submit_change(c, exists ? reeve_request_set(path, settings.p, settings.n, REEVE_ANY_VERSION)
-                                : kzk_create(k, path, settings.p, settings.n, REEVE_PERSISTENT));
-    buf_fini(&settings);
-}
-
 static void delete_topic(struct kzk *k, struct kcluster_change *c)
 {
     const char *path = kzk_path(k, &c->mem, "%s/%.*s", KZ_DELETIONS, SLICE_ARG(c->topic.name));
@@ -307,13 +270,11 @@ static void change_znodes(struct kzk *k, struct kcluster_change *c)
         create_topic(k, c);
         break;
     case KCLUSTER_GROW:
-        grow_topic(k, c);
+    case KCLUSTER_CONFIGURE:
+        kzk_rewrite_topic(k, c);
         break;
     case KCLUSTER_ADOPT:
         kzk_adopt(k, c);
-        break;
-    case KCLUSTER_CONFIGURE:
-        configure_topic(k, c);
         break;
     case KCLUSTER_CONFIGURE_ENTITY:
         kzk_change_entity(k, c);

@@ -281,11 +281,12 @@ bool kzk_parse_topic(const struct kzk *k, struct kzk_topic *t, struct arena *a);
 void kzk_reconcile_soon(struct kzk *k);
 const struct kcluster_broker *kzk_broker(const struct kzk *k, int32_t id); // NULL: not registered
 
-// changes.c, isr.c: the broker's writes. These take ownership of the change, and post its result.
+// changes.c, isr.c, rewrite.c: the broker's writes. These own the change, and post its result.
 void kzk_submit_change(struct kcluster_change *c, struct reeve_request q);
 // `ctx` is the change. `r` is NULL if it has failed without a result from the coordination service.
 void kzk_finish_change(void *ctx, const struct reeve_result *r);
 void kzk_alter_isr(struct kzk *k, struct kcluster_change *change);
+void kzk_rewrite_topic(struct kzk *k, struct kcluster_change *c); // GROW and CONFIGURE
 
 // members.c: the brokers that belong to the cluster, whether they run or not
 // Sets k->members and the fenced brokers of the update. k->brokers is up to date.

@@ -171,7 +171,9 @@ static void add_deletion(struct kzk_batch **bp, const struct kctl_write *w)
         add_delete(*bp, conf, REEVE_ANY_VERSION);
     }
     if (kzk_node(k, KZK_ADMIN, request, NULL, NULL, NULL)) {
+        const char *all = kzk_path(k, &(*bp)->mem, KZ_DELETIONS);
         add_delete(*bp, request, REEVE_ANY_VERSION);
+        add_part(*bp, reeve_request_set(all, NULL, 0, REEVE_ANY_VERSION)); // see rewrite.c
     }
     add_removals(*bp, w);
     if (w->skips_brokers) { // see isr.c

@@ -101,15 +101,17 @@ static void change_topic(struct khandlers *h, struct kpending *op, struct kpendi
                         SLICE_ARG(c->name));
         return;
     }
+    struct kconfig_change *v = arena_alloc(op->mem, (size_t)(c->n + 1) * sizeof(*v));
     for (int32_t k = 0; k < c->n; k++) {
-        if (!check_change(h, op, i, t, &c->v[k])) {
+        v[k] = c->v[k]; // which a repetition needs as it is
+        if (!check_change(h, op, i, t, &v[k])) {
             return;
         }
     }
     struct arena mem = {0};
     struct buf why = {0};
     struct kconfig kept = {t->image->settings, c->keep ? t->image->settings_n : 0};
-    struct kconfig after = kconfig_after(kept, c->v, c->n, &mem);
+    struct kconfig after = kconfig_after(kept, v, c->n, &mem);
     if (!kconfig_check_all(h->meta, c->name, after, &why)) {
         kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
     } else if (validate_only) {
@@ -119,10 +121,18 @@ static void change_topic(struct khandlers *h, struct kpending *op, struct kpendi
         after = kconfig_after(after, NULL, 0, &change->mem);
         change->topic.settings = after.own;
         change->topic.settings_n = after.own_n;
+        i->settings = change->topic.settings_version = t->image->settings_version;
+        i->created = change->topic.created = t->image->created;
         kpending_send(i, change);
     }
     buf_fini(&why);
     arena_fini(&mem);
+}
+
+static void repeat(struct kpending *op, int32_t index)
+{
+    const struct changes *all = op->context;
+    change_topic(krequest_of(op->owner)->handlers, op, &op->items[index], &all[index], false);
 }
 
 // ---- brokers
@@ -438,6 +448,7 @@ static void change_resources(void *alteration)
     struct changes *all = a->all;
     struct kpending *op = kpending_of(r, a->n, finish);
     op->context = all;
+    op->repeat = repeat;
     for (int32_t i = 0; i < op->items_n; i++) {
         op->items[i].name = all[i].type == KCONFIG_OF_BROKER ? path_of(h, all[i].name, &r->mem)
                             : all[i].type == KCONFIG_OF_GROUP

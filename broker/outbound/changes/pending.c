@@ -59,6 +59,11 @@ static void on_result(void *owner, const struct kcluster_update *n)
     struct kpending_item *item = owner;
     struct kpending *a = item->of;
     item->change = NULL;
+    if (a->repeat && !item->is_entity && n->error == KERR_INVALID_UPDATE_VERSION) {
+        item->is_outdated = true;
+        kadmin_recheck(a->admin);
+        return;
+    }
     item->error = n->error;
     item->text = arena_copy(a->mem, n->text);
     item->settings = n->number;
@@ -84,7 +89,7 @@ void kpending_send(struct kpending_item *i, struct kcluster_change *change)
 static bool is_done(const struct kpending *a, const struct kpending_item *i)
 {
     const struct kmetadata *meta = a->admin->meta;
-    if (i->done || i->change) {
+    if (i->done || i->change || i->is_outdated) {
         return i->done;
     }
     if (a->is_shown) {
@@ -112,13 +117,27 @@ static bool may_begin_part(struct kpending *a)
            (a->begun_n - a->results_n < PART_ITEMS || a->admin->env->now.ns >= a->deadline.ns);
 }
 
+// Returns whether the item is done.
+static bool advance_item(struct kpending *a, int32_t index)
+{
+    struct kpending_item *i = &a->items[index];
+    const struct ktopic *t = i->is_outdated ? ktopics_get(&a->admin->meta->topics, i->name) : NULL;
+    if (i->is_outdated && (!t || t->image->created != i->created)) {
+        kpending_refuse(a, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "the topic was deleted meanwhile");
+    } else if (t && t->image->settings_version != i->settings) {
+        i->is_outdated = false;
+        a->repeat(a, index);
+    }
+    return is_done(a, i);
+}
+
 static bool advance(void *owner)
 {
     struct kpending *a = owner;
     for (int left = may_begin_part(a) ? PART_ITEMS : 0; left && a->begun_n < a->items_n; left--) {
         a->begin(a, a->begun_n++);
     }
-    while (a->done_n < a->begun_n && is_done(a, &a->items[a->done_n])) {
+    while (a->done_n < a->begun_n && advance_item(a, a->done_n)) {
         a->items[a->done_n++].done = true;
     }
     if (a->done_n < a->items_n) {

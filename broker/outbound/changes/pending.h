@@ -17,9 +17,10 @@ struct kpending_item {
     struct kchange *change; // that waits for its result; NULL: none
     int32_t partitions;     // CreateTopics, CreatePartitions: how many must be open
     int64_t settings;       // AlterConfigs: the version that the topic's settings must have
-    int64_t created;        // DeleteTopics: distinguishes it from a later topic of its name
+    int64_t created;        // distinguishes it from a later topic of its name
     const struct kpending_item *first; // the first item with this name, if it is another
     bool done;
+    bool is_outdated;  // its change has failed, because the topic's version is not `settings`
     bool is_entity;    // `name` is the path of an entity (entities.h)
     bool is_duplicate; // the request has another item with this name
 };
@@ -38,6 +39,8 @@ struct kpending {
     struct mono deadline;
     // Sends or refuses one item. NULL: the handler does so for all items before kpending_begin().
     void (*begin)(struct kpending *a, int32_t index);
+    // Sends or refuses an outdated item again, when the metadata have the topic's later settings.
+    void (*repeat)(struct kpending *a, int32_t index);
     void *context;                      // for `finish`
     void (*finish)(struct kpending *a); // sends the response
     // For a request with one change that is not about one topic. `finish` is called either with the
