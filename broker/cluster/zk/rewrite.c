@@ -2,17 +2,22 @@
 //
 // Adds partitions to a topic, and replaces its settings. The cache of a broker that has stood still
 // is out of date, and another topic may have taken the name and the same versions. So a change
-// reads the topic's znode first. Each deletion raises the version of KZ_DELETIONS, which is read
-// before that, and checked with the write.
+// reads the topic's znode first. Our controller raises the version of KZ_DELETIONS with each
+// deletion, so that version is read before the topic, and checked with the write.
 #include "broker/cluster/zk/source_internal.h"
 #include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/api.h"
 
+// Later tries rely on the read alone, as Kafka does. Otherwise a stream of deletions of other
+// topics would starve the change.
+enum { CHECKED_TRIES = 3 };
+
 struct rewrite { // in the memory of its change
     struct kzk *k;
     struct kcluster_change *change;
-    struct reeve_request parts[2]; // the check, unless its znode is missing, and the write
+    struct reeve_request parts[2]; // the check, if there is one, and the write
     size_t parts_n;
+    int64_t tries;
 };
 
 static void begin(struct rewrite *x);
@@ -103,7 +108,7 @@ static void on_deletions(void *rewrite, const struct reeve_result *r)
     }
     const char *path = kzk_path(x->k, &x->change->mem, KZ_DELETIONS);
     x->parts[0] = kzk_versioned(REEVE_OP_CHECK, path, r->stat.version);
-    x->parts_n = !r->error;
+    x->parts_n = !r->error && x->tries++ < CHECKED_TRIES;
     submit(x, reeve_request_of(REEVE_OP_GET, path_below(x, KZ_TOPICS)), on_topic);
 }
 

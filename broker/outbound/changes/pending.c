@@ -61,6 +61,7 @@ static void on_result(void *owner, const struct kcluster_update *n)
     item->change = NULL;
     if (a->repeat && !item->is_entity && n->error == KERR_INVALID_UPDATE_VERSION) {
         item->is_outdated = true;
+        a->outdated_n++;
         kadmin_recheck(a->admin);
         return;
     }
@@ -85,6 +86,11 @@ void kpending_send(struct kpending_item *i, struct kcluster_change *change)
 
 // ---- waiting
 
+static bool is_gone(const struct kpending_item *i, const struct ktopic *t)
+{
+    return !t || t->image->created != i->created;
+}
+
 // The update of the metadata may arrive after the result of a change.
 static bool is_done(const struct kpending *a, const struct kpending_item *i)
 {
@@ -101,8 +107,8 @@ static bool is_done(const struct kpending *a, const struct kpending_item *i)
         // A result without a version has followed the update.
         return !i->settings || (e && e->image->settings_version >= i->settings);
     }
-    if (a->deletes) {
-        return !t || t->image->created != i->created;
+    if (a->deletes || (a->repeat && is_gone(i, t))) {
+        return is_gone(i, t);
     }
     return kleaders_are_ready(meta, t, i->partitions) && t->image->settings_version >= i->settings;
 }
@@ -117,18 +123,22 @@ static bool may_begin_part(struct kpending *a)
            (a->begun_n - a->results_n < PART_ITEMS || a->admin->env->now.ns >= a->deadline.ns);
 }
 
-// Returns whether the item is done.
-static bool advance_item(struct kpending *a, int32_t index)
+static void repeat_outdated(struct kpending *a)
 {
-    struct kpending_item *i = &a->items[index];
-    const struct ktopic *t = i->is_outdated ? ktopics_get(&a->admin->meta->topics, i->name) : NULL;
-    if (i->is_outdated && (!t || t->image->created != i->created)) {
-        kpending_refuse(a, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "the topic was deleted meanwhile");
-    } else if (t && t->image->settings_version != i->settings) {
-        i->is_outdated = false;
-        a->repeat(a, index);
+    for (int32_t k = a->done_n; a->outdated_n && k < a->begun_n; k++) {
+        struct kpending_item *i = &a->items[k];
+        if (!i->is_outdated) {
+            continue;
+        }
+        const struct ktopic *t = ktopics_get(&a->admin->meta->topics, i->name);
+        i->is_outdated = !is_gone(i, t) && t->image->settings_version == i->settings;
+        a->outdated_n -= !i->is_outdated;
+        if (is_gone(i, t)) {
+            kpending_refuse(a, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "it was deleted meanwhile");
+        } else if (!i->is_outdated) {
+            a->repeat(a, k);
+        }
     }
-    return is_done(a, i);
 }
 
 static bool advance(void *owner)
@@ -137,7 +147,8 @@ static bool advance(void *owner)
     for (int left = may_begin_part(a) ? PART_ITEMS : 0; left && a->begun_n < a->items_n; left--) {
         a->begin(a, a->begun_n++);
     }
-    while (a->done_n < a->begun_n && advance_item(a, a->done_n)) {
+    repeat_outdated(a);
+    while (a->done_n < a->begun_n && is_done(a, &a->items[a->done_n])) {
         a->items[a->done_n++].done = true;
     }
     if (a->done_n < a->items_n) {
@@ -163,7 +174,9 @@ static void finish(void *owner)
         struct kpending_item *item = &a->items[i];
         if (i >= a->begun_n || !is_done(a, item)) {
             item->error = KERR_REQUEST_TIMED_OUT;
-            item->text = SLICE_LIT("not done in time; it goes on in the background");
+            item->text = item->is_outdated
+                             ? SLICE_LIT("others were changing the topic; try again")
+                             : SLICE_LIT("not done in time; it goes on in the background");
         }
         if (item->change) {
             kchange_cancel(a->admin, item->change);

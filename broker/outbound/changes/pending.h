@@ -36,6 +36,7 @@ struct kpending {
     int32_t items_n;
     // So many items at the front are begun, have their results, and are done.
     int32_t begun_n, results_n, done_n;
+    int32_t outdated_n;
     struct mono deadline;
     // Sends or refuses one item. NULL: the handler does so for all items before kpending_begin().
     void (*begin)(struct kpending *a, int32_t index);
