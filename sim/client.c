@@ -257,11 +257,6 @@ static void on_refused_session(struct client *c)
 static void on_session(struct client *c, const struct connect_response *r)
 {
     struct world *w = c->w;
-    struct host *h = w->hosts[c->host];
-    // This response has no zxid, and the server may have ended its role in the same round.
-    if (!model_session(w->check->model, r->session_id) && h->trail.left_at) {
-        check_tree_told(w->check, h, h->trail.left_at);
-    }
     const struct model_session *s = model_session(w->check->model, r->session_id);
     int32_t want = c->timeout_ms < 1000 ? 1000 : c->timeout_ms > 10000 ? 10000 : c->timeout_ms;
     if (r->timeout_ms != want) {

@@ -240,7 +240,9 @@ void trail_follow(struct host *h)
     struct trail *t = &h->trail;
     int64_t to = tree_zxid(node_tree(h->node));
     if (!v.serving) {
-        t->left_at = t->serving ? to : t->left_at;
+        if (t->serving) {
+            extend(h, to); // its clients may have got responses in this last round
+        }
         t->serving = t->leading = false;
         return;
     }

@@ -28,7 +28,6 @@ struct log_cursor {
 struct trail {
     bool serving, leading; // when last checked
     int64_t zxid;          // the last one applied while it served
-    int64_t left_at;       // its tree's zxid after the round in which it last ceased to serve
     size_t at;             // the number of entries of the history that it has
     struct log_cursor log; // the records read so far
     int64_t since_ns;      // when it began to serve
