@@ -207,6 +207,7 @@ static void old_brokers(struct operator_state *o)
     go_on(o);
     end_all(o);
     replace_records(o, old, images);
+    o->has_gone_back |= __builtin_popcount(old) >= o->least_replicas;
     bring_back(o, o->nodes);
 }
 

@@ -122,10 +122,13 @@ static bool explains_wait(const struct operator_state *o, const struct status *s
             replicas_without(o, o->replaced) <= 0);
 }
 
-// The list of segments in the store is a topic, so it loses records like any other.
+// The list of segments in the store is a topic, so it loses records like any other. It then lacks a
+// copy, or the deletion of one.
 static bool explains_hole(const struct operator_state *o, const struct status *s)
 {
-    return o->has_given_up && strstr(s->summary, "no segment in " KTIER_TOPIC " has offset");
+    bool may_be_old = o->has_given_up || o->has_gone_back;
+    return (o->has_given_up && strstr(s->summary, "no segment in " KTIER_TOPIC " has offset")) ||
+           (may_be_old && strstr(s->summary, "there is no such object"));
 }
 
 // Repeats a job until it succeeds. False: she leaves the cluster waiting, or the run has failed.
