@@ -38,14 +38,19 @@ enum err plog_offload_segments(struct plog *log, size_t n)
     return e ? e : take_out(log, n, log->start);
 }
 
-// The first segment of a tiered log shows neither its start nor the transactions that are open.
+// The first segment of a tiered log shows neither its start nor the transactions that are open. A
+// crash during the deletion can make any of its segments the first.
 static enum err save_tiers(struct plog *log)
 {
     const struct plog_expired *x = &log->expired;
     if (plog_checkpointed(log, PLOG_LOG_START) < x->start) {
         (void)!plog_dir_checkpoint(log->dir); // a full disk needs the deletion all the more
     }
-    return plog_name_sync(log->env, log->path, x->end, PLOG_KIND_SNAPSHOT);
+    enum err e = plog_name_sync(log->env, log->path, x->end, PLOG_KIND_SNAPSHOT);
+    for (size_t i = x->n; !e && i-- > 1 && x->v[i].base > x->start;) {
+        e = plog_name_sync(log->env, log->path, x->v[i].base, PLOG_KIND_SNAPSHOT);
+    }
+    return e;
 }
 
 enum err plog_expired_delete(struct plog *log)

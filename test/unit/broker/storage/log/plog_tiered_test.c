@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "broker/storage/log/log.h"
 #include "broker/storage/log/tiered.h"
 #include "broker/storage/producers/producers.h"
 #include "sim/crashdisk.h"
@@ -165,6 +166,31 @@ static void test_the_power_fails_while_segments_leave(void **state)
     }
 }
 
+// None of the records is synced, so the log may end where it begins after the power cut.
+static void test_a_transaction_stays_open_wherever_a_deletion_is_cut_off(void **state)
+{
+    (void)state;
+    for (uint64_t at = 1, cut = 1; cut; at++) {
+        struct pkit k;
+        begin(&k, at);
+        for (int i = 0; i < SEGMENTS; i++) {
+            struct pkit_batch b = batch_at(i, k.now.ms);
+            b.attributes = KBATCH_TRANSACTIONAL;
+            assert_int_equal(pkit_append(&k, &b).error, KERR_NONE);
+        }
+        plog_set_high_watermark(k.log, SEGMENTS);
+        crashdisk_crash_after(k.f->disk, at);
+        (void)!offload(&k, 6);
+        cut = crashdisk_is_down(k.f->disk);
+        crashdisk_crash_after(k.f->disk, 0);
+        pkit_reboot(&k, true);
+        pkit_must_open(&k);
+        assert_true(plog_state(k.log).local_start == 0 ||
+                    plog_producers_open_txn(&k.log->producers) == 0);
+        pkit_fini(&k);
+    }
+}
+
 // What the bucket gets with the segment that ends at offset 5.
 static void copy_state(struct buf *producers, struct plog_epochs *epochs)
 {
@@ -238,6 +264,7 @@ int main(void)
         cmocka_unit_test(test_an_idle_segment_is_rolled_even_with_a_record_from_the_future),
         cmocka_unit_test(test_old_timestamps_do_not_roll_a_segment_for_each_batch),
         cmocka_unit_test(test_the_power_fails_while_segments_leave),
+        cmocka_unit_test(test_a_transaction_stays_open_wherever_a_deletion_is_cut_off),
         cmocka_unit_test(test_the_power_fails_while_a_follower_skips_to_a_segment),
         cmocka_unit_test(test_a_truncation_into_the_bucket_empties_the_log),
     };
