@@ -209,6 +209,8 @@ enum err plog_reset(struct plog *log, int64_t offset)
         return e; // nothing has changed, so the caller may retry
     }
     e = e ? e : plog_remove_segments(log, 0);
+    // After a crash, a leader would take the old epochs for a sign that the empty log diverges.
+    e = e ? e : plog_small_remove(log->env, log->path, PLOG_EPOCHS_FILE);
     e = e ? e : plog_add_segment(log, offset);
     e = e ? e : log->env->ops->sync_dir(log->env, log->path);
     if (e) {

@@ -191,6 +191,20 @@ static void test_a_transaction_stays_open_wherever_a_deletion_is_cut_off(void **
     }
 }
 
+static void test_the_epochs_of_a_log_that_was_reset_do_not_return(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k, 1);
+    fill(&k);
+    assert_int_equal(plog_reset(k.log, SEGMENTS + 4), ERR_OK);
+    pkit_reboot(&k, true);
+    pkit_must_open(&k);
+    assert_offsets(&k, SEGMENTS + 4, SEGMENTS + 4, SEGMENTS + 4);
+    assert_int_equal(plog_state(k.log).leader_epoch, -1);
+    pkit_fini(&k);
+}
+
 // What the bucket gets with the segment that ends at offset 5.
 static void copy_state(struct buf *producers, struct plog_epochs *epochs)
 {
@@ -264,6 +278,7 @@ int main(void)
         cmocka_unit_test(test_an_idle_segment_is_rolled_even_with_a_record_from_the_future),
         cmocka_unit_test(test_old_timestamps_do_not_roll_a_segment_for_each_batch),
         cmocka_unit_test(test_the_power_fails_while_segments_leave),
+        cmocka_unit_test(test_the_epochs_of_a_log_that_was_reset_do_not_return),
         cmocka_unit_test(test_a_transaction_stays_open_wherever_a_deletion_is_cut_off),
         cmocka_unit_test(test_the_power_fails_while_a_follower_skips_to_a_segment),
         cmocka_unit_test(test_a_truncation_into_the_bucket_empties_the_log),
