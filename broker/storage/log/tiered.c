@@ -68,7 +68,11 @@ static enum err mark(struct plog *log)
 enum err plog_prepare_offload(struct plog *log, size_t kept)
 {
     enum err e = mark(log);
-    e = e ? e : plog_require_snapshot(log, kept);
+    // A crash can make any of them the first, and recovery trusts no snapshot above its point.
+    int64_t recovery = plog_checkpointed(log, PLOG_RECOVERY_POINT);
+    for (size_t i = 1; i <= kept && !e; i++) {
+        e = i == kept || plog_segment_end(log, i) >= recovery ? plog_require_snapshot(log, i) : e;
+    }
     if (!e && plog_epochs_at(&log->epochs, log->segments[kept].base - 1) > log->saved_epoch) {
         e = log->sync ? ERR_BUSY : save_epochs(log, &log->epochs);
     }

@@ -166,20 +166,22 @@ static void test_the_power_fails_while_segments_leave(void **state)
     }
 }
 
-// None of the records is synced, so the log may end where it begins after the power cut.
+// None of the records is synced, so the log may end where it begins after the power cut. Segments
+// from before a topic became tiered may have no snapshots.
 static void test_a_transaction_stays_open_wherever_a_deletion_is_cut_off(void **state)
 {
     (void)state;
-    for (uint64_t at = 1, cut = 1; cut; at++) {
+    for (uint64_t run = 2, cut = 1; cut || run % 2; run++) {
         struct pkit k;
-        begin(&k, at);
+        begin(&k, run / 2);
         for (int i = 0; i < SEGMENTS; i++) {
             struct pkit_batch b = batch_at(i, k.now.ms);
             b.attributes = KBATCH_TRANSACTIONAL;
             assert_int_equal(pkit_append(&k, &b).error, KERR_NONE);
         }
+        assert_int_equal(run % 2 ? plog_trim_snapshots(k.log, -1) : ERR_OK, ERR_OK);
         plog_set_high_watermark(k.log, SEGMENTS);
-        crashdisk_crash_after(k.f->disk, at);
+        crashdisk_crash_after(k.f->disk, run / 2);
         (void)!offload(&k, 6);
         cut = crashdisk_is_down(k.f->disk);
         crashdisk_crash_after(k.f->disk, 0);
