@@ -209,7 +209,7 @@ enum err plog_reset(struct plog *log, int64_t offset)
         return e; // nothing has changed, so the caller may retry
     }
     e = e ? e : plog_remove_segments(log, 0);
-    // After a crash, a leader would take the old epochs for a sign that the empty log diverges.
+    // Kafka would trust the old epochs after a crash.
     e = e ? e : plog_small_remove(log->env, log->path, PLOG_EPOCHS_FILE);
     e = e ? e : plog_add_segment(log, offset);
     e = e ? e : log->env->ops->sync_dir(log->env, log->path);
@@ -220,7 +220,7 @@ enum err plog_reset(struct plog *log, int64_t offset)
     clamp(log, offset);
     log->start = log->high_watermark = log->recovery_point = offset;
     plog_publish(log);
-    plog_epochs_cut(&log->epochs, offset, offset);
+    plog_epochs_cut(&log->epochs, 0, 0);
     log->saved_epoch = -1;
     plog_producers_clear(&log->producers);
     log->unindexed_aborts.n = 0;

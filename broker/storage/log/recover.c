@@ -297,7 +297,10 @@ static enum err restore_offsets(struct plog *log, int64_t recovery)
         e = e ? e : plog_reset(log, offsets[PLOG_LOG_START]);
     } else {
         log->start = start_of(log);
-        plog_epochs_cut(&log->epochs, log->start, log->end);
+        // After a crash the file of epochs may be outdated, and an empty log has no batch that
+        // corrects it. A leader would take an old epoch for a sign that the log diverges.
+        bool is_empty = log->start == log->end && plog_first_base(log) == log->end;
+        plog_epochs_cut(&log->epochs, log->start, is_empty && !log->dir->was_clean ? 0 : log->end);
         plog_set_high_watermark(log, offsets[PLOG_HIGH_WATERMARK]);
     }
     if (lost) {

@@ -199,12 +199,45 @@ static void test_the_epochs_of_a_log_that_was_reset_do_not_return(void **state)
     struct pkit k;
     begin(&k, 1);
     fill(&k);
+    k.leader_epoch = 9;
+    pkit_put(&k, "b", 1);
+    struct plog_sync *s = plog_sync_begin(k.log); // it writes the old epochs after the reset
     assert_int_equal(plog_reset(k.log, SEGMENTS + 4), ERR_OK);
+    assert_int_equal(plog_state(k.log).leader_epoch, -1);
+    plog_sync_run(s);
+    assert_int_equal(plog_sync_end(&s), ERR_OK);
+    assert_int_equal(plog_dir_checkpoint(k.dir), ERR_OK);
     pkit_reboot(&k, true);
     pkit_must_open(&k);
     assert_offsets(&k, SEGMENTS + 4, SEGMENTS + 4, SEGMENTS + 4);
     assert_int_equal(plog_state(k.log).leader_epoch, -1);
     pkit_fini(&k);
+}
+
+static void test_a_log_that_retention_has_emptied_names_no_outdated_epoch(void **state)
+{
+    (void)state;
+    for (int is_tiered = 0; is_tiered < 2; is_tiered++) {
+        struct pkit k;
+        begin(&k, 1);
+        k.conf.tiered = is_tiered;
+        k.conf.retention_ms = 1000;
+        plog_configure(k.log, &k.conf);
+        fill(&k);
+        k.leader_epoch = 9;
+        pkit_put(&k, "b", 1);
+        plog_set_high_watermark(k.log, SEGMENTS + 1);
+        assert_int_equal(plog_delete_records(k.log, SEGMENTS + 1), KERR_NONE);
+        k.now.ms += 60000;
+        assert_int_equal(pkit_retain(k.log, k.now), ERR_OK);
+        assert_int_equal(plog_state(k.log).bytes, 0);
+        assert_int_equal(plog_dir_checkpoint(k.dir), ERR_OK);
+        pkit_reboot(&k, false);
+        pkit_must_open(&k);
+        assert_offsets(&k, SEGMENTS + 1, SEGMENTS + 1, SEGMENTS + 1);
+        assert_int_equal(plog_state(k.log).leader_epoch, -1);
+        pkit_fini(&k);
+    }
 }
 
 // What the bucket gets with the segment that ends at offset 5.
@@ -281,6 +314,7 @@ int main(void)
         cmocka_unit_test(test_old_timestamps_do_not_roll_a_segment_for_each_batch),
         cmocka_unit_test(test_the_power_fails_while_segments_leave),
         cmocka_unit_test(test_the_epochs_of_a_log_that_was_reset_do_not_return),
+        cmocka_unit_test(test_a_log_that_retention_has_emptied_names_no_outdated_epoch),
         cmocka_unit_test(test_a_transaction_stays_open_wherever_a_deletion_is_cut_off),
         cmocka_unit_test(test_the_power_fails_while_a_follower_skips_to_a_segment),
         cmocka_unit_test(test_a_truncation_into_the_bucket_empties_the_log),
