@@ -269,6 +269,9 @@ enum err plog_close(struct plog **lp, bool clean)
     struct plog *log = *lp;
     enum err e = clean && !log->failed ? plog_quiesce(log) : ERR_OK;
     e = clean && !log->failed ? plog_settle(log) : e;
+    if (clean && !log->failed && !e && log->conf.untiered) {
+        e = plog_forget_tiers(log); // the next start may be without a store
+    }
     plog_dir_on_close(log, clean && !log->failed && !e);
     free_log(lp);
     return e;

@@ -210,7 +210,7 @@ void plog_unlist_segments(struct plog *log, size_t from, size_t to);
 must_check enum err plog_prepare_offload(struct plog *log, size_t kept);
 void plog_configure_tiers(struct plog *log);
 void plog_recover_tiers(struct plog *log, const struct plog_listing *files);
-must_check enum err plog_forget_tiers(struct plog *log); // once it has no records in a bucket
+must_check enum err plog_forget_tiers(struct plog *log); // if it has no records in a bucket
 
 // Before a follower appends a batch of that epoch.
 void plog_correct_epochs(struct plog *log, int32_t next);

@@ -42,7 +42,8 @@ static enum err save_epochs(struct plog *log, const struct plog_epochs *epochs)
 // Without the file, epochs that begin below the first segment would mean that segments were lost.
 enum err plog_forget_tiers(struct plog *log)
 {
-    if (!log->has_tiered_file || log->conf.tiered || log->sync) {
+    if (!log->has_tiered_file || log->conf.tiered || log->start < plog_first_base(log) ||
+        log->sync) {
         return ERR_OK;
     }
     enum err e = save_epochs(log, &log->epochs);

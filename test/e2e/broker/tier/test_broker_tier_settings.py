@@ -114,6 +114,7 @@ def test_a_broker_does_not_start_without_the_store_of_its_topics(tmp_path):
         log.fill(20).wait_offloaded()
         node.stop()
         assert "orders-0/.tiered shows that the oldest records" in refusal()
+        node.properties["log.retention.check.interval.ms"] = 3600000  # the stop comes before it
         node.start()
         log.check()
 

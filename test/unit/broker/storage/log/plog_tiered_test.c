@@ -101,6 +101,27 @@ static void test_the_start_outlives_metadata_that_know_no_bucket(void **state)
     pkit_fini(&k);
 }
 
+static void test_a_log_that_has_left_the_bucket_closes_without_its_mark(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k, 1);
+    fill(&k);
+    assert_int_equal(offload(&k, 5), ERR_OK);
+    k.conf.tiered = false;
+    plog_configure(k.log, &k.conf);
+    pkit_reopen(&k, true);
+    assert_true(plog_has_offloaded(k.log));
+
+    k.conf.untiered = true;
+    plog_configure(k.log, &k.conf);
+    k.conf.untiered = false;
+    pkit_reopen(&k, true);
+    assert_false(plog_has_offloaded(k.log));
+    assert_offsets(&k, 5, 5, SEGMENTS);
+    pkit_fini(&k);
+}
+
 static void test_an_idle_segment_is_rolled_even_with_a_record_from_the_future(void **state)
 {
     (void)state;
@@ -310,6 +331,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_copied_segments_leave_the_disk),
         cmocka_unit_test(test_the_start_outlives_metadata_that_know_no_bucket),
+        cmocka_unit_test(test_a_log_that_has_left_the_bucket_closes_without_its_mark),
         cmocka_unit_test(test_an_idle_segment_is_rolled_even_with_a_record_from_the_future),
         cmocka_unit_test(test_old_timestamps_do_not_roll_a_segment_for_each_batch),
         cmocka_unit_test(test_the_power_fails_while_segments_leave),
