@@ -188,12 +188,23 @@ static void change_voters(struct quorum_run *r)
     r->has_changed_voters = true;
 }
 
+// The operator's request skips the probe of kvoters_change(), so that it also comes at bad moments.
+// But no node acknowledges that probe without its data.
+static bool may_pass_probe(const struct quorum_run *r)
+{
+    size_t with_data = 0;
+    for (uint32_t i = 0; i < r->controllers_n; i++) {
+        with_data += kvoters_have(&r->wanted, r->nodes[i].id) && r->w->ledger->nodes[i].has_data;
+    }
+    return with_data > r->wanted.n / 2;
+}
+
 static void ask_for_voters(struct sim_node *leader)
 {
     struct quorum_run *r = leader->run;
     struct world *w = r->w;
     if (!kvoters_are_same(&r->wanted, &leader->loop.quorum->member.voters)) {
-        if (w->now_ns >= r->ask_ns) {
+        if (w->now_ns >= r->ask_ns && may_pass_probe(r)) {
             enum zkerr e = ktree_change_voters(leader->loop.quorum, &r->wanted);
             report_line(&w->report, "host %u is asked for other voters: %d", leader->host->index,
                         e);
