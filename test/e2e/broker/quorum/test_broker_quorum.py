@@ -2,6 +2,7 @@
 """Nodes with process.roles found a cluster, and keep it through failures and lost disks."""
 import contextlib
 import os
+import resource
 import shutil
 import signal
 import socket
@@ -148,6 +149,9 @@ def test_clients_that_take_all_open_files_leave_the_controller_its_own(tmp_path)
             node.launcher = ["prlimit", "--nofile=512", "--"]
         leader = c.start().leader()
         others = [n for n in c.nodes if n is not leader]
+        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)  # 1024 is too few for this process
+        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+        stack.callback(resource.setrlimit, resource.RLIMIT_NOFILE, (soft, hard))
         for node in others:
             for _ in range(490):
                 stack.enter_context(socket.create_connection(("127.0.0.1", node.port), 10))
