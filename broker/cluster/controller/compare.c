@@ -172,10 +172,11 @@ static bool is_more_complete(const struct kcluster_condition *a, const struct kc
 }
 
 // Whether `a` has all records of `b`, and more. Logs with a record of the same epoch at the same
-// offset are equal up to there.
+// offset are equal up to there. If `b` has no record left to show that, `a` must be committed as
+// far as `b` reaches.
 static bool continues(const struct kcluster_condition *a, const struct kcluster_condition *b)
 {
-    bool has_last = b->end == 0;
+    bool has_last = b->end == 0 || (b->log_epoch < 0 && a->high_watermark >= b->end);
     for (int32_t i = 0; i < a->tail_n && b->tail_n; i++) {
         has_last |= a->tail[i].epoch == b->tail[0].epoch && a->tail[i].end >= b->end;
     }

@@ -90,6 +90,32 @@ static void test_a_log_that_diverges_does_not_continue(void **state)
     expect(1, 3, "1");
 }
 
+// The last member has lost its records from offset 5 on, and retention had deleted the others.
+static void compare_with_emptied_log(int64_t high_watermark)
+{
+    struct kcluster_condition emptied = {.log_epoch = -1, .end = 5, .high_watermark = 5};
+    struct kcluster_condition longer = log_to(9);
+    longer.high_watermark = high_watermark;
+    reporting_brokers("23", "");
+    reporting_brokers("2", "13");
+    report_log(1, emptied, false);
+    report_log(3, longer, false);
+}
+
+static void test_an_emptied_log_is_continued_by_one_that_is_committed_as_far(void **state)
+{
+    (void)state;
+    compare_with_emptied_log(5);
+    expect(3, 3, "3");
+}
+
+static void test_an_emptied_log_beats_one_that_may_have_diverged_earlier(void **state)
+{
+    (void)state;
+    compare_with_emptied_log(4);
+    expect(1, 3, "1");
+}
+
 static void test_fewer_crashed_members_than_the_minimum_wait(void **state)
 {
     (void)state;
@@ -203,6 +229,8 @@ int main(void)
         RULE(test_sessions_that_end_one_by_one_leave_the_isr_whole),
         RULE(test_the_last_member_waits_for_a_log_that_continues_its_own),
         RULE(test_a_log_that_diverges_does_not_continue),
+        RULE(test_an_emptied_log_is_continued_by_one_that_is_committed_as_far),
+        RULE(test_an_emptied_log_beats_one_that_may_have_diverged_earlier),
         RULE(test_fewer_crashed_members_than_the_minimum_wait),
         RULE(test_enough_crashed_eligible_replicas_do_without_the_isr),
         RULE(test_a_claim_wins),
