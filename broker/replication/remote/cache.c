@@ -234,7 +234,7 @@ static void on_loaded(struct ktransfer *t)
     if (!is_window(x)) {
         kcache_recount(x->segment);
     }
-    kremote_on_read(c->remote, t, &x->segment->record);
+    kremote_on_read(c->remote, t, &x->segment->record, false);
     kremote_wake_all(&x->waits);
 }
 

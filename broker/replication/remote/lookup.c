@@ -15,7 +15,7 @@ enum { READ_MIN = 64 * 1024, READ_MAX = 1024 * 1024, BATCH_MAX = 256 * 1024 * 10
 static void on_done(struct ktransfer *t)
 {
     struct klookup *x = (struct klookup *)t;
-    kremote_on_read(x->remote, t, &x->segment);
+    kremote_on_read(x->remote, t, &x->segment, x->is_for_follower);
     if (x->done) {
         x->done(x);
     }
@@ -175,5 +175,5 @@ static enum err get_state(struct ktransfer *t)
 struct klookup *klookup_state(struct kremote *r, const struct ktier_partition *of,
                               const struct ktier_segment *s)
 {
-    return begin((struct klookup){.remote = r}, of, s, get_state);
+    return begin((struct klookup){.remote = r, .is_for_follower = true}, of, s, get_state);
 }

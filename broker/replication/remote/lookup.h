@@ -18,6 +18,7 @@ struct klookup {
     struct arena mem;
     const char *name;
     struct ktier_record segment;
+    bool is_for_follower;
 
     // Of klookup_time().
     int64_t ms, from, end;

@@ -177,6 +177,12 @@ int16_t kremote_error_of(enum err e)
     return is_loss(e) ? KERR_UNKNOWN_SERVER_ERROR : KERR_KAFKA_STORAGE_ERROR;
 }
 
+static void log_loss(struct kremote *r, const char *why)
+{
+    log_some(&r->env->log, LOG_ERROR, LOG_MANY, hash_bytes(0, slice_str(why)),
+             "records cannot be read from the bucket: %s", why);
+}
+
 void kremote_on_loss(struct kremote *r, const char *fmt, ...)
 {
     va_list args;
@@ -185,8 +191,7 @@ void kremote_on_loss(struct kremote *r, const char *fmt, ...)
     va_end(args);
     r->loss_at = 0;
     r->loss.until = mono_add_ms(r->env->now, LOSS_MS);
-    log_some(&r->env->log, LOG_ERROR, LOG_MANY, hash_bytes(0, slice_str(r->loss.why)),
-             "records cannot be read from the bucket: %s", r->loss.why);
+    log_loss(r, r->loss.why);
 }
 
 #define HOLE_OF "%.*s-%d: no segment in " KTIER_TOPIC
@@ -223,12 +228,15 @@ static bool may_be_deleted(struct kremote *r, const struct ktier_record *segment
     return e == ERR_NOTFOUND && !kfeed_has_caught_up(l);
 }
 
-void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_record *segment)
+void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_record *segment,
+                     bool is_for_follower)
 {
     if (!t->err) {
         r->outage.why[0] = '\0';
     } else if (may_be_deleted(r, segment, t->err)) {
         t->err = ERR_IO;
+    } else if (is_loss(t->err) && is_for_follower) {
+        log_loss(r, t->call.why);
     } else if (is_loss(t->err)) {
         kremote_on_loss(r, "%s", t->call.why);
     } else if (!t->call.is_cancelled) {

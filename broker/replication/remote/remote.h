@@ -69,8 +69,10 @@ must_check enum err kremote_get_indexes(struct kbucket_call *c, const char *name
                                         struct ktier_manifest *m, struct buf *bytes,
                                         struct slice parts[KTIER_INDEX_KINDS]);
 // A transfer that reads this segment has ended. A failure is logged and reported, unless the
-// segment may have been deleted. Then the error becomes one after which clients retry.
-void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_record *segment);
+// segment may have been deleted. Then the error becomes one after which clients retry. A loss that
+// a follower meets is only logged: it turns to another segment, so no read would end the report.
+void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_record *segment,
+                     bool is_for_follower);
 // Records are missing or damaged.
 void kremote_on_loss(struct kremote *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void kremote_on_hole(struct kremote *r, const struct ktier_partition *of, int64_t offset);
