@@ -109,9 +109,10 @@ static void check_front(struct cluster *c, const struct backup *b)
     const struct kbackup_state *s = &b->state;
     int64_t first = s->pieces.n ? s->pieces.v[0].start : s->end;
     int64_t end = copies_end(&c->tiers, b->of, b->of->trimmed);
-    bool has_left = c->truth.has_dropped && s->start == s->end &&
-                    strcmp(b->of->topic->name, topic_names[SCRATCH]) == 0;
-    if (!has_left && (s->start > b->of->trimmed || end < first)) {
+    // When a topic leaves the store, its copies go at once. An earlier state may arrive after that.
+    bool may_leave = c->truth.has_dropped && strcmp(b->of->topic->name, topic_names[SCRATCH]) == 0;
+    bool has_left = may_leave && s->start == s->end;
+    if (!has_left && (s->start > b->of->trimmed || (end < first && !may_leave))) {
         report_fail(&c->w->report,
                     "the backup of %s starts at %" PRId64 ", and its pieces at %" PRId64
                     ", but the log starts at %" PRId64 ", and its copies end at %" PRId64,
