@@ -190,13 +190,27 @@ bool truth_leads(const struct partition *p, int32_t id)
     return p->leader == id && is && is->core.epoch == p->epoch;
 }
 
+static bool is_unaware(const struct replica *r)
+{
+    return r->damaged && !r->is_incomplete; // it cannot know what it has lost
+}
+
+// Whether it has won against such a member of the ISR, which could have led in its place.
+static bool continues_unaware(const struct partition *p, int32_t id)
+{
+    bool does = false;
+    for (int32_t other = 0; other < BROKERS_MAX; other++) {
+        does |= p->was_in_sync & p->compared & 1U << other && is_unaware(&p->replicas[other]);
+    }
+    return does && !(p->was_in_sync & 1U << id);
+}
+
 // With unclean elections no logs are compared. An eligible replica that has crashed is then passed
 // over, even if it has lost nothing.
 static bool is_loss_wrong(const struct truth *truth, const struct partition *p, int32_t id,
                           int64_t end)
 {
-    const struct replica *r = &p->replicas[id];
-    bool is_silent = r->damaged && !r->is_incomplete; // it cannot know what it has lost
+    bool is_silent = is_unaware(&p->replicas[id]) || continues_unaware(p, id);
     bool is_wrong = p->had_intact && truth_has_intact(p, p->in_sync);
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
         const struct replica *o = &p->replicas[other];

@@ -14,8 +14,8 @@
 // outside of the ISR or down. A leader may lack committed records in these cases only:
 // - unclean elections are enabled;
 // - no intact replica has those records any more;
-// - the leader has lost them in a power cut, and no replica that has them was eligible, was
-//   replaced by an eligible one, or was there to be compared.
+// - the leader has lost them in a power cut or has won against a member of the ISR that has, and no
+//   replica that has them was eligible, was replaced by an eligible one, or was compared.
 // Under Kafka's controllers the rules of kraft.c take the place of these three.
 // From then on these checks end. The cluster has to recover, its replicas have to become equal, and
 // receipts.h decides whether the records may be missing.
