@@ -215,13 +215,14 @@ def test_nothing_is_left(c, kind, objects, bytes_each):
     bytes_each += PAST_BYTES if kind is brokers else 0
     use(1)  # this creates internal topics and the parents of znodes
     c.settle()
-    known, samples = names(c), [held()]
+    known, samples, growing = names(c), [held()], range(len(c.nodes))
     for _ in range(ROUNDS_MOST):
         use(objects)
         with timeouts.verdict():
             harness.poll_until(lambda: not left(), 10, left, 0.5)
         samples.append(held())
         print(f"{kind.__name__}: bytes and open files of each node: {samples[-1]}")
-        if all(is_level(*of_node) for of_node in zip(*reversed(samples))):
+        growing = [i for i in growing if not is_level(*(s[i] for s in reversed(samples)))]
+        if not growing:
             return
     pytest.fail(f"the nodes still grow after {ROUNDS_MOST} rounds")
