@@ -195,12 +195,13 @@ static bool is_unaware(const struct replica *r)
     return r->damaged && !r->is_incomplete; // it cannot know what it has lost
 }
 
-// Whether it has won against such a member of the ISR, which could have led in its place.
-static bool continues_unaware(const struct partition *p, int32_t id)
+// Whether it has won against such a member of the ISR, which could have led with no more records.
+static bool continues_unaware(const struct partition *p, int32_t id, int64_t end)
 {
     bool does = false;
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
-        does |= p->was_in_sync & p->compared & 1U << other && is_unaware(&p->replicas[other]);
+        const struct replica *o = &p->replicas[other];
+        does |= p->was_in_sync & p->compared & 1U << other && is_unaware(o) && o->end <= end;
     }
     return does && !(p->was_in_sync & 1U << id);
 }
@@ -210,7 +211,7 @@ static bool continues_unaware(const struct partition *p, int32_t id)
 static bool is_loss_wrong(const struct truth *truth, const struct partition *p, int32_t id,
                           int64_t end)
 {
-    bool is_silent = is_unaware(&p->replicas[id]) || continues_unaware(p, id);
+    bool is_silent = is_unaware(&p->replicas[id]) || continues_unaware(p, id, end);
     bool is_wrong = p->had_intact && truth_has_intact(p, p->in_sync);
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
         const struct replica *o = &p->replicas[other];
