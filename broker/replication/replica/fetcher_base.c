@@ -91,13 +91,15 @@ static void on_lookup(struct klookup *from)
 static const struct ktier_segment *choose(struct kreplica *p, int64_t local_start)
 {
     struct kreplica_tier *t = p->tier;
-    bool is_last = p->rm->set->remote_follows_last && p->core.log.start == p->core.log.end;
     if (t->based_at) { // or else the same segment is tried again
         t->bases_skipped = p->core.log.end < t->based_at ? t->bases_skipped + 1 : 0;
     }
     t->based_at = 0;
-    const struct ktier_segment *s =
-        ktier_choose_base(&t->log.list, local_start, p->core.epoch, is_last, t->bases_skipped);
+    if (!t->bases_skipped) { // a search keeps its order, although an attempt may empty the log
+        t->seeks_last = p->rm->set->remote_follows_last && p->core.log.start == p->core.log.end;
+    }
+    const struct ktier_segment *s = ktier_choose_base(&t->log.list, local_start, p->core.epoch,
+                                                      t->seeks_last, t->bases_skipped);
     t->bases_skipped = s ? t->bases_skipped : 0;
     return s;
 }

@@ -50,6 +50,7 @@ struct kreplica_tier {
     struct klookup *base;
     int64_t based_at; // the end of the last segment that it has tried
     size_t bases_skipped;
+    bool seeks_last;        // the search has begun with the latest segment
     struct mono not_before; // of the next lookup
 
     uint8_t name[]; // of the topic
