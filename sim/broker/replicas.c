@@ -195,13 +195,17 @@ static bool is_unaware(const struct replica *r)
     return r->damaged && !r->is_incomplete; // it cannot know what it has lost
 }
 
-// Whether it has won against such a member of the ISR, which could have led with no more records.
+// Whether it has all records of such a member of the ISR, which could have led in its place.
 static bool continues_unaware(const struct partition *p, int32_t id, int64_t end)
 {
+    const struct kreplica *is = p->replicas[id].open;
+    const struct plog *log = is ? is->log.plog : NULL;
     bool does = false;
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
         const struct replica *o = &p->replicas[other];
-        does |= p->was_in_sync & p->compared & 1U << other && is_unaware(o) && o->end <= end;
+        int32_t epoch = log ? plog_epochs_at(&log->epochs, o->end - 1) : -1; // -1: not known
+        does |= p->was_in_sync & p->compared & 1U << other && is_unaware(o) && o->end <= end &&
+                (epoch == o->last_epoch || epoch < 0 || o->last_epoch < 0);
     }
     return does && !(p->was_in_sync & 1U << id);
 }
