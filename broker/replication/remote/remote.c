@@ -236,6 +236,8 @@ void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_
     } else if (may_be_deleted(r, segment, t->err)) {
         t->err = ERR_IO;
     } else if (is_loss(t->err) && is_for_follower) {
+        snprintf(r->stall.why, sizeof(r->stall.why), "%s", t->call.why);
+        r->stall.until = mono_add_ms(r->env->now, OUTAGE_MS);
         log_loss(r, t->call.why);
     } else if (is_loss(t->err)) {
         kremote_on_loss(r, "%s", t->call.why);
@@ -262,6 +264,12 @@ void kremote_find(const struct kremote *r, struct kfindings *to)
     if (lasts(r, &r->outage)) {
         kfindings_add(to, "bucket_unreadable", KFINDING_DEGRADED,
                       "consumers of old records wait for the store: %s", r->outage.why);
+    }
+    if (lasts(r, &r->stall)) {
+        kfindings_add(to, "bucket_unreadable", KFINDING_DEGRADED,
+                      "%.400s; a follower may not catch up until you put the object back or delete "
+                      "those records, and `reeve kafka tier verify` lists all damage",
+                      r->stall.why);
     }
     if (lasts(r, &r->loss)) {
         kfindings_add(to, "bucket_lacks_records", KFINDING_FAILING,

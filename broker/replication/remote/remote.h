@@ -40,7 +40,7 @@ struct kremote {
     struct kreaper reaper;
     struct kcache cache;
     struct kplaces places;
-    struct kremote_trouble outage, loss;
+    struct kremote_trouble outage, loss, stall;
     uint64_t loss_at;       // the position in the segment that `loss` names, or 0
     struct ktimer creation; // of __remote_log_metadata
     uint64_t ids_made;
@@ -70,7 +70,7 @@ must_check enum err kremote_get_indexes(struct kbucket_call *c, const char *name
                                         struct slice parts[KTIER_INDEX_KINDS]);
 // A transfer that reads this segment has ended. A failure is logged and reported, unless the
 // segment may have been deleted. Then the error becomes one after which clients retry. A loss that
-// a follower meets is only logged: it turns to another segment, so no read would end the report.
+// a follower meets is reported only briefly. It turns to another segment, or else tries again.
 void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_record *segment,
                      bool is_for_follower);
 // Records are missing or damaged.

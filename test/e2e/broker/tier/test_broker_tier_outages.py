@@ -129,6 +129,25 @@ def test_a_damaged_object_is_named_and_never_skipped(tier, damage):
 
 
 @pytest.mark.long
+def test_a_missing_object_that_holds_up_a_new_replica_is_named(tier):
+    first, second, new = tier.brokers
+    log = tier.topic("held", replicas=[first.id, second.id]).fill(25)
+    log.wait_offloaded()
+    name = log.objects(MANIFEST)[-1]
+    whole = tier.store.get(name)
+    tier.store.delete(name)
+    log.client.ask("alter_partition_reassignments", 0, timeout_ms=30000, topics=[
+        {"name": log.topic, "partitions": [{"replicas": [new.id, first.id]}]}])
+    tier.wait(lambda: name in findings(tier), lambda: findings(tier))
+    assert new.id not in first.partitions()[log.topic, 0]["isr_nodes"]
+
+    tier.store.put(name, whole)
+    log.move(new, first)
+    log.check()
+    tier.wait(lambda: name not in findings(tier), lambda: findings(tier))
+
+
+@pytest.mark.long
 def test_a_segment_that_is_damaged_on_the_disk_is_not_recorded_as_copied(tier):
     log, leader = tier.topic("rotten").fill(10), tier.brokers[0]
     (file,) = leader.folders("rotten-0/*.log")
