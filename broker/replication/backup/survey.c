@@ -160,6 +160,9 @@ static enum err read_manifest(struct kbackup_survey *s, struct kbucket_call *c,
     uint64_t size = m.chunk_ends && m.chunks_n ? m.chunk_ends[m.chunks_n - 1] : (uint64_t)r->size;
     bool has_log = is_listed(s, o, LOG, size);
     if (!has_log || !is_listed(s, o, INDEXES, indexes)) {
+        if (s->state.writes && r->last < s->state.start) {
+            return ERR_OK; // a late write has brought back a part of a deleted segment
+        }
         return refuse(c, name, has_log ? KTIER_INDEXES : KTIER_LOG,
                       "is missing, or has another size than its manifest says");
     }

@@ -205,6 +205,18 @@ static void retention_explains_only_a_missing_front(void **state)
     expect(r, 30, 40, 1, true, "offsets 20 to 29");
 }
 
+// A late write has brought back the manifest of a segment that retention had deleted.
+static void remains_below_the_start_are_no_damage(void **state)
+{
+    struct rig *r = *state;
+    remove_object(r, put_segment(r, 0, 10), KTIER_INDEXES);
+    put_segment(r, 20, 30);
+    put_state(r, 10, 30, 35);
+    expect(r, 20, 30, 1, false, "offsets 10 to 19");
+    put_state(r, 9, 30, 35);
+    expect(r, 20, 30, 1, true, KTIER_INDEXES " is missing");
+}
+
 static void damage_counts_unless_another_segment_has_the_records(void **state)
 {
     struct rig *r = *state;
@@ -235,6 +247,7 @@ int main(void)
         TEST(the_state_adds_the_start_and_the_tail),
         TEST(a_later_segment_wins_unless_its_history_is_lost),
         TEST(retention_explains_only_a_missing_front),
+        TEST(remains_below_the_start_are_no_damage),
         TEST(damage_counts_unless_another_segment_has_the_records),
         TEST(a_damaged_state_leaves_the_segments),
     };
