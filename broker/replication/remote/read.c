@@ -141,8 +141,8 @@ static enum kremote_poll on_hole(struct kremote_read *q, int64_t offset)
         kremote_wait_begin(&q->log->waits, q->wait);
         return KREMOTE_WAITS;
     }
-    if (offset < ktier_list_start(&q->log->list, q->epochs)) {
-        return fail(q, ERR_IO); // a crash has set the log's start back, which does not last
+    if (ktier_list_has_deleted(&q->log->list, q->epochs, offset)) {
+        return fail(q, ERR_IO); // the log's start lags behind that deletion, which does not last
     }
     kremote_on_hole(q->remote, &q->log->of, offset);
     return fail(q, ERR_NOTFOUND);

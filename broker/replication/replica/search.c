@@ -85,6 +85,8 @@ static bool search_bucket(struct ksearch *s, struct kreplica *p)
         s->lookup = klookup_time(p->rm->remote, &p->tier->log.of, segment, s->ms, s->from, end);
         s->lookup->done = on_lookup;
         s->lookup->owner = s;
+    } else if (s->from < r.local_start && ktier_list_has_deleted(r.list, r.epochs, s->from)) {
+        finish(s, kremote_error_of(ERR_IO)); // by a later leader
     } else if (s->from < r.local_start) {
         kremote_on_hole(p->rm->remote, &p->tier->log.of, s->from);
         finish(s, kremote_error_of(ERR_NOTFOUND));

@@ -205,6 +205,13 @@ int64_t ktier_list_start(const struct ktier_list *l, const struct plog_epochs *e
     return end < l->deleted.start ? end : l->deleted.start;
 }
 
+bool ktier_list_has_deleted(const struct ktier_list *l, const struct plog_epochs *epochs,
+                            int64_t offset)
+{
+    bool is_later = l->deleted.epoch > plog_epochs_latest(epochs);
+    return offset < (is_later ? l->deleted.start : ktier_list_start(l, epochs));
+}
+
 // ---- records
 
 static void count(struct ktier_list *l, const struct ktier_segment *s, int sign)

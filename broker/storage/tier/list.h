@@ -67,5 +67,8 @@ int64_t ktier_list_copied_end(const struct ktier_list *l, const struct plog_epoc
                               int64_t from, int64_t limit);
 // The lowest start that such a log can have, after the deletions that the list knows of.
 int64_t ktier_list_start(const struct ktier_list *l, const struct plog_epochs *epochs);
+// Whether the offset is below that start, or was deleted by a leader that the log does not know.
+bool ktier_list_has_deleted(const struct ktier_list *l, const struct plog_epochs *epochs,
+                            int64_t offset);
 // The index of the first segment that may end above this offset.
 size_t ktier_list_seek(const struct ktier_list *l, int64_t offset);

@@ -188,6 +188,20 @@ static void test_a_deposed_leader_deletes_nothing(void **state)
     end(&r);
 }
 
+static void test_a_deposed_leader_takes_no_deletion_for_a_loss(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 20);
+    update(&r, add(&r, 0, 10, 0, KTIER_COPIED), KTIER_DELETING, 1, 10);
+    assert_true(ktier_list_has_deleted(&r.list, &r.epochs, 9));
+    assert_false(ktier_list_has_deleted(&r.list, &r.epochs, 10));
+    plog_epochs_assign(&r.epochs, 2, 5); // an unclean election has given those offsets anew
+    assert_true(ktier_list_has_deleted(&r.list, &r.epochs, 4));
+    assert_false(ktier_list_has_deleted(&r.list, &r.epochs, 5));
+    end(&r);
+}
+
 static void test_a_leader_with_an_old_start_learns_of_deletions(void **state)
 {
     (void)state;
@@ -343,6 +357,7 @@ int main(void)
         cmocka_unit_test(test_a_half_copied_segment_goes_when_others_have_its_offsets),
         cmocka_unit_test(test_the_last_copied_offset_outlives_its_segment),
         cmocka_unit_test(test_a_deposed_leader_deletes_nothing),
+        cmocka_unit_test(test_a_deposed_leader_takes_no_deletion_for_a_loss),
         cmocka_unit_test(test_a_leader_with_an_old_start_learns_of_deletions),
         cmocka_unit_test(test_tiering_that_kafka_has_turned_off_and_on_expires_nothing),
         cmocka_unit_test(test_a_log_begins_on_the_disk_if_all_its_segments_were_deleted),
