@@ -69,6 +69,8 @@ static bool is_named(const struct backup *b, const struct s3_object *o)
            kbackup_pieces_find(&b->state.pieces, &piece);
 }
 
+static const char is_missing[] = "is missing";
+
 // NULL: it is there and right.
 static const char *fault_of(const struct cluster *c, const struct backup *b,
                             const struct kbackup_piece *piece)
@@ -77,7 +79,7 @@ static const char *fault_of(const struct cluster *c, const struct backup *b,
     kbackup_piece_fmt(piece, name);
     const struct s3_object *o = object_of(c, b, name);
     if (!o) {
-        return "is missing";
+        return is_missing;
     }
     struct slice log = buf_slice(&o->bytes);
     if (log.n != piece->size || crc32c(0, log) != piece->crc) {
@@ -91,12 +93,14 @@ static const char *fault_of(const struct cluster *c, const struct backup *b,
     return is_committed ? NULL : "has other batches than the committed ones";
 }
 
+// A new leader cannot tell that the store has taken an old state. Its next listing finds the gap.
 static void check_pieces(struct cluster *c, const struct backup *b)
 {
     for (size_t i = 0; i < b->state.pieces.n; i++) {
         const struct kbackup_piece *piece = &b->state.pieces.v[i];
         const char *fault = fault_of(c, b, piece);
-        if (fault) {
+        bool is_inherited = c->tiers.has_taken_old_state && piece->epoch < b->state.leader_epoch;
+        if (fault && !(fault == is_missing && is_inherited)) {
             report_fail(&c->w->report, "the piece at %" PRId64 " of the backup of %s %s",
                         piece->start, b->of->name, fault);
             return;
@@ -131,6 +135,7 @@ static bool is_checked(const struct cluster *c, const struct backup *b)
 void backups_on_put(struct cluster *c, const struct s3_object *o)
 {
     struct backup b = backup_with(c, o);
+    c->tiers.has_taken_old_state |= b.of && o->is_outdated;
     if (is_checked(c, &b) && is_state(&b, o)) {
         check_pieces(c, &b);
         check_front(c, &b);
