@@ -99,7 +99,7 @@ static void check_pieces(struct cluster *c, const struct backup *b)
     for (size_t i = 0; i < b->state.pieces.n; i++) {
         const struct kbackup_piece *piece = &b->state.pieces.v[i];
         const char *fault = fault_of(c, b, piece);
-        bool is_inherited = c->tiers.has_taken_old_state && piece->epoch < b->state.leader_epoch;
+        bool is_inherited = b->of->has_old_backup && piece->epoch < b->state.leader_epoch;
         if (fault && !(fault == is_missing && is_inherited)) {
             report_fail(&c->w->report, "the piece at %" PRId64 " of the backup of %s %s",
                         piece->start, b->of->name, fault);
@@ -135,7 +135,9 @@ static bool is_checked(const struct cluster *c, const struct backup *b)
 void backups_on_put(struct cluster *c, const struct s3_object *o)
 {
     struct backup b = backup_with(c, o);
-    c->tiers.has_taken_old_state |= b.of && o->is_outdated;
+    if (b.of && o->is_outdated) {
+        b.of->topic->partitions[b.of->index].has_old_backup = true;
+    }
     if (is_checked(c, &b) && is_state(&b, o)) {
         check_pieces(c, &b);
         check_front(c, &b);

@@ -57,8 +57,6 @@ struct tiers {
     int64_t retention_bytes, retention_ms; // of the scratch topic; -1: none
     int32_t backup_ms;
 
-    bool has_taken_old_state; // of a backup, because the store ignores conditions
-
     bool is_steady_tiered, is_paused; // as the administrator has last been told
     bool asks_pause;
     int64_t clock_ahead_ms; // no broker's time of day has been further ahead
