@@ -10,6 +10,7 @@ enum {
     RETRY_MIN_MS = 50,
     RETRY_MAX_MS = 2000,
     DOUBT_MS = 3000,     // a broker of the source with old metadata may seem to lack records
+    DEPOSED_MS = 300000, // the same if its epoch is known to be old; a restored source stays so
     PAUSE_MIN_MS = 5000, // a shorter one is usual, and counts as none
     LAG_MIN_SYNCS = 120, // of link.sync.interval.ms; the same for a lag, as during the first copy
     TROUBLE_MAX = 600
@@ -147,16 +148,24 @@ static void doubt(struct kcopy *c, const char *why)
 {
     struct mono now = c->source->all->env->now;
     c->doubted = c->doubted.ns ? c->doubted : now;
-    if (mono_diff_ms(now, c->doubted) >= DOUBT_MS) {
+    bool is_deposed = c->leader_epoch >= 0 && c->leader_epoch < c->highest_epoch;
+    if (mono_diff_ms(now, c->doubted) >= (is_deposed ? DEPOSED_MS : DOUBT_MS)) {
         kcopy_stop(c, why);
     } else {
-        kcopy_retry(c, "%s", why);
+        kcopy_retry(c, "%s", is_deposed ? "the source names a leader of an earlier epoch" : why);
     }
 }
 
 #define TRUNCATED "the source was truncated, and lacks records that the mirror has"
 
 // ---- responses
+
+void kcopy_on_leader(struct kcopy *c, int32_t epoch)
+{
+    c->doubted = epoch == c->leader_epoch ? c->doubted : (struct mono){0};
+    c->leader_epoch = epoch;
+    c->highest_epoch = epoch > c->highest_epoch ? epoch : c->highest_epoch;
+}
 
 void kcopy_on_start(struct kcopy *c, int64_t source_start)
 {

@@ -60,7 +60,7 @@ static void take_topic(struct ksource *s, const struct metadata_response_topic *
         if (c && x->leader_id < 0) {
             kcopy_retry(c, "the partition has no leader at the source");
         } else if (c) {
-            c->leader_epoch = x->leader_epoch;
+            kcopy_on_leader(c, x->leader_epoch);
             klane_add(c, x->leader_id);
         }
     }

@@ -50,6 +50,7 @@ struct kcopy {
 
     struct khistory history;
     int32_t leader_epoch, last_epoch; // at the source: the present one, and that of the last batch
+    int32_t highest_epoch;            // that the source has named to this copy
     int64_t source_start, source_end; // -1: not known
     int64_t refused;                  // the last offset that was out of range
     int64_t heard_ms;                 // when the source last sent records, or had none
@@ -111,7 +112,8 @@ void kcopy_stop(struct kcopy *c, const char *why); // the whole mirror
 // Returns the batches to append. They are in the response, or else in `filler`.
 struct slice kcopy_on_fetched(struct kcopy *c, const struct fetch_response_partition *from,
                               struct buf *filler);
-void kcopy_on_refused(struct kcopy *c, int16_t error);      // its log has not taken those batches
+void kcopy_on_refused(struct kcopy *c, int16_t error); // its log has not taken those batches
+void kcopy_on_leader(struct kcopy *c, int32_t epoch);
 void kcopy_on_start(struct kcopy *c, int64_t source_start); // after OFFSET_OUT_OF_RANGE
 // The time up to which the source is known to have nothing else for it.
 int64_t kcopy_heard_ms(const struct kcopy *c);
