@@ -51,7 +51,7 @@ static bool awaits_restart(const struct replica *r)
 static bool partition_is_at_rest(const struct cluster *c, const struct partition *p,
                                  struct buf *why)
 {
-    if (p->stable < p->end && !mirrors_have_stopped(c, p)) { // only a failover ends those
+    if (p->stable < p->end && !mirrors_keep_open(c, p)) {
         buf_fmt(why, "a transaction of producer %" PRId64 " is open at %" PRId64 " of %s",
                 p->entries[p->stable].producer_id, p->stable, p->name);
     }

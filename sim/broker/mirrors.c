@@ -31,10 +31,16 @@ static bool is_mirror(const struct cluster *c, int topic)
     return state != KMIRROR_NONE && state != KMIRROR_ENDED;
 }
 
-bool mirrors_have_stopped(const struct cluster *c, const struct partition *p)
+bool mirrors_keep_open(const struct cluster *c, const struct partition *p)
 {
-    return c->pair && !p->topic->internal &&
-           pair_site(c)->mirrors[topic_of(p)].state == KMIRROR_STOPPED;
+    if (!c->pair || p->topic->internal || !is_mirror(c, topic_of(p))) {
+        return false;
+    }
+    const struct partition *from = partition_of(c->pair->source, topic_of(p), p->index);
+    bool lacks_marker = from && c->pair->source->truth.lost && from->leader >= 0 &&
+                        truth_leads(from, from->leader) &&
+                        from->replicas[from->leader].open->core.log.open_txn == p->stable;
+    return lacks_marker || pair_site(c)->mirrors[topic_of(p)].state == KMIRROR_STOPPED;
 }
 
 bool mirrors_exist(const struct cluster *c)

@@ -87,7 +87,9 @@ void mirrors_on_start(const struct cluster *c, const struct partition *p);  // i
 void mirrors_on_position(struct cluster *c, int32_t index, int64_t offset); // of PAIR_GROUP
 void mirrors_on_metadata(struct broker *b);
 bool mirrors_exist(const struct cluster *c); // that have not ended
-bool mirrors_have_stopped(const struct cluster *c, const struct partition *p);
+// Whether only a failover can end its first open transaction: it is a mirror that has stopped, or
+// whose source has lost the marker.
+bool mirrors_keep_open(const struct cluster *c, const struct partition *p);
 bool mirrors_have_caught_up(struct pair *pair, struct buf *why);
 
 // keys.c
