@@ -27,6 +27,7 @@ struct kwatch {
     struct kcluster_sighting sighting; // the latest
     bool is_suspect, is_deaf;          // in the cluster's view
     bool has_ended;                    // it is freed when its connection is closed
+    bool has_responded;                // since it has last ended or refused a connection
     bool is_due, wants_heartbeat;
     bool wants_alarm; // the next heartbeat carries one, so that the broker asks this one
     int32_t dials_left, waited_ticks;
@@ -81,15 +82,22 @@ static void on_lost(struct kpeer *p)
 static void before_event(struct kpeer *p, const struct env_event *ev)
 {
     struct kwatch *w = (struct kwatch *)p;
-    bool is_well = p->is_ready && !p->closing && !w->has_ended && !w->sighting.evidence;
+    bool is_refused = ev->type == ENV_DIAL_FAILED && ev->dialed.why == ERR_REFUSED;
+    bool is_gone = is_refused || (ev->type == ENV_CLOSED && !p->closing);
+    // A process may be silent for seconds while it dies. After that, a proxy in front of it may
+    // accept and end one connection after the other, which is no news.
+    bool is_news = w->has_responded || (p->is_ready && !w->sighting.evidence);
     mark_due(w);
     if (ev->type == ENV_DATA && kpeer_logs_in(p)) {
         kdetector_on_login(&w->member.detector);
     } else if (ev->type == ENV_DATA) {
+        w->has_responded = true;
         ksuccession_cancel(w->broker, p->id);
-    } else if (ev->type == ENV_CLOSED && is_well) {
+    } else if (is_gone && is_news && !w->has_ended) {
+        w->has_responded = false;
         ksuccession_begin(w->broker, p->id);
-    } else if (ev->type == ENV_DIAL_FAILED && ev->dialed.why == ERR_REFUSED) {
+    }
+    if (is_refused) {
         kdetector_on_refused(&w->member.detector);
         w->dials_left = 0;
     }

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A client that asks for the leaders just when a broker has died is not left with the dead one."""
+import signal
 import socket
 
 import kclient
@@ -19,20 +20,38 @@ def wait_successor(live, dead, topic):
     k.wait(lambda: k.leader(topic)() != dead.port, f"another leader of {topic}")
 
 
+def kill_and_ask(dying, other):
+    with kwire.Conn(other.port) as conn:
+        conn.ask("api_versions", 0, {})
+        dying.kill()
+        topics = conn.ask("metadata", 1, {"topics": None})["topics"]
+        if any(p["leader_id"] == dying.id for t in topics for p in t["partitions"]):
+            assert conn.socket.recv(1, socket.MSG_PEEK) == b""
+
+
 def test_a_client_gets_the_successors_or_is_disconnected(tmp_path):
     with Cluster(tmp_path, properties={"default.replication.factor": 3, "num.partitions": 3}) as c:
         c.start().wait_brokers_known()
         for dying, other in zip(c.nodes, c.nodes[1:] + c.nodes[:1], strict=True):
             kcat(other, "-P", "-t", f"t{dying.id}", stdin="x")
             wait_in_sync(other, 3)
-            conn = kwire.Conn(other.port)
-            conn.ask("api_versions", 0, {})
-            dying.kill()
-            topics = conn.ask("metadata", 1, {"topics": None})["topics"]
-            if any(p["leader_id"] == dying.id for t in topics for p in t["partitions"]):
-                assert conn.socket.recv(1, socket.MSG_PEEK) == b""
-            conn.close()
+            kill_and_ask(dying, other)
             dying.start()
+
+
+def test_that_holds_for_a_broker_that_was_silent_before_it_died(on_service):
+    """A large process may need seconds to end. Only one broker misses it, so it still leads."""
+    c = on_service(3, {"default.replication.factor": 3, "num.partitions": 3,
+                       "broker.suspicion.timeout.ms": 3600000,
+                       "zookeeper.session.timeout.ms": 60000}, start=False, tick_ms=3000)
+    witness, dying, _ = c.nodes
+    witness.properties["broker.suspicion.timeout.ms"] = 4000
+    c.start().wait_brokers_known()
+    kcat(witness, "-P", "-t", "t", stdin="x")
+    wait_in_sync(witness, 3)
+    dying.process.send_signal(signal.SIGSTOP)
+    witness.wait_logged(f"reporting broker {dying.id}", 60)
+    kill_and_ask(dying, witness)
 
 
 def test_the_election_of_a_failed_broker_is_refused_at_once(tmp_path):
