@@ -4,7 +4,8 @@ Reeve and Apache."""
 import harness
 import pytest
 import zk
-from reeve_shell import KINDS, SUPER, Running, Terminal, Way
+from reeve_shell import KINDS, SUPER, Running, Terminal
+from way import Way
 
 
 def new_server(kind, directory):

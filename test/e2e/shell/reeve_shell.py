@@ -10,8 +10,6 @@ import pty
 import re
 import select
 import signal
-import socket
-import struct
 import subprocess
 import termios
 import threading
@@ -19,7 +17,6 @@ import time
 
 import harness
 import timeouts
-import zk
 
 SHELL = os.environ.get("REEVE_SHELL", os.path.join(os.path.dirname(harness.REEVE_BIN), "reeve"))
 WAIT_S = 90
@@ -138,77 +135,6 @@ class Running:
         if self.proc.poll() is None:
             self.proc.kill()
             self.proc.wait()
-
-
-class Way:
-    """A proxy to a server. cut() breaks the connection, which looks to a client like the death of
-    the server. The proxy can also change addWatch to an operation that no server knows."""
-
-    def __init__(self, port):
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.hosts = f"127.0.0.1:{self.listener.getsockname()[1]}"
-        self.port = port
-        self.sockets = []
-        self.old, self.turned = False, 0
-        self.requests_left = None       # the proxy cuts itself after this number of requests
-        threading.Thread(target=self._accept, daemon=True).start()
-
-    def _accept(self):
-        while True:
-            try:
-                client, _ = self.listener.accept()
-                server = socket.create_connection(("127.0.0.1", self.port))
-            except OSError:
-                return
-            self.sockets += [client, server]
-            threading.Thread(target=self._requests, args=(client, server), daemon=True).start()
-            threading.Thread(target=self._copy, args=(server, client), daemon=True).start()
-
-    def _copy(self, a, b):
-        try:
-            while part := a.recv(65536):
-                b.sendall(part)
-        except OSError:
-            pass
-        for s in (a, b):
-            self._shutdown(s)
-
-    @staticmethod
-    def _shutdown(s):
-        try:
-            s.shutdown(socket.SHUT_RDWR)
-        except OSError:
-            pass
-
-    def _requests(self, client, server):
-        with client.makefile("rb") as f:
-            first = True
-            try:
-                while len(head := f.read(4)) == 4:
-                    body = f.read(struct.unpack(">i", head)[0])
-                    if self.old and not first and struct.unpack(">i", body[4:8])[0] == zk.ADD_WATCH:
-                        body = body[:4] + struct.pack(">i", 250) + body[8:]
-                        self.turned += 1
-                    if not first and self.requests_left is not None:
-                        self.requests_left -= 1
-                        if self.requests_left < 0:
-                            self.cut()
-                    first = False
-                    server.sendall(head + body)
-                server.shutdown(socket.SHUT_WR)
-            except OSError:
-                pass
-
-    def cut(self):
-        self._shutdown(self.listener)   # a thread may wait in accept()
-        self.listener.close()
-        for s in self.sockets:
-            self._shutdown(s)
-
-    def close(self):
-        self.cut()
-        for s in self.sockets:
-            s.close()
 
 
 class Piped:
