@@ -295,9 +295,22 @@ static void remove_entity(struct changes *c, int32_t version)
     }
 }
 
+static void notify(const struct changes *c)
+{
+    if (c->place->of_acls) {
+        kzk_notify_acls(c->k, c->place->cache == KZK_PREFIXED_ACLS,
+                        slice_skip(c->name.name, strlen(c->place->name)));
+    } else if (!is_unknown_to_kafka(c)) {
+        kzk_notify_config(c->k, "", c->name.name);
+    }
+}
+
 static void on_written(void *ctx, const struct reeve_result *r)
 {
     struct changes *c = ctx;
+    if (!r->error || r->maybe_done) {
+        notify(c);
+    }
     if (r->error == REEVE_BAD_VERSION || r->error == REEVE_NODE_EXISTS) {
         run_next(c);
     } else if (r->error == REEVE_NO_NODE) {
@@ -306,12 +319,6 @@ static void on_written(void *ctx, const struct reeve_result *r)
     } else if (r->error) {
         fail(c, r);
     } else {
-        if (c->place->of_acls) {
-            kzk_notify_acls(c->k, c->place->cache == KZK_PREFIXED_ACLS,
-                            slice_skip(c->name.name, strlen(c->place->name)));
-        } else if (!is_unknown_to_kafka(c)) {
-            kzk_notify_config(c->k, "", c->name.name);
-        }
         await_cache(c, (r->parts_n ? r->parts[1].stat : r->stat).mzxid);
     }
 }

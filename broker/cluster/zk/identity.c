@@ -169,7 +169,7 @@ void kzk_verify(void *kzk)
 
 static enum err read_optional(struct kzk *k, const char *path, struct reeve_result *r)
 {
-    enum reeve_error e = reeve_get(k->zk, path, NULL, r);
+    enum reeve_error e = kzk_get(k, path, r);
     return e && e != REEVE_NO_NODE ? kzk_log_failure(k, r) : ERR_OK;
 }
 

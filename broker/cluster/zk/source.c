@@ -146,6 +146,26 @@ enum err kzk_log_failure(const struct kzk *k, const struct reeve_result *r)
 
 // ---- start, on the caller's thread
 
+// The tries are counted, because a server may hang up at each of them.
+enum reeve_error kzk_request(struct kzk *k, struct reeve_request q, struct reeve_result *r)
+{
+    enum { TRIES = 10 };
+    for (int i = 1;; i++) {
+        enum reeve_error e = reeve_call(k->zk, &q, r);
+        bool is_lost = e == REEVE_CONNECTION_LOSS || e == REEVE_SESSION_EXPIRED;
+        if (!is_lost || i == TRIES || reeve_wait_connected(k->zk, k->options.connect_ms)) {
+            return e;
+        }
+        reeve_result_fini(r);
+        reeve_sync_async(k->zk, "/", NULL, NULL); // the next server may lag
+    }
+}
+
+enum reeve_error kzk_get(struct kzk *k, const char *path, struct reeve_result *r)
+{
+    return kzk_request(k, reeve_request_of(REEVE_OP_GET, path), r);
+}
+
 static enum err make_node(struct kzk *k, const char *path)
 {
     struct arena a = {0};
@@ -156,7 +176,7 @@ static enum err make_node(struct kzk *k, const char *path)
         struct reeve_result r;
         char *part = arena_fmt(&a, "%.*s", (int)(end - path), path);
         struct reeve_request q = kzk_create(k, part, NULL, 0, REEVE_PERSISTENT);
-        enum reeve_error re = reeve_call(k->zk, &q, &r);
+        enum reeve_error re = kzk_request(k, q, &r);
         // A parent may exist below a node that is closed to brokers.
         if (re && re != REEVE_NODE_EXISTS && !(re == REEVE_NO_AUTH && *end)) {
             e = kzk_log_failure(k, &r);
@@ -178,7 +198,7 @@ static enum err make_base_paths(struct kzk *k)
         struct reeve_result r;
         const char *path = kzk_path(k, &a, "%s", z->path);
         // After the first start all these znodes exist, so one read of each is enough.
-        if (reeve_exists(k->zk, path, NULL, &r)) {
+        if (kzk_request(k, reeve_request_of(REEVE_OP_EXISTS, path), &r)) {
             e = r.error == REEVE_NO_NODE ? make_node(k, path) : kzk_log_failure(k, &r);
         }
         reeve_result_fini(&r);
@@ -203,7 +223,7 @@ static enum err read_cluster_id(struct kzk *k, const char *expected)
     struct reeve_result r;
     const char *path = kzk_path(k, &a, KZ_CLUSTER_ID);
     enum err e = ERR_OK;
-    if (reeve_get(k->zk, path, NULL, &r) == REEVE_NO_NODE && !expected) {
+    if (kzk_get(k, path, &r) == REEVE_NO_NODE && !expected) {
         reeve_result_fini(&r);
         uint8_t id[16];
         char id_text[KID_TEXT + 1];
@@ -212,9 +232,9 @@ static enum err read_cluster_id(struct kzk *k, const char *expected)
         kznode_put_cluster_id(&json, id_text);
         e = make_node(k, kzk_path(k, &a, KZ_CLUSTER));
         // If another broker is faster, its id is used.
-        struct reeve_request q = kzk_create(k, path, json.p, json.n, REEVE_PERSISTENT);
-        reeve_call(k->zk, &q, NULL);
-        reeve_get(k->zk, path, NULL, &r);
+        kzk_request(k, kzk_create(k, path, json.p, json.n, REEVE_PERSISTENT), &r);
+        reeve_result_fini(&r);
+        kzk_get(k, path, &r);
     }
     struct slice id = kznode_get_stored_id(slice_of(r.data, r.data_len), &a);
     if (expected && (!r.error || r.error == REEVE_NO_NODE) && !slice_eq_str(id, expected)) {
@@ -276,7 +296,7 @@ static enum err start_client(struct kzk *k, const struct kzk_options *how)
 static enum err find_root(struct kzk *k)
 {
     struct reeve_result r;
-    enum reeve_error re = reeve_get(k->zk, KZ_ROOT, NULL, &r);
+    enum reeve_error re = kzk_get(k, KZ_ROOT, &r);
     enum err e = re && re != REEVE_NO_NODE ? kzk_log_failure(k, &r) : ERR_OK;
     if (!re && r.data) {
         k->root = kzk_root_of(r.data, &k->mem);
@@ -330,7 +350,8 @@ enum err kzk_new_broker_id(struct kzk *k, int32_t *id)
     struct arena a = {0};
     struct reeve_result r;
     enum err e = ERR_OK;
-    if (reeve_set(k->zk, kzk_path(k, &a, KZ_SEQID), NULL, 0, REEVE_ANY_VERSION, &r)) {
+    const char *path = kzk_path(k, &a, KZ_SEQID);
+    if (kzk_request(k, reeve_request_set(path, NULL, 0, REEVE_ANY_VERSION), &r)) {
         e = kzk_log_failure(k, &r);
     }
     *id = RESERVED_MAX + r.stat.version;

@@ -227,6 +227,10 @@ struct reeve_request kzk_create(const struct kzk *k, const char *path, const voi
                                 uint32_t flags);
 struct reeve_request kzk_multi(const struct reeve_request *parts, size_t n);
 struct reeve_request kzk_versioned(enum reeve_op op, const char *path, int32_t version);
+// These two block, and are for the start. They repeat the request if its connection or session is
+// lost, as at an election. So it must do no harm if it is executed twice.
+enum reeve_error kzk_request(struct kzk *k, struct reeve_request q, struct reeve_result *r);
+enum reeve_error kzk_get(struct kzk *k, const char *path, struct reeve_result *r);
 void kzk_publish(struct kzk *k, struct kcluster_update *update); // to the broker; takes ownership
 // Posts the result of a change, and frees the change.
 void kzk_complete(struct kzk *k, struct kcluster_change *change, int16_t error, const char *text,
