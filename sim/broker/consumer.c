@@ -177,6 +177,9 @@ static void take_records(struct consumer *c, const struct fetch_response_partiti
     int64_t *offset = &c->places[a->partition_index].offset;
     struct slice rest = a->records;
     for (struct kbatch b; kbatch_next(&rest, &b) == ERR_OK; *offset = kbatch_last_offset(&b) + 1) {
+        while (*offset < p->end && p->entries[*offset].base < 0) { // a mirror's source lacked it
+            ++*offset;
+        }
         const struct entry *e = *offset < p->end ? &p->entries[*offset] : NULL;
         if (!e || e->base != b.base_offset || e->crc != b.crc || !tiers_allow_epoch(u, p, e, &b) ||
             !kbatch_crc_is_valid(&b)) {

@@ -135,7 +135,7 @@ static void look_at_disk(struct receipts *r, int32_t id, int32_t partition)
         if (is_whole && kbatch_last_offset(&c.v[i]) >= end) {
             end = kbatch_last_offset(&c.v[i]) + 1;
         }
-        if (!(c.v[i].attributes & KBATCH_CONTROL)) {
+        if (c.v[i].count && !(c.v[i].attributes & KBATCH_CONTROL)) { // a mirror has empty ones
             note_copy(r, &c, i, id, is_whole && id < r->cluster->brokers_n);
         }
     }
