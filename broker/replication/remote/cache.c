@@ -233,6 +233,8 @@ static void on_loaded(struct ktransfer *t)
     TAILQ_INSERT_TAIL(&x->pool->lru, x, link);
     if (!is_window(x)) {
         kcache_recount(x->segment);
+    } else if (t->err == ERR_CORRUPT) {
+        x->segment->is_doubted = true;
     }
     kremote_on_read(c->remote, t, &x->segment->record, false);
     kremote_wake_all(&x->waits);
@@ -298,7 +300,7 @@ struct kcached_segment *kcache_segment(struct kcache *c, const struct ktier_part
     struct kcached_segment *g =
         key ? (struct kcached_segment *)((char *)key - offsetof(struct kcached_segment, key))
             : NULL;
-    if (g && !has_expired(&g->item)) {
+    if (g && !has_expired(&g->item) && !(g->is_doubted && is_free(&g->item))) {
         return g;
     }
     if (g) {

@@ -61,6 +61,7 @@ struct kcached_segment {
 
     struct mono damaged_until; // reads at `damaged_at` fail without another download
     uint64_t damaged_at;
+    bool is_doubted; // a window did not fit the manifest, which may have been damaged in transit
 };
 
 struct kcache_pool {
