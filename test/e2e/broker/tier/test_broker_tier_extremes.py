@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tiered storage with rare settings, at its limits, and after events that seldom come together."""
 import concurrent.futures
+import json
 import os
 import pathlib
 import shutil
@@ -154,6 +155,24 @@ def test_many_partitions_wait_idly_for_a_store_that_is_down(tmp_path):
             assert len(c.nodes[0].folders("many-*/*.log")) == 2 * count
             c.wait(lambda: cpu_share(c.nodes[0]) < 0.02, "the broker rests")
         c.wait(lambda: sum(n.endswith(MANIFEST) for n in c.objects()) == count, "all are copied")
+
+
+def test_a_manifest_that_does_not_fit_its_log_is_read_again(tmp_path):
+    with TieredCluster(tmp_path, ALONE, {"rsm.config.compression.enabled": "true"}) as c:
+        log = c.start().topic("doubted").fill(15)
+        log.wait_offloaded()
+        (name,) = log.objects(MANIFEST)
+        whole = c.store.get(name)
+        wrong = json.loads(whole)
+        wrong["compression"], chunks = False, wrong["chunkIndex"]
+        chunks.update(type="fixed", transformedChunkSize=chunks["originalChunkSize"],
+                      finalTransformedChunkSize=chunks["originalFileSize"])
+        c.store.put(name, json.dumps(wrong).encode())
+        log.wait(lambda: kclient.errors(log.fetch(0)), "an error")
+        log.leader().wait_logged("the object has fewer than")
+        c.store.put(name, whole)
+        log.wait(lambda: log.fetch(0)["records"], "the repaired manifest is read")
+        log.check()
 
 
 @pytest.mark.long
