@@ -62,6 +62,9 @@ static void on_verified(struct kzk *k)
         kzk_publish_entity(k, paths + at);
     }
     buf_fini(&k->deferred_entities);
+    if (k->registered && k->generation) { // the write may have been lost with a connection
+        kzk_store_generation(k, k->generation);
+    }
     kzk_reconcile_soon(k);
 }
 
@@ -204,7 +207,7 @@ enum err kzk_doubts_kraft_epoch(struct kzk *k, int32_t broker, int64_t epoch, bo
     return e;
 }
 
-// A lost write leaves a lower number, which is safe: no directory is mistaken for an old one.
+// Until the write succeeds, the copies of the previous generation pass as current.
 void kzk_store_generation(struct kzk *k, int64_t generation)
 {
     struct arena a = {0};

@@ -2,6 +2,7 @@
 """The connection to the coordination service ends during a write, as it does at an election."""
 import contextlib
 import json
+import shutil
 
 import pytest
 import zk
@@ -45,6 +46,21 @@ def test_a_start_outlasts_its_session(on_service):
         node.launch().wait_logged("no request was answered", 30)
         c.service.start()
         node.wait_ready().stop()
+
+
+def test_an_old_copy_of_a_directory_is_still_noticed(on_service, tmp_path):
+    c = on_service(1)
+    (node,), path = c.nodes, "/admin/reeve_generations/1"
+    node.stop()
+    shutil.copytree(node.data, tmp_path / "copy")
+    with losing(c, zk.SET_DATA, path), zk.Conn(c.service.port) as conn:
+        before = int(conn.get(path)[0])
+        node.start()
+        poll_until(lambda: int(conn.get(path)[0]) > before, 20, node.log)
+        node.kill()
+        shutil.rmtree(node.data)
+        shutil.move(tmp_path / "copy", node.data)
+        node.start().wait_logged("is new, or an old copy")
 
 
 def test_kafka_hears_of_a_setting_that_may_have_changed(on_service):
