@@ -41,6 +41,12 @@ def create(nodes, partitions=1):
                            20, node.log)
 
 
+def is_name_free(node):
+    """Only the broker that has deleted a topic knows that at once."""
+    return administer.error(node.port, "create_topics", 7, timeout_ms=20000, validate_only=True,
+                            topics=[administer.placed_topic("t", [[node.id]])]) == "NONE"
+
+
 def test_no_concurrent_change_of_settings_is_lost(nodes):
     create(nodes)
     items = [f"0:{i}" for i in range(12)]
@@ -76,6 +82,7 @@ def test_a_frozen_broker_does_not_bring_back_a_deleted_topic(nodes, name):
             conn.send(conn.frame(name, 1, request))
             assert administer.error(port, "delete_topics", 4, topic_names=["t"],
                                     timeout_ms=30000) == "NONE"
+            harness.poll_until(lambda: is_name_free(nodes[1]), 20, nodes[1].log)
             create(nodes[1::-1], 2)
         finally:
             os.kill(frozen.process.pid, signal.SIGCONT)
