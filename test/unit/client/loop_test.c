@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -128,7 +129,10 @@ static void *serve(void *ctx)
         for (size_t i = 0; i < CONNS_MAX; i++) {
             p[2 + i] = (struct pollfd){s->conns[i], POLLIN, 0};
         }
-        must(poll(p, 2 + CONNS_MAX, -1) > 0);
+        if (poll(p, 2 + CONNS_MAX, -1) < 0) {
+            must(errno == EINVAL); // while no_descriptors() has lowered the limit of open files
+            continue;
+        }
         if (p[0].revents) {
             return NULL;
         }
