@@ -11,6 +11,7 @@ import subprocess
 import time
 
 import harness
+import kclient
 import kshell
 import pytest
 import stores
@@ -122,9 +123,22 @@ class Ledger:
         return self.committed()
 
 
-def read_as_group(node, *until):
+def read_all(node):
+    """Returns the partition, offset and value of each committed record."""
+    text = consume(node, "ledger", "-X", "check.crcs=true", "-f", "%p %o %s\n")
+    return sorted((int(p), int(o), value) for p, o, value in map(str.split, text.splitlines()))
+
+
+def commit_before(c, stored, value):
+    """`kcat -G -c` would not do: in a topic with transactions it can commit more than it prints."""
+    kclient.Client(c.nodes).ask_group("offset_commit", 7, "auditors", topics=[{
+        "name": "ledger", "partitions": [{"partition_index": p, "committed_offset": offset}
+                                         for p, offset, v in stored if v == value]}])
+
+
+def read_as_group(node):
     """Returns the values of each partition."""
-    text = kcat(node, "-G", "auditors", "-q", *until, "-X", "auto.offset.reset=earliest",
+    text = kcat(node, "-G", "auditors", "-q", "-e", "-X", "auto.offset.reset=earliest",
                 "-X", "check.crcs=true", "-f", "%p %s\n", "ledger", timeout=600)
     rows = [line.split() for line in text.splitlines()]
     return [[value for p, value in rows if int(p) == index] for index in range(PARTITIONS)]
@@ -170,10 +184,11 @@ def test_ten_times_the_disks_and_a_return_from_the_bucket(tmp_path):
             logs = [Log(c, "ledger", index) for index in range(PARTITIONS)]
             c.wait(lambda: all((p := log.fetch(log.offset(LATEST)))["last_stable_offset"] ==
                                p["high_watermark"] for log in logs), "the last markers")
-            stored = consume(c.nodes[0], "ledger", "-X", "check.crcs=true", "-f", "%p %s\n")
-            assert sorted(stored.splitlines()) == sorted(
-                f"{p} {n}" for p in range(PARTITIONS) for n in committed)
-        before = read_as_group(c.nodes[0], "-c", len(committed))
+            stored = read_all(c.nodes[0])
+            assert [(p, value) for p, _, value in stored] == list(
+                itertools.product(range(PARTITIONS), committed))
+        unread = committed[len(committed) // 3:]
+        commit_before(c, stored, unread[0])
         wait_backed_up(c)
 
         c.kill()
@@ -183,8 +198,8 @@ def test_ten_times_the_disks_and_a_return_from_the_bucket(tmp_path):
         command = re.search(r"## Restoring a cluster.*?^ +reeve kafka (.*?)$", MANUAL.read_text(),
                             re.DOTALL | re.MULTILINE)[1]
         print(kshell.Shell(c.addresses).ok(*command.split(), "--yes"))
-        after = read_as_group(c.nodes[1], "-e")
-        assert [a + b for a, b in zip(before, after, strict=True)] == [committed] * PARTITIONS
+        assert read_as_group(c.nodes[1]) == [unread] * PARTITIONS
+        assert read_all(c.nodes[0]) == stored
         kcat(c.nodes[2], "-P", "-t", "ledger", "-p", 0, stdin="new\n")
-        assert read_as_group(c.nodes[1], "-e") == [["new"], [], []]
+        assert read_as_group(c.nodes[1]) == [["new"], [], []]
         kshell.Shell(c.addresses).ok("tier", "verify")
