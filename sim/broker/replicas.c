@@ -54,9 +54,11 @@ uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, 
     return sum;
 }
 
-// Passes over the offsets below `to` that a mirror's source had deleted.
-static int64_t skip_hole(const struct partition *p, int64_t at, int64_t to)
+// Passes over the offsets that a leader has deleted, and over those below `to` that a mirror's
+// source had deleted.
+static int64_t skip_deleted(const struct partition *p, int64_t at, int64_t to)
 {
+    at = at > p->start ? at : p->start;
     while (at < to && at < p->end && p->entries[at].base < 0) {
         at++;
     }
@@ -72,7 +74,7 @@ static bool is_as_committed(const struct partition *p, const struct replica *r,
     if (kbatch_last_offset(b) < p->start) {
         return true;
     }
-    int64_t next = skip_hole(p, r->checked > p->start ? r->checked : p->start, b->base_offset);
+    int64_t next = skip_deleted(p, r->checked, b->base_offset);
     return e->base == b->base_offset && e->leader_epoch == b->leader_epoch &&
            (e->producer_id == b->producer_id || b->count == 0) &&
            (p->topic->is_compacted || (e->crc == b->crc && b->base_offset <= next));
@@ -152,7 +154,7 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
     }
     bool trimmed =
         log->start > 0 && !p->topic->internal && strcmp(p->topic->name, topic_names[SCRATCH]) != 0;
-    if (trimmed || (skip_hole(p, r->checked, to) < to && !p->topic->is_compacted)) {
+    if (trimmed || (skip_deleted(p, r->checked, to) < to && !p->topic->is_compacted)) {
         report_fail(&truth->w->report, "the files of %s on broker %d lack records below %" PRId64,
                     p->name, id, to);
     }
