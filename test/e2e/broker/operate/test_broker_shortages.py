@@ -90,7 +90,7 @@ def test_many_offline_replicas_take_little_memory(tmp_path):
           kwire.Conn(c.start().nodes[0].port) as conn):
         node, pid, topic = c.nodes[0], c.nodes[0].process.pid, "t" * 240
         conn.ask("api_versions", 0, {})
-        files = len(os.listdir(f"/proc/{pid}/fd")) + 8
+        files = len(os.listdir(f"/proc/{pid}/fd")) + 4  # the start frees a few more
         resource.prlimit(pid, resource.RLIMIT_NOFILE, (files, files))
         conn.ask("create_topics", 2, {"timeout_ms": 1000, "topics": [
             {"name": topic, "num_partitions": 3000, "replication_factor": 1}]})
