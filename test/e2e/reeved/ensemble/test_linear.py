@@ -15,6 +15,8 @@ import pytest
 import ensemble
 import harness
 import history
+import mover
+import zk
 
 STORM_S = harness.LONG_S or 8.0
 SEED = random.randrange(1 << 30) if harness.LONG_S else 1
@@ -209,12 +211,38 @@ def test_storm(make_ensemble, faults):
     storm(e, faults, SEED)
 
 
+class MoverWithUniqueXids(mover.Mover):
+    """Continues its xids on the next connection, as Java's client does. Under Apache's leader, a
+    repeated xid can get the result of the former connection's write, also at Apache's followers."""
+    xid = 0
+
+    def call(self, op, body=b""):
+        self.connect().xid = self.xid
+        self.xid += 1
+        return super().call(op, body)
+
+
 @pytest.mark.parametrize("faults", [["kill", "isolate"], *harness.long(
     ["pause", "term"], ["one_way", "slow"])], ids="-".join)
 @pytest.mark.parametrize("members", ["ARR", "AAR", *harness.long("RRA", "RAR")])
-def test_storm_mixed(make_ensemble, members, faults):
+def test_storm_mixed(make_ensemble, monkeypatch, members, faults):
+    monkeypatch.setattr(mover, "Mover", MoverWithUniqueXids)
     e = make_ensemble(members, relays=True, apache=ensemble.STORM_APACHE).start(leader=3)
     storm(e, faults, SEED)
+
+
+@pytest.mark.parametrize("members", ["RRR", *harness.long("ARR")])
+def test_a_repeated_xid_gets_its_own_result(make_ensemble, members):
+    """kazoo begins at 1 on each connection. The session moves while its write is in flight."""
+    e = make_ensemble(members, relays=True, config={"suspicionTimeout": 0}).start(leader=3)
+    old = zk.Conn(e[3].port)
+    with zk.Conn(e[1].port, handshake=False) as new:
+        e.network("open", e[3], delay_s=0.2)
+        xid = old.send(zk.CREATE, zk.create_request("/old", b""))
+        new.handshake(15000, *old.session, 0)
+        old.drop()
+        reply = new.call(zk.CREATE, zk.create_request("/new", b""), xid)
+        assert (reply.err, reply.body) == (0, zk.ustr("/new"))
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="a file system of its own needs root")
