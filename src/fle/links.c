@@ -29,6 +29,7 @@ struct peer {
     bool retry_is_quick;  // it is not counted in `tries`
     bool heard;           // on its present connection
     struct mono retry_at, quick_until;
+    struct mono asked_until; // a request to dial back may be in flight
     struct buf next, last;
 };
 
@@ -276,6 +277,7 @@ static void retry_later(struct peer *p, struct mono now)
 static void dial_failed(struct links *l, struct peer *p)
 {
     p->dial = 0;
+    p->asked_until = (struct mono){0};
     act(l, (struct links_action){.type = LINKS_DOWN, .sid = p->sid});
 }
 
@@ -381,6 +383,7 @@ static void on_dialed(struct links *l, const struct links_event *ev)
                                  .bytes = arena_copy(&l->arena, buf_slice(&l->hello))});
     if (l->settings.sid < p->sid) {
         act(l, (struct links_action){.type = LINKS_CLOSE, .conn = ev->conn});
+        p->asked_until = mono_add_ms(ev->now, LINKS_DIAL_BACK_MS);
         retry_later(p, ev->now); // in case it does not dial back
         return;
     }
@@ -525,6 +528,10 @@ static void try_again(struct links *l, struct peer *p, struct mono now)
 // down. More retries follow, because the dying process may still have accepted the first one.
 static void mend(struct links *l, struct peer *p, struct mono now)
 {
+    if (now.ns < p->asked_until.ns) {
+        retry_later(p, p->asked_until);
+        return;
+    }
     if (p->heard) {
         p->quick_until = mono_add_ms(now, LINKS_RETRY_MS);
     }

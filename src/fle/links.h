@@ -23,6 +23,10 @@
 //
 // A process takes milliseconds to close its sockets, and the election waits for its port to refuse.
 // So for LINKS_RETRY_MS after a working connection has broken, there are further, quick retries.
+//
+// Each request to dial back makes the larger server replace its connection. So if one closes within
+// LINKS_DIAL_BACK_MS after a request, the retry waits for the end of that time. On a slow path each
+// retry would otherwise end the next connection before a vote has passed, and cause more retries.
 #pragma once
 
 #include "base/mtime.h"
@@ -37,6 +41,7 @@ enum {
                                        // anybody can cause them
     LINKS_RETRY_MS = 50, // enough for a living server to dial back; a dead one refuses
     LINKS_QUICK_RETRY_MS = 8,
+    LINKS_DIAL_BACK_MS = 1000,
     LINKS_DIAL_ADDRS_MAX = 2 * MEMBERS_ADDRS_MAX
 };
 

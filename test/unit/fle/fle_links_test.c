@@ -245,6 +245,27 @@ static void a_dying_server_is_dialed_again_soon_but_not_for_ever(void **state)
     links_free(&r.links);
 }
 
+// The larger server closes a connection for each knock that arrives late.
+static void a_late_knock_causes_no_further_ones(void **state)
+{
+    (void)state;
+    struct rig r;
+    open_rig(&r, 1);
+    send(&r, 2, "one");
+    dialed(&r, check_dial(&r, 0, 2, "h2", 21842), 4);
+    accept(&r, 5);
+    hello_from(&r, 5, 2, "h2:21842");
+    data(&r, 5, SLICE_LIT("\0\0\0\1x"));
+    send(&r, 2, "two");
+    conn_event(&r, LINKS_CLOSED, 5);
+    assert_int_equal(r.out.n, 0);
+    assert_true(links_next(r.links, &r.now)); // in case it has died instead
+    assert_int_equal(mono_diff_ms(r.now, (struct mono){0}), LINKS_DIAL_BACK_MS + LINKS_RETRY_MS);
+    step(&r, (struct links_event){.type = LINKS_TIMER});
+    check_dial(&r, 0, 2, "h2", 21842);
+    links_free(&r.links);
+}
+
 static void a_smaller_one_that_knocks_is_dialed_where_it_says(void **state)
 {
     (void)state;
@@ -776,6 +797,7 @@ int main(void)
         cmocka_unit_test(the_smaller_knocks_and_is_dialed_back),
         cmocka_unit_test(a_knock_that_nobody_answers_is_repeated_once),
         cmocka_unit_test(a_dying_server_is_dialed_again_soon_but_not_for_ever),
+        cmocka_unit_test(a_late_knock_causes_no_further_ones),
         cmocka_unit_test(a_smaller_one_that_knocks_is_dialed_where_it_says),
         cmocka_unit_test(strangers),
         cmocka_unit_test(any_cut_of_the_bytes_is_the_same),
