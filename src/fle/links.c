@@ -27,7 +27,7 @@ struct peer {
                           // peer has sent something
     bool retry;           // dial again at retry_at unless it is up by then
     bool retry_is_quick;  // it is not counted in `tries`
-    bool heard;           // on its present connection
+    bool heard;           // on its last connection, unless we may have caused its close
     struct mono retry_at, quick_until;
     struct mono asked_until; // a request to dial back may be in flight
     struct buf next, last;
@@ -383,8 +383,11 @@ static void on_dialed(struct links *l, const struct links_event *ev)
                                  .bytes = arena_copy(&l->arena, buf_slice(&l->hello))});
     if (l->settings.sid < p->sid) {
         act(l, (struct links_action){.type = LINKS_CLOSE, .conn = ev->conn});
-        p->asked_until = mono_add_ms(ev->now, LINKS_DIAL_BACK_MS);
-        retry_later(p, ev->now); // in case it does not dial back
+        struct mono until = mono_add_ms(ev->now, LINKS_DIAL_BACK_MS);
+        p->asked_until = until.ns > p->asked_until.ns ? until : p->asked_until;
+        if (p->heard) {
+            retry_later(p, ev->now); // it may be dying, and then does not dial back
+        }
         return;
     }
     add_conn(l, ev->conn)->sid = p->sid;
@@ -529,8 +532,11 @@ static void try_again(struct links *l, struct peer *p, struct mono now)
 static void mend(struct links *l, struct peer *p, struct mono now)
 {
     if (now.ns < p->asked_until.ns) {
-        retry_later(p, p->asked_until);
+        p->heard = false;
         return;
+    }
+    if (p->tries && l->settings.sid < p->sid) {
+        p->asked_until = mono_add_ms(now, LINKS_RETRY_PAUSE_MS);
     }
     if (p->heard) {
         p->quick_until = mono_add_ms(now, LINKS_RETRY_MS);

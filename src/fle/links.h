@@ -19,14 +19,17 @@
 // If a connection breaks and the peer has sent nothing since the last SEND, that message may be
 // lost. It is then sent again on a new connection: at once, and a second time after LINKS_RETRY_MS,
 // because a dying process may have accepted the first retry. A server with a smaller sid also dials
-// again if the larger one does not dial back. In all other cases the next SEND dials.
+// again if a working connection has broken and the larger one does not dial back. In all other
+// cases the next SEND dials.
 //
 // A process takes milliseconds to close its sockets, and the election waits for its port to refuse.
 // So for LINKS_RETRY_MS after a working connection has broken, there are further, quick retries.
 //
-// Each request to dial back makes the larger server replace its connection. So if one closes within
-// LINKS_DIAL_BACK_MS after a request, the retry waits for the end of that time. On a slow path each
-// retry would otherwise end the next connection before a vote has passed, and cause more retries.
+// Each request to dial back makes the larger server replace its connection. On a slow path each
+// retry would thus end the next connection before a vote has passed, and cause more retries. So the
+// smaller server does not retry a close within LINKS_DIAL_BACK_MS after a request. A path can be
+// slower than that, so it also retries only one close in LINKS_RETRY_PAUSE_MS. A failed dial ends
+// both periods.
 #pragma once
 
 #include "base/mtime.h"
@@ -42,6 +45,7 @@ enum {
     LINKS_RETRY_MS = 50, // enough for a living server to dial back; a dead one refuses
     LINKS_QUICK_RETRY_MS = 8,
     LINKS_DIAL_BACK_MS = 1000,
+    LINKS_RETRY_PAUSE_MS = 60000,
     LINKS_DIAL_ADDRS_MAX = 2 * MEMBERS_ADDRS_MAX
 };
 
