@@ -423,7 +423,7 @@ class Client(zk.Conn):
         """Also reads the answers to its pings, which `quiet` and `next_event` do not expect."""
         reply = super().call(op, body, xid)
         with contextlib.suppress(zk.Closed):    # the next read reports it
-            while self.unasked and op != zk.CLOSE_SESSION:
+            while self.unasked:
                 assert super().recv_reply().xid == -2
                 self.unasked -= 1
         return reply
