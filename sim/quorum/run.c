@@ -95,9 +95,34 @@ static bool node_is_healthy(const struct sim_node *n, struct buf *why)
     return why->n == 0;
 }
 
+// A change of the voters is unfinished again if only a wiped node had stored its commit. An
+// election then needs a majority of the former voters, which they may not have without that node.
+static bool lacks_former_voters(const struct quorum_run *r)
+{
+    struct kvoters known = {0}, blank = {0};
+    for (const struct sim_node *n = r->nodes; n < r->nodes + r->controllers_n; n++) {
+        const struct kquorum *q = n->loop.quorum;
+        if (n->is_retired) {
+            continue;
+        }
+        if (!q || !kquorum_node(q)) {
+            return false;
+        }
+        known = q->member.voters.version > known.version ? q->member.voters : known;
+        if (q->member.view.is_blank) {
+            kvoters_add(&blank, n->id);
+        }
+    }
+    size_t lost = 0;
+    for (size_t i = 0; i < known.n; i++) {
+        lost += kvoters_have(&blank, known.ids[i]);
+    }
+    return known.version < r->w->ledger->voters.version && lost && 2 * lost >= known.n;
+}
+
 static bool is_healthy(const struct quorum_run *r, struct buf *why)
 {
-    if (r->may_stay_down) {
+    if (r->may_stay_down || lacks_former_voters(r)) {
         return r->w->now_ns - r->phase_ns > DOWN_S * SIM_S;
     }
     for (uint32_t i = 0; i < r->nodes_n; i++) {
