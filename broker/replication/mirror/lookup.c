@@ -3,7 +3,11 @@
 // Asks a source who leads the partitions, and where the logs begin that have refused an offset.
 #include "broker/replication/mirror/parts.h"
 
-enum { LEADERLESS_MS = 1000 }; // so long a partition without a leader may hold up the others
+enum {
+    LEADERLESS_MS = 1000, // so long a partition without a leader may hold up the others
+    OTHERS_MS = 2000,     // the same for a further broker that does not respond
+    OTHERS_MAX = 4        // in one lookup
+};
 
 static void move_all(struct kcopies *from, struct kcopies *to)
 {
@@ -38,12 +42,28 @@ static struct kcopy *find(const struct ksource *s, struct slice topic, int32_t i
 
 // ---- leaders
 
+static bool is_other_topic(const struct ksource *s, const struct ktopic *own,
+                           const struct metadata_response_topic *t)
+{
+    struct kmirror m = kmirror_of(s->all->meta, own);
+    return !ktopic_id_is_null(&m.source_id) && !ktopic_id_is_null(&t->topic_id) &&
+           memcmp(&m.source_id, &t->topic_id, sizeof(m.source_id)) != 0;
+}
+
+static void place(struct kcopy *c, const struct metadata_response_partition *x)
+{
+    if (x->leader_id < 0) {
+        kcopy_retry(c, "the partition has no leader at the source");
+    } else {
+        kcopy_on_leader(c, x->leader_epoch);
+        klane_add(c, x->leader_id);
+    }
+}
+
 static void take_topic(struct ksource *s, const struct metadata_response_topic *t)
 {
     const struct ktopic *own = t->name.p ? ktopics_get(&s->all->meta->topics, t->name) : NULL;
-    struct kmirror m = kmirror_of(s->all->meta, own);
-    bool is_other = !ktopic_id_is_null(&m.source_id) && !ktopic_id_is_null(&t->topic_id) &&
-                    memcmp(&m.source_id, &t->topic_id, sizeof(m.source_id)) != 0;
+    bool is_other = is_other_topic(s, own, t);
     for (int32_t i = 0; own && (t->error_code || is_other) && i < own->replicas_n; i++) {
         struct kcopy *c = find(s, t->name, i, &s->asking);
         if (c && t->error_code == KERR_TOPIC_AUTHORIZATION_FAILED) {
@@ -57,11 +77,23 @@ static void take_topic(struct ksource *s, const struct metadata_response_topic *
     for (int32_t i = 0; i < t->partitions_n; i++) {
         const struct metadata_response_partition *x = &t->partitions[i];
         struct kcopy *c = find(s, t->name, x->partition_index, &s->asking);
-        if (c && x->leader_id < 0) {
-            kcopy_retry(c, "the partition has no leader at the source");
-        } else if (c) {
-            kcopy_on_leader(c, x->leader_epoch);
-            klane_add(c, x->leader_id);
+        if (c) {
+            place(c, x);
+        }
+    }
+}
+
+static void take_later_leaders(struct ksource *s, const struct metadata_response *r)
+{
+    for (int32_t i = 0; r && slice_eq(r->cluster_id, s->cluster_id) && i < r->topics_n; i++) {
+        const struct metadata_response_topic *t = &r->topics[i];
+        for (int32_t k = 0; k < t->partitions_n; k++) {
+            const struct metadata_response_partition *x = &t->partitions[k];
+            struct kcopy *c = find(s, t->name, x->partition_index, &s->asking);
+            if (c && c->doubted.ns && x->leader_epoch > c->leader_epoch &&
+                !is_other_topic(s, c->replica->topic, t)) {
+                place(c, x);
+            }
         }
     }
 }
@@ -74,10 +106,30 @@ static void take_leaders(struct ksource *s)
     } else if (!slice_eq(r->cluster_id, s->cluster_id)) {
         retry_all(&s->asking, "the link's address leads to another cluster than at its creation");
     }
+    for (int32_t i = 0; i < s->others_n; i++) {
+        take_later_leaders(s, s->others[i]->response);
+    }
     for (int32_t i = 0; r && i < r->topics_n; i++) {
         take_topic(s, &r->topics[i]);
     }
     retry_all(&s->asking, "the source has no such partition");
+}
+
+// A broker that is cut off from its cluster still names itself as a leader, and lacks the latest
+// records. Only the other brokers can tell that from a truncation.
+static void ask_others(struct ktask *t)
+{
+    struct ksource *s = t->owner;
+    const struct metadata_response *r = s->leaders->response;
+    s->others = arena_alloc(&t->mem, OTHERS_MAX * sizeof(struct kcall *));
+    for (int32_t i = 0; r && i < r->brokers_n && s->others_n < OTHERS_MAX; i++) {
+        int32_t node = r->brokers[s->others_asked++ % (uint32_t)r->brokers_n].node_id;
+        if (node != s->leaders->node) {
+            struct kcall *call = ktask_send(t, kto_node(node), KAPI_metadata, s->leaders->request);
+            call->timeout_ms = OTHERS_MS;
+            s->others[s->others_n++] = call;
+        }
+    }
 }
 
 static void ask_for_leaders(struct ksource *s)
@@ -96,6 +148,9 @@ static void ask_for_leaders(struct ksource *s)
             struct kname *x = arena_zalloc(&t->mem, sizeof(*x));
             q->topics[q->topics_n++].name = x->name = arena_copy(&t->mem, name);
             knames_put(&seen, x);
+        }
+        if (c->doubted.ns) {
+            ktask_then(t, ask_others);
         }
     }
     knames_fini(&seen);
@@ -157,6 +212,7 @@ static void on_done(struct ktask *t)
         take_starts(s);
     }
     s->leaders = s->starts = NULL;
+    s->others_n = 0;
     ktask_fini(t);
 }
 

@@ -79,6 +79,9 @@ struct ksource {
     uint32_t placed; // copies, for the choice of a lane
     struct ktask lookup;
     struct kcall *leaders, *starts;
+    struct kcall **others; // `leaders` again, at further brokers
+    int32_t others_n;
+    uint32_t others_asked; // so far, for the choice of the next ones
     struct ktimer retry, throttle;
     struct mono delayed_at; // the last time at which a copy was
     int64_t retry_ms;

@@ -307,6 +307,32 @@ def test_a_leader_that_has_missed_a_reversal_refuses_producers(sites, make_serve
         assert old.wait(answer, "it leads") == "POLICY_VIOLATION"
 
 
+def test_a_mirror_that_meets_a_deposed_leader_finds_its_successor(sites, make_server, tmp_path):
+    """After a restart the target knows no epoch of the source, and only that leader's address."""
+    (target,), service, port = sites(ONE), make_server({"tickTime": 6000}), harness.free_port()
+    patient = {"zookeeper.session.timeout.ms": 120000, "broker.session.timeout.ms": 120000}
+    with (contextlib.closing(Relay([(0, 1, "service", port, service.port)])) as relay,
+          Site(tmp_path / "a", ["broker"] * 2, patient, mode=ZOOKEEPER, service=service) as source):
+        successor, deposed = source.nodes
+        deposed.properties["zookeeper.connect"] = f"127.0.0.1:{port}"
+        source.start([successor]).start([deposed])
+        source.topic("t").fill(2).lead(deposed)
+        awake, apart = copy.copy(source), copy.copy(source)
+        awake.nodes, apart.nodes = [successor], [deposed]
+        relay.set(1, 0, "cut")
+        log = awake.log("t")
+        log.move(successor)
+        log.fill(2)
+        link = Link(target, "dr").create(awake, "t")
+        link.wait_copied("t")
+        link.ask(ALTER, **Link(target, "dr").fields_for(apart))
+        target.stop()
+        log.fill(2)
+        target.start()
+        assert len(link.wait_copied("t")) == 6
+        assert apart.log("t").offset(LATEST) == 2
+
+
 def test_a_broker_of_kafka_beside_mirrors_is_a_finding(sites, make_server, tmp_path):
     def findings():
         return kshell.Shell(own.address).run("status").stdout.decode()
