@@ -74,8 +74,8 @@ def test_an_isolated_leader(make, members):
     e.isolate(old)
     begin = time.monotonic()
     lonely.send(zk.SET_DATA, zk.ustr("/lonely") + zk.buf(b"lost") + zk.i32(-1))
-    new = e.wait_leader(e.others(old))
     took = gave_up_s(e, old, begin)
+    new = e.wait_leader(e.others(old))
     with timeouts.limit():
         assert took < SYNC_LIMIT_S + SLACK_S, f"it led for {took:.1f} s alone"
     with pytest.raises((zk.Closed, ConnectionError)):
@@ -143,11 +143,15 @@ def test_a_cut_off_leader_is_replaced_early_and_keeps_no_promise_too_long(make):
 def test_a_follower_without_its_leader(make, members, way):
     """A follower that cannot reach the leader knows who leads, because the two followers can still
     hear each other."""
+    def has_answered(n):
+        other.ping()    # the load sends no pings, which Apache's server needs: see ensemble.Client
+        return len(load.answered) > n
+
     e = make(members).start(leader=3)
-    follower, leader = e[1], e[3]
+    follower, leader, other = e[1], e[3], ensemble.connect(e[2])
     load = mover.Load([e[2], leader], f"/no-leader-{way}", op_timeout_s=30)
     load.start()
-    harness.poll_until(lambda: len(load.answered) > 50, 20, "some load")
+    harness.poll_until(lambda: has_answered(50), 20, "some load")
     if way == "both":
         e.drop(leader, follower)
     else:
@@ -157,8 +161,9 @@ def test_a_follower_without_its_leader(make, members, way):
         assert took < SYNC_LIMIT_S + SLACK_S
     assert e.wait_leader() is leader
     n = len(load.answered)
-    harness.poll_until(lambda: len(load.answered) > n + 50, 20, "load goes on")
+    harness.poll_until(lambda: has_answered(n + 50), 20, "load goes on")
     assert load.mover.connects == 1, "a follower's trouble reached the others' clients"
+    other.close()
     e.heal()
     e.wait_serving()
     load.stop()
