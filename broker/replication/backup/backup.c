@@ -120,8 +120,8 @@ void kbackup_drop(struct kbackup *b)
 
 // ---- the log
 
-// A topic that needs no backup any more counts as empty, so that its pieces are deleted. False: the
-// list of its tiered segments is not loaded.
+// If a topic needs no backup any more, its committed records count as deleted, so that its pieces
+// are deleted. False: the list of its tiered segments is not loaded.
 static bool look_at_log(const struct kbackup *b, struct kbackup_log *log)
 {
     const struct kreplica *p = b->replica;
@@ -142,7 +142,8 @@ static bool look_at_log(const struct kbackup *b, struct kbackup_log *log)
         .now_ms = b->all->env->wall.ms,
         .is_damaged = s->damaged >= 0};
     if (!kreplica_has_backup(p)) {
-        log->start = log->floor = log->high_watermark = log->end;
+        log->floor = log->floor > log->high_watermark ? log->floor : log->high_watermark;
+        log->start = log->floor;
     }
     return !conf->remote || tier.is_loaded;
 }
@@ -273,8 +274,7 @@ static void on_written(struct kbackup *b)
             add_unused(b, &old->v[i]);
         }
     }
-    kbackup_saved_set(&b->saved, &b->draft.state);
-    b->saved.rewrite = b->draft.rewrite;
+    kbackup_saved_set_draft(&b->saved, &b->draft);
     b->progress = KBACKUP_NO_DRAFT;
     b->is_behind = b->replica->core.high_watermark > b->saved.state.end;
     b->behind_since = b->drafted;

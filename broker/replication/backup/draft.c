@@ -26,11 +26,25 @@ static int64_t higher(int64_t a, int64_t b)
 void kbackup_saved_set(struct kbackup_saved *saved, struct kbackup_state *s)
 {
     kbackup_state_fini(&saved->state);
-    *saved = (struct kbackup_saved){.state = *s, .sound_end = s->end, .rewrite.at = -1};
+    *saved = (struct kbackup_saved){
+        .state = *s, .sound_end = s->end, .empty_from = s->end, .rewrite.at = -1};
     for (size_t i = 0; i < s->pieces.n; i++) {
         saved->bytes += s->pieces.v[i].size;
     }
     *s = (struct kbackup_state){0};
+}
+
+void kbackup_saved_set_draft(struct kbackup_saved *saved, struct kbackup_draft *d)
+{
+    kbackup_saved_set(saved, &d->state);
+    saved->empty_from = d->front;
+    saved->rewrite = d->rewrite;
+}
+
+// A backup that has neither pieces nor tiered segments starts at its end.
+static int64_t start_of(const struct kbackup_state *s, const struct kbackup_log *log)
+{
+    return !s->pieces.n && log->start == log->floor ? higher(s->end, log->start) : log->start;
 }
 
 // A damaged log has less than its backup.
@@ -47,8 +61,8 @@ bool kbackup_is_stale(const struct kbackup_saved *saved, const struct kbackup_lo
     const struct kbackup_state *s = &saved->state;
     const struct kbackup_piece *first = s->pieces.n ? s->pieces.v : NULL;
     bool has_front = first ? first->start <= log->floor && log->floor < first->end
-                           : log->floor >= s->end || s->start == s->end;
-    return !s->writes || s->leader_epoch != log->leader_epoch || s->start < log->start ||
+                           : saved->empty_from <= log->floor;
+    return !s->writes || s->leader_epoch != log->leader_epoch || s->start != start_of(s, log) ||
            s->end < log->high_watermark || saved->sound_end < s->end || !has_front ||
            wants_rewrite(saved, log);
 }
@@ -159,10 +173,11 @@ static void complete(struct kbackup_draft *d, const struct kbackup_saved *saved,
         s->pieces.n -= below;
         memmove(s->pieces.v, s->pieces.v + below, s->pieces.n * sizeof(*s->pieces.v));
     }
+    d->front = higher(d->front, log->floor);
     s->leader_epoch = log->leader_epoch;
     s->writes = saved->state.writes + 1;
     s->end = d->at;
-    s->start = !s->pieces.n && log->start == log->floor ? s->end : log->start;
+    s->start = start_of(s, log);
     for (size_t i = 0; i < log->epochs->n; i++) {
         plog_epochs_assign(&s->epochs, log->epochs->v[i].epoch, log->epochs->v[i].start);
     }

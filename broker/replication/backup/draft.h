@@ -31,14 +31,15 @@ struct kbackup_saved {
     struct kbackup_state state; // `writes` is 0 if there is none
     int64_t bytes;              // of its pieces
     int64_t sound_end;          // the bucket has lost the piece that begins here, if there is one
+    int64_t empty_from;         // if it has no pieces: the log has no batch from here to its end
     struct kbackup_rewrite rewrite;
 };
 
 struct kbackup_draft {
     struct kbackup_state state;
-    struct kbackup_rewrite rewrite; // for kbackup_saved, once the state is written
 
     // Private.
+    struct kbackup_rewrite rewrite;
     int64_t front, at, goal;    // it has the offsets from `front` to `at`, and ends at `goal`
     size_t old;                 // the next piece of the saved state
     int64_t kept_end;           // the saved pieces behind it are left out
@@ -53,6 +54,8 @@ struct kbackup_want {
 };
 
 void kbackup_saved_set(struct kbackup_saved *saved, struct kbackup_state *s); // takes *s
+// Takes the state of a complete draft, once that is in the bucket.
+void kbackup_saved_set_draft(struct kbackup_saved *saved, struct kbackup_draft *d);
 bool kbackup_is_stale(const struct kbackup_saved *saved, const struct kbackup_log *log);
 
 void kbackup_draft_begin(struct kbackup_draft *d, const struct kbackup_saved *saved,

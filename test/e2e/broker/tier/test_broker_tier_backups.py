@@ -191,6 +191,17 @@ def test_a_compacted_backup_stays_bounded_and_has_the_last_values(old, new):
     log.wait(lambda: not backup.pieces(), "the pieces are deleted")
 
 
+def test_an_idle_topic_that_is_compacted_again_gets_its_backup_again(old, new):
+    log = old.topic("again", COMPACTED).fill(5, key=b"k")
+    backup = Backup(log).wait()
+    log.configure({"cleanup.policy": "delete"})
+    assert not backup.wait(5).pieces()
+    log.configure({"cleanup.policy": "compact"})
+    copy = backup.wait().copy_to(new)
+    restored(new, "again", backup.id, COMPACTED)
+    copy.check()
+
+
 def test_a_damaged_piece_is_named_and_leaves_nothing_behind(old, new):
     log = old.topic("torn").fill(25)
     log.wait_offloaded()

@@ -124,8 +124,7 @@ static void save(struct rig *r)
     kbackup_state_encode(&d.state, &bytes);
     kbackup_state_fini(&d.state);
     assert_int_equal(kbackup_state_decode(buf_slice(&bytes), &d.state), ERR_OK);
-    kbackup_saved_set(&r->saved, &d.state);
-    r->saved.rewrite = d.rewrite;
+    kbackup_saved_set_draft(&r->saved, &d);
     buf_fini(&bytes);
 }
 
@@ -195,6 +194,32 @@ static void pieces_go_when_segments_have_their_records(void **state)
     r->log.floor = 90; // the segment is of a lost history
     catch_up(r);
     assert_true(s->pieces.v[0].start == 90 && r->copied == 50);
+}
+
+// Meanwhile none, half or all of the records have gone into tiered segments.
+static void a_backup_that_was_switched_off_returns_without_a_new_record(void **state)
+{
+    struct rig *r = *state;
+    const struct kbackup_state *s = &r->saved.state;
+    append(r, 40);
+    for (int64_t floor = 0; floor <= 40; floor += 20) {
+        r->log.start = r->log.floor = 40;
+        catch_up(r);
+        assert_true(s->start == 40 && !s->pieces.n);
+        r->log.start = 0;
+        r->log.floor = floor;
+        catch_up(r);
+        assert_true(s->start == 0 && s->end == 40);
+        assert_int_equal(s->pieces.n ? s->pieces.v[0].start : s->end, floor);
+    }
+}
+
+static void a_log_without_batches_needs_one_state(void **state)
+{
+    struct rig *r = *state;
+    r->log.high_watermark = r->log.end = 40;
+    catch_up(r);
+    assert_true(r->saved.state.writes == 1 && r->saved.state.start == 40);
 }
 
 static void a_new_leader_keeps_what_its_log_has(void **state)
@@ -275,6 +300,8 @@ int main(void)
         TEST(an_idle_log_needs_one_state),
         TEST(small_pieces_are_merged),
         TEST(pieces_go_when_segments_have_their_records),
+        TEST(a_backup_that_was_switched_off_returns_without_a_new_record),
+        TEST(a_log_without_batches_needs_one_state),
         TEST(a_new_leader_keeps_what_its_log_has),
         TEST(a_lost_piece_is_copied_again),
         TEST(a_damaged_log_replaces_no_piece),
