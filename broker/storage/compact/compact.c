@@ -500,7 +500,9 @@ enum err plog_compact_end(struct plog_compaction **cp)
     if (c->phase == DONE) {
         plog_compact_swap(c);
     }
-    if (c->phase == DONE && !c->err && !c->filter.only_aborted) {
+    // A pass that has read all keys again may end below the checkpoint.
+    if (c->phase == DONE && !c->err && !c->filter.only_aborted &&
+        plog_lower_first_dirty(log->dir, log->entry, c->filter.keys_end) == ERR_OK) {
         log->entry->offsets[PLOG_FIRST_DIRTY] = c->filter.keys_end;
         log->compacted = true;
     }

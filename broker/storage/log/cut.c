@@ -68,9 +68,6 @@ static void clamp(struct plog *log, int64_t end)
     log->start = log->start < end ? log->start : end;
     log->high_watermark = log->high_watermark < end ? log->high_watermark : end;
     log->recovery_point = log->recovery_point < end ? log->recovery_point : end;
-    if (log->entry->offsets[PLOG_FIRST_DIRTY] > end) {
-        log->entry->offsets[PLOG_FIRST_DIRTY] = end;
-    }
     plog_sync_limit(log, end);
 }
 

@@ -291,10 +291,9 @@ static enum err write_checkpoint(struct plog_dir *d, enum plog_checkpoint kind)
     enum err e = plog_small_replace(d->env, d->path, files[kind], buf_slice(&text));
     buf_fini(&d->written[kind]);
     if (e) {
-        buf_fini(&text); // the file's content is unknown, so the next call rewrites it
-    } else {
-        d->written[kind] = text;
+        buf_put_u8(&text, '?'); // the file's content is unknown, so the next call rewrites it
     }
+    d->written[kind] = text;
     return e;
 }
 
@@ -327,7 +326,7 @@ static enum err change(struct plog_dir *d, struct plog_entry *e, enum plog_check
     enum err err = write_checkpoint(d, kind);
     if (err) {
         e->offsets[kind] = old; // the file may still have the old value
-    } else {
+    } else if (kind < PLOG_FIRST_DIRTY) {
         e->published[kind] = offset;
     }
     return err;
@@ -337,7 +336,7 @@ static enum err lower(struct plog_dir *d, struct plog_entry *e, enum plog_checkp
                       int64_t offset)
 {
     lock(d);
-    if (e->published[kind] > offset) {
+    if (kind < PLOG_FIRST_DIRTY && e->published[kind] > offset) {
         e->published[kind] = offset;
     }
     return unlock(d, e->offsets[kind] > offset ? change(d, e, kind, offset) : ERR_OK);
@@ -345,7 +344,13 @@ static enum err lower(struct plog_dir *d, struct plog_entry *e, enum plog_checkp
 
 enum err plog_lower_recovery(struct plog_dir *d, struct plog_entry *e, int64_t offset)
 {
-    return lower(d, e, PLOG_RECOVERY_POINT, offset);
+    enum err err = lower(d, e, PLOG_RECOVERY_POINT, offset);
+    return err ? err : plog_lower_first_dirty(d, e, offset);
+}
+
+enum err plog_lower_first_dirty(struct plog_dir *d, struct plog_entry *e, int64_t offset)
+{
+    return lower(d, e, PLOG_FIRST_DIRTY, offset);
 }
 
 enum err plog_lower_watermark(struct plog_dir *d, struct plog_entry *e, int64_t offset)

@@ -81,9 +81,12 @@ int64_t plog_checkpointed(const struct plog *log, enum plog_checkpoint kind);
 void plog_dir_forget(struct plog_dir *d, struct plog_entry *e);
 
 // Lowers the log's checkpointed recovery point to `offset`, durably, if it is higher. It stays so
-// until the next plog_publish().
+// until the next plog_publish(). The first dirty offset is lowered too, because recovery takes any
+// gap below that for the work of compaction.
 must_check enum err plog_lower_recovery(struct plog_dir *d, struct plog_entry *e, int64_t offset);
-// The same for the high watermark.
+// The same for the first dirty offset alone, and for the high watermark.
+must_check enum err plog_lower_first_dirty(struct plog_dir *d, struct plog_entry *e,
+                                           int64_t offset);
 must_check enum err plog_lower_watermark(struct plog_dir *d, struct plog_entry *e, int64_t offset);
 // Removes the checkpointed offsets of a former log of this name, before a new one is created.
 must_check enum err plog_dir_renew(struct plog_dir *d, struct plog_entry *e);

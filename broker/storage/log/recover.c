@@ -157,11 +157,16 @@ static enum err check_segment(struct plog *log, size_t i, int64_t recovery)
     if (s == plog_active(log)) {
         return end_log(log, good);
     }
-    if (plog_gap_is_explained(log, i, log->end) || !was_unsynced(log, log->end)) {
+    if (plog_gap_is_explained(log, i, log->end) || !was_unsynced(log, s[1].base - 1)) {
         return plog_keep_rebuilt(log, i, good, log->end);
     }
-    if (good == size && log->conf.cleanup_compact && !log->rolled) {
-        plog_report_hole(log, i, log->end); // or Kafka had compacted it just before its crash
+    // Kafka may have compacted the segment just before its crash. And after a truncation, the
+    // records that were not synced may have followed a gap.
+    bool may_be_compacted = good == size && log->conf.cleanup_compact;
+    if (!was_unsynced(log, log->end) || (may_be_compacted && !log->rolled)) {
+        if (may_be_compacted) {
+            plog_report_hole(log, i, log->end); // plog_keep_rebuilt() reports any other
+        }
         return plog_keep_rebuilt(log, i, good, log->end);
     }
     log_warn(&log->env->log,
@@ -349,12 +354,12 @@ enum err plog_recover(struct plog *log, struct plog_listing *files, struct wall 
     }
     int64_t rebuilt = INT64_MAX;
     e = e ? e : check_all(log, files, recovery, &rebuilt);
-    // The checkpointed recovery point must not cover records that were lost.
+    // The checkpoints must not cover records that were lost.
+    if (!e && offsets[PLOG_FIRST_DIRTY] > log->end) {
+        e = plog_lower_first_dirty(log->dir, log->entry, -1);
+    }
     e = e ? e : plog_lower_recovery(log->dir, log->entry, log->end);
     log->recovery_point = recovery < log->end ? recovery : log->end;
-    if (offsets[PLOG_FIRST_DIRTY] > log->end) { // the checkpoint refers to lost records
-        log->entry->offsets[PLOG_FIRST_DIRTY] = -1;
-    }
     e = e ? e : restore_offsets(log, recovery);
     // In any other log, the steps above may have changed snapshots and transaction indexes.
     bool is_bare = files->n == 0 || (files->n == 1 && files->v[0].name.kind == PLOG_KIND_LOG);

@@ -17,7 +17,7 @@ static bool is_below_start(const struct plog *log, size_t i)
 bool plog_gap_is_explained(const struct plog *log, size_t i, int64_t next)
 {
     int64_t to = plog_segment_end(log, i);
-    return next == to || is_below_start(log, i) || next < log->entry->offsets[PLOG_FIRST_DIRTY] ||
+    return next == to || is_below_start(log, i) || to <= log->entry->offsets[PLOG_FIRST_DIRTY] ||
            to - log->segments[i].base > INT32_MAX; // a follower has met a wide gap, and has rolled
 }
 

@@ -12,6 +12,7 @@
 
 #include "broker/storage/folders/duplicates.h"
 #include "broker/storage/log/incomplete.h"
+#include "broker/storage/log/log.h"
 #include "test/support/plog_plant.h"
 
 enum { BATCH = 70 }; // bytes of a batch with one record like "1:a=x"
@@ -109,6 +110,77 @@ static void test_gaps_of_a_formerly_compacted_topic_are_no_damage(void **state)
     pkit_must_open(&k);
     assert_int_equal(plog_state(k.log).damaged, -1);
     pplant_assert_records(&k, INT64_MAX, "7:a=x 100:b=x");
+    pkit_fini(&k);
+}
+
+static void test_a_compaction_of_removed_records_explains_no_later_gap(void **state)
+{
+    (void)state;
+    enum { TRUNCATED, RESET, LOST };
+    for (int how = TRUNCATED; how <= LOST; how++) {
+        struct pkit k;
+        pkit_init(&k, 1);
+        k.conf.segment_bytes = 100;
+        pplant_segment(&k, 0, ".log", "0:a=x");
+        if (how != LOST) {
+            pplant_segment(&k, 100, ".log", "100:b=x");
+        }
+        plant_stop(&k, false, 1);
+        plant_checkpoint(&k, "cleaner-offset", 100);
+        pkit_must_open(&k);
+        assert_int_equal((how == RESET ? plog_reset : plog_truncate)(k.log, 1), ERR_OK);
+        for (int offset = 1; offset <= 3; offset++) {
+            assert_int_equal(pkit_put(&k, "x", 1), offset);
+        }
+        assert_int_equal(pkit_close(&k, false), ERR_OK);
+        fake_env_reboot(k.f, false);
+        resize(&k, 2, ".log", 0);
+        pkit_must_open(&k);
+        assert_int_equal(plog_state(k.log).end, 2);
+        pkit_fini(&k);
+    }
+}
+
+// The first gap comes from this log's compaction, or from that of its leader.
+static void test_a_loss_right_behind_a_gap_is_reported(void **state)
+{
+    (void)state;
+    for (int first_dirty = 0; first_dirty <= 51; first_dirty += 51) {
+        struct pkit k;
+        pkit_init(&k, 1);
+        k.conf.cleanup_compact = true;
+        k.conf.segment_bytes = 5 * BATCH / 2;
+        pplant_segment(&k, 0, ".log", "0:a=x 50:b=x");
+        plant_stop(&k, false, 51);
+        plant_checkpoint(&k, "cleaner-offset", first_dirty);
+        pkit_must_open(&k);
+        assert_int_equal(plog_truncate(k.log, 50), ERR_OK);
+        struct pkit_batch b = {.tag = "x", .n = 1, .producer = -1, .key = "c"};
+        assert_int_equal(pkit_append(&k, &b).base_offset, 50);
+        assert_int_equal(pkit_append(&k, &b).base_offset, 51);
+        assert_int_equal(plog_state(k.log).active_base, 51);
+        assert_int_equal(pkit_close(&k, false), ERR_OK);
+        fake_env_reboot(k.f, false);
+        resize(&k, 0, ".log", BATCH);
+        pkit_must_open(&k);
+        assert_int_equal(plog_state(k.log).damaged, 1);
+        pkit_fini(&k);
+    }
+}
+
+static void test_a_checkpoint_is_emptied_also_after_a_failed_write(void **state)
+{
+    (void)state;
+    struct pkit k;
+    pkit_init(&k, 1);
+    pplant_segment(&k, 0, ".log", "0:a=x");
+    plant_checkpoint(&k, "cleaner-offset", 1);
+    pkit_must_open(&k);
+    crashdisk_set_capacity(k.f->disk, crashdisk_used(k.f->disk));
+    assert_int_equal(plog_lower_first_dirty(k.dir, k.log->entry, -1), ERR_NOSPACE);
+    crashdisk_set_capacity(k.f->disk, UINT64_MAX);
+    assert_int_equal(plog_lower_first_dirty(k.dir, k.log->entry, -1), ERR_OK);
+    assert_true(slice_eq_str(fake_env_peek(k.f, PKIT_DIR "/cleaner-offset-checkpoint"), "0\n0\n"));
     pkit_fini(&k);
 }
 
@@ -612,6 +684,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_gaps_survive_whatever_the_checkpoints_say),
         cmocka_unit_test(test_gaps_of_a_formerly_compacted_topic_are_no_damage),
+        cmocka_unit_test(test_a_compaction_of_removed_records_explains_no_later_gap),
+        cmocka_unit_test(test_a_loss_right_behind_a_gap_is_reported),
+        cmocka_unit_test(test_a_checkpoint_is_emptied_also_after_a_failed_write),
         cmocka_unit_test(test_segments_behind_a_power_cut_are_kept_aside),
         cmocka_unit_test(test_offsets_may_be_too_far_from_the_base_for_an_index),
         cmocka_unit_test(test_a_moved_folder_may_have_more_segments_than_files_can_be_open),
