@@ -369,6 +369,7 @@ static bool may_be_elsewhere(const struct kreplica *p)
 static void on_opened(struct kreplica *p, const struct kwork *w)
 {
     p->rm->conditions.offline_changed |= w->error || p->no_space;
+    p->rm->doubts_are_due = true;
     p->no_space = w->open.no_space;
     p->removed = false;
     if (w->error) {

@@ -120,7 +120,7 @@ static void keep_logs(struct ktopic *t)
 
 void kreplicas_on_metadata(struct kreplicas *rm, const struct kmetadata_delta *d)
 {
-    rm->waits_are_due = true;
+    rm->waits_are_due = rm->doubts_are_due = true;
     if (d->removed_topic || (d->topic && d->topic->image->deleting)) {
         rm->conditions.offline_changed |= rm->conditions.offline_n > 0;
     }
@@ -165,6 +165,18 @@ void kreplicas_init(struct kreplicas *rm)
     kdirectories_init(rm);
 }
 
+static bool has_opened_old_logs(const struct kreplicas *rm)
+{
+    const struct kreplica *p;
+    TAILQ_FOREACH (p, &rm->all, link) {
+        if (p->topic && !p->topic->image->deleting && !p->removed && !p->log.state.segments &&
+            p->index < p->topic->image->partitions_n && kcondition_may_have_had_log(p)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void kreplicas_run(struct kreplicas *rm)
 {
     if (rm->store->may_open_more) {
@@ -177,6 +189,11 @@ void kreplicas_run(struct kreplicas *rm)
     }
     if (kloop_is_stopping(rm->loop)) {
         kreplica_pauses_end(rm);
+    } else if (rm->doubts_are_due && rm->meta->ready && kopener_is_idle(rm->store)) {
+        rm->doubts_are_due = false;
+        if (kopener_has_doubts(rm->store) && has_opened_old_logs(rm)) {
+            kopener_end_doubts(rm->store);
+        }
     }
     kfetches_run(rm);
     if (rm->waits_are_due) {

@@ -41,7 +41,8 @@ struct kreplicas {
     struct kto_controller to_controller;
     struct kpurgatory waits; // requests that wait for replicas to stop or to delete records
     bool waits_are_due;
-    uint64_t leads; // how often a replica has begun to lead
+    bool doubts_are_due; // they may end, because a log was opened or the metadata have changed
+    uint64_t leads;      // how often a replica has begun to lead
     LIST_HEAD(, kreplica_pause) pauses;
     int64_t traffic[KTRAFFIC_N]; // also of topics that are deleted
 };

@@ -17,6 +17,8 @@ enum { PLOG_NAME_MAX = 256, PLOG_TOPIC_MAX = 249 };
 // An empty file has the generation in its name, so that a full disk can take the next one.
 #define PLOG_GENERATION_PREFIX "reeve-generation-"
 #define PLOG_STAMP_PREFIX      "reeve-stamp-" // the same for the stamp (stamp.h)
+// An empty file: logs may be lost, and some of them have no marked folder yet (log/incomplete.h).
+#define PLOG_DOUBTED_FILE "reeve-doubted"
 
 // Kafka's names for other folders of a partition: <topic>-<partition>.<id> and one of these.
 #define PLOG_FUTURE "-future" // the copy of a move

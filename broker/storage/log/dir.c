@@ -458,6 +458,15 @@ static enum err take_clean_mark(struct plog_dir *d)
     return e ? e : d->env->ops->sync_dir(d->env, d->path);
 }
 
+static enum err find_doubt(struct plog_dir *d)
+{
+    struct buf content = {0};
+    enum err e = plog_small_load(d->env, d->path, PLOG_DOUBTED_FILE, &content);
+    buf_fini(&content);
+    d->has_doubted_file = d->is_doubted = !e;
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
 enum err plog_dir_open(struct env *env, const char *path, struct plog_dir **out)
 {
     struct plog_identity id;
@@ -484,6 +493,7 @@ enum err plog_dir_open_locked(struct env *env, const char *path, struct plog_dir
     d->owner = id.owner;
     memcpy(d->id, id.directory_id, sizeof(d->id));
     d->lacks_generation = id.is_formatted && !id.is_used;
+    e = e ? e : find_doubt(d);
     e = e ? e : take_clean_mark(d);
     for (int kind = 0; kind < PLOG_CHECKPOINTS && !e; kind++) {
         e = load_checkpoint(d, (enum plog_checkpoint)kind);

@@ -49,6 +49,7 @@ struct plog_dir {
     uint8_t id[16];
     bool was_clean;
     bool is_doubted; // it is new or an old copy, or the metadata were restored
+    _Atomic bool has_doubted_file;
     int64_t clean_epoch;
     struct plog_file *journal;       // NULL: there is none
     uint8_t journal_tail[ENV_BLOCK]; // the block in which its last write has ended

@@ -42,6 +42,24 @@ enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id, bool is
     return e || !is_blank ? e : plog_small_write(d->env, folder, PLOG_BLANK_FILE, SLICE_LIT(""));
 }
 
+enum err plog_begin_doubt(struct plog_dir *d)
+{
+    if (d->has_doubted_file) {
+        return ERR_OK;
+    }
+    enum err e = plog_small_write(d->env, d->path, PLOG_DOUBTED_FILE, SLICE_LIT(""));
+    d->has_doubted_file = !e;
+    return e ? e : d->env->ops->sync_dir(d->env, d->path);
+}
+
+void plog_end_doubt(struct plog_dir *d)
+{
+    if (d->has_doubted_file && !plog_small_remove(d->env, d->path, PLOG_DOUBTED_FILE)) {
+        d->has_doubted_file = false;
+        (void)!d->env->ops->sync_dir(d->env, d->path);
+    }
+}
+
 struct marking {
     struct plog_dir *dir;
     enum err error;
@@ -61,7 +79,7 @@ static void mark_one(void *ctx, struct slice topic, int32_t partition)
 
 enum err plog_mark_all(struct plog_dir *d)
 {
-    struct marking m = {.dir = d};
+    struct marking m = {.dir = d, .error = plog_begin_doubt(d)};
     d->is_doubted = true;
     plog_dir_each(d, mark_one, &m);
     return m.error;

@@ -22,6 +22,10 @@ bool plog_may_be_lost(struct plog_dir *const *dirs, size_t n, const struct plog_
 // Creates the folder of a log that does not exist with these marks, if there are any.
 must_check enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id,
                                       bool is_incomplete, bool is_blank);
+// The signs of a loss are gone before each missing log has its folder again. So between these two
+// calls a file makes any later start take a missing log for lost.
+must_check enum err plog_begin_doubt(struct plog_dir *d);
+void plog_end_doubt(struct plog_dir *d);
 // Marks every log of a directory, before any of them is open.
 must_check enum err plog_mark_all(struct plog_dir *d);
 // Right after plog_open(): whether the log is marked, or ends below its checkpointed offsets. In

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/storage/files/topicid.h"
 #include "broker/storage/log/folder.h"
+#include "broker/storage/log/incomplete.h"
 #include "broker/storage/log/settle.h"
 
 struct plog_conf plog_conf_default(void)
@@ -220,6 +221,9 @@ static enum err enter(struct plog *log, const struct plog_id *id, enum plog_open
         }
         e = plog_dir_renew(log->dir, log->entry);
         e = e ? e : log->env->ops->make_dir(log->env, log->path);
+    } else if (!e && mode == PLOG_OPEN_EXISTING && log->dir->is_doubted && !files->n) {
+        // A crash may have come between the two marks of plog_mark_missing().
+        e = plog_small_write(log->env, log->path, PLOG_BLANK_FILE, SLICE_LIT(""));
     }
     return e ? e : plog_topic_id_check(log->env, log->path, id->topic_id, log->topic_id);
 }

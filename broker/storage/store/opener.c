@@ -158,6 +158,14 @@ static void create_if_missing(void *group, size_t i)
     g->v[i].err = e;
 }
 
+// A directory that refuses the file also refuses the log, which is reported.
+static void keep_sign_of_loss(struct kstore *s, const struct opening *o)
+{
+    if (o->is_lost && o->work->open.had_log) {
+        (void)!plog_begin_doubt(s->dirs[o->work->log->dir]);
+    }
+}
+
 // One thread places the new logs, so that they alternate between the directories.
 static void open_logs(struct group *g)
 {
@@ -167,6 +175,7 @@ static void open_logs(struct group *g)
     for (size_t i = 0; i < g->n; i++) {
         if (g->v[i].err == ERR_NOTFOUND) {
             place_log(g->store, g->v[i].work);
+            keep_sign_of_loss(g->store, &g->v[i]);
             creates = true;
         }
     }
@@ -411,6 +420,36 @@ bool kopener_has_backlog(const struct kstore *s)
 bool kopener_is_idle(const struct kstore *s)
 {
     return TAILQ_EMPTY(&s->opener.next) && TAILQ_EMPTY(&s->opener.running);
+}
+
+bool kopener_has_doubts(const struct kstore *s)
+{
+    bool has = false;
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        has |= s->dirs[i]->has_doubted_file;
+    }
+    return has;
+}
+
+static void end_doubts(struct env_job *job)
+{
+    const struct kstore *s = job->owner;
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        plog_end_doubt(s->dirs[i]);
+    }
+}
+
+static void free_job(struct kstore *s, struct kstore_job *j)
+{
+    (void)s;
+    mem_free(j);
+}
+
+void kopener_end_doubts(struct kstore *s)
+{
+    struct kstore_job *j = mem_alloc(sizeof(*j));
+    *j = (struct kstore_job){.job.run = end_doubts, .done = free_job};
+    kstore_put_on_lane(s, ENV_LANE_LOG, j);
 }
 
 // A log that is being opened has no index in kstore.logs yet, so it is closed by a later job.

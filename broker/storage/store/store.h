@@ -80,6 +80,8 @@ typedef bool kstrays_filter(void *owner, struct slice topic, int32_t partition);
 void kstrays_set_aside(struct kstore *s, kstrays_filter *belongs, void *owner);
 bool kopener_has_backlog(const struct kstore *s); // logs wait for their turn to be opened
 bool kopener_is_idle(const struct kstore *s);     // no log is being opened, closed or deleted
+bool kopener_has_doubts(const struct kstore *s);  // see plog_begin_doubt()
+void kopener_end_doubts(struct kstore *s);        // each log that may be lost has a folder again
 
 // Frees a range that a task has read. Closing a deleted file is slow, so the read lane does that.
 void kreads_close(struct kreads *r, struct plog_range *range);

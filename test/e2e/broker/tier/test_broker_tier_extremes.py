@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import shutil
+import socket
 import struct
 import time
 
@@ -207,6 +208,23 @@ def wait_backups(c, *logs):
         states = (c.store.get(n) for n in c.objects() if n.endswith("/state"))
         return sorted(struct.unpack_from(">36xq", state)[0] for state in states)
     c.wait(lambda: ends() == sorted(log.offset(LATEST) for log in logs), "complete backups")
+
+
+def test_a_new_disk_is_refilled_although_the_first_start_with_it_has_failed(tmp_path):
+    with TieredCluster(tmp_path, ["controller", "broker"], BACKUPS) as c:
+        log, node = c.start().topic("table", COMPACTED).fill(5, key=b"key"), c.brokers[0]
+        wait_backups(c, log)
+        node.stop()
+        node.wipe()
+        with socket.create_server(("127.0.0.1", node.port)):
+            node.launch()
+            c.wait(lambda: not node.alive(), "the start fails")
+        assert "is new, or an old copy" in node.log(0)
+        node.start()
+        assert log.offset(LATEST) == 5
+        log.check()
+        c.wait(lambda: "reeve-doubted" not in os.listdir(node.data), "the mark is removed")
+        c.stop()
 
 
 def test_the_only_replica_takes_its_lost_log_from_the_bucket(tmp_path):

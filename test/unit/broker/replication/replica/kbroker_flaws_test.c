@@ -167,6 +167,25 @@ static void test_an_empty_replica_leads_only_when_it_is_forced(void **state)
     assert_false(has_file(1, FOLDER "reeve-incomplete"));
 }
 
+// The earlier start has ended before the log's folder, or between its two marks.
+static void test_a_loss_is_remembered_until_the_log_has_its_marks(void **state)
+{
+    (void)state;
+    put_all(1, "a");
+    for (int has_folder = 0; has_folder < 2; has_folder++) {
+        crashdisk_lose(w.r[1]->f->disk, "/kafka/");
+        fake_env_plant(w.r[1]->f, "/kafka/reeve-doubted", SLICE_LIT(""));
+        if (has_folder) {
+            fake_env_plant(w.r[1]->f, FOLDER "reeve-incomplete", SLICE_LIT(""));
+        }
+        restart(1);
+        decide(1, 1, 1);
+        pass_ms(1000);
+        assert_true(has_file(1, FOLDER "reeve-blank"));
+        assert_false(has_file(1, "/kafka/reeve-doubted"));
+    }
+}
+
 static void test_the_only_replica_returns_empty(void **state)
 {
     (void)state;
@@ -398,6 +417,7 @@ int main(void)
         WITH_RETENTION(test_deleted_records_free_a_full_follower),
         WITH_RETENTION(test_a_full_former_leader_does_not_take_its_tail_for_committed),
         WITH_TWO(test_an_empty_replica_leads_only_when_it_is_forced),
+        WITH_TWO(test_a_loss_is_remembered_until_the_log_has_its_marks),
         WITH_TWO(test_the_only_replica_returns_empty),
         WITH_TWO(test_a_follower_that_has_restarted_is_not_added),
         WITH_SEGMENTS(test_a_damaged_replica_is_repaired_from_its_leader),
