@@ -9,7 +9,7 @@ from administer import BROKER, configure, first_code
 from brokers import kcat
 from harness import poll_until
 from kafka_java import RELEASE, tool
-from kcat_steps import everything, partitions, put, wait_for
+from kcat_steps import everything, partitions, produce, put, wait_for
 
 
 @pytest.fixture
@@ -32,7 +32,9 @@ def test_a_broker_dies_and_returns(c):
     assert everything(second, "t") == sorted(lines)
     first.start()
     wait_for(second, "t", [1, 2], [1, 2])
-    lines += put(first, "t", "again")
+    again = [f"again {i}" for i in range(1000)]
+    produce(first, "t", "\n".join(again))  # with idempotence, because the leaders move back now
+    lines += again
     second.kill()
     wait_for(first, "t", [1], [1])
     assert everything(first, "t") == sorted(lines)
