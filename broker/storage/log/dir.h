@@ -48,7 +48,8 @@ struct plog_dir {
     bool lacks_generation; // without that file, its partitions would look like Kafka's (owner.h)
     uint8_t id[16];
     bool was_clean;
-    bool is_doubted; // it is new or an old copy, or the metadata were restored
+    // It is new, is an old copy or has lost a folder, or the metadata were restored.
+    _Atomic bool is_doubted;
     _Atomic bool has_doubted_file;
     int64_t clean_epoch;
     struct plog_file *journal;       // NULL: there is none

@@ -44,12 +44,16 @@ enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id, bool is
 
 enum err plog_begin_doubt(struct plog_dir *d)
 {
+    d->is_doubted = true;
     if (d->has_doubted_file) {
         return ERR_OK;
     }
     enum err e = plog_small_write(d->env, d->path, PLOG_DOUBTED_FILE, SLICE_LIT(""));
-    d->has_doubted_file = !e;
-    return e ? e : d->env->ops->sync_dir(d->env, d->path);
+    e = e ? e : d->env->ops->sync_dir(d->env, d->path);
+    if (!e) { // not earlier, because other threads rely on it
+        d->has_doubted_file = true;
+    }
+    return e;
 }
 
 void plog_end_doubt(struct plog_dir *d)
@@ -80,7 +84,6 @@ static void mark_one(void *ctx, struct slice topic, int32_t partition)
 enum err plog_mark_all(struct plog_dir *d)
 {
     struct marking m = {.dir = d, .error = plog_begin_doubt(d)};
-    d->is_doubted = true;
     plog_dir_each(d, mark_one, &m);
     return m.error;
 }

@@ -216,12 +216,12 @@ static enum err enter(struct plog *log, const struct plog_id *id, enum plog_open
     bool exists;
     enum err e = plog_folder_read(log->env, log->path, files, &exists);
     if (!e && !exists) {
-        if (mode == PLOG_OPEN_EXISTING) {
+        if (mode != PLOG_OPEN_OR_CREATE) {
             return ERR_NOTFOUND;
         }
         e = plog_dir_renew(log->dir, log->entry);
         e = e ? e : log->env->ops->make_dir(log->env, log->path);
-    } else if (!e && mode == PLOG_OPEN_EXISTING && log->dir->is_doubted && !files->n) {
+    } else if (!e && mode == PLOG_OPEN_EXPECTED && log->dir->is_doubted && !files->n) {
         // A crash may have come between the two marks of plog_mark_missing().
         e = plog_small_write(log->env, log->path, PLOG_BLANK_FILE, SLICE_LIT(""));
     }
@@ -236,7 +236,7 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
     }
     const struct plog_entry *known = plog_dir_entry(d, id->topic, id->partition, false);
     if (known && known->is_shunned) {
-        return mode == PLOG_OPEN_EXISTING ? ERR_NOTFOUND : ERR_EXISTS;
+        return mode == PLOG_OPEN_OR_CREATE ? ERR_EXISTS : ERR_NOTFOUND;
     }
     struct plog *log = mem_zalloc(sizeof(*log));
     log->env = d->env;
@@ -257,6 +257,10 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
     if (e) {
         struct plog_entry *entry = log->entry;
         free_log(&log);
+        if (known && e == ERR_NOTFOUND && mode == PLOG_OPEN_EXPECTED &&
+            entry->offsets[PLOG_RECOVERY_POINT] > 0) {
+            (void)!plog_begin_doubt(d); // on failure, only this run of the broker knows
+        }
         if (!known || e == ERR_NOTFOUND) {
             plog_dir_forget(d, entry);
         }

@@ -113,7 +113,11 @@ struct plog_id {
     uint8_t topic_id[16]; // all zero: not known
 };
 
-enum plog_open_mode { PLOG_OPEN_EXISTING, PLOG_OPEN_OR_CREATE };
+enum plog_open_mode {
+    PLOG_OPEN_EXISTING,
+    PLOG_OPEN_EXPECTED, // the same, but its absence may be a loss (incomplete.h)
+    PLOG_OPEN_OR_CREATE
+};
 
 // Opens a log and recovers it: after a clean stop in a moment, otherwise by checking all batches
 // behind the recovery point and cutting a torn end off. ERR_NOTFOUND: there is no such log;

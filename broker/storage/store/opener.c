@@ -24,14 +24,12 @@ static int16_t error_of(enum err e)
 // ---- in the job
 
 // A broker that was down, or whose disk had failed, may have missed the deletion of a topic.
-// *is_lost is for a log that is not found: plog_open() then forgets what the checkpoints say of it.
-static enum err open_existing(struct plog_dir *d, struct kwork *w, struct wall now, bool *is_lost)
+static enum err open_existing(struct plog_dir *d, struct kwork *w, struct wall now)
 {
-    bool may_be_lost = plog_may_be_lost(&d, 1, &w->open.id);
+    enum plog_open_mode mode = w->open.had_log ? PLOG_OPEN_EXPECTED : PLOG_OPEN_EXISTING;
     struct plog **log = &w->log->plog;
-    enum err e = plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING, now, log);
+    enum err e = plog_open(d, &w->open.id, &w->open.conf, mode, now, log);
     if (e != ERR_EXISTS) {
-        *is_lost |= may_be_lost;
         return e;
     }
     e = plog_set_aside(d, &w->open.id);
@@ -55,7 +53,6 @@ struct group {
     struct opening {
         struct kwork *work;
         enum err err;
-        bool is_lost;
     } v[GROUP_MAX];
     size_t n;
 };
@@ -94,7 +91,7 @@ static void find_log(void *group, size_t i)
     enum err e = ERR_NOTFOUND;
     for (size_t dir = 0; dir < s->dirs_n && e == ERR_NOTFOUND; dir++) {
         if (!may_pass_over(s, dir, w)) {
-            e = open_existing(s->dirs[dir], w, w->task->now, &g->v[i].is_lost);
+            e = open_existing(s->dirs[dir], w, w->task->now);
             w->log->dir = dir;
         }
     }
@@ -144,8 +141,7 @@ static void create_if_missing(void *group, size_t i)
     struct kstore *s = g->store;
     struct kwork *w = g->v[i].work;
     struct plog_dir *d = s->dirs[w->log->dir];
-    bool is_lost =
-        w->open.had_log && (g->v[i].is_lost || plog_may_be_lost(s->dirs, s->dirs_n, &w->open.id));
+    bool is_lost = w->open.had_log && plog_may_be_lost(s->dirs, s->dirs_n, &w->open.id);
     enum err e = plog_mark_missing(d, &w->open.id, w->open.is_relied_on, is_lost);
     e = e ? e
           : plog_open(d, &w->open.id, &w->open.conf, PLOG_OPEN_OR_CREATE, w->task->now,
@@ -158,14 +154,6 @@ static void create_if_missing(void *group, size_t i)
     g->v[i].err = e;
 }
 
-// A directory that refuses the file also refuses the log, which is reported.
-static void keep_sign_of_loss(struct kstore *s, const struct opening *o)
-{
-    if (o->is_lost && o->work->open.had_log) {
-        (void)!plog_begin_doubt(s->dirs[o->work->log->dir]);
-    }
-}
-
 // One thread places the new logs, so that they alternate between the directories.
 static void open_logs(struct group *g)
 {
@@ -175,7 +163,6 @@ static void open_logs(struct group *g)
     for (size_t i = 0; i < g->n; i++) {
         if (g->v[i].err == ERR_NOTFOUND) {
             place_log(g->store, g->v[i].work);
-            keep_sign_of_loss(g->store, &g->v[i]);
             creates = true;
         }
     }

@@ -168,6 +168,24 @@ static void test_a_loss_right_behind_a_gap_is_reported(void **state)
     }
 }
 
+static void test_a_missing_folder_counts_as_lost_after_its_checkpoints_have_gone(void **state)
+{
+    (void)state;
+    struct pkit k;
+    struct plog_id id = {.topic = SLICE_LIT("t")};
+    pkit_init(&k, 1);
+    plant_stop(&k, false, 5);
+    for (int start = 0; start < 2; start++) {
+        assert_int_equal(plog_dir_open(&k.f->env, PKIT_DIR, &k.dir), ERR_OK);
+        assert_int_equal(plog_open(k.dir, &id, &k.conf, PLOG_OPEN_EXPECTED, k.now, &k.log),
+                         ERR_NOTFOUND);
+        assert_int_equal(plog_dir_checkpoint(k.dir), ERR_OK);
+        assert_true(plog_may_be_lost(&k.dir, 1, &id));
+        pkit_reboot(&k, true);
+    }
+    pkit_fini(&k);
+}
+
 static void test_a_checkpoint_is_emptied_also_after_a_failed_write(void **state)
 {
     (void)state;
@@ -686,6 +704,7 @@ int main(void)
         cmocka_unit_test(test_gaps_of_a_formerly_compacted_topic_are_no_damage),
         cmocka_unit_test(test_a_compaction_of_removed_records_explains_no_later_gap),
         cmocka_unit_test(test_a_loss_right_behind_a_gap_is_reported),
+        cmocka_unit_test(test_a_missing_folder_counts_as_lost_after_its_checkpoints_have_gone),
         cmocka_unit_test(test_a_checkpoint_is_emptied_also_after_a_failed_write),
         cmocka_unit_test(test_segments_behind_a_power_cut_are_kept_aside),
         cmocka_unit_test(test_offsets_may_be_too_far_from_the_base_for_an_index),
