@@ -160,13 +160,17 @@ void kfetchers_truncate(struct kreplica *p, int64_t offset)
         return;
     }
     if (is_committed || keeps) {
+        int64_t local_start = p->log.state.local_start;
+        bool has_remote = offset < local_start && p->core.log.start < local_start;
         log_some(&p->rm->env->log, is_committed && keeps ? LOG_ERROR : LOG_WARN, LOG_MANY, 0,
                  "%.*s-%d: %scommitted records from offset %lld to %lld are %s, because the "
-                 "leader, broker %d, lacks them",
+                 "leader, broker %d, lacks them%s",
                  SLICE_ARG(p->topic->image->name), p->index, is_committed ? "" : "possibly ",
                  (long long)offset,
                  (long long)(is_committed ? p->core.high_watermark : p->core.log.end) - 1,
-                 keeps ? "moved to files *.aside in its folder" : "removed", p->core.leader);
+                 keeps ? "moved to files *.aside in its folder" : "removed", p->core.leader,
+                 has_remote ? "; those that are only in the bucket stay there, and are not served"
+                            : "");
     }
     struct change *c = new_change(p, keeps ? KSTORE_RUN : KSTORE_TRUNCATE);
     c->task.run = salvage;

@@ -136,8 +136,8 @@ int64_t ktier_find_hole(const struct ktier_replica *r)
 
 // ---- deletion
 
-// The record that ends a copy may still be on its way. So such a segment goes only when others have
-// its offsets.
+// The record that ends a copy may be on its way, or lost in an unclean election. So such a segment
+// goes only when others have its records. For one of a lost history they have only the offsets.
 size_t ktier_find_waste(const struct ktier_replica *r, const struct ktier_waste *w,
                         const struct ktier_segment **found, size_t max)
 {
@@ -152,7 +152,7 @@ size_t ktier_find_waste(const struct ktier_replica *r, const struct ktier_waste 
         }
         int64_t from = s->start > w->deleted_end ? s->start : w->deleted_end;
         if (w->is_all || s->state == KTIER_DELETING || s->end <= w->deleted_end ||
-            (s->state == KTIER_COPYING &&
+            (s->state == KTIER_COPYING && ktier_segment_valid_end(s, r->epochs) == s->end &&
              ktier_list_copied_end(l, r->epochs, from, r->high_watermark) >= s->end)) {
             found[n++] = s;
         }

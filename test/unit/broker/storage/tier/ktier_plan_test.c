@@ -154,6 +154,22 @@ static void test_a_half_copied_segment_goes_when_others_have_its_offsets(void **
     end(&r);
 }
 
+// The election has also taken the records that ended these copies.
+static void test_segments_of_a_lost_history_stay_until_they_expire(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 0);
+    add(&r, 0, 10, 0, KTIER_COPYING);
+    add(&r, 10, 20, 0, KTIER_COPYING);
+    plog_epochs_assign(&r.epochs, 1, 6);
+    add(&r, 0, 6, 0, KTIER_COPIED);
+    add(&r, 6, 30, 1, KTIER_COPIED);
+    assert_waste(&r, 0, 0);
+    assert_waste(&r, 20, 132);
+    end(&r);
+}
+
 static void test_the_last_copied_offset_outlives_its_segment(void **state)
 {
     (void)state;
@@ -355,6 +371,7 @@ int main(void)
         cmocka_unit_test(test_retention_counts_a_segment_once_and_only_if_it_is_copied),
         cmocka_unit_test(test_retention_by_time_with_overlapping_segments),
         cmocka_unit_test(test_a_half_copied_segment_goes_when_others_have_its_offsets),
+        cmocka_unit_test(test_segments_of_a_lost_history_stay_until_they_expire),
         cmocka_unit_test(test_the_last_copied_offset_outlives_its_segment),
         cmocka_unit_test(test_a_deposed_leader_deletes_nothing),
         cmocka_unit_test(test_a_deposed_leader_takes_no_deletion_for_a_loss),
