@@ -11,9 +11,9 @@
 
 // ---- the mark
 
-static enum err mark(struct env *env, const char *folder)
+static enum err mark(struct env *env, const char *folder, const char *file)
 {
-    enum err e = plog_small_write(env, folder, PLOG_INCOMPLETE_FILE, SLICE_LIT(""));
+    enum err e = plog_small_write(env, folder, file, SLICE_LIT(""));
     return e ? e : env->ops->sync_dir(env, folder);
 }
 
@@ -36,10 +36,19 @@ enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id, bool is
     char folder[PLOG_PATH_MAX];
     struct plog_entry *entry = plog_dir_entry(d, id->topic, id->partition, true);
     plog_dir_path(d, entry, folder);
-    enum err e = plog_dir_renew(d, entry);
+    enum err e = is_blank ? plog_begin_doubt(d) : ERR_OK; // another directory may have had the log
+    e = e ? e : plog_dir_renew(d, entry);
     e = e ? e : d->env->ops->make_dir(d->env, folder);
-    e = e || !is_incomplete ? e : mark(d->env, folder);
-    return e || !is_blank ? e : plog_small_write(d->env, folder, PLOG_BLANK_FILE, SLICE_LIT(""));
+    e = e || !is_incomplete ? e : mark(d->env, folder, PLOG_INCOMPLETE_FILE);
+    return e || !is_blank ? e : mark(d->env, folder, PLOG_BLANK_FILE);
+}
+
+// With any other file it is a log, although a power cut may have taken its empty segment.
+enum err plog_finish_marks(struct env *env, const char *folder, const struct plog_listing *files)
+{
+    struct slice first = slice_of(PLOG_INCOMPLETE_FILE, sizeof(PLOG_INCOMPLETE_FILE));
+    bool has_only_first = !files->n && slice_eq(buf_slice(&files->others), first);
+    return has_only_first ? mark(env, folder, PLOG_BLANK_FILE) : ERR_OK;
 }
 
 enum err plog_begin_doubt(struct plog_dir *d)
@@ -77,7 +86,7 @@ static void mark_one(void *ctx, struct slice topic, int32_t partition)
     plog_dir_path(m->dir, plog_dir_entry(m->dir, topic, partition, false), folder);
     m->error = m->error ? m->error : plog_folder_probe(m->dir->env, folder, &exists);
     if (!m->error && exists) {
-        m->error = mark(m->dir->env, folder);
+        m->error = mark(m->dir->env, folder, PLOG_INCOMPLETE_FILE);
     }
 }
 
@@ -108,7 +117,8 @@ static bool update_mark(struct plog *log, bool is_relied_on)
         return false;
     }
     if (lost_end || log->entry->offsets[PLOG_HIGH_WATERMARK] > log->end) {
-        (void)!mark(log->env, log->path); // on failure, only this run of the broker knows
+        // On failure, only this run of the broker knows.
+        (void)!mark(log->env, log->path, PLOG_INCOMPLETE_FILE);
         return true;
     }
     return is_marked(log, PLOG_INCOMPLETE_FILE);

@@ -12,6 +12,7 @@
 // All calls wait for the disk.
 #pragma once
 
+#include "broker/storage/files/listing.h"
 #include "broker/storage/log/plog.h"
 
 #define PLOG_INCOMPLETE_FILE "reeve-incomplete"
@@ -22,6 +23,9 @@ bool plog_may_be_lost(struct plog_dir *const *dirs, size_t n, const struct plog_
 // Creates the folder of a log that does not exist with these marks, if there are any.
 must_check enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id,
                                       bool is_incomplete, bool is_blank);
+// Adds the second mark if a crash has come between the two.
+must_check enum err plog_finish_marks(struct env *env, const char *folder,
+                                      const struct plog_listing *files);
 // The signs of a loss are gone before each missing log has its folder again. So between these two
 // calls a file makes any later start take a missing log for lost.
 must_check enum err plog_begin_doubt(struct plog_dir *d);

@@ -221,9 +221,8 @@ static enum err enter(struct plog *log, const struct plog_id *id, enum plog_open
         }
         e = plog_dir_renew(log->dir, log->entry);
         e = e ? e : log->env->ops->make_dir(log->env, log->path);
-    } else if (!e && mode == PLOG_OPEN_EXPECTED && log->dir->is_doubted && !files->n) {
-        // A crash may have come between the two marks of plog_mark_missing().
-        e = plog_small_write(log->env, log->path, PLOG_BLANK_FILE, SLICE_LIT(""));
+    } else if (!e && mode == PLOG_OPEN_EXPECTED && log->dir->is_doubted) {
+        e = plog_finish_marks(log->env, log->path, files);
     }
     return e ? e : plog_topic_id_check(log->env, log->path, id->topic_id, log->topic_id);
 }

@@ -186,6 +186,43 @@ static void test_a_missing_folder_counts_as_lost_after_its_checkpoints_have_gone
     pkit_fini(&k);
 }
 
+static void test_a_folder_without_segments_is_blank_only_if_it_lacks_the_topic_id(void **state)
+{
+    (void)state;
+    for (int has_id = 0; has_id < 2; has_id++) {
+        struct pkit k;
+        struct plog_id id = {.topic = SLICE_LIT("t")};
+        pkit_init(&k, 1);
+        fake_env_plant(k.f, PKIT_DIR "/reeve-doubted", SLICE_LIT(""));
+        fake_env_plant(k.f, PKIT_DIR "/t-0/reeve-incomplete", SLICE_LIT(""));
+        if (has_id) {
+            fake_env_plant(k.f, PKIT_DIR "/t-0/partition.metadata",
+                           SLICE_LIT("version: 0\ntopic_id: NVELjaZht3rNVzgh3ze8mg"));
+        }
+        assert_int_equal(plog_dir_open(&k.f->env, PKIT_DIR, &k.dir), ERR_OK);
+        assert_int_equal(plog_open(k.dir, &id, &k.conf, PLOG_OPEN_EXPECTED, k.now, &k.log), ERR_OK);
+        assert_int_equal(plog_is_blank(k.log), !has_id);
+        pkit_fini(&k);
+    }
+}
+
+static void test_the_marks_of_a_lost_log_outlast_a_power_cut(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct pkit k;
+        struct plog_id id = {.topic = SLICE_LIT("t")};
+        pkit_init(&k, seed);
+        assert_int_equal(plog_dir_open(&k.f->env, PKIT_DIR, &k.dir), ERR_OK);
+        assert_int_equal(plog_mark_missing(k.dir, &id, true, true), ERR_OK);
+        pkit_reboot(&k, true);
+        pkit_must_open(&k);
+        assert_true(plog_is_blank(k.log));
+        assert_true(plog_may_be_lost(&k.dir, 1, &id)); // which plog_finish_marks() would need
+        pkit_fini(&k);
+    }
+}
+
 static void test_a_checkpoint_is_emptied_also_after_a_failed_write(void **state)
 {
     (void)state;
@@ -705,6 +742,8 @@ int main(void)
         cmocka_unit_test(test_a_compaction_of_removed_records_explains_no_later_gap),
         cmocka_unit_test(test_a_loss_right_behind_a_gap_is_reported),
         cmocka_unit_test(test_a_missing_folder_counts_as_lost_after_its_checkpoints_have_gone),
+        cmocka_unit_test(test_a_folder_without_segments_is_blank_only_if_it_lacks_the_topic_id),
+        cmocka_unit_test(test_the_marks_of_a_lost_log_outlast_a_power_cut),
         cmocka_unit_test(test_a_checkpoint_is_emptied_also_after_a_failed_write),
         cmocka_unit_test(test_segments_behind_a_power_cut_are_kept_aside),
         cmocka_unit_test(test_offsets_may_be_too_far_from_the_base_for_an_index),
