@@ -66,10 +66,15 @@ static enum err write_if(struct probe *p, const char *etag)
     return e == ERR_EXISTS ? ERR_OK : e;
 }
 
-static enum err delete(struct probe *p) {
-    uint8_t byte; enum err e = kbucket_delete(&p->call, p->name); if (e){return e;}
-e = kbucket_get_range(&p->call, p->name, 0, &byte, 1);
-return e == ERR_NOTFOUND ? ERR_OK : e ? e : contradict(p, "is still there");
+static enum err delete_object(struct probe *p)
+{
+    uint8_t byte;
+    enum err e = kbucket_delete(&p->call, p->name);
+    if (e) {
+        return e;
+    }
+    e = kbucket_get_range(&p->call, p->name, 0, &byte, 1);
+    return e == ERR_NOTFOUND ? ERR_OK : e ? e : contradict(p, "is still there");
 }
 
 // After the write every step is tried, so that one run names all missing rights.
@@ -83,7 +88,7 @@ static enum err try_all(struct probe *p)
     int failures = report(p, "read a range", read_range(p)) != ERR_OK;
     failures += report(p, "list", list(p)) != ERR_OK;
     failures += report(p, "write with a condition", write_if(p, etag)) != ERR_OK;
-    failures += report(p, "delete", delete (p)) != ERR_OK;
+    failures += report(p, "delete", delete_object(p)) != ERR_OK;
     return failures ? ERR_INVALID : ERR_OK;
 }
 
