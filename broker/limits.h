@@ -142,6 +142,8 @@ enum {
     KLIMIT_WANTED_DIRS = 20000,
     // Topics that are being created automatically at one time.
     KLIMIT_AUTO_CREATIONS = 1000,
+    // Of changes that are not stored yet, besides those of one request. They outlive its timeout.
+    KLIMIT_BACKLOG_BYTES = 64 << 20,
     // Of the name of an ACL's resource, of a principal, a host, a user, a client id or a group
     // that is stored in the cluster. Some are parts of a znode's path.
     KLIMIT_STORED_NAME_BYTES = 900,

@@ -65,6 +65,15 @@ char *arena_fmt(struct arena *a, const char *fmt, ...)
     return p;
 }
 
+size_t arena_size(const struct arena *a)
+{
+    size_t n = 0;
+    for (const struct arena_chunk *c = a->head; c; c = c->next) {
+        n += sizeof(*c) + c->cap;
+    }
+    return n;
+}
+
 // Keeps the latest chunk of a usual size, and frees large ones of unusual requests.
 void arena_reset(struct arena *a)
 {

@@ -18,5 +18,6 @@ void *arena_alloc(struct arena *a, size_t n);             // aligned to 16, not 
 void *arena_zalloc(struct arena *a, size_t n);            // zeroed
 struct slice arena_copy(struct arena *a, struct slice s); // null stays null
 char *arena_fmt(struct arena *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+size_t arena_size(const struct arena *a); // the bytes that it holds, used or not
 void arena_reset(struct arena *a);
 void arena_fini(struct arena *a);

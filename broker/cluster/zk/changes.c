@@ -140,10 +140,11 @@ static void on_targets_read(void *ctx, const struct reeve_result *r)
         kzk_finish_change(c, r);
         return;
     }
+    struct arena mem = {0};
     int32_t old_n, n = c->targets_n;
     const struct kcluster_target *old =
-        kznode_get_targets(slice_of(r->data, r->data_len), &c->mem, &old_n);
-    struct kcluster_target *all = arena_alloc(&c->mem, (size_t)(old_n + n) * sizeof(*all));
+        kznode_get_targets(slice_of(r->data, r->data_len), &mem, &old_n);
+    struct kcluster_target *all = arena_alloc(&mem, (size_t)(old_n + n) * sizeof(*all));
     memcpy(all, c->targets, (size_t)n * sizeof(*all));
     qsort(all, (size_t)n, sizeof(*all), compare_targets);
     for (int32_t i = 0; i < old_n; i++) {
@@ -153,6 +154,7 @@ static void on_targets_read(void *ctx, const struct reeve_result *r)
     }
     struct buf json = {0};
     kznode_put_targets(&json, all, n);
+    arena_fini(&mem);
     struct reeve_request q = r->error
                                  ? kzk_create(kzk_of(c), r->path, json.p, json.n, REEVE_PERSISTENT)
                                  : reeve_request_set(r->path, json.p, json.n, r->stat.version);

@@ -7,6 +7,7 @@ struct progress {
     const void *response;
     int16_t *error;
     struct slice *message;
+    struct kcluster_change *change; // until it is sent
     enum kcluster_change_type type;
     struct kcluster_target *open; // the targets that the metadata does not show yet
     int32_t open_n;
@@ -45,9 +46,17 @@ static bool is_shown(const struct kpending *op)
     return x->open_n == 0;
 }
 
+static void begin(struct kpending *op, int32_t index)
+{
+    struct progress *x = op->context;
+    kpending_send(&op->items[index], x->change);
+    x->change = NULL;
+}
+
 static void finish(struct kpending *op)
 {
-    const struct progress *x = op->context;
+    struct progress *x = op->context;
+    kcluster_change_free(&x->change);
     *x->error = op->items[0].error;
     if (x->message) {
         *x->message = op->items[0].text;
@@ -67,6 +76,7 @@ void ktargets_serve(struct khandlers *h, struct krequest *r, struct kcluster_cha
     *x = (struct progress){.response = response,
                            .error = error,
                            .message = message,
+                           .change = change,
                            .type = change->type,
                            .open_n = change->targets_n};
     x->open = arena_alloc(&r->mem, (size_t)x->open_n * sizeof(*x->open));
@@ -80,11 +90,10 @@ void ktargets_serve(struct khandlers *h, struct krequest *r, struct kcluster_cha
     op->context = x;
     op->is_shown = is_shown;
     if (krules_of(h->meta)->moves_only_at_controller) {
-        kcluster_change_free(&change);
         kpending_refuse(op, &op->items[0], KERR_NOT_CONTROLLER, "the controller is broker %d",
                         h->meta->controller);
     } else {
-        kpending_send(&op->items[0], change);
+        op->begin = begin;
     }
     kpending_serve(op, timeout_ms);
 }

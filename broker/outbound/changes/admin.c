@@ -12,6 +12,7 @@ void kadmin_init(struct kadmin *admin)
 void kadmin_fini(struct kadmin *admin)
 {
     knames_fini(&admin->changes);
+    kpending_free_backlog(admin);
     kauto_create_fini(&admin->auto_create);
 }
 

@@ -14,11 +14,13 @@ struct kadmin {
     struct kmetadata *meta;
     struct kpeers *peers;
     struct kcluster_port cluster;
-    uint64_t last_id;         // of a change
-    struct knames changes;    // that wait for their results, by id
-    struct kpurgatory waits;  // for the metadata
-    uint64_t checked_version; // of the metadata, when `waits` were last checked
-    uint64_t placed;          // grows with each partition that this broker has placed
+    uint64_t last_id;                     // of a change
+    struct knames changes;                // that wait for their results, by id
+    struct kpurgatory waits;              // for the metadata
+    uint64_t checked_version;             // of the metadata, when `waits` were last checked
+    uint64_t placed;                      // grows with each partition that this broker has placed
+    LIST_HEAD(, kpending_change) backlog; // the changes of requests that have no result yet
+    size_t backlog_bytes;
     struct kforward_slot forwarded[KFORWARD_SLOTS];
     struct kauto_create auto_create;
     struct kinternal_check internal[KINTERNAL_TOPICS];
@@ -40,6 +42,10 @@ static inline void kadmin_recheck(struct kadmin *admin)
 {
     admin->checked_version = 0; // versions begin at 1
 }
+
+// ---- pending.c
+
+void kpending_free_backlog(struct kadmin *admin);
 
 // ---- producer_ids.c
 

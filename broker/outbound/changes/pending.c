@@ -4,9 +4,18 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/mem.h"
 #include "broker/metadata/leaders.h"
 
 enum { PART_ITEMS = 250 }; // begun at a time, while fewer changes than that are open
+
+struct kpending_change {
+    struct kchange wait;
+    LIST_ENTRY(kpending_change) link;
+    struct kadmin *admin;
+    struct kpending_item *item; // NULL: its request has ended
+    size_t bytes;
+};
 
 struct kpending *kpending_new(struct kadmin *admin, struct arena *mem, int32_t items_n)
 {
@@ -54,34 +63,84 @@ void kpending_refuse(struct kpending *a, struct kpending_item *i, int16_t error,
     i->done = true;
 }
 
-static void on_result(void *owner, const struct kcluster_update *n)
+// ---- changes and their results
+
+static void take_result(struct kpending_item *item, const struct kcluster_update *n)
 {
-    struct kpending_item *item = owner;
     struct kpending *a = item->of;
+    a->backlog_bytes -= item->change->bytes;
     item->change = NULL;
     if (a->repeat && !item->is_entity && n->error == KERR_INVALID_UPDATE_VERSION) {
         item->is_outdated = true;
         a->outdated_n++;
-        kadmin_recheck(a->admin);
         return;
     }
     item->error = n->error;
     item->text = arena_copy(a->mem, n->text);
     item->settings = n->number;
     item->done = n->error || a->needs_only_result;
-    kadmin_recheck(a->admin);
     if (a->needs_only_result) {
         a->result = n;
         kdelayed_complete(&a->delayed);
     }
 }
 
+static void free_change(struct kpending_change *c)
+{
+    c->admin->backlog_bytes -= c->bytes;
+    LIST_REMOVE(c, link);
+    mem_free(c);
+}
+
+void kpending_free_backlog(struct kadmin *admin)
+{
+    while (!LIST_EMPTY(&admin->backlog)) {
+        free_change(LIST_FIRST(&admin->backlog));
+    }
+}
+
+static void on_result(void *owner, const struct kcluster_update *n)
+{
+    struct kpending_change *c = owner;
+    kadmin_recheck(c->admin);
+    if (c->item) {
+        take_result(c->item, n);
+    }
+    free_change(c);
+}
+
+static bool backlog_has_room(const struct kpending *a)
+{
+    return a->admin->backlog_bytes - a->backlog_bytes < KLIMIT_BACKLOG_BYTES;
+}
+
+static size_t size_of(const struct kcluster_change *change)
+{
+    enum { STORED_TARGETS_BYTES = 1 << 20 }; // the source writes them again with the new ones
+    return sizeof(*change) + arena_size(&change->mem) +
+           (change->targets_n ? STORED_TARGETS_BYTES : 0);
+}
+
+// Changes without `begin` always pass, so that a flood holds up neither an ISR nor the ACL that
+// ends it. They are small, or their senders cannot choose a short timeout.
 void kpending_send(struct kpending_item *i, struct kcluster_change *change)
 {
     must(!i->change);
-    i->change = arena_zalloc(i->of->mem, sizeof(*i->change));
-    kchange_await(i->of->admin, i->change, change, on_result, i);
-    kchange_send(i->of->admin, change);
+    struct kpending *a = i->of;
+    if (a->begin && !backlog_has_room(a)) {
+        // Not REQUEST_TIMED_OUT, which tells a client without a timeout that the change goes on.
+        kpending_refuse(a, i, KERR_THROTTLING_QUOTA_EXCEEDED,
+                        "too many earlier changes wait to be stored; try again");
+        kcluster_change_free(&change);
+        return;
+    }
+    struct kpending_change *c = i->change = mem_alloc(sizeof(*c));
+    *c = (struct kpending_change){.admin = a->admin, .item = i, .bytes = size_of(change)};
+    LIST_INSERT_HEAD(&a->admin->backlog, c, link);
+    a->admin->backlog_bytes += c->bytes;
+    a->backlog_bytes += c->bytes;
+    kchange_await(a->admin, &c->wait, change, on_result, c);
+    kchange_send(a->admin, change);
 }
 
 // ---- waiting
@@ -119,8 +178,8 @@ static bool may_begin_part(struct kpending *a)
     while (a->results_n < a->begun_n && !a->items[a->results_n].change) {
         a->results_n++;
     }
-    return a->begun_n < a->items_n &&
-           (a->begun_n - a->results_n < PART_ITEMS || a->admin->env->now.ns >= a->deadline.ns);
+    bool has_room = a->begun_n - a->results_n < PART_ITEMS && backlog_has_room(a);
+    return a->begun_n < a->items_n && (has_room || a->admin->env->now.ns >= a->deadline.ns);
 }
 
 static void repeat_outdated(struct kpending *a)
@@ -179,7 +238,7 @@ static void finish(void *owner)
                              : SLICE_LIT("not done in time; it goes on in the background");
         }
         if (item->change) {
-            kchange_cancel(a->admin, item->change);
+            item->change->item = NULL;
         }
     }
     a->finish(a);

@@ -13,11 +13,11 @@ struct kpending_item {
     struct kpending *of;
     struct slice name;
     int16_t error;
-    struct slice text;      // the error message; null: none
-    struct kchange *change; // that waits for its result; NULL: none
-    int32_t partitions;     // CreateTopics, CreatePartitions: how many must be open
-    int64_t settings;       // AlterConfigs: the version that the topic's settings must have
-    int64_t created;        // distinguishes it from a later topic of its name
+    struct slice text;              // the error message; null: none
+    struct kpending_change *change; // that waits for its result; NULL: none
+    int32_t partitions;             // CreateTopics, CreatePartitions: how many must be open
+    int64_t settings;               // AlterConfigs: the version that the topic's settings must have
+    int64_t created;                // distinguishes it from a later topic of its name
     const struct kpending_item *first; // the first item with this name, if it is another
     bool done;
     bool is_outdated;  // its change has failed, because the topic's version is not `settings`
@@ -37,6 +37,7 @@ struct kpending {
     // So many items at the front are begun, have their results, and are done.
     int32_t begun_n, results_n, done_n;
     int32_t outdated_n;
+    size_t backlog_bytes; // its share of kadmin.backlog_bytes
     struct mono deadline;
     // Sends or refuses one item. NULL: the handler does so for all items before kpending_begin().
     void (*begin)(struct kpending *a, int32_t index);
@@ -58,7 +59,8 @@ void kpending_find_duplicates(struct kpending *a);
 // Fails the item with a message as in printf().
 void kpending_refuse(struct kpending *a, struct kpending_item *i, int16_t error, const char *fmt,
                      ...) __attribute__((format(printf, 4, 5)));
-// Takes ownership of the change and sends it. The item gets the result.
+// Takes ownership of the change and sends it. The item gets the result. While other requests fill
+// the backlog, `begin` is not called before the timeout, and its change is then refused.
 void kpending_send(struct kpending_item *i, struct kcluster_change *change);
 
 // Sends changes of an entity's settings; a null value removes its key. The item is done when the

@@ -317,6 +317,51 @@ static int16_t grow(struct krig *r, uint32_t c, const char *name, int32_t count)
     return a->results[0].error_code;
 }
 
+// Asks for the most partitions without a timeout, until that is refused.
+static void fill_backlog(struct krig *r, uint32_t c)
+{
+    struct create_partitions_request_topic t = {.name = SLICE_LIT("t"),
+                                                .count = KLIMIT_TOPIC_PARTITIONS};
+    const struct create_partitions_response *a;
+    do {
+        size_t each = KLIMIT_TOPIC_PARTITIONS * sizeof(struct kcluster_partition);
+        assert_in_range(r->asks_n, 0, KLIMIT_BACKLOG_BYTES / each + 1);
+        krig_ask(r, c, KAPI_create_partitions, 0, 1,
+                 &(struct create_partitions_request){.topics = &t, .topics_n = 1});
+        krig_pass_ms(r, 1);
+        a = krig_answer(r, c, KAPI_create_partitions, 0, 1);
+    } while (a->results[0].error_code == KERR_REQUEST_TIMED_OUT);
+    assert_int_equal(a->results[0].error_code, KERR_THROTTLING_QUOTA_EXCEEDED);
+}
+
+static void test_changes_that_outlive_their_requests_are_limited(void **state)
+{
+    (void)state;
+    uint32_t c;
+    struct krig *r = start(&c);
+    struct create_topics_request_topic u = {
+        .name = SLICE_LIT("u"), .num_partitions = 1, .replication_factor = 1};
+    krig_topic(r, "t", 1);
+    fill_backlog(r, c);
+    size_t n = r->asks_n;
+    create(r, c, u);
+    krig_pass_ms(r, 1000);
+    assert_int_equal(created(r, c)->error_code, KERR_THROTTLING_QUOTA_EXCEEDED);
+    // A request that has time left goes on when there is room.
+    create(r, c, u);
+    assert_int_equal(r->asks_n, n);
+    for (size_t i = 0; i < n; i++) {
+        krig_answer_ask(r, KERR_INVALID_PARTITIONS, 0);
+    }
+    assert_int_equal(r->asks_n, 1);
+    krig_answer_ask(r, 0, 0);
+    krig_topic(r, "u", 1);
+    assert_int_equal(created(r, c)->error_code, KERR_NONE);
+    fill_backlog(r, c);
+    assert_int_equal(r->asks_n, n);
+    krig_free(&r);
+}
+
 static void test_open_files(void **state)
 {
     (void)state;
@@ -671,6 +716,7 @@ int main(void)
         cmocka_unit_test(test_colliding_names),
         cmocka_unit_test(test_limits_of_one_request),
         cmocka_unit_test(test_many_topics_are_begun_in_parts),
+        cmocka_unit_test(test_changes_that_outlive_their_requests_are_limited),
         cmocka_unit_test(test_open_files),
         cmocka_unit_test(test_a_repeated_name_is_deleted_once),
         cmocka_unit_test(test_topic_that_is_being_deleted),
