@@ -126,6 +126,7 @@ void krequest_forward(struct krequest *r, void (*amend)(void *owner, void *respo
                                    .request = r->msg,
                                    .sender = krequest_sender(r),
                                    .timeout_ms = timeout_of(r),
+                                   .is_large = r->held > KBUDGET_SMALL,
                                    .mem = &r->mem,
                                    .done = on_answer,
                                    .owner = x},

@@ -105,11 +105,15 @@ static void send(struct kforward *f, struct kforward_slot *slot, int32_t left_ms
 }
 
 // Sends the request if a slot is free. Only its result or its timeout completes it.
+//
+// Large requests share one slot. A controller may need seconds for each, and their clients are
+// dropped while memory is short. With several in line, it would work only for dropped clients.
 static bool advance(void *owner)
 {
     struct kforward *f = owner;
     int64_t left_ms = mono_diff_ms(f->deadline, f->admin->env->now);
-    for (size_t i = 0; i < KFORWARD_SLOTS && !f->slot && left_ms > 0; i++) {
+    size_t first = f->is_large ? KFORWARD_SLOTS - 1 : 0;
+    for (size_t i = first; i < KFORWARD_SLOTS && !f->slot && left_ms > 0; i++) {
         if (!f->admin->forwarded[i].change.is_open) {
             send(f, &f->admin->forwarded[i], (int32_t)left_ms);
         }

@@ -24,6 +24,7 @@ struct kforward {
     const void *request;  // a struct of kmsg.h
     struct ksender sender;
     int32_t timeout_ms;
+    bool is_large;
     struct arena *mem; // for the response
     void (*done)(void *owner);
     void *owner;

@@ -287,6 +287,34 @@ static void test_few_are_in_flight_and_cancelled_ones_are_not_sent(void **state)
     krig_free(&r);
 }
 
+static void test_one_large_request_is_in_flight_and_small_ones_pass_the_others(void **state)
+{
+    (void)state;
+    enum { TOPICS = 5000 };
+    struct krig *r = rig("");
+    struct create_topics_request large = create_t;
+    large.topics = kmsg_make(&r->mem, &kmsg_create_topics_request_topic, TOPICS);
+    for (large.topics_n = 0; large.topics_n < TOPICS; large.topics_n++) {
+        large.topics[large.topics_n] = *create_t.topics;
+    }
+    uint32_t c[3];
+    for (int i = 0; i < 3; i++) {
+        c[i] = krig_connect(r);
+        krig_ask(r, c[i], KAPI_create_topics, (int16_t)(2 + i), 1, &large);
+    }
+    krig_disconnect(r, c[0]);
+    krig_disconnect(r, c[1]);
+    ask_create(r, 5);
+    static const int16_t versions[] = {2, 5, 4};
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(oldest(r).head.version, versions[i]);
+        answer_created(r, 0, 0);
+        krig_turn(r);
+    }
+    assert_int_equal(r->asks_n, 0);
+    krig_free(&r);
+}
+
 // ---- settings
 
 static void test_settings_of_brokers_are_checked_here(void **state)
@@ -575,6 +603,7 @@ int main(void)
         cmocka_unit_test(test_the_controller_throttles),
         cmocka_unit_test(test_failures_are_explained),
         cmocka_unit_test(test_each_forwarded_request_can_time_out),
+        cmocka_unit_test(test_one_large_request_is_in_flight_and_small_ones_pass_the_others),
         cmocka_unit_test(test_few_are_in_flight_and_cancelled_ones_are_not_sent),
         cmocka_unit_test(test_settings_of_brokers_are_checked_here),
         cmocka_unit_test(test_a_null_value_does_not_reach_the_controller),
