@@ -15,7 +15,7 @@ struct mirror {
     struct kmirror_cut *cuts; // as the leaders report them; the offset is -1 until then
     int32_t n, reported;
     int64_t epochs;   // see sum_epochs()
-    bool is_outdated; // another broker knows more partitions
+    bool is_outdated; // another broker knows more partitions, or a later leader
 };
 
 struct settling {
@@ -26,7 +26,26 @@ struct settling {
     struct klink_job *groups; // or NULL
 };
 
-static void take_link(struct settling *x, const struct describe_links_link *from)
+// A broker that has stood still may learn of the mirror's state before it learns of its successor,
+// which has copied further. So a report counts only if it is that of the present leader.
+static void take_partition(const struct settling *x, struct mirror *m, int32_t broker,
+                           const struct describe_links_partition *p)
+{
+    const struct ktopic *t = ktopics_get(&x->job.keeper->meta->topics, m->topic);
+    if (!t || p->settled < 0 || p->index < 0 || p->index >= m->n ||
+        p->index >= t->image->partitions_n) {
+        return;
+    }
+    const struct kcluster_partition *known = kleaders_latest(t, p->index);
+    bool has_other_epoch = p->settled_epoch > 0 && p->settled_epoch != known->leader_epoch;
+    m->is_outdated |= p->settled_epoch > known->leader_epoch;
+    if (broker == known->leader && !has_other_epoch && m->cuts[p->index].offset < 0) {
+        m->cuts[p->index] = (struct kmirror_cut){p->settled, p->settled_epoch};
+        m->reported++;
+    }
+}
+
+static void take_link(struct settling *x, int32_t broker, const struct describe_links_link *from)
 {
     for (const struct describe_links_mirror *y = from->mirrors; y < from->mirrors + from->mirrors_n;
          y++) {
@@ -35,12 +54,7 @@ static void take_link(struct settling *x, const struct describe_links_link *from
             m->is_outdated = true;
         }
         for (int32_t i = 0; m && m->since_ms == y->since_ms && i < y->partitions_n; i++) {
-            const struct describe_links_partition *p = &y->partitions[i];
-            if (p->settled >= 0 && p->index >= 0 && p->index < m->n &&
-                m->cuts[p->index].offset < 0) {
-                m->cuts[p->index] = (struct kmirror_cut){p->settled, p->settled_epoch};
-                m->reported++;
-            }
+            take_partition(x, m, broker, &y->partitions[i]);
         }
     }
 }
@@ -121,7 +135,7 @@ static void on_described(struct ktask *t)
                 "broker %d refuses DescribeLinks with %s; the brokers' user must be a super user",
                 x->calls->v[i]->node, kerr_name(r->error_code));
         } else if (r && r->links_n) {
-            take_link(x, r->links);
+            take_link(x, x->calls->v[i]->node, r->links);
         }
     }
     for (size_t i = 0; i < x->n; i++) {
