@@ -128,6 +128,7 @@ void kserve_create_partitions(struct khandlers *h, struct krequest *r)
     *totals = (struct kcreation){.replicas_here = h->meta->topics.replicas_here};
     op->context = totals;
     op->begin = grow;
+    op->is_limited = true;
     for (int32_t i = 0; i < q->topics_n; i++) {
         op->items[i].name = q->topics[i].name;
     }

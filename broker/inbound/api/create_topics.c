@@ -282,6 +282,7 @@ void kserve_create_topics(struct khandlers *h, struct krequest *r)
     knames_init(&c->accepted, h->env->seed);
     op->context = c;
     op->begin = create;
+    op->is_limited = true;
     for (int32_t i = 0; i < q->topics_n; i++) {
         op->items[i].name = q->topics[i].name;
     }

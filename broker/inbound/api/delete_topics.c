@@ -78,6 +78,7 @@ void kserve_delete_topics(struct khandlers *h, struct krequest *r)
     bool has_ids = r->head.version >= VERSION_DELETE_BY_ID;
     struct kpending *op = kpending_of(r, has_ids ? q->topics_n : q->topic_names_n, finish);
     op->begin = delete_topic;
+    op->is_limited = true;
     op->deletes = true;
     for (int32_t i = 0; i < op->items_n; i++) {
         const struct ktopic *t = find_topic(h, op, i);

@@ -94,6 +94,7 @@ void ktargets_serve(struct khandlers *h, struct krequest *r, struct kcluster_cha
                         h->meta->controller);
     } else {
         op->begin = begin;
+        op->is_limited = true;
     }
     kpending_serve(op, timeout_ms);
 }

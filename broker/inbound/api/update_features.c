@@ -222,6 +222,7 @@ void kserve_update_features(struct khandlers *h, struct krequest *r)
         struct kcluster_change *c = kchange_message(h->admin, KCLUSTER_SET_FEATURES, SLICE_NULL);
         c->features = next;
         op->is_shown = is_in_force;
+        op->is_limited = true;
         kpending_send(op->items, c);
     }
     buf_fini(&why);

@@ -111,7 +111,7 @@ static void on_result(void *owner, const struct kcluster_update *n)
 
 static bool backlog_has_room(const struct kpending *a)
 {
-    return a->admin->backlog_bytes - a->backlog_bytes < KLIMIT_BACKLOG_BYTES;
+    return !a->is_limited || a->admin->backlog_bytes - a->backlog_bytes < KLIMIT_BACKLOG_BYTES;
 }
 
 static size_t size_of(const struct kcluster_change *change)
@@ -121,13 +121,11 @@ static size_t size_of(const struct kcluster_change *change)
            (change->targets_n ? STORED_TARGETS_BYTES : 0);
 }
 
-// Changes without `begin` always pass, so that a flood holds up neither an ISR nor the ACL that
-// ends it. They are small, or their senders cannot choose a short timeout.
 void kpending_send(struct kpending_item *i, struct kcluster_change *change)
 {
     must(!i->change);
     struct kpending *a = i->of;
-    if (a->begin && !backlog_has_room(a)) {
+    if (!backlog_has_room(a)) {
         // Not REQUEST_TIMED_OUT, which tells a client without a timeout that the change goes on.
         kpending_refuse(a, i, KERR_THROTTLING_QUOTA_EXCEEDED,
                         "too many earlier changes wait to be stored; try again");

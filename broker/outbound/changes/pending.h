@@ -38,6 +38,10 @@ struct kpending {
     int32_t begun_n, results_n, done_n;
     int32_t outdated_n;
     size_t backlog_bytes; // its share of kadmin.backlog_bytes
+    // Its client chooses the timeout, so it could queue changes without end. While others fill the
+    // backlog, `begin` is not called before the timeout, and changes are refused. Other requests
+    // pass, so that a flood holds up neither an ISR nor the ACL that ends it.
+    bool is_limited;
     struct mono deadline;
     // Sends or refuses one item. NULL: the handler does so for all items before kpending_begin().
     void (*begin)(struct kpending *a, int32_t index);
@@ -59,8 +63,7 @@ void kpending_find_duplicates(struct kpending *a);
 // Fails the item with a message as in printf().
 void kpending_refuse(struct kpending *a, struct kpending_item *i, int16_t error, const char *fmt,
                      ...) __attribute__((format(printf, 4, 5)));
-// Takes ownership of the change and sends it. The item gets the result. While other requests fill
-// the backlog, `begin` is not called before the timeout, and its change is then refused.
+// Takes ownership of the change and sends it. The item gets the result.
 void kpending_send(struct kpending_item *i, struct kcluster_change *change);
 
 // Sends changes of an entity's settings; a null value removes its key. The item is done when the

@@ -362,6 +362,25 @@ static void test_changes_that_outlive_their_requests_are_limited(void **state)
     krig_free(&r);
 }
 
+static void test_a_full_backlog_refuses_a_change_of_features(void **state)
+{
+    (void)state;
+    uint32_t c;
+    struct krig *r = start(&c);
+    krig_topic(r, "t", 1);
+    fill_backlog(r, c);
+    size_t n = r->asks_n;
+    struct update_features_request_feature_update u = {.feature = SLICE_LIT("group.version"),
+                                                       .allow_downgrade = true};
+    struct update_features_request q = {
+        .timeout_ms = 1, .feature_updates = &u, .feature_updates_n = 1};
+    krig_ask(r, c, KAPI_update_features, 0, 1, &q);
+    const struct update_features_response *a = krig_answer(r, c, KAPI_update_features, 0, 1);
+    assert_int_equal(a->error_code, KERR_THROTTLING_QUOTA_EXCEEDED);
+    assert_int_equal(r->asks_n, n);
+    krig_free(&r);
+}
+
 static void test_open_files(void **state)
 {
     (void)state;
@@ -717,6 +736,7 @@ int main(void)
         cmocka_unit_test(test_limits_of_one_request),
         cmocka_unit_test(test_many_topics_are_begun_in_parts),
         cmocka_unit_test(test_changes_that_outlive_their_requests_are_limited),
+        cmocka_unit_test(test_a_full_backlog_refuses_a_change_of_features),
         cmocka_unit_test(test_open_files),
         cmocka_unit_test(test_a_repeated_name_is_deleted_once),
         cmocka_unit_test(test_topic_that_is_being_deleted),
