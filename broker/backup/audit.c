@@ -42,6 +42,15 @@ void kaudit_add_stray(struct kaudit *op, const char *name, int64_t bytes)
     }
 }
 
+void kaudit_add_diverged(struct kaudit *op, const char *text)
+{
+    struct verify_tier_response *r = &op->response;
+    r->diverged_count++;
+    if (r->diverged_n < LISTED_MAX) {
+        r->diverged[r->diverged_n++] = arena_copy(op->mem, slice_str(text));
+    }
+}
+
 // ---- on the thread
 
 // The segments or the backups of one topic.
@@ -158,6 +167,7 @@ bool kaudit_begin(struct kremote *r, struct kreplicas *replicas, struct kaudit *
     }
     op->response.faults = arena_alloc(op->mem, LISTED_MAX * sizeof(struct slice));
     op->response.strays = arena_alloc(op->mem, LISTED_MAX * sizeof(struct slice));
+    op->response.diverged = arena_alloc(op->mem, LISTED_MAX * sizeof(struct slice));
     op->remote = r;
     op->replicas = replicas;
     op->prefix = r->conf->prefix;

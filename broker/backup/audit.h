@@ -35,4 +35,5 @@ must_check bool kaudit_begin(struct kremote *r, struct kreplicas *replicas, stru
 void kaudit_refuse(struct kaudit *op, int16_t error, const char *why);
 void kaudit_add_fault(struct kaudit *op, const char *why);
 void kaudit_add_stray(struct kaudit *op, const char *name, int64_t bytes);
+void kaudit_add_diverged(struct kaudit *op, const char *text);
 bool kaudit_begin_partition(struct kaudit *op); // like kaudit_begin()

@@ -9,6 +9,7 @@
 #include "broker/backup/inspect.h"
 #include "broker/replication/backup/call.h"
 #include "broker/replication/backup/view.h"
+#include "broker/replication/remote/objects.h"
 #include "broker/replication/replica/tier.h"
 #include "broker/storage/tier/manifest.h"
 
@@ -25,6 +26,7 @@ struct stray {
     const char *name;
     int64_t size, start;
     uint8_t id[KTIER_ID];
+    bool is_manifest;
 };
 
 struct work {
@@ -33,6 +35,7 @@ struct work {
     size_t segments_n;
     struct stray *strays;
     size_t strays_n, strays_cap;
+    struct ktier_list others; // the segments among the strays, as their manifests describe them
 
     bool expects_backup;
     const char *folder; // of the backup
@@ -67,7 +70,8 @@ static bool add_object(void *audit, const char *name, uint64_t size)
         struct stray *x = &w->strays[w->strays_n++];
         *x = (struct stray){.name = arena_fmt(op->mem, "%s", name),
                             .size = (int64_t)(size & INT32_MAX),
-                            .start = is_known ? r.start : -1};
+                            .start = is_known ? r.start : -1,
+                            .is_manifest = is_known && slice_eq_str(suffix, KTIER_MANIFEST)};
         memcpy(x->id, r.id, KTIER_ID);
     }
     return true;
@@ -87,6 +91,31 @@ static enum err check_segments(struct kaudit *op)
             s->fault = arena_fmt(op->mem, "%s", call->why);
             e = ERR_OK;
         }
+    }
+    return e;
+}
+
+// An unclean election can take a segment out of the list, too.
+static enum err read_other_manifests(struct kaudit *op)
+{
+    struct work *w = op->work;
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < w->strays_n && !e; i++) {
+        const struct stray *x = &w->strays[i];
+        if (!x->is_manifest) {
+            continue;
+        }
+        struct arena mem = {0};
+        struct ktier_manifest m;
+        int length = (int)(strlen(x->name) - strlen(KTIER_MANIFEST));
+        e = kobjects_get_manifest(&op->transfer.call, arena_fmt(&mem, "%.*s", length, x->name),
+                                  &mem, &m);
+        if (!e && m.segment.start == x->start && memcmp(m.segment.id, x->id, KTIER_ID) == 0) {
+            m.segment.state = KTIER_COPIED;
+            ktier_list_apply(&w->others, &m.segment);
+        }
+        e = kinspect_is_fault(e) ? ERR_OK : e;
+        arena_fini(&mem);
     }
     return e;
 }
@@ -143,6 +172,7 @@ static enum err run(struct ktransfer *t)
     struct kaudit *op = (struct kaudit *)t;
     struct work *w = op->work;
     enum err e = check_segments(op);
+    e = e ? e : read_other_manifests(op);
     if (e || !w->expects_backup) {
         return e;
     }
@@ -196,6 +226,34 @@ static void find_gaps(struct kaudit *op, const struct kreplica *p)
     }
 }
 
+// Whether it has records that an election has taken out of the log. It may be their last copy.
+static bool has_diverged(const struct ktier_segment *s, const struct kreplica *p)
+{
+    return s && s->state == KTIER_COPIED && ktier_segment_valid_end(s, &p->epochs) < s->end;
+}
+
+static void find_diverged(struct kaudit *op, const struct kreplica *p,
+                          const struct ktier_list *list)
+{
+    const struct work *w = op->work;
+    for (size_t i = 0; i < list->n; i++) {
+        const struct ktier_segment *s = &list->v[i];
+        if (!has_diverged(s, p)) {
+            continue;
+        }
+        struct arena mem = {0};
+        struct ktier_record r = ktier_segment_record(s, &mem);
+        r.of = w->of;
+        kaudit_add_diverged(
+            op, arena_fmt(&mem,
+                          "%s" KTIER_LOG
+                          " has records that the log has lost, at the offsets %lld to %lld",
+                          ktier_segment_name(&mem, op->prefix, &r),
+                          (long long)ktier_segment_valid_end(s, &p->epochs), (long long)r.last));
+        arena_fini(&mem);
+    }
+}
+
 static void confirm(struct kaudit *op, const struct kreplica *p)
 {
     const struct work *w = op->work;
@@ -211,11 +269,14 @@ static void confirm(struct kaudit *op, const struct kreplica *p)
     }
     for (size_t i = 0; i < w->strays_n; i++) {
         const struct stray *x = &w->strays[i];
-        if (x->start < 0 || !ktier_list_get(list, x->id, x->start)) {
+        if (x->start < 0 || (!ktier_list_get(list, x->id, x->start) &&
+                             !has_diverged(ktier_list_get(&w->others, x->id, x->start), p))) {
             kaudit_add_stray(op, x->name, x->size);
         }
     }
     find_gaps(op, p);
+    find_diverged(op, p, list);
+    find_diverged(op, p, &w->others);
 }
 
 static void on_run(struct ktransfer *t)
@@ -229,6 +290,7 @@ static void on_run(struct ktransfer *t)
         confirm(op, p);
     }
     kbackup_state_fini(&w->state);
+    ktier_list_fini(&w->others);
     mem_free(w->strays);
     op->done(op);
 }
@@ -247,6 +309,7 @@ bool kaudit_begin_partition(struct kaudit *op)
     struct work *w = op->work = arena_zalloc(op->mem, sizeof(*w));
     w->of = (struct ktier_partition){.topic = op->request->topic, .index = p->index};
     memcpy(w->of.topic_id, p->topic->image->id, KTIER_ID);
+    ktier_list_init(&w->others);
     w->expects_backup = backup.is_kept && backup.bytes > 0;
     w->folder = ktier_backup_folder_name(op->mem, op->prefix, w->of.topic_id, p->index);
     w->segments = arena_alloc(op->mem, (list->n + 1) * sizeof(*w->segments));

@@ -25,7 +25,7 @@ struct run {
     struct subject *subjects;
     int32_t subjects_n;
     int32_t next, next_partition;
-    struct buf faults, strays; // texts, as const char *
+    struct buf faults, strays, diverged; // texts, as const char *
 };
 
 static void add_text(struct run *r, struct buf *to, const struct check *c, struct slice text)
@@ -81,11 +81,15 @@ static int take(struct run *r, const struct check *c)
     kmanage_add(&sum->fault_count, a->fault_count);
     kmanage_add(&sum->stray_count, a->stray_count);
     kmanage_add(&sum->stray_bytes, a->stray_bytes);
+    kmanage_add(&sum->diverged_count, a->diverged_count);
     for (int32_t i = 0; i < a->faults_n; i++) {
         add_text(r, &r->faults, c, a->faults[i]);
     }
     for (int32_t i = 0; i < a->strays_n; i++) {
         add_text(r, &r->strays, c, a->strays[i]);
+    }
+    for (int32_t i = 0; i < a->diverged_n; i++) {
+        add_text(r, &r->diverged, c, a->diverged[i]);
     }
     return CLI_OK;
 }
@@ -132,7 +136,7 @@ static const char *text_at(const struct buf *all, size_t i)
 static bool has_news(const struct run *r, const struct subject *s)
 {
     return s->name.p && (r->k->args.n || s->sum.segments || s->sum.pieces || s->sum.fault_count ||
-                         s->sum.stray_count);
+                         s->sum.stray_count || s->sum.diverged_count);
 }
 
 static void put_texts(struct json *j, const char *key, const struct buf *all)
@@ -158,12 +162,14 @@ static void print_json(const struct run *r)
             json_int(j, "bytes", s->sum.bytes);
             json_int(j, "faults", s->sum.fault_count);
             json_int(j, "strays", s->sum.stray_count);
+            json_int(j, "diverged", s->sum.diverged_count);
             json_object_end(j);
         }
     }
     json_array_end(j);
     put_texts(j, "faults", &r->faults);
     put_texts(j, "strays", &r->strays);
+    put_texts(j, "diverged", &r->diverged);
     json_object_end(j);
     kshell_json_end(r->k);
 }
@@ -177,9 +183,10 @@ static void print_text(const struct run *r)
     };
     struct kshell *k = r->k;
     struct table t = {.columns = columns, .columns_n = sizeof(columns) / sizeof(columns[0])};
-    int64_t stray_bytes = 0;
+    int64_t stray_bytes = 0, diverged = 0;
     for (const struct subject *s = r->subjects; s < r->subjects + r->subjects_n; s++) {
         kmanage_add(&stray_bytes, s->sum.stray_bytes);
+        kmanage_add(&diverged, s->sum.diverged_count);
         if (has_news(r, s)) {
             table_row(&t);
             table_cell(&t, OUT_PLAIN, "%s", kshell_text(k, s->name));
@@ -196,6 +203,15 @@ static void print_text(const struct run *r)
     }
     for (size_t i = 0; text_at(&r->strays, i); i++) {
         out_printf(&k->out, "unused: %s\n", text_at(&r->strays, i));
+    }
+    for (size_t i = 0; text_at(&r->diverged, i); i++) {
+        out_printf(&k->out, "diverged: %s\n", text_at(&r->diverged, i));
+    }
+    if (diverged) {
+        out_note(&k->out,
+                 "diverged segments (%lld) may be the last copy of acknowledged records; save what "
+                 "you need",
+                 (long long)diverged);
     }
     if (r->strays.n) {
         out_note(&k->out, "the cluster does not use %s in the bucket",
@@ -227,6 +243,7 @@ int kcmd_tier_verify(struct kshell *k)
     }
     buf_fini(&r.faults);
     buf_fini(&r.strays);
+    buf_fini(&r.diverged);
     ktask_fini(&op.task);
     return code;
 }

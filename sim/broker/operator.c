@@ -213,6 +213,16 @@ static bool see_complete(struct operator_state *o)
     return s.is_complete;
 }
 
+static bool see_diverged(struct operator_state *o)
+{
+    for (int32_t i = 0; i < STEADY_PARTITIONS; i++) {
+        if (o->unserved.only_in_store & 1U << i && shell_find_diverged(&o->shell, i)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool see_aside(struct operator_state *o)
 {
     struct status s = shell_status(&o->shell);
@@ -256,8 +266,14 @@ void operator_audit(struct operator_state *o)
     o->started = o->nodes;
     operator_pause(o, RETRY_MS * SIM_MS);
     if (achieve(o, see_complete, true) && achieve(o, read_topics, true) &&
-        !o->cluster->truth.unclean && receipts_check(&o->cluster->receipts)) {
-        (void)achieve(o, see_aside, false);
+        !o->cluster->truth.unclean) {
+        o->unserved = receipts_check(&o->cluster->receipts);
+        if (o->unserved.is_on_disk) {
+            (void)achieve(o, see_aside, false);
+        }
+        if (o->unserved.only_in_store) {
+            (void)achieve(o, see_diverged, false);
+        }
     }
     o->crashed = o->behind = o->replaced = 0;
 }

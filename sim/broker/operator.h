@@ -18,9 +18,10 @@ struct operator_state {
     int32_t least_replicas; // of any partition
     size_t deleted_to;      // the last batch that a former scratch topic may have had
     bool has_old_metadata;
-    int strikes;        // faults of the store that may still hit her restore
-    bool has_given_up;  // she has ordered an unclean election
-    bool has_gone_back; // all replicas of a partition may have got an old copy
+    int strikes;              // faults of the store that may still hit her restore
+    struct unserved unserved; // at the last audit
+    bool has_given_up;        // she has ordered an unclean election
+    bool has_gone_back;       // all replicas of a partition may have got an old copy
 
     // Sets of hosts.
     unsigned nodes, brokers, voters;

@@ -85,14 +85,25 @@ static bool overlap(const struct kbatch *a, const struct kbatch *next)
     return next->base_offset <= kbatch_last_offset(a) && a->crc != next->crc;
 }
 
+static size_t number_of(const struct kbatch *b)
+{
+    struct kin in = kin_of(b->records);
+    struct krecord first;
+    krecord_next(&in, &first);
+    return be32_get(first.value.p);
+}
+
+// A mirror has empty batches.
+static bool has_number(const struct kbatch *b)
+{
+    return b->count && !(b->attributes & KBATCH_CONTROL);
+}
+
 static void note_copy(struct receipts *r, const struct copies *c, size_t i, int32_t broker,
                       bool is_whole)
 {
     const struct kbatch *b = &c->v[i];
-    struct kin in = kin_of(b->records);
-    struct krecord first;
-    krecord_next(&in, &first);
-    struct receipt *x = get(r, be32_get(first.value.p));
+    struct receipt *x = get(r, number_of(b));
     if (!x->acknowledged_ns || x->offset == b->base_offset) { // the response may be in flight
         x->epoch = b->leader_epoch > x->epoch ? b->leader_epoch : x->epoch;
         x->kept_on |= 1U << broker;
@@ -110,13 +121,19 @@ static void free_copies(struct copies *c)
 }
 
 // The id cluster.brokers_n stands for the store.
-static struct copies copies_of(const struct cluster *cluster, int32_t id, int32_t partition)
+static struct copies local_copies_of(const struct cluster *cluster, int32_t id, int32_t partition)
 {
     struct copies c = {.local_start = INT64_MAX};
     snprintf(c.folder, sizeof(c.folder), "/%s-%d", topic_names[STEADY], partition);
     if (id < cluster->brokers_n) {
         crashdisk_walk(cluster->brokers[id].host->disk, find_copies, &c);
     }
+    return c;
+}
+
+static struct copies copies_of(const struct cluster *cluster, int32_t id, int32_t partition)
+{
+    struct copies c = local_copies_of(cluster, id, partition);
     if (id == cluster->brokers_n || c.local_start < INT64_MAX) {
         copies_walk(cluster, topic_names[STEADY], partition, &c.mem, find_remote_copies, &c);
     }
@@ -135,7 +152,7 @@ static void look_at_disk(struct receipts *r, int32_t id, int32_t partition)
         if (is_whole && kbatch_last_offset(&c.v[i]) >= end) {
             end = kbatch_last_offset(&c.v[i]) + 1;
         }
-        if (c.v[i].count && !(c.v[i].attributes & KBATCH_CONTROL)) { // a mirror has empty ones
+        if (has_number(&c.v[i])) {
             note_copy(r, &c, i, id, is_whole && id < r->cluster->brokers_n);
         }
     }
@@ -232,9 +249,23 @@ static bool has_conflict(const struct receipts *r, const struct receipt *x)
     return is_behind_newer_marker(r, x);
 }
 
-bool receipts_check(struct receipts *r)
+static bool is_on_disk(const struct receipts *r, size_t batch)
 {
-    bool has_aside = false;
+    bool is = false;
+    for (int32_t id = 0; id < r->cluster->brokers_n; id++) {
+        struct copies c = local_copies_of(r->cluster, id, r->v[batch].partition);
+        for (size_t i = 0; i < c.n; i++) {
+            is |= c.v[i].base_offset == r->v[batch].offset && has_number(&c.v[i]) &&
+                  number_of(&c.v[i]) == batch;
+        }
+        free_copies(&c);
+    }
+    return is;
+}
+
+struct unserved receipts_check(struct receipts *r)
+{
+    struct unserved found = {0};
     look_at_disks(r);
     for (size_t i = 0; i < r->n; i++) {
         const struct receipt *x = &r->v[i];
@@ -249,7 +280,11 @@ bool receipts_check(struct receipts *r)
                         x->kept_on ? "is not served, although a disk has it and nothing conflicts"
                                    : "is on no disk, although no fault took its last copy");
         }
-        has_aside = true;
+        if (is_on_disk(r, i)) {
+            found.is_on_disk = true;
+        } else {
+            found.only_in_store |= 1U << x->partition;
+        }
     }
-    return has_aside;
+    return found;
 }

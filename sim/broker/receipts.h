@@ -6,7 +6,8 @@
 //
 //   A batch that was acknowledged with acks=all is served at its offset once all nodes are back,
 //   unless a fault has destroyed its last whole copy. If newer acknowledged records have taken its
-//   place, or the operator has given it up, it is still on a disk, and `status` says so.
+//   place, or the operator has given it up, it is still on a disk, and `status` says so. If
+//   it is only in the store, `tier verify` names it.
 //
 // The marker of a transaction is an acknowledged record once consumers can read past it.
 // A copy is whole if its checksum holds and its disk has a batch for each offset before it. With
@@ -54,5 +55,12 @@ void receipts_give_up(struct receipts *r, unsigned running);
 // A client reads the whole topic.
 void receipts_begin_reading(struct receipts *r);
 void receipts_on_served(struct receipts *r, size_t batch, int32_t partition, int64_t offset);
-// Judges that reading. True: batches are rightly set aside, which `status` has to say.
-bool receipts_check(struct receipts *r);
+
+// The batches that are rightly not served, of which the operator has to be told.
+struct unserved {
+    bool is_on_disk;
+    unsigned only_in_store; // a set of partitions
+};
+
+// Judges that reading.
+struct unserved receipts_check(struct receipts *r);

@@ -223,6 +223,21 @@ int16_t shell_dismiss(struct shell *s, int topic)
     return end(s, &t, "adopt --dismiss", await(s, &t));
 }
 
+int16_t shell_find_diverged(struct shell *s, int32_t partition)
+{
+    struct ktask t = {0};
+    struct verify_tier_request q = {.topic = slice_str(topic_names[STEADY]),
+                                    .partition = partition};
+    struct kcall *call =
+        ktask_send(begin(s, &t), kto_leader(q.topic, partition), KAPI_verify_tier, &q);
+    struct kfailure f = await(s, &t);
+    const struct verify_tier_response *r = call->response;
+    if (!f.code && (!r || !r->diverged_n)) {
+        f = (struct kfailure){KERR_UNKNOWN_SERVER_ERROR, "it names no diverged segment"};
+    }
+    return end(s, &t, "tier verify", f);
+}
+
 int16_t shell_start_group(struct shell *s)
 {
     char name[32];

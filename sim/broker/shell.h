@@ -41,3 +41,6 @@ int16_t shell_dismiss(struct shell *s, int topic); // sends what `adopt --dismis
 // Sends the requests of `tier restore` for the topics, until one of them has to be repeated.
 int16_t shell_restore(struct shell *s);
 int16_t shell_elect_unclean(struct shell *s);
+// Sends what `tier verify` sends for a partition of the steady topic. It fails unless that names a
+// diverged segment.
+int16_t shell_find_diverged(struct shell *s, int32_t partition);

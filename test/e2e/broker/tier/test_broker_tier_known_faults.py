@@ -5,6 +5,7 @@ import contextlib
 import time
 
 import kclient
+import kshell
 import kwire
 import stores
 from brokers import kcat
@@ -111,6 +112,7 @@ def test_kafka_15241_copies_of_a_lost_history_do_not_count(tier):
     log.wait_offloaded()
     second.stop()
     assert log.fill(30).wait_offloaded() == 40
+    lost = log.objects(LOG)[1:]
     first.stop()
     second.start()
     log.wait(is_elected, "an unclean election")
@@ -123,6 +125,10 @@ def test_kafka_15241_copies_of_a_lost_history_do_not_count(tier):
         assert log.local(second) == [10, 20, 30]
     assert log.wait_offloaded() == 30
     log.check()
+    found = kshell.Shell(tier.addresses).json("tier", "verify", log.topic)
+    assert found["diverged"] == [
+        f"{log.topic}-0: {name} has records that the log has lost, at the offsets {offsets}"
+        for name, offsets in zip(lost, ["15 to 19", "20 to 29", "30 to 39"], strict=True)]
     first.start()  # its whole local log belongs to the lost history
     log.lead(first)
     log.check()

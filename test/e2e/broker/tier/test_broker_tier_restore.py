@@ -205,6 +205,26 @@ def test_a_restore_that_fails_is_repeated(lost, bucket, tmp_path):
         c.stop()
 
 
+def check_unlisted_segment(c, store, log):
+    """It is unused unless its manifest is its own, and has a leader epoch that the log lacks."""
+    original = log.objects(MANIFEST)[0]
+    old_id, new_id = original.removesuffix(MANIFEST)[-22:], "B" * 21 + "A"
+    name = original.replace(old_id, new_id)
+    same = store.get(original).decode().replace(old_id, new_id)
+    other = json.loads(same)
+    other["remoteLogSegmentMetadata"]["segmentLeaderEpochs"]["7"] = 4
+    for text in "{", same, json.dumps(other).replace(new_id, old_id):
+        store.put(name, text.encode())
+        printed = shell(c).run("tier", "verify").stdout.decode()
+        assert f"unused: orders-0: {name}" in printed
+        assert "diverged" not in printed
+    store.put(name, json.dumps(other).encode())
+    printed = shell(c).run("tier", "verify").stdout.decode()
+    assert name not in printed
+    assert (f"diverged: orders-0: {name.replace(MANIFEST, LOG)} has records that the log has lost, "
+            "at the offsets 4 to 9") in printed
+
+
 def test_verify_names_each_fault(tmp_path):
     def faults(*args):
         done = shell(c).run("tier", "verify", "--json", *args)
@@ -233,6 +253,7 @@ def test_verify_names_each_fault(tmp_path):
         stray = log.objects(LOG)[0].replace("0" * 20, "9".zfill(20))
         store.put(stray, b"x")
         assert shell(c).json("tier", "verify")["strays"] == [f"orders-0: {stray}"]
+        check_unlisted_segment(c, store, log)
         assert "nowhere" in shell(c).fails(NO, "tier", "verify", "nowhere")
         c.stop()
 
