@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """What depends on the release of Kafka: the versions of requests between brokers, the records of
 groups, the keys of previews, and its own faults. `make e2e-long ONLY=kraft_releases` runs this."""
+import base64
 import signal
 
 import pytest
+import share_log
 from answer_cases.records import TRANSACTIONAL
 from cluster import KRAFT, Cluster
 from coordinators import GROUP, TRANSACTION, coordinator, delete_group, key_at, succeed
@@ -107,6 +109,31 @@ def test_share_groups_without_their_feature(tmp_path, release):
         node.ask("find_coordinator", 6, key_type=SHARE_STATE,  # creates the topic of the states
                  coordinator_keys=[f"g:{CLUSTER_ID}:0"])
         remove_obstacles(c, node, 1)
+
+
+def test_a_late_write_lowers_the_start_of_a_share_partition_only_at_kafka(tmp_path):
+    """This is the fault that traffic.py tolerates. A leader that runs Kafka sends such a write when
+    a lock expires in a share-partition that it has dropped (apache/kafka#23074)."""
+    with Cluster(tmp_path, ["controller", "broker"], None, RELEASES_BETWEEN[-1], mode=KRAFT) as c:
+        _, node = begin(c).nodes
+        c.create("t", [[node.id]])
+        topic = node.ask("metadata", 12, topics=[{"name": "t"}])["topics"][0]["topic_id"]
+        key = f"g:{base64.urlsafe_b64encode(topic).decode().rstrip('=')}:0"
+        node.ask("find_coordinator", 6, key_type=SHARE_STATE, coordinator_keys=[key])
+
+        def state(verb, **values):
+            return succeed(c, lambda: node.ask(
+                f"{verb}_share_group_state", 0, group_id=node.program,
+                topics=[{"topic_id": topic, "partitions": [values]}])["results"][0]["partitions"][0])
+
+        for program, start, again in (KAFKA, 3, {"t-0@3", "t-0@4"}), (REEVE, 5, set()):
+            if program != node.program:
+                node.replace(program)
+            state("initialize", state_epoch=1, start_offset=0)
+            for offset in 5, 3:
+                state("write", state_epoch=1, start_offset=offset)
+            assert state("read")["start_offset"] == start
+            assert share_log.rewound(c, program) == again
 
 
 def test_a_deposed_coordinator_refuses_a_commit_only_if_it_is_kafka(tmp_path):

@@ -6,6 +6,7 @@ import subprocess
 from collections import Counter
 
 import kafka_java
+import share_log
 import timeouts
 from kafka_java import BACKGROUND_JAVA, RELEASE_4
 
@@ -17,7 +18,7 @@ class Traffic:
     def __init__(self, cluster):
         self.cluster, self.readers = cluster, ["classic"]
         self.out, self.err = cluster.directory / "traffic.out", cluster.directory / "traffic.err"
-        self.process = None
+        self.process, self.rewound = None, set()
 
     def __enter__(self):
         c = self.cluster
@@ -64,6 +65,7 @@ class Traffic:
         """Waits until each client has got further at each partition. Prints how long they have
         paused since the last call, in ms."""
         print(f"{after}:", self.ask(b"", f"after {after}"))
+        self.check_redeliveries()
 
     def prepare_outage(self):
         """As migrate.md asks, no transaction ends until goes_on() if this release of Kafka would
@@ -81,7 +83,16 @@ class Traffic:
         assert self.process.returncode == 0, self.complaints()
         print(self.lines()[-1])
         self.check_refused_commits()
+        self.check_redeliveries()
         self.cluster.check_replicas()
+
+    def check_redeliveries(self):
+        """An accepted record may come again only if Kafka's share coordinator has moved the start
+        offset back over it: see test_broker_kraft_releases.py."""
+        again = set(re.findall(r"(\w+-\d+@\d+) comes again", self.err.read_text()))
+        if again - self.rewound and self.cluster.release < share_log.FIXED_IN:
+            self.rewound |= share_log.rewound(self.cluster, "share")
+        assert again <= self.rewound, f"accepted records come again: {sorted(again - self.rewound)}"
 
     def check_refused_commits(self):
         """A deposed coordinator of Kafka 4 that does not know it yet refuses the commit of a
