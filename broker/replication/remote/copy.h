@@ -17,7 +17,7 @@ struct kremote_change {
     struct kremote *remote;
     struct kfeed_log *log;
     int32_t leader_epoch;
-    int64_t log_start; // all in-sync replicas begin here or later
+    int64_t log_start; // all in-sync replicas begin here or later; -1: not recorded
     void (*done)(struct kremote_change *c);
     void *owner;
 

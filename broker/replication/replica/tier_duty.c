@@ -86,10 +86,11 @@ static void on_deleted(struct kremote_change *c)
 static struct kremote_change options_of(struct kreplica_tier *t,
                                         void (*done)(struct kremote_change *c))
 {
+    struct ktier_replica r = kreplica_tier_state(t->replica);
     return (struct kremote_change){.remote = t->replica->rm->remote,
                                    .log = &t->log,
                                    .leader_epoch = t->replica->core.epoch,
-                                   .log_start = common_start(t->replica),
+                                   .log_start = ktier_start_to_record(&r, common_start(t->replica)),
                                    .done = done,
                                    .owner = t};
 }
@@ -101,10 +102,11 @@ void ktier_duty_begin_deletion(struct kreplica_tier *t)
     struct kremote_change options = options_of(t, on_deleted);
     const struct ktier_segment *found[KREMOTE_DELETIONS_MAX];
     bool is_off = !p->topic->conf.remote && p->topic->conf.remote_delete;
-    struct ktier_waste waste = {.deleted_end = options.log_start,
-                                .is_all = is_off && options.log_start >= r.local_start,
+    int64_t start = common_start(p);
+    struct ktier_waste waste = {.deleted_end = start,
+                                .is_all = is_off && start >= r.local_start,
                                 .kept = t->copy.change ? t->copy_id : NULL};
-    if (options.log_start < r.start && r.list->n) {
+    if (start < r.start && r.list->n) {
         // Nothing else tells that the followers have the start.
         kreplica_tier_wake_at(t, mono_add_ms(p->rm->env->now, 2 * KTIER_RETRY_MS));
     }
@@ -121,9 +123,6 @@ void ktier_duty_begin_copy(struct kreplica_tier *t, struct plog_closed *closed)
 {
     struct ktiers *all = &t->replica->rm->tiers;
     struct kremote_change options = options_of(t, on_copied);
-    if (options.log_start < t->replica->log.state.start) {
-        options.log_start = -1; // it would replace a higher one of an earlier leader
-    }
     all->copies++;
     kaccount_owe(&all->rate, options.remote->env->now, (double)closed->size);
     t->copy.change = kremote_copy(&options, closed, &t->replica->epochs, t->copy_id);

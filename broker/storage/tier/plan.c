@@ -94,6 +94,12 @@ int64_t ktier_expire(const struct ktier_replica *r, const struct ktier_policy *p
     return start > r->start ? start : r->start;
 }
 
+int64_t ktier_start_to_record(const struct ktier_replica *r, int64_t start)
+{
+    bool refutes = r->list->is_inferred && start >= r->local_start;
+    return refutes || start >= ktier_list_start(r->list, r->epochs) ? start : -1;
+}
+
 const struct ktier_segment *ktier_find_time(const struct ktier_replica *r, int64_t ms,
                                             int64_t *from, int64_t *end)
 {

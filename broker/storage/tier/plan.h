@@ -40,6 +40,9 @@ bool ktier_copy_is_due(const struct ktier_policy *policy, int64_t age_ms, int64_
 // The log start offset after retention and the deletions that the list knows of. Retention stops at
 // the local start, from where the log's own goes on. A segment counts once, if it is copied.
 int64_t ktier_expire(const struct ktier_replica *r, const struct ktier_policy *policy);
+// `start`, or -1 if it must not replace the one that an earlier leader has recorded. After a crash
+// has set the replicas' start back, only that record explains why the first segments are gone.
+int64_t ktier_start_to_record(const struct ktier_replica *r, int64_t start);
 // The first offset from the start on that is in the bucket or on the disk.
 int64_t ktier_first_kept(const struct ktier_replica *r);
 // The first offset from the start on that is neither in the bucket nor on the disk. -1: none.

@@ -170,6 +170,23 @@ static void test_segments_of_a_lost_history_stay_until_they_expire(void **state)
     end(&r);
 }
 
+static void test_a_start_that_a_crash_has_set_back_is_not_recorded(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 20);
+    update(&r, add(&r, 0, 10, 0, KTIER_COPIED), KTIER_DELETED, 0, 10);
+    plog_epochs_assign(&r.epochs, 1, 30);
+    update(&r, add(&r, 10, 20, 0, KTIER_COPYING), KTIER_COPIED, 1,
+           ktier_start_to_record(&r.replica, 0));
+    assert_int_equal(expire(&r, -1, -1), 10);
+    assert_int_equal(ktier_start_to_record(&r.replica, 10), 10);
+    plog_epochs_assign(&r.epochs, 2, 6); // after an unclean election, a lower start is right
+    assert_int_equal(ktier_start_to_record(&r.replica, 5), -1);
+    assert_int_equal(ktier_start_to_record(&r.replica, 6), 6);
+    end(&r);
+}
+
 static void test_the_last_copied_offset_outlives_its_segment(void **state)
 {
     (void)state;
@@ -372,6 +389,7 @@ int main(void)
         cmocka_unit_test(test_retention_by_time_with_overlapping_segments),
         cmocka_unit_test(test_a_half_copied_segment_goes_when_others_have_its_offsets),
         cmocka_unit_test(test_segments_of_a_lost_history_stay_until_they_expire),
+        cmocka_unit_test(test_a_start_that_a_crash_has_set_back_is_not_recorded),
         cmocka_unit_test(test_the_last_copied_offset_outlives_its_segment),
         cmocka_unit_test(test_a_deposed_leader_deletes_nothing),
         cmocka_unit_test(test_a_deposed_leader_takes_no_deletion_for_a_loss),
