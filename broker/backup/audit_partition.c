@@ -26,7 +26,7 @@ struct stray {
     const char *name;
     int64_t size, start;
     uint8_t id[KTIER_ID];
-    bool is_manifest;
+    bool is_log;
 };
 
 struct work {
@@ -71,7 +71,7 @@ static bool add_object(void *audit, const char *name, uint64_t size)
         *x = (struct stray){.name = arena_fmt(op->mem, "%s", name),
                             .size = (int64_t)(size & INT32_MAX),
                             .start = is_known ? r.start : -1,
-                            .is_manifest = is_known && slice_eq_str(suffix, KTIER_MANIFEST)};
+                            .is_log = is_known && slice_eq_str(suffix, KTIER_LOG)};
         memcpy(x->id, r.id, KTIER_ID);
     }
     return true;
@@ -96,18 +96,18 @@ static enum err check_segments(struct kaudit *op)
 }
 
 // An unclean election can take a segment out of the list, too.
-static enum err read_other_manifests(struct kaudit *op)
+static void read_other_manifests(struct kaudit *op)
 {
     struct work *w = op->work;
     enum err e = ERR_OK;
     for (size_t i = 0; i < w->strays_n && !e; i++) {
         const struct stray *x = &w->strays[i];
-        if (!x->is_manifest) {
+        if (!x->is_log) {
             continue;
         }
         struct arena mem = {0};
         struct ktier_manifest m;
-        int length = (int)(strlen(x->name) - strlen(KTIER_MANIFEST));
+        int length = (int)(strlen(x->name) - strlen(KTIER_LOG));
         e = kobjects_get_manifest(&op->transfer.call, arena_fmt(&mem, "%.*s", length, x->name),
                                   &mem, &m);
         if (!e && m.segment.start == x->start && memcmp(m.segment.id, x->id, KTIER_ID) == 0) {
@@ -117,7 +117,12 @@ static enum err read_other_manifests(struct kaudit *op)
         e = kinspect_is_fault(e) ? ERR_OK : e;
         arena_fini(&mem);
     }
-    return e;
+    if (e) {
+        kaudit_add_fault(
+            op,
+            arena_fmt(op->mem, "unused objects may hold lost records, and cannot be checked: %s",
+                      op->transfer.call.why));
+    }
 }
 
 // A piece that the state does not name is being written, or the leader will delete it.
@@ -172,7 +177,9 @@ static enum err run(struct ktransfer *t)
     struct kaudit *op = (struct kaudit *)t;
     struct work *w = op->work;
     enum err e = check_segments(op);
-    e = e ? e : read_other_manifests(op);
+    if (!e) {
+        read_other_manifests(op);
+    }
     if (e || !w->expects_backup) {
         return e;
     }

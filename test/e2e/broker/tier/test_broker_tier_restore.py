@@ -213,6 +213,7 @@ def check_unlisted_segment(c, store, log):
     same = store.get(original).decode().replace(old_id, new_id)
     other = json.loads(same)
     other["remoteLogSegmentMetadata"]["segmentLeaderEpochs"]["7"] = 4
+    store.put(name.replace(MANIFEST, LOG), store.get(original.replace(MANIFEST, LOG)))
     for text in "{", same, json.dumps(other).replace(new_id, old_id):
         store.put(name, text.encode())
         printed = shell(c).run("tier", "verify").stdout.decode()
@@ -223,6 +224,8 @@ def check_unlisted_segment(c, store, log):
     assert name not in printed
     assert (f"diverged: orders-0: {name.replace(MANIFEST, LOG)} has records that the log has lost, "
             "at the offsets 4 to 9") in printed
+    store.delete(name.replace(MANIFEST, LOG))
+    assert f"orders-0: {name}" in shell(c).json("tier", "verify")["strays"]
 
 
 def test_verify_names_each_fault(tmp_path):
