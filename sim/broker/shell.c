@@ -13,7 +13,7 @@
 #include "broker/outbound/client/client.h"
 #include "sim/broker/user.h"
 
-enum { TIMEOUT_MS = 4000, ROUNDS_MAX = 3 };
+enum { TIMEOUT_MS = 4000, VERIFY_MS = 120000, ROUNDS_MAX = 3 };
 
 // ---- the process
 
@@ -230,8 +230,10 @@ int16_t shell_find_diverged(struct shell *s, int32_t partition)
                                     .partition = partition};
     struct kcall *call =
         ktask_send(begin(s, &t), kto_leader(q.topic, partition), KAPI_verify_tier, &q);
+    call->timeout_ms = VERIFY_MS;
     struct kfailure f = await(s, &t);
     const struct verify_tier_response *r = call->response;
+    f = f.code || r ? f : call->failure;
     if (!f.code && (!r || !r->diverged_n)) {
         f = (struct kfailure){KERR_UNKNOWN_SERVER_ERROR, "it names no diverged segment"};
     }
