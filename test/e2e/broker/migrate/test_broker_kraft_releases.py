@@ -123,8 +123,8 @@ def test_a_late_write_lowers_the_start_of_a_share_partition_only_at_kafka(tmp_pa
 
         def state(verb, **values):
             return succeed(c, lambda: node.ask(
-                f"{verb}_share_group_state", 0, group_id=node.program,
-                topics=[{"topic_id": topic, "partitions": [values]}])["results"][0]["partitions"][0])
+                f"{verb}_share_group_state", 0, group_id=node.program, topics=[
+                    {"topic_id": topic, "partitions": [values]}])["results"][0]["partitions"][0])
 
         for program, start, again in (KAFKA, 3, {"t-0@3", "t-0@4"}), (REEVE, 5, set()):
             if program != node.program:
