@@ -259,6 +259,16 @@ static void note_refusals(struct broker *b, bool refuses)
     *refusing = refuses ? *refusing | bit : *refusing & ~bit;
 }
 
+// If its broker died now, the promotion could not be repeated.
+static void check_not_paused(const struct cluster *c, const struct kmetadata *meta,
+                             const struct kmirror *is)
+{
+    bool promotes = c->pair->promotes && c->w->opt.plant != PLANT_HASTY_PROMOTION;
+    if (promotes && is->state == KMIRROR_ENDING && klink_conf_get(meta, is->link).is_paused) {
+        report_fail(&c->w->report, "a promotion has paused the link before a mirror began to end");
+    }
+}
+
 void mirrors_on_metadata(struct broker *b)
 {
     struct cluster *c = b->host->cluster;
@@ -267,6 +277,7 @@ void mirrors_on_metadata(struct broker *b)
         struct kmirror is =
             kmirror_of(meta, ktopics_get(&meta->topics, slice_str(topic_names[topic])));
         if (is.state && is.since_ms > pair_site(c)->mirrors[topic].since_ms) {
+            check_not_paused(c, meta, &is);
             on_state(c, topic, &is);
         }
         if (topic == STEADY) {

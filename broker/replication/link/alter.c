@@ -60,6 +60,15 @@ static void set_paused(struct kalteration *x, bool is_paused)
 }
 
 // A link whose mirrors have all ended must not make new ones when its source returns.
+static void pause_if_all_end(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
+    if (!x->q->only_n && klink_conf_of(&x->job).entity) {
+        set_paused(x, true);
+    }
+}
+
+// A promotion pauses the link last, because it could not be repeated for a paused link.
 void kalteration_end_mirrors(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
@@ -72,8 +81,10 @@ void kalteration_end_mirrors(struct ktask *t)
         }
     }
     x->is_decided = x->q->action == KLINK_PROMOTE;
-    if (!x->q->only_n && klink_conf_of(&x->job).entity) {
-        set_paused(x, true);
+    if (x->q->action == KLINK_PROMOTE) {
+        ktask_then(t, pause_if_all_end);
+    } else {
+        pause_if_all_end(t);
     }
     for (int32_t i = 0; i < x->topics_n; i++) {
         const struct ktopic *own = ktopics_get(&x->job.keeper->meta->topics, x->topics[i]);
