@@ -413,6 +413,7 @@ void krig_tell_topic(struct krig *r, const struct kcluster_topic *like)
     for (int32_t i = 0; i < like->partitions_n; i++) {
         p[i] = (struct kcluster_partition){.leader = BROKER,
                                            .leader_epoch = r->leader_epoch,
+                                           .before_start = r->before_start,
                                            .replicas = us,
                                            .isr = us,
                                            .replicas_n = 1,

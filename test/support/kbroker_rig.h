@@ -23,6 +23,7 @@ struct krig {
     struct arena mem;     // of what krig_answer() gave
     int32_t leader_epoch; // of all partitions; each start has a new one
     int32_t id;
+    bool before_start;  // the topics that the test tells of are older than the process
     bool starts_untold; // after a crash, the test gives the broker all its metadata
     bool under_kafka;
 };

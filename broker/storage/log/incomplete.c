@@ -27,6 +27,18 @@ bool plog_may_be_lost(struct plog_dir *const *dirs, size_t n, const struct plog_
     return may;
 }
 
+bool plog_has_moved(struct plog_dir *from, struct plog_dir *to, const struct plog_id *id)
+{
+    const struct plog_entry *entry = plog_dir_entry(to, id->topic, id->partition, false);
+    if (!entry || entry->is_shunned || !plog_dir_entry(from, id->topic, id->partition, false)) {
+        return false;
+    }
+    char folder[PLOG_PATH_MAX];
+    bool exists = false;
+    plog_dir_path(to, entry, folder);
+    return !plog_folder_probe(to->env, folder, &exists) && exists;
+}
+
 enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id, bool is_incomplete,
                            bool is_blank)
 {

@@ -23,10 +23,21 @@ static int16_t error_of(enum err e)
 
 // ---- in the job
 
-// A broker that was down, or whose disk had failed, may have missed the deletion of a topic.
-static enum err open_existing(struct plog_dir *d, struct kwork *w, struct wall now)
+// The directories before this one lack the log.
+static bool is_expected_in(const struct kstore *s, size_t dir, const struct kwork *w)
 {
-    enum plog_open_mode mode = w->open.had_log ? PLOG_OPEN_EXPECTED : PLOG_OPEN_EXISTING;
+    bool is = w->open.had_log;
+    for (size_t i = dir + 1; is && i < s->dirs_n; i++) {
+        is = s->dirs_failed[i] || !plog_has_moved(s->dirs[dir], s->dirs[i], &w->open.id);
+    }
+    return is;
+}
+
+// A broker that was down, or whose disk had failed, may have missed the deletion of a topic.
+static enum err open_existing(struct kstore *s, size_t dir, struct kwork *w, struct wall now)
+{
+    struct plog_dir *d = s->dirs[dir];
+    enum plog_open_mode mode = is_expected_in(s, dir, w) ? PLOG_OPEN_EXPECTED : PLOG_OPEN_EXISTING;
     struct plog **log = &w->log->plog;
     enum err e = plog_open(d, &w->open.id, &w->open.conf, mode, now, log);
     if (e != ERR_EXISTS) {
@@ -91,7 +102,7 @@ static void find_log(void *group, size_t i)
     enum err e = ERR_NOTFOUND;
     for (size_t dir = 0; dir < s->dirs_n && e == ERR_NOTFOUND; dir++) {
         if (!may_pass_over(s, dir, w)) {
-            e = open_existing(s->dirs[dir], w, w->task->now);
+            e = open_existing(s, dir, w, w->task->now);
             w->log->dir = dir;
         }
     }

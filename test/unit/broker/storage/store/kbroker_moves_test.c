@@ -196,6 +196,23 @@ static void test_compaction_waits_for_the_end(void **state)
     krig_free(&r);
 }
 
+static void test_the_old_checkpoint_of_a_moved_log_is_no_sign_of_a_loss(void **state)
+{
+    (void)state;
+    struct krig *r = setup(DIRS);
+    request(r, "t", "/b");
+    assert_places(r, "-L-");
+    request(r, "t", "/c"); // /b has checkpointed the log before it took it
+    assert_places(r, "--L");
+    krig_crash(r, false);
+    r->before_start = true;
+    krig_topic(r, "t", 1);
+    assert_int_equal(log_of_t(r)->state.end, RECORDS);
+    struct plog_id other = {.topic = SLICE_LIT("u")};
+    assert_false(plog_may_be_lost(r->b->replicas.store->dirs, 3, &other));
+    krig_free(&r);
+}
+
 static void test_a_move_outlives_a_restart(void **state)
 {
     (void)state;
@@ -476,6 +493,7 @@ int main(void)
         cmocka_unit_test(test_an_end_at_any_moment),
         cmocka_unit_test(test_the_log_is_served_while_its_copy_hangs),
         cmocka_unit_test(test_compaction_waits_for_the_end),
+        cmocka_unit_test(test_the_old_checkpoint_of_a_moved_log_is_no_sign_of_a_loss),
         cmocka_unit_test(test_a_move_outlives_a_restart),
         cmocka_unit_test(test_the_folders_that_kafka_leaves),
         cmocka_unit_test(test_the_copy_outlives_the_disk_of_its_original),
