@@ -87,7 +87,8 @@ static void pass(struct ktier_cursor *c, const struct kbatch *b, bool is_checked
                                .unchecked = is_checked ? 0 : b->bytes.n};
 }
 
-// A gap follows a batch of which only the header was seen.
+// A gap or damage follows a batch of which only the header was seen. That header may be the cause,
+// and then no later download would find a batch at the cursor.
 static void step_back(struct ktier_cursor *c)
 {
     *c = (struct ktier_cursor){.at = c->at - c->unchecked, .mark = -1, .checks = true};
@@ -106,12 +107,12 @@ enum ktier_seek ktier_span_seek(const struct ktier_span *s, const struct ktier_w
         if (c->mark >= 0 && (e || kbatch_last_offset(&b) > c->mark)) {
             return KTIER_MISPLACED;
         }
-        if (e) {
-            return KTIER_DAMAGED;
-        }
-        if (c->unchecked && b.base_offset > c->next && b.base_offset > wish->offset) {
+        if (c->unchecked && (e || (b.base_offset > c->next && b.base_offset > wish->offset))) {
             step_back(c);
             continue;
+        }
+        if (e) {
+            return KTIER_DAMAGED;
         }
         if (c->at == s->size) {
             return KTIER_ENDED;

@@ -138,6 +138,28 @@ static void test_no_flipped_bit_makes_a_consumer_jump(void **state)
     buf_fini(&good);
 }
 
+// A reader keeps its cursor while the damaged bytes are downloaded again.
+static void test_a_reader_goes_on_after_any_bit_was_flipped_in_transit(void **state)
+{
+    (void)state;
+    struct buf segment = {0};
+    make_segment(&segment, RECORDS);
+    struct ktier_span s = span_of(&segment, END, 0, segment.n);
+    size_t size = segment.n / BATCHES, need;
+    for (size_t bit = 0; bit < 8 * segment.n; bit++) {
+        for (int64_t offset = BASE; offset < END; offset++) {
+            struct ktier_cursor c = {.next = BASE, .mark = -1};
+            struct ktier_wish wish = {.offset = offset, .limit = END};
+            segment.p[bit / 8] ^= (uint8_t)(1 << bit % 8);
+            (void)ktier_span_seek(&s, &wish, &c, &need);
+            segment.p[bit / 8] ^= (uint8_t)(1 << bit % 8);
+            assert_int_equal(ktier_span_seek(&s, &wish, &c, &need), KTIER_FOUND);
+            assert_int_equal(c.at, (size_t)(offset - BASE) / RECORDS * size);
+        }
+    }
+    buf_fini(&segment);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -145,6 +167,7 @@ int main(void)
         cmocka_unit_test(test_only_a_follower_gets_a_batch_without_records),
         cmocka_unit_test(test_a_mark_may_have_the_offset_of_a_later_batch),
         cmocka_unit_test(test_no_flipped_bit_makes_a_consumer_jump),
+        cmocka_unit_test(test_a_reader_goes_on_after_any_bit_was_flipped_in_transit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
