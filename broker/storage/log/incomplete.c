@@ -6,6 +6,7 @@
 
 #include "broker/storage/files/checkpoint.h"
 #include "broker/storage/files/names.h"
+#include "broker/storage/files/topicid.h"
 #include "broker/storage/log/folder.h"
 #include "broker/storage/log/log.h"
 
@@ -34,9 +35,12 @@ bool plog_has_moved(struct plog_dir *from, struct plog_dir *to, const struct plo
         return false;
     }
     char folder[PLOG_PATH_MAX];
+    uint8_t any[16] = {0}, found[16];
     bool exists = false;
     plog_dir_path(to, entry, folder);
-    return !plog_folder_probe(to->env, folder, &exists) && exists;
+    return !plog_folder_probe(to->env, folder, &exists) && exists &&
+           !plog_topic_id_check(to->env, folder, any, found) &&
+           memcmp(found, id->topic_id, sizeof(found)) == 0;
 }
 
 enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id, bool is_incomplete,

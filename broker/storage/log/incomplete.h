@@ -20,8 +20,8 @@
 
 // Whether a log that no directory has may have existed. A crash can also come before its creation.
 bool plog_may_be_lost(struct plog_dir *const *dirs, size_t n, const struct plog_id *id);
-// Whether `from` names a log whose folder is in `to`. A crash soon after a move leaves such
-// checkpoints behind, which are no sign of a loss.
+// Whether `from` names a log whose folder, with its topic id, is in `to`. A crash soon after a move
+// leaves such checkpoints behind, which are no sign of a loss.
 bool plog_has_moved(struct plog_dir *from, struct plog_dir *to, const struct plog_id *id);
 // Creates the folder of a log that does not exist with these marks, if there are any.
 must_check enum err plog_mark_missing(struct plog_dir *d, const struct plog_id *id,

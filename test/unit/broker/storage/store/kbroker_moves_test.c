@@ -213,6 +213,24 @@ static void test_the_old_checkpoint_of_a_moved_log_is_no_sign_of_a_loss(void **s
     krig_free(&r);
 }
 
+static void test_the_folder_of_a_deleted_topic_does_not_hide_a_loss(void **state)
+{
+    (void)state;
+    struct krig *r = setup(DIRS);
+    request(r, "t", "/b");
+    assert_places(r, "-L-");
+    assert_int_equal(crashdisk_rename(r->f->disk, "/b/t-0", "/lost"), ERR_OK);
+    fake_env_plant(r->f, "/c/t-0/partition.metadata",
+                   SLICE_LIT("version: 0\ntopic_id: AQAAAAAAAAAAAAAAAAAAAA"));
+    krig_crash(r, false);
+    r->before_start = true;
+    krig_topic(r, "t", 1);
+    assert_int_equal(log_of_t(r)->state.end, 0);
+    struct plog_id lost = {.topic = SLICE_LIT("t")};
+    assert_true(plog_may_be_lost(r->b->replicas.store->dirs, 3, &lost));
+    krig_free(&r);
+}
+
 static void test_a_move_outlives_a_restart(void **state)
 {
     (void)state;
@@ -494,6 +512,7 @@ int main(void)
         cmocka_unit_test(test_the_log_is_served_while_its_copy_hangs),
         cmocka_unit_test(test_compaction_waits_for_the_end),
         cmocka_unit_test(test_the_old_checkpoint_of_a_moved_log_is_no_sign_of_a_loss),
+        cmocka_unit_test(test_the_folder_of_a_deleted_topic_does_not_hide_a_loss),
         cmocka_unit_test(test_a_move_outlives_a_restart),
         cmocka_unit_test(test_the_folders_that_kafka_leaves),
         cmocka_unit_test(test_the_copy_outlives_the_disk_of_its_original),
