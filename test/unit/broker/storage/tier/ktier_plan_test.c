@@ -187,6 +187,19 @@ static void test_a_start_that_a_crash_has_set_back_is_not_recorded(void **state)
     end(&r);
 }
 
+static void test_local_records_refute_an_inferred_start(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 5);
+    update(&r, add(&r, 0, 10, 0, KTIER_COPIED), KTIER_DELETED, 0, 10);
+    assert_int_equal(ktier_start_to_record(&r.replica, 5), -1);
+    r.list.is_inferred = true;
+    assert_int_equal(ktier_start_to_record(&r.replica, 4), -1);
+    assert_int_equal(ktier_start_to_record(&r.replica, 5), 5);
+    end(&r);
+}
+
 static void test_the_last_copied_offset_outlives_its_segment(void **state)
 {
     (void)state;
@@ -390,6 +403,7 @@ int main(void)
         cmocka_unit_test(test_a_half_copied_segment_goes_when_others_have_its_offsets),
         cmocka_unit_test(test_segments_of_a_lost_history_stay_until_they_expire),
         cmocka_unit_test(test_a_start_that_a_crash_has_set_back_is_not_recorded),
+        cmocka_unit_test(test_local_records_refute_an_inferred_start),
         cmocka_unit_test(test_the_last_copied_offset_outlives_its_segment),
         cmocka_unit_test(test_a_deposed_leader_deletes_nothing),
         cmocka_unit_test(test_a_deposed_leader_takes_no_deletion_for_a_loss),
