@@ -239,12 +239,12 @@ bool kmanage_mirror_is_failing(const struct kmanage_mirror *m)
 
 const char *kmanage_link_state(const struct kmanage_link *l)
 {
+    if (l->is->is_paused) {
+        return l->mirrors_n && l->counts[KMIRROR_ENDED] == l->mirrors_n ? "ended" : "paused";
+    }
     bool is_failing = l->troubles_n > 0;
     for (int32_t i = 0; i < l->mirrors_n; i++) {
         is_failing |= kmanage_mirror_is_failing(&l->mirrors[i]);
     }
-    return l->mirrors_n && l->counts[KMIRROR_ENDED] == l->mirrors_n ? "ended"
-           : l->is->is_paused                                       ? "paused"
-           : is_failing                                             ? "failing"
-                                                                    : "ok";
+    return is_failing ? "failing" : "ok";
 }

@@ -57,7 +57,7 @@ struct kmanage_links {
 void kmanage_links_begin(struct kmanage_links *op);
 struct kmanage_mirror *kmanage_mirror_find(const struct kmanage_link *l, struct slice topic);
 bool kmanage_mirror_is_failing(const struct kmanage_mirror *m);
-// "ended" if all its mirrors have, and else "paused", "failing" or "ok".
+// "ended" if it is paused and all its mirrors have ended, and else "paused", "failing" or "ok".
 const char *kmanage_link_state(const struct kmanage_link *l);
 
 // {"name": "east", "from": "kafka1:9092", "source_cluster_id": "base64", "topics": "orders.*",

@@ -4,7 +4,8 @@
 // out, or the source's administrators would be this cluster's, too.
 //
 // The link records an ACL before it creates it, and deletes no other one. It deletes none of a
-// topic that has been promoted, because the source is then about to be given up.
+// topic that has been promoted, because the source is then about to be given up. From then on it
+// deletes none of groups and transactional ids either, since any of them may serve that topic.
 #include <stdlib.h>
 
 #include "broker/metadata/acl.h"
@@ -161,9 +162,10 @@ static void take_recorded(struct acls *x, struct slice key, const struct knames 
         return;
     }
     struct delete_acls_request_filter f = read_key(key, mem);
-    if (x->delete.filters_n < CHANGES_MAX &&
-        (f.resource_type_filter != KACL_TOPIC ||
-         !covers(x->ended, f.pattern_type_filter, f.resource_name_filter))) {
+    bool stays = f.resource_type_filter == KACL_TOPIC
+                     ? covers(x->ended, f.pattern_type_filter, f.resource_name_filter)
+                     : x->ended.n > 0;
+    if (!stays && x->delete.filters_n < CHANGES_MAX) {
         x->forgotten[x->delete.filters_n] =
             (struct kcluster_setting){arena_copy(mem, key), SLICE_NULL};
         x->delete.filters[x->delete.filters_n++] = f;

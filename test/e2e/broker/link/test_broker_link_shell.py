@@ -64,6 +64,11 @@ def test_a_link_is_made_changed_and_promoted(source, target, shell, name):
     assert "is still a mirror" in shell.fails(NO, "link", "delete", name)
     assert "add --yes" in shell.fails(USAGE, "link", "promote", name)
     assert shell.ok("link", "promote", name, "--yes") == f"promoted topic {name}\n"
+    link.wait(lambda: status(shell, name)["state"] == "ended", "the link has ended")
+    shell.ok("link", "resume", name)  # an interrupted promotion leaves the same state
+    assert status(shell, name)["state"] == "ok"
+    shell.ok("link", "promote", name, "--yes")
+    link.wait(lambda: status(shell, name)["state"] == "ended", "the link has ended again")
     shell.ok("produce", name, input="own\n")
     assert "mirror" not in shell.json("topic", "describe", name)["topics"][0]
     assert re.search(rf"(?m)^{name}-0 +ended at offset 5$", shell.ok("link", "status", name, name))

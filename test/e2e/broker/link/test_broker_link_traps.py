@@ -292,11 +292,18 @@ def test_producers_still_write_to_the_source(source, link, name):
     link.wait_copied(name)
 
 
-def test_acls_are_copied(source, target, link, name):
-    def users():
-        found = target.client.ask("describe_acls", 1, **kclient.ALL_ACLS)["resources"]
-        return {acl["principal"].removeprefix("User:") for r in found for acl in r["acls"]}
+def users(site):
+    found = site.client.ask("describe_acls", 1, **kclient.ALL_ACLS)["resources"]
+    return {acl["principal"].removeprefix("User:") for r in found for acl in r["acls"]}
 
+
+def create_group_acls(site, permission, *names):
+    site.client.ask("create_acls", 1, creations=[
+        kclient.acl_entry(ACL_GROUP, user, f"User:{user}", kclient.READ, permission)
+        for user in names])
+
+
+def test_acls_are_copied(source, target, link, name):
     source.topic(name)
     for user in "copied", "both":
         source.client.allow(user, name)
@@ -307,35 +314,46 @@ def test_acls_are_copied(source, target, link, name):
     for user in "own", "both":
         target.client.allow(user, name)
     link.wait_round(name)
-    assert users() == {"own", "both"}
+    assert users(target) == {"own", "both"}
     link.ask(ALTER, copies_acls=1)
-    link.wait(lambda: users() == {"own", "both", "copied", "copied-by-prefix"}, "ACLs are copied")
+    link.wait(lambda: users(target) == {"own", "both", "copied", "copied-by-prefix"},
+              "ACLs are copied")
     source.client.ask("delete_acls", 1, filters=[kclient.ALL_ACLS])
-    link.wait(lambda: "copied" not in users(), "it is deleted")
+    link.wait(lambda: "copied" not in users(target), "it is deleted")
     link.wait_round(name)
-    assert users() == {"own", "both"}
+    assert users(target) == {"own", "both"}
+
+
+def test_applications_that_have_switched_keep_their_acls(sites, name):
+    source, target = sites(ONE, ONE, properties=AUTHORIZER)
+    for topic in "switched", "mirrored":
+        source.topic(topic)
+        source.client.allow(topic, topic)
+    create_group_acls(source, kclient.ALLOW, "group")
+    link = Link(target, name).create(source, "switched|mirrored", copies_acls=1)
+    link.wait(lambda: users(target) == {"switched", "mirrored", "group"}, "ACLs are copied")
+    link.wait_copied("switched")
+    link.end(PROMOTE, "switched")
+    for user in "switched", "group", "mirrored":
+        source.client.ask("delete_acls", 1,
+                          filters=[{**kclient.ALL_ACLS, "principal_filter": f"User:{user}"}])
+    link.wait(lambda: "mirrored" not in users(target), "the ACL of the mirror is deleted")
+    create_group_acls(source, kclient.ALLOW, "later")
+    link.wait(lambda: "later" in users(target), "the next round")
+    assert users(target) == {"switched", "group", "later"}
 
 
 def test_a_denial_is_copied_beyond_the_limit_of_acls(sites, name):
-    def users():
-        found = target.client.ask("describe_acls", 1, **kclient.ALL_ACLS)["resources"]
-        return {acl["principal"].removeprefix("User:") for r in found for acl in r["acls"]}
-
-    def create(permission, *names):
-        source.client.ask("create_acls", 1, creations=[
-            kclient.acl_entry(ACL_GROUP, user, f"User:{user}", kclient.READ, permission)
-            for user in names])
-
     source, target = sites(ONE, ONE, properties=AUTHORIZER)
     for first in range(0, 1500, 100):
-        create(kclient.ALLOW, *(f"{first + i:0200}" for i in range(100)))
+        create_group_acls(source, kclient.ALLOW, *(f"{first + i:0200}" for i in range(100)))
     link = Link(target, name).create(source, name, copies_acls=1)
     link.wait(lambda: "keep track" in str(link.describe()), "the limit is reported")
     allowed, denied = "a" * 200, "d" * 200
-    create(kclient.ALLOW, allowed)
-    create(kclient.DENY, denied)
-    link.wait(lambda: denied in users(), "the denial is copied")
-    assert allowed not in users()
+    create_group_acls(source, kclient.ALLOW, allowed)
+    create_group_acls(source, kclient.DENY, denied)
+    link.wait(lambda: denied in users(target), "the denial is copied")
+    assert allowed not in users(target)
 
 
 def test_the_target_has_tiered_storage(source, tmp_path, name):
