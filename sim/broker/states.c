@@ -69,11 +69,27 @@ struct topic *truth_add_topic(struct truth *truth, struct slice name, int64_t cr
     return t;
 }
 
-static void begin_epoch(const struct truth *truth, struct partition *p, unsigned in_sync)
+// Whether the only member of the ISR stays, and has run since its election. It may have taken
+// records, so no logs are compared when it returns, and it is judged by that election.
+static bool election_stands(const struct truth *truth, const struct partition *p, unsigned in_sync)
+{
+    bool does = false;
+    for (int32_t id = 0; id < BROKERS_MAX; id++) {
+        does |= in_sync == 1U << id && truth->born[id] && truth->born[id] < p->elected;
+    }
+    return does && in_sync == p->in_sync && !p->eligible;
+}
+
+static void begin_epoch(const struct truth *truth, struct partition *p, int32_t leader,
+                        unsigned in_sync)
 {
     p->had_intact = p->in_sync & in_sync && truth_has_intact(p, in_sync);
     p->was_in_sync = p->in_sync;
     p->was_eligible = p->eligible;
+    if (election_stands(truth, p, in_sync)) {
+        return;
+    }
+    p->elected = leader >= 0 ? p->written : 0;
     p->compared = 0;
     for (int32_t id = 0; id < BROKERS_MAX; id++) {
         const struct kreplica *is = p->replicas[id].open;
@@ -148,7 +164,7 @@ void truth_take_state(struct truth *truth, struct partition *p, const struct kcl
         check_joiners(truth, p, in_sync & ~p->in_sync);
     } else if (!truth->w->kafka) {
         check_dropped(truth, p, is->leader, p->eligible & assigned & ~(in_sync | eligible));
-        begin_epoch(truth, p, in_sync);
+        begin_epoch(truth, p, is->leader, in_sync);
     }
     if (!truth->w->kafka) {
         note_replaced(truth, p, is);

@@ -80,6 +80,7 @@ struct partition {
     bool had_intact; // an in-sync replica had not crashed when the epoch began
     // Before that: the ISR, the ELR, and the replicas that had reported where their logs end.
     unsigned was_in_sync, was_eligible, compared;
+    int64_t elected; // the zxid of the election that `compared` is about; 0: it chose no leader
     // The ISR and the ELR before a leader came from the ELR, until a leader commits or writes.
     unsigned replaced;
 
