@@ -54,6 +54,9 @@ void session_run(struct session *s)
         s->wake_ns = now_ns + in_ns;
         host_wake(s->host, in_ns);
     }
+    if (!s->finished_ns && (s->gate ? gate_is_open(s->gate) : client_is_over(s->zk))) {
+        s->finished_ns = now_ns;
+    }
 }
 
 // ---- events ----------------------------------------------------------------------------------
@@ -156,11 +159,25 @@ static void begin_close(struct session *s, bool end_session)
     }
 }
 
+// All hosts share one stack, so a finished call cannot return while a later call of another host
+// blocks. That delay does not count for the time that a stop may take.
+static bool wait_one_event(struct session *s, struct reeve_gate *g)
+{
+    s->gate = g;
+    s->finished_ns = 0;
+    bool goes_on = host_wait(s->host);
+    s->gate = NULL;
+    if (s->finished_ns) {
+        s->host->stop_since_ns += s->host->w->now_ns - s->finished_ns;
+    }
+    return goes_on;
+}
+
 static void wait_at(struct reeve *zk, void *ctx, struct reeve_gate *g)
 {
     struct session *s = ctx;
     while (!gate_is_open(g)) {
-        if (!host_wait(s->host)) { // the run is over, so the call fails
+        if (!wait_one_event(s, g)) { // the run is over, so the call fails
             begin_close(s, false);
             s->host->env.now.ns += SIM_S;
             client_run(zk, s->host->env.now);
@@ -202,7 +219,7 @@ void reeve_close(struct reeve **zk)
 {
     struct session *s = session_of(*zk);
     begin_close(s, !s->host->dropping);
-    while (!client_is_over(s->zk) && host_wait(s->host)) {
+    while (!client_is_over(s->zk) && wait_one_event(s, NULL)) {
     }
     client_free(&s->zk);
     *zk = NULL;

@@ -20,6 +20,8 @@ struct session {
     bool owns[CONNS_MAX];          // until ENV_CLOSED
     int64_t wake_ns;               // when the host gets a turn for the client's deadline
     int64_t loses_writes_until_ns; // until then each transaction ends its connection
+    struct reeve_gate *gate;       // of the call that blocks; NULL: that is the close
+    int64_t finished_ns;           // when that call got its result, or 0
     bool closed;
 };
 
