@@ -11,6 +11,10 @@ from nodes import KAFKA
 from releases import REEVE
 from traffic import Traffic
 
+# Replicas are compared from their first byte, but a follower that is down while a coordinator
+# prunes __share_group_state begins again at the new log start.
+NO_PRUNING = {"share.coordinator.state.topic.prune.interval.ms": 2**31 - 1}
+
 
 def kill_the_leading_controller(t):
     c = t.cluster
@@ -38,7 +42,7 @@ def test_short(tmp_path):
 @pytest.mark.parametrize(("release", "is_secured"), [(RELEASE_4, True), (RELEASE_3, False)])
 def test_one_by_one(tmp_path, release, is_secured):
     roles = ["controller"] * 3 + ["broker"] * 3
-    with (Cluster(tmp_path, roles, release=release, dynamic=is_secured, mode=KRAFT) as c,
+    with (Cluster(tmp_path, roles, NO_PRUNING, release, dynamic=is_secured, mode=KRAFT) as c,
           Traffic(begin(c.secure() if is_secured else c)) as t):
         t.goes_on("the start")
         first, second, third = c.brokers
