@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "sim/broker/quorum_loop.h"
 
+#include "broker/cluster/znodes/znodes.h"
 #include "sim/broker/ledger.h"
 #include "sim/world.h"
 
@@ -106,6 +107,20 @@ static void plant(struct kquorum *q, const struct world *w)
     }
 }
 
+// After the loss of all metadata, unformatted voters found a cluster with a new id. A node that
+// still has the old id must refuse it.
+static bool refuses_new_cluster(const struct host *h, const struct kquorum *q)
+{
+    if (!h->ledger->histories || !q->member.view.serving || !q->format->cluster_id) {
+        return false;
+    }
+    struct arena mem = {0};
+    struct slice id = kznode_get_cluster_id(ktree_data(q, KZ_CLUSTER_ID), &mem);
+    bool differs = id.n && !slice_eq_str(id, q->format->cluster_id);
+    arena_fini(&mem);
+    return differs;
+}
+
 void quorum_loop_turn(struct quorum_loop *l)
 {
     struct host *h = l->loop.second.host;
@@ -120,7 +135,8 @@ void quorum_loop_turn(struct quorum_loop *l)
         node_check(kquorum_node(l->quorum));
     }
     if (kquorum_has_failed(l->quorum)) {
-        if (!h->may_fail && !crashdisk_is_down(h->disk) && !h->full_now && !h->stopping) {
+        if (!h->may_fail && !crashdisk_is_down(h->disk) && !h->full_now && !h->stopping &&
+            !refuses_new_cluster(h, l->quorum)) {
             report_fail(&w->report, "the quorum's loop of host %u has failed", h->index);
         }
         host_stop(h);
