@@ -75,6 +75,14 @@ static void respond_with_answer(struct krequest *r, const struct quorum_answer *
     krequest_respond(r, out);
 }
 
+// A new quorum has a leader before it has a founding id by which others could refuse it. A survivor
+// of an earlier cluster must not follow that leader, or it would cut its log.
+static bool offers(const struct kquorum *q, enum kchannel channel, const struct hello_status *to)
+{
+    return kmember_offers(&q->member, channel) &&
+           (channel != KCHANNEL_REPLICATION || !ktree_lacks_history(q, to->founding_id));
+}
+
 void khello_serve(struct khandlers *h, struct krequest *r)
 {
     struct kquorum *q = (struct kquorum *)h;
@@ -95,7 +103,7 @@ void khello_serve(struct khandlers *h, struct krequest *r)
         return;
     }
     enum kchannel channel = (enum kchannel)hello->channel;
-    bool is_offered = !channel || kmember_offers(&q->member, channel);
+    bool is_offered = !channel || offers(q, channel, &hello->status);
     out->error_code = is_offered ? KERR_NONE : KERR_BROKER_NOT_AVAILABLE;
     out->status = khello_status(q, &r->mem);
     out->status.kraft_disowns = ktaking_disowns(q, &hello->status);

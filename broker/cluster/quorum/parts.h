@@ -260,6 +260,8 @@ void ktree_run(struct kquorum *q); // while the member serves
 // Proposes other voters. Only on the leader. The result shows in kmember.voters.
 enum zkerr ktree_change_voters(struct kquorum *q, const struct kvoters *to);
 struct slice ktree_data(const struct kquorum *q, const char *path); // null: no such znode
+// Whether this member is empty, or of another founding than the one that a node knows.
+bool ktree_lacks_history(const struct kquorum *q, struct slice founding_id);
 // What precedes the paths of the brokers: "", or the chroot that they have moved in from.
 const char *ktree_root(const struct kquorum *q, struct arena *mem);
 // Whether this node has a copy of the metadata. It may be old unless the member serves.

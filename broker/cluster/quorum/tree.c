@@ -12,6 +12,7 @@
 #include "broker/cluster/quorum/parts.h"
 #include "broker/cluster/takeover/origin.h"
 #include "broker/cluster/znodes/znodes.h"
+#include "tree/size.h"
 #include "tree/tree.h"
 #include "wire/jute.h"
 #include "wire/ops.h"
@@ -198,6 +199,18 @@ static void read_ids(struct kquorum *q)
         q->is_seeded = q->is_found = true;
     }
     arena_fini(&mem);
+}
+
+bool ktree_lacks_history(const struct kquorum *q, struct slice founding_id)
+{
+    if (!founding_id.n || slice_eq_str(founding_id, q->nodes.founding_id)) {
+        return false;
+    }
+    if (tree_is_vacated(node_tree(q->member.node)) || !ktree_data(q, KZ_CLUSTER_ID).p) {
+        return true;
+    }
+    struct slice own = ktree_data(q, KZ_FOUNDING_ID);
+    return own.p && !slice_eq(own, founding_id);
 }
 
 // ---- voters

@@ -2,8 +2,13 @@
 """Nodes with unusual ids, with the id of another node, or with another cluster's addresses."""
 import os
 
+import kwire
 from cluster import Cluster
 from harness import poll_until
+
+EMPTY, MEMBER = 2, 6  # enum kstanding
+REPLICATION = 2  # enum kchannel
+BROKER_NOT_AVAILABLE = 8
 
 
 def wait_for_line(node, text):
@@ -36,6 +41,30 @@ def test_a_second_node_with_the_id_of_a_controller_stays_out(tmp_path):
             wait_for_line(node, f"has node.id {node.id}, too")
         assert not os.path.exists(os.path.join(twin.data, "reeve-quorum", "ensemble.cfg"))
         c.stop()
+
+
+def test_a_founder_takes_no_follower_from_an_earlier_cluster(tmp_path):
+    def hello(node, channel=0, **status):
+        with kwire.Conn(node.controller_port) as conn:
+            request = {"channel": channel, "status": status, "question": {}}
+            return conn.ask("hello", 0, request)["error_code"]
+
+    # The leader writes no ids until it has heard from node 3 since its own start.
+    with Cluster(tmp_path, ["controller"] * 3) as c:
+        founders = c.nodes[:2]
+        for node in founders:
+            wait_for_line(node.launch(), "waiting for the controller at")
+            for other in {1, 2, 3} - {node.id}:
+                assert hello(node, node_id=other, standing=EMPTY) == 0
+            wait_for_line(node, "founding a new cluster")
+            node.kill()
+        for node in founders:
+            node.launch()
+        for node in founders:
+            wait_for_line(node, "leads the controllers")
+        member = {"node_id": 4, "standing": MEMBER, "voters": [1, 2, 3]}
+        (leader,) = [n for n in founders if hello(n, REPLICATION, **member) == 0]
+        assert hello(leader, REPLICATION, **member, founding_id="A" * 22) == BROKER_NOT_AVAILABLE
 
 
 def test_two_clusters_that_are_pointed_at_each_other_stay_apart(tmp_path):
