@@ -154,7 +154,14 @@ static void seed(struct kquorum *q)
     struct rng rng = {.state = q->env->salt};
     struct arena mem = {0};
     struct buf multi = {0}, json = {0};
+    const char *known = q->nodes.founding_id;
     if (!ktree_data(q, KZ_CLUSTER_ID).p) {
+        if (*known) { // with that id, brokers would take the empty tree for their cluster's
+            log_some(&q->log, LOG_ERROR, LOG_ONE, 0,
+                     "the voters have no metadata, but know of an earlier cluster; see \"When "
+                     "controllers have lost their data\" in the manual");
+            return;
+        }
         const char *id = choose_cluster_id(q, &rng, &mem);
         if (!id) {
             return;
@@ -171,7 +178,6 @@ static void seed(struct kquorum *q)
             put_features(q, &multi);
         }
     }
-    const char *known = q->nodes.founding_id;
     put_create(q, &multi, KZ_FOUNDING_ID, slice_str(*known ? known : random_id(&rng, &mem)));
     if (ktree_data(q, KZ_KRAFT_VOTERS).p) { // or a copy of the tree would wait for them again
         jute_put_record(&multi, &record_multi_header, &(struct multi_header){OP_DELETE, false, -1});
@@ -201,9 +207,10 @@ static void read_ids(struct kquorum *q)
     arena_fini(&mem);
 }
 
+// Only the tree counts. The founding id in q->nodes may be one that another node has told.
 bool ktree_lacks_history(const struct kquorum *q, struct slice founding_id)
 {
-    if (!founding_id.n || slice_eq_str(founding_id, q->nodes.founding_id)) {
+    if (!founding_id.n) {
         return false;
     }
     if (tree_is_vacated(node_tree(q->member.node)) || !ktree_data(q, KZ_CLUSTER_ID).p) {

@@ -3,12 +3,15 @@
 import os
 
 import kwire
+import pytest
 from cluster import Cluster
 from harness import poll_until
 
 EMPTY, MEMBER = 2, 6  # enum kstanding
 REPLICATION = 2  # enum kchannel
 BROKER_NOT_AVAILABLE = 8
+FURTHER = {"node_id": 4, "standing": MEMBER, "voters": [1, 2, 3]}  # no first voter
+EARLIER = "A" * 22  # a founding id
 
 
 def wait_for_line(node, text):
@@ -43,28 +46,47 @@ def test_a_second_node_with_the_id_of_a_controller_stays_out(tmp_path):
         c.stop()
 
 
-def test_a_founder_takes_no_follower_from_an_earlier_cluster(tmp_path):
-    def hello(node, channel=0, **status):
-        with kwire.Conn(node.controller_port) as conn:
-            request = {"channel": channel, "status": status, "question": {}}
-            return conn.ask("hello", 0, request)["error_code"]
+def hello(node, channel=0, **status):
+    with kwire.Conn(node.controller_port) as conn:
+        return conn.ask("hello", 0, {"channel": channel, "status": status, "question": {}})
 
-    # The leader writes no ids until it has heard from node 3 since its own start.
+
+def replicate(node, **status):
+    return hello(node, REPLICATION, **FURTHER, **status)["error_code"]
+
+
+@pytest.fixture
+def founder(tmp_path):
+    """The leader of a new quorum, which writes no ids until it has heard from node 3."""
     with Cluster(tmp_path, ["controller"] * 3) as c:
         founders = c.nodes[:2]
         for node in founders:
             wait_for_line(node.launch(), "waiting for the controller at")
             for other in {1, 2, 3} - {node.id}:
-                assert hello(node, node_id=other, standing=EMPTY) == 0
+                assert hello(node, node_id=other, standing=EMPTY)["error_code"] == 0
             wait_for_line(node, "founding a new cluster")
             node.kill()
         for node in founders:
             node.launch()
         for node in founders:
             wait_for_line(node, "leads the controllers")
-        member = {"node_id": 4, "standing": MEMBER, "voters": [1, 2, 3]}
-        (leader,) = [n for n in founders if hello(n, REPLICATION, **member) == 0]
-        assert hello(leader, REPLICATION, **member, founding_id="A" * 22) == BROKER_NOT_AVAILABLE
+        (leader,) = [n for n in founders if replicate(n) == 0]
+        yield leader
+
+
+@pytest.mark.parametrize("earlier_leader", [-1, 1])
+def test_a_founder_takes_no_follower_from_an_earlier_cluster(founder, earlier_leader):
+    error = replicate(founder, founding_id=EARLIER, leader_id=earlier_leader)
+    assert error == BROKER_NOT_AVAILABLE
+
+
+def test_a_founder_does_not_pass_for_an_earlier_cluster(founder):
+    def serves():
+        return hello(founder, node_id=3, standing=EMPTY)["status"]["leader_id"] >= 0
+
+    assert hello(founder, **FURTHER, founding_id=EARLIER, leader_id=1)["error_code"] == 0
+    poll_until(lambda: serves() or "an earlier cluster" in founder.log(0), 30, founder.log)
+    assert not serves()
 
 
 def test_two_clusters_that_are_pointed_at_each_other_stay_apart(tmp_path):
