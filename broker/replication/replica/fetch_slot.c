@@ -123,6 +123,33 @@ static bool predates_epochs(const struct kreplicas *rm, const struct kslot *x)
     return at && at->is_reeve;
 }
 
+// An empty log without epochs may have got its start from a history that an unclean election or the
+// reversal of a link has ended. In the ISR it would lack this log's records below that start. A
+// follower that can be elected keeps its end, so that no offset is given out twice.
+static bool skips_records(const struct kreplicas *rm, const struct kslot *x)
+{
+    const struct fetch_request_partition *q = &x->request;
+    const struct kreplica *p = x->replica;
+    if (q->last_fetched_epoch >= 0 || q->log_start_offset != q->fetch_offset ||
+        q->fetch_offset <= p->core.log.start) {
+        return false;
+    }
+    const struct kpart_replica *r = kpart_replica(&p->core, x->session->replica_id);
+    const struct kcluster_broker *at = kbrokers_find(rm->meta, r->id);
+    return at && at->is_reeve && !r->in_sync && !r->proposed &&
+           !kcluster_relies_on(kleaders_latest(p->topic, p->index), r->id);
+}
+
+// Both of those checks need the follower's registration. Its first records would give its log an
+// epoch, and then neither would apply.
+static bool awaits_registration(const struct kreplicas *rm, const struct kslot *x)
+{
+    const struct kpart *core = &x->replica->core;
+    int32_t id = x->session->replica_id;
+    return x->request.last_fetched_epoch < 0 && x->request.fetch_offset > core->log.start &&
+           !kpart_replica(core, id)->in_sync && !kbrokers_find(rm->meta, id);
+}
+
 static bool lacks_base(const struct kslot *x)
 {
     const struct kreplica *p = x->replica;
@@ -144,12 +171,16 @@ static void examine_for_follower(struct kreplicas *rm, struct kslot *x)
             q->current_leader_epoch >= 0 ? KERR_UNKNOWN_LEADER_EPOCH : KERR_NOT_LEADER_OR_FOLLOWER;
         return;
     }
-    if (is_of_former_process(rm, x)) {
+    if (is_of_former_process(rm, x) || awaits_registration(rm, x)) {
         x->found.error = KERR_NOT_LEADER_OR_FOLLOWER;
         return;
     }
     if (x->session->fetch->has_waited || q->fetch_offset < p->core.log.start) {
         return; // the offset shows only what the follower had when it sent the fetch
+    }
+    if (skips_records(rm, x)) {
+        x->found.diverging = (struct kpart_epoch_end){p->core.epoch, p->core.log.start};
+        return;
     }
     // A DeleteRecords request may wait for the follower's new start.
     rm->waits_are_due |= q->log_start_offset > kpart_replica(&p->core, replica)->start;

@@ -236,6 +236,28 @@ def test_a_replica_that_misses_a_reversal_does_not_bring_its_records_back(sites)
     assert batches_of(source, "t") == batches_of(target, "t")
 
 
+def test_an_empty_replica_that_misses_a_reversal_fetches_all_copies(sites):
+    """It has skipped to the start of the old log, so no leader epoch shows that it diverges."""
+    source, target = sites(THREE, ONE)
+    log = source.topic("t").fill(2)
+    link = Link(target, "dr").create(source, "t")
+    link.wait_copied("t")
+    link.end(FAILOVER)
+    victim = next(node for node in source.nodes if node is not log.leader())
+    victim.stop()
+    log.fill(3).delete_records(5)
+    source.revive()
+    victim.stop()
+    own = target.log("t").fill(6)
+    back = Link(source, "dr").reverse(target)
+    back.wait_state("t", COPYING)
+    back.wait_end("t", own.offset(LATEST))
+    source.revive()
+    copies = victim.replica("t", 0)
+    assert int.from_bytes(copies[:8], "big") == 2  # the offset of its first batch
+    assert log.leader().replica("t", 0).endswith(copies)
+
+
 @pytest.mark.long
 def test_a_link_stays_until_all_replicas_have_followed_its_reversal(sites):
     source, target = sites(THREE, ONE)

@@ -249,6 +249,66 @@ static void test_what_is_deleted_does_not_return(void **state)
     expect_from(2, 1, "b");
 }
 
+// Broker 2 fetches with an empty log. Returns where the leader makes it truncate, or -1.
+static int64_t fetch_empty_at(int64_t offset, int16_t error)
+{
+    struct fetch_request_partition p = {.current_leader_epoch = w.is.leader_epoch,
+                                        .fetch_offset = offset,
+                                        .log_start_offset = offset,
+                                        .last_fetched_epoch = -1,
+                                        .partition_max_bytes = 1 << 20};
+    struct fetch_request_topic t = {.topic = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+    struct fetch_request q = {.replica_id = 2,
+                              .max_bytes = 1 << 20,
+                              .session_epoch = -1,
+                              .topics = &t,
+                              .topics_n = 1,
+                              .rack_id = SLICE_LIT(""),
+                              .replica_state = {-1, -1}};
+    krig_ask(w.r[1], w.client[1], KAPI_fetch, 12, 6, &q);
+    const struct fetch_response *a = krig_answer(w.r[1], w.client[1], KAPI_fetch, 12, 6);
+    assert_int_equal(a->responses->partitions->error_code, error);
+    return a->responses->partitions->diverging_epoch.end_offset;
+}
+
+static void test_an_empty_follower_begins_anew_unless_it_can_be_elected(void **state)
+{
+    (void)state;
+    static const int32_t eligible[] = {2};
+    put_all(1, "ab");
+    w.cut = true;
+    assert_int_equal(fetch_empty_at(2, 0), -1);
+    decide(1, 1, 1);
+    run();
+    assert_int_equal(fetch_empty_at(0, 0), -1);
+    for (int64_t offset = 1; offset <= 3; offset++) {
+        assert_int_equal(fetch_empty_at(offset, 0), 0);
+    }
+    w.is.elr = eligible;
+    w.is.elr_n = 1;
+    decide(1, 1, 1);
+    run();
+    assert_int_equal(fetch_empty_at(1, 0), -1);
+}
+
+static void test_an_empty_follower_waits_for_its_registration(void **state)
+{
+    (void)state;
+    put_all(1, "ab");
+    w.cut = true;
+    decide(1, 1, 1);
+    struct kcluster_update *alone = kcluster_update_new(KCLUSTER_BROKERS);
+    struct kcluster_broker *self = arena_zalloc(&alone->mem, sizeof(*self));
+    kbroker_endpoints(w.r[1]->b, &alone->mem, self);
+    alone->brokers = self;
+    alone->brokers_n = 1;
+    krig_tell(w.r[1], alone);
+    run();
+    assert_int_equal(fetch_empty_at(1, KERR_NOT_LEADER_OR_FOLLOWER), -1);
+    tell_brokers(1);
+    assert_int_equal(fetch_empty_at(1, 0), 0);
+}
+
 static void test_a_follower_has_diverged_below_the_start_of_its_leader(void **state)
 {
     (void)state;
@@ -478,6 +538,8 @@ int main(void)
         WITH_TWO(test_an_old_format_diverges_after_a_second_epoch_too),
         WITH_TWO(test_the_in_sync_replicas_shrink_and_grow),
         WITH_TWO(test_what_is_deleted_does_not_return),
+        WITH_TWO(test_an_empty_follower_begins_anew_unless_it_can_be_elected),
+        WITH_TWO(test_an_empty_follower_waits_for_its_registration),
         WITH_TWO(test_a_follower_has_diverged_below_the_start_of_its_leader),
         WITH_TWO(test_a_follower_that_has_truncated_learns_the_high_watermark),
         WITH_TWO(test_a_follower_of_a_deleted_topic_acknowledges_nothing_of_the_next),
