@@ -137,6 +137,10 @@ static enum err cut_last(struct plog *log, int64_t offset)
     e = find_cut(s, offset, &at, &end);
     bool loses = plog_walk_is_damage(e) && end < offset;
     e = e && !plog_walk_is_damage(e) ? e : plog_lower_recovery(log->dir, log->entry, end);
+    // The offset may be inside a batch. A high watermark that stayed there would look like a loss.
+    if (!e && !loses && plog_checkpointed(log, PLOG_HIGH_WATERMARK) <= offset) {
+        e = plog_lower_watermark(log->dir, log->entry, end);
+    }
     if (e) {
         return e;
     }
