@@ -11,6 +11,7 @@
 
 #include "broker/storage/log/dir.h"
 #include "broker/storage/log/incomplete.h"
+#include "broker/storage/log/salvage.h"
 #include "test/support/plog_kit.h"
 
 enum { SYNCED = 3, COMMITTED = 5 };
@@ -66,10 +67,35 @@ static void test_the_checkpoint_falls_after_the_verdict(void **state)
     }
 }
 
+// Every offset is tried: inside a batch, between two, and at the start of a segment.
+static void test_a_deliberate_cut_is_no_loss(void **state)
+{
+    (void)state;
+    enum { BATCH = 3, END = 40 * BATCH };
+    for (int64_t offset = 0; offset < END; offset++) {
+        struct pkit k;
+        pkit_init(&k, (uint64_t)offset + 1);
+        pkit_must_open(&k);
+        while (plog_state(k.log).end < END) {
+            pkit_put(&k, "committed", BATCH);
+        }
+        plog_set_high_watermark(k.log, END);
+        assert_int_equal(plog_flush(k.log), ERR_OK);
+        assert_int_equal(plog_dir_checkpoint(k.dir), ERR_OK);
+        assert_int_equal(plog_salvage_from(k.log, offset), ERR_OK);
+        pkit_reboot(&k, true);
+        pkit_must_open(&k);
+        assert_int_equal(plog_state(k.log).end, offset - offset % BATCH);
+        assert_false(plog_is_incomplete(k.log, true));
+        pkit_fini(&k);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_early_checkpoint_hides_no_loss),
+        cmocka_unit_test(test_a_deliberate_cut_is_no_loss),
         cmocka_unit_test(test_the_checkpoint_falls_after_the_verdict)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
