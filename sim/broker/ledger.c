@@ -53,7 +53,7 @@ void ledger_on_loss(struct ledger *l, const struct host *h)
     n->lost_ns = n->owed ? n->lost_ns : l->w->now_ns;
     n->owed = n->has_copy && !n->owed ? n->zxid : n->owed;
     n->has_copy = n->has_data = false;
-    n->epoch = n->accepted_epoch = n->zxid = 0;
+    n->epoch = n->zxid = 0;
     bool is_left = false;
     for (size_t i = 0; i < HOSTS_MAX; i++) {
         is_left |= l->nodes[i].has_copy;
@@ -73,20 +73,20 @@ void ledger_on_loss(struct ledger *l, const struct host *h)
 
 void ledger_on_exit(struct ledger *l, const struct host *h)
 {
-    l->nodes[h->index].serves = false;
+    l->nodes[h->index].serves = l->nodes[h->index].leads = false;
 }
 
 // ---- checks
 
-// The leader has got the promises of a majority. Those that it counts were made after it had
-// accepted the epoch.
+// The leader has got the promises of a majority. Those that it counts were made after its election,
+// but possibly before its own disk had the accepted epoch.
 static void check_electors(struct ledger *l, const struct host *h, const struct kquorum *q)
 {
     const struct kvoters *voters = &q->member.voters;
     size_t able = 0;
     for (const struct ledger_node *n = l->nodes; n < l->nodes + HOSTS_MAX; n++) {
         able += n->is_controller && kvoters_have(voters, n->id) &&
-                (!n->owed || n->lost_ns >= l->nodes[h->index].accepted_ns);
+                (!n->owed || n->lost_ns >= l->nodes[h->index].elected_ns);
     }
     if (2 * able <= voters->n) {
         report_fail(&l->w->report, "host %u is elected with the vote of a node that lacks its data",
@@ -182,12 +182,12 @@ void ledger_follow(struct ledger *l, struct host *h, const struct kquorum *q)
     struct ledger_node *n = &l->nodes[h->index];
     const struct node_view *v = &q->member.view;
     if (!kquorum_node(q)) {
-        n->serves = false;
+        n->serves = n->leads = false;
         return;
     }
     n->has_copy |= v->epoch > 0 && !v->is_blank;
     n->owed = !v->is_blank && tree_zxid(node_tree(q->member.node)) >= n->owed ? 0 : n->owed;
-    n->accepted_ns = v->accepted_epoch > n->accepted_epoch ? l->w->now_ns : n->accepted_ns;
+    n->elected_ns = n->leads ? n->elected_ns : l->w->now_ns;
     if (v->epoch > n->epoch && v->leader == q->id && !v->serving) {
         check_electors(l, h, q);
     }
@@ -196,5 +196,5 @@ void ledger_follow(struct ledger *l, struct host *h, const struct kquorum *q)
     }
     n->serves = v->serving;
     n->epoch = v->epoch;
-    n->accepted_epoch = v->accepted_epoch;
+    n->leads = v->is_elected;
 }

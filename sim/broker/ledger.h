@@ -21,7 +21,8 @@ struct ledger_node {
     int64_t owed;  // it has lost its data, and has not regained this zxid; 0: nothing
     int64_t lost_ns;
     int64_t zxid; // the last one that it has served
-    int64_t epoch, accepted_epoch, accepted_ns;
+    bool leads;
+    int64_t epoch, elected_ns;
 };
 
 struct ledger {

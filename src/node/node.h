@@ -38,8 +38,9 @@ void node_check(const struct node *n);              // invariants of all parts
 
 // What this server is to its ensemble.
 struct node_view {
-    bool serving;   // what its tree shows is committed
-    bool has_lease; // it serves, and a quorum has confirmed its leader recently
+    bool serving;    // what its tree shows is committed
+    bool has_lease;  // it serves, and a quorum has confirmed its leader recently
+    bool is_elected; // it has the role of the leader, whether it serves yet or not
     bool leading;
     int64_t epoch; // current; 0 when standalone
     int64_t accepted_epoch;

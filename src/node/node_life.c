@@ -473,6 +473,7 @@ struct node_view node_view(const struct node *n)
     }
     return (struct node_view){.serving = n->role.serving,
                               .has_lease = n->role.serving && n->leased == LEASED,
+                              .is_elected = n->role.run == RUN_LEADING,
                               .leading = n->role.serving && n->role.run == RUN_LEADING,
                               .epoch = e.current,
                               .accepted_epoch = e.accepted,
