@@ -223,6 +223,16 @@ static bool check_kind(struct run *r)
            say(r, "the backup is not one of a Kafka cluster's controllers");
 }
 
+// The restored servers keep the membership of their own files. They would take a later version in
+// the tree for an unfinished change.
+static void forget_membership(struct tree *t)
+{
+    uint32_t node = tree_find(t, SLICE_LIT("/zookeeper/config"));
+    if (node && tree_node_data(t, node).n) {
+        tree_set_config(t, SLICE_LIT(""), 0, 0);
+    }
+}
+
 // A failed write changes nothing but the zxid.
 static bool begin_epoch(struct run *r)
 {
@@ -238,6 +248,8 @@ static bool begin_epoch(struct run *r)
     r->zxid = epoch << 32;
     if (r->server.node_dir) {
         restore_kafka_prepare(r->state.snap.tree, r->zxid);
+    } else {
+        forget_membership(r->state.snap.tree);
     }
     struct txn txn = {.hdr = {.zxid = r->zxid, .type = OP_ERROR}, .body = {.type = OP_ERROR}};
     struct arena mem = {0};

@@ -35,6 +35,7 @@ void membership_fini(struct membership *m)
     mem_free(m->retired);
     members_free(&m->committed);
     members_free(&m->last_seen);
+    members_free(&m->held);
     members_free(&m->told);
     dynconfig_free(&m->dyn);
 }
@@ -54,12 +55,13 @@ void membership_begin_role(struct membership *m, int64_t leader, bool observing)
     free_retired(m);
     m->leader = leader;
     m->observing = observing;
+    m->awaits_newleader = leader != m->sid;
 }
 
 void membership_end_role(struct membership *m)
 {
     members_free(&m->told);
-    m->proposed = 0;
+    members_free(&m->held);
 }
 
 // active: the committed one is new. restart: its members differ.
@@ -103,50 +105,42 @@ static struct members *parse(struct membership *m, struct slice text)
     return parsed;
 }
 
-void membership_proposed(struct membership *m, struct slice text)
+static bool same_quorum_address(const struct member *a, const struct member *b)
 {
-    struct members *next = parse(m, text);
-    if (next) {
-        m->proposed = next->version;
-        membership_seen(m, next);
+    if (!a || !b || a->addrs_n != b->addrs_n) {
+        return false;
     }
+    for (size_t i = 0; i < a->addrs_n; i++) {
+        if (!slice_eq(a->addrs[i].host, b->addrs[i].host) ||
+            a->addrs[i].quorum_port != b->addrs[i].quorum_port) {
+            return false;
+        }
+    }
+    return true;
+}
+
+// Data that was copied or restored from another ensemble brings that one's membership with it.
+static bool is_of_this_ensemble(const struct membership *m, const struct members *other)
+{
+    size_t shared = 0;
+    for (size_t i = 0; i < other->n; i++) {
+        const struct member *known = members_find(m->committed, other->servers[i].sid);
+        if (known && !same_quorum_address(known, &other->servers[i])) {
+            return false;
+        }
+        shared += known != NULL;
+    }
+    return shared > 0;
 }
 
 void membership_seen_in_tree(struct membership *m, const struct tree *t)
 {
     uint32_t node = tree_find(t, SLICE_LIT("/zookeeper/config"));
-    if (node) {
-        membership_proposed(m, tree_node_data(t, node));
-    }
-}
-
-// The last seen membership is forgotten if the leader neither has it nor has proposed it. Then it
-// never got a quorum and was truncated from the log, and no later role may activate it.
-static void forget_lost(struct membership *m, const struct members *told)
-{
-    if (!m->last_seen || m->last_seen->version <= told->version ||
-        m->last_seen->version == m->proposed) {
-        return;
-    }
-    log_info(&m->env->log,
-             "the membership of version 0x%" PRIx64 " is forgotten: it was never committed",
-             (uint64_t)m->last_seen->version);
-    retire(m, m->last_seen);
-    m->last_seen = NULL;
-    dynconfig_forget_next(m->dyn);
-    tell(m, false, false);
-}
-
-// The learner activates this one when it serves. The last seen one may belong to a proposal that is
-// still outstanding. Java: Learner.syncWithLeader, newLeaderQV.
-void membership_told(struct membership *m, struct slice text)
-{
-    struct members *told = parse(m, text);
-    if (told) {
-        members_free(&m->told);
-        m->told = members_copy(told);
-        forget_lost(m, told);
-        membership_seen(m, told);
+    struct members *logged = node ? parse(m, tree_node_data(t, node)) : NULL;
+    if (logged && is_of_this_ensemble(m, logged)) {
+        membership_seen(m, logged);
+    } else {
+        members_free(&logged);
     }
 }
 
@@ -197,20 +191,6 @@ static void commit(struct membership *m, const struct members *next)
     dynconfig_activate(m->dyn, copy, m->sid);
 }
 
-static bool same_quorum_address(const struct member *a, const struct member *b)
-{
-    if (!a || !b || a->addrs_n != b->addrs_n) {
-        return false;
-    }
-    for (size_t i = 0; i < a->addrs_n; i++) {
-        if (!slice_eq(a->addrs[i].host, b->addrs[i].host) ||
-            a->addrs[i].quorum_port != b->addrs[i].quorum_port) {
-            return false;
-        }
-    }
-    return true;
-}
-
 // Whether the present leader is one in both memberships, and at the same place.
 static bool leader_stays(const struct members *a, const struct members *b, int64_t sid)
 {
@@ -247,6 +227,10 @@ static bool activate(struct membership *m, const struct members *next, int64_t d
 
 bool membership_commit(struct membership *m, int64_t zxid, int64_t designated)
 {
+    if (m->held && m->held->version == zxid) {
+        membership_seen(m, m->held);
+        m->held = NULL;
+    }
     // Of another version: this server has not seen the change coming, and will be told again.
     return m->last_seen && m->last_seen->version == zxid &&
            activate(m, m->last_seen, designated, zxid);
@@ -298,4 +282,63 @@ bool membership_adopt(struct membership *m, struct slice text)
     }
     members_free(&next);
     return anew;
+}
+
+// ---- what a learner hears from its leader -------------------------------------------------------
+
+// A leader proposes a change only when the one before is committed, but a learner that synchronises
+// gets that commit later. If it skipped the membership in between, it could win an election without
+// the voters who have the latest commits.
+static bool follow_proposal(struct membership *m, struct members *next)
+{
+    bool major = m->last_seen && m->last_seen->version < next->version &&
+                 activate(m, m->last_seen, MEMBERS_NOBODY, 0);
+    membership_seen(m, next);
+    return major;
+}
+
+// Only NEWLEADER shows which membership an earlier proposal follows. Until then, nothing is logged
+// without being applied to the tree.
+bool membership_proposed(struct membership *m, struct slice text)
+{
+    struct members *next = parse(m, text);
+    if (next && m->awaits_newleader) {
+        members_free(&m->held);
+        m->held = next;
+        return false;
+    }
+    return next && follow_proposal(m, next);
+}
+
+// The last seen membership is forgotten if the leader neither has it nor has proposed it. Then it
+// never got a quorum and was truncated from the log, and no later role may activate it.
+static void forget_lost(struct membership *m, const struct members *told)
+{
+    if (!m->last_seen || m->last_seen->version <= told->version ||
+        (m->held && m->last_seen->version == m->held->version)) {
+        return;
+    }
+    log_info(&m->env->log,
+             "the membership of version 0x%" PRIx64 " is forgotten: it was never committed",
+             (uint64_t)m->last_seen->version);
+    retire(m, m->last_seen);
+    m->last_seen = NULL;
+    dynconfig_forget_next(m->dyn);
+    tell(m, false, false);
+}
+
+// The learner activates this one when it serves. The held one may belong to a proposal that is
+// still outstanding. Java: Learner.syncWithLeader, newLeaderQV.
+bool membership_told(struct membership *m, struct slice text)
+{
+    struct members *told = parse(m, text), *held = m->held;
+    if (told) {
+        members_free(&m->told);
+        m->told = members_copy(told);
+        forget_lost(m, told);
+        membership_seen(m, told);
+    }
+    m->awaits_newleader = false;
+    m->held = NULL;
+    return held && follow_proposal(m, held);
 }

@@ -21,7 +21,7 @@ struct membership {
     int64_t sid;               // this server's
     struct members *committed; // NULL: this server stands alone
     struct members *last_seen; // NULL: the same as committed
-    int64_t proposed;          // learner: version of the leader's last proposal; 0: none
+    struct members *held;      // learner: the last one that was proposed before NEWLEADER
     struct members *told;      // learner: by its leader's NEWLEADER, until it serves
     struct members **retired;  // replaced, but the present role may still use them
     size_t retired_n, retired_cap;
@@ -29,6 +29,8 @@ struct membership {
 
     int64_t leader; // of the present role
     bool observing;
+    bool awaits_newleader; // stays set after a role that has ended before it
+
     bool restart;  // the members really changed: the next search for a leader begins anew
     int64_t named; // who leads next, named by a reconfiguration; NOBODY: an election decides
     int64_t named_zxid;
@@ -47,8 +49,6 @@ void membership_end_role(struct membership *m);
 
 // A change that was proposed. `next` is taken over.
 void membership_seen(struct membership *m, struct members *next);
-void membership_proposed(struct membership *m, struct slice text); // by the leader
-void membership_told(struct membership *m, struct slice text);     // by the leader's NEWLEADER
 // The log may hold a reconfiguration that the files do not know. Whether it has committed is not
 // known, so it counts as proposed.
 void membership_seen_in_tree(struct membership *m, const struct tree *t);
@@ -63,6 +63,8 @@ enum zkerr membership_plan(const struct membership *m, struct slice body, int64_
 int64_t membership_next_leader(struct membership *m, bool *restart);
 
 // If one of these returns true, the present role has to end.
+bool membership_proposed(struct membership *m, struct slice text);              // by the leader
+bool membership_told(struct membership *m, struct slice text);                  // by its NEWLEADER
 bool membership_commit(struct membership *m, int64_t zxid, int64_t designated); // its transaction
 bool membership_serve(struct membership *m, int64_t epoch, const struct leader *leader);
 

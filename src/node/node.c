@@ -225,6 +225,13 @@ static void on_voter_looking(struct node *n)
     }
 }
 
+static void on_members_proposed(struct node *n, struct slice text)
+{
+    if (membership_proposed(&n->membership, text)) {
+        role_resign(&n->role, "the ensemble was reconfigured");
+    }
+}
+
 static void on_members_heard(struct node *n, struct slice text)
 {
     if (n->role.run == RUN_LOOKING && membership_adopt(&n->membership, text)) {
@@ -271,7 +278,7 @@ static void run(struct node *n, const struct work *w)
         storage_install(&n->storage);
         break;
     case WORK_MEMBERS_PROPOSED:
-        membership_proposed(&n->membership, w->body);
+        on_members_proposed(n, w->body);
         break;
     case WORK_MEMBERS_HEARD:
         on_members_heard(n, w->body);
@@ -459,6 +466,9 @@ static void on_disk(struct node *n, const struct disk_event *ev)
         roster_forget(&n->roster);
     }
     if (ev->type == DISK_TRUNCATED || ev->type == DISK_INSTALLED) {
+        if (n->membership.awaits_newleader) {
+            membership_seen_in_tree(&n->membership, n->storage.tree);
+        }
         node_show_members(n); // the tree is another one
     }
     if (ev->type == DISK_EPOCH_SAVED && n->role.leader && !leader_is_serving(n->role.leader)) {

@@ -110,6 +110,10 @@ static void look(struct node *n)
     disk_get_epochs(n->storage.disk, &epochs);
     int64_t last_zxid = storage_last_zxid(&n->storage);
     bool blank = disk_is_blank(n->storage.disk);
+    if (n->membership.awaits_newleader) { // a part of the leader's history may have arrived
+        membership_seen_in_tree(&n->membership, n->storage.tree);
+        tell_election_port(n, false);
+    }
     election_port_open(n->election_port);
     role_look(&n->role, last_zxid, epochs.current);
     election_port_look(n->election_port, blank ? -1 : last_zxid, blank ? -1 : epochs.current);

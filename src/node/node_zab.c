@@ -230,7 +230,9 @@ static void act(struct node *n, const struct role_action *a)
         }
         break;
     case ROLE_LAST_SEEN:
-        membership_told(&n->membership, a->data);
+        if (membership_told(&n->membership, a->data)) {
+            role_resign(&n->role, "the ensemble was reconfigured");
+        }
         break;
     case ROLE_SYNCED:
         synced(n, a->tag);

@@ -5,6 +5,7 @@ import glob
 import os
 import struct
 import time
+from pathlib import Path
 
 import pytest
 
@@ -73,6 +74,49 @@ def test_membership_that_was_cut_off_is_not_activated(world):
     q.learner_info()
     assert q.config_version < lost
     assert not next_files(m)
+
+
+def send_changes(world, q, steps, first, second):
+    """Sends the named steps of a synchronisation in which the membership changes twice."""
+    texts = {first: text_of(world, first, [1, 3]), second: text_of(world, second)}
+    told = text_of(world, zx(q.epoch))
+    for step in steps.split():
+        if step == "diff":
+            q.send(DIFF, q.last_zxid)
+        elif step == "snapshot":
+            told = texts[first]
+            q.send(SNAP, first)
+            q.write(peer.snapshot([("/zookeeper/config", told)]) + peer.SIGNATURE)
+        elif step == "installed":
+            world[2].wait_said("received and installed")
+        elif step == "commit":
+            told = texts[first]
+            q.send(COMMIT, first)
+        elif step == "newleader":
+            q.new_leader(told)
+        else:
+            zxid = {"first": first, "second": second}[step]
+            q.send(PROPOSAL, zxid, reconfig_txn(zxid, texts[zxid]))
+
+
+@pytest.mark.parametrize("steps", [
+    "diff first commit", "diff first commit second", "diff first commit second newleader",
+    "diff first commit newleader second", "diff first newleader second",
+    "diff newleader first second", "snapshot installed", "snapshot installed second",
+    "snapshot installed second newleader", "snapshot second newleader"])
+def test_interrupted_synchronisation_skips_no_membership(world, steps):
+    """The first change is committed, and its voters may have gone on alone. It must be one of the
+    two memberships whose quorums the server needs in the next election."""
+    m = world[2]
+    q = world.ghost(3).lead(m)
+    q.discover()
+    first = zx(q.epoch, 1)
+    send_changes(world, q, steps, first, first + 1)
+    q.close()
+    m.wait_said("looking for a leader (the connection to the leader is gone)")
+    m.stop()
+    is_next = any(f"version={first:x}" in Path(file).read_text() for file in next_files(m))
+    assert is_next or m.said(f"now points to the membership of version {first:x}")
 
 
 def test_snapshot_that_stands_still(make_world):

@@ -155,3 +155,39 @@ def test_a_standalone_server_refuses_what_does_not_fit_beside_its_tree(make_serv
     ensemble.wait_for(lambda: "does not fit into the memory" in server.stderr_text())
     with ensemble.connect(server) as conn:
         conn.delete("/0")
+
+
+@pytest.mark.parametrize("running", [True, False])
+def test_membership_of_another_ensemble_is_not_restored(make_ensemble, tmp_path, running):
+    """The snapshot names the lost machines, in a later version than the new ensemble has."""
+    def start():
+        admin = {"admin.enableServer": "true", "admin.serverPort": harness.free_port()}
+        return make_ensemble("RRR", config={"reconfigEnabled": "true", "skipACL": "yes"},
+                             per_member={3: admin}).start(leader=3)
+
+    def membership(servers):
+        with ensemble.connect(servers[3]) as conn:
+            return conn.get("/zookeeper/config")[0]
+
+    lost = start()
+    with ensemble.connect(lost[3]) as conn:
+        conn.create("/before")
+        assert conn.err(zk.RECONFIG, zk.ustr(None) + zk.ustr("1") + zk.ustr(None) + zk.i64(-1)) == 0
+    snapshot = Admin(lost[3]).get("/commands/snapshot", DIGEST)[2]
+    shell("backup", lost[3].data_dir, tmp_path / "backup")
+    lost.kill()
+
+    servers = start()
+    own = membership(servers)
+    if running:
+        must_restore(servers[3], snapshot)
+        assert names(servers) == {"before"}
+    servers.stop()
+    if not running:
+        for server in servers:
+            shell("restore", "--replace", tmp_path / "backup", server.data_dir)
+            [file] = Path(server.data_dir).glob("version-2/snapshot.*")
+            assert b"server.2=" not in file.read_bytes()  # some machines could be the same
+    servers.start()
+    assert names(servers) == {"before"}
+    assert membership(servers) == own
