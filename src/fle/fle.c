@@ -3,7 +3,7 @@
 // The steps of an election. A notification is first answered if an answer is due (Java's
 // WorkerReceiver) and then, while LOOKING, counted (lookForLeader). The own vote is
 // counted like any other, at the end of each step. The messages are Java's; the behaviour
-// differs in seven points:
+// differs in eight points:
 //
 // - The interval between sends starts again when the election makes progress (a new round, or the
 //   first vote of a voter). A server that has waited for minutes then reacts without delay.
@@ -14,6 +14,7 @@
 //   better vote can come.
 // - A server that joins a single voter votes for it, even if its own log is longer.
 // - A server that joins and has no candidate yet goes back to the round of the others.
+// - A server that joins and has no candidate counts for any, if old and new quorums always overlap.
 // - To follow a leader that is elected already, a quorum of the committed membership is enough.
 #include "fle/fle.h"
 
@@ -228,11 +229,11 @@ static bool leader_confirms(const struct fle *f, const struct fle_words *w,
 // The others may have elected a leader that never saw the membership which this server saw last. A
 // quorum of that one may be impossible without this server, which would then look forever. It is
 // safe to follow, because the leader collects the quorums that its own history demands.
-static bool is_elected(const struct fle *f, const struct fle_word *word)
+static bool is_elected(const struct fle *f, const struct fle_words *w, const struct fle_word *word)
 {
     struct quorum q;
     quorum_init(&q, f->committed, word->vote.leader == f->settings.sid ? f->last_seen : NULL);
-    return fle_words_carry(&q, &f->outofelection, word);
+    return fle_words_carry(&q, w, word) && leader_confirms(f, w, &word->vote);
 }
 
 // Handles a notification of a voter that has a role. Java's cases FOLLOWING and LEADING. As in
@@ -243,8 +244,9 @@ static void on_settled(struct fle *f, const struct fle_word *word)
         struct fle_word bare = *word;
         bare.versioned = false;
         fle_words_put(&f->recvset, &bare);
-        if (fle_words_carry(&f->quorum, &f->recvset, word) &&
-            leader_confirms(f, &f->recvset, &word->vote)) {
+        // The own vote counts here, so it must not go to a leader that could lack a commit.
+        if (is_elected(f, &f->recvset, word) && (quorum_always_overlaps(&f->quorum) ||
+                                                 fle_words_carry(&f->quorum, &f->recvset, word))) {
             elect(f, &f->recvset, word);
             return;
         }
@@ -252,7 +254,7 @@ static void on_settled(struct fle *f, const struct fle_word *word)
     fle_words_put(&f->outofelection, word);
     bool leads_pair = f->settings.oracle && word->state == NOTE_LEADING &&
                       word->vote.leader == word->sid && quorum_is_pair(&f->quorum);
-    if (leads_pair || (is_elected(f, word) && leader_confirms(f, &f->outofelection, &word->vote))) {
+    if (leads_pair || is_elected(f, &f->outofelection, word)) {
         elect(f, &f->outofelection, word);
     }
 }
@@ -265,10 +267,13 @@ static struct fle_word word_of(int64_t sid, const struct note *n)
 
 static void consider(struct fle *f, int64_t sid, const struct note *n, struct mono now)
 {
+    struct fle_word word = word_of(sid, n);
+    if (fle_abstains(&f->quorum, &word) && n->election_epoch == f->clock) {
+        fle_words_put(&f->recvset, &word);
+    }
     if (!quorum_has_voter(&f->quorum, n->leader)) {
         return;
     }
-    struct fle_word word = word_of(sid, n);
     switch (n->state) {
     case NOTE_LOOKING:
         on_looking(f, &word, now);
@@ -335,8 +340,8 @@ static void take_early(struct fle *f, struct mono now)
 }
 
 // A single voter that adds a second one has all that is committed, and needs that server's vote.
-// The second one is no candidate yet, so a longer log of its own would block every election. It may
-// not have got the proposal.
+// The second one is no candidate yet, so a longer log of its own would block every election of a
+// voter that counts no abstentions, such as Apache's. It may not have got the proposal.
 static bool joins_single_voter(const struct fle *f)
 {
     const struct members *c = f->committed, *next = f->last_seen;

@@ -18,7 +18,8 @@ static void check_words(const struct fle *f, const struct fle_words *w)
     must(w->n <= FLE_VOTERS_MAX);
     for (size_t i = 0; i < w->n; i++) {
         must(quorum_has_voter(&f->quorum, w->of[i].sid));
-        must(quorum_has_voter(&f->quorum, w->of[i].vote.leader) || w->of[i].sid == f->settings.sid);
+        must(quorum_has_voter(&f->quorum, w->of[i].vote.leader) ||
+             w->of[i].sid == f->settings.sid || fle_abstains(&f->quorum, &w->of[i]));
         must(fle_words_get(w, w->of[i].sid) == &w->of[i]);
     }
 }

@@ -60,10 +60,12 @@ struct fle {
 bool fle_beats(const struct fle *f, const struct fle_vote *a, const struct fle_vote *b);
 // Java's Vote.equals: whether two votes name the same result.
 bool fle_agrees(const struct fle_word *a, const struct fle_word *b);
+// Whether this vote counts for any candidate.
+bool fle_abstains(const struct quorum *q, const struct fle_word *word);
 
 void fle_words_put(struct fle_words *w, const struct fle_word *word);
 const struct fle_word *fle_words_get(const struct fle_words *w, int64_t sid); // NULL: no vote yet
-// Whether the voters that agree with `word` are a quorum. Java's getVoteTracker and hasAllQuorums.
+// Whether the voters that agree with `word` or abstain are a quorum. Java's hasAllQuorums.
 bool fle_words_carry(const struct quorum *q, const struct fle_words *w,
                      const struct fle_word *word);
 // Whether every voter agrees with `word`, except a lost leader that is down.

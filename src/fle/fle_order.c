@@ -45,6 +45,15 @@ bool fle_agrees(const struct fle_word *a, const struct fle_word *b)
     return a->versioned != b->versioned || a->vote.peer_epoch == b->vote.peer_epoch;
 }
 
+// A server that joins is no candidate yet, so it votes for nobody if its log is the longest. That
+// log does not matter if every quorum of the old voters has all that is committed.
+bool fle_abstains(const struct quorum *q, const struct fle_word *word)
+{
+    return word->state == NOTE_LOOKING && word->vote.leader == MEMBERS_NOBODY &&
+           word->vote.zxid != -1 && !members_is_voter(q->of[0], word->sid) &&
+           quorum_always_overlaps(q);
+}
+
 void fle_words_put(struct fle_words *w, const struct fle_word *word)
 {
     size_t i = 0;
@@ -70,7 +79,7 @@ bool fle_words_carry(const struct quorum *q, const struct fle_words *w, const st
 {
     struct quorum_acks acks = {0};
     for (size_t i = 0; i < w->n; i++) {
-        if (fle_agrees(word, &w->of[i])) {
+        if (fle_agrees(word, &w->of[i]) || fle_abstains(q, &w->of[i])) {
             quorum_ack(q, &acks, w->of[i].sid);
         }
     }

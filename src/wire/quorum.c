@@ -39,6 +39,25 @@ bool quorum_reached(const struct quorum *q, const struct quorum_acks *a)
     return all;
 }
 
+// No quorum has fewer voters. With weights, one may be enough.
+static size_t min_quorum_size(const struct members *m)
+{
+    return m->hierarchical ? 1 : m->voters_n / 2 + 1;
+}
+
+bool quorum_always_overlaps(const struct quorum *q)
+{
+    if (q->n == 1) {
+        return true;
+    }
+    const struct members *old = q->of[0], *next = q->of[1];
+    size_t voters_n = old->voters_n;
+    for (size_t i = 0; i < next->voters_n; i++) {
+        voters_n += !members_is_voter(old, next->voters[i]);
+    }
+    return min_quorum_size(old) + min_quorum_size(next) > voters_n;
+}
+
 bool quorum_is_pair(const struct quorum *q)
 {
     bool pair = true;

@@ -29,6 +29,9 @@ bool quorum_has_voter(const struct quorum *q, int64_t sid); // in any of the mem
 // ignored if sid is no voter
 void quorum_ack(const struct quorum *q, struct quorum_acks *a, int64_t sid);
 bool quorum_reached(const struct quorum *q, const struct quorum_acks *a);
+// Whether each quorum of one membership is sure to share a voter with each quorum of the other.
+// Without groups, that holds when a single voter is added or removed.
+bool quorum_always_overlaps(const struct quorum *q);
 // Whether every membership has the same two voters, and no groups. Only then can an oracle decide
 // (oraclePath).
 bool quorum_is_pair(const struct quorum *q);

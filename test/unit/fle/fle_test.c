@@ -392,6 +392,64 @@ static void who_joins_a_single_voter_elects_it_despite_a_longer_log(void **state
     fle_rig_close(&s);
 }
 
+#define FOUR "server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\nserver.4=d:1:2\n"
+
+// Server 4 joins and votes for nobody. Server 3 is down.
+static bool leads_despite_abstention(const char *next, int64_t vote_of_1, int64_t zxid_of_4)
+{
+    struct fle_rig s;
+    fle_rig_open(&s, 2, fle_rig_three);
+    fle_rig_members(&s, fle_rig_three, next, false);
+    fle_rig_start(&s, 8, 0);
+    fle_rig_hear(&s, 4, NOTE_LOOKING, MEMBERS_NOBODY, zxid_of_4, 1, 0);
+    fle_rig_hear(&s, 1, NOTE_LOOKING, vote_of_1, 8, 1, 0);
+    fle_rig_pass_ms(&s, 200);
+    bool leads = fle_state(s.fle) == NOTE_LEADING;
+    fle_rig_close(&s);
+    return leads;
+}
+
+static void only_a_new_voter_with_data_can_abstain(void **state)
+{
+    (void)state;
+    assert_true(leads_despite_abstention(FOUR "version=7", 2, 9));
+    assert_false(leads_despite_abstention(FOUR "version=7", MEMBERS_NOBODY, 9));
+    assert_false(leads_despite_abstention(FOUR "version=7", 2, -1));
+}
+
+// In each of these memberships, a transaction can be committed without servers 1 and 2.
+static void nobody_can_abstain_if_the_quorums_may_be_disjoint(void **state)
+{
+    (void)state;
+    assert_false(leads_despite_abstention(FOUR "server.5=e:1:2\nversion=7", 2, 9));
+    assert_false(leads_despite_abstention(FOUR "group.1=1:2:3:4\nweight.4=9\nversion=7", 2, 9));
+    assert_false(leads_despite_abstention(
+        "server.2=b:1:2\nserver.3=c:1:2\nserver.4=d:1:2\nversion=7", 2, 9));
+}
+
+// Only server 1 has seen the proposal of `next`, and only server 2 is up besides.
+static bool follows_despite_proposal(const char *next)
+{
+    struct fle_rig s;
+    fle_rig_open(&s, 1, fle_rig_three);
+    fle_rig_members(&s, fle_rig_three, next, false);
+    fle_rig_start(&s, 7, 0);
+    fle_rig_hear(&s, 2, NOTE_LOOKING, 2, 6, 1, 1);
+    fle_rig_pass_ms(&s, 200);
+    assert_int_equal(fle_state(s.fle), NOTE_LOOKING);
+    fle_rig_hear(&s, 2, NOTE_LEADING, 2, 6, 1, 1);
+    bool follows = fle_state(s.fle) == NOTE_FOLLOWING;
+    fle_rig_close(&s);
+    return follows;
+}
+
+static void a_lost_proposal_does_not_keep_a_voter_from_the_leader_it_elected(void **state)
+{
+    (void)state;
+    assert_true(follows_despite_proposal(FOUR "version=7"));
+    assert_false(follows_despite_proposal(FOUR "server.5=e:1:2\nversion=7"));
+}
+
 // It has not got the proposal, its log is longer, and its round is higher.
 static void who_joins_elects_a_voter_that_has_restarted(void **state)
 {
@@ -535,6 +593,9 @@ int main(void)
         cmocka_unit_test(both_memberships_must_agree),
         cmocka_unit_test(a_lost_membership_does_not_keep_a_voter_out),
         cmocka_unit_test(who_joins_a_single_voter_elects_it_despite_a_longer_log),
+        cmocka_unit_test(only_a_new_voter_with_data_can_abstain),
+        cmocka_unit_test(nobody_can_abstain_if_the_quorums_may_be_disjoint),
+        cmocka_unit_test(a_lost_proposal_does_not_keep_a_voter_from_the_leader_it_elected),
         cmocka_unit_test(who_joins_elects_a_voter_that_has_restarted),
         cmocka_unit_test(a_newer_membership_is_news_only_while_looking),
         cmocka_unit_test(a_designated_leader_needs_no_election),

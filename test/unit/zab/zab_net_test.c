@@ -167,33 +167,53 @@ static void trouble(struct world *w)
     }
 }
 
-static void heal(struct world *w)
+// The server `absent` stays down. 0: none does.
+static void heal(struct world *w, int absent)
 {
     w->propose_every = 8;
     w->reconfig_every = 0;
     memset(w->cut, 0, sizeof(w->cut));
     for (int s = 1; s <= w->n; s++) {
         if (!w->servers[s].fle) {
-            w->servers[s].up_at = w->now;
+            w->servers[s].up_at = mono_add_ms(w->now, s == absent ? INT32_MAX : 0);
         }
     }
 }
 
-static bool all_live(const struct world *w)
+static bool all_live(const struct world *w, int absent)
 {
+    const struct server *first = &w->servers[absent == 1 ? 2 : 1];
     int leaders = 0;
     for (int s = 1; s <= w->n; s++) {
+        if (s == absent) {
+            continue;
+        }
         const struct server *v = &w->servers[s];
         leaders += v->leader && leader_is_serving(v->leader);
         if (!(v->leader && leader_is_serving(v->leader)) &&
             !(v->learner && learner_is_live(v->learner))) {
             return false;
         }
-        if (v->current != w->servers[1].current || v->applied + 40 < w->truth_n) {
+        if (v->current != first->current || v->applied + 40 < w->truth_n) {
             return false;
         }
     }
     return leaders == 1;
+}
+
+static const char *recover(struct world *w, int absent)
+{
+    heal(w, absent);
+    size_t before = w->truth_n;
+    bool settled = false;
+    for (int i = 0; i < 150 && !w->fault && !settled; i++) {
+        net_run(w, 100);
+        settled = all_live(w, absent) && w->truth_n > before;
+    }
+    if (!settled) {
+        net_fault(w, "Liveness: not everybody is live after healing");
+    }
+    return w->fault;
 }
 
 static const char *run_seed(struct world *w, uint64_t seed, enum plant plant, bool reconfigures)
@@ -203,17 +223,69 @@ static const char *run_seed(struct world *w, uint64_t seed, enum plant plant, bo
         net_run(w, 100 + (int64_t)rng_below(&w->rng, 1200));
         trouble(w);
     }
-    heal(w);
-    size_t before = w->truth_n;
-    bool settled = false;
-    for (int i = 0; i < 150 && !w->fault && !settled; i++) {
-        net_run(w, 100);
-        settled = all_live(w) && w->truth_n > before;
+    return recover(w, 0);
+}
+
+// Whether each membership that a server knows has a quorum without `absent`.
+static bool can_do_without(const struct world *w, int absent)
+{
+    bool can = true;
+    for (int s = 1; s <= w->n; s++) {
+        struct quorum q;
+        struct quorum_acks present = {0};
+        quorum_init(&q, w->configs[w->servers[s].committed].m, w->configs[w->servers[s].seen].m);
+        for (int other = 1; other <= w->n; other++) {
+            if (other != absent) {
+                quorum_ack(&q, &present, other);
+            }
+        }
+        can &= quorum_reached(&q, &present);
     }
-    if (!settled) {
-        net_fault(w, "Liveness: not everybody is live after healing");
+    return can;
+}
+
+// Whether a server that is about to get a vote has synced more than all voters but one.
+static bool a_joiner_is_ahead(const struct world *w)
+{
+    for (int s = 1; s <= w->n; s++) {
+        const struct server *v = &w->servers[s];
+        const struct members *old = w->configs[v->committed].m;
+        size_t behind = 0;
+        for (size_t i = 0; i < old->voters_n; i++) {
+            behind += w->servers[old->voters[i]].synced < v->synced;
+        }
+        if (behind + 1 >= old->voters_n && !members_is_voter(old, s) &&
+            members_is_voter(w->configs[v->seen].m, s)) {
+            return true;
+        }
     }
-    return w->fault;
+    return false;
+}
+
+static void a_blackout_in_a_reconfiguration_needs_only_quorums(void **state)
+{
+    (void)state;
+    static struct world w;
+    int absences = 0;
+    for (uint64_t seed = 1; seed <= 1000; seed += 3) { // the worlds with three voters
+        open_world(&w, seed, PLANT_NONE, true);
+        w.propose_every = 8;
+        net_run(&w, 400);
+        for (int ms = 0; ms < 1500 && !a_joiner_is_ahead(&w); ms++) {
+            net_run(&w, 1);
+        }
+        for (int s = 1; s <= w.n; s++) {
+            net_crash(&w, s);
+        }
+        int absent = 1 + (int)rng_below(&w.rng, (uint64_t)w.n);
+        absent = can_do_without(&w, absent) ? absent : 0;
+        absences += absent != 0;
+        if (recover(&w, absent)) {
+            fail_msg("seed %d: %s", (int)seed, w.fault);
+        }
+        close_world(&w);
+    }
+    assert_true(absences > 200);
 }
 
 static void troubled_ensembles_agree(void **state)
@@ -309,6 +381,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(troubled_ensembles_agree),
+        cmocka_unit_test(a_blackout_in_a_reconfiguration_needs_only_quorums),
         cmocka_unit_test(ensembles_that_are_reconfigured_agree),
         cmocka_unit_test(planted_bugs_are_found),
     };
