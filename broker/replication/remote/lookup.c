@@ -5,10 +5,8 @@
 
 #include "base/mem.h"
 #include "broker/config/remote.h"
-#include "broker/replication/remote/objects.h"
 #include "broker/replication/remote/remote.h"
-
-enum { READ_MIN = 64 * 1024, READ_MAX = 1024 * 1024, BATCH_MAX = 256 * 1024 * 1024 };
+#include "broker/replication/remote/walk.h"
 
 // ---- life
 
@@ -48,15 +46,6 @@ void klookup_cancel(struct klookup **x)
 
 // ---- a time
 
-// A walk over the batches of a segment. `bytes` has those from `at` on.
-struct walk {
-    struct klookup *of;
-    struct ktier_manifest manifest;
-    struct buf bytes;
-    uint64_t at;
-    size_t used, step;
-};
-
 // Returns where to begin. A wrong index only makes that too early, or shows as damage.
 static uint64_t position_of(const struct klookup *x, const struct slice parts[KTIER_INDEX_KINDS])
 {
@@ -73,75 +62,35 @@ static uint64_t position_of(const struct klookup *x, const struct slice parts[KT
     return is_sound && !plog_index_find(&offsets, x->segment.start, offset, &at) ? at : 0;
 }
 
-// Drops the batches that were seen, and reads on.
-static enum err read_more(struct walk *w)
+static enum err scan(struct klookup *x, const struct ktier_manifest *m, uint64_t position)
 {
-    const struct ktier_manifest *m = &w->manifest;
-    size_t seen = w->used < w->bytes.n ? w->used : w->bytes.n;
-    if (seen) {
-        memmove(w->bytes.p, w->bytes.p + seen, w->bytes.n - seen);
-    }
-    w->bytes.n -= seen;
-    w->used -= seen;
-    w->at += seen;
-    uint64_t at = w->at + w->bytes.n, left = (uint64_t)m->segment.size - at;
-    size_t n = m->chunk_ends ? m->chunk_bytes : w->step;
-    n = left < n ? (size_t)left : n;
-    w->step = w->step < READ_MAX ? 2 * w->step : w->step;
-    return kobjects_get_log(&w->of->transfer.call, w->of->name, m, at, buf_reserve(&w->bytes, n),
-                            n);
-}
-
-static enum err scan(struct walk *w)
-{
-    struct klookup *x = w->of;
-    uint64_t size = (uint64_t)x->segment.size;
-    while (w->at + w->used < size) {
-        struct slice rest =
-            w->used < w->bytes.n ? slice_skip(buf_slice(&w->bytes), w->used) : SLICE_LIT("");
-        struct kbatch b;
-        enum err e = kbatch_next(&rest, &b);
-        if (e == ERR_CUT && w->at + w->bytes.n < size && rest.n < BATCH_MAX) {
-            if ((e = read_more(w))) {
-                return e;
-            }
-            continue;
-        }
-        if (e || !kbatch_crc_is_valid(&b) || b.base_offset < x->segment.start ||
-            kbatch_last_offset(&b) > x->segment.last) {
-            snprintf(x->transfer.call.why, sizeof(x->transfer.call.why),
-                     "%s" KTIER_LOG " in %s has a damaged batch at position %llu", x->name,
-                     kbucket_name(x->transfer.call.bucket), (unsigned long long)w->at + w->used);
-            return ERR_CORRUPT;
-        }
+    struct kremote_walk w;
+    struct kbatch b;
+    enum err e = ERR_OK;
+    kremote_walk_init(&w, &x->transfer.call, x->name, m, position);
+    while (kremote_walk_has_more(&w) && !(e = kremote_walk_next(&w, &b))) {
         kbatch_guess_time(&b);
         if (b.base_offset >= x->end ||
             (b.max_timestamp >= x->ms && kbatch_last_offset(&b) >= x->from &&
              plog_find_record(&b, x->ms, x->from, &x->found))) {
             break;
         }
-        w->used += b.bytes.n;
     }
-    return ERR_OK;
+    kremote_walk_fini(&w);
+    return e;
 }
 
 static enum err find_time(struct ktransfer *t)
 {
     struct klookup *x = (struct klookup *)t;
-    struct walk w = {.of = x, .step = READ_MIN};
+    struct ktier_manifest manifest;
     struct slice parts[KTIER_INDEX_KINDS];
     struct buf indexes = {0};
     enum err e =
-        kremote_get_indexes(&t->call, x->name, &x->segment, &x->mem, &w.manifest, &indexes, parts);
-    if (!e) {
-        w.at = position_of(x, parts);
-        w.used = w.manifest.chunk_ends ? (size_t)(w.at % w.manifest.chunk_bytes) : 0;
-        w.at -= w.used;
-    }
+        kremote_get_indexes(&t->call, x->name, &x->segment, &x->mem, &manifest, &indexes, parts);
+    uint64_t position = e ? 0 : position_of(x, parts);
     buf_fini(&indexes);
-    e = e ? e : scan(&w);
-    buf_fini(&w.bytes);
-    return e;
+    return e ? e : scan(x, &manifest, position);
 }
 
 struct klookup *klookup_time(struct kremote *r, const struct ktier_partition *of,
