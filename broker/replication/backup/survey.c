@@ -9,7 +9,8 @@
 #include <stdlib.h>
 
 #include "broker/replication/backup/call.h"
-#include "broker/replication/remote/objects.h"
+#include "broker/replication/remote/remote.h"
+#include "broker/replication/remote/walk.h"
 #include "broker/storage/producers/producers.h"
 
 enum { OBJECTS_MAX = 3 << 22, MISSING_MAX = 2000 };
@@ -216,6 +217,50 @@ static enum err read_indexes(struct kbackup_survey *s, struct kbucket_call *c,
     return e;
 }
 
+static void note_batch(struct plog_producers *producers, const struct kbatch *b)
+{
+    struct plog_marker m =
+        b->attributes & KBATCH_CONTROL ? plog_marker_of(b) : (struct plog_marker){0};
+    plog_producers_note(producers, b);
+    if (m.is_marker) {
+        plog_producers_end_txn(producers, b, &m);
+    } else if (m.forgets) {
+        plog_producers_clear(producers);
+    }
+}
+
+// Advances the producers by the batches of a segment between two offsets.
+static enum err replay(struct kbackup_survey *s, struct kbucket_call *c,
+                       const struct ktier_segment *g, int64_t from, int64_t to, struct arena *mem)
+{
+    const char *name = name_of(s, g->id, g->start, mem);
+    struct ktier_record record = kremote_record_of(&s->of, g, mem);
+    struct ktier_manifest m;
+    struct slice parts[KTIER_INDEX_KINDS];
+    struct buf indexes = {0};
+    enum err e = kremote_get_indexes(c, name, &record, mem, &m, &indexes, parts);
+    buf_fini(&indexes);
+    if (e) {
+        return e;
+    }
+    struct plog_producers producers = {0};
+    struct kremote_walk w;
+    struct kbatch b;
+    e = s->producers.n ? plog_producers_decode(&producers, buf_slice(&s->producers)) : ERR_OK;
+    kremote_walk_init(&w, c, name, &m, 0);
+    while (!e && kremote_walk_has_more(&w) && !(e = kremote_walk_next(&w, &b)) &&
+           kbatch_last_offset(&b) < to) {
+        if (b.base_offset >= from) {
+            note_batch(&producers, &b);
+        }
+    }
+    kremote_walk_fini(&w);
+    buf_clear(&s->producers);
+    plog_producers_encode(&producers, &s->producers);
+    plog_producers_fini(&producers);
+    return e;
+}
+
 // ---- the log
 
 // The last segment of the winning history. NULL: the state has that history, or there is none.
@@ -245,6 +290,31 @@ static const struct ktier_segment *find_base(const struct kbackup_survey *s, int
         }
     }
     return best;
+}
+
+// Takes the producers for pieces that begin at `end`, and sets `copied_end` to their offset.
+// After an unclean election the pieces can begin inside a segment whose rest and snapshot are of a
+// lost history. The producers then follow from an earlier snapshot and the batches since.
+// *g is the last segment that was read.
+static enum err read_producers(struct kbackup_survey *s, struct kbucket_call *c, int64_t end,
+                               const struct ktier_segment **g, struct arena *mem)
+{
+    int64_t at = end, reach;
+    const struct ktier_segment *part;
+    while (!(*g = find_base(s, at)) &&
+           (part = ktier_list_find(&s->list, &s->epochs, at - 1, &reach))) {
+        at = part->start;
+    }
+    buf_clear(&s->producers);
+    enum err e = *g ? read_indexes(s, c, *g, false, mem) : ERR_OK;
+    for (at = *g ? (*g)->end : at; at < end && !e; at = reach) {
+        *g = ktier_list_find(&s->list, &s->epochs, at, &reach);
+        must(*g);
+        reach = reach < end ? reach : end;
+        e = replay(s, c, *g, at, reach, mem);
+    }
+    s->copied_end = at;
+    return e;
 }
 
 static void skip_gap(struct kbackup_survey *s, int64_t from, int64_t to)
@@ -277,16 +347,12 @@ static void skip_gaps(struct kbackup_survey *s, int64_t end)
 }
 
 // `end` is where the pieces begin.
-static void lay_out(struct kbackup_survey *s, const struct ktier_segment *base, int64_t end)
+static void lay_out(struct kbackup_survey *s, int64_t end)
 {
     int64_t first = s->state.writes ? s->state.start : s->list.n ? s->list.v[0].start : 0;
     s->start = first < end || s->state.pieces.n ? first : end;
     skip_gaps(s, end);
-    if (!base && s->start < end) {
-        s->has_hole = true;
-        skip_gap(s, s->start, end);
-    }
-    s->copied_end = s->start < end ? base->end : s->start;
+    s->copied_end = s->start < end ? s->copied_end : s->start;
 
     // A flaw does not matter if other objects have those offsets, or if they are deleted.
     int64_t lost_end = s->state.writes && s->start == first ? 0 : s->start;
@@ -328,13 +394,14 @@ static enum err choose_log(struct kbackup_survey *s, struct kbucket_call *c, str
         for (size_t i = 0; !newer && i < state->epochs.n; i++) {
             plog_epochs_assign(&s->epochs, state->epochs.v[i].epoch, state->epochs.v[i].start);
         }
-        const struct ktier_segment *base = newer                ? newer
-                                           : end > state->start ? find_base(s, end)
-                                                                : NULL;
-        enum err e = base ? read_indexes(s, c, base, newer != NULL, mem) : ERR_OK;
+        const struct ktier_segment *base = newer;
+        s->copied_end = end;
+        enum err e = newer                ? read_indexes(s, c, newer, true, mem)
+                     : end > state->start ? read_producers(s, c, end, &base, mem)
+                                          : ERR_OK;
         if (!e) {
             state->pieces.n = newer ? 0 : state->pieces.n;
-            lay_out(s, base, end);
+            lay_out(s, end);
             return ERR_OK;
         }
         if (tolerate(s, c, base->start, e)) {

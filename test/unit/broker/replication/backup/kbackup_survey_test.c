@@ -54,6 +54,27 @@ static int end(void **state)
     return 0;
 }
 
+// Each offset is a batch that opens a transaction of the producer with that number.
+static void make_batches(int64_t start, int64_t end, struct buf *log, struct buf *snapshot)
+{
+    struct plog_producers producers = {0};
+    for (int64_t offset = 0; offset < end; offset++) {
+        struct buf one = {0};
+        struct kbatch b;
+        pkit_make(&one,
+                  &(struct pkit_batch){
+                      .tag = "v", .n = 1, .producer = offset, .attributes = KBATCH_TRANSACTIONAL});
+        kbatch_assign_offset(one.p, offset, 0);
+        struct slice in = buf_slice(&one);
+        assert_int_equal(kbatch_next(&in, &b), ERR_OK);
+        plog_producers_note(&producers, &b);
+        buf_put(log, one.p, offset >= start ? one.n : 0);
+        buf_fini(&one);
+    }
+    plog_producers_encode(&producers, snapshot);
+    plog_producers_fini(&producers);
+}
+
 // Returns its name without a suffix.
 static const char *put_segment(struct rig *r, int64_t start, int64_t end)
 {
@@ -64,9 +85,7 @@ static const char *put_segment(struct rig *r, int64_t start, int64_t end)
     }
     plog_epochs_fmt(&own, &history);
     plog_epochs_cut(&own, start, end);
-    plog_producers_encode(&(struct plog_producers){0}, &producers);
-    pkit_make(&log, &(struct pkit_batch){.tag = "v", .n = (int)(end - start), .producer = -1});
-    kbatch_assign_offset(log.p, start, 0);
+    make_batches(start, end, &log, &producers);
     fake_env_plant(r->f, "/segment", buf_slice(&log));
     struct kobjects_source from = {
         .segment = {.of = partition,
@@ -191,6 +210,42 @@ static void a_later_segment_wins_unless_its_history_is_lost(void **state)
     expect(r, 2, 10, 1, false, "");
 }
 
+static void expect_open_transactions(const struct rig *r, int64_t from, int64_t to)
+{
+    struct plog_producers producers = {0};
+    assert_int_equal(plog_producers_decode(&producers, buf_slice(&r->s.producers)), ERR_OK);
+    assert_int_equal(producers.n, to - from);
+    assert_int_equal(plog_producers_open_txn(&producers), from);
+    assert_int_equal(plog_producers_open_end(&producers), to);
+    plog_producers_fini(&producers);
+}
+
+// Two unclean elections have each cut the log inside a segment that was copied.
+static void the_tail_can_begin_inside_a_segment_of_a_lost_history(void **state)
+{
+    struct rig *r = *state;
+    const char *whole = put_segment(r, 0, 10);
+    put_segment(r, 10, 20);
+    plog_epochs_assign(&r->epochs, 1, 15);
+    put_state(r, 0, 15, 18);
+    expect(r, 0, 15, 1, false, "");
+    expect_open_transactions(r, 0, 15);
+
+    const char *last = put_segment(r, 15, 30);
+    plog_epochs_assign(&r->epochs, 2, 22);
+    put_state(r, 0, 22, 25);
+    expect(r, 0, 22, 1, false, "");
+    expect_open_transactions(r, 0, 22);
+
+    remove_object(r, whole, KTIER_MANIFEST);
+    put_state(r, 10, 22, 25);
+    expect(r, 10, 22, 1, false, "");
+    expect_open_transactions(r, 10, 22);
+
+    spoil(r, last, KTIER_LOG);
+    expect(r, 22, 22, 1, true, "has a damaged batch");
+}
+
 static void retention_explains_only_a_missing_front(void **state)
 {
     struct rig *r = *state;
@@ -246,6 +301,7 @@ int main(void)
         TEST(manifests_alone_give_the_latest_history),
         TEST(the_state_adds_the_start_and_the_tail),
         TEST(a_later_segment_wins_unless_its_history_is_lost),
+        TEST(the_tail_can_begin_inside_a_segment_of_a_lost_history),
         TEST(retention_explains_only_a_missing_front),
         TEST(remains_below_the_start_are_no_damage),
         TEST(damage_counts_unless_another_segment_has_the_records),
