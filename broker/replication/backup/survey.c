@@ -229,6 +229,27 @@ static void note_batch(struct plog_producers *producers, const struct kbatch *b)
     }
 }
 
+// No checksum covers the offset of a batch. After a jump, only the next batch can show damage.
+static enum err note_batches(struct plog_producers *producers, struct kremote_walk *w, int64_t from,
+                             int64_t to)
+{
+    int64_t next = w->manifest->segment.start;
+    for (bool jumps = false; (next < to || jumps) && kremote_walk_has_more(w);) {
+        struct kbatch b;
+        enum err e = kremote_walk_next(w, &b);
+        if (e || b.base_offset < next) {
+            return e ? e : refuse(w->call, w->name, KTIER_LOG, "has offsets out of order");
+        }
+        jumps = b.base_offset > next;
+        next = kbatch_last_offset(&b) + 1;
+        if (b.base_offset >= from && next <= to) {
+            kbatch_guess_time(&b);
+            note_batch(producers, &b);
+        }
+    }
+    return ERR_OK;
+}
+
 // Advances the producers by the batches of a segment between two offsets.
 static enum err replay(struct kbackup_survey *s, struct kbucket_call *c,
                        const struct ktier_segment *g, int64_t from, int64_t to, struct arena *mem)
@@ -245,15 +266,9 @@ static enum err replay(struct kbackup_survey *s, struct kbucket_call *c,
     }
     struct plog_producers producers = {0};
     struct kremote_walk w;
-    struct kbatch b;
     e = s->producers.n ? plog_producers_decode(&producers, buf_slice(&s->producers)) : ERR_OK;
     kremote_walk_init(&w, c, name, &m, 0);
-    while (!e && kremote_walk_has_more(&w) && !(e = kremote_walk_next(&w, &b)) &&
-           kbatch_last_offset(&b) < to) {
-        if (b.base_offset >= from) {
-            note_batch(&producers, &b);
-        }
-    }
+    e = e ? e : note_batches(&producers, &w, from, to);
     kremote_walk_fini(&w);
     buf_clear(&s->producers);
     plog_producers_encode(&producers, &s->producers);
@@ -301,7 +316,9 @@ static enum err read_producers(struct kbackup_survey *s, struct kbucket_call *c,
 {
     int64_t at = end, reach;
     const struct ktier_segment *part;
-    while (!(*g = find_base(s, at)) &&
+    *g = NULL;
+    // Below the log's start, the epochs no longer tell the histories apart.
+    while (at > s->state.start && !(*g = find_base(s, at)) &&
            (part = ktier_list_find(&s->list, &s->epochs, at - 1, &reach))) {
         at = part->start;
     }
@@ -396,9 +413,8 @@ static enum err choose_log(struct kbackup_survey *s, struct kbucket_call *c, str
         }
         const struct ktier_segment *base = newer;
         s->copied_end = end;
-        enum err e = newer                ? read_indexes(s, c, newer, true, mem)
-                     : end > state->start ? read_producers(s, c, end, &base, mem)
-                                          : ERR_OK;
+        enum err e =
+            newer ? read_indexes(s, c, newer, true, mem) : read_producers(s, c, end, &base, mem);
         if (!e) {
             state->pieces.n = newer ? 0 : state->pieces.n;
             lay_out(s, end);

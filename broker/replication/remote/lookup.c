@@ -90,6 +90,7 @@ static enum err find_time(struct ktransfer *t)
         kremote_get_indexes(&t->call, x->name, &x->segment, &x->mem, &manifest, &indexes, parts);
     uint64_t position = e ? 0 : position_of(x, parts);
     buf_fini(&indexes);
+    manifest.segment = x->segment; // the batches must have the offsets that are listed
     return e ? e : scan(x, &manifest, position);
 }
 

@@ -220,11 +220,26 @@ static void expect_open_transactions(const struct rig *r, int64_t from, int64_t 
     plog_producers_fini(&producers);
 }
 
+static void renumber(struct rig *r, const char *name, int64_t offset, int64_t wrong)
+{
+    struct buf log = {0};
+    struct kbatch b;
+    name = arena_fmt(&r->mem, "%s" KTIER_LOG, name);
+    assert_int_equal(kbucket_get(&r->call, name, 1 << 20, &log), ERR_OK);
+    for (struct slice in = buf_slice(&log); !kbatch_next(&in, &b);) {
+        if (b.base_offset == offset) {
+            kbatch_assign_offset(log.p + (b.bytes.p - log.p), wrong, 0);
+        }
+    }
+    assert_int_equal(kbucket_put(&r->call, name, buf_slice(&log)), ERR_OK);
+    buf_fini(&log);
+}
+
 // Two unclean elections have each cut the log inside a segment that was copied.
 static void the_tail_can_begin_inside_a_segment_of_a_lost_history(void **state)
 {
     struct rig *r = *state;
-    const char *whole = put_segment(r, 0, 10);
+    put_segment(r, 0, 10);
     put_segment(r, 10, 20);
     plog_epochs_assign(&r->epochs, 1, 15);
     put_state(r, 0, 15, 18);
@@ -237,11 +252,14 @@ static void the_tail_can_begin_inside_a_segment_of_a_lost_history(void **state)
     expect(r, 0, 22, 1, false, "");
     expect_open_transactions(r, 0, 22);
 
-    remove_object(r, whole, KTIER_MANIFEST);
     put_state(r, 10, 22, 25);
     expect(r, 10, 22, 1, false, "");
     expect_open_transactions(r, 10, 22);
 
+    renumber(r, last, 22, 99); // of the lost history
+    expect(r, 10, 22, 1, false, "");
+    renumber(r, last, 17, 25);
+    expect(r, 22, 22, 1, true, "out of order");
     spoil(r, last, KTIER_LOG);
     expect(r, 22, 22, 1, true, "has a damaged batch");
 }
