@@ -54,7 +54,20 @@ static int end(void **state)
     return 0;
 }
 
-// Each offset is a batch that opens a transaction of the producer with that number.
+enum { ABORT_AT = 70 }; // the offset of the marker that ends the transaction of producer 0
+
+static void make_abort(struct buf *b)
+{
+    static const uint8_t key[4], value[6];
+    struct kbatch_builder m;
+    buf_clear(b);
+    kbatch_begin(&m, b, KBATCH_CONTROL | KBATCH_TRANSACTIONAL, 0);
+    kbatch_set_producer(&m, 0, 0, -1);
+    kbatch_put(&m, slice_of(key, sizeof(key)), slice_of(value, sizeof(value)), 0);
+    kbatch_end(&m);
+}
+
+// Each other offset is a batch that opens a transaction of the producer with that number.
 static void make_batches(int64_t start, int64_t end, struct buf *log, struct buf *snapshot)
 {
     struct plog_producers producers = {0};
@@ -64,6 +77,9 @@ static void make_batches(int64_t start, int64_t end, struct buf *log, struct buf
         pkit_make(&one,
                   &(struct pkit_batch){
                       .tag = "v", .n = 1, .producer = offset, .attributes = KBATCH_TRANSACTIONAL});
+        if (offset == ABORT_AT) {
+            make_abort(&one);
+        }
         kbatch_assign_offset(one.p, offset, 0);
         struct slice in = buf_slice(&one);
         assert_int_equal(kbatch_next(&in, &b), ERR_OK);
@@ -264,6 +280,23 @@ static void the_tail_can_begin_inside_a_segment_of_a_lost_history(void **state)
     expect(r, 22, 22, 1, true, "has a damaged batch");
 }
 
+static void only_a_marker_of_the_valid_history_ends_a_transaction(void **state)
+{
+    struct rig *r = *state;
+    put_segment(r, 0, 60);
+    put_segment(r, 60, 80);
+    for (int counts = 0; counts < 2; counts++) {
+        struct plog_producers producers = {0};
+        r->epochs.n = 1;
+        plog_epochs_assign(&r->epochs, 1, ABORT_AT + counts);
+        put_state(r, 0, ABORT_AT + counts, 75);
+        expect(r, 0, ABORT_AT + counts, 1, false, "");
+        assert_int_equal(plog_producers_decode(&producers, buf_slice(&r->s.producers)), ERR_OK);
+        assert_int_equal(plog_producers_open_txn(&producers), counts ? 1 : 0);
+        plog_producers_fini(&producers);
+    }
+}
+
 static void retention_explains_only_a_missing_front(void **state)
 {
     struct rig *r = *state;
@@ -320,6 +353,7 @@ int main(void)
         TEST(the_state_adds_the_start_and_the_tail),
         TEST(a_later_segment_wins_unless_its_history_is_lost),
         TEST(the_tail_can_begin_inside_a_segment_of_a_lost_history),
+        TEST(only_a_marker_of_the_valid_history_ends_a_transaction),
         TEST(retention_explains_only_a_missing_front),
         TEST(remains_below_the_start_are_no_damage),
         TEST(damage_counts_unless_another_segment_has_the_records),
