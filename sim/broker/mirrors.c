@@ -11,7 +11,7 @@
 
 #include "broker/metadata/links.h"
 #include "broker/server/parts.h"
-#include "broker/storage/log/mirror.h"
+#include "broker/storage/log/filler.h"
 #include "sim/broker/pair.h"
 
 static struct partition *partition_of(const struct cluster *c, int topic, int32_t index)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replication/mirror/history.h"
 
-#include "broker/storage/log/mirror.h"
+#include "broker/storage/log/filler.h"
 
 enum { CONTROL_KEY_BYTES = 4 }; // a version and a type
 

@@ -8,6 +8,7 @@
 #include "broker/replication/mirror/parts.h"
 #include "broker/replication/replica/append.h"
 #include "broker/replication/replica/read.h"
+#include "broker/storage/log/filler.h"
 #include "broker/storage/log/mirror.h"
 
 enum { LOOKS_MAX = 256 }; // each one may hold a batch in memory

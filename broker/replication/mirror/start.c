@@ -6,7 +6,7 @@
 #include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/replication/mirror/parts.h"
-#include "broker/storage/log/mirror.h"
+#include "broker/storage/log/filler.h"
 
 struct trim {
     struct kstore_task task; // first

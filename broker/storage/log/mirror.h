@@ -11,11 +11,6 @@
 // transaction that still has records in the log. [cache]
 void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *batches, size_t n,
                           int32_t leader_epoch, struct wall now, struct plog_appended *r);
-// A filler has no record and no time. It takes an offset that the source has deleted or compacted.
-// It may make every replica forget the producers. A follower then first deletes the records of its
-// open transactions, if its leader has: see struct plog_origin.
-void plog_put_filler(struct buf *to, int64_t offset, bool forgets);
-bool plog_is_filler(const struct kbatch *b);
 // If the log has transactions, it aborts the open ones, and appends a batch that makes every
 // replica forget the producers. These batches have the time `stamp_ms`, by which a repeated call
 // knows them. r->base_offset is where they begin, and r->last_offset is the log's last one. [disk]

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "broker/replication/mirror/history.h"
-#include "broker/storage/log/mirror.h"
+#include "broker/storage/log/filler.h"
 #include "test/support/plog_kit.h"
 
 enum { BASE = 100, RECORDS = 3, END = BASE + RECORDS, PRODUCER = 7 };

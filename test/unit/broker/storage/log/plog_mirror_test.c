@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "broker/storage/log/filler.h"
 #include "broker/storage/log/incomplete.h"
 #include "broker/storage/log/mirror.h"
 #include "broker/wire/batch.h"

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "broker/storage/log/mirror.h"
+#include "broker/storage/log/filler.h"
 #include "broker/storage/tier/span.h"
 #include "test/support/plog_kit.h"
 
