@@ -92,7 +92,7 @@ static bool is_well_formed(const struct kbatch *b)
 }
 
 // Skips the batch that the mirror has. If the source lacks it, its compaction has removed it. Or
-// the source was a mirror, and has a filler because the batch was deleted before it was copied.
+// one side has a filler for it, because the batch was missing on the replica that it came from.
 static enum khistory_verdict verify(struct khistory *h, struct slice *records)
 {
     struct kbatch b;
@@ -104,7 +104,8 @@ static enum khistory_verdict verify(struct khistory *h, struct slice *records)
         return KHISTORY_DAMAGED;
     }
     if (b.base_offset < h->next) {
-        if (!is_same(&h->last, &b) && !plog_is_filler(&b)) {
+        bool was_filled = plog_is_filler(&h->last) && kbatch_last_offset(&b) + 1 == h->next;
+        if (!is_same(&h->last, &b) && !plog_is_filler(&b) && !was_filled) {
             return KHISTORY_DIVERGES;
         }
         *records = rest;

@@ -103,6 +103,25 @@ static void test_a_source_that_was_a_mirror_may_have_a_filler_for_the_last_batch
     }
 }
 
+static void test_another_replica_may_have_a_batch_for_a_copied_filler(void **state)
+{
+    (void)state;
+    for (int extra = 0; extra < 2; extra++) {
+        struct khistory h = {.next = BASE};
+        struct buf b = {0};
+        struct slice fresh;
+        plog_put_filler(&b, END - 1, false);
+        assert_int_equal(khistory_take(&h, buf_slice(&b), &fresh), KHISTORY_CONTINUES);
+        h.is_verified = false;
+        buf_clear(&b);
+        put(&b, BASE + extra, "a", RECORDS, PRODUCER);
+        assert_int_equal(khistory_take(&h, buf_slice(&b), &fresh),
+                         extra ? KHISTORY_DIVERGES : KHISTORY_CONTINUES);
+        assert_int_equal(h.next, END);
+        buf_fini(&b);
+    }
+}
+
 static void test_compaction_may_have_changed_the_last_batch(void **state)
 {
     (void)state;
@@ -188,6 +207,7 @@ int main(void)
         cmocka_unit_test(test_only_the_same_last_batch_lets_it_go_on),
         cmocka_unit_test(test_a_batch_with_the_offset_of_a_filler_is_skipped),
         cmocka_unit_test(test_a_source_that_was_a_mirror_may_have_a_filler_for_the_last_batch),
+        cmocka_unit_test(test_another_replica_may_have_a_batch_for_a_copied_filler),
         cmocka_unit_test(test_compaction_may_have_changed_the_last_batch),
         cmocka_unit_test(test_either_side_may_lack_the_producer),
         cmocka_unit_test(test_a_gap_is_refused_only_where_it_is_guarded),
