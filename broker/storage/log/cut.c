@@ -4,6 +4,7 @@
 #include "broker/storage/batch/old_format.h"
 #include "broker/storage/files/listing.h"
 #include "broker/storage/log/expired.h"
+#include "broker/storage/log/filler.h"
 #include "broker/storage/log/log.h"
 #include "broker/storage/log/start.h"
 #include "broker/storage/log/txnindex.h"
@@ -60,20 +61,22 @@ enum err plog_quiesce(struct plog *log)
 
 // ---- truncation
 
-static void clamp(struct plog *log, int64_t end)
+static void clamp(struct plog *log, int64_t end, int64_t synced_max)
 {
     plog_note_rewritten(log, plog_active(log)->base);
     plog_forget_damage(log, end);
     log->end = end;
     log->start = log->start < end ? log->start : end;
     log->high_watermark = log->high_watermark < end ? log->high_watermark : end;
-    log->recovery_point = log->recovery_point < end ? log->recovery_point : end;
-    plog_sync_limit(log, end);
+    log->recovery_point = log->recovery_point < synced_max ? log->recovery_point : synced_max;
+    plog_sync_limit(log, synced_max);
 }
 
 // Finds the first batch that reaches `offset`. An error of plog_walk_is_damage(): a damaged one
-// comes before it. *end is where the log ends without the batch that was found.
-static enum err find_cut(const struct plog_segment *s, int64_t offset, uint64_t *at, int64_t *end)
+// comes before it. *end is where the log ends without the batch that was found, and *kept_to is
+// where the batches before it end.
+static enum err find_cut(const struct plog_segment *s, int64_t offset, uint64_t *at, int64_t *end,
+                         int64_t *kept_to)
 {
     struct plog_walk w;
     struct kbatch b;
@@ -94,6 +97,7 @@ static enum err find_cut(const struct plog_segment *s, int64_t offset, uint64_t 
     int64_t first = !e ? plog_first_offset(&b) : e == ERR_NOTFOUND ? offset : next;
     *end = first > offset ? offset : first > next ? first : next;
     *at = w.at;
+    *kept_to = next;
     plog_walk_fini(&w);
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }
@@ -124,7 +128,8 @@ void plog_correct_epochs(struct plog *log, int32_t next)
 }
 
 // Cuts the last segment before the first batch that reaches `offset`, and makes it active again.
-static enum err cut_last(struct plog *log, int64_t offset)
+// The offsets from *gap to the new end have no batch.
+static enum err cut_last(struct plog *log, int64_t offset, int64_t *gap)
 {
     struct plog_segment *s = plog_active(log);
     struct env *env = log->env;
@@ -134,9 +139,10 @@ static enum err cut_last(struct plog *log, int64_t offset)
     }
     uint64_t at;
     int64_t end;
-    e = find_cut(s, offset, &at, &end);
+    e = find_cut(s, offset, &at, &end, gap);
+    *gap = log->damaged_from < end && *gap < log->damaged_to ? end : *gap; // damage is no gap
     bool loses = plog_walk_is_damage(e) && end < offset;
-    e = e && !plog_walk_is_damage(e) ? e : plog_lower_recovery(log->dir, log->entry, end);
+    e = e && !plog_walk_is_damage(e) ? e : plog_lower_recovery(log->dir, log->entry, *gap);
     // The offset may be inside a batch. A high watermark that stayed there would look like a loss.
     if (!e && !loses && plog_checkpointed(log, PLOG_HIGH_WATERMARK) <= offset) {
         e = plog_lower_watermark(log->dir, log->entry, end);
@@ -155,7 +161,7 @@ static enum err cut_last(struct plog *log, int64_t offset)
     }
     s->size = at;
     log->cuts++;
-    clamp(log, end);
+    clamp(log, end, *gap);
     plog_publish(log);
     if (loses) {
         plog_note_damage(log, end, offset);
@@ -165,6 +171,26 @@ static enum err cut_last(struct plog *log, int64_t offset)
     uint64_t good;
     int64_t next;
     return plog_rebuild(log, s, INT64_MAX, &good, &next);
+}
+
+// After a cut in a gap, which compaction leaves, the batches end before the log does. No follower
+// could reach that end, and the next start would report a loss. So a filler takes the last offset.
+// A crash before that leaves the replica incomplete, so that it gives out no offset twice.
+static enum err close_gap(struct plog *log, int64_t gap)
+{
+    int64_t end = log->end;
+    bool uses_reserve = log->conf.uses_reserve;
+    log->conf.uses_reserve = true; // the cut has freed more than it needs
+    log->end = gap;
+    int16_t error = plog_append_filler(log, end - 1, plog_epochs_at(&log->epochs, end - 1),
+                                       (struct wall){log->producers.now_ms});
+    log->conf.uses_reserve = uses_reserve;
+    if (error) {
+        log->end = end;
+        return log->failed ? ERR_IO : ERR_NOSPACE;
+    }
+    enum err e = log->sync ? ERR_OK : plog_flush(log);
+    return e == ERR_NOSPACE ? ERR_OK : e;
 }
 
 enum err plog_truncate(struct plog *log, int64_t offset)
@@ -189,11 +215,13 @@ enum err plog_truncate(struct plog *log, int64_t offset)
     while (keep > 1 && log->segments[keep - 1].base >= offset) {
         keep--;
     }
+    int64_t gap = offset;
     e = plog_remove_segments(log, keep);
-    e = e ? e : cut_last(log, offset);
+    e = e ? e : cut_last(log, offset, &gap);
     e = e ? e
           : plog_load_producers(log, NULL, plog_active(log)->base,
                                 (struct wall){log->producers.now_ms});
+    e = e || gap == log->end ? e : close_gap(log, gap);
     return e ? plog_fail(log, e, "a truncation") : ERR_OK;
 }
 
@@ -218,7 +246,7 @@ enum err plog_reset(struct plog *log, int64_t offset)
         return plog_fail(log, e, "a truncation");
     }
     plog_forget_damage(log, 0);
-    clamp(log, offset);
+    clamp(log, offset, offset);
     log->start = log->high_watermark = log->recovery_point = offset;
     plog_publish(log);
     plog_epochs_cut(&log->epochs, 0, 0);

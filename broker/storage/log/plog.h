@@ -401,8 +401,8 @@ void plog_set_high_watermark(struct plog *log, int64_t offset);
 // retention run. OFFSET_OUT_OF_RANGE: above the high watermark. An offset below the start is fine.
 // plog_dir_checkpoint() makes it durable. [memory]
 int16_t plog_delete_records(struct plog *log, int64_t offset);
-// Removes the records from `offset` on. Below the local start, the log then ends at its start.
-// [disk]
+// Removes the records from `offset` on. Below the local start, the log then ends at its start. In a
+// gap between batches, it ends with a filler (filler.h). [disk]
 must_check enum err plog_truncate(struct plog *log, int64_t offset);
 // Removes everything; the next record gets `offset`. [disk]
 must_check enum err plog_reset(struct plog *log, int64_t offset);

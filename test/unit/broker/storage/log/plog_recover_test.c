@@ -141,27 +141,20 @@ static void test_a_compaction_of_removed_records_explains_no_later_gap(void **st
     }
 }
 
-// The first gap comes from this log's compaction, or from that of its leader.
+// The first gap comes from this log's compaction, or from that of its leader. An earlier release
+// has cut the log at 50 without a filler, and a power cut has taken the next record.
 static void test_a_loss_right_behind_a_gap_is_reported(void **state)
 {
     (void)state;
-    for (int first_dirty = 0; first_dirty <= 51; first_dirty += 51) {
+    for (int first_dirty = 0; first_dirty <= 50; first_dirty += 50) {
         struct pkit k;
         pkit_init(&k, 1);
         k.conf.cleanup_compact = true;
-        k.conf.segment_bytes = 5 * BATCH / 2;
-        pplant_segment(&k, 0, ".log", "0:a=x 50:b=x");
-        plant_stop(&k, false, 51);
+        pplant_segment(&k, 0, ".log", "0:a=x");
+        pplant_segment(&k, 51, ".log", "51:c=x");
+        crashdisk_place(k.f->disk, PKIT_LOG "/.rolled", SLICE_LIT(""));
+        plant_stop(&k, false, 50);
         plant_checkpoint(&k, "cleaner-offset", first_dirty);
-        pkit_must_open(&k);
-        assert_int_equal(plog_truncate(k.log, 50), ERR_OK);
-        struct pkit_batch b = {.tag = "x", .n = 1, .producer = -1, .key = "c"};
-        assert_int_equal(pkit_append(&k, &b).base_offset, 50);
-        assert_int_equal(pkit_append(&k, &b).base_offset, 51);
-        assert_int_equal(plog_state(k.log).active_base, 51);
-        assert_int_equal(pkit_close(&k, false), ERR_OK);
-        fake_env_reboot(k.f, false);
-        resize(&k, 0, ".log", BATCH);
         pkit_must_open(&k);
         assert_int_equal(plog_state(k.log).damaged, 1);
         pkit_fini(&k);

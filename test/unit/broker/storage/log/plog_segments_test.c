@@ -9,7 +9,9 @@
 
 #include <cmocka.h>
 
+#include "broker/storage/log/incomplete.h"
 #include "broker/storage/log/log.h"
+#include "broker/storage/log/salvage.h"
 #include "sim/crashdisk.h"
 #include "test/support/plog_kit.h"
 
@@ -114,6 +116,85 @@ static void test_a_follower_passes_gaps_of_any_width(void **state)
         assert_int_equal(pkit_put(&k, "c", 1), far - 1);
         pkit_reopen(&k, false);
         assert_text(&k, 1, "4999999999:c 0 ");
+        pkit_fini(&k);
+    }
+}
+
+// Its batches are at 10, 20, 30, 40 and `far`, and are committed and synced.
+static void open_sparse_log(struct pkit *k, uint64_t seed)
+{
+    pkit_init(k, seed);
+    k->conf.cleanup_compact = true;
+    k->conf.segment_bytes = 160;
+    pkit_must_open(k);
+    struct buf b = {0};
+    for (int64_t offset = 10; offset <= 40; offset += 10) {
+        put_batch(&b, offset, 1);
+    }
+    put_batch(&b, far, 1);
+    follow(k, &b);
+    plog_set_high_watermark(k->log, INT64_MAX);
+    assert_int_equal(plog_flush(k->log), ERR_OK);
+    assert_int_equal(plog_dir_checkpoint(k->dir), ERR_OK);
+}
+
+// A follower can reach that end.
+static void assert_whole_to(struct pkit *k, int64_t end)
+{
+    struct plog_range last;
+    assert_int_equal(plog_state(k->log).end, end);
+    assert_int_equal(plog_state(k->log).damaged, -1);
+    assert_int_equal(plog_find(k->log, end - 1, end, 1, true, &last), KERR_NONE);
+    assert_true(last.n > 0);
+    plog_range_free(&last);
+}
+
+static void test_a_cut_in_a_gap_ends_with_a_batch(void **state)
+{
+    (void)state;
+    const int64_t offsets[] = {1, 10, 11, 15, 20, 21, 22, 30, 35, 50, far - 1, far};
+    for (size_t i = 0; i < sizeof(offsets) / sizeof(*offsets); i++) {
+        struct pkit k;
+        open_sparse_log(&k, i + 1);
+        assert_int_equal(plog_salvage_from(k.log, offsets[i]), ERR_OK);
+        assert_whole_to(&k, offsets[i]);
+        assert_int_equal(plog_dir_checkpoint(k.dir), ERR_OK);
+        pkit_reboot(&k, true);
+        pkit_must_open(&k);
+        assert_whole_to(&k, offsets[i]);
+        assert_false(plog_is_incomplete(k.log, true));
+        pkit_fini(&k);
+    }
+}
+
+static void test_a_cut_in_a_gap_on_a_full_disk(void **state)
+{
+    (void)state;
+    struct pkit k;
+    open_sparse_log(&k, 1);
+    k.dir->refuses_appends = true;
+    assert_int_equal(plog_truncate(k.log, 35), ERR_OK);
+    assert_whole_to(&k, 35);
+    struct pkit_batch next = {.tag = "c", .n = 1, .producer = -1, .key = "c"};
+    assert_int_equal(pkit_append(&k, &next).error, KERR_KAFKA_STORAGE_ERROR);
+    pkit_fini(&k);
+}
+
+static void test_the_power_fails_during_a_cut_in_a_gap(void **state)
+{
+    (void)state;
+    for (uint64_t at = 1, cut = 1; cut; at++) {
+        struct pkit k;
+        open_sparse_log(&k, at);
+        crashdisk_crash_after(k.f->disk, at);
+        (void)!plog_salvage_from(k.log, 15);
+        cut = crashdisk_is_down(k.f->disk);
+        crashdisk_crash_after(k.f->disk, 0);
+        pkit_reboot(&k, true);
+        pkit_must_open(&k);
+        assert_true(plog_state(k.log).end >= 11);
+        assert_whole_to(&k, cut ? plog_state(k.log).end : 15);
+        assert_int_equal(plog_is_incomplete(k.log, true), plog_state(k.log).end < 15);
         pkit_fini(&k);
     }
 }
@@ -417,6 +498,9 @@ int main(void)
         cmocka_unit_test(test_a_small_backlog_is_cold_and_is_not_read_without_room),
         cmocka_unit_test(test_a_log_of_all_formats),
         cmocka_unit_test(test_a_follower_passes_gaps_of_any_width),
+        cmocka_unit_test(test_a_cut_in_a_gap_ends_with_a_batch),
+        cmocka_unit_test(test_a_cut_in_a_gap_on_a_full_disk),
+        cmocka_unit_test(test_the_power_fails_during_a_cut_in_a_gap),
         cmocka_unit_test(test_large_batches_of_a_producer_leave_no_gap),
         cmocka_unit_test(test_small_batches_keep_to_the_size_of_a_segment),
         cmocka_unit_test(test_records_without_timestamps_age),
