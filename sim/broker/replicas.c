@@ -287,6 +287,18 @@ static bool has_blank_mark(const struct broker *b, const struct plog *log)
     return crashdisk_peek(b->host->disk, path).p;
 }
 
+// A former leader that was paused may commit records which a follower has fetched and lost since.
+// Only then does it show that the follower has not caught up. Whoever leads must still have them.
+static void on_late_commit(struct partition *p, int32_t epoch)
+{
+    for (int32_t id = 0; id < BROKERS_MAX; id++) {
+        struct replica *r = &p->replicas[id];
+        if (epoch < r->kept_since && r->end < p->end) {
+            r->crashed = r->damaged = true;
+        }
+    }
+}
+
 static void check_replica(struct truth *truth, struct partition *p, int32_t id,
                           const struct kreplica *is)
 {
@@ -326,6 +338,9 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     r->is_blank = r->is_blank && (r->is_incomplete || !(p->in_sync & 1U << id) ||
                                   has_blank_mark(&truth->cluster->brokers[id], is->log.plog));
     p->replaced = p->end > committed ? 0 : p->replaced;
+    if (p->end > committed && is->core.epoch < p->epoch) {
+        on_late_commit(p, is->core.epoch);
+    }
     if (p->end > committed || r->end < end) {
         truth_check_in_sync(truth, p);
     }
@@ -420,6 +435,7 @@ void truth_on_damage(struct partition *p, int32_t id, bool is_incomplete)
     struct replica *r = &p->replicas[id];
     note_crash(p, id);
     r->damaged = true;
+    r->kept_since = p->epoch + 1;
     r->is_incomplete |= is_incomplete;
     r->is_blank |= is_incomplete;
     r->intact_to = r->end = 0;

@@ -64,6 +64,7 @@ struct replica {
     int64_t hole;           // a segment was cut that ends behind this offset; 0: none
     int64_t intact_to;   // it has had all committed records below, and has not been damaged since
     int32_t crash_epoch; // in which it was in sync when it started again; -1: it was not
+    int32_t kept_since;  // it has lost nothing that it fetched in this epoch or later
 };
 
 struct partition {
