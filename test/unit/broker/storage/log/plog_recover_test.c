@@ -325,6 +325,24 @@ static void test_a_cut_or_removed_segment_is_reported_until_it_is_repaired(void 
     }
 }
 
+// A filler would make the lost records look as if compaction had removed them.
+static void test_a_cut_among_lost_records_does_not_hide_them(void **state)
+{
+    (void)state;
+    for (int64_t end = 4; end <= 6; end++) {
+        struct pkit k;
+        setup_stopped(&k);
+        crashdisk_lose(k.f->disk, pplant_path(3, "."));
+        pkit_must_open(&k);
+        assert_int_equal(plog_truncate(k.log, end), ERR_OK);
+        assert_int_equal(plog_state(k.log).damaged, 3);
+        pkit_reopen(&k, true);
+        assert_int_equal(plog_state(k.log).damaged, 3);
+        assert_int_equal(pplant_size(&k, 0, ".log"), 3 * BATCH);
+        pkit_fini(&k);
+    }
+}
+
 static void test_an_index_shows_that_a_compacted_log_has_lost_a_segment(void **state)
 {
     (void)state;
@@ -742,6 +760,7 @@ int main(void)
         cmocka_unit_test(test_offsets_may_be_too_far_from_the_base_for_an_index),
         cmocka_unit_test(test_a_moved_folder_may_have_more_segments_than_files_can_be_open),
         cmocka_unit_test(test_a_cut_or_removed_segment_is_reported_until_it_is_repaired),
+        cmocka_unit_test(test_a_cut_among_lost_records_does_not_hide_them),
         cmocka_unit_test(test_an_index_shows_that_a_compacted_log_has_lost_a_segment),
         cmocka_unit_test(test_lost_first_segments_are_a_hole),
         cmocka_unit_test(test_a_lost_first_segment_expires_with_the_next),
