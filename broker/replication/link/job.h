@@ -62,7 +62,15 @@ struct kmirror klink_mirror(const struct klink_job *j,
 
 // ---- the kinds. Each begins a child.
 
-struct klink_job *klink_copy_topics(struct klink_job *parent, uint32_t round);
+// What one round of copying topics leaves to the next.
+struct klink_turns {
+    uint32_t round;
+    struct slice troubled[KLINK_TROUBLES_MAX]; // copies of the names of topics
+    int32_t troubled_n;
+};
+
+void klink_forget_troubled(struct klink_turns *turns);
+struct klink_job *klink_copy_topics(struct klink_job *parent, struct klink_turns *turns);
 void klink_copy_acls(struct klink_job *parent);
 struct kcall *klink_list_acls(struct klink_job *j);
 const struct describe_acls_response *klink_acls_of(struct ktask *t,

@@ -25,7 +25,7 @@ struct kkept {
     struct kforeign *foreign;  // or NULL
     struct routine copying, settling;
     struct klink_marks marks;
-    uint32_t rounds;
+    struct klink_turns turns;
 };
 
 static struct kloop *loop_of(const struct kkeeper *k)
@@ -132,7 +132,7 @@ static void copy(void *routine)
         x->foreign = kforeign_open(x->keeper->mirrors->foreigns, x->client, on_opened, x);
     } else if (x->foreign->client && begin(r, x->keeper->meta->set->link_sync_ms)) {
         r->job->source = x->foreign->client;
-        r->topics = klink_copy_topics(r->job, x->rounds++);
+        r->topics = klink_copy_topics(r->job, &x->turns);
         ktask_then(&r->job->task, after_topics);
     }
 }
@@ -167,6 +167,7 @@ static void free_kept(struct kkept *x)
     end(&x->settling);
     ktext_drop(&x->name);
     mem_free(x->marks.v);
+    klink_forget_troubled(&x->turns);
     LIST_REMOVE(x, link);
     mem_free(x);
 }

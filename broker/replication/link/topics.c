@@ -43,6 +43,7 @@ struct topic {
     enum kmirror_state state;        // of its mirror when the round began
     struct kconfig settings;         // that have to be set
     bool is_new;                     // and nothing has refused it so far
+    bool has_turn, is_troubled;      // in this round
     struct klink_write *reservation; // or NULL
 };
 
@@ -52,6 +53,7 @@ struct topics {
     struct topic *v; // sorted by name
     int32_t n;
     uint32_t round;
+    struct klink_turns *turns;
 };
 
 static struct topic *find(const struct topics *x, struct slice name)
@@ -59,10 +61,29 @@ static struct topic *find(const struct topics *x, struct slice name)
     return name.p ? bsearch(&name, x->v, (size_t)x->n, sizeof(*x->v), klinks_compare) : NULL;
 }
 
+// The status shows the troubles of the last round. So a topic that has one gets a turn in the next
+// round too, and its trouble is shown for as long as it lasts.
+static void note_troubled(struct topics *x, struct slice name)
+{
+    struct topic *p = find(x, name);
+    if (p && !p->is_troubled && x->turns->troubled_n < KLINK_TROUBLES_MAX) {
+        p->is_troubled = true;
+        x->turns->troubled[x->turns->troubled_n++] = ktext_keep(name);
+    }
+}
+
+void klink_forget_troubled(struct klink_turns *turns)
+{
+    while (turns->troubled_n) {
+        ktext_drop(&turns->troubled[--turns->troubled_n]);
+    }
+}
+
 static void refused(struct topics *x, const char *what, struct slice topic, int16_t error,
                     struct slice text)
 {
     if (error) {
+        note_troubled(x, topic);
         klink_trouble(&x->job, "this cluster does not %s %.*s: %.*s", what, SLICE_ARG(topic),
                       SLICE_ARG(text.n ? text : slice_str(kerr_name(error))));
     }
@@ -85,11 +106,12 @@ static void ask_to_create(struct topics *x, bool only_validates, void (*next)(st
     struct ktask *t = &x->job.task;
     int64_t replicas = klink_conf_of(&x->job).replicas;
     struct create_topics_request *q = KTASK_NEW(t, create_topics_request);
-    q->topics = KTASK_ARRAY(t, create_topics_request_topic, NEW_TOPICS_MAX);
+    int32_t most = NEW_TOPICS_MAX + KLINK_TROUBLES_MAX;
+    q->topics = KTASK_ARRAY(t, create_topics_request_topic, most);
     q->timeout_ms = t->timeout_ms / 2;
     q->validate_only = only_validates;
     for (struct topic *p = x->v; p < x->v + x->n; p++) {
-        p->is_new &= q->topics_n < NEW_TOPICS_MAX;
+        p->is_new &= q->topics_n < most;
         if (!p->is_new) {
             continue;
         }
@@ -247,6 +269,7 @@ static bool is_allowed(struct topics *x, struct slice topic, struct kcluster_set
     bool is = kconfig_check(meta, s.key, s.value, &why);
     buf_fini(&why);
     if (!is) {
+        note_troubled(x, topic);
         klink_trouble(&x->job,
                       "this cluster does not take %.*s=%.*s of %.*s; choose a value with `reeve "
                       "kafka link alter --set`",
@@ -299,9 +322,17 @@ static void on_configs(struct ktask *t)
     const struct describe_configs_response *r = x->configs->response;
     struct klink_conf conf = klink_conf_of(&x->job);
     struct kconfig fixed = klink_conf_below(&conf, KLINK_SETTING, &t->mem);
+    if (r) {
+        klink_forget_troubled(x->turns);
+    } else { // partitions and groups can follow all the same
+        klink_trouble(&x->job, "%s", x->configs->failure.text);
+    }
     for (int32_t i = 0; r && i < r->results_n; i++) {
         const struct describe_configs_response_result *y = &r->results[i];
         struct topic *p = find(x, y->resource_name);
+        if (y->error_code) {
+            note_troubled(x, y->resource_name);
+        }
         if (p && y->error_code == KERR_TOPIC_AUTHORIZATION_FAILED) {
             klink_trouble(
                 &x->job,
@@ -315,10 +346,15 @@ static void on_configs(struct ktask *t)
             p->is_new = !ktopics_get(&meta->topics, p->name);
         }
     }
-    if (!r) { // partitions and groups can follow all the same
-        klink_trouble(&x->job, "%s", x->configs->failure.text);
-    }
     change_mirrors(x);
+}
+
+static void add_turn(struct topic *p, struct describe_configs_request *q)
+{
+    if (p && !p->has_turn && (!p->state || p->state == KMIRROR_COPYING)) {
+        p->has_turn = true;
+        q->resources[q->resources_n++].resource_name = p->name;
+    }
 }
 
 // The topics take turns, so a round has a bounded cost, and refused ones do not hold up the others.
@@ -333,7 +369,7 @@ static void add_turns(struct topics *x, bool of_new, size_t most,
         }
     }
     for (size_t i = 0; i < most && i < n; i++) {
-        q->resources[q->resources_n++].resource_name = names[(x->round * most + i) % n];
+        add_turn(find(x, names[(x->round * most + i) % n]), q);
     }
 }
 
@@ -345,7 +381,11 @@ static void ask_for_configs(struct topics *x)
     for (size_t i = 0; i < COPIED; i++) {
         keys[i] = slice_str(copied[i]);
     }
-    q->resources = KTASK_ARRAY(t, describe_configs_request_resource, NEW_TOPICS_MAX + COMPARED_MAX);
+    q->resources = KTASK_ARRAY(t, describe_configs_request_resource,
+                               KLINK_TROUBLES_MAX + NEW_TOPICS_MAX + COMPARED_MAX);
+    for (int32_t i = 0; i < x->turns->troubled_n; i++) {
+        add_turn(find(x, x->turns->troubled[i]), q);
+    }
     add_turns(x, true, NEW_TOPICS_MAX, q);
     add_turns(x, false, COMPARED_MAX, q);
     for (int32_t i = 0; i < q->resources_n; i++) {
@@ -451,10 +491,11 @@ static void on_listed(struct ktask *t)
     ask_for_configs(x);
 }
 
-struct klink_job *klink_copy_topics(struct klink_job *parent, uint32_t round)
+struct klink_job *klink_copy_topics(struct klink_job *parent, struct klink_turns *turns)
 {
     struct topics *x = klink_job_child(parent, sizeof(*x));
-    x->round = round;
+    x->round = turns->round++;
+    x->turns = turns;
     x->listing = klink_list_topics(&x->job, false);
     ktask_then(&x->job.task, on_listed);
     return &x->job;

@@ -15,6 +15,11 @@ def troubles(link):
     return " ".join(link.describe()["troubles"])
 
 
+def create(site, names):
+    site.client.ask("create_topics", 4, timeout_ms=60000, topics=[
+        {"name": t, "num_partitions": 1, "replication_factor": 1} for t in names])
+
+
 def wait_all(link, topics, state):
     def count():
         return [m["state"] for m in link.describe()["mirrors"].values()].count(state)
@@ -24,10 +29,6 @@ def wait_all(link, topics, state):
 
 def test_topics_take_turns_and_refused_ones_hold_up_no_other(sites):
     """This cluster refuses the first names, because they collide with those of its own topics."""
-    def create(site, names):
-        site.client.ask("create_topics", 4, timeout_ms=60000, topics=[
-            {"name": t, "num_partitions": 1, "replication_factor": 1} for t in names])
-
     source, target = sites(ONE, ONE, properties={"link.sync.interval.ms": 500})
     topics = [f"t{i:04}" for i in range(1100)]
     create(source, [f"a.{i}" for i in range(200)] + topics)
@@ -44,6 +45,26 @@ def test_topics_take_turns_and_refused_ones_hold_up_no_other(sites):
     link.ask(FAILOVER, *reversed(topics))
     wait_all(link, topics, ENDED)
     wait_all(Link(source, "many").reverse(target), topics, COPYING)
+
+
+def test_a_trouble_is_shown_while_other_mirrors_have_their_turn(sites):
+    source, target = sites(ONE, ONE, properties={
+        **AUTHORIZER, "super.users": "User:admin", "allow.everyone.if.no.acl.found": "true",
+        "link.sync.interval.ms": 500})
+    topics = [f"t{i:04}" for i in range(1250)]  # each has no turn in one round of five
+    create(source, topics)
+    link = Link(target, "many").create(source, ".*")
+    wait_all(link, topics, COPYING)
+    source.client.ask("create_acls", 1, creations=[
+        acl_entry(TOPIC, "t0007", "User:ANONYMOUS", READ, ALLOW)])
+    words = "DescribeConfigs of the topic t0007"
+    link.wait(lambda: words in troubles(link), "the missing right")
+    for group in topics[:12]:  # each takes a round
+        source.client.commit(group, "t0000", 0)
+        link.wait_offset(group, "t0000", 0)
+        assert words in troubles(link)
+    source.client.ask("delete_acls", 1, filters=[kclient.ALL_ACLS])
+    link.wait(lambda: not troubles(link), "no trouble")
 
 
 def test_too_many_acls_are_named_and_those_that_deny_come_first(sites):
