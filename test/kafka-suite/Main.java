@@ -175,6 +175,7 @@ public class Main implements TestExecutionListener {
             }
             for (Node node : run.nodes) {
                 file.println("--- node " + node.id + "\n" + node.settings + "\n" + node.output());
+                file.println("bytes in its segments: " + node.segmentSizes);
             }
         } catch (IOException e) {
             throw new UncheckedIOException(e);

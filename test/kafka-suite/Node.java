@@ -18,6 +18,7 @@ class Node {
     final Run run = Run.current();
     final Probe probe = new Probe(this);
     final List<Relay> relays = new ArrayList<>();
+    final Map<String, Long> segmentSizes = new TreeMap<>(); // when the process last ended
     final SharedServer shared;
     final int id;
     final Settings settings;
@@ -136,6 +137,20 @@ class Node {
         }
         process.destroyForcibly().onExit().join();
         process = null;
+        segmentSizes.clear();
+        for (String key : List.of("log.dirs", "log.dir")) {
+            settings.list(key).forEach(directory -> noteSegments(new File(directory)));
+        }
+    }
+
+    /** A test deletes its files before its verdict. Their sizes tell a loss from a slow client. */
+    void noteSegments(File path) {
+        File[] children = path.listFiles();
+        if (children != null) {
+            Arrays.stream(children).forEach(this::noteSegments);
+        } else if (path.getName().endsWith(".log") && path.length() > 0) {
+            segmentSizes.put(path.getParentFile().getName() + "/" + path.getName(), path.length());
+        }
     }
 
     void discard() {

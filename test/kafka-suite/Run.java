@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package suite;
 
+import static org.apache.kafka.test.TestUtils.waitForCondition;
+
 import java.util.*;
 import java.util.concurrent.*;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -37,8 +39,22 @@ class Run {
                                      key -> FIRST_PORT + portsTaken.getAndIncrement() % PORTS);
     }
 
+    List<Node> runningBrokers() {
+        return nodes.stream().filter(n -> n.settings.isBroker() && n.runs()).toList();
+    }
+
     Optional<Node> anyBroker() {
-        return nodes.stream().filter(n -> n.settings.isBroker() && n.runs()).findFirst();
+        return runningBrokers().stream().findFirst();
+    }
+
+    /** Kafka waits until its controller knows all brokers. Here any broker can have that role. */
+    void awaitBrokers() throws InterruptedException {
+        for (Node asked : runningBrokers()) {
+            for (Node other : runningBrokers()) {
+                waitForCondition(() -> asked.probe.isAlive(other.id),
+                                 "broker " + asked.id + " does not know broker " + other.id);
+            }
+        }
     }
 
     /** The error for a test that asks what only a server in Java could tell. */

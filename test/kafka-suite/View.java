@@ -158,7 +158,10 @@ record View(Node node, String name, TopicPartition partition) {
                 yield new LogOffsetMetadata(1);
             }
             case "lastAppliedOffset" -> 1L;
-            case "waitForReadyBrokers" -> completedFuture(null); // Node.start() has waited.
+            case "waitForReadyBrokers" -> {
+                node.run.awaitBrokers();
+                yield completedFuture(null);
+            }
             case "isActive" ->
                 node.run.nodes.stream().filter(n -> n.controller != null).count() == 1
                 || node.id == node.probe.quorum().leaderId();
