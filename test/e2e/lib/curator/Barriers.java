@@ -4,6 +4,7 @@
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -33,6 +34,15 @@ final class Barriers {
         }
     }
 
+    // Curator's leave() returns whenever it wakes up and finds a single member, even one that is
+    // not leaving yet. A late notification for the watch of enter() would wake it up too early.
+    static void awaitNotifications(CuratorFramework client) throws Exception {
+        CompletableFuture<Void> handled = new CompletableFuture<>();
+        client.sync().inBackground((c, event) -> c.runSafe(() -> handled.complete(null)))
+            .forPath("/");
+        World.join(handled);
+    }
+
     private static void doubleBarrier(World w) throws Exception {
         int size = 5;
         AtomicInteger arrived = new AtomicInteger();
@@ -45,6 +55,7 @@ final class Barriers {
                 arrived.incrementAndGet();
                 World.check(barrier.enter(World.WAIT_S, TimeUnit.SECONDS), "did not enter");
                 World.same(size, arrived.get(), "arrived when the first passed");
+                awaitNotifications(client);
                 left.incrementAndGet();
                 World.check(barrier.leave(World.WAIT_S, TimeUnit.SECONDS), "did not leave");
                 World.same(size, left.get(), "leaving when the first had left");
