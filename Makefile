@@ -124,14 +124,16 @@ $(COMMIT_OBJ): src/base/commit.c
 	$(Q)rm -rf $(@D) && mkdir -p $(@D)
 	$(Q)$(CC) -Isrc $(CFLAGS_rel) -DCOMMIT='"$(basename $(@F))"' -c $< -o $@
 
-# $(1): flavour, $(2): folder, $(3): the program's path.
+# $(1): flavour, $(2): folder, $(3): the program's path. The old program stays there while the
+# linker works, because a test that is running may start it.
 define program_rules
 $(3): $(patsubst %.c,$(BUILD)/$(1)/obj/%.o,$(wildcard $(addsuffix /*.c,$(call parts,$(2)))) \
       $(more_$(2))) $(if $(filter sim,$(2)),,$(COMMIT_OBJ)) \
       $(call archives,$(1),$(call layers,$(2)))
 	$$(call say,LINK,$$@)
 	$(Q)mkdir -p $$(@D)
-	$(Q)$$(cc_$(1)) $$(LDFLAGS_$(1)) $$^ $$(LIBS_$(1)) -o $$@
+	$(Q)$$(cc_$(1)) $$(LDFLAGS_$(1)) $$^ $$(LIBS_$(1)) -o $$@.new
+	$(Q)mv $$@.new $$@
 endef
 $(foreach d,$(PROGDIRS),$(eval $(call program_rules,rel,$(d),$(BUILD)/$(prog_$(d)))))
 $(foreach d,$(PROGDIRS),$(eval $(call program_rules,san,$(d),$(BUILD)/san/$(prog_$(d)))))
