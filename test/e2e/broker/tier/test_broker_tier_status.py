@@ -28,7 +28,7 @@ def pair(tmp_path_factory):
             for key in "metrics.listener", "console.listener":
                 node.properties[key] = f"http://127.0.0.1:{free_port()}"
         c.start().wait_brokers_known().create("plain", [[1]])
-        c.topic("orders").fill(35).wait_offloaded()
+        wait_caught_up(c.topic("orders").fill(35))
         c.shell = kshell.Shell(c.addresses)
         yield c
         for node in reversed(c.nodes):
@@ -49,6 +49,14 @@ def samples(c, name, label=""):
     pattern = f"(?m)^{name}" + (re.escape(f"{{{label},}}") if label else "") + " (.*)"
     return [float(value) for node in c.nodes for value in
             re.findall(pattern, get(node.properties["metrics.listener"], "/metrics")[1])]
+
+
+def wait_caught_up(log):
+    """The leader updates the lag when the deletion of the copied segments has completed, which on a
+    slow disk is some time after their names are gone."""
+    log.wait_offloaded()
+    lag = KAFKAS + "remotecopylagsegments", f'topic="{log.topic}"'
+    log.wait(lambda: samples(log.cluster, *lag) == [0], "no segment waits for its upload")
 
 
 def test_the_shell_shows_both_sizes(pair):
@@ -96,7 +104,7 @@ def test_failing_uploads_are_named_until_they_succeed(pair):
         assert sum(samples(pair, "reeve_broker_store_failures_total", 'kind="copy"')) > 0
         pair.wait(lambda: samples(pair, "reeve_broker_upload_lag_seconds", label)[0] * 1000 >
                   tier["upload_lag_ms"], "the lag grows")
-    log.wait_offloaded()
+    wait_caught_up(log)
     pair.wait(lambda: not findings(pair), lambda: findings(pair))
     assert tier_of(pair, "stuck")["state"] == "ok"
     assert samples(pair, "reeve_broker_upload_lag_seconds", label) == [0]
