@@ -109,7 +109,7 @@ struct pool {
 struct aside;
 struct cluster;
 struct host;
-struct ledger;
+struct quorum_truth;
 struct node;
 struct world;
 
@@ -129,8 +129,8 @@ struct host {
     struct env env; // must be first: the server's pointer to its environment is the host
     struct world *w;
     uint32_t index;
-    struct cluster *cluster; // that it belongs to, or NULL
-    struct ledger *ledger;   // of its quorum, or NULL
+    struct cluster *cluster;           // that it belongs to, or NULL
+    struct quorum_truth *quorum_truth; // of its quorum, or NULL
     struct crashdisk *disk;
     struct clock clock;
     struct config cfg;

@@ -102,7 +102,7 @@ struct figures {
 struct client;
 struct cluster;
 struct controllers;
-struct ledger;
+struct quorum_truth;
 struct quorum_run;
 struct guest_common;
 struct check_tree;
@@ -123,9 +123,9 @@ struct world {
     struct check_tree *check;
     struct guest_common *guests;
     struct thing things[THINGS];
-    struct cluster *cluster;   // with --linked: the source
-    struct ledger *ledger;     // of its nodes with process.roles
-    struct controllers *kafka; // with --kraft
+    struct cluster *cluster;           // with --linked: the source
+    struct quorum_truth *quorum_truth; // of its nodes with process.roles
+    struct controllers *kafka;         // with --kraft
     struct quorum_run *quorum_run;
     struct store *store; // with --tiered
     struct faults faults;

@@ -2,8 +2,8 @@
 #include "sim/broker/cluster.h"
 
 #include "base/mem.h"
-#include "sim/broker/ledger.h"
 #include "sim/broker/pair.h"
+#include "sim/broker/quorum_truth.h"
 #include "sim/kafka/controllers.h"
 #include "sim/store.h"
 
@@ -57,7 +57,7 @@ static void add_service(struct cluster *c)
     // A trial's failure must not hit the service, too.
     bool is_combined = world_chance(w, 3, 4) && c->trial.kind == FAULTS;
     bool is_small = is_combined ? w->opt.brokers == 1 || w->opt.brokers == 2 : n == 1;
-    c->ledger = w->ledger = ledger_new(w);
+    c->quorum_truth = w->quorum_truth = quorum_truth_new(w);
     w->conf.voters = is_small ? 1 : CONTROLLERS_MAX;
     c->names_voters = world_chance(w, 1, 2);
     for (uint32_t i = 0; !is_combined && i < w->conf.voters; i++) {
@@ -100,7 +100,7 @@ static void add_second(struct cluster *first)
     struct cluster *c = new_cluster(w);
     pair_init(mem_alloc(sizeof(struct pair)), first, c);
     c->has_roles = true;
-    c->ledger = ledger_new(w);
+    c->quorum_truth = quorum_truth_new(w);
     c->first_host = c->first_broker = w->hosts_n;
     c->voters = CONTROLLERS_MAX;
     c->brokers_n = CONTROLLERS_MAX;
@@ -165,7 +165,7 @@ static void free_cluster(struct cluster *c)
     for (uint32_t i = 0; c->has_roles && i < c->first_broker - c->first_host; i++) {
         free_broker(&c->controllers[i]);
     }
-    ledger_free(&c->ledger);
+    quorum_truth_free(&c->quorum_truth);
     for (size_t i = 0; i < c->users_n; i++) {
         user_free(&c->users[i]);
     }

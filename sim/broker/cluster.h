@@ -8,7 +8,7 @@
 //   cluster.c    who is there, and the stages of a run      faults.c   faults that only it has
 //   process.c    a broker on its host                       session.c  its libreeve client
 //   settings.c   its server.properties                      plants.c   bugs planted on purpose
-//   quorum_loop.h  the second loop of a node with process.roles; ledger.h has its checks
+//   quorum_loop.h  the second loop of a node with process.roles; quorum_truth.h checks it
 //   kraft.c      a cluster under Kafka's controllers; observer_loop.h is its brokers' second loop
 //   contract.h   what a broker may expect of either source of metadata
 //   mishaps.c    what happens to a broker's files while it is down
@@ -108,8 +108,8 @@ struct cluster {
     uint32_t first_broker;                      // the index of its host
     struct broker controllers[CONTROLLERS_MAX]; // those that have no other role
     bool has_roles, names_voters;
-    struct ledger *ledger; // with process.roles
-    struct pair *pair;     // with --linked
+    struct quorum_truth *quorum_truth; // with process.roles
+    struct pair *pair;                 // with --linked
     struct user *users[USERS_MAX];
     size_t users_n;
     struct truth truth;

@@ -3,8 +3,8 @@
 // Drills: what happens to whole clusters in operation. Unlike the storm, a drill spares no replica,
 // and leaves nodes down for as long as it likes. Only the checks of operator.h apply.
 #include "sim/broker/image.h"
-#include "sim/broker/ledger.h"
 #include "sim/broker/operator.h"
+#include "sim/broker/quorum_truth.h"
 #include "sim/broker/user.h"
 
 enum { NODES_MAX = 5 + BROKERS_MAX };
@@ -218,8 +218,8 @@ static void old_metadata(struct operator_state *o)
     go_on(o);
     end_all(o);
     put_images(o, o->voters, VOLUME_METADATA, images);
-    for (uint32_t i = 0; o->w->ledger && i < o->w->conf.voters; i++) {
-        ledger_on_loss(o->w->ledger, o->w->hosts[i]);
+    for (uint32_t i = 0; o->w->quorum_truth && i < o->w->conf.voters; i++) {
+        quorum_truth_on_loss(o->w->quorum_truth, o->w->hosts[i]);
     }
     for (int32_t id = 0; id < o->cluster->brokers_n; id++) {
         o->cluster->brokers[id].host->may_fail = true;
@@ -272,13 +272,13 @@ static void lost_cluster(struct operator_state *o)
     crash(o, o->nodes, o->nodes);
     receipts_keep_until(&c->receipts, w->now_ns - lag_ns);
     for (uint32_t i = 0; o->nodes & 1U << i; i++) {
-        bool is_server = !w->ledger && i < c->first_broker; // it keeps its myid
+        bool is_server = !w->quorum_truth && i < c->first_broker; // it keeps its myid
         crashdisk_lose(w->hosts[i]->disk, is_server ? "/data/version-2" : "/");
         if (is_server) {
             crashdisk_lose(w->hosts[i]->disk, "/log");
             crashdisk_place(w->hosts[i]->disk, "/data/initialize", SLICE_LIT(""));
-        } else if (w->ledger && i < w->conf.voters) {
-            ledger_on_loss(w->ledger, w->hosts[i]);
+        } else if (w->quorum_truth && i < w->conf.voters) {
+            quorum_truth_on_loss(w->quorum_truth, w->hosts[i]);
         }
     }
     operator_start(o, o->nodes);

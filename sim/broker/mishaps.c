@@ -7,7 +7,7 @@
 
 #include "broker/storage/files/file.h"
 #include "sim/broker/image.h"
-#include "sim/broker/ledger.h"
+#include "sim/broker/quorum_truth.h"
 #include "sim/broker/user.h"
 
 enum { NAME_BYTES = 256, SEGMENTS_MAX = 64 };
@@ -173,11 +173,11 @@ static bool has_quorum_files(struct broker *b)
 // A copy has nothing of the quorum's directory.
 void broker_meet_mishaps(struct broker *b)
 {
-    struct ledger *ledger = b->host->ledger;
+    struct quorum_truth *quorum_truth = b->host->quorum_truth;
     bool had_files = has_quorum_files(b);
     bool takes_them = b->mishap == MISHAP_NEW_DISK || b->mishap == MISHAP_EMPTY_DIR ||
                       b->mishap == MISHAP_OLD_COPY;
-    if (ledger && takes_them && !ledger_allows_loss(ledger, b->host)) {
+    if (quorum_truth && takes_them && !quorum_truth_allows_loss(quorum_truth, b->host)) {
         b->mishap = MISHAP_NONE;
     }
     if (b->settings.is_broker) {
@@ -188,7 +188,7 @@ void broker_meet_mishaps(struct broker *b)
         crashdisk_lose_unsynced(b->host->disk);
     }
     if (b->mishap && had_files && !has_quorum_files(b)) {
-        ledger_on_loss(ledger, b->host);
+        quorum_truth_on_loss(quorum_truth, b->host);
     }
     b->lost_power = b->loses_unsynced = false;
     b->mishap = MISHAP_NONE;

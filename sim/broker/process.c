@@ -7,8 +7,8 @@
 #include "broker/coordination/share_state/kshare_state.h"
 #include "broker/coordination/txn/ktxn.h"
 #include "broker/server/parts.h"
-#include "sim/broker/ledger.h"
 #include "sim/broker/pair.h"
+#include "sim/broker/quorum_truth.h"
 
 enum { DROP_ROUNDS_MAX = 1000 };
 

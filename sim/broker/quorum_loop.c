@@ -2,7 +2,7 @@
 #include "sim/broker/quorum_loop.h"
 
 #include "broker/cluster/znodes/znodes.h"
-#include "sim/broker/ledger.h"
+#include "sim/broker/quorum_truth.h"
 #include "sim/world.h"
 
 enum { DROP_ROUNDS_MAX = 1000, DROP_ROUND_MS = 100, CHECK_EVERY_TURNS = 16 };
@@ -111,7 +111,7 @@ static void plant(struct kquorum *q, const struct world *w)
 // still has the old id must refuse it.
 static bool refuses_new_cluster(const struct host *h, const struct kquorum *q)
 {
-    if (!h->ledger->histories || !q->member.view.serving || !q->format->cluster_id) {
+    if (!h->quorum_truth->histories || !q->member.view.serving || !q->format->cluster_id) {
         return false;
     }
     struct arena mem = {0};
@@ -130,7 +130,7 @@ void quorum_loop_turn(struct quorum_loop *l)
     struct world *w = h->w;
     plant(l->quorum, w);
     run_turn(l);
-    ledger_follow(h->ledger, h, l->quorum);
+    quorum_truth_follow(h->quorum_truth, h, l->quorum);
     if (kquorum_node(l->quorum) && ++h->turns % CHECK_EVERY_TURNS == 0) {
         node_check(kquorum_node(l->quorum));
     }
@@ -180,5 +180,5 @@ void quorum_loop_drop(struct quorum_loop *l)
         host_finish_jobs(h);
     }
     kquorum_free(&l->quorum);
-    ledger_on_exit(h->ledger, h);
+    quorum_truth_on_exit(h->quorum_truth, h);
 }

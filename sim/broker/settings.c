@@ -3,7 +3,7 @@
 // The settings of the brokers. Times and sizes are small, so that segments roll, logs are compacted
 // and in-sync replicas change many times in a run.
 #include "sim/broker/cluster.h"
-#include "sim/broker/ledger.h"
+#include "sim/broker/quorum_truth.h"
 
 enum { OPEN_FILES_MAX = 1024 };
 
@@ -164,7 +164,7 @@ void broker_draw_settings(struct cluster *c, struct broker *b)
     tiers_put_settings(c, &b->drawn);
     broker_read_settings(c, b);
     if (c->has_roles) {
-        ledger_add(c->ledger, b->host, &b->settings);
+        quorum_truth_add(c->quorum_truth, b->host, &b->settings);
     }
     crashdisk_set_open_max(b->host->disk, OPEN_FILES_MAX);
     crashdisk_set_lying(b->host->disk, c->w->opt.plant == PLANT_UNSYNCED_LOG);

@@ -13,7 +13,7 @@ static void put_controllers(struct buf *text, const struct sim_node *self)
     buf_fmt(text, "controller.quorum.%s=", has_ids ? "voters" : "bootstrap.servers");
     for (uint32_t i = 0; i < r->controllers_n; i++) {
         const struct sim_node *n = &r->nodes[i];
-        bool is_voter = kvoters_have(&r->w->ledger->voters, n->id);
+        bool is_voter = kvoters_have(&r->w->quorum_truth->voters, n->id);
         if (i < r->first_n || is_voter || (has_ids && n == self) ||
             r->layout == LAYOUT_STANDALONE) {
             buf_fmt(text, "%s", comma);
@@ -74,5 +74,5 @@ void sim_node_read_files(struct sim_node *n)
     read_settings(n);
     n->loop.set = &n->settings;
     n->loop.format = read_format(n);
-    ledger_add(n->run->w->ledger, n->host, &n->settings);
+    quorum_truth_add(n->run->w->quorum_truth, n->host, &n->settings);
 }

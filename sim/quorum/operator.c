@@ -32,7 +32,7 @@ static void take_down(struct sim_node *n, bool power, int64_t for_ns)
 // NULL: none serves.
 static struct sim_node *leader_of(struct quorum_run *r)
 {
-    const struct ledger *l = r->w->ledger;
+    const struct quorum_truth *l = r->w->quorum_truth;
     return l->leader && l->nodes[l->leader->index].serves ? &r->nodes[l->leader->index] : NULL;
 }
 
@@ -63,10 +63,11 @@ static bool allows_loss(const struct sim_node *n)
     const struct quorum_run *r = n->run;
     bool have_data = true;
     for (uint32_t i = 0; i < r->controllers_n && (r->wanted.n || r->auto_join); i++) {
-        have_data &= &r->nodes[i] == n || r->nodes[i].is_retired || r->w->ledger->nodes[i].has_data;
+        have_data &=
+            &r->nodes[i] == n || r->nodes[i].is_retired || r->w->quorum_truth->nodes[i].has_data;
     }
     bool is_needed = r->wanted.n < 3 && kvoters_have(&r->wanted, n->id);
-    return (have_data && !is_needed && ledger_allows_loss(r->w->ledger, n->host)) ||
+    return (have_data && !is_needed && quorum_truth_allows_loss(r->w->quorum_truth, n->host)) ||
            knows_no_epoch(r);
 }
 
@@ -80,7 +81,7 @@ static void wipe(struct sim_node *n, int64_t for_ns)
     struct world *w = r->w;
     bool is_alone = r->layout == LAYOUT_STANDALONE && n == r->nodes;
     uint64_t part = knows_no_epoch(r) ? 0 : world_below(w, 3);
-    if (is_alone && !w->ledger->zxid) {
+    if (is_alone && !w->quorum_truth->zxid) {
         return;
     }
     part = is_alone && part == 1 && !n->is_used ? 0 : part;
@@ -90,9 +91,9 @@ static void wipe(struct sim_node *n, int64_t for_ns)
     n->has_voted = n->is_removed = false;
     if (part == 0) {
         n->is_used = false;
-        n->is_formatted &= !is_alone && (!*w->ledger->founding_id || world_chance(w, 1, 2));
+        n->is_formatted &= !is_alone && (!*w->quorum_truth->founding_id || world_chance(w, 1, 2));
     }
-    ledger_on_loss(w->ledger, n->host);
+    quorum_truth_on_loss(w->quorum_truth, n->host);
 }
 
 // Those that are left may be down meanwhile. Further controllers lose their data, too, if all first
@@ -101,7 +102,7 @@ static void wipe_many(struct quorum_run *r)
 {
     struct world *w = r->w;
     struct sim_node *kept = world_chance(w, 1, 5) ? NULL : &r->nodes[world_below(w, r->first_n)];
-    const struct ledger_node *is = kept ? &w->ledger->nodes[kept->host->index] : NULL;
+    const struct quorum_truth_node *is = kept ? &w->quorum_truth->nodes[kept->host->index] : NULL;
     if (kept && !is->has_data) {
         return;
     }
@@ -165,7 +166,7 @@ static void retire(struct sim_node *n)
 static void change_voters(struct quorum_run *r)
 {
     struct world *w = r->w;
-    struct kvoters to = w->ledger->voters;
+    struct kvoters to = w->quorum_truth->voters;
     struct sim_node *in = &r->nodes[world_below(w, r->controllers_n)], *out = any_controller(r);
     if (!to.n || r->wanted.n) {
         return;
@@ -194,7 +195,8 @@ static bool may_pass_probe(const struct quorum_run *r)
 {
     size_t with_data = 0;
     for (uint32_t i = 0; i < r->controllers_n; i++) {
-        with_data += kvoters_have(&r->wanted, r->nodes[i].id) && r->w->ledger->nodes[i].has_data;
+        with_data +=
+            kvoters_have(&r->wanted, r->nodes[i].id) && r->w->quorum_truth->nodes[i].has_data;
     }
     return with_data > r->wanted.n / 2;
 }
@@ -252,10 +254,10 @@ void operator_on_turn(struct sim_node *n)
     const struct kmember *m = &q->member;
     n->has_voted |= m->view.serving && kvoters_have(&m->voters, n->id) && !q->nodes.has_changed &&
                     !q->files.runs;
-    if (n->is_removed && kvoters_have(&w->ledger->voters, n->id)) {
+    if (n->is_removed && kvoters_have(&w->quorum_truth->voters, n->id)) {
         report_fail(&w->report, "host %u was removed, and is a voter again", n->host->index);
     }
-    if (r->wanted.n && m->view.leading && m->view.epoch == w->ledger->epoch) {
+    if (r->wanted.n && m->view.leading && m->view.epoch == w->quorum_truth->epoch) {
         ask_for_voters(n);
     }
     if (n == r->watched && !r->wipe_ns && kquorum_node(q) &&
@@ -302,7 +304,7 @@ void operator_strike(struct world *w, enum fault_kind k)
         take_down(leader_of(r), world_chance(w, 1, 2), faults_up_to(w, 8000));
     } else if (k == FAULT_VOTERS) {
         change_voters(r);
-    } else if (k == FAULT_MOVE && r->layout != LAYOUT_VOTERS && w->ledger->zxid) {
+    } else if (k == FAULT_MOVE && r->layout != LAYOUT_VOTERS && w->quorum_truth->zxid) {
         move(n);
     }
 }

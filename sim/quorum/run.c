@@ -41,7 +41,7 @@ static void begin(struct world *w)
     static const uint32_t sizes[] = {1, 3, 3, 3, 3, 3, 5};
     struct quorum_run *r = w->quorum_run = mem_zalloc(sizeof(*r));
     r->w = w;
-    w->ledger = ledger_new(w);
+    w->quorum_truth = quorum_truth_new(w);
     r->layout = (enum layout)world_below(w, LAYOUTS);
     r->first_n = sizes[world_below(w, sizeof(sizes) / sizeof(*sizes))];
     r->first_n = w->opt.servers ? (uint32_t)w->opt.servers : r->first_n;
@@ -72,7 +72,7 @@ static void end(struct world *w)
     for (uint32_t i = 0; i < r->nodes_n; i++) {
         ksettings_fini(&r->nodes[i].settings);
     }
-    ledger_free(&w->ledger);
+    quorum_truth_free(&w->quorum_truth);
     mem_free(r->entries);
     mem_free(r);
 }
@@ -82,7 +82,7 @@ static void end(struct world *w)
 static bool node_is_healthy(const struct sim_node *n, struct buf *why)
 {
     const struct quorum_run *r = n->run;
-    const struct ledger *l = r->w->ledger;
+    const struct quorum_truth *l = r->w->quorum_truth;
     uint32_t i = n->host->index;
     if (n->is_controller && !l->nodes[i].serves) {
         buf_fmt(why, "the controller on host %u does not serve", i);
@@ -117,7 +117,7 @@ static bool lacks_former_voters(const struct quorum_run *r)
     for (size_t i = 0; i < known.n; i++) {
         lost += kvoters_have(&blank, known.ids[i]);
     }
-    return known.version < r->w->ledger->voters.version && lost && 2 * lost >= known.n;
+    return known.version < r->w->quorum_truth->voters.version && lost && 2 * lost >= known.n;
 }
 
 static bool is_healthy(const struct quorum_run *r, struct buf *why)

@@ -2,7 +2,7 @@
 //
 // struct quorum_run: a world whose nodes have process.roles, but run a simple writer instead of a
 // broker. That is much cheaper than a cluster, so it can try many more foundings, losses and
-// changes of voters. sim/broker/ledger.h has most checks.
+// changes of voters. sim/broker/quorum_truth.h has most checks.
 //
 //   run.c        who is there, and the stages of a run
 //   writer.c     the program of a node: the quorum's loop, and a client that appends to a list
@@ -10,8 +10,8 @@
 //   operator.c   the faults that only this world has
 #pragma once
 
-#include "sim/broker/ledger.h"
 #include "sim/broker/quorum_loop.h"
+#include "sim/broker/quorum_truth.h"
 #include "sim/broker/session.h"
 
 enum { SIM_NODES_MAX = 7 };
@@ -65,7 +65,7 @@ struct quorum_run {
     uint64_t *entries; // the committed list; 0: not seen yet
     size_t entries_n, entries_cap;
     uint64_t values;
-    uint32_t history; // of the ledger, to which the entries belong
+    uint32_t history; // of the quorum_truth, to which the entries belong
 
     bool may_stay_down;    // more was lost than a quorum must survive
     struct kvoters wanted; // the operator asks each leader for these voters; none: she does not

@@ -48,10 +48,10 @@ static bool find_entry(const struct tree *t, size_t i, uint64_t *value)
 static void check_list(struct sim_node *n)
 {
     struct quorum_run *r = n->run;
-    const struct ledger *ledger = r->w->ledger;
+    const struct quorum_truth *quorum_truth = r->w->quorum_truth;
     const struct kmember *m = &n->loop.quorum->member;
-    r->entries_n = r->history == ledger->histories ? r->entries_n : 0;
-    r->history = ledger->histories;
+    r->entries_n = r->history == quorum_truth->histories ? r->entries_n : 0;
+    r->history = quorum_truth->histories;
     if (!m->view.serving) {
         n->checked_epoch = 0;
         return;
@@ -62,7 +62,8 @@ static void check_list(struct sim_node *n)
     for (uint64_t value; find_entry(node_tree(m->node), n->checked, &value); n->checked++) {
         check_entry(n, n->checked, value);
     }
-    if (begins && m->view.leading && m->view.epoch == ledger->epoch && n->checked < r->entries_n) {
+    if (begins && m->view.leading && m->view.epoch == quorum_truth->epoch &&
+        n->checked < r->entries_n) {
         report_fail(&r->w->report, "host %u leads with %zu of %zu committed entries",
                     n->host->index, n->checked, r->entries_n);
     }
@@ -74,7 +75,7 @@ static void on_written(void *node, const struct reeve_result *result)
 {
     struct sim_node *n = node;
     struct quorum_run *r = n->run;
-    if (!result->error && n->value_history == r->w->ledger->histories) {
+    if (!result->error && n->value_history == r->w->quorum_truth->histories) {
         check_entry(n, strtoull(result->created + strlen(LIST "/"), NULL, 10), n->value);
         n->success_ns = r->w->now_ns;
         n->is_used |= r->are_combined || !n->is_controller;
@@ -97,7 +98,7 @@ static void write_entry(struct sim_node *n)
         return;
     }
     n->value = ++n->run->values;
-    n->value_history = w->ledger->histories;
+    n->value_history = w->quorum_truth->histories;
     n->write_ns = w->now_ns + world_delay(w, PAUSE_MS * SIM_MS);
     w->fig.requests++;
     struct reeve_request create = {.op = REEVE_OP_CREATE,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct ledger: what the controllers of a world have committed, and which of them have it. It
+// struct quorum_truth: what the controllers of a world have committed, and which of them have it. It
 // looks at each node after each turn, and checks these properties:
 //
 // - A quorum is founded again only if no disk has a copy of the earlier one's data.
@@ -12,7 +12,7 @@
 #include "broker/cluster/quorum/parts.h"
 #include "sim/world.h"
 
-struct ledger_node {
+struct quorum_truth_node {
     int32_t id;
     bool is_controller;
     bool has_copy; // its disk has data of the present quorum
@@ -25,28 +25,28 @@ struct ledger_node {
     int64_t epoch, elected_ns;
 };
 
-struct ledger {
+struct quorum_truth {
     struct world *w;
-    struct ledger_node nodes[HOSTS_MAX]; // by host
-    char founding_id[KID_TEXT + 1];      // empty: there is none yet
-    uint32_t histories;                  // that have ended, because every copy was lost
+    struct quorum_truth_node nodes[HOSTS_MAX]; // by host
+    char founding_id[KID_TEXT + 1];            // empty: there is none yet
+    uint32_t histories;                        // that have ended, because every copy was lost
     int64_t zxid, epoch;
     struct host *leader;   // of that epoch
     struct kvoters voters; // the newest ones
-    struct ledger_state {
+    struct quorum_truth_state {
         int64_t zxid;
         uint64_t digest;
     } *states; // ascending
     size_t states_n, states_cap;
 };
 
-struct ledger *ledger_new(struct world *w);
-void ledger_free(struct ledger **l);
-void ledger_add(struct ledger *l, struct host *h, const struct ksettings *set);
+struct quorum_truth *quorum_truth_new(struct world *w);
+void quorum_truth_free(struct quorum_truth **qt);
+void quorum_truth_add(struct quorum_truth *qt, struct host *h, const struct ksettings *set);
 
-void ledger_follow(struct ledger *l, struct host *h, const struct kquorum *q);
-void ledger_on_exit(struct ledger *l, const struct host *h);
+void quorum_truth_follow(struct quorum_truth *qt, struct host *h, const struct kquorum *q);
+void quorum_truth_on_exit(struct quorum_truth *qt, const struct host *h);
 
 // Whether the quorum must recover by itself if this host loses its data now.
-bool ledger_allows_loss(const struct ledger *l, const struct host *h);
-void ledger_on_loss(struct ledger *l, const struct host *h);
+bool quorum_truth_allows_loss(const struct quorum_truth *qt, const struct host *h);
+void quorum_truth_on_loss(struct quorum_truth *qt, const struct host *h);
