@@ -279,6 +279,15 @@ static bool is_allowed(struct topics *x, struct slice topic, struct kcluster_set
                    !kroles_allow_segment_bytes(meta->set, bytes));
 }
 
+// Only the policy is evaluated, because remote.storage.enable would turn compaction off.
+static bool is_compacted(const struct kmetadata *meta, struct kconfig settings)
+{
+    struct kcluster_setting policy = {.key = SLICE_LIT("cleanup.policy")};
+    policy.value = kconfig_own(settings, policy.key);
+    struct kcluster_topic t = {.settings = &policy, .settings_n = policy.value.p != NULL};
+    return ktopic_conf_of(meta, &t).cleanup & KCLEANUP_COMPACT;
+}
+
 // Compares the values in force, because the defaults of the clusters may differ.
 static struct kconfig choose_settings(struct topics *x,
                                       const struct describe_configs_response_result *theirs,
@@ -299,14 +308,12 @@ static struct kconfig choose_settings(struct topics *x,
             v[wanted.own_n++] = s;
         }
     }
-    struct ktopic_conf conf =
-        ktopic_conf_of(meta, &(struct kcluster_topic){.settings = v, .settings_n = wanted.own_n});
+    bool compacts = is_compacted(meta, wanted);
     int32_t n = 0;
     for (int32_t i = 0; i < wanted.own_n; i++) {
         const struct ksetting *k = ktopic_setting_find(v[i].key);
         int8_t source;
-        bool applies =
-            !(conf.cleanup & KCLEANUP_COMPACT) || !slice_eq_str(v[i].key, "remote.storage.enable");
+        bool applies = !compacts || !slice_eq_str(v[i].key, "remote.storage.enable");
         if (applies && !slice_eq(ksetting_spell(k, v[i].value, mem),
                                  kconfig_value(meta, ours, k, mem, &source))) {
             v[n++] = v[i];

@@ -356,6 +356,15 @@ def test_a_denial_is_copied_beyond_the_limit_of_acls(sites, name):
     assert allowed not in users(target)
 
 
+def test_a_link_with_tiered_mirrors_copies_a_compacted_topic(source, tmp_path, name):
+    """A compacted topic cannot be tiered, so its mirror does not get that setting."""
+    with TieredCluster(tmp_path, ONE, SETTINGS) as target:
+        source.topic(name, {"cleanup.policy": "compact"})
+        link = Link(target.start(), name).create(source, name, settings=[
+            {"name": "remote.storage.enable", "value": "true"}])
+        link.wait_state(name, COPYING)
+
+
 def test_the_target_has_tiered_storage(source, tmp_path, name):
     """The mirror goes to the bucket. Later it is cut at an offset that is only there."""
     tiered = {"remote.storage.enable": "true", "local.retention.bytes": "1",
