@@ -41,7 +41,8 @@ say      = $(if $(filter 1,$(V)),@:,@printf '  %-5s %s\n' $(1) $(2))
 FOLDERS  := $(foreach d,$(shell sed -n 's/^| `\([^`]*\)`.*/\1/p' docs/internals/folders.md | tac),\
             $(if $(wildcard $(d)/*.c),$(d)))
 # These get no archive: see more_sim, the rules for examples and reeve-decode, and bench/.
-FOLDERS  := $(filter-out sim/% examples bench/clients bench/kbench bench/scale %/decode/main,\
+FOLDERS  := $(filter-out $(addprefix sim/,broker backup quorum kafka) examples \
+            bench/clients bench/kbench bench/scale %/decode/main,\
             $(FOLDERS))
 # Folders of programs. Their files except main.c also go into archives, so that tests can link them.
 PROGDIRS := daemon cli bench sim broker/main

@@ -35,7 +35,8 @@ static bool is_promise(const struct world *w, int64_t sent_ns)
 
 static void check_deadline(struct world *w, const struct model_session *s)
 {
-    if (s->expired_ns && s->expired_ns < s->promised_ns) {
+    if (s->expired_ns && (s->expired_ns < s->promised_ns ||
+                          (s->expired_ns < s->deadline_ns && !excuse(w, EXCUSE_EARLY_EXPIRY)))) {
         report_fail(&w->report,
                     "session 0x%" PRIx64 " with a timeout of %d ms expired %" PRId64
                     " ms after its client sent a request that was answered",

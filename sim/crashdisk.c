@@ -18,7 +18,8 @@ struct file {
     struct change *changes; // since the last sync, oldest first
     size_t changes_n, changes_cap;
     struct wall modified;
-    int refs; // from names, journal entries and descriptors
+    size_t cursor; // of the watcher
+    int refs;      // from names, journal entries and descriptors
 };
 
 struct name {
@@ -50,6 +51,8 @@ struct crashdisk {
     struct file *fds[FDS_MAX];
     bool direct[FDS_MAX]; // opened with ENV_OPEN_DIRECT
     char *locks[LOCKS_MAX];
+    void (*on_write)(void *ctx, const struct crashdisk_written *x);
+    void *watcher;
 };
 
 // ---- files and names -------------------------------------------------------------------------
@@ -522,6 +525,23 @@ enum err crashdisk_warm(struct crashdisk *d)
     return enter(d);
 }
 
+void crashdisk_watch(struct crashdisk *d,
+                     void (*on_write)(void *ctx, const struct crashdisk_written *x), void *ctx)
+{
+    d->on_write = on_write;
+    d->watcher = ctx;
+}
+
+static void tell_watcher(struct crashdisk *d, struct file *f, size_t from)
+{
+    for (size_t i = 0; d->on_write && i < d->seen.n; i++) {
+        if (d->seen.v[i].file == f) {
+            d->on_write(d->watcher, &(struct crashdisk_written){
+                                        d->seen.v[i].path, buf_slice(&f->seen), from, &f->cursor});
+        }
+    }
+}
+
 enum err crashdisk_write(struct crashdisk *d, int fd, uint64_t off, const void *p, size_t n)
 {
     bool was_up = !d->down;
@@ -549,6 +569,7 @@ enum err crashdisk_write(struct crashdisk *d, int fd, uint64_t off, const void *
         buf_put(&c.data, p, take);
         change(f, c);
         f->modified = *d->clock;
+        tell_watcher(d, f, off);
     }
     return e;
 }

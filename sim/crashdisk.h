@@ -77,6 +77,17 @@ void crashdisk_each(struct crashdisk *d, const char *dir,
 void crashdisk_walk(struct crashdisk *d,
                     void (*each)(void *ctx, const char *path, struct slice content), void *ctx);
 void crashdisk_poke(struct crashdisk *d, const char *path, uint64_t off, uint8_t byte, size_t n);
+
+struct crashdisk_written {
+    const char *path;
+    struct slice content; // of the whole file
+    size_t from;          // where the write began
+    size_t *cursor;       // belongs to the watcher; each file has one, which begins as 0
+};
+
+// Calls on_write() after each write of a program to a file that has a name.
+void crashdisk_watch(struct crashdisk *d,
+                     void (*on_write)(void *ctx, const struct crashdisk_written *x), void *ctx);
 // Gives a file this content, durably. It may be a part of the old content.
 void crashdisk_place(struct crashdisk *d, const char *path, struct slice content);
 // Loses every file whose path has this prefix, permanently.

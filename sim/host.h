@@ -110,6 +110,7 @@ struct aside;
 struct cluster;
 struct host;
 struct quorum_truth;
+struct store;
 struct node;
 struct world;
 
@@ -131,6 +132,7 @@ struct host {
     uint32_t index;
     struct cluster *cluster;           // that it belongs to, or NULL
     struct quorum_truth *quorum_truth; // of its quorum, or NULL
+    struct store *store;               // of its cluster, with --tiered
     struct crashdisk *disk;
     struct clock clock;
     struct config cfg;

@@ -224,8 +224,8 @@ static void env_aside(struct env *e, struct env_job *job)
 
 static enum err env_fetch(struct env *e, struct env_fetch *f, struct buf *why)
 {
-    must(of(e)->w->store);
-    return store_fetch(of(e)->w->store, of(e), f, why);
+    must(of(e)->store);
+    return store_fetch(of(e)->store, of(e), f, why);
 }
 
 static void env_post(struct env *e, struct env_job *message)

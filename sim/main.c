@@ -22,20 +22,23 @@ static const char usage[] =
     "reeve-sim --seed N [options]      one world; --trace prints its whole history\n"
     "reeve-sim --seeds A..B [options]  many, one after the other\n"
     "reeve-sim --plants [--seed N]      show that each planted bug is found, from seed N on\n"
+    "reeve-sim --excuses               list what the checks may accept\n"
     "  --backups      backup, --keep and restore on one machine; takes only --trace\n"
     "  --plant NAME   plant one bug            --storm S     seconds of faults (30)\n"
     "  --servers N    voters (1..5; 0: by chance)   --observers N (0..2)\n"
     "  --brokers N    a Kafka cluster instead of clients (1..5; 0: by chance)\n"
     "  --roles N      its nodes have process.roles (1) or zookeeper.connect (0)\n"
+    "  --production   such a cluster as the manual recommends it\n"
     "  --kraft        such a cluster under a model of Kafka's controllers\n"
     "  --tiered       such a cluster with tiered storage; also with --roles or --kraft\n"
-    "  --linked       such a cluster and a second one that mirrors it; also with --roles\n"
+    "  --linked       such a cluster and its mirror; also with --roles or --tiered\n"
     "  --quorum       only the controllers of such nodes, with a simple writer\n"
     "  --readers N    threads that answer reads early (0, 1, 2: several; by chance)\n"
     "  --clients N    how many clients (1..12) --no-faults   only load\n"
     "  --guests N     how many more use the client library and its recipes (0..4)\n"
     "  --parts LIST   what these do: calls,locks,... (by chance)\n"
     "  --only FAULT   only this kind of fault; it may be repeated\n"
+    "  --refuse NAME  fail where a check would use this excuse\n"
     "  --quiet-node   without the servers' own log lines\n";
 
 struct total {
@@ -69,6 +72,9 @@ static void add(struct total *t, const struct figures *f)
     }
     for (int k = 0; k < REACHED_COUNT; k++) {
         t->fig.reached[k] += f->reached[k];
+    }
+    for (int k = 0; k < EXCUSES; k++) {
+        t->fig.excuses[k] += f->excuses[k];
     }
 }
 
@@ -124,6 +130,10 @@ static void print_total(const struct options *o, const struct total *t)
             printf(" %s %" PRIu64, fault_name((enum fault_kind)k), t->fig.faults[k]);
         }
     }
+    printf("\nexcuses:");
+    for (int k = EXCUSE_NONE + 1; k < EXCUSES; k++) {
+        printf(" %s %" PRIu64, excuse_name((enum excuse)k), f->excuses[k]);
+    }
     printf("\n");
 }
 
@@ -153,11 +163,11 @@ static int run_range(struct options *o, uint64_t from, uint64_t to)
 {
     struct total t = {0};
     int bad = 0;
+    o->silent = !o->trace;
     for (uint64_t seed = from; seed <= to; seed++) {
         o->seed = seed;
         if (from != to) {
             printf("seed %" PRIu64 "\n", seed); // printed first, so that an abort shows the seed
-            o->silent = !o->trace;
         }
         bad += !run(o, &t, NULL);
     }
@@ -242,6 +252,17 @@ static bool parse_fault(struct options *o, const char *name)
     return false;
 }
 
+static bool parse_excuse(struct options *o, const char *name)
+{
+    for (int k = EXCUSE_NONE + 1; k < EXCUSES; k++) {
+        if (strcmp(name, excuse_name((enum excuse)k)) == 0) {
+            o->refused = (enum excuse)k;
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool parse_number(const char *text, const char *end, uint64_t *v)
 {
     char *stop;
@@ -263,6 +284,9 @@ static bool parse_value(struct command *c, const char *key, const char *value)
     }
     if (strcmp(key, "--only") == 0) {
         return parse_fault(&c->o, value);
+    }
+    if (strcmp(key, "--refuse") == 0) {
+        return parse_excuse(&c->o, value);
     }
     if (strcmp(key, "--parts") == 0) {
         return guest_parts_parse(value, &c->o.parts);
@@ -336,6 +360,11 @@ static bool parse(struct command *c, int argc, char **argv)
         } else if (strcmp(argv[i], "--linked") == 0) {
             c->o.scenario = &cluster_scenario;
             c->o.linked = true;
+        } else if (strcmp(argv[i], "--production") == 0) {
+            c->o.scenario = &cluster_scenario;
+            c->o.production = true;
+            c->o.brokers = 3;
+            c->o.roles = 1;
         } else if (strcmp(argv[i], "--no-faults") == 0) {
             c->o.faults = 0;
         } else if (strcmp(argv[i], "--quiet-node") == 0) {
@@ -346,7 +375,11 @@ static bool parse(struct command *c, int argc, char **argv)
             return false;
         }
     }
-    if (c->o.linked && (c->o.kraft || c->o.tiered || drill_kind_of(&c->o) != FAULTS)) {
+    if (c->o.linked && (c->o.kraft || drill_kind_of(&c->o) != FAULTS)) {
+        return false;
+    }
+    if (c->o.production &&
+        (c->o.kraft || c->o.brokers != 3 || !c->o.roles || trial_kind_of(&c->o) != FAULTS)) {
         return false;
     }
     return c->backups ? c->seeds && !c->plants : c->seeds || c->plants;
@@ -357,6 +390,10 @@ int main(int argc, char **argv)
     struct command c = {0};
     options_init(&c.o, 0);
     setvbuf(stdout, NULL, _IOLBF, 0); // the history must be printed before a must() fails
+    if (argc == 2 && strcmp(argv[1], "--excuses") == 0) {
+        excuses_print();
+        return 0;
+    }
     if (!parse(&c, argc, argv)) {
         fputs(usage, stderr);
         return 2;

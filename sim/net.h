@@ -16,7 +16,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 
-enum { LINKS_MAX = 512, LINK_NONE = UINT32_MAX, NET_HOSTS_MAX = 28, NET_CLIENTS_MAX = 16 };
+enum { LINKS_MAX = 512, LINK_NONE = UINT32_MAX, NET_HOSTS_MAX = 30, NET_CLIENTS_MAX = 16 };
 enum side { DIALER, ACCEPTOR };
 
 struct stream {

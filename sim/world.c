@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "sim/client.h"
 #include "sim/host.h"
-#include "sim/store.h"
 
 enum { STEPS_MAX = 4000000 }; // in a storm of 30 s no seed needs so many, except in an endless loop
 
@@ -72,7 +71,6 @@ void world_free(struct world **wp)
         host_free(&w->hosts[i]);
     }
     w->opt.scenario->end(w);
-    store_free(&w->store);
     net_fini(w);
     sched_fini(&w->sched);
     mem_free(w);

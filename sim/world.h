@@ -15,6 +15,7 @@
 
 #include "base/rng.h"
 #include "sim/check_guest.h"
+#include "sim/excuse.h"
 #include "sim/fault.h"
 #include "sim/hostconf.h"
 #include "sim/net.h"
@@ -54,20 +55,22 @@ struct options {
     bool trace;
     bool silent; // records no history, which is several times faster
     enum plant plant;
-    int storm_s;       // length of the first phase
-    int clients;       // 0: random
-    int guests;        // additional clients that use the library
-    unsigned parts;    // the parts of their program, as bits; 0: random
-    int servers;       // voters; 0: random
-    int brokers;       // of a cluster; 0: random
-    int readers;       // threads that answer reads between steps: 0, 1 or several; -1: random
-    int observers;     // -1: random
-    int roles;         // of a cluster: whether its nodes have process.roles; -1: by the seed
-    bool kraft;        // of a cluster: its brokers are under Kafka's controllers
-    bool tiered;       // of a cluster: it has tiered storage
-    bool linked;       // of a cluster: a second one mirrors it
-    uint64_t faults;   // the kinds that may happen, as fault_bit()
-    bool verbose_node; // the history includes the servers' own log lines
+    int storm_s;         // length of the first phase
+    int clients;         // 0: random
+    int guests;          // additional clients that use the library
+    unsigned parts;      // the parts of their program, as bits; 0: random
+    int servers;         // voters; 0: random
+    int brokers;         // of a cluster; 0: random
+    int readers;         // threads that answer reads between steps: 0, 1 or several; -1: random
+    int observers;       // -1: random
+    int roles;           // of a cluster: whether its nodes have process.roles; -1: by the seed
+    bool kraft;          // of a cluster: its brokers are under Kafka's controllers
+    bool tiered;         // of a cluster: it has tiered storage
+    bool linked;         // of a cluster: a second one mirrors it
+    bool production;     // of a cluster: it is the one that the manual recommends
+    enum excuse refused; // a check fails instead of using it
+    uint64_t faults;     // the kinds that may happen, as fault_bit()
+    bool verbose_node;   // the history includes the servers' own log lines
 };
 
 // The cases that the checks of sessions and connections are about. REACHED(id, name)
@@ -95,7 +98,7 @@ struct figures {
         grants, calls;
     uint64_t batches, losses, eligible_leaders, copies; // of clusters
     uint64_t mirrored, promotions, cut_records;         // of links
-    uint64_t faults[FAULTS], reached[REACHED_COUNT];
+    uint64_t faults[FAULTS], reached[REACHED_COUNT], excuses[EXCUSES];
     int64_t sim_ns;
 };
 
@@ -106,7 +109,6 @@ struct quorum_truth;
 struct quorum_run;
 struct guest_common;
 struct check_tree;
-struct store;
 
 struct world {
     struct options opt;
@@ -127,7 +129,6 @@ struct world {
     struct quorum_truth *quorum_truth; // of its nodes with process.roles
     struct controllers *kafka;         // with --kraft
     struct quorum_run *quorum_run;
-    struct store *store; // with --tiered
     struct faults faults;
     enum phase phase;
     struct figures fig;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// An administrator. It creates the steady topic. During the storm it moves partitions of all
+// An administrator. It creates the topics. During the storm it moves partitions of all
 // topics between brokers and directories, cancels moves, asks for preferred leaders, and creates,
 // grows, trims and deletes the scratch topic. Most answers do not matter: whatever has begun must
 // end, and lose nothing.
@@ -11,6 +11,18 @@ struct admin {
     int creates; // the topic of the last such request
 };
 
+int32_t topic_settings(const struct cluster *c, int topic, struct arena *mem,
+                       struct create_topics_request_config v[TIERS_SETTINGS_MAX])
+{
+    if (!cluster_compacts(c, topic)) {
+        return tiers_topic_settings(c, topic, mem, v);
+    }
+    v[0] = (struct create_topics_request_config){SLICE_LIT("cleanup.policy"), SLICE_LIT("compact")};
+    v[1] = (struct create_topics_request_config){SLICE_LIT("max.compaction.lag.ms"),
+                                                 SLICE_LIT("1000")};
+    return 2;
+}
+
 static void create(struct user *u, int topic, int32_t partitions)
 {
     struct create_topics_request_topic t = {.name = slice_str(topic_names[topic]),
@@ -18,13 +30,7 @@ static void create(struct user *u, int topic, int32_t partitions)
                                             .replication_factor = u->cluster->replicas};
     struct create_topics_request_config settings[TIERS_SETTINGS_MAX];
     t.configs = settings;
-    t.configs_n = tiers_topic_settings(u->cluster, topic, &u->mem, settings);
-    if (topic == SCRATCH && u->cluster->pair && u->cluster->pair->compacts) {
-        settings[t.configs_n++] = (struct create_topics_request_config){SLICE_LIT("cleanup.policy"),
-                                                                        SLICE_LIT("compact")};
-        settings[t.configs_n++] = (struct create_topics_request_config){
-            SLICE_LIT("max.compaction.lag.ms"), SLICE_LIT("1000")};
-    }
+    t.configs_n = topic_settings(u->cluster, topic, &u->mem, settings);
     struct create_topics_request q = {.topics = &t, .topics_n = 1, .timeout_ms = BROKER_TIMEOUT_MS};
     ((struct admin *)u)->creates = topic;
     user_ask(u, u->controller, KAPI_create_topics, 5, &q);
@@ -56,6 +62,7 @@ static void change_scratch(struct user *u, const struct topic *t)
     if (what == 0) {
         struct delete_topics_request q = {
             .topic_names = &name, .topic_names_n = 1, .timeout_ms = BROKER_TIMEOUT_MS};
+        ledger_on_deletion(&u->cluster->ledger, topic_names[SCRATCH]);
         user_ask(u, u->controller, KAPI_delete_topics, 4, &q);
     } else if (what == 1 && t->partitions_n < PARTITIONS_MAX) {
         struct create_partitions_request_topic more = {.name = name, .count = t->partitions_n + 1};
@@ -87,8 +94,8 @@ static void reassign(struct user *u, const struct partition *p)
     struct alter_partition_reassignments_request_topic_partition to = {.partition_index = p->index};
     if (!p->moving || world_chance(u->w, 1, 2)) { // else the move is cancelled
         to.replicas = ids;
-        to.replicas_n =
-            u->cluster->replicas - (u->cluster->replicas > 2 && world_chance(u->w, 1, 4));
+        to.replicas_n = u->cluster->replicas - (u->cluster->replicas > 2 && !u->w->opt.production &&
+                                                world_chance(u->w, 1, 4));
     }
     struct alter_partition_reassignments_request_topic t = {slice_str(p->topic->name), &to, 1};
     struct alter_partition_reassignments_request q = {.timeout_ms = BROKER_TIMEOUT_MS,
@@ -139,6 +146,8 @@ static void begin_round(struct user *u)
         create(u, STEADY, STEADY_PARTITIONS);
     } else if (!scratch || !scratch->exists) {
         create(u, SCRATCH, 2);
+    } else if (!truth_topic(truth, topic_names[KEYED])) {
+        create(u, KEYED, KEYED_PARTITIONS);
     } else if (tiers_configure(u)) {
         return;
     } else if (u->cluster->stage != STAGE_STORM || u->cluster->trial.kind != FAULTS) {

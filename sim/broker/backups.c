@@ -30,7 +30,7 @@ static const struct s3_object *object_of(const struct cluster *c, const struct b
 {
     char path[sizeof(b->folder) + KBACKUP_NAME_MAX];
     snprintf(path, sizeof(path), "%s%s", b->folder, name);
-    return s3_get(&c->w->store->s3, path);
+    return s3_get(&c->tiers.store->s3, path);
 }
 
 static void load_state(const struct cluster *c, struct backup *b)
@@ -100,7 +100,8 @@ static void check_pieces(struct cluster *c, const struct backup *b)
         const struct kbackup_piece *piece = &b->state.pieces.v[i];
         const char *fault = fault_of(c, b, piece);
         bool is_inherited = b->of->has_old_backup && piece->epoch < b->state.leader_epoch;
-        if (fault && !(fault == is_missing && is_inherited)) {
+        if (fault &&
+            !(fault == is_missing && is_inherited && excuse(c->w, EXCUSE_OLD_BACKUP_STATE))) {
             report_fail(&c->w->report, "the piece at %" PRId64 " of the backup of %s %s",
                         piece->start, b->of->name, fault);
             return;
@@ -128,8 +129,8 @@ static void check_front(struct cluster *c, const struct backup *b)
 static bool is_checked(const struct cluster *c, const struct backup *b)
 {
     const struct s3_object *state = b->of ? object_of(c, b, KBACKUP_STATE) : NULL;
-    return b->of && !b->of->topic->deleted && !b->of->topic->internal && tiers_follow_truth(c) &&
-           !(state && state->is_outdated);
+    return b->of && !b->of->topic->deleted && !b->of->topic->internal &&
+           tiers_follow_truth(c, b->of) && !(state && state->is_outdated);
 }
 
 void backups_on_put(struct cluster *c, const struct s3_object *o)
@@ -158,7 +159,7 @@ void backups_on_delete(struct cluster *c, const struct s3_object *o)
 bool backups_may_keep(const struct cluster *c, const struct s3_object *o)
 {
     struct backup b = backup_with(c, o);
-    bool may = !b.of || !b.of->topic->deleted || tiers_excuse_leftover(c, b.of, o);
+    bool may = !b.of || b.of->lost || !b.of->topic->deleted || tiers_excuse_leftover(c, b.of, o);
     kbackup_state_fini(&b.state);
     return may;
 }
@@ -170,11 +171,11 @@ bool backups_are_at_rest(const struct cluster *c, struct buf *why)
         struct backup b;
         name_folder(&t->partitions[i], &b);
         load_state(c, &b);
-        if (b.state.end < b.of->end) {
+        if (b.state.end < b.of->end && tiers_follow_truth(c, b.of)) {
             buf_fmt(why, "the backup of %s ends at %" PRId64 ", and its log at %" PRId64,
                     b.of->name, b.state.end, b.of->end);
         }
-        for (size_t k = 0; k < b.state.pieces.n && !why->n && tiers_follow_truth(c); k++) {
+        for (size_t k = 0; k < b.state.pieces.n && !why->n && tiers_follow_truth(c, b.of); k++) {
             const char *fault = fault_of(c, &b, &b.state.pieces.v[k]);
             if (fault) {
                 buf_fmt(why, "a piece of the backup of %s %s", b.of->name, fault);

@@ -55,7 +55,7 @@ static void add_service(struct cluster *c)
         return;
     }
     // A trial's failure must not hit the service, too.
-    bool is_combined = world_chance(w, 3, 4) && c->trial.kind == FAULTS;
+    bool is_combined = (w->opt.production || world_chance(w, 3, 4)) && c->trial.kind == FAULTS;
     bool is_small = is_combined ? w->opt.brokers == 1 || w->opt.brokers == 2 : n == 1;
     c->quorum_truth = w->quorum_truth = quorum_truth_new(w);
     w->conf.voters = is_small ? 1 : CONTROLLERS_MAX;
@@ -70,7 +70,7 @@ static struct cluster *new_cluster(struct world *w)
 {
     struct cluster *c = mem_zalloc(sizeof(*c));
     c->w = c->truth.w = w;
-    c->truth.cluster = c->receipts.cluster = c;
+    c->truth.cluster = c;
     c->has_storm = drill_kind_of(&w->opt) == FAULTS;
     c->trial.kind = w->opt.kraft || w->opt.linked ? FAULTS : trial_kind_of(&w->opt);
     return c;
@@ -78,9 +78,21 @@ static struct cluster *new_cluster(struct world *w)
 
 static void add_brokers(struct cluster *c)
 {
+    struct ledger *l = &c->ledger;
+    *l = (struct ledger){.w = c->w,
+                         .site = c == c->w->cluster ? 'A' : 'B',
+                         .min_insync = c->min_insync,
+                         .is_unclean = c->truth.unclean,
+                         .owner = c,
+                         .walk_store = copies_walk};
     for (int32_t i = 0; i < c->brokers_n; i++) {
-        c->brokers[i] = (struct broker){.host = cluster_add_host(c, &broker_program), .id = i};
-        broker_draw_settings(c, &c->brokers[i]);
+        struct broker *b = &c->brokers[i];
+        *b = (struct broker){.host = cluster_add_host(c, &broker_program), .id = i};
+        b->host->store = c->tiers.store;
+        broker_draw_settings(c, b);
+        ledger_add_disk(l, b->host->disk);
+        int32_t own = (int32_t)b->settings.topic.min_insync_replicas;
+        l->min_insync = own < l->min_insync ? own : l->min_insync;
     }
 }
 
@@ -104,6 +116,7 @@ static void add_second(struct cluster *first)
     c->first_host = c->first_broker = w->hosts_n;
     c->voters = CONTROLLERS_MAX;
     c->brokers_n = CONTROLLERS_MAX;
+    tiers_begin(c);
     cluster_draw_settings(c);
     add_brokers(c);
     cluster_draw_faults(c);
@@ -119,7 +132,8 @@ static void begin(struct world *w)
         &member_role,     &member_role,         &owner_role,    &owner_role,
         &owner_role,      &sharer_role,         &sharer_role,   &steward_role,
         &historian_role};
-    static const struct role *const drill_role = &plain_producer_role;
+    static const struct role *const drill_roles[] = {&plain_producer_role, &producer_role,
+                                                     &transactor_role, &member_role};
     struct cluster *c = w->cluster = new_cluster(w);
     if (!w->opt.kraft) {
         add_service(c);
@@ -143,8 +157,9 @@ static void begin(struct world *w)
         add_second(c);
     } else {
         cluster_draw_faults(c);
-        add_users(c, c->has_storm ? roles : &drill_role,
-                  c->has_storm ? USERS_MAX - !w->opt.tiered : 1);
+        add_users(c, c->has_storm ? roles : drill_roles,
+                  c->has_storm ? (size_t)USERS_MAX - !w->opt.tiered
+                               : sizeof(drill_roles) / sizeof(const struct role *));
     }
     look_later(w);
 }
@@ -169,7 +184,8 @@ static void free_cluster(struct cluster *c)
     for (size_t i = 0; i < c->users_n; i++) {
         user_free(&c->users[i]);
     }
-    receipts_fini(&c->receipts);
+    ledger_entries_fini(&c->ledger);
+    store_free(&c->tiers.store);
     copies_fini(&c->tiers);
     queue_fini(&c->queue);
     truth_fini(&c->truth);
@@ -202,13 +218,18 @@ int64_t cluster_storm_end_ns(const struct cluster *c)
     return c->stage_ns + c->w->opt.storm_s * SIM_S / (c->pair ? 2 : 1);
 }
 
+bool cluster_only_reads(const struct cluster *c)
+{
+    return c->stage >= STAGE_DRAIN && c->stage != STAGE_DRILL;
+}
+
 static bool users_got_on(const struct cluster *c, int64_t since_ns, struct buf *why)
 {
     for (size_t i = 0; i < c->users_n; i++) {
         const struct user *u = c->users[i];
         bool is_excused =
             c->stage == STAGE_OUTAGE && (user_may_need_store(u) || u->behind_ns > since_ns);
-        if (user_works(u) && !is_excused && u->success_ns < since_ns) {
+        if (user_works(u) && !user_is_affected(u) && !is_excused && u->success_ns < since_ns) {
             buf_fmt(why, "%s makes no progress (%s)", u->name, u->trouble);
             return false;
         }
@@ -267,7 +288,7 @@ static bool is_reached(const struct cluster *c, struct buf *why)
 
 static enum stage stage_after(const struct cluster *c)
 {
-    enum stage next = c->stage + 1;
+    enum stage next = c->has_storm ? c->stage + 1 : STAGE_DRILL;
     if (c->stage == STAGE_CALM && c->pair && c->pair->rounds_left) {
         return STAGE_STORM;
     }
@@ -278,15 +299,6 @@ static enum stage stage_after(const struct cluster *c)
 static void next_stage(struct cluster *c)
 {
     struct world *w = c->w;
-    if (c->stage == STAGE_AGAIN || !c->has_storm) {
-        if (!w->kafka && !c->pair) {
-            enter(c, STAGE_DRILL);
-            w->phase = PHASE_STOP; // the operator decides which nodes start
-            drill_run(c);
-        }
-        w->phase = PHASE_OVER;
-        return;
-    }
     enter(c, stage_after(c));
     switch (c->stage) {
     case STAGE_STORM:
@@ -303,7 +315,7 @@ static void next_stage(struct cluster *c)
         }
         break;
     case STAGE_OUTAGE:
-        store_trouble(w->store, world_chance(w, 1, 2) ? TROUBLE_DOWN : TROUBLE_HANGING,
+        store_trouble(c->tiers.store, world_chance(w, 1, 2) ? TROUBLE_DOWN : TROUBLE_HANGING,
                       OUTAGE_S * SIM_S);
         break;
     case STAGE_AWAY:
@@ -342,6 +354,11 @@ static bool advance(struct cluster *c, struct buf *why)
     if (pair && repeats) {
         pair_next_round(pair);
     }
+    if (c->stage == STAGE_DRILL) {
+        c->w->phase = PHASE_STOP; // the operator decides which nodes start
+        drill_run(c);
+        c->w->phase = PHASE_OVER;
+    }
     return true;
 }
 
@@ -357,6 +374,7 @@ static void look(struct world *w)
     }
     if (c->pair) {
         cluster_look_for_faults(c->pair->second);
+        tiers_look(c->pair->second);
         pair_look(c->pair);
     }
     if (!advance(c, &why) && why.n && w->now_ns - c->stage_ns > PATIENCE_S * SIM_S) {

@@ -19,7 +19,7 @@
 //   pair.h       a second cluster that mirrors the first one
 //   health.c     whether the cluster has recovered
 //   user.h       producers, consumers, members of a group, an administrator
-//   drills.c     what happens to whole clusters; operator.h and receipts.h have their checks
+//   drills.c     what happens to whole clusters; operator.h and sim/ledger have their checks
 #pragma once
 
 #include "broker/main/program.h"
@@ -28,7 +28,6 @@
 #include "sim/broker/observer_loop.h"
 #include "sim/broker/queue.h"
 #include "sim/broker/quorum_loop.h"
-#include "sim/broker/receipts.h"
 #include "sim/broker/session.h"
 #include "sim/broker/tiers.h"
 #include "sim/broker/truth.h"
@@ -113,10 +112,11 @@ struct cluster {
     struct user *users[USERS_MAX];
     size_t users_n;
     struct truth truth;
-    struct receipts receipts;
-    bool has_storm;      // otherwise the run is only a drill
-    bool has_load;       // the plain producer writes during the drill
-    struct shell *shell; // of the operator
+    struct ledger ledger;
+    bool has_storm;        // otherwise the run is only a drill
+    bool has_load;         // the plain producer writes during the drill
+    bool has_applications; // and so do the other producers and a member of a group
+    struct shell *shell;   // of the operator
     struct queue queue;
     struct tiers tiers;
     struct trial trial;
@@ -145,6 +145,7 @@ extern const struct program broker_program;
 struct host *cluster_add_host(struct cluster *c, const struct program *program);
 struct broker *cluster_broker(const struct host *h);   // of a host with broker_program
 int64_t cluster_storm_end_ns(const struct cluster *c); // during the storm
+bool cluster_only_reads(const struct cluster *c);      // in this stage
 
 // settings.c
 void cluster_draw_settings(struct cluster *c);

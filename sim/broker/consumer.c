@@ -35,6 +35,11 @@ static const struct partition *partition_of(const struct user *u, int32_t i)
     return &truth_topic(&u->cluster->truth, topic_names[STEADY])->partitions[i];
 }
 
+static bool is_behind(const struct consumer *c, int32_t i)
+{
+    return c->places[i].offset < c->places[i].goal && !partition_of(&c->user, i)->lost;
+}
+
 static void set_goals(struct consumer *c)
 {
     for (int32_t i = 0; i < STEADY_PARTITIONS; i++) {
@@ -42,11 +47,24 @@ static void set_goals(struct consumer *c)
     }
 }
 
+static void note_progress(struct consumer *c)
+{
+    for (int32_t i = 0; i < STEADY_PARTITIONS; i++) {
+        if (is_behind(c, i) || c->stage != c->user.cluster->stage) {
+            return;
+        }
+    }
+    user_succeed(&c->user);
+    set_goals(c);
+}
+
 // ---- requests -----------------------------------------------------------------------------------
 
 static int32_t source_of(const struct consumer *c, int32_t i)
 {
-    return c->places[i].at_follower ? c->places[i].follower : c->user.leaders[STEADY][i];
+    return partition_of(&c->user, i)->lost ? -1
+           : c->places[i].at_follower      ? c->places[i].follower
+                                           : c->user.leaders[STEADY][i];
 }
 
 static void fetch(struct consumer *c, int32_t broker)
@@ -117,7 +135,7 @@ static void begin_round(struct user *u)
     struct consumer *c = (struct consumer *)u;
     int32_t i = c->rounds++ % STEADY_PARTITIONS;
     for (int k = 1; k < STEADY_PARTITIONS && c->stage == STAGE_AGAIN; k++) { // no idle fetches
-        i = c->places[i].offset < c->places[i].goal ? i : (i + 1) % STEADY_PARTITIONS;
+        i = is_behind(c, i) ? i : (i + 1) % STEADY_PARTITIONS;
     }
     if (u->in_doubt) {
         u->in_doubt = false;
@@ -141,8 +159,10 @@ static void begin_round(struct user *u)
     if (c->stage == STAGE_STORM && world_chance(u->w, 1, 20)) {
         c->places[i].offset = (int64_t)world_below(u->w, (uint64_t)c->places[i].offset + 1);
     }
-    if (c->stage == STAGE_STORM && u->epochs[STEADY][i] == partition_of(u, i)->epoch &&
-        world_chance(u->w, 1, 3)) {
+    if (partition_of(u, i)->lost) {
+        note_progress(c);
+    } else if (c->stage == STAGE_STORM && u->epochs[STEADY][i] == partition_of(u, i)->epoch &&
+               world_chance(u->w, 1, 3)) {
         ask_latest(u, i);
     } else {
         fetch(c, source_of(c, i));
@@ -205,7 +225,8 @@ static void take_partition(struct consumer *c, const struct fetch_response_parti
 {
     struct place *p = &c->places[a->partition_index];
     // A follower may be behind; then the leader is asked.
-    if ((p->at_follower && a->error_code == KERR_OFFSET_OUT_OF_RANGE) ||
+    if (partition_of(&c->user, a->partition_index)->lost ||
+        (p->at_follower && a->error_code == KERR_OFFSET_OUT_OF_RANGE) ||
         user_failed(&c->user, a->error_code)) {
         p->at_follower = false;
         return;
@@ -227,7 +248,8 @@ static void take_latest(struct consumer *c, const struct list_offsets_response *
     struct user *u = &c->user;
     const struct list_offsets_response_partition *a = answer->topics->partitions;
     const struct partition *p = partition_of(u, a->partition_index);
-    if (!user_failed(u, a->error_code) && (a->offset < c->committed || a->offset > p->end)) {
+    if (!p->lost && !user_failed(u, a->error_code) &&
+        (a->offset < c->committed || a->offset > p->end)) {
         report_fail(&u->w->report, "%s is committed below %" PRId64 ", and broker %d says %" PRId64,
                     p->name, c->committed, u->broker, a->offset);
     }
@@ -250,13 +272,7 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
             take_partition(c, &a->responses[i].partitions[k]);
         }
     }
-    for (int32_t i = 0; i < STEADY_PARTITIONS; i++) {
-        if (c->places[i].offset < c->places[i].goal || c->stage != u->cluster->stage) {
-            return;
-        }
-    }
-    user_succeed(u);
-    set_goals(c);
+    note_progress(c);
 }
 
 const struct role consumer_role = {"consumer", sizeof(struct consumer), 100, true, begin_round,

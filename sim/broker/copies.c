@@ -70,33 +70,48 @@ static struct slice log_of(const struct s3 *s3, const char *name, struct arena *
     return e || bytes.n != (size_t)m.segment.size ? SLICE_NULL : bytes;
 }
 
-void copies_walk(const struct cluster *c, const char *topic, int32_t partition, struct arena *mem,
-                 void (*each)(void *ctx, struct slice log), void *ctx)
+void copies_walk(void *cluster, struct ledger_partition p, ledger_segment_fn *each, void *ctx)
 {
-    const struct s3 *s3 = c->w->store ? &c->w->store->s3 : NULL;
+    const struct cluster *c = cluster;
+    struct arena mem = {0};
+    const struct s3 *s3 = c->tiers.store ? &c->tiers.store->s3 : NULL;
     for (size_t i = 0; s3 && i < s3->n; i++) {
         struct ktier_record r = {0};
         struct slice suffix;
-        if (parse_name(&s3->v[i], &r, &suffix) && slice_eq_str(suffix, KTIER_MANIFEST) &&
-            slice_eq_str(r.of.topic, topic) && r.of.index == partition) {
-            each(ctx, log_of(s3, ktier_segment_name(mem, TIERS_PREFIX, &r), mem));
+        const char *name = s3->v[i].name;
+        if (strstr(name, p.topic) && strstr(name, KTIER_MANIFEST) &&
+            parse_name(&s3->v[i], &r, &suffix) && r.of.index == p.index &&
+            memcmp(r.of.topic_id, p.topic_id, KTIER_ID) == 0) {
+            each(ctx, log_of(s3, ktier_segment_name(&mem, TIERS_PREFIX, &r), &mem));
         }
     }
+    arena_fini(&mem);
+}
+
+// Compaction and a mirror leave gaps.
+static int64_t skip_absent(const struct partition *p, int64_t at, int64_t to)
+{
+    while (at < to && at < p->end && (p->topic->is_compacted || p->entries[at].base < 0)) {
+        at++;
+    }
+    return at;
 }
 
 // Records below the start may be those of a follower that its leader could not compare any more.
 bool copies_are_committed(const struct partition *p, struct slice log, int64_t start, int64_t end)
 {
     int64_t next = start;
+    bool is_compacted = p->topic->is_compacted;
     for (struct kbatch b; kbatch_next(&log, &b) == ERR_OK; next = kbatch_last_offset(&b) + 1) {
-        const struct entry *e = next < p->end ? &p->entries[next] : NULL;
-        bool is_committed = e && e->base == b.base_offset && e->crc == b.crc &&
-                            e->leader_epoch == b.leader_epoch && kbatch_crc_is_valid(&b);
+        next = skip_absent(p, next, b.base_offset);
+        const struct entry e = next < p->end ? p->entries[next] : (struct entry){.base = -1};
+        bool is_committed = e.base == b.base_offset && (e.crc == b.crc || is_compacted) &&
+                            e.leader_epoch == b.leader_epoch && kbatch_crc_is_valid(&b);
         if (!is_committed && kbatch_last_offset(&b) >= p->start) {
             return false;
         }
     }
-    return next == end && !log.n;
+    return skip_absent(p, next, end) == end && !log.n;
 }
 
 // ---- the list of segments
@@ -116,7 +131,7 @@ static void lose_copy(struct cluster *c, struct copy *x)
 {
     bool counted = x->is_whole;
     x->is_whole = false;
-    if (counted && tiers_follow_truth(c)) {
+    if (counted && tiers_follow_truth(c, x->of)) {
         gaps_check_all(c, x->of);
     }
 }
@@ -147,7 +162,7 @@ static void take_state(struct cluster *c, struct copy *x, const struct ktier_rec
         x->doomed_ns = x->doomed_ns ? x->doomed_ns : c->w->now_ns;
         lose_copy(c, x);
     } else if (r->state == KTIER_COPIED && !x->of->topic->deleted) {
-        struct slice log = log_of(&c->w->store->s3, x->name, mem);
+        struct slice log = log_of(&c->tiers.store->s3, x->name, mem);
         x->is_whole = log.p && copies_are_committed(x->of, log, x->start, x->end);
         c->w->fig.copies++;
         if (!x->is_whole) {
@@ -161,6 +176,9 @@ static void take_record(struct cluster *c, const struct ktier_record *r, struct 
 {
     struct partition *p = partition_of(c, &r->of);
     must(p);
+    if (!tiers_follow_truth(c, p)) {
+        return;
+    }
     if (r->type == KTIER_REMOVAL) {
         if (!p->topic->deleted) {
             report_fail(&c->w->report, "%s is recorded as deleted, but it exists", p->name);
@@ -223,7 +241,7 @@ static void on_delete(void *owner, const struct s3_object *o)
     if (x) {
         lose_copy(c, x);
     }
-    if (x && !x->doomed_ns && !x->of->topic->deleted && tiers_follow_truth(c)) {
+    if (x && !x->doomed_ns && !x->of->topic->deleted && tiers_follow_truth(c, x->of)) {
         report_fail(&c->w->report, "%s is deleted, but no present leader has recorded that",
                     o->name);
     }
@@ -232,7 +250,7 @@ static void on_delete(void *owner, const struct s3_object *o)
 
 void copies_init(struct cluster *c)
 {
-    struct s3 *s3 = &c->w->store->s3;
+    struct s3 *s3 = &c->tiers.store->s3;
     s3->owner = c;
     s3->on_put = on_put;
     s3->on_delete = on_delete;
@@ -252,24 +270,26 @@ static bool may_stay(const struct cluster *c, const struct s3_object *o)
                backups_may_keep(c, o);
     }
     const struct copy *x = copy_of(&c->tiers, r.id);
-    if (!x) {
-        return false;
+    const struct partition *p = partition_of(c, &r.of);
+    if (!x || !tiers_follow_truth(c, p)) {
+        return !tiers_follow_truth(c, p);
     }
-    const struct partition *p = x->of;
+    if (x->doomed_ns && o->note >= x->doomed_ns) {
+        return excuse(c->w, EXCUSE_LATE_OBJECT);
+    }
     const struct kreplica *leader = p->leader >= 0 ? p->replicas[p->leader].open : NULL;
     if (p->topic->deleted) {
-        return tiers_excuse_leftover(c, p, o) || (x->doomed_ns && o->note >= x->doomed_ns);
+        return tiers_excuse_leftover(c, p, o);
     }
     int64_t start = leader ? leader->core.log.start : 0;
     bool is_unfinished = x->state == KTIER_COPYING &&
                          copies_end(&c->tiers, p, x->start > start ? x->start : start) < x->end;
-    return x->doomed_ns ? o->note >= x->doomed_ns
-                        : is_unfinished || (x->is_whole && x->end > start);
+    return !x->doomed_ns && (is_unfinished || (x->is_whole && x->end > start));
 }
 
 bool copies_are_at_rest(const struct cluster *c, struct buf *why)
 {
-    const struct s3 *s3 = &c->w->store->s3;
+    const struct s3 *s3 = &c->tiers.store->s3;
     for (size_t i = 0; i < s3->n; i++) {
         if (!may_stay(c, &s3->v[i])) {
             buf_fmt(why, "the store still has %s", s3->v[i].name);

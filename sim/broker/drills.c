@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Drills: what happens to whole clusters in operation. Unlike the storm, a drill spares no replica,
-// and leaves nodes down for as long as it likes. Only the checks of operator.h apply.
+// and leaves nodes down for as long as it likes. The ledger and operator.h judge it.
 #include "sim/broker/image.h"
 #include "sim/broker/operator.h"
+#include "sim/broker/pair.h"
 #include "sim/broker/quorum_truth.h"
-#include "sim/broker/user.h"
 
-enum { NODES_MAX = 5 + BROKERS_MAX };
+enum { NODES_MAX = 5 + BROKERS_MAX + CONTROLLERS_MAX };
 
 // Takes any host out of a set.
 static struct host *draw(struct world *w, unsigned *hosts)
@@ -44,13 +44,13 @@ static void leave_gap(struct operator_state *o)
 // ---- faults
 
 // With flush.messages=1 a power cut excuses nothing. It then takes the data at the next start,
-// because the receipts would not find the copies in the journal.
+// because the ledger would not find the copies in the journal.
 static void crash(struct operator_state *o, unsigned hosts, unsigned unpowered)
 {
     struct cluster *c = o->cluster;
     o->started &= ~hosts;
     o->crashed |= hosts;
-    receipts_before_fault(&c->receipts);
+    ledger_before_fault(&c->ledger);
     for (unsigned rest = hosts; rest;) {
         struct host *h = draw(o->w, &rest);
         bool power = unpowered & 1U << h->index;
@@ -62,7 +62,7 @@ static void crash(struct operator_state *o, unsigned hosts, unsigned unpowered)
     }
     if (!c->flushes) {
         o->behind |= hosts & unpowered;
-        receipts_after_fault(&c->receipts);
+        ledger_after_fault(&c->ledger);
     }
 }
 
@@ -80,7 +80,7 @@ static void crash_all(struct operator_state *o)
         crash(o, one_of(w, o->started & o->brokers), unpowered);
         o->behind |= o->nodes & ~o->started;
         leave_gap(o);
-        (void)shell_write(&o->shell, STEADY);
+        (void)shell_write(&o->shell, STEADY, -1);
     }
     crash(o, o->started, unpowered);
     o->cluster->has_load &= world_chance(w, 1, 2);
@@ -119,9 +119,9 @@ static void put_images(struct operator_state *o, unsigned hosts, enum volume v, 
 
 static void replace_records(struct operator_state *o, unsigned hosts, struct buf *images)
 {
-    receipts_before_fault(&o->cluster->receipts);
+    ledger_before_fault(&o->cluster->ledger);
     put_images(o, hosts, VOLUME_RECORDS, images);
-    receipts_after_fault(&o->cluster->receipts);
+    ledger_after_fault(&o->cluster->ledger);
     o->replaced |= hosts;
 }
 
@@ -218,8 +218,8 @@ static void old_metadata(struct operator_state *o)
     go_on(o);
     end_all(o);
     put_images(o, o->voters, VOLUME_METADATA, images);
-    for (uint32_t i = 0; o->w->quorum_truth && i < o->w->conf.voters; i++) {
-        quorum_truth_on_loss(o->w->quorum_truth, o->w->hosts[i]);
+    for (unsigned rest = o->voters; o->cluster->quorum_truth && rest;) {
+        quorum_truth_on_loss(o->cluster->quorum_truth, draw(o->w, &rest));
     }
     for (int32_t id = 0; id < o->cluster->brokers_n; id++) {
         o->cluster->brokers[id].host->may_fail = true;
@@ -241,6 +241,7 @@ static void unmounted_disks(struct operator_state *o)
 {
     struct buf disks[NODES_MAX] = {0};
     end_all(o);
+    ledger_on_unmount(&o->cluster->ledger);
     take_images(o, o->brokers, VOLUME_RECORDS, disks);
     put_images(o, o->brokers, VOLUME_RECORDS, NULL);
     o->replaced = o->brokers;
@@ -260,6 +261,12 @@ static void unmounted_disks(struct operator_state *o)
     o->replaced = 0;
 }
 
+// The scratch topic may be too new for the backup, or have left the store.
+static bool is_backed_up(const char *topic)
+{
+    return strcmp(topic, topic_names[STEADY]) == 0 || strcmp(topic, topic_names[KEYED]) == 0;
+}
+
 // All disks are lost under load, and new nodes get the topics from the store.
 static void lost_cluster(struct operator_state *o)
 {
@@ -270,7 +277,7 @@ static void lost_cluster(struct operator_state *o)
     operator_pause(o, lag_ns + faults_up_to(w, 5000));
     c->has_load = false;
     crash(o, o->nodes, o->nodes);
-    receipts_keep_until(&c->receipts, w->now_ns - lag_ns);
+    ledger_on_total_loss(&c->ledger, is_backed_up, w->now_ns - lag_ns);
     for (uint32_t i = 0; o->nodes & 1U << i; i++) {
         bool is_server = !w->quorum_truth && i < c->first_broker; // it keeps its myid
         crashdisk_lose(w->hosts[i]->disk, is_server ? "/data/version-2" : "/");
@@ -287,6 +294,13 @@ static void lost_cluster(struct operator_state *o)
 
 // ---- a run
 
+// The model of Kafka's controllers keeps its metadata on no disk.
+static bool is_possible(const struct options *o, enum fault_kind k)
+{
+    return k == FAULT_RESTORE ? o->tiered && !o->kraft && !o->linked
+                              : k != FAULT_OLD_TREE || !o->kraft;
+}
+
 enum fault_kind drill_kind_of(const struct options *o)
 {
     static const enum fault_kind of_plant[PLANTS_COUNT] = {
@@ -295,15 +309,29 @@ enum fault_kind drill_kind_of(const struct options *o)
         [PLANT_NO_MEMBERS] = FAULT_NODE_DOWN,   [PLANT_NO_STAMPS] = FAULT_OLD_TREE,
         [PLANT_BLANK_LEADER] = FAULT_UNMOUNTED, [PLANT_NO_ADVICE] = FAULT_UNMOUNTED,
         [PLANT_OLD_BACKUP] = FAULT_RESTORE};
-    for (enum fault_kind k = FAULT_TOTAL_CRASH; k < (o->tiered ? FAULTS : FAULT_RESTORE); k++) {
-        if ((o->faults == fault_bit(k) || of_plant[o->plant] == k) && !o->kraft) {
+    for (enum fault_kind k = FAULT_TOTAL_CRASH; k < FAULTS; k++) {
+        if ((o->faults == fault_bit(k) || of_plant[o->plant] == k) && is_possible(o, k)) {
             return k;
         }
     }
     return FAULTS;
 }
 
-void drill_run(struct cluster *c)
+static enum fault_kind draw_drill(struct cluster *c)
+{
+    struct world *w = c->w;
+    enum fault_kind k;
+    do {
+        bool restores =
+            c->tiers.is_steady_tiered && c->tiers.backup_ms >= 0 && world_chance(w, 1, 3);
+        k = restores ? FAULT_RESTORE
+                     : (enum fault_kind)(FAULT_TOTAL_CRASH +
+                                         world_below(w, FAULT_RESTORE - FAULT_TOTAL_CRASH));
+    } while (!is_possible(&w->opt, k));
+    return k;
+}
+
+static void go_through(struct operator_state *o, enum fault_kind k)
 {
     static void (*const drills[FAULTS])(struct operator_state *o) = {
         [FAULT_TOTAL_CRASH] = total_crash, [FAULT_LOST_NODE] = lost_node,
@@ -311,32 +339,43 @@ void drill_run(struct cluster *c)
         [FAULT_OLD_BROKERS] = old_brokers, [FAULT_OLD_TREE] = old_metadata,
         [FAULT_EMPTY] = empty_disks,       [FAULT_UNMOUNTED] = unmounted_disks,
         [FAULT_RESTORE] = lost_cluster};
+    struct world *w = o->w;
+    operator_prepare(o);
+    if (world_chance(w, 2, 3)) { // otherwise the first group may begin during the drill
+        (void)operator_use(o, false);
+        operator_run_applications(o);
+        go_on(o);
+    }
+    report_line(&w->report, "drill: %s", fault_name(k));
+    w->fig.faults[k]++;
+    drills[k](o);
+    operator_audit(o);
+    (void)operator_use(o, false);
+}
+
+// The drill hits one of two linked clusters. Both are audited before and after it.
+void drill_run(struct cluster *c)
+{
     struct world *w = c->w;
-    struct operator_state o;
+    struct operator_state operators[2];
+    const size_t n = c->pair ? 2 : 1;
     enum fault_kind k = drill_kind_of(&w->opt);
-    operator_init(&o, c);
-    if (k == FAULTS) {
-        operator_audit(&o); // of the storm
+    for (size_t i = 0; i < n; i++) {
+        operator_init(&operators[i], i ? c->pair->second : c);
+        if (c->has_storm) {
+            operator_audit(&operators[i]);
+        }
     }
     if (k == FAULTS && w->opt.faults == UINT64_MAX && !w->opt.plant) {
-        bool restores = w->opt.tiered && c->tiers.backup_ms >= 0 && world_chance(w, 1, 3);
-        k = restores && c->tiers.is_steady_tiered
-                ? FAULT_RESTORE
-                : (enum fault_kind)(FAULT_TOTAL_CRASH +
-                                    world_below(w, FAULT_RESTORE - FAULT_TOTAL_CRASH));
+        k = draw_drill(c);
     }
     if (k != FAULTS) {
-        operator_prepare(&o);
-        if (world_chance(w, 1, 2)) { // otherwise the first group may begin during the drill
-            (void)operator_use(&o, false);
-            go_on(&o);
-        }
-        report_line(&w->report, "drill: %s", fault_name(k));
-        w->fig.faults[k]++;
-        drills[k](&o);
-        operator_audit(&o);
-        (void)operator_use(&o, false);
-        operator_audit(&o);
+        go_through(&operators[world_below(w, n)], k);
     }
-    c->shell = NULL;
+    for (size_t i = 0; i < n; i++) {
+        if (k != FAULTS) {
+            operator_audit(&operators[i]);
+        }
+        operators[i].cluster->shell = NULL;
+    }
 }

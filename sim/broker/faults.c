@@ -255,7 +255,7 @@ void cluster_strike(struct world *w, enum fault_kind k)
         f.end_ns = w->now_ns + for_ns / (1 + (int64_t)world_below(w, 3));
         failure_inflict(c, &f);
     } else if (k == FAULT_STORE) {
-        store_strike(w->store, for_ns / (1 + (int64_t)world_below(w, 3)));
+        store_strike(c->tiers.store, for_ns / (1 + (int64_t)world_below(w, 3)));
     } else if (k == FAULT_APART) {
         pair_strike(c->pair, for_ns);
     } else if (k == FAULT_AWAY) {

@@ -5,7 +5,7 @@
 
 #include "broker/server/parts.h"
 #include "broker/storage/log/log.h"
-#include "sim/broker/user.h"
+#include "sim/broker/pair.h"
 
 static void check_gap(struct cluster *c, const struct partition *p, int32_t id)
 {
@@ -33,7 +33,8 @@ static void check_epochs(struct cluster *c, const struct partition *p, int32_t i
                          const struct plog *log)
 {
     for (int64_t at = p->trimmed; at < plog_first_base(log) && at < p->end; at++) {
-        if (plog_epochs_at(&log->epochs, at) != p->entries[at].leader_epoch) {
+        if (p->entries[at].base >= 0 &&
+            plog_epochs_at(&log->epochs, at) != p->entries[at].leader_epoch) {
             report_fail(&c->w->report, "offset %" PRId64 " of %s has epoch %d, but %d on broker %d",
                         at, p->name, p->entries[at].leader_epoch, plog_epochs_at(&log->epochs, at),
                         id);
@@ -66,7 +67,7 @@ static void check_transactions(struct cluster *c, const struct partition *p, int
 
 // ---- the start of a log
 
-static int64_t latest_wall_ms(struct cluster *c)
+int64_t gaps_latest_wall_ms(struct cluster *c)
 {
     struct tiers *t = &c->tiers;
     for (int32_t id = 0; id < c->brokers_n; id++) {
@@ -92,12 +93,13 @@ static int64_t bytes_from(const struct partition *p, const struct plog *log, int
 static void check_start(struct cluster *c, struct partition *p, int32_t id, const struct plog *log)
 {
     const struct tiers *t = &c->tiers;
-    int64_t now_ms = latest_wall_ms(c);
+    int64_t now_ms = gaps_latest_wall_ms(c);
     bool is_scratch = strcmp(p->topic->name, topic_names[SCRATCH]) == 0;
     for (; p->trimmed < log->start && is_scratch; p->trimmed++) {
         int64_t at = p->trimmed;
         bool is_due = at >= p->end || // and so it is no loss
                       (p->index == 0 && at < c->truth.asked_start) || c->truth.has_dropped ||
+                      at < mirrors_other_start(c, p) ||
                       (t->retention_ms >= 0 && p->entries[at].ms + t->retention_ms <= now_ms) ||
                       (t->retention_bytes >= 0 && bytes_from(p, log, at + 1) >= t->retention_bytes);
         if (!is_due && !p->topic->deleted) {
@@ -113,6 +115,9 @@ static void check_start(struct cluster *c, struct partition *p, int32_t id, cons
 void gaps_check_log(struct cluster *c, struct partition *p, int32_t id, const struct plog *log)
 {
     struct replica *r = &p->replicas[id];
+    if (!tiers_follow_truth(c, p)) {
+        return;
+    }
     check_start(c, p, id, log);
     if (r->checked < 0 || r->local_start != plog_first_base(log)) {
         r->local_start = plog_first_base(log);
@@ -135,11 +140,13 @@ static bool replica_is_at_rest(const struct cluster *c, const struct partition *
     int64_t copied = copies_end(&c->tiers, p, log->start);
     int64_t kept_bytes = (int64_t)(log->old_bytes + plog_active(log)->size - log->segments[0].size);
     bool copies = topic->conf.remote && !topic->conf.remote_copy_off;
+    // An open transaction delays the copies, and health.c judges that.
     // As without tiers, a crash may undo a DeleteRecords within the segments on the disk.
     if (log->start < p->recorded_start && log->start < plog_first_base(log)) {
         buf_fmt(why, "the deleted records of %s below %" PRId64 " are back on broker %d", p->name,
                 p->recorded_start, id);
-    } else if (copies && id == p->leader && copied < plog_active(log)->base) {
+    } else if (copies && id == p->leader && copied < plog_active(log)->base &&
+               p->stable >= plog_active(log)->base) {
         buf_fmt(why, "%s is not copied from %" PRId64 " on", p->name, copied);
     } else if (copies && log->segments_n > 1 && log->segments[1].base <= copied &&
                kept_bytes > topic->conf.local_retention_bytes) {
@@ -152,9 +159,10 @@ static bool replica_is_at_rest(const struct cluster *c, const struct partition *
 bool gaps_are_at_rest(const struct cluster *c, struct buf *why)
 {
     for (const struct topic *t = c->truth.topics; t; t = t->older) {
-        for (int32_t i = 0; t->exists && !t->internal && i < t->partitions_n; i++) {
+        for (int32_t i = 0; t->exists && !t->is_compacted && i < t->partitions_n; i++) {
             for (int32_t id = 0; id < BROKERS_MAX; id++) {
                 if (t->partitions[i].replicas[id].open &&
+                    tiers_follow_truth(c, &t->partitions[i]) &&
                     !replica_is_at_rest(c, &t->partitions[i], id, why)) {
                     return false;
                 }

@@ -43,22 +43,27 @@ static bool partition_is_healthy(const struct cluster *c, const struct partition
 
 // Kafka's controllers keep a damaged follower in the ISR, where it must not shorten its log. It is
 // marked as offline, and asks the operator for a restart.
-static bool awaits_restart(const struct replica *r)
+static bool awaits_restart(const struct cluster *c, const struct replica *r)
 {
-    return r->hole && r->open->condition.has_advised && r->open->condition.is_offline;
+    return r->hole && r->open->condition.has_advised && r->open->condition.is_offline &&
+           excuse(c->w, EXCUSE_AWAITS_RESTART);
 }
 
 static bool partition_is_at_rest(const struct cluster *c, const struct partition *p,
                                  struct buf *why)
 {
-    if (p->stable < p->end && !mirrors_keep_open(c, p)) {
+    if (p->lost) {
+        return true;
+    }
+    // The ledger waits for a transaction that its coordinator may have forgotten.
+    if (p->stable < p->end && !truth_has_lost(&c->truth, TXNS_TOPIC) && !mirrors_keep_open(c, p)) {
         buf_fmt(why, "a transaction of producer %" PRId64 " is open at %" PRId64 " of %s",
                 p->entries[p->stable].producer_id, p->stable, p->name);
     }
     for (int32_t id = 0; id < BROKERS_MAX && !why->n; id++) {
         const struct kreplica *is = p->replicas[id].open;
         int64_t end = p->start > p->end ? p->start : p->end; // a mirror skips deleted records
-        if (is && p->replicas[id].hole && !awaits_restart(&p->replicas[id])) {
+        if (is && p->replicas[id].hole && !awaits_restart(c, &p->replicas[id])) {
             buf_fmt(why, "%s is not repaired on broker %d", p->name, id);
         } else if (is && (is->core.log.end != end || is->core.high_watermark != end)) {
             buf_fmt(why,
@@ -120,8 +125,8 @@ static bool replicas_are_equal(const struct cluster *c, struct buf *why)
         const struct partition *p = &t->partitions[i];
         int64_t from = c->w->opt.tiered ? common_start(p) : 0;
         uint32_t sum = truth_sum_of_log(&c->truth, p, p->leader, from);
-        for (int32_t id = 0; id < BROKERS_MAX; id++) {
-            if (p->replicas[id].open && !awaits_restart(&p->replicas[id]) &&
+        for (int32_t id = 0; id < BROKERS_MAX && !p->serves_holes; id++) {
+            if (p->replicas[id].open && !awaits_restart(c, &p->replicas[id]) &&
                 truth_sum_of_log(&c->truth, p, id, from) != sum) {
                 buf_fmt(why, "%s has other bytes on broker %d than on its leader", p->name, id);
                 return false;
@@ -139,9 +144,8 @@ bool cluster_is_at_rest(const struct cluster *c, struct buf *why)
             return false;
         }
     }
-    return (c->truth.lost || all_partitions(c, partition_is_at_rest, why)) &&
-           (c->truth.lost || !c->w->opt.tiered || tiers_are_at_rest(c, why)) &&
-           (c->truth.serves_holes || replicas_are_equal(c, why));
+    return all_partitions(c, partition_is_at_rest, why) &&
+           (!c->w->opt.tiered || tiers_are_at_rest(c, why)) && replicas_are_equal(c, why);
 }
 
 // ---- full disks

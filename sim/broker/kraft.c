@@ -7,6 +7,7 @@
 // - It has lost files in a mishap, which the controller need not know of.
 // - It has lost unsynced data as the last in-sync replica, in a cluster that may be without ELR.
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "broker/replication/replica/replica.h"
 #include "broker/wire/kid.h"
@@ -58,7 +59,7 @@ static void read_partition(struct truth *truth, struct partition *p,
     }
     if (is_new_leader && p->is_unclean &&
         (lacks_records(p, &p->replicas[r->leader]) || has_rival(p, r->leader))) {
-        truth_on_loss(truth, p);
+        truth_on_loss(truth, p, EXCUSE_SHORT_LEADER);
     }
     p->written = from->written;
     truth_take_state(truth, p,
@@ -99,10 +100,32 @@ static void read_topic(struct truth *truth, const struct kraft_topic *from)
     }
 }
 
+static void tell_elections(struct ledger *l, const struct kraft_image *m)
+{
+    size_t at = 0;
+    for (const struct kraft_topic *t; (t = kraft_image_next(m, KRAFT_TOPICS, &at));) {
+        char name[TOPIC_NAME_MAX];
+        snprintf(name, sizeof(name), "%.*s", SLICE_ARG(t->name));
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            const struct partition_record *r = &t->partitions[i]->r;
+            struct ledger_partition p = {name, t->id.bytes, i};
+            if (r->leader >= 0 && r->leader_recovery_state) {
+                ledger_on_unclean_election(l, p, r->leader_epoch);
+            } else if (r->leader >= 0) {
+                ledger_on_blind_election(l, p, r->leader, r->leader_epoch);
+            }
+        }
+    }
+}
+
 static void on_commit(struct world *w, const struct kraft_image *m)
 {
     struct truth *truth = &w->cluster->truth;
     size_t at = 0;
+    tell_elections(&w->cluster->ledger, m);
+    if (w->cluster->stage == STAGE_DRILL) {
+        return;
+    }
     truth->registered = 0;
     for (int32_t id = 0; id < BROKERS_MAX; id++) {
         const struct kraft_broker *b = kraft_image_broker(m, id);
@@ -127,18 +150,22 @@ static void on_clean_start(struct world *w, int32_t id, int64_t previous_epoch)
     }
 }
 
-// A partition may need an operator only if none of its candidates is intact.
-static void on_rescue(struct world *w, const struct kraft_topic *t, int32_t partition)
+// A partition may need an operator only if none of its candidates is intact. A drill has its own.
+static bool on_rescue(struct world *w, const struct kraft_topic *t, int32_t partition)
 {
     const struct truth *truth = &w->cluster->truth;
+    if (w->cluster->stage == STAGE_DRILL) {
+        return false;
+    }
     const struct partition *p = &find(truth, t)->partitions[partition];
     unsigned candidates = (p->in_sync | p->eligible) & p->assigned;
-    for (int32_t id = 0; id < BROKERS_MAX && !truth->lost; id++) {
+    for (int32_t id = 0; id < BROKERS_MAX && !p->lost; id++) {
         const struct replica *r = &p->replicas[id];
         if (candidates & 1U << id && !r->damaged && !r->hole && !r->is_doubted) {
             report_fail(&w->report, "%s has no leader, although broker %d is intact", p->name, id);
         }
     }
+    return true;
 }
 
 // A cluster without features is one of Kafka 3.9.

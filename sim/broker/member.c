@@ -30,7 +30,7 @@ void user_fetch_offset(struct user *u, struct slice group, int32_t partition)
         .group_id = group, .topics = &t, .topics_n = 1, .require_stable = true};
     int32_t coordinator = user_coordinator(u, OF_GROUP, group);
     const struct topic *offsets = truth_topic(&u->cluster->truth, "__consumer_offsets");
-    if (coordinator >= 0 &&
+    if (coordinator >= 0 && u->cluster->stage != STAGE_DRILL &&
         !truth_leads(&offsets->partitions[ktext_partition(group, offsets->partitions_n)],
                      coordinator)) {
         u->coordinators[OF_GROUP] = -1; // as in Kafka, a deposed one would answer with old offsets
@@ -79,7 +79,7 @@ static void begin_round(struct user *u)
 {
     struct member *m = (struct member *)u;
     struct slice id = slice_of(m->id, m->id_n);
-    if (u->cluster->stage >= STAGE_DRAIN ||
+    if (cluster_only_reads(u->cluster) ||
         (m->state == STABLE && u->key != KAPI_offset_fetch && world_chance(u->w, 1, 2))) {
         user_fetch_offset(u, GROUP, u->number);
         return;
@@ -144,7 +144,7 @@ static void on_offset(struct member *m, int64_t offset)
         report_fail(&u->w->report, "%s has committed offset %" PRId64 " and finds %" PRId64,
                     u->name, m->committed, offset);
     }
-    if (u->cluster->stage >= STAGE_DRAIN) {
+    if (cluster_only_reads(u->cluster)) {
         user_succeed(u);
     }
 }
@@ -165,9 +165,13 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
         m->answered[m->sent % OFFSETS_MAX] = true;
         if (!failed(m, a->topics->partitions->error_code)) {
             m->committed = m->sent;
+            ledger_on_offset(
+                &u->cluster->ledger,
+                (struct ledger_offset){GROUP, slice_str(topic_names[STEADY]), u->number, m->sent},
+                0, u->began_ns);
             user_succeed(u);
         }
-    } else if (user_take_offset(u, answer, &offset)) {
+    } else if (user_take_offset(u, answer, &offset) && !user_is_affected(u)) {
         on_offset(m, offset);
     }
 }

@@ -22,23 +22,37 @@ static struct partition *partition_of(const struct cluster *c, int topic, int32_
 
 static int topic_of(const struct partition *p)
 {
-    return strcmp(p->topic->name, topic_names[STEADY]) == 0 ? STEADY : SCRATCH;
+    return topic_named(slice_str(p->topic->name));
 }
 
 static bool is_mirror(const struct cluster *c, int topic)
 {
+    if (!c->pair || topic >= MIRRORED_TOPICS) {
+        return false;
+    }
     int8_t state = pair_site(c)->mirrors[topic].state;
     return state != KMIRROR_NONE && state != KMIRROR_ENDED;
 }
 
+bool mirrors_have(const struct cluster *c, const char *topic)
+{
+    return is_mirror(c, topic_named(slice_str(topic)));
+}
+
+static bool is_lost_at_source(const struct cluster *c, const struct partition *p)
+{
+    return !truth_follows(&c->pair->source->truth, p->topic->name, p->index);
+}
+
 bool mirrors_keep_open(const struct cluster *c, const struct partition *p)
 {
-    if (!c->pair || p->topic->internal || !is_mirror(c, topic_of(p))) {
+    if (!is_mirror(c, topic_of(p))) {
         return false;
     }
     const struct partition *from = partition_of(c->pair->source, topic_of(p), p->index);
-    bool lacks_marker = from && c->pair->source->truth.lost && from->leader >= 0 &&
-                        truth_leads(from, from->leader) &&
+    bool lacks_marker = from &&
+                        (from->lost || truth_has_lost(&c->pair->source->truth, TXNS_TOPIC)) &&
+                        from->leader >= 0 && truth_leads(from, from->leader) &&
                         from->replicas[from->leader].open->core.log.open_txn == p->stable;
     return lacks_marker || pair_site(c)->mirrors[topic_of(p)].state == KMIRROR_STOPPED;
 }
@@ -61,12 +75,12 @@ static bool is_copy(const struct partition *from, const struct kbatch *b)
            (is_thinned || (e->content == batch_content(b) && (size_t)e->size == b->bytes.n));
 }
 
-// It may lack what the source has deleted or compacted.
+// It may lack what the source has deleted or compacted, and what its own retention has deleted.
 bool mirrors_may_skip_to(const struct cluster *c, const struct partition *p, int64_t offset)
 {
     const struct cluster *source = c->pair ? c->pair->source : NULL;
-    return source && !p->topic->internal && is_mirror(c, topic_of(p)) &&
-           (p->topic->is_compacted || source->truth.lost ||
+    return source && is_mirror(c, topic_of(p)) &&
+           (p->topic->is_compacted || is_lost_at_source(c, p) || offset <= p->start ||
             offset <= partition_of(source, topic_of(p), p->index)->start);
 }
 
@@ -74,7 +88,7 @@ bool mirrors_may_skip_to(const struct cluster *c, const struct partition *p, int
 bool mirrors_take_batch(struct cluster *c, struct partition *p, const struct kbatch *b)
 {
     struct pair *pair = c->pair;
-    if (!pair || p->topic->internal || !is_mirror(c, topic_of(p))) {
+    if (!is_mirror(c, topic_of(p))) {
         return false;
     }
     int topic = topic_of(p);
@@ -88,7 +102,7 @@ bool mirrors_take_batch(struct cluster *c, struct partition *p, const struct kba
     if (parting->is && !is_control) {
         report_fail(&c->w->report, "the mirror %s has records at %" PRId64 ", behind its end",
                     p->name, b->base_offset);
-    } else if (!parting->is && !pair->source->truth.lost && b->base_offset >= p->cut.offset &&
+    } else if (!parting->is && !is_lost_at_source(c, p) && b->base_offset >= p->cut.offset &&
                !is_copy(partition_of(pair->source, topic, p->index), b)) {
         report_fail(&c->w->report,
                     "the mirror %s commits a batch at %" PRId64 " that the source has not", p->name,
@@ -97,12 +111,24 @@ bool mirrors_take_batch(struct cluster *c, struct partition *p, const struct kba
     return !parting->is;
 }
 
+int64_t mirrors_other_start(const struct cluster *c, const struct partition *p)
+{
+    const struct pair *pair = c->pair;
+    const struct partition *other =
+        pair ? partition_of(c == pair->source ? pair->target : pair->source, topic_of(p), p->index)
+             : NULL;
+    return !other ? 0 : other->lost || other->cut.is ? INT64_MAX : other->start;
+}
+
+// A mirror applies the retention by itself, which gaps.c checks.
 void mirrors_on_start(const struct cluster *c, const struct partition *p)
 {
+    if (c->w->opt.tiered && (c->tiers.retention_ms >= 0 || c->tiers.retention_bytes >= 0)) {
+        return;
+    }
     const struct cluster *source = c->pair ? c->pair->source : NULL;
-    if (source && !p->topic->internal && is_mirror(c, topic_of(p)) && !p->cut.is_pending &&
-        !source->truth.lost && !(c->truth.lost && p->cut.is) &&
-        p->start > partition_of(source, topic_of(p), p->index)->start) {
+    if (source && is_mirror(c, topic_of(p)) && !p->cut.is_pending && !is_lost_at_source(c, p) &&
+        !(p->lost && p->cut.is) && p->start > partition_of(source, topic_of(p), p->index)->start) {
         report_fail(&c->w->report, "the mirror %s begins at %" PRId64 ", and the source earlier",
                     p->name, p->start);
     }
@@ -130,7 +156,8 @@ static void take_offset(struct cluster *c, int32_t index, int64_t offset, bool i
     int64_t highest = pair_site(source)->positions[index].highest;
     bool is_lowered = p->cut.is_pending || (p->cut.is && offset <= p->cut.offset);
     if (is_of_link && !is_lowered &&
-        (offset > p->end || (offset > highest && !source->truth.lost))) {
+        ((offset > p->end && !p->lost) ||
+         (offset > highest && !truth_has_lost(&source->truth, OFFSETS_TOPIC)))) {
         report_fail(&c->w->report,
                     "the group's offset in the mirror %s is %" PRId64 ", which ends at %" PRId64
                     "; at the source it is %" PRId64,
@@ -188,7 +215,7 @@ static void on_ended(struct cluster *c, int topic, const struct kmirror *is)
     for (int32_t i = 0; (p = partition_of(c, topic, i)) && !report->failed; i++) {
         struct parting *parting = &pair_site(c)->mirrors[topic].partings[i];
         int64_t reported = i < n ? ends[i] : 0; // a partition that is added meanwhile has no copies
-        if (c->truth.lost) {
+        if (p->lost) {
             *parting = (struct parting){true, reported};
             continue;
         }
@@ -201,7 +228,8 @@ static void on_ended(struct cluster *c, int topic, const struct kmirror *is)
         } else if (p->stable < p->end) {
             report_fail(report, "the mirror %s has ended with an open transaction at %" PRId64,
                         p->name, p->stable);
-        } else if (pair->promotes && !pair->source->truth.lost) {
+        } else if (pair->promotes && !is_lost_at_source(c, p)) {
+            ledger_on_promotion(&pair->source->ledger, &c->ledger, truth_in_ledger(p));
             check_promoted(pair, partition_of(pair->source, topic, i), p, parting->offset);
         }
     }
@@ -229,9 +257,11 @@ static void on_state(struct cluster *c, int topic, const struct kmirror *is)
     struct report *report = &c->w->report;
     struct mirror *m = &pair_site(c)->mirrors[topic];
     struct topic *t = truth_topic(&c->truth, topic_names[topic]);
-    bool may_differ = pair->source->truth.lost || (c->truth.lost && t->partitions->cut.is);
+    bool may_differ = truth_has_lost(&pair->source->truth, t->name) ||
+                      (truth_has_lost(&c->truth, t->name) && t->partitions->cut.is);
     report_line(report, "the mirror %s is %s", t->name, kmirror_state_name(is->state));
-    m->must_resume = is->state == KMIRROR_STOPPED && !may_differ;
+    m->must_resume =
+        is->state == KMIRROR_STOPPED && !(may_differ && excuse(c->w, EXCUSE_STOPPED_MIRROR));
     if (m->must_resume && !slice_has_prefix(is->why, SLICE_LIT(UNLISTED))) {
         report_fail(report, "the source has lost nothing, but the mirror %s stops: %.*s", t->name,
                     SLICE_ARG(is->why));
@@ -273,7 +303,7 @@ void mirrors_on_metadata(struct broker *b)
 {
     struct cluster *c = b->host->cluster;
     const struct kmetadata *meta = &b->run.broker->meta;
-    for (int topic = 0; c->pair && topic < TOPICS; topic++) {
+    for (int topic = 0; c->pair && topic < MIRRORED_TOPICS; topic++) {
         struct kmirror is =
             kmirror_of(meta, ktopics_get(&meta->topics, slice_str(topic_names[topic])));
         if (is.state && is.since_ms > pair_site(c)->mirrors[topic].since_ms) {
@@ -296,7 +326,7 @@ static int64_t high_watermark(const struct partition *p)
 static void set_goals(struct pair *pair)
 {
     for (int32_t i = 0; i < PARTITIONS_MAX; i++) {
-        for (int topic = 0; topic < TOPICS; topic++) {
+        for (int topic = 0; topic < MIRRORED_TOPICS; topic++) {
             pair->end_goals[topic][i] = high_watermark(partition_of(pair->source, topic, i));
         }
         int64_t last = pair_site(pair->source)->positions[i].last, end = pair->end_goals[STEADY][i];
@@ -312,7 +342,9 @@ static bool has_caught_up(const struct pair *pair, int topic, int32_t i, struct 
     const struct partition *from = partition_of(pair->source, topic, i);
     const struct partition *p = partition_of(pair->target, topic, i);
     int64_t end = high_watermark(p);
-    bool is_intact = !pair->source->truth.lost && !pair->target->truth.lost;
+    bool is_intact = from && p && !from->lost && !p->lost;
+    bool has_offsets = topic == STEADY && !truth_has_lost(&pair->source->truth, OFFSETS_TOPIC) &&
+                       !truth_has_lost(&pair->target->truth, OFFSETS_TOPIC);
     if ((m->state == KMIRROR_STOPPED && !m->must_resume) ||
         (m->may_stay && !is_mirror(pair->target, topic))) {
         return true;
@@ -322,10 +354,10 @@ static bool has_caught_up(const struct pair *pair, int topic, int32_t i, struct 
     } else if (end < pair->end_goals[topic][i]) {
         buf_fmt(why, "the mirror %s-%d ends at %" PRId64 ", and the source at %" PRId64,
                 topic_names[topic], i, end, pair->end_goals[topic][i]);
-    } else if (is_intact && topic == STEADY && site->positions[i].last < pair->offset_goals[i]) {
+    } else if (is_intact && has_offsets && site->positions[i].last < pair->offset_goals[i]) {
         buf_fmt(why, "the group's offset %" PRId64 " in partition %d is not copied",
                 pair->offset_goals[i], i);
-    } else if (is_intact && from && p && p->topic->is_compacted) {
+    } else if (is_intact && p->topic->is_compacted) {
         keys_check(pair, from, p);
     }
     return !why->n;
@@ -336,7 +368,7 @@ bool mirrors_have_caught_up(struct pair *pair, struct buf *why)
     if (pair->goals_ns != pair->source->stage_ns) {
         set_goals(pair);
     }
-    for (int32_t i = 0; i < TOPICS * PARTITIONS_MAX; i++) {
+    for (int32_t i = 0; i < MIRRORED_TOPICS * PARTITIONS_MAX; i++) {
         if (!has_caught_up(pair, i / PARTITIONS_MAX, i % PARTITIONS_MAX, why)) {
             return false;
         }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What happens to a broker's files while it is down. A mishap is left out unless other replicas
-// have all that the cluster relies on this broker for, so that most runs lose nothing.
+// have all that the cluster relies on this broker for, so that most runs lose nothing. With
+// --production each power cut takes the unsynced data.
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -144,19 +145,20 @@ static void meet_as_broker(struct broker *b)
     if (b->lost_power && c->flushes) {
         crashdisk_lose_unsynced(b->host->disk); // and the replicas count as intact
     } else if (b->lost_power &&
-               truth_allows_loss(truth, b->id, !b->loses_unsynced && !world_chance(w, 1, 4))) {
+               (w->opt.production ||
+                truth_allows_loss(truth, b->id, !b->loses_unsynced && !world_chance(w, 1, 4)))) {
         report_line(&w->report, "broker %d has lost unsynced data", b->id);
-        receipts_before_fault(&c->receipts);
+        ledger_before_fault(&c->ledger);
         crashdisk_lose_unsynced(b->host->disk);
-        receipts_after_fault(&c->receipts);
+        ledger_after_fault(&c->ledger);
         truth_on_crash(truth, b->id, true);
     }
     struct topic *t = truth_topic(truth, topic_names[STEADY]);
     if (t && b->mishap && truth_allows_loss(truth, b->id, b->mishap == MISHAP_HOLE)) {
-        receipts_before_fault(&c->receipts);
+        ledger_before_fault(&c->ledger);
         meet(b, b->mishap, &t->partitions[world_below(w, (uint64_t)t->partitions_n)],
              b->settings.dirs[world_below(w, b->settings.dirs_n)]);
-        receipts_after_fault(&c->receipts);
+        ledger_after_fault(&c->ledger);
     } else if (t && !has_holes(t, b->id) && (!b->copy.n || world_chance(w, 1, 4))) {
         image_take(&b->copy, b->host, VOLUME_RECORDS);
         b->has_run_since_copy = false;

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "sim/broker/user.h"
+#include "sim/broker/pair.h"
 #include "sim/store.h"
 
 enum {
@@ -14,12 +14,12 @@ enum {
 
 void operator_init(struct operator_state *o, struct cluster *c)
 {
-    unsigned nodes = (1U << (c->first_broker + (uint32_t)c->brokers_n)) - 1;
+    unsigned nodes = (1U << (c->first_broker + (uint32_t)c->brokers_n)) - (1U << c->first_host);
     *o = (struct operator_state){.cluster = c,
                                  .w = c->w,
                                  .nodes = nodes,
                                  .brokers = nodes >> c->first_broker << c->first_broker,
-                                 .voters = (1U << c->w->conf.voters) - 1,
+                                 .voters = ((1U << c->voters) - 1) << c->first_host,
                                  .least_replicas = c->replicas,
                                  .started = nodes};
     shell_init(&o->shell, c);
@@ -79,10 +79,17 @@ void operator_stop(struct operator_state *o, unsigned hosts)
 
 // ---- what she may expect
 
-// The replicas that each partition has at least, if these hosts do not count.
+// The replicas that her job has at least, if these hosts do not count. A new topic may get any.
 static int32_t replicas_without(const struct operator_state *o, unsigned hosts)
 {
-    return o->least_replicas - __builtin_popcount(hosts & o->brokers);
+    int32_t least =
+        o->focus ? BROKERS_MAX : o->least_replicas - __builtin_popcount(hosts & o->brokers);
+    for (const struct placed *p = o->layout.v; o->focus && p < o->layout.v + o->layout.n; p++) {
+        int32_t n = __builtin_popcount(p->replicas << o->cluster->first_broker & ~hosts);
+        bool is_needed = p == o->focus || strcmp(p->topic, KTIER_TOPIC) == 0;
+        least = is_needed && n < least ? n : least;
+    }
+    return least;
 }
 
 static bool do_enough_run(const struct operator_state *o)
@@ -104,7 +111,16 @@ static bool may_wait(const struct operator_state *o)
         return replicas_without(o, o->replaced) <= 0;
     }
     return replicas_without(o, lacking | o->crashed) <= 0 &&
-           2 * replicas_without(o, lacking) <= o->least_replicas;
+           2 * replicas_without(o, lacking) <= replicas_without(o, 0);
+}
+
+// Kafka's controller relies on no replica that has crashed.
+static enum excuse excuse_for_wait(const struct operator_state *o)
+{
+    unsigned doubted = ~o->started | o->behind | o->replaced | o->crashed;
+    return may_wait(o)                                        ? EXCUSE_WAIT
+           : o->w->kafka && replicas_without(o, doubted) <= 0 ? EXCUSE_KAFKA_WAIT
+                                                              : EXCUSE_NONE;
 }
 
 // Whether `status` has the command, and names a broker that is really missing.
@@ -131,8 +147,26 @@ static bool explains_hole(const struct operator_state *o, const struct status *s
            (may_be_old && strstr(s->summary, "there is no such object"));
 }
 
-// Repeats a job until it succeeds. False: she leaves the cluster waiting, or the run has failed.
-static bool achieve(struct operator_state *o, bool (*job)(struct operator_state *o), bool insists)
+static void elect_unclean(struct operator_state *o, const struct layout *layout)
+{
+    for (int32_t i = 0; i < layout->n; i++) {
+        ledger_give_up(&o->cluster->ledger, placed_in_ledger(&layout->v[i]),
+                       o->started >> o->cluster->first_broker);
+    }
+    o->has_given_up = true;
+    if (shell_elect_unclean(&o->shell) != KERR_ELIGIBLE_LEADERS_NOT_AVAILABLE || !o->w->kafka) {
+        return;
+    }
+    // The manual's next step under Kafka's controllers.
+    struct status s = shell_status(&o->shell);
+    for (int32_t i = 0; i < s.layout.n; i++) {
+        if (!s.layout.v[i].has_leader) {
+            (void)shell_allow_unclean(&o->shell, s.layout.v[i].topic);
+        }
+    }
+}
+
+bool operator_achieve(struct operator_state *o, bool (*job)(struct operator_state *o), bool insists)
 {
     struct world *w = o->w;
     int64_t since_ns = w->now_ns;
@@ -142,20 +176,19 @@ static bool achieve(struct operator_state *o, bool (*job)(struct operator_state 
             continue;
         }
         struct status s = shell_status(&o->shell);
-        if (explains_hole(o, &s)) {
+        if (explains_hole(o, &s) && excuse(w, EXCUSE_TIER_HOLE)) {
             return false;
         }
         if (w->now_ns - since_ns > BOUND_S * SIM_S) {
             report_fail(&w->report, "after %d s with the nodes 0x%x of 0x%x%s, %s; status: %s",
-                        BOUND_S, o->started, o->nodes, may_wait(o) ? "" : " and no reason to wait",
-                        o->shell.error, s.summary);
-        } else if (may_wait(o) && explains_wait(o, &s)) {
+                        BOUND_S, o->started, o->nodes,
+                        excuse_for_wait(o) ? "" : " and no reason to wait", o->shell.error,
+                        s.summary);
+        } else if (explains_wait(o, &s) && excuse(w, excuse_for_wait(o))) {
             if (!insists) {
                 return false;
             }
-            receipts_give_up(&o->cluster->receipts, o->started >> o->cluster->first_broker);
-            o->has_given_up = true;
-            (void)shell_elect_unclean(&o->shell);
+            elect_unclean(o, &s.layout);
         }
     }
     return !w->report.failed;
@@ -178,6 +211,9 @@ static bool create_topics(struct operator_state *o)
 
 static bool delete_scratch(struct operator_state *o)
 {
+    if (o->cluster->pair && o->cluster == o->cluster->pair->target) {
+        return true; // the link would create it again
+    }
     int16_t code = shell_delete(&o->shell, SCRATCH);
     bool is_gone = !code || code == KERR_UNKNOWN_TOPIC_OR_PARTITION;
     o->deleted_to = is_gone ? o->cluster->truth.sent_n : o->deleted_to;
@@ -186,18 +222,32 @@ static bool delete_scratch(struct operator_state *o)
 
 static bool write_topics(struct operator_state *o)
 {
-    return !shell_write(&o->shell, STEADY) && !shell_write(&o->shell, SCRATCH);
+    for (int topic = 0; topic < TOPICS; topic++) {
+        if (!mirrors_have(o->cluster, topic_names[topic]) && shell_write(&o->shell, topic, -1)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool use_partition(struct operator_state *o)
+{
+    const struct placed *p = o->focus;
+    int topic = topic_named(slice_str(p->topic));
+    size_t oldest;
+    return !shell_read(&o->shell, topic, p->index, &oldest) &&
+           (mirrors_have(o->cluster, p->topic) || !shell_write(&o->shell, topic, p->index));
 }
 
 static bool read_topics(struct operator_state *o)
 {
     size_t oldest;
-    int16_t code = shell_read(&o->shell, SCRATCH, &oldest);
+    int16_t code = shell_read(&o->shell, SCRATCH, -1, &oldest);
     if (oldest <= o->deleted_to) {
         report_fail(&o->w->report, "batch %zu of a deleted topic is served again", oldest);
     }
     return (!code || code == KERR_UNKNOWN_TOPIC_OR_PARTITION) &&
-           !shell_read(&o->shell, STEADY, &oldest);
+           !shell_read(&o->shell, STEADY, -1, &oldest);
 }
 
 static bool start_group(struct operator_state *o)
@@ -209,32 +259,28 @@ static bool see_complete(struct operator_state *o)
 {
     struct status s = shell_status(&o->shell);
     o->least_replicas = s.is_complete ? s.least_replicas : o->least_replicas;
+    o->layout = s.layout.n ? s.layout : o->layout;
     snprintf(o->shell.error, sizeof(o->shell.error), "the cluster has not recovered");
     return s.is_complete;
 }
 
-static bool see_diverged(struct operator_state *o)
+static bool see_applications(struct operator_state *o)
 {
-    for (int32_t i = 0; i < STEADY_PARTITIONS; i++) {
-        if (o->unserved.only_in_store & 1U << i && shell_find_diverged(&o->shell, i)) {
+    for (size_t i = 0; i < o->cluster->users_n; i++) {
+        const struct user *u = o->cluster->users[i];
+        if (user_works(u) && !u->success_ns) {
+            snprintf(o->shell.error, sizeof(o->shell.error), "%s makes no progress", u->name);
             return false;
         }
     }
     return true;
 }
 
-static bool see_aside(struct operator_state *o)
-{
-    struct status s = shell_status(&o->shell);
-    snprintf(o->shell.error, sizeof(o->shell.error), "nobody says that records are set aside");
-    return strstr(s.summary, "aside");
-}
-
 static bool restore(struct operator_state *o)
 {
     if (o->strikes > 0 && world_chance(o->w, 1, 10)) {
         o->strikes--;
-        store_strike(o->w->store, faults_up_to(o->w, 3000));
+        store_strike(o->cluster->tiers.store, faults_up_to(o->w, 3000));
     }
     return !shell_restore(&o->shell);
 }
@@ -243,37 +289,52 @@ void operator_restore(struct operator_state *o)
 {
     o->crashed = o->behind = o->replaced = 0;
     o->strikes = (int)world_below(o->w, 4);
-    (void)achieve(o, restore, false);
+    (void)operator_achieve(o, restore, false);
 }
 
 void operator_prepare(struct operator_state *o)
 {
-    (void)(achieve(o, see_complete, false) && achieve(o, create_topics, false) &&
-           achieve(o, write_topics, false) && achieve(o, see_complete, false));
+    (void)(operator_achieve(o, see_complete, false) && operator_achieve(o, create_topics, false) &&
+           operator_achieve(o, write_topics, false) && operator_achieve(o, see_complete, false));
+}
+
+void operator_run_applications(struct operator_state *o)
+{
+    o->cluster->has_applications = o->cluster->has_load = true;
+    if (!o->cluster->truth.has_losses) {
+        (void)operator_achieve(o, see_applications, false);
+    }
+    o->cluster->has_load = false;
+}
+
+// The scratch topic may have moved since she has seen the layout.
+static void use_partitions(struct operator_state *o, bool insists)
+{
+    for (o->focus = o->layout.v; o->focus < o->layout.v + o->layout.n; o->focus++) {
+        int topic = topic_named(slice_str(o->focus->topic));
+        if ((topic == STEADY || topic == KEYED) &&
+            (do_enough_run(o) || !excuse(o->w, EXCUSE_TOO_FEW))) {
+            (void)operator_achieve(o, use_partition, insists);
+        }
+    }
+    o->focus = NULL;
 }
 
 bool operator_use(struct operator_state *o, bool insists)
 {
-    return do_enough_run(o) && achieve(o, read_topics, insists) &&
-           achieve(o, start_group, insists) && achieve(o, delete_scratch, insists) &&
-           achieve(o, create_topics, insists) && achieve(o, write_topics, insists);
+    if (!do_enough_run(o)) {
+        use_partitions(o, insists);
+        return false;
+    }
+    return operator_achieve(o, read_topics, insists) && operator_achieve(o, start_group, insists) &&
+           operator_achieve(o, delete_scratch, insists) &&
+           operator_achieve(o, create_topics, insists) &&
+           operator_achieve(o, write_topics, insists);
 }
 
-// Whoever sets unclean.leader.election.enable has ordered the loss of records.
-void operator_audit(struct operator_state *o)
+void operator_await_all(struct operator_state *o)
 {
-    o->cluster->has_load = false;
     o->started = o->nodes;
     operator_pause(o, RETRY_MS * SIM_MS);
-    if (achieve(o, see_complete, true) && achieve(o, read_topics, true) &&
-        !o->cluster->truth.unclean) {
-        o->unserved = receipts_check(&o->cluster->receipts);
-        if (o->unserved.is_on_disk) {
-            (void)achieve(o, see_aside, false);
-        }
-        if (o->unserved.only_in_store) {
-            (void)achieve(o, see_diverged, false);
-        }
-    }
-    o->crashed = o->behind = o->replaced = 0;
+    (void)operator_achieve(o, see_complete, true);
 }

@@ -2,7 +2,7 @@
 //
 // The operator. She starts and stops nodes, and uses the cluster through `reeve kafka`. She
 // knows what has happened to the machines and what the product tells her, and nothing of its
-// design. Her calls run the world until they are done. She checks the receipts, and this:
+// design. Her calls run the world until they are done. She audits the ledger, and checks this:
 //
 //   While a majority of the voters and enough whole replicas run, reading, writing, deleting,
 //   creating and a new group succeed within a bound. If too few whole replicas run, the cluster may
@@ -18,10 +18,12 @@ struct operator_state {
     int32_t least_replicas; // of any partition
     size_t deleted_to;      // the last batch that a former scratch topic may have had
     bool has_old_metadata;
-    int strikes;              // faults of the store that may still hit her restore
-    struct unserved unserved; // at the last audit
-    bool has_given_up;        // she has ordered an unclean election
-    bool has_gone_back;       // all replicas of a partition may have got an old copy
+    int strikes;                    // faults of the store that may still hit her restore
+    struct layout layout;           // when she last waited for the whole cluster
+    const struct placed *focus;     // her job needs only this partition; NULL: it needs all
+    struct ledger_reading *reading; // during an audit
+    bool has_given_up;              // she has ordered an unclean election
+    bool has_gone_back;             // all replicas of a partition may have got an old copy
 
     // Sets of hosts.
     unsigned nodes, brokers, voters;
@@ -37,10 +39,15 @@ void operator_pause(struct operator_state *o, int64_t ns);
 void operator_start(struct operator_state *o, unsigned hosts);
 void operator_stop(struct operator_state *o, unsigned hosts);
 
-void operator_prepare(struct operator_state *o); // creates the topics and writes to them
-// Uses the cluster, if enough nodes run. False: they do not, or it rightly waits. If she `insists`,
-// she ends the wait with the command that `status` names.
+// Repeats a job until it succeeds. False: it has an excuse, or the run has failed. If she
+// `insists`, she ends a wait with the command that `status` names.
+bool operator_achieve(struct operator_state *o, bool (*job)(struct operator_state *o),
+                      bool insists);
+void operator_await_all(struct operator_state *o); // starts all nodes, and waits for their recovery
+void operator_run_applications(struct operator_state *o); // until each has done some work
+void operator_prepare(struct operator_state *o);          // creates the topics and writes to them
+// Uses the cluster, or the partitions of which enough replicas run. True: all of it has worked.
 bool operator_use(struct operator_state *o, bool insists);
 void operator_restore(struct operator_state *o); // from the store, which may have a fault
-// Starts all nodes, waits until the cluster is complete, and checks the receipts.
+// audit.c: waits for all nodes, and lets the ledger judge what they serve.
 void operator_audit(struct operator_state *o);

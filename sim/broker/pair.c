@@ -87,7 +87,7 @@ static void change_places(struct pair *pair)
     pair->promotes = world_chance(c->w, 1, 2);
     pair_site(pair->source)->is_quiet = false;
     site->is_quiet &= world_chance(c->w, 1, 2);
-    for (int i = 0; i < TOPICS; i++) {
+    for (int i = 0; i < MIRRORED_TOPICS; i++) {
         site->mirrors[i].may_stay =
             pair_site(pair->source)->mirrors[i].state != KMIRROR_ENDED ||
             truth_topic(&c->truth, topic_names[i])->partitions_n >
@@ -162,6 +162,11 @@ static void ask(struct user *u, enum klink_action action)
     q->from = connects ? SLICE_LIT("the other cluster") : SLICE_NULL;
     q->topics = creates ? SLICE_LIT("steady|scratch") : SLICE_NULL;
     q->groups = creates ? SLICE_LIT(PAIR_GROUP) : SLICE_NULL;
+    struct link_setting tiered = {SLICE_LIT("remote.storage.enable"), SLICE_LIT("true")};
+    if (creates && u->w->opt.tiered && !u->cluster->tiers.begins_late) {
+        q->settings = &tiered;
+        q->settings_n = 1;
+    }
     user_ask(u, (int32_t)world_below(u->w, (uint64_t)u->cluster->brokers_n), KAPI_alter_link, 0, q);
 }
 
@@ -179,7 +184,7 @@ static bool source_is_silent(const struct pair *pair)
 static void begin_round(struct user *u)
 {
     struct pair *pair = u->cluster->pair;
-    pair->promotes &= !pair->source->truth.lost && !pair->target->truth.lost;
+    pair->promotes &= !pair->source->truth.has_losses && !pair->target->truth.has_losses;
     if (u->cluster == pair->source ||
         (pair->round == ROUND_END ? !mirrors_exist(u->cluster) : pair->is_answered)) {
         user_succeed(u);

@@ -20,7 +20,7 @@
 
 #define PAIR_GROUP "group" // the link copies only its offsets; those of others are no positions
 
-enum { PAIR_KEYS = 128 }; // of a compacted topic
+enum { MIRRORED_TOPICS = SCRATCH + 1 }; // each cluster has a keyed topic of its own
 
 enum pair_round {
     ROUND_COPY,   // the operator creates the link, and the mirrors catch up
@@ -41,7 +41,7 @@ struct mirror {
 
 // What the link has to do with one cluster.
 struct site {
-    struct mirror mirrors[TOPICS];
+    struct mirror mirrors[MIRRORED_TOPICS];
     bool is_quiet;     // its users have been stopped
     unsigned refusing; // the brokers that take the steady topic for a mirror
     // Of PAIR_GROUP in the steady topic.
@@ -64,7 +64,7 @@ struct pair {
 
     // What the source had when it had recovered in the stage that began at that time.
     int64_t goals_ns;
-    int64_t end_goals[TOPICS][PARTITIONS_MAX], offset_goals[PARTITIONS_MAX];
+    int64_t end_goals[MIRRORED_TOPICS][PARTITIONS_MAX], offset_goals[PARTITIONS_MAX];
 };
 
 extern const struct role linker_role;
@@ -83,10 +83,13 @@ void pair_strike(struct pair *pair, int64_t for_ns); // cuts the paths between t
 void mirrors_on_offsets(struct cluster *c, const struct kbatch *b);
 bool mirrors_may_skip_to(const struct cluster *c, const struct partition *p, int64_t offset);
 bool mirrors_take_batch(struct cluster *c, struct partition *p, const struct kbatch *b); // a copy
-void mirrors_on_start(const struct cluster *c, const struct partition *p);  // it has moved
+void mirrors_on_start(const struct cluster *c, const struct partition *p); // it has moved
+// The highest start that the partition may have had in the other cluster; 0: there is none.
+int64_t mirrors_other_start(const struct cluster *c, const struct partition *p);
 void mirrors_on_position(struct cluster *c, int32_t index, int64_t offset); // of PAIR_GROUP
 void mirrors_on_metadata(struct broker *b);
-bool mirrors_exist(const struct cluster *c); // that have not ended
+bool mirrors_have(const struct cluster *c, const char *topic); // is a mirror
+bool mirrors_exist(const struct cluster *c);                   // that have not ended
 // Whether only a failover can end its first open transaction: it is a mirror that has stopped, or
 // whose source has lost the marker.
 bool mirrors_keep_open(const struct cluster *c, const struct partition *p);
@@ -97,6 +100,7 @@ void keys_check(const struct pair *pair, const struct partition *from, const str
 
 // reversal.c
 void reversal_begin(struct truth *truth, struct topic *t, const struct parting *at);
+bool reversal_may_empty(const struct truth *truth, const struct partition *p); // at this time
 void reversal_on_replica(struct truth *truth, struct partition *p, int32_t id);
 void reversal_end(struct truth *truth, struct topic *t);
 // Whether the log may end with records that the reversal has cut from the truth.

@@ -131,7 +131,7 @@ static void step(struct host *h, const struct env_event *ev)
             contract_on_update(&b->contract, u);
         }
         kbroker_step(b->run.broker, ev);
-        if (u && !h->dropping) {
+        if (u && !h->dropping && follows_truth(h)) {
             mirrors_on_metadata(b);
         }
         check(b);

@@ -11,6 +11,12 @@ int32_t outgoing_records(size_t sent)
     return 1 + (int32_t)(sent % 3);
 }
 
+void outgoing_label(const struct cluster *c, size_t sent, uint8_t value[LEDGER_LABEL])
+{
+    be32_put(value, (uint32_t)sent);
+    value[LEDGER_LABEL - 1] = c->ledger.site;
+}
+
 static void compress(struct buf *batch)
 {
     struct buf packed = {0}, out = {0};
@@ -29,15 +35,19 @@ static struct slice encode(struct user *u, int topic, const struct outgoing *o, 
     uint8_t value[600] = {0};
     struct buf batch = {0};
     struct kbatch_builder m;
-    be32_put(value, (uint32_t)o->sent);
+    outgoing_label(u->cluster, o->sent, value);
     int64_t ms = u->cluster->truth.sent[o->sent].ms;
     bool is_large = o->sent % (u->w->opt.tiered ? 8 : 16) == 0;
-    bool has_keys = topic == SCRATCH && u->cluster->pair && u->cluster->pair->compacts;
+    bool has_keys = cluster_compacts(u->cluster, topic);
     kbatch_begin(&m, &batch, transactional ? KBATCH_TRANSACTIONAL : 0, ms);
     for (int32_t i = 0; i < outgoing_records(o->sent); i++) {
-        uint8_t key = (uint8_t)((o->sent + 37 * (size_t)i) % PAIR_KEYS);
+        uint8_t key = (uint8_t)((o->sent + 37 * (size_t)i) % KEYS);
+        value[LEDGER_LABEL] = (uint8_t)i; // a batch that is sent again may overlap its first copy
+        bool is_tombstone = topic == KEYED && i == 2;
         kbatch_put(&m, has_keys ? slice_of(&key, 1) : SLICE_NULL,
-                   slice_of(value, is_large ? sizeof(value) : 4), ms);
+                   is_tombstone ? SLICE_NULL
+                                : slice_of(value, is_large ? sizeof(value) : LEDGER_LABEL + 1),
+                   ms);
     }
     if (transactional || (o->producer_id >= 0 && u->w->opt.plant != PLANT_NO_SEQUENCE)) {
         kbatch_set_producer(&m, o->producer_id, o->producer_epoch, o->sequence);
@@ -83,7 +93,9 @@ static void begin_plain(struct user *u)
 {
     struct plain *p = (struct plain *)u;
     int topic = u->cluster->stage == STAGE_STORM && world_chance(u->w, 2, 3) ? SCRATCH : STEADY;
-    struct outgoing o = {.partition = (int32_t)world_below(u->w, STEADY_PARTITIONS),
+    topic = world_chance(u->w, 1, 5) ? KEYED : topic;
+    struct outgoing o = {.partition = (int32_t)world_below(
+                             u->w, topic == KEYED ? KEYED_PARTITIONS : STEADY_PARTITIONS),
                          .producer_id = -1};
     int32_t leader = user_leader(u, topic, o.partition);
     size_t n = world_chance(u->w, 1, 4) ? 1 + world_below(u->w, IN_FLIGHT_MAX) : 1;
@@ -107,13 +119,13 @@ static void on_plain_answer(struct user *u, int16_t key, const void *answer)
     if (user_failed(u, a->error_code)) {
         return;
     }
-    if (p->topic == STEADY) {
-        receipts_on_acknowledged(&u->cluster->receipts, sent, a->index, a->base_offset, p->acks);
-    }
-    if (p->acks == -1 && !u->cluster->truth.lost && u->cluster->stage != STAGE_DRILL) {
-        truth_on_acknowledged(&u->cluster->truth, sent, a->base_offset);
-        // The other topic may have been deleted and created again in between.
-        if (p->topic == STEADY && a->base_offset < p->offset) {
+    const char *topic = topic_names[p->topic];
+    truth_on_acknowledged(
+        &u->cluster->truth,
+        (struct ledger_batch){topic, a->index, a->base_offset, sent, .is_promised = p->acks == -1});
+    if (p->acks == -1 && truth_follows(&u->cluster->truth, topic, a->index)) {
+        // The scratch topic may have been deleted and created again in between.
+        if (p->topic != SCRATCH && a->base_offset < p->offset) {
             report_fail(&u->w->report, "batch %zu has overtaken one of its connection", sent);
         }
         p->offset = a->base_offset;

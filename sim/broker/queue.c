@@ -76,7 +76,7 @@ static int64_t number_of(const struct krecord *r, const char *header)
 void queue_on_letters(struct cluster *c, const struct kbatch *b)
 {
     struct kin in = kin_of(b->records);
-    for (int32_t i = 0; i < b->count && !c->truth.lost; i++) {
+    for (int32_t i = 0; i < b->count && truth_follows_shares(&c->truth); i++) {
         struct krecord r;
         krecord_next(&in, &r);
         int32_t partition = (int32_t)number_of(&r, "__dlq.errors.partition");
@@ -154,7 +154,7 @@ void queue_check_broker(struct broker *b)
         if (p->is_loaded) {
             kshare_check(&p->core);
         }
-        if (is_of_queue(p) && !c->truth.lost && !b->host->dropping) {
+        if (is_of_queue(p) && truth_follows_shares(&c->truth) && !b->host->dropping) {
             check_partition(b, p);
         }
     }

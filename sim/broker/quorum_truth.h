@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct quorum_truth: what the controllers of a world have committed, and which of them have it. It
-// looks at each node after each turn, and checks these properties:
+// struct quorum_truth: what the controllers of a world have committed, and which of them have it.
+// It looks at each node after each turn, and checks these properties:
 //
 // - A quorum is founded again only if no disk has a copy of the earlier one's data.
 // - Each epoch has one leader, which begins with all that is committed.

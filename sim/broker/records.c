@@ -28,8 +28,18 @@ size_t truth_new_txn(struct truth *truth)
     return truth->txns_n;
 }
 
-void truth_on_acknowledged(struct truth *truth, size_t sent, int64_t offset)
+void truth_on_acknowledged(struct truth *truth, struct ledger_batch b)
 {
+    size_t sent = b.number;
+    int64_t offset = b.offset;
+    b.txn = truth->sent[sent].txn;
+    if (!ledger_on_batch(&truth->cluster->ledger, b)) {
+        truth->sent[sent].offset = offset; // the next batch does not wait for it
+        return;
+    }
+    if (!b.is_promised || !truth_follows(truth, b.topic, b.partition)) {
+        return;
+    }
     truth->sent[sent].is_acknowledged = true;
     if (truth->sent[sent].offset != offset && !truth->rewinding && sent > truth->rewound_sent) {
         report_fail(&truth->w->report,
@@ -38,13 +48,19 @@ void truth_on_acknowledged(struct truth *truth, size_t sent, int64_t offset)
     }
 }
 
+// A coordinator that has forgotten a transaction lets the next one adopt its records.
+static bool may_be_torn(struct truth *truth)
+{
+    return truth_has_lost(truth, TXNS_TOPIC) && excuse(truth->w, EXCUSE_TORN_TRANSACTION);
+}
+
 void truth_on_fate(struct truth *truth, size_t txn, enum fate fate, const char *witness)
 {
     struct txn *t = &truth->txns[txn];
-    if (fate == FATE_COMMITTED && !t->commit_asked) {
+    if (fate == FATE_COMMITTED && !t->commit_asked && !may_be_torn(truth)) {
         report_fail(&truth->w->report,
                     "transaction %zu is committed in %s, which nobody has asked for", txn, witness);
-    } else if (t->fate != FATE_OPEN && t->fate != fate) {
+    } else if (t->fate != FATE_OPEN && t->fate != fate && !may_be_torn(truth)) {
         report_fail(&truth->w->report, "transaction %zu is %s in %s, and the opposite elsewhere",
                     txn, fate == FATE_COMMITTED ? "committed" : "aborted", witness);
     }
@@ -80,7 +96,8 @@ static void check_epoch(struct truth *truth, const struct partition *p, const st
                         const struct kbatch *marker)
 {
     size_t txn = truth->sent[e->sent].txn;
-    if (truth->txns[txn].has_version_2 && marker->producer_epoch != e->producer_epoch + 1) {
+    if (truth->txns[txn].has_version_2 && marker->producer_epoch != e->producer_epoch + 1 &&
+        !truth_has_lost(truth, TXNS_TOPIC)) {
         report_fail(&truth->w->report, "transaction %zu of epoch %d has a marker of epoch %d in %s",
                     txn, e->producer_epoch, marker->producer_epoch, p->name);
     }

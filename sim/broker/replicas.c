@@ -138,7 +138,7 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
         r->segment = -1;
     }
     int64_t start = log->start;
-    if (truth->w->opt.tiered && !p->topic->internal) {
+    if (truth->w->opt.tiered && !p->topic->is_compacted) {
         gaps_check_log(truth->cluster, p, id, log);
         start = plog_first_base(log) > start ? plog_first_base(log) : start;
     }
@@ -164,7 +164,7 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
 
 void truth_check_in_sync(struct truth *truth, struct partition *p)
 {
-    for (int32_t id = 0; id < BROKERS_MAX && !p->topic->deleted && !truth->lost; id++) {
+    for (int32_t id = 0; id < BROKERS_MAX && !p->topic->deleted && !p->lost; id++) {
         struct replica *r = &p->replicas[id];
         if (!((p->in_sync | p->eligible) & 1U << id) || r->damaged || r->hole) {
             continue;
@@ -172,7 +172,7 @@ void truth_check_in_sync(struct truth *truth, struct partition *p)
         if (r->open) {
             compare(truth, p, id, p->end);
         }
-        if (r->end < p->end && p->cut.is_pending && p->topic->is_compacted) {
+        if (r->end < p->end && reversal_may_empty(truth, p)) {
             continue; // see reversal_on_replica()
         }
         if (r->end < p->end) {
@@ -213,12 +213,15 @@ static bool continues_unaware(const struct partition *p, int32_t id, int64_t end
 }
 
 // With unclean elections no logs are compared. An eligible replica that has crashed is then passed
-// over, even if it has lost nothing.
+// over, even if it has lost nothing, and a damaged replica may win against any outside of the ISR.
 static bool is_loss_wrong(const struct truth *truth, const struct partition *p, int32_t id,
                           int64_t end)
 {
     bool is_silent = is_unaware(&p->replicas[id]) || continues_unaware(p, id, end);
     bool is_wrong = p->had_intact && truth_has_intact(p, p->in_sync);
+    if (truth->unclean && p->replicas[id].damaged) {
+        return is_wrong;
+    }
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
         const struct replica *o = &p->replicas[other];
         unsigned known =
@@ -238,7 +241,7 @@ void truth_on_short_leader(struct truth *truth, struct partition *p, int32_t id,
                     " on",
                     id, p->name, p->epoch, end);
     } else {
-        truth_on_loss(truth, p);
+        truth_on_loss(truth, p, EXCUSE_SHORT_LEADER);
     }
 }
 
@@ -265,15 +268,15 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
     if (core->epoch < p->epoch || p->topic->deleted) {
         return;
     }
-    if (is_ahead && !p->cut.is_pending && !truth->lost) {
+    if (is_ahead && !p->cut.is_pending && !p->lost) {
         report_fail(&truth->w->report, "broker %d leads the mirror %s with records that were cut",
                     id, p->name);
     }
     if (r->hole &&
         !kcondition_withholds(&truth->cluster->brokers[id].run.broker->replicas, r->open)) {
-        truth->serves_holes = true; // the intact replicas have failed, too
-        truth_on_loss(truth, p);
-    } else if (core->log.end < p->end && !truth->lost) {
+        p->serves_holes = true;
+        truth_on_loss(truth, p, EXCUSE_SERVED_HOLE);
+    } else if (core->log.end < p->end && !p->lost) {
         truth_on_short_leader(truth, p, id, core->log.end);
     }
     p->replaced = r->crashed ? 0 : p->replaced; // it has won a comparison, which ends the ELR
@@ -319,12 +322,15 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     bool may_doubt = truth->cluster->brokers[id].host->may_fail || r->lost_watermark > r->end ||
                      plog_checkpointed(is->log.plog, PLOG_RECOVERY_POINT) < 0;
     r->is_doubted = is->condition.is_incomplete && (r->is_doubted || may_doubt);
-    if (is->condition.is_incomplete && r->intact_to && !r->damaged && !r->hole && !truth->lost &&
+    if (is->condition.is_incomplete && r->intact_to && !r->damaged && !r->hole && !p->lost &&
         !p->topic->deleted && !r->is_doubted) {
         report_fail(&truth->w->report,
                     "%s counts as incomplete on broker %d, which has lost nothing", p->name, id);
     }
-    if (truth->lost || (p->topic->deleted && r->damaged) || is->condition.is_incomplete) {
+    // The truth has no elections of a deleted topic. It cannot follow a damaged leader there, and
+    // so cannot judge what the followers copy from that leader.
+    p->lost |= p->topic->deleted && r->damaged && is->core.role == KPART_LEADER;
+    if (p->lost || (p->topic->deleted && r->damaged) || is->condition.is_incomplete) {
         return;
     }
     compare(truth, p, id, is->core.high_watermark);
@@ -370,15 +376,6 @@ void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b
 
 // ---- crashes ------------------------------------------------------------------------------------
 
-void truth_on_loss(struct truth *truth, const struct partition *p)
-{
-    if (!truth->lost) {
-        report_line(&truth->w->report, "%s has lost its last intact in-sync replica", p->name);
-    }
-    truth->w->fig.losses = 1;
-    truth->lost = true;
-}
-
 void truth_on_exit(struct truth *truth, int32_t id)
 {
     for (struct topic *t = truth->topics; t; t = t->older) {
@@ -415,7 +412,7 @@ bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once)
             bool is_spare =
                 at_once ? truth_has_intact(p, p->in_sync & live) : has_other_copy(p, id);
             bool is_needed = p->in_sync & 1U << id || !truth_has_intact(p, p->in_sync);
-            if (is_needed && !is_spare) {
+            if (is_needed && !is_spare && excuse(truth->w, EXCUSE_WITHHELD)) {
                 report_line(&truth->w->report, "broker %d keeps its data for %s", id, p->name);
                 return false;
             }

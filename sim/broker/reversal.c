@@ -59,17 +59,24 @@ void reversal_begin(struct truth *truth, struct topic *t, const struct parting *
     truth->rewinding++;
     for (int32_t i = 0; i < t->partitions_n; i++) {
         cut(truth, &t->partitions[i], at[i].offset);
+        t->partitions[i].cut.parted = at[i].offset;
         t->partitions[i].cut.shared = t->partitions[i].end;
     }
 }
 
-// A compacted partition is copied as a whole if its leader has had anything to cut. But its next
-// leader may have a log that ends where the clusters part, and keep it.
+// A compacted partition is copied as a whole if its leader has had anything to cut, and a tiered
+// one if the cut is in the store.
+bool reversal_may_empty(const struct truth *truth, const struct partition *p)
+{
+    return p->cut.is_pending && (p->topic->is_compacted || truth->w->opt.tiered);
+}
+
+// The next leader may have a log that ends where the clusters part, and keep it.
 void reversal_on_replica(struct truth *truth, struct partition *p, int32_t id)
 {
     const struct replica *r = &p->replicas[id];
     bool is_empty = !r->open->log.plog->end;
-    if (!p->cut.is_pending || !p->topic->is_compacted) {
+    if (!reversal_may_empty(truth, p)) {
         return;
     }
     bool is_short = truth_leads(p, id) ? r->open->log.plog->end < p->end : is_empty && p->end;
@@ -89,6 +96,7 @@ void reversal_end(struct truth *truth, struct topic *t)
     for (int32_t i = 0; i < t->partitions_n; i++) {
         struct partition *p = &t->partitions[i];
         p->cut.is_pending = false;
+        ledger_on_reversal(&truth->cluster->ledger, truth_in_ledger(p), p->cut.parted);
         p->cut.epoch = p->cut.epoch < p->epoch ? p->epoch - 1 : p->cut.epoch;
     }
 }

@@ -226,9 +226,10 @@ bool sender_retries(struct sender *s, int16_t error)
 
 static void acknowledge(struct sender *s, struct window *win, size_t at, int64_t offset)
 {
-    truth_on_acknowledged(&s->user->cluster->truth, win->batches[at].sent, offset);
-    receipts_on_acknowledged(&s->user->cluster->receipts, win->batches[at].sent,
-                             (int32_t)(win - s->windows), offset, -1);
+    truth_on_acknowledged(&s->user->cluster->truth,
+                          (struct ledger_batch){topic_names[STEADY], (int32_t)(win - s->windows),
+                                                offset, win->batches[at].sent,
+                                                .is_promised = true});
     for (size_t i = s->client == LIBRDKAFKA ? 0 : at; i <= at; i++) {
         win->batches[i].acknowledged = true;
     }
@@ -242,8 +243,9 @@ static void acknowledge(struct sender *s, struct window *win, size_t at, int64_t
 static int16_t error_of(const struct user *u, const struct produce_response_partition *a)
 {
     const struct topic *t = truth_topic(&u->cluster->truth, topic_names[STEADY]);
-    bool deposed = a->error_code == KERR_OUT_OF_ORDER_SEQUENCE_NUMBER &&
-                   !truth_leads(&t->partitions[a->index], u->broker);
+    bool deposed =
+        a->error_code == KERR_OUT_OF_ORDER_SEQUENCE_NUMBER && u->cluster->stage != STAGE_DRILL &&
+        !truth_leads(&t->partitions[a->index], u->broker) && excuse(u->w, EXCUSE_DEPOSED);
     return deposed ? KERR_NOT_LEADER_OR_FOLLOWER : a->error_code;
 }
 

@@ -33,6 +33,14 @@ void cluster_draw_settings(struct cluster *c)
     if (c->trial.kind != FAULTS) {
         trial_draw_settings(c);
     }
+    if (w->opt
+            .production) { // only the times and sizes differ from the files of `reeve-broker init`
+        c->replicas = 3;
+        c->min_insync = 2;
+        c->truth.unclean = c->flushes = c->mixes_suspicions = false;
+        c->feature_plan = FEATURES_STAY;
+        c->suspicion_ms = 2000;
+    }
 }
 
 static void put_roles(struct buf *text, const struct cluster *c, const struct broker *b)
@@ -81,9 +89,9 @@ static void put_cluster(struct buf *text, const struct cluster *c)
     buf_fmt(text, "transaction.state.log.min.isr=%d\n", c->min_insync);
     buf_fmt(text, "offsets.topic.replication.factor=%d\n", c->replicas);
     buf_fmt(text, "transaction.state.log.replication.factor=%d\n", c->replicas);
-    buf_fmt(text, "offsets.topic.num.partitions=2\n"
-                  "transaction.state.log.num.partitions=2\n"
-                  "group.initial.rebalance.delay.ms=100\n"
+    buf_fmt(text, "offsets.topic.num.partitions=%d\n", COORDINATOR_PARTITIONS);
+    buf_fmt(text, "transaction.state.log.num.partitions=%d\n", COORDINATOR_PARTITIONS);
+    buf_fmt(text, "group.initial.rebalance.delay.ms=100\n"
                   "log.retention.check.interval.ms=3000\n");
     buf_fmt(text, "group.consumer.session.timeout.ms=%d\n", OWNER_SESSION_MS);
     buf_fmt(text, "group.consumer.min.session.timeout.ms=%d\n", OWNER_SESSION_MS);
@@ -131,7 +139,8 @@ static void put_own(struct buf *text, const struct cluster *c, const struct brok
     buf_fmt(text, "broker.suspicion.timeout.ms=%d\n",
             w->opt.plant == PLANT_NO_HEARTBEATS ? 0 : c->suspicion_ms * halves / 2);
     // A leader may have another minimum than the controller, as it has while that is being changed.
-    bool differs = w->opt.seed % 5 == 3 && b->id % 2 && c->trial.kind == FAULTS && !w->kafka;
+    bool differs = w->opt.seed % 5 == 3 && b->id % 2 && c->trial.kind == FAULTS && !w->kafka &&
+                   !w->opt.production;
     buf_fmt(text, "min.insync.replicas=%d\n", differs ? 3 - c->min_insync : c->min_insync);
     if (c->racks) {
         buf_fmt(text,

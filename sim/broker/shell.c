@@ -20,7 +20,7 @@ enum { TIMEOUT_MS = 4000, VERIFY_MS = 120000, ROUNDS_MAX = 3 };
 // The operator knows which brokers she has started.
 static enum err start(struct host *h)
 {
-    struct cluster *c = h->w->cluster;
+    struct cluster *c = h->cluster;
     struct shell *s = h->process = c->shell;
     struct env_target to[BROKERS_MAX];
     struct arena mem = {0};
@@ -78,7 +78,7 @@ void shell_init(struct shell *s, struct cluster *c)
 {
     static const struct program program = {
         .start = start, .step = step, .turn = turn, .drop = drop};
-    *s = (struct shell){.cluster = c, .host = world_add_host(c->w, &program)};
+    *s = (struct shell){.cluster = c, .host = cluster_add_host(c, &program)};
     s->host->boot++; // cancels the first boot
     c->shell = s;
 }
@@ -125,6 +125,20 @@ static int16_t end(struct shell *s, struct ktask *t, const char *command, struct
 
 // ---- commands
 
+static void take_layout(struct layout *to, const struct kmanage_topic *t)
+{
+    for (const struct kmanage_partition *p = t->partitions;
+         p && p < t->partitions + t->partitions_n; p++) {
+        must(to->n < LAYOUT_MAX);
+        struct placed *x = &to->v[to->n++];
+        *x = (struct placed){.topic_id = t->id, .index = p->index, .has_leader = p->leader >= 0};
+        snprintf(x->topic, sizeof(x->topic), "%.*s", SLICE_ARG(t->name));
+        for (int32_t i = 0; i < p->replicas_n; i++) {
+            x->replicas |= 1U << p->replicas[i];
+        }
+    }
+}
+
 static void take_status(struct status *to, const struct kmanage_cluster *op, int32_t brokers)
 {
     for (int32_t i = 0; i < op->brokers_n; i++) {
@@ -138,6 +152,7 @@ static void take_status(struct status *to, const struct kmanage_cluster *op, int
     for (int32_t i = 0; i < op->topics.topics_n; i++) {
         int32_t n = op->topics.topics[i].replication_factor;
         to->least_replicas = n < to->least_replicas ? n : to->least_replicas;
+        take_layout(&to->layout, &op->topics.topics[i]);
     }
 }
 
@@ -166,10 +181,13 @@ int16_t shell_create(struct shell *s, int topic)
     struct slice name = slice_str(topic_names[topic]);
     struct create_topics_request_config v[TIERS_SETTINGS_MAX];
     struct kmanage_edit settings[TIERS_SETTINGS_MAX];
-    struct kmanage_topic_change op = {
-        .names = &name, .names_n = 1, .partitions = STEADY_PARTITIONS, .settings = settings};
+    struct kmanage_topic_change op = {.names = &name,
+                                      .names_n = 1,
+                                      .partitions =
+                                          topic == KEYED ? KEYED_PARTITIONS : STEADY_PARTITIONS,
+                                      .settings = settings};
     begin(s, &op.task);
-    op.settings_n = tiers_topic_settings(s->cluster, topic, &op.task.mem, v);
+    op.settings_n = topic_settings(s->cluster, topic, &op.task.mem, v);
     for (int32_t i = 0; i < op.settings_n; i++) {
         settings[i] = (struct kmanage_edit){v[i].name, v[i].value, KMANAGE_SET};
     }
@@ -182,6 +200,7 @@ int16_t shell_delete(struct shell *s, int topic)
     struct slice name = slice_str(topic_names[topic]);
     struct kmanage_topic_change op = {.names = &name, .names_n = 1};
     begin(s, &op.task);
+    ledger_on_deletion(&s->cluster->ledger, topic_names[topic]);
     kmanage_delete_topics_begin(&op);
     return end(s, &op.task, "topic delete", await_outcomes(s, &op.task, &op.outcomes));
 }
@@ -192,6 +211,18 @@ int16_t shell_elect_unclean(struct shell *s)
     begin(s, &op.task);
     kmanage_election_begin(&op);
     return end(s, &op.task, "topic elect --unclean", await_outcomes(s, &op.task, &op.outcomes));
+}
+
+int16_t shell_allow_unclean(struct shell *s, const char *topic)
+{
+    struct slice name = slice_str(topic);
+    struct kmanage_edit edit = {SLICE_LIT("unclean.leader.election.enable"), SLICE_LIT("true"),
+                                KMANAGE_SET};
+    struct kmanage_alter_configs op = {
+        .kind = KMANAGE_CONFIG_TOPIC, .names = &name, .names_n = 1, .edits = &edit, .edits_n = 1};
+    begin(s, &op.task);
+    kmanage_alter_configs_begin(&op);
+    return end(s, &op.task, "topic alter", await_outcomes(s, &op.task, &op.outcomes));
 }
 
 static void dismiss_listed(struct ktask *t, const struct kcall *list, int topic)
@@ -223,13 +254,12 @@ int16_t shell_dismiss(struct shell *s, int topic)
     return end(s, &t, "adopt --dismiss", await(s, &t));
 }
 
-int16_t shell_find_diverged(struct shell *s, int32_t partition)
+int16_t shell_find_diverged(struct shell *s, struct ledger_partition p)
 {
     struct ktask t = {0};
-    struct verify_tier_request q = {.topic = slice_str(topic_names[STEADY]),
-                                    .partition = partition};
+    struct verify_tier_request q = {.topic = slice_str(p.topic), .partition = p.index};
     struct kcall *call =
-        ktask_send(begin(s, &t), kto_leader(q.topic, partition), KAPI_verify_tier, &q);
+        ktask_send(begin(s, &t), kto_leader(q.topic, p.index), KAPI_verify_tier, &q);
     call->timeout_ms = VERIFY_MS;
     struct kfailure f = await(s, &t);
     const struct verify_tier_response *r = call->response;
@@ -248,10 +278,15 @@ int16_t shell_start_group(struct shell *s)
     struct kmanage_reset op = {
         .group = slice_str(name), .targets = &all, .targets_n = 1, .execute = true};
     begin(s, &op.task);
+    int64_t asked_ns = s->host->w->now_ns;
     kmanage_reset_begin(&op);
     struct kfailure f = await(s, &op.task);
     for (int32_t i = 0; !f.code && i < op.changes_n; i++) {
         f = op.changes[i].at.failure;
+        if (!f.code) {
+            struct ledger_offset o = {op.group, all.topic, i, op.changes[i].new_offset};
+            ledger_on_offset(&s->cluster->ledger, o, 0, asked_ns);
+        }
     }
     return end(s, &op.task, "group reset", f);
 }
@@ -262,9 +297,12 @@ static struct kfailure write_batch(struct shell *s, struct kwriter *w, struct kt
     struct cluster *c = s->cluster;
     size_t batch = truth_new_sent(&c->truth, 0, 0);
     uint8_t value[300] = {0};
-    be32_put(value, (uint32_t)batch);
+    uint8_t key = (uint8_t)(batch % KEYS);
+    int topic = topic_named(w->topic);
+    outgoing_label(c, batch, value);
     struct kmanage_record r = {.partition = partition,
                                .timestamp = c->truth.sent[batch].ms,
+                               .key = cluster_compacts(c, topic) ? slice_of(&key, 1) : SLICE_NULL,
                                .value = slice_of(value, sizeof(value))};
     struct kfailure f = {0};
     for (kwriter_put(w, &r, 0); !f.code && w->queued;) {
@@ -272,15 +310,17 @@ static struct kfailure write_batch(struct shell *s, struct kwriter *w, struct kt
         f = await(s, t);
         f = f.code ? f : w->failure;
     }
-    if (!f.code && slice_eq_str(w->topic, topic_names[STEADY])) {
-        report_line(&c->w->report, "operator: batch %zu is at %" PRId64 " of partition %d", batch,
-                    w->last_offset, partition);
-        receipts_on_acknowledged(&c->receipts, batch, partition, w->last_offset, -1);
+    if (!f.code) {
+        report_line(&c->w->report, "operator: batch %zu is at %" PRId64 " of %s-%d", batch,
+                    w->last_offset, topic_names[topic], partition);
+        (void)ledger_on_batch(&c->ledger,
+                              (struct ledger_batch){topic_names[topic], partition, w->last_offset,
+                                                    batch, .is_promised = true});
     }
     return f;
 }
 
-int16_t shell_write(struct shell *s, int topic)
+int16_t shell_write(struct shell *s, int topic, int32_t partition)
 {
     struct kwriter w = {.topic = slice_str(topic_names[topic]), .patience_ms = TIMEOUT_MS};
     struct ktask t = {0};
@@ -288,48 +328,114 @@ int16_t shell_write(struct shell *s, int topic)
     struct kfailure f = await(s, &t);
     int32_t rounds = 1 + (int32_t)world_below(s->host->w, ROUNDS_MAX);
     for (int32_t i = 0; !f.code && i < rounds * w.layout.partitions; i++) {
-        f = write_batch(s, &w, &t, i % w.layout.partitions);
+        f = write_batch(s, &w, &t, partition < 0 ? i % w.layout.partitions : partition);
     }
     int16_t code = end(s, &t, "write", f);
     kwriter_fini(&w);
     return code;
 }
 
-struct reading_all {
-    struct receipts *receipts;
-    size_t oldest;
-};
+// ---- reading
 
-static bool on_record(void *owner, const struct kmanage_record *r)
+static int16_t read_to_end(struct shell *s, struct kreader *r)
 {
-    struct reading_all *all = owner;
-    size_t batch = be32_get(r->value.p);
-    all->oldest = batch < all->oldest ? batch : all->oldest;
-    receipts_on_served(all->receipts, batch, r->partition, r->offset);
+    struct ktask t = {0};
+    kreader_open(r, begin(s, &t));
+    struct kfailure f = await(s, &t);
+    while (!f.code && !kreader_is_at_end(r)) {
+        kreader_poll(r, begin(s, &t));
+        f = await(s, &t);
+    }
+    return end(s, &t, arena_fmt(r->mem, "read %.*s", SLICE_ARG(r->topic)), f);
+}
+
+static bool note_oldest(void *owner, const struct kmanage_record *r)
+{
+    size_t *oldest = owner, batch = r->value.p ? be32_get(r->value.p) : SIZE_MAX;
+    *oldest = batch < *oldest ? batch : *oldest;
     return true;
 }
 
-int16_t shell_read(struct shell *s, int topic, size_t *oldest_batch)
+int16_t shell_read(struct shell *s, int topic, int32_t partition, size_t *oldest_batch)
 {
     struct arena mem = {0};
-    struct reading_all all = {&s->cluster->receipts, SIZE_MAX};
-    struct kreader r = {
-        .mem = &mem, .topic = slice_str(topic_names[topic]), .on_record = on_record, .owner = &all};
-    struct ktask t = {0};
-    receipts_begin_reading(all.receipts);
-    kreader_open(&r, begin(s, &t));
-    struct kfailure f = await(s, &t);
-    while (!f.code && !kreader_is_at_end(&r)) {
-        kreader_poll(&r, begin(s, &t));
-        f = await(s, &t);
-    }
-    for (int32_t i = 0; topic == STEADY && i < r.n; i++) {
-        all.receipts->read_to[r.v[i].index] = r.v[i].next;
-    }
-    *oldest_batch = all.oldest;
-    int16_t code = end(s, &t, "read", f);
+    struct kreader r = {.mem = &mem,
+                        .topic = slice_str(topic_names[topic]),
+                        .only = &partition,
+                        .only_n = partition >= 0,
+                        .on_record = note_oldest,
+                        .owner = oldest_batch};
+    *oldest_batch = SIZE_MAX;
+    int16_t code = read_to_end(s, &r);
     arena_fini(&mem);
     return code;
+}
+
+struct auditing {
+    struct ledger *ledger;
+    struct ledger_reading *reading;
+};
+
+static bool note_served(void *owner, const struct kmanage_record *r)
+{
+    const struct auditing *a = owner;
+    enum ledger_fate fate = r->is_pending   ? LEDGER_OPEN
+                            : r->is_aborted ? LEDGER_ABORTED
+                                            : LEDGER_COMMITTED;
+    ledger_on_served(a->ledger, a->reading,
+                     (struct ledger_served){r->offset, r->timestamp, r->key, r->value, fate});
+    return true;
+}
+
+int16_t shell_audit(struct shell *s, struct ledger_reading *reading)
+{
+    struct arena mem = {0};
+    struct auditing a = {&s->cluster->ledger, reading};
+    struct kreader r = {.mem = &mem,
+                        .topic = slice_str(reading->of.topic),
+                        .only = &reading->of.index,
+                        .only_n = 1,
+                        .on_record = note_served,
+                        .owner = &a};
+    ledger_begin_reading(a.ledger, reading);
+    int16_t code = read_to_end(s, &r);
+    if (!code) {
+        reading->start = r.v->start;
+        reading->end = r.v->end;
+    }
+    arena_fini(&mem);
+    return code;
+}
+
+static struct kfailure fetch_offset(struct shell *s, struct ktask *t, struct ledger_offset *o)
+{
+    struct offset_fetch_request_topic topic = {
+        .name = o->topic, .partition_indexes = &o->partition, .partition_indexes_n = 1};
+    struct offset_fetch_request q = {.group_id = o->group, .topics = &topic, .topics_n = 1};
+    struct kcall *call =
+        ktask_send(begin(s, t), kto_coordinator(KTO_GROUP, o->group), KAPI_offset_fetch, &q);
+    call->version_max = 7; // later ones have a list of groups
+    struct kfailure f = await(s, t);
+    const struct offset_fetch_response *a = call->response;
+    if (f.code || !a) {
+        return f.code ? f : call->failure;
+    }
+    f.code = a->error_code ? a->error_code : a->topics->partitions->error_code;
+    f.text = kerr_name(f.code);
+    o->offset = f.code ? -1 : a->topics->partitions->committed_offset;
+    return f;
+}
+
+int16_t shell_audit_offsets(struct shell *s)
+{
+    struct ledger_offset v[LEDGER_OFFSETS_MAX];
+    size_t n = ledger_list_offsets(&s->cluster->ledger, v);
+    struct ktask t = {0};
+    struct kfailure f = {0};
+    for (size_t i = 0; i < n && !(f = fetch_offset(s, &t, &v[i])).code; i++) {
+        ledger_on_fetched_offset(&s->cluster->ledger, v[i]);
+    }
+    return end(s, &t, "group describe", f);
 }
 
 // ---- a restore

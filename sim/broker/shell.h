@@ -8,7 +8,7 @@
 #include "broker/outbound/peer/pool.h"
 #include "sim/broker/cluster.h"
 
-enum { SHELL_TEXT_MAX = 2048 };
+enum { SHELL_TEXT_MAX = 2048, LAYOUT_MAX = 32 };
 
 struct shell {
     struct cluster *cluster;
@@ -22,7 +22,24 @@ struct shell {
     struct kclient *client;
 };
 
+struct layout {
+    struct placed {
+        char topic[TOPIC_NAME_MAX];
+        struct kmsg_uuid topic_id;
+        int32_t index;
+        bool has_leader;
+        unsigned replicas; // a set of brokers
+    } v[LAYOUT_MAX];
+    int32_t n;
+};
+
+static inline struct ledger_partition placed_in_ledger(const struct placed *p)
+{
+    return (struct ledger_partition){p->topic, p->topic_id.bytes, p->index};
+}
+
 struct status {
+    struct layout layout;   // empty: the command has failed
     bool is_complete;       // all nodes are up, and all replicas are in sync
     int32_t least_replicas; // of any partition
     char summary[SHELL_TEXT_MAX];
@@ -31,16 +48,20 @@ struct status {
 void shell_init(struct shell *s, struct cluster *c);
 struct status shell_status(struct shell *s);
 
-// These return an error code of Kafka. Records of the steady topic go into the receipts.
+// These return an error code of Kafka. The ledger gets what the cluster acknowledges. The
+// partition -1 stands for all.
 int16_t shell_create(struct shell *s, int topic);
 int16_t shell_delete(struct shell *s, int topic);
-int16_t shell_write(struct shell *s, int topic); // a few batches to each partition
-int16_t shell_read(struct shell *s, int topic, size_t *oldest_batch); // SIZE_MAX: it is empty
-int16_t shell_start_group(struct shell *s);                           // commits its first offsets
+int16_t shell_write(struct shell *s, int topic, int32_t partition); // a few batches
+// *oldest_batch is SIZE_MAX if there is none.
+int16_t shell_read(struct shell *s, int topic, int32_t partition, size_t *oldest_batch);
+int16_t shell_audit(struct shell *s, struct ledger_reading *reading);
+int16_t shell_audit_offsets(struct shell *s);
+int16_t shell_start_group(struct shell *s);        // commits its first offsets
 int16_t shell_dismiss(struct shell *s, int topic); // sends what `adopt --dismiss` sends
 // Sends the requests of `tier restore` for the topics, until one of them has to be repeated.
 int16_t shell_restore(struct shell *s);
 int16_t shell_elect_unclean(struct shell *s);
-// Sends what `tier verify` sends for a partition of the steady topic. It fails unless that names a
-// diverged segment.
-int16_t shell_find_diverged(struct shell *s, int32_t partition);
+int16_t shell_allow_unclean(struct shell *s, const char *topic); // sets its setting for that
+// Sends what `tier verify` sends for a partition. It fails unless that names a diverged segment.
+int16_t shell_find_diverged(struct shell *s, struct ledger_partition p);

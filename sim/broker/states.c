@@ -57,8 +57,7 @@ struct topic *truth_add_topic(struct truth *truth, struct slice name, int64_t cr
     snprintf(t->name, sizeof(t->name), "%.*s", SLICE_ARG(name));
     t->created = created;
     t->internal = t->name[0] == '_';
-    t->is_compacted = t->internal || (truth->cluster->pair && truth->cluster->pair->compacts &&
-                                      slice_eq_str(name, topic_names[SCRATCH]));
+    t->is_compacted = t->internal || cluster_compacts(truth->cluster, topic_named(name));
     for (int32_t i = 0; i < PARTITIONS_MAX; i++) {
         struct partition *p = &t->partitions[i];
         *p = (struct partition){.topic = t, .index = i, .leader = -1, .epoch = -1, .version = -1};
@@ -66,6 +65,7 @@ struct topic *truth_add_topic(struct truth *truth, struct slice name, int64_t cr
     }
     t->older = truth->topics;
     truth->topics = t;
+    truth_spread_loss(truth);
     return t;
 }
 
@@ -101,7 +101,7 @@ static void begin_epoch(const struct truth *truth, struct partition *p, int32_t 
 // The controller believes a replica that joins the ISR after its broker has registered.
 static void check_joiners(struct truth *truth, const struct partition *p, unsigned joiners)
 {
-    for (int32_t id = 0; id < BROKERS_MAX && !truth->lost; id++) {
+    for (int32_t id = 0; id < BROKERS_MAX && !p->lost; id++) {
         if (joiners & 1U << id && truth->born[id] && p->written > truth->born[id] &&
             p->replicas[id].end < p->end) {
             report_fail(&truth->w->report, "broker %d joins the ISR of %s without its records", id,
@@ -129,7 +129,7 @@ static void note_replaced(const struct truth *truth, struct partition *p,
 static void check_dropped(struct truth *truth, const struct partition *p, int32_t leader,
                           unsigned dropped)
 {
-    bool has_hole = leader >= 0 && p->replicas[leader].hole && p->replaced && !truth->lost;
+    bool has_hole = leader >= 0 && p->replicas[leader].hole && p->replaced && !p->lost;
     for (int32_t id = 0; has_hole && id < BROKERS_MAX; id++) {
         const struct replica *r = &p->replicas[id];
         if (dropped & 1U << id && !r->crashed && !r->hole && r->intact_to == p->end) {
@@ -158,7 +158,11 @@ void truth_take_state(struct truth *truth, struct partition *p, const struct kcl
     truth->w->fig.eligible_leaders += is->leader >= 0 && p->eligible & 1U << is->leader;
     bool is_outsider = !truth->w->kafka && p->in_sync && !(p->in_sync & in_sync);
     if (truth->unclean && (is_outsider || is->forced)) {
-        truth_on_loss(truth, p);
+        truth_on_loss(truth, p, EXCUSE_SHORT_LEADER);
+        ledger_on_unclean_election(&truth->cluster->ledger, truth_in_ledger(p), is->leader_epoch);
+    } else if (truth->unclean && is->leader >= 0) {
+        ledger_on_blind_election(&truth->cluster->ledger, truth_in_ledger(p), is->leader,
+                                 is->leader_epoch);
     }
     if (is->leader_epoch == p->epoch) {
         check_joiners(truth, p, in_sync & ~p->in_sync);
@@ -182,9 +186,9 @@ void truth_take_state(struct truth *truth, struct partition *p, const struct kcl
     p->assigned = assigned;
     p->moving = is->adding_n || is->removing_n;
     // A damaged one is judged when it begins to lead, and so is one that a reversal may empty.
-    bool may_be_empty = p->cut.is_pending && p->topic->is_compacted;
+    bool may_be_empty = reversal_may_empty(truth, p);
     const struct replica *leader = is_outsider && !may_be_empty ? &p->replicas[p->leader] : NULL;
-    if (leader && !truth->lost && !leader->damaged && leader->end < p->end) {
+    if (leader && !p->lost && !leader->damaged && leader->end < p->end) {
         truth_on_short_leader(truth, p, p->leader, leader->end);
     }
     truth_check_in_sync(truth, p);

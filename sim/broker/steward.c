@@ -253,7 +253,8 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
             (s->chore == DELETE || s->chore == LEAVE) &&
             (error == KERR_GROUP_ID_NOT_FOUND || error == KERR_UNKNOWN_MEMBER_ID ||
              error == KERR_UNKNOWN_TOPIC_OR_PARTITION);
-        if ((was_done || error == KERR_NON_EMPTY_GROUP) && (s->asked_deposed || is_deposed(u))) {
+        if ((was_done || error == KERR_NON_EMPTY_GROUP) && (s->asked_deposed || is_deposed(u)) &&
+            excuse(u->w, EXCUSE_DEPOSED)) {
             user_retries(u, KERR_NOT_COORDINATOR);
         } else if (was_done || !has_failed(u, error)) {
             end_chore(s);

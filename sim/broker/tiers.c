@@ -13,7 +13,7 @@ void tiers_begin(struct cluster *c)
     if (!w->opt.tiered) {
         return;
     }
-    w->store = store_new(w);
+    c->tiers.store = store_new(w);
     copies_init(c);
     t->begins_late = world_chance(w, 1, 4) && c->has_storm;
     t->pauses = world_chance(w, 1, 4);
@@ -24,6 +24,11 @@ void tiers_begin(struct cluster *c)
     bool has_backups = world_chance(w, 1, 2) || drill_kind_of(&w->opt) == FAULT_RESTORE;
     t->backup_ms = has_backups ? 2000 << world_below(w, 3) : -1;
     t->is_steady_tiered = !t->begins_late;
+    if (w->opt.linked) { // the link copies the retention, and both clusters have the same stages
+        t->retention_bytes = w->cluster->tiers.retention_bytes;
+        t->retention_ms = w->cluster->tiers.retention_ms;
+        t->has_outage = t->drops = t->pauses = false;
+    }
     c->away_ns = world_chance(w, 1, 4) ? c->away_ns / 2 : 0; // the log would get too long
 }
 
@@ -156,7 +161,8 @@ void tiers_on_configured(struct user *u, const struct incremental_alter_configs_
 bool tiers_explain_error(const struct user *u)
 {
     bool reads = u->key == KAPI_fetch || u->key == KAPI_share_fetch || u->key == KAPI_list_offsets;
-    return reads && u->w->store && u->w->store->has_served_damage;
+    return reads && u->cluster->tiers.store && u->cluster->tiers.store->has_served_damage &&
+           excuse(u->w, EXCUSE_DAMAGED_READ);
 }
 
 static void plant_deposed_leader(struct cluster *c)
@@ -165,7 +171,7 @@ static void plant_deposed_leader(struct cluster *c)
         const struct copy *x = &c->tiers.copies[i];
         struct arena mem = {0};
         if (x->state == KTIER_COPYING && x->leader_epoch < x->of->epoch) {
-            s3_del(&c->w->store->s3, arena_fmt(&mem, "%s.log", x->name));
+            s3_del(&c->tiers.store->s3, arena_fmt(&mem, "%s.log", x->name));
         }
         arena_fini(&mem);
     }
@@ -202,25 +208,27 @@ bool tiers_excuse_leftover(const struct cluster *c, const struct partition *p,
     for (int32_t id = 0; id < c->brokers_n; id++) {
         is_forgotten &= !(p->assigned & 1U << id) || c->tiers.booted_ns[id] > p->topic->seen_ns;
     }
-    return p->removed_ns ? o->note >= p->removed_ns : is_forgotten;
+    return p->removed_ns ? o->note >= p->removed_ns && excuse(c->w, EXCUSE_LATE_OBJECT)
+                         : is_forgotten && excuse(c->w, EXCUSE_FORGOTTEN_TOPIC);
 }
 
 void tiers_look(struct cluster *c)
 {
     if (c->w->opt.tiered) {
         note_times(c);
-        store_catch_up(c->w->store);
+        store_catch_up(c->tiers.store);
     }
     if (c->w->opt.plant == PLANT_DEPOSED_DELETES) {
         plant_deposed_leader(c);
     } else if (c->w->opt.plant == PLANT_LOST_PIECE) {
-        plant_lost_piece(&c->w->store->s3);
+        plant_lost_piece(&c->tiers.store->s3);
     }
 }
 
-bool tiers_follow_truth(const struct cluster *c)
+bool tiers_follow_truth(const struct cluster *c, const struct partition *p)
 {
-    return !c->truth.lost && c->stage != STAGE_DRILL;
+    return !p->lost && c->stage != STAGE_DRILL &&
+           !(p->cut.is && excuse(c->w, EXCUSE_REVERSED_TIER));
 }
 
 bool tiers_are_at_rest(const struct cluster *c, struct buf *why)
@@ -233,5 +241,6 @@ bool tiers_allow_epoch(const struct user *u, const struct partition *p, const st
                        const struct kbatch *b)
 {
     return b->leader_epoch == e->leader_epoch ||
-           (u->w->store && u->w->store->has_served_damage && b->leader_epoch <= p->epoch);
+           (u->cluster->tiers.store && u->cluster->tiers.store->has_served_damage &&
+            b->leader_epoch <= p->epoch && excuse(u->w, EXCUSE_FLIPPED_EPOCH));
 }

@@ -35,6 +35,7 @@ struct broker;
 struct cluster;
 struct plog;
 struct s3_object;
+struct store;
 struct user;
 
 struct copy {
@@ -49,6 +50,8 @@ struct copy {
 };
 
 struct tiers {
+    struct store *store;
+
     // Drawn from the seed.
     bool begins_late; // the steady topic becomes tiered during the storm
     bool pauses;      // its copies are turned off and on
@@ -79,7 +82,8 @@ bool tiers_configure(struct user *admin);       // false: it has sent no request
 void tiers_on_configured(struct user *admin, const struct incremental_alter_configs_response *a);
 bool tiers_explain_error(const struct user *u); // it may have asked for a damaged object
 void tiers_look(struct cluster *c);
-bool tiers_follow_truth(const struct cluster *c); // no allowed loss or drill has ended the checks
+// Whether no allowed loss or drill has ended the checks of a partition.
+bool tiers_follow_truth(const struct cluster *c, const struct partition *p);
 // Whether an object of a deleted partition may stay.
 bool tiers_excuse_leftover(const struct cluster *c, const struct partition *p,
                            const struct s3_object *o);
@@ -95,11 +99,11 @@ int64_t copies_end(const struct tiers *t, const struct partition *p, int64_t fro
 bool copies_are_committed(const struct partition *p, struct slice log, int64_t start, int64_t end);
 bool copies_are_at_rest(const struct cluster *c, struct buf *why);
 // Calls each() with the plain log of each segment of a partition whose objects are all there,
-// whether it is recorded or not. The bytes are in the arena.
-void copies_walk(const struct cluster *c, const char *topic, int32_t partition, struct arena *mem,
-                 void (*each)(void *ctx, struct slice log), void *ctx);
+// whether it is recorded or not.
+void copies_walk(void *cluster, struct ledger_partition p, ledger_segment_fn *each, void *ctx);
 
 // gaps.c
+int64_t gaps_latest_wall_ms(struct cluster *c); // that any broker may have seen
 void gaps_check_log(struct cluster *c, struct partition *p, int32_t id, const struct plog *log);
 void gaps_check_all(struct cluster *c, const struct partition *p); // after the loss of a copy
 bool gaps_are_at_rest(const struct cluster *c, struct buf *why);

@@ -17,7 +17,7 @@
 #include "broker/replication/replica/replica.h"
 #include "sim/broker/sender.h"
 
-enum { TIMEOUT_MS = 20000, RIVAL = 2 };
+enum { TIMEOUT_MS = 20000, DRILL_TIMEOUT_MS = 5000, RIVAL = 2 };
 enum step { START, INIT, BEGIN, WRITE, ADD_OFFSETS, COMMIT_OFFSET, END, FETCH_OFFSET };
 
 struct transactor {
@@ -32,18 +32,14 @@ struct transactor {
     int64_t offset;   // of the last transaction with one that it knows to be committed
 };
 
-static struct slice id_of(const struct user *u)
-{
-    return u->number == 1 ? SLICE_LIT("b") : SLICE_LIT("a"); // also the name of its group
-}
-
 // Such a broker answers from an old state, to the producer and to leaders that verify its batches.
 static bool has_deposed_coordinator(const struct user *u)
 {
     const struct topic *t = truth_topic(&u->cluster->truth, "__transaction_state");
     const struct partition *p =
-        t && t->partitions_n ? &t->partitions[ktext_partition(id_of(u), t->partitions_n)] : NULL;
-    for (int32_t id = 0; p && id < BROKERS_MAX; id++) {
+        t && t->partitions_n ? &t->partitions[ktext_partition(user_group(u), t->partitions_n)]
+                             : NULL;
+    for (int32_t id = 0; p && u->cluster->stage != STAGE_DRILL && id < BROKERS_MAX; id++) {
         if (p->replicas[id].open && p->replicas[id].open->coordinates && !truth_leads(p, id)) {
             return true;
         }
@@ -56,6 +52,7 @@ static void begin_transaction(struct transactor *t)
     struct world *w = t->user.w;
     t->txn = truth_new_txn(&t->user.cluster->truth);
     t->user.cluster->truth.txns[t->txn].has_version_2 = t->sender.has_version_2;
+    ledger_on_begin(&t->user.cluster->ledger, t->txn, user_group(&t->user));
     t->added = 0;
     t->bursts = 1 + (int32_t)world_below(w, 3);
     t->with_offset = world_chance(w, 1, 2);
@@ -80,8 +77,9 @@ static void add_partitions(struct transactor *t)
         }
     }
     struct add_partitions_to_txn_request q = {
-        NULL, 0, id_of(u), t->sender.producer_id, t->sender.epoch, &topic, 1};
-    user_ask(u, user_coordinator(u, OF_TRANSACTIONS, id_of(u)), KAPI_add_partitions_to_txn, 3, &q);
+        NULL, 0, user_group(u), t->sender.producer_id, t->sender.epoch, &topic, 1};
+    user_ask(u, user_coordinator(u, OF_TRANSACTIONS, user_group(u)), KAPI_add_partitions_to_txn, 3,
+             &q);
 }
 
 // Uses the round, or else goes on to the next step.
@@ -118,34 +116,38 @@ static void commit_offset(struct transactor *t)
                                                     .committed_offset = (int64_t)t->txn};
     struct txn_offset_commit_request_topic topic = {
         .name = slice_str(topic_names[STEADY]), .partitions = &p, .partitions_n = 1};
-    struct txn_offset_commit_request q = {.transactional_id = id_of(u),
-                                          .group_id = id_of(u),
+    struct txn_offset_commit_request q = {.transactional_id = user_group(u),
+                                          .group_id = user_group(u),
                                           .producer_id = t->sender.producer_id,
                                           .producer_epoch = t->sender.epoch,
                                           .generation_id = -1,
                                           .member_id = SLICE_LIT(""),
                                           .topics = &topic,
                                           .topics_n = 1};
-    user_ask(u, user_coordinator(u, OF_GROUP, id_of(u)), KAPI_txn_offset_commit,
+    user_ask(u, user_coordinator(u, OF_GROUP, user_group(u)), KAPI_txn_offset_commit,
              t->sender.has_version_2 ? 5 : 3, &q);
 }
 
 static void ask_coordinator(struct transactor *t)
 {
     struct user *u = &t->user;
-    struct slice id = id_of(u);
+    struct slice id = user_group(u);
     int32_t to = user_coordinator(u, OF_TRANSACTIONS, id);
     int64_t producer = t->sender.producer_id;
     int16_t epoch = t->sender.epoch;
     if (t->step == INIT) {
+        int32_t timeout_ms = u->cluster->stage == STAGE_DRILL ? DRILL_TIMEOUT_MS : TIMEOUT_MS;
         user_ask(u, to, KAPI_init_producer_id, 4,
-                 &(struct init_producer_id_request){id, TIMEOUT_MS, producer,
+                 &(struct init_producer_id_request){id, timeout_ms, producer,
                                                     producer < 0 ? -1 : epoch});
     } else if (t->step == ADD_OFFSETS) {
         user_ask(u, to, KAPI_add_offsets_to_txn, 3,
                  &(struct add_offsets_to_txn_request){id, producer, epoch, id});
     } else {
         u->cluster->truth.txns[t->txn].commit_asked = t->commits;
+        if (t->commits) {
+            ledger_on_commit_asked(&u->cluster->ledger, t->txn);
+        }
         user_ask(u, to, KAPI_end_txn, t->sender.has_version_2 ? 5 : 3,
                  &(struct end_txn_request){id, producer, epoch, t->commits});
     }
@@ -155,13 +157,13 @@ static void begin_round(struct user *u)
 {
     struct transactor *t = (struct transactor *)u;
     bool storm = u->cluster->stage == STAGE_STORM;
-    if (u->cluster->stage >= STAGE_DRAIN) { // an open transaction is left to time out
+    if (cluster_only_reads(u->cluster)) { // an open transaction is left to time out
         t->step = FETCH_OFFSET;
     } else if (u->number == RIVAL && (!storm || (t->step == START && !world_chance(u->w, 1, 40)))) {
         user_succeed(u);
         return;
     } else if (t->step == START || (storm && world_chance(u->w, 1, 100))) {
-        sender_init(&t->sender, u, id_of(u));
+        sender_init(&t->sender, u, user_group(u));
         t->sender.has_version_2 = t->sender.client == JAVA && world_chance(u->w, 3, 4);
         t->step = INIT;
     } else if (t->step == BEGIN && t->sender.client == JAVA && world_chance(u->w, 1, 20)) {
@@ -181,7 +183,7 @@ static void begin_round(struct user *u)
     if (t->step == COMMIT_OFFSET) {
         commit_offset(t);
     } else if (t->step == FETCH_OFFSET) {
-        user_fetch_offset(u, id_of(u), u->number);
+        user_fetch_offset(u, user_group(u), u->number);
     } else if (t->step != WRITE) {
         ask_coordinator(t);
     }
@@ -214,11 +216,13 @@ static bool is_justified(const struct transactor *t, int16_t error)
     const struct user *u = &t->user;
     bool fenced = error == KERR_PRODUCER_FENCED || error == KERR_INVALID_PRODUCER_EPOCH;
     fenced |= error == KERR_INVALID_TXN_STATE && t->sender.has_version_2 && t->step == END;
-    if (fenced && u->cluster->truth.producer_epochs[id_of(u).p[0] - 'a'] > t->sender.epoch) {
+    if (fenced && u->cluster->truth.producer_epochs[user_group(u).p[0] - 'a'] > t->sender.epoch) {
         return true;
     }
     return (t->was_deposed || has_deposed_coordinator(u)) &&
-           (fenced || error == KERR_INVALID_TXN_STATE || error == KERR_INVALID_PRODUCER_ID_MAPPING);
+           (fenced || error == KERR_INVALID_TXN_STATE ||
+            error == KERR_INVALID_PRODUCER_ID_MAPPING) &&
+           excuse(u->w, EXCUSE_DEPOSED);
 }
 
 static void on_error(struct transactor *t, int16_t error)
@@ -237,7 +241,9 @@ static void on_offset(struct transactor *t, const void *answer)
         return;
     }
     // A reversal takes the number for a position, and lowers it.
-    bool is_kept = !u->cluster->truth.rewinding && !u->cluster->truth.rewound_sent;
+    bool is_kept = !u->cluster->truth.rewinding && !u->cluster->truth.rewound_sent &&
+                   truth_follows_key(&u->cluster->truth, OFFSETS_TOPIC, user_group(u)) &&
+                   truth_follows_key(&u->cluster->truth, TXNS_TOPIC, user_group(u));
     if (is_kept && offset > 0) {
         truth_on_fate(&u->cluster->truth, (size_t)offset, FATE_COMMITTED, "its group");
     }
@@ -259,7 +265,14 @@ static void on_done(struct transactor *t, const void *answer)
         t->step = BEGIN;
     } else if (t->step == WRITE) {
         t->added |= t->adding;
+    } else if (t->step == COMMIT_OFFSET) {
+        struct ledger_offset o = {user_group(u), slice_str(topic_names[STEADY]), u->number,
+                                  (int64_t)t->txn};
+        ledger_on_offset(&u->cluster->ledger, o, t->txn, u->began_ns);
+        t->step = END;
     } else if (t->step == END) {
+        ledger_on_outcome(&u->cluster->ledger,
+                          (struct ledger_outcome){t->txn, t->sender.producer_id, t->commits});
         truth_on_fate(&u->cluster->truth, t->txn, t->commits ? FATE_COMMITTED : FATE_ABORTED,
                       "the answer");
         t->offset = t->commits && t->with_offset ? (int64_t)t->txn : t->offset;

@@ -17,15 +17,17 @@
 // - the leader has lost them in a power cut or has won against a member of the ISR that has, and no
 //   replica that has them was eligible, was replaced by an eligible one, or was compared.
 // Under Kafka's controllers the rules of kraft.c take the place of these three.
-// From then on these checks end. The cluster has to recover, its replicas have to become equal, and
-// receipts.h decides whether the records may be missing.
+// From then on these checks end for that partition (losses.c). It has to recover, its replicas have
+// to become equal, and the ledger decides whether the records may be missing.
 #pragma once
 
 #include "broker/base/update.h"
 #include "broker/wire/batch.h"
-#include "sim/world.h"
+#include "sim/ledger/ledger.h"
 
-enum { PARTITIONS_MAX = 4, TOPIC_NAME_MAX = 32 };
+#define SHARES_TOPIC "__share_group_state"
+
+enum { PARTITIONS_MAX = 4, STEADY_PARTITIONS = 3, COORDINATOR_PARTITIONS = 2, TOPIC_NAME_MAX = 32 };
 
 enum fate { FATE_OPEN, FATE_COMMITTED, FATE_ABORTED };
 
@@ -85,6 +87,9 @@ struct partition {
     // The ISR and the ELR before a leader came from the ELR, until a leader commits or writes.
     unsigned replaced;
 
+    bool lost;         // committed records are, in a way that is allowed
+    bool serves_holes; // a damaged replica has led, and its followers may have other bytes
+
     int32_t *leaders; // who has acted as the leader of each epoch; -1: nobody
     size_t leaders_n, leaders_cap;
     struct entry *entries;
@@ -98,6 +103,7 @@ struct partition {
     int64_t stable; // no transaction is open below
     struct {
         bool is, is_pending; // pending: the mirror does not copy yet
+        int64_t parted;      // where the mirror of the other cluster has ended
         int64_t shared;      // both clusters have had the records below
         int64_t offset;      // the same, or 0 if the partition is copied as a whole
         int32_t epoch;       // the highest of the records behind that offset; -1: there were none
@@ -141,9 +147,8 @@ struct txn {
 struct truth {
     struct world *w;
     struct cluster *cluster;
-    bool unclean;      // such elections are enabled
-    bool lost;         // committed records are, in a way that is allowed
-    bool serves_holes; // a damaged replica has led, and its followers may have other bytes
+    bool unclean;    // such elections are enabled
+    bool has_losses; // some partition has lost records
     int64_t zxid;
     unsigned registered;
     int64_t born[BROKERS_MAX]; // the zxid of the first registration of each broker's process
@@ -186,7 +191,6 @@ void truth_check_broker(struct truth *truth, int32_t id, const struct kbroker *b
 void truth_check_in_sync(struct truth *truth, struct partition *p);
 bool truth_leads(const struct partition *p, int32_t id); // and knows its present epoch
 bool truth_has_intact(const struct partition *p, unsigned among);
-void truth_on_loss(struct truth *truth, const struct partition *p);
 struct slice truth_file(const struct truth *truth, int32_t id, const struct plog *log,
                         size_t segment);
 // Of the batches from an offset on.
@@ -200,12 +204,23 @@ void truth_on_damage(struct partition *p, int32_t id, bool is_incomplete);
 // A new leader lacks the committed records from `end` on. Fails the run unless that is allowed.
 void truth_on_short_leader(struct truth *truth, struct partition *p, int32_t id, int64_t end);
 
+// losses.c
+struct ledger_partition truth_in_ledger(const struct partition *p);
+void truth_on_loss(struct truth *truth, struct partition *p, enum excuse why);
+void truth_spread_loss(struct truth *truth); // to the partitions that rely on a lost one
+bool truth_has_lost(const struct truth *truth, const char *topic); // in any partition
+// Whether it knows what is committed: in a partition, in that of a coordinator's key, and in all
+// that share groups rely on.
+bool truth_follows(const struct truth *truth, const char *topic, int32_t index);
+bool truth_follows_key(const struct truth *truth, const char *topic, struct slice key);
+bool truth_follows_shares(const struct truth *truth);
+
 // records.c
 size_t truth_new_sent(struct truth *truth, size_t txn, size_t behind);
 size_t truth_new_txn(struct truth *truth);
 size_t truth_new_copy(struct truth *truth, int64_t offset, bool is_transactional); // in a mirror
 void truth_commit(struct truth *truth, struct partition *p, const struct kbatch *b);
-void truth_on_acknowledged(struct truth *truth, size_t sent, int64_t offset);
+void truth_on_acknowledged(struct truth *truth, struct ledger_batch b); // and tells the ledger
 void truth_on_fate(struct truth *truth, size_t txn, enum fate fate, const char *witness);
 enum fate marker_fate(const struct kbatch *marker);
 uint32_t batch_content(const struct kbatch *b); // a checksum of what a mirror has to keep

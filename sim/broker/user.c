@@ -8,26 +8,54 @@
 
 enum { PATIENCE_MS = 4000, LONG_PATIENCE_MS = 12000, ANSWER_MEMORY_MAX = 1 << 20 };
 
-const char *const topic_names[TOPICS] = {"steady", "scratch"};
+const char *const topic_names[TOPICS] = {"steady", "scratch", "keyed"};
+
+int topic_named(struct slice name)
+{
+    int topic = 0;
+    while (topic < TOPICS && !slice_eq_str(name, topic_names[topic])) {
+        topic++;
+    }
+    return topic;
+}
+
+bool cluster_compacts(const struct cluster *c, int topic)
+{
+    return topic == KEYED || (topic == SCRATCH && c->pair && c->pair->compacts);
+}
+
+struct slice user_group(const struct user *u)
+{
+    return slice_str(u->role == &member_role  ? PAIR_GROUP
+                     : u->role == &owner_role ? "owners"
+                     : u->number == 1         ? "b"
+                                              : "a");
+}
+
+static bool is_writer(const struct user *u)
+{
+    return u->role == &plain_producer_role || u->role == &producer_role ||
+           u->role == &transactor_role || u->role == &member_role;
+}
 
 bool user_works(const struct user *u)
 {
     enum stage stage = u->cluster->stage;
     if (u->role == &linker_role) {
-        return true;
+        return stage != STAGE_DRILL;
     }
     if (u->cluster->pair && !pair_lets_work(u->cluster->pair, u)) {
         return false;
     }
     if (stage == STAGE_DRILL || !u->cluster->has_storm) {
-        return u->role == &plain_producer_role && u->cluster->has_load;
+        return u->cluster->has_load && u->number == 0 &&
+               (u->cluster->has_applications ? is_writer(u) : u->role == &plain_producer_role);
     }
     if (stage == STAGE_BEGIN && u->cluster->truth.registered + 1 != 1U << u->cluster->brokers_n) {
         return false; // the topics of coordinators would get fewer replicas
     }
-    if (u->cluster->truth.lost) {
-        bool has_topic = truth_topic(&u->cluster->truth, topic_names[STEADY]) != NULL;
-        return u->role == (has_topic ? &plain_producer_role : &admin_role) && stage < STAGE_DRAIN;
+    if (user_is_affected(u)) {
+        return is_writer(u) && stage < STAGE_DRAIN;
     }
     if (stage == STAGE_AWAY) {
         return u->role != &admin_role;
@@ -97,7 +125,8 @@ bool user_retries(struct user *u, int16_t error)
 
 void user_end(struct user *u, int16_t error)
 {
-    if (pair_explains_error(u->cluster, error)) {
+    if (pair_explains_error(u->cluster, error) ||
+        (user_is_affected(u) && excuse(u->w, EXCUSE_CLIENT_RESTART))) {
         u->restarts = true;
         return;
     }
@@ -152,7 +181,8 @@ static int32_t known(struct user *u, int32_t broker)
 {
     if (broker < 0) {
         struct metadata_request_topic topics[TOPICS] = {{.name = slice_str(topic_names[STEADY])},
-                                                        {.name = slice_str(topic_names[SCRATCH])}};
+                                                        {.name = slice_str(topic_names[SCRATCH])},
+                                                        {.name = slice_str(topic_names[KEYED])}};
         struct metadata_request q = {.topics = topics, .topics_n = TOPICS};
         user_ask(u, any_broker(u), KAPI_metadata, 9, &q);
     }
@@ -186,7 +216,7 @@ static void take_metadata(struct user *u, const struct metadata_response *a)
 {
     u->controller = a->controller_id;
     for (int32_t i = 0; i < a->topics_n; i++) {
-        int topic = slice_eq_str(a->topics[i].name, topic_names[STEADY]) ? STEADY : SCRATCH;
+        int topic = topic_named(a->topics[i].name);
         for (int32_t k = 0; k < a->topics[i].partitions_n; k++) {
             const struct metadata_response_partition *p = &a->topics[i].partitions[k];
             if (topic == SCRATCH || p->leader_epoch >= u->epochs[topic][p->partition_index]) {
@@ -226,8 +256,7 @@ static void take_frame(struct user *u, struct slice frame)
     } else if (u->key == KAPI_find_coordinator) {
         const struct find_coordinator_response *a = answer;
         u->coordinators[u->seeks] = user_failed(u, a->error_code) ? -1 : a->node_id;
-    } else if (!u->restarts && ((!u->cluster->truth.lost && u->cluster->stage != STAGE_DRILL) ||
-                                u->role == &plain_producer_role || user_works(u))) {
+    } else if (!u->restarts && (is_writer(u) || !user_is_affected(u))) {
         u->role->on_answer(u, u->key, answer);
     }
 }
@@ -307,6 +336,7 @@ static void turn(struct host *h)
             u->restarts = false;
         }
         arena_reset(&u->mem);
+        u->began_ns = u->w->now_ns;
         u->has_sent = false;
         u->send_ns = 0;
         rest(u);

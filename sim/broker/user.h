@@ -11,11 +11,16 @@
 #include "sim/broker/cluster.h"
 
 // STEADY lives for the whole run. SCRATCH is created, grown, trimmed and deleted again and again.
-enum { STEADY, SCRATCH, TOPICS };
+// KEYED also lives for the whole run. It is compacted, and has tombstones.
+enum { STEADY, SCRATCH, KEYED, TOPICS };
+enum { KEYS = 128, KEYED_PARTITIONS = 1 };
 enum { IN_FLIGHT_MAX = 5, BROKER_TIMEOUT_MS = 2500 };
 enum coordinator { OF_GROUP, OF_TRANSACTIONS };
 
 extern const char *const topic_names[TOPICS];
+
+int topic_named(struct slice name); // TOPICS: it is none of them
+bool cluster_compacts(const struct cluster *c, int topic);
 
 struct user;
 
@@ -55,6 +60,7 @@ struct user {
     struct arena mem;
     int32_t broker, waiting, correlation;
     int16_t key, version;
+    int64_t began_ns;
     int64_t until_ns; // the end of its patience or of its rest
     int64_t send_ns;  // when the next request of `out` leaves
     bool has_sent;
@@ -66,6 +72,10 @@ struct user *user_new(struct cluster *c, const struct role *role);
 void user_free(struct user **u);
 bool user_works(const struct user *u); // in this stage
 bool user_may_need_store(const struct user *u);
+struct slice user_group(const struct user *u); // of a transactor: also its transactional id
+// losses.c: it relies on a partition that the truth does not follow. It then need not make
+// progress. A writer goes on for the ledger, and restarts after a fatal error. The others stop.
+bool user_is_affected(const struct user *u);
 
 // These return a broker, or -1 if they have used the round to look for it.
 int32_t user_leader(struct user *u, int topic, int32_t partition);
@@ -81,6 +91,10 @@ bool user_failed(struct user *u, int16_t error);
 // Fails the run, because an application would get this error. One that has met a mirror restarts.
 void user_end(struct user *u, int16_t error);
 void user_succeed(struct user *u);
+
+// admin.c: the settings of a new topic. Returns how many there are.
+int32_t topic_settings(const struct cluster *c, int topic, struct arena *mem,
+                       struct create_topics_request_config v[TIERS_SETTINGS_MAX]);
 
 // features.c: follows cluster.feature_plan. False: it has sent no request.
 bool user_updates_features(struct user *u);
@@ -104,6 +118,7 @@ struct produce {
 };
 
 int32_t outgoing_records(size_t sent);
+void outgoing_label(const struct cluster *c, size_t sent, uint8_t value[LEDGER_LABEL]);
 void user_produce(struct user *u, int32_t broker, const struct produce *p);
 
 // member.c: a group's offset for a partition of STEADY. False: the request has failed.

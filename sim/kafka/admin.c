@@ -94,11 +94,11 @@ void kafka_delete_topics(struct controllers *k, const void *request, void *respo
 {
     const struct delete_topics_request *q = request;
     struct delete_topics_response *a = response;
-    a->responses = kmsg_make(&k->mem, &kmsg_delete_topics_response_result, q->topic_names_n);
-    a->responses_n = q->topic_names_n;
-    for (int32_t i = 0; i < q->topic_names_n; i++) {
-        const struct kraft_topic *t = kraft_image_topic(&k->head, q->topic_names[i]);
-        a->responses[i].name = q->topic_names[i];
+    a->responses_n = q->topics_n + q->topic_names_n; // each version has one of the lists
+    a->responses = kmsg_make(&k->mem, &kmsg_delete_topics_response_result, a->responses_n);
+    for (int32_t i = 0; i < a->responses_n; i++) {
+        a->responses[i].name = q->topics_n ? q->topics[i].name : q->topic_names[i];
+        const struct kraft_topic *t = kraft_image_topic(&k->head, a->responses[i].name);
         a->responses[i].error_code = t ? KERR_NONE : KERR_UNKNOWN_TOPIC_OR_PARTITION;
         if (t) {
             kafka_write(k, (struct kraft_record){.type = KRAFT_REMOVE_TOPIC_RECORD,
@@ -212,7 +212,8 @@ void kafka_elect_leaders(struct controllers *k, const void *request, void *respo
     const struct elect_leaders_request *q = request;
     struct elect_leaders_response *a = response;
     size_t at = 0;
-    must(q->election_type == PREFERRED && !q->topic_partitions);
+    bool is_unclean = q->election_type != PREFERRED; // the operator names all that have no leader
+    must(is_unclean || !q->topic_partitions);
     a->replica_election_results = arena_zalloc(&k->mem, (k->head.tables[KRAFT_TOPICS].n + 1) *
                                                             sizeof(*a->replica_election_results));
     for (const struct kraft_topic *t; (t = kraft_image_next(&k->head, KRAFT_TOPICS, &at));) {
@@ -223,14 +224,50 @@ void kafka_elect_leaders(struct controllers *k, const void *request, void *respo
             arena_zalloc(&k->mem, (size_t)t->partitions_n * sizeof(*r->partition_result));
         for (int32_t i = 0; i < t->partitions_n; i++) {
             struct decision d = kafka_decision(k, t, i);
-            d.election = ELECT_PREFERRED;
-            if (d.was->leader != d.replicas.v[0]) {
+            d.election = is_unclean ? ELECT_UNCLEAN : ELECT_PREFERRED;
+            if (is_unclean ? d.was->leader < 0 : d.was->leader != d.replicas.v[0]) {
                 r->partition_result[r->partition_result_n].partition_id = i;
                 r->partition_result[r->partition_result_n++].error_code =
-                    kafka_decide(k, &d) ? KERR_NONE : KERR_PREFERRED_LEADER_NOT_AVAILABLE;
+                    kafka_decide(k, &d) ? KERR_NONE
+                    : is_unclean        ? KERR_ELIGIBLE_LEADERS_NOT_AVAILABLE
+                                        : KERR_PREFERRED_LEADER_NOT_AVAILABLE;
             }
         }
     }
+}
+
+// ---- what `reeve kafka status` asks
+
+// The operator comes only after all reassignments have ended, so the list is empty.
+void kafka_list_partition_reassignments(struct controllers *k, const void *request, void *response)
+{
+    (void)request;
+    (void)response;
+    size_t at = 0;
+    for (const struct kraft_topic *t; (t = kraft_image_next(&k->head, KRAFT_TOPICS, &at));) {
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            must(t->partitions[i]->r.adding_n + t->partitions[i]->r.removing_n == 0);
+        }
+    }
+}
+
+void kafka_describe_quorum(struct controllers *k, const void *request, void *response)
+{
+    const struct describe_quorum_request *q = request;
+    struct describe_quorum_response *a = response;
+    struct describe_quorum_response_partition *p =
+        kmsg_make(&k->mem, &kmsg_describe_quorum_response_partition, 1);
+    p->leader_id = KAFKA_FIRST_ID + k->leader;
+    p->leader_epoch = k->epoch;
+    p->high_watermark = k->nodes[k->leader].high_watermark;
+    p->current_voters = kmsg_make(&k->mem, &kmsg_describe_quorum_response_replica, KAFKA_VOTERS);
+    p->current_voters_n = KAFKA_VOTERS;
+    for (int32_t i = 0; i < KAFKA_VOTERS; i++) {
+        p->current_voters[i].replica_id = KAFKA_FIRST_ID + i;
+        p->current_voters[i].log_end_offset = host_runs(k->nodes[i].host) ? kafka_log_end(k) : -1;
+    }
+    a->topics = arena_alloc(&k->mem, sizeof(*a->topics));
+    a->topics[a->topics_n++] = (struct describe_quorum_response_topic){q->topics->topic_name, p, 1};
 }
 
 // ---- settings and features

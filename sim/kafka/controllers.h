@@ -32,8 +32,8 @@ struct kafka_options {
     bool unclean, balances;
     void (*on_commit)(struct world *w, const struct kraft_image *m); // before a broker can know
     void (*on_clean_start)(struct world *w, int32_t broker, int64_t previous_epoch);
-    void (*on_rescue)(struct world *w, const struct kraft_topic *t,
-                      int32_t partition); // by an operator
+    // Before the model acts as an operator. False: it leaves the partition alone.
+    bool (*on_rescue)(struct world *w, const struct kraft_topic *t, int32_t partition);
 };
 
 // A controller takes the next request of a connection when it has answered the last one.
@@ -124,7 +124,8 @@ typedef void kafka_handler(struct controllers *k, const void *request, void *res
 kafka_handler kafka_broker_registration, kafka_broker_heartbeat, kafka_allocate_producer_ids,
     kafka_alter_partition, kafka_assign_replicas_to_dirs, kafka_create_topics, kafka_delete_topics,
     kafka_create_partitions, kafka_alter_partition_reassignments, kafka_elect_leaders,
-    kafka_incremental_alter_configs, kafka_update_features;
+    kafka_incremental_alter_configs, kafka_update_features, kafka_describe_quorum,
+    kafka_list_partition_reassignments;
 
 // brokers.c
 const struct register_broker_record *kafka_broker(const struct controllers *k, int32_t id);

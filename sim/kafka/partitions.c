@@ -312,10 +312,9 @@ static void rescue(struct controllers *k, struct decision *d)
     for (int32_t i = 0; i < d->replicas.n; i++) {
         is_due &= kafka_is_active(k, d->replicas.v[i]);
     }
-    if (!is_due) {
+    if (!is_due || !k->o.on_rescue(w, d->topic, d->was->partition_id)) {
         return;
     }
-    k->o.on_rescue(w, d->topic, d->was->partition_id);
     d->election = ELECT_UNCLEAN;
     if (!kafka_decide(k, d) && !kafka_allows_unclean(k, d->topic)) {
         struct config_record r = {KRAFT_OF_TOPIC, arena_copy(&k->mem, d->topic->name), UNCLEAN,

@@ -25,6 +25,8 @@ static const struct route {
               {KAPI_alter_partition_reassignments, 0, true, kafka_alter_partition_reassignments},
               {KAPI_elect_leaders, 0, true, kafka_elect_leaders},
               {KAPI_incremental_alter_configs, 0, true, kafka_incremental_alter_configs},
+              {KAPI_describe_quorum, 0, true, kafka_describe_quorum},
+              {KAPI_list_partition_reassignments, 0, true, kafka_list_partition_reassignments},
               {KAPI_update_features, 0, true, kafka_update_features}};
 
 enum { ROUTES = sizeof(routes) / sizeof(*routes) };

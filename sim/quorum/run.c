@@ -122,7 +122,8 @@ static bool lacks_former_voters(const struct quorum_run *r)
 
 static bool is_healthy(const struct quorum_run *r, struct buf *why)
 {
-    if (r->may_stay_down || lacks_former_voters(r)) {
+    if (r->may_stay_down ? excuse(r->w, EXCUSE_LOST_MAJORITY)
+                         : lacks_former_voters(r) && excuse(r->w, EXCUSE_UNFINISHED_VOTERS)) {
         return r->w->now_ns - r->phase_ns > DOWN_S * SIM_S;
     }
     for (uint32_t i = 0; i < r->nodes_n; i++) {

@@ -1,0 +1,247 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Which disks have a record. The ledger sees each write to a segment when it happens. It finds out
+// what a fault has taken by reading all files before and after the fault.
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/storage/files/names.h"
+#include "broker/wire/batch.h"
+#include "broker/wire/kid.h"
+#include "sim/crashdisk.h"
+#include "sim/ledger/entries.h"
+
+static bool next_batch(struct slice *rest, struct kbatch *b)
+{
+    return kbatch_next(rest, b) == ERR_OK && kbatch_crc_is_valid(b);
+}
+
+// Compaction changes none of these.
+static struct ledger_entry next_record(struct kin *in, const struct kbatch *b)
+{
+    struct krecord r;
+    krecord_next(in, &r);
+    must(in->err == ERR_OK);
+    int64_t ms = krecord_time(b, &r);
+    return (struct ledger_entry){.offset = krecord_offset(b, &r),
+                                 .ms = ms,
+                                 .digest = ledger_digest(r.key, r.value, ms),
+                                 .key = r.key,
+                                 .value = r.value};
+}
+
+// A path /DIR/TOPIC-PARTITION[.MORE]/BASE.log[.MORE]
+struct segment_path {
+    struct slice partition; // TOPIC-PARTITION
+    int64_t base;
+    const char *ending; // after .log
+    bool is_of_replica; // its folder has no further ending
+};
+
+static bool parse_path(const char *path, struct segment_path *to)
+{
+    const char *folder = strchr(path + 1, '/'), *name = strrchr(path, '/');
+    const char *suffix = strstr(name, ".log");
+    if (!suffix || !folder || folder == name) {
+        return false;
+    }
+    const char *end = name;
+    bool is_of_replica = name[-1] >= '0' && name[-1] <= '9';
+    while (!is_of_replica && end > folder + 1 && *end != '.') {
+        end--;
+    }
+    *to =
+        (struct segment_path){slice_of(folder + 1, (size_t)(end - folder - 1)),
+                              strtoll(name + 1, NULL, 10), suffix + strlen(".log"), is_of_replica};
+    return true;
+}
+
+// ---- writes
+
+static struct ledger_log *log_of(const struct ledger_disk *d, const char *path, struct slice folder)
+{
+    char text[PLOG_PATH_MAX];
+    uint8_t id[LEDGER_ID];
+    snprintf(text, sizeof(text), "%.*s/partition.metadata", (int)(strrchr(path, '/') - path), path);
+    struct slice file = crashdisk_peek(d->disk, text);
+    if (file.n < KID_TEXT || !kid_parse(slice_skip(file, file.n - KID_TEXT), id)) {
+        return NULL;
+    }
+    snprintf(text, sizeof(text), "%.*s", SLICE_ARG(folder));
+    char *dash = strrchr(text, '-');
+    *dash = '\0';
+    return ledger_log_get(d->ledger,
+                          (struct ledger_partition){text, id, (int32_t)strtol(dash + 1, NULL, 10)});
+}
+
+static void take_written(struct ledger *l, struct ledger_log *log, const struct kbatch *b,
+                         unsigned disk)
+{
+    struct kin in = kin_of(b->records);
+    size_t number = 0;
+    for (int32_t i = 0; i < b->count; i++) {
+        struct ledger_entry is = next_record(&in, b);
+        struct ledger_entry *e = ledger_entry_find(log, is.offset, is.digest);
+        if (i == 0 && is.value.n >= LEDGER_LABEL && is.value.p[LEDGER_LABEL - 1] == l->site) {
+            number = be32_get(is.value.p);
+        }
+        if (!e) {
+            e = ledger_entry_add(l, log, &is);
+            e->is_marker = b->attributes & KBATCH_CONTROL;
+            e->base = b->base_offset;
+            e->last = kbatch_last_offset(b);
+            e->batch = e->is_marker ? 0 : number;
+            e->size = i == b->count - 1 ? (int32_t)b->bytes.n : 0;
+        }
+        e->epoch = b->leader_epoch > e->epoch ? b->leader_epoch : e->epoch;
+        e->written_on |= disk;
+        e->harm.damaged_on &= ~disk;
+        e->harm.is_destroyed = false;
+    }
+}
+
+static void on_write(void *ctx, const struct crashdisk_written *x)
+{
+    const struct ledger_disk *d = ctx;
+    struct segment_path path;
+    bool is_segment = parse_path(x->path, &path) && path.is_of_replica && !*path.ending;
+    struct ledger_log *log = is_segment ? log_of(d, x->path, path.partition) : NULL;
+    if (!log) {
+        return;
+    }
+    *x->cursor = *x->cursor <= x->from ? *x->cursor : 0;
+    struct slice rest = slice_skip(x->content, *x->cursor);
+    for (struct kbatch b; next_batch(&rest, &b);) {
+        *x->cursor = x->content.n - rest.n;
+        if (*x->cursor > x->from) {
+            take_written(d->ledger, log, &b, 1U << (d - d->ledger->disks));
+        }
+    }
+}
+
+void ledger_add_disk(struct ledger *l, struct crashdisk *disk)
+{
+    struct ledger_disk *d = &l->disks[l->disks_n++];
+    *d = (struct ledger_disk){l, disk};
+    crashdisk_watch(disk, on_write, d);
+}
+
+// ---- looks
+
+struct look {
+    struct ledger_log *log;
+    unsigned disk;
+    bool is_in_log;
+    int64_t first_base; // of the replica's segments; -1: it has none
+};
+
+static void take_copies(void *ctx, struct slice batches)
+{
+    const struct look *x = ctx;
+    for (struct kbatch b; next_batch(&batches, &b);) {
+        struct kin in = kin_of(b.records);
+        for (int32_t i = 0; i < b.count; i++) {
+            struct ledger_entry is = next_record(&in, &b);
+            struct ledger_entry *e = ledger_entry_find(x->log, is.offset, is.digest);
+            if (e) {
+                e->copies.kept |= x->disk;
+                e->copies.in_log |= x->is_in_log ? x->disk : 0;
+            }
+        }
+    }
+}
+
+static void look_at_file(void *ctx, const char *name, struct slice content)
+{
+    struct look *x = ctx;
+    struct segment_path path;
+    if (!strstr(name, x->log->name) || !parse_path(name, &path) ||
+        !slice_eq_str(path.partition, x->log->name)) {
+        return;
+    }
+    x->is_in_log = path.is_of_replica && (!*path.ending || strcmp(path.ending, ".swap") == 0);
+    if (x->is_in_log && (x->first_base < 0 || path.base < x->first_base)) {
+        x->first_base = path.base;
+    }
+    take_copies(x, content);
+}
+
+void ledger_look_at_log(struct ledger *l, struct ledger_log *log)
+{
+    for (size_t i = 0; i < log->n; i++) {
+        log->v[i]->before = log->v[i]->copies;
+        log->v[i]->copies = (struct ledger_copies){0};
+    }
+    l->walk_store(l->owner, log->of, take_copies, &(struct look){.log = log, .disk = IN_STORE});
+    for (int32_t id = 0; id < l->disks_n; id++) {
+        struct look x = {.log = log, .disk = 1U << id, .first_base = -1};
+        crashdisk_walk(l->disks[id].disk, look_at_file, &x);
+        for (size_t i = 0; i < log->n; i++) {
+            struct ledger_entry *e = log->v[i];
+            e->copies.in_log |= e->copies.kept & IN_STORE && e->offset < x.first_base ? x.disk : 0;
+        }
+    }
+}
+
+unsigned ledger_whole_on(const struct ledger_entry *e)
+{
+    return (e->copies.in_log | e->copies.kept) & ~e->harm.damaged_on & (IN_STORE - 1);
+}
+
+// ---- faults
+
+void ledger_before_fault(struct ledger *l)
+{
+    for (struct ledger_log *log = l->logs; log; log = log->next) {
+        ledger_look_at_log(l, log);
+    }
+}
+
+// A log has no gaps, so a fault also damages the copies that follow the first one that it takes.
+static void find_damage(struct ledger_log *log)
+{
+    unsigned cut = 0;
+    for (size_t offset = 0; offset < log->at_cap; offset++) {
+        for (struct ledger_entry *e = log->at[offset]; e; e = e->rival) {
+            cut |= e->before.in_log & ~e->copies.in_log;
+            unsigned gone = e->before.kept & ~(e->copies.kept | e->copies.in_log);
+            unsigned hit = ((cut & e->before.in_log) | gone) & ~e->harm.damaged_on;
+            e->harm.damaged_on |= hit;
+            e->harm.faults += __builtin_popcount(hit);
+            e->harm.is_destroyed |= hit && !ledger_whole_on(e);
+        }
+    }
+}
+
+void ledger_after_fault(struct ledger *l)
+{
+    for (struct ledger_log *log = l->logs; log; log = log->next) {
+        ledger_look_at_log(l, log);
+        find_damage(log);
+    }
+}
+
+void ledger_on_unmount(struct ledger *l)
+{
+    for (struct ledger_log *log = l->logs; log; log = log->next) {
+        ledger_look_at_log(l, log);
+        for (size_t i = 0; i < log->n; i++) {
+            log->v[i]->harm.unmounted = __builtin_popcount(ledger_whole_on(log->v[i]));
+        }
+    }
+}
+
+// The power cut that comes with the loss excuses nothing, because the store has to have a copy.
+void ledger_on_total_loss(struct ledger *l, bool (*is_backed_up)(const char *topic),
+                          int64_t until_ns)
+{
+    for (struct ledger_log *log = l->logs; log; log = log->next) {
+        for (size_t i = 0; i < log->n; i++) {
+            struct ledger_entry *e = log->v[i];
+            int64_t since_ns = e->is_marker ? e->written_ns : e->promised_ns;
+            bool was_lost = since_ns < l->audit_ns && !e->is_served;
+            bool is_saved = is_backed_up(log->of.topic) && since_ns <= until_ns && !was_lost;
+            e->harm = (struct ledger_harm){.order = is_saved ? EXCUSE_NONE : EXCUSE_NO_BACKUP};
+        }
+    }
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The ledger's entries: each record that any broker has written to a log. Only this folder uses
+// them.
+#pragma once
+
+#include "sim/ledger/ledger.h"
+
+// Sets of brokers are bits. The store is one more bit.
+enum { IN_STORE = 1 << BROKERS_MAX };
+
+struct ledger_entry {
+    struct ledger_entry *rival; // another record at the same offset
+    int64_t offset, ms;
+    uint32_t digest;
+    struct slice key, value; // only the beginning of the value
+    int32_t epoch;           // the highest in the header of a copy
+    int32_t size;            // of the batch that it ends; otherwise 0
+    size_t batch, txn;       // their numbers at a client of this cluster; 0: none
+    int64_t base, last;      // the offsets of its batch
+    bool is_marker;
+
+    int64_t written_ns; // for the first time
+    unsigned written_on;
+    // At the last look at the disks, and at the one before it.
+    struct ledger_copies {
+        unsigned in_log; // in a segment of the replica, or in the store before its first segment
+        unsigned kept;   // in any file, also one that is set aside
+    } copies, before;
+
+    int64_t promised_ns; // 0: it is not promised
+    bool was_shown;      // to a client, also by an acknowledgement with acks=1
+    bool is_served;      // in the last reading
+    enum ledger_fate fate;
+    bool is_left_open; // an audit has excused that
+    bool is_released;  // it has expired, or a later record has its key
+
+    // What has happened to it since an audit last read it.
+    struct ledger_harm {
+        unsigned damaged_on; // a fault has taken it or an earlier record, and it has not come back
+        int32_t faults, unmounted;
+        bool is_destroyed, is_given_up;
+        bool is_passed_over; // a broker was elected blindly whose copy is damaged
+        enum excuse order;   // by which it may have been deleted
+    } harm;
+};
+
+struct ledger_log {
+    struct ledger_log *next;
+    struct ledger_partition of;
+    const char *name;
+    struct ledger_entry **v; // in the order of their first writes
+    size_t n, cap;
+    struct ledger_entry **at; // by offset
+    size_t at_cap;
+
+    int32_t unclean_epoch; // of the last such election since the last audit
+    int32_t blind_epoch;
+    bool was_reversed;
+    bool has_lost; // records that may have been committed
+    struct ledger_reading *reading;
+};
+
+struct ledger_txn {
+    struct slice transactional_id;
+    int64_t begun_ns;
+    bool commit_asked;
+    enum ledger_fate told;
+};
+
+// entries.c
+struct ledger_log *ledger_log_get(struct ledger *l, struct ledger_partition p); // or makes it
+bool ledger_log_is_of(const struct ledger_log *log, const char *topic);
+uint32_t ledger_digest(struct slice key, struct slice value, int64_t ms);
+struct ledger_entry *ledger_entries_at(const struct ledger_log *log, int64_t offset);
+struct ledger_entry *ledger_entry_find(const struct ledger_log *log, int64_t offset,
+                                       uint32_t digest);
+// Takes the offset, the time, the digest, the key and the value of `like`.
+struct ledger_entry *ledger_entry_add(struct ledger *l, struct ledger_log *log,
+                                      const struct ledger_entry *like);
+// Of a record of __consumer_offsets. False: it is about something else. A tombstone has offset -1.
+bool ledger_entry_offset(const struct ledger_entry *e, struct ledger_offset *o);
+bool ledger_offsets_share_key(struct ledger_offset a, struct ledger_offset b);
+
+// disks.c
+void ledger_look_at_log(struct ledger *l, struct ledger_log *log); // renews entry.copies
+unsigned ledger_whole_on(const struct ledger_entry *e);
+
+// audit.c
+enum excuse ledger_excuse_of(const struct ledger *l, const struct ledger_log *log,
+                             const struct ledger_entry *e); // if it were missing
+
+// outcomes.c
+// Whether the coordinator of a transaction, or any one (NULL), may have lost its state.
+bool ledger_has_lost_state(const struct ledger *l, const struct ledger_txn *t);
+void ledger_check_outcomes(struct ledger *l);

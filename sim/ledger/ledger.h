@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// struct ledger: what a cluster has promised its clients, and whether it keeps those promises. The
+// ledger sees no broker's memory and no ISR, so a wrong rule of the design cannot excuse a loss.
+//
+//   writes to the disks, faults      --> disks.c    --+
+//   acknowledgements, orders         --> receipts.c --+-> one entry for each record of each log
+//   a reading of every partition     --> audit.c    --> each promised record is served
+//   the same, and the groups' offsets --> outcomes.c --> transactions and offsets are right
+//
+// A record is promised if it was acknowledged with acks=all, if a coordinator has acknowledged the
+// offset or the outcome that it holds, or if an audit has read it. docs/internals/ledger.md has the
+// rules.
+#pragma once
+
+#include "base/arena.h"
+#include "sim/world.h"
+
+enum {
+    LEDGER_ID = 16,
+    LEDGER_OFFSETS_MAX = 128,
+    // The first value of a client's batch begins with the batch's number and ledger.site.
+    LEDGER_LABEL = 5
+};
+
+#define OFFSETS_TOPIC "__consumer_offsets"
+#define TXNS_TOPIC    "__transaction_state"
+
+struct crashdisk;
+struct ledger_log;
+
+// A topic that is created again has another id.
+struct ledger_partition {
+    const char *topic;
+    const uint8_t *topic_id;
+    int32_t index;
+};
+
+typedef void ledger_segment_fn(void *ctx, struct slice batches);
+
+struct ledger {
+    // The owner zeroes the struct and sets these.
+    struct world *w;
+    uint8_t site;       // tells the clients of linked clusters apart
+    int32_t min_insync; // the lowest of any broker
+    bool is_unclean;    // unclean.leader.election.enable
+    void *owner;
+    void (*walk_store)(void *owner, struct ledger_partition p, ledger_segment_fn *each, void *ctx);
+
+    struct ledger_disk {
+        struct ledger *ledger;
+        struct crashdisk *disk;
+    } disks[BROKERS_MAX];
+    int32_t disks_n;
+    struct arena mem;
+    struct ledger_log *logs;
+    struct ledger_txn *txns; // by their numbers
+    size_t txns_cap;
+    const char *deleted_topic; // somebody has asked for that since the last audit
+    int64_t audit_ns;          // when the last audit began
+};
+
+void ledger_add_disk(struct ledger *l, struct crashdisk *disk); // of the next broker
+void ledger_entries_fini(struct ledger *l);
+
+// ---- What clients are told. Each call fails the run if too few disks have got the record.
+
+struct ledger_batch {
+    const char *topic;
+    int32_t partition;
+    int64_t offset;
+    size_t number, txn; // txn 0: none
+    bool is_promised;   // acks=all
+};
+
+struct ledger_offset {
+    struct slice group, topic;
+    int32_t partition;
+    int64_t offset;
+};
+
+struct ledger_outcome {
+    size_t txn;
+    int64_t producer_id;
+    bool commits;
+};
+
+bool ledger_on_batch(struct ledger *l, struct ledger_batch b); // false: an excuse says it is lost
+void ledger_on_offset(struct ledger *l, struct ledger_offset o, size_t txn, int64_t asked_ns);
+void ledger_on_begin(struct ledger *l, size_t txn, struct slice transactional_id);
+void ledger_on_commit_asked(struct ledger *l, size_t txn);
+void ledger_on_outcome(struct ledger *l, struct ledger_outcome o);
+// A promotion passes the promises for a partition on to its mirror.
+void ledger_on_promotion(struct ledger *from, struct ledger *to, struct ledger_partition mirror);
+
+// ---- Faults. Sets of brokers are bits.
+
+// These two enclose each fault that takes bytes from disks for good.
+void ledger_before_fault(struct ledger *l);
+void ledger_after_fault(struct ledger *l);
+void ledger_on_unmount(struct ledger *l); // of all disks, before they go away
+// All disks are lost. The backup of a topic must have what was promised until that time.
+void ledger_on_total_loss(struct ledger *l, bool (*is_backed_up)(const char *topic),
+                          int64_t until_ns);
+
+// ---- Orders that allow a loss.
+
+void ledger_on_deletion(struct ledger *l, const char *topic);
+// The partition may go on without what only other brokers than these have.
+void ledger_give_up(struct ledger *l, struct ledger_partition p, unsigned running);
+void ledger_on_unclean_election(struct ledger *l, struct ledger_partition p, int32_t epoch);
+// A controller has elected this broker without comparing the logs. It may be reported repeatedly.
+void ledger_on_blind_election(struct ledger *l, struct ledger_partition p, int32_t leader,
+                              int32_t epoch);
+void ledger_on_reversal(struct ledger *l, struct ledger_partition p, int64_t from_offset);
+
+// ---- An audit, when all nodes are back.
+
+enum ledger_fate { LEDGER_OPEN, LEDGER_COMMITTED, LEDGER_ABORTED };
+
+struct ledger_served {
+    int64_t offset, ms;
+    struct slice key, value;
+    enum ledger_fate fate;
+};
+
+// The records that the start of a log may have passed.
+struct ledger_expiry {
+    int64_t below_offset, before_ms;
+    int64_t kept_bytes; // those that are followed by so many bytes; 0: none
+    bool is_pruned;     // all that are before the start
+};
+
+// Where an audit finds records that had to give way. The operator must be told of them.
+enum ledger_place { LEDGER_ON_DISK = 1, LEDGER_IN_STORE = 2 };
+
+struct ledger_reading {
+    struct ledger_partition of;
+    struct ledger_expiry expiry;
+    bool is_mirror;     // it ends no transaction by itself
+    int64_t start, end; // the reader sets these
+    bool is_unreadable; // and the operator has an excuse for that
+    bool has_open_txn;  // the ledger sets it, unless it has excused that transaction before
+    unsigned set_aside; // enum ledger_place; the end of the audit sets it
+};
+
+void ledger_begin_audit(struct ledger *l);
+// The reading lasts until the end of the audit. Another one of its partition replaces it.
+void ledger_begin_reading(struct ledger *l, struct ledger_reading *r);
+void ledger_on_served(struct ledger *l, struct ledger_reading *r, struct ledger_served record);
+// The groups and partitions that have had an offset. Returns how many there are.
+size_t ledger_list_offsets(const struct ledger *l, struct ledger_offset v[LEDGER_OFFSETS_MAX]);
+void ledger_on_fetched_offset(struct ledger *l, struct ledger_offset o);
+void ledger_end_audit(struct ledger *l);

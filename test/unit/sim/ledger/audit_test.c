@@ -1,0 +1,332 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The ledger's verdicts, for files that the test writes in the place of three brokers.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "base/mem.h"
+#include "broker/wire/batch.h"
+#include "broker/wire/kid.h"
+#include "sim/crashdisk.h"
+#include "sim/ledger/ledger.h"
+
+enum { DISKS = 3, ALL = 7, RECORDS_MAX = 8, TIME_MS = 1000, TXN = 1 };
+
+static const uint8_t ids[][LEDGER_ID] = {{1}, {2}, {3}};
+static const struct ledger_partition logs[] = {
+    {"t", ids[0], 0}, {"t", ids[0], 1}, {OFFSETS_TOPIC, ids[1], 0}, {TXNS_TOPIC, ids[2], 0}};
+enum { FIRST, SECOND, OFFSETS, TXNS, LOGS };
+
+struct record {
+    int log;
+    struct ledger_served is;
+    bool is_missing;
+};
+
+struct rig {
+    struct world w;
+    struct wall clock;
+    struct arena mem;
+    struct ledger ledger;
+    struct record records[RECORDS_MAX];
+    size_t n;
+    struct ledger_reading readings[LOGS];
+};
+
+static void walk_no_store(void *owner, struct ledger_partition p, ledger_segment_fn *each,
+                          void *ctx)
+{
+    (void)owner, (void)p, (void)each, (void)ctx;
+}
+
+static int set_up(void **state)
+{
+    struct rig *r = *state = mem_zalloc(sizeof(*r));
+    r->ledger =
+        (struct ledger){.w = &r->w, .site = 'A', .min_insync = 2, .walk_store = walk_no_store};
+    for (int i = 0; i < DISKS; i++) {
+        ledger_add_disk(&r->ledger, crashdisk_new(&r->w.rng, &r->clock));
+    }
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct rig *r = *state;
+    for (int i = 0; i < DISKS; i++) {
+        crashdisk_free(&r->ledger.disks[i].disk);
+    }
+    ledger_entries_fini(&r->ledger);
+    arena_fini(&r->mem);
+    mem_free(r);
+    return 0;
+}
+
+// ---- the brokers
+
+static const char *path_of(struct rig *r, int log, const char *name)
+{
+    return arena_fmt(&r->mem, "/one/%s-%d/%s", logs[log].topic, logs[log].index, name);
+}
+
+// Each record has a segment of its own.
+static const char *segment_of(struct rig *r, const struct record *x)
+{
+    return path_of(r, x->log, arena_fmt(&r->mem, "%020d.log", (int)x->is.offset));
+}
+
+static struct record *store(struct rig *r, unsigned disks, int log, struct ledger_served is)
+{
+    struct record *x = &r->records[r->n++];
+    struct buf batch = {0};
+    struct kbatch_builder m;
+    char id[KID_TEXT + 1];
+    is.ms = TIME_MS;
+    is.fate = LEDGER_COMMITTED;
+    *x = (struct record){.log = log, .is = is};
+    r->w.now_ns += SIM_S;
+    kid_fmt(logs[log].topic_id, id);
+    kbatch_begin(&m, &batch, 0, TIME_MS);
+    kbatch_put(&m, is.key, is.value, TIME_MS);
+    kbatch_end(&m);
+    kbatch_assign_offset(batch.p, is.offset, 0);
+    for (; disks; disks &= disks - 1) {
+        struct crashdisk *d = r->ledger.disks[__builtin_ctz(disks)].disk;
+        int fd;
+        crashdisk_place(d, path_of(r, log, "partition.metadata"), slice_str(id));
+        assert_int_equal(crashdisk_open(d, segment_of(r, x), ENV_OPEN_WRITE | ENV_OPEN_CREATE, &fd),
+                         ERR_OK);
+        assert_int_equal(crashdisk_write(d, fd, 0, batch.p, batch.n), ERR_OK);
+        crashdisk_close(d, fd);
+    }
+    buf_fini(&batch);
+    return x;
+}
+
+struct sending {
+    int log;
+    int64_t offset;
+    struct slice key;
+    size_t txn;
+};
+
+static struct record *produce(struct rig *r, unsigned disks, struct sending s)
+{
+    uint8_t label[LEDGER_LABEL] = {0, 0, 0, (uint8_t)(r->n + 1), 'A'};
+    struct slice value = arena_copy(&r->mem, slice_of(label, sizeof(label)));
+    struct record *x =
+        store(r, disks, s.log, (struct ledger_served){s.offset, .key = s.key, .value = value});
+    assert_true(ledger_on_batch(
+        &r->ledger, (struct ledger_batch){"t", logs[s.log].index, s.offset, r->n, s.txn, true}));
+    return x;
+}
+
+static void drop(struct rig *r, unsigned disks, struct record *x)
+{
+    for (; disks; disks &= disks - 1) {
+        crashdisk_lose(r->ledger.disks[__builtin_ctz(disks)].disk, segment_of(r, x));
+    }
+    x->is_missing = true;
+}
+
+static void strike(struct rig *r, unsigned disks, struct record *x)
+{
+    ledger_before_fault(&r->ledger);
+    drop(r, disks, x);
+    ledger_after_fault(&r->ledger);
+}
+
+static void read_all(struct rig *r)
+{
+    ledger_begin_audit(&r->ledger);
+    for (int log = 0; log < LOGS; log++) {
+        r->readings[log].of = logs[log];
+        r->readings[log].end = RECORDS_MAX;
+        ledger_begin_reading(&r->ledger, &r->readings[log]);
+    }
+    for (const struct record *x = r->records; x < r->records + r->n; x++) {
+        if (!x->is_missing) {
+            ledger_on_served(&r->ledger, &r->readings[x->log], x->is);
+        }
+    }
+}
+
+// NULL: there is no failure.
+static void expect(struct rig *r, const char *failure)
+{
+    if (failure ? !strstr(r->w.report.why, failure) : r->w.report.failed) {
+        fail_msg("the verdict is \"%s\"", r->w.report.why);
+    }
+    r->w.report = (struct report){0};
+}
+
+static void audit(struct rig *r, const char *failure)
+{
+    read_all(r);
+    ledger_end_audit(&r->ledger);
+    expect(r, failure);
+}
+
+// ---- records
+
+static void an_acknowledgement_needs_the_minimum_of_disks(void **state)
+{
+    produce(*state, 3, (struct sending){0});
+    expect(*state, NULL);
+    produce(*state, 1, (struct sending){.offset = 1});
+    expect(*state, "only 1 of 2 disks");
+}
+
+static void one_fault_excuses_no_loss(void **state)
+{
+    struct record *x = produce(*state, ALL, (struct sending){0});
+    drop(*state, 6, x);
+    strike(*state, 1, x);
+    audit(*state, "after 1 faults");
+}
+
+static void a_loss_excuses_no_other_record(void **state)
+{
+    struct rig *r = *state;
+    struct record *earlier = produce(r, 3, (struct sending){0});
+    struct record *other = produce(r, 3, (struct sending){.log = SECOND});
+    strike(r, 3, produce(r, 3, (struct sending){.offset = 1}));
+    other->is_missing = true;
+    audit(r, "offset 0 of t-1");
+    other->is_missing = false;
+    audit(r, NULL);
+    assert_int_equal(r->w.fig.excuses[EXCUSE_DESTROYED], 1);
+    drop(r, 3, earlier);
+    audit(r, "offset 0 of t-0");
+}
+
+static void a_last_copy_gives_way_only_to_a_newer_record_and_stays(void **state)
+{
+    struct rig *r = *state;
+    struct record *x = produce(r, ALL, (struct sending){0});
+    strike(r, 3, x);
+    audit(r, "is on 0x4");
+    produce(r, 3, (struct sending){0});
+    audit(r, NULL);
+    assert_int_equal(r->readings[FIRST].set_aside, LEDGER_ON_DISK);
+    drop(r, 4, x);
+    audit(r, "is on 0x0");
+}
+
+static void an_unclean_election_excuses_only_its_partition(void **state)
+{
+    struct rig *r = *state;
+    drop(r, ALL, produce(r, ALL, (struct sending){0}));
+    ledger_on_unclean_election(&r->ledger, logs[SECOND], 1);
+    audit(r, "offset 0 of t-0");
+    ledger_on_unclean_election(&r->ledger, logs[FIRST], 1);
+    audit(r, NULL);
+}
+
+static void a_refused_excuse_fails(void **state)
+{
+    struct rig *r = *state;
+    r->w.opt.refused = EXCUSE_DESTROYED;
+    strike(r, ALL, produce(r, ALL, (struct sending){0}));
+    audit(r, "after 3 faults");
+}
+
+static void compaction_keeps_the_last_record_of_a_key(void **state)
+{
+    struct rig *r = *state;
+    struct record *old = produce(r, ALL, (struct sending){.key = SLICE_LIT("a")});
+    struct record *last = produce(r, ALL, (struct sending){.offset = 1, .key = SLICE_LIT("a")});
+    produce(r, ALL, (struct sending){.offset = 2, .key = SLICE_LIT("b")});
+    drop(r, ALL, old);
+    audit(r, NULL);
+    drop(r, ALL, last);
+    audit(r, "offset 1 of t-0");
+}
+
+static void the_start_of_a_log_passes_only_expired_records(void **state)
+{
+    struct rig *r = *state;
+    drop(r, ALL, produce(r, ALL, (struct sending){0}));
+    r->readings[FIRST].start = 1;
+    audit(r, "offset 0 of t-0");
+    r->readings[FIRST].expiry.before_ms = TIME_MS + 1;
+    audit(r, NULL);
+}
+
+static void what_an_audit_has_read_is_promised(void **state)
+{
+    struct record *x = store(*state, ALL, FIRST, (struct ledger_served){.value = SLICE_LIT("v")});
+    audit(*state, NULL);
+    drop(*state, ALL, x);
+    audit(*state, "offset 0 of t-0");
+}
+
+// ---- offsets and transactions
+
+static void a_group_keeps_its_offset(void **state)
+{
+    struct rig *r = *state;
+    struct ledger_offset o = {SLICE_LIT("g"), SLICE_LIT("t"), 0, 7};
+    struct record *x = store(r, 3, OFFSETS,
+                             (struct ledger_served){.key = SLICE_LIT("\0\1\0\1g\0\1t\0\0\0\0"),
+                                                    .value = SLICE_LIT("\0\3\0\0\0\0\0\0\0\7")});
+    ledger_on_offset(&r->ledger, o, 0, 0);
+    x->is_missing = true;
+    audit(r, "offset 0 of " OFFSETS_TOPIC);
+    x->is_missing = false;
+    read_all(r);
+    ledger_on_fetched_offset(&r->ledger, o);
+    expect(r, NULL);
+    o.offset = 6;
+    ledger_on_fetched_offset(&r->ledger, o);
+    expect(r, "group g has offset 6");
+}
+
+static void a_transaction_has_the_outcome_that_its_producer_was_told(void **state)
+{
+    struct rig *r = *state;
+    const struct ledger_outcome commit = {TXN, 5, true};
+    ledger_on_begin(&r->ledger, TXN, SLICE_LIT("x"));
+    struct record *x = produce(r, ALL, (struct sending){.txn = TXN});
+    audit(r, "transaction 1 is committed");
+    ledger_on_commit_asked(&r->ledger, TXN);
+    ledger_on_outcome(&r->ledger, commit);
+    expect(r, "only 0 of 2 disks");
+    struct record *decision =
+        store(r, 3, TXNS,
+              (struct ledger_served){.key = SLICE_LIT("\0\0\0\1x"),
+                                     .value = SLICE_LIT("\0\0\0\0\0\0\0\0\0\5\0\0\0\0\0\0\2")});
+    ledger_on_outcome(&r->ledger, commit);
+    audit(r, NULL);
+    x->is.fate = LEDGER_OPEN;
+    audit(r, "stays open");
+    x->is.fate = LEDGER_ABORTED;
+    audit(r, "transaction 1 is aborted");
+    strike(r, 3, decision);
+    audit(r, NULL);
+    assert_int_equal(r->w.fig.excuses[EXCUSE_TORN_TRANSACTION], 1);
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(an_acknowledgement_needs_the_minimum_of_disks),
+        TEST(one_fault_excuses_no_loss),
+        TEST(a_loss_excuses_no_other_record),
+        TEST(a_last_copy_gives_way_only_to_a_newer_record_and_stays),
+        TEST(an_unclean_election_excuses_only_its_partition),
+        TEST(a_refused_excuse_fails),
+        TEST(compaction_keeps_the_last_record_of_a_key),
+        TEST(the_start_of_a_log_passes_only_expired_records),
+        TEST(what_an_audit_has_read_is_promised),
+        TEST(a_group_keeps_its_offset),
+        TEST(a_transaction_has_the_outcome_that_its_producer_was_told),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
