@@ -212,6 +212,23 @@ static void permissions_follow_the_lists_in_flight(void **state)
     assert_int_equal(kit_do(k, 1, OP_SET_ACL), ZK_INVALIDACL);
 }
 
+static void set_acl_needs_the_admin_permission(void **state)
+{
+    struct kit *k = *state;
+    for (int32_t perms = 1; perms <= PERM_ALL; perms++) {
+        struct acl acl = {perms, {SLICE_LIT("world"), SLICE_LIT("anyone")}};
+        struct acl_vec list = {&acl, 1};
+        bool is_admin = perms & PERM_ADMIN;
+        kit_create_acl_body(k, "/a", &list, 0);
+        assert_int_equal(kit_do(k, 1, OP_CREATE), ZK_OK);
+        acl.perms = PERM_ALL;
+        kit_set_acl_body(k, "/a", &list, -1);
+        assert_int_equal(kit_do(k, 1, OP_SET_ACL), is_admin ? ZK_OK : ZK_NOAUTH);
+        assert_int_equal(kit_stat(k, "/a").aversion, is_admin);
+        assert_int_equal(kit_remove(k, "/a", -1), ZK_OK);
+    }
+}
+
 static void sessions_must_be_open(void **state)
 {
     struct kit *k = *state;
@@ -656,6 +673,7 @@ int main(void)
         T(sequence_numbers_stop_at_the_end_of_int32),
         T(set_data_and_delete_check_versions),
         T(permissions_follow_the_lists_in_flight),
+        T(set_acl_needs_the_admin_permission),
         T(sessions_must_be_open),
         T(close_takes_exactly_what_the_session_will_own),
         T(undecodable_and_foreign_requests_take_a_zxid),

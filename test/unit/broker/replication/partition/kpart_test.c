@@ -282,6 +282,22 @@ static void test_followers_that_miss_their_leader_keep_min_insync(void **state)
     end(&r);
 }
 
+// A former leader may have committed more than the high watermark of this one shows.
+static void test_a_follower_joins_only_from_the_start_of_the_epoch(void **state)
+{
+    (void)state;
+    struct rig r;
+    lead(&r, 2, 1);
+    append(&r, 10, 100, -1);
+    assign(&r, SELF, 7, 2);
+    assert_int_equal(r.p.high_watermark, 0);
+    fetched(&r, THIRD, 9);
+    assert_null(action(&r, KPART_PROPOSE));
+    fetched(&r, THIRD, 10);
+    assert_non_null(action(&r, KPART_PROPOSE));
+    end(&r);
+}
+
 static void test_a_follower_cuts_what_its_leader_lacks(void **state)
 {
     (void)state;
@@ -303,6 +319,22 @@ static void test_a_follower_cuts_what_its_leader_lacks(void **state)
     end(&r);
 }
 
+// The leader's offsets 5 and 6 are of epoch 4, and the follower's are of epoch 5.
+static void test_a_follower_cuts_an_epoch_that_its_leader_never_had(void **state)
+{
+    (void)state;
+    struct rig r;
+    lead(&r, 3, 1);
+    append(&r, 10, 100, -1);
+    assign(&r, SECOND, 6, 3);
+    step(&r, (struct kpart_event){.type = KPART_RECEIVED,
+                                  .received = {.epoch = 6,
+                                               .diverging = {.epoch = 4, .end = 7},
+                                               .ours = {.epoch = 4, .end = 5}}});
+    assert_int_equal(action(&r, KPART_TRUNCATE)->offset, 5);
+    end(&r);
+}
+
 static void test_the_stable_offset_is_not_below_the_start(void **state)
 {
     (void)state;
@@ -313,6 +345,7 @@ static void test_the_stable_offset_is_not_below_the_start(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_follower_cuts_an_epoch_that_its_leader_never_had),
         cmocka_unit_test(test_the_stable_offset_is_not_below_the_start),
         cmocka_unit_test(test_all_in_sync_replicas_commit),
         cmocka_unit_test(test_a_lower_minimum_first_ends_the_elr),
@@ -324,6 +357,7 @@ int main(void)
         cmocka_unit_test(test_epochs),
         cmocka_unit_test(test_a_follower_that_misses_its_leader_leaves_early),
         cmocka_unit_test(test_followers_that_miss_their_leader_keep_min_insync),
+        cmocka_unit_test(test_a_follower_joins_only_from_the_start_of_the_epoch),
         cmocka_unit_test(test_a_follower_cuts_what_its_leader_lacks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -58,6 +58,35 @@ static void note_aborted(void *firsts, int64_t producer_id, int64_t first_offset
     buf_put_i64(firsts, first_offset);
 }
 
+// ---- retries
+
+// A producer has up to five requests in flight, and may retry all of them.
+static void test_the_last_five_batches_are_deduplicated(void **state)
+{
+    (void)state;
+    struct pkit k;
+    pkit_init(&k, 1);
+    pkit_must_open(&k);
+    pkit_put(&k, "before", 3);
+    for (int32_t last = 0; last < 8; last++) {
+        assert_false(produce(&k, 7, last, 0, k.now.ms).duplicate);
+        for (int32_t sequence = 0; sequence <= last; sequence++) {
+            struct pkit_batch retry = {
+                .tag = "v", .n = 1, .ms = k.now.ms, .producer = 7, .sequence = sequence};
+            struct plog_appended r = pkit_append(&k, &retry);
+            if (last - sequence < 5) {
+                assert_int_equal(r.error, KERR_NONE);
+                assert_true(r.duplicate);
+                assert_int_equal(r.base_offset, 3 + sequence);
+            } else {
+                assert_int_equal(r.error, KERR_OUT_OF_ORDER_SEQUENCE_NUMBER);
+            }
+        }
+        assert_int_equal(plog_state(k.log).end, 3 + last + 1);
+    }
+    pkit_fini(&k);
+}
+
 // ---- snapshots
 
 enum harm { LOST, TORN, CHANGED, FROM_LATER, HARMS };
@@ -351,6 +380,7 @@ static void test_a_read_does_not_pay_for_the_past(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_last_five_batches_are_deduplicated),
         cmocka_unit_test(test_an_open_transaction_outlives_its_snapshots),
         cmocka_unit_test(test_a_snapshot_from_before_the_log_is_not_used),
         cmocka_unit_test(test_a_large_snapshot),

@@ -50,6 +50,30 @@ static void only_members_commit_to_a_group_that_has_some(void **state)
                       });
 }
 
+// The partition may have another owner by then, whose offset the late commit would overwrite.
+static void a_commit_of_an_old_generation_is_refused(void **state)
+{
+    (void)state;
+    kgroup_play(NULL, (struct kgroup_line[]){
+                          {"join A v=3", ""},
+                          {"pass 3000", "A:1 leads A"},
+                          {"sync A", "A:"},
+                          {"join B v=3", ""},
+                          {"join A", "B:2 follows A; A:2 leads A,B"},
+                          {"sync A", "A:"},
+                          {"sync B", "B:"},
+                          {"commit B t/0=9", "B:ok"},
+                          {"as A -1", ""},
+                          {"commit A t/0=5", "A:ILLEGAL_GENERATION"},
+                          {"reload", ""},
+                          {"as A -1", ""},
+                          {"commit A t/0=5", "A:ILLEGAL_GENERATION"},
+                          {"commit A t/1=1", "A:ok"},
+                          {"fetch *", "t/0=9 t/1=1"},
+                          {NULL, NULL},
+                      });
+}
+
 static void an_offset_counts_when_it_is_durable(void **state)
 {
     (void)state;
@@ -389,6 +413,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(without_members_anybody_commits),
         cmocka_unit_test(only_members_commit_to_a_group_that_has_some),
+        cmocka_unit_test(a_commit_of_an_old_generation_is_refused),
         cmocka_unit_test(an_offset_counts_when_it_is_durable),
         cmocka_unit_test(a_commit_that_was_under_way_does_not_bring_a_group_back),
         cmocka_unit_test(a_commit_that_was_under_way_does_not_bring_an_offset_back),
