@@ -48,7 +48,8 @@ static enum err sync_oldest(struct plog *log)
         e = plog_name_sync(log->env, log->path, oldest->base, (enum plog_kind)kind);
     }
     plog_file_drop(&oldest->written);
-    return e;
+    // This includes ERR_NOSPACE: the kernel has dropped the pages, and the next sync would succeed.
+    return e ? plog_fail(log, e, "a sync") : ERR_OK;
 }
 
 static enum err roll_at(struct plog *log, int64_t base)

@@ -69,6 +69,7 @@ struct kqueue {
     struct ktimer flush_timer; // of flush.ms
     struct plog_state state;   // after the last job
     int64_t durable_end;       // while `written` has works: the offset of their first record
+    bool has_failed_sync;      // the records from durable_end on never become durable
 
     // The earliest laps of the journal with an entry of the log that no sync has covered, and that
     // no sync in progress will cover. 0: there is none.

@@ -77,12 +77,11 @@ static void prepare_log(struct kwork *w)
     if (w->epoch >= 0 && !w->open.is_incomplete) {
         plog_begin_epoch(l->plog, w->epoch);
     }
-    if (w->open.flush_messages != INT64_MAX) {
-        // After a crash of the process the last records may be in the page cache only. They must be
-        // durable before a consumer reads them or a producer's retry is acknowledged.
-        (void)!plog_flush(l->plog); // plog_state() reports a failure
-    }
+    // After a crash of the process the last records may be in the page cache only. They must be
+    // durable before a consumer reads them or a producer's retry is acknowledged.
+    enum err e = w->open.flush_messages != INT64_MAX ? plog_flush(l->plog) : ERR_OK;
     w->state = plog_state(l->plog);
+    w->state.unsynced = e && w->state.failed ? w->state.end - w->state.recovery_point : 0;
 }
 
 // With a second folder of the partition, the broker could not start after the directory's repair.
@@ -340,6 +339,8 @@ static void on_opened(struct kstore *s, const struct kwork *w)
         q->index = s->logs_n++;
         q->is_listed = true;
         q->state = w->state;
+        q->durable_end = w->state.end - w->state.unsynced;
+        q->has_failed_sync = w->state.unsynced > 0;
         q->compacts = w->open.conf.cleanup_compact;
         s->logs[q->index] = w->log;
         kstore_note_state(s, w->log, &w->state);

@@ -11,6 +11,9 @@
 // directory's journal, and others by a sync of the log. A sync runs beside the log's jobs, which
 // begin and end it, and all appends that arrive meanwhile share the next one. A deletion of
 // expired segments takes the place of a sync, but does not count as one.
+//
+// If the log fails while appends wait, they end with an error. Their records stay in the log, and
+// each later work reports them as unsynced, so the high watermark never passes them.
 #include "base/mem.h"
 #include "broker/storage/store/store.h"
 
@@ -196,14 +199,15 @@ static bool is_durable(const struct kqueue *q, const struct kwork *w)
 // A work that has waited reports the latest state, but no records that still wait.
 static void update_state(struct kqueue *q, struct kwork *w)
 {
-    q->durable_end = w->state.end;
+    q->has_failed_sync |= q->state.failed;
+    q->durable_end = q->has_failed_sync ? q->durable_end : w->state.end;
     if (w->task->on_unsynced) {
         w->state = q->state;
-        w->state.unsynced = q->state.end - q->durable_end;
     } else {
         w->state.damaged = q->state.damaged;
         w->state.failed = q->state.failed;
     }
+    w->state.unsynced = w->state.end - q->durable_end;
     if (q->state.failed && !w->error) {
         w->error = KERR_KAFKA_STORAGE_ERROR;
     }
@@ -266,7 +270,7 @@ static void on_job(struct kstore *s, struct kstore_job *job)
     struct kdurable durable = {.is_needed = j->must_sync || has_waited};
     q->job = NULL;
     kjournal_of(q)->appends -= j->is_awaited;
-    q->durable_end = has_waited ? q->durable_end : q->state.end;
+    q->durable_end = has_waited || q->has_failed_sync ? q->durable_end : q->state.end;
     q->state = j->state;
     ktail_on_job(&s->tails, &q->tail, j->cached, q->openers ? -1 : j->state.end);
     if (job->job.overran) {
@@ -282,6 +286,7 @@ static void on_job(struct kstore *s, struct kstore_job *job)
     ksyncs_watch(q, &j->state);
     for (struct kwork *w; (w = STAILQ_FIRST(&j->works));) {
         STAILQ_REMOVE_HEAD(&j->works, link);
+        w->state.unsynced = q->has_failed_sync ? w->state.end - q->durable_end : 0;
         if (w->task->op == KSTORE_READ || is_search(w) || (is_lookup(w) && durable.is_needed)) {
             w->state.segments = durable.is_needed ? 0 : w->state.segments; // it may be unsynced
             s->queues.searching -= is_search(w);
