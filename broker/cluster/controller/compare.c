@@ -134,6 +134,12 @@ static const struct kcluster_condition *log_of(const struct kctl *c, const struc
                : NULL;
 }
 
+bool kctl_reports_empty(const struct kctl *c, const struct kctl_partition *p, int32_t id)
+{
+    const struct kcluster_condition *log = log_of(c, p, id);
+    return log && log->end == 0;
+}
+
 // A log has no epoch if all its records were deleted or are in formats 0 and 1. Such a log may end
 // in records of a deposed leader, so only its committed records count against a log with an epoch.
 static bool is_better(const struct kcluster_condition *a, const struct kcluster_condition *b)

@@ -162,6 +162,23 @@ static struct klist *only(int32_t id)
     return klist_new(&id, id >= 0);
 }
 
+// Unclean elections wait for no comparison of logs. But no log has less than an empty one, so any
+// healthy replica replaces it, and one of the ISR comes first.
+static int32_t replace_empty(const struct kctl *c, const struct kctl_partition *p,
+                             const struct klist *all, int32_t empty)
+{
+    int32_t best = empty;
+    for (int32_t i = 0; i < klist_n(all); i++) {
+        int32_t id = all->id[i];
+        bool can_serve = !(penalty(c, p, all, id) & ~PENALTY_CRASHED) && !is_deaf(c, id);
+        if (can_serve && !kctl_reports_empty(c, p, id) &&
+            (best == empty || klist_has(p->state.isr, id) > klist_has(p->state.isr, best))) {
+            best = id;
+        }
+    }
+    return best;
+}
+
 // Every live member of the ISR has crashed or is damaged, and may have lost records. Only the new
 // leader stays in the ISR. The others must catch up first, or the next election would assume that
 // they are complete.
@@ -177,7 +194,8 @@ static int32_t choose_after_crash(const struct kctl *c, const struct kctl_topic 
         return -1;
     }
     bool stays = !p->prefer && klist_has(crashed, p->state.leader);
-    return stays ? p->state.leader : first_of(all, crashed);
+    int32_t id = stays ? p->state.leader : first_of(all, crashed);
+    return t->unclean && kctl_reports_empty(c, p, id) ? replace_empty(c, p, all, id) : id;
 }
 
 // Every member of the ISR is down or incomplete. If all replicas have reported, the best log has

@@ -190,6 +190,7 @@ void kctl_on_conditions(struct kctl *c, const struct kctl_event *ev);
 void kctl_drop_reports(struct kctl *c, struct kctl_broker *b);
 enum kflaw kctl_flaw(const struct kctl_partition *p, int32_t id);
 bool kctl_reports_incomplete(const struct kctl_partition *p, int32_t id); // even if forced
+bool kctl_reports_empty(const struct kctl *c, const struct kctl_partition *p, int32_t id);
 // Whether there are several logs to compare, and every live member of the ISR can report.
 bool kctl_can_compare(const struct kctl *c, const struct kctl_partition *p, const struct klist *of);
 // Whether the election after a crash of the ISR must wait for more reports.

@@ -154,6 +154,46 @@ static void test_an_unclean_election_takes_the_best_live_log(void **state)
     expect(2, 3, "2");
 }
 
+// The ISR returns from a crash. The reports arrive before broker 1 has answered the roll call.
+static void test_an_unclean_election_passes_over_an_emptied_replica(void **state)
+{
+    static const struct {
+        struct ids isr;
+        const char *dead, *silent;
+        int64_t ends[3]; // -1: not reported
+        enum kflaw flaw_of_2;
+        int32_t leader;
+    } cases[] = {
+        {{1, {1}}, "", "", {0, -1, -1}, KFLAW_NONE, 2},
+        {{1, {1}}, "", "", {0, 0, 50}, KFLAW_NONE, 3},
+        {{1, {1}}, "", "", {0, 0, 0}, KFLAW_NONE, 1},
+        {{1, {1}}, "", "", {0, 50, -1}, KFLAW_INCOMPLETE, 3},
+        {{1, {1}}, "2", "3", {0, -1, -1}, KFLAW_NONE, -1}, // until it answers, or its session ends
+        {{1, {1}}, "23", "", {0, -1, -1}, KFLAW_NONE, 1},  // it waits for no absent broker
+        {{1, {1}}, "", "", {-1, -1, -1}, KFLAW_NONE, 1},   // and for no report
+        {{1, {1}}, "", "", {10, -1, -1}, KFLAW_NONE, 1},
+        {{2, {1, 3}}, "", "", {0, -1, -1}, KFLAW_NONE, 3},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        setup(state);
+        rig.unclean = true;
+        feed_topic();
+        assert_int_equal(propose(1, 0, 0, cases[i].isr), KERR_NONE);
+        reporting_brokers("123", "");
+        rig.silent_ids = "123";
+        reporting_brokers(cases[i].dead, "123");
+        for (int32_t id = 1; id <= 3; id++) {
+            report_flaw(id, id == 2 ? cases[i].flaw_of_2 : KFLAW_NONE, cases[i].ends[id - 1]);
+        }
+        rig.silent_ids = cases[i].silent;
+        reporting_brokers(cases[i].dead, "123");
+        assert_int_equal(rig.partitions[0].leader, cases[i].leader);
+        reporting_brokers("23", "123");
+        assert_int_equal(rig.partitions[0].leader, 1);
+        teardown(state);
+    }
+}
+
 static void test_an_incomplete_replica_is_forced_if_it_has_the_most(void **state)
 {
     (void)state;
@@ -438,6 +478,7 @@ int main(void)
         RULE(test_a_longer_log_in_an_old_format_loses),
         RULE(test_a_log_without_epochs_wins_by_committed_records),
         RULE(test_an_unclean_election_takes_the_best_live_log),
+        cmocka_unit_test(test_an_unclean_election_passes_over_an_emptied_replica),
         RULE(test_an_incomplete_replica_is_forced_if_it_has_the_most),
         RULE(test_after_a_crash_of_all_the_longest_log_leads),
         RULE(test_a_crashed_replica_waits_for_a_while_only),
