@@ -311,6 +311,33 @@ static void test_a_failed_acknowledgement_can_be_retried(void **state)
     assert_string_equal(exchange(&a, 1, 1, KSHARE_ACCEPT), "");
 }
 
+static void delete_state(int32_t partition)
+{
+    struct delete_share_group_state_request_partition p = {.partition = partition};
+    struct delete_share_group_state_request_topic t = {topic_id, &p, 1};
+    struct delete_share_group_state_request q = {slice_str(group), &t, 1};
+    krig_ask(r, admin, KAPI_delete_share_group_state, 0, 1, &q);
+    const struct delete_share_group_state_response *a =
+        krig_answer(r, admin, KAPI_delete_share_group_state, 0, 1);
+    assert_int_equal(a->results->partitions->error_code, 0);
+}
+
+// Java's consumer would throw the error of the write that finds the state gone.
+static void test_a_deleted_state_is_loaded_again_without_an_error(void **state)
+{
+    (void)state;
+    begin("", 0);
+    produce(0, 2, 1);
+    struct member a = join("a"), b = join("b");
+    assert_string_equal(fetch(&a), "[0] 0-1:1");
+    assert_string_equal(fetch(&b), "");
+    delete_state(0);
+    krig_pass_ms(r, LOCK_MS); // the expiry of the locks is written
+    assert_true(fake_env_logged(r->f, "cannot write the state of share group g"));
+    initialize(0, 2, 1);
+    assert_string_equal(fetch(&b), "[0] 1-1:1");
+}
+
 // The log loses all records, and has grown beyond its old end when the next member comes.
 static void test_new_records_at_lost_offsets_are_delivered(void **state)
 {
@@ -850,6 +877,7 @@ int main(void)
         TEST(test_locks_stay_while_the_coordinator_is_away),
         TEST(test_a_fetch_locks_nothing_while_its_acknowledgement_waits),
         TEST(test_a_failed_acknowledgement_can_be_retried),
+        TEST(test_a_deleted_state_is_loaded_again_without_an_error),
         TEST(test_new_records_at_lost_offsets_are_delivered),
         TEST(test_records_of_a_later_epoch_of_the_same_leader_stay_done),
         TEST(test_a_full_disk_confirms_nothing_and_loses_nothing),
