@@ -12,15 +12,28 @@ BUILD = os.path.dirname(harness.REEVE_BIN)
 SHELL = os.path.join(BUILD, "reeve")
 
 
-def run(*words, code=0, stdin=None, text=True):
+def finish(*words, code=0, stdin=None):
     done = subprocess.run([SHELL, *map(str, words)], capture_output=True, check=False, input=stdin,
-                          text=text)
+                          text=True)
     assert done.returncode == code, f"{words}: {done.stdout}{done.stderr}"
-    return done.stdout + done.stderr if text else done.stdout
+    return done
+
+
+def run(*words, **options):
+    """All that the shell says, with its warnings. To parse a result, use output()."""
+    done = finish(*words, **options)
+    return done.stdout + done.stderr
+
+
+def output(*words):
+    """The output of a command that has no reason for a warning."""
+    done = finish(*words)
+    assert not done.stderr, f"{words}: {done.stderr}"
+    return done.stdout
 
 
 def data_of(folder, path):
-    nodes = json.loads(run("snapshot", "--replay", "--json", folder))["nodes"]
+    nodes = json.loads(output("snapshot", "--replay", "--json", folder))["nodes"]
     return next((node["data"] for node in nodes if node["path"] == path), None)
 
 

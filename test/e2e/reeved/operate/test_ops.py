@@ -17,7 +17,16 @@ import kazoo.client
 import kazoo.handlers.threading
 import pytest
 import zk
-from backups import SHELL, backups_of_nodes, data_of, kazoo_of, restored, run
+from backups import (
+    SHELL,
+    backups_of_nodes,
+    data_of,
+    finish,
+    kazoo_of,
+    output,
+    restored,
+    run,
+)
 
 pytestmark = pytest.mark.reeve_only(reason="Apache's server has nothing of this")
 
@@ -113,7 +122,7 @@ def test_completion(server, words, found):
 
 
 def backup(server, to):
-    return json.loads(run("--json", "backup", server.data_dir, to))
+    return json.loads(output("--json", "backup", server.data_dir, to))
 
 
 class Writer(threading.Thread):
@@ -147,8 +156,9 @@ class Writer(threading.Thread):
 
 @pytest.mark.parametrize("kind, other", [("reeve", "apache"), ("apache", "reeve")])
 def test_backup_while_clients_write(make_server, tmp_path, kind, other):
-    """Any moment since the first backup can be restored, and the other program continues there."""
-    server = make_server({"snapCount": 60}, kind)
+    """Any moment since the first backup can be restored, and the other program continues there.
+    The server keeps its logs, because the writer may get any distance ahead of a backup."""
+    server = make_server({"snapCount": 60, "autopurge.purgeInterval": 0}, kind)
     to = tmp_path / "backup"
     writer = Writer(server)
     runs = []
@@ -171,6 +181,34 @@ def test_backup_while_clients_write(make_server, tmp_path, kind, other):
     client.set("/n", b"new")
     client.stop()
     client.close()
+
+
+def test_backup_that_the_purge_has_overtaken(make_server, tmp_path):
+    """It warns and begins anew, and only the moments between the two runs are lost."""
+    server = make_server({"snapCount": 60})
+    to, target = tmp_path / "backup", tmp_path / "target"
+    target.mkdir()
+    client = kazoo_of(server)
+    client.create("/n", b"first")
+    first = backup(server, to)
+    lost = client.set("/n", b"lost").mzxid
+
+    def write_and_see_it_purged():
+        for _ in range(60):
+            client.set("/n", b"last")
+        names = os.listdir(os.path.join(server.data_dir, "version-2"))
+        return min(int(name[4:], 16) for name in names if name.startswith("log.")) > lost
+
+    harness.poll_until(write_and_see_it_purged, 60, "the purge")
+    client.stop()
+    client.close()
+    server.stop()
+    done = finish("--json", "backup", server.data_dir, to)
+    assert "begins anew with a snapshot" in done.stderr
+    for saved, value in (first, "first"), (json.loads(done.stdout), "last"):
+        run("restore", "--replace", "--zxid", saved["zxid"], to, target)
+        assert data_of(target, "/n") == value
+    assert "were not copied" in run("restore", "--replace", "--zxid", hex(lost), to, target, code=1)
 
 
 def test_backup_that_was_cut_off_or_damaged(make_server, tmp_path):
@@ -224,7 +262,8 @@ def test_moments_before_a_gap_are_restored(make_server, tmp_path):
     for _ in range(2):
         zk.Conn(server.port).close()
         run("backup", server.data_dir, to)
-    read = [json.loads(line)["read"] for line in run("--json", "backup", "--check", to).split()]
+    read = [json.loads(line)["read"]
+            for line in output("--json", "backup", "--check", to).split()]
     assert restored(to, tmp_path / "target") == [1]
     assert restored(to, tmp_path / "target", "--time", read[4]) == [1, 2, 3, 4, 5]
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import harness
 import pytest
 import zk
-from backups import SHELL, backups_of_nodes, restored, run
+from backups import SHELL, backups_of_nodes, output, restored, run
 
 pytestmark = pytest.mark.reeve_only(reason="Apache's server has nothing of this")
 DAY_MS = 24 * 60 * 60 * 1000
@@ -161,7 +161,7 @@ def test_a_hole_behind_the_files_of_apache_is_no_election(make_server, tmp_path)
     folder = Path(server.data_dir) / "version-2"
     create(server, "/1")
     server.stop()
-    last = json.loads(run("--json", "backup", server.data_dir, to))["zxid"][2:]
+    last = json.loads(output("--json", "backup", server.data_dir, to))["zxid"][2:]
     server.start()
     for epoch in (1, 2):
         jump_to_epoch(server, epoch)
@@ -238,7 +238,7 @@ def test_members_name_one_state_by_different_zxids(tmp_path, old, number, code):
 
 def test_a_zxid_of_an_earlier_history_is_found(make_server, tmp_path, old):
     to = old[1]
-    last = json.loads(run("--json", "backup", "--check", to).split()[-1])["zxid"]
+    last = json.loads(output("--json", "backup", "--check", to).split()[-1])["zxid"]
     run("backup", "--new-history", make_server().data_dir, to)
     assert restored(to, tmp_path / "target", "--zxid", last) == ALL
     assert "no transaction 0x99" in run("restore", "--replace", "--zxid", 99, to, old[0], code=1)
@@ -404,7 +404,8 @@ def test_restore_keeps_a_linked_folder(old, disk, named):
     with tempfile.TemporaryDirectory(dir=disk) as scratch:
         real = shutil.move(data / "version-2", Path(scratch) / "files")
         (data / "version-2").symlink_to(real)
-        said = json.loads(run("--json", "restore", "--replace", "--backup", 2, to, data / named))
+        said = json.loads(output("--json", "restore", "--replace", "--backup", 2, to,
+                                 data / named))
         assert (data / "version-2").is_symlink()
         assert [path.name for path in real.glob("[ls]*")] == [f"snapshot.{said['zxid'][2:]}"]
         assert contents(Path(said["old"])) == before
