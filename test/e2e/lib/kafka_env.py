@@ -5,21 +5,15 @@ Kafka 0.9.0.1 keeps its whole state in ZooKeeper. Brokers are ephemeral nodes, a
 created /controller is the controller. Topics, leaders, deletions and the offsets of old consumers
 are data that others watch. So Kafka tests a coordination service harder than most other programs.
 
-The jars come from the npm package kafka-please. They are downloaded once into $REEVE_CACHE
-(build/cache) and checked against a pinned hash. The repository has none of them. Every process
-started here ends with the test run (setpriv --pdeathsig), and every wait polls with a deadline.
+Maven fetches the jars, whose checksums are in broker/jars.txt. Every process started here ends with
+the test run (setpriv --pdeathsig), and every wait polls with a deadline.
 """
 
 import collections
-import base64
-import hashlib
 import json
-import os
 import shutil
 import signal
 import subprocess
-import tarfile
-import tempfile
 from pathlib import Path
 
 from kazoo.client import KazooClient
@@ -29,14 +23,11 @@ from kazoo.retry import KazooRetry
 import harness
 from harness import cache_dir, lacking, poll_until
 
-PACKAGE = "kafka-please@1.0.1"
-PACKAGE_SHA512 = ("BSqWhHmLZOTW0yJVvU96UJBWNSzFcKX1FTtIz95AnVxmKFZx8FyG2gmBHBT2e4UA"
-                  "oz1Xk6NwJta+0HgsDCwtEQ==")
+RELEASE = "0.9.0.1"
+PINS = Path(__file__).parent / "broker" / "jars.txt"
 CHROOT = "/kafka"
 SESSION_MS = 6000
 EYE_S = 60
-# Jars of the package that brokers and tools never load. Without them a JVM starts in half the time.
-JARS_UNUSED = ("javadoc", "scaladoc", "sources", "-test", "jersey", "jetty", "connect", "hk2")
 LAUNCHER = ["setpriv", "--pdeathsig", "KILL"]
 LOG4J = """log4j.rootLogger=INFO, out
 log4j.appender.out=org.apache.log4j.ConsoleAppender
@@ -67,42 +58,13 @@ def spawn(argv, out, err):
                                 stdout=out_file, stderr=err_file)
 
 
-def kafka_jars():
-    """Returns the class path of Kafka. Downloads the package if it is not in the cache."""
-    libs = cache_dir() / PACKAGE / "libs"
-    if not libs.is_dir():
-        fetch(libs.parent)
-    jars = sorted(j for j in libs.glob("*.jar") if not any(u in j.name for u in JARS_UNUSED))
-    assert any(j.name == "kafka_2.11-0.9.0.1.jar" for j in jars), f"no Kafka in {libs}: remove it"
-    return ":".join(map(str, jars))
-
-
-def fetch(home):
-    """Fills `home` with a single rename, so that an interrupted download leaves nothing that looks
-    complete."""
-    need_programs(npm="npm")
-    home.parent.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=home.parent) as tmp:
-        got = subprocess.run(["npm", "pack", "--silent", PACKAGE], cwd=tmp, text=True,
-                             capture_output=True, timeout=120, check=False)
-        tarballs = list(Path(tmp).glob("*.tgz"))
-        if got.returncode != 0 or len(tarballs) != 1:
-            lacking(f"npm pack {PACKAGE} failed: {got.stderr.strip()[-300:]}")
-        digest = base64.b64encode(hashlib.sha512(tarballs[0].read_bytes()).digest()).decode()
-        assert digest == PACKAGE_SHA512, f"{PACKAGE} is not the package known here"
-        made = Path(tmp, "made", "libs")
-        made.mkdir(parents=True)
-        with tarfile.open(tarballs[0]) as tar:
-            for member in tar:
-                path = Path(member.name)
-                if str(path.parent) == "package/kafka/libs" and path.suffix == ".jar":
-                    with tar.extractfile(member) as jar:
-                        (made / path.name).write_bytes(jar.read())
-        try:
-            made.parent.rename(home)
-        except OSError:  # another worker was faster
-            if not home.exists():
-                raise
+def pinned_jars(pins, release):
+    """Returns the class path of a section in a file of pins. Maven fetches what the cache lacks."""
+    done = subprocess.run([Path(harness.REPO, "tools", "apache-release"), "--pins", pins, release],
+                          capture_output=True, text=True, check=False)
+    if done.returncode:
+        lacking(done.stderr.strip())
+    return done.stdout.strip()
 
 
 class Broker:
@@ -162,7 +124,7 @@ class Cluster:
 
     def __init__(self, home, server, brokers=3):
         self.home, self.server = home, server
-        self.class_path = kafka_jars()
+        self.class_path = pinned_jars(PINS, RELEASE)
         self.connect = server.hosts + CHROOT
         self.log4j = home / "log4j.properties"
         self.log4j.write_text(LOG4J)

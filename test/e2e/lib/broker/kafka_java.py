@@ -9,7 +9,7 @@ import subprocess
 import harness
 import kwire
 from harness import free_port, poll_until
-from kafka_env import LAUNCHER
+from kafka_env import LAUNCHER, pinned_jars
 
 RELEASE = "3.9.1"
 RELEASE_3 = RELEASE + "-server"  # with the jars of the server
@@ -25,16 +25,11 @@ BACKGROUND_JAVA = [*LAUNCHER, *JAVA, "-XX:-PrintWarnings", "-Xms128m"]
 @functools.cache
 def class_path(release=RELEASE):
     """The jars, fetched by Maven the first time, and the compiled programs of this folder."""
-    tool = os.path.join(harness.REPO, "tools", "apache-release")
     pins = os.path.join(HERE, "jars.txt")
     if release.startswith((RELEASE, RELEASE_4)):
         pins = os.path.join(harness.REPO, "tools",
                             "kafka-4-jars.txt" if release == RELEASE_4 else "kafka-jars.txt")
-    done = subprocess.run([tool, "--pins", pins, release], capture_output=True, text=True,
-                          check=False)
-    if done.returncode:
-        harness.lacking(done.stderr.strip())
-    jars = [done.stdout.strip()]
+    jars = [pinned_jars(pins, release)]
     if release in RELEASES_BETWEEN:
         jars += [jar for jar in class_path(RELEASE_4).split(":") if RELEASE_4 + ".jar" not in jar]
     return ":".join(jars)
