@@ -4,16 +4,13 @@
 // topics that the cluster does not have.
 #include "broker/backup/audit.h"
 
-#include "base/slice_text.h"
 #include "broker/backup/archive.h"
 #include "broker/backup/inspect.h"
 #include "broker/config/remote.h"
-#include "broker/storage/tier/manifest.h"
-#include "broker/wire/kid.h"
+#include "broker/replication/remote/inventory.h"
 
 enum {
     LISTED_MAX = 100,
-    FOLDERS_MAX = 1 << 20,
     FIRST_BACKUP_MS = 10000 // which a new owner gets to write its backup
 };
 
@@ -53,46 +50,11 @@ void kaudit_add_diverged(struct kaudit *op, const char *text)
 
 // ---- on the thread
 
-// The segments or the backups of one topic.
-struct folder {
-    struct kname name; // first
-    struct kmsg_uuid topic_id;
-    int64_t bytes;
-};
-
 struct work {
     struct kprefix_claim own;
     bool expects_backup;
-    struct knames folders;
+    struct kinventory inventory;
 };
-
-static bool add_object(void *audit, const char *name, uint64_t size)
-{
-    static const struct slice backups = SLICE_LIT(".reeve/partitions/");
-    struct kaudit *op = audit;
-    struct work *w = op->work;
-    must(name);
-    struct slice whole = slice_str(name), rest = slice_skip(whole, strlen(op->prefix)), suffix;
-    struct ktier_record r;
-    bool is_backup = slice_has_prefix(rest, backups);
-    if (!is_backup && !ktier_name_parse(rest, &r, &suffix)) {
-        return true;
-    }
-    rest = slice_skip(rest, is_backup ? backups.n : 0);
-    struct slice first = slice_cut(&rest, '/'), path = slice_head(whole, whole.n - rest.n);
-    if (is_backup && !kid_parse(first, r.of.topic_id)) {
-        return true;
-    }
-    struct folder *f = (struct folder *)knames_get(&w->folders, path);
-    if (!f) {
-        f = arena_zalloc(op->mem, sizeof(*f));
-        f->name.name = slice_str(arena_fmt(op->mem, "%.*s", SLICE_ARG(path)));
-        memcpy(f->topic_id.bytes, r.of.topic_id, KTIER_ID);
-        knames_put(&w->folders, &f->name);
-    }
-    f->bytes += (int64_t)(size & INT32_MAX);
-    return w->folders.n < FOLDERS_MAX;
-}
 
 static enum err check_object(struct kaudit *op, int32_t object, int32_t *group_partitions)
 {
@@ -116,7 +78,7 @@ static enum err check_object(struct kaudit *op, int32_t object, int32_t *group_p
 static enum err run(struct ktransfer *t)
 {
     struct kaudit *op = (struct kaudit *)t;
-    const struct work *w = op->work;
+    struct work *w = op->work;
     struct kprefix_claim c;
     enum err e = kprefix_claim_get(&t->call, op->prefix, KPREFIX_CLAIM_OWNER, &c);
     bool is_ours = !e && kprefix_claim_same_owner(&c, &w->own);
@@ -134,7 +96,7 @@ static enum err run(struct ktransfer *t)
     for (int32_t i = KSAVED_CLUSTER; has_backup && i < end && !e; i++) {
         e = check_object(op, i, &end);
     }
-    return e ? e : kbucket_list(&t->call, op->prefix, add_object, op);
+    return e ? e : kinventory_take(&w->inventory, &t->call);
 }
 
 // ---- on the loop
@@ -143,14 +105,13 @@ static void on_run(struct ktransfer *t)
 {
     struct kaudit *op = (struct kaudit *)t;
     struct work *w = op->work;
-    struct kname **all = knames_sorted(&w->folders, op->mem);
-    for (size_t i = 0; i < w->folders.n && !t->err; i++) {
-        const struct folder *f = (struct folder *)all[i];
+    for (size_t i = 0; i < w->inventory.n; i++) {
+        const struct kinventory_folder *f = w->inventory.v[i];
         if (!ktopics_get_id(&op->remote->meta->topics, &f->topic_id)) {
-            kaudit_add_stray(op, (const char *)f->name.name.p, f->bytes);
+            kaudit_add_stray(op, f->path, f->bytes);
         }
     }
-    knames_fini(&w->folders);
+    kinventory_fini(&w->inventory);
     if (t->err) {
         kaudit_refuse(op, KERR_UNKNOWN_SERVER_ERROR, t->call.why);
     }
@@ -176,7 +137,7 @@ bool kaudit_begin(struct kremote *r, struct kreplicas *replicas, struct kaudit *
     }
     struct work *w = op->work = arena_zalloc(op->mem, sizeof(*w));
     w->expects_backup = kowner_own_claim(r, &w->own) && r->set->remote_backup_ms >= 0;
-    knames_init(&w->folders, r->env->seed);
+    kinventory_init(&w->inventory, op->prefix, r->env->seed);
     op->transfer = (struct ktransfer){.kind = KTRANSFER_OTHER, .run = run, .done = on_run};
     ktransfer_begin(&r->transfers, &op->transfer);
     return true;

@@ -31,7 +31,7 @@ static bool is_watched(const struct kmetadata *meta)
 
 struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_update *n)
 {
-    struct kmetadata_delta d = {.spent = n};
+    struct kmetadata_delta d = {.spent = n, .is_after_gap = n->is_after_gap};
     meta->version++;
     if (n->type == KCLUSTER_BROKERS) {
         d.spent = meta->brokers;
@@ -58,7 +58,6 @@ struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_u
             ktopics_configure(meta);
         }
     } else {
-        d.is_after_gap = n->is_after_gap;
         ktopics_apply(meta, n, &d);
     }
     return d;

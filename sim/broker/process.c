@@ -130,6 +130,9 @@ static void step(struct host *h, const struct env_event *ev)
         if (u && follows_truth(h)) {
             contract_on_update(&b->contract, u);
         }
+        if (u && u->is_after_gap) {
+            h->cluster->tiers.skipped_ns[b->id] = h->w->now_ns;
+        }
         kbroker_step(b->run.broker, ev);
         if (u && !h->dropping && follows_truth(h)) {
             mirrors_on_metadata(b);

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "broker/server/parts.h"
 #include "sim/broker/user.h"
 #include "sim/store.h"
 
@@ -191,7 +192,7 @@ static void note_times(struct cluster *c)
     for (int32_t id = 0; id < c->brokers_n; id++) {
         if (c->tiers.boots[id] != c->brokers[id].host->boots) {
             c->tiers.boots[id] = c->brokers[id].host->boots;
-            c->tiers.booted_ns[id] = c->w->now_ns;
+            c->tiers.skipped_ns[id] = c->w->now_ns;
         }
     }
     for (struct topic *t = c->truth.topics; t; t = t->older) {
@@ -199,14 +200,27 @@ static void note_times(struct cluster *c)
     }
 }
 
+static bool is_reported(const struct cluster *c, const struct s3_object *o)
+{
+    bool is = false;
+    for (int32_t id = 0; id < c->brokers_n; id++) {
+        const struct kbroker *b = c->brokers[id].run.broker;
+        const struct kleftovers *x = b ? &b->remote.leftovers : NULL;
+        for (size_t i = 0; x && x->is_in_charge && i < x->found.n; i++) {
+            is |= slice_has_prefix(slice_str(o->name), slice_str(x->found.v[i]->path));
+        }
+    }
+    return is;
+}
+
 // Kafka's controllers keep no evidence of a deletion. So there only the brokers of its replicas
-// know of it, until one of them has recorded it.
+// know of it, until one of them has recorded it. If all miss it, the status must report the objects.
 bool tiers_excuse_leftover(const struct cluster *c, const struct partition *p,
                            const struct s3_object *o)
 {
-    bool is_forgotten = c->w->opt.kraft;
+    bool is_forgotten = c->w->opt.kraft && is_reported(c, o);
     for (int32_t id = 0; id < c->brokers_n; id++) {
-        is_forgotten &= !(p->assigned & 1U << id) || c->tiers.booted_ns[id] > p->topic->seen_ns;
+        is_forgotten &= !(p->assigned & 1U << id) || c->tiers.skipped_ns[id] > p->topic->seen_ns;
     }
     return p->removed_ns ? o->note >= p->removed_ns && excuse(c->w, EXCUSE_LATE_OBJECT)
                          : is_forgotten && excuse(c->w, EXCUSE_FORGOTTEN_TOPIC);

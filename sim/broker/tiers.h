@@ -64,7 +64,7 @@ struct tiers {
     bool asks_pause;
     int64_t clock_ahead_ms; // no broker's time of day has been further ahead
     uint64_t boots[BROKERS_MAX];
-    int64_t booted_ns[BROKERS_MAX];
+    int64_t skipped_ns[BROKERS_MAX]; // when it last skipped metadata, by a start or a snapshot
 
     struct copy *copies;
     size_t copies_n, copies_cap;

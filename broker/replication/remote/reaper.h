@@ -4,7 +4,7 @@
 //
 // Brokers that see a deletion record it in __remote_log_metadata, so it survives them. The leader
 // of that record's partition deletes the objects, and records that, too. A topic that is only
-// missing in the metadata, as after a restore of the controllers, is left alone.
+// missing in the metadata, as after a restore of the controllers, is left alone (leftovers.h).
 //
 // Our controllers keep the evidence of a deletion as a removal, until the broker has recorded it.
 #pragma once

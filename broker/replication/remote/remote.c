@@ -43,6 +43,7 @@ void kremote_init(struct kremote *r)
     kfeed_init(r);
     kowner_init(r);
     kreaper_init(r);
+    kleftovers_init(r);
     kcache_init(&r->cache, r);
     ktimer_init(&r->creation, create_topic, r);
 }
@@ -55,6 +56,7 @@ void kremote_fini(struct kremote *r)
     kloop_cancel(r->loop, &r->creation);
     kplaces_fini(&r->places);
     kcache_fini(&r->cache);
+    kleftovers_fini(r);
     kreaper_fini(r);
     kowner_fini(r);
     kfeed_fini(r);
@@ -77,6 +79,7 @@ void kremote_on_metadata(struct kremote *r, const struct kmetadata_delta *d)
     }
     kfeed_on_metadata(r);
     kreaper_on_metadata(r, d);
+    kleftovers_on_metadata(r, d);
 }
 
 bool kremote_on_job(struct kremote *r, struct env_job *job)
@@ -90,6 +93,7 @@ void kremote_run(struct kremote *r)
         kfeed_run(r);
         kreaper_run(r);
         kowner_run(r);
+        kleftovers_run(r);
         kcache_run(&r->cache);
     }
 }
@@ -261,6 +265,7 @@ void kremote_find(const struct kremote *r, struct kfindings *to)
     }
     kowner_find(r, to);
     kfeed_find(r, to);
+    kleftovers_find(r, to);
     if (lasts(r, &r->outage)) {
         kfindings_add(to, "bucket_unreadable", KFINDING_DEGRADED,
                       "consumers of old records wait for the store: %s", r->outage.why);

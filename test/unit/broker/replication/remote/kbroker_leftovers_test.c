@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The objects of a topic that leaves the metadata of Kafka's controllers. They are deleted if the
+// broker has seen the deletion. Otherwise they stay, and the status names them.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "broker/replication/remote/remote.h"
+#include "broker/server/parts.h"
+#include "test/support/kbroker_rig.h"
+
+#define ID      "dAAAAAAAAAAAAAAAAAAAAA" // of the topic t
+#define FOLDER  "t-" ID "/"
+#define SEGMENT FOLDER "0/00000000000000000000-" ID ".log"
+#define BACKUPS ".reeve/partitions/" ID "/"
+#define BACKUP  BACKUPS "0/state"
+
+enum { PORT = 9092, STEP_MS = 500, MINUTE_MS = 60000, DAY_MS = 24 * 60 * MINUTE_MS };
+
+static struct krig *r;
+static uint32_t other_end[FAKE_CONNS];
+
+// The broker is its own client for __remote_log_metadata.
+static bool carry(void)
+{
+    uint32_t out = krig_dialed(r, PORT);
+    if (out) {
+        other_end[out] = krig_connect(r);
+        other_end[other_end[out]] = out;
+    }
+    bool is_busy = out != 0;
+    for (uint32_t from = 1; from < FAKE_CONNS; from++) {
+        struct fake_conn *c = &r->f->net.conns[from];
+        uint32_t to = other_end[from];
+        if (to && (c->closing || krig_is_closed(r, to))) {
+            other_end[from] = other_end[to] = 0;
+            krig_vanish(r, from);
+            krig_vanish(r, to);
+        } else if (to && c->read < c->sent.n && !r->f->net.conns[to].paused) {
+            krig_bytes(r, to, slice_skip(buf_slice(&c->sent), c->read));
+            c->read = c->sent.n;
+            is_busy = true;
+        }
+    }
+    krig_turn(r);
+    return is_busy;
+}
+
+static void pass_a_minute(void)
+{
+    for (int ms = 0; ms < MINUTE_MS; ms += STEP_MS) {
+        krig_pass_ms(r, STEP_MS);
+        while (carry()) {
+        }
+    }
+}
+
+static struct kbucket_call *bucket(void)
+{
+    static struct kbucket_call call;
+    kbucket_call_init(&call, r->b->remote.bucket);
+    return &call;
+}
+
+static void put_object(const char *name)
+{
+    assert_int_equal(kbucket_put(bucket(), name, SLICE_LIT("records")), ERR_OK);
+}
+
+static bool has_object(const char *name)
+{
+    uint8_t first;
+    return kbucket_get_range(bucket(), name, 0, &first, 1) == ERR_OK;
+}
+
+static bool status_names(const char *folder)
+{
+    struct kfindings all = {0};
+    bool does = false;
+    kremote_find(&r->b->remote, &all);
+    for (int32_t i = 0; i < all.n; i++) {
+        does |= !strcmp(all.v[i].kind, "unused_objects") && strstr(all.v[i].text, folder);
+    }
+    arena_fini(&all.mem);
+    return does;
+}
+
+static void tell_topic(void)
+{
+    static const struct kcluster_setting tiered = {SLICE_LIT("remote.storage.enable"),
+                                                   SLICE_LIT("true")};
+    struct kcluster_topic t = {
+        .name = SLICE_LIT("t"), .partitions_n = 1, .settings = &tiered, .settings_n = 1};
+    krig_topic_with(r, &t);
+}
+
+static void tell_snapshot_without_topic(void)
+{
+    static const struct kcluster_topic t = {.name = SLICE_LIT("t")};
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC_DELETED);
+    n->topic = &t;
+    n->is_after_gap = true;
+    krig_tell(r, n);
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    memset(other_end, 0, sizeof(other_end));
+    r = krig_new_under_kafka("remote.log.storage.system.enable=true\n"
+                             "rsm.config.storage.root=/store\n"
+                             "remote.log.backup.max.lag.ms=-1\n");
+    assert_int_equal(r->f->ops.make_dir(&r->f->env, "/store"), ERR_OK);
+    krig_topic(r, KTIER_TOPIC, 1);
+    tell_topic();
+    pass_a_minute();
+    put_object(SEGMENT);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    krig_free(&r);
+    return 0;
+}
+
+static void test_a_deletion_in_the_log_removes_the_objects(void **state)
+{
+    (void)state;
+    krig_topic_gone(r, "t");
+    pass_a_minute();
+    assert_false(has_object(SEGMENT));
+    assert_false(status_names(""));
+}
+
+static void test_after_a_snapshot_they_are_named_until_the_operator_deletes_them(void **state)
+{
+    (void)state;
+    put_object(BACKUP);
+    tell_snapshot_without_topic();
+    pass_a_minute();
+    assert_true(has_object(BACKUP));
+    assert_true(status_names(BACKUPS));
+
+    assert_int_equal(kbucket_delete(bucket(), BACKUP), ERR_OK);
+    pass_a_minute();
+    assert_true(has_object(SEGMENT));
+    assert_true(status_names(FOLDER));
+
+    assert_int_equal(kbucket_delete(bucket(), SEGMENT), ERR_OK);
+    pass_a_minute();
+    assert_false(status_names(""));
+}
+
+static void test_after_a_start_without_the_topic_they_are_named_until_it_returns(void **state)
+{
+    (void)state;
+    krig_crash(r, false);
+    memset(other_end, 0, sizeof(other_end));
+    krig_topic(r, KTIER_TOPIC, 1);
+    pass_a_minute();
+    assert_true(has_object(SEGMENT));
+    assert_true(status_names(FOLDER));
+    tell_topic();
+    assert_false(status_names(""));
+}
+
+static enum err fail_list(struct env *e, const char *dir,
+                          void (*each)(void *ctx, const char *name, uint64_t size), void *ctx)
+{
+    (void)e;
+    (void)dir;
+    (void)each;
+    (void)ctx;
+    return ERR_IO;
+}
+
+static void test_a_failed_list_is_repeated(void **state)
+{
+    (void)state;
+    tell_snapshot_without_topic();
+    struct env_ops sound = r->f->ops;
+    r->f->ops.list = fail_list;
+    pass_a_minute();
+    assert_false(status_names(""));
+    r->f->ops = sound;
+    pass_a_minute();
+    assert_true(status_names(FOLDER));
+}
+
+static void test_an_upload_after_the_deletion_is_named_within_a_day(void **state)
+{
+    test_a_deletion_in_the_log_removes_the_objects(state);
+    put_object(SEGMENT);
+    pass_a_minute();
+    assert_false(status_names("")); // an idle cluster does not list its bucket
+    krig_pass_ms(r, DAY_MS);
+    assert_true(status_names(FOLDER));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_deletion_in_the_log_removes_the_objects),
+        TEST(test_after_a_snapshot_they_are_named_until_the_operator_deletes_them),
+        TEST(test_after_a_start_without_the_topic_they_are_named_until_it_returns),
+        TEST(test_a_failed_list_is_repeated),
+        TEST(test_an_upload_after_the_deletion_is_named_within_a_day),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
