@@ -214,7 +214,7 @@ static bool is_reported(const struct cluster *c, const struct s3_object *o)
 }
 
 // Kafka's controllers keep no evidence of a deletion. So there only the brokers of its replicas
-// know of it, until one of them has recorded it. If all miss it, the status must report the objects.
+// know of it, until one of them has recorded it. If all miss it, the status must report that.
 bool tiers_excuse_leftover(const struct cluster *c, const struct partition *p,
                            const struct s3_object *o)
 {
