@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares how often the simulator's checks used each excuse with the record of an earlier run."""
 import math
+import textwrap
 from collections import Counter
 from pathlib import Path
 
@@ -61,7 +62,8 @@ def show(uses: Uses) -> None:
     """Prints a row for each excuse and a column for each world. A name breaks at its hyphen."""
     if not uses:
         return
-    excuses = dict.fromkeys(excuse for counts in uses.values() for excuse in counts)
+    names = dict.fromkeys(excuse for counts in uses.values() for excuse in counts)
+    excuses = [name for name in names if any(counts[name] for counts in uses.values())]
     columns = [["", "excuses", *excuses]]
     for world, counts in uses.items():
         head, hyphen, tail = world.rpartition("-")
@@ -70,3 +72,6 @@ def show(uses: Uses) -> None:
     print()
     for name, *cells in zip(*columns, strict=True):
         print(" ".join([name.ljust(widths[0]), *map(str.rjust, cells, widths[1:])]).rstrip())
+    if unused := [name for name in names if name not in excuses]:
+        print(textwrap.fill(" ".join(["unused:", *unused]), 100, subsequent_indent="    ",
+                            break_on_hyphens=False))

@@ -140,7 +140,7 @@ def test_a_rising_share_of_an_excuse_fails(project):
     project.run("search heavy --seeds 50 --record")
     project.run("gate quick light --record")
     output = project.run("gate quick")
-    assert re.search(r"(?m)^common +4\nrare +\.\n6 passed, 0 failed, 0 skipped$", output)
+    assert re.search(r"(?m)^common +4\nunused: rare\n6 passed, 0 failed, 0 skipped$", output)
     project.simulate('[ $1 = --seed ] || echo "excuses: common 0 rare 1"')
     assert project.run("gate quick", 1).endswith(
         "FAILED heavy: 4 of 4 seeds used the excuse rare, but the record has 0 of 50\n"
