@@ -6,9 +6,9 @@
 # archive. A folder with a main.c (daemon/ cli/ broker/main/ ...) becomes a program, together with
 # its subfolders, and is linked with all layers. There are four flavours, each in its own folder:
 #
-#   $(BUILD)/rel   what is shipped           -O2
+#   $(BUILD)/rel   what is shipped           -O2; `make test` needs only this and pic
 #   $(BUILD)/pic   the client library        -O2, only the public functions are visible
-#   $(BUILD)/san   what the tests run        AddressSanitizer and UBSan
+#   $(BUILD)/san   what other tests run      AddressSanitizer and UBSan
 #   $(BUILD)/fuzz  what the fuzzers run      clang, libFuzzer and the sanitizers
 #
 # BUILD=dir selects another output folder, V=1 shows the commands, CC=clang selects another
@@ -222,8 +222,6 @@ $(BUILD)/reeve-decode: $(patsubst %,$(BUILD)/rel/obj/%.o,broker/outbound/decode/
 	$(call say,LINK,$@)
 	$(Q)$(CXX) $(LDFLAGS_rel) $^ -lavro -lprotobuf -ljansson -ldeflate -o $@
 
-ALL_SAN  := $(call archives,san,$(SUPPORT) $(FOLDERS))
-
 # Clang takes half a second for each object, so layers and rigs that no fuzzer uses are left out.
 FUZZED   := $(addprefix broker/,cluster/format cluster/kraft outbound/decode \
             outbound/bucket \
@@ -242,12 +240,15 @@ ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk src/n
             $(addprefix broker/operate/manage/,fetched record_json kcat_json)) \
             $(call archives,fuzz,$(FUZZED))
 
-# Each *_test.c is a program. It runs in the top folder of the repository.
-$(BUILD)/san/test/%: $(BUILD)/san/obj/test/%.o $(ALL_SAN)
-	$(call say,LINK,$@)
-	$(Q)mkdir -p $(@D)
-	$(Q)$(cc_san) $(LDFLAGS_san) $< -Wl,--start-group $(ALL_SAN) -Wl,--end-group \
-	    $(LIBS) -lcmocka -o $@
+# Each *_test.c is a program. It runs in the top folder of the repository. $(1): flavour.
+define test_rules
+$(BUILD)/$(1)/test/%: $(BUILD)/$(1)/obj/test/%.o $(call archives,$(1),$(SUPPORT) $(FOLDERS))
+	$$(call say,LINK,$$@)
+	$(Q)mkdir -p $$(@D)
+	$(Q)$$(cc_$(1)) $$(LDFLAGS_$(1)) $$< -Wl,--start-group $$(filter %.a,$$^) -Wl,--end-group \
+	    $$(LIBS) -lcmocka -o $$@
+endef
+$(foreach f,rel san,$(eval $(call test_rules,$(f))))
 
 # The searches with generated requests count the bytes that a server allocates. They measure pauses
 # in a build without sanitizers.
@@ -255,13 +256,6 @@ SEARCH_BROKER := $(call test_bin,rel,kbroker_search_test)
 SEARCH_SERVER := $(call test_bin,rel,server_search_test)
 %/kbroker_search_test %/server_search_test: \
     LIBS += $(foreach f,malloc calloc realloc aligned_alloc free,-Wl,--wrap=$(f))
-$(SEARCH_BROKER) $(SEARCH_SERVER): $(BUILD)/rel/%: $(BUILD)/rel/obj/%.o \
-        $(patsubst %,$(BUILD)/rel/obj/%.o,sim/crashdisk $(addprefix $(SUPPORT)/,search fake_env \
-        fake_net token_kit kgenerate kbroker_rig zgenerate crowd node_rig serve_rig tree_kit)) \
-        $(call archives,rel,$(LAYERS))
-	$(call say,LINK,$@)
-	$(Q)mkdir -p $(@D)
-	$(Q)$(cc_rel) $(LDFLAGS_rel) $^ $(LIBS) -lcmocka -o $@
 
 $(BUILD)/fuzz/bin/%: $(BUILD)/fuzz/obj/fuzz/%.o $(ALL_FUZZ)
 	$(call say,LINK,$@)
@@ -286,9 +280,10 @@ endif
         uninstall deb clean help san test-bins fuzz-bins pure-archives zoocfg-verdicts \
         search-requests search-histories kafka-histories kafka-suites kafka-answers kafka-configs \
         run-broker-cluster run-broker-tiered sim-backup lint search-server tls-verdicts \
-        fuzz-replay races runnable bench-failures false-alarms test-all model shipped dist decoder
+        fuzz-replay races runnable bench-failures false-alarms test-all model shipped dist decoder \
+        search plants test-more journey-bins simulators
 
-all: $(call programs,) $(BUILD)/kbench lib decoder ## build build/reeved and its company
+all: $(call programs,) $(BUILD)/kbench lib decoder ## build the programs and the library
 all: $(BUILD)/kscale
 
 shipped: $(SHIPPED:%=$(BUILD)/%) lib decoder
@@ -324,78 +319,88 @@ run: ## install what is missing, build, and serve on 127.0.0.1:2181 (PORT=, DATA
 	@exec $(BUILD)/reeved --client-port $(PORT) --data-dir $(DATA) \
 	    --set admin.snapshot.enabled=false --set admin.restore.enabled=false
 
-run-ensemble: ## the same, but three servers that are one service (PORT= of the first, DATA=./data)
+run-ensemble: ## like run, but three servers that are one service (PORT= of the first, DATA=./data)
 	@exec $(PYTHON) tools/ensemble --reeved $(BUILD)/reeved --port $(PORT) --data $(DATA)/ensemble
 
 SHELL_HINT = echo 'For `reeve kafka` in another terminal: export PATH="$(abspath $(BUILD)):$$PATH"'
 
-run-broker: ## the same, but a Kafka of one broker on 127.0.0.1:9092, with a console (DATA=./data)
+run-broker: ## like run, but one Kafka broker on 127.0.0.1:9092, with a console (DATA=./data)
 	@$(SHELL_HINT)
 	@exec $(BUILD)/reeve-broker --single-node --data-dir $(DATA)/kafka
 
-run-broker-cluster: ## the same, but a Kafka cluster of three processes, on 127.0.0.1:9092 to 9094
+run-broker-cluster: ## like run, but a Kafka cluster of three processes, on 127.0.0.1:9092 to 9094
 	@$(SHELL_HINT)
 	@exec $(PYTHON) tools/ensemble --reeved $(BUILD)/reeved --port $(PORT) --servers 0 --brokers 3 \
 	    --data $(DATA)/cluster $(if $(BROKER_PORT),--broker-port $(BROKER_PORT))
 
-run-broker-tiered: ## the same with tiered storage, in MinIO or else in a folder
+run-broker-tiered: ## a Kafka cluster with tiered storage, in MinIO or else in a folder
 	@$(SHELL_HINT)
 	@exec $(PYTHON) tools/ensemble --reeved $(BUILD)/reeved --servers 0 --brokers 3 --tiered \
 	    --data $(DATA)/tiered $(if $(BROKER_PORT),--broker-port $(BROKER_PORT))
 
 san: $(call programs,san/) ## the programs with AddressSanitizer and UBSan, in build/san
 test-bins: $(TEST_BINS)
+journey-bins: $(addprefix $(BUILD)/,reeve-broker reeved reeve) lib
 fuzz-bins: $(FUZZ_BINS)
 pure-archives: $(call archives,rel,$(filter-out src/os offline,$(LAYERS)))
 
 # tools/test.py builds and runs the kinds of tests and counts them. ONLY=word selects tests by name.
 RINGS = $(PYTHON) tools/test.py --build $(BUILD) --cc '$(CC)' --clang '$(CLANG)' \
-        $(if $(ONLY),--only '$(ONLY)') $(if $(TIME),--time $(TIME)) $(if $(SEEDS),--seeds $(SEEDS))
-SETUP_TEST = tools/setup.sh test || { echo '0 passed, 1 failed, 0 skipped'; exit 1; }
+        $(if $(ONLY),--only '$(ONLY)') $(if $(TIME),--time $(TIME))
+# $(1): what tools/setup.sh installs.
+setup = CC='$(CC)' REEVE_BUILD=$(BUILD) tools/setup.sh $(1) || \
+        { echo '0 passed, 1 failed, 0 skipped'; exit 1; }
 
-test: ## install what the tests need and run those for every day (ALSO='fuzz lint' adds kinds)
-	@$(SETUP_TEST)
-	@$(RINGS) gates unit golden sim-quick e2e-daily $(ALSO)
+test: ## the tests for everybody, in minutes: units, seeds, journeys (ALSO='fuzz lint' adds kinds)
+	@$(call setup,$(if $(ALSO),ci,test))
+	@$(RINGS) unit-plain golden-plain sim-quick e2e-journeys $(ALSO)
 
-test-all: ## all tests, for hours; resumes where it stopped (PARTS='broker_kraft* unit')
-	@tools/setup.sh test-all
+test-more: ## what .ci/run adds to `make test`: sanitizers, Java, the browser, an upgrade, lint
+	@$(call setup,ci)
+	@$(RINGS) gates unit golden sim-ci fuzz lint e2e-ci e2e-ci-heavy
+
+test-all: ## the tests of a release, for two hours; resumes where it stopped (PARTS='unit arm64')
+	@$(call setup,test-all)
 	+@$(MAKE_ON_ALL_CORES) WERROR=-Werror all
 	@set -f; tools/test-all --build $(BUILD) --cc '$(CC)' --clang '$(CLANG)' $(PARTS)
 
-check: ## before a commit: the gates, the quick unit and golden tests, a few simulator seeds
-	@$(SETUP_TEST)
+check: ## before a commit: the gates, the quick unit and golden tests with sanitizers, a few seeds
+	@$(call setup,gates unit)
 	@$(RINGS) --quick gates unit golden sim-quick
 
-gates: ## only the tidy and purity gates, as `make test` runs them
+gates: ## only the rules of the style: tidy, purity and the manual pages
+	@$(call setup,gates)
 	@$(RINGS) gates
 model: ## only the model of elections, with spin
-	@$(SETUP_TEST)
+	@$(call setup,model)
 	@$(RINGS) model
 lint: ## only clang-tidy, ruff, mypy and shellcheck
-	@$(SETUP_TEST)
+	@$(call setup,lint)
 	@$(RINGS) lint
-unit: ## only the unit tests (ONLY=word or ONLY=broker/storage/log picks some)
-	@$(SETUP_TEST)
+unit: ## only the unit tests, with sanitizers (ONLY=word or ONLY=broker/storage/log picks some)
+	@$(call setup,unit)
 	@$(RINGS) unit
 golden: ## only the golden tests
-	@$(SETUP_TEST)
+	@$(call setup,unit)
 	@$(RINGS) golden
-fuzz-replay: ## only the corpora of the fuzzers, and three seconds more
-	@$(SETUP_TEST)
+fuzz-replay: ## only the corpora of the fuzzers
+	@$(call setup,fuzz)
 	@$(RINGS) fuzz
 sim-seeds: ## only the simulator with the seeds of test/seeds.txt
 	@$(RINGS) sim
 e2e: ## only the end-to-end tests with real clients and servers (ONLY=word picks some)
-	@$(SETUP_TEST)
+	@$(call setup,e2e)
 	@$(RINGS) e2e
 e2e-long: all ## storms of TIME=60 seconds on real ensembles; ONLY=word: other tests, the long way
-	@$(SETUP_TEST)
-	@REEVE_E2E_LONG=$(or $(TIME),60) REEVE_BIN=$(abspath $(BUILD))/reeved PYTHONDONTWRITEBYTECODE=1 \
+	@$(call setup,e2e)
+	@export REEVE_E2E_SEED=$(or $(SEED),$(REEVE_E2E_SEED),$$(date +%s)); \
+	    echo SEED=$$REEVE_E2E_SEED; REEVE_E2E_LONG=$(or $(TIME),60) \
+	    REEVE_BIN=$(abspath $(BUILD))/reeved PYTHONDONTWRITEBYTECODE=1 \
 	    REEVE_CACHE=$(abspath $(BUILD))/cache $(PYTHON) -m pytest -q -s -p no:cacheprovider \
 	    $(if $(ONLY),-k '$(ONLY)' test/e2e,test/e2e/reeved/ensemble/test_linear.py)
 
 releases: all ## directories and ensembles shared with each release of Apache's server (long)
-	@$(SETUP_TEST)
+	@$(call setup,e2e)
 	@for r in $(or $(ONLY),$$(tools/apache-release --list)); do echo "Apache ZooKeeper $$r" && \
 	    REEVE_E2E_APACHE=$$r REEVE_BIN=$(abspath $(BUILD))/reeved PYTHONDONTWRITEBYTECODE=1 \
 	    REEVE_CACHE=$(abspath $(BUILD))/cache $(PYTHON) -m pytest -q -p no:cacheprovider \
@@ -405,74 +410,85 @@ kafka-suites: all ## test suites of Kafka clients, from checkouts: FRANZ_GO= LIB
 	@tools/kafka-suites '$(BUILD)' '$(FRANZ_GO)' '$(LIBRDKAFKA)' '$(SARAMA)'
 
 zoocfg-verdicts: ## record anew what Apache's server does with each setting (long)
-	@$(SETUP_TEST)
+	@$(call setup,e2e)
 	@test/golden/zoocfg/record
 
 tls-verdicts: all ## record anew which TLS peers Apache ZooKeeper and Kafka admit (long)
-	@$(SETUP_TEST)
+	@$(call setup,e2e)
 	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
 	    test/golden/tls/record
 
 kafka-configs: ## record anew what Kafka 4 makes of configuration files, and its keys
-	@$(SETUP_TEST)
+	@$(call setup,e2e)
 	@REEVE_CACHE=$(abspath $(BUILD))/cache test/golden/kafka/configs/record
 
 kafka-answers: all ## record anew what Apache Kafka answers to the requests of test/e2e/broker
-	@$(SETUP_TEST)
+	@$(call setup,e2e)
 	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
 	    test/golden/kafka/record
 	@REEVE_CACHE=$(abspath $(BUILD))/cache test/golden/kafka/record-4
 
 search-histories: all ## compare histories with KAFKA=3 or 4 for TIME=60 s, or SEEDS=N or N..M
-	@$(SETUP_TEST)
+	@$(call setup,e2e)
 	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
 	    test/golden/kafka/search --release $(or $(KAFKA),3) --time $(or $(TIME),60) \
 	    $(if $(SEEDS),--seeds $(SEEDS))
 
-kafka-histories: all ## record anew Apache Kafka's side of the histories that `make test` replays
-	@$(SETUP_TEST)
+kafka-histories: all ## record anew Apache Kafka's side of the histories that the tests replay
+	@$(call setup,e2e)
 	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
 	    test/golden/kafka/search --seeds 1..12 --record test/golden/kafka/histories.txt.gz
 	@REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
 	    test/golden/kafka/search --release 4 --seeds 1..6 --record test/golden/kafka/histories-4.txt.gz
 
 fuzz: ## run every fuzzer for TIME=60 seconds each (ONLY=word picks some)
-	@$(SETUP_TEST)
+	@$(call setup,fuzz)
 	@$(RINGS) fuzz-long
-sim: ## run the simulator on SEEDS=100 new seeds, or as many as fit into TIME= seconds
-	@$(RINGS) sim-long
-SEARCH = @REEVE_SEED=$(or $(SEED),$$(date +%s)) REEVE_SECONDS=$(or $(TIME),60) $<
+
+simulators:
+	@$(call setup,build)
+	+@$(MAKE_ON_ALL_CORES) $(BUILD)/reeve-sim $(BUILD)/san/reeve-sim
+# $(1): the seeds for each world, if neither TIME nor SEEDS is given.
+new_seeds = set -f; tools/seeds --build $(BUILD) search $(if $(TIME),--time $(TIME)) \
+            $(addprefix --seeds ,$(or $(SEEDS),$(if $(TIME),,$(1))))
+search: simulators ## look for bugs with new seeds in all simulated worlds (TIME=10m, ONLY=world)
+	@$(call new_seeds,) $(ONLY)
+plants: ## plant bugs, one at a time, and show that the tests find each (ONLY=name)
+	@$(call setup,unit)
+	+@$(MAKE_ON_ALL_CORES) $(BUILD)/reeve-sim
+	@tools/plants --build $(BUILD) $(ONLY)
+sim: simulators ## simulate ensembles: SEEDS=100 new seeds, or as many as fit into TIME= seconds
+	@$(call new_seeds,100) ensemble
+SEARCH = @REEVE_SEED=$(or $(SEED),$$(date +%s)) \
+         $(if $(SEEDS),REEVE_SEEDS=$(SEEDS),REEVE_SECONDS=$(or $(TIME),60)) $<
 search-requests: $(SEARCH_BROKER) ## send generated requests to a broker for TIME=60 seconds
 	$(SEARCH)
 search-server: $(SEARCH_SERVER) ## send extreme requests to reeved for TIME=60 seconds, from SEED=
 	$(SEARCH)
 
-sim-backup: ## simulate backup, --keep and restore: SEEDS=1000 new seeds, or for TIME= seconds
-	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --backups sim-long
+sim-backup: simulators ## simulate backup and restore: SEEDS=1000 new seeds, or for TIME= seconds
+	@$(call new_seeds,1000) backups
 
 SEEDED := $(call test_bin,san,kbroker_crash_test) $(call test_bin,san,kctl_net_test) \
           $(call test_bin,san,plog_move_crash_test) $(call test_bin,san,ktakeover_crash_test)
-sim-broker: ## simulate Kafka clusters, then one broker and the controller: SEEDS=1000 of each
-	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --brokers sim-long
-	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --kraft sim-long
-	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --tiered sim-long
-	@$(RINGS) $(if $(SEEDS)$(TIME),,--seeds 1000) --linked sim-long
+sim-broker: simulators ## simulate clusters, then one broker and the controller: SEEDS=1000 of each
+	@$(call new_seeds,1000) zookeeper roles kraft tiered linked
 	@$(MAKE) --no-print-directory $(SEEDED)
 	@for t in $(SEEDED); do REEVE_SEEDS=$(or $(SEEDS),1000) $$t || exit 1; done
 bench: all ## measure Reeve beside Apache's server and a bare one; see bench/
-	@tools/setup.sh test
+	@REEVE_BUILD=$(BUILD) tools/setup.sh e2e
 	@if [ -x bench/run ]; then exec bench/run --build $(BUILD) $(ARGS); \
 	 else exec $(BUILD)/reeve-bench $(ARGS); fi
 bench-broker: all ## measure reeve-broker beside Apache Kafka and a bare server
-	@tools/setup.sh test
+	@REEVE_BUILD=$(BUILD) tools/setup.sh e2e
 	@exec bench/broker --build $(BUILD) $(ARGS)
 FAILURES := REEVE_BIN=$(abspath $(BUILD))/reeved REEVE_CACHE=$(abspath $(BUILD))/cache \
             exec bench/failures
 bench-failures: all ## measure the pauses of clients after failures, beside Apache's servers (root)
-	@tools/setup.sh test
+	@REEVE_BUILD=$(BUILD) tools/setup.sh e2e
 	@$(FAILURES)/run $(ARGS)
 false-alarms: all ## delay, loss and saturation for TIME=600 s each must cause no failover (root)
-	@tools/setup.sh test
+	@REEVE_BUILD=$(BUILD) tools/setup.sh e2e
 	@$(FAILURES)/false-alarms $(if $(TIME),--seconds $(TIME)) $(if $(ONLY),--only $(ONLY))
 
 # ThreadSanitizer needs addresses that are not random. Its reports go to files, so that they count
@@ -481,7 +497,7 @@ RACES := $(abspath $(BUILD))/races
 RACES_TESTS := bench cluster compact embedded groups repair replication security stalled_disk \
                storm txns quorum failures succession move log_dirs adopt members old_metadata
 races: ## the broker's end-to-end tests and loads under ThreadSanitizer (ONLY=word picks some)
-	@$(SETUP_TEST)
+	@$(call setup,e2e)
 	+@$(MAKE_ON_ALL_CORES) BUILD=$(RACES) CFLAGS='-O1 -fsanitize=thread' \
 	    LDFLAGS=-fsanitize=thread $(addprefix $(RACES)/,$(SHIPPED) kbench)
 	@rm -f $(RACES)/report.*
@@ -566,7 +582,11 @@ clean: ## remove what was built
 	$(if $(filter / . .. ./ ../,$(BUILD)),$(error BUILD=$(BUILD) is no build folder))
 	rm -rf $(BUILD)
 
+EVERYDAY := all run run-broker test check unit e2e search format test-all
 help: ## this list
 	@echo 'make [target] [BUILD=dir] [V=1]'
-	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  \1|\2/p' Makefile | \
-	    while IFS='|' read -r t h; do printf '  %-12s %s\n' $$t "$$h"; done
+	@awk -F ':.*## ' -v first='$(EVERYDAY)' '/^[a-z0-9-]+:.*## / { \
+	    line[$$1] = sprintf("  %-19s %s", $$1, $$2); \
+	    if (!index(" " first " ", " " $$1 " ")) rest = rest "\n" line[$$1] } \
+	    END { print "\nEvery day:"; n = split(first, names, " "); \
+	    for (i = 1; i <= n; i++) print line[names[i]]; print "\nMore:" rest }' Makefile

@@ -38,6 +38,12 @@ $(BUILD)/san/obj/%_test.o: CFLAGS_san += $(if $(filter %_net_test.o,$@),,-O0)
 # There are many test programs. lld, where it is installed, links them in half the time. A fixed
 # address halves it again, because the tables of the sanitizers then need no relocations.
 FAST_LD     := -no-pie $(if $(shell command -v ld.lld),-fuse-ld=lld)
+# Without sanitizers, the tests and their rigs are built as cheaply. Copying the debug information
+# of the archives would be most of a link's time.
+UNSURE      := $(call if_known,-Wno-error=maybe-uninitialized)
+$(BUILD)/rel/obj/test/%.o: CFLAGS_rel = $(if $(filter-out %_net_test.o %_search_test.o,\
+    $(filter %_test.o,$@)),-O0,-O1) $(UNSURE) $(CFLAGS)
+$(BUILD)/rel/test/%: LDFLAGS_rel = -Wl,--strip-debug $(FAST_LD) $(LDFLAGS)
 # Most functions call the runtime of the sanitizers, which is faster as a part of the program. clang
 # links it that way by itself.
 STATIC_SAN  := $(call if_known,-static-libasan -static-libubsan)

@@ -5,15 +5,19 @@
 # within milliseconds and uses neither the network nor other privileges.
 #
 #   tools/setup.sh build            what `make` and `make run` need
-#   tools/setup.sh test             the same, and what `make test` and `make bench` need
+#   tools/setup.sh test             the same, and what `make test` needs
+#   tools/setup.sh unit lint        the same for these kinds of tests; also gates, model, fuzz, e2e
+#   tools/setup.sh ci               what all those need, for .ci/run
 #   tools/setup.sh test-all         the same, and what `make test-all` needs
 #   tools/setup.sh lib              what the client library alone needs
 #   tools/setup.sh deb              what `make deb` needs
 #   tools/setup.sh --check build    installs nothing; fails if the compiler or a library is missing
 #
+# The programs of Prometheus go into the folder bin of REEVE_BUILD, or else of build.
 # On a system without apt it names the libraries whose headers the compiler does not find.
 set -eu
-PATH=$PATH:/usr/sbin
+bin=${REEVE_BUILD:-${0%/*}/../build}/bin
+PATH=$PATH:/usr/sbin:$bin
 
 # The form is header:library:package.
 lib='stdio.h:libc:libc6-dev libdeflate.h:libdeflate:libdeflate-dev
@@ -22,42 +26,72 @@ build="$lib uv.h:libuv:libuv1-dev gssapi/gssapi_ext.h:krb5:libkrb5-dev zlib.h:zl
     snappy-c.h:snappy:libsnappy-dev liburing.h:liburing:liburing-dev histedit.h:libedit:libedit-dev
     jansson.h:jansson:libjansson-dev lz4frame.h:lz4:liblz4-dev zstd.h:zstd:libzstd-dev
     curl/curl.h:libcurl:libcurl4-openssl-dev"
-# The programs also build without these. g++ brings the static C++ runtime for snappy.
-useful='g++ python3 libavro-dev libprotoc-dev'
-deb='debhelper'
-test_all='buildah debootstrap'
-test='ca-certificates libcmocka-dev clang libclang-rt-dev lld clang-format-19 python3-pytest
-    python3-pytest-timeout python3-pytest-xdist python3-kazoo python3-pure-sasl
-    krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit python3-gssapi
-    clang-tidy mypy shellcheck python3-pip python3-yaml
-    python3-prometheus-client python3-cryptography openssl zookeeper libzookeeper-java
-    libzookeeper-mt-dev librdkafka-dev
-    libzookeeper-mt2 libcurator-client-java libcurator-framework-java libcurator-recipes-java
-    libcurator-discovery-java kcat jq default-jdk-headless chromium chromium-driver cmake spin'
-# If the command exists, its package is not needed, because the program may come from elsewhere (a
-# newer compiler, node's own npm). The form is command:package.
 compiler=${CC:-cc}
-build_commands="${compiler%% *}:gcc ar:binutils"
-test_commands='git:git ip:iproute2 mkfs.ext4:e2fsprogs strace:strace npm:npm mvn:maven
-    xz:xz-utils ps:procps prometheus:prometheus promtool:prometheus'
+packages=
+# If the command exists, its package is not needed, because the program may come from elsewhere,
+# like a newer compiler. The form is command:package.
+commands="${compiler%% *}:gcc ar:binutils"
+
+want() {
+    for word; do
+        case $word in
+        *:*) commands="$commands $word" ;;
+        *) packages="$packages $word" ;;
+        esac
+    done
+}
+
+need() {
+    for purpose; do
+        case $purpose in
+        lib) ;;
+        # The programs also build without these. g++ brings the static C++ runtime for snappy.
+        build) want g++ python3 libavro-dev libprotoc-dev ;;
+        deb) need build && want debhelper ;;
+        unit) want g++ python3 libcmocka-dev ;;
+        gates) want python3 clang-format-19 git:git ;;
+        model) want python3 spin ;;
+        fuzz) need unit && want clang libclang-rt-dev lld ;;
+        lint)
+            need build unit
+            want clang-tidy mypy shellcheck python3-pip ca-certificates libzookeeper-mt-dev \
+                librdkafka-dev git:git
+            ;;
+        test)
+            need unit
+            want python3-pytest python3-pytest-timeout python3-pytest-xdist python3-kazoo \
+                python3-cryptography kcat
+            ;;
+        e2e)
+            need build test
+            want ca-certificates openssl jq cmake librdkafka-dev python3-pip python3-yaml \
+                python3-pure-sasl python3-prometheus-client chromium chromium-driver \
+                krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit python3-gssapi \
+                default-jdk-headless zookeeper libzookeeper-java libzookeeper-mt-dev \
+                libzookeeper-mt2 libcurator-client-java libcurator-framework-java \
+                libcurator-recipes-java libcurator-discovery-java git:git ip:iproute2 \
+                mkfs.ext4:e2fsprogs strace:strace mvn:maven xz:xz-utils ps:procps \
+                prometheus:prometheus promtool:prometheus
+            ;;
+        ci) need gates model fuzz lint e2e ;;
+        test-all) need ci deb && want buildah debootstrap ;;
+        *)
+            echo "usage: tools/setup.sh [--check]" \
+                "lib|build|deb|unit|gates|model|fuzz|lint|test|e2e|ci|test-all..." >&2
+            exit 2
+            ;;
+        esac
+    done
+}
 
 check=no
 if [ "${1:-}" = --check ]; then
     check=yes
     shift
 fi
-libraries=$build commands=$build_commands
-case "${1:-}" in
-lib) libraries=$lib packages= ;;
-build) packages=$useful ;;
-deb) packages="$useful $deb" ;;
-test) packages="$useful $test" commands="$commands $test_commands" ;;
-test-all) packages="$useful $test $deb $test_all" commands="$commands $test_commands" ;;
-*)
-    echo "usage: tools/setup.sh [--check] lib|build|deb|test|test-all" >&2
-    exit 2
-    ;;
-esac
+need "${@:-}"
+libraries=$build
+[ "$*" != lib ] || libraries=$lib
 
 # Prints the entries of $libraries whose header is missing; all of them if there is no compiler.
 absent_libraries() {
@@ -70,24 +104,31 @@ absent_libraries() {
 
 missing= # Debian's packages
 names=   # the same, for other systems
+lack() {
+    case "$missing " in
+    *" $1 "*) ;;
+    *) missing="$missing $1" ;;
+    esac
+}
 for l in $(absent_libraries); do
     name=${l#*:}
     missing="$missing ${l##*:}" names="$names ${name%:*} (${l%%:*}),"
 done
-if command -v apt-get >/dev/null && [ "$check $1" != 'yes build' ]; then
+if command -v apt-get >/dev/null && [ "$check $*" != 'yes build' ]; then
     # dpkg-query fails if one of the names is unknown, so only its output is used.
     # shellcheck disable=SC2086
     there=$(dpkg-query -W -f ' ${db:Status-Status}:${Package} ' $packages 2>/dev/null || true)
     for p in $packages; do
         case $there in
         *" installed:$p "*) ;;
-        *) missing="$missing $p" ;;
+        *) lack "$p" ;;
         esac
     done
 fi
 for c in $commands; do
     if ! command -v "${c%%:*}" >/dev/null; then
-        missing="${missing% "${c#*:}"} ${c#*:}" names="$names the program ${c%%:*},"
+        lack "${c#*:}"
+        names="$names the program ${c%%:*},"
     fi
 done
 [ -n "$missing" ] || exit 0
@@ -98,12 +139,12 @@ if ! command -v apt-get >/dev/null; then
     exit 1
 elif [ "$check" = yes ]; then
     echo "missing packages:$missing" >&2
-    echo "install them with: tools/setup.sh $1" >&2
+    echo "install them with: tools/setup.sh $*" >&2
     exit 1
 fi
 # Without the useful packages, `make run` goes on.
 failure=1
-[ "$1" != build ] || [ -n "$names" ] || failure=0
+[ "$*" != build ] || [ -n "$names" ] || failure=0
 sudo=
 if [ "$(id -u)" -ne 0 ]; then
     if ! command -v sudo >/dev/null; then
@@ -127,16 +168,16 @@ apt() {
 # The install may still succeed with the old package list.
 apt update || true
 # Installing Debian's prometheus would start a server that listens on all addresses. So only its two
-# programs are taken out of the package. It is the last in the list.
+# programs are taken out of the package.
 case "$missing" in
-*" prometheus")
-    missing=${missing% prometheus}
+*" prometheus"*)
+    missing=${missing% prometheus*}${missing#* prometheus}
     for p in prometheus promtool; do # two packages in Debian 13, one in Debian 12
         [ ! -e "$work/files/usr/bin/$p" ] || continue
         (cd "$work" && apt download $p)
         dpkg-deb -x "$work/$p"_*.deb "$work/files"
     done
-    $sudo install "$work/files/usr/bin/prometheus" "$work/files/usr/bin/promtool" /usr/local/bin
+    install -D -t "$bin" "$work/files/usr/bin/prometheus" "$work/files/usr/bin/promtool"
     ;;
 esac
 # shellcheck disable=SC2086

@@ -16,16 +16,18 @@ Run them against Debian's Apache ZooKeeper 3.8 to prove that a test describes Ap
 
     REEVE_E2E_SERVER=apache /usr/bin/python3 -m pytest test/e2e
 
-Tests with the mark `long` are skipped unless REEVE_E2E_LONG gives the seconds of a storm of faults.
+Tests with the mark `long` are deselected unless REEVE_E2E_LONG gives the seconds of a storm of
+faults. REEVE_E2E_SEED=1 decides which faults a storm has. REEVE_E2E_SELECTION names a section of
+selections.txt. The logs of a failed test's programs are copied to REEVE_E2E_LOGS, which is
+build/test-logs/e2e by default.
 
 More settings: REEVE_E2E_PORTS=16000-32000 (ports of the servers), REEVE_E2E_SEEDS=0-2 (for
 test_differential.py), REEVE_E2E_SANITIZED=1 (REEVE_BIN is an ASan build, which needs wider memory
 limits), REEVE_JAVA_DIR=/usr/share/java (where Debian installs the jars), REEVE_E2E_APACHE=3.7.2
 (the release of every Apache server; tools/apache-release --list names them).
 
-The tests need the packages python3-pytest python3-kazoo zookeeper libzookeeper-java
-libzookeeper-mt-dev default-jdk-headless gcc. If one is missing, the tests that need it fail with
-CI=true. Elsewhere they are skipped with the reason.
+`tools/setup.sh e2e` installs what the tests need. If a program is missing, the tests that need it
+fail with CI=true. Elsewhere they are skipped with the reason.
 
 lib/harness.py runs servers. lib/zk.py is a client of the raw protocol that can also send what no
 library would send. Tests with the fixture `server` share one process and use
@@ -38,7 +40,7 @@ import fcntl
 import itertools
 import json
 import os
-import shutil
+import random
 import signal
 import sys
 
@@ -49,7 +51,9 @@ sys.path[:0] = [os.path.join(HERE, "lib"), os.path.join(HERE, "lib", "broker")]
 
 import ensemble  # noqa: E402
 import harness  # noqa: E402
+import kept_logs  # noqa: E402
 import peer  # noqa: E402
+import selection  # noqa: E402
 import timeouts  # noqa: E402
 import units  # noqa: E402
 import zk  # noqa: E402
@@ -63,8 +67,10 @@ def pytest_configure(config):
     # Python's readline sets it behind the back of os.environ, and tables would lose columns.
     os.environ.pop("COLUMNS", None)
     os.unsetenv("COLUMNS")
-    config.addinivalue_line("markers", "reeve_only(reason): Apache is known to do worse here")
-    config.addinivalue_line("markers", "long: runs in `make test-all` and `make e2e-long` only")
+    # tools/setup.sh puts Prometheus there.
+    os.environ["PATH"] += os.pathsep + os.path.join(os.path.dirname(harness.REEVE_BIN), "bin")
+    config.pluginmanager.register(selection)
+    config.pluginmanager.register(kept_logs)
 
 
 @pytest.hookimpl(optionalhook=True)
@@ -85,12 +91,16 @@ def pytest_collection():
 def pytest_collection_modifyitems(config, items):
     if hasattr(config, "workerinput"):
         items.sort(key=lambda item: units.rank(item.nodeid))
-    for item in items:
-        if item.get_closest_marker("long") and not harness.LONG_S:
-            item.add_marker(pytest.mark.skip(reason="long"))
-        mark = item.get_closest_marker("reeve_only")
-        if mark and harness.KIND == "apache":
-            item.add_marker(pytest.mark.skip(reason="Apache differs: " + mark.args[0]))
+
+
+def pytest_itemcollected(item):
+    if "make_ensemble" in item.fixturenames:
+        item.add_marker(pytest.mark.omitif(harness.release_of("apache") < (3, 5),
+                                           reason="3.4 shares directories, but no ensemble"))
+
+
+def pytest_runtest_setup(item):
+    random.seed(f"{harness.SEED} {item.name}")
 
 
 def pytest_runtest_logreport(report):
@@ -169,7 +179,6 @@ def make_server(tmp_path):
             failures.append(e)
         finally:
             srv.kill()
-    shutil.rmtree(tmp_path, ignore_errors=True)
     timeouts.raise_any(failures)
 
 
@@ -208,9 +217,6 @@ def quad(shared_ensemble):
 def make_ensemble(tmp_path):
     """Returns make_ensemble("RAR", relays=..., config={...}), which creates ensembles for one test.
     At the end of the test every running member must stop after SIGTERM."""
-    if harness.release_of("apache") < (3, 5):
-        pytest.skip("3.4 shares directories with others, and no ensemble")
-
     def make(members="RRR", **more):
         e = ensemble.Ensemble(tmp_path / f"ensemble{len(made) + 1}", members, **more)
         made.append(e)
@@ -230,7 +236,6 @@ def make_ensemble(tmp_path):
             failures.append(error)
         finally:
             e.close()
-    shutil.rmtree(tmp_path, ignore_errors=True)
     timeouts.raise_any(failures)
 
 

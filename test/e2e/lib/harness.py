@@ -22,6 +22,7 @@ import time
 from pathlib import Path
 
 import class_archive
+import kept_logs
 import pytest
 import timeouts
 
@@ -67,6 +68,8 @@ DEFAULTS = {
 
 # In a run with the long tests, the seconds that a storm of faults lasts. Otherwise 0.
 LONG_S = float(os.environ.get("REEVE_E2E_LONG") or 0)
+# Each test begins with a state of the module `random` that follows from this and its name.
+SEED = int(os.environ.get("REEVE_E2E_SEED") or 1)
 
 START_TIMEOUT_S = 30
 # A sanitizer delays the reuse of freed memory and is slower, so limits of memory are multiplied by
@@ -181,13 +184,13 @@ def best_of_three(test):
     time out twice. An attempt must not depend on what an earlier one has left."""
     @functools.wraps(test)
     def attempts(*args, **more):
-        for _ in range(2):
+        for attempt in 1, 2:
             try:
                 return test(*args, **more)
             except AssertionError as why:
                 if not timeouts.deserves_second_try(why):
                     raise
-                print(f"too slow? {why}")
+                print(f"too slow? {why}\nlogs: {kept_logs.keep(f'-attempt{attempt}')}")
         return test(*args, **more)
     return attempts
 

@@ -61,7 +61,7 @@ class Network:
     def take_number(self):
         """Creates the bridge. Its name must be new, so no other test run has the same number."""
         while True:
-            self.number = random.randrange(50 * 250)
+            self.number = random.Random().randrange(50 * 250)
             self.net = f"10.{200 + self.number // 250}.{self.number % 250}"
             self.bridge = f"rvb{self.number}"
             try:

@@ -11,7 +11,8 @@ ALONE = ["test_broker_takeover.py", "test_mixed.py", "test_datadir.py", "test_ta
          "test_observer_master.py", "test_linear.py", "test_differential.py", "test_partition.py",
          "test_reconfig.py", "test_tls_verdicts.py", "test_foreign.py"]
 # The order in which units begin. All others are shorter.
-ORDER = ["test_recipes_locks.py", "test_kafka.py", "test_clib.py", "test_reeve_hold.py",
+ORDER = ["test_broker_upgrade.py", "test_broker_modes.py",
+         "test_recipes_locks.py", "test_kafka.py", "test_clib.py", "test_reeve_hold.py",
          "test_recipes_queues.py", "test_ensemble.py", "test_curator.py", *ALONE,
          "test_peers.py", "test_recipes_naming.py", "test_peers_protocol.py",
          "test_reeve_monitor.py", "test_broker_java.py", "test_broker_kcat.py",

@@ -6,7 +6,6 @@ import json
 import os
 import queue
 import re
-import shutil
 import subprocess
 import threading
 import time
@@ -329,7 +328,6 @@ def kafka(tmp_path_factory):
         if cluster:
             cluster.stop()
         server.kill()
-        shutil.rmtree(home, ignore_errors=True)
 
 
 def owners(cluster, topic, count):

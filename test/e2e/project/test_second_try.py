@@ -1,12 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """tools/test.py with planted tests that fail only the first time."""
-import os
-import shutil
-import subprocess
-import sys
-
 import harness
 import pytest
+from scratch_project import run_ring
 
 PLANT = """
 import contextlib, os, pathlib, subprocess, sys, harness, pytest, timeouts
@@ -35,16 +31,6 @@ CASES = {
 @pytest.mark.parametrize("case", [*list(CASES)[:2], *harness.long(*list(CASES)[2:])])
 def test_only_a_timeout_gets_a_second_try(tmp_path, case):
     statement, totals = CASES[case]
-    for folder in "tools", "build", "test/e2e":
-        (tmp_path / folder).mkdir(parents=True)
-    for name in "tools/test.py", "test/e2e/conftest.py":
-        shutil.copy(os.path.join(harness.REPO, name), tmp_path / name)
-    (tmp_path / "Makefile").write_text("all:\n")
-    (tmp_path / "build/reeved").symlink_to(harness.REEVE_BIN)
-    (tmp_path / "test/e2e/test_plant.py").write_text(PLANT.format(statement))
-    done = subprocess.run(
-        [sys.executable, tmp_path / "tools/test.py", "--strict", "--only", "plant", "e2e"],
-        env={"PATH": os.environ["PATH"], "PYTHONPATH": harness.HERE}, capture_output=True,
-        text=True, check=False)
+    done = run_ring(tmp_path, "e2e", PLANT.format(statement))
     assert done.stdout.splitlines()[-1:] == [totals], done
     assert (done.returncode == 0) == ("UNSTEADY" in done.stdout) == (case == "timeout")

@@ -7,7 +7,8 @@
 //
 // Each seed is one history: on a standalone server if it is even, otherwise on a leader and a
 // follower. REEVE_SEED is the first seed. REEVE_SECONDS makes the search go on for so long at the
-// full size. REEVE_TRACE prints each step, and REEVE_SERIES sends only the series of that number.
+// full size, and REEVE_SEEDS for so many seeds. REEVE_TRACE prints each step, and REEVE_SERIES
+// sends only the series of that number.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -307,15 +308,17 @@ static void test_extreme_requests(void **state)
 {
     (void)state;
     uint64_t first = search_number("REEVE_SEED", 1), seconds = search_number("REEVE_SECONDS", 0);
+    uint64_t count = search_number("REEVE_SEEDS", 0), limit = first + (count ? count : SEEDS);
+    bool is_full = seconds || count;
     time_t end = time(NULL) + (time_t)seconds;
     int faults = 0;
-    for (uint64_t seed = first; seconds ? time(NULL) < end : seed < first + SEEDS; seed++) {
+    for (uint64_t seed = first; seconds ? time(NULL) < end : seed < limit; seed++) {
         struct verdicts v = {.last_suspect = STAGES_MAX};
         fprintf(stderr, "seed %llu\n", (unsigned long long)seed);
         for (; v.attempt < ATTEMPTS && v.last_suspect >= 0; v.attempt++) {
             int last_stage = v.last_suspect;
             v.last_suspect = -1;
-            run_seed(seed, seconds > 0, &v, last_stage);
+            run_seed(seed, is_full, &v, last_stage);
         }
         faults += v.faults;
     }

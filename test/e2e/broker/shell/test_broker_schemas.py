@@ -382,8 +382,8 @@ def karapace(broker, folder):
 
 
 @pytest.mark.long
-@pytest.mark.skipif("REEVE_KARAPACE" not in os.environ,
-                    reason="does not apply: REEVE_KARAPACE names no program of Karapace 3.15")
+@pytest.mark.omitif("REEVE_KARAPACE" not in os.environ,
+                    reason="runs on request: REEVE_KARAPACE names the program of Karapace 3.15")
 def test_karapace_keeps_its_schemas_in_the_broker(make_broker, tmp_path):
     b = make_broker(offsets_topic_num_partitions=1)
     with karapace(b, tmp_path) as url:

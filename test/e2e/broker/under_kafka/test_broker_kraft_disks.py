@@ -264,9 +264,8 @@ def test_one_broker_loses_its_power_and_returns_at_once(p, role):
     p.check()
 
 
+@pytest.mark.parametrize("c", [RELEASE_4], indirect=True)  # Kafka 3 has no eligible replicas
 def test_the_last_leader_loses_its_power_while_an_eligible_replica_is_down(c, p):
-    if c.release != RELEASE_4:
-        pytest.skip("does not apply: no replica is eligible")
     last, other = p.create(count=2)
     other.stop()
     last.kill()

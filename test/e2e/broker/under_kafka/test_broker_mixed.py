@@ -3,7 +3,6 @@
 of it; REEVE_E2E_SEED repeats the faults of a storm."""
 import contextlib
 import json
-import os
 import random
 import signal
 import time
@@ -170,7 +169,7 @@ def lose_session(c, load, m):
 @pytest.mark.parametrize(("kinds", "protocol"), [("KRR", "3.9"), ("RKK", "3.9"), ("RKR", "2.7")])
 def test_storm(make_cluster, kinds, protocol):
     """Each fault hits each kind under a controller of each kind, as far as the time reaches."""
-    seed = int(os.environ.get("REEVE_E2E_SEED", random.randrange(1 << 30)))
+    seed = harness.SEED
     print("seed", seed)
     rng = random.Random(seed)
     c = make_cluster(kinds, 3, protocol)

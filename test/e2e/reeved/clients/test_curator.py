@@ -7,7 +7,6 @@ because starting a JVM for each test would take longer than the tests. A scenari
 the server is killed and restarted.
 """
 
-import shutil
 import subprocess
 import threading
 
@@ -57,7 +56,6 @@ def results(tmp_path_factory):
         server.stop()
     finally:
         server.kill()
-        shutil.rmtree(home, ignore_errors=True)
 
 
 def test_all_scenarios_ran(results):

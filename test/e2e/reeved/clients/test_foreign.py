@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Other projects' clients use an ensemble whose members are killed, paused and restarted: kazoo,
-Apache's C and Java clients and its shell, Curator, Kafka. In `make test` this runs only on
+Apache's C and Java clients and its shell, Curator, Kafka. In `make e2e` this runs only on
 Reeve's servers. With it, it also runs on mixed ensembles, and longer."""
 import collections
 import itertools

@@ -19,7 +19,7 @@ import mover
 import zk
 
 STORM_S = harness.LONG_S or 8.0
-SEED = random.randrange(1 << 30) if harness.LONG_S else 1
+SEED = harness.SEED
 
 
 # ---- the checker must find planted errors

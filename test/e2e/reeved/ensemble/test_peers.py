@@ -17,7 +17,7 @@ from peer import (ACK, ACKEPOCH, COMMIT, DIFF, FOLLOWERINFO, FOLLOWING, INFORM, 
                   LEADING, LOOKING, NEWLEADER, OBSERVERINFO, OBSERVING, PING, PROPOSAL, REQUEST,
                   REVALIDATE, SNAP, SYNC, TRUNC, UPTODATE, GARBAGE, zx, write)
 
-pytestmark = pytest.mark.skipif(harness.KIND == "apache", reason="about Reeve's own bounds, too")
+pytestmark = pytest.mark.omitif(harness.KIND == "apache", reason="about Reeve's own bounds, too")
 
 
 def test_good_leader(world):

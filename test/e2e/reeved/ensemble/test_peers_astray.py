@@ -14,7 +14,7 @@ import peer
 import timeouts
 from peer import ACK, COMMIT, DIFF, PROPOSAL, SNAP, TRUNC, zx
 
-pytestmark = pytest.mark.skipif(harness.KIND == "apache", reason="about Reeve's own bounds, too")
+pytestmark = pytest.mark.omitif(harness.KIND == "apache", reason="about Reeve's own bounds, too")
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from peer import (ACK, COMMIT, DIFF, FOLLOWERINFO, FOLLOWING, INFORM, LEADING, L
                   NEWLEADER, OBSERVERINFO, OBSERVING, PING, PROPOSAL, REQUEST, REVALIDATE, SNAP,
                   SYNC, TRUNC, UPTODATE, GARBAGE, zx, write)
 
-pytestmark = pytest.mark.skipif(harness.KIND == "apache", reason="about Reeve's own bounds, too")
+pytestmark = pytest.mark.omitif(harness.KIND == "apache", reason="about Reeve's own bounds, too")
 
 
 # ---- a follower in the broadcast phase

@@ -6,7 +6,7 @@ import ensemble
 import harness
 import zk
 
-pytestmark = pytest.mark.skipif(harness.KIND == "apache", reason="Apache's leader answers at once")
+pytestmark = pytest.mark.omitif(harness.KIND == "apache", reason="Apache's leader answers at once")
 
 
 @pytest.fixture

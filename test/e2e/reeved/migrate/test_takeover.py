@@ -98,7 +98,7 @@ def test_there_and_back(make_server, release, settings, kill):
         assert c.create("/by-tested/seq-", flags=zk.SEQUENTIAL)[-10:] > "0000000060"
 
 
-@pytest.mark.skipif(harness.release_of("apache:3.9.6") < (3, 6), reason="has no digests")
+@pytest.mark.omitif(harness.release_of("apache:3.9.6") < (3, 6), reason="has no digests")
 def test_a_session_closed_in_a_small_tree(make_server):
     """Reeve can read the end of a session whose record has only a digest. While the tree is small,
     that has 32 bits."""

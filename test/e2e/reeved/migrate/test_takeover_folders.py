@@ -38,12 +38,14 @@ def mean_empty(member):
         pass
 
 
-@pytest.mark.parametrize("members", ["RRR", "AAR", "ARA", "RRA"])
+# Apache's server has this setting since 3.6.
+MIXED = ["AAR", "ARA", "RRA"] if harness.release_of("apache") >= (3, 6) else []
+
+
+@pytest.mark.parametrize("members", ["RRR", *MIXED])
 def test_a_lost_disk_has_no_vote(make_ensemble, members):
     """Server 1 is behind, and server 2 has an answered write. Server 3 also had it, but has lost
     its disk. So 1 and 3 must not elect a leader without 2."""
-    if harness.release_of("apache") < (3, 6, 0) and "A" in members:
-        pytest.skip("does not apply: Apache's server has this since 3.6")
     e = make_ensemble(members, config={"db.autocreate": "false"})
     for m in e:
         mean_empty(m)

@@ -9,7 +9,7 @@ import harness
 import pytest
 import zk
 
-pytestmark = pytest.mark.skipif(harness.KIND != "reeve" or harness.MEMORY_FACTOR > 1,
+pytestmark = pytest.mark.omitif(harness.KIND != "reeve" or harness.MEMORY_FACTOR > 1,
                                 reason="neither Java nor a sanitizer starts with so little memory")
 
 SYSTEMERROR = -1

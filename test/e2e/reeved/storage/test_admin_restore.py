@@ -143,7 +143,7 @@ def test_others_go_on_without_the_restored_leader(changed):
     assert names(servers) == {"after"}
 
 
-@pytest.mark.skipif(harness.MEMORY_FACTOR > 1, reason="a sanitizer needs more memory")
+@pytest.mark.omitif(harness.MEMORY_FACTOR > 1, reason="a sanitizer needs more memory")
 def test_a_standalone_server_refuses_what_does_not_fit_beside_its_tree(make_server):
     server = make_server({"admin.enableServer": "true", "admin.serverPort": harness.free_port(),
                           "forceSync": "no"}, launcher=["prlimit", f"--data={128 << 20}"])

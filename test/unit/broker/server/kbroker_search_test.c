@@ -6,7 +6,8 @@
 // With every fourth seed the clients log in with tokens, which expire, and also send extreme ones.
 //
 // Each seed is one broker and one history. REEVE_SEED is the first seed, REEVE_SECONDS makes the
-// search go on for so long with the largest requests, and REEVE_TRACE prints each request.
+// search go on for so long with the largest requests, and REEVE_SEEDS for so many seeds.
+// REEVE_TRACE prints each request.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -623,11 +624,13 @@ static void test_generated_requests(void **state)
 {
     (void)state;
     uint64_t first = search_number("REEVE_SEED", 1), seconds = search_number("REEVE_SECONDS", 0);
+    uint64_t count = search_number("REEVE_SEEDS", 0), limit = first + (count ? count : SEEDS);
+    bool is_full = seconds || count;
     time_t end = time(NULL) + (time_t)seconds;
     int faults = 0;
-    for (uint64_t seed = first; seconds ? time(NULL) < end : seed < first + SEEDS; seed++) {
-        struct world w = {.g = {.items_max = seconds ? KLIMIT_REQUEST_ITEMS : SHORT_ITEMS_MAX,
-                                .bomb_bytes = seconds ? 16 << 20 : 100000}};
+    for (uint64_t seed = first; seconds ? time(NULL) < end : seed < limit; seed++) {
+        struct world w = {.g = {.items_max = is_full ? KLIMIT_REQUEST_ITEMS : SHORT_ITEMS_MAX,
+                                .bomb_bytes = is_full ? 16 << 20 : 100000}};
         fprintf(stderr, "seed %llu\n", (unsigned long long)seed);
         open_world(&w, seed);
         for (int step = 0; step < REQUESTS; step++) {
