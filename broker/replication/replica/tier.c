@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "broker/config/remote.h"
+#include "broker/metadata/links.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/replication/replica/tier_duty.h"
 
@@ -110,9 +111,12 @@ static bool is_in_charge(const struct kreplica *p)
     return p->core.role == KPART_LEADER && p->tier->log.is_loaded && ktier_is_current(&r);
 }
 
+// Until the end of a mirror is stored, each leader finds it by the last batches on its disk. So
+// those must not leave for the store.
 static bool wants_copies(const struct kreplica *p)
 {
-    return is_in_charge(p) && p->topic->conf.remote && !p->topic->conf.remote_copy_off;
+    return is_in_charge(p) && p->topic->conf.remote && !p->topic->conf.remote_copy_off &&
+           kmirror_of(p->rm->meta, p->topic).state != KMIRROR_ENDING;
 }
 
 // ---- passes

@@ -14,6 +14,7 @@ from link_load import Load
 from linked import (
     ALTER,
     COPYING,
+    ENDED,
     FAILOVER,
     ONE,
     PAUSE,
@@ -363,6 +364,29 @@ def test_a_link_with_tiered_mirrors_copies_a_compacted_topic(source, tmp_path, n
         link = Link(target.start(), name).create(source, name, settings=[
             {"name": "remote.storage.enable", "value": "true"}])
         link.wait_state(name, COPYING)
+
+
+def test_a_slow_failover_of_a_tiered_mirror_reports_the_right_end(source, tmp_path, name):
+    """The failover waits for another partition for longer than the local retention."""
+    tiered = {"remote.storage.enable": "true", "local.retention.ms": "1"}
+    with TieredCluster(tmp_path, THREE, SETTINGS) as target:
+        log, mirror = source.topic(name, partitions=2), Log(target.start(), name)
+        log.fill(3, log.client.producer(name))
+        link = Link(target, name).create(source, name, replicas=1, settings=[
+            {"name": k, "value": v} for k, v in tiered.items()])
+        link.wait_end(name, 3)
+        leader, other = mirror.leader(), Log(target, name, 1).leader()
+        clock = target.topic("clock", tiered, [leader.id])
+        other.stop()
+        link.ask(FAILOVER)
+        mirror.wait(lambda: mirror.fetch(3, leader)["high_watermark"] > 3, "an abort marker")
+        for _ in range(3):
+            clock.fill(1).wait(lambda: clock.local(leader) == [clock.offset(LATEST)],
+                               "a newer record has left the disk")
+        leader.stop()
+        target.start([leader, other])
+        assert link.wait_state(name, ENDED)["ends"][0] == 3
+        mirror.wait(lambda: mirror.local(leader) == [mirror.offset(LATEST)], "the uploads go on")
 
 
 def test_the_target_has_tiered_storage(source, tmp_path, name):
