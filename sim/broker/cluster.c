@@ -333,6 +333,11 @@ static void next_stage(struct cluster *c)
             host_boot_later(c->brokers[i].host, faults_up_to(w, 1000));
         }
         break;
+    case STAGE_DRILL: // a transactor has left its last transaction to time out
+        for (size_t i = 0; i < c->users_n; i++) {
+            c->users[i]->restarts |= c->users[i]->role == &transactor_role;
+        }
+        break;
     default:
         break;
     }

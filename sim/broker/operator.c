@@ -126,6 +126,8 @@ static enum excuse excuse_for_wait(const struct operator_state *o)
 // Whether `status` has the command, and names a broker that is really missing.
 static bool explains_wait(const struct operator_state *o, const struct status *s)
 {
+    // Under Kafka's controllers a replica that a power cut has shortened declares itself offline.
+    unsigned missing = ~o->started | o->replaced | (o->w->kafka ? o->crashed & o->behind : 0);
     unsigned named = 0;
     for (const char *at = s->summary; (at = strstr(at, "for broker"));) {
         at += strlen("for broker");
@@ -134,8 +136,7 @@ static bool explains_wait(const struct operator_state *o, const struct status *s
         }
     }
     return strstr(s->summary, "topic elect") && strstr(s->summary, "--unclean") &&
-           (named << o->cluster->first_broker & (~o->started | o->replaced) ||
-            replicas_without(o, o->replaced) <= 0);
+           (named << o->cluster->first_broker & missing || replicas_without(o, o->replaced) <= 0);
 }
 
 // The list of segments in the store is a topic, so it loses records like any other. It then lacks a

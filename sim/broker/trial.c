@@ -238,7 +238,8 @@ void trial_on_state(struct cluster *c, const struct partition *p, int32_t epoch,
     bool is_by_suspicion = f->kind == FAULT_ISOLATED ? epoch != p->epoch
                                                      : f->kind == FAULT_SUSPICION ||
                                                            (is_failing(c) && f->kind != FAULT_MUTE);
-    if (f->kind == FAULT_CUT_OFF) {
+    // A partition that is created meanwhile begins without that broker, which joins it later.
+    if (f->kind == FAULT_CUT_OFF && (epoch != p->epoch || shrinks)) {
         report_fail(report, "%s changes, because broker %d is cut off from the service", p->name,
                     f->victim->id);
     } else if (is_by_suspicion && (leader < 0 || !(p->in_sync & 1U << leader))) {

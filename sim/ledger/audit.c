@@ -65,7 +65,7 @@ static enum excuse election_excuse(const struct ledger *l, const struct ledger_l
                                    const struct ledger_entry *e)
 {
     if (e->epoch < log->unclean_epoch ||
-        (l->is_unclean && (e->harm.is_given_up || e->harm.is_passed_over))) {
+        (l->is_unclean && (e->harm.is_given_up || e->harm.is_passed_over || e->harm.unmounted))) {
         return !e->copies.kept   ? EXCUSE_UNCLEAN_DELETES
                : l->w->opt.kraft ? EXCUSE_KAFKA_UNCLEAN
                                  : EXCUSE_GIVEN_UP;

@@ -88,9 +88,9 @@ static int set_up(void **state)
     options_init(&o, 1);
     o.scenario = &scenario;
     r.w = world_new(&o);
-    r.w->store = store_new(r.w);
-    r.w->store->s3.page_max = 2;
     r.host = world_add_host(r.w, &program);
+    r.host->store = store_new(r.w);
+    r.host->store->s3.page_max = 2;
     assert_true(world_run(r.w));
 
     struct ksettings set;
@@ -112,7 +112,9 @@ static int tear_down(void **state)
 {
     struct rig *r = *state;
     kbucket_free(&r->bucket);
+    struct store *store = r->host->store;
     world_free(&r->w);
+    store_free(&store);
     return 0;
 }
 
@@ -126,7 +128,7 @@ static void begin(struct rig *r, struct transfer *t, const char *prefix)
 static enum err meet(struct rig *r, enum trouble trouble, const char *prefix)
 {
     struct transfer t;
-    store_trouble(r->w->store, trouble, 600 * SIM_S);
+    store_trouble(r->host->store, trouble, 600 * SIM_S);
     begin(r, &t, prefix);
     assert_true(world_run(r->w));
     assert_true(t.is_done);
@@ -142,7 +144,7 @@ static void jobs_run_side_by_side(void **state)
     while (!t[0].is_done && !t[1].is_done) {
         assert_true(world_step(r->w));
     }
-    assert_true(r->w->store->s3.n > OBJECTS);
+    assert_true(r->host->store->s3.n > OBJECTS);
     assert_true(world_run(r->w));
     for (int i = 0; i < 2; i++) {
         assert_int_equal(t[i].err, ERR_OK);
@@ -161,13 +163,13 @@ static void a_refused_write_has_no_effect(void **state)
     assert_int_equal(meet(r, TROUBLE_DENYING, "a"), ERR_DENIED);
     assert_int_equal(meet(r, TROUBLE_FULL, "a"), ERR_NOSPACE);
     assert_int_not_equal(meet(r, TROUBLE_FLIPPING, "a"), ERR_OK);
-    assert_int_equal(r->w->store->s3.n, 0);
+    assert_int_equal(r->host->store->s3.n, 0);
 }
 
 static void a_failed_job_may_have_written(void **state)
 {
     struct rig *r = *state;
-    struct s3 *s3 = &r->w->store->s3;
+    struct s3 *s3 = &r->host->store->s3;
     assert_int_equal(meet(r, TROUBLE_MUTE, "a"), ERR_IO);
     assert_non_null(s3_get(s3, "a 0"));
     assert_int_equal(meet(r, TROUBLE_CUTTING, "b"), ERR_IO);
@@ -177,7 +179,7 @@ static void a_failed_job_may_have_written(void **state)
     assert_int_equal(meet(r, TROUBLE_LATE, "d"), ERR_IO);
     assert_int_equal(s3->n, 3);
     r->w->now_ns += 60 * SIM_S;
-    store_catch_up(r->w->store);
+    store_catch_up(r->host->store);
     assert_non_null(s3_get(s3, "d 0"));
 }
 
@@ -185,7 +187,7 @@ static void a_hanging_request_can_be_cancelled(void **state)
 {
     struct rig *r = *state;
     struct transfer t;
-    store_trouble(r->w->store, TROUBLE_HANGING, 600 * SIM_S);
+    store_trouble(r->host->store, TROUBLE_HANGING, 600 * SIM_S);
     begin(r, &t, "a");
     assert_true(world_step(r->w));
     t.call.is_cancelled = true;
