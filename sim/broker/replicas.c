@@ -232,6 +232,16 @@ static bool is_loss_wrong(const struct truth *truth, const struct partition *p, 
     return is_wrong;
 }
 
+// A log that is long enough may end with uncommitted records of an earlier epoch instead.
+int64_t truth_committed_end(const struct partition *p, const struct replica *r, int64_t end)
+{
+    int64_t at = p->end;
+    while (at > p->start && r->last_epoch >= 0 && p->entries[at - 1].leader_epoch > r->last_epoch) {
+        at--;
+    }
+    return end < p->end ? end : at;
+}
+
 void truth_on_short_leader(struct truth *truth, struct partition *p, int32_t id, int64_t end)
 {
     if (truth->w->kafka ? !truth_kafka_allows_loss(truth, p, id)
@@ -272,12 +282,13 @@ static void check_leader(struct truth *truth, struct partition *p, int32_t id,
         report_fail(&truth->w->report, "broker %d leads the mirror %s with records that were cut",
                     id, p->name);
     }
+    int64_t end = truth_committed_end(p, r, core->log.end);
     if (r->hole &&
         !kcondition_withholds(&truth->cluster->brokers[id].run.broker->replicas, r->open)) {
         p->serves_holes = true;
         truth_on_loss(truth, p, EXCUSE_SERVED_HOLE);
-    } else if (core->log.end < p->end && !p->lost) {
-        truth_on_short_leader(truth, p, id, core->log.end);
+    } else if (!p->lost && end < p->end) {
+        truth_on_short_leader(truth, p, id, end);
     }
     p->replaced = r->crashed ? 0 : p->replaced; // it has won a comparison, which ends the ELR
 }

@@ -188,8 +188,9 @@ void truth_take_state(struct truth *truth, struct partition *p, const struct kcl
     // A damaged one is judged when it begins to lead, and so is one that a reversal may empty.
     bool may_be_empty = reversal_may_empty(truth, p);
     const struct replica *leader = is_outsider && !may_be_empty ? &p->replicas[p->leader] : NULL;
-    if (leader && !p->lost && !leader->damaged && leader->end < p->end) {
-        truth_on_short_leader(truth, p, p->leader, leader->end);
+    int64_t end = leader && !leader->damaged ? truth_committed_end(p, leader, leader->end) : p->end;
+    if (!p->lost && end < p->end) {
+        truth_on_short_leader(truth, p, p->leader, end);
     }
     truth_check_in_sync(truth, p);
 }

@@ -201,6 +201,8 @@ void truth_on_exit(struct truth *truth, int32_t id);
 bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once);
 void truth_on_crash(struct truth *truth, int32_t id, bool damaged); // when it starts again
 void truth_on_damage(struct partition *p, int32_t id, bool is_incomplete);
+// The first committed offset that a replica lacks whose log has this end.
+int64_t truth_committed_end(const struct partition *p, const struct replica *r, int64_t end);
 // A new leader lacks the committed records from `end` on. Fails the run unless that is allowed.
 void truth_on_short_leader(struct truth *truth, struct partition *p, int32_t id, int64_t end);
 
