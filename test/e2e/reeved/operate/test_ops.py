@@ -351,7 +351,9 @@ def test_restore_of_an_ensemble(make_ensemble, tmp_path):
     client = kazoo_of(*servers)
     client.create("/a", b"old")
     to = tmp_path / "backup"
-    harness.poll_until(lambda: backup(servers[2], to) and data_of(to, "/a"), what="the node")
+    # The follower may have no log yet. The next backup then warns that it begins anew.
+    harness.poll_until(lambda: run("backup", servers[2].data_dir, to) and data_of(to, "/a"),
+                       what="the node")
     client.set("/a", b"new")
     servers.stop()
     for server in servers:
