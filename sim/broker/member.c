@@ -2,6 +2,7 @@
 //
 // A member of a consumer group. It joins, commits rising offsets for a partition of its own, and
 // reads them back. It must find the last acknowledged offset, or one whose result it was not told.
+// After a rebalance it commits once with its former generation, and the coordinator must refuse.
 #include <inttypes.h>
 
 #include "broker/base/text.h"
@@ -16,6 +17,8 @@ struct member {
     uint8_t id[MEMBER_ID_MAX];
     size_t id_n;
     int32_t generation;
+    int32_t former;             // the generation of its last commit; 0: none
+    bool is_zombie;             // the commit of this round has that generation
     unsigned rounds;            // heartbeats and commits take turns
     int64_t sent, committed;    // offsets; 0: none
     bool answered[OFFSETS_MAX]; // its request cannot be executed later
@@ -63,11 +66,14 @@ static void commit(struct member *m, int32_t coordinator)
                                                 .committed_offset = ++m->sent};
     struct offset_commit_request_topic t = {
         .name = slice_str(topic_names[STEADY]), .partitions = &p, .partitions_n = 1};
+    m->is_zombie = m->former && m->former < m->generation;
     struct offset_commit_request q = {.group_id = GROUP,
-                                      .generation_id_or_member_epoch = m->generation,
+                                      .generation_id_or_member_epoch =
+                                          m->is_zombie ? m->former : m->generation,
                                       .member_id = slice_of(m->id, m->id_n),
                                       .topics = &t,
                                       .topics_n = 1};
+    m->former = m->generation;
     m->answered[m->sent % OFFSETS_MAX] = false;
     if (u->w->opt.plant == PLANT_LOST_OFFSET && world_chance(u->w, 1, 20)) {
         p.committed_offset = m->committed;
@@ -149,6 +155,22 @@ static void on_offset(struct member *m, int64_t offset)
     }
 }
 
+static void on_committed(struct member *m, int16_t error)
+{
+    struct user *u = &m->user;
+    m->answered[m->sent % OFFSETS_MAX] = true;
+    if ((m->is_zombie && error == KERR_ILLEGAL_GENERATION) || failed(m, error)) {
+        return;
+    }
+    if (m->is_zombie && !user_is_affected(u)) {
+        report_fail(&u->w->report, "a fenced generation has committed an offset of %s", u->name);
+    }
+    m->committed = m->sent;
+    struct ledger_offset o = {GROUP, slice_str(topic_names[STEADY]), u->number, m->sent};
+    ledger_on_offset(&u->cluster->ledger, o, 0, u->began_ns);
+    user_succeed(u);
+}
+
 static void on_answer(struct user *u, int16_t key, const void *answer)
 {
     struct member *m = (struct member *)u;
@@ -162,15 +184,7 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
         (void)failed(m, ((const struct heartbeat_response *)answer)->error_code);
     } else if (key == KAPI_offset_commit) {
         const struct offset_commit_response *a = answer;
-        m->answered[m->sent % OFFSETS_MAX] = true;
-        if (!failed(m, a->topics->partitions->error_code)) {
-            m->committed = m->sent;
-            ledger_on_offset(
-                &u->cluster->ledger,
-                (struct ledger_offset){GROUP, slice_str(topic_names[STEADY]), u->number, m->sent},
-                0, u->began_ns);
-            user_succeed(u);
-        }
+        on_committed(m, a->topics->partitions->error_code);
     } else if (user_take_offset(u, answer, &offset) && !user_is_affected(u)) {
         on_offset(m, offset);
     }

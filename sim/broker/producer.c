@@ -2,6 +2,7 @@
 //
 // Two producers without transactions, each with up to five requests in flight. The plain one sends
 // each batch once, with acks=1 or all. The idempotent one leaves its batches to a struct sender.
+// It also sends batches with an epoch that it has left, and the leader must refuse those.
 #include "broker/storage/batch/codec.h"
 #include "sim/broker/pair.h"
 #include "sim/broker/sender.h"
@@ -141,12 +142,40 @@ const struct role plain_producer_role = {"plain producer", sizeof(struct plain),
 struct producer {
     struct user user;
     struct sender sender;
+    bool is_zombie; // the batch of this round has a fenced epoch
 };
+
+// Returns whether it has used the round. The reversal of a link may forget a producer.
+static bool send_as_zombie(struct user *u, const struct sender *s)
+{
+    int32_t partition = (int32_t)world_below(u->w, STEADY_PARTITIONS);
+    int16_t stored = s->windows[partition].stored_epoch;
+    if (!stored || u->cluster->pair || user_is_affected(u) || !world_chance(u->w, 1, 4)) {
+        return false;
+    }
+    struct outgoing o = {.partition = partition,
+                         .sent = truth_new_sent(&u->cluster->truth, 0, 0),
+                         .producer_id = s->producer_id,
+                         .producer_epoch = (int16_t)(stored - 1)};
+    user_produce(u, user_leader(u, STEADY, partition),
+                 &(struct produce){STEADY, -1, SLICE_NULL, &o, 1, false});
+    return true;
+}
+
+static void on_zombie_answer(struct user *u, const struct produce_response *a)
+{
+    int16_t error = a->responses->partition_responses->error_code;
+    (void)user_retries(u, error);
+    if (!error && !user_is_affected(u)) {
+        report_fail(&u->w->report, "a fenced epoch has stored a batch of %s", u->name);
+    }
+}
 
 // A log accepts any sequence from a producer that it does not know, so new producers matter.
 static void begin_round(struct user *u)
 {
-    struct sender *s = &((struct producer *)u)->sender;
+    struct producer *p = (struct producer *)u;
+    struct sender *s = &p->sender;
     if (!s->user || (!sender_partitions(s) && world_chance(u->w, 1, 10))) {
         sender_init(s, u, SLICE_NULL);
     }
@@ -154,6 +183,13 @@ static void begin_round(struct user *u)
         struct init_producer_id_request q = {.producer_id = -1, .producer_epoch = -1};
         int32_t partition = (int32_t)world_below(u->w, STEADY_PARTITIONS);
         user_ask(u, user_leader(u, STEADY, partition), KAPI_init_producer_id, 4, &q);
+        return;
+    }
+    if (!sender_partitions(s) && world_chance(u->w, 1, 20)) {
+        s->epoch++; // a client may take a new epoch at any time
+    }
+    p->is_zombie = send_as_zombie(u, s);
+    if (p->is_zombie) {
         return;
     }
     sender_expire(s);
@@ -171,6 +207,10 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
         if (!user_failed(u, a->error_code)) {
             sender_set_producer(s, a->producer_id, a->producer_epoch);
         }
+        return;
+    }
+    if (((struct producer *)u)->is_zombie) {
+        on_zombie_answer(u, answer);
         return;
     }
     unsigned before = sender_partitions(s);

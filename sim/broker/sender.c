@@ -233,6 +233,7 @@ static void acknowledge(struct sender *s, struct window *win, size_t at, int64_t
     for (size_t i = s->client == LIBRDKAFKA ? 0 : at; i <= at; i++) {
         win->batches[i].acknowledged = true;
     }
+    win->stored_epoch = win->epoch;
     win->unresolved = false;
     if (win->batches[0].acknowledged) {
         drop_oldest(win);

@@ -36,8 +36,9 @@ struct window {
     size_t newest; // the next batch must be committed behind it; 0: none
     int32_t next_sequence;
     int16_t epoch;
-    bool unresolved; // Java: a batch has expired, and it is not known whether it is stored
-    bool has_gap;    // Java: it is not
+    int16_t stored_epoch; // of the last batch that was acknowledged
+    bool unresolved;      // Java: a batch has expired, and it is not known whether it is stored
+    bool has_gap;         // Java: it is not
 };
 
 struct sender {
