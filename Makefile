@@ -262,6 +262,13 @@ $(BUILD)/fuzz/bin/%: $(BUILD)/fuzz/obj/fuzz/%.o $(ALL_FUZZ)
 	$(Q)mkdir -p $(@D)
 	$(Q)$(cc_fuzz) $(LDFLAGS_fuzz) $< -Wl,--start-group $(ALL_FUZZ) -Wl,--end-group $(LIBS) -o $@
 
+$(BUILD)/san/fuzz/%: $(BUILD)/san/obj/fuzz/%.o $(BUILD)/san/obj/fuzz/replay/main.o \
+                     $(call archives,san,$(SUPPORT) $(FOLDERS))
+	$(call say,LINK,$@)
+	$(Q)mkdir -p $(@D)
+	$(Q)$(cc_san) $(LDFLAGS_san) $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) \
+	    -Wl,--end-group $(LIBS) -o $@
+
 # Names the packages to install, instead of failing at the first missing header.
 $(BUILD)/.deps-lib $(BUILD)/.deps-build: $(BUILD)/.deps-%: tools/setup.sh
 	$(Q)CC='$(CC)' tools/setup.sh --check $*
@@ -357,7 +364,7 @@ test: ## the tests for everybody, in minutes: units, seeds, journeys (ALSO='fuzz
 
 test-more: ## what .ci/run adds to `make test`: sanitizers, Java, the browser, an upgrade, lint
 	@$(call setup,ci)
-	@$(RINGS) gates unit golden sim-ci fuzz lint e2e-ci e2e-ci-heavy
+	@$(RINGS) gates unit golden sim-ci corpora lint-changed e2e-ci e2e-ci-heavy
 
 test-all: ## the tests of a release, for two hours; resumes where it stopped (PARTS='unit arm64')
 	@$(call setup,test-all)

@@ -18,6 +18,10 @@ A ring is one of
 or one that `all` does not include:
     unit-plain golden-plain
                unit and golden without sanitizers, on the archives of the shipped programs
+    corpora    fuzz without libFuzzer, on the archives of the unit tests
+    lint-changed
+               lint, but clang-tidy checks only the files that differ from lint's commit in
+               test/used-by.txt
     sim-quick sim-ci sim-release
                the gates of tools/seeds; sim-plain is another name of sim-ci
     e2e-journeys e2e-ci e2e-ci-heavy e2e-asan e2e-daily e2e-migrate
@@ -59,7 +63,8 @@ RINGS = ["gates", "model", "unit", "golden", "fuzz", "sim", "lint", "e2e"]
 # The gate of tools/seeds that each ring runs.
 SEED_GATES = {"sim": "listed", "sim-quick": "quick", "sim-ci": "ci", "sim-plain": "ci",
               "sim-release": "release"}
-MORE_RINGS = ["unit-plain", "golden-plain", "fuzz-long", *SEED_GATES, *rings_e2e.KINDS]
+MORE_RINGS = ["unit-plain", "golden-plain", "corpora", "fuzz-long", "lint-changed",
+              *SEED_GATES, *rings_e2e.KINDS]
 
 # The end-to-end tests mostly wait, and the other rings compute. So both run at the same time, and
 # the others get what the end-to-end tests leave. Linux can give each session the same share of the
@@ -110,7 +115,8 @@ class Rings(Runner):
         self.counted(result, ["test/model/run"])
 
     def ring_lint(self, result):
-        for words in (["lint", "--self-test"], ["lint"]):
+        options = ["--changed"] if result.ring == "lint-changed" else []
+        for words in (["lint", "--self-test"], ["lint", *options]):
             argv = [PYTHON, "tools/lint", *words[1:]]
             code, output = self.run(" ".join(words), argv, BUILD_TIMEOUT, HUGE_PAGES)
             result.add(" ".join(words), int(code == 0), int(code != 0), output)
@@ -140,10 +146,22 @@ class Rings(Runner):
 
     ring_golden = ring_unit
 
+    def fuzzers(self, result, folder):
+        names = self.wanted(os.path.basename(f)[:-2] for f in glob.glob("fuzz/*.c"))
+        return self.built(result, [f"{self.args.build}/{folder}/{name}" for name in names])
+
+    def ring_corpora(self, result):
+        def one(binary):
+            name = os.path.basename(binary)
+            inputs = sorted(glob.glob(f"fuzz/corpus/{name}/*"))
+            return name, *self.run(f"corpus-{name}", [binary, *inputs], PROGRAM_TIMEOUT)
+
+        for name, code, output in self.each(one, self.fuzzers(result, "san/fuzz")):
+            result.add(name, int(code == 0), int(code != 0), output)
+
     def ring_fuzz(self, result):
         seconds = self.args.time or (60 if result.ring == "fuzz-long" else 0)
-        names = self.wanted(os.path.basename(f)[:-2] for f in glob.glob(TOP + "/fuzz/*.c"))
-        bins = self.built(result, [f"{self.args.build}/fuzz/bin/{n}" for n in names])
+        bins = self.fuzzers(result, "fuzz/bin")
 
         def one(binary):
             name = os.path.basename(binary)
