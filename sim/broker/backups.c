@@ -86,8 +86,7 @@ static const char *fault_of(const struct cluster *c, const struct backup *b,
         return "is damaged";
     }
     // The next piece may begin inside a batch, where the log began then. It has that whole batch.
-    bool has_next = piece->end < b->state.end && piece->end < b->of->end;
-    int64_t end = has_next ? b->of->entries[piece->end].base : piece->end;
+    int64_t end = piece->end < b->state.end ? truth_batch_base(b->of, piece->end) : piece->end;
     bool is_committed =
         piece->end <= b->of->end && copies_are_committed(b->of, log, piece->start, end);
     return is_committed ? NULL : "has other batches than the committed ones";

@@ -28,6 +28,11 @@ size_t truth_new_txn(struct truth *truth)
     return truth->txns_n;
 }
 
+int64_t truth_batch_base(const struct partition *p, int64_t offset)
+{
+    return offset < p->end && p->entries[offset].base >= 0 ? p->entries[offset].base : offset;
+}
+
 void truth_on_acknowledged(struct truth *truth, struct ledger_batch b)
 {
     size_t sent = b.number;
@@ -124,6 +129,12 @@ static void take_marker(struct truth *truth, struct partition *p, const struct k
     }
 }
 
+// If a coordinator gives out an epoch twice, a leader expects the sequence numbers of its first use.
+static bool may_skip_sequence(struct truth *truth, const struct sent *s)
+{
+    return s->txn && truth_has_lost(truth, TXNS_TOPIC) && excuse(truth->w, EXCUSE_REUSED_EPOCH);
+}
+
 static size_t take_records(struct truth *truth, const struct partition *p, const struct kbatch *b)
 {
     size_t i = be32_get(first_record(b).value.p);
@@ -136,7 +147,7 @@ static size_t take_records(struct truth *truth, const struct partition *p, const
                     "batch %zu is committed at %" PRId64 ", and again at %" PRId64 " of %s", i,
                     s->offset, b->base_offset, p->name);
     } else if (s->behind > (s->txn ? 0 : truth->refused_sent) &&
-               truth->sent[s->behind].offset < 0) {
+               truth->sent[s->behind].offset < 0 && !may_skip_sequence(truth, s)) {
         report_fail(&truth->w->report, "batch %zu has overtaken batch %zu in %s", i, s->behind,
                     p->name);
     }

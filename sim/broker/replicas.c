@@ -80,13 +80,19 @@ static bool is_as_committed(const struct partition *p, const struct replica *r,
            (p->topic->is_compacted || (e->crc == b->crc && b->base_offset <= next));
 }
 
+// The watermark of a log that was emptied is at its start, which may be inside a batch.
+static bool is_below(const struct partition *p, const struct kbatch *b, int64_t to)
+{
+    return (to <= p->start ? kbatch_last_offset(b) : b->base_offset) < to;
+}
+
 static void compare_file(struct truth *truth, struct partition *p, int32_t id, struct slice file,
                          int64_t to)
 {
     struct replica *r = &p->replicas[id];
     struct slice rest = slice_skip(file, r->at);
     struct kbatch b;
-    while (kbatch_next(&rest, &b) == ERR_OK && b.base_offset < to) {
+    while (kbatch_next(&rest, &b) == ERR_OK && is_below(p, &b, to)) {
         bool follows_gap =
             b.base_offset > p->end && mirrors_may_skip_to(truth->cluster, p, b.base_offset);
         if ((b.base_offset == p->end || follows_gap) && r->open->core.role == KPART_LEADER) {

@@ -39,7 +39,7 @@ static void cut(struct truth *truth, struct partition *p, int64_t offset)
     int32_t epoch = has_more ? p->entries[p->end - 1].leader_epoch : -1;
     p->cut.epoch = p->cut.is && p->cut.epoch > epoch ? p->cut.epoch : epoch;
     p->cut.is = p->cut.is_pending = true;
-    offset = has_more && p->entries[offset].base >= 0 ? p->entries[offset].base : offset;
+    offset = truth_batch_base(p, offset);
     report_line(&truth->w->report, "%s is cut from %" PRId64 " to %" PRId64, p->name, p->end,
                 offset);
     truth->w->fig.cut_records += (uint64_t)(has_more ? p->end - offset : 0);
@@ -71,7 +71,8 @@ bool reversal_may_empty(const struct truth *truth, const struct partition *p)
     return p->cut.is_pending && (p->topic->is_compacted || truth->w->opt.tiered);
 }
 
-// The next leader may have a log that ends where the clusters part, and keep it.
+// The next leader may have a log that ends where the clusters part, and keep it. A log that was
+// emptied ends at its start, which may be inside a batch.
 void reversal_on_replica(struct truth *truth, struct partition *p, int32_t id)
 {
     const struct replica *r = &p->replicas[id];
@@ -83,7 +84,8 @@ void reversal_on_replica(struct truth *truth, struct partition *p, int32_t id)
     if (is_short && p->in_sync & 1U << id && !r->damaged) {
         cut(truth, p, 0);
     } else if (truth_leads(p, id) && !p->end) { // the entries are still there
-        p->end = p->cut.offset = lower(r->open->log.plog->end, p->cut.shared);
+        p->end = p->cut.shared;
+        p->end = p->cut.offset = truth_batch_base(p, lower(r->open->log.plog->end, p->end));
         reopen_transactions(truth, p);
     }
 }

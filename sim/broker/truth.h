@@ -222,6 +222,8 @@ size_t truth_new_sent(struct truth *truth, size_t txn, size_t behind);
 size_t truth_new_txn(struct truth *truth);
 size_t truth_new_copy(struct truth *truth, int64_t offset, bool is_transactional); // in a mirror
 void truth_commit(struct truth *truth, struct partition *p, const struct kbatch *b);
+// Where the committed batch with this offset begins. Without such a batch it is the offset itself.
+int64_t truth_batch_base(const struct partition *p, int64_t offset);
 void truth_on_acknowledged(struct truth *truth, struct ledger_batch b); // and tells the ledger
 void truth_on_fate(struct truth *truth, size_t txn, enum fate fate, const char *witness);
 enum fate marker_fate(const struct kbatch *marker);
