@@ -238,7 +238,8 @@ void ledger_on_total_loss(struct ledger *l, bool (*is_backed_up)(const char *top
     for (struct ledger_log *log = l->logs; log; log = log->next) {
         for (size_t i = 0; i < log->n; i++) {
             struct ledger_entry *e = log->v[i];
-            int64_t since_ns = e->is_marker ? e->written_ns : e->promised_ns;
+            // An acknowledgement may still be on its way.
+            int64_t since_ns = e->is_marker || !e->promised_ns ? e->written_ns : e->promised_ns;
             bool was_lost = since_ns < l->audit_ns && !e->is_served;
             bool is_saved = is_backed_up(log->of.topic) && since_ns <= until_ns && !was_lost;
             e->harm = (struct ledger_harm){.order = is_saved ? EXCUSE_NONE : EXCUSE_NO_BACKUP};
