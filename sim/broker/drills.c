@@ -254,7 +254,7 @@ static void unmounted_disks(struct operator_state *o)
     for (unsigned rest = o->brokers; rest;) {
         unsigned one = 1U << draw(o->w, &rest)->index;
         operator_stop(o, one);
-        put_images(o, one, VOLUME_RECORDS, disks);
+        replace_records(o, one, disks); // the mount hides what was written meanwhile
         operator_start(o, one);
         leave_gap(o);
     }

@@ -139,7 +139,7 @@ static bool has_expired(const struct ledger_reading *r, const struct later *late
 }
 
 // A record that is lost may have replaced this one before. Otherwise no other record can have its
-// offset.
+// offset, except on a disk that is gone.
 static bool is_compacted(const struct ledger *l, const struct ledger_log *log,
                          const struct later *later, const struct ledger_entry *e)
 {
@@ -150,7 +150,7 @@ static bool is_compacted(const struct ledger *l, const struct ledger_log *log,
         return true;
     }
     for (const struct ledger_entry *x = ledger_entries_at(log, e->offset); x; x = x->rival) {
-        if (x != e && x->promised_ns && x->written_ns > e->written_ns) {
+        if (x != e && x->promised_ns && x->written_ns > e->written_ns && !x->harm.is_destroyed) {
             return false;
         }
     }

@@ -113,6 +113,8 @@ void ledger_on_unclean_election(struct ledger *l, struct ledger_partition p, int
 void ledger_on_blind_election(struct ledger *l, struct ledger_partition p, int32_t leader,
                               int32_t epoch);
 void ledger_on_reversal(struct ledger *l, struct ledger_partition p, int64_t from_offset);
+// After that, the reversal also replaces the earlier records by those of the other cluster.
+void ledger_on_recopy(struct ledger *l, struct ledger_partition p);
 
 // ---- An audit, when all nodes are back.
 

@@ -172,6 +172,14 @@ void ledger_on_reversal(struct ledger *l, struct ledger_partition p, int64_t fro
     }
 }
 
+void ledger_on_recopy(struct ledger *l, struct ledger_partition p)
+{
+    struct ledger_log *log = ledger_log_get(l, p);
+    for (size_t i = 0; i < log->n; i++) {
+        log->v[i]->harm.order = log->v[i]->harm.order ? log->v[i]->harm.order : EXCUSE_RECOPIED;
+    }
+}
+
 // ---- deletions and elections
 
 void ledger_on_deletion(struct ledger *l, const char *topic)
