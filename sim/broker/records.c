@@ -129,7 +129,7 @@ static void take_marker(struct truth *truth, struct partition *p, const struct k
     }
 }
 
-// If a coordinator gives out an epoch twice, a leader expects the sequence numbers of its first use.
+// If a coordinator gives out an epoch twice, a leader continues the sequence of its first use.
 static bool may_skip_sequence(struct truth *truth, const struct sent *s)
 {
     return s->txn && truth_has_lost(truth, TXNS_TOPIC) && excuse(truth->w, EXCUSE_REUSED_EPOCH);
