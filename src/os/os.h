@@ -99,6 +99,7 @@ struct env_uv {
     size_t free_ids_n, free_ids_cap;
     struct conn_list leaving; // closed by this side and not yet gone; oldest first
     uv_timer_t reaper;        // runs while `leaving` is not empty
+    int close_ms;             // how long one may stay in `leaving`
     struct conn_list gone;    // their ENV_CLOSED is still to be delivered
     struct stream_buffers buffers;
     struct transfers transfers;

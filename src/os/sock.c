@@ -200,7 +200,7 @@ static void set_leaving(struct env_uv *e, struct conn *c, enum conn_state to)
 {
     must(to > c->state);
     if (c->state == CONN_OPEN) {
-        c->deadline = mono_add_ms(e->env.now, LIMIT_CLOSE_MS);
+        c->deadline = mono_add_ms(e->env.now, e->close_ms);
         TAILQ_INSERT_TAIL(&e->leaving, c, leaving);
         if (!uv_is_active((uv_handle_t *)&e->reaper)) {
             uv_timer_start(&e->reaper, on_reap, REAP_MS, REAP_MS);
@@ -658,6 +658,7 @@ uint32_t env_uv_adopt(struct env *env, int fd)
 void sock_init(struct env_uv *e)
 {
     TAILQ_INIT(&e->leaving);
+    e->close_ms = LIMIT_CLOSE_MS;
     uv_timer_init(&e->loop, &e->reaper);
     e->reaper.data = e;
     TAILQ_INIT(&e->gone);

@@ -24,7 +24,6 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "limits.h"
 #include "os/env_uv.h"
 #include "os/os.h"
 
@@ -220,6 +219,7 @@ static int setup(void **state)
     w = (struct world){0};
     assert_int_equal(env_uv_new(LOG_WARN, &w.env), ERR_OK);
     w.env->log.write = count_line;
+    env_uv_of(w.env)->close_ms = INT32_MAX; // on a busy machine the peers can take any time
     return 0;
 }
 
@@ -306,6 +306,14 @@ static void sync_with(int s)
     put(s, "e", 1);
     get(s, &c, 1);
     PEER(c == 'e');
+}
+
+static void wait_for_closes(unsigned n)
+{
+    struct timespec ms = {.tv_nsec = 1000000};
+    while (w.closes < n) {
+        nanosleep(&ms, NULL);
+    }
 }
 
 static void run_with(void *(*peers)(void *))
@@ -488,20 +496,12 @@ static void *play_peer_that_stays(void *arg)
         s[i] = dial();
         put(s[i], "q", 1);
     }
-    struct timespec begun, now;
-    clock_gettime(CLOCK_MONOTONIC, &begun);
     for (int i = 0; i < PEERS; i++) {
         char text[3];
         get(s[i], text, 3);
         PEER(recv(s[i], text, 1, 0) == 0);
     }
-    struct timespec ms = {.tv_nsec = 1000000};
-    while (w.closes < PEERS) {
-        nanosleep(&ms, NULL);
-    }
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    PEER((now.tv_sec - begun.tv_sec) * 1000 + (now.tv_nsec - begun.tv_nsec) / 1000000 <
-         LIMIT_CLOSE_MS / 2);
+    wait_for_closes(PEERS);
     for (int i = 0; i < PEERS; i++) {
         close(s[i]);
     }
@@ -514,6 +514,28 @@ static void test_peer_that_stays(void **state)
     (void)state;
     listen_at(4, 0);
     run_with(play_peer_that_stays);
+}
+
+// A peer that never reads is cut off at the deadline.
+static void *play_deaf_peer(void *arg)
+{
+    (void)arg;
+    int s = dial();
+    put(s, "c", 1);
+    wait_for_closes(1);
+    close(s);
+    end_run();
+    return NULL;
+}
+
+static void test_deaf_peer(void **state)
+{
+    (void)state;
+    env_uv_of(w.env)->close_ms = 20;
+    listen_at(4, 0);
+    run_with(play_deaf_peer);
+    assert_true(w.conns[1].unsent > 0);
+    assert_int_equal(w.conns[1].drained, 0);
 }
 
 static void *play_half_close(void *arg)
@@ -793,6 +815,7 @@ int main(void)
         CASE(test_close_with_unsent),
         CASE(test_close_with_unread),
         CASE(test_peer_that_stays),
+        CASE(test_deaf_peer),
         CASE(test_half_close),
         CASE(test_reset),
         CASE(test_reset_behind_data),
