@@ -29,6 +29,57 @@ static void give_up(struct kzk *k, bool *attempt)
     kzk_retry_later(k, retry);
 }
 
+// ---- the session's own znodes
+
+void kzk_on_own_deleted(struct kzk *k, const char *path)
+{
+    const char *rest = path + strlen(k->root);
+    bool is_controller = strcmp(rest, KZ_CONTROLLER) == 0;
+    if (is_controller && k->elected) {
+        kzk_on_deposed(k);
+    } else if (!is_controller && k->registered) {
+        log_warn(&k->log, "somebody has deleted %s; registering again", rest);
+        k->registered = false;
+        kzk_end_term(k);
+    }
+    kzk_reconcile_soon(k);
+}
+
+static void on_confirmed(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    bool is_lost = r->error ? r->error == REEVE_NO_NODE : r->stat.ephemeral_owner != k->session;
+    if (is_lost && !k->left) {
+        kzk_on_own_deleted(k, r->path);
+    }
+}
+
+static void confirm_own(void *ctx);
+
+static void confirm(struct kzk *k, enum kzk_cache cache, const char *path)
+{
+    struct reeve_stat stat;
+    if (!kzk_node(k, cache, path, NULL, NULL, &stat) || stat.ephemeral_owner != k->session) {
+        reeve_exists_async(k->zk, path, NULL, on_confirmed, k);
+        kzk_retry_later(k, confirm_own);
+    }
+}
+
+// A cache skips a znode that is deleted before the cache has read it, and then reports no deletion.
+// So until the caches have the znodes that this session has created, the service is asked.
+static void confirm_own(void *ctx)
+{
+    struct kzk *k = ctx;
+    struct arena a = {0};
+    if (k->registered && !k->left) {
+        confirm(k, KZK_BROKERS, kzk_path(k, &a, "%s/%d", KZ_BROKER_IDS, k->self.id));
+    }
+    if (k->elected && !k->left) {
+        confirm(k, KZK_CONTROLLER, kzk_path(k, &a, KZ_CONTROLLER));
+    }
+    arena_fini(&a);
+}
+
 // ---- registration
 
 static void on_registered(void *ctx, const struct reeve_result *r);
@@ -47,6 +98,7 @@ static void enter(struct kzk *k, int64_t epoch)
     if (k->generation) {
         kzk_store_generation(k, k->generation);
     }
+    kzk_retry_later(k, confirm_own);
     retry(k);
 }
 
@@ -252,7 +304,7 @@ void kzk_register(struct kzk *k)
     }
 }
 
-// A cache may skip a znode that has existed only for a moment, and then reports no deletion.
+// If the cache has skipped this broker's registration, it may already have one that replaced it.
 void kzk_check_registration(struct kzk *k)
 {
     const struct kcluster_broker *stored = kzk_broker(k, k->self.id);
@@ -308,6 +360,7 @@ static void on_elected(void *ctx, const struct reeve_result *r)
     k->epoch_version = r->parts[r->parts_n - 1].stat.version;
     log_info(&k->log, "controller of the cluster, epoch %d%s", k->epoch,
              k->deposes ? ", in place of a broker that has failed" : "");
+    kzk_retry_later(k, confirm_own);
     kzk_reconcile_soon(k);
 }
 

@@ -263,6 +263,8 @@ void kzk_on_session(void *ctx, const struct reeve_session *s);
 void kzk_register(struct kzk *k);           // does nothing if the broker is registered
 void kzk_elect(struct kzk *k);              // does nothing if this broker is elected
 void kzk_check_registration(struct kzk *k); // registers again if another one has replaced it
+// An operator or another broker has deleted the live session's registration or /controller.
+void kzk_on_own_deleted(struct kzk *k, const char *path);
 void kzk_resign(struct kzk *k);
 void kzk_fail_unauthorized(struct kzk *k, enum reeve_error e);
 // How much longer a broker that has crashed waits for replicas that may have more records.

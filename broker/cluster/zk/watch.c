@@ -95,18 +95,6 @@ static struct slice name_after(const char *path, const char *parent)
     return rest ? slice_of(rest, strcspn(rest, "/")) : SLICE_LIT("");
 }
 
-// An ephemeral znode of the live session was deleted, by an operator or by a new controller.
-static void on_own_deleted(struct kzk *k, const char *path)
-{
-    if (strcmp(path, cached[KZK_CONTROLLER]) == 0) {
-        kzk_on_deposed(k);
-    } else {
-        log_warn(&k->log, "somebody has deleted %s; registering again", path);
-        k->registered = false;
-        kzk_end_term(k);
-    }
-}
-
 // `node` is NULL if the partition has no state.
 static void parse_state(const struct kzk *k, struct kzk_topic *t, int32_t i,
                         const struct reeve_cache_node *node)
@@ -272,8 +260,8 @@ static void on_node(struct kzk *k, const struct reeve_cache_event *ev)
         (name_after(path, KZ_ISR_CHANGES).n || name_after(path, KZ_DIR_EVENTS).n);
     bool is_lost = ev->old && ev->old->stat.ephemeral_owner == k->session &&
                    (!ev->node || ev->node->stat.ephemeral_owner != k->session);
-    if (is_lost && k->session && ((controller && k->elected) || (registration && k->registered))) {
-        on_own_deleted(k, path);
+    if (is_lost && k->session && (controller || registration)) {
+        kzk_on_own_deleted(k, path);
     }
     kzk_reconcile_soon(k);
 }

@@ -208,12 +208,13 @@ class Cluster:
         self.end_session(broker)
         other = 1 - broker
 
-        def taken_over():
+        def left_over():
             view = self.metadata(other)
-            return view["controller_id"] == other and all(
-                p["isr_nodes"] == [other] if other in p["replica_nodes"] else p["leader_id"] < 0
-                for t in view["topics"] for p in t["partitions"])
-        wait(taken_over, f"broker {other} takes over")
+            found = [(t["name"], p) for t in view["topics"] for p in t["partitions"]
+                     if (p["isr_nodes"] != [other] if other in p["replica_nodes"]
+                         else p["leader_id"] >= 0)]
+            return found if view["controller_id"] == other else "the controller"
+        wait(lambda: not left_over(), lambda: f"broker {other} takes over {left_over()}")
 
     def end_session(self, broker):
         """Removes the znodes that would stay until the session of a killed broker expires."""
