@@ -134,7 +134,9 @@ static void begin_round(struct user *u)
 {
     struct consumer *c = (struct consumer *)u;
     int32_t i = c->rounds++ % STEADY_PARTITIONS;
-    for (int k = 1; k < STEADY_PARTITIONS && c->stage == STAGE_AGAIN; k++) { // no idle fetches
+    // The bucket gives one small segment for each fetch, so waits at other partitions would add up.
+    bool catches_up = c->stage == STAGE_AGAIN || (c->stage == STAGE_CALM && !u->is_at_tail);
+    for (int k = 1; k < STEADY_PARTITIONS && catches_up; k++) {
         i = is_behind(c, i) ? i : (i + 1) % STEADY_PARTITIONS;
     }
     if (u->in_doubt) {
