@@ -362,6 +362,9 @@ void drill_run(struct cluster *c)
     enum fault_kind k = drill_kind_of(&w->opt);
     for (size_t i = 0; i < n; i++) {
         operator_init(&operators[i], i ? c->pair->second : c);
+        if (c->pair) {
+            reversal_before_audit(operators[i].cluster);
+        }
         if (c->has_storm) {
             operator_audit(&operators[i]);
         }

@@ -277,6 +277,7 @@ static void on_state(struct cluster *c, int topic, const struct kmirror *is)
         reversal_end(&c->truth, t);
     }
     m->state = (int8_t)is->state;
+    m->has_stopped |= is->state == KMIRROR_STOPPED;
     m->since_ms = is->since_ms;
 }
 

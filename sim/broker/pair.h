@@ -33,6 +33,7 @@ struct mirror {
     int64_t since_ms;
     bool may_stay;    // the reversal may leave this topic out
     bool must_resume; // it has stopped, although the source has lost nothing
+    bool has_stopped; // at any time
     struct parting {
         bool is;
         int64_t offset; // from here on the records are this cluster's own
@@ -103,5 +104,6 @@ void reversal_begin(struct truth *truth, struct topic *t, const struct parting *
 bool reversal_may_empty(const struct truth *truth, const struct partition *p); // at this time
 void reversal_on_replica(struct truth *truth, struct partition *p, int32_t id);
 void reversal_end(struct truth *truth, struct topic *t);
+void reversal_before_audit(struct cluster *c);
 // Whether the log may end with records that the reversal has cut from the truth.
 bool reversal_is_ahead(struct partition *p, const struct plog *log);

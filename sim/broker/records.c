@@ -132,7 +132,9 @@ static void take_marker(struct truth *truth, struct partition *p, const struct k
 // If a coordinator gives out an epoch twice, a leader continues the sequence of its first use.
 static bool may_skip_sequence(struct truth *truth, const struct sent *s)
 {
-    return s->txn && truth_has_lost(truth, TXNS_TOPIC) && excuse(truth->w, EXCUSE_REUSED_EPOCH);
+    return s->txn && truth_has_lost(truth, TXNS_TOPIC) &&
+           ledger_is_epoch_reused(&truth->cluster->ledger, s->txn) &&
+           excuse(truth->w, EXCUSE_REUSED_EPOCH);
 }
 
 static size_t take_records(struct truth *truth, const struct partition *p, const struct kbatch *b)

@@ -106,6 +106,24 @@ void reversal_end(struct truth *truth, struct topic *t)
     }
 }
 
+// A copy may be incomplete if the mirror has stopped, or if its source has lost records, too.
+void reversal_before_audit(struct cluster *c)
+{
+    struct cluster *other = c == c->pair->source ? c->pair->target : c->pair->source;
+    for (int topic = 0; topic < MIRRORED_TOPICS; topic++) {
+        const struct topic *t = truth_topic(&c->truth, topic_names[topic]);
+        const struct topic *from = truth_topic(&other->truth, topic_names[topic]);
+        bool may_be_whole = t && from && !pair_site(c)->mirrors[topic].has_stopped;
+        for (int32_t i = 0; may_be_whole && i < t->partitions_n && i < from->partitions_n; i++) {
+            const struct partition *p = &t->partitions[i], *original = &from->partitions[i];
+            if (p->lost && p->cut.is && !original->lost) {
+                ledger_end_recopy(&c->ledger, truth_in_ledger(p), &other->ledger,
+                                  truth_in_ledger(original));
+            }
+        }
+    }
+}
+
 bool reversal_is_ahead(struct partition *p, const struct plog *log)
 {
     if (!p->cut.is || log->end <= p->cut.offset) {

@@ -24,6 +24,7 @@ struct transactor {
     struct user user;
     struct sender sender;
     enum step step;
+    struct ledger_grant grant;
     size_t txn;
     unsigned added, adding; // partitions, as bits
     int32_t bursts;         // how often the application will still write
@@ -52,7 +53,8 @@ static void begin_transaction(struct transactor *t)
     struct world *w = t->user.w;
     t->txn = truth_new_txn(&t->user.cluster->truth);
     t->user.cluster->truth.txns[t->txn].has_version_2 = t->sender.has_version_2;
-    ledger_on_begin(&t->user.cluster->ledger, t->txn, user_group(&t->user));
+    t->grant.first_txn = t->grant.first_txn ? t->grant.first_txn : t->txn;
+    ledger_on_begin(&t->user.cluster->ledger, t->txn, user_group(&t->user), t->grant);
     t->added = 0;
     t->bursts = 1 + (int32_t)world_below(w, 3);
     t->with_offset = world_chance(w, 1, 2);
@@ -255,12 +257,18 @@ static void on_offset(struct transactor *t, const void *answer)
     user_succeed(u);
 }
 
+static void take_grant(struct transactor *t, int64_t producer_id, int16_t epoch)
+{
+    sender_set_producer(&t->sender, producer_id, epoch);
+    t->grant = (struct ledger_grant){.producer_id = producer_id, .epoch = epoch};
+}
+
 static void on_done(struct transactor *t, const void *answer)
 {
     struct user *u = &t->user;
     if (t->step == INIT) {
         const struct init_producer_id_response *a = answer;
-        sender_set_producer(&t->sender, a->producer_id, a->producer_epoch);
+        take_grant(t, a->producer_id, a->producer_epoch);
         u->in_doubt = false;
         t->step = BEGIN;
     } else if (t->step == WRITE) {
@@ -278,7 +286,7 @@ static void on_done(struct transactor *t, const void *answer)
         t->offset = t->commits && t->with_offset ? (int64_t)t->txn : t->offset;
         if (t->sender.has_version_2) {
             const struct end_txn_response *a = answer;
-            sender_set_producer(&t->sender, a->producer_id, a->producer_epoch);
+            take_grant(t, a->producer_id, a->producer_epoch);
         }
         t->step = world_chance(u->w, 1, 2) ? FETCH_OFFSET : BEGIN;
         user_succeed(u);

@@ -97,6 +97,12 @@ enum excuse ledger_excuse_of(const struct ledger *l, const struct ledger_log *lo
     return elected;
 }
 
+// Neither compaction nor a coordinator may act on a record that too few disks have got.
+bool ledger_loss_spreads(const struct ledger *l, const struct ledger_entry *e)
+{
+    return e->was_shown || e->harm.order || __builtin_popcount(e->written_on) >= l->min_insync;
+}
+
 // ---- the verdict
 
 struct keys {
@@ -173,20 +179,21 @@ static void report_loss(struct ledger *l, const struct ledger_log *log,
                 e->written_on, e->copies.kept, e->harm.faults, l->min_insync);
 }
 
-// Returns whether the record has an excuse.
+// Returns whether the record has an excuse that spreads to the older records of its key.
 static bool judge_missing(struct ledger *l, struct ledger_log *log, const struct later *later,
                           struct ledger_entry *e)
 {
     enum excuse why = ledger_excuse_of(l, log, e);
-    log->has_lost |= why != EXCUSE_NONE && why != EXCUSE_FAILOVER;
+    bool spreads = why != EXCUSE_NONE && ledger_loss_spreads(l, e);
+    log->has_lost |= spreads && why != EXCUSE_FAILOVER;
     if (!is_due(l, e) || e->is_released) {
-        return why;
+        return spreads;
     }
     e->is_released = log->reading
                          ? has_expired(log->reading, later, e) || is_compacted(l, log, later, e)
                          : l->deleted_topic && ledger_log_is_of(log, l->deleted_topic);
     if (e->is_released) {
-        return why;
+        return spreads;
     }
     if (!excuse(l->w, why)) {
         report_loss(l, log, e);
@@ -197,7 +204,7 @@ static bool judge_missing(struct ledger *l, struct ledger_log *log, const struct
     } else {
         e->is_released = true;
     }
-    return why;
+    return spreads;
 }
 
 // A reader gets no markers, and nothing after the end that it has seen first.

@@ -63,6 +63,7 @@ struct ledger_log {
 
 struct ledger_txn {
     struct slice transactional_id;
+    struct ledger_grant grant;
     int64_t begun_ns;
     bool commit_asked;
     enum ledger_fate told;
@@ -89,6 +90,8 @@ unsigned ledger_whole_on(const struct ledger_entry *e);
 // audit.c
 enum excuse ledger_excuse_of(const struct ledger *l, const struct ledger_log *log,
                              const struct ledger_entry *e); // if it were missing
+// Whether its loss can explain that of other records, or a wrong outcome of a transaction.
+bool ledger_loss_spreads(const struct ledger *l, const struct ledger_entry *e);
 
 // outcomes.c
 // Whether the coordinator of a transaction, or any one (NULL), may have lost its state.

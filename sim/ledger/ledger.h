@@ -55,7 +55,7 @@ struct ledger {
     struct arena mem;
     struct ledger_log *logs;
     struct ledger_txn *txns; // by their numbers
-    size_t txns_cap;
+    size_t txns_n, txns_cap;
     const char *deleted_topic; // somebody has asked for that since the last audit
     int64_t audit_ns;          // when the last audit began
 };
@@ -79,6 +79,13 @@ struct ledger_offset {
     int64_t offset;
 };
 
+// The transactions of a producer have one grant, until a coordinator's response gives it an epoch.
+struct ledger_grant {
+    int64_t producer_id;
+    int16_t epoch;
+    size_t first_txn; // 0: none has begun
+};
+
 struct ledger_outcome {
     size_t txn;
     int64_t producer_id;
@@ -87,7 +94,10 @@ struct ledger_outcome {
 
 bool ledger_on_batch(struct ledger *l, struct ledger_batch b); // false: an excuse says it is lost
 void ledger_on_offset(struct ledger *l, struct ledger_offset o, size_t txn, int64_t asked_ns);
-void ledger_on_begin(struct ledger *l, size_t txn, struct slice transactional_id);
+void ledger_on_begin(struct ledger *l, size_t txn, struct slice transactional_id,
+                     struct ledger_grant grant);
+// Whether another grant has had the producer id and the epoch of this transaction.
+bool ledger_is_epoch_reused(const struct ledger *l, size_t txn);
 void ledger_on_commit_asked(struct ledger *l, size_t txn);
 void ledger_on_outcome(struct ledger *l, struct ledger_outcome o);
 // A promotion passes the promises for a partition on to its mirror.
@@ -115,6 +125,9 @@ void ledger_on_blind_election(struct ledger *l, struct ledger_partition p, int32
 void ledger_on_reversal(struct ledger *l, struct ledger_partition p, int64_t from_offset);
 // After that, the reversal also replaces the earlier records by those of the other cluster.
 void ledger_on_recopy(struct ledger *l, struct ledger_partition p);
+// That copy is complete, so it excuses no record that the other cluster has.
+void ledger_end_recopy(struct ledger *l, struct ledger_partition p, struct ledger *other,
+                       struct ledger_partition original);
 
 // ---- An audit, when all nodes are back.
 

@@ -28,7 +28,8 @@ static bool may_have_lost(const struct ledger *l, const struct ledger_log *log)
     bool may = log->has_lost;
     for (size_t i = 0; i < log->n && !may; i++) {
         const struct ledger_entry *e = log->v[i];
-        may = e->harm.faults + e->harm.unmounted >= l->min_insync || ledger_excuse_of(l, log, e);
+        may = e->harm.faults + e->harm.unmounted >= l->min_insync ||
+              (ledger_loss_spreads(l, e) && ledger_excuse_of(l, log, e));
     }
     return may;
 }

@@ -40,7 +40,7 @@ bool ledger_on_batch(struct ledger *l, struct ledger_batch b)
     struct ledger_entry *e = record_of(l, b, b.offset);
     int32_t needed = b.is_promised ? l->min_insync : 1;
     if (!e && b.txn && ledger_has_lost_state(l, &l->txns[b.txn]) &&
-        excuse(l->w, EXCUSE_REUSED_EPOCH)) {
+        ledger_is_epoch_reused(l, b.txn) && excuse(l->w, EXCUSE_REUSED_EPOCH)) {
         return false;
     }
     if (disks_of(e) < needed) {
@@ -91,11 +91,29 @@ void ledger_on_offset(struct ledger *l, struct ledger_offset o, size_t txn, int6
     promise(l, found);
 }
 
-void ledger_on_begin(struct ledger *l, size_t txn, struct slice transactional_id)
+void ledger_on_begin(struct ledger *l, size_t txn, struct slice transactional_id,
+                     struct ledger_grant grant)
 {
     mem_grow((void **)&l->txns, &l->txns_cap, txn + 1, sizeof(*l->txns));
+    while (l->txns_n <= txn) { // the copies in a mirror have numbers, too
+        l->txns[l->txns_n++] = (struct ledger_txn){0};
+    }
     l->txns[txn] = (struct ledger_txn){.transactional_id = arena_copy(&l->mem, transactional_id),
+                                       .grant = grant,
                                        .begun_ns = l->w->now_ns};
+}
+
+bool ledger_is_epoch_reused(const struct ledger *l, size_t txn)
+{
+    const struct ledger_grant *own = &l->txns[txn].grant;
+    for (size_t i = 0; i < l->txns_n; i++) {
+        const struct ledger_grant *g = &l->txns[i].grant;
+        if (g->first_txn && g->first_txn != own->first_txn && g->producer_id == own->producer_id &&
+            g->epoch == own->epoch) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void ledger_on_commit_asked(struct ledger *l, size_t txn)
@@ -177,6 +195,22 @@ void ledger_on_recopy(struct ledger *l, struct ledger_partition p)
     struct ledger_log *log = ledger_log_get(l, p);
     for (size_t i = 0; i < log->n; i++) {
         log->v[i]->harm.order = log->v[i]->harm.order ? log->v[i]->harm.order : EXCUSE_RECOPIED;
+    }
+}
+
+// The clusters may have differed at an offset that has had two records.
+void ledger_end_recopy(struct ledger *l, struct ledger_partition p, struct ledger *other,
+                       struct ledger_partition original)
+{
+    struct ledger_log *log = ledger_log_get(l, p), *from = ledger_log_get(other, original);
+    ledger_look_at_log(other, from);
+    for (size_t i = 0; i < log->n; i++) {
+        struct ledger_entry *e = log->v[i];
+        const struct ledger_entry *same = ledger_entry_find(from, e->offset, e->digest);
+        if (e->harm.order == EXCUSE_RECOPIED && same && same->copies.in_log &&
+            !ledger_entries_at(log, e->offset)->rival) {
+            e->harm.order = EXCUSE_NONE;
+        }
     }
 }
 
