@@ -20,21 +20,32 @@ void kinventory_fini(struct kinventory *x)
     *x = (struct kinventory){0};
 }
 
-static bool add_object(void *inventory, const char *name, uint64_t size)
+struct slice kinventory_folder_of(const char *prefix, const char *name, struct kmsg_uuid *topic_id)
 {
     static const struct slice backups = SLICE_LIT(".reeve/partitions/");
-    struct kinventory *x = inventory;
     must(name);
-    x->objects++;
-    struct slice whole = slice_str(name), rest = slice_skip(whole, strlen(x->prefix)), suffix;
+    struct slice whole = slice_str(name), rest = slice_skip(whole, strlen(prefix)), suffix;
     struct ktier_record r;
     bool is_backup = slice_has_prefix(rest, backups);
     if (!is_backup && !ktier_name_parse(rest, &r, &suffix)) {
-        return true;
+        return SLICE_NULL;
     }
     rest = slice_skip(rest, is_backup ? backups.n : 0);
-    struct slice first = slice_cut(&rest, '/'), path = slice_head(whole, whole.n - rest.n);
+    struct slice first = slice_cut(&rest, '/');
     if (is_backup && !kid_parse(first, r.of.topic_id)) {
+        return SLICE_NULL;
+    }
+    memcpy(topic_id->bytes, r.of.topic_id, KTIER_ID);
+    return slice_head(whole, whole.n - rest.n);
+}
+
+static bool add_object(void *inventory, const char *name, uint64_t size)
+{
+    struct kinventory *x = inventory;
+    struct kmsg_uuid topic_id;
+    struct slice path = kinventory_folder_of(x->prefix, name, &topic_id);
+    x->objects++;
+    if (!path.n) {
         return true;
     }
     struct kinventory_folder *f = (struct kinventory_folder *)knames_get(&x->table, path);
@@ -42,7 +53,7 @@ static bool add_object(void *inventory, const char *name, uint64_t size)
         f = arena_zalloc(&x->mem, sizeof(*f));
         f->path = arena_fmt(&x->mem, "%.*s", SLICE_ARG(path));
         f->key.name = slice_str(f->path);
-        memcpy(f->topic_id.bytes, r.of.topic_id, KTIER_ID);
+        f->topic_id = topic_id;
         knames_put(&x->table, &f->key);
     }
     f->bytes += (int64_t)(size & INT32_MAX);

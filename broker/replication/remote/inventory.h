@@ -26,6 +26,9 @@ struct kinventory {
     struct arena mem;
 };
 
+// The path of the folder that has this object. It is empty for an object of no topic.
+struct slice kinventory_folder_of(const char *prefix, const char *name, struct kmsg_uuid *topic_id);
+
 void kinventory_init(struct kinventory *x, const char *prefix, uint64_t seed); // keeps the pointer
 void kinventory_fini(struct kinventory *x);
 // In a transfer, once: lists every object below the prefix.

@@ -7,6 +7,7 @@
 enum {
     DELAY_MS = 20000, // the reaper deletes most topics within this time
     CHECK_MS = 30000,
+    CHECKS_MAX = 20, // after so many emptied folders, one list of the prefix is cheaper
     PERIOD_MS = 24 * 60 * 60 * 1000, // for uploads that end after the deletion of their topic
     PAUSE_MS_PER_OBJECT = 10         // between two lists, which bounds their cost
 };
@@ -71,21 +72,27 @@ static void on_listed(struct ktransfer *t)
     keep_leftovers(r, 0);
 }
 
-static bool note_object(void *has_object, const char *name, uint64_t size)
+struct probe {
+    const char *prefix;
+    bool has_object;
+};
+
+static bool note_object(void *probe, const char *name, uint64_t size)
 {
-    (void)name;
     (void)size;
-    *(bool *)has_object = true;
-    return false;
+    struct probe *p = probe;
+    struct kmsg_uuid topic_id;
+    p->has_object = kinventory_folder_of(p->prefix, name, &topic_id).n > 0;
+    return !p->has_object;
 }
 
 static enum err check(struct ktransfer *t)
 {
     struct kleftovers *x = &((struct kremote *)t->owner)->leftovers;
-    for (; x->emptied < x->found.n; x->emptied++) {
-        bool has_object = false;
-        enum err e = kbucket_list(&t->call, x->found.v[x->emptied]->path, note_object, &has_object);
-        if (e || has_object) {
+    for (; x->emptied < x->found.n && x->emptied < CHECKS_MAX; x->emptied++) {
+        struct probe p = {.prefix = x->found.prefix};
+        enum err e = kbucket_list(&t->call, x->found.v[x->emptied]->path, note_object, &p);
+        if (e || p.has_object) {
             return e;
         }
     }
@@ -95,8 +102,12 @@ static enum err check(struct ktransfer *t)
 static void on_checked(struct ktransfer *t)
 {
     struct kremote *r = t->owner;
-    r->leftovers.is_busy = false;
-    keep_leftovers(r, r->leftovers.emptied);
+    struct kleftovers *x = &r->leftovers;
+    x->is_busy = false;
+    if (x->emptied == CHECKS_MAX) {
+        x->next_list = x->not_before = r->env->now;
+    }
+    keep_leftovers(r, x->emptied);
 }
 
 // ---- events

@@ -152,9 +152,44 @@ static void test_after_a_snapshot_they_are_named_until_the_operator_deletes_them
     assert_true(has_object(SEGMENT));
     assert_true(status_names(FOLDER));
 
+    put_object(FOLDER "README"); // `tier verify` does not list it
     assert_int_equal(kbucket_delete(bucket(), SEGMENT), ERR_OK);
     pass_a_minute();
     assert_false(status_names(""));
+}
+
+static struct env_ops counted_ops;
+static int lists;
+
+static enum err count_list(struct env *e, const char *dir,
+                           void (*each)(void *ctx, const char *name, uint64_t size), void *ctx)
+{
+    lists++;
+    return counted_ops.list(e, dir, each, ctx);
+}
+
+static void test_many_emptied_folders_are_not_listed_one_by_one(void **state)
+{
+    (void)state;
+    enum { FOLDERS = 60 };
+    struct arena a = {0};
+    const char *names[FOLDERS];
+    for (int i = 0; i < FOLDERS; i++) {
+        names[i] = arena_fmt(&a, ".reeve/partitions/e%02dAAAAAAAAAAAAAAAAAAA/0/state", i);
+        put_object(names[i]);
+    }
+    tell_snapshot_without_topic();
+    pass_a_minute();
+    assert_true(status_names("/e00"));
+    for (int i = 0; i < FOLDERS; i++) {
+        assert_int_equal(kbucket_delete(bucket(), names[i]), ERR_OK);
+    }
+    counted_ops = r->f->ops;
+    r->f->ops.list = count_list;
+    pass_a_minute();
+    assert_true(status_names(FOLDER));
+    assert_in_range(lists, 1, FOLDERS - 1);
+    arena_fini(&a);
 }
 
 static void test_after_a_start_without_the_topic_they_are_named_until_it_returns(void **state)
@@ -210,6 +245,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_deletion_in_the_log_removes_the_objects),
         TEST(test_after_a_snapshot_they_are_named_until_the_operator_deletes_them),
+        TEST(test_many_emptied_folders_are_not_listed_one_by_one),
         TEST(test_after_a_start_without_the_topic_they_are_named_until_it_returns),
         TEST(test_a_failed_list_is_repeated),
         TEST(test_an_upload_after_the_deletion_is_named_within_a_day),
