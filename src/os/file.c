@@ -230,11 +230,18 @@ enum err file_write_pieces(struct env *env, int fd, uint64_t off, const struct s
     return e;
 }
 
+// Linux keeps the pages that a sync has failed to write, but as clean ones. The next process would
+// read them, sync without an error, and rely on bytes that the disk lacks.
+static enum err forget_unwritten(int fd, enum err failure)
+{
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    return failure;
+}
+
 enum err file_sync(struct env *env, int fd)
 {
-    // Do not retry after EINTR or an error. The kernel may have dropped the failed pages, and a
-    // second call would then report success.
-    return fdatasync(fd) ? file_failed(env, "sync", fd) : ERR_OK;
+    // Do not retry after EINTR or an error, because a second call may report success.
+    return fdatasync(fd) ? forget_unwritten(fd, file_failed(env, "sync", fd)) : ERR_OK;
 }
 
 enum err file_truncate(struct env *env, int fd, uint64_t size)
@@ -369,6 +376,9 @@ enum err file_sync_disk(struct env *env, const char *dir, const int *fds, size_t
     close(fd);
     for (size_t i = 0; i < n && !e; i++) {
         e = sync_beside(env, fds[i], of_dir.st_dev);
+    }
+    for (size_t i = 0; i < n && e; i++) {
+        e = forget_unwritten(fds[i], e);
     }
     return e;
 }

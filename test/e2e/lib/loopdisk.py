@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A disk that a test can make hang. This needs root."""
+"""Disks that a test can make hang or fail. They need root."""
 import os
 import shutil
 import subprocess
@@ -50,6 +50,41 @@ class LoopDisk:
         if self.hangs:
             self.tell("--unfreeze")
         self.hangs = False
+
+    def close(self):
+        self.holder.communicate()
+
+
+class ThinDisk:
+    """An ext4 at `path`, for programs that `launcher` starts. Its image is a sparse file in a small
+    tmpfs. While that is full, a write() of new blocks succeeds and their sync fails."""
+
+    def __init__(self, path):
+        self.path = str(path)
+        os.makedirs(path)
+        os.makedirs(f"{path}.pool")
+        self.holder = subprocess.Popen(["unshare", "--mount", "cat"], stdin=subprocess.PIPE,
+                                       stdout=subprocess.PIPE, text=True)
+        print("ready", file=self.holder.stdin, flush=True)
+        assert self.holder.stdout.readline() == "ready\n", "cannot make a mount namespace"
+        self.launcher = ["nsenter", "--target", str(self.holder.pid), "--mount", "--"]
+        self.run('mount -t tmpfs -o size=64m tmpfs "$1.pool" && '
+                 'mkfs.ext4 -q -O ^has_journal "$1.pool/image" 8G && '
+                 'mount -o loop,noinit_itable "$1.pool/image" "$1"')
+
+    def run(self, script):
+        subprocess.run([*self.launcher, "sh", "-c", script, "sh", self.path], check=True,
+                       stdout=subprocess.DEVNULL)
+
+    def fail(self):
+        self.run('sync -f "$1" && ! cat /dev/zero >"$1.pool/ballast" 2>/dev/null')
+
+    def heal(self):
+        self.run('rm "$1.pool/ballast"')
+
+    def drop_cache(self):
+        """As a reboot does. No program may have a file open."""
+        self.run('umount "$1" && mount -o loop,noinit_itable "$1.pool/image" "$1"')
 
     def close(self):
         self.holder.communicate()
