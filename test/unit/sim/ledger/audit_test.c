@@ -247,6 +247,18 @@ static void compaction_keeps_the_last_record_of_a_key(void **state)
     audit(r, "offset 1 of t-0");
 }
 
+static void a_lost_record_excuses_its_key_only_if_it_was_committed(void **state)
+{
+    struct rig *r = *state;
+    struct ledger_served next = {.offset = 1, .key = SLICE_LIT("a"), .value = SLICE_LIT("v")};
+    struct record *old = produce(r, ALL, (struct sending){.key = SLICE_LIT("a")});
+    strike(r, 1, store(r, 1, FIRST, next));
+    drop(r, ALL, old);
+    audit(r, "offset 0 of t-0");
+    strike(r, 3, produce(r, 3, (struct sending){.offset = 2, .key = SLICE_LIT("a")}));
+    audit(r, NULL);
+}
+
 static void the_start_of_a_log_passes_only_expired_records(void **state)
 {
     struct rig *r = *state;
@@ -290,7 +302,7 @@ static void a_transaction_has_the_outcome_that_its_producer_was_told(void **stat
 {
     struct rig *r = *state;
     const struct ledger_outcome commit = {TXN, 5, true};
-    ledger_on_begin(&r->ledger, TXN, SLICE_LIT("x"));
+    ledger_on_begin(&r->ledger, TXN, SLICE_LIT("x"), (struct ledger_grant){5, 0, TXN});
     struct record *x = produce(r, ALL, (struct sending){.txn = TXN});
     audit(r, "transaction 1 is committed");
     ledger_on_commit_asked(&r->ledger, TXN);
@@ -311,6 +323,18 @@ static void a_transaction_has_the_outcome_that_its_producer_was_told(void **stat
     assert_int_equal(r->w.fig.excuses[EXCUSE_TORN_TRANSACTION], 1);
 }
 
+static void an_epoch_is_reused_only_if_it_was_granted_twice(void **state)
+{
+    struct ledger *l = &((struct rig *)*state)->ledger;
+    ledger_on_begin(l, 1, SLICE_LIT("x"), (struct ledger_grant){5, 0, 1});
+    ledger_on_begin(l, 2, SLICE_LIT("x"), (struct ledger_grant){5, 0, 1});
+    ledger_on_begin(l, 3, SLICE_LIT("x"), (struct ledger_grant){5, 1, 3});
+    assert_false(ledger_is_epoch_reused(l, 2));
+    assert_false(ledger_is_epoch_reused(l, 3));
+    ledger_on_begin(l, 4, SLICE_LIT("x"), (struct ledger_grant){5, 1, 4});
+    assert_true(ledger_is_epoch_reused(l, 4));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -323,10 +347,12 @@ int main(void)
         TEST(an_unclean_election_excuses_only_its_partition),
         TEST(a_refused_excuse_fails),
         TEST(compaction_keeps_the_last_record_of_a_key),
+        TEST(a_lost_record_excuses_its_key_only_if_it_was_committed),
         TEST(the_start_of_a_log_passes_only_expired_records),
         TEST(what_an_audit_has_read_is_promised),
         TEST(a_group_keeps_its_offset),
         TEST(a_transaction_has_the_outcome_that_its_producer_was_told),
+        TEST(an_epoch_is_reused_only_if_it_was_granted_twice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
