@@ -28,9 +28,10 @@ struct ledger_entry {
         unsigned kept;   // in any file, also one that is set aside
     } copies, before;
 
-    int64_t promised_ns; // 0: it is not promised
-    bool was_shown;      // to a client, also by an acknowledgement with acks=1
-    bool is_served;      // in the last reading
+    int64_t promised_ns;  // 0: it is not promised
+    bool was_shown;       // to a client, also by an acknowledgement with acks=1
+    bool is_acked_offset; // a client was told that this commit has succeeded
+    bool is_served;       // in the last reading
     enum ledger_fate fate;
     bool is_left_open; // an audit has excused that
     bool is_released;  // it has expired, or a later record has its key

@@ -119,7 +119,8 @@ size_t ledger_list_offsets(const struct ledger *l, struct ledger_offset v[LEDGER
     return n;
 }
 
-// The group may also have an offset whose outcome the reader has not seen.
+// The group may also have an offset whose outcome the reader has not seen. A commit that has timed
+// out can be in the log, and then takes effect only when a coordinator loads it.
 static void check_offset(struct ledger *l, const struct ledger_log *log, struct ledger_offset has)
 {
     struct ledger_offset is;
@@ -132,7 +133,8 @@ static void check_offset(struct ledger *l, const struct ledger_log *log, struct 
             if (is.offset == has.offset && is.offset >= 0) { // nobody deletes offsets
                 return;
             }
-            if (e->is_served && e->fate == LEDGER_COMMITTED) {
+            bool must_show = e->is_acked_offset || is.offset < 0;
+            if (must_show && e->is_served && e->fate == LEDGER_COMMITTED) {
                 report_fail(&l->w->report,
                             "ledger: group %.*s has offset %" PRId64
                             " for partition %d, and %" PRId64 " at %" PRId64 " of %s",

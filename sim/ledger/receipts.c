@@ -88,6 +88,7 @@ void ledger_on_offset(struct ledger *l, struct ledger_offset o, size_t txn, int6
         return;
     }
     found->txn = txn;
+    found->is_acked_offset = true;
     promise(l, found);
 }
 

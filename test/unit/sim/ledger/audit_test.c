@@ -298,6 +298,24 @@ static void a_group_keeps_its_offset(void **state)
     expect(r, "group g has offset 6");
 }
 
+static void a_commit_without_an_acknowledgement_may_or_may_not_count(void **state)
+{
+    struct rig *r = *state;
+    struct ledger_offset o = {SLICE_LIT("g"), SLICE_LIT("t"), 0, 7};
+    struct ledger_served commit = {.key = SLICE_LIT("\0\1\0\1g\0\1t\0\0\0\0"),
+                                   .value = SLICE_LIT("\0\3\0\0\0\0\0\0\0\7")};
+    store(r, 3, OFFSETS, commit);
+    ledger_on_offset(&r->ledger, o, 0, 0);
+    commit.offset = 1;
+    commit.value = SLICE_LIT("\0\3\0\0\0\0\0\0\0\10");
+    store(r, 3, OFFSETS, commit);
+    read_all(r);
+    for (o.offset = 6; o.offset <= 9; o.offset++) {
+        ledger_on_fetched_offset(&r->ledger, o);
+        expect(r, o.offset == 7 || o.offset == 8 ? NULL : "group g has offset");
+    }
+}
+
 static void a_transaction_has_the_outcome_that_its_producer_was_told(void **state)
 {
     struct rig *r = *state;
@@ -351,6 +369,7 @@ int main(void)
         TEST(the_start_of_a_log_passes_only_expired_records),
         TEST(what_an_audit_has_read_is_promised),
         TEST(a_group_keeps_its_offset),
+        TEST(a_commit_without_an_acknowledgement_may_or_may_not_count),
         TEST(a_transaction_has_the_outcome_that_its_producer_was_told),
         TEST(an_epoch_is_reused_only_if_it_was_granted_twice),
     };
