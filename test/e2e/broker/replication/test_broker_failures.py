@@ -149,7 +149,7 @@ def test_a_frozen_broker(make_trial):
 @pytest.mark.parametrize("one_way", [False, *harness.long(True)])
 @failing("combined-broker")
 def test_a_leader_without_its_followers_is_replaced_and_may_then_die(make_trial, one_way):
-    t = make_trial()
+    t = make_trial(suspicion_ms=None)  # a slow sync of the metadata must not look like a second cut
     t.cluster.cut_from_brokers(t.victim, one_way)
     with t.writing(t.victim, t.led) as outcome:
         assert outcome() == NOT_LEADER_OR_FOLLOWER
