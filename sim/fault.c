@@ -73,6 +73,9 @@ void faults_init_sessions(struct world *w)
             f->weight[k] = 1 + (unsigned)world_below(w, 8);
         }
     }
+    // Little else happens while disks are that slow, so only some seeds have much of it.
+    bool is_slow = w->opt.seed % 8 == 4 && w->opt.faults & fault_bit(FAULT_SYNCS);
+    f->weight[FAULT_SYNCS] = w->opt.plant ? 0 : is_slow ? 30 : f->weight[FAULT_SYNCS] > 0;
 }
 
 bool faults_are_mild(const struct world *w)
@@ -270,6 +273,28 @@ static void hiccup(struct world *w)
     }
 }
 
+// The jobs of some or all disks take up to 4 s each, or those disks hang for up to 9 s.
+static void slow_syncs(struct world *w)
+{
+    uint32_t all = w->faults.targets_n, from = any_host(w)->index;
+    uint32_t n = world_chance(w, 1, 2) ? all : 1 + (uint32_t)world_below(w, all);
+    bool hangs = world_chance(w, 1, 3);
+    int64_t sync_ns = faults_up_to(w, world_chance(w, 2, 3) ? 1200 : 4000);
+    int64_t until_ns = w->now_ns + faults_up_to(w, hangs ? 9000 : 15000);
+    until_ns = until_ns < w->opt.storm_s * SIM_S ? until_ns : w->opt.storm_s * SIM_S;
+    for (uint32_t i = 0; i < n; i++) {
+        struct host *h = w->hosts[(from + i) % all];
+        report_line(&w->report, "host %u: its disk %s for %" PRId64 " ms", h->index,
+                    hangs ? "hangs" : "is slow", (until_ns - w->now_ns) / SIM_MS);
+        if (hangs) {
+            h->stuck_until_ns = until_ns;
+        } else {
+            h->sync_ns = sync_ns;
+            h->slow_until_ns = until_ns;
+        }
+    }
+}
+
 // The links of the leader stall. Then those of each successor stall instead, while it synchronises
 // its learners or soon after that.
 static void begin_chain(struct world *w)
@@ -335,6 +360,8 @@ void faults_strike(struct world *w)
         fault_net_strike(w, (enum fault_kind)k);
     } else if (k == FAULT_CHAIN) {
         begin_chain(w);
+    } else if (k == FAULT_SYNCS) {
+        slow_syncs(w);
     } else if (k == FAULT_HICCUP) {
         hiccup(w);
     } else if (k == FAULT_MANY_DOWN || k == FAULT_MANY_IN_JOB || k == FAULT_ALL_RESTART) {

@@ -36,6 +36,7 @@
     FAULT(HAND_OVER, "hand-over")      \
     /* that aim at sessions: */        \
     FAULT(CLIENT_CUT, "client-cut")    \
+    FAULT(SYNCS, "slow-syncs")         \
     FAULT(ZONE, "zone-cut")            \
     FAULT(NARROW, "narrow-path")       \
     FAULT(CHAIN, "election-chain")     \
@@ -83,6 +84,8 @@ enum fault_kind {
 #undef FAULT
         FAULTS
 };
+
+_Static_assert(FAULTS <= 64, "a bit for each");
 
 static inline uint64_t fault_bit(int k)
 {

@@ -248,6 +248,7 @@ void host_stop(struct host *h)
 int64_t host_job_delay(struct host *h)
 {
     int64_t d = world_delay(h->w, h->job_delay_ns);
+    d += h->w->now_ns < h->slow_until_ns ? h->sync_ns / 2 : 0; // before it runs, and after
     int64_t stuck = h->stuck_until_ns - h->w->now_ns;
     return stuck > d ? stuck : d;
 }

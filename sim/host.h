@@ -156,6 +156,7 @@ struct host {
     struct aside **asides;
     size_t asides_n, asides_cap;
     int64_t job_delay_ns, stuck_until_ns;
+    int64_t sync_ns, slow_until_ns; // until then, each job takes so much longer
     uint64_t timer_gen;
     bool may_fail;       // an injected error may have stopped the server
     bool kill_only;      // the file calls fail because the process has ended, not the power

@@ -147,7 +147,9 @@ static void set_members(struct host *h)
     if (c->observer_masters) {
         set_number(h, "observerMasterPort", PORT_OBSERVERS);
     }
-    set_one_of(h, "commitLogCount", ONE_OF("1", "5", "50", "500"));
+    if (world_chance(h->w, 3, 4)) { // otherwise the memory also has the last seconds
+        set(h, "commitLogCount", "500");
+    }
     set_one_of(h, "tcpKeepAlive", ONE_OF("false", "false", "true"));
     set_one_of(h, "cnxTimeout", ONE_OF("500", "2000", "5000"));
     if (c->expect_data) {
