@@ -214,6 +214,7 @@ static enum err start_broker(struct program *p)
 {
     const struct ksettings *s = &p->options->settings;
     size_t threads = (size_t)s->threads;
+    env_uv_lower_background(p->env); // for compaction. A controller has another env
     enum err e = env_uv_use_threads(p->env, threads ? threads : cores_usable());
     e = e ? e : secure_listeners(p->env, s);
     if (e == ERR_OK && p->run.mode == KMODE_QUORUM && !s->is_controller) {

@@ -30,13 +30,7 @@
 #include "os/os.h"
 #include "os/process.h"
 
-enum {
-    CLOCK_EVENTS = 64,
-    GATHER_NS = 200 * 1000,
-    // Snapshots can wait and reads cannot. If there are fewer processors than threads, the
-    // background lane gets what the others leave.
-    BACKGROUND_NICE = 15
-};
+enum { CLOCK_EVENTS = 64, GATHER_NS = 200 * 1000, LOWERED_NICE = 15 };
 
 // ---- events out
 
@@ -375,7 +369,7 @@ enum err env_uv_new(enum log_level level, struct env **env)
     init_handles(e);
     *env = &e->env;
     for (int i = 0; i < ENV_LANES; i++) {
-        enum err err = lane_start(&e->lanes[i], e, i == ENV_LANE_BACKGROUND ? BACKGROUND_NICE : 0);
+        enum err err = lane_start(&e->lanes[i], e, i == ENV_LANE_BACKGROUND);
         if (err) {
             env_uv_free(env);
             return err;
@@ -392,6 +386,11 @@ enum err env_uv_use_threads(struct env *env, size_t threads)
     must(threads > 0);
     e->threads = threads;
     return pool_new(e, threads);
+}
+
+void env_uv_lower_background(struct env *env)
+{
+    lane_set_nice(&env_uv_of(env)->lanes[ENV_LANE_BACKGROUND], LOWERED_NICE);
 }
 
 void env_uv_catch_signals(struct env *env)

@@ -59,6 +59,10 @@ void env_uv_allow_direct(struct env *env);
 // user stops only when its jobs have come back. ERR_IO: the reason has been logged.
 must_check enum err env_uv_use_threads(struct env *env, size_t threads);
 
+// Leaves the background lane only the processor time that other threads do not use. Not for a
+// coordination server: its learners, and at times its log, wait for that lane.
+void env_uv_lower_background(struct env *env);
+
 // Makes a connection of a connected, non-blocking socket, without an event. On the core thread.
 // Returns its id; 0: that has failed, and the socket is closed.
 uint32_t env_uv_adopt(struct env *env, int fd);

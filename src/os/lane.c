@@ -5,6 +5,8 @@
 //
 // Every durable write needs this hand-over twice, there and back. So it costs one futex wake and
 // one eventfd write, and a side that is awake is not signalled at all.
+#define _GNU_SOURCE // SCHED_BATCH
+#include <sched.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
@@ -45,14 +47,21 @@ void lane_post(struct lane *l, struct env_job *job)
 static void *work(void *arg)
 {
     struct lane *l = arg;
-    (void)!setpriority(PRIO_PROCESS, 0, l->nice); // on Linux this changes only this thread
+    if (l->is_batch) {
+        (void)pthread_setschedparam(pthread_self(), SCHED_BATCH, &(struct sched_param){0});
+    }
     pthread_mutex_lock(&l->mutex);
     for (;;) {
         struct env_job *job = next(l);
         if (!job) {
             break;
         }
+        int nice = l->nice;
+        l->nice = 0;
         pthread_mutex_unlock(&l->mutex);
+        if (nice) {
+            (void)!setpriority(PRIO_PROCESS, 0, nice); // on Linux this changes only this thread
+        }
         job->run(job);
         lane_post(l, job);
         pthread_mutex_lock(&l->mutex);
@@ -61,14 +70,21 @@ static void *work(void *arg)
     return NULL;
 }
 
-enum err lane_start(struct lane *l, struct env_uv *e, int nice)
+enum err lane_start(struct lane *l, struct env_uv *e, bool is_batch)
 {
-    *l = (struct lane){.e = e, .nice = nice};
+    *l = (struct lane){.e = e, .is_batch = is_batch};
     pthread_mutex_init(&l->mutex, NULL);
     pthread_cond_init(&l->wake, NULL);
     enum err err = env_uv_start_thread(e, &l->thread, ENV_UV_STACK, work, l);
     l->started = err == ERR_OK;
     return err;
+}
+
+void lane_set_nice(struct lane *l, int nice)
+{
+    pthread_mutex_lock(&l->mutex);
+    l->nice = nice;
+    pthread_mutex_unlock(&l->mutex);
 }
 
 void lane_stop(struct lane *l)

@@ -57,10 +57,11 @@ struct lane {
     struct env_uv *e;
     pthread_t thread;
     bool started;
-    int nice;              // priority of its thread
+    bool is_batch;         // it has its full share of time, but preempts no thread when it wakes
     pthread_mutex_t mutex; // guards the fields below
     pthread_cond_t wake;
     bool stop;
+    int nice;  // to be set before the next job; 0: no change
     bool idle; // it waits for `wake`
     struct env_job **todo, **done;
     size_t todo_n, todo_cap, done_n, done_cap;
@@ -326,7 +327,8 @@ void names_look_up(struct env *env, uint64_t id, struct slice host);
 enum err names_resolve(struct env *env, struct slice host, struct net_addr *addr);
 
 // lane.c
-enum err lane_start(struct lane *l, struct env_uv *e, int nice);
+enum err lane_start(struct lane *l, struct env_uv *e, bool is_batch);
+void lane_set_nice(struct lane *l, int nice);
 void lane_stop(struct lane *l); // runs the queued jobs, then ends the thread
 void lane_put(struct lane *l, struct env_job *job);
 // from any thread: delivers the job as if the lane had run it

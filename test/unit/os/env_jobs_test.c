@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/resource.h>
 
 #include <cmocka.h>
 
@@ -27,6 +28,7 @@ struct order_job {
     enum env_lane lane;
     uint32_t number;
     pthread_t ran_on;
+    int nice;
 };
 
 enum { JOBS = 500 };
@@ -36,6 +38,7 @@ static void run_order(struct env_job *job)
 {
     struct order_job *j = (struct order_job *)job;
     j->ran_on = pthread_self();
+    j->nice = getpriority(PRIO_PROCESS, 0);
 }
 
 static struct env_job messages[JOBS];
@@ -134,6 +137,22 @@ static void test_jobs_in_order(void **state)
     assert_false(pthread_equal(jobs[0][0].ran_on, jobs[1][0].ran_on));
 }
 
+static void test_lanes_have_normal_priority(void **state)
+{
+    test_jobs_in_order(state);
+    for (int lane = 0; lane < ENV_LANES; lane++) {
+        assert_int_equal(jobs[lane][0].nice, getpriority(PRIO_PROCESS, 0));
+    }
+}
+
+static void test_lowered_background(void **state)
+{
+    env_uv_lower_background(w.env);
+    test_jobs_in_order(state);
+    assert_true(jobs[ENV_LANE_BACKGROUND][0].nice >= 15);
+    assert_int_equal(jobs[ENV_LANE_LOG][0].nice, getpriority(PRIO_PROCESS, 0));
+}
+
 static void *post_messages(void *arg)
 {
     for (size_t i = 0; i < JOBS; i++) {
@@ -159,6 +178,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CASE(test_timer),
         CASE(test_jobs_in_order),
+        CASE(test_lanes_have_normal_priority),
+        CASE(test_lowered_background),
         CASE(test_messages_of_another_thread),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
