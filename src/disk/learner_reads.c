@@ -254,6 +254,9 @@ void learner_reads_log_begin(struct learner_reads *s, uint64_t tag, int64_t afte
 {
     struct learner_read *r = mem_zalloc(sizeof(*r));
     log_range_reader_init(&r->log, s->env, s->log_dir, after, until, is_good_snap(s, after));
+    if (!s->queries.busy) { // otherwise the marks belong to the lane
+        r->log.mark = log_ranges_find_mark(&s->queries.ranges, after);
+    }
     begin(s, LEARNER_READ_LOG, tag, r);
 }
 

@@ -46,7 +46,8 @@ static bool open_first(struct log_range_reader *x, const struct log_bound *bound
         // (e,0) is the start of an epoch and no entry. A learner at that zxid has everything before
         // epoch e.
         x->strict = !x->from_snapshot && ((x->last & UINT32_MAX) != 0 || f->zxid > x->last);
-        ok = logreader_open(&x->r, x->env, x->dir, f->zxid, 0) == ERR_OK;
+        uint64_t at = x->mark.file == f->zxid ? x->mark.at : 0;
+        ok = logreader_open(&x->r, x->env, x->dir, f->zxid, at) == ERR_OK;
     }
     disk_files_fini(&files);
     return ok;

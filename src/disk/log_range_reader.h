@@ -13,13 +13,15 @@
 #pragma once
 
 #include "disk/disk_member.h"
+#include "disk/log_ranges.h"
 #include "disk/logreader.h"
 
 struct log_range_reader {
     struct env *env;
     const char *dir;
-    int64_t last, until; // last: the last entry that was returned
-    bool from_snapshot;  // the initial `last` is the zxid of a good snapshot
+    int64_t last, until;  // last: the last entry that was returned
+    bool from_snapshot;   // the initial `last` is the zxid of a good snapshot
+    struct log_mark mark; // optional, after init: an entry at or below `last` to begin at
     struct logreader r;
     bool begun;  // the first file has been searched
     bool any;    // an entry has been returned

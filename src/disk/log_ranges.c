@@ -4,7 +4,10 @@
 #include "base/mem.h"
 #include "disk/logfile.h"
 
-enum { SCAN_BYTES = 32 * 1024 * 1024 }; // bytes that one job reads
+enum {
+    SCAN_BYTES = 32 * 1024 * 1024, // bytes that one job reads
+    MARK_BYTES = 1024 * 1024
+};
 
 // One run of log_ranges_make, with the lists of both directories.
 struct making {
@@ -23,6 +26,7 @@ void log_ranges_forget(struct log_ranges *o)
 {
     for (size_t i = 0; i < o->files_n; i++) {
         mem_free(o->files[i].ranges);
+        mem_free(o->files[i].marks);
     }
     o->files_n = 0;
 }
@@ -75,6 +79,7 @@ static void forget_gone(struct making *m)
         }
         if (!there) {
             mem_free(o->files[i].ranges);
+            mem_free(o->files[i].marks);
             o->files[i] = o->files[--o->files_n];
         }
     }
@@ -90,6 +95,27 @@ static void note(struct log_ranges_file *f, int64_t zxid, uint64_t bytes)
     }
     add_range(&f->ranges, &f->ranges_n, &f->ranges_cap,
               (struct disk_log_range){.first = zxid, .last = zxid, .bytes = bytes});
+}
+
+static void mark(struct log_ranges_file *f, int64_t zxid, uint64_t at)
+{
+    f->goes_back |= f->ranges_n && zxid <= f->ranges[f->ranges_n - 1].last;
+    if (!f->goes_back && at >= (f->marks_n ? f->marks[f->marks_n - 1].at : 0) + MARK_BYTES) {
+        mem_grow((void **)&f->marks, &f->marks_cap, f->marks_n + 1, sizeof(*f->marks));
+        f->marks[f->marks_n++] = (struct log_mark){f->zxid, zxid, at};
+    }
+}
+
+struct log_mark log_ranges_find_mark(const struct log_ranges *o, int64_t zxid)
+{
+    struct log_mark best = {0};
+    for (size_t i = 0; i < o->files_n; i++) {
+        const struct log_ranges_file *f = &o->files[i];
+        for (size_t j = 0; j < f->marks_n && f->marks[j].zxid <= zxid; j++) {
+            best = f->marks[j].zxid > best.zxid ? f->marks[j] : best;
+        }
+    }
+    return best;
 }
 
 // Continues to read a file. *left: how many bytes this job may still read.
@@ -110,6 +136,7 @@ static enum err scan(struct log_ranges *o, struct log_ranges_file *f, uint64_t *
             break;
         }
         uint64_t n = entry.n + LOGFILE_RECORD_OVERHEAD;
+        mark(f, zxid, r.w.at);
         note(f, zxid, n);
         logreader_skip(&r, entry);
         *left -= n < *left ? n : *left;

@@ -6,7 +6,8 @@
 //   files --scan--> ranges of each file (cached) --merge--> ranges of the log, joined or not
 //
 // Only reading a log file shows where its records end. The result is cached, and a file that has
-// grown is read from where the last scan stopped, so a process reads its log once.
+// grown is read from where the last scan stopped, so a process reads its log once. The scan
+// also marks an entry in each megabyte, where a reader for a learner can begin.
 //
 // Two ranges are "joined" if this log never held an entry between the last of one epoch and the
 // first of a later one. That is known in two cases:
@@ -28,6 +29,11 @@
 
 enum { LOG_RANGES_SNAPS_MAX = 8 };
 
+struct log_mark {
+    int64_t file, zxid;
+    uint64_t at; // the offset of that entry; 0: the start of the file
+};
+
 // What is known of one file, as far as it was read.
 struct log_ranges_file {
     int64_t zxid;                  // the zxid in its name
@@ -37,6 +43,9 @@ struct log_ranges_file {
     struct disk_log_range *ranges; // consecutive entries, not merged with those of other files;
                                    // zxids may go backwards
     size_t ranges_n, ranges_cap;
+    struct log_mark *marks;
+    size_t marks_n, marks_cap;
+    bool goes_back; // a zxid has gone backwards, and no later entry gets a mark
 };
 
 struct log_ranges {
@@ -63,3 +72,5 @@ void log_ranges_init(struct log_ranges *o, struct env *env, const char *snap_dir
 void log_ranges_fini(struct log_ranges *o);
 void log_ranges_forget(struct log_ranges *o); // the log was truncated or replaced
 void log_ranges_make(struct log_ranges *o);
+// The last mark at or below this zxid. Zeroed: there is none.
+struct log_mark log_ranges_find_mark(const struct log_ranges *o, int64_t zxid);

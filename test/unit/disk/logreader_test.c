@@ -372,6 +372,36 @@ static void the_log_being_written(void **state)
     dkit_fini(&a.k);
 }
 
+static void on_ranges(void *ctx, const struct disk_event *ev)
+{
+    (void)ctx;
+    assert_int_equal(ev->type, DISK_LOG_RANGES);
+}
+
+static void a_scanned_log_is_not_read_from_its_start(void **state)
+{
+    (void)state;
+    struct asker a;
+    start(&a);
+    append_batch(&a.k, 30000);
+    uint64_t before = a.k.f->calls;
+    a.k.on_answer = on_ranges;
+    disk_list_log_ranges(a.k.disk, 0, 29990, 30000);
+    dkit_settle(&a.k);
+    uint64_t scanned = a.k.f->calls;
+    a.k.on_answer = on_answer;
+    disk_log_read_begin(a.k.disk, 1, 29990, 30000);
+    dkit_settle(&a.k);
+    expect_shown(&a.shown[1], "0.29991-0.30000 ");
+    assert_in_range(a.k.f->calls - scanned, 1, (scanned - before) / 4);
+    disk_log_read_begin(a.k.disk, 2, 10, 20);
+    disk_log_read_begin(a.k.disk, 3, 15000, 25000);
+    dkit_settle(&a.k);
+    expect_shown(&a.shown[2], "0.11-0.20 ");
+    expect_shown(&a.shown[3], "0.15001-0.25000 ");
+    dkit_fini(&a.k);
+}
+
 // The open file can be read to its end. The next one no longer exists.
 static void purged_meanwhile(void **state)
 {
@@ -446,6 +476,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_entry_longer_than_a_part_is_one, setup, teardown),
         cmocka_unit_test_setup_teardown(a_failing_disk_ends_it, setup, teardown),
         cmocka_unit_test(the_log_being_written),
+        cmocka_unit_test(a_scanned_log_is_not_read_from_its_start),
         cmocka_unit_test(purged_meanwhile),
         cmocka_unit_test(an_end_at_any_time),
     };
