@@ -44,24 +44,18 @@ void client_port_fini(struct client_port *p)
     buf_fini(&p->host);
 }
 
-// The same port at another address is free only when the former listener is closed.
+// The former port is closed in any case, because the membership may have given it to another
+// server. Java: NIOServerCnxnFactory.reconfigure.
 static void move_to(struct client_port *p, const struct net_addr *at)
 {
-    uint32_t old = p->listener;
-    bool same_port = at->port == p->asked.port;
-    if (address_equal(at, &p->asked)) {
+    if (address_equal(at, &p->asked) && !p->has_failed) {
         return;
     }
-    if (same_port) {
-        client_port_close(p);
-    }
-    if (try_to_open(p, at) == ERR_OK) {
-        p->asked = *at;
-        if (!same_port && old != LISTENER_NONE) {
-            p->env->ops->unlisten(p->env, old);
-        }
-    } else if (!same_port || try_to_open(p, &p->asked) == ERR_OK) {
-        log_error(&p->env->log, "clients go on to be served at the former address only");
+    client_port_close(p);
+    p->has_failed = client_port_open(p, at) != ERR_OK;
+    if (p->has_failed) {
+        log_error(&p->env->log, "no new client can connect: give this server another client port "
+                                "with a reconfiguration, or free the port and restart the server");
     }
 }
 

@@ -17,6 +17,7 @@ struct client_port {
     const struct config *cfg;
     enum env_security security;
     bool is_static;       // reconfigurations leave it alone
+    bool has_failed;      // to move; the next reconfiguration tries again
     uint32_t listener;    // or LISTENER_NONE
     struct net_addr addr; // where it listens; the port is the real one if 0 was asked for
     struct net_addr asked;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The port for clients when a reconfiguration gives this server's line another client part: it
-// moves, it stays when it cannot, and it never waits for the resolver.
+// moves, it closes if the new port is busy, and it never waits for the resolver.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -88,16 +88,19 @@ static void a_resolver_that_hangs_stops_nothing(void **state)
     nrig_free(&r);
 }
 
-static void stays_where_it_cannot_move(void **state)
+static void a_move_that_fails(void **state)
 {
     (void)state;
     struct nrig *r = begin();
     commit(r, "127.0.0.7:4000");
+    size_t listeners = fake_net_listeners(&r->f->net);
     r->f->net.taken_port = 4001;
     commit(r, "127.0.0.7:4001");
-    expect_at(r, "127.0.0.7:4000");
+    assert_int_equal(fake_net_listeners(&r->f->net), listeners - 1);
     assert_true(fake_env_logged(r->f, "cannot serve clients at 127.0.0.7:4001: another program"));
-    assert_true(fake_env_logged(r->f, "clients go on to be served at the former address only"));
+    assert_true(fake_env_logged(r->f, "no new client can connect"));
+    commit(r, "127.0.0.7:4000");
+    expect_at(r, "127.0.0.7:4000");
     commit(r, "nowhere:4002");
     nrig_go(r);
     expect_at(r, "127.0.0.7:4000");
@@ -107,8 +110,8 @@ static void stays_where_it_cannot_move(void **state)
     commit(r, "127.0.0.8:4000");
     assert_int_equal(r->n->client_port.listener, LISTENER_NONE);
     r->f->net.taken_port = 0;
-    commit(r, "127.0.0.8:4003");
-    expect_at(r, "127.0.0.8:4003");
+    commit(r, "127.0.0.8:4000");
+    expect_at(r, "127.0.0.8:4000");
     nrig_free(&r);
 }
 
@@ -117,7 +120,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(moves_to_addresses_and_names),
         cmocka_unit_test(a_resolver_that_hangs_stops_nothing),
-        cmocka_unit_test(stays_where_it_cannot_move),
+        cmocka_unit_test(a_move_that_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
