@@ -68,6 +68,15 @@ static struct serve_sasl sasl_of(const struct config *c, const struct logins *l)
     };
 }
 
+// Java: without names, EnsembleAuthenticationProvider accepts every client.
+static const char *ensemble_names(const struct config *c)
+{
+    if (c->ensemble_auth_name) {
+        return c->ensemble_auth_name;
+    }
+    return config_has_provider(c, "EnsembleAuthenticationProvider") ? "" : NULL;
+}
+
 void settings_serve(const struct config *c, const struct logins *logins, uint64_t seed,
                     const char *version, struct serve_config *s)
 {
@@ -92,7 +101,7 @@ void settings_serve(const struct config *c, const struct logins *logins, uint64_
         .fourletter_whitelist = c->fourletter_whitelist,
         .super_digest = c->super_digest,
         .digest_alg = c->digest_alg,
-        .ensemble_auth_name = c->ensemble_auth_name,
+        .ensemble_auth_name = ensemble_names(c),
         .enforce_auth = c->enforce_auth || c->sasl_required,
         .enforce_auth_schemes = c->sasl_required ? "sasl" : c->enforce_auth_schemes,
         .sasl = sasl_of(c, logins),

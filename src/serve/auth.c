@@ -149,7 +149,7 @@ enum auth_result auth_packet_apply(const struct auth_config *cfg, const struct a
         return apply_digest(cfg, old, data, added);
     }
     if (slice_eq_str(scheme, "ensemble") && cfg->ensemble_name) {
-        bool ok = data.n == 0 || auth_list_has(cfg->ensemble_name, data);
+        bool ok = data.n == 0 || !cfg->ensemble_name[0] || auth_list_has(cfg->ensemble_name, data);
         return ok ? AUTH_OK : AUTH_CLOSE;
     }
     return AUTH_FAILED;

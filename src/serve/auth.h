@@ -13,7 +13,7 @@ struct auth_config {
     bool digest_enabled;
     const char *digest_alg;    // a digest name that Java or OpenSSL knows
     const char *super_digest;  // NULL: none
-    const char *ensemble_name; // comma-separated; NULL: the provider is not loaded
+    const char *ensemble_name; // comma-separated; empty: any name; NULL: the provider is not loaded
     size_t bytes_max;          // the largest block: identities are never removed
 };
 

@@ -70,8 +70,9 @@ void identity_auth(struct serve *s, struct conn *c, int64_t xid, struct slice bo
     struct auth *longer;
     enum auth_result result = auth_packet_apply(&s->auth_cfg, c->auth, p.scheme, p.auth, &longer);
     if (slice_eq_str(p.scheme, "ensemble")) {
-        s->stats.ensemble_success += result == AUTH_OK && p.auth.n > 0;
-        s->stats.ensemble_skip += result == AUTH_OK && p.auth.n == 0;
+        bool matches = result == AUTH_OK && p.auth.n > 0 && s->auth_cfg.ensemble_name[0];
+        s->stats.ensemble_success += matches;
+        s->stats.ensemble_skip += result == AUTH_OK && !matches;
         s->stats.ensemble_fail += result == AUTH_CLOSE;
     }
     if (result != AUTH_OK) {

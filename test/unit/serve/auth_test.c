@@ -118,6 +118,8 @@ static void other_algorithms_and_switches(void **state)
     a = apply(&cfg, a, "ensemble", SLICE_LIT("test"), AUTH_OK);
     a = apply(&cfg, a, "ensemble", SLICE_NULL, AUTH_OK);
     a = apply(&cfg, a, "ensemble", SLICE_LIT("tes"), AUTH_CLOSE);
+    cfg.ensemble_name = "";
+    a = apply(&cfg, a, "ensemble", SLICE_LIT("tes"), AUTH_OK);
     mem_free(a);
 }
 
