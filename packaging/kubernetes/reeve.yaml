@@ -80,6 +80,8 @@ spec:
   # All servers start at once, because none is ready without a majority. Updates still replace one
   # after the other.
   podManagementPolicy: Parallel
+  # Name servers may keep the former address of a pod so long.
+  minReadySeconds: 30
   selector:
     matchLabels: {app.kubernetes.io/name: reeve}
   template:

@@ -62,6 +62,8 @@ static void become(struct fle *f, enum note_state s)
     f->quiet = false;
     f->went_back = false;
     f->halted = false;
+    f->stands_back = false;
+    f->forward_at = (struct mono){0};
     f->recvset.n = 0;
     f->outofelection.n = 0;
     f->lost_is_down = false;
@@ -112,6 +114,22 @@ static void answer(struct fle *f, int64_t sid, const struct fle_vote *v)
 {
     f->out_answer = make_note(f, v);
     act(f, (struct fle_action){.type = FLE_SEND, .sid = sid, .note = &f->out_answer});
+}
+
+static void ask(struct fle *f, int64_t sid, bool is_deaf)
+{
+    answer(f, sid, &(struct fle_vote){.leader = sid, .zxid = -1, .peer_epoch = is_deaf ? -2 : -1});
+    f->out_answer.state = NOTE_LOOKING;
+}
+
+bool fle_is_question(const struct note *n)
+{
+    return n->state == NOTE_LOOKING && n->election_epoch == 0 && n->zxid == -1;
+}
+
+bool fle_asker_is_deaf(const struct note *question)
+{
+    return question->peer_epoch == -2;
 }
 
 // ---- the loop -----------------------------------------------------------------------------------
@@ -182,6 +200,11 @@ static void settle(struct fle *f, struct mono now)
     }
 }
 
+static bool has_successor(const struct fle *f)
+{
+    return f->initial.leader != f->settings.sid && f->initial.leader != MEMBERS_NOBODY;
+}
+
 // Handles a notification of a voter that is LOOKING. FastLeaderElection.tla ReceiveNotmsg with
 // LOOKING; Java's case LOOKING.
 static void on_looking(struct fle *f, const struct fle_word *word, struct mono now)
@@ -206,6 +229,9 @@ static void on_looking(struct fle *f, const struct fle_word *word, struct mono n
         propose(f, &word->vote);
         send_to_all(f);
         restart_interval(f, now);
+    } else if (has_successor(f) && !is_for_proposal(f, word)) {
+        send_proposal(f, word->sid); // Apache's server drops a vote that comes before it looks
+        return;
     } else if (f->finalizing && !is_for_proposal(f, word)) {
         return;
     } else if (!fle_words_get(&f->recvset, word->sid)) {
@@ -285,6 +311,55 @@ static void consider(struct fle *f, int64_t sid, const struct note *n, struct mo
     case NOTE_OBSERVING:
     case NOTE_STATE_UNKNOWN:
         break;
+    }
+}
+
+// ---- standing back ------------------------------------------------------------------------------
+
+static bool needs_others(const struct fle *f)
+{
+    struct quorum q;
+    struct quorum_acks own = {0};
+    quorum_init(&q, f->committed, NULL);
+    quorum_ack(&q, &own, f->settings.sid);
+    return !f->settings.oracle && !quorum_reached(&q, &own);
+}
+
+static void give_others_time(struct fle *f, struct mono now)
+{
+    if (f->stands_back && !f->forward_at.ns) {
+        f->forward_at = mono_add_ms(now, FLE_STAND_BACK_MS);
+    }
+}
+
+// Nobody with a log as new as this one has stood, so it may hold a commit that the others lack.
+static void come_forward(struct fle *f, struct mono now)
+{
+    f->forward_at = (struct mono){0};
+    if (f->proposal.leader == MEMBERS_NOBODY) {
+        f->stands_back = false;
+        f->initial.leader = f->settings.sid;
+        propose(f, &f->initial);
+        send_to_all(f);
+        restart_interval(f, now);
+    }
+}
+
+static void choose_candidate(struct fle *f, const struct fle_event *ev, struct fle_vote *own)
+{
+    const struct fle_vote *successor = ev->start.successor;
+    if (own->leader != f->settings.sid || own->zxid == -1 || !needs_others(f)) {
+        return;
+    }
+    if (successor && members_is_voter(f->committed, successor->leader) &&
+        fle_beats(f, successor, own)) {
+        *own = *successor;
+    } else if (ev->start.stands_back) {
+        f->stands_back = true;
+        own->leader = MEMBERS_NOBODY;
+    }
+    if (f->early.n) { // their next votes may be far off
+        give_others_time(f, ev->now);
     }
 }
 
@@ -373,6 +448,7 @@ static void on_start(struct fle *f, const struct fle_event *ev)
     become(f, NOTE_LOOKING);
     // Unsigned, because a peer may have sent the highest round.
     f->clock = (int64_t)((uint64_t)f->clock + 1);
+    choose_candidate(f, ev, &own);
     f->initial = own;
     f->partner_at = ev->now;
     propose(f, &own);
@@ -431,7 +507,7 @@ static void on_note(struct fle *f, const struct fle_event *ev)
     f->lost_is_down &= sid != f->lost;
     f->partner_at = quorum_has_voter(&f->quorum, sid) ? ev->now : f->partner_at;
     if (f->quiet) {
-        if (n->state == NOTE_LOOKING && quorum_has_voter(&f->quorum, sid)) {
+        if (n->state == NOTE_LOOKING && !fle_is_question(n) && quorum_has_voter(&f->quorum, sid)) {
             struct fle_word word = word_of(sid, n);
             hear_early(f, &word, ev->now);
         }
@@ -444,7 +520,12 @@ static void on_note(struct fle *f, const struct fle_event *ev)
         struct fle_vote v = f->state == NOTE_LOOKING ? f->proposal : f->current;
         v.election_epoch = f->clock;
         answer(f, sid, &v);
+    } else if (fle_is_question(n)) {
+        answer(f, sid, f->state == NOTE_LOOKING ? &f->proposal : &f->current);
     } else if (f->state == NOTE_LOOKING) {
+        if (n->state == NOTE_LOOKING) {
+            give_others_time(f, ev->now);
+        }
         if (goes_back(f, n)) {
             f->went_back = true;
             f->clock = n->election_epoch;
@@ -466,6 +547,10 @@ static void on_timer(struct fle *f, struct mono now)
 {
     struct mono at;
     if (!fle_next(f, &at) || now.ns < at.ns) {
+        return;
+    }
+    if (at.ns < f->deadline.ns) {
+        come_forward(f, now);
         return;
     }
     if (f->finalizing) {
@@ -523,6 +608,9 @@ void fle_step(struct fle *f, const struct fle_event *ev, struct fle_out *out)
     case FLE_ROLE:
         on_role(f, ev->role.leader, ev->role.zxid);
         break;
+    case FLE_ASK:
+        ask(f, ev->ask.sid, ev->ask.is_deaf);
+        break;
     case FLE_QUIET:
         f->quiet = f->started && f->state != NOTE_LOOKING;
         break;
@@ -544,7 +632,7 @@ void fle_step(struct fle *f, const struct fle_event *ev, struct fle_out *out)
 
 bool fle_next(const struct fle *f, struct mono *at)
 {
-    *at = f->deadline;
+    *at = f->forward_at.ns && f->forward_at.ns < f->deadline.ns ? f->forward_at : f->deadline;
     return f->started && f->state == NOTE_LOOKING && !f->halted;
 }
 

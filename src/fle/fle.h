@@ -23,6 +23,9 @@
 // whoever says that it leads, because no quorum can confirm it. Java: QuorumOracleMaj,
 // receivedLeadingNotification.
 //
+// A voter that stands back is no candidate. It votes for any server whose log is as new as its own,
+// and otherwise for nobody. If the others do not elect one without it, it comes forward again.
+//
 // Nothing here is durable, and nothing needs to be. Two servers may both believe that they are
 // elected; the epoch that zab agrees on before anybody serves decides between them. The guarantee
 // is that a quorum of voters has named the leader in one round, see fle_check.c.
@@ -34,6 +37,8 @@
 #include "base/mtime.h"
 #include "wire/note.h"
 #include "wire/quorum.h"
+
+enum { FLE_STAND_BACK_MS = 2000 }; // from the first vote of another server
 
 struct fle_settings {
     int64_t sid;
@@ -56,6 +61,7 @@ enum fle_event_type {
     FLE_TIMER,       // `now` may have reached the time of fle_next(); harmless if nothing is due
     FLE_DOWN,        // nobody listens at the address of that server
     FLE_ROLE,        // a reconfiguration has named the leader, without an election
+    FLE_ASK,         // send a question, see fle_is_question()
     FLE_QUIET,       // the role has ended and START comes later: send no answers until then
     FLE_ESTABLISHED, // the leader of currentVote has established this epoch
     FLE_ORACLE       // what the oracle says now; several times per second while LOOKING
@@ -74,7 +80,13 @@ struct fle_event {
         struct {
             int64_t last_zxid;     // of the tree, which includes all of the log; -1: data was lost
             int64_t current_epoch; // as it is on disk
+            bool stands_back;
+            const struct fle_vote *successor; // its first vote after a hand-over; or NULL
         } start;
+        struct {
+            int64_t sid;
+            bool is_deaf; // the quorum port of that server has sent nothing
+        } ask;
         struct {
             int64_t sid;
             const struct note *note;
@@ -120,6 +132,11 @@ void fle_free(struct fle **f);
 void fle_step(struct fle *f, const struct fle_event *ev, struct fle_out *out);
 // Whether and when the next TIMER is due.
 bool fle_next(const struct fle *f, struct mono *at);
+
+// A question is a vote that never counts: it has round 0 and zxid -1. Every server, Apache's too,
+// answers it with its state.
+bool fle_is_question(const struct note *n);
+bool fle_asker_is_deaf(const struct note *question);
 
 enum note_state fle_state(const struct fle *f);
 int64_t fle_round(const struct fle *f);                   // the logical clock

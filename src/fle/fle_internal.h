@@ -31,9 +31,11 @@ struct fle {
 
     enum note_state state;
     bool started;
-    bool went_back; // to an older round, in this interval
-    bool quiet;     // the role has ended and START will follow
-    bool halted;    // LOOKING, but the membership is about to change: waits for START
+    bool went_back;         // to an older round, in this interval
+    bool quiet;             // the role has ended and START will follow
+    bool halted;            // LOOKING, but the membership is about to change: waits for START
+    bool stands_back;       // `initial` names nobody
+    struct mono forward_at; // when that ends; ns 0: no other server has voted yet
     int64_t clock;
     struct fle_vote initial;  // its vote if no other server existed
     struct fle_vote proposal; // its election_epoch is the clock

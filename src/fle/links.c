@@ -30,6 +30,9 @@ struct peer {
     bool heard;           // on its last connection, unless we may have caused its close
     struct mono retry_at, quick_until;
     struct mono asked_until; // a request to dial back may be in flight
+    struct mono idle_at;     // from then on, a message on its connection must get an answer
+    struct mono answer_by;   // ns 0: none is awaited
+    struct mono trusted_until;
     struct buf next, last;
 };
 
@@ -307,10 +310,22 @@ static void write_next(struct links *l, struct peer *p)
     }
 }
 
+static void note_life(struct peer *p, struct mono now)
+{
+    p->idle_at = mono_add_ms(now, LINKS_IDLE_MS);
+    p->answer_by = (struct mono){0};
+}
+
+static bool awaits_answer(const struct peer *p)
+{
+    return p->up && p->answer_by.ns;
+}
+
 // Java's SendWorker.run: a new connection starts with the waiting message, or repeats the last one.
-static void come_up(struct links *l, struct peer *p, uint32_t conn)
+static void come_up(struct links *l, struct peer *p, uint32_t conn, struct mono now)
 {
     disconnect(l, p);
+    note_life(p, now);
     p->retry = p->heard = false;
     p->up = true;
     p->conn = conn;
@@ -334,6 +349,10 @@ static void on_send(struct links *l, const struct links_event *ev)
     buf_put_slice(&p->next, ev->send.bytes);
     p->waits = true;
     p->tries = p->up ? 2 : 1;
+    if (p->up && !p->answer_by.ns && ev->now.ns >= p->idle_at.ns &&
+        ev->now.ns >= p->trusted_until.ns) {
+        p->answer_by = mono_add_ms(ev->now, LINKS_ANSWER_MS);
+    }
     write_next(l, p);
     if (!p->up && !p->dial) {
         dial(l, p, configured(l, p->sid), ev->now);
@@ -385,13 +404,13 @@ static void on_dialed(struct links *l, const struct links_event *ev)
         act(l, (struct links_action){.type = LINKS_CLOSE, .conn = ev->conn});
         struct mono until = mono_add_ms(ev->now, LINKS_DIAL_BACK_MS);
         p->asked_until = until.ns > p->asked_until.ns ? until : p->asked_until;
-        if (p->heard) {
+        if (p->heard && !p->up) {
             retry_later(p, ev->now); // it may be dying, and then does not dial back
         }
         return;
     }
     add_conn(l, ev->conn)->sid = p->sid;
-    come_up(l, p, ev->conn);
+    come_up(l, p, ev->conn, ev->now);
 }
 
 static size_t stranger_dials(const struct links *l)
@@ -446,11 +465,11 @@ static bool on_hello(struct links *l, struct conn *c, struct mono now)
     c->hello = false;
     c->sid = h.sid;
     buf_consume(&c->in, h.bytes);
-    come_up(l, p, id); // c may be invalid from here on
+    come_up(l, p, id, now); // c may be invalid from here on
     return true;
 }
 
-static void read_frames(struct links *l, uint32_t id)
+static void read_frames(struct links *l, uint32_t id, struct mono now)
 {
     struct conn *c = find_conn(l, id);
     struct slice rest = buf_slice(&c->in), body;
@@ -465,6 +484,8 @@ static void read_frames(struct links *l, uint32_t id)
         if (p) {
             p->tries = 0;
             p->heard = true;
+            note_life(p, now);
+            undial(l, p);
         }
         rest = slice_skip(rest, bytes);
     }
@@ -483,7 +504,7 @@ static void on_data(struct links *l, const struct links_event *ev)
     }
     buf_put_slice(&c->in, ev->data);
     if (!c->hello || on_hello(l, c, ev->now)) {
-        read_frames(l, ev->conn);
+        read_frames(l, ev->conn, ev->now);
     }
 }
 
@@ -635,6 +656,11 @@ static void on_timer(struct links *l, struct mono now)
             undial(l, p);
             dial_failed(l, p);
         }
+        if (awaits_answer(p) && p->answer_by.ns <= now.ns) {
+            p->answer_by = (struct mono){0};
+            p->trusted_until = mono_add_ms(now, LINKS_DOUBT_PAUSE_MS);
+            dial(l, p, configured(l, p->sid), now);
+        }
         if (p->retry && p->retry_at.ns <= now.ns) {
             p->retry = false;
             if (p->tries) {
@@ -712,6 +738,9 @@ bool links_next(const struct links *l, struct mono *at)
     for (size_t i = 0; i < l->peers_n; i++) {
         if (l->peers[i].dial) {
             earlier(&any, at, l->peers[i].dial_deadline);
+        }
+        if (awaits_answer(&l->peers[i])) {
+            earlier(&any, at, l->peers[i].answer_by);
         }
         if (l->peers[i].retry) {
             earlier(&any, at, l->peers[i].retry_at);

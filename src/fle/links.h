@@ -30,6 +30,11 @@
 // smaller server does not retry a close within LINKS_DIAL_BACK_MS after a request. A path can be
 // slower than that, so it also retries only one close in LINKS_RETRY_PAUSE_MS. A failed dial ends
 // both periods.
+//
+// A firewall may forget an idle connection and drop its packets. So a server dials anew if a
+// message on an idle connection gets no answer within LINKS_ANSWER_MS. It keeps the connection
+// until the dial succeeds, and an answer cancels the dial. For slow paths, LINKS_DOUBT_PAUSE_MS
+// lies between two such dials.
 #pragma once
 
 #include "base/mtime.h"
@@ -45,6 +50,9 @@ enum {
     LINKS_RETRY_MS = 50, // enough for a living server to dial back; a dead one refuses
     LINKS_QUICK_RETRY_MS = 8,
     LINKS_DIAL_BACK_MS = 1000,
+    LINKS_IDLE_MS = 1000,
+    LINKS_ANSWER_MS = 300,
+    LINKS_DOUBT_PAUSE_MS = 10000,
     LINKS_RETRY_PAUSE_MS = 60000,
     LINKS_DIAL_ADDRS_MAX = 2 * MEMBERS_ADDRS_MAX
 };

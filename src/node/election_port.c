@@ -14,6 +14,7 @@ struct election_port {
     struct election_port_settings s;
     struct fle *fle;
     struct links *links;
+    struct probation probation;
     struct peer_auths auths;
     struct members *members; // a copy of the committed ones
     uint16_t port;           // where it should listen
@@ -51,7 +52,7 @@ void election_port_free(struct election_port **ep)
     }
 }
 
-// ---- the two cores ------------------------------------------------------------------------------
+// ---- the cores ----------------------------------------------------------------------------------
 
 static struct slice keep_note(struct election_port *e, const struct note *note)
 {
@@ -91,6 +92,9 @@ static void step_fle(struct election_port *e, struct fle_event ev)
                                   .type = WORK_VOTE, .sid = a->sid, .body = keep_note(e, a->note)});
             break;
         case FLE_ELECTED:
+            if (!e->s.fle.oracle) {
+                probation_begin(&e->probation, &a->vote, a->state == NOTE_LEADING);
+            }
             work_put(e->work, (struct work){.type = WORK_ELECTED,
                                             .vote = keep_vote(e, &a->vote),
                                             .state = a->state});
@@ -126,6 +130,7 @@ static void deliver(struct election_port *e, uint32_t conn, int64_t sid, struct 
                  sid, err_text(err));
         return;
     }
+    probation_on_note(&e->probation, e->members, sid, &note);
     step_fle(e, (struct fle_event){.type = FLE_NOTE, .note = {.sid = sid, .note = &note}});
 }
 
@@ -272,7 +277,10 @@ void election_port_set_members(struct election_port *e, const struct members *co
 
 void election_port_look(struct election_port *e, int64_t last_zxid, int64_t current_epoch)
 {
-    step_fle(e, (struct fle_event){.type = FLE_START, .start = {last_zxid, current_epoch}});
+    step_fle(e, (struct fle_event){.type = FLE_START,
+                                   .start = {.last_zxid = last_zxid,
+                                             .current_epoch = current_epoch,
+                                             .stands_back = e->probation.stands_back}});
 }
 
 void election_port_set_leader(struct election_port *e, int64_t leader, int64_t zxid)
@@ -282,12 +290,32 @@ void election_port_set_leader(struct election_port *e, int64_t leader, int64_t z
 
 void election_port_be_quiet(struct election_port *e)
 {
+    probation_end(&e->probation, false);
     step_fle(e, (struct fle_event){.type = FLE_QUIET});
 }
 
 void election_port_established(struct election_port *e, int64_t epoch)
 {
+    probation_end(&e->probation, true);
     step_fle(e, (struct fle_event){.type = FLE_ESTABLISHED, .epoch = epoch});
+}
+
+static void ask(struct election_port *e, uint64_t voters, bool is_deaf)
+{
+    for (size_t i = 0; i < e->members->voters_n; i++) {
+        int64_t sid = e->members->voters[i];
+        if (voters >> i & 1 && sid != e->s.fle.sid) {
+            step_fle(e, (struct fle_event){.type = FLE_ASK, .ask = {sid, is_deaf}});
+        }
+    }
+}
+
+const char *election_port_tick_probation(struct election_port *e,
+                                         const struct probation_facts *facts)
+{
+    struct probation_out out = probation_tick(&e->probation, e->members, facts);
+    ask(e, out.ask, facts->is_deaf);
+    return out.why;
 }
 
 void election_port_on_oracle(struct election_port *e, bool granted)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct election_port: the election port of a server. It owns two cores, fle, which decides, and
-// links, which knows which connection to keep, and the connections themselves:
+// struct election_port: the election port of a server. It owns the connections and three cores: fle
+// elects, links knows which connection to keep, and probation gives up a winner that cannot serve.
 //
 //   bytes -> links -> notification -> fle -> VOTE -> links -> bytes
 //                                      '--> ELECTED, MEMBERS_HEARD, VOTER_LOOKS
@@ -13,6 +13,7 @@
 #include "env.h"
 #include "fle/fle.h"
 #include "fle/links.h"
+#include "fle/probation.h"
 #include "node/own_host.h"
 #include "node/peer_auth.h"
 #include "node/work.h"
@@ -44,6 +45,9 @@ void election_port_set_leader(struct election_port *e, int64_t leader, int64_t z
 // The role is over, and the next search begins later.
 void election_port_be_quiet(struct election_port *e);
 void election_port_established(struct election_port *e, int64_t epoch);
+// Once per tick until the role serves. Returns why the role must end, or NULL.
+const char *election_port_tick_probation(struct election_port *e,
+                                         const struct probation_facts *facts);
 void election_port_on_oracle(struct election_port *e, bool granted);
 void election_port_close(struct election_port *e); // the others do not wait for this server's vote
 void election_port_open(struct election_port *e);  // after a close; otherwise it does nothing

@@ -700,6 +700,7 @@ static void tick(struct node *n)
     node_step_role(n, &(struct role_event){.type = ROLE_IN_TICK});
     node_step_observer_master(n, &(struct role_event){.type = ROLE_IN_TICK});
     node_lease_tick(n);
+    node_election_tick(n);
     struct mono due = node_roster_tick(n);
     if (role_leads(&n->role) && n->leased == LEASED) {
         proposer_expire(&n->proposer, n->clients.serve, due, may_propose(n));

@@ -7,6 +7,7 @@
 //   node_role.c  what all parts do when a role begins, serves and ends, also for a hand-over or a
 //                restore
 //   node_lease.c when clients are served, and when a silent leader is left
+//   node_election.c  gives up an elected server that cannot be reached
 //   node_keep.c  keeps the connections of clients from one role to the next
 //   node_memory.c  the shares of the memory, and the limit of the tree
 //   node_roster.c  the clocks of sessions, and the reports on them
@@ -170,6 +171,9 @@ void node_lease_pulse(struct node *n);     // sends LEASE packets in the middle 
 bool node_has_lease(const struct node *n); // from any thread
 // Admits the clients or lets them wait. Called in each turn, and before a client's bytes are read.
 void node_lease_check(struct node *n);
+
+// node_election.c
+void node_election_tick(struct node *n);
 
 // node_keep.c
 #define NODE_KEEP_TAG UINT64_MAX

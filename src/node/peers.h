@@ -26,6 +26,7 @@ struct peer_conn {
     bool observer;        // it came in on observerMasterPort
     bool knows_flags;     // its first packet had QPACKET_KNOWS_FLAGS
     bool reports;         // it is a learner that is asked for reports on its sessions
+    uint8_t epochs_saved; // by this learner: 1 with its ACKEPOCH, 2 with its first ACK
     bool told;            // the role knows that it has ended
     struct mono deadline; // for saying who it is, or for the next bytes of a snapshot
     struct buf in;        // received; read up to in_at

@@ -30,6 +30,7 @@ void quorum_port_fini(struct quorum_port *p)
 {
     peers_fini(&p->peers);
     arena_fini(&p->arena);
+    buf_fini(&p->greeting);
 }
 
 void quorum_port_set_members(struct quorum_port *p, const struct members *committed,
@@ -111,6 +112,8 @@ void quorum_port_follow(struct quorum_port *p, int64_t leader, bool observer)
     p->role = PORT_FOLLOWS;
     p->leader = leader;
     p->observer = observer;
+    p->has_heard = false;
+    buf_clear(&p->greeting);
     dialer_begin(&p->dialer);
     dial(p);
 }
@@ -209,6 +212,9 @@ static const char *on_packet(struct quorum_port *p, struct peer_conn *c, const s
     }
     if (k->type == QPACKET_UPTODATE && from_leader && z->flags) {
         peers_pace(c);
+    }
+    if (k->type == (c->epochs_saved ? QPACKET_ACK : QPACKET_ACKEPOCH)) {
+        c->epochs_saved = c->epochs_saved ? 2 : 1;
     }
     if (z->txn) {
         work_hold(p->work, z->txn);
@@ -388,13 +394,24 @@ static void on_dialed(struct quorum_port *p, const struct env_event *ev)
     if (!dialer_on_dialed(&p->dialer, ev->dialed.dial) || p->role != PORT_FOLLOWS) {
         c->told = true; // the present role has not asked for it
         peers_close(&p->peers, c);
-        return;
+    } else if (p->greeting.n) {
+        buf_put_slice(&c->out, buf_slice(&p->greeting));
+    } else {
+        add_event(p, c, ROLE_IN_PEER_UP);
     }
-    add_event(p, c, ROLE_IN_PEER_UP);
+}
+
+static bool is_master(const struct quorum_port *p, const struct peer_conn *c)
+{
+    return p->role == PORT_FOLLOWS && !c->observer && !c->closing;
 }
 
 static void on_closed(struct quorum_port *p, struct peer_conn *c)
 {
+    if (is_master(p, c) && !p->has_heard) {
+        c->told = true;
+        dialer_on_closed_early(&p->dialer);
+    }
     c->closing = true;
     if (!peers_of_sid(&p->peers, c->sid)) { // it has no newer connection
         tell_end(p, c);
@@ -409,6 +426,7 @@ static void on_passed(struct quorum_port *p, struct peer_conn *c, struct slice b
     c->unsent = drained ? 0 : c->unsent;
     if (bytes.n && !c->closing) {
         p->heard_at = c->observer ? p->heard_at : p->env->now;
+        p->has_heard = true;
         peers_put(c, bytes);
         p->reading = c;
     }
@@ -475,6 +493,9 @@ void quorum_port_send(struct quorum_port *p, int64_t sid, const struct zab_packe
     struct peer_conn *c = peers_of_sid(&p->peers, sid);
     if (c) {
         peers_send(c, k, p->sid, text);
+        if (!p->has_heard && is_master(p, c) && !p->greeting.n) {
+            buf_put_slice(&p->greeting, buf_slice(&c->out));
+        }
     }
 }
 
@@ -526,11 +547,6 @@ bool quorum_port_has_room(const struct quorum_port *p, int64_t sid)
 }
 
 // ---- time ---------------------------------------------------------------------------------------
-
-static bool is_master(const struct quorum_port *p, const struct peer_conn *c)
-{
-    return p->role == PORT_FOLLOWS && !c->observer && !c->closing;
-}
 
 // While this server does not read, the leader cannot be blamed for silence.
 static void look_at_master(struct quorum_port *p, struct peer_conn *c)

@@ -52,6 +52,8 @@ struct quorum_port {
     bool observer;
     int64_t master;       // whom it is connected to, the leader or an observer master
     struct mono heard_at; // when the last bytes came from it
+    bool has_heard;       // in this role
+    struct buf greeting;  // the first packet, to repeat it after a proxy has closed
     struct masters masters;
     struct rng rng;
     struct dialer dialer;

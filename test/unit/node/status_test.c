@@ -59,7 +59,9 @@ static void a_follower(void **state)
     struct nrig *r = nrig_new(1, 3, 0, NULL);
     nrig_elect(r, 3);
     expect(r, "read-only", "following - synchronization");
-    nrig_hang_up(r, nrig_dialed(r, NRIG_QUORUM + 3));
+    uint32_t leader = nrig_dialed(r, NRIG_QUORUM + 3);
+    nrig_send(r, leader, QPACKET_PING, 0, SLICE_NULL);
+    nrig_hang_up(r, leader);
     expect(r, "read-only", "looking");
     nrig_follow(r, 3);
     expect(r, "follower", "following - broadcast");
