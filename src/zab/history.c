@@ -3,6 +3,12 @@
 
 #include "base/mem.h"
 
+enum {
+    TIME_AT = 20,      // in the header of a transaction, behind the session, the cxid and the zxid
+    ENTRY_BYTES = 384, // what an entry costs beyond its bytes, mostly while it is sent to a learner
+    PREFETCH = 8
+};
+
 static struct zab_entry *at(const struct history *h, size_t i)
 {
     return &h->ring[(h->first + i) & (h->cap - 1)];
@@ -64,10 +70,27 @@ static void grow(struct history *h)
     h->cap = cap;
 }
 
+static uint64_t time_at(const struct history *h, size_t i)
+{
+    struct slice txn = blob_slice(at(h, i)->txn);
+    return txn.n >= TIME_AT + sizeof(uint64_t) ? be64_get(txn.p + TIME_AT) : 0;
+}
+
+// The times are those of the leaders' wall clocks. A step of a clock only shortens the history.
+static bool is_oldest_wanted(const struct history *h)
+{
+    return h->n <= h->keep || history_min(h) > h->pin ||
+           (h->bytes + h->n * ENTRY_BYTES <= h->bytes_max &&
+            time_at(h, h->n - 1) - time_at(h, 0) < (uint64_t)h->span_ms);
+}
+
 static void trim(struct history *h)
 {
-    while (h->n > 1 && (h->bytes > h->bytes_max || (h->n > h->keep && history_min(h) <= h->pin))) {
+    while (h->n > 1 && (h->bytes > h->bytes_max || !is_oldest_wanted(h))) {
         drop_oldest(h);
+        if (h->n > PREFETCH) { // old entries have left the cache
+            __builtin_prefetch(at(h, PREFETCH)->txn, 1);
+        }
     }
 }
 
@@ -154,5 +177,5 @@ void history_check(const struct history *h)
         }
     }
     must(bytes == h->bytes);
-    must(h->n <= h->keep || h->n <= 1 || history_min(h) > h->pin);
+    must(h->n <= h->keep || h->n <= 1 || history_min(h) > h->pin || h->span_ms);
 }

@@ -11,6 +11,7 @@
 
 enum {
     HISTORY_KEEP_MIN = 500,              // Java's commitLogCount; never fewer, if that many exist
+    HISTORY_SPAN_MS = 5000,              // a learner that has stalled for so long needs no disk
     HISTORY_BYTES_MAX = 16 * 1024 * 1024 // above this size entries are dropped, even the last 500
 };
 
@@ -18,6 +19,7 @@ struct history {
     struct zab_entry *ring; // has `cap` slots (a power of two), n are used from `first` on
     size_t first, n, cap;
     size_t keep, bytes, bytes_max;
+    int64_t span_ms; // entries so much older than the last one stay beyond `keep`; 0: none do
     int64_t pin;
     int64_t floor; // the zxid before the first entry; if empty: the last zxid
     bool floored;  // `floor` is known
