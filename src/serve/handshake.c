@@ -21,6 +21,14 @@ static void refuse_option(struct serve *s, struct conn *c, const struct connect 
     handshake_answer(s, c, false);
 }
 
+// A ConnectResponse has no zxid. So a client that has seen none may have a session that is newer
+// than this server's tree.
+static bool may_be_global(const struct serve *s, const struct connect_request *req)
+{
+    return session_get(tree_sessions_const(s->tree), req->session_id, NULL) ||
+           (!req->last_zxid_seen && !local_has(s, req->session_id));
+}
+
 // Why this server refuses the client. NULL: it accepts it.
 static const char *refusal(struct serve *s, const struct connect_request *req, bool read_only)
 {
@@ -41,8 +49,7 @@ static const char *refusal(struct serve *s, const struct connect_request *req, b
     if (req->last_zxid_seen > tree_zxid(s->tree) && req->last_zxid_seen > s->complete_to) {
         return "it has seen a zxid that this server has not";
     }
-    if (s->mode == SERVE_READ_ONLY && req->session_id &&
-        session_get(tree_sessions_const(s->tree), req->session_id, NULL)) {
+    if (s->mode == SERVE_READ_ONLY && req->session_id && may_be_global(s, req)) {
         return "its session belongs to the ensemble, which this server does not reach";
     }
     return NULL;

@@ -417,7 +417,15 @@ static void sessions_of_read_only_mode_end_with_it(void **state)
     assert_int_equal(session_of(r, conn), global);
     assert_int_equal(r->clients[conn].got.p[40], 0); // this server is not read-only
     rig_mode(r, SERVE_READ_ONLY);
-    conn = rig_renew(r, 77, true);
+    conn = rig_renew(r, 77, true); // it has seen no zxid, so its session may be newer than the tree
+    assert_true(rig_eof(r, conn));
+    assert_int_equal(r->clients[conn].got.n, 0);
+    struct buf b = {0};
+    rig_put_renew(&b, 77, true);
+    be64_put(b.p + 8, 1); // lastZxidSeen
+    conn = rig_accept(r, 1);
+    rig_send(r, conn, buf_slice(&b));
+    buf_fini(&b);
     assert_int_equal(r->clients[conn].got.n, 41);
     assert_int_equal(session_of(r, conn), 0);
 }
