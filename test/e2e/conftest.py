@@ -186,7 +186,7 @@ def make_server(tmp_path):
 def shared_ensemble(tmp_path_factory):
     """Three voters and an observer, connected through relays. Tests use it through `quad`."""
     e = ensemble.Ensemble(tmp_path_factory.mktemp("quad"), "RRRRo", relays=True,
-                          config={"snapshotSizeFactor": 0})
+                          config={"snapshotSizeFactor": 0, "commitLogCount": 500})
     e.start(leader=3)
     yield e
     try:
