@@ -12,7 +12,7 @@
 // NULL: the client has no connection with a session that this host keeps open.
 static const struct model_session *session_at(const struct client *c, const struct host *h)
 {
-    if (c->state != CLIENT_LIVE || c->host != h->index || c->chaos) {
+    if (c->state != CLIENT_LIVE || c->host != h->index || c->chaos || c->is_read_only) {
         return NULL;
     }
     const struct link *l = &c->w->net.links[c->link];
@@ -80,7 +80,8 @@ void check_conn_closes(struct host *h, uint32_t link)
 void check_conn_executed(struct world *w, const struct ask *q)
 {
     const struct model_session *s = model_session(w->check->model, q->session);
-    if (w->hosts_n > 1 && q->xid <= s->former_xid && q->type != OP_CLOSE_SESSION) {
+    if (w->hosts_n > 1 && q->xid <= s->former_xid && q->type != OP_CLOSE_SESSION &&
+        (s->created || !excuse(w, EXCUSE_LATE_LOCAL_WRITE))) {
         report_fail(&w->report,
                     "request %d of session 0x%" PRIx64 " is executed at 0x%" PRIx64
                     ", after its client got the session on another connection",

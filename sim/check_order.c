@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "sim/check_local.h"
 #include "sim/check_session.h"
 #include "sim/check_tree.h"
 #include "sim/client.h"
@@ -60,17 +61,26 @@ static bool may_be_refused(const struct client *c, const struct ask *q, int32_t 
     return err == ZK_SESSIONEXPIRED && c->closing;
 }
 
+// The leader does not know a local session, so its server words the refusal of an ephemeral node.
+static int32_t error_of(const struct client *c, const struct ask *q)
+{
+    const struct ensemble_conf *conf = &c->w->conf;
+    bool is_refused =
+        conf->local_sessions && !conf->local_upgrade && q->err && check_local_is_ephemeral(q);
+    return is_refused ? ZK_EPHEMERALONLOCALSESSION : q->err;
+}
+
 static void check_write(struct client *c, struct ask *q, const struct reply_header *h,
                         struct slice body)
 {
-    if (!q->decided && may_be_refused(c, q, h->err)) {
+    if ((!q->decided && may_be_refused(c, q, h->err)) || (!h->err && check_local_closed(c, q))) {
         q->refused = true;
     } else if (!q->decided) {
         fail_reply(c, q, "the log has nothing of it, the error", h->err, 0);
     } else if (h->zxid != q->zxid) {
         fail_reply(c, q, "the zxid", h->zxid, q->zxid);
-    } else if (h->err != q->err) {
-        fail_reply(c, q, "the error", h->err, q->err);
+    } else if (h->err != error_of(c, q)) {
+        fail_reply(c, q, "the error", h->err, error_of(c, q));
     } else {
         struct check_tree *check = c->w->check;
         check->answered = q->zxid > check->answered ? q->zxid : check->answered;
@@ -137,6 +147,9 @@ static void on_reply(struct client *c, struct ask *q, const struct reply_header 
         if (h->zxid != 0 || h->err != ZK_OK) {
             fail_reply(c, q, "the error", h->err, ZK_OK);
         }
+        return;
+    }
+    if (c->is_read_only && !check_local_read_only(c, q, h)) {
         return;
     }
     check_conn_count(c, q, h->zxid);

@@ -172,7 +172,8 @@ void check_session_turn(struct host *h)
     w->check->counted_ns = w->now_ns;
     for (size_t i = 0; i < m->sessions_n; i++) {
         struct model_session *s = &m->sessions[i];
-        s->abandoned_ms = !s->closed && is_abandoned(w, s) ? s->abandoned_ms + COUNT_MS : 0;
+        s->abandoned_ms =
+            s->created && !s->closed && is_abandoned(w, s) ? s->abandoned_ms + COUNT_MS : 0;
         if (s->abandoned_ms > 2 * s->timeout_ms + OVERDUE_MS) {
             report_fail(&w->report,
                         "session 0x%" PRIx64 " with a timeout of %d ms lives, and leaders have "

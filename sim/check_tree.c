@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "node/node.h"
+#include "sim/check_local.h"
 #include "sim/check_session.h"
 #include "sim/client.h"
 #include "sim/host.h"
@@ -50,25 +51,24 @@ static void on_create_session(struct check_tree *c, struct world *w, const struc
 {
     struct model *m = c->model;
     struct model_session *s = model_session(m, t->hdr.client_id);
+    if (s && !s->created) {
+        check_local_upgraded(w, s, t->hdr.zxid);
+        return;
+    }
     if (s) {
         on_renewal(w, s, t);
         return;
     }
-    mem_grow((void **)&m->sessions, &m->sessions_cap, m->sessions_n + 1, sizeof(*m->sessions));
-    m->sessions[m->sessions_n++] =
-        (struct model_session){.id = t->hdr.client_id,
-                               .created = t->hdr.zxid,
-                               .timeout_ms = t->body.create_session.timeout_ms,
-                               .heard_host = UINT32_MAX,
-                               .heard_ns = hosts_awake_ns(w)};
-    m->zxid = t->hdr.zxid;
+    s = model_add_session(m, t->hdr.client_id, t->body.create_session.timeout_ms);
+    s->created = m->zxid = t->hdr.zxid;
+    s->heard_ns = hosts_awake_ns(w);
     w->fig.sessions++;
 }
 
 static void on_expiry(struct check_tree *c, struct world *w, const struct txn *t)
 {
     struct model_session *s = model_session(c->model, t->hdr.client_id);
-    if (!s || s->closed) {
+    if (!s || !s->created || s->closed) {
         report_fail(&w->report, "expiry of session 0x%" PRIx64 ", which is not alive",
                     t->hdr.client_id);
         return;

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "sim/check_local.h"
 #include "sim/check_session.h"
 #include "sim/check_tree.h"
 #include "sim/guest.h"
@@ -71,6 +72,11 @@ static void set_state(struct client *c, enum client_state s)
 int64_t client_session(const struct client *c, uint32_t link)
 {
     return c->link == link && c->state == CLIENT_LIVE ? c->session : 0;
+}
+
+bool client_allows_read_only(const struct client *c)
+{
+    return c->w->conf.read_only && !c->guest && c->index % 3 != 1;
 }
 
 void client_remember(struct client *c, int64_t session)
@@ -182,7 +188,9 @@ static void connect(struct client *c)
         // It has asked to close the session, and the log shows whether that happened.
         client_forget_session(c);
     }
-    c->host = (uint32_t)world_below(c->w, c->w->hosts_n);
+    const struct model_session *s = model_session(c->w->check->model, c->session);
+    bool goes_home = s && !s->created && world_chance(c->w, 3, 4);
+    c->host = goes_home ? s->local.host : (uint32_t)world_below(c->w, c->w->hosts_n);
     c->link = net_connect(c->w, c->index, c->host, PORT_CLIENT);
     if (c->link != LINK_NONE) {
         set_state(c, CLIENT_CONNECTING);
@@ -196,6 +204,7 @@ void client_note_hello(struct client *c, uint32_t link, uint32_t host, int64_t l
     c->last_zxid = last_zxid;
     c->asked_hosts |= 1u << host;
     c->open_hellos += c->session != 0;
+    c->hello_boot = c->w->hosts[host]->boot;
     c->hello_zxid = c->w->hosts[host]->trail.zxid;
     report_line(&c->w->report, "client %u: hello, session 0x%" PRIx64 " seen 0x%" PRIx64, c->index,
                 (uint64_t)c->session, (uint64_t)last_zxid);
@@ -219,13 +228,14 @@ void client_on_connected(struct client *c, uint32_t link)
     uint8_t passwd[sizeof(c->passwd)];
     memcpy(passwd, c->passwd, sizeof(passwd));
     c->bad_passwd = c->session && world_chance(c->w, 1, 12);
-    passwd[world_below(c->w, sizeof(passwd))] ^= c->bad_passwd;
+    passwd[world_below(c->w, sizeof(passwd))] ^=
+        c->bad_passwd || c->w->opt.plant == PLANT_LOST_LOCAL;
     struct connect_request r = {0, c->last_zxid, c->timeout_ms, c->session,
                                 slice_of(passwd, sizeof(passwd))};
     buf_put_i32(&b, 0);
     jute_put_record(&b, &record_connect_request, &r);
-    if (world_chance(c->w, 2, 3)) {
-        jute_put_bool(&b, false);
+    if (world_chance(c->w, 2, 3) || client_allows_read_only(c)) {
+        jute_put_bool(&b, client_allows_read_only(c));
     }
     be32_put(b.p, (uint32_t)b.n - 4);
     client_note_hello(c, link, c->host, c->last_zxid);
@@ -246,6 +256,7 @@ static void on_refused_session(struct client *c)
         report_fail(&c->w->report, "client %u asked for a new session and is told it is gone",
                     c->index);
     } else if (s && !s->closed) {
+        check_local_refused(c, s);
         s->said_dead = true; // its close must follow in the log, unless a crash loses it
     }
     client_forget_session(c);
@@ -257,6 +268,7 @@ static void on_refused_session(struct client *c)
 static void on_session(struct client *c, const struct connect_response *r)
 {
     struct world *w = c->w;
+    check_local_accepted(c, r->session_id, r->timeout_ms);
     const struct model_session *s = model_session(w->check->model, r->session_id);
     int32_t want = c->timeout_ms < 1000 ? 1000 : c->timeout_ms > 10000 ? 10000 : c->timeout_ms;
     if (r->timeout_ms != want) {
@@ -305,7 +317,7 @@ static void say_who(struct client *c)
         }
     }
     c->watcher.who = c->who;
-    if (c->restore) {
+    if (c->restore && !c->is_read_only) { // the model may lack the state of a read-only server
         struct ask *q = client_ask(c, c->restore->type);
         q->xid = XID_SET_WATCHES;
         q->path = SLICE_LIT("");
@@ -323,6 +335,8 @@ static void on_greeting(struct client *c, struct slice frame)
     struct connect_response r;
     jute_get_record(&in, &record_connect_response, &r, &a);
     c->open_hellos -= c->session != 0;
+    c->is_read_only = frame.n == 37 && frame.p[36];
+    c->read_only_zxid = -1;
     if (in.err || r.passwd.n != sizeof(c->passwd) || frame.n < 36 || frame.n > 37) {
         report_fail(&c->w->report, "client %u cannot read the connect response (%zu bytes)",
                     c->index, frame.n);
@@ -413,6 +427,7 @@ void client_note_ask(struct client *c, struct ask *q)
         ask_fmt(q, text, sizeof(text));
         report_line(&w->report, "client %u asks %s", c->index, text);
     }
+    check_local_asked(c, q);
     w->fig.requests++;
     c->last_sent_ns = w->now_ns;
     c->closing |= q->type == OP_CLOSE_SESSION;

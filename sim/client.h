@@ -42,6 +42,11 @@ struct client {
     bool closing;         // closeSession was sent
     bool left;            // it has left for good
     bool bad_passwd;      // the ConnectRequest had a wrong password
+    uint64_t hello_boot;  // the process to which ConnectRequest was sent
+
+    bool is_read_only;      // as the last ConnectResponse says
+    int64_t read_only_zxid; // of the first reply on that connection; -1: none yet
+    bool reads_committed;   // the history had that zxid
 
     struct ask **asks;              // in the order of sending
     size_t asks_n, asks_cap, first; // first: the oldest one without an answer
@@ -71,6 +76,7 @@ void client_on_data(struct client *c, uint32_t link, struct slice bytes);
 void client_on_closed(struct client *c, uint32_t link);
 
 int64_t client_session(const struct client *c, uint32_t link); // 0: none on that link
+bool client_allows_read_only(const struct client *c);
 void client_hang_up(struct client *c);
 void client_drop(struct client *c);                // forgets the connection without closing it
 void client_send(struct client *c, struct ask *q); // sends the request after the earlier ones

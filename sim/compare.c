@@ -105,7 +105,7 @@ static void compare_sessions(struct check_tree *c, struct host *h)
     for (size_t i = 0; i < c->model->sessions_n; i++) {
         const struct model_session *s = &c->model->sessions[i];
         int32_t timeout_ms;
-        bool lives = s->created <= zxid && (!s->closed || s->closed > zxid);
+        bool lives = s->created && s->created <= zxid && (!s->closed || s->closed > zxid);
         alive += lives;
         if (session_get(t, s->id, &timeout_ms) != lives) {
             report_fail(&h->w->report, "session 0x%" PRIx64 " is %s, and the server has it %s",
@@ -160,7 +160,7 @@ void check_tree_end(struct check_tree *c, struct world *w)
 {
     const struct model *m = c->model;
     for (size_t i = 0; i < m->sessions_n; i++) {
-        if (!m->sessions[i].closed) {
+        if (m->sessions[i].created && !m->sessions[i].closed) {
             report_fail(&w->report, "session 0x%" PRIx64 " was left long ago and has not expired",
                         m->sessions[i].id);
         }

@@ -15,6 +15,7 @@ struct doing {
     int64_t zxid, time_ms;
     bool any_order; // the nodes of a session or of a subtree are being deleted
     bool dead;      // the session of the request is closed
+    bool local;     // it is a local one
 };
 
 static bool has_slash(struct slice path)
@@ -91,7 +92,7 @@ static int32_t check_create(struct doing *d, const struct ask *q, const struct s
     if (s->err) {
         return s->err;
     }
-    if (d->dead) {
+    if (d->dead || (d->local && s->kind == MODEL_EPHEMERAL)) {
         return ZK_SESSIONEXPIRED;
     }
     if (!has_slash(q->path)) {
@@ -404,10 +405,11 @@ static bool cannot_decode(const struct ask *q)
 
 void decide(struct model *m, struct ask *q, int64_t zxid, int64_t time_ms)
 {
-    struct doing d = {m, zxid, time_ms, false, false};
+    struct doing d = {.m = m, .zxid = zxid, .time_ms = time_ms};
     struct buf body = {0};
     const struct model_session *s = model_session(m, q->session);
     d.dead = !s || s->closed;
+    d.local = s && !s->created;
     q->decided = true;
     q->zxid = zxid;
     q->err = ZK_OK;
@@ -429,7 +431,7 @@ void decide(struct model *m, struct ask *q, int64_t zxid, int64_t time_ms)
 // of one close as a set.
 void decide_close(struct model *m, int64_t session, int64_t zxid)
 {
-    struct doing d = {m, zxid, 0, true, false};
+    struct doing d = {.m = m, .zxid = zxid, .any_order = true};
     for (size_t i = 0; i < m->nodes_n; i++) {
         struct slice path = m->nodes[i]->path;
         const struct model_version *v = model_at(m, path, zxid);
@@ -446,7 +448,7 @@ void decide_close(struct model *m, int64_t session, int64_t zxid)
 
 bool decide_reap(struct model *m, struct slice path, int64_t zxid)
 {
-    struct doing d = {m, zxid, 0, false, false};
+    struct doing d = {.m = m, .zxid = zxid};
     const struct model_version *v = model_at(m, path, zxid);
     m->zxid = zxid;
     if (!v || model_children(m, path, zxid) ||

@@ -3,6 +3,7 @@
 // The scenario of Reeve itself: one server or an ensemble, with clients and guests.
 #include "node/node.h"
 #include "sim/check_conn.h"
+#include "sim/check_local.h"
 #include "sim/check_session.h"
 #include "sim/check_tree.h"
 #include "sim/client.h"
@@ -27,6 +28,7 @@ static void draw_servers(struct world *w)
     uint32_t o = n > 1 && world_chance(w, 1, 3) ? 1 + (uint32_t)world_below(w, 2) : 0;
     o = w->opt.observers >= 0 ? (uint32_t)w->opt.observers : o;
     hostconf_draw(w, n, o);
+    hostconf_draw_sessions(w);
 }
 
 static void begin(struct world *w)
@@ -96,6 +98,7 @@ static void begin_stop(struct world *w)
             report_fail(&w->report, "host %u is down, and nothing is wrong any more", i);
             return;
         }
+        check_local_end(w->hosts[i]);
         host_stop(w->hosts[i]);
     }
     world_later(w, STOP_S * SIM_S, (struct sched_event){.kind = SCHED_PHASE});

@@ -73,6 +73,10 @@ void faults_init_sessions(struct world *w)
             f->weight[k] = 1 + (unsigned)world_below(w, 8);
         }
     }
+    if (w->conf.read_only && w->opt.faults & fault_bit(FAULT_SPLIT)) {
+        f->weight[FAULT_SPLIT] +=
+            w->opt.plant ? 200 : 10; // the mode needs seconds without a leader
+    }
     // Little else happens while disks are that slow, so only some seeds have much of it.
     bool is_slow = w->opt.seed % 8 == 4 && w->opt.faults & fault_bit(FAULT_SYNCS);
     f->weight[FAULT_SYNCS] = w->opt.plant ? 0 : is_slow ? 30 : f->weight[FAULT_SYNCS] > 0;

@@ -85,6 +85,27 @@ void hostconf_draw(struct world *w, uint32_t voters, uint32_t observers)
     w->conf.expect_data = voters > 2 && (w->opt.plant == PLANT_NO_LOSS || world_chance(w, 1, 2));
 }
 
+// Guests expect a new session to see all that the former one saw. A local session does not promise
+// that, so they get one only on request.
+void hostconf_draw_sessions(struct world *w)
+{
+    static const int kinds[] = {0, 0, 0, 0, 0, 0, 0, 1, 2, 2};
+    const struct options *o = &w->opt;
+    struct rng r = {o->seed ^ 0x6c6f63616cu};
+    int local = kinds[rng_below(&r, sizeof(kinds) / sizeof(kinds[0]))];
+    bool read_only = rng_chance(&r, 1, 3);
+    if (o->plant) {
+        local = o->plant == PLANT_LOST_LOCAL;
+        read_only = o->plant == PLANT_READ_ONLY_WRITE;
+    }
+    local = o->local >= 0 ? o->local : o->guests ? 0 : local;
+    if (w->conf.voters + w->conf.observers > 1) {
+        w->conf.local_sessions = local > 0;
+        w->conf.local_upgrade = local > 1 || (local && o->guests);
+        w->conf.read_only = o->read_only < 0 ? read_only : o->read_only;
+    }
+}
+
 static void write_file(struct host *h, const char *path, struct slice text)
 {
     int fd;
@@ -144,6 +165,9 @@ static void set_members(struct host *h)
     set_number(h, "syncLimit", c->sync_limit);
     set_number(h, "suspicionTimeout", c->has_stranger && h->index == 0 ? 0 : c->suspicion_ms);
     set(h, "keeperOperations", c->keeper ? "true" : "false");
+    set(h, "localSessionsEnabled", c->local_sessions ? "true" : "false");
+    set(h, "localSessionsUpgradingEnabled", c->local_upgrade ? "true" : "false");
+    set(h, "readonlymode.enabled", c->read_only ? "true" : "false");
     if (c->observer_masters) {
         set_number(h, "observerMasterPort", PORT_OBSERVERS);
     }

@@ -21,6 +21,7 @@ struct ensemble_conf {
     bool ports_in_lines; // the server.N lines have the client ports
     bool expect_data;    // db.autocreate=false: disks may be lost
     bool keeper;         // clients also use ClickHouse Keeper's operations
+    bool local_sessions, local_upgrade, read_only;
     // SASL between servers. Each server is at one of two neighbouring steps of turning it on, as
     // while an operator restarts them one by one. 0, 0: none of them is.
     uint32_t auth_step, auth_step_next;
@@ -30,6 +31,7 @@ struct ensemble_conf {
 
 bool hostconf_has_leases(const struct ensemble_conf *c);
 void hostconf_draw(struct world *w, uint32_t voters, uint32_t observers);
-void hostconf_make(struct host *h); // fills h->cfg, writes myid
+void hostconf_draw_sessions(struct world *w); // local ones, and the read-only mode
+void hostconf_make(struct host *h);           // fills h->cfg, writes myid
 // creates the file with which an operator confirms an empty disk
 void hostconf_mean_empty(struct host *h);

@@ -34,6 +34,8 @@ static const char usage[] =
     "  --linked       such a cluster and its mirror; also with --roles or --tiered\n"
     "  --quorum       only the controllers of such nodes, with a simple writer\n"
     "  --readers N    threads that answer reads early (0, 1, 2: several; by chance)\n"
+    "  --local N      sessions are global (0), local (1), or local with upgrading (2)\n"
+    "  --read-only N  servers have the read-only mode (1) or not (0)\n"
     "  --clients N    how many clients (1..12) --no-faults   only load\n"
     "  --guests N     how many more use the client library and its recipes (0..4)\n"
     "  --parts LIST   what these do: calls,locks,... (by chance)\n"
@@ -276,6 +278,33 @@ struct command {
     bool seeds, plants, backups;
 };
 
+static bool set_number(struct options *o, const char *key, uint64_t n)
+{
+    const struct {
+        const char *key;
+        int *value;
+        uint64_t min, max;
+    } rows[] = {
+        {"--storm", &o->storm_s, 1, 100000},
+        {"--servers", &o->servers, 0, 5},
+        {"--brokers", &o->brokers, 0, BROKERS_MAX},
+        {"--roles", &o->roles, 0, 1},
+        {"--readers", &o->readers, 0, 2},
+        {"--observers", &o->observers, 0, 2},
+        {"--clients", &o->clients, 1, CLIENTS_MAX - GUESTS_MAX},
+        {"--guests", &o->guests, 0, GUESTS_MAX},
+        {"--local", &o->local, 0, 2},
+        {"--read-only", &o->read_only, 0, 1},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        if (strcmp(key, rows[i].key) == 0 && n >= rows[i].min && n <= rows[i].max) {
+            *rows[i].value = (int)n;
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool parse_value(struct command *c, const char *key, const char *value)
 {
     uint64_t n;
@@ -304,40 +333,10 @@ static bool parse_value(struct command *c, const char *key, const char *value)
         c->from = c->to = n;
         return true;
     }
-    if (strcmp(key, "--storm") == 0 && n > 0 && n <= 100000) {
-        c->o.storm_s = (int)n;
-        return true;
-    }
-    if (strcmp(key, "--servers") == 0 && n <= 5) {
-        c->o.servers = (int)n;
-        return true;
-    }
-    if (strcmp(key, "--brokers") == 0 && n <= BROKERS_MAX) {
+    if (strcmp(key, "--brokers") == 0) {
         c->o.scenario = &cluster_scenario;
-        c->o.brokers = (int)n;
-        return true;
     }
-    if (strcmp(key, "--roles") == 0 && n <= 1) {
-        c->o.roles = (int)n;
-        return true;
-    }
-    if (strcmp(key, "--readers") == 0 && n <= 2) {
-        c->o.readers = (int)n;
-        return true;
-    }
-    if (strcmp(key, "--observers") == 0 && n <= 2) {
-        c->o.observers = (int)n;
-        return true;
-    }
-    if (strcmp(key, "--clients") == 0 && n >= 1 && n <= CLIENTS_MAX - GUESTS_MAX) {
-        c->o.clients = (int)n;
-        return true;
-    }
-    if (strcmp(key, "--guests") == 0 && n <= GUESTS_MAX) {
-        c->o.guests = (int)n;
-        return true;
-    }
-    return false;
+    return set_number(&c->o, key, n);
 }
 
 static bool parse(struct command *c, int argc, char **argv)

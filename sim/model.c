@@ -108,6 +108,14 @@ struct model_session *model_session(struct model *m, int64_t id)
     return NULL;
 }
 
+struct model_session *model_add_session(struct model *m, int64_t id, int32_t timeout_ms)
+{
+    mem_grow((void **)&m->sessions, &m->sessions_cap, m->sessions_n + 1, sizeof(*m->sessions));
+    m->sessions[m->sessions_n] =
+        (struct model_session){.id = id, .timeout_ms = timeout_ms, .heard_host = UINT32_MAX};
+    return &m->sessions[m->sessions_n++];
+}
+
 struct model_version *model_edit(struct model *m, struct slice path, int64_t zxid)
 {
     bool found;

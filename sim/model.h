@@ -38,8 +38,16 @@ struct model_fired { // a change that may trigger watches, in order
     struct acl_vec acl;
 };
 
+struct model_local {
+    bool was;         // the session began as a local one
+    bool may_upgrade; // its client has asked for an ephemeral node
+    uint32_t host;    // the process that has made it
+    uint64_t boot;
+};
+
 struct model_session {
-    int64_t id, created, closed; // zxids; closed == 0: it is open
+    int64_t id, created, closed; // zxids; created == 0: it is local; closed == 0: it is open
+    struct model_local local;
     int32_t timeout_ms;
     int32_t last_xid;         // of the last executed request
     int64_t heard_ns, gap_ns; // gap_ns: the longest silence, in time that the server ran
@@ -75,6 +83,7 @@ const struct model_node *model_history(const struct model *m, struct slice path)
 int32_t model_children(const struct model *m, struct slice path, int64_t zxid);
 void model_stat(const struct model *m, struct slice path, int64_t zxid, struct node_stat *st);
 struct model_session *model_session(struct model *m, int64_t id); // NULL: it has never existed
+struct model_session *model_add_session(struct model *m, int64_t id, int32_t timeout_ms);
 
 // A new version at `zxid`, to be filled in. Creates the node if it is missing.
 struct model_version *model_edit(struct model *m, struct slice path, int64_t zxid);

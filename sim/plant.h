@@ -36,6 +36,8 @@
     PLANT(LOST_ASKED, 3, "lost-asked", "a learner's request does not reach the leader")          \
     PLANT(NO_TOUCH, 3, "no-touch", "learners tell the leader of no live session")                \
     PLANT(NO_LEASE, 3, "no-lease", "followers leave early, but their leader has no lease")       \
+    PLANT(LOST_LOCAL, 3, "lost-local", "a server does not know its local session again")         \
+    PLANT(READ_ONLY_WRITE, 3, "read-only-write", "a read-only server acknowledges a write")      \
     PLANT(SLOW_GUEST, 1, "slow-guest", "a library's clock goes at half speed: it is told late")  \
     PLANT(NO_LOST, 1, "no-lost", "a guest that loses a lock does not notice")                    \
     PLANT(KEEP_ITEM, 1, "keep-item", "a guest that loses an item of a queue does not notice")    \

@@ -125,6 +125,9 @@ static void spoil(enum plant plant, struct slice f, struct buf *held, struct buf
     case PLANT_WRONG_ERROR:
         put_changed(out, f, 16, 0, 4);
         return;
+    case PLANT_READ_ONLY_WRITE:
+        put_changed(out, f, 16, err_of(f) == ZK_NOTREADONLY ? 0 : (uint32_t)err_of(f), 4);
+        return;
     case PLANT_FALSE_REFUSAL:
         put_head(out, f, err_of(f) ? err_of(f) : ZK_SYSTEMERROR);
         return;

@@ -16,6 +16,8 @@ void options_init(struct options *o, uint64_t seed)
                           .observers = -1,
                           .readers = -1,
                           .roles = -1,
+                          .local = -1,
+                          .read_only = -1,
                           .faults = UINT64_MAX,
                           .verbose_node = true};
 }

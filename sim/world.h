@@ -64,6 +64,8 @@ struct options {
     int readers;         // threads that answer reads between steps: 0, 1 or several; -1: random
     int observers;       // -1: random
     int roles;           // of a cluster: whether its nodes have process.roles; -1: by the seed
+    int local;           // sessions: 0 global, 1 local, 2 local with upgrading; -1: by the seed
+    int read_only;       // readonlymode.enabled; -1: by the seed
     bool kraft;          // of a cluster: its brokers are under Kafka's controllers
     bool tiered;         // of a cluster: it has tiered storage
     bool linked;         // of a cluster: a second one mirrors it
@@ -74,17 +76,22 @@ struct options {
 };
 
 // The cases that the checks of sessions and connections are about. REACHED(id, name)
-#define REACHED_LIST                                \
-    REACHED(EXPIRY, "expiry")                       \
-    REACHED(LOOSE_EXPIRY, "expiry-without-promise") \
-    REACHED(LOST_HOLD, "holder-lost")               \
-    REACHED(RENEWAL, "renewal")                     \
-    REACHED(MOVED_WRITE, "write-of-moved-session")  \
-    REACHED(LET_GO, "connection-let-go")            \
-    REACHED(KEPT, "connection-kept")                \
-    REACHED(KEPT_WATCH, "watch-in-outage")          \
-    REACHED(FOUND_WRITE, "write-in-outage")         \
-    REACHED(LATER_WRITE, "write-after-outage")
+#define REACHED_LIST                                   \
+    REACHED(EXPIRY, "expiry")                          \
+    REACHED(LOOSE_EXPIRY, "expiry-without-promise")    \
+    REACHED(LOST_HOLD, "holder-lost")                  \
+    REACHED(RENEWAL, "renewal")                        \
+    REACHED(MOVED_WRITE, "write-of-moved-session")     \
+    REACHED(LET_GO, "connection-let-go")               \
+    REACHED(KEPT, "connection-kept")                   \
+    REACHED(KEPT_WATCH, "watch-in-outage")             \
+    REACHED(FOUND_WRITE, "write-in-outage")            \
+    REACHED(LATER_WRITE, "write-after-outage")         \
+    REACHED(LOCAL, "local-session")                    \
+    REACHED(UPGRADE, "upgraded-session")               \
+    REACHED(READ_ONLY_READ, "read-only-read")          \
+    REACHED(UNCOMMITTED_READ, "read-only-uncommitted") \
+    REACHED(READ_ONLY_WRITE, "read-only-write")
 
 enum reached {
 #define REACHED(id, name) REACHED_##id,
