@@ -80,11 +80,11 @@ void check_conn_closes(struct host *h, uint32_t link)
 void check_conn_executed(struct world *w, const struct ask *q)
 {
     const struct model_session *s = model_session(w->check->model, q->session);
-    if (w->hosts_n > 1 && q->xid <= s->former_xid && q->type != OP_CLOSE_SESSION &&
+    if (w->hosts_n > 1 && q->xid <= s->final_xid && q->type != OP_CLOSE_SESSION &&
         (s->created || !excuse(w, EXCUSE_LATE_LOCAL_WRITE))) {
         report_fail(&w->report,
                     "request %d of session 0x%" PRIx64 " is executed at 0x%" PRIx64
-                    ", after its client got the session on another connection",
+                    ", after its client got a result on another connection",
                     q->xid, s->id, q->zxid);
     }
 }
@@ -93,6 +93,11 @@ void check_conn_count(struct client *c, const struct ask *q, int64_t zxid)
 {
     const struct outage *o = &c->w->hosts[c->host]->outage;
     uint64_t *reached = c->w->fig.reached;
+    struct model_session *s = model_session(c->w->check->model, c->session);
+    if (s && q && !c->is_read_only && q->type != OP_PING && q->type != OP_SET_WATCHES &&
+        q->type != OP_SET_WATCHES2) {
+        s->final_xid = s->former_xid;
+    }
     if (!o->is_over || c->live_since_ns > o->from_ns) {
         return;
     }

@@ -53,6 +53,7 @@ struct model_session {
     int64_t heard_ns, gap_ns; // gap_ns: the longest silence, in time that the server ran
     uint32_t heard_host;      // the host that heard it last
     int32_t former_xid;       // the last one before the connection that got it last
+    int32_t final_xid;        // the same for the last connection that was shown the tree
     int64_t abandoned_ms;     // how long leaders have served since its client has left it
     int64_t deadline_ns;      // of its client (check_session.h)
     int64_t promised_ns;      // the same, without responses that promise nothing

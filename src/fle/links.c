@@ -33,6 +33,7 @@ struct peer {
     struct mono idle_at;     // from then on, a message on its connection must get an answer
     struct mono answer_by;   // ns 0: none is awaited
     struct mono trusted_until;
+    struct mono offer_dials_at; // an OFFER causes no dial before
     struct buf next, last;
 };
 
@@ -258,6 +259,7 @@ static void dial(struct links *l, struct peer *p, struct target t, struct mono n
     if (t.n && !(p->dial && slice_eq(buf_slice(&text), buf_slice(&p->dial_text)))) {
         undial(l, p);
         p->dial = ++l->dials;
+        p->offer_dials_at = mono_add_ms(now, LINKS_DIAL_BACK_MS);
         p->dial_deadline = mono_add_ms(now, l->settings.dial_ms);
         buf_clear(&p->dial_text);
         buf_put_slice(&p->dial_text, buf_slice(&text));
@@ -336,6 +338,24 @@ static void come_up(struct links *l, struct peer *p, uint32_t conn, struct mono 
     write_next(l, p);
 }
 
+static void expect_answer(struct peer *p, struct mono now)
+{
+    if (p->up && !p->answer_by.ns && now.ns >= p->idle_at.ns && now.ns >= p->trusted_until.ns) {
+        p->answer_by = mono_add_ms(now, LINKS_ANSWER_MS);
+    }
+}
+
+static void on_offer(struct links *l, const struct links_event *ev)
+{
+    struct peer *p = ev->send.sid == l->settings.sid ? NULL : want_peer(l, ev->send.sid);
+    if (p && p->up && !p->busy) {
+        expect_answer(p, ev->now);
+        write_frame(l, p, ev->send.bytes);
+    } else if (p && !p->up && !p->dial && !p->retry && ev->now.ns >= p->offer_dials_at.ns) {
+        dial(l, p, configured(l, p->sid), ev->now);
+    }
+}
+
 static void on_send(struct links *l, const struct links_event *ev)
 {
     must(ev->send.sid != l->settings.sid);
@@ -349,10 +369,7 @@ static void on_send(struct links *l, const struct links_event *ev)
     buf_put_slice(&p->next, ev->send.bytes);
     p->waits = true;
     p->tries = p->up ? 2 : 1;
-    if (p->up && !p->answer_by.ns && ev->now.ns >= p->idle_at.ns &&
-        ev->now.ns >= p->trusted_until.ns) {
-        p->answer_by = mono_add_ms(ev->now, LINKS_ANSWER_MS);
-    }
+    expect_answer(p, ev->now);
     write_next(l, p);
     if (!p->up && !p->dial) {
         dial(l, p, configured(l, p->sid), ev->now);
@@ -403,6 +420,7 @@ static void on_dialed(struct links *l, const struct links_event *ev)
     if (l->settings.sid < p->sid) {
         act(l, (struct links_action){.type = LINKS_CLOSE, .conn = ev->conn});
         struct mono until = mono_add_ms(ev->now, LINKS_DIAL_BACK_MS);
+        p->offer_dials_at = until;
         p->asked_until = until.ns > p->asked_until.ns ? until : p->asked_until;
         if (p->heard && !p->up) {
             retry_later(p, ev->now); // it may be dying, and then does not dial back
@@ -484,6 +502,7 @@ static void read_frames(struct links *l, uint32_t id, struct mono now)
         if (p) {
             p->tries = 0;
             p->heard = true;
+            p->offer_dials_at = now;
             note_life(p, now);
             undial(l, p);
         }
@@ -685,6 +704,9 @@ void links_step(struct links *l, const struct links_event *ev, struct links_out 
     case LINKS_SEND:
         on_send(l, ev);
         break;
+    case LINKS_OFFER:
+        on_offer(l, ev);
+        break;
     case LINKS_ACCEPTED:
         on_accepted(l, ev);
         break;
@@ -759,6 +781,12 @@ int64_t links_dials(const struct links *l, uint64_t dial)
 {
     const struct peer *p = find_dial(l, dial);
     return p ? p->sid : MEMBERS_NOBODY;
+}
+
+int64_t links_peer_of(const struct links *l, uint32_t conn)
+{
+    const struct conn *c = find_conn(l, conn);
+    return c && !c->hello ? c->sid : MEMBERS_NOBODY;
 }
 
 size_t links_conns(const struct links *l)

@@ -68,6 +68,7 @@ enum links_event_type {
     LINKS_MEMBERS,     // the addresses of the servers
     LINKS_RESET,       // the membership has changed: drop all connections and messages
     LINKS_SEND,        // send a message to another server
+    LINKS_OFFER,       // the same if it can be written at once; it is never repeated
     LINKS_ACCEPTED,    // a connection was accepted
     LINKS_DIALED,      // a DIAL succeeded
     LINKS_DIAL_FAILED, // nobody listens, or no name resolves
@@ -128,6 +129,7 @@ void links_free(struct links **l);
 void links_step(struct links *l, const struct links_event *ev, struct links_out *out);
 bool links_next(const struct links *l, struct mono *at); // whether and when the next TIMER is due
 bool links_is_up(const struct links *l, int64_t sid);
+int64_t links_peer_of(const struct links *l, uint32_t conn); // MEMBERS_NOBODY: none, or closed here
 size_t links_conns(const struct links *l);
 // To which server a dial in flight goes. MEMBERS_NOBODY: there is no such dial.
 int64_t links_dials(const struct links *l, uint64_t dial);

@@ -70,6 +70,16 @@ static void line_free(struct backlog *b, struct backlog_line *line)
     mem_free(line);
 }
 
+// A handshake must not wait for the writes of other sessions, which may wait for a disk.
+static bool may_overtake(const struct backlog_line *line, const struct work *w)
+{
+    bool may = w->type == WORK_RENEW && w->takes_early;
+    for (const struct work *x = line ? line->first : NULL; x && may; x = x->next) {
+        may = x->session != w->session;
+    }
+    return may;
+}
+
 bool backlog_put_busy(struct backlog *b, const struct work *w)
 {
     int64_t group = w->sid == b->sid ? w->session % BACKLOG_OWN_LINES : 0;
@@ -77,7 +87,7 @@ bool backlog_put_busy(struct backlog *b, const struct work *w)
     while (line && (line->sid != w->sid || line->group != group)) {
         line = line->next;
     }
-    if (!line && !backlog_is_busy(b)) {
+    if ((!line && !backlog_is_busy(b)) || may_overtake(line, w)) {
         return false;
     }
     if (!line) {

@@ -112,6 +112,7 @@ static void take(struct clients *c, const struct submit *s, const struct auth *a
     case SUBMIT_RENEW:
         w->type = WORK_RENEW;
         w->timeout_ms = s->timeout_ms;
+        w->takes_early = true;
         break;
     case SUBMIT_TOKEN:
         w->type = WORK_TOKEN;
@@ -316,9 +317,9 @@ void clients_synced(struct clients *c, uint64_t tag)
     serve_on_synced(c->serve, tag, c->env->now, c->env->wall);
 }
 
-void clients_renewed(struct clients *c, uint64_t tag, bool alive)
+void clients_renewed(struct clients *c, const struct serve_renewal *r)
 {
-    serve_on_renewed(c->serve, tag, alive, c->env->now, c->env->wall);
+    serve_on_renewed(c->serve, r, c->env->now, c->env->wall);
 }
 
 static void put_touch(void *ctx, const struct serve_touch *t)

@@ -58,6 +58,6 @@ void clients_before_commit(struct clients *c, const struct blob *txn);
 void clients_committed(struct clients *c, const struct txn *txn, const struct apply_out *out);
 void clients_refuse(struct clients *c, int64_t session, int32_t cxid, int32_t op, enum zkerr err);
 void clients_synced(struct clients *c, uint64_t tag);
-void clients_renewed(struct clients *c, uint64_t tag, bool alive);
+void clients_renewed(struct clients *c, const struct serve_renewal *r);
 // Appends the sessions that were active since the last call, in the form of an answer to a PING.
 void clients_put_heard(struct clients *c, struct buf *touches);

@@ -14,6 +14,7 @@ struct election_port {
     struct election_port_settings s;
     struct fle *fle;
     struct links *links;
+    struct poll poll;
     struct probation probation;
     struct peer_auths auths;
     struct members *members; // a copy of the committed ones
@@ -33,6 +34,7 @@ struct election_port *election_port_new(struct env *env, struct work_queue *work
     e->work = work;
     e->own = own;
     e->s = *s;
+    e->poll.memory_ms = s->poll_memory_ms;
     e->fle = fle_new(&s->fle);
     e->links = links_new(&s->links);
     peer_auths_init(&e->auths, env, s->auth, s->links.dial_ms);
@@ -45,6 +47,7 @@ void election_port_free(struct election_port **ep)
     if (e) {
         fle_free(&e->fle);
         links_free(&e->links);
+        poll_fini(&e->poll);
         members_free(&e->members);
         peer_auths_fini(&e->auths);
         mem_free(e);
@@ -115,6 +118,35 @@ static const struct member *find(const struct election_port *e, int64_t sid)
     return e->members ? members_find(e->members, sid) : NULL;
 }
 
+static void note_stance(struct election_port *e, int64_t sid, enum poll_stance stance,
+                        int64_t epoch)
+{
+    if (find(e, sid)) {
+        poll_on_stance(&e->poll, sid, stance, epoch, e->env->now);
+    }
+}
+
+void election_port_on_close(struct election_port *e, int64_t sid)
+{
+    if (find(e, sid)) {
+        poll_on_close(&e->poll, sid, e->env->now);
+    }
+}
+
+// False: it is no message of a poll.
+static bool deliver_poll(struct election_port *e, int64_t sid, struct slice bytes)
+{
+    struct poll_message m;
+    if (!poll_decode(bytes, &m)) {
+        return false;
+    }
+    note_stance(e, sid, m.stance, m.epoch);
+    if (m.is_question) {
+        work_put(e->work, (struct work){.type = WORK_POLLED, .sid = sid});
+    }
+    return true;
+}
+
 // The vote of a server that cannot prove its host does not count. Otherwise it could be elected,
 // and no other server would follow it.
 static void deliver(struct election_port *e, uint32_t conn, int64_t sid, struct slice bytes)
@@ -124,11 +156,17 @@ static void deliver(struct election_port *e, uint32_t conn, int64_t sid, struct 
     if (m && !own_host_is_peer(e->own, conn, m, e->members)) {
         return;
     }
+    if (deliver_poll(e, sid, bytes)) {
+        return;
+    }
     enum err err = note_decode(bytes, &note);
     if (err) {
         log_warn(&e->env->log, "a notification of server %" PRId64 " is broken (%s): not looked at",
                  sid, err_text(err));
         return;
+    }
+    if (note.state == NOTE_LOOKING && note.zxid != -1) { // Apache's servers answer no poll
+        note_stance(e, sid, POLL_READY, -1);
     }
     probation_on_note(&e->probation, e->members, sid, &note);
     step_fle(e, (struct fle_event){.type = FLE_NOTE, .note = {.sid = sid, .note = &note}});
@@ -188,6 +226,17 @@ static void step_links(struct election_port *e, struct links_event ev)
 void election_port_send(struct election_port *e, const struct work *w)
 {
     step_links(e, (struct links_event){.type = LINKS_SEND, .send = {w->sid, w->body}});
+}
+
+void election_port_send_poll(struct election_port *e, int64_t sid, const struct poll_message *m)
+{
+    if (!e->wants_port) {
+        return; // the others are to take this server for down
+    }
+    struct buf b = {0};
+    poll_encode(&b, m);
+    step_links(e, (struct links_event){.type = LINKS_OFFER, .send = {sid, buf_slice(&b)}});
+    buf_fini(&b);
 }
 
 void election_port_sent(struct election_port *e, uint32_t conn)
@@ -297,6 +346,7 @@ void election_port_be_quiet(struct election_port *e)
 void election_port_established(struct election_port *e, int64_t epoch)
 {
     probation_end(&e->probation, true);
+    poll_forget_answers(&e->poll);
     step_fle(e, (struct fle_event){.type = FLE_ESTABLISHED, .epoch = epoch});
 }
 
@@ -421,6 +471,9 @@ void election_port_on_env(struct election_port *e, const struct env_event *ev)
         watch(e, ev->conn);
         break;
     case ENV_DIAL_FAILED:
+        if (ev->dialed.why == ERR_REFUSED) {
+            note_stance(e, links_dials(e->links, ev->dialed.dial), POLL_DOWN, -1);
+        }
         x.type = LINKS_DIAL_FAILED;
         x.dial = ev->dialed.dial;
         break;
@@ -434,6 +487,9 @@ void election_port_on_env(struct election_port *e, const struct env_event *ev)
         x.type = LINKS_DRAINED;
         break;
     case ENV_CLOSED:
+        if (ev->closed == ERR_OK) {
+            election_port_on_close(e, links_peer_of(e->links, ev->conn));
+        }
         on_closed(e, ev->conn);
         return;
     case ENV_TIMER:
@@ -496,6 +552,11 @@ size_t election_port_reaches(const struct election_port *e, const struct members
         n += m->voters[i] != e->s.fle.sid && links_is_up(e->links, m->voters[i]);
     }
     return n;
+}
+
+const struct poll *election_port_poll(const struct election_port *e)
+{
+    return &e->poll;
 }
 
 const struct fle *election_port_fle(const struct election_port *e)

@@ -13,6 +13,7 @@
 #include "env.h"
 #include "fle/fle.h"
 #include "fle/links.h"
+#include "fle/poll.h"
 #include "fle/probation.h"
 #include "node/own_host.h"
 #include "node/peer_auth.h"
@@ -23,6 +24,7 @@ struct election_port_settings {
     struct links_settings links;
     enum env_security dials;               // of outgoing connections
     bool probes;                           // tcpKeepAlive
+    int64_t poll_memory_ms;                // see struct poll
     int64_t listen_tries;                  // electionPortBindRetry; 0: no limit
     const struct quorum_auth_config *auth; // NULL: servers do not authenticate
 };
@@ -61,10 +63,13 @@ bool election_port_on_job(struct election_port *e, struct env_job *job);
 bool election_port_is_idle(const struct election_port *e); // it has no job in flight
 void election_port_send(struct election_port *e, const struct work *vote);
 void election_port_sent(struct election_port *e, uint32_t conn); // WORK_VOTE_SENT
+void election_port_send_poll(struct election_port *e, int64_t sid, const struct poll_message *m);
+void election_port_on_close(struct election_port *e, int64_t sid); // see poll_on_close()
 void election_port_on_time(struct election_port *e);
 bool election_port_next(const struct election_port *e, struct mono *at); // when on_time is wanted
 
 // How many other voters this port is connected to.
 size_t election_port_reaches(const struct election_port *e, const struct members *m);
+const struct poll *election_port_poll(const struct election_port *e);
 const struct fle *election_port_fle(const struct election_port *e);
 void election_port_check(const struct election_port *e);

@@ -140,9 +140,10 @@ void forwarder_renew(struct forwarder *f, const struct work *w)
     f->renewals[f->renewals_n++] = (struct renewal){w->sid, w->session, w->tag};
     moves_to(f, w->session, w->sid);
     qpacket_put_touch(&body, w->session, w->timeout_ms);
-    work_put_packet(
-        f->work, f->leader,
-        (struct zab_packet){.type = QPACKET_REVALIDATE, .zxid = -1, .data = buf_slice(&body)});
+    work_put_packet(f->work, f->leader,
+                    (struct zab_packet){.type = QPACKET_REVALIDATE,
+                                        .zxid = w->takes_early ? QPACKET_ANSWER_EARLY : -1,
+                                        .data = buf_slice(&body)});
     buf_fini(&body);
 }
 
@@ -162,10 +163,12 @@ bool forwarder_synced(struct forwarder *f, uint64_t *tag)
     return s.sid == f->sid;
 }
 
-bool forwarder_renewed(struct forwarder *f, struct slice answer, uint64_t *tag, bool *alive)
+bool forwarder_renewed(struct forwarder *f, const struct zab_packet *answer,
+                       struct serve_renewal *r)
 {
     struct revalidate_answer a;
-    if (qpacket_get(answer, &record_revalidate_answer, &a, NULL)) {
+    struct slice rest;
+    if (qpacket_get(answer->data, &record_revalidate_answer, &a, &rest)) {
         return false;
     }
     size_t i = 0;
@@ -175,16 +178,16 @@ bool forwarder_renewed(struct forwarder *f, struct slice answer, uint64_t *tag, 
     if (i == f->renewals_n) {
         return false;
     }
-    struct renewal r = f->renewals[i];
+    int64_t sid = f->renewals[i].sid;
+    *r = (struct serve_renewal){.tag = f->renewals[i].tag,
+                                .is_alive = a.valid,
+                                .zxid = rest.n ? answer->zxid : 0,
+                                .reads_wait = rest.n && rest.p[0]};
     memmove(f->renewals + i, f->renewals + i + 1, (--f->renewals_n - i) * sizeof(*f->renewals));
-    *tag = r.tag;
-    *alive = a.valid;
-    if (r.sid != f->sid && r.sid != GONE) {
-        work_put_packet(
-            f->work, r.sid,
-            (struct zab_packet){.type = QPACKET_REVALIDATE, .zxid = -1, .data = answer});
+    if (sid != f->sid && sid != GONE) {
+        work_put_packet(f->work, sid, *answer);
     }
-    return r.sid == f->sid;
+    return sid == f->sid;
 }
 
 void forwarder_answer_ping(struct forwarder *f, int64_t zxid, struct slice heard)

@@ -16,6 +16,7 @@
 #include "env.h"
 #include "node/work.h"
 #include "serve/expiry.h"
+#include "serve/serve.h"
 
 struct forwarder {
     struct env *env;
@@ -41,10 +42,11 @@ void forwarder_end(struct forwarder *f); // the role is over: nothing that was a
 void forwarder_request(struct forwarder *f, const struct work *request);
 void forwarder_renew(struct forwarder *f, const struct work *renew);
 
-// Answers of the leader. True: the answer is for a client of this server, which asked with *tag.
+// Answers of the leader. True: the answer is for a client of this server, which asked with the tag.
 // Answers for observers are sent on to them.
 bool forwarder_synced(struct forwarder *f, uint64_t *tag);
-bool forwarder_renewed(struct forwarder *f, struct slice answer, uint64_t *tag, bool *alive);
+bool forwarder_renewed(struct forwarder *f, const struct zab_packet *answer,
+                       struct serve_renewal *r);
 void forwarder_committed(struct forwarder *f, const struct blob *txn);
 // heard: the active sessions of this server's clients, from clients_put_heard().
 void forwarder_answer_ping(struct forwarder *f, int64_t zxid, struct slice heard);

@@ -24,7 +24,7 @@ enum { SAY_HELD_MS = 60000 }; // between log lines about a slow disk
 
 // ---- requests -----------------------------------------------------------------------------------
 
-static bool may_propose(const struct node *n)
+bool node_may_propose(const struct node *n)
 {
     return role_leads(&n->role) && !n->storage.log_full && n->state == NODE_RUNNING;
 }
@@ -69,10 +69,10 @@ static void propose_members(struct node *n, const struct work *w, int64_t zxid, 
 }
 
 // A request is prepared and proposed in one item, because the next one is prepared on top of it.
-static void propose(struct node *n, const struct work *w)
+void node_propose(struct node *n, const struct work *w)
 {
     int64_t zxid = leader_next_zxid(n->role.leader);
-    enum zkerr err = proposer_check_owner(&n->proposer, w);
+    enum zkerr err = proposer_check_owner(&n->proposer, w, zxid);
     struct blob *txn;
     if (w->op == OP_RECONFIG) {
         propose_members(n, w, zxid, err);
@@ -91,8 +91,8 @@ static void on_request(struct node *n, const struct work *w)
         forwarder_request(&n->forwarder, w);
     } else if (w->op == OP_SYNC) {
         node_step_role(n, &(struct role_event){.type = ROLE_IN_SYNC, .sid = w->sid, .tag = w->tag});
-    } else if (may_propose(n)) {
-        propose(n, w);
+    } else if (node_may_propose(n)) {
+        node_propose(n, w);
         int64_t weight = w->op == OP_CLOSE_SESSION ? BACKLOG_CLOSE_WEIGHT : 1;
         backlog_on_proposed(&n->backlog, weight * n->proposer.prep_us);
     } else {
@@ -100,64 +100,10 @@ static void on_request(struct node *n, const struct work *w)
     }
 }
 
-// Every server learns from the history that the session has left its former connection, even after
-// an election (docs/decisions/0040).
-static void propose_renewal(struct node *n, const struct work *w)
-{
-    uint8_t body[4];
-    be32_put(body, (uint32_t)proposer_timeout_ms(&n->proposer, w->session));
-    propose(n, &(struct work){.type = WORK_REQUEST,
-                              .sid = w->sid,
-                              .session = w->session,
-                              .op = OP_CREATE_SESSION,
-                              .body = slice_of(body, sizeof(body))});
-}
-
-static void on_renew(struct node *n, const struct work *w)
-{
-    if (!n->role.serving || n->role.over) {
-        return;
-    }
-    if (n->role.learner) {
-        forwarder_renew(&n->forwarder, w);
-        return;
-    }
-    if (n->member && !may_propose(n)) {
-        return; // the role is about to end
-    }
-    if (w->evicts) {
-        if (proposer_evict(&n->proposer, w->session, leader_next_zxid(n->role.leader))) {
-            propose_renewal(n, w);
-        }
-        return;
-    }
-    bool alive = proposer_renew(&n->proposer, w);
-    if (alive && n->member) {
-        propose_renewal(n, w);
-    }
-    if (!alive || !proposer_hold_renewal(&n->proposer, w)) {
-        node_answer_renewal(n, &(struct held_renewal){w->sid, w->session, 0, w->tag}, alive);
-    }
-}
-
-void node_answer_renewal(struct node *n, const struct held_renewal *r, bool alive)
-{
-    if (r->sid == n->clients.sid) {
-        clients_renewed(&n->clients, r->tag, alive);
-        return;
-    }
-    struct revalidate_answer answer = {.session_id = r->session, .valid = alive};
-    struct buf body = {0};
-    jute_put_record(&body, &record_revalidate_answer, &answer);
-    struct zab_packet k = {.type = QPACKET_REVALIDATE, .zxid = -1, .data = buf_slice(&body)};
-    quorum_port_send(&n->quorum_port, r->sid, &k, SLICE_NULL);
-    buf_fini(&body);
-}
-
 static void run_request(struct node *n, const struct work *w)
 {
     if (w->type == WORK_RENEW) {
-        on_renew(n, w);
+        node_renew(n, w);
     } else {
         on_request(n, w);
     }
@@ -239,6 +185,13 @@ static void on_members_heard(struct node *n, struct slice text)
     }
 }
 
+static void on_token(struct node *n, const struct work *w)
+{
+    struct kerberos_ask ask = {
+        .conn = w->conn, .tag = w->tag, .gss = n->logins.gss, .token = w->body};
+    kerberos_step(&n->kerberos, &ask);
+}
+
 static void run(struct node *n, const struct work *w)
 {
     switch (w->type) {
@@ -252,9 +205,7 @@ static void run(struct node *n, const struct work *w)
         proposer_touch(&n->proposer, w->session, w->heard);
         break;
     case WORK_TOKEN:
-        kerberos_step(&n->kerberos,
-                      &(struct kerberos_ask){
-                          .conn = w->conn, .tag = w->tag, .gss = n->logins.gss, .token = w->body});
+        on_token(n, w);
         break;
     case WORK_REFUSE:
         clients_refuse(&n->clients, w->session, w->cxid, w->op, w->err);
@@ -295,11 +246,13 @@ static void run(struct node *n, const struct work *w)
     case WORK_VOTER_LOOKS:
         on_voter_looking(n);
         break;
+    case WORK_POLLED:
+        node_poll_send(n, w->sid, false);
+        break;
     case WORK_ELECTED:
         node_on_elected(n, w);
         break;
     case WORK_SERVE:
-        backlog_fini(&n->backlog); // of a former role
         node_serve(n);
         break;
     case WORK_SUSPEND:
@@ -478,6 +431,7 @@ static void on_disk(struct node *n, const struct disk_event *ev)
         node_step_role(n, &role);
     }
     if (ev->type == DISK_LOG_FULL) {
+        n->reports.has_all_proposals = false;
         proposer_reset(&n->proposer); // what was proposed on top of that is void, too
     }
 }
@@ -498,6 +452,9 @@ static void on_job_done(struct node *n, struct env_job *job)
     }
     if (n->member &&
         (election_port_on_job(n->election_port, job) || quorum_port_on_job(&n->quorum_port, job))) {
+        return;
+    }
+    if (sync_probe_on_job(&n->trouble.probe, job)) {
         return;
     }
     if (oracle_owns(&n->oracle, job)) {
@@ -583,6 +540,9 @@ static void on_conn(struct node *n, const struct env_event *ev)
         }
         clients_on_env(&n->clients, ev);
     } else if (part == CONN_QUORUM_PORT) {
+        if (ev->type == ENV_CLOSED && ev->closed == ERR_OK) {
+            node_poll_on_close(n, ev->conn);
+        }
         quorum_port_on_env(&n->quorum_port, ev);
     } else if (part == CONN_ELECTION_PORT) {
         election_port_on_env(n->election_port, ev);
@@ -697,15 +657,17 @@ static void reap(struct node *n)
 static void tick(struct node *n)
 {
     n->next_tick = mono_add_ms(n->env->now, n->tick_ms);
+    node_renew_tick(n);
     node_step_role(n, &(struct role_event){.type = ROLE_IN_TICK});
     node_step_observer_master(n, &(struct role_event){.type = ROLE_IN_TICK});
     node_lease_tick(n);
+    node_poll_tick(n);
     node_election_tick(n);
     struct mono due = node_roster_tick(n);
     if (role_leads(&n->role) && n->leased == LEASED) {
-        proposer_expire(&n->proposer, n->clients.serve, due, may_propose(n));
+        proposer_expire(&n->proposer, n->clients.serve, due, node_may_propose(n));
     }
-    if (may_propose(n) && !n->writes_held) {
+    if (node_may_propose(n) && !n->writes_held) {
         reap(n);
     }
     serve_on_tick(n->clients.serve, n->env->now, n->env->wall);
@@ -811,6 +773,7 @@ void node_turn(struct node *n)
     if (n->env->now.ns >= n->next_tick.ns) {
         tick(n);
     }
+    node_poll_turn(n);
     node_roster_turn(n);
     node_continue_handover(n);
     node_memory_turn(n);

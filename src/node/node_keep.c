@@ -21,10 +21,9 @@ void node_keep_clients(struct node *n)
     }
     n->keep.role_ended = true;
     n->keep.syncs = n->keep.renews = false;
-    if ((n->role.serving && !role_records_renewals(&n->role)) || n->storage.log_full ||
-        n->log_hangs) {
+    if ((n->role.serving && !role_records_renewals(&n->role)) || n->storage.log_full) {
         clients_set_mode(&n->clients, SERVE_OFF);
-    } else {
+    } else if (n->clients.mode != SERVE_READ_ONLY) {
         clients_interrupt(&n->clients);
     }
 }
@@ -47,6 +46,7 @@ void node_apply_tail(struct node *n, int64_t zxid)
 
 void node_keep_on_truncate(struct node *n, int64_t zxid)
 {
+    n->reports.has_all_proposals = false;
     node_apply_tail(n, zxid);
     if (tree_zxid(n->storage.tree) != zxid) {
         let_go(n, "transactions that this server has applied are taken back");
@@ -55,6 +55,7 @@ void node_keep_on_truncate(struct node *n, int64_t zxid)
 
 void node_keep_on_snapshot(struct node *n)
 {
+    n->reports.has_all_proposals = false;
     let_go(n, "the leader's snapshot does not tell what they have missed");
     node_apply_tail(n, INT64_MAX);
 }
@@ -104,7 +105,7 @@ void node_resume_clients(struct node *n)
         serve_submit_again(n->clients.serve);
         clients_take_submits(&n->clients);
     }
-    n->keep.role_ended = n->keep.left_early = n->keep.syncs = n->keep.renews = false;
+    n->keep.role_ended = n->keep.syncs = n->keep.renews = false;
     n->keep.epoch = role_epoch(&n->role);
     n->keep.master = n->quorum_port.master;
     clients_set_mode(&n->clients, SERVE_FULL);

@@ -30,8 +30,7 @@ void node_lease_begin(struct node *n, bool leads)
                                                    .timeout_ms = config_suspicion_ms(n->cfg),
                                                    .sync_ms = n->cfg->sync_limit * n->cfg->tick_ms,
                                                    .leads = leads});
-    n->log_idle_ms = n->quorum_idle_ms = 0;
-    n->log_hangs = false;
+    n->followers.idle_ms = n->followers.well_ms = 0;
 }
 
 // ---- packets ------------------------------------------------------------------------------------
@@ -117,29 +116,67 @@ bool node_lease_on_peer(struct node *n, const struct work *w)
 
 // ---- time ---------------------------------------------------------------------------------------
 
-// If the other disks hang as well, as on shared storage, another leader would do no better.
-static bool quorum_hangs(struct node *n)
+static int64_t hung_log_ms(const struct node *n)
 {
-    int64_t zxid = leader_committed(n->role.leader);
-    bool waits = leader_in_flight(n->role.leader) > 0 && zxid == n->quorum_zxid;
-    n->quorum_zxid = zxid;
-    n->quorum_idle_ms = waits ? n->quorum_idle_ms + n->tick_ms : 0;
-    return 2 * n->quorum_idle_ms >= HUNG_LOG_TIMEOUTS * n->lease.s.timeout_ms;
+    return HUNG_LOG_TIMEOUTS *
+           (n->lease.s.timeout_ms ? n->lease.s.timeout_ms : node_patience_ms(n));
 }
 
-// Only ticks are counted, so a pause of the process is not taken for one of the disk.
+bool node_log_hangs(const struct node *n)
+{
+    return n->log_idle_ms >= hung_log_ms(n);
+}
+
+// If their disks hang as well, as on shared storage, another leader would do no better.
+static void look_at_followers(struct node *n)
+{
+    const struct leader *l = n->role.leader;
+    int64_t zxid = leader_committed(l);
+    for (size_t i = 0; i < leader_peers(l); i++) {
+        int64_t acked = leader_peer_at(l, i).acked;
+        zxid = acked > zxid ? acked : zxid;
+    }
+    bool wait = leader_in_flight(l) && zxid == n->followers.zxid && zxid + 1 < leader_next_zxid(l);
+    n->followers.zxid = zxid;
+    n->followers.idle_ms = wait ? n->followers.idle_ms + n->tick_ms : 0;
+    n->followers.well_ms =
+        2 * n->followers.idle_ms < hung_log_ms(n) ? n->followers.well_ms + n->tick_ms : 0;
+}
+
+static bool peers_are_quorum(const struct node *n, bool with_leader)
+{
+    const struct quorum *q = leader_quorum(n->role.leader);
+    struct quorum_acks there = {0};
+    quorum_ack(q, &there, with_leader ? n->membership.sid : MEMBERS_NOBODY);
+    for (size_t i = 0; i < leader_peers(n->role.leader); i++) {
+        quorum_ack(q, &there, leader_peer_at(n->role.leader, i).sid);
+    }
+    return quorum_reached(q, &there);
+}
+
+// The followers commit without the leader's log. So a leader whose log hangs serves on, until its
+// memory fills or a learner needs its files. Its own clients would lose their connections. A
+// broker's controller does not wait for that, because the broker on its disk fails anyway.
+static bool hung_log_does_harm(const struct node *n)
+{
+    struct leader_figures f = leader_figures(n->role.leader);
+    return n->cfg->embedded || n->clients.n == 0 ||
+           disk_backlog(n->storage.disk) > n->memory.log_max / 2 ||
+           f.synced_followers + f.synced_observers < f.followers + f.observers;
+}
+
 static void look_at_log(struct node *n)
 {
-    bool waits = role_leads(&n->role) && n->lease.suspects && !quorum_hangs(n) &&
-                 disk_backlog(n->storage.disk) > 0;
-    n->log_idle_ms = waits ? n->log_idle_ms + n->tick_ms : 0;
-    if (n->log_idle_ms >= HUNG_LOG_TIMEOUTS * n->lease.s.timeout_ms && !node_hand_over(n)) {
-        log_warn(&n->env->log,
-                 "a write of the transaction log has not ended for %" PRId64
-                 " ms, so another server must lead; check the disk",
-                 n->log_idle_ms);
-        n->log_idle_ms = 0;
-        n->log_hangs = true;
+    look_at_followers(n);
+    if (!node_log_hangs(n) || n->followers.well_ms < hung_log_ms(n)) {
+        return;
+    }
+    bool yields = hung_log_does_harm(n) && peers_are_quorum(n, false);
+    log_some(&n->env->log, LOG_WARN, LOG_ONE, yields,
+             "a write of the transaction log has not ended for %" PRId64 " ms%s; check the disk",
+             n->log_idle_ms, yields ? ", so another server must lead" : "");
+    if (yields && node_hand_over(n)) {
+        role_resign(&n->role, "its transaction log hangs");
     }
 }
 
@@ -151,35 +188,26 @@ static bool is_deserted(const struct node *n)
         n->env->now.ns < mono_add_ms(n->lease.confirmed, n->lease.s.timeout_ms).ns) {
         return false;
     }
-    const struct quorum *q = leader_quorum(n->role.leader);
-    struct quorum_acks there = {0};
-    quorum_ack(q, &there, n->membership.sid);
-    for (size_t i = 0; i < leader_peers(n->role.leader); i++) {
-        quorum_ack(q, &there, leader_peer_at(n->role.leader, i).sid);
-    }
-    return !quorum_reached(q, &there);
+    return !peers_are_quorum(n, true);
 }
 
 void node_lease_tick(struct node *n)
 {
+    // Only ticks are counted, so a pause of the process is not taken for one of the disk.
+    n->log_idle_ms = disk_backlog(n->storage.disk) ? n->log_idle_ms + n->tick_ms : 0;
     if (!takes_part(n)) {
         return;
     }
-    if (lease_tick(&n->lease, n->quorum_port.heard_at, n->env->now)) {
-        n->status.suspicions++;
-        n->keep.left_early = true;
-        role_resign(&n->role, "the leader has been silent for suspicionTimeout");
-        return;
-    }
+    lease_tick(&n->lease, n->quorum_port.heard_at, n->env->now);
     renew_and_grant(n, read_clock(n));
     if (n->role.leader) {
         leader_set_strained(n->role.leader, n->lease.strain.is_on);
     }
     if (is_deserted(n)) {
         role_resign(&n->role, "no quorum of learners");
-        return;
+    } else if (role_leads(&n->role) && n->lease.suspects) {
+        look_at_log(n);
     }
-    look_at_log(n);
 }
 
 void node_lease_pulse(struct node *n)
@@ -222,10 +250,9 @@ void node_lease_check(struct node *n)
     if (holds && n->leased != LEASED) {
         admit_clients(n);
     } else if (!holds && n->leased == LEASED) {
-        log_warn(&n->env->log,
-                 "no quorum has confirmed the leader for %" PRId64
-                 " ms, as far as this server knows: its clients wait until that changes",
-                 LEASE_TIMEOUTS * n->lease.s.timeout_ms);
+        log_warn(&n->env->log, "no quorum has confirmed the leader within the lease, as far as "
+                               "this server knows: its clients wait");
+        n->keep.lapsed_at = n->env->now;
         n->leased = LEASED_NO_LONGER;
         n->status.lease_lapses++;
         clients_interrupt(&n->clients);

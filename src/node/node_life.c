@@ -189,7 +189,7 @@ void node_continue_stop(struct node *n)
 {
     bool late = n->env->now.ns >= n->stop_at.ns;
     leave_when_done(n);
-    bool written = disk_idle(n->storage.disk) && !n->oracle.busy &&
+    bool written = disk_idle(n->storage.disk) && !n->oracle.busy && !n->trouble.probe.is_busy &&
                    kerberos_is_idle(&n->kerberos) && admin_port_is_idle(&n->admin) &&
                    (!n->member || (dynconfig_is_idle(n->membership.dyn) &&
                                    election_port_is_idle(n->election_port) &&
@@ -258,6 +258,7 @@ static struct election_port *new_election_port(struct node *n)
                   .hello_ms = (int32_t)(hello_ms < INT32_MAX ? hello_ms : INT32_MAX)},
         .dials = c->quorum_tls ? ENV_SERVERS_TLS : ENV_PLAIN,
         .probes = c->tcp_keepalive,
+        .poll_memory_ms = 2 * node_patience_ms(n),
         .listen_tries = c->election_bind_tries,
         .auth = n->logins.has_quorum ? &n->logins.quorum : NULL};
     return election_port_new(n->env, &n->work, &n->own_host, &s);

@@ -6,9 +6,11 @@
 //   node_zab.c   gives each action of zab to its part
 //   node_role.c  what all parts do when a role begins, serves and ends, also for a hand-over or a
 //                restore
-//   node_lease.c when clients are served, and when a silent leader is left
+//   node_lease.c when clients are served
+//   node_poll.c  when a silent leader is left, and when clients are sent to other servers
 //   node_election.c  gives up an elected server that cannot be reached
 //   node_keep.c  keeps the connections of clients from one role to the next
+//   node_renew.c renews the session of a client that reconnects
 //   node_memory.c  the shares of the memory, and the limit of the tree
 //   node_roster.c  the clocks of sessions, and the reports on them
 //   node_life.c  start and stop
@@ -20,6 +22,7 @@
 
 #include "base/log_rate.h"
 #include "config/logins.h"
+#include "disk/sync_probe.h"
 #include "node/admin_port.h"
 #include "node/backlog.h"
 #include "node/client_port.h"
@@ -87,13 +90,22 @@ struct node {
     struct role role;
     struct lease lease;                                       // of the role
     enum { LEASED_NOT_YET, LEASED, LEASED_NO_LONGER } leased; // as node_lease_check() last found
-    int64_t log_idle_ms; // how long the leader's log has not advanced, although it has work
-    bool log_hangs;      // so this leader hands over
-    int64_t quorum_idle_ms, quorum_zxid; // the same for its commits, and the last of them
+    int64_t log_idle_ms; // how long the log has not advanced, although it has work
+    struct {
+        int64_t zxid;    // the last proposal that any of them has acknowledged
+        int64_t idle_ms; // like log_idle_ms
+        int64_t well_ms; // since their logs last hung
+    } followers;
+    struct {
+        int64_t polled_ms; // how long this server has polled the voters; 0: it has no need
+        int64_t behind_ms; // how long it has kept clients that others could serve
+        bool has_missed;   // its leader or quorum, at the last tick
+        struct sync_probe probe;
+    } trouble;
     struct {
         int64_t epoch, master; // of the last role that admitted clients
         bool role_ended;       // since then
-        bool left_early;       // since then, it has left a leader that was only silent
+        struct mono lapsed_at; // when its lease last ended
         bool all_are_ours;     // the last leader had no learner of another kind
         bool renews;           // the sessions of the kept connections are being renewed
         bool syncs;            // the sync with NODE_KEEP_TAG has no response yet
@@ -103,6 +115,11 @@ struct node {
         bool is_due;      // the next turn sends an ASK or a REPORT
         int64_t asked_ns; // the leader's time in its last ASK
         struct mono ticked_at;
+        struct mono joined_at;  // when the last learner joined this leader before it served
+        struct mono endless_at; // when this server last served without leases; ns 0: it had one
+        int64_t leader;         // of the last role that served
+        bool has_all_proposals; // the log has, or will have, each one that this server has received
+        bool may_lack_renewals; // the history of this epoch: see QPACKET_FORGOT_PROPOSALS
     } reports;
     struct storage storage;
     struct memory memory;
@@ -136,7 +153,14 @@ struct node {
 
 // node.c
 void node_run(struct node *n); // until the queue is empty
-void node_answer_renewal(struct node *n, const struct held_renewal *r, bool alive);
+bool node_may_propose(const struct node *n);
+void node_propose(struct node *n, const struct work *request);
+
+// node_renew.c
+void node_renew(struct node *n, const struct work *renew);
+void node_answer_renewals(struct node *n);                        // before and after each commit
+void node_renew_tick(struct node *n);                             // before the role's tick
+void node_on_renewed(struct node *n, const struct zab_packet *k); // on a learner
 
 // node_zab.c: gives an event to a core of zab and carries out the actions that it returns. Without
 // such a core nothing happens.
@@ -174,6 +198,15 @@ void node_lease_check(struct node *n);
 
 // node_election.c
 void node_election_tick(struct node *n);
+bool node_log_hangs(const struct node *n);
+
+// node_poll.c
+int64_t node_patience_ms(const struct node *n); // for the answer of another server
+void node_poll_send(struct node *n, int64_t sid, bool is_question);
+void node_poll_on_close(struct node *n, uint32_t conn); // an orderly one on the quorum port
+struct poll_tally node_poll_tally(const struct node *n);
+void node_poll_tick(struct node *n);
+void node_poll_turn(struct node *n);
 
 // node_keep.c
 #define NODE_KEEP_TAG UINT64_MAX
@@ -196,12 +229,12 @@ int64_t node_tree_limit(const struct node *n); // as far as this server knows
 
 // node_roster.c
 void node_roster_init(struct node *n);
+void node_roster_prepare(struct node *n);       // a role begins
 void node_roster_begin(struct node *n);         // a role begins to serve
 bool node_roster_is_used(const struct node *n); // false: the responses to PINGs name the sessions
 void node_roster_applied(struct node *n, const struct txn *txn);
 void node_roster_join(struct node *n, int64_t sid, enum roster_kind step);
-// Before the lease forgets the learner. is_closed: the learner knows it.
-void node_roster_lose(struct node *n, int64_t sid, bool is_closed);
+void node_roster_lose(struct node *n, int64_t sid); // before the lease forgets the learner
 bool node_roster_on_peer(struct node *n, const struct work *event); // as node_lease_on_peer()
 struct mono node_roster_tick(struct node *n); // returns the time up to which deadlines are due
 void node_roster_turn(struct node *n);

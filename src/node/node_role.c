@@ -58,7 +58,7 @@ static void begin_role(struct node *n, enum run run, int64_t leader)
         epochs.accepted = n->restorer.epoch; // the new epoch is the next one
     }
     if (n->clients.mode == SERVE_READ_ONLY) {
-        clients_set_mode(&n->clients, SERVE_OFF);
+        clients_interrupt(&n->clients);
     }
     if (run == RUN_LEADING) {
         node_apply_tail(n, INT64_MAX);
@@ -83,6 +83,7 @@ static void begin_role(struct node *n, enum run run, int64_t leader)
                                        .last_zxid = storage_last_zxid(&n->storage),
                                        .leader = leader});
     node_lease_begin(n, run == RUN_LEADING);
+    node_roster_prepare(n);
     if (run == RUN_LEADING) {
         quorum_port_lead(&n->quorum_port);
     } else {
@@ -201,6 +202,7 @@ static bool establish(struct node *n)
 void node_serve(struct node *n)
 {
     struct role *r = &n->role;
+    backlog_fini(&n->backlog); // of a former role
     if (r->over || !role_exists(r)) {
         return;
     }
@@ -367,16 +369,23 @@ void node_ask_oracle(struct node *n)
 
 // ---- time ---------------------------------------------------------------------------------------
 
+static bool is_without_quorum(const struct node *n, int64_t for_ms)
+{
+    bool looks = n->role.run == RUN_LOOKING;
+    if (looks && mono_diff_ms(n->env->now, n->role.looking_since) >= for_ms) {
+        return true;
+    }
+    return (looks || n->role.serving) && n->leased == LEASED_NO_LONGER &&
+           n->trouble.polled_ms >= for_ms &&
+           mono_diff_ms(n->env->now, n->keep.lapsed_at) >= for_ms && !node_poll_tally(n).has_quorum;
+}
+
 // When there has been no leader for a while, clients that accept a read-only server may read. Java:
 // QuorumPeer.run, ReadOnlyZooKeeperServer.
 static void serve_read_only(struct node *n)
 {
-    if (n->keep.left_early && serve_kept(n->clients.serve)) {
-        return; // Apache's server would still follow, and keep these connections
-    }
     int64_t after_ms = n->cfg->tick_ms > READ_ONLY_AFTER_MS ? n->cfg->tick_ms : READ_ONLY_AFTER_MS;
-    if (n->cfg->read_only && n->clients.mode == SERVE_OFF && n->role.run == RUN_LOOKING &&
-        mono_diff_ms(n->env->now, n->role.looking_since) >= after_ms &&
+    if (n->cfg->read_only && n->clients.mode == SERVE_OFF && is_without_quorum(n, after_ms) &&
         !disk_is_blank(n->storage.disk)) {
         log_warn(&n->env->log, "no leader for %" PRId64 " ms: clients that ask for it may read",
                  after_ms);

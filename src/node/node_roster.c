@@ -8,9 +8,6 @@
 #include "node/node_parts.h"
 #include "wire/jute.h"
 
-// Without leases, a leader that is cut off notices that so much later than its followers.
-enum { STEP_DOWN_TICKS = 2 };
-
 static struct mono read_clock(const struct node *n)
 {
     return n->env->ops->clock(n->env);
@@ -18,10 +15,10 @@ static struct mono read_clock(const struct node *n)
 
 void node_roster_init(struct node *n)
 {
-    int64_t lease_ms = LEASE_TIMEOUTS * config_suspicion_ms(n->cfg);
-    struct roster_settings s = {.lease_ms = lease_ms ? lease_ms : STEP_DOWN_TICKS * n->cfg->tick_ms,
+    struct roster_settings s = {.lease_ms = LEASE_TIMEOUTS * config_suspicion_ms(n->cfg),
                                 .sync_ms = n->cfg->sync_limit * n->cfg->tick_ms,
-                                .seed = n->env->seed};
+                                .seed = n->env->seed,
+                                .tick_ms = n->cfg->tick_ms};
     roster_init(&n->roster, &s);
 }
 
@@ -57,15 +54,55 @@ static void hear_clients(struct node *n, struct buf *rows)
     serve_touched(n->clients.serve, hear, &(struct hearing){&n->roster, read_clock(n), rows});
 }
 
+void node_roster_prepare(struct node *n)
+{
+    n->reports.joined_at = read_clock(n);
+    n->reports.may_lack_renewals = !n->reports.has_all_proposals;
+}
+
+static void on_learner_info(struct node *n, const struct zab_packet *k)
+{
+    if (n->role.leader && !leader_is_serving(n->role.leader)) {
+        n->reports.joined_at = read_clock(n);
+        n->reports.may_lack_renewals |= (k->flags & QPACKET_FORGOT_PROPOSALS) != 0;
+    }
+}
+
+static bool is_dead(const struct node *n, int64_t sid)
+{
+    return n->member && poll_is_dead(election_port_poll(n->election_port), sid, n->env->now);
+}
+
+// The quorum of this epoch has confirmed no former leader since it has joined this one. Without
+// leases nothing is certain, and failover is as fast as on Apache's servers.
+static struct roster_past past_of(const struct node *n, struct mono now)
+{
+    bool leads = n->role.leader != NULL;
+    bool had_no_lease =
+        n->reports.endless_at.ns && mono_diff_ms(now, n->reports.endless_at) < n->roster.s.sync_ms;
+    int64_t ms = n->roster.s.lease_ms - (leads ? mono_diff_ms(now, n->reports.joined_at) : 0);
+    return (struct roster_past){.answers_ms = had_no_lease || ms < 0 ? 0 : ms,
+                                .may_lack_renewals = n->reports.may_lack_renewals,
+                                .leader_is_dead = leads && is_dead(n, n->reports.leader)};
+}
+
 void node_roster_begin(struct node *n)
 {
     const struct tree *tree = n->storage.tree;
+    struct mono now = read_clock(n);
+    if (n->role.learner) {
+        n->reports.may_lack_renewals =
+            learner_leader_flags(n->role.learner) & QPACKET_FORGOT_PROPOSALS;
+    }
+    struct roster_past past = past_of(n, now);
     n->reports.is_due = n->role.leader != NULL;
+    n->reports.leader = n->role.leader_sid;
+    n->reports.has_all_proposals = true;
     if (!node_roster_is_used(n)) {
         return;
     }
     roster_begin(&n->roster, tree_sessions_const(tree), role_epoch(&n->role), tree_zxid(tree),
-                 read_clock(n));
+                 &past, now);
     hear_clients(n, NULL);
     if (n->role.leader) {
         roster_lead(&n->roster, n->proposer.expiry, read_clock(n));
@@ -74,8 +111,11 @@ void node_roster_begin(struct node *n)
 
 // ---- packets out --------------------------------------------------------------------------------
 
+// An expiry waits for ASK and REPORT, so they overtake a backlog. The leader's rows do not, because
+// they are about transactions in that backlog.
 static void send(struct node *n, int64_t sid, const struct roster_packet *p)
 {
+    bool is_upwards = n->role.learner && sid == n->role.leader_sid;
     size_t most = n->quorum_port.peers.bytes_max / 2 / ROSTER_ROW_LEN * ROSTER_ROW_LEN;
     struct slice rest = p->rows;
     struct buf b = {0};
@@ -90,7 +130,10 @@ static void send(struct node *n, int64_t sid, const struct roster_packet *p)
             buf_put_slice(&b, slice_of(rest.p, len));
             rest = slice_skip(rest, len);
         }
-        struct zab_packet k = {.type = QPACKET_SESSIONS, .zxid = p->zxid, .data = buf_slice(&b)};
+        struct zab_packet k = {.type = QPACKET_SESSIONS,
+                               .zxid = p->zxid,
+                               .data = buf_slice(&b),
+                               .is_urgent = is_upwards || !p->rows.n};
         quorum_port_send(&n->quorum_port, sid, &k, SLICE_NULL);
     } while (rest.n);
     buf_fini(&b);
@@ -103,6 +146,15 @@ static void send_down(struct node *n, const struct roster_packet *p)
             send(n, c->sid, p);
         }
     }
+}
+
+static void send_rows(struct node *n, struct buf *rows)
+{
+    if (rows->n) {
+        send_down(n, &(struct roster_packet){
+                         {.kind = ROSTER_PART}, tree_zxid(n->storage.tree), buf_slice(rows)});
+    }
+    buf_fini(rows);
 }
 
 static void pass_up(struct node *n, int64_t from, const struct roster_packet *p)
@@ -128,25 +180,36 @@ void node_roster_join(struct node *n, int64_t sid, enum roster_kind step)
     }
 }
 
-// A learner without a lease serves until it sees the connection end, or for syncLimit in silence.
-void node_roster_lose(struct node *n, int64_t sid, bool is_closed)
+// Nobody knows for how long a learner without a lease answers. Like Apache's leader, this one then
+// counts from the reports that it has.
+static struct mono answers_until(const struct node *n, int64_t sid)
 {
-    struct mono now = read_clock(n), end = lease_end_of(&n->lease, sid);
-    if (end.ns == INT64_MAX) {
-        end = mono_add_ms(now, is_closed ? 0 : n->roster.s.sync_ms);
-    }
-    int64_t left_ns = end.ns == INT64_MIN ? INT64_MIN : end.ns - now.ns;
+    struct mono end = lease_end_of(&n->lease, sid);
+    return end.ns == INT64_MAX ? (struct mono){INT64_MIN} : end;
+}
+
+void node_roster_lose(struct node *n, int64_t sid)
+{
+    struct mono end = answers_until(n, sid);
+    int64_t left_ns = end.ns == INT64_MIN ? INT64_MIN : end.ns - read_clock(n).ns;
     pass_up(n, sid, &(struct roster_packet){.head = {ROSTER_LOST, sid, left_ns, 0}});
 }
 
-// This server has ended the learner's newest connection, which the learner may not know.
-static bool was_cut(const struct node *n, int64_t sid)
+static void look_at_sources(struct node *n)
 {
-    const struct peer_conn *c = n->quorum_port.peers.first;
-    while (c && c->sid != sid) {
-        c = c->next;
+    for (size_t i = 0; i < n->roster.sources_n; i++) {
+        const struct roster_source *s = &n->roster.sources[i];
+        if (s->sid != s->via) {
+            continue;
+        }
+        if (!s->has_hung_up) {
+            roster_on_lease(&n->roster, s->sid, answers_until(n, s->sid));
+        } else if (is_dead(n, s->sid)) {
+            roster_on_death(&n->roster, s->sid, read_clock(n));
+        } else if (s->lease_end.ns > n->env->now.ns) {
+            node_poll_send(n, s->sid, true); // its port refuses if it is dead
+        }
     }
-    return c && c->closing;
 }
 
 // ---- packets in ---------------------------------------------------------------------------------
@@ -165,8 +228,13 @@ bool node_roster_on_peer(struct node *n, const struct work *w)
 {
     const struct role_event *ev = w->event;
     bool is_below = n->role.leader || w->observer;
-    if (is_below && (ev->type == ROLE_IN_PEER_UP || ev->type == ROLE_IN_PEER_DOWN)) {
-        node_roster_lose(n, ev->sid, !was_cut(n, ev->sid));
+    if (ev->type == ROLE_IN_PEER_DOWN && role_leads(&n->role)) {
+        roster_on_lease(&n->roster, ev->sid, answers_until(n, ev->sid));
+        roster_on_hang_up(&n->roster, ev->sid, read_clock(n));
+    } else if (is_below && (ev->type == ROLE_IN_PEER_UP || ev->type == ROLE_IN_PEER_DOWN)) {
+        node_roster_lose(n, ev->sid);
+    } else if (ev->type == ROLE_IN_PACKET && ev->packet->type == QPACKET_FOLLOWERINFO) {
+        on_learner_info(n, ev->packet);
     }
     if (ev->type != ROLE_IN_PACKET || ev->packet->type != QPACKET_SESSIONS) {
         return false;
@@ -200,14 +268,14 @@ static void ask(struct node *n)
     int64_t zxid = tree_zxid(n->storage.tree);
     hear_clients(n, NULL);
     struct roster_ask a = roster_ask(&n->roster, zxid, has_others(n), read_clock(n));
-    send_down(n, &(struct roster_packet){a.head, zxid, buf_slice(&a.rows)});
+    send_rows(n, &a.rows);
+    send_down(n, &(struct roster_packet){.head = a.head, .zxid = zxid});
     for (size_t at = 0; at < a.evictions.n; at += sizeof(int64_t)) {
         work_put(&n->work, (struct work){.type = WORK_RENEW,
                                          .sid = n->clients.sid,
                                          .session = (int64_t)be64_get(a.evictions.p + at),
                                          .evicts = true});
     }
-    buf_fini(&a.rows);
     buf_fini(&a.evictions);
 }
 
@@ -226,6 +294,9 @@ static void report(struct node *n)
 // course of a round.
 void node_roster_turn(struct node *n)
 {
+    if (n->roster.news.n) {
+        send_rows(n, &n->roster.news);
+    }
     if (!n->reports.is_due || !node_roster_is_used(n)) {
         return;
     }
@@ -244,6 +315,9 @@ struct mono node_roster_tick(struct node *n)
     struct mono before = n->reports.ticked_at, now = n->env->now;
     int64_t half_ns = n->cfg->tick_ms * 1000000 / 2;
     n->reports.ticked_at = now;
+    if (n->role.serving) {
+        n->reports.endless_at.ns = n->lease.end.ns == INT64_MAX ? now.ns : 0;
+    }
     if (!node_roster_is_used(n)) {
         return now;
     }
@@ -256,10 +330,7 @@ struct mono node_roster_tick(struct node *n)
     if (n->role.leader) {
         n->reports.is_due |= before.ns / half_ns != now.ns / half_ns;
         hear_clients(n, NULL);
-        for (size_t i = 0; i < n->lease.peers_n; i++) {
-            int64_t sid = n->lease.peers[i].sid;
-            roster_on_lease(&n->roster, sid, lease_end_of(&n->lease, sid));
-        }
+        look_at_sources(n);
     }
     return before;
 }

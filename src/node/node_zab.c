@@ -22,6 +22,7 @@ static void send_learner_info(struct node *n, int64_t sid, struct zab_packet k)
 {
     k.suspicion_ms = (int32_t)n->lease.s.timeout_ms;
     k.flags = QPACKET_KNOWS_FLAGS | (serve_kept(n->clients.serve) ? QPACKET_WANTS_LOG : 0);
+    k.flags |= n->reports.has_all_proposals ? 0 : QPACKET_FORGOT_PROPOSALS;
     quorum_port_send(&n->quorum_port, sid, &k, SLICE_NULL);
 }
 
@@ -30,6 +31,7 @@ static void send_uptodate(struct node *n, int64_t sid, struct zab_packet k)
     log_info(&n->env->log, "server %" PRId64 " is synchronised (committed is 0x%" PRIx64 ")", sid,
              (uint64_t)role_committed(&n->role));
     k.flags = role_records_renewals(&n->role) ? QPACKET_RECORDS_RENEWALS : 0;
+    k.flags |= n->reports.may_lack_renewals ? QPACKET_FORGOT_PROPOSALS : 0;
     quorum_port_send(&n->quorum_port, sid, &k, SLICE_NULL);
 }
 
@@ -105,7 +107,7 @@ static void commit(struct node *n, const struct role_action *a)
 {
     struct txn txn;
     struct apply_out out;
-    if (n->clients.mode == SERVE_OFF) {
+    if (n->clients.mode != SERVE_FULL) {
         node_apply_tail(n, INT64_MAX);
         clients_before_commit(&n->clients, a->txn);
     }
@@ -117,16 +119,6 @@ static void commit(struct node *n, const struct role_action *a)
     }
     node_roster_applied(n, &txn);
     clients_committed(&n->clients, &txn, &out);
-}
-
-// The response to a renewal is sent after its COMMIT and before the next one. So a server knows
-// that each later renewal of that session is another connection's.
-static void answer_renewals(struct node *n)
-{
-    struct held_renewal renewal;
-    for (bool alive; proposer_next_renewal(&n->proposer, &renewal, &alive);) {
-        node_answer_renewal(n, &renewal, alive);
-    }
 }
 
 static void abort_proposal(struct node *n, const struct role_action *a)
@@ -143,16 +135,6 @@ static void synced(struct node *n, uint64_t tag)
     if (n->role.leader || forwarder_synced(&n->forwarder, &tag)) {
         n->keep.syncs = n->keep.syncs && tag != NODE_KEEP_TAG;
         clients_synced(&n->clients, tag);
-    }
-}
-
-// The leader's answer to a renewal.
-static void renewed(struct node *n, struct slice answer)
-{
-    uint64_t tag;
-    bool alive;
-    if (forwarder_renewed(&n->forwarder, answer, &tag, &alive)) {
-        clients_renewed(&n->clients, tag, alive);
     }
 }
 
@@ -177,7 +159,7 @@ static void act_on_peer(struct node *n, const struct role_action *a)
     case ROLE_DROP:
         learner_feed_forget(f, a->sid);
         forwarder_forget(&n->forwarder, a->sid);
-        node_roster_lose(n, a->sid, false);
+        node_roster_lose(n, a->sid);
         lease_on_leave(&n->lease, a->sid);
         quorum_port_cut(&n->quorum_port, a->sid, a->why, true);
         break;
@@ -218,7 +200,7 @@ static void act(struct node *n, const struct role_action *a)
         quorum_port_receive_snapshot(&n->quorum_port, a->zxid);
         break;
     case ROLE_COMMIT:
-        answer_renewals(n);
+        node_answer_renewals(n);
         commit(n, a);
         break;
     case ROLE_ABORT:
@@ -245,7 +227,7 @@ static void act(struct node *n, const struct role_action *a)
         break;
     case ROLE_REQUEST:
         if (n->role.learner) {
-            renewed(n, a->packet.data);
+            node_on_renewed(n, &a->packet);
         } else {
             work_put_ask(&n->work, a->sid, &a->packet);
         }
@@ -305,7 +287,7 @@ void node_step_role(struct node *n, struct role_event *ev)
             tell_observer_master(n, &out.actions[i], i + 1 < out.n ? &out.actions[i + 1] : NULL);
         }
     }
-    answer_renewals(n);
+    node_answer_renewals(n);
 }
 
 void node_step_observer_master(struct node *n, struct role_event *ev)

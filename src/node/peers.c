@@ -194,7 +194,8 @@ static void put_uptodate(struct buf *b, const struct zab_packet *k, bool with_fl
 
 void peers_send(struct peer_conn *c, const struct zab_packet *k, int64_t own_sid, struct slice text)
 {
-    struct buf *b = k->type == QPACKET_LEASE && c->is_paced ? &c->urgent : peers_out(c);
+    struct buf *b =
+        (k->type == QPACKET_LEASE || k->is_urgent) && c->is_paced ? &c->urgent : peers_out(c);
     struct leader_info leader = {QPACKET_PROTOCOL};
     struct ack_epoch promise = {(int32_t)k->current_epoch};
     struct activation activation = {k->designated};

@@ -126,13 +126,41 @@ int32_t proposer_timeout_ms(const struct proposer *p, int64_t session)
     return timeout_ms;
 }
 
-bool proposer_hold_renewal(struct proposer *p, const struct work *w)
+// A learner matches the responses for a session in the order of its requests. So the newest renewal
+// must not be answered before one of the same session that waits longer.
+static void keep_order(struct proposer *p)
+{
+    struct held_renewal *last = &p->held[p->held_n - 1];
+    if (last->early == EARLY_NEVER) {
+        p->late_zxid = last->zxid;
+    }
+    if (last->early == EARLY_NEVER || p->late_zxid <= tree_zxid(p->tree)) {
+        return;
+    }
+    for (const struct held_renewal *r = p->held + p->held_at; r < last; r++) {
+        if (r->session == last->session && r->sid == last->sid && r->early < last->early) {
+            last->early = r->early;
+        }
+    }
+}
+
+bool proposer_hold_renewal(struct proposer *p, const struct work *w, enum early_answer early)
 {
     if (p->alone || p->prepared_zxid <= tree_zxid(p->tree)) {
         return false;
     }
     mem_grow((void **)&p->held, &p->held_cap, p->held_n + 1, sizeof(*p->held));
-    p->held[p->held_n++] = (struct held_renewal){w->sid, w->session, p->prepared_zxid, w->tag};
+    // A client must not count with a longer timeout that a crash can still take back.
+    int32_t known_ms = 0;
+    session_get(tree_sessions_const(p->tree), w->session, &known_ms);
+    p->held[p->held_n++] =
+        (struct held_renewal){.sid = w->sid,
+                              .session = w->session,
+                              .zxid = p->prepared_zxid,
+                              .tag = w->tag,
+                              .last_write = expiry_last_write(p->expiry, w->session),
+                              .early = w->timeout_ms > known_ms ? EARLY_NEVER : early};
+    keep_order(p);
     return true;
 }
 
@@ -151,15 +179,44 @@ static void compact_renewals(struct proposer *p, int64_t sid)
 
 bool proposer_next_renewal(struct proposer *p, struct held_renewal *r, bool *alive)
 {
-    if (p->held_at == p->held_n || p->held[p->held_at].zxid > tree_zxid(p->tree)) {
+    while (p->held_at < p->held_n && p->held[p->held_at].zxid <= tree_zxid(p->tree)) {
+        *r = p->held[p->held_at++];
+        if (2 * p->held_at >= p->held_n) {
+            compact_renewals(p, -1);
+        }
+        if (!r->is_answered) {
+            *alive = is_alive(p, r->session);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool may_answer_early(const struct proposer *p, const struct held_renewal *r)
+{
+    if (r->is_answered || r->early == EARLY_NEVER || !is_alive(p, r->session)) {
         return false;
     }
-    *r = p->held[p->held_at++];
-    *alive = is_alive(p, r->session);
-    if (2 * p->held_at >= p->held_n) {
-        compact_renewals(p, -1);
+    return r->early == EARLY_ALWAYS || r->last_write <= tree_zxid(p->tree);
+}
+
+bool proposer_next_early(struct proposer *p, int64_t received, size_t *cursor,
+                         struct held_renewal *r)
+{
+    while (p->held_at + *cursor < p->held_n) {
+        struct held_renewal *next = &p->held[p->held_at + (*cursor)++];
+        if (next->zxid <= received && may_answer_early(p, next)) {
+            next->is_answered = true;
+            *r = *next;
+            return true;
+        }
     }
-    return true;
+    return false;
+}
+
+int64_t proposer_last_renewal(const struct proposer *p)
+{
+    return p->held_at < p->held_n ? p->held[p->held_n - 1].zxid : 0;
 }
 
 void proposer_forget_renewals(struct proposer *p, int64_t sid)
@@ -199,6 +256,7 @@ void proposer_expire(struct proposer *p, const struct serve *serve, struct mono 
             continue;
         }
         if (!roster_may_expire(p->roster, session, p->env->now)) {
+            expiry_retry(p->expiry, session, mono_add_ms(due, 1));
             continue;
         }
         expiry_touch(p->expiry, session, p->env->now);
@@ -216,18 +274,12 @@ void proposer_expire(struct proposer *p, const struct serve *serve, struct mono 
 
 // After a session has moved, requests of it may still come by way of the former server. Only the
 // last one it has moved to may speak for it. Java: SessionTracker.checkSession.
-enum zkerr proposer_check_owner(struct proposer *p, const struct work *w)
+enum zkerr proposer_check_owner(struct proposer *p, const struct work *w, int64_t zxid)
 {
-    int64_t known;
-    if (p->alone || w->session == 0 || w->op == OP_CREATE_SESSION || w->op == OP_CLOSE_SESSION ||
-        !expiry_owner(p->expiry, w->session, &known)) {
+    if (p->alone || w->session == 0 || w->op == OP_CREATE_SESSION || w->op == OP_CLOSE_SESSION) {
         return ZK_OK;
     }
-    if (known == EXPIRY_NO_OWNER) {
-        expiry_set_owner(p->expiry, w->session, w->sid);
-        return ZK_OK;
-    }
-    return known == w->sid ? ZK_OK : ZK_SESSIONMOVED;
+    return expiry_on_write(p->expiry, w->session, w->sid, zxid) ? ZK_OK : ZK_SESSIONMOVED;
 }
 
 // A learner keeps its local sessions to itself. One that this server has made would be known here.
@@ -280,6 +332,9 @@ enum zkerr proposer_prepare(struct proposer *p, const struct work *w, int64_t zx
     summary_add(&p->prep_ns, ns);
     p->prep_us = ns / 1000 > counted_us ? ns / 1000 : counted_us;
     p->prepared_zxid = zxid;
+    if (w->op == OP_CREATE_SESSION && err == ZK_OK && !p->alone && !w->evicts) {
+        roster_on_propose(p->roster, w->session, w->sid == p->sid ? ROSTER_LEADER : w->sid, zxid);
+    }
     p->proposal_last = (int64_t)p->entry.n;
     summary_add(&p->proposal_bytes, p->proposal_last);
     *txn = blob_new(buf_slice(&p->entry));

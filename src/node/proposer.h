@@ -18,10 +18,20 @@
 #include "serve/serve.h"
 #include "tree/prep.h"
 
-// A renewal whose response waits until the transaction `zxid` is applied.
+// Whether the response to a renewal may precede its commit (docs/decisions/0040).
+enum early_answer {
+    EARLY_NEVER,   // an earlier release would take the commit for that of another connection
+    EARLY_IF_IDLE, // Apache's server confuses the results of the session's connections
+    EARLY_ALWAYS
+};
+
+// A renewal whose response waits for the transaction `zxid`.
 struct held_renewal {
     int64_t sid, session, zxid;
     uint64_t tag;
+    int64_t last_write; // of the session, before the renewal
+    enum early_answer early;
+    bool is_answered;
 };
 
 struct proposer {
@@ -39,6 +49,7 @@ struct proposer {
     int64_t prepared_zxid;     // the last one; 0: none in this role
     struct held_renewal *held; // oldest first, from held_at on
     size_t held_at, held_n, held_cap;
+    int64_t late_zxid;     // of the last one with EARLY_NEVER
     int64_t proposal_last; // bytes
     uint64_t small_writes; // so far
     int64_t small_ns;      // the last one that was timed
@@ -56,7 +67,7 @@ void proposer_reset_stats(struct proposer *p);
 
 // ZK_SESSIONMOVED: the client of this session has moved to another server than the one that this
 // request comes through.
-enum zkerr proposer_check_owner(struct proposer *p, const struct work *request);
+enum zkerr proposer_check_owner(struct proposer *p, const struct work *request, int64_t zxid);
 // Makes the transaction of a request. refuse: the error to refuse it with, or ZK_OK. Returns the
 // result that the client will get. A request that fails becomes a transaction, too.
 enum zkerr proposer_prepare(struct proposer *p, const struct work *request, int64_t zxid,
@@ -66,12 +77,15 @@ void proposer_applied(struct proposer *p, const struct txn *txn);
 bool proposer_renew(struct proposer *p, const struct work *renew); // false: the session is gone
 bool proposer_evict(struct proposer *p, int64_t session, int64_t zxid); // see roster_evict()
 int32_t proposer_timeout_ms(const struct proposer *p, int64_t session); // of a living session
-// A client may begin its xids anew on each connection. Its new server would then take the commit of
-// an earlier write for the result of a new one. So the response to a renewal waits for the
-// proposals in flight. False: there are none.
-bool proposer_hold_renewal(struct proposer *p, const struct work *renew);
-// Takes the next renewal that waits no longer. False: there is none.
+// Holds the response to the renewal that was prepared last. False: no proposal is in flight.
+bool proposer_hold_renewal(struct proposer *p, const struct work *renew, enum early_answer early);
+// Takes the next renewal that is committed. False: there is none.
 bool proposer_next_renewal(struct proposer *p, struct held_renewal *r, bool *alive);
+// Takes the next renewal that need not wait for its commit. A quorum has the proposals up to
+// `received`. *cursor begins at 0. False: there is none.
+bool proposer_next_early(struct proposer *p, int64_t received, size_t *cursor,
+                         struct held_renewal *r);
+int64_t proposer_last_renewal(const struct proposer *p);        // its zxid; 0: none is in flight
 void proposer_forget_renewals(struct proposer *p, int64_t sid); // that learner's connection ended
 void proposer_touch(struct proposer *p, int64_t session, struct mono heard);
 void proposer_touch_all(struct proposer *p, struct slice touches); // from a learner's PING

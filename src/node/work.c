@@ -70,14 +70,15 @@ void work_put_packet(struct work_queue *q, int64_t sid, struct zab_packet k)
     work_put(q, (struct work){.type = WORK_SEND, .sid = sid, .packet = copy});
 }
 
-static void put_renewal(struct work_queue *q, int64_t sid, struct slice data)
+static void put_renewal(struct work_queue *q, int64_t sid, const struct zab_packet *k)
 {
     struct session_touch ask;
-    if (qpacket_get(data, &record_session_touch, &ask, NULL) == ERR_OK) {
+    if (qpacket_get(k->data, &record_session_touch, &ask, NULL) == ERR_OK) {
         work_put(q, (struct work){.type = WORK_RENEW,
                                   .sid = sid,
                                   .session = ask.session_id,
-                                  .timeout_ms = ask.timeout_ms});
+                                  .timeout_ms = ask.timeout_ms,
+                                  .takes_early = k->zxid == QPACKET_ANSWER_EARLY});
     }
 }
 
@@ -88,7 +89,7 @@ void work_put_ask(struct work_queue *q, int64_t sid, const struct zab_packet *k)
     struct slice body;
     struct auth *auth = NULL;
     if (k->type == QPACKET_REVALIDATE) {
-        put_renewal(q, sid, k->data);
+        put_renewal(q, sid, k);
         return;
     }
     if (qpacket_get(k->data, &record_learner_request, &req, &body)) {

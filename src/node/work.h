@@ -17,7 +17,7 @@
 //   | TOKEN            | clients                               | kerberos                        |
 //   | REFUSE           | forwarder                             | clients                         |
 //   | FORWARD          | forwarder                             | quorum_port, to the leader      |
-//   | SEND             | forwarder; node.c, to answer a RENEW  | quorum_port                     |
+//   | SEND             | forwarder                             | quorum_port                     |
 //   | CUT              | forwarder, learner_feed               | quorum_port                     |
 //   | EVENT            | quorum_port, learner_feed, node_zab.c | role, or observer_master        |
 //   | SNAPSHOT         | learner_feed                          | quorum_port, to a learner       |
@@ -27,6 +27,7 @@
 //   | MEMBERS          | membership                            | all that need to know them      |
 //   | VOTE, VOTE_SENT  | election_port                         | election_port                   |
 //   | VOTER_LOOKS      | election_port                         | role                            |
+//   | POLLED           | election_port                         | node_poll.c                     |
 //   | ELECTED          | election_port                         | role                            |
 //   | SERVE            | node_zab.c                            | all that a role needs to serve  |
 //   | SUSPEND          | restorer                              | role, clients                   |
@@ -65,6 +66,7 @@ enum work_type {
     WORK_VOTE,             // send a notification of the election to another server
     WORK_VOTE_SENT,        // all bytes of a notification have left
     WORK_VOTER_LOOKS,      // a server that voted for this leader looks for one
+    WORK_POLLED,           // `sid` asks whether this server has a leader
     WORK_ELECTED,          // the election is over
     WORK_SERVE,            // the epoch of the role is established
     WORK_SUSPEND,          // stop serving and keep the role
@@ -85,6 +87,7 @@ struct work {
     uint64_t tag;            // a sync (REQUEST) or RENEW of an own client: the answer returns it
     int32_t timeout_ms;      // RENEW
     bool evicts;             // RENEW: no client has asked; see roster_evict()
+    bool takes_early;        // RENEW: the response may precede the commit
     bool local;              // REQUEST of an own client: its session may be a local one
     bool observer;           // EVENT: it is for the observer master
     bool last;               // SNAPSHOT: there are no more bytes

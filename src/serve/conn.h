@@ -53,27 +53,32 @@ struct conn_line {
 };
 
 struct conn {
-    uint32_t id;         // the number that env gave it
-    uint32_t slot;       // handle of this struct
-    uint8_t state;       // enum conn_state
-    bool read_only_byte; // the ConnectRequest and so the answer have this byte
-    bool xid64;          // the xids in its frames have 64 bits (reply.h)
-    bool keeper_connect; // its ConnectRequest may be ClickHouse's (multi_read.c)
-    bool knows_features; // it has asked for the feature flags
-    bool stalled;        // requests wait in `in`, or reads in `order` although they are next
-    bool delayed;        // such reads wait
-    uint8_t waits;       // enum conn_wait: the list it is in
-    bool throttled;      // stalled because of request_throttle_max_requests
-    bool paused;         // env was told to stop reading
-    bool auth_enough;    // enforce.auth is satisfied
-    bool has_watches;    // it may have watches to remove
-    bool local;          // its session is a local one
-    bool touched;        // it is in serve.touched
-    bool kept;           // the server does not serve, and its output is withheld: see keep.c
-    bool awaits_session; // it has submitted a createSession or a renewal, which is not applied yet
-    bool moved;          // its session was renewed on another connection since
-    int32_t timeout_ms;  // the negotiated session timeout
-    int64_t session;     // 0: none
+    uint32_t id;              // the number that env gave it
+    uint32_t slot;            // handle of this struct
+    uint8_t state;            // enum conn_state
+    bool xid64;               // the xids in its frames have 64 bits (reply.h)
+    bool stalled;             // requests wait in `in`, or reads in `order` although they are next
+    bool delayed;             // such reads wait
+    uint8_t waits;            // enum conn_wait: the list it is in
+    bool paused;              // env was told to stop reading
+    bool auth_enough;         // enforce.auth is satisfied
+    bool local;               // its session is a local one
+    bool touched;             // it is in serve.touched
+    bool read_only_byte : 1;  // the ConnectRequest and so the answer have this byte
+    bool takes_read_only : 1; // and the client has set it
+    bool keeper_connect : 1;  // its ConnectRequest may be ClickHouse's (multi_read.c)
+    bool knows_features : 1;  // it has asked for the feature flags
+    bool throttled : 1;       // stalled because of request_throttle_max_requests
+    bool has_watches : 1;     // it may have watches to remove
+    bool kept : 1;            // the server does not serve, and its output is withheld: see keep.c
+    bool awaits_session : 1;  // its createSession or renewal is submitted, and not applied yet
+    bool moved : 1;           // its session was renewed on another connection since
+    bool reads_wait : 1;      // for writes of the session's former connections
+    int32_t timeout_ms;       // the negotiated session timeout
+    int64_t session;          // 0: none
+    // Its handshake was answered before this commit, and all results until then are those of former
+    // connections. 0: none is awaited.
+    int64_t renewal_zxid;
     struct index_link by_session;
     uint32_t wait_prev, wait_next; // neighbours in the list that it waits in
     uint32_t work;                 // work done in this round, in units of about a microsecond

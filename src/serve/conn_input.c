@@ -139,13 +139,23 @@ static void stall(struct serve *s, struct conn *c, enum block why)
     conn_input_wait(s, c, lists[why]);
 }
 
+// Whether the response may show znodes. A client sends its watches before its first ping.
+static bool shows_tree(int32_t op)
+{
+    const struct op_info *info = op_find(op);
+    return info && info->kind == OP_KIND_READ && op != OP_PING && op != OP_SET_WATCHES &&
+           op != OP_SET_WATCHES2;
+}
+
 // False: the frame has to wait, and the connection is stalled.
 static bool may_serve(struct serve *s, struct conn *c, struct slice frame)
 {
     enum block why = blocked(s, c);
     if (why == BLOCK_NOT && c->state != CONN_NEW && frame.n >= 8) {
         int32_t op = (int32_t)be32_get(frame.p + 4);
-        if (pace_holds(s, c, op, slice_skip(frame, 8))) {
+        if (c->reads_wait && shows_tree(op)) {
+            why = BLOCK_OWN;
+        } else if (pace_holds(s, c, op, slice_skip(frame, 8))) {
             conn_input_wait_turn(s, c, op, slice_skip(frame, 8));
             return false;
         }
@@ -281,7 +291,8 @@ static void keep(struct serve *s, struct conn *c, struct slice rest)
 }
 
 // Ends the work on a connection's input: records its memory, and stops or continues to read. A
-// handshake is short, so a client that waits for its answer is not paused.
+// handshake is short, so a client that waits for its answer is not paused. Neither is a kept
+// connection, whose requests must not be carried out long after its client has closed it.
 static inline void settle(struct serve *s, struct conn *c)
 {
     if (c->in.n > BUDGET_SMALL && !c->stalled && !budget_claim_request(s, c)) {
@@ -289,7 +300,7 @@ static inline void settle(struct serve *s, struct conn *c)
     }
     c->use.waited = c->use.waited && (c->stalled || c->in.n);
     budget_note(s, c);
-    bool soon = c->state == CONN_HANDSHAKE && c->in.n < LIMIT_READ_CHUNK;
+    bool soon = (c->state == CONN_HANDSHAKE || c->kept) && c->in.n < LIMIT_READ_CHUNK;
     if (c->stalled && !c->paused && !soon) {
         c->paused = true;
         core_order(s, CONN_PAUSE, c);

@@ -52,8 +52,8 @@ static inline bool decode(const struct serve *s, struct slice frame, struct repl
 
 static bool is_idle(const struct serve *s, const struct conn *c)
 {
-    return c->state == CONN_LIVE && !c->kept && !c->moved && c->auth_enough && !c->token_tag &&
-           c->in.n == 0 && c->order.n == 0 && c->out.n == 0 && c->unsent == 0 &&
+    return c->state == CONN_LIVE && !c->kept && !c->moved && !c->reads_wait && c->auth_enough &&
+           !c->token_tag && c->in.n == 0 && c->order.n == 0 && c->out.n == 0 && c->unsent == 0 &&
            !notify_is_pending(c) && !throttle_queues(&s->throttle);
 }
 

@@ -15,9 +15,9 @@
 
 struct entry {
     int64_t session;
-    int64_t owner;
+    int64_t owner, last_write;
     int64_t deadline; // in ticks
-    int64_t key;      // in ticks; the order in the heap
+    int64_t key;      // in ns; the order in the heap
     int32_t timeout_ms;
     struct index_link link;
     uint32_t pos; // the position in the heap
@@ -121,7 +121,7 @@ static int64_t deadline_of(const struct expiry *e, struct mono at, int32_t timeo
 static void set_deadline(struct expiry *e, struct entry *x, int64_t deadline)
 {
     x->deadline = deadline;
-    x->key = deadline;
+    x->key = deadline * e->tick_ns;
     sift(e, x->pos);
 }
 
@@ -132,6 +132,7 @@ void expiry_add(struct expiry *e, int64_t session, int32_t timeout_ms, struct mo
         h = slab_alloc(&e->slab);
         entry_at(e, h)->session = session;
         entry_at(e, h)->owner = EXPIRY_NO_OWNER;
+        entry_at(e, h)->last_write = 0;
         entry_at(e, h)->is_pinned = false;
         index_put(&e->by_session, h, hash_of(e, session));
         mem_grow((void **)&e->heap, &e->heap_cap, e->heap_n + 1, sizeof(*e->heap));
@@ -213,6 +214,24 @@ bool expiry_owner(const struct expiry *e, int64_t session, int64_t *owner)
     return h != 0;
 }
 
+bool expiry_on_write(struct expiry *e, int64_t session, int64_t owner, int64_t zxid)
+{
+    uint32_t h = find(e, session);
+    if (!h) {
+        return true;
+    }
+    struct entry *x = entry_at(e, h);
+    x->owner = x->owner == EXPIRY_NO_OWNER ? owner : x->owner;
+    x->last_write = zxid;
+    return x->owner == owner;
+}
+
+int64_t expiry_last_write(const struct expiry *e, int64_t session)
+{
+    uint32_t h = find(e, session);
+    return h ? entry_at(e, h)->last_write : 0;
+}
+
 void expiry_set_owner(struct expiry *e, int64_t session, int64_t owner)
 {
     uint32_t h = find(e, session);
@@ -228,14 +247,21 @@ size_t expiry_count(const struct expiry *e)
 
 bool expiry_due(struct expiry *e, struct mono now, int64_t *session)
 {
-    if (e->heap_n == 0 || key_at(e, 0) * e->tick_ns > now.ns) {
+    if (e->heap_n == 0 || key_at(e, 0) > now.ns) {
         return false;
     }
     struct entry *x = entry_at(e, e->heap[0]);
     *session = x->session;
-    x->key = now.ns / e->tick_ns + 1;
+    x->key = (now.ns / e->tick_ns + 1) * e->tick_ns;
     sift(e, 0);
     return true;
+}
+
+void expiry_retry(struct expiry *e, int64_t session, struct mono at)
+{
+    struct entry *x = entry_at(e, find(e, session));
+    x->key = at.ns;
+    sift(e, x->pos);
 }
 
 void expiry_shift(struct expiry *e, int64_t ms)
@@ -244,7 +270,7 @@ void expiry_shift(struct expiry *e, int64_t ms)
     for (size_t i = 0; i < e->heap_n; i++) {
         struct entry *x = entry_at(e, e->heap[i]);
         x->deadline += ticks;
-        x->key += ticks;
+        x->key += ticks * e->tick_ns;
     }
 }
 
@@ -312,7 +338,7 @@ void expiry_check(const struct expiry *e)
     for (size_t i = 0; i < e->heap_n; i++) {
         const struct entry *x = entry_at(e, e->heap[i]);
         must(x->pos == i);
-        must(x->key >= x->deadline);
+        must(x->key >= x->deadline * e->tick_ns);
         must(i == 0 || key_at(e, (i - 1) / 2) <= x->key);
         must(find(e, x->session) == e->heap[i]);
     }

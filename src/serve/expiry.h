@@ -35,6 +35,10 @@ bool expiry_has(const struct expiry *e, int64_t session, int32_t *timeout_ms);
 // ensemble uses it. The caller chooses the numbers. False: the session is unknown.
 #define EXPIRY_NO_OWNER INT64_MIN
 bool expiry_owner(const struct expiry *e, int64_t session, int64_t *owner);
+// A write of the session comes through `owner`, and gets this zxid. False: the session has another
+// owner. A session without one gets this one.
+bool expiry_on_write(struct expiry *e, int64_t session, int64_t owner, int64_t zxid);
+int64_t expiry_last_write(const struct expiry *e, int64_t session); // 0: none
 // an unknown session is ignored
 void expiry_set_owner(struct expiry *e, int64_t session, int64_t owner);
 // Whether the session's deadline is at or before `now`. Unknown: false.
@@ -44,6 +48,8 @@ size_t expiry_count(const struct expiry *e);
 // in the table until it is touched or removed. It is returned again, but not before the next tick,
 // so the caller may call this in a loop.
 bool expiry_due(struct expiry *e, struct mono now, int64_t *session);
+// The session that expiry_due() has just returned is returned again from `at` on.
+void expiry_retry(struct expiry *e, int64_t session, struct mono at);
 // Moves every deadline by `ms`. The caller uses it when this process did not run for that time
 // (suspended, or stopped in a debugger) and could not hear any client.
 void expiry_shift(struct expiry *e, int64_t ms);

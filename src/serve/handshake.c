@@ -89,6 +89,7 @@ static void renew_session(struct serve *s, struct conn *c, int64_t id)
     c->renew_tag = s->next_tag;
     if (local_has(s, id)) {
         must(local_begin(s, c));
+        c->reads_wait = s->mode == SERVE_FULL && orphan_has(&s->orphans, id);
         handshake_answer(s, c, true);
         return;
     }
@@ -110,6 +111,7 @@ void handshake_request(struct serve *s, struct conn *c, struct slice frame)
         return;
     }
     c->read_only_byte = hello.read_only_byte;
+    c->takes_read_only = hello.read_only;
     if (hello.compression || hello.tracing) {
         refuse_option(s, c, &hello);
         return;
@@ -143,6 +145,15 @@ void handshake_request(struct serve *s, struct conn *c, struct slice frame)
     }
 }
 
+void handshake_admit_reads(struct serve *s, struct conn *c)
+{
+    if (c && c->reads_wait && !c->renewal_zxid &&
+        !(c->local && orphan_has(&s->orphans, c->session))) {
+        c->reads_wait = false;
+        conn_input_resume(s, c);
+    }
+}
+
 void handshake_answer(struct serve *s, struct conn *c, bool valid)
 {
     must(c->state == CONN_HANDSHAKE);
@@ -159,7 +170,7 @@ void handshake_answer(struct serve *s, struct conn *c, bool valid)
     buf_put_i32(out, 0);
     jute_put_record(out, &record_connect_response, &resp);
     if (c->read_only_byte) {
-        jute_put_bool(out, s->mode == SERVE_READ_ONLY);
+        jute_put_bool(out, s->mode == SERVE_READ_ONLY && !c->kept);
     }
     be32_put(out->p + at, (uint32_t)(out->n - at - 4));
     s->stats.sent++;

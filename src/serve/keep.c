@@ -80,6 +80,41 @@ void serve_let_go(struct serve *s, const char *why)
     }
 }
 
+// An idle client, such as the holder of a latch, loses nothing by staying until its deadline.
+static bool only_pings(const struct conn *c)
+{
+    size_t len = c->xid64 ? 16 : 12;
+    bool only = c->state == CONN_LIVE && !c->order.n && !c->out.n && !fanout_owes(c);
+    for (size_t at = 0; only && at + len <= c->in.n; at += len) {
+        only = be32_get(c->in.p + at + len - 4) == OP_PING;
+    }
+    return only;
+}
+
+void serve_turn_away(struct serve *s)
+{
+    struct conn *c;
+    s->off_since = mono_add_ms(s->now, -LIMIT_HOLD_WINDOW_MS);
+    for (uint32_t i = 0; (c = next_kept(s, &i)) != NULL;) {
+        if (!only_pings(c)) {
+            log_some(s->log, LOG_WARN, LOG_ONE, 0,
+                     "this server cannot serve, but others may: it closes the connections of "
+                     "clients that wait for a response");
+            let_go(s, c);
+        }
+    }
+}
+
+void keep_let_readers_go(struct serve *s)
+{
+    struct conn *c;
+    for (uint32_t i = 0; (c = next_kept(s, &i)) != NULL;) {
+        if (c->takes_read_only) {
+            let_go(s, c);
+        }
+    }
+}
+
 void keep_tick(struct serve *s)
 {
     struct conn *c;
@@ -105,7 +140,7 @@ void serve_before_commit(struct serve *s, const struct txn_header *h, struct mon
 {
     struct conn *c = conn_of_session(&s->conns, h->client_id);
     const struct order_item *x = c && c->kept ? order_oldest_write(&c->order, &s->items) : NULL;
-    if (!x || x->xid != h->cxid || h->type == OP_CREATE_SESSION) {
+    if (!x || x->xid != h->cxid || h->type == OP_CREATE_SESSION || c->renewal_zxid) {
         return;
     }
     while ((x = order_head(&c->order, &s->items)) != NULL && x->kind == ORDER_SYNC) {
@@ -157,13 +192,13 @@ void serve_renew_kept(struct serve *s)
 }
 
 // A renewal in the history may be that of another connection, unless its response has come. One of
-// serve_renew_kept() must be in the history.
+// serve_renew_kept() must be in the history, and so must one that was answered early.
 static bool has_its_session(const struct serve *s, const struct conn *c)
 {
     if (c->state == CONN_HANDSHAKE) {
         return c->awaits_session;
     }
-    return !c->moved &&
+    return !c->moved && !c->renewal_zxid &&
            !(c->awaits_session && session_get(tree_sessions_const(s->tree), c->session, NULL));
 }
 
@@ -194,6 +229,7 @@ void keep_resume(struct serve *s)
             core_order_close(s, c);
         } else {
             client_request_run_ready(s, c);
+            handshake_admit_reads(s, c);
             conn_input_resume(s, c);
         }
     }

@@ -21,6 +21,12 @@ static void forget_touched(struct serve *s)
     s->touching = false;
 }
 
+// The last transaction after which the connection is known to have its session.
+static int64_t owned_at(const struct serve *s, const struct conn *c)
+{
+    return c->renewal_zxid ? -1 : tree_zxid(s->tree);
+}
+
 void mode_touch(struct serve *s, struct conn *c)
 {
     if (!s->touching || c->touched || c->state != CONN_LIVE || c->moved || c->local) {
@@ -32,7 +38,7 @@ void mode_touch(struct serve *s, struct conn *c)
     }
     mem_grow((void **)&s->touched, &s->touched_cap, s->touched_n + 1, sizeof(*s->touched));
     s->touched[s->touched_n++] =
-        (struct serve_touch){c->session, tree_zxid(s->tree), c->timeout_ms, c->id};
+        (struct serve_touch){c->session, owned_at(s, c), c->timeout_ms, c->id};
     c->touched = true;
 }
 
@@ -57,7 +63,7 @@ void serve_touched(struct serve *s, void (*each)(void *ctx, const struct serve_t
         struct serve_touch t = s->touched[i];
         struct conn *c = conn_of_session(&s->conns, t.session);
         bool is_open = c && c->id == t.conn && c->state == CONN_LIVE && !c->moved;
-        t.zxid = is_open ? tree_zxid(s->tree) : t.zxid;
+        t.zxid = is_open ? owned_at(s, c) : t.zxid;
         each(ctx, &t);
         if (!is_open) {
             continue;
@@ -96,13 +102,13 @@ void mode_tick(struct serve *s)
     }
 }
 
-// Closes all connections that have or want a session.
+// Closes all connections that have or want a session, except the kept ones.
 static void close_sessions(struct serve *s)
 {
     size_t n = 0;
     for (size_t i = 0; i < s->conns.by_id_n; i++) {
         struct conn *c = conn_get(&s->conns, (uint32_t)i);
-        if (c && c->state != CONN_NEW && c->state != CONN_CLOSING) {
+        if (c && !c->kept && c->state != CONN_NEW && c->state != CONN_CLOSING) {
             core_close(s, c);
             n++;
         }
@@ -137,13 +143,17 @@ static void change_mode(struct serve *s, enum serve_mode mode, struct mono now, 
     log_info(s->log, "clients are served%s, %zu waited for it",
              mode == SERVE_READ_ONLY ? ", those that only read" : "",
              s->waiting[WAIT_MODE].n + s->kept_n);
-    keep_resume(s);
+    if (mode == SERVE_FULL) {
+        keep_resume(s);
+    } else {
+        keep_let_readers_go(s);
+    }
     conn_input_resume_held(s);
 }
 
 void serve_set_mode(struct serve *s, enum serve_mode mode, struct mono now, struct wall wall)
 {
-    if (mode != SERVE_FULL) {
+    if (mode == SERVE_OFF) {
         serve_let_go(s, "this server cannot continue their sessions");
     }
     change_mode(s, mode, now, wall);
@@ -155,8 +165,9 @@ void serve_set_mode(struct serve *s, enum serve_mode mode, struct mono now, stru
 void serve_interrupt(struct serve *s, int64_t max_ms, struct mono now)
 {
     must(s->cfg.has_elections);
-    must(s->mode != SERVE_READ_ONLY);
-    if (s->mode == SERVE_FULL) {
+    if (s->mode == SERVE_READ_ONLY) {
+        change_mode(s, SERVE_OFF, now, s->wall);
+    } else if (s->mode == SERVE_FULL) {
         s->mode = SERVE_OFF;
         s->now = s->off_since = now;
         keep_all(s, max_ms);
@@ -167,7 +178,7 @@ void mode_check(const struct serve *s)
 {
     expiry_check(s->locals);
     must(s->mode == SERVE_OFF || s->waiting[WAIT_MODE].n == 0);
-    must(s->mode == SERVE_OFF || s->kept_n == 0);
+    must(s->mode != SERVE_FULL || s->kept_n == 0);
     must(s->mode == SERVE_FULL || s->kept_n || s->throttle.in_process == 0);
     size_t touched = 0;
     for (size_t i = 0; i < s->touched_n; i++) {

@@ -94,6 +94,11 @@ bool orphan_take(struct orphans *o, struct slab *items, int64_t session, int32_t
     return true;
 }
 
+bool orphan_has(struct orphans *o, int64_t session)
+{
+    return *find(o, session) != 0;
+}
+
 void orphan_forget(struct orphans *o, struct slab *items, int64_t session)
 {
     uint32_t *link = find(o, session);

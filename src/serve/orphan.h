@@ -20,5 +20,6 @@ void orphan_keep(struct orphans *o, struct slab *items, int64_t session, const s
 // *note: its note for the audit log, which the caller owns now; NULL: none.
 bool orphan_take(struct orphans *o, struct slab *items, int64_t session, int32_t cxid,
                  struct audit_note **note);
+bool orphan_has(struct orphans *o, int64_t session);
 void orphan_forget(struct orphans *o, struct slab *items, int64_t session); // the session has ended
 void orphan_forget_all(struct orphans *o, struct slab *items);

@@ -25,6 +25,7 @@ void roster_fini(struct roster *r)
     index_fini(&r->by_session);
     slab_fini(&r->slab);
     mem_free(r->sources);
+    buf_fini(&r->news);
 }
 
 // ---- entries ------------------------------------------------------------------------------------
@@ -64,13 +65,15 @@ struct roster_entry *roster_next(const struct roster *r, uint32_t *cursor)
     return NULL;
 }
 
-static struct roster_entry *put(struct roster *r, int64_t session, int32_t timeout_ms, int64_t zxid)
+struct roster_entry *roster_put(struct roster *r, int64_t session, int32_t timeout_ms, int64_t zxid)
 {
     uint32_t h = slab_alloc(&r->slab);
     *entry_at(r, h) = (struct roster_entry){.session = session,
                                             .zxid = zxid,
                                             .heard = ROSTER_NEVER,
                                             .assumed = ROSTER_NEVER,
+                                            .active = ROSTER_NEVER,
+                                            .servers = UINT64_MAX,
                                             .timeout_ms = timeout_ms,
                                             .place = PLACE_AWAY,
                                             .told = ROW_FOUND};
@@ -85,16 +88,21 @@ static void del(struct roster *r, uint32_t h)
     slab_free(&r->slab, h);
 }
 
+// A deadline is rounded up to a tick, as on Apache's server. One that rests on an assumption is
+// late already. It is scheduled a tick before, and roster_may_expire() gives the exact time.
 void roster_schedule(const struct roster *r, const struct roster_entry *x)
 {
     if (r->expiry) {
-        expiry_set(r->expiry, x->session, roster_later(x->heard, x->assumed));
+        struct mono last = roster_later(x->heard, x->assumed);
+        struct mono active = x->active.ns < last.ns ? x->active : last;
+        expiry_set(r->expiry, x->session, roster_later(active, mono_add_ms(last, -r->s.tick_ms)));
     }
 }
 
 void roster_touch(const struct roster *r, struct roster_entry *x, struct mono at)
 {
     x->heard = roster_later(x->heard, at);
+    x->active = roster_later(x->active, at);
     x->is_excused = false;
     roster_schedule(r, x);
 }
@@ -114,6 +122,7 @@ void roster_detach(struct roster_entry *x, struct mono heard)
     x->assumed = ROSTER_NEVER;
     x->place = PLACE_DETACHED;
     x->is_unsettled = false;
+    x->servers = x->proposed ? x->servers : 0;
 }
 
 void roster_check(const struct roster *r)
@@ -161,12 +170,17 @@ void roster_on_create(struct roster *r, int64_t session, int32_t timeout_ms, int
                       struct mono now)
 {
     struct roster_entry *x = roster_find(r, session);
-    if (x) {
+    x = x ? x : roster_put(r, session, 0, zxid);
+    bool is_new = !x->timeout_ms;
+    if (!is_new) {
         x->is_unsettled = r->has_renewals = true;
         keep_deadline(x, timeout_ms, now);
-        x->timeout_ms = timeout_ms;
-    } else {
-        x = put(r, session, timeout_ms, zxid);
+    }
+    x->timeout_ms = timeout_ms;
+    x->proposed = x->proposed > zxid ? x->proposed : 0;
+    x->is_on_leader = is_new && r->expiry && !x->servers;
+    if (x->is_on_leader) {
+        roster_put_row(&r->news, x, ROW_ON_LEADER, now);
     }
     if (x->place == PLACE_EVICTED && zxid <= x->zxid) {
         roster_schedule(r, x); // its eviction is no sign of life
@@ -179,7 +193,8 @@ void roster_on_create(struct roster *r, int64_t session, int32_t timeout_ms, int
     } else if (x->place != PLACE_MISSING) { // a learner cannot tell a renewal from an eviction
         x->place = PLACE_AWAY;
     }
-    roster_touch(r, x, roster_later(now, x->assumed));
+    x->heard = roster_later(x->heard, x->assumed);
+    roster_touch(r, x, now);
 }
 
 void roster_on_close(struct roster *r, int64_t session)
@@ -200,18 +215,20 @@ void roster_forget(struct roster *r)
 // ---- every role ---------------------------------------------------------------------------------
 
 void roster_begin(struct roster *r, const struct session_table *sessions, int64_t epoch,
-                  int64_t zxid, struct mono now)
+                  int64_t zxid, const struct roster_past *past, struct mono now)
 {
     // The leader of an epoch in between may have recorded no renewals.
-    bool has_gap = epoch > r->epoch + 1;
+    bool has_gap = epoch > r->epoch + 1 || (epoch != r->epoch && past->may_lack_renewals);
     uint32_t h = 0;
+    r->past_until = roster_after(now, past->answers_ms * 1000000);
     roster_on_service(r, now, now);
     for (struct roster_entry *x; (x = roster_next(r, &h)) != NULL;) {
-        x->zxid = x->zxid < zxid ? x->zxid : zxid; // the log may have been cut
+        x->zxid = x->zxid < zxid ? x->zxid : zxid;           // the log may have been cut
+        x->is_on_leader &= past->leader_is_dead && !has_gap; // only roster_lead() needs it
         if (!session_get(sessions, x->session, &x->timeout_ms)) {
             del(r, h);
         } else if (has_gap || (x->is_unsettled && epoch != r->epoch)) {
-            x->heard = roster_later(x->heard, roster_after(now, r->s.lease_ms * 1000000));
+            x->heard = roster_later(x->heard, r->past_until);
             x->is_unsettled = false;
         }
     }
@@ -219,7 +236,7 @@ void roster_begin(struct roster *r, const struct session_table *sessions, int64_
     int64_t session;
     for (int32_t timeout_ms; session_next(sessions, &cursor, &session, &timeout_ms);) {
         if (!handle_of(r, session)) {
-            put(r, session, timeout_ms, zxid);
+            roster_put(r, session, timeout_ms, zxid);
         }
     }
     r->epoch = epoch;
@@ -235,7 +252,10 @@ void roster_end(struct roster *r)
         }
         x->heard = roster_later(x->heard, x->assumed);
         x->assumed = ROSTER_NEVER;
+        x->proposed = 0;
+        x->is_on_leader = false;
     }
+    buf_clear(&r->news);
     r->expiry = NULL;
     r->sources_n = 0;
 }
@@ -256,9 +276,10 @@ void roster_on_service(struct roster *r, struct mono since, struct mono now)
     r->served_at = now;
     for (struct roster_entry *x; gap_ms >= OUTAGE_MS && (x = roster_next(r, &h)) != NULL;) {
         if (!x->is_excused && gap_ms >= x->timeout_ms / PING_PART) {
+            roster_touch(r, x, now);
             x->is_excused = true;
-            x->heard = roster_later(x->heard, now);
         }
+        postpone(&x->active, gap_ms, now);
         postpone(&x->heard, gap_ms, now);
         postpone(&x->assumed, gap_ms, now);
         postpone(&x->missed, gap_ms, now);
@@ -313,6 +334,8 @@ void roster_on_ask(struct roster *r, const struct roster_packet *p, struct mono 
             x->place = PLACE_MISSING;
         } else if (row.kind == ROW_FOUND) {
             x->place = PLACE_AWAY;
+        } else if (row.kind == ROW_ON_LEADER) {
+            x->is_on_leader = x->zxid <= p->zxid;
         }
     }
     if (r->has_renewals && p->head.kind == ROSTER_ASK) {

@@ -36,9 +36,17 @@ struct roster_packet {
 };
 
 struct roster_settings {
-    int64_t lease_ms; // how long servers of a former epoch may answer after a new one has begun
+    int64_t lease_ms; // the longest lease
     int64_t sync_ms;  // syncLimit
     uint64_t seed;
+    int64_t tick_ms; // to which deadlines are rounded up
+};
+
+// What a server knows about the epochs before the one in which it begins to serve.
+struct roster_past {
+    int64_t answers_ms;     // for so long their servers may still answer clients
+    bool may_lack_renewals; // the history lacks some that were answered
+    bool leader_is_dead;    // this server leads, and the leader of its last role has died
 };
 
 // One connection of a learner, as the leader sees it.
@@ -50,14 +58,16 @@ struct roster_source {
     int64_t zxid;          // it has applied this one, and reported all that it heard before
     struct mono reported;  // it has reported all that it heard before this time
     struct mono lease_end; // at the latest
+    bool has_hung_up;
 };
 
 struct roster {
     struct roster_settings s;
     struct slab slab;
     struct index by_session;
-    int64_t epoch;         // of the last roster_begin()
-    struct mono served_at; // the last roster_on_service()
+    int64_t epoch;          // of the last roster_begin()
+    struct mono served_at;  // the last roster_on_service()
+    struct mono past_until; // servers of former epochs may answer until then
 
     // Of a learner.
     bool has_reported;
@@ -68,9 +78,10 @@ struct roster {
     struct roster_source *sources;
     size_t sources_n, sources_cap;
     uint32_t last_id;
-    struct mono lost_until; // servers that are no sources may answer until then
+    struct mono lost_until; // former sources may answer until then
     struct mono asked_at;
-    bool tells_all; // the next ASK is the first one for a source
+    bool tells_all;  // the next ASK is the first one for a source
+    struct buf news; // rows that should not wait for the next ASK; the caller sends and clears them
 };
 
 void roster_init(struct roster *r, const struct roster_settings *s);
@@ -88,7 +99,7 @@ void roster_forget(struct roster *r); // a snapshot has taken the place of trans
 
 // A role begins to serve in an epoch whose leader records renewals. The tree is at zxid.
 void roster_begin(struct roster *r, const struct session_table *sessions, int64_t epoch,
-                  int64_t zxid, struct mono now);
+                  int64_t zxid, const struct roster_past *past, struct mono now);
 void roster_end(struct roster *r);
 // Clients were served from `since` until now. A gap between two such times is not silence.
 void roster_on_service(struct roster *r, struct mono since, struct mono now);
@@ -109,8 +120,15 @@ void roster_report(struct roster *r, struct mono now, struct buf *rows);
 void roster_lead(struct roster *r, struct expiry *expiry, struct mono now);
 void roster_on_packet(struct roster *r, int64_t via, const struct roster_packet *p,
                       struct mono now);
-void roster_on_lease(struct roster *r, int64_t via, struct mono end); // INT64_MAX: it has no end
+// INT64_MIN: no expiry waits for the reports of that learner.
+void roster_on_lease(struct roster *r, int64_t via, struct mono end);
+// The connection of a learner has ended. It is lost when its lease ends, or when it is found dead.
+void roster_on_hang_up(struct roster *r, int64_t via, struct mono now);
+void roster_on_death(struct roster *r, int64_t sid, struct mono at);      // at the latest
 void roster_on_renew(struct roster *r, int64_t session, struct mono now); // before its transaction
+// A creation or renewal that has come through the learner `via` is proposed.
+#define ROSTER_LEADER INT64_MIN
+void roster_on_propose(struct roster *r, int64_t session, int64_t via, int64_t zxid);
 // A learner that sends no reports has named the session in its response to a PING.
 void roster_on_foreign(struct roster *r, int64_t session, struct mono now);
 

@@ -26,7 +26,8 @@ enum row_kind {
     ROW_SILENT,    // this server has it, and no server has heard it for age_ms
     ROW_DETACHED,  // no server has it, or has heard it for age_ms
     ROW_MISSING,   // for age_ms
-    ROW_FOUND      // it is neither missing nor detached any more
+    ROW_FOUND,     // it is neither missing nor detached any more
+    ROW_ON_LEADER  // no other server has a connection of it
 };
 
 struct roster_entry {
@@ -35,12 +36,16 @@ struct roster_entry {
     struct mono heard;   // at the latest, so it may lie in the future
     struct mono assumed; // leader: a lost server may hear it until then, unless a claim refutes it
     struct mono missed;
+    struct mono active; // like `heard`, but without what is only assumed
+    int64_t proposed;   // leader: its last creation or renewal that is in flight; 0: none
+    uint64_t servers;   // leader: the learners that may have a connection of it, by sid modulo 64
     struct index_link link;
-    int32_t timeout_ms;
+    int32_t timeout_ms; // 0: its creation is in flight
     uint32_t source;
     uint8_t place;
     uint8_t told;      // leader: the row_kind that the learners have
     bool is_unsettled; // a server may still answer on a connection from before its last renewal
+    bool is_on_leader; // as the leader has told the learners
     bool is_excused;   // an outage has restarted its clock, and it was not heard since
 };
 
@@ -61,8 +66,16 @@ static inline struct mono roster_after(struct mono now, int64_t ns)
     return (struct mono){now.ns + ns + (ns < 0 ? -ns : ns) / ROSTER_DRIFT};
 }
 
+// Whether only its home can have a connection of it.
+static inline bool roster_is_settled(const struct roster_entry *x)
+{
+    return !x->is_unsettled && !x->proposed;
+}
+
 struct roster_entry *roster_find(const struct roster *r, int64_t session);
 struct roster_entry *roster_next(const struct roster *r, uint32_t *cursor); // from 0; NULL: the end
+struct roster_entry *roster_put(struct roster *r, int64_t session, int32_t timeout_ms,
+                                int64_t zxid);
 void roster_schedule(const struct roster *r, const struct roster_entry *x);
 void roster_touch(const struct roster *r, struct roster_entry *x, struct mono at);
 void roster_detach(struct roster_entry *x, struct mono heard);

@@ -14,6 +14,22 @@ static bool is_unclaimed(const struct roster_entry *x)
     return x->place == PLACE_MISSING || x->place == PLACE_EVICTING;
 }
 
+static uint64_t bit_of(int64_t sid)
+{
+    return UINT64_C(1) << (uint64_t)sid % 64;
+}
+
+// Requests name only the observer master. An observer may keep a connection when it changes that.
+static uint64_t bits_of(const struct roster_source *s)
+{
+    return bit_of(s->sid) | bit_of(s->via);
+}
+
+static bool may_have(const struct roster_source *s, const struct roster_entry *x)
+{
+    return x->servers & bits_of(s);
+}
+
 static bool is_home(const struct roster_source *s, const struct roster_entry *x)
 {
     return x->place == PLACE_AWAY && x->source == s->id;
@@ -23,14 +39,14 @@ static bool is_home(const struct roster_source *s, const struct roster_entry *x)
 // (ZOOKEEPER-710).
 static bool lacks_renewal(const struct roster_source *s, const struct roster_entry *x)
 {
-    return x->is_unsettled && s->zxid < x->zxid;
+    return x->proposed || (x->is_unsettled && s->zxid < x->zxid);
 }
 
 void roster_lead(struct roster *r, struct expiry *expiry, struct mono now)
 {
     uint32_t h = 0;
     r->expiry = expiry;
-    r->lost_until = roster_after(now, r->s.lease_ms * 1000000);
+    r->lost_until = ROSTER_NEVER;
     r->asked_at = ROSTER_NEVER;
     for (struct roster_entry *x; (x = roster_next(r, &h)) != NULL;) {
         if (x->place == PLACE_AWAY) {
@@ -38,9 +54,12 @@ void roster_lead(struct roster *r, struct expiry *expiry, struct mono now)
             x->missed = now;
         }
         if (x->place == PLACE_MISSING) {
-            x->assumed = roster_later(x->heard, r->lost_until);
+            x->assumed = roster_later(x->heard, x->is_on_leader ? now : r->past_until);
             x->heard = ROSTER_NEVER;
+            x->active = now;
         }
+        x->servers = x->place == PLACE_MISSING ? UINT64_MAX : 0;
+        x->is_on_leader = false;
         x->told = ROW_FOUND;
         roster_schedule(r, x);
     }
@@ -74,17 +93,32 @@ static void assume_heard(struct roster *r, const struct roster_source *s, struct
 {
     uint32_t h = 0;
     for (struct roster_entry *x; (x = roster_next(r, &h)) != NULL;) {
+        if (!may_have(s, x)) {
+            continue;
+        }
         if (is_home(s, x)) {
             x->place = PLACE_MISSING;
             x->missed = now;
         }
         if (lacks_renewal(s, x)) {
-            roster_touch(r, x, r->lost_until);
+            x->heard = roster_later(x->heard, r->lost_until);
+            x->is_excused = false;
         } else if (is_unclaimed(x)) {
             x->assumed = roster_later(x->assumed, r->lost_until);
-            roster_schedule(r, x);
         }
+        roster_schedule(r, x);
     }
+}
+
+// Moves the last source to its place.
+static void remove_source(struct roster *r, struct roster_source *s, struct mono until,
+                          struct mono now)
+{
+    if (s->serves && r->expiry) {
+        r->lost_until = roster_later(r->lost_until, until);
+        assume_heard(r, s, now);
+    }
+    *s = r->sources[--r->sources_n];
 }
 
 // The observers of a follower are lost with it.
@@ -94,22 +128,47 @@ static void lose(struct roster *r, int64_t via, const struct sessions_head *head
     ns = ns > most_ns ? most_ns : ns < -most_ns ? -most_ns : ns;
     for (size_t i = r->sources_n; i-- > 0;) {
         struct roster_source *s = &r->sources[i];
-        if (s->via != via || (s->sid != head->sid && via != head->sid)) {
-            continue;
+        if (s->via == via && (s->sid == head->sid || via == head->sid)) {
+            remove_source(r, s, s->has_hung_up ? s->lease_end : roster_after(now, ns), now);
         }
-        if (s->serves && r->expiry) {
-            r->lost_until = roster_later(r->lost_until, roster_after(now, ns));
-            assume_heard(r, s, now);
-        }
-        *s = r->sources[--r->sources_n];
     }
 }
 
 void roster_on_lease(struct roster *r, int64_t via, struct mono end)
 {
     for (size_t i = 0; i < r->sources_n; i++) {
-        if (r->sources[i].via == via) {
+        if (r->sources[i].via == via && !r->sources[i].has_hung_up) {
             r->sources[i].lease_end = end;
+        }
+    }
+}
+
+void roster_on_hang_up(struct roster *r, int64_t via, struct mono now)
+{
+    for (size_t i = 0; i < r->sources_n; i++) {
+        struct roster_source *s = &r->sources[i];
+        if (s->via == via && !s->has_hung_up) {
+            s->has_hung_up = true;
+            s->lease_end = roster_after(now, roster_later(s->lease_end, ROSTER_NEVER).ns - now.ns);
+        }
+    }
+}
+
+// The observers of a dead follower keep their leases.
+void roster_on_death(struct roster *r, int64_t sid, struct mono at)
+{
+    struct roster_source *s = find_source(r, sid, sid);
+    if (s && s->has_hung_up && at.ns < s->lease_end.ns) {
+        s->lease_end = at;
+    }
+}
+
+static void remove_hung_up(struct roster *r, struct mono now)
+{
+    for (size_t i = r->sources_n; i-- > 0;) {
+        struct roster_source *s = &r->sources[i];
+        if (s->has_hung_up && s->lease_end.ns <= now.ns) {
+            remove_source(r, s, s->lease_end, now);
         }
     }
 }
@@ -134,8 +193,10 @@ static void on_row(struct roster *r, const struct roster_source *s, const struct
         if (is_current && (row->kind == ROW_CLAIMED || row->kind == ROW_SILENT)) {
             x->place = PLACE_AWAY;
             x->source = s->id;
+            x->servers = roster_is_settled(x) ? 0 : x->servers;
             x->assumed = row->kind == ROW_SILENT ? ROSTER_NEVER : x->assumed;
         }
+        x->servers |= bits_of(s);
         roster_touch(r, x, row->at);
     }
 }
@@ -178,6 +239,17 @@ void roster_on_renew(struct roster *r, int64_t session, struct mono now)
     }
 }
 
+void roster_on_propose(struct roster *r, int64_t session, int64_t via, int64_t zxid)
+{
+    struct roster_entry *x = roster_find(r, session);
+    if (!x) {
+        x = roster_put(r, session, 0, zxid);
+        x->servers = 0;
+    }
+    x->servers |= via == ROSTER_LEADER ? 0 : bit_of(via);
+    x->proposed = zxid;
+}
+
 void roster_on_foreign(struct roster *r, int64_t session, struct mono now)
 {
     struct roster_entry *x = r->expiry ? roster_find(r, session) : NULL;
@@ -209,25 +281,34 @@ static void tell(struct roster *r, struct roster_entry *x, struct mono now, stru
         roster_put_row(rows, x, kind, now);
         x->told = (uint8_t)kind;
     }
+    bool is_only_here = x->place == PLACE_HERE && roster_is_settled(x) &&
+                        roster_later(x->heard, x->assumed).ns <= now.ns;
+    if (is_only_here && (!x->is_on_leader || r->tells_all)) {
+        roster_put_row(rows, x, ROW_ON_LEADER, now);
+        x->is_on_leader = true;
+        x->servers = 0;
+    }
 }
 
 struct roster_ask roster_ask(struct roster *r, int64_t zxid, bool has_others, struct mono now)
 {
     struct mono reported = r->asked_at;
     must(r->expiry);
+    remove_hung_up(r, now);
     for (size_t i = 0; i < r->sources_n; i++) {
         const struct roster_source *s = &r->sources[i];
         zxid = s->zxid < zxid ? s->zxid : zxid;
         reported = s->serves && s->reported.ns < reported.ns ? s->reported : reported;
     }
+    struct mono others_until = roster_later(r->lost_until, r->past_until);
     struct roster_ask ask = {.head = {.kind = ROSTER_ASK,
                                       .time_ns = now.ns,
-                                      .settled_zxid = now.ns >= r->lost_until.ns ? zxid : -1}};
+                                      .settled_zxid = now.ns >= others_until.ns ? zxid : -1}};
     uint32_t h = 0;
     for (struct roster_entry *x; (x = roster_next(r, &h)) != NULL;) {
         if (x->place == PLACE_EVICTED && x->zxid <= zxid) {
             roster_detach(x, roster_later(x->heard, x->assumed));
-        } else if (x->place == PLACE_MISSING && is_overdue(r, x, reported)) {
+        } else if (x->place == PLACE_MISSING && !x->proposed && is_overdue(r, x, reported)) {
             x->place = has_others ? PLACE_FOREIGN : PLACE_EVICTING;
             if (!has_others) {
                 buf_put_i64(&ask.evictions, x->session);
@@ -264,10 +345,10 @@ bool roster_may_expire(const struct roster *r, int64_t session, struct mono now)
     int64_t timeout_ms = x->timeout_ms;
     struct mono end = mono_add_ms(roster_later(x->heard, x->assumed), timeout_ms);
     struct mono quiet = mono_add_ms(now, -timeout_ms - r->s.lease_ms / ROSTER_DRIFT);
-    bool may = end.ns <= now.ns, all_know = true, home_knows = true;
+    bool may = end.ns <= now.ns && !x->proposed, all_know = true, home_knows = true;
     for (size_t i = 0; i < r->sources_n; i++) {
         const struct roster_source *s = &r->sources[i];
-        bool has_reported = !s->serves || s->reported.ns >= end.ns;
+        bool has_reported = !s->serves || !may_have(s, x) || s->reported.ns >= end.ns;
         bool knows = has_reported || s->lease_end.ns <= quiet.ns;
         may &= knows || !lacks_renewal(s, x);
         all_know &= knows;

@@ -306,14 +306,15 @@ static void answer_txn(struct serve *s, struct conn *c, const struct txn *txn,
 
 // A session was created or renewed. This ends the local session of this id if there is one: it has
 // become global, perhaps on another server to which its client has moved.
-static void session_made(struct serve *s, int64_t session)
+static void session_made(struct serve *s, int64_t session, int64_t zxid)
 {
     bool was_local = local_has(s, session);
     local_end(s, session);
     struct conn *c = conn_of_session(&s->conns, session);
-    if (!c) {
+    if (!c || (c->renewal_zxid && c->renewal_zxid != zxid)) {
         return;
     }
+    c->renewal_zxid = 0;
     c->moved = !c->awaits_session && c->state != CONN_HANDSHAKE && !was_local;
     c->awaits_session = false;
     if (c->state == CONN_HANDSHAKE && !c->renew_tag) {
@@ -321,6 +322,7 @@ static void session_made(struct serve *s, int64_t session)
     } else if (!c->moved) {
         mode_touch(s, c);
     }
+    handshake_admit_reads(s, c);
 }
 
 void serve_on_commit(struct serve *s, const struct txn *txn, const struct apply_out *out,
@@ -342,14 +344,15 @@ void serve_on_commit(struct serve *s, const struct txn *txn, const struct apply_
     struct conn *c = conn_of_session(&s->conns, session);
     struct audit_note *note = NULL;
     if (txn->hdr.type == OP_CREATE_SESSION) {
-        session_made(s, session);
+        session_made(s, session, txn->hdr.zxid);
     } else if (orphan_take(&s->orphans, &s->items, session, txn->hdr.cxid, &note)) {
         if (note) {
             audit_answer(s, note, txn, &out->result);
         }
         audit_note_free(&note);
+        handshake_admit_reads(s, c);
         c = txn->hdr.type == OP_CLOSE_SESSION ? c : NULL;
-    } else if (c && c->state != CONN_HANDSHAKE) {
+    } else if (c && c->state != CONN_HANDSHAKE && !c->renewal_zxid) {
         answer_txn(s, c, txn, &out->result);
     }
     if (txn->hdr.type == OP_CLOSE_SESSION) {
@@ -372,6 +375,7 @@ void serve_on_refuse(struct serve *s, int64_t session, int32_t cxid, int32_t op,
     struct audit_note *note;
     if (op != OP_CREATE_SESSION && orphan_take(&s->orphans, &s->items, session, cxid, &note)) {
         audit_note_free(&note); // nothing has changed
+        handshake_admit_reads(s, c);
         c = NULL;
     }
     if (c && c->state == CONN_HANDSHAKE && op == OP_CREATE_SESSION && !c->renew_tag) {
@@ -419,12 +423,18 @@ void serve_on_synced(struct serve *s, uint64_t tag, struct mono now, struct wall
     conn_input_resume_throttled(s);
 }
 
-void serve_on_renewed(struct serve *s, uint64_t tag, bool alive, struct mono now, struct wall wall)
+void serve_on_renewed(struct serve *s, const struct serve_renewal *r, struct mono now,
+                      struct wall wall)
 {
     begin(s, now, wall);
-    struct conn *c = conn_get(&s->conns, (uint32_t)(tag >> 32));
-    if (c && c->state == CONN_HANDSHAKE && c->renew_tag == (uint32_t)tag) {
-        handshake_answer(s, c, alive);
+    struct conn *c = conn_get(&s->conns, (uint32_t)(r->tag >> 32));
+    if (c && c->state == CONN_HANDSHAKE && c->renew_tag == (uint32_t)r->tag) {
+        if (r->zxid) {
+            c->renewal_zxid = r->zxid;
+            c->awaits_session = true;
+            c->reads_wait = r->reads_wait;
+        }
+        handshake_answer(s, c, r->is_alive);
     }
     conn_input_resume_throttled(s);
 }
@@ -568,7 +578,7 @@ void serve_check(const struct serve *s)
         waiting += c->waits != WAIT_NONE;
         must((c->state == CONN_CLOSING) != expiry_has(s->idle, c->id, NULL));
         must(!c->local || c->state == CONN_LEAVING || local_has(s, c->session));
-        must(s->mode != SERVE_READ_ONLY || !c->session || c->local);
+        must(s->mode != SERVE_READ_ONLY || !c->session || c->local || c->kept);
         must(s->mode != SERVE_OFF || c->kept || c->state == CONN_NEW || c->state == CONN_CLOSING);
         kept += c->kept;
         // Every request that can be answered has been answered, unless something will wake it.

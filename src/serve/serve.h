@@ -256,7 +256,17 @@ void serve_on_commit(struct serve *s, const struct txn *txn, const struct apply_
 void serve_on_refuse(struct serve *s, int64_t session, int32_t cxid, int32_t op, enum zkerr err,
                      struct mono now, struct wall wall);
 void serve_on_synced(struct serve *s, uint64_t tag, struct mono now, struct wall wall);
-void serve_on_renewed(struct serve *s, uint64_t tag, bool alive, struct mono now, struct wall wall);
+
+// The leader's response to SUBMIT_RENEW.
+struct serve_renewal {
+    uint64_t tag;
+    bool is_alive;
+    int64_t zxid;    // of the renewal, if it is yet to be committed; otherwise 0
+    bool reads_wait; // for that commit, because the session has earlier writes in flight
+};
+
+void serve_on_renewed(struct serve *s, const struct serve_renewal *r, struct mono now,
+                      struct wall wall);
 
 // The result of a token: env_ops.gss_step.
 void serve_on_token(struct serve *s, uint32_t conn, uint64_t tag, enum env_gss_result result,
@@ -318,11 +328,15 @@ void serve_set_mode(struct serve *s, enum serve_mode mode, struct mono now, stru
 
 // Sets SERVE_OFF, but keeps the connections that have a session, for at most max_ms. Their requests
 // wait and their new output is withheld, until serve_set_mode() either sets SERVE_FULL or closes
-// them. The caller must carry out the orders at once, and report each transaction meanwhile.
+// them. SERVE_READ_ONLY closes only those that accept it, and this call ends that mode.
+// The caller must carry out the orders at once, and report each transaction meanwhile.
 void serve_interrupt(struct serve *s, int64_t max_ms, struct mono now);
 size_t serve_kept(const struct serve *s);
 // Closes the kept connections. `why` is for the log.
 void serve_let_go(struct serve *s, const char *why);
+// Other servers can serve. Closes the kept connections whose clients wait for more than a ping, and
+// lets no new ones wait.
+void serve_turn_away(struct serve *s);
 // Submits a renewal for each of them, after which the leader refuses their writes that are still on
 // another way to it. Those for which this is not enough are closed.
 void serve_renew_kept(struct serve *s);

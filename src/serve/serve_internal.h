@@ -247,6 +247,8 @@ void conn_input_resume_held(struct serve *s);            // those that wait for 
 
 // handshake.c
 void handshake_request(struct serve *s, struct conn *c, struct slice frame);
+// Ends conn.reads_wait if those writes are done. c may be NULL.
+void handshake_admit_reads(struct serve *s, struct conn *c);
 void handshake_answer(struct serve *s, struct conn *c, bool valid);
 
 // mode.c
@@ -258,6 +260,7 @@ bool mode_holds(const struct serve *s, const struct conn *c);
 // keep.c
 void keep_all(struct serve *s, int64_t max_ms);
 void keep_forget(struct serve *s, struct conn *c); // it is closed
+void keep_let_readers_go(struct serve *s);         // those that accept a read-only server
 void keep_tick(struct serve *s);                   // closes those that have waited too long
 void keep_resume(struct serve *s);
 

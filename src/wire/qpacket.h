@@ -50,6 +50,9 @@ enum {
     QPACKET_SID_NONE = -1         // of a learner that sends no sid
 };
 
+// The zxid of a REVALIDATE whose response may precede the commit of the renewal.
+enum { QPACKET_ANSWER_EARLY = -2 };
+
 // ---- reading ------------------------------------------------------------------------------------
 
 struct qpacket_reader {
@@ -81,6 +84,9 @@ int32_t qpacket_get_suspicion_ms(struct slice data);
 
 // Reeve's own flags (docs/internals/protocol/quorum.md#flags).
 enum qpacket_flag {
+    // Of a learner: its log may lack proposals that it has received. Of UPTODATE: such a server has
+    // helped to establish this epoch.
+    QPACKET_FORGOT_PROPOSALS = 1 << 12,
     QPACKET_KNOWS_FLAGS = 1, // of a learner: UPTODATE may have flags
     QPACKET_WANTS_LOG = 2,   // of a learner: a snapshot would cost its clients their connections
     QPACKET_RECORDS_RENEWALS = 4 // of UPTODATE: each renewal of a session is a transaction

@@ -45,6 +45,9 @@ int64_t leader_epoch(const struct leader *l);     // -1: not known yet
 int64_t leader_next_zxid(const struct leader *l); // the zxid that the next PROPOSE must carry
 int64_t leader_committed(const struct leader *l);
 size_t leader_in_flight(const struct leader *l);
+// A quorum has received the proposals up to this zxid, but may not have logged them.
+int64_t leader_received(const struct leader *l);
+void leader_want_receipt(struct leader *l); // of all proposals so far; the next tick asks for it
 // Under strain, a learner that is heard has more time for an ACK.
 void leader_set_strained(struct leader *l, bool is_strained);
 // The leader according to the membership activated last (at SERVE or by ACTIVATE). If that is

@@ -12,7 +12,8 @@
 //              order
 //
 // Only one round is under way at a time. All syncs that arrive meanwhile wait for the next one, so
-// many syncs cost no more than one.
+// many syncs cost no more than one. A round also shows that a quorum has received the proposals
+// before it.
 #include "zab/leader_internal.h"
 
 #define NOT_ASKED UINT64_MAX
@@ -35,6 +36,7 @@ static void ask(struct leader *l, struct peer *p)
 static void begin(struct leader *l)
 {
     l->round++;
+    l->round_zxid = l->proposals.last_proposed;
     for (size_t i = 0; i < l->peers_n; i++) {
         ask(l, &l->peers[i]);
     }
@@ -58,6 +60,7 @@ void leader_confirm_check(struct leader *l)
 {
     while (l->round > l->confirmed && is_answered(l)) {
         l->confirmed = l->round;
+        l->received = l->round_zxid;
         if (l->round_wanted > l->round) {
             begin(l);
         }
@@ -81,6 +84,24 @@ uint64_t leader_confirm_for(struct leader *l, int64_t sid)
         begin(l);
     }
     return l->round_wanted;
+}
+
+int64_t leader_received(const struct leader *l)
+{
+    return l->received;
+}
+
+void leader_want_receipt(struct leader *l)
+{
+    l->round_wanted = l->round + 1;
+}
+
+void leader_confirm_tick(struct leader *l)
+{
+    if (l->round == l->confirmed && l->round_wanted > l->round) {
+        begin(l);
+        leader_confirm_check(l); // a single voter
+    }
 }
 
 void leader_confirm_live(struct leader *l, struct peer *p)

@@ -76,6 +76,7 @@ struct leader {
     struct pending_sync *syncs;   // [syncs_at, syncs_n) are pending, in zxid order
     size_t syncs_at, syncs_n, syncs_cap;
     uint64_t round, round_wanted, confirmed; // leader_confirm.c
+    int64_t round_zxid, received;            // the last proposals before those two rounds
     uint64_t questions;
     bool granted;            // the oracle lets it go on without the other voter
     struct mono partner_due; // how long it waits for that one before it serves
@@ -109,6 +110,7 @@ uint64_t leader_confirm_for(struct leader *l,
                             int64_t sid); // the round that a sync of sid waits for
 
 // Checks whether the rounds that were begun are answered by now.
+void leader_confirm_tick(struct leader *l);
 void leader_confirm_check(struct leader *l);
 
 // leader_oracle.c: the voter for which the oracle speaks now, or MEMBERS_NOBODY.

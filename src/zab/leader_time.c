@@ -68,6 +68,7 @@ void leader_end_if_left(struct leader *l)
 void leader_on_tick(struct leader *l)
 {
     leader_for_peers(l, look_after);
+    leader_confirm_tick(l);
     if (l->phase != LEADER_BROADCAST) {
         if (is_due(l, l->deadline)) {
             leader_step_down(l, "no quorum came in initLimit");

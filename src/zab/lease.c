@@ -8,8 +8,9 @@ enum {
     // its way for one, and its learner can then wait for another one.
     LEASES_AFTER = 1,
     SUSPICIONS_AFTER = LEASES_AFTER + 2,
-    DELAY_TICKS = 3, // a longer silence shows that one of the two servers is overloaded
-    GAP_TICKS = 2    // a longer gap between two ticks is a pause of this server
+    DELAY_TICKS = 3,  // a longer silence shows that one of the two servers is overloaded
+    FORGET_PART = 16, // of a long round trip is forgotten with each reply
+    GAP_TICKS = 2     // a longer gap between two ticks is a pause of this server
 };
 
 static const struct mono never = {INT64_MIN}, endless = {INT64_MAX};
@@ -20,7 +21,8 @@ void lease_init(struct lease *l, const struct lease_settings *s)
                         .end = s->leads && s->timeout_ms ? never : endless,
                         .confirmed = never,
                         .others_at = never,
-                        .counted_at = never};
+                        .counted_at = never,
+                        .denied_at = endless};
 }
 
 void lease_fini(struct lease *l)
@@ -99,6 +101,10 @@ bool lease_on_reply(struct lease *l, int64_t sid, const struct lease_reply *r, s
     }
     p->confirmed.ns = r->echo_ns;
     p->replied = now;
+    struct mono oldest = mono_add_ms(now, -l->s.timeout_ms);
+    int64_t ms = mono_diff_ms(now, r->echo_ns > oldest.ns ? p->confirmed : oldest);
+    int64_t former_ms = p->round_trip_ms * (FORGET_PART - 1) / FORGET_PART;
+    p->round_trip_ms = ms > former_ms ? ms : former_ms;
     l->has_late_reply |= r->echo_ns < mono_add_ms(now, -delay_ms(l)).ns;
     p->offset_ns = (uint64_t)r->stamp_ns - (uint64_t)now.ns;
     p->has_others = r->has_others;
@@ -146,20 +152,29 @@ void lease_renew(struct lease *l, const struct quorum *q, struct mono now)
                  : endless;
 }
 
+// The sessions of a learner that falls silent last so much longer. A slow link uses up a part of
+// each lease, and delivers the packets in bursts.
+static int64_t learner_lease_ms(const struct lease *l, const struct lease_peer *p)
+{
+    return LEASE_LEARNER_TIMEOUTS * l->s.timeout_ms +
+           (LEASE_TIMEOUTS - LEASE_LEARNER_TIMEOUTS) * p->round_trip_ms;
+}
+
 bool lease_take_grant(struct lease *l, size_t i, struct mono now, struct lease_grant *g)
 {
     must(i < l->peers_n);
     struct lease_peer *p = &l->peers[i];
     bool is_endless = l->end.ns == endless.ns;
     // A peer that is not heard cannot report its clients, so it must not go on answering them.
-    struct mono end = mono_add_ms(p->replied, LEASE_TIMEOUTS * l->s.timeout_ms);
+    struct mono end = mono_add_ms(p->replied, learner_lease_ms(l, p));
     end = is_endless || l->end.ns < end.ns ? l->end : end;
     bool has_lease = now.ns < end.ns;
     if (!p->is_open || !(p->is_due || (has_lease && p->granted.ns <= now.ns))) {
         return false;
     }
     p->is_due = false;
-    p->granted = has_lease ? end : p->granted.ns == endless.ns ? now : p->granted;
+    p->granted = p->granted.ns == endless.ns ? now : p->granted;
+    p->granted = has_lease && end.ns > p->granted.ns ? end : p->granted;
     uint64_t offset_ns = is_endless ? 0 : p->offset_ns;
     *g = (struct lease_grant){.stamp_ns = now.ns,
                               .end_ns =
@@ -179,13 +194,24 @@ struct mono lease_end_of(const struct lease *l, int64_t sid)
 struct lease_reply lease_on_grant(struct lease *l, const struct lease_grant *g, struct mono now)
 {
     must(!l->s.leads);
+    if (g->end_ns != never.ns) {
+        l->denied_at = endless;
+    } else if (l->end.ns != never.ns && l->end.ns != endless.ns) {
+        l->denied_at = now;
+    }
     l->end.ns = g->end_ns;
     l->suspects = g->suspects;
     return (struct lease_reply){
         .stamp_ns = now.ns, .echo_ns = g->stamp_ns, .has_others = has_others(l)};
 }
 
-bool lease_tick(struct lease *l, struct mono heard, struct mono now)
+// A leader that can send but hears nobody is as good as silent.
+static struct mono useful(const struct lease *l, struct mono heard)
+{
+    return heard.ns < l->denied_at.ns ? heard : l->denied_at;
+}
+
+void lease_tick(struct lease *l, struct mono heard, struct mono now)
 {
     lease_make_due(l);
     if (l->s.leads) {
@@ -193,8 +219,9 @@ bool lease_tick(struct lease *l, struct mono heard, struct mono now)
         l->has_late_reply = false;
     }
     if (l->s.leads || !l->suspects) {
-        return false;
+        return;
     }
+    heard = useful(l, heard);
     bool is_heard = heard.ns >= l->counted_at.ns;
     strain_tick(&l->strain, is_heard && l->counted_at.ns != never.ns &&
                                 l->silent_ms + mono_diff_ms(heard, l->counted_at) > delay_ms(l));
@@ -206,5 +233,20 @@ bool lease_tick(struct lease *l, struct mono heard, struct mono now)
     int64_t most_ms = GAP_TICKS * l->s.timeout_ms / LEASE_TICKS;
     l->silent_ms += ms < most_ms ? ms : most_ms;
     l->counted_at = now;
-    return l->silent_ms >= strain_timeouts(&l->strain) * l->s.timeout_ms;
+}
+
+bool lease_suspects(const struct lease *l)
+{
+    return l->suspects && l->silent_ms >= strain_timeouts(&l->strain) * l->s.timeout_ms;
+}
+
+bool lease_is_in_doubt(const struct lease *l, struct mono heard, struct mono now)
+{
+    if (!l->suspects) {
+        return false;
+    }
+    if (l->s.leads) {
+        return l->confirmed.ns != never.ns && mono_diff_ms(now, l->confirmed) >= l->s.timeout_ms;
+    }
+    return 2 * l->silent_ms >= l->s.timeout_ms && useful(l, heard).ns < l->counted_at.ns;
 }

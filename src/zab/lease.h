@@ -13,8 +13,9 @@
 #include "wire/quorum.h"
 
 enum {
-    LEASE_TIMEOUTS = 4, // the length of a lease
-    LEASE_TICKS = 10    // in a timeout
+    LEASE_TIMEOUTS = 4,         // the length of a leader's lease, and of a learner's at most
+    LEASE_LEARNER_TIMEOUTS = 2, // and at least
+    LEASE_TICKS = 10            // in a timeout
 };
 
 struct lease_settings {
@@ -32,7 +33,8 @@ struct lease_peer {
     bool is_due;
     struct mono confirmed; // when the latest grant that it has answered was sent
     struct mono replied;   // when that reply arrived
-    struct mono granted;   // the end of the last lease that it was sent
+    struct mono granted;   // the end of the leases that it was sent
+    int64_t round_trip_ms; // the longest recent one
     uint64_t offset_ns;    // its clock is at least this far ahead, modulo 2^64
 };
 
@@ -53,6 +55,7 @@ struct lease {
     // Of a learner.
     struct mono counted_at;
     int64_t silent_ms;
+    struct mono denied_at; // since then the leader has refused to extend the lease
 };
 
 void lease_init(struct lease *l, const struct lease_settings *s);
@@ -84,6 +87,9 @@ struct mono lease_end_of(const struct lease *l, int64_t sid);
 
 struct lease_reply lease_on_grant(struct lease *l, const struct lease_grant *g, struct mono now);
 
-// Makes all grants due. `heard` is when the last byte came from the leader. Returns true if this
-// learner must leave it.
-bool lease_tick(struct lease *l, struct mono heard, struct mono now);
+// Makes all grants due. `heard` is when the last byte came from the leader.
+void lease_tick(struct lease *l, struct mono heard, struct mono now);
+// Whether this learner's leader has been silent, or has not heard it, for the timeout.
+bool lease_suspects(const struct lease *l);
+// Whether this server has missed its leader or quorum for long enough to ask the others.
+bool lease_is_in_doubt(const struct lease *l, struct mono heard, struct mono now);

@@ -73,6 +73,7 @@ struct zab_packet {
     int64_t config_version;        // FOLLOWERINFO, OBSERVERINFO; the event has their sid
     int32_t suspicion_ms;          // the same two: see zab/lease.h
     uint32_t flags;                // the same two and UPTODATE: enum qpacket_flag
+    bool is_urgent;                // it may overtake a backlog: see node/window.h
     int64_t current_epoch;         // ACKEPOCH; -1: the sender promises nothing
     int64_t designated;            // COMMITANDACTIVATE and INFORMANDACTIVATE: the next leader.
                                    // INFORMANDACTIVATE has a txn, too

@@ -259,7 +259,8 @@ static bool answer_asks(struct rig *r)
         if (r->expiry) {
             expiry_touch(r->expiry, ask.session, r->now);
         }
-        serve_on_renewed(r->serve, ask.tag, alive, r->now, r->wall);
+        serve_on_renewed(r->serve, &(struct serve_renewal){.tag = ask.tag, .is_alive = alive},
+                         r->now, r->wall);
     } else {
         serve_on_synced(r->serve, ask.tag, r->now, r->wall);
     }

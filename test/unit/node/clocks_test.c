@@ -12,10 +12,11 @@
 #include "base/endian.h"
 #include "serve/roster_internal.h"
 #include "test/support/node_rig.h"
+#include "test/support/serve_rig.h"
 #include "wire/ops.h"
 
 enum { T = 200, L = LEASE_TIMEOUTS * T, STEP = T / LEASE_TICKS, TIMEOUT = 3000 };
-enum { SLACK = 2 * NRIG_TICK_MS, SYNC = 50 * NRIG_TICK_MS };
+enum { SLACK = 2 * NRIG_TICK_MS };
 
 struct follower {
     int64_t sid; // also the id of its session
@@ -23,6 +24,8 @@ struct follower {
     bool is_mute, hangs, has_no_lease;
     int64_t proposed, acked, committed;
     struct buf rows;
+    int64_t renewed; // the zxid of the response to its REVALIDATE; 0: none has come
+    bool reads_wait;
 };
 
 struct world {
@@ -55,8 +58,13 @@ static void answer(struct nrig *r, struct follower *f, const struct qpacket *k)
         f->proposed = k->zxid;
     } else if (k->type == QPACKET_COMMIT) {
         f->committed = k->zxid;
+    } else if (k->type == QPACKET_REVALIDATE) {
+        f->renewed = k->zxid;
+        f->reads_wait = k->data.n > QPACKET_VALID_LEN && k->data.p[QPACKET_VALID_LEN];
     } else if (k->type == QPACKET_PING) {
         nrig_send(r, f->conn, QPACKET_PING, k->zxid, SLICE_LIT(""));
+    } else if (k->type == QPACKET_RECEIVED && f->sid == 3) {
+        nrig_send(r, f->conn, QPACKET_RECEIVED, -k->zxid, SLICE_NULL);
     } else if (k->type == QPACKET_LEASE) {
         assert_int_equal(qpacket_get(k->data, &record_lease_grant, &g, NULL), ERR_OK);
         nrig_send_record(r, f->conn, QPACKET_LEASE, 0, &record_lease_reply,
@@ -137,32 +145,45 @@ static int teardown(void **state)
     return 0;
 }
 
-static void lose_follower(struct world *w, bool is_reset)
+enum loss { MUTE, CLOSED, DEAD };
+
+static void lose_follower(struct world *w, enum loss loss)
 {
     open_session(w, &w->of[0]);
     open_session(w, &w->of[1]);
     pass(w, TIMEOUT / 2);
     int64_t replied_ms = w->ms - STEP;
     w->of[1].is_mute = true;
-    if (is_reset) {
+    if (loss != MUTE) {
         nrig_hang_up(w->r, w->of[1].conn);
+        nrig_hang_up(w->r, w->r->votes[3]);
+        pass(w, 2 * STEP);
+    }
+    if (loss == DEAD) {
+        nrig_refuse(w->r, NRIG_ELECTION + 3);
     }
     expect_expiry(w, &w->of[0], TIMEOUT + 3 * STEP);
-    expect_expiry(w, &w->of[1], replied_ms + L + TIMEOUT);
+    int64_t end_ms = replied_ms + (loss == DEAD ? 0 : LEASE_LEARNER_TIMEOUTS * T) + TIMEOUT;
+    expect_expiry(w, &w->of[1], end_ms);
+    assert_true(w->ms < end_ms + T);
 }
 
 static void the_session_of_a_mute_follower_outlasts_its_lease(void **state)
 {
-    lose_follower(*state, false);
+    lose_follower(*state, MUTE);
 }
 
 static void so_it_does_if_the_connection_is_reset(void **state)
 {
-    lose_follower(*state, true);
+    lose_follower(*state, CLOSED);
 }
 
-// It may not see the end of the connection.
-static void a_follower_without_a_lease_may_serve_on_after_it_is_cut(void **state)
+static void the_lease_of_a_dead_follower_costs_nothing(void **state)
+{
+    lose_follower(*state, DEAD);
+}
+
+static void without_leases_a_session_counts_from_its_last_report(void **state)
 {
     struct world *w = *state;
     struct follower *f = &w->of[1];
@@ -173,7 +194,7 @@ static void a_follower_without_a_lease_may_serve_on_after_it_is_cut(void **state
     pass(w, L);
     quorum_port_cut(&w->r->n->quorum_port, f->sid, "it does not take what it is sent", false);
     node_run(w->r->n);
-    expect_expiry(w, f, w->ms + SYNC + TIMEOUT);
+    expect_expiry(w, f, w->ms - L + TIMEOUT);
 }
 
 static void sessions_expire_although_each_tick_is_late(void **state)
@@ -190,12 +211,107 @@ static void sessions_expire_although_each_tick_is_late(void **state)
     assert_true(w->ms >= TIMEOUT);
 }
 
+// The session of the first follower moves to the second one.
+static void renew(struct world *w, int64_t zxid)
+{
+    nrig_send_record(w->r, w->of[1].conn, QPACKET_REVALIDATE, zxid, &record_session_touch,
+                     &(struct session_touch){w->of[0].sid, TIMEOUT}, SLICE_NULL);
+}
+
+// Forwards a client's frame, and frees it.
+static void forward(struct world *w, const struct follower *f, struct buf *frame)
+{
+    struct learner_request q = {f->sid, 1, (int32_t)be32_get(frame->p + 8)};
+    nrig_send_record(w->r, f->conn, QPACKET_REQUEST, -1, &record_learner_request, &q,
+                     slice_skip(buf_slice(frame), 12));
+    buf_fini(frame);
+}
+
+static void open_session_and_hang(struct world *w)
+{
+    open_session(w, &w->of[0]);
+    w->r->hold_jobs = w->of[0].hangs = w->of[1].hangs = true;
+}
+
+static void a_renewal_needs_a_quorum_but_no_disk(void **state)
+{
+    struct world *w = *state;
+    open_session_and_hang(w);
+    renew(w, QPACKET_ANSWER_EARLY);
+    nrig_pass(w->r, 3 * STEP);
+    play(w->r, &w->of[1]);
+    assert_int_equal(w->of[1].renewed, 0);
+    pass(w, 2 * STEP);
+    assert_int_equal(w->of[1].renewed, w->of[1].proposed);
+    assert_false(w->of[1].reads_wait);
+    w->of[0].hangs = w->of[1].hangs = false;
+    pass(w, T);
+    assert_int_equal(w->of[1].renewed, w->of[1].committed); // no second response
+}
+
+static void an_earlier_release_gets_no_early_response(void **state)
+{
+    struct world *w = *state;
+    open_session_and_hang(w);
+    renew(w, -1);
+    renew(w, QPACKET_ANSWER_EARLY); // as from another observer of that follower
+    pass(w, L);
+    assert_int_equal(w->of[1].renewed, 0);
+    w->of[0].hangs = w->of[1].hangs = false;
+    pass(w, T);
+    assert_int_equal(w->of[1].renewed, -1);
+}
+
+static void reads_wait_for_a_lock_in_flight(void **state)
+{
+    struct world *w = *state;
+    struct buf b = {0};
+    open_session_and_hang(w);
+    rig_put_create(&b, 1, OP_CREATE, "/lock", SLICE_LIT(""), 1);
+    forward(w, &w->of[0], &b);
+    renew(w, QPACKET_ANSWER_EARLY);
+    pass(w, L);
+    assert_int_equal(w->of[1].renewed, w->of[1].proposed);
+    assert_true(w->of[1].reads_wait);
+}
+
+// The first follower returns no mark, so the leader's window for it stays full. The leader and the
+// second follower commit the end of its session.
+static void a_backlog_delays_no_expiry(void **state)
+{
+    static const uint8_t data[WINDOW_MIN];
+    struct world *w = *state;
+    open_session(w, &w->of[0]);
+    open_session(w, &w->of[1]);
+    for (int i = 0; i < 3; i++) {
+        struct buf b = {0};
+        rig_put_set(&b, 1, "/", slice_of(data, sizeof(data)));
+        forward(w, &w->of[1], &b);
+    }
+    expect_expiry(w, &w->of[0], TIMEOUT + 3 * STEP);
+    assert_true(w->of[0].proposed < w->of[1].proposed);
+}
+
 static void a_leader_whose_disk_hangs_hands_over(void **state)
 {
     struct world *w = *state;
     w->r->hold_jobs = true;
     open_session(w, &w->of[0]);
     pass(w, 9 * T);
+    assert_false(role_leads(&w->r->n->role));
+}
+
+static void it_serves_its_clients_until_a_learner_needs_its_files(void **state)
+{
+    struct world *w = *state;
+    w->r->hold_jobs = true;
+    uint32_t client = nrig_client(w->r, TIMEOUT);
+    pass(w, 10 * T);
+    assert_true(role_leads(&w->r->n->role));
+    assert_true(nrig_open(w->r, client));
+    w->of[1].is_mute = true;
+    join(w->r, &w->of[1]);
+    pass(w, 2 * STEP);
     assert_false(role_leads(&w->r->n->role));
 }
 
@@ -251,7 +367,13 @@ int main(void)
         TEST(it_stays_if_all_disks_hang),
         TEST(a_leader_that_was_left_in_silence_steps_down_at_once),
         TEST(a_needed_follower_may_reconnect),
-        TEST(a_follower_without_a_lease_may_serve_on_after_it_is_cut),
+        TEST(without_leases_a_session_counts_from_its_last_report),
+        TEST(the_lease_of_a_dead_follower_costs_nothing),
+        TEST(a_renewal_needs_a_quorum_but_no_disk),
+        TEST(an_earlier_release_gets_no_early_response),
+        TEST(reads_wait_for_a_lock_in_flight),
+        TEST(a_backlog_delays_no_expiry),
+        TEST(it_serves_its_clients_until_a_learner_needs_its_files),
         cmocka_unit_test_prestate_setup_teardown(sessions_expire_although_each_tick_is_late, setup,
                                                  teardown, long_ticks),
     };

@@ -112,17 +112,18 @@ static void an_answer_finds_who_asked(void **state)
     struct kit *k = *state;
     struct buf b = {0};
     struct revalidate_answer a = {.session_id = SESSION, .valid = true};
-    uint64_t tag;
-    bool alive;
+    struct serve_renewal r;
     jute_put_record(&b, &record_revalidate_answer, &a);
-    assert_false(forwarder_renewed(&k->f1, buf_slice(&b), &tag, &alive));
+    struct zab_packet packet = {.type = QPACKET_REVALIDATE, .zxid = -1, .data = buf_slice(&b)};
+    assert_false(forwarder_renewed(&k->f1, &packet, &r));
     renew(k, 8, 0);
     renew(k, 1, 12);
-    assert_false(forwarder_renewed(&k->f1, buf_slice(&b), &tag, &alive));
+    assert_false(forwarder_renewed(&k->f1, &packet, &r));
     assert_int_equal(expect(k, WORK_SEND)->sid, 8);
-    assert_true(forwarder_renewed(&k->f1, buf_slice(&b), &tag, &alive));
-    assert_int_equal(tag, 12);
-    assert_true(alive);
+    assert_true(forwarder_renewed(&k->f1, &packet, &r));
+    assert_int_equal(r.tag, 12);
+    assert_true(r.is_alive);
+    assert_int_equal(r.zxid, 0);
     buf_fini(&b);
 }
 

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/endian.h"
+#include "serve/session_id.h"
 #include "test/support/node_rig.h"
 #include "test/support/serve_rig.h"
 
@@ -339,33 +340,231 @@ static void a_client_is_let_go_with_half_of_its_timeout_left(void **state)
     expect_closed(w);
 }
 
-// ---- readonlymode.enabled -----------------------------------------------------------------------
-
-static void stall_leader(struct world *w)
+static void a_write_of_a_closed_connection_is_not_carried_out(void **state)
 {
-    w->r->cfg.read_only = true;
-    nrig_send_record(w->r, w->leader, QPACKET_LEASE, 0, &record_lease_grant,
-                     &(struct lease_grant){.end_ns = INT64_MAX, .suspects = true}, SLICE_NULL);
-    nrig_pass(w->r, TIMEOUT_MS / 2 - 500);
+    struct world *w = *state;
+    lose_leader(w);
+    ask_set(w, 2);
+    assert_false(w->r->f->net.conns[w->client].paused); // or the close would go unnoticed
+    nrig_hang_up(w->r, w->client);
+    elect(w, 2, QPACKET_DIFF);
+    establish(w, QPACKET_RECORDS_RENEWALS);
+    assert_int_equal(forwarded(w, NULL).type, 0);
+}
+
+// ---- renewals on slow disks ---------------------------------------------------------------------
+
+static void connect_as(struct world *w, int64_t session, bool read_only)
+{
+    uint8_t password[SESSION_PASSWORD_LEN];
+    session_password(session, password);
+    struct connect_request q = {.timeout_ms = TIMEOUT_MS,
+                                .session_id = session,
+                                .passwd = slice_of(password, sizeof(password))};
+    w->client = nrig_accept(w->r, NRIG_CLIENTS);
+    buf_put_i32(&w->requests, 0);
+    jute_put_record(&w->requests, &record_connect_request, &q);
+    jute_put_bool(&w->requests, read_only);
+    be32_put(w->requests.p, (uint32_t)w->requests.n - 4);
+    ask(w);
+}
+
+// The renewal is proposed and answered, but not committed.
+static void reconnect(struct world *w, bool reads_wait)
+{
+    connect_as(w, w->session, false);
+    propose(w, w->session, 0, (struct txn_body){OP_CREATE_SESSION, .create_session = {TIMEOUT_MS}});
+    nrig_send_record(w->r, w->leader, QPACKET_REVALIDATE, w->zxid, &record_revalidate_answer,
+                     &(struct revalidate_answer){w->session, true}, slice_of(&reads_wait, 1));
+    expect(w, 0);
+}
+
+static void ask_read(struct world *w, int32_t xid)
+{
+    rig_put_read(&w->requests, xid, OP_EXISTS, "/", false);
+    ask(w);
+}
+
+static void ask_ping(struct world *w)
+{
+    rig_put_head(&w->requests, XID_PING, OP_PING);
+    ask(w);
+}
+
+static void a_renewed_session_reads_and_writes_before_the_commit(void **state)
+{
+    struct world *w = *state;
+    reconnect(w, false);
+    ask_read(w, 1);
+    expect(w, 1);
+    ask_set(w, 2);
+    assert_int_equal(forwarded(w, NULL).cxid, 2);
+    commit(w);
+    expect_silence(w);
+    propose_set(w, w->session, 2);
+    commit(w);
+    assert_int_equal(expect(w, 2), w->zxid);
+}
+
+static void a_former_write_precedes_its_reads_and_answers_none_of_its_writes(void **state)
+{
+    struct world *w = *state;
+    propose_set(w, w->session, 2); // of a connection on another server
+    reconnect(w, true);
+    ask_ping(w);
+    expect(w, XID_PING);
+    ask_read(w, 1);
+    expect_silence(w);
+    tell(w, QPACKET_COMMIT, w->zxid - 1);
+    commit(w);
+    assert_int_equal(expect(w, 1), w->zxid);
+    propose_set(w, w->session, 2);
+    reconnect(w, true);
+    ask_set(w, 2);
+    tell(w, QPACKET_COMMIT, w->zxid - 1);
+    commit(w);
+    expect_silence(w);
+}
+
+static void a_renewal_that_the_next_leader_lacks_ends_it(void **state)
+{
+    struct world *w = *state;
+    reconnect(w, false);
+    ask_set(w, 1);
+    w->zxid--;
+    fail_over(w, 2, QPACKET_TRUNC);
+    expect_closed(w);
+    assert_int_equal(forwarded(w, NULL).type, 0);
+}
+
+// ---- a silent leader ----------------------------------------------------------------------------
+
+enum { T = 1000, LEASE_MS = LEASE_LEARNER_TIMEOUTS * T };
+
+static void grant_last_lease(struct world *w)
+{
+    struct lease_grant g = {.end_ns = mono_add_ms(w->r->n->env->now, LEASE_MS).ns,
+                            .suspects = true};
+    nrig_send_record(w->r, w->leader, QPACKET_LEASE, 0, &record_lease_grant, &g, SLICE_NULL);
+}
+
+// Time passes, in which the other follower answers each poll.
+static void pass_beside(struct world *w, enum poll_stance stance, int64_t ms)
+{
+    struct buf b = {0};
+    buf_put_i32(&b, 0);
+    poll_encode(&b, &(struct poll_message){.stance = stance, .epoch = w->epoch});
+    be32_put(b.p, (uint32_t)b.n - 4);
+    for (; ms > 0; ms -= 100) {
+        nrig_put(w->r, w->r->votes[2], buf_slice(&b));
+        nrig_pass(w->r, 100);
+    }
+    buf_fini(&b);
+}
+
+static void a_leader_that_a_quorum_misses_is_left(void **state)
+{
+    struct world *w = *state;
+    grant_last_lease(w);
+    pass_beside(w, POLL_READY, T - 100);
+    assert_true(nrig_open(w->r, w->leader));
+    pass_beside(w, POLL_READY, 200);
     assert_false(nrig_open(w->r, w->leader));
     expect_silence(w);
 }
 
-static void after_a_stall_the_read_only_mode_waits_for_kept_connections(void **state)
+static void on_a_slow_disk_it_is_left_later(void **state)
 {
+    enum { SYNC_MS = 3000 };
     struct world *w = *state;
-    stall_leader(w);
-    nrig_pass(w->r, 1000);
-    expect_closed(w);
-    assert_int_equal(w->r->n->clients.mode, SERVE_READ_ONLY);
+    grant_last_lease(w);
+    w->r->hold_jobs = true;
+    pass_beside(w, POLL_READY, T / 2 + SYNC_MS);
+    w->r->hold_jobs = false;
+    pass_beside(w, POLL_READY, SYNC_MS - T);
+    assert_true(nrig_open(w->r, w->leader));
+    pass_beside(w, POLL_READY, T);
+    assert_false(nrig_open(w->r, w->leader));
 }
 
-static void after_a_crash_of_the_leader_it_does_not(void **state)
+static void alone_it_serves_until_its_lease_ends_and_then_lets_go(void **state)
 {
     struct world *w = *state;
-    stall_leader(w);
+    grant_last_lease(w);
+    pass_beside(w, POLL_SERVES, LEASE_MS - 100);
+    ask_read(w, 2);
+    expect(w, 2);
+    pass_beside(w, POLL_SERVES, 200);
+    assert_false(nrig_open(w->r, w->leader));
+    ask_ping(w);
+    pass_beside(w, POLL_SERVES, T);
+    expect_silence(w);
+    ask_read(w, 3);
+    pass_beside(w, POLL_SERVES, 100);
+    expect_closed(w);
+}
+
+static void wait_without_lease(struct world *w, enum poll_stance other)
+{
+    grant_last_lease(w);
+    pass_beside(w, other, LEASE_MS);
+    ask_read(w, 2);
+    pass_beside(w, other, T / 2 + 100);
+}
+
+static void a_cut_off_server_lets_a_waiting_client_go(void **state)
+{
+    wait_without_lease(*state, POLL_UNKNOWN);
+    expect_closed(*state);
+}
+
+static void it_keeps_it_while_nobody_serves(void **state)
+{
+    struct world *w = *state;
+    wait_without_lease(w, POLL_WAITS);
+    pass_beside(w, POLL_WAITS, T);
+    grant_last_lease(w);
+    expect(w, 2);
+}
+
+static void a_hung_log_ends_idle_connections_too(void **state)
+{
+    struct world *w = *state;
+    w->r->hold_jobs = true;
+    propose_set(w, OTHER_SESSION, 1);
+    nrig_pass(w->r, 9 * T);
+    lose_leader(w);
+    pass_beside(w, POLL_SERVES, T / 2 + 100);
+    w->r->hold_jobs = false;
+    expect_closed(w);
+}
+
+// ---- readonlymode.enabled -----------------------------------------------------------------------
+
+static void the_read_only_mode_closes_only_connections_that_accept_it(void **state)
+{
+    struct world *w = *state;
+    uint32_t writer = w->client;
+    w->r->cfg.read_only = true;
+    connect_as(w, 0, true);
+    w->session = forwarded(w, NULL).session_id;
+    commit_session(w);
+    expect(w, 0);
+    grant_last_lease(w);
+    nrig_pass(w->r, LEASE_MS + 2100);
+    assert_int_equal(w->r->n->clients.mode, SERVE_READ_ONLY);
+    expect_closed(w);
+    w->client = writer;
+    ask_set(w, 2);
     elect(w, 2, QPACKET_DIFF);
     establish(w, QPACKET_RECORDS_RENEWALS);
+    assert_int_equal(forwarded(w, NULL).cxid, 2);
+}
+
+static void after_a_crash_of_the_leader_it_begins_in_two_seconds(void **state)
+{
+    struct world *w = *state;
+    w->r->cfg.read_only = true;
     ask_set(w, 2);
     lose_leader(w);
     nrig_pass(w->r, 2500);
@@ -389,8 +588,18 @@ int main(void)
         TEST(a_snapshot_ends_them),
         TEST(a_second_leader_may_take_back_what_the_first_has_sent),
         TEST(a_client_is_let_go_with_half_of_its_timeout_left),
-        TEST(after_a_stall_the_read_only_mode_waits_for_kept_connections),
-        TEST(after_a_crash_of_the_leader_it_does_not),
+        TEST(a_write_of_a_closed_connection_is_not_carried_out),
+        TEST(a_renewed_session_reads_and_writes_before_the_commit),
+        TEST(a_former_write_precedes_its_reads_and_answers_none_of_its_writes),
+        TEST(a_renewal_that_the_next_leader_lacks_ends_it),
+        TEST(a_leader_that_a_quorum_misses_is_left),
+        TEST(on_a_slow_disk_it_is_left_later),
+        TEST(alone_it_serves_until_its_lease_ends_and_then_lets_go),
+        TEST(a_cut_off_server_lets_a_waiting_client_go),
+        TEST(it_keeps_it_while_nobody_serves),
+        TEST(a_hung_log_ends_idle_connections_too),
+        TEST(the_read_only_mode_closes_only_connections_that_accept_it),
+        TEST(after_a_crash_of_the_leader_it_begins_in_two_seconds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -259,7 +259,8 @@ static void answers_of_the_old_connection_are_not_mixed_up(void **state)
     connect(r, second, 10000, session, slice_of(passwd, 16));
     assert_int_equal(r->asks_n, 1);
     r->asks_n = 0; // the old write is still in flight
-    serve_on_renewed(r->serve, r->asks[0].tag, true, r->now, r->wall);
+    serve_on_renewed(r->serve, &(struct serve_renewal){.tag = r->asks[0].tag, .is_alive = true},
+                     r->now, r->wall);
     buf_clear(&b);
     rig_put_create(&b, 1, OP_CREATE, "/new", SLICE_LIT(""), 0);
     rig_send(r, second, buf_slice(&b));

@@ -27,7 +27,7 @@ struct world {
     struct session_table *sessions;
     struct expiry *expiry;
     int leader;
-    bool has_others;
+    bool has_others, may_lack_renewals, leader_is_dead;
     int64_t ms, epoch, zxid;
     int64_t history[16]; // by zxid: the session that was created or renewed
     int32_t timeouts[16];
@@ -69,6 +69,11 @@ static void commit(struct world *w, int64_t session, int32_t timeout_ms)
     }
 }
 
+static void propose(struct world *w, int64_t session, int via)
+{
+    roster_on_propose(leader(w), session, via == w->leader ? ROSTER_LEADER : via, w->zxid + 1);
+}
+
 static void join(struct world *w, int sid, int via)
 {
     struct server *s = &w->of[sid];
@@ -76,7 +81,8 @@ static void join(struct world *w, int sid, int via)
     s->via = via;
     buf_clear(&s->rows);
     catch_up(w, sid);
-    roster_begin(&s->roster, w->sessions, w->epoch, w->zxid, clock_of(w, sid));
+    struct roster_past past = {L, w->may_lack_renewals, w->leader_is_dead && sid == w->leader};
+    roster_begin(&s->roster, w->sessions, w->epoch, w->zxid, &past, clock_of(w, sid));
     if (sid != w->leader) {
         notify(w, sid, ROSTER_SYNCS, 0);
         notify(w, sid, ROSTER_SERVES, 0);
@@ -98,7 +104,7 @@ static void elect(struct world *w, int winner)
 
 static void start(struct world *w, int sid)
 {
-    roster_init(&w->of[sid].roster, &(struct roster_settings){L, SYNC, 1});
+    roster_init(&w->of[sid].roster, &(struct roster_settings){L, SYNC, 1, STEP});
 }
 
 static void ping(struct world *w, int sid, int64_t session)
@@ -357,6 +363,55 @@ static void the_first_outage_restarts_the_clock_and_the_next_one_stops_it(void *
     expect_expiry(w, A, w->ms + TIMEOUT - 5000);
 }
 
+static void a_lost_learner_prolongs_no_session_that_it_never_had(void **state)
+{
+    struct world *w = *state;
+    cut(w, 5);
+    propose(w, A, 3);
+    commit(w, A, TIMEOUT);
+    pass(w, 3000);
+    notify(w, 5, ROSTER_LOST, L);
+    expect_expiry(w, A, 1000 + TIMEOUT);
+}
+
+static void a_session_lives_while_its_renewal_waits_for_the_disks(void **state)
+{
+    struct world *w = *state;
+    propose(w, A, 3);
+    pass(w, 2 * TIMEOUT);
+    cut(w, 3);
+    notify(w, 3, ROSTER_LOST, L);
+    commit(w, A, TIMEOUT);
+    expect_expiry(w, A, w->ms + L + TIMEOUT);
+}
+
+// Server 3 answers A, and the former home reports it as silent.
+static void a_renewal_that_a_crash_may_have_lost_restarts_the_clocks(void **state)
+{
+    struct world *w = *state;
+    propose(w, A, 3);
+    cut(w, 1);
+    cut(w, 3);
+    w->may_lack_renewals = true;
+    elect(w, 4);
+    expect_expiry(w, A, 1000 + L + TIMEOUT);
+}
+
+static void only_the_sessions_of_a_dead_leader_need_no_lease_to_end(void **state)
+{
+    struct world *w = *state;
+    propose(w, A, 1);
+    commit(w, A, TIMEOUT);
+    ping(w, 1, A);
+    pass(w, 1000);
+    cut(w, 1);
+    cut(w, 3);
+    w->leader_is_dead = true;
+    elect(w, 4);
+    expect_expiry(w, A, 2000 + TIMEOUT);
+    expect_expiry(w, B, 2000 + L + TIMEOUT);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -371,6 +426,10 @@ int main(void)
         TEST(it_counts_after_an_election_too),
         TEST(a_shorter_timeout_brings_no_deadline_forward),
         TEST(nor_does_it_if_the_new_server_is_lost),
+        TEST(a_lost_learner_prolongs_no_session_that_it_never_had),
+        TEST(a_session_lives_while_its_renewal_waits_for_the_disks),
+        TEST(a_renewal_that_a_crash_may_have_lost_restarts_the_clocks),
+        TEST(only_the_sessions_of_a_dead_leader_need_no_lease_to_end),
         TEST(elections_restart_no_clock),
         TEST(a_missed_epoch_restarts_the_clock),
         TEST(restarts_do_not_keep_the_session_of_a_server_that_is_gone),

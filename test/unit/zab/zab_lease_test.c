@@ -75,7 +75,7 @@ static bool take_grant(struct world *w, int master, int sid, struct lease_grant 
 static void exchange(struct world *w, int master, int sid, int64_t down_ms, int64_t up_ms)
 {
     struct lease_grant g;
-    (void)lease_tick(&w->of[master], clock_of(w, master), clock_of(w, master));
+    lease_tick(&w->of[master], clock_of(w, master), clock_of(w, master));
     assert_true(take_grant(w, master, sid, &g));
     w->ms += down_ms;
     struct lease_reply r = lease_on_grant(&w->of[sid], &g, clock_of(w, sid));
@@ -157,12 +157,14 @@ static void a_learner_that_is_not_heard_loses_its_lease(void **state)
     join(w, 1, 2, T);
     join(w, 1, 3, T);
     exchange(w, 1, 3, 0, 0);
-    struct mono end = mono_add_ms(clock_of(w, 1), L);
+    struct mono end = mono_add_ms(clock_of(w, 1), 2 * T);
     for (; w->ms < 2 * L; w->ms += TICK) {
         exchange(w, 1, 2, 0, 0);
         assert_true(take_grant(w, 1, 3, &g));
         (void)lease_on_grant(&w->of[3], &g, clock_of(w, 3));
-        assert_int_equal(holds(w, 3), w->ms < L);
+        assert_int_equal(holds(w, 3), w->ms < 2 * T);
+        lease_tick(&w->of[3], clock_of(w, 3), clock_of(w, 3));
+        assert_int_equal(lease_suspects(&w->of[3]), w->ms >= 3 * T);
         assert_int_equal(lease_end_of(&w->of[1], 3).ns, end.ns);
     }
     world_free(w);
@@ -203,12 +205,18 @@ static void a_reconfiguration_needs_both_quorums(void **state)
     world_free(next);
 }
 
+static bool suspects(struct world *w, struct mono heard)
+{
+    lease_tick(&w->of[2], heard, clock_of(w, 2));
+    return lease_suspects(&w->of[2]);
+}
+
 static int ticks_until_it_leaves(struct world *w, struct mono heard, int most)
 {
     int ticks = 0;
     do {
         w->ms += TICK;
-    } while (++ticks < most && !lease_tick(&w->of[2], heard, clock_of(w, 2)));
+    } while (++ticks < most && !suspects(w, heard));
     return ticks;
 }
 
@@ -216,7 +224,7 @@ static void hear_for(struct world *w, int ticks)
 {
     while (ticks--) {
         w->ms += TICK;
-        assert_false(lease_tick(&w->of[2], clock_of(w, 2), clock_of(w, 2)));
+        assert_false(suspects(w, clock_of(w, 2)));
     }
 }
 
