@@ -9,7 +9,7 @@
 // - A read-only server accepts only clients that allow it, and no global session. It tells no
 //   client that a living session has expired.
 // - It refuses each write and sync, and none of them takes effect. Its state stands still, and has
-//   all that it had served before. It ends these connections when it has a leader again.
+//   all that its client has seen. It ends these connections when it has a leader again.
 //
 // As with Apache, a read-only server also shows the uncommitted end of its log. The model lacks
 // those transactions, so the content of such a response is not judged.

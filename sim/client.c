@@ -403,7 +403,8 @@ void client_note_ask(struct client *c, struct ask *q)
     q->session = c->session;
     q->who = c->who;
     q->sent_ns = w->now_ns;
-    q->sent_zxid = w->hosts[c->host]->trail.zxid;
+    // A read-only server has only its own log, which may lack what it had applied before a crash.
+    q->sent_zxid = c->is_read_only ? 0 : w->hosts[c->host]->trail.zxid;
     q->by_master = w->conf.observer_masters && c->host >= w->conf.voters;
     q->after_zxid = w->check->answered;
     for (int32_t i = 0; i < q->parts_n; i++) {
