@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What a server does while it misses its leader or its quorum. It polls the voters (fle/poll.h),
-// and decides by their answers when it leaves the leader (docs/decisions/0024) and when it sends its
-// clients to other servers (docs/decisions/0040).
+// and decides by their answers when it leaves the leader (docs/decisions/0024) and when it sends
+// its clients to other servers (docs/decisions/0040).
 //
 // Durations are sums of ticks, so a pause of this process counts against nobody.
 #include "node/node_parts.h"
