@@ -40,17 +40,19 @@ def java_class_path() -> str:
 
 def leave_the_network() -> None:
     """Gives this process a network namespace without a route. Otherwise a client that outlives its
-    cluster would send to the real network. The jars are fetched before."""
-    java_class_path()
+    cluster would send to the real network."""
     if servers.LIBC.unshare(CLONE_NEWNET):
         sys.exit(f"{sys.argv[0]}: cannot make a network namespace")
     netns.ip("link", "set", "lo", "up")
 
 
-def begin(parent: str, limit_s: int) -> str:
-    """Returns the folder of this run."""
+def begin(parent: str, limit_s: int, needs_kafka: bool = True) -> str:
+    """Fetches the jars while there is a network. Returns the folder of this run."""
     if why := netns.why_not():
         sys.exit(f"{sys.argv[0]}: {why}")
+    harness.class_path((3, 9, 6))
+    if needs_kafka:
+        java_class_path()
     leave_the_network()
     limit_time(sys.argv[0], limit_s)
     servers.limits_raise()
