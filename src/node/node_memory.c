@@ -7,7 +7,7 @@
 #include "tree/size.h"
 #include "wire/jute.h"
 
-enum { WARN_PERCENT = 80, CALM_PERCENT = 70 };
+enum { WARN_PERCENT = 80, CALM_PERCENT = 70, COMPACT_MS = 10 };
 
 // *sid: the server that the limit of the tree comes from.
 static struct memory_limits limits(const struct node *n, bool with_master, int64_t *sid)
@@ -30,8 +30,8 @@ static const char *advice(const struct node *n, int64_t sid)
         return "delete nodes, or see the log of that server";
     }
     if (n->memory.tree_limit < n->memory.tree_share) {
-        return "the limit is lowered because the process is short of memory; delete nodes, give it "
-               "more, or restart it to compact its memory";
+        return "the limit is lowered because the process is short of memory; delete nodes, or give "
+               "it more";
     }
     return n->memory.s.tree_max ? "delete nodes, or raise treeMemoryLimitInKb"
                                 : "delete nodes, or give the server more memory";
@@ -166,6 +166,10 @@ void node_memory_turn(struct node *n)
 {
     struct memory *m = &n->memory;
     int64_t bytes = bytes_of_tree(n);
+    if (n->env->now.ns >= m->next_compaction.ns) {
+        m->next_compaction = mono_add_ms(n->env->now, COMPACT_MS);
+        tree_compact(n->storage.tree);
+    }
     if (n->env->ops->memory_left && memory_wants_probe(m, bytes, n->env->now)) {
         int64_t left = n->env->ops->memory_left(n->env) - tree_closing_bytes(n->storage.tree);
         memory_on_probe(m, bytes, left, n->env->now);

@@ -19,8 +19,10 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include "base/mem.h"
+#include "base/pages.h"
 
 enum {
     MMAP_THRESHOLD = 256 * 1024,
@@ -130,6 +132,14 @@ static void *get_huge(size_t n)
     return p;
 }
 
+static void discard(void *p, size_t n)
+{
+    if (n >= MMAP_THRESHOLD) {
+        size_t page = (size_t)sysconf(_SC_PAGESIZE), skip = -(uintptr_t)p % page;
+        madvise((uint8_t *)p + skip, (n - skip) / page * page, MADV_DONTNEED);
+    }
+}
+
 void heap_prepare(void)
 {
     // One heap: jobs allocate little, and each heap would keep its own free memory.
@@ -143,6 +153,7 @@ void heap_prepare(void)
     mallopt(M_TOP_PAD, 0);
     heap.starting = true;
     mem_get_huge = get_huge;
+    pages_discard = discard;
 }
 
 void heap_settle(void)

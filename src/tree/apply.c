@@ -332,6 +332,9 @@ void apply_txn(struct tree *t, const struct txn *txn, struct arena *a, struct ap
         acl_table_unref(t->acls, t->acl_dropped[i]);
     }
     t->acl_dropped_n = 0;
+    if (t->blocks.debt) { // here, because the replay of a log has no turns
+        tree_compact(t);
+    }
     if (txn->hdr.type == OP_MULTI) {
         apply_multi(&c, txn, &out->result);
     } else {

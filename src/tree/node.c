@@ -54,9 +54,9 @@ static uint64_t node_digest(const struct tree *t, uint32_t h)
     return node_digest_with(t, h, node_owner(t, h));
 }
 
-static struct block *block_new(struct slice name, struct slice data)
+static struct block *block_new(struct tree *t, uint32_t h, struct slice name, struct slice data)
 {
-    struct block *b = mem_alloc(sizeof(*b) + name.n + data.n);
+    struct block *b = blocks_alloc(&t->blocks, h, sizeof(*b) + name.n + data.n);
     b->name_len = (uint32_t)name.n;
     b->data_len = data.p ? (uint32_t)data.n : NODE_DATA_NULL;
     b->descendants = 0;
@@ -128,7 +128,7 @@ uint32_t node_create(struct tree *t, uint32_t parent, struct slice path, const s
     uint32_t h = slab_alloc(&t->nodes);
     struct node *n = node_at(t, h);
     n->parent = parent;
-    n->block = block_new(name, in->data);
+    n->block = block_new(t, h, name, in->data);
     n->hidden = parent ? is_hidden(t, parent) & 1u : 0;
     n->walked = t->walk.mark;
     n->acl = in->acl;
@@ -204,7 +204,7 @@ static void remove_leaf(struct tree *t, uint32_t h)
         owners_del(&t->owners, h);
     }
     drop_acl(t, n->acl);
-    mem_free(n->block);
+    blocks_free(&t->blocks, n->block);
     n->block = NULL;
     slab_free(&t->nodes, h);
 }
@@ -244,7 +244,8 @@ void node_put_data(struct tree *t, uint32_t h, struct slice path, struct slice d
     t->data_size += (int64_t)data.n - (int64_t)node_data_len(n);
     if (data.n != node_data_len(n)) {
         t->node_bytes += (int64_t)data.n - (int64_t)node_data_len(n);
-        n->block = mem_realloc(n->block, sizeof(*n->block) + n->block->name_len + data.n);
+        size_t front = sizeof(*n->block) + n->block->name_len;
+        n->block = blocks_resize(&t->blocks, n->block, front + data.n, front);
     }
     n->block->data_len = data.p ? (uint32_t)data.n : NODE_DATA_NULL;
     if (data.n) {

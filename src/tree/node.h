@@ -2,7 +2,7 @@
 //
 // The internals of struct tree, for the files of this folder only.
 //
-// A node is 96 bytes in the slab and one malloc'd block with its name and data. Nodes are found by
+// A node is 96 bytes in the slab and one block (blocks.h) with its name and data. Nodes are found by
 // (parent, name), and the children of a node are a doubly linked list. Ephemeral, container and TTL
 // nodes also have an owner item (owner.c). Every change of a node goes through node.c, which keeps
 // the tree digest and the data size correct and tells the snapshot walk.
@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "base/index.h"
 #include "base/mem.h"
+#include "tree/blocks.h"
 #include "tree/listing.h"
 #include "tree/size.h"
 #include "tree/tree.h"
@@ -153,7 +154,13 @@ struct tree {
     struct walk walk;
     struct listings *listings;
     uint64_t *work; // see tree_work()
+    struct blocks blocks;
 };
+
+static inline struct blocks_owners node_blocks(const struct tree *t)
+{
+    return (struct blocks_owners){&t->nodes, offsetof(struct node, block)};
+}
 
 static inline struct node *node_at(const struct tree *t, uint32_t h)
 {
@@ -178,9 +185,9 @@ static inline struct slice node_data(const struct node *n)
 }
 
 enum {
-    MALLOC_BYTES = 16, // the allocator's header and padding, on average
+    BLOCK_EXTRA_BYTES = 16, // the header and padding of a block
     NODE_BYTES =
-        sizeof(struct node) + sizeof(struct index_chain) + sizeof(struct block) + MALLOC_BYTES,
+        sizeof(struct node) + sizeof(struct index_chain) + sizeof(struct block) + BLOCK_EXTRA_BYTES,
     OWNER_BYTES = sizeof(struct owner) + sizeof(struct index_chain),
     // The end of a session cannot be refused, and needs the events and paths of all its nodes.
     CLOSING_BYTES = 112

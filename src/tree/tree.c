@@ -71,9 +71,7 @@ static void init(struct tree *t)
 
 static void fini(struct tree *t)
 {
-    for (uint32_t h = 1; h < t->nodes.next; h++) {
-        mem_free(node_at(t, h)->block);
-    }
+    blocks_fini(&t->blocks, node_blocks(t));
     index_fini(&t->names);
     slab_fini(&t->nodes);
     acl_table_free(&t->acls);
@@ -323,6 +321,14 @@ int64_t tree_data_size(const struct tree *t)
 int64_t tree_bytes(const struct tree *t)
 {
     return t->node_bytes + acl_table_bytes(t->acls);
+}
+
+// The gaps may take a part of the free memory that the shares of the buffers leave.
+bool tree_compact(struct tree *t)
+{
+    enum { GAPS_MIN = 4 * 1024 * 1024 };
+    int64_t gaps = t->cfg.memory ? (t->cfg.memory - tree_bytes(t)) / 16 : tree_bytes(t) / 4;
+    return blocks_compact(&t->blocks, node_blocks(t), gaps > GAPS_MIN ? (size_t)gaps : GAPS_MIN);
 }
 
 int64_t tree_closing_bytes(const struct tree *t)

@@ -66,6 +66,7 @@ void tree_check(const struct tree *t)
     must(s.nodes == t->nodes.live);
     must(s.owned == t->owners.items.live);
     index_check(&t->names);
+    blocks_check(&t->blocks, node_blocks(t));
     owners_check(t);
     quota_check(t);
 }

@@ -88,13 +88,16 @@ def test_a_full_server_restarts_and_takes_writes_after_deletions(make_server, ki
 
 
 @pytest.mark.long
-def test_gaps_that_no_node_fits_into_end_no_server(make_server):
+def test_gaps_that_no_node_fits_into_are_closed(make_server):
     server = make_server({"forceSync": "no"}, launcher=limit(128))
     with zk.Conn(server.port) as c:
+        kept = 0
         for size in (1000, 4000, 16_000, 64_000, 256_000, 1_000_000):
             paths = fill(c, f"/{size}-", bytes(size), batch=max(1, 100_000 // size))
+            assert kept + len(paths) * size > 0.75 * 64 * MB
+            kept += len(paths[::4]) * size
             delete(c, [p for i, p in enumerate(paths) if i % 4])
-    assert "short of memory" in server.stderr_text()
+    server.restart(kill=True)
 
 
 def test_a_list_that_does_not_fit_is_refused(make_server):
