@@ -53,6 +53,40 @@ void pending_set_tree_limit(struct pending *p, int64_t bytes)
     p->tree_limit = bytes;
 }
 
+// How far the tree will be above its limit after the current request.
+static int64_t excess(const struct pending *p)
+{
+    return tree_bytes(p->t) + p->queued_growth + p->growth - p->tree_limit;
+}
+
+// Sessions of one server have consecutive numbers, and the server's is in the highest byte.
+static size_t borrower(const struct pending *p)
+{
+    return ((uint64_t)p->session + ((uint64_t)p->session >> 56) * 101) % PENDING_BORROWERS;
+}
+
+// A lock may need a persistent parent, and an election a counter that gains a digit. The writes
+// that have filled the tree can look the same. So a session gets only a part of what is left, and
+// the last quarter of the reserve stays for ephemeral nodes.
+static bool may_borrow(const struct pending *p, int64_t bytes, int64_t reserve)
+{
+    enum { DATA_BYTES = 32, SESSION_DIVISOR = 8 };
+    bool is_far_above = excess(p) - p->growth > reserve;
+    return p->data_growth <= DATA_BYTES && (is_far_above || excess(p) <= reserve / 4 * 3) &&
+           p->borrowed_by[borrower(p)] + bytes <= (reserve / 2 - p->borrowed) / SESSION_DIVISOR;
+}
+
+static void note_borrowed(struct pending *p)
+{
+    if (p->growth > p->lock_growth && excess(p) > 0) {
+        p->borrowed += p->growth - p->lock_growth;
+        p->borrowed_by[borrower(p)] += p->growth - p->lock_growth;
+    } else if (p->borrowed && excess(p) <= 0) {
+        p->borrowed = 0;
+        memset(p->borrowed_by, 0, sizeof(p->borrowed_by));
+    }
+}
+
 // Locks and elections must go on in a full tree. The tree may also be far above a limit that is new
 // or lowered. Then the number of nodes with an owner bounds what the reserve has given.
 bool pending_fits_lock_reserve(const struct pending *p)
@@ -60,9 +94,10 @@ bool pending_fits_lock_reserve(const struct pending *p)
     enum { LOCK_BYTES = 2048, RESERVE_DIVISOR = 64 };
     int64_t reserve = p->tree_limit / RESERVE_DIVISOR / LOCK_BYTES * LOCK_BYTES;
     int64_t room = reserve - p->queued_growth - p->growth;
-    return p->growth <= p->lock_growth && p->lock_growth <= LOCK_BYTES &&
-           (tree_bytes(p->t) - p->tree_limit <= room ||
-            (int64_t)p->t->owners.items.live * LOCK_BYTES <= room);
+    int64_t persistent = p->growth - p->lock_growth;
+    return p->growth <= LOCK_BYTES && p->lock_growth <= LOCK_BYTES &&
+           (persistent <= 0 || may_borrow(p, persistent, reserve)) &&
+           (excess(p) <= reserve || (int64_t)p->t->owners.items.live * LOCK_BYTES <= room);
 }
 
 int64_t pending_refusals(const struct pending *p)
@@ -275,6 +310,7 @@ uint32_t pending_make(struct pending *p, uint32_t parent, struct slice path, str
     pending_set_data(p, h, data);
     enum node_kind kind = owner_kind(&p->t->cfg, owner);
     if (kind == NODE_EPHEMERAL || kind == NODE_CONTAINER) {
+        p->data_growth -= (int64_t)data.n;
         p->lock_growth += bytes_of(p, rec_at(p, h), rec_at(p, parent));
     }
     return h;
@@ -284,6 +320,7 @@ void pending_set_data(struct pending *p, uint32_t h, struct slice data)
 {
     struct rec *r = rec_at(p, h);
     p->growth += (int64_t)data.n - r->n.data_len;
+    p->data_growth += data.n > r->n.data_len ? (int64_t)data.n - r->n.data_len : 0;
     p->lock_growth = data.n < r->n.data_len ? 0 : p->lock_growth; // it may be the new node
     r->n.data_len = (uint32_t)data.n;
     if (p->t->cfg.digest_enabled && !r->hidden) {
@@ -297,7 +334,9 @@ void pending_set_acl(struct pending *p, uint32_t h, const struct acl_vec *v)
     int64_t before = acl_table_bytes(p->acls);
     int32_t id = acl_table_get(p->acls, v);
     int64_t added = acl_table_bytes(p->acls) - before;
-    p->growth += added && !acl_table_has(p->t->acls, v) ? added : 0;
+    added = added && !acl_table_has(p->t->acls, v) ? added : 0;
+    p->growth += added;
+    p->data_growth += added;
     drop_own_acl(p, r);
     r->n.acl = id;
     r->n.acl_is_ours = true;
@@ -539,7 +578,7 @@ struct slice_vec pending_close_session(struct pending *p, int64_t session, int64
 
 // ---- one request, and its end ----
 
-void pending_begin(struct pending *p)
+void pending_begin(struct pending *p, int64_t session)
 {
     must(p->undo_n == 0);
     arena_reset(&p->arena);
@@ -547,7 +586,8 @@ void pending_begin(struct pending *p)
         p->digest = p->t->digest;
     }
     p->digest_undo = p->digest;
-    p->growth = p->lock_growth = 0;
+    p->growth = p->lock_growth = p->data_growth = 0;
+    p->session = session;
 }
 
 static void drop_rec(struct pending *p, uint32_t h)
@@ -611,6 +651,7 @@ void pending_end(struct pending *p, int64_t zxid, size_t entry_bytes)
     }
     last_queued(p)->growth = p->growth;
     last_queued(p)->entry_bytes = entry_bytes;
+    note_borrowed(p);
     p->queued_growth += p->growth;
     p->entry_bytes += entry_bytes;
 }

@@ -70,6 +70,8 @@ struct queued {
     size_t entry_bytes;
 };
 
+enum { PENDING_BORROWERS = 1024 };
+
 struct pending {
     const struct tree *t;
     struct slab recs, sessions;
@@ -84,9 +86,13 @@ struct pending {
     uint64_t digest_undo;
     int64_t growth;        // of tree_bytes() by the current request
     int64_t lock_growth;   // the part of it that new ephemeral nodes and containers cause
+    int64_t data_growth;   // the part that new ACL lists and the data of other nodes cause, or more
+    int64_t session;       // of the current request
     int64_t queued_growth; // by all in the queue; ACL lists and sessions that go are not subtracted
     size_t entry_bytes;    // of all in the queue
     int64_t tree_limit, refusals;
+    // What persistent nodes have taken since the tree is full: in all, and by a hash of the session.
+    int64_t borrowed, borrowed_by[PENDING_BORROWERS];
     struct arena arena; // memory for the current request
     struct buf scratch;
 };
@@ -96,7 +102,7 @@ static inline struct rec *rec_at(const struct pending *p, uint32_t h)
     return slab_at(&p->recs, h);
 }
 
-void pending_begin(struct pending *p);
+void pending_begin(struct pending *p, int64_t session);
 void pending_commit(struct pending *p, int64_t zxid);
 void pending_rollback(struct pending *p);
 void pending_end(struct pending *p, int64_t zxid, size_t entry_bytes); // after either of the two

@@ -147,7 +147,7 @@ enum zkerr prep_txn(struct pending *p, const struct prep_request *req, int64_t z
     struct txn t = {.hdr = {req->session, req->cxid, zxid, now.ms, 0}};
     bool failed = false;
     size_t begin = out->n;
-    pending_begin(p);
+    pending_begin(p, req->session);
     bool many = req->op == OP_MULTI ||
                 (req->op >= OP_CHECK_NOT_EXISTS && req->op <= OP_TRY_REMOVE); // ClickHouse Keeper's
     enum zkerr e = many ? prep_multi(&x, &t, &failed) : prepare(&x, &t.body);

@@ -131,9 +131,47 @@ static void a_full_tree_has_a_reserve_for_locks(void **state)
     pending_set_tree_limit(k->p, full);
     data[3000] = '\0';
     assert_int_equal(kit_create(k, "/b", data, EPHEMERAL), ZK_SYSTEMERROR);
-    assert_int_equal(kit_create(k, "/b", "", 0), ZK_SYSTEMERROR);
+    data[33] = '\0';
+    assert_int_equal(kit_create(k, "/b", data, 0), ZK_SYSTEMERROR);
     assert_true(take_all_locks(k) > 20);
     assert_true(tree_bytes(k->t) <= full + full / 64);
+}
+
+static int fill_with_empty_nodes(struct kit *k, int64_t session)
+{
+    enum { SEQUENTIAL = 2 };
+    kit_open_session(k, session);
+    for (int n = 0;; n++) {
+        kit_reset_body(k);
+        kit_create_body(k, "/a/", "", SEQUENTIAL);
+        if (kit_do(k, session, OP_CREATE)) {
+            return n;
+        }
+    }
+}
+
+static void a_full_tree_takes_the_parents_of_locks_and_a_longer_epoch(void **state)
+{
+    enum { LIMIT = 2 << 20 };
+    struct kit *k = *state;
+    kit_create(k, "/controller_epoch", "9", 0);
+    pending_set_tree_limit(k->p, LIMIT);
+    fill_with_empty_nodes(k, 2);
+    assert_int_equal(kit_create(k, "/semaphore", "", 0), ZK_OK);
+    assert_int_equal(kit_set_data(k, "/semaphore", "3", -1), ZK_OK);
+    kit_multi_begin(k);
+    kit_multi_part(k, OP_CREATE);
+    kit_create_body(k, "/controller", "{version:1,brokerid:1,timestamp:1700000000000}", EPHEMERAL);
+    kit_multi_part(k, OP_SET_DATA);
+    kit_set_data_body(k, "/controller_epoch", "10", 0);
+    kit_multi_end(k);
+    kit_do(k, 1, OP_MULTI);
+    assert_true(kit_has(k, "/controller"));
+    for (int64_t session = 3; fill_with_empty_nodes(k, session);) {
+        session++;
+    }
+    assert_true(take_all_locks(k) > 40);
+    assert_true(tree_bytes(k->t) <= LIMIT + LIMIT / 64);
 }
 
 static const struct apply_result *move_node(struct kit *k, const char *to)
@@ -188,6 +226,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(writes_in_flight_count_exactly, setup, teardown),
         cmocka_unit_test_setup_teardown(a_list_stops_counting_with_its_last_node, setup, teardown),
         cmocka_unit_test_setup_teardown(a_full_tree_has_a_reserve_for_locks, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_full_tree_takes_the_parents_of_locks_and_a_longer_epoch,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(a_multi_counts_as_a_whole, setup, teardown),
         cmocka_unit_test_setup_teardown(a_walk_does_not_keep_a_deleted_tree, setup, teardown),
     };
