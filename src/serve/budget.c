@@ -3,6 +3,8 @@
 
 #include "serve/serve_internal.h"
 
+enum { OVERDUE_MAX = 128 }; // for one probe, because each takes a search of all connections
+
 static size_t quarter_of(size_t memory_limit)
 {
     return !memory_limit                   ? BUDGET_MAX
@@ -67,6 +69,9 @@ static void set_claim(struct budget *b, struct conn *c, struct budget_claim *cla
                       enum budget_share share, size_t bytes)
 {
     b->freed = b->freed || bytes < claim->bytes;
+    if (claim == &c->use.response && claim->bytes && !bytes && !c->use.progress_at.ns) {
+        c->use.speed = SPEED_FAST; // it was done before a probe saw it
+    }
     b->claimed[claim->share] -= claim->bytes;
     *claim = (struct budget_claim){bytes, (uint8_t)share};
     b->claimed[share] += bytes;
@@ -199,8 +204,9 @@ static bool take(struct serve *s, struct conn *c, enum budget_share kind, enum b
     struct budget *b = &s->budget;
     struct budget_claim *claim = kind == SHARE_RESPONSES ? &c->use.response : &c->use.request;
     size_t room = room_in(b, from, claim);
-    bool fits =
-        from == SHARE_RESERVE ? bytes <= room / 2 : bytes <= room || room == size_of(b, from);
+    bool fits = from == SHARE_RESERVE
+                    ? bytes <= room / 2 && !(kind == SHARE_RESPONSES && c->use.speed == SPEED_SLOW)
+                    : bytes <= room || room == size_of(b, from);
     if (!fits || (kind == SHARE_REQUESTS && throttle_is_crammed(&s->throttle))) {
         return false;
     }
@@ -246,11 +252,6 @@ void budget_wait(struct serve *s, struct conn *c, enum conn_wait line)
     conn_input_wait(s, c, line);
 }
 
-bool budget_is_overdue(const struct serve *s, const struct conn *c)
-{
-    return mono_diff_ms(s->now, c->use.need_at) >= c->timeout_ms / 2;
-}
-
 // ---- those that wait ----------------------------------------------------------------------------
 
 static bool grant(struct serve *s, uint32_t slot, enum budget_share kind, enum budget_share from)
@@ -276,10 +277,21 @@ static void grant_all(struct serve *s)
         const struct conn_line *line = &s->waiting[line_of(kind)];
         while (line->n && grant(s, line->first, kind, kind)) {
         }
-        while (line->n && b->claimed[SHARE_RESERVE] < size_of(b, SHARE_RESERVE) / 2 &&
-               grant(s, line->last, kind, SHARE_RESERVE)) {
+        for (uint32_t slot = line->last;
+             slot && b->claimed[SHARE_RESERVE] < size_of(b, SHARE_RESERVE) / 2;) {
+            const struct conn *c = conn_at(&s->conns, slot);
+            slot = c->wait_prev;
+            if (!grant(s, c->slot, kind, SHARE_RESERVE) && c->use.speed != SPEED_SLOW) {
+                break;
+            }
         }
     }
+}
+
+static bool reads_slowly(const struct serve *s, const struct conn *c)
+{
+    return c->use.response.bytes && c->unsent && c->use.progress_at.ns &&
+           mono_diff_ms(s->now, c->use.observed_at) >= BUDGET_SLOW_MS;
 }
 
 // Whether it is the client's turn to move bytes, and it has not done so for too long.
@@ -304,6 +316,7 @@ static bool stalls(struct serve *s, struct conn *c)
         u->progress_at = c->heard = s->now; // its pings are not read while its output is full
         mode_touch(s, c);
     }
+    u->speed = reads_slowly(s, c) ? SPEED_SLOW : u->speed;
     return mono_diff_ms(s->now, u->progress_at) >=
            (u->moved ? BUDGET_STALL_AGAIN_MS : BUDGET_STALL_MS);
 }
@@ -320,6 +333,62 @@ static bool is_wanted(const struct serve *s, const struct budget_claim *claim)
                                           : s->waiting[line_of(claim->share)].n > 0);
 }
 
+// Libraries give up after two thirds of the session timeout. Slow readers come last.
+static bool is_overdue(const struct serve *s, const struct conn *c)
+{
+    return mono_diff_ms(s->now, c->use.need_at) >=
+           c->timeout_ms / (c->use.speed == SPEED_SLOW ? 2 : 4);
+}
+
+// The slow reader that began last, among those that keep `bytes` from finding room. NULL: none.
+static struct conn *find_obstacle(struct serve *s, size_t bytes)
+{
+    struct conn *newest[SHARES] = {0};
+    size_t held[SHARES] = {0}, share = size_of(&s->budget, SHARE_RESPONSES);
+    for (uint32_t i = 0; i < s->conns.by_id_n; i++) {
+        struct conn *c = conn_get(&s->conns, i);
+        if (c && reads_slowly(s, c)) {
+            struct conn **at = &newest[c->use.response.share];
+            held[c->use.response.share] += c->use.response.bytes;
+            *at = *at && (*at)->use.observed_at.ns > c->use.observed_at.ns ? *at : c;
+        }
+    }
+    if (newest[SHARE_RESERVE] && bytes <= size_of(&s->budget, SHARE_RESERVE) / 2) {
+        return newest[SHARE_RESERVE];
+    }
+    return held[SHARE_RESPONSES] + larger(bytes, share / 2) > share ? newest[SHARE_RESPONSES]
+                                                                    : NULL;
+}
+
+// False: there is nobody left to disconnect for it.
+static bool make_room(struct serve *s, struct conn *c)
+{
+    while (c->waits == WAIT_RESPONSE && !grant(s, c->slot, SHARE_RESPONSES, SHARE_RESPONSES) &&
+           !grant(s, c->slot, SHARE_RESPONSES, SHARE_RESERVE)) {
+        struct conn *slow = find_obstacle(s, c->out.n + c->use.kept + c->use.need);
+        if (!slow) {
+            return false;
+        }
+        evict(s, slow, "it reads so slowly that other reads would time out");
+    }
+    return true;
+}
+
+// The overdue read with the best claim. That is one of a client that is known to read fast, and
+// then the newest, as for the reserve.
+static struct conn *find_overdue(struct serve *s)
+{
+    struct conn *best = NULL;
+    for (uint32_t slot = s->waiting[WAIT_RESPONSE].last; slot;) {
+        struct conn *c = conn_at(&s->conns, slot);
+        slot = c->wait_prev;
+        if (is_overdue(s, c) && (!best || c->use.speed > best->use.speed)) {
+            best = c;
+        }
+    }
+    return best;
+}
+
 static void probe(struct serve *s)
 {
     for (uint32_t i = 0; i < s->conns.by_id_n; i++) {
@@ -334,9 +403,10 @@ static void probe(struct serve *s)
                   c->unsent ? "it does not read its responses"
                             : "it does not complete its request");
             grant_all(s);
-        } else if (c->waits == WAIT_RESPONSE && budget_is_overdue(s, c)) {
-            conn_input_wait(s, c, WAIT_LIGHT); // to be refused
         }
+    }
+    struct conn *c;
+    for (int i = 0; i < OVERDUE_MAX && (c = find_overdue(s)) != NULL && make_room(s, c); i++) {
     }
 }
 
@@ -359,6 +429,7 @@ void budget_on_tick(struct serve *s)
 
 void budget_on_turn(struct serve *s)
 {
+    s->budget.urgent = 0;
     budget_enforce(s);
     if (watch_bytes(s->watches) > s->budget.watches_max) {
         shed_watches(s);

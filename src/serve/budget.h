@@ -5,14 +5,13 @@
 //
 // A large response and a large request need a claim on a share of the budget. Without room the
 // connection waits in line. Everything else needs no claim, because it is small or cannot wait, as
-// notifications cannot. Three rules keep one client from taking what the others need:
+// notifications cannot. Four rules keep one client from taking what the others need:
 //
 // - The reserve is for connections that are new to the shortage, so they need not queue behind it.
 // - While somebody waits, a connection that has a claim and makes no progress is disconnected.
 // - If the memory without claims exhausts the budget, those with most of it are disconnected.
-//
-// A read that has waited for half of its session timeout is refused with OPERATIONTIMEOUT, which
-// libraries retry. THROTTLEDOP would end the connection thread of kazoo before 2.11.
+// - A read that has waited too long takes the memory of slow readers, which are disconnected. They
+//   keep half of the share if possible, so that a crowd of them still makes progress.
 #pragma once
 
 #include <stdbool.h>
@@ -34,10 +33,13 @@ enum {
     // so before gets longer, because TCP shows the progress of a slow reader in large steps.
     BUDGET_STALL_MS = 2000,
     BUDGET_STALL_AGAIN_MS = 5000,
+    BUDGET_SLOW_MS = 1000, // a reader is slow if its output keeps a claim for so long
     BUDGET_PROBE_MS = 250
 };
 
 enum budget_share { SHARE_RESPONSES, SHARE_REQUESTS, SHARE_RESERVE, SHARES };
+
+enum budget_speed { SPEED_SLOW = -1, SPEED_UNKNOWN, SPEED_FAST };
 
 struct budget_claim {
     size_t bytes;
@@ -55,6 +57,7 @@ struct budget_use {
     bool granted;            // `response` includes `need`
     bool waited;             // it has waited, and has had requests to be served ever since
     bool moved;              // it has made progress with its present claims
+    enum budget_speed speed; // at which it has read its last large responses
     bool cut;                // its memory is freed
     int64_t position;        // bytes that it had moved at progress_at
     struct mono progress_at; // 0: it is not observed
@@ -66,6 +69,7 @@ struct budget {
     size_t shared; // the part of `used` that fanout.h has
     size_t claimed[SHARES];
     size_t watches_max; // watches have a limit of their own, because they never drain
+    size_t urgent; // large responses in this round that could not wait, since a write follows them
     bool is_short;
     bool freed; // a claim has shrunk since the lines were looked at
     struct mono next_probe;

@@ -179,8 +179,10 @@ static void take_back(struct conn *c, size_t at)
 // memory. A page of a listing is always kept, because the listing has moved on.
 static bool keep_large(struct serve *s, struct conn *c, int32_t op, size_t at)
 {
+    bool is_urgent = order_oldest_write(&c->order, &s->items) != NULL;
+    s->budget.urgent += is_urgent ? c->out.n - at : 0;
     if (c->use.granted || budget_claim_output(s, c) || op == OP_FIRST_PAGE || op == OP_NEXT_PAGE ||
-        order_oldest_write(&c->order, &s->items)) {
+        is_urgent) {
         return true;
     }
     c->use.need = c->out.n - at;
@@ -190,33 +192,14 @@ static bool keep_large(struct serve *s, struct conn *c, int32_t op, size_t at)
     return false;
 }
 
-// For a read that has waited for memory and has got none. False: it goes on waiting.
-static bool refuse_if_overdue(struct serve *s, struct conn *c, const struct reply_to *to)
-{
-    if (!budget_is_overdue(s, c)) {
-        budget_wait(s, c, WAIT_RESPONSE);
-        return false;
-    }
-    core_blame(s, c, LOG_WARN,
-               "a read is refused, because the %zu bytes of its response found no memory in %d ms",
-               c->use.need, c->timeout_ms / 2);
-    s->budget.refusals++;
-    c->use.need = 0;
-    if (c->waits == WAIT_RESPONSE) {
-        conn_input_unlink(s, c);
-    }
-    reply_head(s, c, to, tree_zxid(s->tree), ZK_OPERATIONTIMEOUT);
-    return true;
-}
-
 // A read cannot wait if a write follows it. That write was submitted because the read was light,
 // but its nodes may have grown since then. Such a read is refused if its connection has got much
-// output already, or if the server has neither memory nor time left.
+// output already, or if reads like it have used up the memory and the time of this round.
 static bool has_outgrown(const struct serve *s, const struct conn *c, const struct request *r)
 {
     size_t output = c->out.n + c->unsent;
     bool too_much = output > s->budget.max / 2 || output > LIMIT_CONN_UNSENT_CLOSE;
-    if (!too_much && !(s->budget.is_short && pace_is_late(&s->pace))) {
+    if (!too_much && !(s->budget.urgent > s->budget.max / 8 && pace_is_late(&s->pace))) {
         return false;
     }
     size_t weight = weight_of(s->tree, NULL, r->op, r->body);
@@ -237,7 +220,8 @@ static bool answer_read(struct serve *s, struct conn *c, const struct request *r
     struct reply_to to = {.xid = r->xid, .op = r->op, .arrived = r->arrived};
     int64_t zxid = tree_zxid(s->tree);
     if (c->use.need && !c->use.granted) {
-        return refuse_if_overdue(s, c, &to);
+        budget_wait(s, c, WAIT_RESPONSE);
+        return false;
     }
     if (r->op == OP_SET_WATCHES || r->op == OP_SET_WATCHES2) {
         enum zkerr e = watchop_set(s, c, r->op, r->body); // notifications are sent before the reply

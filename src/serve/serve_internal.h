@@ -186,7 +186,6 @@ bool budget_claim_output(struct serve *s, struct conn *c);
 bool budget_claim_request(struct serve *s, struct conn *c);
 void budget_end_request(struct serve *s, struct conn *c);
 void budget_wait(struct serve *s, struct conn *c, enum conn_wait line);
-bool budget_is_overdue(const struct serve *s, const struct conn *c); // its read has waited too long
 bool budget_wants_probe(const struct serve *s);
 bool budget_may_grant(const struct serve *s); // memory was freed for somebody who waits
 void budget_on_turn(struct serve *s);

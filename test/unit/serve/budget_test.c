@@ -158,24 +158,46 @@ static void a_hoarder_is_closed_only_for_one_that_waits(void **state)
     expect(r, reader, 1, ZK_OK);
 }
 
-static void a_slow_reader_stays_and_the_waiting_read_is_refused(void **state)
+static void trickle(struct rig *r, int seconds)
+{
+    for (; seconds > 0; seconds--) {
+        for (uint32_t i = 0; i < r->clients_high; i++) {
+            delivered[i] += BUDGET_SMALL;
+        }
+        pass(r, 1000);
+    }
+}
+
+static void a_slow_reader_stays_until_another_read_would_time_out(void **state)
 {
     struct rig *r = *state;
-    uint32_t slow = ask(r, false, 15), other = ask(r, true, 15);
-    struct buf b = {0};
-    rig_put_read(&b, 2, OP_EXISTS, "/a", false);
-    send(r, other, &b);
-    for (int s = 0; s < 30; s++) { // longer than its session timeout
-        delivered[slow] += BUDGET_SMALL;
-        pass(r, 1000);
-        if (s == 10) {
-            expect(r, other, 1, ZK_OPERATIONTIMEOUT);
-            expect(r, other, 2, ZK_OK);
-        }
-    }
-    rig_slow(r, slow, false);
-    expect(r, slow, 1, ZK_OK);
+    uint32_t slow = ask(r, false, 15);
+    trickle(r, 30); // longer than its session timeout
+    uint32_t other = ask(r, true, 15);
+    trickle(r, 4);
     assert_false(rig_eof(r, slow));
+    trickle(r, 2);
+    expect(r, other, 1, ZK_OK);
+    assert_true(rig_eof(r, slow));
+}
+
+static void a_read_passes_a_crowd_of_slow_readers_whose_oldest_stay(void **state)
+{
+    struct rig *r = *state;
+    for (int i = 0; i < CROWD; i++) {
+        ask(r, false, 4);
+    }
+    uint32_t other = ask(r, true, 4);
+    for (int32_t xid = 1; xid <= 3; xid++) {
+        struct buf b = {0};
+        trickle(r, 7);
+        expect(r, other, xid, ZK_OK);
+        put_multi_read(&b, xid + 1, 4);
+        send(r, other, &b);
+    }
+    rig_slow(r, 1, false);
+    expect(r, 1, 1, ZK_OK);
+    assert_int_equal(r->serve->budget.refusals, 0);
 }
 
 static void a_read_that_waits_sets_no_watch_and_sees_no_later_write(void **state)
@@ -391,7 +413,8 @@ int main(void)
         TEST(a_client_that_reads_is_served_while_others_hoard),
         TEST(waiting_responses_all_arrive_if_their_clients_read),
         TEST(a_hoarder_is_closed_only_for_one_that_waits),
-        TEST(a_slow_reader_stays_and_the_waiting_read_is_refused),
+        TEST(a_slow_reader_stays_until_another_read_would_time_out),
+        TEST(a_read_passes_a_crowd_of_slow_readers_whose_oldest_stay),
         TEST(a_read_that_waits_sets_no_watch_and_sees_no_later_write),
         TEST(reads_between_writes_stay_within_the_budget),
         TEST(reads_of_a_node_that_has_grown_are_refused_before_a_write),
