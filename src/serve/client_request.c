@@ -408,6 +408,30 @@ static void take_refused(struct serve *s, struct conn *c, const struct request *
     buf_fini(&frame);
 }
 
+// An earlier request in process may change the ACL or bring the tree up to date. Then the leader
+// decides.
+static bool refuse_eagerly(struct serve *s, struct conn *c, const struct request *r)
+{
+    if (c->order.n || !tree_config(s->tree)->eager_acl_check) {
+        return false;
+    }
+    struct arena mem = {0};
+    enum zkerr e = prep_check_eagerly(s->tree, c->auth, r->op, r->body, &mem);
+    arena_fini(&mem);
+    if (!e) {
+        return false;
+    }
+    struct audit_note *note = s->cfg.audit ? audit_note_new(s, c, r->op, r->body) : NULL;
+    if (note) {
+        audit_answer(s, note, &(struct txn){.hdr.type = OP_ERROR},
+                     &(struct apply_result){.err = e});
+        audit_note_free(&note);
+    }
+    take_refused(s, c, r, e);
+    pace_measure(s, c);
+    return true;
+}
+
 // Whether a read that is next has to wait for the client or for its turn. It never waits if a write
 // follows, because it would then see that write.
 static bool delays(struct serve *s, struct conn *c, const struct request *r)
@@ -485,7 +509,9 @@ static bool dispatch(struct serve *s, struct conn *c, const struct request *r)
     case OP_KIND_READ:
         return take_read(s, c, r);
     case OP_KIND_WRITE:
-        take_write(s, c, r);
+        if (!refuse_eagerly(s, c, r)) {
+            take_write(s, c, r);
+        }
         return true;
     case OP_KIND_SESSION:
         take_sync(s, c, r);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct blocks: an allocator for the names and data of nodes. Unlike malloc it can move its blocks,
+// struct blocks: an allocator for the names and data of nodes. Unlike malloc it can move a block,
 // because each one belongs to an item of a slab, which has the only pointer to it.
 //
 // Blocks are cut from segments of up to 2 MB. A freed block becomes a gap, merges with the gaps

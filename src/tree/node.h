@@ -2,7 +2,7 @@
 //
 // The internals of struct tree, for the files of this folder only.
 //
-// A node is 96 bytes in the slab and one block (blocks.h) with its name and data. Nodes are found by
+// A node is 96 bytes in the slab and a movable block with its name and data. Nodes are found by
 // (parent, name), and the children of a node are a doubly linked list. Ephemeral, container and TTL
 // nodes also have an owner item (owner.c). Every change of a node goes through node.c, which keeps
 // the tree digest and the data size correct and tells the snapshot walk.

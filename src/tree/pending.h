@@ -91,7 +91,7 @@ struct pending {
     int64_t queued_growth; // by all in the queue; ACL lists and sessions that go are not subtracted
     size_t entry_bytes;    // of all in the queue
     int64_t tree_limit, refusals;
-    // What persistent nodes have taken since the tree is full: in all, and by a hash of the session.
+    // What persistent nodes have taken since the tree is full: in all, and by session.
     int64_t borrowed, borrowed_by[PENDING_BORROWERS];
     struct arena arena; // memory for the current request
     struct buf scratch;

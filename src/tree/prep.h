@@ -57,3 +57,8 @@ enum zkerr prep_txn(struct pending *p, const struct prep_request *req, int64_t z
 // Whether a write would visit many nodes of the tree that it does not name, to remove them or
 // to count them for a quota. It takes no longer than decoding the request, and any server can ask.
 bool prep_is_costly(const struct tree *t, int32_t op, struct slice body);
+
+// Checks the ACLs of a write against the applied tree, which any server can do. Returns ZK_NOAUTH,
+// ZK_INVALIDACL, or ZK_OK if the leader has to decide.
+enum zkerr prep_check_eagerly(const struct tree *t, const struct auth *who, int32_t op,
+                              struct slice body, struct arena *a);

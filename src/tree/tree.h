@@ -25,6 +25,7 @@ struct tree_config {
     bool enforce_quota;     // enforceQuota
     bool digest_enabled;    // digest.enabled
     bool close_session_txn; // closeSessionTxn.enabled: a CloseSessionTxn lists the paths
+    bool eager_acl_check;   // enableEagerACLCheck
     bool reconfig_enabled;
     uint64_t seed;           // of the hash tables
     size_t bytes_max;        // the longest string or buffer in a record
