@@ -11,6 +11,12 @@ groups:
         annotations:
           summary: The tree of {{ $labels.job }} has more than 80 % of its memory
           description: Delete nodes, or give the servers more memory.
+      - alert: ReeveTreeDoesNotFit
+        expr: reeve_tree_memory_exceeded == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has left its ensemble, because the tree is too large for it"
+          description: Give this server more memory, or delete nodes. It returns by itself.
       - alert: ReeveTreeFull
         expr: sum by (job) (increase(reeve_tree_memory_refusals_total[5m])) > 0
         labels: {severity: critical}

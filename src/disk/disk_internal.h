@@ -39,7 +39,8 @@ struct disk {
     // Only for a member of an ensemble.
     bool snapshots_allowed;
     bool blank;
-    bool receives_partial; // see disk_snap_receive_is_partial()
+    bool receives_partial;            // see disk_snap_receive_is_partial()
+    int64_t tree_limit, refused_tree; // see disk_limit_tree(); 0: none
     struct disk_epochs epochs;
     struct log_tail log_tail; // the end of the log as it was opened
     struct epoch_save epoch_save;

@@ -287,7 +287,8 @@ void disk_snap_receive_commit(struct disk *d, struct tree *tree)
     must(disk_settled(d));
     release_tree(d, tree);
     int64_t memory = d->cfg.member ? 0 : d->tree_config.memory;
-    d->snap_receive.job.tree_bytes_max = memory ? memory / 4 * 3 - tree_bytes(tree) : INT64_MAX;
+    int64_t limit = d->tree_limit ? d->tree_limit : INT64_MAX;
+    d->snap_receive.job.tree_bytes_max = memory ? memory / 4 * 3 - tree_bytes(tree) : limit;
     d->snap_receive.state = SNAP_RECEIVE_COMMITTING;
     disk_member_turn(d);
 }
@@ -295,6 +296,18 @@ void disk_snap_receive_commit(struct disk *d, struct tree *tree)
 void disk_snap_receive_is_partial(struct disk *d)
 {
     d->receives_partial = true;
+}
+
+void disk_limit_tree(struct disk *d, int64_t bytes)
+{
+    d->tree_limit = bytes;
+}
+
+int64_t disk_take_refused_tree(struct disk *d)
+{
+    int64_t bytes = d->refused_tree;
+    d->refused_tree = 0;
+    return bytes;
 }
 
 void disk_snap_receive_abandon(struct disk *d)
@@ -331,6 +344,10 @@ static int on_commit(struct disk *d, struct disk_event *event)
         d->blank = j->is_blank;
         log_tail_fini(&d->truncate.tail);
         return replaced(d, DISK_INSTALLED, j->zxid, &j->tree, event);
+    }
+    if (d->cfg.member && tree_bytes(j->tree) > j->tree_bytes_max) {
+        d->refused_tree = tree_bytes(j->tree);
+        j->why = "it does not fit into the memory";
     }
     tree_free(&j->tree);
     log_error(&d->env->log, "the received snapshot 0x%" PRIx64 " could not be installed: %s",

@@ -117,6 +117,10 @@ void disk_snap_receive_commit(struct disk *d, struct tree *tree);
 // Before commit: the snapshot may lack transactions that this server has acknowledged. Once it is
 // installed, disk_is_blank() is true.
 void disk_snap_receive_is_partial(struct disk *d);
+// A member installs no snapshot with more tree_bytes() than this.
+void disk_limit_tree(struct disk *d, int64_t bytes);
+// The size at which one was refused since the last call. 0: none was.
+int64_t disk_take_refused_tree(struct disk *d);
 void disk_snap_receive_abandon(struct disk *d);
 
 // Asks what could be sent to a learner whose last zxid is `after`: the ranges of the log from the

@@ -11,6 +11,9 @@
 
 enum {
     PROBE_MS = 1000,
+    RETRY_MS = 2000,
+    RETRY_MAX_MS = 10000,
+    COSTLY_RETRY_MAX_MS = 600000,
     PROGRAM_MB = 32,  // stacks and buffers of a fixed size, of which a snapshot has two of 8 MB
     BASE_MIN_MB = 32, // its shares still pass a request of the default size
     HEADROOM_MIN_MB = 80
@@ -155,9 +158,53 @@ void memory_on_probe(struct memory *m, int64_t tree_bytes, int64_t left, struct 
     }
 }
 
+// ---- a tree that does not fit -------------------------------------------------------------------
+
+// The reserve for locks lets a full tree exceed its limit.
+static int64_t with_margin(int64_t limit)
+{
+    return limit + limit / 32;
+}
+
+static bool is_below_master(const struct memory *m)
+{
+    for (size_t i = 0; i < m->peers_n; i++) {
+        if (m->peers[i].is_master) {
+            return m->tree_limit < m->peers[i].heard.tree_limit;
+        }
+    }
+    return false;
+}
+
+// A quorum may need a voter, so it stays out only if it would surely run out of memory. An observer
+// that is no smaller than the voters bears a tree above a lowered limit, as they do. A smaller one
+// returns only with some room, because each return costs a snapshot.
+int64_t memory_capacity(const struct memory *m, bool is_observer)
+{
+    int64_t total = m->s.total;
+    if (!total || m->s.embedded) {
+        return MEMORY_NO_LIMIT;
+    }
+    if (!is_observer) {
+        return greater(total / 8 * 7, with_margin(greater(m->tree_share, m->tree_bytes)));
+    }
+    if (!is_below_master(m)) {
+        return with_margin(greater(m->tree_share, total - headroom(total)));
+    }
+    return m->is_outgrown ? m->tree_limit / 16 * 15 : with_margin(m->tree_limit);
+}
+
+void memory_on_outgrown(struct memory *m, bool was_costly, struct mono now)
+{
+    int64_t longest = was_costly ? COSTLY_RETRY_MAX_MS : RETRY_MAX_MS;
+    m->pause_ms = m->is_outgrown ? lesser(4 * m->pause_ms, longest) : RETRY_MS;
+    m->retry_at = mono_add_ms(now, m->pause_ms);
+    m->is_outgrown = true;
+}
+
 // ---- peers --------------------------------------------------------------------------------------
 
-static struct memory_peer *find(const struct memory *m, int64_t sid)
+struct memory_peer *memory_find_peer(const struct memory *m, int64_t sid)
 {
     for (size_t i = 0; i < m->peers_n; i++) {
         if (m->peers[i].sid == sid) {
@@ -169,7 +216,7 @@ static struct memory_peer *find(const struct memory *m, int64_t sid)
 
 struct memory_peer *memory_add_peer(struct memory *m, int64_t sid)
 {
-    struct memory_peer *p = find(m, sid);
+    struct memory_peer *p = memory_find_peer(m, sid);
     if (!p) {
         mem_grow((void **)&m->peers, &m->peers_cap, m->peers_n + 1, sizeof(*m->peers));
         p = &m->peers[m->peers_n++];
@@ -182,7 +229,7 @@ struct memory_peer *memory_add_peer(struct memory *m, int64_t sid)
 
 void memory_on_leave(struct memory *m, int64_t sid, bool returns)
 {
-    struct memory_peer *p = find(m, sid);
+    struct memory_peer *p = memory_find_peer(m, sid);
     if (p && returns) {
         p->is_gone = true;
         p->heard.tree_limit = p->heard.tree_share;
@@ -202,7 +249,8 @@ struct memory_limits memory_least(const struct memory *m, const struct members *
     struct memory_limits least = {m->tree_share, m->tree_limit, (int64_t)m->queue_max};
     for (size_t i = 0; i < m->peers_n; i++) {
         const struct memory_peer *p = &m->peers[i];
-        if (p->is_master ? !with_master : !members_find(members, p->sid)) {
+        const struct member *member = members_find(members, p->sid);
+        if (p->is_master ? !with_master : !member || (member->observer && p->can_leave)) {
             continue;
         }
         if (p->heard.tree_limit < least.tree_limit) {

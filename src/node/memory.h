@@ -5,7 +5,9 @@
 //
 // - this server's share for the tree;
 // - the size that the tree had when the process came close to its own limit;
-// - the limits of the learners, which they report in MEMORY packets.
+// - the limits of the other voters, which they report in MEMORY packets.
+//
+// An observer limits nothing. It leaves the ensemble while the tree is too large for it.
 //
 // The watches get a part of what the tree leaves, and the buffers divide what both leave.
 //
@@ -29,6 +31,8 @@ struct memory_peer {
     int64_t sid;
     bool is_master; // this server is its learner
     bool is_gone;
+    bool can_leave;   // false for an earlier release, which would run out of memory instead
+    bool is_outgrown; // it has left, and tries to return
     struct memory_limits heard, told;
 };
 
@@ -53,6 +57,10 @@ struct memory {
     struct memory_peer *peers; // in this role
     size_t peers_n, peers_cap;
 
+    bool is_outgrown; // this server has left because of the tree's size, and has not served since
+    int64_t pause_ms;
+    struct mono retry_at;
+
     // What the log has said.
     bool has_warned;
     int64_t refusals;
@@ -71,11 +79,17 @@ size_t memory_in_flight(const struct memory *m, size_t learners);
 bool memory_wants_probe(struct memory *m, int64_t tree_bytes, struct mono now);
 void memory_on_probe(struct memory *m, int64_t tree_bytes, int64_t left, struct mono now);
 
-struct memory_peer *memory_add_peer(struct memory *m, int64_t sid); // or the one that exists
+// The largest tree with which this server stays a learner.
+int64_t memory_capacity(const struct memory *m, bool is_observer);
+// The tree is larger. was_costly: the master had to send data before that was known.
+void memory_on_outgrown(struct memory *m, bool was_costly, struct mono now);
+
+struct memory_peer *memory_find_peer(const struct memory *m, int64_t sid); // NULL: none
+struct memory_peer *memory_add_peer(struct memory *m, int64_t sid);        // or the one that exists
 // returns: it will come back for the whole tree, so its share still counts.
 void memory_on_leave(struct memory *m, int64_t sid, bool returns);
 void memory_end_role(struct memory *m);
-// The least limits of this server, of its learners among `members`, and if asked of its master.
+// The least limits of this server, of its voters among `members`, and if asked of its master.
 // *sid gets the peer that has the lowest limit of the tree, and is unchanged if none has.
 struct memory_limits memory_least(const struct memory *m, const struct members *members,
                                   bool with_master, int64_t *sid);

@@ -22,6 +22,11 @@ int64_t node_tree_limit(const struct node *n)
     return limits(n, true, &sid).tree_limit;
 }
 
+static bool observes(const struct node *n)
+{
+    return n->member && members_is_observer(n->membership.committed, n->clients.sid);
+}
+
 // ---- the log ------------------------------------------------------------------------------------
 
 static const char *advice(const struct node *n, int64_t sid)
@@ -44,8 +49,12 @@ static void warn(struct node *n, int64_t bytes, int64_t limit, int64_t sid)
     if (is_near && !m->has_warned) {
         log_warn(&n->env->log,
                  "the tree is nearly full: it takes %" PRId64 " bytes, and server %" PRId64
-                 " allows %" PRId64 "; writes that grow it beyond that will be refused; %s",
-                 bytes, sid, limit, advice(n, sid));
+                 " allows %" PRId64 "; %s; %s",
+                 bytes, sid, limit,
+                 sid == n->clients.sid && observes(n)
+                     ? "this observer cannot serve a larger one"
+                     : "writes that grow it beyond that will be refused",
+                 advice(n, sid));
     }
     m->has_warned = is_near;
     if (m->refusals != pending_refusals(n->proposer.pending)) {
@@ -55,6 +64,45 @@ static void warn(struct node *n, int64_t bytes, int64_t limit, int64_t sid)
                  "%" PRId64 " allows %" PRId64 " bytes; %s",
                  sid, limit, advice(n, sid));
     }
+}
+
+// ---- a tree that does not fit -------------------------------------------------------------------
+
+static void leave(struct node *n, int64_t bytes, bool was_costly)
+{
+    struct memory *m = &n->memory;
+    memory_on_outgrown(m, was_costly && observes(n), n->env->now);
+    log_error(&n->env->log,
+              "the tree does not fit into this server, which stays out of the ensemble and retries "
+              "in %" PRId64 " s: the tree takes %" PRId64
+              " bytes or more, and the limit here is %" PRId64 "; %s",
+              m->pause_ms / 1000, bytes, m->tree_limit, advice(n, n->clients.sid));
+    n->storage.wants_snapshot |= observes(n); // the log would lead through the large tree
+    clients_set_mode(&n->clients, SERVE_OFF);
+    role_resign(&n->role, "the tree does not fit into the memory");
+}
+
+static void check_fit(struct node *n, int64_t bytes)
+{
+    struct memory *m = &n->memory;
+    int64_t refused = disk_take_refused_tree(n->storage.disk);
+    m->is_outgrown = m->is_outgrown && (!n->role.serving || n->role.over);
+    if (refused) {
+        leave(n, refused, true);
+    } else if (n->role.run == RUN_OBSERVING && !n->role.over && !n->storage.wants_snapshot &&
+               bytes > memory_capacity(m, true)) {
+        leave(n, bytes, true);
+    }
+    if (m->is_outgrown && n->env->now.ns < m->retry_at.ns) {
+        node_run(n); // ends the role
+        role_stand_aside(&n->role, mono_diff_ms(m->retry_at, n->env->now));
+    }
+}
+
+bool node_memory_wants_fresh(const struct node *n, int64_t sid)
+{
+    const struct memory_peer *p = memory_find_peer(&n->memory, sid);
+    return p && p->is_outgrown && n->role.serving;
 }
 
 // ---- limits -------------------------------------------------------------------------------------
@@ -67,6 +115,8 @@ static void tell(struct node *n, struct memory_peer *p, const struct memory_limi
     struct buf b = {0};
     p->told = *l;
     jute_put_record(&b, &record_memory_limits, l);
+    buf_put_i64(&b, tree_bytes(n->storage.tree));
+    jute_put_bool(&b, n->memory.is_outgrown);
     quorum_port_send(&n->quorum_port, p->sid,
                      &(struct zab_packet){.type = QPACKET_MEMORY, .data = buf_slice(&b)},
                      SLICE_NULL);
@@ -111,6 +161,7 @@ void node_memory_share(struct node *n)
     int64_t in_flight = (int64_t)memory_in_flight(m, n->quorum_port.peers.n);
     all.in_process = in_flight < all.in_process ? in_flight : all.in_process;
     n->quorum_port.in_flight_max = (size_t)in_flight;
+    disk_limit_tree(n->storage.disk, memory_capacity(m, observes(n)));
     pending_set_tree_limit(n->proposer.pending, all.tree_limit);
     serve_set_shares(n->clients.serve, (size_t)all.in_process, m->watches_max);
     for (size_t i = 0; i < m->peers_n; i++) {
@@ -129,25 +180,40 @@ void node_memory_begin(struct node *n)
     node_memory_share(n);
 }
 
+static void on_report(struct node *n, int64_t sid, bool is_master, struct slice data)
+{
+    struct memory_limits l;
+    struct slice rest;
+    if (qpacket_get(data, &record_memory_limits, &l, &rest) || l.tree_share <= 0 ||
+        l.tree_limit <= 0 || l.in_process <= 0) {
+        return;
+    }
+    struct jute_in in = jute_in(rest, rest.n);
+    int64_t bytes = jute_get_long(&in);
+    struct memory_peer *p = memory_add_peer(&n->memory, sid);
+    p->is_master = is_master;
+    p->heard = l;
+    p->is_outgrown = jute_get_bool(&in);
+    p->can_leave = !in.err;
+    node_memory_share(n);
+    if (is_master && !n->role.serving && bytes > memory_capacity(&n->memory, observes(n))) {
+        leave(n, bytes, false);
+    }
+}
+
 bool node_memory_on_packet(struct node *n, const struct work *w)
 {
     const struct zab_packet *k = w->event->packet;
     bool from_learner = n->role.leader || w->observer;
     bool joins =
         from_learner && (k->type == QPACKET_FOLLOWERINFO || k->type == QPACKET_OBSERVERINFO);
-    struct memory_limits l;
     if (joins && k->flags & QPACKET_KNOWS_FLAGS && n->memory.s.total) {
         memory_add_peer(&n->memory, w->event->sid)->told = (struct memory_limits){0};
         node_memory_share(n);
     } else if (joins) {
         memory_on_leave(&n->memory, w->event->sid, false);
-    } else if (k->type == QPACKET_MEMORY &&
-               !qpacket_get(k->data, &record_memory_limits, &l, NULL) && l.tree_share > 0 &&
-               l.tree_limit > 0 && l.in_process > 0) {
-        struct memory_peer *p = memory_add_peer(&n->memory, w->event->sid);
-        p->is_master = !from_learner;
-        p->heard = l;
-        node_memory_share(n);
+    } else if (k->type == QPACKET_MEMORY) {
+        on_report(n, w->event->sid, !from_learner, k->data);
     }
     return k->type == QPACKET_MEMORY;
 }
@@ -176,6 +242,9 @@ void node_memory_turn(struct node *n)
         node_memory_share(n);
     } else if (memory_wants_division(m, bytes, (int64_t)serve_watch_bytes(n->clients.serve))) {
         node_memory_share(n);
+    }
+    if (n->member) {
+        check_fit(n, bytes);
     }
     node_memory_hold_proposals(n);
     n->quorum_port.is_congested =

@@ -225,6 +225,8 @@ void node_memory_turn(struct node *n);
 void node_memory_hold_proposals(struct node *n); // after each proposal
 // Sees each packet before the core does. True: the core must not get it.
 bool node_memory_on_packet(struct node *n, const struct work *event);
+// Whether a learner needs a new snapshot, because the tree was too large for it in the past.
+bool node_memory_wants_fresh(const struct node *n, int64_t sid);
 int64_t node_tree_limit(const struct node *n); // as far as this server knows
 
 // node_roster.c

@@ -164,7 +164,9 @@ static void act_on_peer(struct node *n, const struct role_action *a)
         quorum_port_cut(&n->quorum_port, a->sid, a->why, true);
         break;
     case ROLE_ASK_DISK:
-        learner_feed_offer(f, a->sid, a->tag, a->zxid, a->fresh, role_committed(&n->role));
+        learner_feed_offer(f, a->sid, a->tag, a->zxid,
+                           a->fresh || node_memory_wants_fresh(n, a->sid),
+                           role_committed(&n->role));
         break;
     case ROLE_READ_HISTORY:
         learner_feed_history(f, a->sid, a->tag, a->zxid, role_committed(&n->role));

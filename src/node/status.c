@@ -289,6 +289,7 @@ struct serve_facts *status_facts(struct node *n)
     n->status.facts.init_ms = n->storage.init_ms;
     n->status.facts.tree_bytes = tree_bytes(n->storage.tree);
     n->status.facts.tree_limit = node_tree_limit(n);
+    n->status.facts.tree_is_too_large = n->memory.is_outgrown;
     n->status.facts.tree_refusals = pending_refusals(n->proposer.pending);
     n->status.facts.backlog_cuts = n->quorum_port.backlog_cuts;
     n->status.facts.reset = reset;

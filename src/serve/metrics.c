@@ -141,6 +141,9 @@ static void put_own(struct prom *p, const struct serve *s, const struct serve_fa
                (double)f->tree_bytes);
     prom_gauge(p, "reeve_tree_memory_limit_bytes", "Writes cannot grow the tree beyond it.",
                (double)f->tree_limit);
+    prom_gauge(p, "reeve_tree_memory_exceeded",
+               "1: this server stays out of its ensemble, because the tree does not fit.",
+               f->tree_is_too_large);
     prom_counter(p, "reeve_tree_memory_refusals_total", "Writes refused because the tree was full.",
                  (double)f->tree_refusals);
     if (f->fsync) {

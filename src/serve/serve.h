@@ -137,6 +137,7 @@ struct serve_facts {
     int64_t uptime_ms, data_dir_size, log_dir_size, last_snap_zxid;
     int64_t fsync_slow, snap_errors, proposals;
     int64_t tree_bytes, tree_limit, tree_refusals, backlog_cuts;
+    bool tree_is_too_large;
     struct summary fsync_ns, batch_txns, snapshot_ms, prep_ns;
     const struct histogram *fsync; // of fsync_ns; NULL: unknown
     // Durations of the start and of its parts, and the number of transactions replayed from the

@@ -127,6 +127,27 @@ static void the_smallest_member_limits_the_tree(void **state)
     nrig_free(&r);
 }
 
+static void report_tree(struct nrig *r, uint32_t conn, int64_t limit, int64_t tree)
+{
+    uint8_t rest[9] = {0};
+    be64_put(rest, (uint64_t)tree);
+    nrig_send_record(r, conn, QPACKET_MEMORY, 0, &record_memory_limits,
+                     &(struct memory_limits){limit, limit, MB}, slice_of(rest, sizeof(rest)));
+}
+
+static void an_observer_limits_the_tree_only_if_it_cannot_leave(void **state)
+{
+    (void)state;
+    struct nrig *r = small_server(NULL);
+    uint32_t two = nrig_lead(r, 2), four = nrig_learner(r, 4, true, 0);
+    report_tree(r, two, 8 * MB, 0);
+    report_tree(r, four, MB, 0);
+    assert_int_equal(node_tree_limit(r->n), 8 * MB);
+    report(r, four, MB, MB);
+    assert_int_equal(node_tree_limit(r->n), MB);
+    nrig_free(&r);
+}
+
 static void a_snapshot_that_changes_overtake_is_written_again(void **state)
 {
     (void)state;
@@ -231,6 +252,38 @@ static void it_is_read_again_if_the_replacement_fails(void **state)
     nrig_free(&r);
 }
 
+static void a_voter_takes_no_tree_that_would_end_it(void **state)
+{
+    (void)state;
+    struct nrig *r = small_server(NULL);
+    nrig_elect(r, 3);
+    uint32_t leader = nrig_dialed(r, NRIG_QUORUM + 3);
+    report_tree(r, leader, 99 * MB, 20 * MB);
+    assert_true(nrig_open(r, leader));
+    report_tree(r, leader, 99 * MB, 30 * MB);
+    assert_false(nrig_open(r, leader));
+    nrig_pass(r, 1500);
+    assert_int_equal(r->n->role.run, RUN_SETTLING);
+    nrig_pass(r, 1000);
+    assert_int_equal(r->n->role.run, RUN_LOOKING);
+    nrig_free(&r);
+}
+
+static void an_observer_stays_if_the_voters_have_the_same_limit(void **state)
+{
+    (void)state;
+    struct memory m;
+    memory_init(&m, &(struct memory_settings){.total = 1024 * MB, .tree_max = 32 * MB});
+    struct memory_peer *leader = memory_add_peer(&m, 1);
+    leader->is_master = true;
+    assert_int_equal(memory_capacity(&m, true), 33 * MB);
+    memory_on_outgrown(&m, false, m.retry_at);
+    assert_int_equal(memory_capacity(&m, true), 30 * MB);
+    leader->heard.tree_limit = 32 * MB;
+    assert_true(memory_capacity(&m, true) > 768 * MB);
+    memory_fini(&m);
+}
+
 // ---- the process --------------------------------------------------------------------------------
 
 // Returns the limit, in MB like the arguments.
@@ -302,6 +355,9 @@ int main(void)
         cmocka_unit_test(a_follower_reads_no_faster_than_its_disk_writes),
         cmocka_unit_test(a_large_tree_makes_room_for_its_replacement),
         cmocka_unit_test(it_is_read_again_if_the_replacement_fails),
+        cmocka_unit_test(an_observer_limits_the_tree_only_if_it_cannot_leave),
+        cmocka_unit_test(a_voter_takes_no_tree_that_would_end_it),
+        cmocka_unit_test(an_observer_stays_if_the_voters_have_the_same_limit),
         cmocka_unit_test(a_tree_stops_when_it_takes_from_the_reserve),
         cmocka_unit_test(the_shares_never_add_up_to_more_than_the_memory),
         cmocka_unit_test(a_set_limit_and_a_broker_ignore_the_process),

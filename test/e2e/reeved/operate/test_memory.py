@@ -72,6 +72,26 @@ def test_the_smallest_server_limits_the_tree(make_ensemble):
     e.wait_equal()
 
 
+@pytest.mark.parametrize("restarts", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_a_small_observer_leaves_and_returns(make_ensemble, restarts):
+    e = start(make_ensemble, [512, 512, 512, 96], "RRRRo", snapCount=50)
+    paths = [f"/{i}" for i in range(110)]
+    with ensemble.connect(e[3]) as c:
+        reader = ensemble.connect(e[4])
+        for path in paths:
+            c.create(path, bytes(1_000_000))
+        ensemble.wait_for(lambda: "the tree does not fit" in e[4].stderr_text(), 30)
+        with pytest.raises((OSError, zk.Closed)):
+            reader.ping()
+        reader.drop()
+        if restarts:
+            e[4].kill()
+            e[4].start()
+        delete(c, paths[10:])
+    e.wait_serving(timeout_s=60)
+    e.wait_equal()
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("kind", ["data", "as"])
 @pytest.mark.parametrize("shape", [{"batch": 5000}, {"batch": 5000, "flags": zk.EPHEMERAL},
