@@ -62,8 +62,8 @@ def test_the_smallest_server_limits_the_tree(make_ensemble):
         ensemble.wait_for(lambda: "SystemError: server 1 allows" in e[3].stderr_text(), 30)
         e[1].kill()
         assert c.err(zk.CREATE, zk.create_request("/more", data * 2)) == SYSTEMERROR
-        for _ in range(600):        # more than the leader keeps in memory
-            c.set(paths[0], b"")
+        for _ in range(200):        # more than the leader keeps in memory
+            c.set(paths[0], data)
         e[1].start()
         e.wait_serving()
         ensemble.wait_for(lambda: "received and installed" in e[1].stderr_text(), 30)
@@ -75,7 +75,7 @@ def test_the_smallest_server_limits_the_tree(make_ensemble):
 @pytest.mark.parametrize("restarts", [False, pytest.param(True, marks=pytest.mark.long)])
 def test_a_small_observer_leaves_and_returns(make_ensemble, restarts):
     e = start(make_ensemble, [512, 512, 512, 96], "RRRRo", snapCount=50)
-    paths = [f"/{i}" for i in range(110)]
+    paths = [f"/{i}" for i in range(110 if restarts else 55)]
     with ensemble.connect(e[3]) as c:
         reader = ensemble.connect(e[4])
         for path in paths:
@@ -203,11 +203,12 @@ def test_a_snapshot_reuses_the_memory_of_the_tree_that_it_replaces(make_ensemble
     e = start(make_ensemble, [256] * 3, snapshotSizeFactor=-1, snapCount=500)
     many = zk.multi_request([(zk.CREATE, zk.create_request("/", flags=zk.SEQUENTIAL))] * 15_000)
     with ensemble.connect(e[3]) as c:
+        c.set("/", bytes(20_000))
         while c.call(zk.MULTI, many).body.startswith(zk.i32(zk.CREATE)):
             pass
         e[1].kill()
         for _ in range(700):
-            c.set("/", b"")
+            c.set("/", bytes(20_000))
     e[1].start()
     e.wait_serving(timeout_s=120)
     assert "received and installed" in e[1].stderr_text()
