@@ -70,7 +70,7 @@ static void set_claim(struct budget *b, struct conn *c, struct budget_claim *cla
 {
     b->freed = b->freed || bytes < claim->bytes;
     if (claim == &c->use.response && claim->bytes && !bytes && !c->use.progress_at.ns) {
-        c->use.speed = SPEED_FAST; // it was done before a probe saw it
+        c->use.quick += c->use.quick < INT32_MAX; // it was done before a probe saw it
     }
     b->claimed[claim->share] -= claim->bytes;
     *claim = (struct budget_claim){bytes, (uint8_t)share};
@@ -205,7 +205,7 @@ static bool take(struct serve *s, struct conn *c, enum budget_share kind, enum b
     struct budget_claim *claim = kind == SHARE_RESPONSES ? &c->use.response : &c->use.request;
     size_t room = room_in(b, from, claim);
     bool fits = from == SHARE_RESERVE
-                    ? bytes <= room / 2 && !(kind == SHARE_RESPONSES && c->use.speed == SPEED_SLOW)
+                    ? bytes <= room / 2 && !(kind == SHARE_RESPONSES && c->use.quick < 0)
                     : bytes <= room || room == size_of(b, from);
     if (!fits || (kind == SHARE_REQUESTS && throttle_is_crammed(&s->throttle))) {
         return false;
@@ -281,7 +281,7 @@ static void grant_all(struct serve *s)
              slot && b->claimed[SHARE_RESERVE] < size_of(b, SHARE_RESERVE) / 2;) {
             const struct conn *c = conn_at(&s->conns, slot);
             slot = c->wait_prev;
-            if (!grant(s, c->slot, kind, SHARE_RESERVE) && c->use.speed != SPEED_SLOW) {
+            if (!grant(s, c->slot, kind, SHARE_RESERVE) && c->use.quick >= 0) {
                 break;
             }
         }
@@ -316,7 +316,7 @@ static bool stalls(struct serve *s, struct conn *c)
         u->progress_at = c->heard = s->now; // its pings are not read while its output is full
         mode_touch(s, c);
     }
-    u->speed = reads_slowly(s, c) ? SPEED_SLOW : u->speed;
+    u->quick = reads_slowly(s, c) ? -1 : u->quick;
     return mono_diff_ms(s->now, u->progress_at) >=
            (u->moved ? BUDGET_STALL_AGAIN_MS : BUDGET_STALL_MS);
 }
@@ -336,8 +336,7 @@ static bool is_wanted(const struct serve *s, const struct budget_claim *claim)
 // Libraries give up after two thirds of the session timeout. Slow readers come last.
 static bool is_overdue(const struct serve *s, const struct conn *c)
 {
-    return mono_diff_ms(s->now, c->use.need_at) >=
-           c->timeout_ms / (c->use.speed == SPEED_SLOW ? 2 : 4);
+    return mono_diff_ms(s->now, c->use.need_at) >= c->timeout_ms / (c->use.quick < 0 ? 2 : 4);
 }
 
 // The slow reader that began last, among those that keep `bytes` from finding room. NULL: none.
@@ -374,15 +373,15 @@ static bool make_room(struct serve *s, struct conn *c)
     return true;
 }
 
-// The overdue read with the best claim. That is one of a client that is known to read fast, and
-// then the newest, as for the reserve.
+// The client with the most quick responses comes first, because the kernel's buffers make the first
+// few of any client look quick. Among equals it is the newest, as for the reserve.
 static struct conn *find_overdue(struct serve *s)
 {
     struct conn *best = NULL;
     for (uint32_t slot = s->waiting[WAIT_RESPONSE].last; slot;) {
         struct conn *c = conn_at(&s->conns, slot);
         slot = c->wait_prev;
-        if (is_overdue(s, c) && (!best || c->use.speed > best->use.speed)) {
+        if (is_overdue(s, c) && (!best || c->use.quick > best->use.quick)) {
             best = c;
         }
     }

@@ -39,8 +39,6 @@ enum {
 
 enum budget_share { SHARE_RESPONSES, SHARE_REQUESTS, SHARE_RESERVE, SHARES };
 
-enum budget_speed { SPEED_SLOW = -1, SPEED_UNKNOWN, SPEED_FAST };
-
 struct budget_claim {
     size_t bytes;
     uint8_t share; // enum budget_share
@@ -52,14 +50,14 @@ struct budget_use {
     size_t kept;       // the most output that env has kept since all was sent
     size_t identities; // bytes
     struct budget_claim response, request;
-    size_t need;             // the size of the response for which its next read waits; 0: none
-    struct mono need_at;     // when that read began to wait
-    bool granted;            // `response` includes `need`
-    bool waited;             // it has waited, and has had requests to be served ever since
-    bool moved;              // it has made progress with its present claims
-    enum budget_speed speed; // at which it has read its last large responses
-    bool cut;                // its memory is freed
-    int64_t position;        // bytes that it had moved at progress_at
+    size_t need;         // the size of the response for which its next read waits; 0: none
+    struct mono need_at; // when that read began to wait
+    bool granted;        // `response` includes `need`
+    bool waited;         // it has waited, and has had requests to be served ever since
+    bool moved;          // it has made progress with its present claims
+    int32_t quick;       // its last claims for responses that ended quickly; -1: it reads slowly
+    bool cut;            // its memory is freed
+    int64_t position;    // bytes that it had moved at progress_at
     struct mono progress_at; // 0: it is not observed
     struct mono observed_at; // when the observation began
 };
