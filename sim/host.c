@@ -6,6 +6,7 @@
 #include "node/node.h"
 #include "sim/tamper.h"
 #include "sim/world.h"
+#include "wire/members.h"
 
 enum { STOP_MAX_S = 25, LONG_PAUSE_MS = 1000 };
 
@@ -124,6 +125,16 @@ struct env_event host_event(const struct host *h, enum env_event_type type)
     return (struct env_event){.type = type, .now = h->env.now, .wall = h->env.wall};
 }
 
+static void hand_over(struct host *h)
+{
+    const struct members *m = node_members(h->node);
+    if (m && rng_below(&h->w->rng, 2)) {
+        (void)node_transfer(h->node, m->servers[rng_below(&h->w->rng, m->n)].sid);
+    } else {
+        (void)node_hand_over(h->node);
+    }
+}
+
 static void deliver(struct host *h, const struct inbox_item *it)
 {
     struct env_event ev;
@@ -144,7 +155,7 @@ static void deliver(struct host *h, const struct inbox_item *it)
     case INBOX_HAND_OVER:
         ev = host_event(h, ENV_TIMER);
         h->program->step(h, &ev);
-        (void)node_hand_over(h->node);
+        hand_over(h);
         break;
     case INBOX_DIAL_FAILED:
         host_deliver_dial_failed(h, it);

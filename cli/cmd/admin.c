@@ -18,7 +18,7 @@ enum { TIMEOUT_MS = 60 * 1000 }; // a snapshot takes its time
 // These change something, and the server wants POST for them.
 static bool is_posted(const char *command)
 {
-    static const char *const posted[] = {"resign", "drain", "resume", "restore"};
+    static const char *const posted[] = {"resign", "drain", "resume", "restore", "transfer"};
     for (size_t i = 0; i < sizeof(posted) / sizeof(posted[0]); i++) {
         if (strcmp(command, posted[i]) == 0) {
             return true;
@@ -28,19 +28,21 @@ static bool is_posted(const char *command)
 }
 
 // The identity is the one of --auth, or the address of this machine. False: it is too long.
-static bool write_request(const struct cli *c, const char *command, const char *host,
-                          struct words4 *q)
+static bool write_request(const struct cli *c, const char *command, const char *to,
+                          const char *host, struct words4 *q)
 {
     const char *auth = c->opt.auth_n ? c->opt.auth[0] : "ip:";
     size_t scheme = strcspn(auth, ":");
     bool bare = auth[scheme + 1] == '\0';
     bool snapshot = strcmp(command, "snapshot") == 0 || strcmp(command, "snap") == 0;
-    int n =
-        snprintf(q->request, sizeof(q->request),
-                 "%s /commands/%s%s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n"
-                 "Authorization: %.*s%s%s\r\nContent-Length: 0\r\n\r\n",
-                 is_posted(command) ? "POST" : "GET", command, snapshot ? "?streaming=false" : "",
-                 host, (int)scheme, auth, bare ? "" : " ", auth + scheme + 1);
+    int n = snprintf(q->request, sizeof(q->request),
+                     "%s /commands/%s%s%s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n"
+                     "Authorization: %.*s%s%s\r\nContent-Length: 0\r\n\r\n",
+                     is_posted(command) ? "POST" : "GET", command,
+                     snapshot ? "?streaming=false"
+                     : to     ? "?to="
+                              : "",
+                     to ? to : "", host, (int)scheme, auth, bare ? "" : " ", auth + scheme + 1);
     return n < (int)sizeof(q->request);
 }
 
@@ -104,6 +106,12 @@ int cmd_admin(struct cli *c, const struct args *a)
     if (strcspn(a->arg[0], " \r\n") != strlen(a->arg[0])) {
         return cli_usage(c, "\"%s\" is no command", a->arg[0]);
     }
+    const char *to = args_value(a, "to");
+    int64_t sid;
+    if (strcmp(a->arg[0], "transfer") == 0 ? !to || !parse_i64(to, 0, INT64_MAX, &sid)
+                                           : to != NULL) {
+        return cli_usage(c, "the next leader is named as in: admin --to 3 transfer");
+    }
     if (a->n < 2 && check_default_host(c) != CLI_OK) {
         return CLI_USAGE;
     }
@@ -112,7 +120,7 @@ int cmd_admin(struct cli *c, const struct args *a)
     if (words4_servers(host, &q.to, 1) != 1) {
         return cli_usage(c, "\"%s\" is no host:port", at);
     }
-    if (!write_request(c, a->arg[0], host, &q)) {
+    if (!write_request(c, a->arg[0], to, host, &q)) {
         return cli_usage(c, "the command or the identity is too long");
     }
     int code = CLI_INTERRUPTED;

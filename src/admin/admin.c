@@ -10,6 +10,7 @@
 #include "admin/health.h"
 #include "base/json.h"
 #include "base/prometheus.h"
+#include "base/slice_text.h"
 #include "http/guard.h"
 #include "limits.h"
 #include "tree/access.h"
@@ -170,6 +171,33 @@ void admin_fmt_maintain(const char *why_not, struct admin_reply *reply)
     say_end(reply, why_not ? 409 : 200, slice_str(reply->command), why_not);
 }
 
+static void ask_for_transfer(struct slice query, struct slice name, struct admin_reply *reply)
+{
+    struct buf to = {0};
+    if (http_param(query, "to", &to) && slice_number(buf_slice(&to), INT64_MAX, &reply->to)) {
+        reply->then = ADMIN_TRANSFER;
+    } else {
+        say_end(reply, 400, name, "This command needs the id of the next leader, as in ?to=3");
+    }
+    buf_fini(&to);
+}
+
+void admin_fmt_transfer(int64_t leader, const char *failure, struct admin_reply *reply)
+{
+    struct json j = {.b = &reply->body};
+    if (failure) {
+        say_end(reply, 409, SLICE_LIT("transfer"), failure);
+        return;
+    }
+    reply->status = 200;
+    reply->type = json_type;
+    json_begin_object(&j, NULL);
+    json_int(&j, "leader_id", leader);
+    json_text(&j, "command", SLICE_LIT("transfer"));
+    json_put_null(&j, "error");
+    json_object_end(&j);
+}
+
 static void answer_command(const struct command *c, const struct admin_view *v, struct slice query,
                            struct admin_reply *reply)
 {
@@ -212,6 +240,8 @@ static void run_command(struct admin *a, const struct admin_view *v, const struc
         say_end(reply, 503, name, "This command is turned off by admin.listPaths.enabled=false");
     } else if (c->action == COMMAND_MAINTAIN && !v->cfg->admin_maintenance) {
         say_end(reply, 503, name, "This command is turned off by admin.maintenance.enabled=false");
+    } else if (slice_eq_str(name, "transfer")) {
+        ask_for_transfer(r->query, name, reply);
     } else if (c->action == COMMAND_MAINTAIN) {
         reply->then = ADMIN_MAINTAIN;
         reply->command = c->names[0];

@@ -22,12 +22,14 @@ enum admin_then {
     ADMIN_SNAPSHOT, // take a snapshot, and send its file if `stream`
     ADMIN_RESTORE,  // take the snapshot in the request's body as the new state
     ADMIN_MAINTAIN, // carry out `command`: resign, drain or resume
+    ADMIN_TRANSFER, // hand the leadership to the server `to`
     ADMIN_TALK      // give `body` to struct serve as the bytes of a client
 };
 
 struct admin_reply {
     enum admin_then then;
     const char *command;
+    int64_t to;
     bool stream;
     int status;
     const char *type;
@@ -55,5 +57,7 @@ void admin_fmt_talk(struct slice heard, struct admin_reply *reply);
 void admin_fmt_snapshot(int64_t zxid, uint64_t bytes, bool stream, struct admin_reply *reply);
 // The reply to ADMIN_RESTORE. zxid -1: it has failed.
 void admin_fmt_restore(int64_t zxid, const char *error, struct admin_reply *reply);
+// The reply to ADMIN_TRANSFER. NULL: that server leads.
+void admin_fmt_transfer(int64_t leader, const char *failure, struct admin_reply *reply);
 // The reply to ADMIN_MAINTAIN. NULL: it has begun.
 void admin_fmt_maintain(const char *why_not, struct admin_reply *reply);

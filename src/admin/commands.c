@@ -502,6 +502,11 @@ static void put_resign(struct answer *a)
     (void)a;
 }
 
+static void put_transfer(struct answer *a)
+{
+    (void)a;
+}
+
 static void put_drain(struct answer *a)
 {
     (void)a;

@@ -24,6 +24,12 @@ static const char *check_quorum(const struct admin_view *v, char why[128])
                                                    : NULL;
 }
 
+static const char *check_peers(const struct admin_view *v, char why[128])
+{
+    (void)why;
+    return v->is_unreachable ? "no other voter can connect to its quorum and election ports" : NULL;
+}
+
 static const char *check_clients(const struct admin_view *v, char why[128])
 {
     (void)why;
@@ -52,11 +58,9 @@ static const struct {
     const char *name;
     bool live; // also checked by /livez
     const char *(*check)(const struct admin_view *v, char why[128]);
-} checks[] = {{"ping", true, check_ping},
-              {"quorum", false, check_quorum},
-              {"clients", false, check_clients},
-              {"lag", false, check_lag},
-              {"disk", false, check_disk}};
+} checks[] = {{"ping", true, check_ping},    {"quorum", false, check_quorum},
+              {"peers", false, check_peers}, {"clients", false, check_clients},
+              {"lag", false, check_lag},     {"disk", false, check_disk}};
 
 // Whether the query has exclude=<name>, once or more.
 static bool is_excluded(struct slice query, const char *name)

@@ -29,5 +29,6 @@ struct admin_view {
     bool log_slow;  // so much waits for its disk that writes are held back
     int64_t lag_ms; // how long a transaction has been waiting for its commit
 
+    bool is_unreachable;    // no other voter has been able to dial it
     const char *no_restore; // why a restore is refused now; NULL: it is not
 };

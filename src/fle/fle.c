@@ -348,13 +348,13 @@ static void come_forward(struct fle *f, struct mono now)
 static void choose_candidate(struct fle *f, const struct fle_event *ev, struct fle_vote *own)
 {
     const struct fle_vote *successor = ev->start.successor;
-    if (own->leader != f->settings.sid || own->zxid == -1 || !needs_others(f)) {
+    if (own->leader != f->settings.sid || own->zxid == -1) {
         return;
     }
     if (successor && members_is_voter(f->committed, successor->leader) &&
         fle_beats(f, successor, own)) {
         *own = *successor;
-    } else if (ev->start.stands_back) {
+    } else if (ev->start.stands_back && needs_others(f)) {
         f->stands_back = true;
         own->leader = MEMBERS_NOBODY;
     }

@@ -30,8 +30,9 @@ struct backlog {
     size_t learners;                 // with a line
     int64_t spent_us;                // on preparing and applying in this round
     int64_t in_flight_us, in_flight; // on the proposals that are not applied yet; their number
-    bool is_held; // the proposals in flight, or the log, have used up their memory
-    bool skipped; // the lines were not served in the last round
+    bool is_held;   // the proposals in flight, or the log, have used up their memory
+    bool is_paused; // for a transfer of the leadership
+    bool skipped;   // the lines were not served in the last round
 };
 
 void backlog_fini(struct backlog *b);                // drops all requests; it can be used again
@@ -59,7 +60,8 @@ static inline void backlog_on_in_flight(struct backlog *b, int64_t left)
 
 static inline bool backlog_is_busy(const struct backlog *b)
 {
-    return b->is_held || b->spent_us >= BACKLOG_ROUND_US || b->in_flight_us >= BACKLOG_IN_FLIGHT_US;
+    return b->is_held || b->is_paused || b->spent_us >= BACKLOG_ROUND_US ||
+           b->in_flight_us >= BACKLOG_IN_FLIGHT_US;
 }
 
 // Then the lines are served regardless of time. Only clients that disconnect without waiting for
@@ -71,8 +73,8 @@ static inline bool backlog_overflows(const struct backlog *b)
 
 static inline bool backlog_wants_turn(const struct backlog *b)
 {
-    return b->first &&
-           ((!b->is_held && b->in_flight_us < BACKLOG_IN_FLIGHT_US) || backlog_overflows(b));
+    return b->first && ((!b->is_held && !b->is_paused && b->in_flight_us < BACKLOG_IN_FLIGHT_US) ||
+                        backlog_overflows(b));
 }
 
 // The part of backlog_put() for a leader that is busy.

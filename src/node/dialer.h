@@ -10,7 +10,7 @@
 #include "env.h"
 #include "wire/members.h"
 
-#define DIAL_QUORUM ((uint64_t)1 << 63) // is set in the ids of these dials and no others
+#define DIAL_QUORUM ((uint64_t)1 << 63) // is set in the ids of all dials of the quorum port
 
 struct dialer {
     struct env *env;

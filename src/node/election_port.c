@@ -16,6 +16,9 @@ struct election_port {
     struct links *links;
     struct poll poll;
     struct probation probation;
+    bool is_unreachable, has_successor;
+    struct fle_vote successor;
+    uint64_t answered; // a set of voters, as in probation.h
     struct peer_auths auths;
     struct members *members; // a copy of the committed ones
     uint16_t port;           // where it should listen
@@ -168,6 +171,7 @@ static void deliver(struct election_port *e, uint32_t conn, int64_t sid, struct 
     if (note.state == NOTE_LOOKING && note.zxid != -1) { // Apache's servers answer no poll
         note_stance(e, sid, POLL_READY, -1);
     }
+    e->answered |= probation_bit(e->members, sid);
     probation_on_note(&e->probation, e->members, sid, &note);
     step_fle(e, (struct fle_event){.type = FLE_NOTE, .note = {.sid = sid, .note = &note}});
 }
@@ -326,10 +330,13 @@ void election_port_set_members(struct election_port *e, const struct members *co
 
 void election_port_look(struct election_port *e, int64_t last_zxid, int64_t current_epoch)
 {
-    step_fle(e, (struct fle_event){.type = FLE_START,
-                                   .start = {.last_zxid = last_zxid,
-                                             .current_epoch = current_epoch,
-                                             .stands_back = e->probation.stands_back}});
+    step_fle(e, (struct fle_event){
+                    .type = FLE_START,
+                    .start = {.last_zxid = last_zxid,
+                              .current_epoch = current_epoch,
+                              .stands_back = e->probation.stands_back || e->is_unreachable,
+                              .successor = e->has_successor ? &e->successor : NULL}});
+    e->has_successor = false;
 }
 
 void election_port_set_leader(struct election_port *e, int64_t leader, int64_t zxid)
@@ -358,6 +365,28 @@ static void ask(struct election_port *e, uint64_t voters, bool is_deaf)
             step_fle(e, (struct fle_event){.type = FLE_ASK, .ask = {sid, is_deaf}});
         }
     }
+}
+
+void election_port_ask_all(struct election_port *e)
+{
+    e->answered = 0;
+    ask(e, UINT64_MAX, false);
+}
+
+bool election_port_has_answered(const struct election_port *e, int64_t sid)
+{
+    return e->answered & probation_bit(e->members, sid);
+}
+
+void election_port_set_unreachable(struct election_port *e, bool is_unreachable)
+{
+    e->is_unreachable = is_unreachable;
+}
+
+void election_port_name_successor(struct election_port *e, const struct fle_vote *vote)
+{
+    e->has_successor = true;
+    e->successor = *vote;
 }
 
 const char *election_port_tick_probation(struct election_port *e,

@@ -47,6 +47,12 @@ void election_port_set_leader(struct election_port *e, int64_t leader, int64_t z
 // The role is over, and the next search begins later.
 void election_port_be_quiet(struct election_port *e);
 void election_port_established(struct election_port *e, int64_t epoch);
+// These two hold for the next search.
+void election_port_set_unreachable(struct election_port *e, bool is_unreachable);
+void election_port_name_successor(struct election_port *e, const struct fle_vote *vote);
+// Sends a question to each voter, which also replaces connections that no longer work.
+void election_port_ask_all(struct election_port *e);
+bool election_port_has_answered(const struct election_port *e, int64_t sid); // since then
 // Once per tick until the role serves. Returns why the role must end, or NULL.
 const char *election_port_tick_probation(struct election_port *e,
                                          const struct probation_facts *facts);

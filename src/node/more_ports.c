@@ -88,7 +88,7 @@ static void try_to_listen(struct more_ports *p, struct more_address *a, enum own
     }
 }
 
-void more_ports_on_time(struct more_ports *p, bool leads)
+void more_ports_on_time(struct more_ports *p, bool quorum_is_open)
 {
     for (size_t i = 0; i < p->n; i++) {
         struct more_address *a = &p->v[i];
@@ -97,7 +97,7 @@ void more_ports_on_time(struct more_ports *p, bool leads)
         }
         own_host_on_time(&a->host);
         try_to_listen(p, a, OWN_ELECTION);
-        if (leads) {
+        if (quorum_is_open) {
             try_to_listen(p, a, OWN_QUORUM);
         } else {
             close_port(p, a, OWN_QUORUM);

@@ -136,7 +136,8 @@ static void on_role_event(struct node *n, const struct work *w)
         backlog_forget(&n->backlog, w->event->sid);
         proposer_forget_renewals(&n->proposer, w->event->sid);
     }
-    if (w->event->type == ROLE_IN_PACKET && node_memory_on_packet(n, w)) {
+    if (w->event->type == ROLE_IN_PACKET &&
+        (node_memory_on_packet(n, w) || node_transfer_on_packet(n, w))) {
         return;
     }
     if (node_roster_on_peer(n, w) || node_lease_on_peer(n, w)) {
@@ -320,6 +321,9 @@ static void run_admin_reply(struct node *n, const struct http_request *r, struct
         admin_fmt_maintain(node_maintain(n, reply->command), reply);
         admin_reply_send(reply, n->admin.http, r->conn, 0);
         break;
+    case ADMIN_TRANSFER:
+        node_transfer_for_http(n, r->conn, reply->to);
+        break;
     case ADMIN_TALK:
         clients_talk(&n->clients, r->conn, &r->peer, buf_slice(&reply->body));
         node_run(n);
@@ -345,6 +349,7 @@ static void on_admin_conn(struct node *n, const struct env_event *ev)
     if (ev->type == ENV_CLOSED) {
         clients_end_talk(&n->clients, ev->conn);
         restorer_on_closed(&n->restorer, ev->conn);
+        n->transfer.has_http &= n->transfer.http != ev->conn;
     }
     http_on_env(n->admin.http, ev);
     run_admin_requests(n);
@@ -776,6 +781,8 @@ void node_turn(struct node *n)
     node_poll_turn(n);
     node_roster_turn(n);
     node_continue_handover(n);
+    node_transfer_turn(n);
+    node_election_turn(n);
     node_memory_turn(n);
     node_look_after_role(n);
     backlog_on_in_flight(&n->backlog,

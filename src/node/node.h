@@ -28,6 +28,12 @@ struct env_reader node_reader(const struct node *n);
 bool node_stopped(const struct node *n, bool *failed);
 // Begins to hand the leadership over. Returns NULL, or the reason for a refusal.
 const char *node_hand_over(struct node *n);
+// The same for a named successor, on any server. node_turn() must follow. The transfer can still
+// fail; node_transfer_failure() then returns the reason, until the next one begins.
+const char *node_transfer(struct node *n, int64_t to);
+const char *node_transfer_failure(const struct node *n);
+// Whether it is a follower that no other voter has been able to dial.
+bool node_is_unreachable(const struct node *n);
 
 // Where it serves clients in plaintext and with TLS, after node_new. Port 0: it does not.
 const struct net_addr *node_client_addr(const struct node *n);

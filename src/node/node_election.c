@@ -45,3 +45,39 @@ void node_election_tick(struct node *n)
         tick_probation(n);
     }
 }
+
+// ---- whether this server can be dialed ----------------------------------------------------------
+
+bool node_leader_knows_reach(const struct node *n)
+{
+    return n->role.learner && n->role.serving && !n->role.over &&
+           learner_leader_flags(n->role.learner) & QPACKET_KNOWS_REACH;
+}
+
+static bool is_checked(const struct node *n)
+{
+    return n->role.run == RUN_FOLLOWING && node_leader_knows_reach(n) &&
+           members_is_voter(n->membership.committed, n->membership.sid);
+}
+
+void node_election_turn(struct node *n)
+{
+    if (!n->member) {
+        return;
+    }
+    struct reach *r = &n->quorum_port.reach;
+    if (is_checked(n)) {
+        quorum_port_ask_for_dials(&n->quorum_port);
+    } else if (role_leads(&n->role)) {
+        reach_on_dialed_in(r);
+    } else if (n->role.serving && !n->role.over) {
+        r->echoes = 0; // under this leader it cannot know
+    }
+    election_port_set_unreachable(n->election_port, r->echoes >= REACH_DOUBTFUL);
+}
+
+bool node_is_unreachable(const struct node *n)
+{
+    const struct reach *r = &n->quorum_port.reach;
+    return is_checked(n) && (!r->was_dialed || r->echoes == REACH_FAILED);
+}

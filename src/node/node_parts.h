@@ -9,6 +9,7 @@
 //   node_lease.c when clients are served
 //   node_poll.c  when a silent leader is left, and when clients are sent to other servers
 //   node_election.c  gives up an elected server that cannot be reached
+//   node_transfer.c  hands the leadership to a named server
 //   node_keep.c  keeps the connections of clients from one role to the next
 //   node_renew.c renews the session of a client that reconnects
 //   node_memory.c  the shares of the memory, and the limit of the tree
@@ -45,6 +46,7 @@
 #include "node/role.h"
 #include "node/status.h"
 #include "node/storage.h"
+#include "node/transfer.h"
 #include "node/work.h"
 #include "sasl/kerberos.h"
 #include "zab/lease.h"
@@ -127,6 +129,7 @@ struct node {
     struct admin_port admin;
     struct restorer restorer;
     struct handover handover;
+    struct transfer transfer;
 
     bool member; // of an ensemble; a server that stands alone has none of these
     struct membership membership;
@@ -199,6 +202,13 @@ void node_lease_check(struct node *n);
 // node_election.c
 void node_election_tick(struct node *n);
 bool node_log_hangs(const struct node *n);
+void node_election_turn(struct node *n);
+bool node_leader_knows_reach(const struct node *n); // and this server is its serving learner
+
+// node_transfer.c
+void node_transfer_for_http(struct node *n, uint32_t conn, int64_t to); // responds, now or later
+bool node_transfer_on_packet(struct node *n, const struct work *event); // as node_lease_on_peer()
+void node_transfer_turn(struct node *n);
 
 // node_poll.c
 int64_t node_patience_ms(const struct node *n); // for the answer of another server

@@ -57,7 +57,7 @@ void node_poll_send(struct node *n, int64_t sid, bool is_question)
 void node_poll_on_close(struct node *n, uint32_t conn)
 {
     const struct peer_conn *c = peers_of_conn(&n->quorum_port.peers, conn);
-    if (!c->closing) {
+    if (!c->closing && !c->is_probe) {
         bool is_master = n->role.learner && !c->observer;
         election_port_on_close(n->election_port, is_master ? n->quorum_port.master : c->sid);
     }

@@ -233,8 +233,9 @@ void node_end_role(struct node *n, const char *why)
     if (!role_exists(&n->role)) {
         return; // two parts found a reason at the same time
     }
-    bool expected =
-        n->state != NODE_RUNNING || n->handover.begun || m->restart || m->named != MEMBERS_NOBODY;
+    bool expected = n->state != NODE_RUNNING || n->handover.begun ||
+                    n->transfer.phase == TRANSFER_PAUSES || m->restart ||
+                    m->named != MEMBERS_NOBODY;
     node_keep_clients(n);
     learner_feed_end(&n->learner_feed);
     quorum_port_end(&n->quorum_port);
@@ -416,7 +417,8 @@ void node_look_after_role(struct node *n)
     }
     quorum_port_on_time(&n->quorum_port);
     own_host_on_time(&n->own_host);
-    more_ports_on_time(&n->more_ports, n->role.run == RUN_LEADING);
+    more_ports_on_time(&n->more_ports,
+                       n->role.run == RUN_LEADING || n->quorum_port.reach.awaits_dial);
     election_port_on_time(n->election_port);
     if (election_port_gave_up(n->election_port)) {
         node_give_up(n, "the election port cannot be opened, and electionPortBindRetry allows no "

@@ -23,6 +23,7 @@ static void send_learner_info(struct node *n, int64_t sid, struct zab_packet k)
     k.suspicion_ms = (int32_t)n->lease.s.timeout_ms;
     k.flags = QPACKET_KNOWS_FLAGS | (serve_kept(n->clients.serve) ? QPACKET_WANTS_LOG : 0);
     k.flags |= n->reports.has_all_proposals ? 0 : QPACKET_FORGOT_PROPOSALS;
+    k.flags |= QPACKET_KNOWS_REACH;
     quorum_port_send(&n->quorum_port, sid, &k, SLICE_NULL);
 }
 
@@ -32,6 +33,7 @@ static void send_uptodate(struct node *n, int64_t sid, struct zab_packet k)
              (uint64_t)role_committed(&n->role));
     k.flags = role_records_renewals(&n->role) ? QPACKET_RECORDS_RENEWALS : 0;
     k.flags |= n->reports.may_lack_renewals ? QPACKET_FORGOT_PROPOSALS : 0;
+    k.flags |= n->role.leader ? QPACKET_KNOWS_REACH : 0;
     quorum_port_send(&n->quorum_port, sid, &k, SLICE_NULL);
 }
 

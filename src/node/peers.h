@@ -25,6 +25,9 @@ struct peer_conn {
     bool closing, paused;
     bool observer;        // it came in on observerMasterPort
     bool knows_flags;     // its first packet had QPACKET_KNOWS_FLAGS
+    bool knows_reach;     // and QPACKET_KNOWS_REACH
+    bool awaits_dial;     // it has sent REACH, and has not been dialed yet
+    bool is_probe;        // it carries only a REACH
     bool reports;         // it is a learner that is asked for reports on its sessions
     uint8_t epochs_saved; // by this learner: 1 with its ACKEPOCH, 2 with its first ACK
     bool told;            // the role knows that it has ended

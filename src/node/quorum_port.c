@@ -21,6 +21,9 @@ void quorum_port_init(struct quorum_port *p, struct env *env, const struct confi
     *p = (struct quorum_port){
         .env = env, .cfg = cfg, .work = work, .disk = disk, .own = own, .sid = sid};
     p->dialer = (struct dialer){.env = env, .cfg = cfg};
+    p->reach = (struct reach){.env = env,
+                              .security = cfg->quorum_tls ? ENV_SERVERS_TLS : ENV_PLAIN,
+                              .dial_ms = (int32_t)cfg->dial_ms};
     p->rng = (struct rng){env->seed ^ 0x71706fu};
     peers_init(&p->peers, env, auth, (int32_t)cfg->dial_ms,
                (size_t)(cfg->frame_max + cfg->frame_extra));
@@ -45,6 +48,11 @@ static const struct member *find(const struct quorum_port *p, int64_t sid)
 {
     const struct member *m = members_find(p->committed, sid);
     return m || !p->last_seen ? m : members_find(p->last_seen, sid);
+}
+
+static bool is_master(const struct quorum_port *p, const struct peer_conn *c)
+{
+    return p->role == PORT_FOLLOWS && !c->observer && !c->is_probe && !c->closing;
 }
 
 static void end_role(struct quorum_port *p, const char *why)
@@ -73,6 +81,14 @@ static void listen_as_leader(struct quorum_port *p)
         if (!p->listening) {
             end_role(p, "the quorum port could not be opened");
         }
+    }
+}
+
+static void stop_listening(struct quorum_port *p)
+{
+    if (p->listening) {
+        p->env->ops->unlisten(p->env, p->listener);
+        p->listening = false;
     }
 }
 
@@ -122,10 +138,8 @@ void quorum_port_end(struct quorum_port *p)
 {
     p->role = PORT_IDLE;
     dialer_end(&p->dialer);
-    if (p->listening) {
-        p->env->ops->unlisten(p->env, p->listener);
-        p->listening = false;
-    }
+    reach_end_role(&p->reach);
+    stop_listening(p);
     for (struct peer_conn *c = p->peers.first; c; c = c->next) {
         peers_close(&p->peers, c);
         c->told = true; // its end is nothing to the next role
@@ -148,6 +162,74 @@ bool quorum_port_has_quorum(const struct quorum_port *p)
         }
     }
     return quorum_reached(&quorum, &there);
+}
+
+// ---- whether a follower can be dialed -----------------------------------------------------------
+
+static void send_reach(struct peer_conn *c, int64_t sid)
+{
+    if (c) {
+        qpacket_put(peers_out(c), QPACKET_REACH, sid, SLICE_NULL);
+    }
+}
+
+void quorum_port_ask_for_dials(struct quorum_port *p)
+{
+    if (!reach_take_request(&p->reach)) {
+        return;
+    }
+    if (!p->listening && p->own->known) {
+        uint16_t port = find(p, p->sid)->addrs[0].quorum_port;
+        p->listening = own_host_listen(p->own, OWN_QUORUM, port, &p->listener) == ERR_OK;
+    }
+    send_reach(peers_of_sid(&p->peers, p->leader), p->sid);
+}
+
+static void on_reach(struct quorum_port *p, struct peer_conn *from, int64_t sid)
+{
+    bool leads = p->role == PORT_LEADS;
+    from->awaits_dial = sid == from->sid;
+    if (from->observer || !members_is_voter(p->committed, sid) || (leads && sid != from->sid)) {
+        return;
+    }
+    if (sid == p->sid) {
+        reach_on_echo(&p->reach);
+        return;
+    }
+    reach_dial(&p->reach, find(p, sid));
+    for (struct peer_conn *c = p->peers.first; leads && c; c = c->next) {
+        if (c->knows_reach && c->is_paced && members_is_voter(p->committed, c->sid)) {
+            send_reach(c, sid);
+        }
+    }
+}
+
+// The other side closes the connection, so that an authentication can finish first.
+static void on_probe_dial(struct quorum_port *p, const struct env_event *ev)
+{
+    int64_t sid = reach_on_dial(&p->reach, p->committed, ev);
+    if (ev->type != ENV_DIALED) {
+        return;
+    }
+    struct peer_conn *c = peers_add(&p->peers, ev->conn, PEER_UNKNOWN);
+    c->is_probe = true;
+    c->deadline = mono_add_ms(p->env->now, p->cfg->dial_ms);
+    if (sid == MEMBERS_NOBODY) {
+        peers_close(&p->peers, c);
+    } else {
+        peer_auths_begin(&p->peers.auths, ev->conn, true, find(p, sid), false);
+        send_reach(c, sid);
+    }
+}
+
+static void on_probe(struct quorum_port *p, struct peer_conn *c, const struct qpacket *k)
+{
+    if (k->type == QPACKET_REACH && k->zxid == p->sid && p->reach.awaits_dial) {
+        reach_on_dialed_in(&p->reach);
+        stop_listening(p);
+        send_reach(peers_of_sid(&p->peers, p->leader), REACH_DONE);
+    }
+    peers_close(&p->peers, c);
 }
 
 // ---- packets in ---------------------------------------------------------------------------------
@@ -188,6 +270,7 @@ static bool introduce(struct quorum_port *p, struct peer_conn *c, const struct q
     }
     peers_name(&p->peers, c, sid);
     c->knows_flags = qpacket_get_flags(k) & QPACKET_KNOWS_FLAGS;
+    c->knows_reach = qpacket_get_flags(k) & QPACKET_KNOWS_REACH;
     c->deadline = never;
     add_event(p, c, ROLE_IN_PEER_UP);
     return true;
@@ -195,6 +278,14 @@ static bool introduce(struct quorum_port *p, struct peer_conn *c, const struct q
 
 static const char *on_packet(struct quorum_port *p, struct peer_conn *c, const struct qpacket *k)
 {
+    if (c->sid == PEER_UNKNOWN && (c->is_probe || k->type == QPACKET_REACH)) {
+        on_probe(p, c, k);
+        return NULL;
+    }
+    if (k->type == QPACKET_REACH) {
+        on_reach(p, c, k->zxid);
+        return NULL;
+    }
     if (c->sid == PEER_UNKNOWN && !introduce(p, c, k)) {
         return "it did not say who it is";
     }
@@ -304,7 +395,7 @@ static bool read_packet(struct quorum_port *p, struct peer_conn *c)
 void quorum_port_read(struct quorum_port *p)
 {
     struct peer_conn *c = p->reading;
-    bool streams = p->role == PORT_FOLLOWS && !c->observer && p->stream != STREAM_PACKETS;
+    bool streams = is_master(p, c) && p->stream != STREAM_PACKETS;
     if (c->closing || !(streams ? read_stream(p, c) : read_packet(p, c))) {
         p->reading = NULL;
     }
@@ -343,7 +434,9 @@ static void tell_end(struct quorum_port *p, struct peer_conn *c)
 
 static void drop(struct quorum_port *p, struct peer_conn *c, const char *why)
 {
-    if (!c->closing) {
+    if (c->is_probe) {
+        peers_close(&p->peers, c);
+    } else if (!c->closing) {
         say_cut(p, c, why);
         peers_close(&p->peers, c);
         tell_end(p, c);
@@ -369,6 +462,7 @@ void quorum_port_on_accept(struct quorum_port *p, const struct env_event *ev, bo
     struct peer_conn *c = peers_add(&p->peers, ev->conn, PEER_UNKNOWN);
     c->addr = ev->accept.peer;
     c->observer = observer;
+    c->is_probe = !observer && p->role != PORT_LEADS;
     expect_more(p, c);
     peer_auths_begin(&p->peers.auths, ev->conn, false, NULL, false);
     p->env->ops->watch(p->env, ev->conn, p->cfg->tcp_keepalive, 0);
@@ -401,11 +495,6 @@ static void on_dialed(struct quorum_port *p, const struct env_event *ev)
     }
 }
 
-static bool is_master(const struct quorum_port *p, const struct peer_conn *c)
-{
-    return p->role == PORT_FOLLOWS && !c->observer && !c->closing;
-}
-
 static void on_closed(struct quorum_port *p, struct peer_conn *c)
 {
     if (is_master(p, c) && !p->has_heard) {
@@ -425,8 +514,8 @@ static void on_passed(struct quorum_port *p, struct peer_conn *c, struct slice b
 {
     c->unsent = drained ? 0 : c->unsent;
     if (bytes.n && !c->closing) {
-        p->heard_at = c->observer ? p->heard_at : p->env->now;
-        p->has_heard = true;
+        p->heard_at = c->observer || c->is_probe ? p->heard_at : p->env->now;
+        p->has_heard |= is_master(p, c);
         peers_put(c, bytes);
         p->reading = c;
     }
@@ -455,6 +544,11 @@ bool quorum_port_on_job(struct quorum_port *p, struct env_job *job)
 
 void quorum_port_on_env(struct quorum_port *p, const struct env_event *ev)
 {
+    bool is_dial = ev->type == ENV_DIALED || ev->type == ENV_DIAL_FAILED;
+    if (is_dial && (ev->dialed.dial & DIAL_REACH) == DIAL_REACH) {
+        on_probe_dial(p, ev);
+        return;
+    }
     if (ev->type == ENV_DIALED) {
         on_dialed(p, ev);
         return;

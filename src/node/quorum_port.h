@@ -20,6 +20,7 @@
 #include "node/masters.h"
 #include "node/own_host.h"
 #include "node/peers.h"
+#include "node/reach.h"
 #include "node/work.h"
 #include "wire/members.h"
 
@@ -43,7 +44,9 @@ struct quorum_port {
 
     int64_t backlog_cuts;
 
-    // As leader.
+    struct reach reach;
+
+    // As leader, and as a follower that waits to be dialed.
     uint32_t listener;
     bool listening;
 
@@ -72,7 +75,8 @@ void quorum_port_set_members(struct quorum_port *p, const struct members *commit
 void quorum_port_lead(struct quorum_port *p);
 // observer: it may connect to an observer master instead.
 void quorum_port_follow(struct quorum_port *p, int64_t leader, bool observer);
-void quorum_port_end(struct quorum_port *p); // the role is over: every connection ends
+void quorum_port_ask_for_dials(struct quorum_port *p); // in each turn of a follower; see reach.h
+void quorum_port_end(struct quorum_port *p);           // the role is over: every connection ends
 
 bool quorum_port_listens(const struct quorum_port *p, uint32_t listener);
 // observer: it came in on the port of the observer master.

@@ -142,6 +142,16 @@ static const char *resign(void *ctx)
     return n->cfg->admin_maintenance ? node_hand_over(n) : "admin.maintenance.enabled is false";
 }
 
+// The word rqld.
+static const char *take_over(void *ctx)
+{
+    struct node *n = ctx;
+    return !n->cfg->admin_maintenance     ? "admin.maintenance.enabled is false"
+           : n->role.run == RUN_OBSERVING ? "this server is an observer"
+           : node_is_unreachable(n)       ? "the other voters cannot connect to this server"
+                                          : node_transfer(n, n->membership.sid);
+}
+
 // ---- what is told -------------------------------------------------------------------------------
 
 // One line per learner for the words that list them.
@@ -295,6 +305,7 @@ struct serve_facts *status_facts(struct node *n)
     n->status.facts.reset = reset;
     n->status.facts.snapshot = snapshot;
     n->status.facts.resign = resign;
+    n->status.facts.take_over = take_over;
     const struct storage *st = &n->storage;
     n->status.facts.appended_zxid = st->open_n > st->open_first ? st->open[st->open_n - 1].zxid : 0;
     n->status.facts.committed_zxid = n->role.serving ? role_committed(&n->role) : 0;
@@ -321,6 +332,7 @@ struct admin_view status_admin_view(struct node *n)
                                                                       : MEMBERS_NOBODY,
                                .serving = n->clients.mode != SERVE_OFF && n->state == NODE_RUNNING,
                                .no_restore = restorer_obstacle(&restore),
+                               .is_unreachable = node_is_unreachable(n),
                                .log_full = n->storage.log_full,
                                .log_slow = n->writes_held};
 }

@@ -438,11 +438,12 @@ static void word_ydld(struct word_ctx *x)
 // Keeper's leader, too, reports a success and does nothing.
 static void word_rqld(struct word_ctx *x)
 {
-    if (!x->f->ensemble || strcmp(x->f->mode, "leader") == 0) {
+    bool leads = !x->f->ensemble || strcmp(x->f->mode, "leader") == 0;
+    const char *why = leads ? NULL : act(x, x->f->take_over);
+    if (!why) {
         buf_fmt(x->b, "Sent leadership request to leader.");
     } else {
-        buf_fmt(x->b, "Failed to send leadership request to leader.\nReason: only an election "
-                      "chooses the leader; send ydld to the present one.\n");
+        buf_fmt(x->b, "Failed to send leadership request to leader.\nReason: %s.\n", why);
     }
 }
 

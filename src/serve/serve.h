@@ -150,9 +150,10 @@ struct serve_facts {
                                  // there are none
 
     int64_t appended_zxid, committed_zxid; // for `lgif`; those below the tree's zxid do not count
-    // For `csnp` and `ydld`. They return why they have not begun, or NULL.
+    // For `csnp`, `ydld` and `rqld`. They return why they have not begun, or NULL.
     const char *(*snapshot)(void *ctx);
     const char *(*resign)(void *ctx);
+    const char *(*take_over)(void *ctx);
 };
 
 // A request for the leader. Its slices are valid until the next call into serve.

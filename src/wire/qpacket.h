@@ -87,6 +87,8 @@ enum qpacket_flag {
     // Of a learner: its log may lack proposals that it has received. Of UPTODATE: such a server has
     // helped to establish this epoch.
     QPACKET_FORGOT_PROPOSALS = 1 << 12,
+    // Of a learner or a leader: it takes REACH and TRANSFER.
+    QPACKET_KNOWS_REACH = 1 << 8,
     QPACKET_KNOWS_FLAGS = 1, // of a learner: UPTODATE may have flags
     QPACKET_WANTS_LOG = 2,   // of a learner: a snapshot would cost its clients their connections
     QPACKET_RECORDS_RENEWALS = 4 // of UPTODATE: each renewal of a session is a transaction

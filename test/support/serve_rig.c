@@ -62,7 +62,7 @@ struct rig *rig_new(const struct serve_config *cfg)
     r->wall.ms = 1795213674310;
     r->facts.mode = "standalone";
     r->facts.serving = true;
-    r->facts.snapshot = r->facts.resign = cannot;
+    r->facts.snapshot = r->facts.resign = r->facts.take_over = cannot;
     r->facts.conf_text = "clientPort=2181\n";
     r->serve = serve_new(&r->cfg, r->tree, &r->logger, r->wall, facts, r);
     r->clients = mem_zalloc(RIG_CONNS * sizeof(*r->clients));

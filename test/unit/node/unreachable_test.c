@@ -190,6 +190,57 @@ static void a_forgotten_connection_is_replaced_unless_it_answers(void **state)
     assert_null(fake_net_dial(&r->f->net, NRIG_ELECTION + 2));
 }
 
+// ---- readiness ----------------------------------------------------------------------------------
+
+static uint32_t follow_a_leader_that_dials(struct nrig *r)
+{
+    struct buf b = {0};
+    nrig_elect(r, 3);
+    uint32_t conn = nrig_dialed(r, NRIG_QUORUM + 3);
+    nrig_send_record(r, conn, QPACKET_LEADERINFO, zxid_of_epoch(1), &record_leader_info,
+                     &(struct leader_info){QPACKET_PROTOCOL}, SLICE_NULL);
+    nrig_send(r, conn, QPACKET_DIFF, 0, SLICE_NULL);
+    members_fmt(&b, r->n->membership.committed, MEMBERS_WIRE);
+    nrig_send(r, conn, QPACKET_NEWLEADER, zxid_of_epoch(1), buf_slice(&b));
+    buf_clear(&b);
+    buf_put_i32(&b, QPACKET_KNOWS_REACH);
+    nrig_send(r, conn, QPACKET_UPTODATE, 0, buf_slice(&b));
+    buf_fini(&b);
+    return conn;
+}
+
+static void a_follower_is_ready_while_it_is_dialed(void **state)
+{
+    struct nrig *r = *state;
+    uint32_t leader = follow_a_leader_that_dials(r), listener;
+    nrig_send(r, nrig_accept(r, NRIG_QUORUM + 1), QPACKET_REACH, 2, SLICE_NULL); // for another one
+    join(r, 2);
+    assert_true(node_is_unreachable(r->n));
+    nrig_send(r, nrig_accept(r, NRIG_QUORUM + 1), QPACKET_REACH, 1, SLICE_NULL);
+    assert_false(fake_net_listener(&r->f->net, NRIG_QUORUM + 1, &listener));
+    for (int i = 0; i < REACH_EVERY_MS / REACH_AGAIN_MS + REACH_FAILED; i++) {
+        assert_false(node_is_unreachable(r->n));
+        nrig_send(r, leader, QPACKET_PING, 0, SLICE_NULL);
+        nrig_send(r, leader, QPACKET_REACH, 1, SLICE_NULL);
+        nrig_pass(r, REACH_AGAIN_MS + 10);
+    }
+    assert_true(node_is_unreachable(r->n));
+    assert_true(fake_env_logged(r->f, "no other voter can connect"));
+    nrig_hang_up(r, leader);
+    assert_true(last_note(r, 2).leader == MEMBERS_NOBODY);
+}
+
+static void a_follower_dials_both_ports_of_another(void **state)
+{
+    struct nrig *r = *state;
+    nrig_send(r, follow_a_leader_that_dials(r), QPACKET_REACH, 2, SLICE_NULL);
+    assert_false(nrig_open(r, nrig_dialed(r, NRIG_ELECTION + 2)));
+    uint32_t conn = nrig_dialed(r, NRIG_QUORUM + 2);
+    nrig_expect(r, conn, QPACKET_REACH, NULL);
+    nrig_hang_up(r, conn);
+    assert_true(r->n->role.serving);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -205,6 +256,8 @@ int main(void)
         TEST(a_follower_stops_dialing_a_leader_that_has_given_up),
         TEST(a_close_before_the_first_byte_is_a_refusal),
         TEST(a_forgotten_connection_is_replaced_unless_it_answers),
+        TEST(a_follower_is_ready_while_it_is_dialed),
+        TEST(a_follower_dials_both_ports_of_another),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

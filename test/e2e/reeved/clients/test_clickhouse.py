@@ -85,8 +85,9 @@ def test_long_xids_through_a_follower_and_the_words_of_members(make_ensemble):
     assert ask(follower, "apiv") == "0"
     assert set(table(follower, "ftfl").values()) == {0}
     assert ask(leader, "rqld").startswith("Sent")
-    assert ask(follower, "rqld").startswith("Failed")
     assert "does not lead" in ask(follower, "ydld")
+    assert ask(follower, "rqld").startswith("Sent")
+    poll_until(lambda: follower.mode() == "leader", 60, "the follower leads")
     yield_leadership(ensemble)
 
 

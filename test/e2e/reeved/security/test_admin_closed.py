@@ -51,7 +51,7 @@ def test_the_packaged_configuration_is_closed(start, file):
     _, admin = start(settings)
     for name in ("snapshot", "snap", "dump", "watches", "wchp"):
         assert admin.get(f"/commands/{name}", BY_ADDRESS)[0] == 503, name
-    for name in ("restore", "drain", "resign"):
+    for name in ("restore", "drain", "resign", "transfer?to=1"):
         assert admin.get(f"/commands/{name}", BY_ADDRESS, "POST", b"")[0] == 503, name
     assert admin.command("mntr")[0] == admin.get("/readyz")[0] == 200
 
