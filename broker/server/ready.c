@@ -93,6 +93,9 @@ static const char *find_unfinished_start(const struct kbroker *b)
         b->handlers.quorum->leader < 0) {
         return "this node's controller has not caught up with a leader";
     }
+    if (b->handlers.quorum && b->handlers.quorum->is_unreachable) {
+        return "no other voter can connect to this node's controller";
+    }
     return NULL;
 }
 

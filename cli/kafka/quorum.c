@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// quorum list, add and remove. The leader knows the directory id of each node that it has heard
-// from, so the user need not find it.
+// quorum list, add, remove and transfer. The leader knows the directory id of each node that it has
+// heard from, so the user need not find it.
 #include "cli/kafka/status.h"
 
 typedef int quorum_fn(struct kshell *k, const struct kmanage_quorum *q, int32_t id);
@@ -136,4 +136,25 @@ static int remove_voter(struct kshell *k, const struct kmanage_quorum *q, int32_
 int kcmd_quorum_remove(struct kshell *k)
 {
     return with_quorum(k, remove_voter);
+}
+
+static int transfer(struct kshell *k, const struct kmanage_quorum *q, int32_t id)
+{
+    if (find(q->nodes, q->voters_n, id) == NULL) {
+        return kshell_refuse(k, "node %d is no voter; `reeve kafka quorum list` shows them", id);
+    }
+    struct transfer_quorum_request request = {.voter_id = id};
+    int code;
+    const struct transfer_quorum_response *r =
+        kshell_call(k, kto_any(), KAPI_transfer_quorum, &request, &code);
+    if (!r && !k->interrupted) {
+        out_note(&k->out, "Apache Kafka, a broker under its controllers and an earlier release "
+                          "do not serve this command");
+    }
+    return r ? report(k, r->error_code, r->error_message, "the quorum is led by node") : code;
+}
+
+int kcmd_quorum_transfer(struct kshell *k)
+{
+    return with_quorum(k, transfer);
 }

@@ -21,7 +21,8 @@ static kanswer_fn *const answers[KQUESTIONS] = {
     [KQUESTION_ADD_VOTER] = kvoters_change,
     [KQUESTION_REMOVE_VOTER] = kvoters_change,
     [KQUESTION_UNREGISTER_BROKER] = ktree_unregister_broker,
-    [KQUESTION_UNREGISTER_CONTROLLER] = kvoters_unregister};
+    [KQUESTION_UNREGISTER_CONTROLLER] = kvoters_unregister,
+    [KQUESTION_TRANSFER] = kvoters_transfer};
 
 void kanswer_set_error(struct quorum_answer *a, int16_t error, const char *message)
 {

@@ -324,7 +324,7 @@ kanswer_fn kdescribe_controllers; // on any controller
 
 // ---- voters.c
 
-kanswer_fn kvoters_change, kvoters_unregister;
+kanswer_fn kvoters_change, kvoters_transfer, kvoters_unregister;
 
 // ---- brokers.c
 

@@ -32,6 +32,7 @@ static const struct kroute routes[] = {
     {KAPI_add_raft_voter, 0, 1, kserve_add_raft_voter, .rules = alter_rules},
     {KAPI_remove_raft_voter, 0, 0, kserve_remove_raft_voter, .rules = alter_rules},
     {KAPI_unregister_controller, 0, 0, kserve_unregister_controller, .rules = alter_rules},
+    {KAPI_transfer_quorum, 0, 0, kserve_transfer_quorum, .rules = alter_rules},
     {KAPI_hello, 0, 0, khello_serve, .rules = open_rules},
 };
 
@@ -342,6 +343,7 @@ static void publish(struct kquorum *q)
     q->port.epoch = (int32_t)m->view.epoch;
     q->port.voters = (int32_t)m->voters.n;
     q->port.live_voters = count_live_voters(q);
+    q->port.is_unreachable = m->view.serving && node_is_unreachable(m->node);
     q->port.has_vote = m->view.serving && kvoters_have(&m->voters, q->id);
 }
 

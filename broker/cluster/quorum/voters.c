@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Adds or removes one voter. Kafka: AddVoterHandler, RemoveVoterHandler.
+// Adds or removes one voter, or makes it the leader. Kafka: AddVoterHandler, RemoveVoterHandler.
 //
 // Once a change is proposed, nothing is committed without a majority of the new voters. A voter
 // that has just gone silent still looks connected. So the leader first proposes a probe, and counts
@@ -122,4 +122,26 @@ bool kvoters_unregister(struct kinquiry *i, struct quorum_answer *a, struct aren
                           arena_fmt(mem, "controller %d is not registered", id));
     }
     return true;
+}
+
+// The former leader passes the question on as a repeated one, so the new leader gives the outcome.
+bool kvoters_transfer(struct kinquiry *i, struct quorum_answer *a, struct arena *mem)
+{
+    struct node *member = i->q->member.node;
+    int32_t id = i->question->node_id;
+    const char *why;
+    if (id == i->q->id) {
+        return true;
+    }
+    if (i->has_proposed) {
+        why = node_transfer_failure(member);
+    } else if (i->question->is_repeated) {
+        why = arena_fmt(mem, "node %d has not taken over: node %d leads", id, i->q->id);
+    } else {
+        why = node_transfer(member, id);
+        i->has_proposed = i->question->is_repeated = true;
+    }
+    kanswer_set_error(a, why ? KERR_INVALID_REQUEST : KERR_REQUEST_TIMED_OUT,
+                      why ? why : KINQUIRY_UNCOMMITTED);
+    return why != NULL;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// AddRaftVoter and RemoveRaftVoter. The response always waits until the change is committed. The
-// listeners of a new voter are not used, because each controller announces its own address.
+// AddRaftVoter, RemoveRaftVoter and TransferQuorum. The response always waits until the change is
+// committed. The listeners of a new voter are not used, because each controller announces its own
+// address.
 #include "broker/inbound/api/handlers.h"
 #include "broker/inbound/api/query.h"
 
@@ -38,4 +39,10 @@ void kserve_remove_raft_voter(struct khandlers *h, struct krequest *r)
     change(h, r, q->cluster_id,
            (struct quorum_question){KQUESTION_REMOVE_VOTER, q->voter_id,
                                     .directory_id = q->voter_directory_id});
+}
+
+void kserve_transfer_quorum(struct khandlers *h, struct krequest *r)
+{
+    const struct transfer_quorum_request *q = r->msg;
+    change(h, r, SLICE_NULL, (struct quorum_question){KQUESTION_TRANSFER, .node_id = q->voter_id});
 }

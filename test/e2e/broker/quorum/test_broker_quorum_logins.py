@@ -100,7 +100,8 @@ def delete_acls(conn, user):
 
 def denied_requests(conn):
     requests = {"describe_quorum": {}, "describe_cluster": {}, "add_raft_voter": {"voter_id": 1},
-                "remove_raft_voter": {}, "unregister_broker": {}, "unregister_controller": {}}
+                "remove_raft_voter": {}, "unregister_broker": {}, "unregister_controller": {},
+                "transfer_quorum": {}}
     return {name for name, values in requests.items()
             if conn.ask(name, 0, values)["error_code"] == DENIED}
 
@@ -125,7 +126,7 @@ def test_acls_hold_on_the_controller_listener(tmp_path, connect):
         node = c.start().nodes[0]
         admin, alice = connect(node.port), with_plain(connect(node.controller_port), "alice")
         every = denied_requests(alice)
-        assert len(every) == 6
+        assert len(every) == 7
         add_acl(admin, DESCRIBE)
         assert denied_requests(alice) == every - {"describe_quorum"}
         add_acl(admin, ALTER)
