@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/pages.h"
 
 // A large slab grows by so many chunks in one block, so that huge pages fit into it. Below this
 // number each chunk is allocated by itself, because most slabs stay small.
@@ -53,6 +54,16 @@ uint32_t slab_alloc(struct slab *s)
     s->live++;
     memset(slab_at(s, h), 0, s->item_size);
     return h;
+}
+
+void slab_drop_last(struct slab *s)
+{
+    must(s->next - 1 > s->live);
+    size_t n = s->chunks_n <= GROUP || s->fills_gaps ? 1 : GROUP;
+    if (--s->next == (s->chunks_n - n) * SLAB_CHUNK_ITEMS) {
+        s->chunks_n -= n;
+        pages_free(s->chunks[s->chunks_n], n * s->item_size * SLAB_CHUNK_ITEMS);
+    }
 }
 
 void slab_free(struct slab *s, uint32_t h)

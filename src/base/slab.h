@@ -28,6 +28,8 @@ void slab_init(struct slab *s, uint32_t item_size);
 void slab_fini(struct slab *s);
 uint32_t slab_alloc(struct slab *s); // zeroed item
 void slab_free(struct slab *s, uint32_t h);
+// Shrinks by one item, which must be neither in use nor in the list of free ones.
+void slab_drop_last(struct slab *s);
 
 static inline void *slab_at(const struct slab *s, uint32_t h)
 {

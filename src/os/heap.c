@@ -26,6 +26,7 @@
 
 enum {
     MMAP_THRESHOLD = 256 * 1024,
+    DISCARD_MIN = 64 * 1024, // the largest page
     TRIM_THRESHOLD = 1024 * 1024,
     TOP_PAD = 128 * 1024, // the default of glibc
     MMAP_MAX = 65536,     // the same
@@ -134,7 +135,7 @@ static void *get_huge(size_t n)
 
 static void discard(void *p, size_t n)
 {
-    if (n >= MMAP_THRESHOLD) {
+    if (n >= DISCARD_MIN) {
         size_t page = (size_t)sysconf(_SC_PAGESIZE), skip = -(uintptr_t)p % page;
         madvise((uint8_t *)p + skip, (n - skip) / page * page, MADV_DONTNEED);
     }

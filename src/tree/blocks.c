@@ -215,6 +215,11 @@ void *blocks_alloc(struct blocks *s, uint32_t owner, size_t n)
     return h + 1;
 }
 
+void blocks_set_owner(void *block, uint32_t owner)
+{
+    head_of(block)->owner = owner;
+}
+
 void blocks_free(struct blocks *s, void *block)
 {
     struct head *h = head_of(block);

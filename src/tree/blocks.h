@@ -40,6 +40,7 @@ void blocks_fini(struct blocks *s, struct blocks_owners owners);
 void *blocks_alloc(struct blocks *s, uint32_t owner, size_t n); // aligned to 8 bytes
 // Only the first `keep` bytes are preserved.
 void *blocks_resize(struct blocks *s, void *block, size_t n, size_t keep);
+void blocks_set_owner(void *block, uint32_t owner);
 void blocks_free(struct blocks *s, void *block);
 
 // Begins a compaction if the gaps have grown by more than `tolerated` bytes, and continues one for

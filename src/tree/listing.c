@@ -58,6 +58,11 @@ void listings_free(struct listings **ls)
     *ls = NULL;
 }
 
+bool listings_are_open(const struct tree *t)
+{
+    return tree_listings(t)->n > 0;
+}
+
 void listings_drop(const struct tree *t, uint32_t reader)
 {
     struct listings *ls = tree_listings(t);

@@ -39,6 +39,7 @@ bool listing_first(const struct tree *t, uint32_t reader, uint32_t node, struct 
 // or because one transaction deleted very many nodes while very many listings were open.
 bool listing_next(const struct tree *t, uint32_t reader, int64_t cursor, bool stop,
                   struct buf *out);
+bool listings_are_open(const struct tree *t);
 void listings_drop(const struct tree *t, uint32_t reader);
 // Must be called while the node is still among its siblings.
 void listings_on_remove(const struct tree *t, uint32_t node);

@@ -206,6 +206,9 @@ static void remove_leaf(struct tree *t, uint32_t h)
     drop_acl(t, n->acl);
     blocks_free(&t->blocks, n->block);
     n->block = NULL;
+    if (t->nodes.free_head) {
+        node_at(t, t->nodes.free_head)->prev = h; // for compact.c
+    }
     slab_free(&t->nodes, h);
 }
 

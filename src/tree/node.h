@@ -155,6 +155,7 @@ struct tree {
     struct listings *listings;
     uint64_t *work; // see tree_work()
     struct blocks blocks;
+    uint32_t shrink_at; // where compact.c looks for a free place in the slab; 0: it does not
 };
 
 static inline struct blocks_owners node_blocks(const struct tree *t)
@@ -300,6 +301,7 @@ void owners_fini(struct owners *o);
 void owners_put(struct owners *o, uint32_t node, enum node_kind kind, int64_t value,
                 struct slice path);
 void owners_del(struct owners *o, uint32_t node);
+void owners_move(struct owners *o, uint32_t from, uint32_t to); // the node has a new handle
 int64_t owners_value(const struct owners *o, uint32_t node);
 uint32_t owners_ephemerals(const struct owners *o, int64_t session); // their number
 // Whether the session may have another ephemeral with such a path. Nodes share the names of their

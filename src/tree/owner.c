@@ -170,6 +170,14 @@ void owners_del(struct owners *o, uint32_t node)
     }
 }
 
+void owners_move(struct owners *o, uint32_t from, uint32_t to)
+{
+    uint32_t h = find_item(o, from);
+    index_del(&o->by_node, h);
+    item_at(o, h)->node = to;
+    index_put(&o->by_node, h, hash_node(o, to));
+}
+
 int64_t owners_value(const struct owners *o, uint32_t node)
 {
     uint32_t h = find_item(o, node);

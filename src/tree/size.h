@@ -12,8 +12,8 @@ int64_t tree_bytes(const struct tree *t);
 // The part of it that is allocated only when sessions end, without the paths.
 int64_t tree_closing_bytes(const struct tree *t);
 
-// Closes some of the gaps that deleted nodes have left, if they are many (blocks.h). Like a
-// transaction it invalidates all slices of names and data. Returns whether work is left.
+// Closes some of the gaps that deleted nodes have left, if they are many. Like a
+// transaction it invalidates handles of nodes, names and data. Returns whether work is left.
 bool tree_compact(struct tree *t);
 
 // Responses and the bytes that wait for a snapshot get fractions of this. At first it is

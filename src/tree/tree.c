@@ -58,7 +58,7 @@ static void init(struct tree *t)
     t->nodes.fills_gaps = t->owners.items.fills_gaps = t->cfg.fills_gaps;
     quotas_init(&t->quotas);
     t->listings = listings_new();
-    t->root = 0;
+    t->root = t->shrink_at = 0;
     t->zxid = 0;
     t->digest = 0;
     t->data_size = 1; // Apache's table counts the root twice, also as "/"
@@ -321,14 +321,6 @@ int64_t tree_data_size(const struct tree *t)
 int64_t tree_bytes(const struct tree *t)
 {
     return t->node_bytes + acl_table_bytes(t->acls);
-}
-
-// The gaps may take a part of the free memory that the shares of the buffers leave.
-bool tree_compact(struct tree *t)
-{
-    enum { GAPS_MIN = 4 * 1024 * 1024 };
-    int64_t gaps = t->cfg.memory ? (t->cfg.memory - tree_bytes(t)) / 16 : tree_bytes(t) / 4;
-    return blocks_compact(&t->blocks, node_blocks(t), gaps > GAPS_MIN ? (size_t)gaps : GAPS_MIN);
 }
 
 int64_t tree_closing_bytes(const struct tree *t)

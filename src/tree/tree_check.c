@@ -60,6 +60,13 @@ void tree_check(const struct tree *t)
             check_node(t, h, &s);
         }
     }
+    size_t places = s.nodes;
+    for (uint32_t h = t->nodes.free_head, prev = 0; h; prev = h, h = node_at(t, h)->parent) {
+        must(!node_at(t, h)->block);
+        must(!prev || node_at(t, h)->prev == prev);
+        places++;
+    }
+    must(places == t->nodes.next - 1);
     must(s.digest == t->digest);
     must(s.data_size == t->data_size);
     must(s.bytes == t->node_bytes);

@@ -137,12 +137,55 @@ static void a_compaction_has_slices_and_changes_no_snapshot(void **state)
     kit_fini(&k);
 }
 
+// Each of them is a parent with a child, which is ephemeral in every other one.
+static void put_families(struct tree *t, int round, int n)
+{
+    for (int i = 0; i < n; i++) {
+        char child[40];
+        struct node_init in = {.acl = ACL_ID_OPEN};
+        uint32_t h = node_create(t, t->root, slice_str(path_of(round, i)), &in);
+        snprintf(child, sizeof(child), "%s/c", path_of(round, i));
+        in.owner = i % 2;
+        node_create(t, h, slice_str(child), &in);
+    }
+}
+
+static void the_slab_shrinks_while_nodes_come_and_go(void **state)
+{
+    (void)state;
+    enum { FAMILIES = 40000 };
+    struct kit k;
+    struct walk_info info;
+    kit_init(&k);
+    kit_ready(&k);
+    put_families(k.t, 0, FAMILIES);
+    for (int i = 0; i < FAMILIES; i++) {
+        if (i % 15) {
+            node_remove(k.t, tree_find(k.t, slice_str(path_of(0, i * 7919 % FAMILIES))));
+        }
+    }
+    tree_walk_begin(k.t, &info);
+    assert_true(tree_compact(k.t));
+    assert_true(k.t->nodes.next > 2 * FAMILIES);
+    tree_walk_cancel(k.t);
+    for (int round = 1; tree_compact(k.t); round++) {
+        put_families(k.t, round, 20);
+        node_remove(k.t, tree_find(k.t, slice_str(path_of(round, 3))));
+        tree_check(k.t);
+    }
+    assert_int_equal(k.t->nodes.chunks_n, k.t->nodes.live / SLAB_CHUNK_ITEMS + 1);
+    put_families(k.t, -1, FAMILIES);
+    tree_check(k.t);
+    kit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blocks_of_any_size_keep_their_bytes),
         cmocka_unit_test(transactions_alone_close_the_gaps),
         cmocka_unit_test(a_compaction_has_slices_and_changes_no_snapshot),
+        cmocka_unit_test(the_slab_shrinks_while_nodes_come_and_go),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
