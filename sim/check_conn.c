@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "node/node.h"
+#include "sim/check_local.h"
 #include "sim/check_tree.h"
 #include "sim/client.h"
 #include "sim/host.h"
@@ -42,6 +43,7 @@ void check_conn_turn(struct host *h)
         *o = (struct outage){.from_ns = h->w->now_ns, .from_zxid = h->trail.zxid};
     } else if (serves && !o->is_over) {
         o->is_over = true;
+        o->to_ns = h->w->now_ns;
         o->to_zxid = h->trail.zxid;
     }
     for (uint32_t i = 0; i < h->w->clients_n && !serves && !h->stopping; i++) {
@@ -66,7 +68,9 @@ void check_conn_closes(struct host *h, uint32_t link)
         return;
     }
     bool was_away = w->faults.hiccup_host == h->index && is_long(h, s, w->faults.hiccup_ns);
-    if (was_away || is_long(h, s, w->now_ns - c->confirmed_ns)) {
+    bool others_serve = !h->outage.is_over && trail_leader(w) && trail_leader(w) != h;
+    if (was_away || (others_serve && c->first < c->asks_n) ||
+        is_long(h, s, w->now_ns - c->confirmed_ns)) {
         w->fig.reached[REACHED_LET_GO] += !h->outage.is_over;
     } else if (faults_are_mild(w) && !c->open_hellos) {
         report_fail(&w->report,
@@ -81,7 +85,7 @@ void check_conn_executed(struct world *w, const struct ask *q)
 {
     const struct model_session *s = model_session(w->check->model, q->session);
     if (w->hosts_n > 1 && q->xid <= s->final_xid && q->type != OP_CLOSE_SESSION &&
-        (s->created || !excuse(w, EXCUSE_LATE_LOCAL_WRITE))) {
+        !check_local_may_be_late(w, q)) {
         report_fail(&w->report,
                     "request %d of session 0x%" PRIx64 " is executed at 0x%" PRIx64
                     ", after its client got a result on another connection",
@@ -95,7 +99,7 @@ void check_conn_count(struct client *c, const struct ask *q, int64_t zxid)
     uint64_t *reached = c->w->fig.reached;
     struct model_session *s = model_session(c->w->check->model, c->session);
     if (s && q && !c->is_read_only && q->type != OP_PING && q->type != OP_SET_WATCHES &&
-        q->type != OP_SET_WATCHES2) {
+        q->type != OP_SET_WATCHES2 && !check_local_closed(c, q)) {
         s->final_xid = s->former_xid;
     }
     if (!o->is_over || c->live_since_ns > o->from_ns) {

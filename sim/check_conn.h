@@ -5,7 +5,8 @@
 // as to any other. These come in addition:
 // - After a renewal was answered, no write of an earlier connection takes effect.
 // - A server with an outage lets its clients go before two thirds of their timeouts have passed.
-// - In a storm of mild faults (fault.h) a server closes no connection without a reason.
+// - In a storm of mild faults (fault.h) a server closes no connection without a reason. One reason
+//   is a request that waits for an outage while another leader serves.
 #pragma once
 
 #include <stdbool.h>
@@ -18,7 +19,7 @@ struct world;
 
 struct outage { // the last one of a host
     bool is_over;
-    int64_t from_ns, from_zxid, to_zxid;
+    int64_t from_ns, to_ns, from_zxid, to_zxid;
 };
 
 void check_conn_turn(struct host *h);                  // after each turn of its server

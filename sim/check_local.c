@@ -96,6 +96,14 @@ bool check_local_closed(struct client *c, const struct ask *q)
            !model_session(c->w->check->model, q->session)->created;
 }
 
+// The leader has no owner for a local session, so it cannot refuse what comes the former way.
+bool check_local_may_be_late(struct world *w, const struct ask *q)
+{
+    const struct model_session *s = model_session(w->check->model, q->session);
+    return q->by_master && q->state == ASK_LOST && (!s->created || s->created > q->sent_zxid) &&
+           s->local.was && excuse(w, EXCUSE_LATE_LOCAL_WRITE);
+}
+
 void check_local_end(struct host *h)
 {
     size_t n = expiry_count(h->node->clients.serve->locals);
@@ -116,16 +124,16 @@ static bool is_committed(const struct committed *all, int64_t zxid)
 bool check_local_read_only(struct client *c, struct ask *q, const struct reply_header *h)
 {
     struct world *w = c->w;
-    const struct trail *t = &w->hosts[c->host]->trail;
+    const struct outage *o = &w->hosts[c->host]->outage;
     bool is_change = (ask_is_write(q) && q->type != OP_CLOSE_SESSION) || q->type == OP_SYNC;
     if (c->read_only_zxid < 0) {
         c->read_only_zxid = h->zxid;
         c->reads_committed = is_committed(&w->check->committed, h->zxid);
     }
-    if (h->zxid != c->read_only_zxid) {
-        fail(c, c->session, "is read-only, and its state changes");
-    } else if (t->serving && t->since_ns < q->sent_ns) {
-        fail(c, c->session, "has a leader, and still responds as a read-only server");
+    if (h->zxid < c->read_only_zxid) {
+        fail(c, c->session, "is read-only, and its state goes back");
+    } else if (o->is_over && o->to_ns < q->sent_ns) {
+        fail(c, c->session, "has a lease, and still responds as a read-only server");
     } else if (is_change != (h->err == ZK_NOTREADONLY) || q->decided) {
         fail(c, c->session, is_change ? "is read-only and accepts a change" : "refuses a read");
     }

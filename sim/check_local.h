@@ -8,8 +8,8 @@
 //   the client's deadline, also through elections. No local session outlives its client for long.
 // - A read-only server accepts only clients that allow it, and no global session. It tells no
 //   client that a living session has expired.
-// - It refuses each write and sync, and none of them takes effect. Its state stands still, and has
-//   all that its client has seen. It ends these connections when it has a leader again.
+// - It refuses each write and sync, and none of them takes effect. Its state never goes back, and has
+//   all that its client has seen. It ends these connections when it has a lease again.
 //
 // As with Apache, a read-only server also shows the uncommitted end of its log. The model lacks
 // those transactions, so the content of such a response is not judged.
@@ -29,6 +29,7 @@ void check_local_asked(struct client *c, const struct ask *q);
 void check_local_upgraded(struct world *w, struct model_session *s, int64_t zxid);
 // Whether the request is the close of a local session, which needs no transaction.
 bool check_local_closed(struct client *c, const struct ask *q);
+bool check_local_may_be_late(struct world *w, const struct ask *q); // uses an excuse
 // A response of a read-only server. True: the usual checks of a read apply, too.
 bool check_local_read_only(struct client *c, struct ask *q, const struct reply_header *h);
 void check_local_end(struct host *h); // all clients have left long ago

@@ -175,7 +175,8 @@ static void on_request(struct check_tree *c, struct world *w, const struct txn *
     // The server looks at no session for an empty multi or a malformed request.
     bool late_nothing =
         ((q->type == OP_MULTI && q->parts_n == 0) || says_malformed(t)) && may_have_moved(w, q);
-    if (q->decided || q->refused || (q->xid <= s->last_xid && !late_nothing)) {
+    bool is_late = q->xid <= s->last_xid && !late_nothing && !check_local_may_be_late(w, q);
+    if (q->decided || q->refused || is_late) {
         report_fail(&w->report, "request %d of session 0x%" PRIx64 " is executed %s", q->xid, s->id,
                     q->decided   ? "twice"
                     : q->refused ? "though it was refused"
