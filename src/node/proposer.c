@@ -10,6 +10,7 @@
 
 // One of SMALL_SAMPLING small writes is timed.
 enum { SMALL_BYTES = 2048, SMALL_IDENTITIES = 4, SMALL_SAMPLING = 16 };
+enum { ENDED_MAX = 16384 }; // in each of the two generations
 
 static const struct auth nobody = {NULL, 0};
 
@@ -31,6 +32,8 @@ void proposer_init(struct proposer *p, struct env *env, const struct config *cfg
 void proposer_fini(struct proposer *p)
 {
     expiry_free(&p->expiry);
+    expiry_free(&p->ended[0]);
+    expiry_free(&p->ended[1]);
     pending_free(&p->pending);
     mem_free(p->held);
     buf_fini(&p->entry);
@@ -282,12 +285,31 @@ enum zkerr proposer_check_owner(struct proposer *p, const struct work *w, int64_
     return expiry_on_write(p->expiry, w->session, w->sid, zxid) ? ZK_OK : ZK_SESSIONMOVED;
 }
 
+// A learner may forward a write before it learns that the session has ended. Apache's leader takes
+// that session for a local one, and so executes the write of a client that has lost its locks.
+static void remember_end(struct proposer *p, int64_t session)
+{
+    if (!p->ended[0] || expiry_count(p->ended[0]) == ENDED_MAX) {
+        expiry_free(&p->ended[1]);
+        p->ended[1] = p->ended[0];
+        p->ended[0] = expiry_new((int32_t)p->cfg->tick_ms, p->env->seed);
+    }
+    expiry_add(p->ended[0], session, (int32_t)p->cfg->tick_ms, p->env->now);
+}
+
+static bool has_ended(const struct proposer *p, int64_t session)
+{
+    return (p->ended[0] && expiry_has(p->ended[0], session, NULL)) ||
+           (p->ended[1] && expiry_has(p->ended[1], session, NULL));
+}
+
 // A learner keeps its local sessions to itself. One that this server has made would be known here.
 static bool maybe_local(const struct proposer *p, const struct work *w)
 {
-    return w->sid == p->sid
-               ? w->local
-               : p->cfg->local_sessions && (uint64_t)w->session >> 56 != ((uint64_t)p->sid & 0xff);
+    return w->sid == p->sid ? w->local
+                            : p->cfg->local_sessions &&
+                                  (uint64_t)w->session >> 56 != ((uint64_t)p->sid & 0xff) &&
+                                  !has_ended(p, w->session);
 }
 
 static bool is_small_write(const struct prep_request *r)
@@ -348,7 +370,13 @@ void proposer_applied(struct proposer *p, const struct txn *txn)
         expiry_touch(p->expiry, txn->hdr.client_id, p->env->now); // a renewal
     } else if (txn->hdr.type == OP_CREATE_SESSION) {
         expiry_add(p->expiry, txn->hdr.client_id, txn->body.create_session.timeout_ms, p->env->now);
+        if (p->cfg->local_sessions) { // any proposal behind an upgrade may be a write of it
+            (void)expiry_on_write(p->expiry, txn->hdr.client_id, EXPIRY_NO_OWNER, p->prepared_zxid);
+        }
     } else if (txn->hdr.type == OP_CLOSE_SESSION) {
         expiry_remove(p->expiry, txn->hdr.client_id);
+        if (p->cfg->local_sessions) {
+            remember_end(p, txn->hdr.client_id);
+        }
     }
 }

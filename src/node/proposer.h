@@ -44,6 +44,7 @@ struct proposer {
     struct pending *pending; // changes that are proposed and not applied: tree/pending.h
     struct expiry *expiry;   // empty on a learner
     struct roster *roster;   // corrects those deadlines; empty on a standalone server
+    struct expiry *ended[2]; // with local sessions: the last global ones that have ended, or NULL
     struct buf entry;        // the transaction under construction
     struct summary prep_ns, proposal_bytes;
     int64_t prepared_zxid;     // the last one; 0: none in this role

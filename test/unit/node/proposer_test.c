@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The deadline of a session that a standalone server renews with a shorter timeout.
+// The deadline of a session that a standalone server renews with a shorter timeout, and sessions
+// that a leader must not take for local ones.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +11,7 @@
 
 #include "base/endian.h"
 #include "test/support/node_rig.h"
+#include "wire/ops.h"
 
 enum { LONG_MS = 4000, SHORT_MS = 400 };
 
@@ -45,11 +47,63 @@ static void a_restart_with_lower_limits_brings_no_deadline_forward(void **state)
     expect_lifetime(true, LONG_MS);
 }
 
+// ---- with local sessions ------------------------------------------------------------------------
+
+#define SESSION     ((int64_t)2 << 56)
+#define TIMEOUT     SLICE_LIT("\0\0\x0f\xa0")
+#define SET_OF_ROOT SLICE_LIT("\0\0\0\1/\0\0\0\0\xff\xff\xff\xff")
+
+// Returns the zxid of the proposal.
+static int64_t forward(struct nrig *r, int64_t session, int32_t op, struct slice body)
+{
+    work_put(
+        &r->n->work,
+        (struct work){.type = WORK_REQUEST, .sid = 2, .session = session, .op = op, .body = body});
+    node_run(r->n);
+    nrig_go(r);
+    return r->n->proposer.prepared_zxid;
+}
+
+static int32_t version_of_root(struct nrig *r)
+{
+    struct node_stat st;
+    tree_node_stat(r->n->storage.tree, tree_find(r->n->storage.tree, SLICE_LIT("/")), &st);
+    return st.version;
+}
+
+static void a_session_that_has_ended_is_not_local(void **state)
+{
+    (void)state;
+    struct nrig *r = nrig_new(1, 3, 0, "localSessionsEnabled=true\n");
+    uint32_t conn = nrig_lead(r, 2);
+    nrig_send(r, conn, QPACKET_ACK, forward(r, SESSION, OP_CREATE_SESSION, TIMEOUT), SLICE_NULL);
+    nrig_send(r, conn, QPACKET_ACK, forward(r, SESSION, OP_CLOSE_SESSION, SLICE_NULL), SLICE_NULL);
+    nrig_send(r, conn, QPACKET_ACK, forward(r, SESSION, OP_SET_DATA, SET_OF_ROOT), SLICE_NULL);
+    assert_int_equal(version_of_root(r), 0);
+    nrig_send(r, conn, QPACKET_ACK, forward(r, SESSION + 1, OP_SET_DATA, SET_OF_ROOT), SLICE_NULL);
+    assert_int_equal(version_of_root(r), 1);
+    nrig_free(&r);
+}
+
+static void a_write_behind_an_upgrade_counts_as_in_flight(void **state)
+{
+    (void)state;
+    struct nrig *r = nrig_new(1, 3, 0, "localSessionsEnabled=true\n");
+    uint32_t conn = nrig_lead(r, 2);
+    int64_t upgrade = forward(r, SESSION, OP_CREATE_SESSION, TIMEOUT);
+    int64_t write = forward(r, SESSION, OP_SET_DATA, SET_OF_ROOT);
+    nrig_send(r, conn, QPACKET_ACK, upgrade, SLICE_NULL);
+    assert_int_equal(expiry_last_write(r->n->proposer.expiry, SESSION), write);
+    nrig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_timeout_that_the_client_has_chosen_applies_at_once),
         cmocka_unit_test(a_restart_with_lower_limits_brings_no_deadline_forward),
+        cmocka_unit_test(a_session_that_has_ended_is_not_local),
+        cmocka_unit_test(a_write_behind_an_upgrade_counts_as_in_flight),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
