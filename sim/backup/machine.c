@@ -317,6 +317,14 @@ static void env_job(struct env *e, enum env_lane lane, struct env_job *job)
     p->jobs[p->jobs_n++] = job;
 }
 
+static void env_fan_out(struct env *e, size_t n, void (*each)(void *ctx, size_t i), void *ctx)
+{
+    (void)e;
+    for (size_t i = 0; i < n; i++) {
+        each(ctx, i);
+    }
+}
+
 static struct mono env_clock(struct env *e)
 {
     return e->now;
@@ -324,6 +332,7 @@ static struct mono env_clock(struct env *e)
 
 static const struct env_ops process_ops = {
     .job = env_job,
+    .fan_out = env_fan_out,
     .file_open = env_file_open,
     .file_close = env_file_close,
     .file_size = env_file_size,

@@ -45,12 +45,9 @@ static char *version_dir(const char *dir)
     return path;
 }
 
-static enum err make_dir(struct env *env, const char *base, const char *dir)
+static enum err make_dir(struct env *env, const char *dir)
 {
     enum err e = env->ops->make_dir(env, dir);
-    if (!e) {
-        e = env->ops->sync_dir(env, base);
-    }
     if (e) {
         log_error(&env->log,
                   "cannot make the data directory %s: %s; create it, or give another with "
@@ -80,9 +77,9 @@ static enum err lock_dir(struct env *env, const char *dir)
 static enum err lock_dirs(struct disk *d)
 {
     bool two = strcmp(d->snap_dir, d->log_dir) != 0;
-    enum err e = make_dir(d->env, d->cfg.data_dir, d->snap_dir);
+    enum err e = make_dir(d->env, d->snap_dir);
     if (!e && two) {
-        e = make_dir(d->env, d->cfg.data_log_dir, d->log_dir);
+        e = make_dir(d->env, d->log_dir);
     }
     if (!e) {
         e = apache_files_look(d->env, d->snap_dir, d->log_dir, &d->past);

@@ -39,6 +39,12 @@ static int64_t parse(const char *p, size_t n)
     return i > 0 && (i == n || p[i] == '\n' || p[i] == '\r') ? v : UNREADABLE;
 }
 
+void epochs_add_syncs(struct start_syncs *s, const char *dir)
+{
+    start_syncs_add_file(s, dir, names[DISK_EPOCH_ACCEPTED]);
+    start_syncs_add_file(s, dir, names[DISK_EPOCH_CURRENT]);
+}
+
 static enum err read_epoch(struct env *env, const char *dir, enum disk_epoch which, int64_t *epoch)
 {
     char *path = disk_path(dir, names[which]);
@@ -55,8 +61,6 @@ static enum err read_epoch(struct env *env, const char *dir, enum disk_epoch whi
     char text[TEXT_MAX];
     size_t n = 0;
     e = env->ops->file_read(env, fd, 0, text, sizeof(text), &n);
-    // The last process may have died before its sync. The start has synced the folder already.
-    e = e ? e : env->ops->file_sync(env, fd);
     env->ops->file_close(env, fd);
     *epoch = parse(text, n);
     return e;
@@ -113,7 +117,7 @@ static enum err replace(struct env *env, const char *dir, enum disk_epoch which,
 
 // Opens the file for writing if it differs from `text` at most in the last byte.
 static bool open_if_similar(struct env *env, const char *dir, enum disk_epoch which,
-                            struct slice text, int *fd)
+                            struct slice text, int *fd, bool *is_equal)
 {
     char *path = disk_path(dir, names[which]);
     enum err e = env->ops->file_open(env, path, ENV_OPEN_WRITE, fd);
@@ -128,6 +132,7 @@ static bool open_if_similar(struct env *env, const char *dir, enum disk_epoch wh
         env->ops->file_close(env, *fd);
         return false;
     }
+    *is_equal = memcmp(old, text.p, n) == 0;
     return true;
 }
 
@@ -137,8 +142,14 @@ static enum err write_epoch(struct env *env, const char *dir, enum disk_epoch wh
     snprintf(digits, sizeof(digits), "%" PRId64, epoch);
     struct slice text = slice_str(digits);
     int fd;
-    if (!open_if_similar(env, dir, which, text, &fd)) {
+    bool is_equal;
+    if (!open_if_similar(env, dir, which, text, &fd, &is_equal)) {
         return replace(env, dir, which, text);
+    }
+    // An epoch in the file is durable: the start has synced it, and a failed sync ends the server.
+    if (is_equal && epoch >= 0) {
+        env->ops->file_close(env, fd);
+        return ERR_OK;
     }
     enum err e = env->ops->file_write(env, fd, text.n - 1, &digits[text.n - 1], 1);
     if (!e) {

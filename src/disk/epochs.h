@@ -38,7 +38,10 @@
 #pragma once
 
 #include "disk/disk_member.h"
+#include "disk/start_syncs.h"
 
+// They must have run before epochs_recover().
+void epochs_add_syncs(struct start_syncs *s, const char *dir);
 // Reads both files and corrects them. Errors have been logged. A full disk is no error, because the
 // next start comes to the same result. Called before the event loop.
 // If `expects_data`, the mark of a loss stays and sets *is_blank.

@@ -10,7 +10,7 @@
 // Zeros are written ahead of the records. An append then changes only blocks that the file already
 // has, and its sync needs no journal commit of the file system. A filler job writes the zeros
 // between batches, in steps that grow with use. If there are not enough zeros for a batch, its own
-// job adds them. While batches are large, they are appended without zeros.
+// job adds them, and syncs both at once. While batches are large, they are appended without zeros.
 //
 // - The bytes [pos, filled) of the file are durable zeros.
 // - Filler and batch never write the same bytes: a batch that would reach beyond `filled` waits for

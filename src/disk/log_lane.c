@@ -44,7 +44,7 @@ void log_close_file(struct env *env, struct log_place *place)
     place->fd = -1;
 }
 
-// Ensures that the file has durable zeros up to `end`. ERR_NOSPACE: the file is unchanged.
+// Ensures that the file has zeros up to `end`. ERR_NOSPACE: the file is unchanged.
 static enum err extend(struct log_write *w, uint64_t end)
 {
     const struct env_ops *ops = w->job.env->ops;
@@ -54,7 +54,7 @@ static enum err extend(struct log_write *w, uint64_t end)
         return ERR_OK;
     }
     enum err e = put_zeros(w->job.env, f, f->filled, to);
-    if (!e) {
+    if (!e && !(w->batch && w->force_sync)) { // or else the sync of the batch covers them
         e = ops->file_sync(w->job.env, f->fd);
     }
     if (!e) {

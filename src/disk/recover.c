@@ -12,6 +12,7 @@
 #include "disk/snap_receive.h"
 #include "disk/snapload.h"
 #include "disk/snapshot.h"
+#include "disk/start_syncs.h"
 #include "tree/load.h"
 
 enum {
@@ -29,6 +30,7 @@ struct recovery {
     struct log_tail *tail;
     struct disk_files snaps, logs; // both lists are the same if there is one directory
     int64_t failed_zxid;           // the newest damaged snapshot; -1: none
+    struct disk_file *snapshot;    // the loaded one, or NULL
     struct recovered *out;
 };
 
@@ -46,7 +48,6 @@ static enum err disk_error(const struct recovery *rc, enum err e, const char *di
 static enum err remove_leftovers(struct recovery *rc, const char *dir,
                                  const struct disk_files *files)
 {
-    bool any = false;
     for (size_t i = 0; i < files->n; i++) {
         if (files->v[i].kind != DISK_NAME_LEFTOVER) {
             continue;
@@ -57,10 +58,8 @@ static enum err remove_leftovers(struct recovery *rc, const char *dir,
         if (e) {
             return disk_error(rc, e, dir);
         }
-        any = true;
     }
-    enum err e = any ? rc->env->ops->sync_dir(rc->env, dir) : ERR_OK;
-    return e ? disk_error(rc, e, dir) : ERR_OK;
+    return ERR_OK;
 }
 
 // If snapshots and logs have separate directories, a file in the wrong one means that the
@@ -156,24 +155,6 @@ static int64_t first_log(const struct recovery *rc)
 
 // ---- snapshots ---------------------------------------------------------------------------------
 
-// Makes the loaded snapshot durable, because older files may be removed from now on. Apache's
-// servers do not sync their snapshots, and a server may have died between a rename and the sync of
-// the directory.
-static enum err settle_snapshot(struct recovery *rc, const struct disk_file *f)
-{
-    const struct env_ops *ops = rc->env->ops;
-    char *path = disk_path(rc->snap_dir, f->name);
-    int fd;
-    enum err e = ops->file_open(rc->env, path, ENV_OPEN_READ, &fd);
-    mem_free(path);
-    if (!e) {
-        e = ops->file_sync(rc->env, fd);
-        ops->file_close(rc->env, fd);
-    }
-    e = e ? e : ops->sync_dir(rc->env, rc->snap_dir);
-    return e ? disk_error(rc, e, rc->snap_dir) : ERR_OK;
-}
-
 // Loads the newest good snapshot. ERR_NOTFOUND: there is none.
 static enum err load_newest(struct recovery *rc)
 {
@@ -188,7 +169,8 @@ static enum err load_newest(struct recovery *rc)
         enum err e = snapshot_load(rc->env, rc->snap_dir, f, rc->tree, &load);
         if (!e) {
             rc->out->snap_zxid = f->zxid;
-            return settle_snapshot(rc, f);
+            rc->snapshot = f;
+            return ERR_OK;
         }
         if (e == ERR_UNSUPPORTED) { // damage may look like an unsupported id
             struct snapload whole;
@@ -361,6 +343,31 @@ static void sum_sizes(struct recovery *rc)
     }
 }
 
+// Comes before the epochs are corrected, because currentEpoch must not be ahead of the durable log.
+static enum err make_durable(const struct recovery *rc)
+{
+    struct start_syncs s = {.env = rc->env};
+    start_syncs_add_dir(&s, rc->cfg->data_dir);
+    start_syncs_add_dir(&s, rc->snap_dir);
+    if (!rc->one_dir) {
+        start_syncs_add_dir(&s, rc->cfg->data_log_dir);
+        start_syncs_add_dir(&s, rc->log_dir);
+    }
+    if (rc->snapshot) {
+        start_syncs_add_file(&s, rc->snap_dir, rc->snapshot->name);
+    }
+    for (size_t i = rc->logs.n; i-- > 0;) {
+        if (rc->logs.v[i].kind == DISK_NAME_LOG) {
+            start_syncs_add_file(&s, rc->log_dir, rc->logs.v[i].name);
+            break;
+        }
+    }
+    if (rc->cfg->member) {
+        epochs_add_syncs(&s, rc->snap_dir);
+    }
+    return start_syncs_run(&s);
+}
+
 // Removes the file `initialize`. This is the last step, because everything that the file allows is
 // durable by now.
 static enum err forget_initialize(struct recovery *rc)
@@ -418,6 +425,7 @@ static enum err run(struct recovery *rc)
     miss_logs(rc);
     count_logs(rc, &r);
     e = check_fallback(rc, &r);
+    e = e ? e : make_durable(rc);
     if (!e && rc->cfg->member) {
         e = recover_epochs(rc);
     }

@@ -7,7 +7,8 @@
 // 2. Finish a truncation or an installation that was decided.
 // 3. Load the newest good snapshot.
 // 4. Replay the log, and cut off an interrupted write at its end.
-// 5. Correct the epoch files (members only).
+// 5. Sync the files that were read, and their folders.
+// 6. Correct the epoch files (members only).
 //
 // If it is interrupted at any point, Apache's servers can still read the files.
 #pragma once

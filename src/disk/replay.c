@@ -46,10 +46,9 @@ static enum err unreadable(const struct reader *rd, enum err e)
 
 // ---- the end after a crash ----------------------------------------------------------------------
 
-// Makes the records of this file durable, because the server will rely on them. They may be in the
-// system's cache only, if a server died before its sync. A file of another user may be read-only.
-// Then the zeros after its records stay, which does no harm.
-static enum err settle_file(struct reader *rd, uint64_t size, bool torn)
+// A file of another user may be read-only. Then the zeros after its records stay, which does no
+// harm.
+static enum err cut_file(struct reader *rd, uint64_t size, bool torn)
 {
     const struct env_ops *ops = rd->env->ops;
     char *path = disk_path(rd->dir, rd->file->name);
@@ -58,18 +57,14 @@ static enum err settle_file(struct reader *rd, uint64_t size, bool torn)
     bool fixed = e == ERR_DENIED && !torn;
     if (fixed) {
         log_warn(&rd->env->log, "%s may only be read: it stays as it is", path);
-        e = ops->file_open(rd->env, path, ENV_OPEN_READ, &fd);
     }
     mem_free(path);
     if (e) {
-        return e;
+        return fixed ? ERR_OK : e;
     }
-    if (size < rd->w.size && !fixed) {
+    if (size < rd->w.size) {
         rd->file->size = size;
         e = ops->file_truncate(rd->env, fd, size);
-    }
-    if (!e) {
-        e = ops->file_sync(rd->env, fd);
     }
     ops->file_close(rd->env, fd);
     return e;
@@ -81,7 +76,6 @@ static enum err remove_file(struct reader *rd)
     enum err e = rd->env->ops->unlink(rd->env, path);
     mem_free(path);
     rd->file->size = 0;
-    rd->r->changed_dir = true;
     return e;
 }
 
@@ -101,7 +95,7 @@ static enum err cut_end(struct reader *rd, bool torn)
     if (end <= LOGFILE_HEADER_LEN) {
         e = remove_file(rd); // older Apache servers do not start on an empty log
     } else {
-        e = settle_file(rd, end, torn);
+        e = cut_file(rd, end, torn);
     }
     if (e) {
         log_error(&rd->env->log, "cannot cut %s/%s: %s; this user must be able to write to it",
@@ -371,9 +365,6 @@ enum err replay_logs(struct env *env, const char *dir, struct disk_files *files,
     arena_fini(&rd.arena);
     if (!e) {
         tree_replay_end(tree);
-    }
-    if (!e && !options->look_only && (first < files->n || r->changed_dir)) {
-        e = env->ops->sync_dir(env, dir); // a new log's name may be in the cache only, too
     }
     return e;
 }

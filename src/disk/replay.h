@@ -33,10 +33,10 @@ struct replay {
     int64_t changes;  // the changes in them: a multi has many
     int64_t holes;    // number of gaps between zxids
     uint64_t removed; // bytes cut off the end of the last file
-    bool changed_dir; // files were removed
 };
 
 // Replays the log files in `files`. Errors have been logged with file, offset and what to do.
+// The caller syncs the last file and the folder.
 must_check enum err replay_logs(struct env *env, const char *dir, struct disk_files *files,
                                 struct tree *tree, const struct replay_options *options,
                                 struct replay *r);

@@ -754,6 +754,13 @@ static void share_round(struct node *n)
     }
 }
 
+// What a learner has missed arrives in pieces. Written as one batch, it costs only one sync.
+static bool gathers_history(const struct node *n)
+{
+    return n->role.learner && learner_awaits_history(n->role.learner) &&
+           !n->quorum_port.is_congested && disk_backlog(n->storage.disk) < LIMIT_LOG_BATCH;
+}
+
 static void flush(struct node *n)
 {
     node_run(n);
@@ -764,7 +771,9 @@ static void flush(struct node *n)
     reply_to_console(n);
     quorum_port_flush(&n->quorum_port); // before the log: the peers' disks work while this one does
     feed_learners(n);
-    disk_flush(n->storage.disk);
+    if (!gathers_history(n)) {
+        disk_flush(n->storage.disk);
+    }
 }
 
 void node_turn(struct node *n)

@@ -4,7 +4,7 @@
 // calls, so this works before the loop runs, too, and takes no thread from the syncs of appends.
 #include "os/os.h"
 
-enum { THREADS_MAX = 8, CALLS_PER_THREAD_MIN = 2 };
+enum { THREADS_MAX = 8 };
 
 struct calls {
     void (*each)(void *ctx, size_t i);
@@ -27,7 +27,7 @@ void fan_out_run(struct env *env, size_t n, void (*each)(void *ctx, size_t i), v
     struct calls c = {.each = each, .ctx = ctx, .n = n};
     pthread_t others[THREADS_MAX - 1];
     size_t others_n = 0;
-    while (others_n + 1 < THREADS_MAX && others_n + 1 < n / CALLS_PER_THREAD_MIN && c.next < n &&
+    while (others_n + 1 < THREADS_MAX && others_n + 1 < n && c.next < n &&
            !env_uv_start_thread(env_uv_of(env), &others[others_n], ENV_UV_STACK, work, &c)) {
         others_n++;
     }

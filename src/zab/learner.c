@@ -489,6 +489,11 @@ bool learner_is_live(const struct learner *l)
     return l->phase == LEARNER_LIVE;
 }
 
+bool learner_awaits_history(const struct learner *l)
+{
+    return l->phase == LEARNER_SYNCING;
+}
+
 bool learner_is_over(const struct learner *l)
 {
     return l->phase == LEARNER_OVER;

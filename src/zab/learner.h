@@ -38,6 +38,7 @@ void learner_free(struct learner **l);
 void learner_step(struct learner *l, const struct role_event *ev, struct role_out *out);
 
 bool learner_is_live(const struct learner *l);
+bool learner_awaits_history(const struct learner *l); // between the opening packet and NEWLEADER
 bool learner_is_over(const struct learner *l);
 uint32_t learner_leader_flags(const struct learner *l); // of UPTODATE
 // The bytes of the transactions that a synchronisation keeps while it waits for the own disk.

@@ -138,6 +138,11 @@ static enum err forward_total_space(struct env *e, const char *dir, uint64_t *by
     return outer(e)->ops->total_space(outer(e), dir, bytes);
 }
 
+static void forward_fan_out(struct env *e, size_t n, void (*each)(void *ctx, size_t i), void *ctx)
+{
+    outer(e)->ops->fan_out(outer(e), n, each, ctx);
+}
+
 static struct mono forward_clock(struct env *e)
 {
     return outer(e)->ops->clock(outer(e));
@@ -156,6 +161,7 @@ const struct env_ops kmember_forwarded_ops = {
     .watch = forward_watch,
     .pause = forward_pause,
     .job = forward_job,
+    .fan_out = forward_fan_out,
     .file_open = forward_file_open,
     .file_close = forward_file_close,
     .file_size = forward_file_size,

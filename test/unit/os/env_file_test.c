@@ -295,6 +295,7 @@ static void test_fan_out_overlaps_its_calls(void **state)
     for (size_t i = 0; i < 100; i++) {
         assert_int_equal(m.calls[i], i < 99);
     }
+    e->ops->fan_out(e, 2, meet, &m); // even so few have a thread each
     pthread_barrier_destroy(&m.two);
 }
 
