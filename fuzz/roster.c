@@ -46,7 +46,9 @@ static int64_t take_number(struct world *w, int64_t usual)
 static void begin_role(struct world *w, bool leads)
 {
     roster_end(&w->roster);
-    roster_begin(&w->roster, w->sessions, w->roster.epoch + take(w, 3), w->zxid, w->now);
+    int32_t bits = take(w, 12);
+    struct roster_past past = {w->roster.s.lease_ms, bits / 3 % 2, leads && bits / 6};
+    roster_begin(&w->roster, w->sessions, w->roster.epoch + bits % 3, w->zxid, &past, w->now);
     if (leads) {
         roster_lead(&w->roster, w->expiry, w->now);
     }
@@ -104,7 +106,7 @@ static void send_lease(struct world *w)
     } else {
         (void)lease_on_grant(&w->lease, &g, w->now);
     }
-    (void)lease_tick(&w->lease, w->now, w->now);
+    lease_tick(&w->lease, w->now, w->now);
     (void)lease_take_grant(&w->lease, 0, w->now, &g);
     roster_on_lease(&w->roster, 2, lease_end_of(&w->lease, 2));
 }
@@ -175,7 +177,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                       .now = {T}};
     must(members_parse(SLICE_LIT("server.1=a:1:2\nserver.2=b:1:2\n"), &m) == ERR_OK);
     quorum_init(&w.quorum, m, NULL);
-    roster_init(&w.roster, &(struct roster_settings){LEASE_TIMEOUTS * T, SYNC_MS, 1});
+    roster_init(&w.roster, &(struct roster_settings){LEASE_TIMEOUTS * T, SYNC_MS, 1, T});
     window_init(&w.window);
     begin_role(&w, true);
     for (int i = 0; w.in.n && i < STEPS_MAX; i++) {

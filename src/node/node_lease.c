@@ -159,22 +159,19 @@ static bool peers_are_quorum(const struct node *n, bool with_leader)
 // broker's controller does not wait for that, because the broker on its disk fails anyway.
 static bool hung_log_does_harm(const struct node *n)
 {
-    struct leader_figures f = leader_figures(n->role.leader);
-    return n->cfg->embedded || n->clients.n == 0 ||
-           disk_backlog(n->storage.disk) > n->memory.log_max / 2 ||
-           f.synced_followers + f.synced_observers < f.followers + f.observers;
+    bool harms = n->cfg->embedded || n->clients.n == 0 ||
+                 disk_backlog(n->storage.disk) > n->memory.log_max / 2;
+    for (size_t i = 0; i < leader_peers(n->role.leader); i++) {
+        harms |= leader_peer_at(n->role.leader, i).is != LEARNER_IS_LIVE;
+    }
+    return harms;
 }
 
 static void look_at_log(struct node *n)
 {
     look_at_followers(n);
-    if (!node_log_hangs(n) || n->followers.well_ms < hung_log_ms(n)) {
-        return;
-    }
-    bool yields = hung_log_does_harm(n) && peers_are_quorum(n, false);
-    log_some(&n->env->log, LOG_WARN, LOG_ONE, yields,
-             "a write of the transaction log has not ended for %" PRId64 " ms%s; check the disk",
-             n->log_idle_ms, yields ? ", so another server must lead" : "");
+    bool yields = node_log_hangs(n) && n->followers.well_ms >= hung_log_ms(n) &&
+                  hung_log_does_harm(n) && peers_are_quorum(n, false);
     if (yields && node_hand_over(n)) {
         role_resign(&n->role, "its transaction log hangs");
     }
@@ -195,6 +192,11 @@ void node_lease_tick(struct node *n)
 {
     // Only ticks are counted, so a pause of the process is not taken for one of the disk.
     n->log_idle_ms = disk_backlog(n->storage.disk) ? n->log_idle_ms + n->tick_ms : 0;
+    if (node_log_hangs(n)) {
+        log_some(&n->env->log, LOG_WARN, LOG_ONE, 0,
+                 "a write of the transaction log has not ended for %" PRId64 " ms; check the disk",
+                 n->log_idle_ms);
+    }
     if (!takes_part(n)) {
         return;
     }

@@ -181,6 +181,7 @@ static void leave_when_done(struct node *n)
     bool busy = n->role.leader && leader_in_flight(n->role.leader) > 0;
     bool late = mono_diff_ms(n->stop_at, n->env->now) < STOP_DEADLINE_MS - LEAVE_AFTER_MS;
     if (n->member && n->role.run != RUN_GONE && (!busy || late)) {
+        node_roster_leave(n);
         leave(n);
     }
 }

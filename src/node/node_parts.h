@@ -117,6 +117,9 @@ struct node {
         bool is_due;      // the next turn sends an ASK or a REPORT
         int64_t asked_ns; // the leader's time in its last ASK
         struct mono ticked_at;
+        struct {
+            int64_t zxid, asked_ns;
+        } behind;               // an ASK that has overtaken this committed transaction
         struct mono joined_at;  // when the last learner joined this leader before it served
         struct mono endless_at; // when this server last served without leases; ns 0: it had one
         int64_t leader;         // of the last role that served
@@ -250,6 +253,8 @@ void node_roster_lose(struct node *n, int64_t sid); // before the lease forgets 
 bool node_roster_on_peer(struct node *n, const struct work *event); // as node_lease_on_peer()
 struct mono node_roster_tick(struct node *n); // returns the time up to which deadlines are due
 void node_roster_turn(struct node *n);
+bool node_roster_lags(const struct node *n); // this follower should let its clients go
+void node_roster_leave(struct node *n);      // in a turn, right before a learner ends its role
 
 // node_life.c
 void node_on_work(void *node);                      // the hook of give_way() in a step or turn

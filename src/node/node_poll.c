@@ -86,8 +86,18 @@ static bool must_leave(const struct node *n, const struct poll_tally *t)
     return would_leave(n) && (t->can_elect || is_alone || is_overdue);
 }
 
+static void leave(struct node *n, const char *why)
+{
+    node_roster_leave(n);
+    role_resign(&n->role, why);
+    node_run(n);
+}
+
 void node_poll_turn(struct node *n)
 {
+    if (node_roster_lags(n)) {
+        leave(n, "it lacks a transaction that was committed syncLimit ago");
+    }
     if (!n->trouble.polled_ms || !misses_leader(n)) {
         return;
     }
@@ -95,9 +105,8 @@ void node_poll_turn(struct node *n)
     bool is_replaced = n->role.serving && t.serving_epoch > role_epoch(&n->role);
     if (is_replaced || must_leave(n, &t)) {
         n->status.suspicions += n->role.learner != NULL;
-        role_resign(&n->role, is_replaced ? "the others have elected another leader"
-                                          : "the leader has been silent for suspicionTimeout");
-        node_run(n);
+        leave(n, is_replaced ? "the others have elected another leader"
+                             : "the leader has been silent for suspicionTimeout");
     }
 }
 

@@ -57,6 +57,7 @@ static void hear_clients(struct node *n, struct buf *rows)
 void node_roster_prepare(struct node *n)
 {
     n->reports.joined_at = read_clock(n);
+    n->reports.behind.zxid = 0;
     n->reports.may_lack_renewals = !n->reports.has_all_proposals;
 }
 
@@ -214,6 +215,12 @@ static void look_at_sources(struct node *n)
 
 // ---- packets in ---------------------------------------------------------------------------------
 
+static int64_t received_zxid(const struct node *n)
+{
+    const struct storage *s = &n->storage;
+    return s->open_first < s->open_n ? s->open[s->open_n - 1].zxid : tree_zxid(s->tree);
+}
+
 static void on_ask(struct node *n, const struct roster_packet *p)
 {
     roster_on_ask(&n->roster, p, read_clock(n));
@@ -221,6 +228,10 @@ static void on_ask(struct node *n, const struct roster_packet *p)
     if (p->head.kind == ROSTER_ASK) {
         n->reports.is_due = true;
         n->reports.asked_ns = p->head.time_ns;
+        if (n->reports.behind.zxid <= received_zxid(n)) {
+            n->reports.behind.zxid = zxid_counter(p->zxid) ? p->zxid : 0;
+            n->reports.behind.asked_ns = p->head.time_ns;
+        }
     }
 }
 
@@ -249,7 +260,7 @@ bool node_roster_on_peer(struct node *n, const struct work *w)
     } else {
         on_ask(n, &p);
     }
-    return true;
+    return !is_below; // a report is a sign of life, also while the PINGs wait in a backlog
 }
 
 // ---- time ---------------------------------------------------------------------------------------
@@ -290,6 +301,27 @@ static void report(struct node *n)
     buf_fini(&rows);
 }
 
+bool node_roster_lags(const struct node *n)
+{
+    uint64_t ns = (uint64_t)n->reports.asked_ns - (uint64_t)n->reports.behind.asked_ns;
+    return ns / 1000000 >= (uint64_t)n->roster.s.sync_ms && n->role.run == RUN_FOLLOWING &&
+           !n->cfg->embedded && n->reports.behind.zxid > received_zxid(n);
+}
+
+// A last report spares the leader any assumption, unless observers still have their leases.
+void node_roster_leave(struct node *n)
+{
+    bool is_last = n->role.learner && node_roster_is_used(n);
+    for (const struct peer_conn *c = n->quorum_port.peers.first; c; c = c->next) {
+        is_last &= !c->observer;
+    }
+    if (is_last) {
+        report(n);
+        pass_up(n, n->membership.sid,
+                &(struct roster_packet){.head = {ROSTER_LOST, n->membership.sid, INT64_MIN, 0}});
+    }
+}
+
 // A report waits for the turn, because serve hears of the answers of the socket threads only in the
 // course of a round.
 void node_roster_turn(struct node *n)
@@ -297,7 +329,7 @@ void node_roster_turn(struct node *n)
     if (n->roster.news.n) {
         send_rows(n, &n->roster.news);
     }
-    if (!n->reports.is_due || !node_roster_is_used(n)) {
+    if (!(n->reports.is_due || n->roster.wants_ask) || !node_roster_is_used(n)) {
         return;
     }
     n->reports.is_due = false;

@@ -149,7 +149,7 @@ enum err peers_next(struct peer_conn *c, struct arena *a, struct qpacket *k)
 
 struct buf *peers_out(struct peer_conn *c)
 {
-    if (c->out.n >= WINDOW_CHUNK && c->is_paced) {
+    if (c->out.n >= WINDOW_BASE_MIN / 2 && c->is_paced && c->out.n >= window_chunk(&c->window)) {
         window_cut(&c->window, &c->out);
     }
     return c->streaming ? &c->held : &c->out;

@@ -334,5 +334,5 @@ struct admin_view status_admin_view(struct node *n)
                                .no_restore = restorer_obstacle(&restore),
                                .is_unreachable = node_is_unreachable(n),
                                .log_full = n->storage.log_full,
-                               .log_slow = n->writes_held};
+                               .log_slow = n->writes_held || node_log_hangs(n)};
 }

@@ -8,7 +8,7 @@ enum { MARK_BYTES = 32 };
 
 void window_init(struct window *w)
 {
-    *w = (struct window){0};
+    *w = (struct window){.base = WINDOW_BASE_MIN, .shortest_ms = INT64_MAX};
     STAILQ_INIT(&w->chunks);
 }
 
@@ -25,6 +25,7 @@ void window_fini(struct window *w)
     while (!STAILQ_EMPTY(&w->chunks)) {
         pop(w);
     }
+    buf_fini(&w->lone_mark);
 }
 
 static void age(struct window *w, struct mono now)
@@ -34,12 +35,13 @@ static void age(struct window *w, struct mono now)
         w->recent[1] = period == w->period + 1 ? w->recent[0] : 0;
         w->recent[0] = 0;
         w->period = period;
+        w->base = mono_diff_ms(now, w->busy_at) < WINDOW_IDLE_MS ? w->base : WINDOW_BASE_MIN;
     }
 }
 
 static int64_t room(const struct window *w)
 {
-    return WINDOW_MIN + w->recent[0] + w->recent[1] - (w->sent - w->arrived);
+    return w->base + w->recent[0] + w->recent[1] - (w->sent - w->arrived);
 }
 
 void window_cut(struct window *w, struct buf *out)
@@ -54,6 +56,19 @@ void window_cut(struct window *w, struct buf *out)
     }
 }
 
+// Of marks that leave together, the last one is timed.
+static void mark(struct window *w, struct buf *b, struct mono now)
+{
+    w->marked = w->sent;
+    qpacket_put(b, QPACKET_RECEIVED, w->marked, SLICE_NULL);
+    if (!w->timed.position || w->timed.at.ns == now.ns) {
+        w->timed.position = w->sent;
+        w->timed.bytes = w->sent - w->arrived;
+        w->timed.at = now;
+        w->timed.was_full = false;
+    }
+}
+
 struct buf *window_next(struct window *w, struct buf *out, bool all, struct mono now)
 {
     if (!STAILQ_EMPTY(&w->chunks) && !STAILQ_FIRST(&w->chunks)->packets.n) {
@@ -61,16 +76,36 @@ struct buf *window_next(struct window *w, struct buf *out, bool all, struct mono
     }
     struct buf *b = STAILQ_EMPTY(&w->chunks) ? out : &STAILQ_FIRST(&w->chunks)->packets;
     age(w, now);
-    if (!b->n || (room(w) <= 0 && !all)) {
+    bool is_full = b->n && room(w) <= 0 && !all;
+    if (is_full && w->marked < w->sent) { // the window has shrunk below the bytes without a mark
+        mark(w, &w->lone_mark, now);
+        return &w->lone_mark;
+    }
+    w->timed.was_full |= is_full;
+    if (!b->n || is_full) {
         return NULL;
     }
     w->queued -= b == out ? 0 : b->cap;
     w->sent += (int64_t)b->n;
-    if (w->sent - w->marked >= WINDOW_CHUNK) {
-        w->marked = w->sent;
-        qpacket_put(b, QPACKET_RECEIVED, w->marked, SLICE_NULL);
+    w->busy_at = w->sent - w->arrived < WINDOW_BASE_MIN ? w->busy_at : now;
+    if ((size_t)(w->sent - w->marked) >= window_chunk(w)) {
+        mark(w, b, now);
     }
     return b;
+}
+
+static void adapt_base(struct window *w, struct mono now)
+{
+    int64_t ms = mono_diff_ms(now, w->timed.at) + 1;
+    w->shortest_ms = ms < w->shortest_ms ? ms : w->shortest_ms;
+    if (w->timed.was_full) {
+        int64_t far_ms = w->shortest_ms * 5 / 4;
+        int64_t bytes = w->timed.bytes * (far_ms > WINDOW_DELAY_MS ? far_ms : WINDOW_DELAY_MS) / ms;
+        bytes -= w->recent[0] + w->recent[1];
+        bytes = bytes > WINDOW_BASE_MIN ? bytes : WINDOW_BASE_MIN;
+        w->base = bytes < WINDOW_BASE_MAX ? bytes : WINDOW_BASE_MAX;
+    }
+    w->timed.position = 0;
 }
 
 void window_on_mark(struct window *w, int64_t position, struct mono now)
@@ -79,5 +114,8 @@ void window_on_mark(struct window *w, int64_t position, struct mono now)
         age(w, now);
         w->recent[0] += position - w->arrived;
         w->arrived = position;
+        if (w->timed.position && position >= w->timed.position) {
+            adapt_base(w, now);
+        }
     }
 }

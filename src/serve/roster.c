@@ -257,6 +257,7 @@ void roster_end(struct roster *r)
     }
     buf_clear(&r->news);
     r->expiry = NULL;
+    r->wants_ask = false;
     r->sources_n = 0;
 }
 

@@ -80,6 +80,7 @@ struct roster {
     uint32_t last_id;
     struct mono lost_until; // former sources may answer until then
     struct mono asked_at;
+    bool wants_ask;  // a deadline has passed since the last one
     bool tells_all;  // the next ASK is the first one for a source
     struct buf news; // rows that should not wait for the next ASK; the caller sends and clears them
 };
@@ -144,4 +145,4 @@ struct roster_ask roster_ask(struct roster *r, int64_t zxid, bool has_others, st
 // True: the caller must propose a renewal of the session as zxid, which ends its connection.
 bool roster_evict(struct roster *r, int64_t session, int64_t zxid);
 // The caller has passed all its own clients' activity to roster_on_heard().
-bool roster_may_expire(const struct roster *r, int64_t session, struct mono now);
+bool roster_may_expire(struct roster *r, int64_t session, struct mono now);

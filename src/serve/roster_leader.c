@@ -175,6 +175,19 @@ static void remove_hung_up(struct roster *r, struct mono now)
 
 // ---- reports ------------------------------------------------------------------------------------
 
+// A learner that returns has added its own outage to its clocks. What the leader has assumed for
+// the lost learner is enough.
+static struct mono heard_at(const struct roster *r, const struct roster_source *s,
+                            const struct roster_row *row)
+{
+    struct mono assumed = roster_later(row->x->heard, row->x->assumed);
+    bool was_lost = row->kind == ROW_SILENT && assumed.ns < row->at.ns;
+    for (size_t i = 0; was_lost && i < r->sources_n; i++) {
+        was_lost = &r->sources[i] == s || r->sources[i].sid != s->sid;
+    }
+    return was_lost ? assumed : row->at;
+}
+
 static void on_row(struct roster *r, const struct roster_source *s, const struct roster_row *row,
                    int64_t zxid)
 {
@@ -190,6 +203,7 @@ static void on_row(struct roster *r, const struct roster_source *s, const struct
         }
         x->told = 0;
     } else {
+        struct mono at = heard_at(r, s, row);
         if (is_current && (row->kind == ROW_CLAIMED || row->kind == ROW_SILENT)) {
             x->place = PLACE_AWAY;
             x->source = s->id;
@@ -197,7 +211,9 @@ static void on_row(struct roster *r, const struct roster_source *s, const struct
             x->assumed = row->kind == ROW_SILENT ? ROSTER_NEVER : x->assumed;
         }
         x->servers |= bits_of(s);
-        roster_touch(r, x, row->at);
+        // On average the request came a quarter of a tick before its report.
+        x->heard = roster_later(x->heard, at);
+        roster_touch(r, x, mono_add_ms(at, -r->s.tick_ms / 4));
     }
 }
 
@@ -318,7 +334,7 @@ struct roster_ask roster_ask(struct roster *r, int64_t zxid, bool has_others, st
         tell(r, x, now, &ask.rows);
     }
     r->asked_at = now;
-    r->tells_all = false;
+    r->tells_all = r->wants_ask = false;
     return ask;
 }
 
@@ -336,7 +352,7 @@ bool roster_evict(struct roster *r, int64_t session, int64_t zxid)
 
 // ---- expiry -------------------------------------------------------------------------------------
 
-bool roster_may_expire(const struct roster *r, int64_t session, struct mono now)
+bool roster_may_expire(struct roster *r, int64_t session, struct mono now)
 {
     const struct roster_entry *x = roster_find(r, session);
     if (!x) {
@@ -350,6 +366,7 @@ bool roster_may_expire(const struct roster *r, int64_t session, struct mono now)
         const struct roster_source *s = &r->sources[i];
         bool has_reported = !s->serves || !may_have(s, x) || s->reported.ns >= end.ns;
         bool knows = has_reported || s->lease_end.ns <= quiet.ns;
+        r->wants_ask |= may && !knows && r->asked_at.ns < end.ns;
         may &= knows || !lacks_renewal(s, x);
         all_know &= knows;
         home_knows &= has_reported || !is_home(s, x);

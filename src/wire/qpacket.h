@@ -84,14 +84,14 @@ int32_t qpacket_get_suspicion_ms(struct slice data);
 
 // Reeve's own flags (docs/internals/protocol/quorum.md#flags).
 enum qpacket_flag {
+    QPACKET_KNOWS_FLAGS = 1, // of a learner: UPTODATE may have flags
+    QPACKET_WANTS_LOG = 2,   // of a learner: a snapshot would cost its clients their connections
+    QPACKET_RECORDS_RENEWALS = 4, // of UPTODATE: each renewal of a session is a transaction
+    QPACKET_KNOWS_REACH = 1 << 8, // of a learner or a leader: it takes REACH and TRANSFER
     // Of a learner: its log may lack proposals that it has received. Of UPTODATE: such a server has
     // helped to establish this epoch.
     QPACKET_FORGOT_PROPOSALS = 1 << 12,
-    // Of a learner or a leader: it takes REACH and TRANSFER.
-    QPACKET_KNOWS_REACH = 1 << 8,
-    QPACKET_KNOWS_FLAGS = 1, // of a learner: UPTODATE may have flags
-    QPACKET_WANTS_LOG = 2,   // of a learner: a snapshot would cost its clients their connections
-    QPACKET_RECORDS_RENEWALS = 4 // of UPTODATE: each renewal of a session is a transaction
+    QPACKET_MINDS_LAG = 1 << 13 // of a learner: it leaves by itself if its link falls behind
 };
 
 // Those of FOLLOWERINFO, OBSERVERINFO or UPTODATE. 0: there are none.

@@ -161,6 +161,7 @@ static void on_learner_info(struct leader *l, struct peer *p, const struct zab_p
     p->phase = PEER_JOINED;
     p->accepted = zxid_epoch(k->zxid);
     p->observer = k->type == QPACKET_OBSERVERINFO;
+    p->minds_lag = k->flags & QPACKET_MINDS_LAG;
     p->catchup.wants_log = k->flags & QPACKET_WANTS_LOG;
     join(l, p->sid, zxid_epoch(k->zxid));
     if (l->phase >= LEADER_ACCEPTING) {
@@ -716,7 +717,7 @@ struct leader_figures leader_figures(const struct leader *l)
     struct leader_figures f = {.pending_syncs = l->syncs_n - l->syncs_at};
     for (size_t i = 0; i < l->peers_n; i++) {
         const struct peer *p = &l->peers[i];
-        bool synced = p->phase >= PEER_ACKED;
+        bool synced = leader_peer_keeps_up(l, p);
         f.followers += !p->observer;
         f.synced_followers += !p->observer && synced;
         f.observers += p->observer;

@@ -34,6 +34,7 @@ struct peer {
     int64_t sid;
     enum peer_phase phase;
     bool observer;
+    bool minds_lag;   // it is not dropped for late ACKs
     int64_t accepted; // the epoch it has accepted, as it reported
     struct catchup catchup;
     int64_t acked;                // the last proposal it acknowledged; 0: none
@@ -84,6 +85,8 @@ struct leader {
     struct acts acts;
 };
 
+// Whether it follows, and owes no ACK for syncLimit.
+bool leader_peer_keeps_up(const struct leader *l, const struct peer *p);
 void leader_step_down(struct leader *l, const char *why);
 void leader_drop(struct leader *l, struct peer *p, const char *why);
 struct mono leader_limit(const struct leader *l, int64_t ticks);

@@ -138,7 +138,7 @@ bool leader_has_quorum(const struct leader *l, const struct members *m)
     struct quorum_acks there = {0};
     quorum_ack(&q, &there, l->s.sid);
     for (size_t i = 0; i < l->peers_n; i++) {
-        if (l->peers[i].phase >= PEER_ACKED && !l->peers[i].observer) {
+        if (leader_peer_keeps_up(l, &l->peers[i]) && !l->peers[i].observer) {
             quorum_ack(&q, &there, l->peers[i].sid);
         }
     }

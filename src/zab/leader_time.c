@@ -15,13 +15,25 @@ void leader_set_strained(struct leader *l, bool is_strained)
     l->is_strained = is_strained;
 }
 
+static bool owes_ack(const struct leader *l, const struct peer *p, int64_t limits)
+{
+    return p->unacked[0] &&
+           mono_diff_ms(l->now, p->since[0]) / limits >= l->s.sync_limit * l->s.tick_ms;
+}
+
+bool leader_peer_keeps_up(const struct leader *l, const struct peer *p)
+{
+    return p->phase >= PEER_ACKED && !owes_ack(l, p, 1);
+}
+
+// A follower whose disk is slow or hangs still applies the commits, and so serves its clients. An
+// oracle speaks only for a follower that is gone.
 static void look_after(struct leader *l, struct peer *p)
 {
     int64_t limits = l->is_strained ? STRAIN_TIMEOUTS : 1;
     if (is_due(l, p->deadline)) {
         leader_drop(l, p, "said nothing for too long");
-    } else if (p->unacked[0] &&
-               mono_diff_ms(l->now, p->since[0]) / limits >= l->s.sync_limit * l->s.tick_ms) {
+    } else if ((!p->minds_lag || l->s.oracle) && owes_ack(l, p, limits)) {
         leader_drop(l, p, "a proposal has no ACK for too long");
     }
 }
@@ -38,7 +50,7 @@ static bool has_quorum_at(const struct leader *l, enum peer_phase phase)
     struct quorum_acks there = {0};
     quorum_ack(&l->quorum, &there, l->s.sid);
     for (size_t i = 0; i < l->peers_n; i++) {
-        if (l->peers[i].phase >= phase) {
+        if (l->peers[i].phase >= phase && !owes_ack(l, &l->peers[i], STRAIN_TIMEOUTS)) {
             quorum_ack(&l->quorum, &there, l->peers[i].sid);
         }
     }

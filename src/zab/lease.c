@@ -246,7 +246,8 @@ bool lease_is_in_doubt(const struct lease *l, struct mono heard, struct mono now
         return false;
     }
     if (l->s.leads) {
-        return l->confirmed.ns != never.ns && mono_diff_ms(now, l->confirmed) >= l->s.timeout_ms;
+        return l->confirmed.ns != never.ns &&
+               mono_add_ms(l->confirmed, l->s.timeout_ms).ns <= now.ns;
     }
     return 2 * l->silent_ms >= l->s.timeout_ms && useful(l, heard).ns < l->counted_at.ns;
 }

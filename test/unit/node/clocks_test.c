@@ -38,7 +38,7 @@ static void join(struct nrig *r, struct follower *f)
 {
     uint8_t more[8];
     be32_put(more, f->has_no_lease ? 0 : T);
-    be32_put(more + 4, QPACKET_KNOWS_FLAGS);
+    be32_put(more + 4, QPACKET_KNOWS_FLAGS | QPACKET_MINDS_LAG);
     f->conn = nrig_accept(r, NRIG_QUORUM + 1);
     nrig_send_record(r, f->conn, QPACKET_FOLLOWERINFO, 0, &record_learner_info,
                      &(struct learner_info){f->sid, QPACKET_PROTOCOL, 0}, slice_of(more, 8));
@@ -279,7 +279,7 @@ static void reads_wait_for_a_lock_in_flight(void **state)
 // second follower commit the end of its session.
 static void a_backlog_delays_no_expiry(void **state)
 {
-    static const uint8_t data[WINDOW_MIN];
+    static const uint8_t data[WINDOW_BASE_MAX];
     struct world *w = *state;
     open_session(w, &w->of[0]);
     open_session(w, &w->of[1]);
@@ -313,6 +313,19 @@ static void it_serves_its_clients_until_a_learner_needs_its_files(void **state)
     join(w->r, &w->of[1]);
     pass(w, 2 * STEP);
     assert_false(role_leads(&w->r->n->role));
+}
+
+static void a_follower_whose_disk_hangs_stays_but_is_not_counted(void **state)
+{
+    struct world *w = *state;
+    w->of[1].hangs = true;
+    open_session(w, &w->of[0]);
+    pass(w, 2 * w->r->cfg.sync_limit * NRIG_TICK_MS);
+    assert_true(nrig_open(w->r, w->of[1].conn));
+    assert_int_equal(leader_figures(w->r->n->role.leader).synced_followers, 1);
+    w->of[1].hangs = false;
+    pass(w, STEP);
+    assert_int_equal(leader_figures(w->r->n->role.leader).synced_followers, 2);
 }
 
 // The followers' disks finish one more sync than the leader's, and recover first.
@@ -364,6 +377,7 @@ int main(void)
         TEST(the_session_of_a_mute_follower_outlasts_its_lease),
         TEST(so_it_does_if_the_connection_is_reset),
         TEST(a_leader_whose_disk_hangs_hands_over),
+        TEST(a_follower_whose_disk_hangs_stays_but_is_not_counted),
         TEST(it_stays_if_all_disks_hang),
         TEST(a_leader_that_was_left_in_silence_steps_down_at_once),
         TEST(a_needed_follower_may_reconnect),

@@ -539,6 +539,24 @@ static void a_hung_log_ends_idle_connections_too(void **state)
     expect_closed(w);
 }
 
+static void a_follower_that_lags_leaves_with_a_last_report(void **state)
+{
+    struct world *w = *state;
+    struct sessions_head head = {.kind = ROSTER_ASK};
+    for (int s = 0; s <= w->r->cfg.sync_limit * NRIG_TICK_MS / 1000; s++) {
+        head.time_ns = s * INT64_C(1000000000);
+        nrig_send_record(w->r, w->leader, QPACKET_SESSIONS, w->zxid + 1, &record_sessions_head,
+                         &head, SLICE_NULL);
+    }
+    assert_false(nrig_open(w->r, w->leader));
+    for (struct qpacket k; nrig_next(w->r, w->leader, &k);) {
+        if (k.type == QPACKET_SESSIONS) {
+            assert_int_equal(qpacket_get(k.data, &record_sessions_head, &head, NULL), ERR_OK);
+        }
+    }
+    assert_int_equal(head.kind, ROSTER_LOST);
+}
+
 // ---- readonlymode.enabled -----------------------------------------------------------------------
 
 static void the_read_only_mode_closes_only_connections_that_accept_it(void **state)
@@ -597,6 +615,7 @@ int main(void)
         TEST(alone_it_serves_until_its_lease_ends_and_then_lets_go),
         TEST(a_cut_off_server_lets_a_waiting_client_go),
         TEST(it_keeps_it_while_nobody_serves),
+        TEST(a_follower_that_lags_leaves_with_a_last_report),
         TEST(a_hung_log_ends_idle_connections_too),
         TEST(the_read_only_mode_closes_only_connections_that_accept_it),
         TEST(after_a_crash_of_the_leader_it_begins_in_two_seconds),

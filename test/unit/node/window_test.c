@@ -49,7 +49,7 @@ static void move(struct link *l, struct peer_conn *from, struct peer_conn *to, s
 static void drain(struct link *l, size_t bytes_per_s)
 {
     for (; l->arrived < PACKETS; l->ms += STEP_MS) {
-        assert_true(l->ms < 60000);
+        assert_true(l->ms < 600000);
         l->f->env.now = mono_add_ms(l->f->env.now, STEP_MS);
         peers_send(l->from, &(struct zab_packet){.type = QPACKET_LEASE, .zxid = l->ms}, 1,
                    SLICE_NULL);
@@ -92,6 +92,14 @@ static void leases_overtake_and_a_slow_link_stays_full(void **state)
     assert_int_equal(peers_backlog(l->from), 0);
 }
 
+static void a_narrow_link_delays_no_lease_for_its_whole_length(void **state)
+{
+    struct link *l = *state;
+    drain(l, 100000);
+    assert_in_range(l->lease_delay_ms, 1, 2000);
+    assert_in_range(l->ms, PACKET * PACKETS / 100, PACKET * PACKETS / 98);
+}
+
 static void the_window_of_a_fast_link_grows(void **state)
 {
     struct link *l = *state;
@@ -105,7 +113,7 @@ static void a_mark_that_was_not_sent_opens_nothing(void **state)
     peers_on_received(&l->p, l->from, -INT64_MAX);
     peers_on_received(&l->p, l->from, INT64_MIN);
     peers_flush(&l->p);
-    assert_true(peers_backlog(l->from) > PACKET * PACKETS - 2 * WINDOW_MIN);
+    assert_true(peers_backlog(l->from) > PACKET * PACKETS - 2 * PACKET);
 }
 
 static void the_backlog_leaves_before_the_connection_is_closed(void **state)
@@ -122,6 +130,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(leases_overtake_and_a_slow_link_stays_full),
+        TEST(a_narrow_link_delays_no_lease_for_its_whole_length),
         TEST(the_window_of_a_fast_link_grows),
         TEST(a_mark_that_was_not_sent_opens_nothing),
         TEST(the_backlog_leaves_before_the_connection_is_closed),

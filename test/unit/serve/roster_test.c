@@ -412,6 +412,16 @@ static void only_the_sessions_of_a_dead_leader_need_no_lease_to_end(void **state
     expect_expiry(w, B, 2000 + L + TIMEOUT);
 }
 
+static void the_outage_of_one_learner_restarts_no_clock(void **state)
+{
+    struct world *w = *state;
+    cut(w, 2);
+    notify(w, 2, ROSTER_LOST, 0);
+    pass(w, TIMEOUT / 2);
+    join(w, 2, 2);
+    expect_expiry(w, A, 1000 + TIMEOUT);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -430,6 +440,7 @@ int main(void)
         TEST(a_session_lives_while_its_renewal_waits_for_the_disks),
         TEST(a_renewal_that_a_crash_may_have_lost_restarts_the_clocks),
         TEST(only_the_sessions_of_a_dead_leader_need_no_lease_to_end),
+        TEST(the_outage_of_one_learner_restarts_no_clock),
         TEST(elections_restart_no_clock),
         TEST(a_missed_epoch_restarts_the_clock),
         TEST(restarts_do_not_keep_the_session_of_a_server_that_is_gone),
