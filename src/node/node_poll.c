@@ -97,6 +97,8 @@ void node_poll_turn(struct node *n)
 {
     if (node_roster_lags(n)) {
         leave(n, "it lacks a transaction that was committed syncLimit ago");
+        serve_let_go(n->clients.serve, "this server is far behind");
+        serve_turn_away(n->clients.serve);
     }
     if (!n->trouble.polled_ms || !misses_leader(n)) {
         return;

@@ -291,8 +291,8 @@ static void keep(struct serve *s, struct conn *c, struct slice rest)
 }
 
 // Ends the work on a connection's input: records its memory, and stops or continues to read. A
-// handshake is short, so a client that waits for its answer is not paused. Neither is a kept
-// connection, whose requests must not be carried out long after its client has closed it.
+// handshake is short, so a client that waits for its answer is not paused. Neither is one that
+// waits for a leader: its requests must not be carried out after it has closed the connection.
 static inline void settle(struct serve *s, struct conn *c)
 {
     if (c->in.n > BUDGET_SMALL && !c->stalled && !budget_claim_request(s, c)) {
@@ -300,7 +300,8 @@ static inline void settle(struct serve *s, struct conn *c)
     }
     c->use.waited = c->use.waited && (c->stalled || c->in.n);
     budget_note(s, c);
-    bool soon = (c->state == CONN_HANDSHAKE || c->kept) && c->in.n < LIMIT_READ_CHUNK;
+    bool soon = (c->state == CONN_HANDSHAKE || c->kept || c->waits == WAIT_MODE) &&
+                c->in.n < LIMIT_READ_CHUNK;
     if (c->stalled && !c->paused && !soon) {
         c->paused = true;
         core_order(s, CONN_PAUSE, c);

@@ -369,6 +369,16 @@ static void connect_as(struct world *w, int64_t session, bool read_only)
     ask(w);
 }
 
+// Otherwise the renewal would take the session from the client's next connection.
+static void the_close_of_a_held_handshake_is_noticed(void **state)
+{
+    struct world *w = *state;
+    lose_leader(w);
+    connect_as(w, w->session, false);
+    expect_silence(w);
+    assert_false(w->r->f->net.conns[w->client].paused);
+}
+
 // The renewal is proposed and answered, but not committed.
 static void reconnect(struct world *w, bool reads_wait)
 {
@@ -555,6 +565,7 @@ static void a_follower_that_lags_leaves_with_a_last_report(void **state)
         }
     }
     assert_int_equal(head.kind, ROSTER_LOST);
+    expect_closed(w);
 }
 
 // ---- readonlymode.enabled -----------------------------------------------------------------------
@@ -616,6 +627,7 @@ int main(void)
         TEST(a_cut_off_server_lets_a_waiting_client_go),
         TEST(it_keeps_it_while_nobody_serves),
         TEST(a_follower_that_lags_leaves_with_a_last_report),
+        TEST(the_close_of_a_held_handshake_is_noticed),
         TEST(a_hung_log_ends_idle_connections_too),
         TEST(the_read_only_mode_closes_only_connections_that_accept_it),
         TEST(after_a_crash_of_the_leader_it_begins_in_two_seconds),
