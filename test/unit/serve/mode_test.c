@@ -212,8 +212,8 @@ static void a_bounded_number_waits(void **state)
         assert_int_equal(serve_out(r->serve)->orders_n, 0);
         serve_on_data(r->serve, i, buf_slice(&b), r->now, r->wall);
         bool last = i == LIMIT_HELD_CONNECTS;
-        assert_int_equal(serve_out(r->serve)->orders_n, 1);
-        assert_int_equal(serve_out(r->serve)->orders[0].kind, last ? CONN_CLOSE : CONN_PAUSE);
+        assert_int_equal(serve_out(r->serve)->orders_n, last);
+        assert_true(!last || serve_out(r->serve)->orders[0].kind == CONN_CLOSE);
         serve_orders_clear(r->serve);
     }
     for (uint32_t i = 0; i <= LIMIT_HELD_CONNECTS; i++) {
