@@ -1,7 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Prometheus' alert rules for the memory of reeved. They expect one job for each ensemble.
+# Prometheus' alert rules for reeved. They expect one job for each ensemble.
 groups:
+  - name: reeved-history
+    rules:
+      - alert: ReeveServerHasAnotherHistory
+        expr: reeve_history_excluded > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} stays out, because {{ $labels.job }} has another history"
+          description: If the ensemble's data is right, stop that server, move its version-2 away and start it.
+      - alert: ReeveHistoriesDiffer
+        expr: max by (job) (reeve_history_foreign_members) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Members of {{ $labels.job }} have different histories
+          description: Their logs name the servers. Empty the one whose data is wrong.
   - name: reeved-memory
     rules:
       - alert: ReeveTreeNearlyFull

@@ -19,6 +19,9 @@ static const char *check_ping(const struct admin_view *v, char why[128])
 static const char *check_quorum(const struct admin_view *v, char why[128])
 {
     (void)why;
+    if (v->facts->ensemble && v->facts->ensemble->is_excluded) {
+        return "the ensemble has another history; the log of this server says how it can join";
+    }
     return serve_mode(v->serve) == SERVE_READ_ONLY ? "there is no leader, and clients can only read"
            : !v->serving                           ? "there is no leader"
                                                    : NULL;

@@ -93,6 +93,7 @@ static enum err lock_dirs(struct disk *d)
 static void start_parts(struct disk *d, const struct tree *tree, const struct recovered *r)
 {
     d->epochs = r->epochs;
+    d->ancestry_save.record = r->ancestry;
     log_init(&d->log, d->env, &d->cfg, d->log_dir, tree_zxid(tree), r->log_bytes);
     d->log.reeve_zxid = d->past.reeve_zxid;
     snapshot_init(&d->snapshot, d->env, &d->cfg, d->snap_dir, r->snap_zxid);
@@ -204,7 +205,7 @@ void disk_free(struct disk **disk)
 bool disk_background_busy(const struct disk *d)
 {
     return d->purging || d->snapshot.busy || d->snap_receive.busy || d->drafting ||
-           (d->log.filling && d->log.fill_on_background);
+           d->saving_ancestry || (d->log.filling && d->log.fill_on_background);
 }
 
 bool disk_append(struct disk *d, struct slice entry, int64_t zxid)

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "base/rng.h"
+#include "disk/ancestry_files.h"
 #include "disk/disk_member.h"
 #include "disk/epochs.h"
 #include "disk/learner_reads.h"
@@ -47,6 +48,8 @@ struct disk {
     bool saving_epoch;
     struct epoch_draft epoch_draft;
     bool drafting;
+    struct ancestry_save ancestry_save;
+    bool saving_ancestry;
     struct log_truncate truncate;
     enum {
         TRUNCATE_NONE,

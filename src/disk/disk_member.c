@@ -32,13 +32,14 @@ bool disk_is_replacing(const struct disk *d)
 
 bool disk_member_idle(const struct disk *d)
 {
-    return !d->saving_epoch && !d->drafting && !d->snap_receive.busy && !disk_is_replacing(d);
+    return !d->saving_epoch && !d->drafting && !d->saving_ancestry && !d->snap_receive.busy &&
+           !disk_is_replacing(d);
 }
 
 bool disk_member_owns(const struct disk *d, const struct env_job *job)
 {
     return job == &d->epoch_save.job || job == &d->epoch_draft.job || job == &d->truncate.job ||
-           job == &d->snap_receive.job.job;
+           job == &d->snap_receive.job.job || job == &d->ancestry_save.job;
 }
 
 // ---- epochs ------------------------------------------------------------------------------------
@@ -105,9 +106,34 @@ static int on_epoch(struct disk *d, struct disk_event *event)
         return 1;
     }
     *(s->which == DISK_EPOCH_ACCEPTED ? &d->epochs.accepted : &d->epochs.current) = s->epoch;
+    if (d->epochs.current > d->epochs.accepted) { // only while a restored server starts over
+        d->epochs.current = d->epochs.accepted = s->epoch;
+    }
     d->blank &= s->which != DISK_EPOCH_CURRENT;
     *event = (struct disk_event){.type = DISK_EPOCH_SAVED, .zxid = s->epoch};
     return 1;
+}
+
+// ---- the ancestry -------------------------------------------------------------------------------
+
+const struct ancestry_record *disk_ancestry(const struct disk *d)
+{
+    return &d->ancestry_save.record;
+}
+
+bool disk_save_ancestry(struct disk *d, const struct ancestry_record *r)
+{
+    struct ancestry_save *s = &d->ancestry_save;
+    if (d->saving_ancestry || disk_is_replacing(d) || d->log.state == LOG_BROKEN) {
+        return false;
+    }
+    if (ancestry_save_plan(s, r)) {
+        s->job = (struct env_job){.run = ancestry_save_run, .owner = d};
+        s->dir = d->snap_dir;
+        d->saving_ancestry = true;
+        d->env->ops->job(d->env, ENV_LANE_BACKGROUND, &s->job);
+    }
+    return true;
 }
 
 // ---- the log's tail, snapshots ------------------------------------------------------------------
@@ -321,6 +347,7 @@ static void start_commit(struct disk *d)
     struct snap_receive_job *j = &d->snap_receive.job;
     j->file = log_give_file(&d->log);
     j->broken = broken_snapshot(d);
+    d->ancestry_save.is_current = false;
     j->is_blank = d->blank || d->receives_partial;
     j->tree = tree_new(&d->tree_config, &d->env->log);
     snap_receive_commit(&d->snap_receive);
@@ -376,6 +403,10 @@ int disk_member_on_job(struct disk *d, struct env_job *job, struct disk_event *e
     if (job == &d->epoch_save.job) {
         return on_epoch(d, event);
     }
+    if (job == &d->ancestry_save.job) {
+        d->saving_ancestry = false; // the next save repeats one that has failed
+        return 0;
+    }
     if (job == &d->epoch_draft.job) {
         d->drafting = false;
         return 0;
@@ -387,7 +418,8 @@ void disk_member_turn(struct disk *d)
 {
     if (d->truncating == TRUNCATE_WAITING && is_alone(d)) {
         start_truncate(d);
-    } else if (d->snap_receive.state == SNAP_RECEIVE_COMMITTING && is_alone(d)) {
+    } else if (d->snap_receive.state == SNAP_RECEIVE_COMMITTING && is_alone(d) &&
+               !d->saving_ancestry) {
         start_commit(d);
     } else {
         snap_receive_turn(&d->snap_receive, !disk_background_busy(d));

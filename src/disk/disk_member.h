@@ -22,6 +22,7 @@
 
 #include "base/blob.h"
 #include "disk/disk.h"
+#include "wire/ancestry.h"
 
 enum disk_epoch { DISK_EPOCH_ACCEPTED, DISK_EPOCH_CURRENT };
 
@@ -70,6 +71,11 @@ void disk_get_epochs(const struct disk *d, struct disk_epochs *e);
 // Saves an epoch durably. One call at a time. The event's zxid is the epoch. CHANGE_FAILED: there
 // is no space, and the old value stands.
 void disk_save_epoch(struct disk *d, enum disk_epoch which, int64_t epoch);
+
+// What disk_open has found. Valid until disk_save_ancestry() is called.
+const struct ancestry_record *disk_ancestry(const struct disk *d);
+// Saves what has changed, in the background and without an event. False: try again later.
+bool disk_save_ancestry(struct disk *d, const struct ancestry_record *r);
 
 // The last entries that were replayed when the directory was opened: at most 500 and 16 MB, without
 // a gap. Valid until disk_forget_log_tail().

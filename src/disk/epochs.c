@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "disk/ancestry_files.h"
 #include "disk/names.h"
 
 enum {
@@ -193,7 +194,8 @@ void epoch_save_run(struct env_job *job)
 
 enum err epochs_mark_loss(struct env *env, const char *dir)
 {
-    return write_epoch(env, dir, DISK_EPOCH_CURRENT, -1);
+    enum err e = ancestry_files_forget(env, dir); // the snapshot may be of another history
+    return e ? e : write_epoch(env, dir, DISK_EPOCH_CURRENT, -1);
 }
 
 // ---- corrections --------------------------------------------------------------------------------

@@ -1,13 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "disk/log_truncate.h"
 
+#include <stdio.h>
+
 #include "base/mem.h"
 #include "disk/file_window.h"
 #include "disk/logfile.h"
+#include "disk/logreader.h"
 #include "disk/names.h"
 #include "disk/replay.h"
 #include "disk/snapload.h"
 #include "wire/txn.h"
+
+#define REMOVED "removed."
+
+enum { COPIES_KEPT = 3 }; // of earlier truncations
 
 int64_t disk_files_bytes(const struct disk_files *files, enum disk_name_kind kind)
 {
@@ -225,6 +232,94 @@ static enum err look(struct log_truncate *c)
     return e;
 }
 
+// ---- copies ------------------------------------------------------------------------------------
+
+struct copies {
+    size_t n;
+    int64_t oldest;
+};
+
+static char *copy_path(const char *dir, int64_t zxid)
+{
+    char log[DISK_NAME_MAX], name[2 * DISK_NAME_MAX];
+    disk_name_log(log, zxid);
+    snprintf(name, sizeof(name), REMOVED "%s", log);
+    return disk_path(dir, name);
+}
+
+static void count_copy(void *copies, const char *name, uint64_t size)
+{
+    (void)size;
+    struct copies *c = copies;
+    struct disk_file f = {0};
+    if (strncmp(name, REMOVED, strlen(REMOVED)) == 0) {
+        disk_name_parse(name + strlen(REMOVED), &f);
+    }
+    if (f.kind == DISK_NAME_LOG && (!c->n++ || f.zxid < c->oldest)) {
+        c->oldest = f.zxid;
+    }
+}
+
+static enum err begin_copy(struct env *env, const char *dir, int64_t zxid, int *fd)
+{
+    struct copies found = {0};
+    enum err e = env->ops->list(env, dir, count_copy, &found);
+    char *oldest = copy_path(dir, found.oldest), *path = copy_path(dir, zxid);
+    e = e || found.n <= COPIES_KEPT ? e : env->ops->unlink(env, oldest);
+    e = e ? e
+          : env->ops->file_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNC, fd);
+    mem_free(oldest);
+    mem_free(path);
+    return e;
+}
+
+struct copy {
+    int fd; // -1: there was no record yet
+    uint64_t at;
+};
+
+static enum err copy_records(struct log_truncate *c, int64_t file, struct copy *to)
+{
+    const struct log_bound all = {.file = -1, .durable = INT64_MAX};
+    struct env *env = c->job.env;
+    struct logreader r = {0};
+    struct buf b = {0};
+    struct slice entry;
+    int64_t zxid;
+    enum err e = logreader_open(&r, env, c->log_dir, file, 0);
+    while (!e && logreader_peek(&r, &all, &entry, &zxid) == LOGREADER_ENTRY) {
+        if (zxid > c->zxid && to->fd < 0) {
+            e = begin_copy(env, c->log_dir, zxid, &to->fd);
+            logfile_put_header(&b);
+        }
+        if (zxid > c->zxid && !e) {
+            logfile_put_record(&b, entry);
+            e = env->ops->file_write(env, to->fd, to->at, b.p, b.n);
+            to->at += b.n;
+            buf_clear(&b);
+        }
+        logreader_skip(&r, entry);
+    }
+    logreader_close(&r);
+    buf_fini(&b);
+    return e;
+}
+
+static void keep_copy(struct log_truncate *c)
+{
+    struct env *env = c->job.env;
+    struct disk_files logs = {0};
+    struct copy to = {.fd = -1};
+    enum err e = log_files_list(env, c->log_dir, &(struct log_bound){-1, 0, INT64_MAX}, &logs);
+    for (size_t i = log_files_find(&logs, c->zxid); !e && i < logs.n; i++) {
+        e = copy_records(c, logs.v[i].zxid, &to);
+    }
+    if (to.fd >= 0) {
+        env->ops->file_close(env, to.fd);
+    }
+    disk_files_fini(&logs);
+}
+
 // ---- the job -----------------------------------------------------------------------------------
 
 static enum err decide(struct log_truncate *c)
@@ -264,6 +359,7 @@ void log_truncate_run(struct env_job *job)
     }
     c->err = look(c);
     if (!c->err) {
+        keep_copy(c);
         c->err = decide(c);
     }
     if (!c->err) {

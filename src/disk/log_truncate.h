@@ -15,6 +15,9 @@
 // the next start runs finish again, which may be repeated any number of times. Without the file
 // that records the decision, a crash in the middle could leave a snapshot above the end of the log.
 //
+// The removed transactions stay in logs named removed.log.<zxid>, because a server that has crashed
+// may not know that they were committed. These copies are not synced, and need free space.
+//
 // A snapshot of Apache's server may contain more than its name says. If its digest section has a
 // zxid above the limit, the snapshot counts as being above.
 #pragma once

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "disk/ancestry_files.h"
 #include "disk/apache_files.h"
 #include "disk/epochs.h"
 #include "disk/initialize_file.h"
@@ -412,7 +413,13 @@ static enum err run(struct recovery *rc)
     }
     struct mono loaded = rc->env->ops->clock(rc->env);
     struct replay r;
-    struct replay_options options = {.until = INT64_MAX, .tail = rc->cfg->member ? rc->tail : NULL};
+    struct replay_options options = {.until = INT64_MAX};
+    if (rc->cfg->member) {
+        ancestry_files_begin(rc->env, rc->snap_dir, rc->log_dir, tree_zxid(rc->tree),
+                             &rc->out->ancestry);
+        options.tail = rc->tail;
+        options.ancestry = &rc->out->ancestry.own;
+    }
     e = replay_logs(rc->env, rc->log_dir, &rc->logs, rc->tree, &options, &r);
     if (e) {
         return e;
@@ -427,6 +434,7 @@ static enum err run(struct recovery *rc)
     e = check_fallback(rc, &r);
     e = e ? e : make_durable(rc);
     if (!e && rc->cfg->member) {
+        ancestry_files_end(rc->env, rc->snap_dir, &rc->out->ancestry);
         e = recover_epochs(rc);
     }
     return e ? e : forget_initialize(rc);

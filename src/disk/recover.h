@@ -23,6 +23,7 @@ struct recovered {
     int64_t snap_load_ms, replay_ms;
     int64_t snap_bytes, log_bytes;
     struct disk_epochs epochs;
+    struct ancestry_record ancestry;
     bool snapshot_wanted; // write a snapshot soon, because recovery depends on old or damaged files
     bool blank;           // member: the data is missing; see disk_is_blank()
 };

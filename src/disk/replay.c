@@ -254,6 +254,9 @@ static enum err replay_entry(struct reader *rd, struct slice entry)
     apply_txn(rd->tree, &txn, &rd->arena, &out);
     rd->r->txns++;
     rd->r->changes += changes;
+    if (rd->options->ancestry) {
+        ancestry_add(rd->options->ancestry, hdr.zxid, hdr.time);
+    }
     if (rd->options->tail) {
         log_tail_put(rd->options->tail, hdr.zxid, entry);
     }

@@ -23,9 +23,10 @@
 enum { REPLAY_ENTRY_MAX = 256 * 1024 * 1024 };
 
 struct replay_options {
-    int64_t until;         // the last zxid to apply
-    bool look_only;        // only read: the files must be complete, so any damage is an error
-    struct log_tail *tail; // gets the last entries; may be NULL
+    int64_t until;             // the last zxid to apply
+    bool look_only;            // only read: the files must be complete, so any damage is an error
+    struct log_tail *tail;     // gets the last entries; may be NULL
+    struct ancestry *ancestry; // gets all entries; may be NULL
 };
 
 struct replay {

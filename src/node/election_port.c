@@ -64,6 +64,9 @@ static struct slice keep_note(struct election_port *e, const struct note *note)
 {
     struct buf b = {0};
     note_encode(&b, note);
+    if (e->s.kin) {
+        ancestry_encode(&b, &e->s.kin->record.own);
+    }
     struct slice kept = arena_copy(&e->work->arena, buf_slice(&b));
     buf_fini(&b);
     return kept;
@@ -166,6 +169,9 @@ static void deliver(struct election_port *e, uint32_t conn, int64_t sid, struct 
     if (err) {
         log_warn(&e->env->log, "a notification of server %" PRId64 " is broken (%s): not looked at",
                  sid, err_text(err));
+        return;
+    }
+    if (e->s.kin && !kinship_hear(e->s.kin, e->members, sid, &note, note_rest(bytes, &note))) {
         return;
     }
     if (note.state == NOTE_LOOKING && note.zxid != -1) { // Apache's servers answer no poll

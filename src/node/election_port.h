@@ -18,6 +18,7 @@
 #include "node/own_host.h"
 #include "node/peer_auth.h"
 #include "node/work.h"
+#include "zab/kinship.h"
 
 struct election_port_settings {
     struct fle_settings fle;
@@ -27,6 +28,7 @@ struct election_port_settings {
     int64_t poll_memory_ms;                // see struct poll
     int64_t listen_tries;                  // electionPortBindRetry; 0: no limit
     const struct quorum_auth_config *auth; // NULL: servers do not authenticate
+    struct kinship *kin;                   // says whose votes count; NULL: all
 };
 
 struct election_port;

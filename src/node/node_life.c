@@ -190,6 +190,9 @@ void node_continue_stop(struct node *n)
 {
     bool late = n->env->now.ns >= n->stop_at.ns;
     leave_when_done(n);
+    if (n->member) {
+        node_kinship_save(n);
+    }
     bool written = disk_idle(n->storage.disk) && !n->oracle.busy && !n->trouble.probe.is_busy &&
                    kerberos_is_idle(&n->kerberos) && admin_port_is_idle(&n->admin) &&
                    (!n->member || (dynconfig_is_idle(n->membership.dyn) &&
@@ -259,6 +262,7 @@ static struct election_port *new_election_port(struct node *n)
                   .hello_ms = (int32_t)(hello_ms < INT32_MAX ? hello_ms : INT32_MAX)},
         .dials = c->quorum_tls ? ENV_SERVERS_TLS : ENV_PLAIN,
         .probes = c->tcp_keepalive,
+        .kin = &n->storage.kin,
         .poll_memory_ms = 2 * node_patience_ms(n),
         .listen_tries = c->election_bind_tries,
         .auth = n->logins.has_quorum ? &n->logins.quorum : NULL};
@@ -360,6 +364,7 @@ static void open_admin_port(struct node *n)
     n->restorer = (struct restorer){.env = n->env,
                                     .work = &n->work,
                                     .http = n->admin.http,
+                                    .kin = &n->storage.kin,
                                     .serve = n->clients.serve,
                                     .disk = n->storage.disk,
                                     .tree = n->storage.tree,

@@ -14,6 +14,7 @@
 //   node_renew.c renews the session of a client that reconnects
 //   node_memory.c  the shares of the memory, and the limit of the tree
 //   node_roster.c  the clocks of sessions, and the reports on them
+//   node_kinship.c  keeps servers with another history apart
 //   node_life.c  start and stop
 //   node_inside.c  for a program that has this server inside
 //   status.c     the figures for the four letter words and the admin server
@@ -127,6 +128,12 @@ struct node {
         bool may_lack_renewals; // the history of this epoch: see QPACKET_FORGOT_PROPOSALS
     } reports;
     struct storage storage;
+    struct {
+        bool was_excluded;
+        int64_t saved_epoch;
+        bool is_saved; // for the last time before the stop
+        struct mono tick, save_at, say_at;
+    } kin;
     struct memory memory;
     struct status status;
     struct admin_port admin;
@@ -230,6 +237,12 @@ void node_keep_on_snapshot(struct node *n);               // before the leader's
 void node_keep_on_serve(struct node *n);
 bool node_keep_waits(const struct node *n); // the role must not admit clients yet
 void node_resume_clients(struct node *n);
+
+// node_kinship.c
+void node_kinship_send(struct node *n, int64_t sid, struct zab_packet k); // adds the ancestry
+void node_kinship_on_packet(struct node *n, struct role_event *ev);       // before the core gets it
+void node_kinship_turn(struct node *n);
+void node_kinship_save(struct node *n); // if that is due
 
 // node_memory.c
 void node_memory_begin(struct node *n); // when the parts exist

@@ -42,6 +42,9 @@ static bool would_leave(const struct node *n)
 
 static enum poll_stance own_stance(const struct node *n)
 {
+    if (kinship_is_out(&n->storage.kin)) {
+        return POLL_WAITS; // it cannot help to elect
+    }
     if (!has_role(n) || !n->role.serving || would_leave(n)) {
         return POLL_READY;
     }

@@ -110,7 +110,7 @@ static void look(struct node *n)
     struct disk_epochs epochs;
     disk_get_epochs(n->storage.disk, &epochs);
     int64_t last_zxid = storage_last_zxid(&n->storage);
-    bool blank = disk_is_blank(n->storage.disk);
+    bool blank = disk_is_blank(n->storage.disk) || n->storage.kin.record.is_excluded;
     if (n->membership.awaits_newleader) { // a part of the leader's history may have arrived
         membership_seen_in_tree(&n->membership, n->storage.tree);
         tell_election_port(n, false);
@@ -185,6 +185,7 @@ static bool establish(struct node *n)
     struct role *r = &n->role;
     int64_t epoch = role_epoch(r);
     election_port_established(n->election_port, epoch);
+    kinship_on_serve(&n->storage.kin, r->leader != NULL);
     log_info(&n->env->log,
              "%s, epoch %" PRId64 ", leader %" PRId64 ", zxid 0x%" PRIx64 ": serving %" PRId64
              " ms after the search began",
@@ -387,7 +388,7 @@ static void serve_read_only(struct node *n)
 {
     int64_t after_ms = n->cfg->tick_ms > READ_ONLY_AFTER_MS ? n->cfg->tick_ms : READ_ONLY_AFTER_MS;
     if (n->cfg->read_only && n->clients.mode == SERVE_OFF && is_without_quorum(n, after_ms) &&
-        !disk_is_blank(n->storage.disk)) {
+        !disk_is_blank(n->storage.disk) && !kinship_is_out(&n->storage.kin)) {
         log_warn(&n->env->log, "no leader for %" PRId64 " ms: clients that ask for it may read",
                  after_ms);
         node_apply_tail(n, INT64_MAX);
@@ -398,7 +399,7 @@ static void serve_read_only(struct node *n)
 static void say_looking(struct node *n)
 {
     const struct members *m = n->membership.committed;
-    if (!role_searches_long(&n->role) || n->cfg->embedded) {
+    if (!role_searches_long(&n->role) || n->cfg->embedded || kinship_is_out(&n->storage.kin)) {
         return;
     }
     log_warn(&n->env->log, "no leader for %" PRId64 " s: of %zu voters %zu others are connected%s",
@@ -425,6 +426,7 @@ void node_look_after_role(struct node *n)
                         "more attempts");
     }
     node_run(n);
+    node_kinship_turn(n);
     settle(n);
     node_run(n); // alone, it may be elected at once
     serve_read_only(n);

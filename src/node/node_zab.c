@@ -46,6 +46,10 @@ static void send(struct node *n, int64_t sid, const struct zab_packet *k)
     case QPACKET_OBSERVERINFO:
         send_learner_info(n, sid, *k);
         return;
+    case QPACKET_LEADERINFO:
+    case QPACKET_SNAP:
+        node_kinship_send(n, sid, *k);
+        return;
     case QPACKET_NEWLEADER:
         node_lease_open(n, sid);
         node_roster_join(n, sid, ROSTER_SYNCS);
@@ -197,7 +201,7 @@ static void act(struct node *n, const struct role_action *a)
     case ROLE_TRUNCATE:
         node_keep_on_truncate(n, a->zxid);
         if (!storage_truncate(&n->storage, a->zxid)) {
-            role_resign(&n->role, "an observer without a log cannot cut it");
+            role_resign(&n->role, "the log here cannot be cut where the leader says");
         }
         break;
     case ROLE_LOAD_SNAPSHOT:
@@ -280,6 +284,9 @@ static size_t prefetch_commits(const struct node *n, const struct role_out *out,
 void node_step_role(struct node *n, struct role_event *ev)
 {
     struct role_out out;
+    if (ev->type == ROLE_IN_PACKET) {
+        node_kinship_on_packet(n, ev);
+    }
     if (!role_step(&n->role, ev, &out)) {
         return;
     }

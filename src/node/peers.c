@@ -209,7 +209,7 @@ void peers_send(struct peer_conn *c, const struct zab_packet *k, int64_t own_sid
         put_learner_info(b, k, own_sid);
         break;
     case QPACKET_LEADERINFO:
-        qpacket_put_record(b, k->type, k->zxid, &record_leader_info, &leader, SLICE_NULL);
+        qpacket_put_record(b, k->type, k->zxid, &record_leader_info, &leader, k->data);
         break;
     case QPACKET_ACKEPOCH:
         qpacket_put_record(b, k->type, k->zxid, &record_ack_epoch, &promise, SLICE_NULL);

@@ -199,6 +199,7 @@ static void install(struct restorer *r, const struct leader *leader)
         return;
     }
     r->state = RESTORE_INSTALLING;
+    kinship_on_restore(r->kin, r->zxid, r->env->wall.ms);
     if (!r->member) {
         work_put(r->work, (struct work){.type = WORK_SUSPEND});
     }

@@ -27,6 +27,7 @@
 #include "http/http.h"
 #include "node/work.h"
 #include "serve/serve.h"
+#include "zab/kinship.h"
 #include "zab/leader.h"
 
 struct restorer {
@@ -35,6 +36,7 @@ struct restorer {
     struct http *http; // of the admin port
     struct serve *serve;
     struct disk *disk;
+    struct kinship *kin;
     const struct tree *tree;
     bool member; // of an ensemble
 

@@ -243,6 +243,8 @@ static const struct serve_ensemble *ensemble_facts(struct node *n)
         .suspicion_ms = n->lease.suspects ? n->lease.s.timeout_ms : 0,
         .suspicions = n->status.suspicions,
         .lease_lapses = n->status.lease_lapses,
+        .is_excluded = kinship_is_out(&n->storage.kin),
+        .foreigners = (int64_t)kinship_foreigners(&n->storage.kin, m->committed),
         .election_reason = n->role.why,
         .role_was_lost = n->role.elections > 1,
         .election_ms = n->role.election_time,

@@ -10,6 +10,13 @@
 
 enum { EPOCH_AGAIN_MS = 1000 };
 
+static void note_epoch(struct storage *s)
+{
+    struct disk_epochs epochs;
+    disk_get_epochs(s->disk, &epochs);
+    s->kin.epoch = epochs.current;
+}
+
 enum err storage_open(struct storage *s, struct env *env, const struct config *cfg, bool member)
 {
     struct tree_config tc;
@@ -26,6 +33,11 @@ enum err storage_open(struct storage *s, struct env *env, const struct config *c
     struct mono begun = env->ops->clock(env);
     enum err e = disk_open(env, &dc, s->tree, &s->disk);
     s->init_ms = mono_diff_ms(env->ops->clock(env), begun);
+    if (!e && member) {
+        s->kin.record = *disk_ancestry(s->disk);
+        s->kin.has_oracle = cfg->oracle_path != NULL;
+        note_epoch(s);
+    }
     return e;
 }
 
@@ -68,6 +80,7 @@ void storage_fini(struct storage *s)
 {
     open_cut(s, -1);
     mem_free(s->open);
+    kinship_fini(&s->kin);
     arena_fini(&s->arena);
     disk_free(&s->disk);
     tree_free(&s->tree);
@@ -98,7 +111,7 @@ void storage_save_epoch(struct storage *s, enum disk_epoch which, int64_t epoch)
 
 bool storage_truncate(struct storage *s, int64_t zxid)
 {
-    if (s->ahead) {
+    if (s->ahead || zxid < s->kin.record.own.committed) {
         s->wants_snapshot = true;
         return false;
     }
@@ -135,6 +148,7 @@ void storage_commit(struct storage *s, int64_t zxid, const struct blob *bytes, s
         s->reload_to = tree_zxid(s->tree);
     }
     apply(s, zxid, bytes, txn, out);
+    ancestry_add(&s->kin.record.own, zxid, txn->hdr.time);
     if (s->member && is_logged) {
         open_pop(s, zxid);
     }
@@ -221,17 +235,20 @@ bool storage_on_disk(struct storage *s, const struct disk_event *ev, struct role
         return false;
     case DISK_EPOCH_SAVED:
         s->saving_epoch = false;
+        note_epoch(s);
         role->type = ROLE_IN_EPOCH_SAVED;
         role->epoch = ev->zxid;
         return true;
     case DISK_TRUNCATED:
         s->reload = s->reloading = s->truncating = false;
         replace_tree(s, ev);
+        ancestry_move_to(&s->kin.record.own, ev->zxid);
         role->type = ROLE_IN_TRUNCATED;
         return true;
     case DISK_INSTALLED:
         s->wants_snapshot = false;
         replace_tree(s, ev);
+        kinship_on_installed(&s->kin, ev->zxid);
         role->type = ROLE_IN_SNAPSHOT_LOADED;
         return true;
     default:
@@ -247,6 +264,9 @@ static void extend_tail(struct storage *s, struct history *h)
 {
     for (; s->open_first + s->tail_n < s->open_n; s->tail_n++) {
         const struct zab_entry *e = &s->open[s->open_first + s->tail_n];
+        struct txn_header header;
+        must(txn_decode_header(blob_slice(e->txn), &header) == ERR_OK);
+        ancestry_add(&s->kin.record.own, e->zxid, header.time);
         history_append(h, e->zxid, e->txn);
     }
 }

@@ -23,6 +23,7 @@
 #include "tree/apply.h"
 #include "wire/txn.h"
 #include "zab/history.h"
+#include "zab/kinship.h"
 
 struct storage {
     struct env *env;
@@ -45,6 +46,7 @@ struct storage {
     bool ahead;              // the tree has transactions that were not appended
     bool reload, reloading;  // the tree is ahead of the log: it is read from disk again
     int64_t reload_to;
+    struct kinship kin; // its ancestry follows the tree and the tail
 };
 
 // Recovers the data directory.
@@ -56,7 +58,8 @@ void storage_fini(struct storage *s);
 void storage_begin_role(struct storage *s, bool no_log);
 void storage_append(struct storage *s, int64_t zxid, struct blob *txn);
 void storage_save_epoch(struct storage *s, enum disk_epoch which, int64_t epoch);
-// False: the tree is ahead of the log, so a whole snapshot has to be asked for.
+// False: the tree is ahead of the log, or more than zxid is committed. Then a whole snapshot has to
+// be asked for, which leaves a copy of the files.
 must_check bool storage_truncate(struct storage *s, int64_t zxid);
 void storage_install(struct storage *s); // the snapshot that the quorum port has received
 // Applies a committed transaction. What *txn and *out point to is valid until the next call.

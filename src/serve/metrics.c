@@ -164,6 +164,12 @@ static void put_own(struct prom *p, const struct serve *s, const struct serve_fa
         prom_counter(p, "reeve_learner_evictions_total",
                      "Learners disconnected because too much waited for them.",
                      (double)f->backlog_cuts);
+        prom_gauge(p, "reeve_history_excluded",
+                   "1: this server stays out, because the ensemble has another history.",
+                   f->ensemble->is_excluded);
+        prom_gauge(p, "reeve_history_foreign_members",
+                   "Members whose votes do not count here, because they have another history.",
+                   (double)f->ensemble->foreigners);
         prom_gauge(p, "reeve_epoch", "The epoch of the present leader.",
                    (double)f->ensemble->epoch);
         put_learners(p, f->ensemble);

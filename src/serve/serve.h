@@ -116,6 +116,8 @@ struct serve_ensemble {
     // How often it has looked for a leader, and why the last time. NULL: never.
     int64_t suspicion_ms; // 0: a silent leader is left only after syncLimit
     int64_t suspicions, lease_lapses;
+    bool is_excluded;   // the ensemble has another history
+    int64_t foreigners; // members with another history than this server
     int64_t elections;
     const char *election_reason;
     bool role_was_lost;   // it lost a role before the last election; false: it had started

@@ -150,6 +150,11 @@ enum err note_decode(struct slice s, struct note *n)
     return ERR_OK;
 }
 
+struct slice note_rest(struct slice s, const struct note *n)
+{
+    return n->config.p ? slice_skip(s, NOTE_HEAD + n->config.n) : SLICE_NULL;
+}
+
 void note_encode(struct buf *b, const struct note *n)
 {
     must(n->state < NOTE_STATE_UNKNOWN);

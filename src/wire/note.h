@@ -73,6 +73,9 @@ struct note {
 // On any error drop the message and keep the connection. An unknown state is no error (note.state).
 // The config points into s and is not checked.
 must_check enum err note_decode(struct slice s, struct note *n);
+// What follows the config of the notification that was decoded from s. Apache's servers ignore it,
+// and Reeve's put their ancestry there (wire/ancestry.h).
+struct slice note_rest(struct slice s, const struct note *n);
 // Writes version 2, whatever n->version is, without the length of the frame.
 // config must not be null.
 void note_encode(struct buf *b, const struct note *n);

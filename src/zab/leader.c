@@ -474,6 +474,7 @@ static void on_packet(struct leader *l, struct peer *p, const struct role_event 
     switch ((int)k->type) {
     case QPACKET_FOLLOWERINFO:
     case QPACKET_OBSERVERINFO:
+        p->current = ev->epoch;
         on_learner_info(l, p, k);
         return;
     case QPACKET_ACKEPOCH:
@@ -530,12 +531,13 @@ static void on_peer_up(struct leader *l, int64_t sid)
 // A voter that has accepted a later epoch, in a discovery that did not succeed, can never follow
 // this leader, and without it the ensemble tolerates one failure less. Java leaves it out until the
 // next election. This leader steps down after REFUSALS_MAX of its attempts. It first accepts that
-// epoch itself, so that the next one is later.
+// epoch itself, so that the next one is later. A voter whose currentEpoch is later, too, has
+// another history, and would win the election with it.
 static void on_gone(struct leader *l, struct peer *p)
 {
     int64_t accepted = p->accepted;
-    bool refuses =
-        p->phase == PEER_TOLD && accepted > l->epoch.epoch && quorum_has_voter(&l->quorum, p->sid);
+    bool refuses = p->phase == PEER_TOLD && accepted > l->epoch.epoch &&
+                   p->current <= l->epoch.epoch && quorum_has_voter(&l->quorum, p->sid);
     forget(l, p);
     if (refuses && l->phase == LEADER_BROADCAST && accepted < EPOCH_FAR &&
         ++l->refusals >= REFUSALS_MAX) {

@@ -36,6 +36,7 @@ struct peer {
     bool observer;
     bool minds_lag;   // it is not dropped for late ACKs
     int64_t accepted; // the epoch it has accepted, as it reported
+    int64_t current;  // the epoch of its last vote
     struct catchup catchup;
     int64_t acked;                // the last proposal it acknowledged; 0: none
     int64_t commit_sent;          // the last COMMIT it was sent

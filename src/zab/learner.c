@@ -484,6 +484,14 @@ void learner_step(struct learner *l, const struct role_event *ev, struct role_ou
     *out = (struct role_out){l->acts.v, l->acts.n};
 }
 
+void learner_want_snapshot(struct learner *l, bool forgets_epochs)
+{
+    l->s.wants_snapshot = true;
+    if (forgets_epochs) {
+        l->s.accepted_epoch = l->s.current_epoch = 0;
+    }
+}
+
 bool learner_is_live(const struct learner *l)
 {
     return l->phase == LEARNER_LIVE;

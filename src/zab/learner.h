@@ -36,6 +36,8 @@ struct learner;
 struct learner *learner_new(const struct role_settings *s, struct history *h);
 void learner_free(struct learner **l);
 void learner_step(struct learner *l, const struct role_event *ev, struct role_out *out);
+// Before LEADERINFO: sets wants_snapshot. forgets_epochs: it accepts any epoch, like a new server.
+void learner_want_snapshot(struct learner *l, bool forgets_epochs);
 
 bool learner_is_live(const struct learner *l);
 bool learner_awaits_history(const struct learner *l); // between the opening packet and NEWLEADER

@@ -112,7 +112,7 @@ enum role_event_type {
     ROLE_IN_TICK,            // at least four times per tick_ms
     ROLE_IN_PEER_UP,         // sid is connected; for a learner: the leader
     ROLE_IN_PEER_DOWN,       // the connection of sid is closed
-    ROLE_IN_PACKET,          // from sid
+    ROLE_IN_PACKET,          // from sid. With FOLLOWERINFO, `epoch` is that of its last vote
     ROLE_IN_EPOCH_SAVED,     // the epoch of the last SAVE_* action is durable
     ROLE_IN_LOGGED,          // the log is durable up to zxid
     ROLE_IN_LOG_FAILED,      // the log accepts nothing more: ends the role (ZOOKEEPER-4837,

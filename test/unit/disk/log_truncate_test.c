@@ -90,6 +90,7 @@ static void the_server_goes_on_after_a_cut(void **state)
     truncate(&k, 6);
     assert_int_equal(k.tail_n, 2); // 5 and 6, after snapshot 4
     assert_int_equal(k.tail_first, 5);
+    assert_true(dkit_exists(&k, "removed.log.7"));
     dkit_append_n(&k, 3);
     disk_allow_snapshots(k.disk, true);
     disk_snapshot_soon(k.disk);

@@ -174,23 +174,25 @@ static void a_packet_without_form_costs_the_connection(void **state)
 
 // ---- a role ends while the disk works for it ----------------------------------------------------
 
-static void put_txn(struct nrig *r, uint32_t conn, int64_t zxid)
+static void put_txn(struct nrig *r, uint32_t conn, int64_t zxid, bool commits)
 {
     struct buf b = {0};
     dkit_entry(&b, zxid);
     nrig_send(r, conn, QPACKET_PROPOSAL, zxid, buf_slice(&b));
-    nrig_send(r, conn, QPACKET_COMMIT, zxid, SLICE_NULL);
+    if (commits) {
+        nrig_send(r, conn, QPACKET_COMMIT, zxid, SLICE_NULL);
+    }
     buf_fini(&b);
 }
 
-// Follows server 3 with transactions up to 0x100000000 + n, and leaves.
+// Follows server 3 with transactions up to 0x100000000 + n, and leaves. Two are committed.
 static void fill(struct nrig *r, int n)
 {
     uint32_t conn = nrig_follow(r, 3);
     for (int i = 1; i <= n; i++) {
-        put_txn(r, conn, zxid_of_epoch(1) + i);
+        put_txn(r, conn, zxid_of_epoch(1) + i, i <= 2);
     }
-    assert_int_equal(tree_zxid(r->n->storage.tree), zxid_of_epoch(1) + n);
+    assert_int_equal(tree_zxid(r->n->storage.tree), zxid_of_epoch(1) + 2);
     nrig_hang_up(r, conn);
     assert_int_equal(r->n->role.run, RUN_LOOKING);
 }
@@ -225,6 +227,18 @@ static void a_cut_of_the_log_is_finished_before_the_next_election(void **state)
     assert_int_equal(r->n->role.run, RUN_LOOKING);
     assert_int_equal(tree_zxid(r->n->storage.tree), zxid_of_epoch(1) + 2);
     expect_nothing_left(r);
+    nrig_free(&r);
+}
+
+static void a_commit_is_never_cut(void **state)
+{
+    (void)state;
+    struct nrig *r = nrig_new(1, 3, 0, NULL);
+    fill(r, 4);
+    uint32_t conn = begin_sync(r);
+    nrig_send(r, conn, QPACKET_TRUNC, zxid_of_epoch(1) + 1, SLICE_NULL);
+    assert_false(nrig_open(r, conn));
+    assert_int_equal(storage_last_zxid(&r->n->storage), zxid_of_epoch(1) + 4);
     nrig_free(&r);
 }
 
@@ -291,6 +305,7 @@ int main(void)
         cmocka_unit_test(the_newer_connection_of_a_server_counts),
         cmocka_unit_test(a_packet_without_form_costs_the_connection),
         cmocka_unit_test(a_cut_of_the_log_is_finished_before_the_next_election),
+        cmocka_unit_test(a_commit_is_never_cut),
         cmocka_unit_test(a_snapshot_is_in_or_out_before_the_next_election),
         cmocka_unit_test(the_moves_of_a_life),
     };

@@ -178,6 +178,8 @@ static void a_snapshot_that_changes_overtake_is_written_again(void **state)
 
 // ---- a follower ---------------------------------------------------------------------------------
 
+enum { UNCOMMITTED = 40 }; // so that a leader may cut it
+
 static void replicate(struct nrig *r, uint32_t leader, int i)
 {
     struct buf b = {0};
@@ -187,7 +189,7 @@ static void replicate(struct nrig *r, uint32_t leader, int i)
                                         .parent_cversion = i};
     txn_encode(&b, &t);
     nrig_send(r, leader, QPACKET_PROPOSAL, nth(i), buf_slice(&b));
-    if (!r->f->net.conns[leader].paused) {
+    if (!r->f->net.conns[leader].paused && i != UNCOMMITTED) {
         nrig_send(r, leader, QPACKET_COMMIT, nth(i), SLICE_NULL);
     }
     buf_fini(&b);
