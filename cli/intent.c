@@ -69,9 +69,9 @@ static int check_argument(struct cli *c, const struct cli_command *row, const st
 {
     const char *s = a->arg[i];
     size_t n = strlen(s);
-    if (n == 0 &&
-        ((i == 0 && row->flags & CLI_PATHS) ||
-         spelling_is_among("rm cp mv import export log snapshot backup restore", row->name))) {
+    if (n == 0 && ((i == 0 && row->flags & CLI_PATHS) ||
+                   spelling_is_among("rm cp mv import export log snapshot backup restore recover",
+                                     row->name))) {
         return cli_usage(c, "the path is empty");
     }
     bool has_gap = n > 1 && (s[n - 1] == '/' || strstr(s, "//"));
@@ -102,7 +102,8 @@ int intent_check(struct cli *c, const struct cli_command *row, const struct args
         cli_refuse(c, "two options name different servers; nothing was changed");
         return CLI_USAGE;
     }
-    if (c->opt.servers_source >= CLI_BY_OPTION && spelling_is_among("backup restore", row->name)) {
+    if (c->opt.servers_source >= CLI_BY_OPTION &&
+        spelling_is_among("backup restore recover", row->name)) {
         out_note(&c->out, "%s works on the files of this machine; --server has no effect",
                  row->name);
     }

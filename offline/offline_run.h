@@ -70,3 +70,14 @@ struct restore_request {
 };
 // Returns 1 if nothing was restored.
 int restore_run(const struct restore_request *q);
+
+struct recover_request {
+    const char *server; // its zoo.cfg, or a controller's server.properties
+    bool execute;       // otherwise nothing is written
+    bool keep_members;  // the configuration stays, and empty servers replace the lost ones
+    bool force;         // although a member seems to run, or the data is incomplete
+    struct offline_shell sh;
+    struct env *env; // for all file calls; NULL: those of the system
+};
+// Returns 1 if the server cannot be recovered.
+int recover_run(const struct recover_request *q);

@@ -6,7 +6,38 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "disk/ancestry_files.h"
+#include "offline/restore_kafka.h"
 #include "offline/snap_save.h"
+#include "tree/apply.h"
+
+// The restored servers keep the membership of their own files. They would take a later version in
+// the tree for an unfinished change.
+static void forget_membership(struct tree *t)
+{
+    uint32_t node = tree_find(t, SLICE_LIT("/zookeeper/config"));
+    if (node && tree_node_data(t, node).n) {
+        tree_set_config(t, SLICE_LIT(""), 0, 0);
+    }
+}
+
+// A failed write changes nothing but the zxid.
+void restore_begin_epoch(const struct server_files *server, struct snap_file *state, int64_t zxid)
+{
+    if (server->node_dir) {
+        restore_kafka_prepare(state->tree, zxid);
+    } else {
+        forget_membership(state->tree);
+    }
+    struct txn txn = {.hdr = {.zxid = zxid, .type = OP_ERROR}, .body = {.type = OP_ERROR}};
+    struct arena mem = {0};
+    struct apply_out out = {0};
+    apply_txn(state->tree, &txn, &mem, &out);
+    if (server->node_dir) {
+        snap_file_recount(state);
+    }
+    arena_fini(&mem);
+}
 
 // One version-2 of the server.
 struct folder {
@@ -15,6 +46,7 @@ struct folder {
     char **files;                // the former ones
     size_t n, cap;
     char *aside; // where they go
+    bool keeps_ancestry;
 };
 
 // The files belong to the owner of dataDir, also if root restores them.
@@ -31,7 +63,8 @@ static void on_file(void *ctx, const char *name, uint64_t size)
 {
     struct folder *f = ctx;
     (void)size;
-    if (strcmp(name, DISK_LOCK) != 0) {
+    if (strcmp(name, DISK_LOCK) != 0 && strcmp(name, DISK_TMP ANCESTRY_FILE) != 0 &&
+        !(f->keeps_ancestry && strcmp(name, ANCESTRY_FILE) == 0)) {
         mem_grow((void **)&f->files, &f->cap, f->n + 1, sizeof(*f->files));
         f->files[f->n++] = mem_strdup(name);
     }
@@ -178,6 +211,16 @@ static bool put_snapshot(struct offline_print *p, struct folder *data, struct sn
     return !e;
 }
 
+static bool put_ancestry(struct offline_print *p, struct folder *data,
+                         const struct ancestry_record *identity)
+{
+    char *path = disk_path(data->path, ANCESTRY_FILE);
+    enum err e = ancestry_files_write(p->o.env, data->path, identity);
+    e = e ? e : give(data, path);
+    mem_free(path);
+    return report(p, data->path, e, "repeat the command before the server starts");
+}
+
 // An announced change goes first: a start would apply it, and so undo the restore.
 static bool move_both(struct offline_print *p, struct folder *data, struct folder *logs)
 {
@@ -224,17 +267,21 @@ static bool forget_voters(struct offline_print *p, const struct folder *data, co
 }
 
 bool restore_place(struct offline_print *p, const struct server_files *server,
-                   struct snap_file *state, struct restore_moved *moved)
+                   struct snap_file *state, const struct ancestry_record *identity,
+                   struct restore_moved *moved)
 {
     const char *node = server->node_dir;
     struct folder data = {
         .o = &p->o, .data_dir = node ? node : server->data_dir, .path = server->snap_dir};
+    // The ancestry of a recovery also fits the former files, so it can precede the snapshot.
+    bool recovers = data.keeps_ancestry = identity->own.recovered != 0;
     struct folder logs = data;
     logs.path = server->one_dir ? NULL : server->log_dir;
     mode_t before = umask(node ? 077 : 027); // the snapshot has what ACLs protect
     bool done = (!node || open_node(p, &data, server->data_dir)) && open_both(p, &data, &logs) &&
-                put_snapshot(p, &data, state) && move_both(p, &data, &logs) &&
-                (!node || forget_voters(p, &data, server->data_dir));
+                (!recovers || put_ancestry(p, &data, identity)) && put_snapshot(p, &data, state) &&
+                move_both(p, &data, &logs) && (recovers || put_ancestry(p, &data, identity)) &&
+                (!node || recovers || forget_voters(p, &data, server->data_dir));
     umask(before);
     *moved = (struct restore_moved){data.aside, logs.aside};
     folder_fini(&data);

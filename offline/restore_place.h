@@ -10,12 +10,16 @@
 
 #include "offline/server_files.h"
 #include "offline/snap_file.h"
+#include "wire/ancestry.h"
 
 // The folders that have the former files of dataDir and dataLogDir; NULL: there were none.
 struct restore_moved {
     char *data, *logs;
 };
 
+// Prepares the state for this server, and gives it the first zxid of a later epoch.
+void restore_begin_epoch(const struct server_files *server, struct snap_file *state, int64_t zxid);
 // Frees the tree. The caller frees the strings of *moved. False: it has printed the reason.
 must_check bool restore_place(struct offline_print *p, const struct server_files *server,
-                              struct snap_file *state, struct restore_moved *moved);
+                              struct snap_file *state, const struct ancestry_record *identity,
+                              struct restore_moved *moved);

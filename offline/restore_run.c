@@ -15,7 +15,6 @@
 #include "offline/restore_kafka.h"
 #include "offline/restore_place.h"
 #include "offline/snap_stream.h"
-#include "tree/apply.h"
 
 enum { EPOCH_FILE_MAX = 64 };
 
@@ -223,17 +222,6 @@ static bool check_kind(struct run *r)
            say(r, "the backup is not one of a Kafka cluster's controllers");
 }
 
-// The restored servers keep the membership of their own files. They would take a later version in
-// the tree for an unfinished change.
-static void forget_membership(struct tree *t)
-{
-    uint32_t node = tree_find(t, SLICE_LIT("/zookeeper/config"));
-    if (node && tree_node_data(t, node).n) {
-        tree_set_config(t, SLICE_LIT(""), 0, 0);
-    }
-}
-
-// A failed write changes nothing but the zxid.
 static bool begin_epoch(struct run *r)
 {
     r->moment = r->state.snap.zxid;
@@ -246,19 +234,7 @@ static bool begin_epoch(struct run *r)
         return say(r, "a snapshot or log has the last possible epoch, so none can follow it");
     }
     r->zxid = epoch << 32;
-    if (r->server.node_dir) {
-        restore_kafka_prepare(r->state.snap.tree, r->zxid);
-    } else {
-        forget_membership(r->state.snap.tree);
-    }
-    struct txn txn = {.hdr = {.zxid = r->zxid, .type = OP_ERROR}, .body = {.type = OP_ERROR}};
-    struct arena mem = {0};
-    struct apply_out out = {0};
-    apply_txn(r->state.snap.tree, &txn, &mem, &out);
-    if (r->server.node_dir) {
-        snap_file_recount(&r->state.snap);
-    }
-    arena_fini(&mem);
+    restore_begin_epoch(&r->server, &r->state.snap, r->zxid);
     return true;
 }
 
@@ -309,7 +285,10 @@ int restore_run(const struct restore_request *q)
     uint64_t nodes = r.state.snap.nodes;
     int64_t last_ms = r.state.last_ms;
     if (done && !q->look_only) {
-        done = restore_place(&r.p, &r.server, &r.state.snap, &r.moved);
+        struct ancestry_record identity = {0};
+        ancestry_add_root(&identity.own, r.zxid,
+                          tree_digest(r.state.snap.tree) + (uint64_t)r.moment * 2);
+        done = restore_place(&r.p, &r.server, &r.state.snap, &identity, &r.moved);
     }
     if (done) {
         tell(&r, nodes, last_ms);

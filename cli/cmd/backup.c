@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// backup, restore: parse their options. offline_run.h does the work.
+// backup, restore, recover: parse their options. offline_run.h does the work.
 #include <string.h>
 #include <time.h>
 
@@ -70,4 +70,13 @@ int cmd_restore(struct cli *c, const struct args *a)
                  zxid ? "; the earlier of it and --zxid holds" : "");
     }
     return restore_run(&q);
+}
+
+int cmd_recover(struct cli *c, const struct args *a)
+{
+    return recover_run(&(struct recover_request){.server = a->arg[0],
+                                                 .execute = args_has(a, "execute"),
+                                                 .keep_members = args_has(a, "keep-members"),
+                                                 .force = args_has(a, "force"),
+                                                 .sh = offline_shell_of(c, a)});
 }

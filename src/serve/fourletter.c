@@ -450,7 +450,8 @@ static void word_rqld(struct word_ctx *x)
 static void word_rcvr(struct word_ctx *x)
 {
     buf_fmt(x->b, "rcvr is not executed because Reeve has no recovery mode. It serves again "
-                  "when a majority of the servers is back.\n");
+                  "when a majority of the servers is back. If that is lost for good, stop this "
+                  "server and run reeve recover on its machine.\n");
 }
 
 // ---- the table ----------------------------------------------------------------------------------
@@ -519,7 +520,9 @@ static void print(struct word_ctx *x, int word)
 {
     const struct word *w = &words[word];
     if (w->when == SERVING && !is_serving(x)) {
-        buf_fmt(x->b, "This ZooKeeper instance is not currently serving requests%s",
+        const struct serve_ensemble *e = x->f->ensemble;
+        buf_fmt(x->b, "This ZooKeeper instance is not currently serving requests%s%s",
+                e && e->is_excluded ? ": the ensemble has another history, see the log" : "",
                 word == ROW_hash ? "" : "\n");
     } else {
         w->print(x);

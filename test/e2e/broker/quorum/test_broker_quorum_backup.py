@@ -7,6 +7,7 @@ import shutil
 import subprocess
 
 import features
+import pytest
 import timeouts
 from brokers import BIN
 from cluster import QUICK, Cluster
@@ -99,6 +100,50 @@ def test_the_cluster_goes_on_from_one_surviving_voter(tmp_path):
         poll_until(lambda: survivor.quorum()[2] == [1, 2, 3], 10, c.logs)
         survivor.kill()
         check_records(lost[0], ["1", "2"])
+
+
+@pytest.mark.long
+def test_lost_controllers_cannot_undo_a_recovery(tmp_path):
+    with Cluster(tmp_path, ["controller"] * 3 + ["broker"], QUICK) as c:
+        *lost, survivor, broker = c.start().nodes
+        produce(broker, "t", "1")
+        c.leader()
+        survivor.stop()
+        assert "still runs" in reeve("recover", "--execute", survivor.file, code=1)
+        c.kill()
+        reeve("recover", "--execute", survivor.file)
+        c.start([survivor, broker])
+        produce(broker, "t", "2")
+        for node in lost:
+            node.launch()
+        for node in lost:
+            node.wait_logged("this server stays out")
+        produce(broker, "later", "3")
+        for node in lost:
+            node.stop()
+            shutil.rmtree(quorum_dir(node))
+        c.start(lost)
+        poll_until(lambda: survivor.quorum()[2] == [1, 2, 3], 10, c.logs)
+        check_records(broker, ["1", "2"])
+
+
+@pytest.mark.long
+def test_a_controller_from_before_a_restore_stays_out(tmp_path):
+    with Cluster(tmp_path, ["controller"] * 3 + ["broker"], QUICK) as c:
+        first, second, old, broker = c.start().nodes
+        produce(broker, "t", "1")
+        reeve("backup", c.leader().file, tmp_path / "backup")
+        c.kill()
+        reeve("restore", "--replace", tmp_path / "backup", first.file)
+        shutil.rmtree(quorum_dir(second))
+        quorum_dir(old).rename(tmp_path / "old")
+        c.start()
+        poll_until(lambda: first.quorum()[2] == [1, 2, 3], 10, c.logs)
+        old.stop()
+        shutil.rmtree(quorum_dir(old))
+        (tmp_path / "old").rename(quorum_dir(old))
+        old.launch().wait_logged("this server stays out")
+        produce(broker, "later", "2")
 
 
 def test_an_election_is_no_reason_for_warnings(tmp_path):

@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Members with another history stay out, and `reeve recover` (docs/decisions/0051)."""
+import shutil
+from pathlib import Path
+
+import ensemble
+import harness
+import pytest
+from backups import run
+
+pytestmark = pytest.mark.reeve_only(reason="Apache's server has nothing of this")
+QUICK = {"tickTime": 200, "syncLimit": 10, "initLimit": 50}
+
+
+def write(e, path, among=None):
+    with ensemble.connect(e.wait_leader(among)) as c:
+        c.create(path)
+    return e.wait_equal(among)
+
+
+def start(e, members):
+    for m in members:
+        m.start()
+    e.wait_serving(members)
+
+
+def elect_again(e, members, times=1):
+    for _ in range(times):
+        leader = e.wait_leader(members)
+        leader.stop()
+        leader.start()
+        e.wait_serving(members)
+
+
+def wait_out(e, m):
+    harness.poll_until(Path(m.version_dir, "excluded").exists, 20, e.words)
+    ensemble.wait_for(lambda: "another history" in harness.four_letter(m.port, "srvr"))
+
+
+def data_of(m):
+    return {p.name: p.read_bytes().rstrip(b"\0") for p in Path(m.version_dir).iterdir()
+            if p.name.startswith(("log.", "snapshot.")) or p.name.endswith("Epoch")}
+
+
+def empty_and_join(e, members):
+    for m in members:
+        m.stop()
+        m.wipe()
+        start(e, [m])
+    return e.wait_equal()
+
+
+@pytest.mark.parametrize("way,old_elections,new_elections", [
+    ("empty", 2, 0),
+    *[pytest.param(way, *elections, marks=pytest.mark.long)
+      for way in ("empty", "restore", "copy", "no ancestry")
+      for elections in ((4, 0), (0, 0), (0, 3))]])
+def test_an_old_member_stays_out(make_ensemble, tmp_path, way, old_elections, new_elections):
+    e = make_ensemble("RRR", config=QUICK).start()
+    *rebuilt, old = e
+    write(e, "/first")
+    run("backup", old.cfg_path, tmp_path / "backup")
+    shutil.copytree(old.version_dir, tmp_path / "copy", ignore=shutil.ignore_patterns("tmp.*"))
+    elect_again(e, list(e), old_elections)
+    write(e, "/old")
+    e.stop()
+    for m in rebuilt:
+        m.wipe()
+        if way == "restore":
+            run("restore", tmp_path / "backup", m.cfg_path)
+        elif way == "copy":
+            shutil.copytree(tmp_path / "copy", m.version_dir, dirs_exist_ok=True)
+    for name in ("ancestry", "committed") if way == "no ancestry" else ():
+        Path(old.version_dir, name).unlink(missing_ok=True)
+    start(e, rebuilt)
+    write(e, "/new", rebuilt)
+    elect_again(e, rebuilt, new_elections)
+    before = data_of(old)
+    old.start()
+    wait_out(e, old)
+    e.kill()
+    old.start()
+    start(e, rebuilt)
+    wait_out(e, old)
+    assert data_of(old) == before
+    tree = empty_and_join(e, [old])
+    assert "/new" in tree and "/old" not in tree
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("members,returns_as", [("RRA", "apache"), ("AAA", "reeve"),
+                                                ("RRA", "reeve"), ("RRRo", "reeve")])
+def test_other_kinds_of_members_stay_out(make_ensemble, members, returns_as):
+    e = make_ensemble(members, config=QUICK).start()
+    *rebuilt, old = e
+    elect_again(e, list(e), 3)
+    write(e, "/old")
+    e.stop()
+    for m in rebuilt:
+        m.wipe()
+    start(e, rebuilt)
+    write(e, "/new", rebuilt)
+    old.become(returns_as)
+    old.start()
+    if returns_as == "reeve":
+        wait_out(e, old)
+    else:
+        harness.poll_until(lambda: all("another history" in m.stderr_tail(9999) for m in rebuilt),
+                           30, e.words)
+    elect_again(e, rebuilt)
+    assert "/new" in empty_and_join(e, [old])
+
+
+@pytest.mark.long
+def test_an_exclusion_ends_when_the_former_disks_are_back(make_ensemble):
+    e = make_ensemble("RRR", config=QUICK).start()
+    *unmounted, old = e
+    write(e, "/old")
+    e.stop()
+    for m in unmounted:
+        shutil.move(m.version_dir, m.version_dir + ".away")
+    start(e, unmounted)
+    write(e, "/new", unmounted)
+    old.start()
+    wait_out(e, old)
+    for m in unmounted:
+        m.stop()
+        shutil.rmtree(m.version_dir)
+        shutil.move(m.version_dir + ".away", m.version_dir)
+    start(e, unmounted)
+    e.wait_serving()
+    assert "/old" in e.wait_equal()
+    harness.poll_until(lambda: not Path(old.version_dir, "excluded").exists())
+
+
+@pytest.mark.parametrize("members,elections", [("RRR", 0), *[
+    pytest.param(*more, marks=pytest.mark.long) for more in (("RRR", 1), ("RRR", 2), ("RRRo", 0))]])
+def test_a_member_that_is_restored_alone_rejoins(make_ensemble, tmp_path, members, elections):
+    e = make_ensemble(members, config=QUICK).start(leader=2)
+    *others, restored = e
+    write(e, "/first")
+    run("backup", restored.cfg_path, tmp_path / "backup")
+    write(e, "/second")
+    restored.stop()
+    run("restore", "--replace", tmp_path / "backup", restored.cfg_path)
+    elect_again(e, others, elections)
+    for _ in range(2):
+        start(e, [restored])
+        assert "/second" in e.wait_equal()
+        restored.kill()
+
+
+@pytest.mark.parametrize("way", ["alone", *harness.long("dynamic", "--keep-members")])
+def test_the_lost_majority_cannot_undo_a_recovery(make_ensemble, way):
+    config = {**QUICK, "reconfigEnabled": "true"} if way == "dynamic" else QUICK
+    e = make_ensemble("RRR", config=config, client_in_server_line=way == "dynamic").start()
+    survivor, *lost = e
+    recover = ["recover", *[way] * way.startswith("--"), survivor.cfg_path]
+    write(e, "/kept")
+    assert "stop it first" in run(*recover, "--execute", code=1)
+    survivor.kill()
+    write(e, "/lost", lost)
+    assert "server 2 still runs" in run(*recover, "--execute", code=1)
+    e.kill()
+    before = data_of(survivor)
+    assert "later writes are lost" in run(*recover)
+    assert data_of(survivor) == before
+    run(*recover, "--execute")
+    survivor.start()
+    if way != "--keep-members":
+        write(e, "/new", [survivor])
+    for m in lost:
+        m.start()
+    for m in lost:
+        wait_out(e, m)
+    e.kill()
+    for m in lost:
+        m.start()
+        wait_out(e, m)
+    survivor.start()
+    tree = empty_and_join(e, lost) if way == "--keep-members" else write(e, "/last", [survivor])
+    assert "/kept" in tree and "/lost" not in tree
