@@ -12,6 +12,12 @@ enum {
     STRANGERS_MAX = 256      // learners that no membership names
 };
 
+enum {
+    MASTER_MS = 1000, // for the first byte of an observer master; each timeout doubles it
+    MASTER_DOUBLINGS_MAX = 5,
+    FORMER_LEADER_FAILS = 6 // it has probably failed, so the other masters get so many dials first
+};
+
 static const struct mono never = {INT64_MAX};
 
 void quorum_port_init(struct quorum_port *p, struct env *env, const struct config *cfg,
@@ -24,6 +30,7 @@ void quorum_port_init(struct quorum_port *p, struct env *env, const struct confi
     p->reach = (struct reach){.env = env,
                               .security = cfg->quorum_tls ? ENV_SERVERS_TLS : ENV_PLAIN,
                               .dial_ms = (int32_t)cfg->dial_ms};
+    p->leader = MEMBERS_NOBODY;
     p->rng = (struct rng){env->seed ^ 0x71706fu};
     peers_init(&p->peers, env, auth, (int32_t)cfg->dial_ms,
                (size_t)(cfg->frame_max + cfg->frame_extra));
@@ -99,6 +106,12 @@ static bool choose_master(struct quorum_port *p)
         p->master = p->leader;
         return false;
     }
+    // It can be the last of one order and the first of the next.
+    for (int i = 0; i < 2 && p->master == p->former_leader && p->dialer.fails < FORMER_LEADER_FAILS;
+         i++) {
+        (void)masters_next(&p->masters, p->committed, p->leader, &p->rng, &p->master);
+    }
+    p->master_by = mono_add_ms(p->env->now, MASTER_MS << p->silent_masters);
     log_info(&p->env->log, "going to server %" PRId64 " instead of the leader", p->master);
     return true;
 }
@@ -126,6 +139,7 @@ void quorum_port_lead(struct quorum_port *p)
 void quorum_port_follow(struct quorum_port *p, int64_t leader, bool observer)
 {
     p->role = PORT_FOLLOWS;
+    p->former_leader = p->leader;
     p->leader = leader;
     p->observer = observer;
     p->has_heard = false;
@@ -137,6 +151,7 @@ void quorum_port_follow(struct quorum_port *p, int64_t leader, bool observer)
 void quorum_port_end(struct quorum_port *p)
 {
     p->role = PORT_IDLE;
+    p->master_by = (struct mono){0};
     dialer_end(&p->dialer);
     reach_end_role(&p->reach);
     stop_listening(p);
@@ -682,6 +697,17 @@ static bool shed(struct quorum_port *p)
     return true;
 }
 
+// An observer master answers without its disk, and the next role tries another one.
+static void await_observer_master(struct quorum_port *p)
+{
+    if (p->has_heard) {
+        p->silent_masters = 0;
+    } else if (p->master_by.ns && p->master_by.ns <= p->env->now.ns) {
+        p->silent_masters += p->silent_masters < MASTER_DOUBLINGS_MAX;
+        end_role(p, "the observer master does not answer");
+    }
+}
+
 void quorum_port_on_time(struct quorum_port *p)
 {
     peer_auths_on_time(&p->peers.auths);
@@ -703,6 +729,7 @@ void quorum_port_on_time(struct quorum_port *p)
     if (p->role == PORT_LEADS && !p->listening) {
         listen_as_leader(p);
     }
+    await_observer_master(p);
     if (dialer_is_due(&p->dialer)) {
         dial(p);
     }

@@ -51,13 +51,15 @@ struct quorum_port {
     bool listening;
 
     // As learner.
-    int64_t leader;
+    int64_t leader, former_leader;
     bool observer;
     int64_t master;       // whom it is connected to, the leader or an observer master
     struct mono heard_at; // when the last bytes came from it
     bool has_heard;       // in this role
     struct buf greeting;  // the first packet, to repeat it after a proxy has closed
     struct masters masters;
+    struct mono master_by; // for the first byte of an observer master; ns 0: none is awaited
+    int silent_masters;    // in a row
     struct rng rng;
     struct dialer dialer;
     enum { STREAM_PACKETS, STREAM_SNAPSHOT, STREAM_SIGNATURE } stream; // what the leader sends now

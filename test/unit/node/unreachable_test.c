@@ -190,6 +190,26 @@ static void a_forgotten_connection_is_replaced_unless_it_answers(void **state)
     assert_null(fake_net_dial(&r->f->net, NRIG_ELECTION + 2));
 }
 
+static void an_observer_avoids_the_former_leader_and_leaves_a_silent_master(void **state)
+{
+    teardown(state);
+    struct nrig *r = *state =
+        nrig_new(1, 0, 1,
+                 "tickTime=2000\nobserverMasterPort=2191\npeerType=observer\n"
+                 "server.2=h2:2002:3002\nserver.3=h3:2003:3003\nserver.4=h4:2004:3004\n");
+    for (int i = 0; i < 4; i++) {
+        nrig_elect(r, 3 + i % 2);
+        assert_true(i == 0 || r->n->quorum_port.master == 2);
+        nrig_dialed(r, 2191);
+        for (int half_s = 0; half_s < 2 << i; half_s++) {
+            assert_int_equal(r->n->role.run, RUN_OBSERVING);
+            nrig_note(r, 3 + i % 2, (struct note){.state = NOTE_LEADING, .leader = 3 + i % 2});
+            nrig_pass(r, 500);
+        }
+        assert_int_equal(r->n->role.run, RUN_LOOKING);
+    }
+}
+
 // ---- readiness ----------------------------------------------------------------------------------
 
 static uint32_t follow_a_leader_that_dials(struct nrig *r)
@@ -256,6 +276,7 @@ int main(void)
         TEST(a_follower_stops_dialing_a_leader_that_has_given_up),
         TEST(a_close_before_the_first_byte_is_a_refusal),
         TEST(a_forgotten_connection_is_replaced_unless_it_answers),
+        TEST(an_observer_avoids_the_former_leader_and_leaves_a_silent_master),
         TEST(a_follower_is_ready_while_it_is_dialed),
         TEST(a_follower_dials_both_ports_of_another),
     };
