@@ -202,7 +202,7 @@ void quorum_port_ask_for_dials(struct quorum_port *p)
 
 static void on_reach(struct quorum_port *p, struct peer_conn *from, int64_t sid)
 {
-    bool leads = p->role == PORT_LEADS;
+    bool leads = p->role == PORT_LEADS, is_repeated = from->awaits_dial;
     from->awaits_dial = sid == from->sid;
     if (from->observer || !members_is_voter(p->committed, sid) || (leads && sid != from->sid)) {
         return;
@@ -213,7 +213,8 @@ static void on_reach(struct quorum_port *p, struct peer_conn *from, int64_t sid)
     }
     reach_dial(&p->reach, find(p, sid));
     for (struct peer_conn *c = p->peers.first; leads && c; c = c->next) {
-        if (c->knows_reach && c->is_paced && members_is_voter(p->committed, c->sid)) {
+        bool can_dial = c->knows_reach && c->is_paced && members_is_voter(p->committed, c->sid);
+        if (c == from || (is_repeated && can_dial)) {
             send_reach(c, sid);
         }
     }

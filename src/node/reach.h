@@ -2,8 +2,9 @@
 //
 // struct reach: finds out whether the other voters can dial this follower (docs/decisions/0052).
 //
-//   follower -- REACH --> leader -- REACH --> all followers, the sender included
-//   the leader and the others dial its election port, then its quorum port, and send REACH there
+// The follower sends REACH, and the leader echoes it. The leader dials the follower's election
+// port, then its quorum port, and sends REACH there. If the follower has to ask again, the leader
+// lets the other followers dial, too.
 //
 // The follower's quorum port is open only while it waits for that. It counts the leader's echoes
 // and not the time, so a slow link or a silent leader makes no follower unready.
