@@ -104,7 +104,7 @@ def test_the_cluster_goes_on_from_one_surviving_voter(tmp_path):
 
 @pytest.mark.long
 def test_lost_controllers_cannot_undo_a_recovery(tmp_path):
-    with Cluster(tmp_path, ["controller"] * 3 + ["broker"], QUICK) as c:
+    with Cluster(tmp_path, ["controller"] * 3 + ["broker"]) as c:
         *lost, survivor, broker = c.start().nodes
         produce(broker, "t", "1")
         c.leader()
@@ -129,7 +129,7 @@ def test_lost_controllers_cannot_undo_a_recovery(tmp_path):
 
 @pytest.mark.long
 def test_a_controller_from_before_a_restore_stays_out(tmp_path):
-    with Cluster(tmp_path, ["controller"] * 3 + ["broker"], QUICK) as c:
+    with Cluster(tmp_path, ["controller"] * 3 + ["broker"]) as c:
         first, second, old, broker = c.start().nodes
         produce(broker, "t", "1")
         reeve("backup", c.leader().file, tmp_path / "backup")

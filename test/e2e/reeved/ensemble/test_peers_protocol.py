@@ -310,13 +310,20 @@ def test_zookeeper_2355_the_zxid_of_diff_is_no_state(world):
     q.close()
 
 
-def with_history(world, n=5):
-    """Gives the server the history (1,1) ... (1,n)."""
+def propose(q, zxid, body, commits):
+    q.send(PROPOSAL, zxid, body)
+    q.expect(ACK, zxid)
+    if commits:
+        q.send(COMMIT, zxid)
+
+
+def with_history(world, n=5, tail=0):
+    """Gives the server the history (1,1) ... (1,n). The last `tail` ones get no COMMIT."""
     q = following(world)
     assert q.epoch == 1
     for i in range(1, n + 1):
-        q.commit(zx(1, i), peer.create_txn(zx(1, i), f"/h{i}", b"%d" % i))
-    harness.poll_until(lambda: world[2].zxid() == zx(1, n), 5, "applied")
+        propose(q, zx(1, i), peer.create_txn(zx(1, i), f"/h{i}", b"%d" % i), i <= n - tail)
+    harness.poll_until(lambda: tail == n or world[2].zxid() == zx(1, n - tail), 5, "applied")
     q.close()
 
 
@@ -337,7 +344,7 @@ def test_zookeeper_5094_trunc_that_breaks_off(world):
     """If the connection breaks after a TRUNC, the tree and the log still agree, whether it was
     executed or not."""
     m = world[2]
-    with_history(world)
+    with_history(world, tail=2)
     q = world.ghost(3).lead(m)
     assert q.discover()[0] == zx(1, 5)
     q.send(TRUNC, zx(1, 3))
@@ -362,7 +369,7 @@ def test_zookeeper_1549_trunc_takes_snapshots_with_it(world):
     q.finish()
     m.wait_mode("follower")
     for i in (3, 4, 5):
-        q.commit(zx(1, i), peer.create_txn(zx(1, i), f"/h{i}"))
+        propose(q, zx(1, i), peer.create_txn(zx(1, i), f"/h{i}"), i == 3)
     q.close()
     q = world.ghost(3).lead(m)
     assert q.discover()[0] == zx(1, 5)
@@ -382,7 +389,7 @@ def test_trunc_to_a_zxid_that_is_not_in_the_log(world):
     """After a TRUNC to a zxid that is not in the log, nothing above it remains. For a zxid below
     the log the learner requests a snapshot."""
     m = world[2]
-    with_history(world)
+    with_history(world, tail=5)
     q = world.ghost(3).lead(m)
     q.discover()
     q.send(TRUNC, zx(1, 3))
