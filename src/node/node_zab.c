@@ -242,6 +242,8 @@ static void act(struct node *n, const struct role_action *a)
         }
         break;
     case ROLE_SERVE: // behind the commits of this step
+        // An observer may not have saved this epoch yet.
+        n->storage.kin.epoch = a->epoch;
         work_put(&n->work, (struct work){.type = WORK_SERVE});
         break;
     case ROLE_STEP_DOWN:

@@ -12,7 +12,7 @@ struct learner *learner_new(const struct role_settings *s, struct history *h)
     struct learner *l = mem_zalloc(sizeof(*l));
     l->s = *s;
     l->history = h;
-    l->epoch = l->contained = -1;
+    l->epoch = l->contained = l->current_after = -1;
     l->last = l->logged = l->committed = s->last_zxid;
     return l;
 }
@@ -226,13 +226,37 @@ static void on_opened(struct learner *l, enum role_event_type type, int64_t zxid
     }
 }
 
+static void ack_newleader(struct learner *l)
+{
+    l->phase = LEARNER_ACKED;
+    set_deadline(l, l->s.sync_limit);
+    send(l, QPACKET_ACK, zxid_of_epoch(l->epoch));
+}
+
 // Java Learner.syncWithLeader at NEWLEADER, in the order of 3.9.3 and with everything durable.
 static void save_current_if_logged(struct learner *l)
 {
-    if (l->phase == LEARNER_LOGGING && l->opened && l->logged >= l->last_appended) {
-        l->phase = LEARNER_CURRENT;
+    if (l->phase == LEARNER_LOGGING && l->opened) {
+        l->current_after = l->last_appended;
+        if (l->acks_early) {
+            ack_newleader(l);
+        }
+    }
+    if (l->current_after >= 0 && l->logged >= l->current_after) {
+        l->current_after = -1;
+        l->phase = l->acks_early ? l->phase : LEARNER_CURRENT;
         save_epoch(l, ROLE_SAVE_CURRENT);
     }
+}
+
+// Whether no quorum can count its ACK, also of the membership that NEWLEADER names.
+static bool only_observes(const struct learner *l, struct slice membership)
+{
+    struct members *m = NULL;
+    bool only = l->s.observer && members_parse(membership, &m) == ERR_OK &&
+                members_is_observer(m, l->s.sid);
+    members_free(&m);
+    return only;
 }
 
 static void on_newleader(struct learner *l, const struct zab_packet *k)
@@ -242,6 +266,8 @@ static void on_newleader(struct learner *l, const struct zab_packet *k)
         return;
     }
     l->phase = LEARNER_LOGGING;
+    // A snapshot may have marked currentEpoch as lost, which must end before the server serves.
+    l->acks_early = l->contained < 0 && only_observes(l, k->data);
     if (l->line.committed > l->line.first) {
         l->history_end = l->line.v[l->line.committed - 1].e.zxid;
     }
@@ -270,10 +296,10 @@ static void on_epoch_saved(struct learner *l, int64_t epoch)
         send_ack_epoch(l, l->s.current_epoch);
         return;
     }
-    must(l->phase == LEARNER_CURRENT);
-    l->phase = LEARNER_ACKED;
-    set_deadline(l, l->s.sync_limit);
-    send(l, QPACKET_ACK, zxid_of_epoch(l->epoch));
+    if (!l->acks_early) {
+        must(l->phase == LEARNER_CURRENT);
+        ack_newleader(l);
+    }
 }
 
 // ---- the leader's stream ------------------------------------------------------------------------

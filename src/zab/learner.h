@@ -20,6 +20,9 @@
 // how a start handles that). Entries without a COMMIT at NEWLEADER, and entries after it, wait for
 // UPTODATE. Their ACKs follow that of NEWLEADER (ZOOKEEPER-4685).
 //
+// Nobody relies on the disk of an observer. Unless it gets a snapshot or is about to become a
+// voter, it goes from LOGGING to ACKED without a sync, and saves currentEpoch after its log.
+//
 // The learner accepts no gap (ZOOKEEPER-2846, 4925). It compares the first entry with its own last
 // zxid, and never takes the zxid of DIFF for a state of its log (ZOOKEEPER-2355).
 //

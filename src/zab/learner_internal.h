@@ -35,6 +35,8 @@ struct learner {
     int64_t last_appended; // by this role; 0: none
     int64_t logged;        // the last durable entry
     int64_t committed;     // the last applied entry
+    int64_t current_after; // currentEpoch is saved when this entry is durable; -1: nothing to save
+    bool acks_early;       // its ACK of NEWLEADER waits for neither of those syncs
     struct line line;
     uint32_t leader_flags;
     struct acts acts;

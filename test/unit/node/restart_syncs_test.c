@@ -98,17 +98,26 @@ static void a_batch_beyond_the_zeros_waits_for_one_sync(void **state)
     assert_int_equal(in_a_row, 1);
 }
 
-// A follower of epoch 1 has started, and gets what it has missed packet by packet.
-static int syncs_to_join(int64_t epoch, int missed)
+// A learner of epoch 1 has started, and gets what it has missed packet by packet.
+static struct nrig *catch_up(int64_t sid, int64_t epoch, int missed, uint32_t *leader)
 {
     struct fake_env *f = fake_env_new(7);
     fake_env_plant(f, DKIT_V2 "/acceptedEpoch", SLICE_LIT("1"));
     fake_env_plant(f, DKIT_V2 "/currentEpoch", SLICE_LIT("1"));
-    struct nrig *r = nrig_new_on(f, 1, 3, 0, "preAllocSize=0\n");
-    nrig_elect(r, 3);
+    struct nrig *r = nrig_new_on(f, sid, 3, 1, "preAllocSize=0\n");
+    for (int64_t voter = 2; voter <= 3; voter++) {
+        if (voter < sid) {
+            r->votes[voter] = nrig_dialed(r, (uint16_t)(NRIG_ELECTION + voter));
+        }
+        nrig_note(r, voter,
+                  (struct note){.state = voter == 3 ? NOTE_LEADING : NOTE_FOLLOWING,
+                                .leader = 3,
+                                .peer_epoch = 1});
+    }
+    nrig_pass(r, 250);
     count_on(f);
-    uint32_t conn = nrig_dialed(r, NRIG_QUORUM + 3);
-    nrig_expect(r, conn, QPACKET_FOLLOWERINFO, NULL);
+    uint32_t conn = *leader = nrig_dialed(r, NRIG_QUORUM + 3);
+    nrig_expect(r, conn, sid == 4 ? QPACKET_OBSERVERINFO : QPACKET_FOLLOWERINFO, NULL);
     nrig_send_record(r, conn, QPACKET_LEADERINFO, zxid_of_epoch(epoch), &record_leader_info,
                      &(struct leader_info){QPACKET_PROTOCOL}, SLICE_NULL);
     nrig_expect(r, conn, QPACKET_ACKEPOCH, NULL);
@@ -120,12 +129,24 @@ static int syncs_to_join(int64_t epoch, int missed)
         nrig_send(r, conn, QPACKET_COMMIT, zxid_of_epoch(1) + i, SLICE_NULL);
         buf_fini(&b);
     }
+    return r;
+}
+
+static void send_newleader(struct nrig *r, uint32_t conn, int64_t epoch)
+{
     struct buf text = {0};
     members_fmt(&text, r->n->membership.committed, MEMBERS_WIRE);
     nrig_send(r, conn, QPACKET_NEWLEADER, zxid_of_epoch(epoch), buf_slice(&text));
+    buf_fini(&text);
+}
+
+static int syncs_to_join(int64_t epoch, int missed)
+{
+    uint32_t conn;
+    struct nrig *r = catch_up(1, epoch, missed, &conn);
+    send_newleader(r, conn, epoch);
     nrig_expect(r, conn, QPACKET_ACK, NULL);
     int counted = in_a_row;
-    buf_fini(&text);
     nrig_free(&r);
     return counted;
 }
@@ -143,6 +164,42 @@ static void missed_writes_are_one_batch(void **state)
     assert_int_equal(syncs_to_join(1, 20), 2); // the new log and its name
 }
 
+static void an_observer_serves_before_its_syncs(void **state)
+{
+    (void)state;
+    uint32_t conn;
+    struct nrig *r = catch_up(4, 2, 3, &conn);
+    r->hold_jobs = true;
+    send_newleader(r, conn, 2);
+    nrig_expect(r, conn, QPACKET_ACK, NULL);
+    nrig_send(r, conn, QPACKET_UPTODATE, 0, SLICE_NULL);
+    assert_true(r->n->role.serving);
+    assert_false(r->n->storage.saving_epoch);     // the log comes first
+    assert_int_equal(r->n->storage.kin.epoch, 2); // or it would take the voters to be ahead
+    r->hold_jobs = false;
+    nrig_go(r);
+    assert_true(slice_eq_str(fake_env_peek(r->f, DKIT_V2 "/currentEpoch"), "2"));
+    assert_true(r->n->role.serving);
+    nrig_free(&r);
+}
+
+static void an_observer_that_may_become_a_voter_waits(void **state)
+{
+    (void)state;
+    uint32_t conn;
+    struct qpacket k;
+    struct nrig *r = catch_up(4, 2, 3, &conn);
+    r->hold_jobs = true;
+    nrig_send(r, conn, QPACKET_NEWLEADER, zxid_of_epoch(2),
+              SLICE_LIT("server.3=h3:2003:3003:participant\nserver.4=h4:2004:3004:participant\n"
+                        "version=100000004"));
+    assert_false(nrig_next(r, conn, &k));
+    r->hold_jobs = false;
+    nrig_go(r);
+    nrig_expect(r, conn, QPACKET_ACK, NULL);
+    nrig_free(&r);
+}
+
 #define WITH_KIT(test) cmocka_unit_test_setup_teardown(test, dkit_setup, dkit_teardown)
 
 int main(void)
@@ -153,6 +210,8 @@ int main(void)
         WITH_KIT(a_batch_beyond_the_zeros_waits_for_one_sync),
         cmocka_unit_test(an_unchanged_epoch_needs_no_sync),
         cmocka_unit_test(missed_writes_are_one_batch),
+        cmocka_unit_test(an_observer_serves_before_its_syncs),
+        cmocka_unit_test(an_observer_that_may_become_a_voter_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
