@@ -428,7 +428,6 @@ void budget_on_tick(struct serve *s)
 
 void budget_on_turn(struct serve *s)
 {
-    s->budget.urgent = 0;
     budget_enforce(s);
     if (watch_bytes(s->watches) > s->budget.watches_max) {
         shed_watches(s);

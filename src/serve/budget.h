@@ -67,7 +67,6 @@ struct budget {
     size_t shared; // the part of `used` that fanout.h has
     size_t claimed[SHARES];
     size_t watches_max; // watches have a limit of their own, because they never drain
-    size_t urgent; // large responses in this round that could not wait, since a write follows them
     bool is_short;
     bool freed; // a claim has shrunk since the lines were looked at
     struct mono next_probe;

@@ -5,6 +5,7 @@
 // into the output buffer. Java: ZooKeeperServer.processPacket, FinalRequestProcessor.
 #include <inttypes.h>
 
+#include "base/give_way.h"
 #include "serve/features.h"
 #include "serve/multi_read.h"
 #include "serve/reply.h"
@@ -179,10 +180,9 @@ static void take_back(struct conn *c, size_t at)
 // memory. A page of a listing is always kept, because the listing has moved on.
 static bool keep_large(struct serve *s, struct conn *c, int32_t op, size_t at)
 {
-    bool is_urgent = order_oldest_write(&c->order, &s->items) != NULL;
-    s->budget.urgent += is_urgent ? c->out.n - at : 0;
+    give_way();
     if (c->use.granted || budget_claim_output(s, c) || op == OP_FIRST_PAGE || op == OP_NEXT_PAGE ||
-        is_urgent) {
+        order_oldest_write(&c->order, &s->items)) {
         return true;
     }
     c->use.need = c->out.n - at;
@@ -194,16 +194,12 @@ static bool keep_large(struct serve *s, struct conn *c, int32_t op, size_t at)
 
 // A read cannot wait if a write follows it. That write was submitted because the read was light,
 // but its nodes may have grown since then. Such a read is refused if its connection has got much
-// output already, or if reads like it have used up the memory and the time of this round.
+// output already.
 static bool has_outgrown(const struct serve *s, const struct conn *c, const struct request *r)
 {
     size_t output = c->out.n + c->unsent;
-    bool too_much = output > s->budget.max / 2 || output > LIMIT_CONN_UNSENT_CLOSE;
-    if (!too_much && !(s->budget.urgent > s->budget.max / 8 && pace_is_late(&s->pace))) {
-        return false;
-    }
-    size_t weight = weight_of(s->tree, NULL, r->op, r->body);
-    return weight > WEIGHT_LIGHT && (too_much || output + weight > WEIGHT_QUEUED_MAX) &&
+    return (output > s->budget.max / 2 || output > LIMIT_CONN_UNSENT_CLOSE) &&
+           weight_of(s->tree, NULL, r->op, r->body) > WEIGHT_LIGHT &&
            order_oldest_write(&c->order, &s->items);
 }
 

@@ -11,6 +11,7 @@
 
 #include "serve/serve_internal.h"
 #include "test/support/serve_rig.h"
+#include "tree/node.h"
 #include "wire/jute.h"
 #include "wire/ops.h"
 
@@ -273,6 +274,39 @@ static void reads_of_a_node_that_has_grown_are_refused_before_a_write(void **sta
     expect(r, 0, 6, ZK_OK);
 }
 
+static void read_between_writes(struct rig *r, int reads)
+{
+    struct buf b = {0};
+    uint32_t conn = client(r, true);
+    r->auto_commit = false;
+    rig_put_set(&b, 1, "/b", slice_of(zeros, NODE));
+    for (int i = 0; i < reads; i++) {
+        rig_put_read(&b, 2, OP_GET_DATA, "/b", false);
+    }
+    rig_put_delete(&b, 3, "/b");
+    send(r, conn, &b);
+    r->serve->pace.round = PACE_ROUND; // others have used up the time
+    rig_settle(r);
+    expect(r, conn, 1, ZK_OK);
+    for (int i = 0; i < reads; i++) {
+        expect(r, conn, 2, ZK_OK);
+    }
+    expect(r, conn, 3, ZK_OK);
+}
+
+// As from a snapshot, so that serve sees no transaction.
+static void load_node(struct rig *r, size_t bytes)
+{
+    node_create(r->tree, r->tree->root, SLICE_LIT("/b"),
+                &(struct node_init){.data = slice_of(zeros, bytes), .acl = ACL_ID_OPEN});
+}
+
+static void a_busy_server_answers_reads_between_writes(void **state)
+{
+    load_node(*state, 0);
+    read_between_writes(*state, 15);
+}
+
 static void a_client_reads_back_more_than_the_budget_between_its_writes(void **state)
 {
     struct rig *r = *state;
@@ -418,6 +452,7 @@ int main(void)
         TEST(a_read_that_waits_sets_no_watch_and_sees_no_later_write),
         TEST(reads_between_writes_stay_within_the_budget),
         TEST(reads_of_a_node_that_has_grown_are_refused_before_a_write),
+        TEST(a_busy_server_answers_reads_between_writes),
         TEST(a_client_reads_back_more_than_the_budget_between_its_writes),
         TEST(a_queued_set_watches_ends_when_its_notifications_close_the_client),
         TEST(unread_notifications_close_only_those_that_do_not_read),
