@@ -199,7 +199,7 @@ static bool has_outgrown(const struct serve *s, const struct conn *c, const stru
 {
     size_t output = c->out.n + c->unsent;
     return (output > s->budget.max / 2 || output > LIMIT_CONN_UNSENT_CLOSE) &&
-           weight_of(s->tree, NULL, r->op, r->body) > WEIGHT_LIGHT &&
+           weight_of(s->tree, false, r->op, r->body) > WEIGHT_LIGHT &&
            order_oldest_write(&c->order, &s->items);
 }
 
@@ -278,7 +278,7 @@ static struct order_item *queue(struct serve *s, struct conn *c, const struct re
                               .op = r->op,
                               .kind = (uint8_t)kind,
                               .arrived_ns = r->arrived.ns};
-    item.weight = kind == ORDER_READ ? weight_of(s->tree, &s->large_nodes, r->op, r->body) : 0;
+    item.weight = kind == ORDER_READ ? weight_of(s->tree, true, r->op, r->body) : 0;
     pace_charge(s, c, 1, r->body.n);
     item.large = throttle_large_of(&s->throttle, r->body.n + 8);
     size_t notices = r->op == OP_MULTI ? notify_estimate(s, r->body) : 0;

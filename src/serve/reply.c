@@ -40,9 +40,6 @@ void reply_count(struct serve *s, struct conn *c, const struct reply_to *last, i
                     sizes->n);
     conn_stats_replies(&c->stats, reply_cxid(last->xid), last->op, zxid, last->arrived, s->now,
                        sizes->n);
-    if (last_size > WEIGHT_LIGHT && last->op == OP_GET_DATA) {
-        large_nodes_put(&s->large_nodes, last->path);
-    }
     if ((size_t)last_size > s->cfg.frame_max && !features_is_clickhouse(c)) {
         log_large(s, c, last->path, (size_t)last_size);
     }

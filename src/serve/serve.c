@@ -330,7 +330,6 @@ void serve_on_commit(struct serve *s, const struct txn *txn, const struct apply_
 {
     begin(s, now, wall);
     s->stats.commits++;
-    large_nodes_on_commit(&s->large_nodes, txn);
     if (s->cfg.audit && txn->hdr.type == OP_CLOSE_SESSION) {
         audit_close(s, txn, out);
     }

@@ -102,7 +102,6 @@ struct serve {
     struct throttle throttle;
     struct budget budget;
     struct pace pace;
-    struct large_nodes large_nodes;
     struct stats stats;
     uint32_t hot_n; // requests since one was looked at
     struct hot hot_paths, hot_clients;
@@ -220,7 +219,7 @@ static inline void pace_charge(struct serve *s, struct conn *c, size_t requests,
 
 static inline bool pace_is_light(const struct serve *s, int32_t op, struct slice body)
 {
-    return weight_of(s->tree, NULL, op, body) <= WEIGHT_LIGHT;
+    return weight_of(s->tree, false, op, body) <= WEIGHT_LIGHT;
 }
 
 // Whether the connection has to wait for its turn before this request.

@@ -54,6 +54,27 @@ static uint64_t node_digest(const struct tree *t, uint32_t h)
     return node_digest_with(t, h, node_owner(t, h));
 }
 
+// Paths differ most at their ends, so the length and the last bytes are enough.
+static uint32_t bit_of(struct slice path)
+{
+    uint32_t end = path.n >= 4 ? be32_get(path.p + path.n - 4) : path.n ? path.p[path.n - 1] : 0;
+    return ((end + (uint32_t)path.n) * 0x9e3779b1u >> 16) % LARGE_PATHS_BITS;
+}
+
+static void note_size(struct tree *t, struct slice path, size_t data_len)
+{
+    if (data_len > TREE_LARGE_DATA) {
+        uint32_t bit = bit_of(path_stored(path));
+        t->large_paths[bit / 8] |= (uint8_t)(1u << bit % 8);
+    }
+}
+
+bool tree_may_be_large(const struct tree *t, struct slice path)
+{
+    uint32_t bit = bit_of(path_stored(path));
+    return t->large_paths[bit / 8] >> bit % 8 & 1;
+}
+
 static struct block *block_new(struct tree *t, uint32_t h, struct slice name, struct slice data)
 {
     struct block *b = blocks_alloc(&t->blocks, h, sizeof(*b) + name.n + data.n);
@@ -129,6 +150,7 @@ uint32_t node_create(struct tree *t, uint32_t parent, struct slice path, const s
     struct node *n = node_at(t, h);
     n->parent = parent;
     n->block = block_new(t, h, name, in->data);
+    note_size(t, path, in->data.n);
     n->hidden = parent ? is_hidden(t, parent) & 1u : 0;
     n->walked = t->walk.mark;
     n->acl = in->acl;
@@ -249,6 +271,7 @@ void node_put_data(struct tree *t, uint32_t h, struct slice path, struct slice d
         t->node_bytes += (int64_t)data.n - (int64_t)node_data_len(n);
         size_t front = sizeof(*n->block) + n->block->name_len;
         n->block = blocks_resize(&t->blocks, n->block, front + data.n, front);
+        note_size(t, path, data.n);
     }
     n->block->data_len = data.p ? (uint32_t)data.n : NODE_DATA_NULL;
     if (data.n) {

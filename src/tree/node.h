@@ -121,6 +121,8 @@ struct loading {
     bool repeated;              // a path occurred twice
 };
 
+enum { LARGE_PATHS_BITS = 4096 };
+
 struct tree {
     struct tree_config cfg;
     struct logger log;
@@ -156,6 +158,7 @@ struct tree {
     uint64_t *work; // see tree_work()
     struct blocks blocks;
     uint32_t shrink_at; // where compact.c looks for a free place in the slab; 0: it does not
+    uint8_t large_paths[LARGE_PATHS_BITS / 8]; // a filter of those that have had large data
 };
 
 static inline struct blocks_owners node_blocks(const struct tree *t)

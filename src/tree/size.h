@@ -12,6 +12,10 @@ int64_t tree_bytes(const struct tree *t);
 // The part of it that is allocated only when sessions end, without the paths.
 int64_t tree_closing_bytes(const struct tree *t);
 
+// False: the node has at most so much data, or does not exist. It is faster than a search.
+enum { TREE_LARGE_DATA = 16 * 1024 };
+bool tree_may_be_large(const struct tree *t, struct slice path);
+
 // Closes some of the gaps that deleted nodes have left, if they are many. Like a
 // transaction it invalidates handles of nodes, names and data. Returns whether work is left.
 bool tree_compact(struct tree *t);

@@ -307,6 +307,12 @@ static void a_busy_server_answers_reads_between_writes(void **state)
     read_between_writes(*state, 15);
 }
 
+static void a_write_waits_behind_the_first_reads_of_a_large_node(void **state)
+{
+    load_node(*state, NODE);
+    read_between_writes(*state, 50);
+}
+
 static void a_client_reads_back_more_than_the_budget_between_its_writes(void **state)
 {
     struct rig *r = *state;
@@ -453,6 +459,7 @@ int main(void)
         TEST(reads_between_writes_stay_within_the_budget),
         TEST(reads_of_a_node_that_has_grown_are_refused_before_a_write),
         TEST(a_busy_server_answers_reads_between_writes),
+        TEST(a_write_waits_behind_the_first_reads_of_a_large_node),
         TEST(a_client_reads_back_more_than_the_budget_between_its_writes),
         TEST(a_queued_set_watches_ends_when_its_notifications_close_the_client),
         TEST(unread_notifications_close_only_those_that_do_not_read),
