@@ -47,15 +47,28 @@ static void move(struct tree *t, uint32_t from, uint32_t to)
     adopt_children(t, to);
 }
 
+static size_t free_bytes(const struct tree *t)
+{
+    return (t->nodes.next - t->nodes.live) * sizeof(struct node);
+}
+
+// The move of a parent cannot be divided, and takes 0.3 s for a million children. So a wide one
+// stays until the free places could lower the limit of the tree.
+static bool stays(const struct tree *t, uint32_t h, size_t tolerated)
+{
+    enum { WIDE = 32 * 1024 };
+    return node_at(t, h)->children > WIDE && free_bytes(t) / 4 <= tolerated;
+}
+
 // Returns its work.
-static size_t shrink_step(struct tree *t)
+static size_t shrink_step(struct tree *t, size_t tolerated)
 {
     uint32_t last = t->nodes.next - 1;
     size_t work = 1;
     if (!node_at(t, last)->block) {
         take_place(t, last);
         slab_drop_last(&t->nodes);
-    } else if (t->shrink_at >= last) {
+    } else if (t->shrink_at >= last || stays(t, last, tolerated)) {
         t->shrink_at = 0;
     } else if (node_at(t, t->shrink_at)->block) {
         t->shrink_at++;
@@ -70,13 +83,13 @@ static size_t shrink_step(struct tree *t)
 // A snapshot and a list in pages remember handles, so this waits for their end.
 static bool shrink(struct tree *t, size_t tolerated)
 {
-    if (!t->shrink_at && (t->nodes.next - t->nodes.live) * sizeof(struct node) > tolerated) {
+    if (!t->shrink_at && free_bytes(t) > tolerated) {
         t->shrink_at = 1;
     }
     if (t->shrink_at && !t->walk.active && !listings_are_open(t)) {
         size_t most = t->blocks.debt ? 4 * SLICE_WORK : SLICE_WORK;
         for (size_t work = 0; t->shrink_at && work < most;) {
-            work += shrink_step(t);
+            work += shrink_step(t, tolerated);
         }
     }
     return t->shrink_at != 0;

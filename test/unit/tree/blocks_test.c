@@ -179,6 +179,37 @@ static void the_slab_shrinks_while_nodes_come_and_go(void **state)
     kit_fini(&k);
 }
 
+static uint32_t put_parent(struct tree *t, const char *path, int children)
+{
+    struct node_init in = {.acl = ACL_ID_OPEN};
+    uint32_t h = node_create(t, t->root, slice_str(path), &in);
+    for (int i = 0; i < children; i++) {
+        char child[40];
+        snprintf(child, sizeof(child), "%s/%d", path, i);
+        node_create(t, h, slice_str(child), &in);
+    }
+    return h;
+}
+
+static void a_wide_parent_moves_only_for_much_memory(void **state)
+{
+    (void)state;
+    struct kit k;
+    kit_init(&k);
+    kit_ready(&k);
+    uint32_t old[] = {put_parent(k.t, "/a", 110000), put_parent(k.t, "/b", 110000)};
+    uint32_t wide = put_parent(k.t, "/wide", 33000);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(tree_find(k.t, SLICE_LIT("/wide")), wide);
+        node_remove(k.t, old[i]);
+        while (tree_compact(k.t)) {
+        }
+    }
+    assert_int_equal(k.t->nodes.next, k.t->nodes.live + 1);
+    tree_check(k.t);
+    kit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -186,6 +217,7 @@ int main(void)
         cmocka_unit_test(transactions_alone_close_the_gaps),
         cmocka_unit_test(a_compaction_has_slices_and_changes_no_snapshot),
         cmocka_unit_test(the_slab_shrinks_while_nodes_come_and_go),
+        cmocka_unit_test(a_wide_parent_moves_only_for_much_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
