@@ -50,6 +50,7 @@ struct links {
     struct arena arena; // memory for the actions of this step
     struct links_action *actions;
     size_t actions_n, actions_cap;
+    bool has_deadline; // after the last step; it saves each turn of a calm server the search
 };
 
 struct links *links_new(const struct links_settings *s)
@@ -690,6 +691,36 @@ static void on_timer(struct links *l, struct mono now)
     }
 }
 
+static void earlier(bool *any, struct mono *at, struct mono t)
+{
+    if (!*any || t.ns < at->ns) {
+        *at = t;
+    }
+    *any = true;
+}
+
+static bool find_deadline(const struct links *l, struct mono *at)
+{
+    bool any = false;
+    for (size_t i = 0; i < l->conns_n; i++) {
+        if (l->conns[i].hello) {
+            earlier(&any, at, l->conns[i].deadline);
+        }
+    }
+    for (size_t i = 0; i < l->peers_n; i++) {
+        if (l->peers[i].dial) {
+            earlier(&any, at, l->peers[i].dial_deadline);
+        }
+        if (awaits_answer(&l->peers[i])) {
+            earlier(&any, at, l->peers[i].answer_by);
+        }
+        if (l->peers[i].retry) {
+            earlier(&any, at, l->peers[i].retry_at);
+        }
+    }
+    return any;
+}
+
 void links_step(struct links *l, const struct links_event *ev, struct links_out *out)
 {
     arena_reset(&l->arena);
@@ -736,39 +767,15 @@ void links_step(struct links *l, const struct links_event *ev, struct links_out 
         on_timer(l, ev->now);
         break;
     }
+    l->has_deadline = find_deadline(l, &(struct mono){0});
     *out = (struct links_out){l->actions, l->actions_n};
 }
 
 // ---- queries ------------------------------------------------------------------------------------
 
-static void earlier(bool *any, struct mono *at, struct mono t)
-{
-    if (!*any || t.ns < at->ns) {
-        *at = t;
-    }
-    *any = true;
-}
-
 bool links_next(const struct links *l, struct mono *at)
 {
-    bool any = false;
-    for (size_t i = 0; i < l->conns_n; i++) {
-        if (l->conns[i].hello) {
-            earlier(&any, at, l->conns[i].deadline);
-        }
-    }
-    for (size_t i = 0; i < l->peers_n; i++) {
-        if (l->peers[i].dial) {
-            earlier(&any, at, l->peers[i].dial_deadline);
-        }
-        if (awaits_answer(&l->peers[i])) {
-            earlier(&any, at, l->peers[i].answer_by);
-        }
-        if (l->peers[i].retry) {
-            earlier(&any, at, l->peers[i].retry_at);
-        }
-    }
-    return any;
+    return l->has_deadline && find_deadline(l, at);
 }
 
 bool links_is_up(const struct links *l, int64_t sid)

@@ -155,6 +155,13 @@ static void answer_ping(struct node *n, int64_t zxid)
     buf_fini(&heard);
 }
 
+static void answer_renewals(struct node *n)
+{
+    if (n->proposer.held_n) { // each write passes here several times
+        node_answer_renewals(n);
+    }
+}
+
 // Actions that both a role and an observer master may return.
 static void act_on_peer(struct node *n, const struct role_action *a)
 {
@@ -209,7 +216,7 @@ static void act(struct node *n, const struct role_action *a)
         quorum_port_receive_snapshot(&n->quorum_port, a->zxid);
         break;
     case ROLE_COMMIT:
-        node_answer_renewals(n);
+        answer_renewals(n);
         commit(n, a);
         break;
     case ROLE_ABORT:
@@ -301,7 +308,7 @@ void node_step_role(struct node *n, struct role_event *ev)
             tell_observer_master(n, &out.actions[i], i + 1 < out.n ? &out.actions[i + 1] : NULL);
         }
     }
-    node_answer_renewals(n);
+    answer_renewals(n);
 }
 
 void node_step_observer_master(struct node *n, struct role_event *ev)
