@@ -5,13 +5,14 @@
 //   segment | head, block | head, links ... size | head, block | ... | head of size 0
 //                           '------- a gap ------'
 //
-// Two gaps are never neighbours.
+// Two gaps are never neighbours. Heads, gaps and the padding of blocks are poisoned.
 #include "tree/blocks.h"
 
 #include <string.h>
 
 #include "base/mem.h"
 #include "base/pages.h"
+#include "base/poison.h"
 
 struct head {
     uint32_t owner;     // 0 in a gap
@@ -60,7 +61,7 @@ static struct head *first_in(struct segment *g)
     return head_at(g, sizeof(*g));
 }
 
-static struct head *next_of(struct head *h)
+touches_poison static struct head *next_of(struct head *h)
 {
     return head_at(h, h->size);
 }
@@ -91,7 +92,7 @@ static size_t bin_of(size_t size)
     return (shift << BIN_BITS) + (units >> shift);
 }
 
-static inline void put_gap(struct blocks *s, struct head *at, size_t size)
+touches_poison static inline void put_gap(struct blocks *s, struct head *at, size_t size)
 {
     struct gap *g = (struct gap *)at;
     struct head *end = head_at(at, size);
@@ -108,7 +109,7 @@ static inline void put_gap(struct blocks *s, struct head *at, size_t size)
 }
 
 // Returns its size.
-static inline size_t del_gap(struct blocks *s, struct head *at)
+touches_poison static inline size_t del_gap(struct blocks *s, struct head *at)
 {
     struct gap *g = (struct gap *)at;
     if (g->next) {
@@ -126,7 +127,7 @@ static inline size_t del_gap(struct blocks *s, struct head *at)
 }
 
 // One of the smallest gaps that have this size. NULL: none.
-static struct head *find_gap(const struct blocks *s, size_t size)
+touches_poison static struct head *find_gap(const struct blocks *s, size_t size)
 {
     size_t bin = bin_of(size);
     if (s->bins[bin] && s->bins[bin]->head.size >= size) {
@@ -163,13 +164,14 @@ static struct segment *pop_segment(struct blocks *s)
 
 // Returns its gap. Segments of one size can replace each other in malloc's heap. So the size
 // differs only while there are few, or if more blocks like this one would leave much unused.
-static struct head *add_segment(struct blocks *s, size_t block)
+touches_poison static struct head *add_segment(struct blocks *s, size_t block)
 {
     size_t size = s->bytes + block + SEGMENT_MIN;
     size = size < SEGMENT_MAX ? size : SEGMENT_MAX;
     size -= size % block > size / SPARSE_DIVISOR / 2 ? size % block : 0;
     struct segment *g = mem_alloc(size + SEGMENT_EXTRA);
     g->size = size;
+    poison(first_in(g), size + sizeof(struct head));
     *head_at(first_in(g), size) = head_with(UINT32_MAX, 0);
     push_segment(s, g);
     put_gap(s, first_in(g), size);
@@ -187,7 +189,15 @@ static size_t size_for(size_t n)
     return size < GAP_MIN ? GAP_MIN : size + GAP_MIN > LARGE ? size + GAP_MIN : size;
 }
 
-static void *cut(struct blocks *s, uint32_t owner, size_t size)
+// Returns the block, of which n bytes may be used.
+touches_poison static void *expose(struct head *h, size_t n)
+{
+    poison(h, h->size);
+    unpoison(h + 1, n);
+    return h + 1;
+}
+
+touches_poison static struct head *cut(struct blocks *s, uint32_t owner, size_t size)
 {
     struct head *h = find_gap(s, size);
     h = h ? h : add_segment(s, size);
@@ -199,28 +209,28 @@ static void *cut(struct blocks *s, uint32_t owner, size_t size)
         head_at(h, size)->follows_gap = 0;
     }
     *h = head_with(owner, size);
-    return h + 1;
+    return h;
 }
 
-void *blocks_alloc(struct blocks *s, uint32_t owner, size_t n)
+touches_poison void *blocks_alloc(struct blocks *s, uint32_t owner, size_t n)
 {
     size_t size = size_for(n);
     if (size < LARGE) {
-        return cut(s, owner, size);
+        return expose(cut(s, owner, size), n);
     }
     struct head *h = mem_alloc(size);
     *h = head_with(owner, size);
     s->large++;
     s->debt += size;
-    return h + 1;
+    return expose(h, n);
 }
 
-void blocks_set_owner(void *block, uint32_t owner)
+touches_poison void blocks_set_owner(void *block, uint32_t owner)
 {
     head_of(block)->owner = owner;
 }
 
-void blocks_free(struct blocks *s, void *block)
+touches_poison void blocks_free(struct blocks *s, void *block)
 {
     struct head *h = head_of(block);
     size_t size = h->size;
@@ -231,6 +241,7 @@ void blocks_free(struct blocks *s, void *block)
         return;
     }
     s->freed += size;
+    poison(h, size);
     if (!next_of(h)->owner) {
         size += del_gap(s, next_of(h));
     }
@@ -241,25 +252,26 @@ void blocks_free(struct blocks *s, void *block)
     put_gap(s, h, size);
 }
 
-void *blocks_resize(struct blocks *s, void *block, size_t n, size_t keep)
+touches_poison void *blocks_resize(struct blocks *s, void *block, size_t n, size_t keep)
 {
     struct head *h = head_of(block);
     size_t size = size_for(n), before = h->size;
     if (size <= before && before - size < GAP_MIN) {
-        return block;
+        return expose(h, n);
     }
     if (size >= LARGE && before >= LARGE) { // a mapping keeps its pages
+        unpoison(h, before);
         h = mem_realloc(h, size);
         *h = head_with(h->owner, size);
         s->debt += size > before ? size - before : 0;
-        return h + 1;
+        return expose(h, n);
     }
     void *other = memcpy(blocks_alloc(s, h->owner, n), block, keep);
     blocks_free(s, block);
     return other;
 }
 
-void blocks_fini(struct blocks *s, struct blocks_owners owners)
+touches_poison void blocks_fini(struct blocks *s, struct blocks_owners owners)
 {
     for (uint32_t owner = 1; s->large; owner++) {
         void *block = block_of(owners, owner);
@@ -277,7 +289,8 @@ void blocks_fini(struct blocks *s, struct blocks_owners owners)
 // ---- compaction ---------------------------------------------------------------------------------
 
 // Returns the work, like visit().
-static size_t evacuate(struct blocks *s, struct blocks_owners owners, struct segment *g)
+touches_poison static size_t evacuate(struct blocks *s, struct blocks_owners owners,
+                                      struct segment *g)
 {
     size_t work = g->size / BYTES_PER_WORK / 8; // the kernel frees its pages
     for (struct head *h = first_in(g); h->size; h = next_of(h)) {
@@ -288,7 +301,8 @@ static size_t evacuate(struct blocks *s, struct blocks_owners owners, struct seg
     for (struct head *h = first_in(g); h->size; h = next_of(h)) {
         if (h->owner) {
             void *block = blocks_alloc(s, h->owner, h->size - sizeof(*h));
-            memcpy(block, h + 1, h->size - sizeof(*h));
+            size_t n = unpoisoned_len(h + 1, h->size - sizeof(*h));
+            memcpy(expose(head_of(block), n), h + 1, n);
             memcpy(pointer_of(owners, h->owner), &block, sizeof(block));
             work += MOVE_WORK + (size_t)h->size / BYTES_PER_WORK;
         }
@@ -298,7 +312,7 @@ static size_t evacuate(struct blocks *s, struct blocks_owners owners, struct seg
     return work;
 }
 
-static size_t visit(struct blocks *s, struct blocks_owners owners)
+touches_poison static size_t visit(struct blocks *s, struct blocks_owners owners)
 {
     struct segment *g = pop_segment(s);
     size_t work = 0, gaps = 0;
@@ -329,7 +343,7 @@ bool blocks_compact(struct blocks *s, struct blocks_owners owners, size_t tolera
     return s->unvisited > 0;
 }
 
-void blocks_check(const struct blocks *s, struct blocks_owners owners)
+touches_poison void blocks_check(const struct blocks *s, struct blocks_owners owners)
 {
     size_t bytes = 0, gaps = 0, binned = 0, blocks = s->large;
     for (struct segment *g = s->first; g; g = g->next) {

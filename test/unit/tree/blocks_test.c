@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/poison.h"
 #include "base/rng.h"
 #include "test/support/tree_kit.h"
 #include "tree/node.h"
@@ -22,6 +23,16 @@ struct item {
 static void assert_filled(const struct item *x, size_t n, uint32_t h)
 {
     assert_true(x->block[0] == (uint8_t)h && memcmp(x->block, x->block + 1, n - 1) == 0);
+}
+
+static void assert_usable(const struct item *x, size_t n)
+{
+#ifdef HAS_POISON
+    assert_int_equal(unpoisoned_len(x->block - 1, 1), 0);
+    assert_int_equal(unpoisoned_len(x->block, n + 1), n);
+#else
+    assert_int_equal(unpoisoned_len(x->block, n), n);
+#endif
 }
 
 static size_t any_size(struct rng *rng)
@@ -47,6 +58,7 @@ static void blocks_of_any_size_keep_their_bytes(void **state)
         size_t n = any_size(&rng), keep = n < x->n ? n : x->n;
         if (x->block) {
             assert_filled(x, x->n, *h);
+            assert_usable(x, x->n);
             x->block = blocks_resize(&s, x->block, n, keep);
             assert_filled(x, keep, *h);
         } else {
@@ -56,6 +68,7 @@ static void blocks_of_any_size_keep_their_bytes(void **state)
         memset(x->block, (uint8_t)*h, n);
         if (rng_below(&rng, 3) == 0) {
             blocks_free(&s, x->block);
+            assert_usable(x, 0);
             x->block = NULL;
             slab_free(&slab, *h);
             *h = 0;
