@@ -115,12 +115,6 @@ void check_local_end(struct host *h)
 
 // ---- the read-only mode ----------------------------------------------------------------------
 
-static bool is_committed(const struct committed *all, int64_t zxid)
-{
-    size_t n = committed_count(all, zxid);
-    return zxid == 0 || (n && all->v[n - 1].zxid == zxid);
-}
-
 bool check_local_read_only(struct client *c, struct ask *q, const struct reply_header *h)
 {
     struct world *w = c->w;
@@ -128,7 +122,7 @@ bool check_local_read_only(struct client *c, struct ask *q, const struct reply_h
     bool is_change = (ask_is_write(q) && q->type != OP_CLOSE_SESSION) || q->type == OP_SYNC;
     if (c->read_only_zxid < 0) {
         c->read_only_zxid = h->zxid;
-        c->reads_committed = is_committed(&w->check->committed, h->zxid);
+        c->reads_committed = !h->zxid || committed_has(&w->check->committed, h->zxid);
     }
     if (h->zxid < c->read_only_zxid) {
         fail(c, c->session, "is read-only, and its state goes back");

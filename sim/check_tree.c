@@ -33,6 +33,14 @@ void check_tree_free(struct check_tree **cp)
     mem_free(c);
 }
 
+void check_tree_rewind(struct check_tree *c, int64_t zxid)
+{
+    model_rewind(c->model, zxid);
+    c->committed.n = committed_count(&c->committed, zxid);
+    c->answered = c->epoch = 0;
+    c->led_n = 0;
+}
+
 // ---- one record of the log -------------------------------------------------------------------
 
 // In an ensemble, another createSession says that the client has connected again.

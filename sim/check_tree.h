@@ -34,6 +34,8 @@ struct check_tree {
 
 struct check_tree *check_tree_new(void);
 void check_tree_free(struct check_tree **c);
+// The operator has given up all that came after this zxid.
+void check_tree_rewind(struct check_tree *c, int64_t zxid);
 
 void check_tree_record(struct check_tree *c, struct world *w, struct slice record); // the next one
 void check_tree_boot(struct check_tree *c, struct host *h);   // the server has recovered

@@ -10,6 +10,7 @@
 void watcher_reset(struct watcher *w)
 {
     w->n = w->due_n = w->made_n = 0;
+    w->pos = 0; // the next session may begin at an earlier state
 }
 
 void watcher_fini(struct watcher *w)

@@ -40,6 +40,12 @@ size_t committed_count(const struct committed *h, int64_t zxid)
     return lo;
 }
 
+bool committed_has(const struct committed *h, int64_t zxid)
+{
+    size_t n = committed_count(h, zxid);
+    return n && h->v[n - 1].zxid == zxid;
+}
+
 uint32_t committed_sum(struct slice record)
 {
     return hash_crc32(HASH_CRC_INIT, record);

@@ -29,4 +29,5 @@ int64_t committed_end(const struct committed *h); // the last zxid; 0: it is emp
 void committed_add(struct committed *h, struct committed_entry e);
 // The number of entries up to this zxid.
 size_t committed_count(const struct committed *h, int64_t zxid);
+bool committed_has(const struct committed *h, int64_t zxid);
 uint32_t committed_sum(struct slice record);

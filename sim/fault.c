@@ -84,7 +84,13 @@ void faults_init_sessions(struct world *w)
 
 bool faults_are_mild(const struct world *w)
 {
-    return hostconf_has_leases(&w->conf) && !(w->opt.faults & ~fault_bit(FAULT_HICCUP));
+    return hostconf_has_leases(&w->conf) && !w->rebuilds &&
+           !(w->opt.faults & ~fault_bit(FAULT_HICCUP));
+}
+
+bool faults_are_on(const struct world *w)
+{
+    return w->phase == PHASE_STORM && !w->faults.is_paused;
 }
 
 int64_t faults_draw_drift(struct world *w)
@@ -344,6 +350,10 @@ void faults_strike(struct world *w)
     if (w->phase != PHASE_STORM) {
         return;
     }
+    if (f->is_paused) {
+        world_later(w, faults_up_to(w, 1000), (struct sched_event){.kind = SCHED_FAULT});
+        return;
+    }
     unsigned sum = 0;
     for (int k = 0; k < FAULTS; k++) {
         sum += f->weight[k];
@@ -398,7 +408,7 @@ void faults_end(struct world *w, enum fault_kind k, uint32_t at)
         crashdisk_set_errors(h->disk, 0);
         break;
     case FAULT_CHAIN:
-        if (w->phase == PHASE_STORM) {
+        if (faults_are_on(w)) {
             report_line(&w->report, "host %u: its links stall", at);
             fault_net_stall(w, at, faults_up_to(w, 2000));
         }

@@ -97,6 +97,7 @@ struct world;
 struct faults {
     uint32_t targets_n; // the first hosts; faults of the others are only those of the network
     int64_t mean_gap_ns;
+    bool is_paused;         // the storm has a break
     int64_t healed_ns;      // when the storm ended
     int64_t clock_stood_ns; // until when a monotonic clock last stood still; 0: none has
     int64_t hiccup_ns;      // the length of the last one
@@ -113,6 +114,7 @@ void faults_init_sessions(struct world *w); // adds the faults that aim at sessi
 int64_t faults_draw_drift(struct world *w); // of a clock, in ppm
 // Whether an ensemble with leases has only hiccups, one at a time, or no faults.
 bool faults_are_mild(const struct world *w);
+bool faults_are_on(const struct world *w);
 void faults_on_epoch(struct world *w, uint32_t host, int64_t accepted); // after each turn
 void faults_strike(struct world *w);                                    // SCHED_FAULT
 void faults_end(struct world *w, enum fault_kind k, uint32_t host);     // SCHED_UNFAULT

@@ -395,7 +395,7 @@ void host_boot(struct host *h)
     struct world *w = h->w;
     must(!host_runs(h));
     crashdisk_up(h->disk);
-    if (w->faults.weight[FAULT_POWER_IN_JOB] && w->phase == PHASE_STORM && world_chance(w, 1, 6)) {
+    if (w->faults.weight[FAULT_POWER_IN_JOB] && faults_are_on(w) && world_chance(w, 1, 6)) {
         crashdisk_crash_after(h->disk, 1 + world_below(w, 60)); // it dies during the recovery
         h->kill_only = world_chance(w, 1, 2);
     }

@@ -162,6 +162,7 @@ struct host {
     bool kill_only;      // the file calls fail because the process has ended, not the power
     bool rotten;         // a snapshot was corrupted
     bool lost;           // the whole disk was lost, and the server has not served since
+    bool is_outsider;    // its disk has another history than the ensemble
     bool full_now;       // its disk has a limit
     int64_t full_end_ns; // when the last limit was lifted
     struct trail trail;  // what it has applied, compared with the committed history

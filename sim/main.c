@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sim/backup/rebuilds.h"
 #include "sim/backup/seeds.h"
 #include "sim/broker/cluster.h"
 #include "sim/guest.h"
@@ -24,6 +25,7 @@ static const char usage[] =
     "reeve-sim --plants [--seed N]      show that each planted bug is found, from seed N on\n"
     "reeve-sim --excuses               list what the checks may accept\n"
     "  --backups      backup, --keep and restore on one machine; takes only --trace\n"
+    "  --rebuilds     an ensemble whose members are wiped, restored or recovered\n"
     "  --plant NAME   plant one bug            --storm S     seconds of faults (30)\n"
     "  --servers N    voters (1..5; 0: by chance)   --observers N (0..2)\n"
     "  --brokers N    a Kafka cluster instead of clients (1..5; 0: by chance)\n"
@@ -181,6 +183,7 @@ static const struct scenario *scenario_of(int plant)
 {
     return plant >= PLANTS_OF_QUORUMS    ? &quorum_scenario
            : plant >= PLANTS_OF_CLUSTERS ? &cluster_scenario
+           : plant >= PLANTS_OF_REBUILDS ? &rebuild_scenario
                                          : &ensemble_scenario;
 }
 
@@ -233,7 +236,7 @@ static bool parse_plant(struct options *o, const char *name)
             o->servers = plant_servers(o->plant);
             o->guests = plant_guests(o->plant);
             o->parts = plant_parts(o->plant);
-            o->scenario = p >= PLANTS_OF_CLUSTERS ? scenario_of(p) : o->scenario;
+            o->scenario = p >= PLANTS_OF_REBUILDS ? scenario_of(p) : o->scenario;
             o->kraft |= needs_kraft(p);
             o->tiered |= needs_tiers(p);
             o->linked |= needs_link(p);
@@ -348,6 +351,8 @@ static bool parse(struct command *c, int argc, char **argv)
             c->plants = true;
         } else if (strcmp(argv[i], "--backups") == 0) {
             c->backups = true;
+        } else if (strcmp(argv[i], "--rebuilds") == 0) {
+            c->o.scenario = &rebuild_scenario;
         } else if (strcmp(argv[i], "--quorum") == 0) {
             c->o.scenario = &quorum_scenario;
         } else if (strcmp(argv[i], "--kraft") == 0) {
@@ -373,6 +378,10 @@ static bool parse(struct command *c, int argc, char **argv)
         } else {
             return false;
         }
+    }
+    if (c->o.scenario == &rebuild_scenario &&
+        (c->o.guests || c->o.servers == 1 || c->o.servers == 2)) {
+        return false;
     }
     if (c->o.linked && (c->o.kraft || drill_kind_of(&c->o) != FAULTS)) {
         return false;

@@ -156,6 +156,28 @@ void model_undo(struct model *m, int64_t zxid)
     }
 }
 
+void model_rewind(struct model *m, int64_t zxid)
+{
+    while (m->fired_n && m->fired[m->fired_n - 1].zxid > zxid) {
+        m->fired_n--;
+    }
+    for (size_t i = 0; i < m->nodes_n; i++) {
+        struct model_node *n = m->nodes[i];
+        while (n->n && n->v[n->n - 1].zxid > zxid) {
+            n->n--;
+        }
+    }
+    size_t all = m->sessions_n;
+    m->sessions_n = 0;
+    for (size_t i = 0; i < all; i++) {
+        struct model_session s = m->sessions[i];
+        if (s.created && s.created <= zxid && (!s.closed || s.closed > zxid)) {
+            model_add_session(m, s.id, s.timeout_ms)->created = s.created;
+        }
+    }
+    m->zxid = zxid;
+}
+
 bool model_path_is_valid(struct slice path)
 {
     if (path.n == 0 || path.p[0] != '/') {

@@ -91,6 +91,8 @@ struct model_version *model_edit(struct model *m, struct slice path, int64_t zxi
 void model_fire(struct model *m, struct model_fired f);
 // Removes all effects of `zxid`, because the multi has failed.
 void model_undo(struct model *m, int64_t zxid);
+// Returns to the state at `zxid`. The sessions of that state have no clients.
+void model_rewind(struct model *m, int64_t zxid);
 
 struct slice model_parent(struct slice path);             // "/" of a top-level node
 bool model_is_below(struct slice path, struct slice top); // at any depth

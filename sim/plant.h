@@ -41,6 +41,8 @@
     PLANT(SLOW_GUEST, 1, "slow-guest", "a library's clock goes at half speed: it is told late")  \
     PLANT(NO_LOST, 1, "no-lost", "a guest that loses a lock does not notice")                    \
     PLANT(KEEP_ITEM, 1, "keep-item", "a guest that loses an item of a queue does not notice")    \
+    /* of rebuilt ensembles: */                                                                  \
+    PLANT(ERASED_OUTSIDER, 3, "erased-outsider", "a server of another history loses its files")  \
     /* of Kafka clusters: */                                                                     \
     PLANT(EARLY_ACK, 0, "early-ack", "acks=all is answered when only the leader has the batch")  \
     PLANT(EARLY_COMMIT, 0, "early-commit", "a leader commits what one follower lacks")           \
@@ -106,7 +108,8 @@ enum plant {
     PLANTS
 #undef PLANT
         PLANTS_COUNT,
-    PLANTS_OF_CLUSTERS = PLANT_EARLY_ACK, // the first of them
+    PLANTS_OF_REBUILDS = PLANT_ERASED_OUTSIDER, // the first of them
+    PLANTS_OF_CLUSTERS = PLANT_EARLY_ACK,
     PLANTS_OF_KRAFT = PLANT_EARLY_METADATA,
     PLANTS_OF_TIERS = PLANT_SHORT_OBJECT,
     PLANTS_OF_LINKS = PLANT_OTHER_MIRROR,

@@ -162,7 +162,7 @@ static void extend(struct host *h, int64_t to)
     for (uint32_t i = 0; i < w->hosts_n; i++) {
         struct host *o = w->hosts[(h->index + i) % w->hosts_n];
         struct log_cursor c = o->trail.serving ? o->trail.log : cursor_at(o, end);
-        if (log_reaches(o, c, to)) {
+        if (!o->is_outsider && log_reaches(o, c, to)) {
             read_up_to(o, &c, to);
             return;
         }

@@ -75,7 +75,7 @@ struct options {
     bool verbose_node;   // the history includes the servers' own log lines
 };
 
-// The cases that the checks of sessions and connections are about. REACHED(id, name)
+// The cases that the checks of ensembles are about. REACHED(id, name)
 #define REACHED_LIST                                   \
     REACHED(EXPIRY, "expiry")                          \
     REACHED(LOOSE_EXPIRY, "expiry-without-promise")    \
@@ -91,7 +91,11 @@ struct options {
     REACHED(UPGRADE, "upgraded-session")               \
     REACHED(READ_ONLY_READ, "read-only-read")          \
     REACHED(UNCOMMITTED_READ, "read-only-uncommitted") \
-    REACHED(READ_ONLY_WRITE, "read-only-write")
+    REACHED(READ_ONLY_WRITE, "read-only-write")        \
+    REACHED(REBUILT_FEW, "rebuilt-minority")           \
+    REACHED(WIPED_MOST, "wiped-majority")              \
+    REACHED(RESTORED_MOST, "restored-majority")        \
+    REACHED(RECOVERED, "recovered")
 
 enum reached {
 #define REACHED(id, name) REACHED_##id,
@@ -114,6 +118,7 @@ struct cluster;
 struct controllers;
 struct quorum_truth;
 struct quorum_run;
+struct rebuilds;
 struct guest_common;
 struct check_tree;
 
@@ -136,6 +141,7 @@ struct world {
     struct quorum_truth *quorum_truth; // of its nodes with process.roles
     struct controllers *kafka;         // with --kraft
     struct quorum_run *quorum_run;
+    struct rebuilds *rebuilds;
     struct faults faults;
     enum phase phase;
     struct figures fig;
