@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The scenario of Reeve itself: one server or an ensemble, with clients and guests.
-#include "node/node.h"
+#include "node/node_parts.h"
 #include "sim/check_conn.h"
 #include "sim/check_local.h"
 #include "sim/check_session.h"
@@ -165,6 +165,10 @@ static void on_boot(struct host *h)
 static void on_turn(struct host *h)
 {
     check_tree_follow(h->w->check, h);
+    if (h->node->storage.kin.record.is_excluded) {
+        report_fail(&h->w->report, "host %u is kept out, although it has no other history",
+                    h->index);
+    }
     check_conn_turn(h);
     check_session_turn(h);
     faults_on_epoch(h->w, h->index, node_view(h->node).accepted_epoch);
