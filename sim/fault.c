@@ -296,12 +296,9 @@ static void slow_syncs(struct world *w)
         struct host *h = w->hosts[(from + i) % all];
         report_line(&w->report, "host %u: its disk %s for %" PRId64 " ms", h->index,
                     hangs ? "hangs" : "is slow", (until_ns - w->now_ns) / SIM_MS);
-        if (hangs) {
-            h->stuck_until_ns = until_ns;
-        } else {
-            h->sync_ns = sync_ns;
-            h->slow_until_ns = until_ns;
-        }
+        h->stuck_until_ns = hangs ? until_ns : h->stuck_until_ns;
+        h->sync_ns = hangs ? 0 : sync_ns;
+        h->slow_until_ns = until_ns;
     }
 }
 

@@ -195,7 +195,9 @@ static void after_turn(struct host *h)
     }
     report_line(&w->report, "host %u: the server has stopped%s", h->index,
                 failed ? ", failed" : "");
-    if (failed ? !h->may_fail : !h->stopping) {
+    // A server that stops waits only so long for its disk.
+    bool may_give_up = h->stopping && h->slow_until_ns > h->stop_since_ns;
+    if (failed ? !h->may_fail && !may_give_up : !h->stopping) {
         report_fail(&w->report, "host %u stopped by itself%s", h->index, failed ? ", failed" : "");
     }
     bool again = w->phase < PHASE_STOP;
