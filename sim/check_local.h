@@ -8,8 +8,8 @@
 //   the client's deadline, also through elections. No local session outlives its client for long.
 // - A read-only server accepts only clients that allow it, and no global session. It tells no
 //   client that a living session has expired.
-// - It refuses each write and sync, and none of them takes effect. Its state never goes back, and has
-//   all that its client has seen. It ends these connections when it has a lease again.
+// - It refuses each write and sync, and none of them takes effect. Its state never goes back, and
+//   has all that its client has seen. It ends these connections with its next lease.
 //
 // As with Apache, a read-only server also shows the uncommitted end of its log. The model lacks
 // those transactions, so the content of such a response is not judged.
