@@ -18,6 +18,9 @@ enum {
     BATCHES_IN_MEAN = 32,
     // The kernel prepares a direct write page by page, in the thread that submits it.
     SUBMIT_MAX = 1024 * 1024,
+    // A batch may have to wait for the filler's sync. After a write that took so long, that costs
+    // more than the batch's own zeros.
+    SLOW_WRITE_MS = 200,
     RETRY_MS = 500
 };
 
@@ -233,7 +236,7 @@ int64_t log_bytes(const struct log *l)
 void log_fill_ahead(struct log *l, bool background_busy)
 {
     uint64_t step = fill_step(l);
-    if (l->state != LOG_WRITING || l->filling || needs_new_file(l) || step == 0 ||
+    if (l->state != LOG_WRITING || l->filling || needs_new_file(l) || step == 0 || l->is_slow ||
         l->env->now.ns < l->retry_at.ns) {
         return;
     }
@@ -276,6 +279,7 @@ static int become(struct log *l, enum log_state state, struct disk_event *event)
 static void count_sync(struct log *l)
 {
     int64_t ns = l->env->now.ns - l->write.begun.ns;
+    l->is_slow = ns / 1000000 >= SLOW_WRITE_MS;
     histogram_add(&l->fsync, ns);
     summary_add(&l->batch_txns, l->write.batch->txns);
     if (l->cfg->fsync_warn_ms > 0 && ns / 1000000 - l->write.absent_ms > l->cfg->fsync_warn_ms) {

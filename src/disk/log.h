@@ -106,6 +106,7 @@ struct log {
     int64_t closed_bytes; // size of all log files except the present one
     struct mono retry_at; // FULL: when to check for space; WRITING: when to fill again
     int64_t fsync_slow;
+    bool is_slow;           // the last write was, so no filler starts
     struct histogram fsync; // ns
     struct summary batch_txns;
 };

@@ -98,6 +98,20 @@ static void a_batch_beyond_the_zeros_waits_for_one_sync(void **state)
     assert_int_equal(in_a_row, 1);
 }
 
+static void no_batch_waits_for_a_filler_on_a_slow_disk(void **state)
+{
+    struct dkit *k = member_with_a_log(*state, DKIT_DIR);
+    for (int i = 1; i <= 100; i++) {
+        dkit_append(k);
+        disk_flush(k->disk);
+        fake_env_pass_ms(k->f, 2500);
+        assert_true(dkit_job(k, ENV_LANE_LOG));
+        dkit_turn(k);
+        assert_int_equal(k->logged, k->appended);
+        assert_int_equal(in_a_row, i);
+    }
+}
+
 // A learner of epoch 1 has started, and gets what it has missed packet by packet.
 static struct nrig *catch_up(int64_t sid, int64_t epoch, int missed, uint32_t *leader)
 {
@@ -208,6 +222,7 @@ int main(void)
         WITH_KIT(a_restart_waits_for_one_sync),
         WITH_KIT(a_restart_needs_each_sync_of_both_folders),
         WITH_KIT(a_batch_beyond_the_zeros_waits_for_one_sync),
+        WITH_KIT(no_batch_waits_for_a_filler_on_a_slow_disk),
         cmocka_unit_test(an_unchanged_epoch_needs_no_sync),
         cmocka_unit_test(missed_writes_are_one_batch),
         cmocka_unit_test(an_observer_serves_before_its_syncs),
