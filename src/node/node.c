@@ -128,6 +128,13 @@ static void run_backlog(struct node *n)
 
 // ---- work ---------------------------------------------------------------------------------------
 
+// Most packets are these, and they concern neither the memory nor a transfer.
+static bool is_of_a_write(const struct zab_packet *k)
+{
+    return k->type == QPACKET_REQUEST || k->type == QPACKET_PROPOSAL || k->type == QPACKET_ACK ||
+           k->type == QPACKET_COMMIT;
+}
+
 static void on_role_event(struct node *n, const struct work *w)
 {
     if (w->event->type == ROLE_IN_PEER_UP || w->event->type == ROLE_IN_PEER_DOWN) {
@@ -136,7 +143,7 @@ static void on_role_event(struct node *n, const struct work *w)
         backlog_forget(&n->backlog, w->event->sid);
         proposer_forget_renewals(&n->proposer, w->event->sid);
     }
-    if (w->event->type == ROLE_IN_PACKET &&
+    if (w->event->type == ROLE_IN_PACKET && !is_of_a_write(w->event->packet) &&
         (node_memory_on_packet(n, w) || node_transfer_on_packet(n, w))) {
         return;
     }
