@@ -6,7 +6,9 @@
 enum {
     TIME_AT = 20,      // in the header of a transaction, behind the session, the cxid and the zxid
     ENTRY_BYTES = 384, // what an entry costs beyond its bytes, mostly while it is sent to a learner
-    PREFETCH = 8
+    PREFETCH = 8,
+    FLOOD_ENTRIES = 16 * 1024,
+    STALL_MS = 1000 // a learner does not leave for a shorter one
 };
 
 static struct zab_entry *at(const struct history *h, size_t i)
@@ -77,11 +79,31 @@ static uint64_t time_at(const struct history *h, size_t i)
 }
 
 // The times are those of the leaders' wall clocks. A step of a clock only shortens the history.
+static uint64_t ms_since(const struct history *h, uint64_t time)
+{
+    return time_at(h, h->n - 1) - time;
+}
+
+static bool is_full(const struct history *h)
+{
+    return h->bytes + h->n * ENTRY_BYTES > h->bytes_max;
+}
+
 static bool is_oldest_wanted(const struct history *h)
 {
     return h->n <= h->keep || history_min(h) > h->pin ||
-           (h->bytes + h->n * ENTRY_BYTES <= h->bytes_max &&
-            time_at(h, h->n - 1) - time_at(h, 0) < (uint64_t)h->span_ms);
+           (!h->flooded_at && !is_full(h) && ms_since(h, time_at(h, 0)) < (uint64_t)h->span_ms);
+}
+
+// In a flood of small writes the history covers no stall, and its cache misses cost 3 % of the CPU.
+// So it does without the span for as long as that is, and then tries again.
+static void notice_flood(struct history *h)
+{
+    if (h->flooded_at) {
+        h->flooded_at = ms_since(h, h->flooded_at) < (uint64_t)h->span_ms ? h->flooded_at : 0;
+    } else if (h->n > FLOOD_ENTRIES && is_full(h) && ms_since(h, time_at(h, 0)) < STALL_MS) {
+        h->flooded_at = time_at(h, h->n - 1);
+    }
 }
 
 static void trim(struct history *h)
@@ -116,6 +138,7 @@ void history_append(struct history *h, int64_t zxid, struct blob *txn)
     *at(h, h->n) = (struct zab_entry){zxid, blob_ref(txn)};
     h->n++;
     h->bytes += txn->n;
+    notice_flood(h);
     trim(h);
 }
 

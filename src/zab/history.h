@@ -19,7 +19,8 @@ struct history {
     struct zab_entry *ring; // has `cap` slots (a power of two), n are used from `first` on
     size_t first, n, cap;
     size_t keep, bytes, bytes_max;
-    int64_t span_ms; // entries so much older than the last one stay beyond `keep`; 0: none do
+    int64_t span_ms;     // entries so much older than the last one stay beyond `keep`; 0: none do
+    uint64_t flooded_at; // the time of the entry at which the span was given up; 0: it is not
     int64_t pin;
     int64_t floor; // the zxid before the first entry; if empty: the last zxid
     bool floored;  // `floor` is known
