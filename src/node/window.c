@@ -4,7 +4,12 @@
 #include "base/mem.h"
 #include "wire/qpacket.h"
 
-enum { MARK_BYTES = 32 };
+enum {
+    MARK_BYTES = 32,
+    PROBE_BYTES = 1024, // take no time on any link
+    PROBE_EVERY_MS = 1000,
+    QUEUE_MS = 250 // that the base may add to the round trip of a long link
+};
 
 void window_init(struct window *w)
 {
@@ -28,6 +33,11 @@ void window_fini(struct window *w)
     buf_fini(&w->lone_mark);
 }
 
+static bool is_long(const struct window *w)
+{
+    return w->empty_ms > WINDOW_LONG_MS;
+}
+
 static void age(struct window *w, struct mono now)
 {
     int64_t period = now.ns / (WINDOW_PERIOD_MS * INT64_C(1000000));
@@ -35,7 +45,8 @@ static void age(struct window *w, struct mono now)
         w->recent[1] = period == w->period + 1 ? w->recent[0] : 0;
         w->recent[0] = 0;
         w->period = period;
-        w->base = mono_diff_ms(now, w->busy_at) < WINDOW_IDLE_MS ? w->base : WINDOW_BASE_MIN;
+        w->base = mono_diff_ms(now, w->busy_at) < WINDOW_IDLE_MS || is_long(w) ? w->base
+                                                                               : WINDOW_BASE_MIN;
     }
 }
 
@@ -88,7 +99,8 @@ struct buf *window_next(struct window *w, struct buf *out, bool all, struct mono
     w->queued -= b == out ? 0 : b->cap;
     w->sent += (int64_t)b->n;
     w->busy_at = w->sent - w->arrived < WINDOW_BASE_MIN ? w->busy_at : now;
-    if ((size_t)(w->sent - w->marked) >= window_chunk(w)) {
+    bool probes = !w->timed.position && mono_diff_ms(now, w->timed.at) >= PROBE_EVERY_MS;
+    if (probes || (size_t)(w->sent - w->marked) >= window_chunk(w)) {
         mark(w, b, now);
     }
     return b;
@@ -98,7 +110,12 @@ static void adapt_base(struct window *w, struct mono now)
 {
     int64_t ms = mono_diff_ms(now, w->timed.at) + 1;
     w->shortest_ms = ms < w->shortest_ms ? ms : w->shortest_ms;
-    if (w->timed.was_full) {
+    if (w->timed.bytes <= PROBE_BYTES || ms <= w->empty_ms) {
+        w->empty_ms = ms - 1;
+    }
+    if (is_long(w) && ms < w->empty_ms + QUEUE_MS) {
+        w->base = WINDOW_BASE_MAX;
+    } else if (w->timed.was_full) {
         int64_t far_ms = w->shortest_ms * 5 / 4;
         int64_t bytes = w->timed.bytes * (far_ms > WINDOW_DELAY_MS ? far_ms : WINDOW_DELAY_MS) / ms;
         bytes -= w->recent[0] + w->recent[1];

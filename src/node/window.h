@@ -9,7 +9,8 @@
 //
 // A long link needs a large base, and on a narrow one that would take seconds. So the base begins
 // small. While the window is full, the base makes it hold what the link carries in
-// WINDOW_DELAY_MS.
+// WINDOW_DELAY_MS. A mark each second shows which link is long. Such a link has the largest base as
+// long as that causes no queue.
 #pragma once
 
 #include <sys/queue.h>
@@ -22,6 +23,7 @@ enum {
     WINDOW_BASE_MAX = 256 * 1024,
     WINDOW_CHUNK = WINDOW_BASE_MAX / 2, // at most
     WINDOW_PERIOD_MS = 250,
+    WINDOW_LONG_MS = 375,  // from this round trip on, the window grows only by its base
     WINDOW_DELAY_MS = 750, // or a little more than the shortest round trip
     WINDOW_IDLE_MS = 5000  // without traffic that needs a larger base
 };
@@ -39,6 +41,7 @@ struct window {
     int64_t period;
     struct buf lone_mark;
     int64_t base, shortest_ms;
+    int64_t empty_ms;    // the round trip without a load; 0: unknown
     struct mono busy_at; // when the smallest base was last in flight
     struct {
         int64_t position; // 0: none

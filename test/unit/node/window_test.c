@@ -124,6 +124,40 @@ static void the_backlog_leaves_before_the_connection_is_closed(void **state)
     assert_int_equal(l->arrived, PACKETS);
 }
 
+// Sends packets until the window is full, and lets them arrive `ms` later. Returns their bytes.
+static int64_t round_trip(struct window *w, struct mono *now, size_t len, int most, int64_t ms)
+{
+    static const uint8_t data[PACKET];
+    struct buf out = {0};
+    int64_t before = w->sent;
+    while (most-- && !out.n) {
+        buf_put(&out, data, len);
+        for (struct buf *b; (b = window_next(w, &out, false, *now)) != NULL;) {
+            buf_clear(b);
+        }
+    }
+    buf_fini(&out);
+    *now = mono_add_ms(*now, ms);
+    window_on_mark(w, w->marked, *now);
+    return w->sent - before;
+}
+
+static void a_long_link_has_the_largest_base_until_it_proves_narrow(void **state)
+{
+    struct mono now = ((struct link *)*state)->f->env.now;
+    struct window w;
+    window_init(&w);
+    for (int i = 0; i < 20; i++) {
+        round_trip(&w, &now, 20, 1, 600);
+    }
+    for (int i = 1; i <= 3; i++) {
+        assert_true(round_trip(&w, &now, PACKET, PACKETS, 600) >= i * WINDOW_BASE_MAX);
+    }
+    round_trip(&w, &now, PACKET, PACKETS, 3000);
+    assert_int_equal(w.base, WINDOW_BASE_MIN);
+    window_fini(&w);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -132,6 +166,7 @@ int main(void)
         TEST(leases_overtake_and_a_slow_link_stays_full),
         TEST(a_narrow_link_delays_no_lease_for_its_whole_length),
         TEST(the_window_of_a_fast_link_grows),
+        TEST(a_long_link_has_the_largest_base_until_it_proves_narrow),
         TEST(a_mark_that_was_not_sent_opens_nothing),
         TEST(the_backlog_leaves_before_the_connection_is_closed),
     };
