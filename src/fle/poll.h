@@ -48,7 +48,8 @@ void poll_forget_answers(struct poll *p);                         // an election
 void poll_on_close(struct poll *p, int64_t sid, struct mono now); // by the peer, and not by a reset
 
 // Whether the server's process has ended: it has closed a connection, and its port refuses new
-// ones. A firewall can reset and refuse, and a proxy can close, but neither does both.
+// ones. A firewall can reset and refuse, but not close. A proxy that ends does both, but then the
+// server sees the close too, and stops serving.
 bool poll_is_dead(const struct poll *p, int64_t sid, struct mono now);
 
 struct poll_tally {

@@ -155,6 +155,9 @@ static void on_role_event(struct node *n, const struct work *w)
     } else {
         node_step_role(n, w->event);
     }
+    if (w->event->type == ROLE_IN_PEER_UP || w->event->type == ROLE_IN_PEER_DOWN) {
+        node_lease_count_followers(n);
+    }
 }
 
 static void on_snapshot(struct node *n, const struct work *w)

@@ -31,6 +31,7 @@ void node_lease_begin(struct node *n, bool leads)
                                                    .sync_ms = n->cfg->sync_limit * n->cfg->tick_ms,
                                                    .leads = leads});
     n->followers.idle_ms = n->followers.well_ms = 0;
+    n->followers.are_too_few = false;
 }
 
 // ---- packets ------------------------------------------------------------------------------------
@@ -177,6 +178,13 @@ static void look_at_log(struct node *n)
     }
 }
 
+// Followers whose connections have closed may take this leader for dead (docs/decisions/0041).
+void node_lease_count_followers(struct node *n)
+{
+    n->followers.are_too_few = takes_part(n) && role_leads(&n->role) &&
+                               n->lease.end.ns != INT64_MAX && !peers_are_quorum(n, true);
+}
+
 // Followers that have left a silent leader have probably elected another one. A follower that only
 // reconnects has confirmed this leader a moment ago.
 static bool is_deserted(const struct node *n)
@@ -185,7 +193,7 @@ static bool is_deserted(const struct node *n)
         n->env->now.ns < mono_add_ms(n->lease.confirmed, n->lease.s.timeout_ms).ns) {
         return false;
     }
-    return !peers_are_quorum(n, true);
+    return n->followers.are_too_few;
 }
 
 void node_lease_tick(struct node *n)
@@ -205,6 +213,7 @@ void node_lease_tick(struct node *n)
     if (n->role.leader) {
         leader_set_strained(n->role.leader, n->lease.strain.is_on);
     }
+    node_lease_count_followers(n);
     if (is_deserted(n)) {
         role_resign(&n->role, "no quorum of learners");
     } else if (role_leads(&n->role) && n->lease.suspects) {
@@ -225,7 +234,8 @@ void node_lease_pulse(struct node *n)
 
 bool node_has_lease(const struct node *n)
 {
-    return !n->lease.s.timeout_ms || lease_holds(&n->lease, read_clock(n));
+    return !n->lease.s.timeout_ms ||
+           (!n->followers.are_too_few && lease_holds(&n->lease, read_clock(n)));
 }
 
 static void admit_clients(struct node *n)

@@ -95,9 +95,10 @@ struct node {
     enum { LEASED_NOT_YET, LEASED, LEASED_NO_LONGER } leased; // as node_lease_check() last found
     int64_t log_idle_ms; // how long the log has not advanced, although it has work
     struct {
-        int64_t zxid;    // the last proposal that any of them has acknowledged
-        int64_t idle_ms; // like log_idle_ms
-        int64_t well_ms; // since their logs last hung
+        int64_t zxid;     // the last proposal that any of them has acknowledged
+        int64_t idle_ms;  // like log_idle_ms
+        int64_t well_ms;  // since their logs last hung
+        bool are_too_few; // those with a connection are no quorum with this leader
     } followers;
     struct {
         int64_t polled_ms; // how long this server has polled the voters; 0: it has no need
@@ -203,6 +204,7 @@ void node_lease_begin(struct node *n, bool leads); // a role begins
 void node_lease_open(struct node *n, int64_t sid); // before NEWLEADER is sent to sid
 // Sees each event of a peer before the core does. True: the core must not get it.
 bool node_lease_on_peer(struct node *n, const struct work *event);
+void node_lease_count_followers(struct node *n); // after one has come or gone
 void node_lease_tick(struct node *n);
 void node_lease_pulse(struct node *n);     // sends LEASE packets in the middle of a step
 bool node_has_lease(const struct node *n); // from any thread

@@ -301,11 +301,13 @@ static void report(struct node *n)
     buf_fini(&rows);
 }
 
+// A controller's syncLimit is short, and its link also carries the brokers' records.
 bool node_roster_lags(const struct node *n)
 {
+    int64_t limit_ms = n->roster.s.sync_ms * (n->cfg->embedded ? STRAIN_TIMEOUTS : 1);
     uint64_t ns = (uint64_t)n->reports.asked_ns - (uint64_t)n->reports.behind.asked_ns;
-    return ns / 1000000 >= (uint64_t)n->roster.s.sync_ms && n->role.run == RUN_FOLLOWING &&
-           !n->cfg->embedded && n->reports.behind.zxid > received_zxid(n);
+    return ns / 1000000 >= (uint64_t)limit_ms && n->role.run == RUN_FOLLOWING &&
+           n->reports.behind.zxid > received_zxid(n);
 }
 
 // A last report spares the leader any assumption, unless observers still have their leases.

@@ -22,7 +22,7 @@ static void send_learner_info(struct node *n, int64_t sid, struct zab_packet k)
 {
     k.suspicion_ms = (int32_t)n->lease.s.timeout_ms;
     k.flags = QPACKET_KNOWS_FLAGS | (serve_kept(n->clients.serve) ? QPACKET_WANTS_LOG : 0);
-    k.flags |= n->cfg->embedded ? 0 : QPACKET_MINDS_LAG;
+    k.flags |= QPACKET_MINDS_LAG;
     k.flags |= n->reports.has_all_proposals ? 0 : QPACKET_FORGOT_PROPOSALS;
     k.flags |= QPACKET_KNOWS_REACH;
     quorum_port_send(&n->quorum_port, sid, &k, SLICE_NULL);

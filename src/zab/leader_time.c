@@ -45,12 +45,19 @@ static void ping(struct leader *l, struct peer *p)
     }
 }
 
+// The next leader would need the same disks, and would give them initLimit.
+static bool is_stuck(const struct leader *l, const struct peer *p)
+{
+    return owes_ack(l, p, STRAIN_TIMEOUTS) &&
+           mono_diff_ms(l->now, p->since[0]) >= l->s.init_limit * l->s.tick_ms;
+}
+
 static bool has_quorum_at(const struct leader *l, enum peer_phase phase)
 {
     struct quorum_acks there = {0};
     quorum_ack(&l->quorum, &there, l->s.sid);
     for (size_t i = 0; i < l->peers_n; i++) {
-        if (l->peers[i].phase >= phase && !owes_ack(l, &l->peers[i], STRAIN_TIMEOUTS)) {
+        if (l->peers[i].phase >= phase && !is_stuck(l, &l->peers[i])) {
             quorum_ack(&l->quorum, &there, l->peers[i].sid);
         }
     }

@@ -368,11 +368,47 @@ static void a_needed_follower_may_reconnect(void **state)
     assert_true(role_leads(&w->r->n->role));
 }
 
+// A proxy that ends closes its connections and refuses new ones, like a dead server.
+static void a_leader_that_may_be_taken_for_dead_answers_nobody(void **state)
+{
+    struct world *w = *state;
+    nrig_hang_up(w->r, w->of[0].conn);
+    assert_int_equal(w->r->n->clients.mode, SERVE_FULL);
+    nrig_hang_up(w->r, w->of[1].conn);
+    assert_int_equal(w->r->n->clients.mode, SERVE_OFF);
+    join(w->r, &w->of[0]);
+    assert_int_equal(w->r->n->clients.mode, SERVE_FULL);
+}
+
+static void a_client_stays_while_no_other_server_can_serve(void **state)
+{
+    struct world *w = *state;
+    nrig_hang_up(w->r, w->of[1].conn);
+    uint32_t client = nrig_client(w->r, TIMEOUT);
+    pass(w, 3 * STEP);
+    w->of[0].is_mute = true;
+    pass(w, TIMEOUT * 2 / 3);
+    assert_int_equal(w->r->n->clients.mode, SERVE_OFF);
+    assert_true(nrig_open(w->r, client));
+}
+
+static void the_disks_of_controllers_get_the_time_of_an_election(void **state)
+{
+    struct world *w = *state;
+    open_session_and_hang(w);
+    open_session(w, &w->of[1]);
+    pass(w, w->r->cfg.init_limit * NRIG_TICK_MS - SLACK);
+    assert_true(role_leads(&w->r->n->role));
+    pass(w, 2 * SLACK);
+    assert_false(role_leads(&w->r->n->role));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
     static char long_ticks[] = "suspicionTimeout=200\ntickTime=1000\n";
+    static char controllers[] = "suspicionTimeout=200\nsyncLimit=10\ninitLimit=100\n";
     const struct CMUnitTest tests[] = {
         TEST(the_session_of_a_mute_follower_outlasts_its_lease),
         TEST(so_it_does_if_the_connection_is_reset),
@@ -380,6 +416,8 @@ int main(void)
         TEST(a_follower_whose_disk_hangs_stays_but_is_not_counted),
         TEST(it_stays_if_all_disks_hang),
         TEST(a_leader_that_was_left_in_silence_steps_down_at_once),
+        TEST(a_leader_that_may_be_taken_for_dead_answers_nobody),
+        TEST(a_client_stays_while_no_other_server_can_serve),
         TEST(a_needed_follower_may_reconnect),
         TEST(without_leases_a_session_counts_from_its_last_report),
         TEST(the_lease_of_a_dead_follower_costs_nothing),
@@ -390,6 +428,8 @@ int main(void)
         TEST(it_serves_its_clients_until_a_learner_needs_its_files),
         cmocka_unit_test_prestate_setup_teardown(sessions_expire_although_each_tick_is_late, setup,
                                                  teardown, long_ticks),
+        cmocka_unit_test_prestate_setup_teardown(
+            the_disks_of_controllers_get_the_time_of_an_election, setup, teardown, controllers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -568,6 +568,14 @@ static void a_follower_that_lags_leaves_with_a_last_report(void **state)
     expect_closed(w);
 }
 
+static void a_controller_asks_not_to_be_dropped_for_its_disk(void **state)
+{
+    struct world *w = *state;
+    w->r->cfg.embedded = members_copy(w->r->n->membership.committed);
+    fail_over(w, 2, QPACKET_DIFF);
+    assert_true(w->flags & QPACKET_MINDS_LAG);
+}
+
 // ---- readonlymode.enabled -----------------------------------------------------------------------
 
 static void the_read_only_mode_closes_only_connections_that_accept_it(void **state)
@@ -627,6 +635,7 @@ int main(void)
         TEST(a_cut_off_server_lets_a_waiting_client_go),
         TEST(it_keeps_it_while_nobody_serves),
         TEST(a_follower_that_lags_leaves_with_a_last_report),
+        TEST(a_controller_asks_not_to_be_dropped_for_its_disk),
         TEST(the_close_of_a_held_handshake_is_noticed),
         TEST(a_hung_log_ends_idle_connections_too),
         TEST(the_read_only_mode_closes_only_connections_that_accept_it),
