@@ -32,7 +32,7 @@ static bool leads_any(const struct metadata_response *out, int32_t id)
 static bool hides(struct khandlers *h, const struct krequest *r, const struct kcluster_broker *of,
                   const struct metadata_response *out)
 {
-    return of->health.verdict && of->id != h->meta->self.id &&
+    return of->health.verdict && of->id != h->meta->self.id && r->conn &&
            kshares_have_session(h->shares, r->conn->serial) && !leads_any(out, of->id);
 }
 
