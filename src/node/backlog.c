@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "serve/expiry.h"
 
 // One block of memory, with the bytes of the body and of the identities at its end.
 struct request {
@@ -17,6 +18,12 @@ struct backlog_line {
     struct backlog_line *next;
     int64_t sid, group;
     struct work *first, *last;
+    // Only renewals need this index, so they fill it. It ends when its last request is taken.
+    struct {
+        struct expiry *sessions; // as the owner of each, the number of its last request
+        const struct work *last;
+        int64_t put, taken;
+    } index;
 };
 
 static struct slice copy_to(uint8_t **at, struct slice from)
@@ -60,6 +67,9 @@ static struct work *pop(struct backlog *b, struct backlog_line *line)
 {
     struct work *w = line->first;
     line->first = w->next;
+    if (line->index.sessions && ++line->index.taken == line->index.put) {
+        expiry_free(&line->index.sessions);
+    }
     b->bytes -= ((struct request *)w)->size;
     return w;
 }
@@ -70,14 +80,25 @@ static void line_free(struct backlog *b, struct backlog_line *line)
     mem_free(line);
 }
 
-// A handshake must not wait for the writes of other sessions, which may wait for a disk.
-static bool may_overtake(const struct backlog_line *line, const struct work *w)
+static bool has_session(struct backlog_line *line, int64_t session)
 {
-    bool may = w->type == WORK_RENEW && w->takes_early;
-    for (const struct work *x = line ? line->first : NULL; x && may; x = x->next) {
-        may = x->session != w->session;
+    const struct work *w = line->index.sessions ? line->index.last->next : line->first;
+    if (!line->index.sessions) {
+        line->index.sessions = expiry_new(1, (uint64_t)session);
     }
-    return may;
+    for (; w; w = w->next) {
+        expiry_add(line->index.sessions, w->session, 1, (struct mono){0});
+        expiry_set_owner(line->index.sessions, w->session, ++line->index.put);
+    }
+    line->index.last = line->last;
+    int64_t number;
+    return expiry_owner(line->index.sessions, session, &number) && number > line->index.taken;
+}
+
+// A handshake must not wait for the writes of other sessions, which may wait for a disk.
+static bool may_overtake(struct backlog_line *line, const struct work *w)
+{
+    return w->type == WORK_RENEW && w->takes_early && !(line && has_session(line, w->session));
 }
 
 bool backlog_put_busy(struct backlog *b, const struct work *w)

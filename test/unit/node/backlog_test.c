@@ -104,10 +104,35 @@ static void a_leader_proposes_slow_requests_of_a_follower_one_by_one(void **stat
     nrig_free(&r);
 }
 
+static bool renewal_waits(struct backlog *b, int64_t session)
+{
+    return backlog_put(
+        b, &(struct work){.type = WORK_RENEW, .sid = 2, .session = session, .takes_early = true});
+}
+
+static void a_renewal_waits_only_for_requests_of_its_session(void **state)
+{
+    (void)state;
+    struct backlog b = {.sid = 1, .server_bytes_max = 10000, .is_held = true};
+    assert_true(put(&b, 2, 7, 1));
+    assert_false(renewal_waits(&b, 8));
+    assert_true(put(&b, 2, 8, 2));
+    assert_true(renewal_waits(&b, 8));
+    b.is_held = false;
+    expect(&b, 1);
+    assert_false(renewal_waits(&b, 7));
+    expect(&b, 2);
+    assert_true(renewal_waits(&b, 8));
+    mem_free(backlog_take(&b));
+    assert_true(renewal_waits(&b, 8));
+    backlog_fini(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lines_take_turns_and_keep_their_order),
+        cmocka_unit_test(a_renewal_waits_only_for_requests_of_its_session),
         cmocka_unit_test(time_is_ignored_only_above_what_the_servers_may_have_in_process),
         cmocka_unit_test(a_leader_proposes_slow_requests_of_a_follower_one_by_one),
     };
