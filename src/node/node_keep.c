@@ -89,7 +89,9 @@ void node_keep_on_serve(struct node *n)
     }
     // The leader may have writes of the former connection in flight. An observer master that has
     // joined it anew does not know the renewals in flight.
-    if (serve_kept(n->clients.serve) && (epochs == 0 || n->role.run == RUN_OBSERVING)) {
+    bool has_master = n->role.run == RUN_OBSERVING && n->quorum_port.master != n->role.leader_sid;
+    bool has_writes = epochs == 0 && serve_awaits_commits(n->clients.serve);
+    if (serve_kept(n->clients.serve) && (has_master || has_writes || n->keep.renews)) {
         sync_with_leader(n);
     }
 }

@@ -144,6 +144,16 @@ static uint64_t tag_of(const struct conn *c, uint32_t tag)
     return (uint64_t)c->id << 32 | tag;
 }
 
+bool serve_awaits_commits(const struct serve *s)
+{
+    bool awaits = s->orphans.first != 0;
+    struct conn *c;
+    for (uint32_t i = 0; !awaits && (c = next_kept(s, &i)) != NULL;) {
+        awaits = c->awaits_session || order_oldest_write(&c->order, &s->items);
+    }
+    return awaits;
+}
+
 void serve_before_commit(struct serve *s, const struct txn_header *h, struct mono now,
                          struct wall wall)
 {

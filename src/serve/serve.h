@@ -336,6 +336,8 @@ void serve_set_mode(struct serve *s, enum serve_mode mode, struct mono now, stru
 // The caller must carry out the orders at once, and report each transaction meanwhile.
 void serve_interrupt(struct serve *s, int64_t max_ms, struct mono now);
 size_t serve_kept(const struct serve *s);
+// Whether a kept or closed connection has submitted a transaction that is not applied yet.
+bool serve_awaits_commits(const struct serve *s);
 // Closes the kept connections. `why` is for the log.
 void serve_let_go(struct serve *s, const char *why);
 // No other server can serve either, so the next tick closes no kept connection.

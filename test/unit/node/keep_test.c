@@ -234,6 +234,15 @@ static void the_same_leader_may_still_have_the_write(void **state)
     assert_int_equal(forwarded(w, NULL).type, 0);
 }
 
+static void without_writes_in_flight_a_return_waits_for_no_commit(void **state)
+{
+    struct world *w = *state;
+    fail_over(w, 1, QPACKET_DIFF);
+    rig_put_read(&w->requests, 2, OP_EXISTS, "/", false);
+    ask(w);
+    expect(w, 2);
+}
+
 static void a_read_behind_a_lost_sync_does_not_see_a_later_write(void **state)
 {
     struct world *w = *state;
@@ -616,6 +625,7 @@ int main(void)
         TEST(only_writes_that_the_history_lacks_are_submitted_again),
         TEST(a_truncated_write_is_not_shown),
         TEST(the_same_leader_may_still_have_the_write),
+        TEST(without_writes_in_flight_a_return_waits_for_no_commit),
         TEST(a_read_behind_a_lost_sync_does_not_see_a_later_write),
         TEST(a_write_keeps_the_identities_that_it_had),
         TEST(a_new_session_is_asked_for_again),
