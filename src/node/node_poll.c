@@ -134,9 +134,6 @@ static void look_after_clients(struct node *n)
     bool is_cut_off = t.may_serve && !is_joining(n) && n->trouble.polled_ms >= patience_ms;
     bool is_behind = t.serving_epoch >= 0 || is_cut_off;
     n->trouble.behind_ms = is_behind ? n->trouble.behind_ms + n->tick_ms : 0;
-    if (has_role(n) && !is_behind && !t.may_serve && n->trouble.polled_ms < n->roster.s.sync_ms) {
-        serve_keep_longer(n->clients.serve);
-    }
     if (n->trouble.behind_ms < (is_joining(n) ? patience_ms : patience_ms / 2)) {
         return;
     }

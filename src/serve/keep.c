@@ -115,17 +115,8 @@ void keep_let_readers_go(struct serve *s)
     }
 }
 
-void serve_keep_longer(struct serve *s)
-{
-    s->keeps_longer = true;
-}
-
 void keep_tick(struct serve *s)
 {
-    if (s->keeps_longer) {
-        s->keeps_longer = false;
-        return;
-    }
     struct conn *c;
     for (uint32_t i = 0; (c = next_kept(s, &i)) != NULL;) {
         if (c->kept_until.ns <= s->now.ns) {

@@ -340,8 +340,6 @@ size_t serve_kept(const struct serve *s);
 bool serve_awaits_commits(const struct serve *s);
 // Closes the kept connections. `why` is for the log.
 void serve_let_go(struct serve *s, const char *why);
-// No other server can serve either, so the next tick closes no kept connection.
-void serve_keep_longer(struct serve *s);
 // Other servers can serve. Closes the kept connections whose clients wait for more than a ping, and
 // lets no new ones wait.
 void serve_turn_away(struct serve *s);

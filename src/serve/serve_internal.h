@@ -64,7 +64,6 @@ struct serve {
     enum serve_mode mode;
     struct mono off_since; // valid while the mode is SERVE_OFF
     size_t kept_n;         // connections with `kept`; only while the mode is not SERVE_FULL
-    bool keeps_longer;     // see serve_keep_longer()
     bool stopped;
     bool drains;
     bool hold_writes;

@@ -380,18 +380,6 @@ static void a_leader_that_may_be_taken_for_dead_answers_nobody(void **state)
     assert_int_equal(w->r->n->clients.mode, SERVE_FULL);
 }
 
-static void a_client_stays_while_no_other_server_can_serve(void **state)
-{
-    struct world *w = *state;
-    nrig_hang_up(w->r, w->of[1].conn);
-    uint32_t client = nrig_client(w->r, TIMEOUT);
-    pass(w, 3 * STEP);
-    w->of[0].is_mute = true;
-    pass(w, TIMEOUT * 2 / 3);
-    assert_int_equal(w->r->n->clients.mode, SERVE_OFF);
-    assert_true(nrig_open(w->r, client));
-}
-
 static void the_disks_of_controllers_get_the_time_of_an_election(void **state)
 {
     struct world *w = *state;
@@ -417,7 +405,6 @@ int main(void)
         TEST(it_stays_if_all_disks_hang),
         TEST(a_leader_that_was_left_in_silence_steps_down_at_once),
         TEST(a_leader_that_may_be_taken_for_dead_answers_nobody),
-        TEST(a_client_stays_while_no_other_server_can_serve),
         TEST(a_needed_follower_may_reconnect),
         TEST(without_leases_a_session_counts_from_its_last_report),
         TEST(the_lease_of_a_dead_follower_costs_nothing),
