@@ -14,6 +14,8 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "disk/ancestry_files.h"
+#include "disk/log_truncate.h"
 #include "disk/names.h"
 
 enum { NAMES_BYTES_MAX = 400 }; // length of a list of names in one message
@@ -33,7 +35,8 @@ static bool is_known(const char *name)
 {
     static const char *const names[] = {
         ".", "..", DISK_LOCK, "acceptedEpoch", "currentEpoch", "acceptedEpoch.tmp", "replaced",
-        "apache.replaced", "currentEpoch.tmp",
+        "apache.replaced", "currentEpoch.tmp", ANCESTRY_FILE, DISK_TMP ANCESTRY_FILE,
+        COMMITTED_FILE, EXCLUDED_FILE,
         // Apache's server writes it if db.autocreate=false, and cannot read it.
         "snapshot.ffffffffffffffff"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
@@ -41,7 +44,7 @@ static bool is_known(const char *name)
             return true;
         }
     }
-    return false;
+    return strncmp(name, LOG_REMOVED, strlen(LOG_REMOVED)) == 0;
 }
 
 static bool looks_like_data(const char *name)

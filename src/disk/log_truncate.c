@@ -12,8 +12,6 @@
 #include "disk/snapload.h"
 #include "wire/txn.h"
 
-#define REMOVED "removed."
-
 enum { COPIES_KEPT = 3 }; // of earlier truncations
 
 int64_t disk_files_bytes(const struct disk_files *files, enum disk_name_kind kind)
@@ -243,7 +241,7 @@ static char *copy_path(const char *dir, int64_t zxid)
 {
     char log[DISK_NAME_MAX], name[2 * DISK_NAME_MAX];
     disk_name_log(log, zxid);
-    snprintf(name, sizeof(name), REMOVED "%s", log);
+    snprintf(name, sizeof(name), LOG_REMOVED "%s", log);
     return disk_path(dir, name);
 }
 
@@ -252,8 +250,8 @@ static void count_copy(void *copies, const char *name, uint64_t size)
     (void)size;
     struct copies *c = copies;
     struct disk_file f = {0};
-    if (strncmp(name, REMOVED, strlen(REMOVED)) == 0) {
-        disk_name_parse(name + strlen(REMOVED), &f);
+    if (strncmp(name, LOG_REMOVED, strlen(LOG_REMOVED)) == 0) {
+        disk_name_parse(name + strlen(LOG_REMOVED), &f);
     }
     if (f.kind == DISK_NAME_LOG && (!c->n++ || f.zxid < c->oldest)) {
         c->oldest = f.zxid;

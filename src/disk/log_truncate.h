@@ -26,6 +26,8 @@
 #include "disk/log_tail.h"
 #include "disk/snapshot.h"
 
+#define LOG_REMOVED "removed." // prefix of a copy's name
+
 // A job of the log lane. No other job may write in the directories at the same time.
 struct log_truncate {
     struct env_job job;
