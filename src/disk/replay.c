@@ -235,6 +235,9 @@ static enum err replay_entry(struct reader *rd, struct slice entry)
         rd->done = true;
         return ERR_OK;
     }
+    if (rd->options->ancestry) {
+        ancestry_add(rd->options->ancestry, hdr.zxid, hdr.time);
+    }
     if (hdr.zxid <= tree_zxid(rd->tree) && rd->r->txns == 0) {
         return ERR_OK; // the snapshot contains it
     }
@@ -254,9 +257,6 @@ static enum err replay_entry(struct reader *rd, struct slice entry)
     apply_txn(rd->tree, &txn, &rd->arena, &out);
     rd->r->txns++;
     rd->r->changes += changes;
-    if (rd->options->ancestry) {
-        ancestry_add(rd->options->ancestry, hdr.zxid, hdr.time);
-    }
     if (rd->options->tail) {
         log_tail_put(rd->options->tail, hdr.zxid, entry);
     }

@@ -373,10 +373,10 @@ static void ask(struct election_port *e, uint64_t voters, bool is_deaf)
     }
 }
 
-void election_port_ask_all(struct election_port *e)
+void election_port_ask(struct election_port *e, uint64_t voters)
 {
-    e->answered = 0;
-    ask(e, UINT64_MAX, false);
+    e->answered &= ~voters;
+    ask(e, voters, false);
 }
 
 bool election_port_has_answered(const struct election_port *e, int64_t sid)

@@ -52,8 +52,8 @@ void election_port_established(struct election_port *e, int64_t epoch);
 // These two hold for the next search.
 void election_port_set_unreachable(struct election_port *e, bool is_unreachable);
 void election_port_name_successor(struct election_port *e, const struct fle_vote *vote);
-// Sends a question to each voter, which also replaces connections that no longer work.
-void election_port_ask_all(struct election_port *e);
+// Sends a question to these voters (probation_bit), which also replaces dead connections.
+void election_port_ask(struct election_port *e, uint64_t voters);
 bool election_port_has_answered(const struct election_port *e, int64_t sid); // since then
 // Once per tick until the role serves. Returns why the role must end, or NULL.
 const char *election_port_tick_probation(struct election_port *e,

@@ -6,7 +6,7 @@
 
 #include "node/node_parts.h"
 
-enum { SAVE_MS = 250, SAY_MS = 60000 };
+enum { SAVE_MS = 250, ASK_MS = 10000, SAY_MS = 60000 };
 
 static const char another_history[] = "the ensemble has another history than this server";
 
@@ -103,6 +103,23 @@ static void withdraw(struct node *n)
     serve_let_go(n->clients.serve, another_history);
 }
 
+// A survivor that was recovered alone dials nobody, so its former ensemble must ask it.
+static void ask_absent_voters(struct node *n)
+{
+    const struct members *m = n->membership.committed;
+    uint64_t absent = 0;
+    for (size_t i = 0; role_leads(&n->role) && i < m->voters_n; i++) {
+        int64_t sid = m->voters[i];
+        absent |= (uint64_t)(sid != n->membership.sid && !peers_of_sid(&n->quorum_port.peers, sid))
+                  << i;
+    }
+    n->kin.absent_ms = absent ? n->kin.absent_ms + n->tick_ms : 0;
+    if (n->kin.absent_ms >= ASK_MS) {
+        n->kin.absent_ms = 0;
+        election_port_ask(n->election_port, absent);
+    }
+}
+
 // A new epoch is saved at once, before a snapshot hides its first transaction from the next start.
 void node_kinship_save(struct node *n)
 {
@@ -141,6 +158,7 @@ void node_kinship_turn(struct node *n)
         kinship_on_served(k, own->serves ? n->tick_ms : 0,
                           (n->cfg->sync_limit + 2) * n->cfg->tick_ms);
         say_foreigners(n);
+        ask_absent_voters(n);
     }
     node_kinship_save(n);
 }

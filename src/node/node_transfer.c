@@ -98,7 +98,7 @@ static void begin(struct node *n, int64_t asker, int64_t to)
     t->by = mono_add_ms(n->env->now, LEADER_MS);
     // A failed write changes nothing but the zxid.
     work_put(&n->work, (struct work){.type = WORK_REQUEST, .sid = n->clients.sid, .op = OP_ERROR});
-    election_port_ask_all(n->election_port);
+    election_port_ask(n->election_port, UINT64_MAX);
 }
 
 // What the present phase still waits for; NULL: nothing.

@@ -3,7 +3,7 @@
 
 #include "base/must.h"
 
-enum { VERSION = 1, HEAD_LEN = 36, EPOCH_LEN = 16 };
+enum { VERSION = 1, HEAD_LEN = 44, EPOCH_LEN = 16 };
 
 static int64_t epoch_of(int64_t zxid)
 {
@@ -72,6 +72,9 @@ void ancestry_commit(struct ancestry *a, int64_t zxid)
 
 void ancestry_add(struct ancestry *a, int64_t zxid, int64_t time_ms)
 {
+    if (a->n && !a->v[0].id && !a->seen_ms && epoch_of(zxid) == epoch_of(a->v[0].last)) {
+        a->seen_ms = id_of_time(time_ms);
+    }
     if (zxid <= a->end) {
         return;
     }
@@ -222,8 +225,13 @@ static int64_t first_time(const struct ancestry *a)
 
 bool ancestry_predates(const struct ancestry *a, const struct ancestry *of)
 {
-    return a->is_partial && !a->origin && !of->is_partial && of->committed && first_time(a) &&
-           epoch_of(a->v[0].last) > epoch_of(of->end) && first_time(a) < first_time(of);
+    if (!a->n || !a->is_partial || a->origin || of->is_partial || !of->committed ||
+        last_comparable(a, of)) {
+        return false;
+    }
+    int64_t time_ms = !a->v[0].id && a->seen_ms ? a->seen_ms : first_time(a);
+    int64_t begun_ms = ancestry_id(of, a->v[0].last); // in one history, by the same clock
+    return time_ms && time_ms < first_time(of) && (begun_ms <= 0 || time_ms < begun_ms);
 }
 
 // ---- encoding -----------------------------------------------------------------------------------
@@ -238,6 +246,7 @@ void ancestry_encode(struct buf *b, const struct ancestry *a)
     buf_put_i64(b, a->committed);
     buf_put_i64(b, a->origin);
     buf_put_i64(b, a->recovered);
+    buf_put_i64(b, a->seen_ms);
     for (size_t i = 0; i < a->n; i++) {
         buf_put_i64(b, a->v[i].last);
         buf_put_i64(b, a->v[i].id);
@@ -257,7 +266,8 @@ bool ancestry_decode(struct slice *s, struct ancestry *a)
                            .end = (int64_t)be64_get(p + 4),
                            .committed = (int64_t)be64_get(p + 12),
                            .origin = (int64_t)be64_get(p + 20),
-                           .recovered = (int64_t)be64_get(p + 28)};
+                           .recovered = (int64_t)be64_get(p + 28),
+                           .seen_ms = (int64_t)be64_get(p + 36)};
     p += HEAD_LEN;
     for (size_t i = 0; i < a->n; i++, p += EPOCH_LEN) {
         a->v[i] = (struct ancestry_epoch){(int64_t)be64_get(p), (int64_t)be64_get(p + 8)};

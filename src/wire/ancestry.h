@@ -29,6 +29,7 @@ struct ancestry {
     int64_t committed; // at least this much is committed
     int64_t origin;    // the id of the very first epoch, once that has a commit; 0: unknown
     int64_t recovered; // the zxid of the root of the last `reeve recover`; 0: none
+    int64_t seen_ms;   // if v[0] has no id: the time of one of its transactions; 0: unknown
     bool is_partial;   // there may be epochs before v[0]
     bool serves;       // only in messages: a quorum has established this history
 };
@@ -45,7 +46,7 @@ struct ancestry_record {
 
 // ---- following the log ----
 
-// Adds a transaction, unless the ancestry has it already.
+// Adds a transaction. Of one that the ancestry has already, only the time is of use.
 void ancestry_add(struct ancestry *a, int64_t zxid, int64_t time_ms);
 void ancestry_add_root(struct ancestry *a, int64_t zxid, uint64_t hash);
 // The server's state becomes that of this history at zxid, by a truncation or a snapshot.
@@ -67,8 +68,8 @@ bool ancestry_shares(const struct ancestry *a, const struct ancestry *b); // cer
 bool ancestry_lacks(const struct ancestry *a, const struct ancestry *of);
 // Whether `a` was recovered from the history of `old`, which does not have that recovery.
 bool ancestry_supersedes(const struct ancestry *a, const struct ancestry *old);
-// Whether all epochs of `a` are later than those of `of`, but began before that history did. It
-// depends on clocks, and is false if the two have anything else to compare.
+// Whether `a` has a transaction from before the history of `of` began. It depends on clocks, and is
+// false if the two have anything else to compare.
 bool ancestry_predates(const struct ancestry *a, const struct ancestry *of);
 
 // ---- encoding ----

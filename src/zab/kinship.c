@@ -111,7 +111,7 @@ bool kinship_hear(struct kinship *k, const struct members *m, int64_t sid, struc
     p->epoch = n->peer_epoch;
     if (ancestry_decode(&told, &theirs)) {
         p->is_foreign = is_foreign(k, sid, n, &theirs);
-        p->serves = theirs.serves;
+        p->serves = theirs.serves && !ancestry_supersedes(own, &theirs);
         p->ahead_zxid = 0;
         int64_t logged = zxid_epoch(ancestry_last(&theirs)); // an excluded server votes with -1
         p->epoch = p->epoch > logged ? p->epoch : logged;
@@ -152,13 +152,22 @@ static bool hear_leader(struct kinship *k, struct slice told)
     return is_known;
 }
 
+// No other server has its state yet.
+static bool is_just_recovered(const struct kinship *k)
+{
+    return k->record.own.recovered && zxid_epoch(k->record.own.recovered) >= k->epoch;
+}
+
 enum kinship_answer kinship_on_leader(struct kinship *k, int64_t epoch, struct slice told,
                                       bool is_master)
 {
     const struct ancestry *own = &k->record.own, *leader = &k->leader;
     bool is_known = hear_leader(k, told);
-    bool has_more =
-        zxid_epoch(ancestry_last(own)) > epoch || (is_known && ancestry_lacks(leader, own));
+    bool has_more = zxid_epoch(ancestry_last(own)) > epoch ||
+                    (is_known && (ancestry_lacks(leader, own) || ancestry_predates(own, leader)));
+    if (is_known ? ancestry_supersedes(own, leader) : is_just_recovered(k)) {
+        return KINSHIP_REFUSE; // former members cannot exclude their survivor
+    }
     if (is_known && ancestry_ends_with_root(own) && !leader->n && !leader->is_partial) {
         return k->epoch > epoch ? KINSHIP_FOLLOW : KINSHIP_REFUSE; // that leader yields
     }

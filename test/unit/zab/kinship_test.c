@@ -124,6 +124,46 @@ static void other_histories_are_noticed(void **state)
     assert_false(counts(rebuilt, with(from_snapshot(zxid_of_epoch(7) + 1), 8, 100, 1, 0)));
 }
 
+// The logs with the first transaction of the epoch are purged.
+static struct ancestry purged(int64_t epoch, int64_t time_ms)
+{
+    struct ancestry a = from_snapshot(zxid_of_epoch(epoch) + 3);
+    ancestry_add(&a, a.end, time_ms);
+    return a;
+}
+
+static void data_without_an_id_is_known_by_its_age(void **state)
+{
+    (void)state;
+    struct ancestry rebuilt = with(with(empty, 1, 900, 5, 5), 3, 950, 5, 5);
+    for (int epoch = 1; epoch <= 4; epoch++) {
+        struct kinship k = server(purged(epoch, 100));
+        assert_false(counts(rebuilt, k.record.own));
+        assert_int_equal(offer(&k, 5, rebuilt, false), KINSHIP_REFUSE);
+    }
+    expect_kin(rebuilt, purged(1, 901), true);
+    expect_kin(with(rebuilt, 4, 50, 5, 5), purged(4, 53), true); // that leader's clock is wrong
+}
+
+static void former_members_do_not_exclude_their_survivor(void **state)
+{
+    (void)state;
+    struct ancestry past = with(empty, 1, 100, 5, 5), lost = with(past, 2, 200, 1, 1);
+    struct kinship k = server(root(past, 1001));
+    lost.serves = true;
+    assert_false(hear(&k, 2, lost, true));
+    assert_false(hear(&k, 3, lost, true));
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(offer(&k, 2, lost, false), KINSHIP_REFUSE);
+        assert_int_equal(kinship_on_leader(&k, 2, SLICE_NULL, false), KINSHIP_REFUSE);
+    }
+    assert_int_equal(kinship_on_leader(&k, 1002, SLICE_NULL, false), KINSHIP_REFUSE);
+    assert_false(kinship_is_out(&k));
+    k.epoch = 1002; // it has led, so Apache's servers may have its state
+    assert_int_equal(kinship_on_leader(&k, 1003, SLICE_NULL, false), KINSHIP_FOLLOW);
+    kinship_fini(&k);
+}
+
 static void only_a_quorum_excludes(void **state)
 {
     (void)state;
@@ -206,6 +246,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ordinary_failures_raise_no_alarm),
         cmocka_unit_test(other_histories_are_noticed),
+        cmocka_unit_test(data_without_an_id_is_known_by_its_age),
+        cmocka_unit_test(former_members_do_not_exclude_their_survivor),
         cmocka_unit_test(only_a_quorum_excludes),
         cmocka_unit_test(a_leader_that_lacks_commits_is_refused),
         cmocka_unit_test(a_recovery_ends_only_the_history_before_it),

@@ -83,6 +83,7 @@ def test_an_old_member_stays_out(make_ensemble, tmp_path, way, old_elections, ne
     start(e, rebuilt)
     wait_out(e, old)
     assert data_of(old) == before
+    assert "left alone" not in old.stderr_text()
     tree = empty_and_join(e, [old])
     assert "/new" in tree and "/old" not in tree
 
@@ -180,3 +181,18 @@ def test_the_lost_majority_cannot_undo_a_recovery(make_ensemble, way):
     survivor.start()
     tree = empty_and_join(e, lost) if way == "--keep-members" else write(e, "/last", [survivor])
     assert "/kept" in tree and "/lost" not in tree
+
+
+@pytest.mark.long
+def test_a_lost_majority_that_serves_already_finds_the_survivor(make_ensemble):
+    e = make_ensemble("RRR", config=QUICK).start()
+    *lost, survivor = e
+    write(e, "/kept")
+    e.kill()
+    run("recover", "--execute", survivor.cfg_path)
+    start(e, lost)
+    write(e, "/lost", lost)
+    survivor.start()
+    for m in lost:
+        wait_out(e, m)
+    assert "/lost" not in write(e, "/new", [survivor])
