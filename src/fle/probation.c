@@ -51,7 +51,8 @@ static bool has_timed_out(struct probation *t, int64_t waited_ms, int64_t limit_
 
 // ---- the leader ---------------------------------------------------------------------------------
 
-static void hear_voter(struct probation *t, uint64_t voter, const struct note *n)
+static void hear_voter(struct probation *t, const struct members *m, uint64_t voter,
+                       const struct note *n)
 {
     struct probation_role *r = &t->role;
     if (voter & ~t->known) { // with this one, the others may have a quorum of their own
@@ -65,9 +66,11 @@ static void hear_voter(struct probation *t, uint64_t voter, const struct note *n
     // Answers to earlier votes may come first, so the last one counts.
     int64_t since_ms = r->age_ms - ASK_FIRST_MS;
     r->answered |= since_ms >= 0 ? voter : 0;
-    if (voter && since_ms >= 0 && since_ms < LEADER_ASK_MS && n->leader == r->vote.leader &&
-        n->election_epoch == r->vote.election_epoch) {
+    bool is_timed = voter & r->timed || !is_quorum(m, r->timed | probation_bit(m, r->vote.leader));
+    if (voter && is_timed && since_ms >= 0 && since_ms < LEADER_ASK_MS &&
+        n->leader == r->vote.leader && n->election_epoch == r->vote.election_epoch) {
         r->round_trip_ms = since_ms;
+        r->timed |= voter;
     }
 }
 
@@ -141,7 +144,7 @@ void probation_on_note(struct probation *t, const struct members *m, int64_t sid
                        const struct note *n)
 {
     if (t->role.is_on && t->role.leads) {
-        hear_voter(t, probation_bit(m, sid), n);
+        hear_voter(t, m, probation_bit(m, sid), n);
     } else if (t->role.is_on && sid == t->role.vote.leader) {
         hear_leader(&t->role, n);
     }

@@ -38,7 +38,8 @@ struct probation {
         // Of a leader.
         int64_t round_trip_ms;
         uint64_t answered;
-        uint64_t deaf; // their last question says that the quorum port has sent them nothing
+        uint64_t timed; // the first quorum to answer; a later voter may only have started late
+        uint64_t deaf;  // their last question says that the quorum port has sent them nothing
         int saves;
         int64_t own_save_ms, others_save_ms;
     } role;

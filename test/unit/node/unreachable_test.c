@@ -91,6 +91,18 @@ static void a_slow_link_gets_more_time(void **state)
     assert_true(r->n->role.serving);
 }
 
+static void a_voter_that_starts_late_is_no_slow_link(void **state)
+{
+    struct nrig *r = *state;
+    nrig_elect(r, 1);
+    nrig_pass(r, 250);
+    nrig_note(r, 2, (struct note){.state = NOTE_FOLLOWING, .leader = 1});
+    nrig_pass(r, 1000);
+    nrig_note(r, 3, (struct note){.state = NOTE_FOLLOWING, .leader = 1});
+    nrig_pass(r, 3000);
+    assert_int_equal(r->n->role.run, RUN_LOOKING);
+}
+
 static void a_voter_that_receives_nothing_does_not_count(void **state)
 {
     struct nrig *r = *state;
@@ -269,6 +281,7 @@ int main(void)
         TEST(a_leader_that_nobody_reaches_votes_for_another),
         TEST(it_never_votes_for_an_older_log_and_waits_longer_next_time),
         TEST(a_slow_link_gets_more_time),
+        TEST(a_voter_that_starts_late_is_no_slow_link),
         TEST(a_voter_that_receives_nothing_does_not_count),
         TEST(a_leader_whose_disk_hangs_gives_up),
         TEST(a_leader_stays_if_all_disks_are_slow),
