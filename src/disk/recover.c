@@ -397,6 +397,28 @@ static enum err recover_epochs(struct recovery *rc)
     return e;
 }
 
+static uint32_t next_node(const struct tree *t, uint32_t root, uint32_t node)
+{
+    uint32_t next = tree_first_child(t, node);
+    for (; !next && node != root; node = tree_parent(t, node)) {
+        next = tree_next_sibling(t, node);
+    }
+    return next;
+}
+
+// Without an id or a log, only the nodes show the age of a snapshot. The server's own do not.
+static void date_by_nodes(const struct tree *t, struct ancestry *a)
+{
+    uint32_t root = tree_find(t, SLICE_LIT("/"));
+    for (uint32_t node = root; node && ancestry_is_undated(a); node = next_node(t, root, node)) {
+        struct node_stat st;
+        tree_node_stat(t, node, &st);
+        if (st.czxid > 0 && st.mzxid <= a->end) {
+            ancestry_add(a, st.mzxid, st.mtime);
+        }
+    }
+}
+
 static enum err run(struct recovery *rc)
 {
     enum err e = list_files(rc);
@@ -435,6 +457,7 @@ static enum err run(struct recovery *rc)
     e = e ? e : make_durable(rc);
     if (!e && rc->cfg->member) {
         ancestry_files_end(rc->env, rc->snap_dir, &rc->out->ancestry);
+        date_by_nodes(rc->tree, &rc->out->ancestry.own);
         e = recover_epochs(rc);
     }
     return e ? e : forget_initialize(rc);

@@ -41,6 +41,11 @@ int64_t ancestry_id(const struct ancestry *a, int64_t zxid)
     return e ? e->id : 0;
 }
 
+bool ancestry_is_undated(const struct ancestry *a)
+{
+    return a->n && !a->v[0].id && !a->seen_ms;
+}
+
 // ---- following the log --------------------------------------------------------------------------
 
 static void push(struct ancestry *a, struct ancestry_epoch e)
@@ -72,7 +77,7 @@ void ancestry_commit(struct ancestry *a, int64_t zxid)
 
 void ancestry_add(struct ancestry *a, int64_t zxid, int64_t time_ms)
 {
-    if (a->n && !a->v[0].id && !a->seen_ms && epoch_of(zxid) == epoch_of(a->v[0].last)) {
+    if (ancestry_is_undated(a) && epoch_of(zxid) == epoch_of(a->v[0].last)) {
         a->seen_ms = id_of_time(time_ms);
     }
     if (zxid <= a->end) {

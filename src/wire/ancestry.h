@@ -61,6 +61,7 @@ void ancestry_learn(struct ancestry *a, const struct ancestry *from);
 
 int64_t ancestry_last(const struct ancestry *a); // of the last transaction or root; 0: none
 int64_t ancestry_id(const struct ancestry *a, int64_t zxid); // of its epoch; 0: unknown
+bool ancestry_is_undated(const struct ancestry *a);          // v[0] has neither an id nor a time
 bool ancestry_ends_with_root(const struct ancestry *a);
 bool ancestry_is_only_restored(const struct ancestry *a); // it has nothing but a backup
 bool ancestry_shares(const struct ancestry *a, const struct ancestry *b); // certainly, a past

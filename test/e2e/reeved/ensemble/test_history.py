@@ -196,3 +196,22 @@ def test_a_lost_majority_that_serves_already_finds_the_survivor(make_ensemble):
     for m in lost:
         wait_out(e, m)
     assert "/lost" not in write(e, "/new", [survivor])
+
+
+@pytest.mark.long
+def test_an_old_member_with_nothing_but_a_snapshot_stays_out(make_ensemble):
+    e = make_ensemble("RRR", config={**QUICK, "snapCount": 20}).start()
+    *rebuilt, old = e
+    with ensemble.connect(old) as c:
+        harness.poll_until(lambda: c.create("/old", flags=2) and len(old.snapshot_files()) > 1)
+    e.stop()
+    for name in ("ancestry", "committed", *old.log_files()):
+        Path(old.version_dir, name).unlink(missing_ok=True)
+    for m in rebuilt:
+        m.wipe()
+    start(e, rebuilt)
+    write(e, "/new", rebuilt)
+    e.stop()
+    e.start(wait=False)
+    wait_out(e, old)
+    assert "/new" in e.wait_equal(rebuilt)
