@@ -234,7 +234,7 @@ FUZZED   := $(addprefix broker/,cluster/format cluster/kraft outbound/decode \
 ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk src/node/window \
             $(addprefix $(SUPPORT)/,disk_kit fake_env fake_net kgroup_rig kraft_kit plog_kit \
             serve_rig token_kit) \
-            $(addprefix broker/cluster/quorum/,founding nodes status) \
+            src/fle/poll $(addprefix broker/cluster/quorum/,founding nodes status) \
             broker/cluster/takeover/folders broker/replication/backup/state \
             broker/replication/remote/claim \
             $(addprefix broker/operate/manage/,fetched record_json kcat_json)) \
