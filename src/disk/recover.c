@@ -358,7 +358,7 @@ static enum err make_durable(const struct recovery *rc)
         start_syncs_add_file(&s, rc->snap_dir, rc->snapshot->name);
     }
     for (size_t i = rc->logs.n; i-- > 0;) {
-        if (rc->logs.v[i].kind == DISK_NAME_LOG) {
+        if (rc->logs.v[i].kind == DISK_NAME_LOG && rc->logs.v[i].size) { // an empty one is removed
             start_syncs_add_file(&s, rc->log_dir, rc->logs.v[i].name);
             break;
         }

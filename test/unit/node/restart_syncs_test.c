@@ -74,6 +74,17 @@ static void a_restart_waits_for_one_sync(void **state)
     assert_int_equal(syncs, 6);
 }
 
+// Apache's server creates the next log before it syncs the former one.
+static void the_log_before_an_empty_one_is_synced(void **state)
+{
+    struct dkit *k = member_with_a_log(*state, DKIT_DIR);
+    end_process(k);
+    fake_env_plant(k->f, DKIT_V2 "/log.4", SLICE_LIT(""));
+    syncs = in_a_row = 0;
+    assert_int_equal(dkit_open(k), ERR_OK);
+    assert_int_equal(syncs - in_a_row, 6 - 1);
+}
+
 static void a_restart_needs_each_sync_of_both_folders(void **state)
 {
     struct dkit *k = member_with_a_log(*state, "/logs");
@@ -220,6 +231,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_KIT(a_restart_waits_for_one_sync),
+        WITH_KIT(the_log_before_an_empty_one_is_synced),
         WITH_KIT(a_restart_needs_each_sync_of_both_folders),
         WITH_KIT(a_batch_beyond_the_zeros_waits_for_one_sync),
         WITH_KIT(no_batch_waits_for_a_filler_on_a_slow_disk),
