@@ -249,7 +249,7 @@ static void run(struct node *n, const struct work *w)
         node_on_members(n, w);
         break;
     case WORK_VOTE:
-        election_port_send(n->election_port, w);
+        node_poll_send_vote(n, w);
         break;
     case WORK_VOTE_SENT:
         election_port_sent(n->election_port, w->conn);

@@ -225,6 +225,7 @@ void node_transfer_turn(struct node *n);
 
 // node_poll.c
 int64_t node_patience_ms(const struct node *n); // for the answer of another server
+void node_poll_send_vote(struct node *n, const struct work *vote);
 void node_poll_send(struct node *n, int64_t sid, bool is_question);
 void node_poll_on_close(struct node *n, uint32_t conn); // an orderly one on the quorum port
 struct poll_tally node_poll_tally(const struct node *n);

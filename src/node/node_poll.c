@@ -51,6 +51,14 @@ static enum poll_stance own_stance(const struct node *n)
     return node_has_lease(n) && !misses_leader(n) ? POLL_SERVES : POLL_WAITS;
 }
 
+// The vote of a follower would send those that have left the leader back to it.
+void node_poll_send_vote(struct node *n, const struct work *vote)
+{
+    if (!n->role.serving || !would_leave(n)) {
+        election_port_send(n->election_port, vote);
+    }
+}
+
 void node_poll_send(struct node *n, int64_t sid, bool is_question)
 {
     struct poll_message m = {is_question, own_stance(n), has_role(n) ? role_epoch(&n->role) : -1};

@@ -492,6 +492,19 @@ static void a_leader_that_a_quorum_misses_is_left(void **state)
     expect_silence(w);
 }
 
+static void a_suspected_leader_is_recommended_to_nobody(void **state)
+{
+    struct world *w = *state;
+    struct note note;
+    grant_last_lease(w);
+    pass_beside(w, POLL_WAITS, T + 100);
+    while (nrig_next_note(w->r, 2, &note)) {
+    }
+    nrig_note(w->r, 2, (struct note){.state = NOTE_LOOKING, .leader = 2, .election_epoch = 2});
+    assert_true(nrig_next_note(w->r, 2, &note));
+    assert_int_equal(note.state, NOTE_LOOKING);
+}
+
 static void on_a_slow_disk_it_is_left_later(void **state)
 {
     enum { SYNC_MS = 3000 };
@@ -640,6 +653,7 @@ int main(void)
         TEST(a_former_write_precedes_its_reads_and_answers_none_of_its_writes),
         TEST(a_renewal_that_the_next_leader_lacks_ends_it),
         TEST(a_leader_that_a_quorum_misses_is_left),
+        TEST(a_suspected_leader_is_recommended_to_nobody),
         TEST(on_a_slow_disk_it_is_left_later),
         TEST(alone_it_serves_until_its_lease_ends_and_then_lets_go),
         TEST(a_cut_off_server_lets_a_waiting_client_go),
