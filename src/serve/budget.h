@@ -55,8 +55,8 @@ struct budget_use {
     bool granted;        // `response` includes `need`
     bool waited;         // it has waited, and has had requests to be served ever since
     bool moved;          // it has made progress with its present claims
-    int32_t quick;       // its last claims for responses that ended quickly; -1: it reads slowly
     bool cut;            // its memory is freed
+    int32_t quick;       // its last claims for responses that ended quickly; -1: it reads slowly
     int64_t position;    // bytes that it had moved at progress_at
     struct mono progress_at; // 0: it is not observed
     struct mono observed_at; // when the observation began
