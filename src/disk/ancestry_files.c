@@ -72,6 +72,21 @@ static void commit_if_same(struct ancestry *a, int64_t zxid, int64_t id)
     }
 }
 
+static struct ancestry_branch read_branch(struct env *env, const char *dir)
+{
+    uint8_t bytes[FILE_MAX];
+    struct slice s = read_checked(env, dir, STANDALONE_FILE, bytes);
+    if (s.n < PAIR_LEN) {
+        return (struct ancestry_branch){0};
+    }
+    return (struct ancestry_branch){(int64_t)be64_get(s.p), (int64_t)be64_get(s.p + 8)};
+}
+
+static bool is_on(struct ancestry_branch b, int64_t zxid)
+{
+    return b.after && zxid > b.after && zxid >> 32 == b.after >> 32;
+}
+
 void ancestry_files_end(struct env *env, const char *dir, struct ancestry_record *r)
 {
     uint8_t bytes[FILE_MAX];
@@ -86,6 +101,11 @@ void ancestry_files_end(struct env *env, const char *dir, struct ancestry_record
         commit_if_same(&r->own, (int64_t)be64_get(s.p), (int64_t)be64_get(s.p + 8));
     }
     ancestry_commit(&r->own, UINT32_MAX); // epoch 0 is that of a standalone server
+    struct ancestry_branch branch = read_branch(env, dir);
+    if (is_on(branch, r->own.end)) {
+        ancestry_take_branch(&r->own, branch);
+        ancestry_commit(&r->own, r->own.end);
+    }
     bool exists = false;
     r->is_excluded = r->own.n && !disk_file_exists(env, dir, EXCLUDED_FILE, &exists) && exists;
 }
@@ -153,6 +173,25 @@ enum err ancestry_files_write(struct env *env, const char *dir, const struct anc
     return e ? e : env->ops->sync_dir(env, dir);
 }
 
+enum err ancestry_files_branch(struct env *env, const char *dir, int64_t zxid, bool is_member)
+{
+    bool exists = false, begins = false;
+    enum err e = disk_file_exists(env, dir, STANDALONE_FILE, &exists);
+    if (!e && !is_member && zxid > UINT32_MAX) {
+        e = disk_file_exists(env, dir, "currentEpoch", &begins);
+    }
+    struct ancestry_branch branch = exists ? read_branch(env, dir) : (struct ancestry_branch){0};
+    if (e || is_on(branch, zxid) || !(begins || branch.after)) {
+        return e;
+    }
+    struct buf b = {0};
+    buf_put_i64(&b, zxid);
+    buf_put_i64(&b, env->wall.ms ^ (int64_t)crc32c(0, slice_of(&env->seed, sizeof(env->seed))));
+    e = begins ? put(env, dir, STANDALONE_FILE, seal(&b), true) : del(env, dir, STANDALONE_FILE);
+    buf_fini(&b);
+    return e ? e : env->ops->sync_dir(env, dir);
+}
+
 enum err ancestry_files_forget(struct env *env, const char *dir)
 {
     return del(env, dir, ANCESTRY_FILE);
@@ -163,8 +202,8 @@ static bool is_similar(const struct ancestry_record *x, const struct ancestry_re
 {
     const struct ancestry *a = &x->own, *b = &y->own;
     return a->n == b->n && a->end >> 32 == b->end >> 32 && a->origin == b->origin &&
-           (!a->n || a->v[0].id == b->v[0].id) && x->is_excluded == y->is_excluded &&
-           memcmp(x->bans, y->bans, sizeof(x->bans)) == 0;
+           a->branch.id == b->branch.id && (!a->n || a->v[0].id == b->v[0].id) &&
+           x->is_excluded == y->is_excluded && memcmp(x->bans, y->bans, sizeof(x->bans)) == 0;
 }
 
 bool ancestry_save_plan(struct ancestry_save *s, const struct ancestry_record *r)

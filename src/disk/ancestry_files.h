@@ -6,23 +6,29 @@
 //   ancestry    the committed part of the ancestry, and the bans. It is replaced once per epoch
 //   committed   a committed zxid and the id of its epoch. It is overwritten without a sync
 //   excluded    an empty file, which exists while the server is excluded
+//   standalone  the branch that a start without the ensemble has begun
 //
-// Nothing waits for them. The log is the authority: a start uses them only as far as they fit the
+// No role waits for them. The log is the authority: a start uses them only as far as they fit the
 // snapshot and the log, and does without a file that is missing or damaged.
 #pragma once
 
 #include "env.h"
 #include "wire/ancestry.h"
 
-#define ANCESTRY_FILE  "ancestry"
-#define COMMITTED_FILE "committed"
-#define EXCLUDED_FILE  "excluded"
+#define ANCESTRY_FILE   "ancestry"
+#define COMMITTED_FILE  "committed"
+#define EXCLUDED_FILE   "excluded"
+#define STANDALONE_FILE "standalone"
 
 // These block. A start calls begin() with the zxid of its snapshot, adds the transactions of the
 // log to r->own, and calls end().
 void ancestry_files_begin(struct env *env, const char *dir, const char *log_dir, int64_t zxid,
                           struct ancestry_record *r);
 void ancestry_files_end(struct env *env, const char *dir, struct ancestry_record *r);
+// At a start from zxid, a standalone server begins a branch, unless it is on one. A member
+// removes the file of a branch that it is not on.
+must_check enum err ancestry_files_branch(struct env *env, const char *dir, int64_t zxid,
+                                          bool is_member);
 must_check enum err ancestry_files_write(struct env *env, const char *dir,
                                          const struct ancestry_record *r);
 must_check enum err ancestry_files_forget(struct env *env, const char *dir); // without a sync

@@ -419,6 +419,32 @@ static void date_by_nodes(const struct tree *t, struct ancestry *a)
     }
 }
 
+static bool is_unused(const struct tree *t)
+{
+    bool is = tree_zxid(t) > 0 && tree_zxid(t) <= UINT32_MAX;
+    uint32_t root = tree_find(t, SLICE_LIT("/"));
+    for (uint32_t node = root; node && is; node = next_node(t, root, node)) {
+        struct node_stat st;
+        tree_node_stat(t, node, &st);
+        is = st.mzxid <= 0 && st.aversion <= 0;
+    }
+    return is;
+}
+
+// A standalone server starts on a full disk, too, because it can serve reads.
+static enum err note_branch(const struct recovery *rc)
+{
+    enum err e = ancestry_files_branch(rc->env, rc->snap_dir, tree_zxid(rc->tree), rc->cfg->member);
+    if (e == ERR_NOSPACE && !rc->cfg->member) {
+        log_warn(&rc->env->log,
+                 "%s is too full to record that this former member runs standalone. Move that "
+                 "folder away before the server returns to its ensemble",
+                 rc->snap_dir);
+        return ERR_OK;
+    }
+    return e ? disk_error(rc, e, rc->snap_dir) : ERR_OK;
+}
+
 static enum err run(struct recovery *rc)
 {
     enum err e = list_files(rc);
@@ -455,9 +481,11 @@ static enum err run(struct recovery *rc)
     count_logs(rc, &r);
     e = check_fallback(rc, &r);
     e = e ? e : make_durable(rc);
+    e = e ? e : note_branch(rc);
     if (!e && rc->cfg->member) {
         ancestry_files_end(rc->env, rc->snap_dir, &rc->out->ancestry);
         date_by_nodes(rc->tree, &rc->out->ancestry.own);
+        rc->out->ancestry.is_unused = is_unused(rc->tree);
         e = recover_epochs(rc);
     }
     return e ? e : forget_initialize(rc);

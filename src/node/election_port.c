@@ -65,7 +65,7 @@ static struct slice keep_note(struct election_port *e, const struct note *note)
     struct buf b = {0};
     note_encode(&b, note);
     if (e->s.kin) {
-        ancestry_encode(&b, &e->s.kin->record.own);
+        kinship_tell(e->s.kin, &b);
     }
     struct slice kept = arena_copy(&e->work->arena, buf_slice(&b));
     buf_fini(&b);

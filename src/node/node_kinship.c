@@ -37,9 +37,13 @@ static void on_leader_info(struct node *n, const struct zab_packet *k)
     if (answer == KINSHIP_REFUSE) {
         role_resign(&n->role, "the leader lacks transactions that are committed here");
     } else if (answer != KINSHIP_FOLLOW) {
-        log_warn(&n->env->log,
-                 "the leader does not have the state that was restored here, so this server takes "
-                 "the leader's. To restore an ensemble, stop all members and restore each");
+        log_warn(
+            &n->env->log, "%s",
+            !ancestry_is_only_restored(&n->storage.kin.record.own)
+                ? "this server takes the leader's snapshot, because a standalone server has used "
+                  "the same zxids"
+                : "the leader does not have the state that was restored here, so this server takes "
+                  "the leader's. To restore an ensemble, stop all members and restore each");
         n->storage.wants_snapshot = true;
         learner_want_snapshot(n->role.learner, answer == KINSHIP_START_OVER);
     }
@@ -75,14 +79,22 @@ static void say_out(struct node *n)
 static void say_foreigners(struct node *n)
 {
     struct kinship *k = &n->storage.kin;
+    bool was_alone = k->epoch == 0 && k->record.own.n;
     for (size_t i = 0; i < k->peers_n; i++) {
         struct kinship_peer *p = &k->peers[i];
         if (p->is_foreign && !p->is_reported) {
             p->is_reported = true;
-            log_warn(&n->env->log,
-                     "server %" PRId64 " has another history than this server, so its votes do not "
-                     "count here. Stop the one whose data is wrong, move its %s away and start it",
-                     p->sid, n->cfg->embedded ? "reeve-quorum" : "version-2");
+            log_warn(
+                &n->env->log,
+                "server %" PRId64 " has another history than this server, so its votes do not "
+                "count here. %s %s away and start %s",
+                p->sid,
+                was_alone
+                    ? "This server has taken writes standalone, and data cannot be merged. Stop "
+                      "all members and start the one whose data is right. On each other one, move"
+                    : "Stop the one whose data is wrong, move its",
+                n->cfg->embedded ? "reeve-quorum" : "version-2",
+                was_alone ? "it, one at a time" : "it");
         }
     }
 }

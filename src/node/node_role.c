@@ -117,7 +117,8 @@ static void look(struct node *n)
     }
     election_port_open(n->election_port);
     role_look(&n->role, last_zxid, epochs.current);
-    election_port_look(n->election_port, blank ? -1 : last_zxid, blank ? -1 : epochs.current);
+    election_port_look(n->election_port, blank ? -1 : kinship_vote(&n->storage.kin, last_zxid),
+                       blank ? -1 : epochs.current);
 }
 
 // After a reconfiguration that named the leader there is no election.

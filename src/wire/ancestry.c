@@ -3,7 +3,8 @@
 
 #include "base/must.h"
 
-enum { VERSION = 1, HEAD_LEN = 44, EPOCH_LEN = 16 };
+enum { VERSION = 1, HEAD_LEN = 44, EPOCH_LEN = 16, BRANCH_LEN = 16 };
+enum { IS_PARTIAL = 1, HAS_BRANCH = 2 };
 
 static int64_t epoch_of(int64_t zxid)
 {
@@ -121,6 +122,7 @@ void ancestry_move_to(struct ancestry *a, int64_t zxid)
     a->committed = a->committed < ancestry_last(a) ? a->committed : ancestry_last(a);
     a->origin = a->n ? a->origin : 0;
     a->recovered = a->recovered <= zxid ? a->recovered : 0;
+    a->branch = a->branch.after < zxid ? a->branch : (struct ancestry_branch){0};
 }
 
 void ancestry_identify(struct ancestry *a, int64_t time_ms)
@@ -151,10 +153,27 @@ static bool differ(const struct ancestry *a, const struct ancestry *b)
     return e ? e->id != ancestry_id(b, e->last) : a->origin && b->origin && a->origin != b->origin;
 }
 
+static bool continues(const struct ancestry *a, int64_t zxid)
+{
+    const struct ancestry_epoch *e = find(a, zxid);
+    return e && e->last > zxid;
+}
+
+void ancestry_take_branch(struct ancestry *a, struct ancestry_branch b)
+{
+    if (b.after > a->branch.after && continues(a, b.after)) {
+        a->branch = b;
+    }
+}
+
 void ancestry_learn(struct ancestry *a, const struct ancestry *from)
 {
+    if (differ(a, from)) {
+        return;
+    }
+    ancestry_take_branch(a, from->branch);
     const struct ancestry_epoch *first = a->n ? find(from, a->v[0].last) : NULL;
-    if (!a->is_partial || !first || differ(a, from)) {
+    if (!a->is_partial || !first) {
         return;
     }
     struct ancestry own = *a;
@@ -201,10 +220,27 @@ bool ancestry_supersedes(const struct ancestry *a, const struct ancestry *old)
     return a->origin > 0 && a->origin == old->origin;
 }
 
+// Whether `b` has other transactions in place of the branch of `a`. If they share a later epoch, or
+// `b` has a branch in one, it may just not know of this branch.
+static bool bypasses(const struct ancestry *b, const struct ancestry *a)
+{
+    const struct ancestry_epoch *shared = last_comparable(a, b);
+    int64_t after = a->branch.after, epoch = epoch_of(after);
+    return after && a->branch.id != b->branch.id && continues(b, after) &&
+           epoch_of(b->branch.after) <= epoch && !(shared && epoch_of(shared->last) > epoch);
+}
+
+int64_t ancestry_parting(const struct ancestry *a, const struct ancestry *b)
+{
+    int64_t x = bypasses(b, a) ? a->branch.after : 0, y = bypasses(a, b) ? b->branch.after : 0;
+    return x && (!y || x < y) ? x : y;
+}
+
 bool ancestry_lacks(const struct ancestry *a, const struct ancestry *of)
 {
     bool is_restored = a->n && !a->is_partial && a->v[0].id < 0;
-    if (differ(a, of) || ancestry_supersedes(a, of) ||
+    int64_t parting = ancestry_parting(a, of);
+    if (differ(a, of) || ancestry_supersedes(a, of) || (parting && of->committed > parting) ||
         (is_restored && of->n && epoch_of(of->v[0].last) < epoch_of(a->v[0].last))) {
         return true;
     }
@@ -244,7 +280,7 @@ bool ancestry_predates(const struct ancestry *a, const struct ancestry *of)
 void ancestry_encode(struct buf *b, const struct ancestry *a)
 {
     buf_put_u8(b, VERSION);
-    buf_put_u8(b, a->is_partial);
+    buf_put_u8(b, (uint8_t)((a->is_partial ? IS_PARTIAL : 0) | (a->branch.after ? HAS_BRANCH : 0)));
     buf_put_u8(b, a->serves);
     buf_put_u8(b, (uint8_t)a->n);
     buf_put_i64(b, a->end);
@@ -256,16 +292,20 @@ void ancestry_encode(struct buf *b, const struct ancestry *a)
         buf_put_i64(b, a->v[i].last);
         buf_put_i64(b, a->v[i].id);
     }
+    if (a->branch.after) {
+        buf_put_i64(b, a->branch.after);
+        buf_put_i64(b, a->branch.id);
+    }
 }
 
 bool ancestry_decode(struct slice *s, struct ancestry *a)
 {
     const uint8_t *p = s->p;
     if (s->n < HEAD_LEN || p[0] != VERSION || p[3] > ANCESTRY_EPOCHS_MAX ||
-        s->n < HEAD_LEN + (size_t)p[3] * EPOCH_LEN) {
+        s->n < HEAD_LEN + (size_t)p[3] * EPOCH_LEN + (p[1] & HAS_BRANCH ? BRANCH_LEN : 0)) {
         return false;
     }
-    *a = (struct ancestry){.is_partial = p[1] != 0,
+    *a = (struct ancestry){.is_partial = (p[1] & IS_PARTIAL) != 0,
                            .serves = p[2] != 0,
                            .n = p[3],
                            .end = (int64_t)be64_get(p + 4),
@@ -279,6 +319,10 @@ bool ancestry_decode(struct slice *s, struct ancestry *a)
         if (a->v[i].last <= 0 || (i && epoch_of(a->v[i].last) <= epoch_of(a->v[i - 1].last))) {
             return false;
         }
+    }
+    if (s->p[1] & HAS_BRANCH) {
+        a->branch = (struct ancestry_branch){(int64_t)be64_get(p), (int64_t)be64_get(p + 8)};
+        p += BRANCH_LEN;
     }
     *s = slice_skip(*s, (size_t)(p - s->p));
     return a->committed >= 0 && a->committed <= ancestry_last(a) && ancestry_last(a) <= a->end;

@@ -7,6 +7,9 @@
 // `reeve restore` and `reeve recover` write a state without a transaction. Such a state is a root:
 // an epoch that ends with the counter 0 and has a negative id.
 //
+// A member that runs standalone continues its last epoch, as the ensemble may do with the same
+// zxids. Those transactions are a branch.
+//
 // The list has no gaps. When a server cannot tell what came before a snapshot, the list begins
 // anew. What is unknown never counts as a difference.
 #pragma once
@@ -21,9 +24,15 @@ struct ancestry_epoch {
     int64_t id;   // 0: unknown
 };
 
+struct ancestry_branch {
+    int64_t after; // a standalone server wrote the rest of this zxid's epoch; 0: there is no branch
+    int64_t id;
+};
+
 // A zeroed struct is the empty history.
 struct ancestry {
     struct ancestry_epoch v[ANCESTRY_EPOCHS_MAX]; // ascending
+    struct ancestry_branch branch;                // the last one
     size_t n;
     int64_t end;       // the server's last zxid; after a snapshot it may be the start of an epoch
     int64_t committed; // at least this much is committed
@@ -38,6 +47,8 @@ struct ancestry {
 struct ancestry_record {
     struct ancestry own;
     bool is_excluded; // a quorum serves another history, so this server has no vote
+    // It has only run standalone, and has no node of a user. Each start finds that out anew.
+    bool is_unused;
     // The votes of servers that send no ancestry, and that have proved to be of another history.
     struct ancestry_ban {
         int64_t sid, zxid; // zxid 0: this one is unused
@@ -54,6 +65,8 @@ void ancestry_move_to(struct ancestry *a, int64_t zxid);
 // Sets the id of the only or last epoch. If that had another id, all else is forgotten.
 void ancestry_identify(struct ancestry *a, int64_t time_ms);
 void ancestry_commit(struct ancestry *a, int64_t zxid); // ignored if `a` lacks that epoch
+// Ignored if `a` has a later branch, or no transaction in the range of this one.
+void ancestry_take_branch(struct ancestry *a, struct ancestry_branch b);
 // Takes what `a` does not know of its past from another ancestry of the same history.
 void ancestry_learn(struct ancestry *a, const struct ancestry *from);
 
@@ -65,6 +78,8 @@ bool ancestry_is_undated(const struct ancestry *a);          // v[0] has neither
 bool ancestry_ends_with_root(const struct ancestry *a);
 bool ancestry_is_only_restored(const struct ancestry *a); // it has nothing but a backup
 bool ancestry_shares(const struct ancestry *a, const struct ancestry *b); // certainly, a past
+// The zxid after which a branch has given both the same zxids for other transactions; 0: none.
+int64_t ancestry_parting(const struct ancestry *a, const struct ancestry *b);
 // Whether `a` certainly lacks something that is committed in `of`.
 bool ancestry_lacks(const struct ancestry *a, const struct ancestry *of);
 // Whether `a` was recovered from the history of `old`, which does not have that recovery.

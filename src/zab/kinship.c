@@ -36,6 +36,24 @@ static struct kinship_peer *find_or_add(struct kinship *k, int64_t sid)
 
 // ---- votes --------------------------------------------------------------------------------------
 
+static bool is_unused(const struct kinship *k)
+{
+    return k->record.is_unused && k->epoch == 0;
+}
+
+// A user's node takes two transactions, a session and a write. So an unused server loses against
+// any data, and keeps its sessions if the others are empty.
+int64_t kinship_vote(const struct kinship *k, int64_t last_zxid)
+{
+    return is_unused(k) ? 1 : last_zxid;
+}
+
+void kinship_tell(const struct kinship *k, struct buf *b)
+{
+    static const struct ancestry empty;
+    ancestry_encode(b, is_unused(k) ? &empty : &k->record.own);
+}
+
 // The leader of the last epoch of `a` had all earlier commits, even if it committed nothing itself.
 static bool went_on_without(const struct ancestry *a, const struct ancestry *of)
 {
@@ -58,7 +76,8 @@ static bool is_foreign(const struct kinship *k, int64_t sid, const struct note *
 {
     const struct ancestry *own = &k->record.own;
     bool looks = n->state == NOTE_LOOKING;
-    if (ancestry_is_only_restored(own) && (!looks || ancestry_is_only_restored(theirs))) {
+    if (is_unused(k) ||
+        (ancestry_is_only_restored(own) && (!looks || ancestry_is_only_restored(theirs)))) {
         return false;
     }
     if (has_forked(own, theirs)) {
@@ -68,7 +87,8 @@ static bool is_foreign(const struct kinship *k, int64_t sid, const struct note *
         return k->record.is_excluded && ancestry_lacks(theirs, own);
     }
     bool would_win = n->leader == sid && n->peer_epoch > k->epoch;
-    return (would_win && ancestry_lacks(theirs, own)) || ancestry_predates(theirs, own);
+    return (would_win && ancestry_lacks(theirs, own)) || ancestry_predates(theirs, own) ||
+           ancestry_parting(own, theirs);
 }
 
 static bool is_banned(struct kinship *k, int64_t sid, const struct note *n)
@@ -163,6 +183,9 @@ enum kinship_answer kinship_on_leader(struct kinship *k, int64_t epoch, struct s
 {
     const struct ancestry *own = &k->record.own, *leader = &k->leader;
     bool is_known = hear_leader(k, told);
+    if (is_unused(k)) { // an empty leader sends a snapshot only to a learner that is ahead
+        return leader->n || leader->is_partial ? KINSHIP_REPLACE : KINSHIP_FOLLOW;
+    }
     bool has_more = zxid_epoch(ancestry_last(own)) > epoch ||
                     (is_known && (ancestry_lacks(leader, own) || ancestry_predates(own, leader)));
     if (is_known ? ancestry_supersedes(own, leader) : is_just_recovered(k)) {
@@ -177,7 +200,7 @@ enum kinship_answer kinship_on_leader(struct kinship *k, int64_t epoch, struct s
     // Only an ancestry can show that the reason of an exclusion is gone.
     has_more |= k->record.is_excluded && !ancestry_shares(leader, own);
     if (!has_more && k->epoch <= epoch) {
-        return KINSHIP_FOLLOW;
+        return ancestry_parting(own, leader) ? KINSHIP_REPLACE : KINSHIP_FOLLOW;
     }
     if (!is_master && (leader->serves || !is_known)) {
         count_refusal(k, epoch, has_more);
@@ -200,7 +223,7 @@ void kinship_on_installed(struct kinship *k, int64_t zxid)
 {
     struct ancestry *own = &k->record.own;
     *own = k->leader;
-    own->serves = false;
+    own->serves = k->record.is_unused = false;
     own->end = own->end < zxid ? zxid : own->end; // the leader has nothing in between
     ancestry_move_to(own, zxid);
 }

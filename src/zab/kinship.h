@@ -9,6 +9,7 @@
 // - A server is excluded when a quorum serves such a history, or when `reeve recover` has ended its
 //   own. It then votes like a server that has lost its data, until it has followed a leader again.
 // - A server that has nothing but a restored backup gives that up for the leader's history.
+//   So does one that has nothing but the sessions of a standalone server.
 #pragma once
 
 #include "wire/ancestry.h"
@@ -47,6 +48,8 @@ enum kinship_answer {
 
 void kinship_fini(struct kinship *k);
 
+int64_t kinship_vote(const struct kinship *k, int64_t last_zxid); // the zxid of the own vote
+void kinship_tell(const struct kinship *k, struct buf *b);        // the ancestry of a notification
 // Sees a notification before the election does. A vote that must not count gets the zxid -1, so
 // that it is still answered. False: drop the notification.
 bool kinship_hear(struct kinship *k, const struct members *m, int64_t sid, struct note *n,

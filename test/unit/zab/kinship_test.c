@@ -220,11 +220,37 @@ static void a_vote_without_an_ancestry_is_banned_if_the_role_outlasts_it(void **
     kinship_fini(&k);
 }
 
+// It has run standalone after the fifth transaction.
+static struct ancestry branched(int64_t id)
+{
+    struct ancestry a = with(empty, 1, 100, 8, 8);
+    ancestry_take_branch(&a, (struct ancestry_branch){zxid_of_epoch(1) + 5, id});
+    return a;
+}
+
+static void a_branch_is_apart_from_what_the_ensemble_wrote(void **state)
+{
+    (void)state;
+    struct ancestry alone = branched(7), grown = with(alone, 2, 200, 1, 1);
+    for (int n = 4; n <= 9; n++) {
+        expect_kin(alone, with(empty, 1, 100, n, n), n <= 5);
+        expect_kin(alone, with(with(empty, 1, 100, n, n), 2, 200, 1, 1), false);
+    }
+    expect_kin(alone, branched(8), false);
+    expect_kin(alone, empty, true);
+    expect_kin(alone, grown, true);
+    expect_kin(grown, with(with(empty, 1, 100, 8, 8), 2, 200, 1, 1), true); // it was not told
+
+    struct kinship k = server(with(empty, 1, 100, 7, 5)); // only a quorum can void this tail
+    expect_kin(alone, k.record.own, false);
+    assert_int_equal(offer(&k, 2, grown, false), KINSHIP_REPLACE);
+}
+
 // Whatever is accepted must be safe to use.
 static void damaged_encodings_do_no_harm(void **state)
 {
     (void)state;
-    struct ancestry own = with(root(with(empty, 1, 100, 5, 5), 2), 3, 200, 2, 1), got;
+    struct ancestry own = with(root(branched(7), 2), 3, 200, 2, 1), got;
     struct buf b = {0};
     ancestry_encode(&b, &own);
     for (size_t bit = 0; bit < b.n * 8; bit++) {
@@ -252,6 +278,7 @@ int main(void)
         cmocka_unit_test(a_leader_that_lacks_commits_is_refused),
         cmocka_unit_test(a_recovery_ends_only_the_history_before_it),
         cmocka_unit_test(a_vote_without_an_ancestry_is_banned_if_the_role_outlasts_it),
+        cmocka_unit_test(a_branch_is_apart_from_what_the_ensemble_wrote),
         cmocka_unit_test(damaged_encodings_do_no_harm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

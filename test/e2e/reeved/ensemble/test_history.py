@@ -215,3 +215,121 @@ def test_an_old_member_with_nothing_but_a_snapshot_stays_out(make_ensemble):
     e.start(wait=False)
     wait_out(e, old)
     assert "/new" in e.wait_equal(rebuilt)
+
+
+def run_standalone(m, paths=(), sessions=1):
+    cfg = Path(m.write_config())
+    text = cfg.read_text()
+    cfg.write_text("".join(x for x in text.splitlines(True) if not x.startswith("server.")))
+    m.start()
+    ensemble.wait_for(lambda: m.mode() == "standalone")
+    for i in range(sessions):
+        with ensemble.connect(m) as c:
+            for path in () if i else paths:
+                c.create(path)
+    m.kill()
+    cfg.write_text(text)
+
+
+@pytest.mark.parametrize("sessions,then", [(1, "serves"), *[
+    pytest.param(*more, marks=pytest.mark.long) for more in ((1, "elects"), (30, "restarts"))]])
+def test_a_member_that_wrote_standalone_stays_out(make_ensemble, sessions, then):
+    e = make_ensemble("RRR", config={**QUICK, "snapCount": 20}).start(leader=2)
+    *majority, alone = e
+    write(e, "/first")
+    alone.stop()
+    run_standalone(alone, ["/alone"], sessions)
+    run_standalone(alone, sessions=0)
+    write(e, "/majority", majority)
+    elect_again(e, majority, then == "elects")
+    if then == "restarts":
+        e.kill()
+    alone.start()
+    e.start(wait=False)
+    wait_out(e, alone)
+    tree = empty_and_join(e, [alone])
+    assert "/majority" in tree and "/alone" not in tree
+
+
+@pytest.mark.long
+def test_a_member_that_wrote_nothing_standalone_rejoins(make_ensemble):
+    e = make_ensemble("RRR", config=QUICK).start(leader=2)
+    write(e, "/first")
+    e[3].stop()
+    run_standalone(e[3], sessions=0)
+    for path in ("/second", "/third"):
+        start(e, [e[3]])
+        assert path in write(e, path)
+        e[3].stop()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("others", ["kept", "empty", "copies"])
+@pytest.mark.parametrize("was_member", [False, True])
+def test_a_standalone_server_grows(make_ensemble, was_member, others):
+    e = make_ensemble("RRR", config=QUICK)
+    alone, *rest = e
+    if was_member:
+        write(e.start(), "/first")
+        ensemble.wait_for(lambda: len({m.zxid() for m in e}) == 1)
+        e.stop()
+    run_standalone(alone, ["/alone"])
+    for m in rest if others != "kept" else ():
+        shutil.rmtree(m.version_dir, ignore_errors=True)
+        if others == "copies":
+            shutil.copytree(alone.version_dir, m.version_dir)
+    start(e, [alone, rest[0]])
+    e.start()
+    e.stop()  # no transaction of a later epoch shows yet that they belong together
+    start(e, rest)
+    assert "/alone" in write(e.start(), "/grown")
+
+
+@pytest.mark.parametrize("members,first", [("RRR", "data"), *[
+    pytest.param(*more, marks=pytest.mark.long)
+    for more in (("RRR", "sessions"), ("RRR", "empty"), ("ARR", "data"))]])
+def test_servers_that_were_tried_standalone_form_an_ensemble(make_ensemble, members, first):
+    e = make_ensemble(members, config=QUICK)
+    run_standalone(e[1], ["/data"] * (first == "data"), sessions=first != "empty")
+    run_standalone(e[2], sessions=3)
+    run_standalone(e[3], sessions=2)
+    start(e, [e[1], e[2]])
+    e.start()
+    e.kill()
+    assert ("/data" in write(e.start(), "/new")) == (first == "data")
+    assert not any("another history" in m.stderr_text() for m in e)
+
+
+@pytest.mark.long
+def test_a_server_that_was_tried_standalone_joins_empty_ones(make_ensemble):
+    e = make_ensemble("RRR", config=QUICK)
+    run_standalone(e[3])
+    start(e, [e[1], e[2]])
+    assert "/new" in write(e.start(), "/new")
+
+
+@pytest.mark.long
+def test_standalone_servers_with_data_ask_for_a_choice(make_ensemble):
+    e = make_ensemble("RRR", config=QUICK)
+    for m in e:
+        run_standalone(m, [f"/{m.sid}"])
+    e.start(wait=False)
+    ensemble.wait_for(lambda: all("Stop all members and start" in m.stderr_text() for m in e))
+    e.stop()
+    e[1].start()
+    for m in (e[2], e[3]):
+        m.wipe()
+        start(e, [m])
+    assert "/1" in e.wait_equal()
+
+
+@pytest.mark.long
+def test_standalone_data_that_comes_too_late_is_kept(make_ensemble):
+    e = make_ensemble("RRR", config=QUICK)
+    late, *rest = e
+    for m in e:
+        run_standalone(m, ["/data"] * (m is late))
+    start(e, rest)
+    late.start()
+    wait_out(e, late)
+    assert late.logged(b"/data")
