@@ -19,7 +19,8 @@ void role_init(struct role *r, struct env *env, const struct config *cfg, struct
     *r = (struct role){.env = env, .cfg = cfg, .work = work, .why = "the server has started"};
     r->rng = (struct rng){env->seed ^ 0x656e73u};
     history_init(&r->history, (size_t)cfg->commit_log_count, HISTORY_BYTES_MAX);
-    if (cfg->from[CONFIG_AT_commit_log_count] == CONFIG_DEFAULT) {
+    // An idle controller would keep its last burst, in memory that belongs to the broker.
+    if (cfg->from[CONFIG_AT_commit_log_count] == CONFIG_DEFAULT && !cfg->embedded) {
         r->history.span_ms = HISTORY_SPAN_MS;
     }
 }
