@@ -93,7 +93,7 @@ def test_notification_of_half_a_megabyte(world):
     mine = link.recv()
     text = b"".join(b"server.%d=127.0.0.1:%d:%d:participant\n" % (i, i, i + 1)
                     for i in range(1, 14000))[:524288 - 44]
-    for state in (LOOKING, FOLLOWING, LEADING, OBSERVING):
+    for state in (FOLLOWING, OBSERVING, LOOKING, LEADING):
         link.send(state, 3, zx(9), mine.round, 9, config=text)
     assert link.recv_where(lambda n: n.leader == 3).zxid == zx(9)
     link.write(struct.pack(">i", 524288))
