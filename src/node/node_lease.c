@@ -11,8 +11,9 @@
 #include "wire/jute.h"
 
 enum {
-    HUNG_LOG_TIMEOUTS = 8
-}; // the followers commit without the leader's log, so this can be long
+    HUNG_LOG_TIMEOUTS = 8, // the followers commit without the leader's log, so this can be long
+    YIELD_PAUSE_MS = 600000
+};
 
 static struct mono read_clock(const struct node *n)
 {
@@ -178,6 +179,31 @@ static void look_at_log(struct node *n)
     }
 }
 
+// The others may have better links among themselves. If they do not, each server tries this once.
+// The backlog is discarded, because the end of a connection would wait behind it. This server has
+// the longest log, so it must miss the election.
+static void look_at_links(struct node *n)
+{
+    struct mono later = mono_add_ms(n->env->now, 2 * n->lease.s.sync_ms);
+    if (n->log_idle_ms >= n->lease.s.timeout_ms && n->followers.yields_at.ns < later.ns) {
+        n->followers.yields_at = later; // on slow disks an election would stop the reads for long
+    }
+    // Silent followers answer no PING either.
+    bool is_confirmed = n->leased == LEASED &&
+                        mono_add_ms(n->lease.confirmed, n->lease.s.sync_ms / 2).ns > n->env->now.ns;
+    if (n->cfg->embedded || n->env->now.ns < n->followers.yields_at.ns || n->role.over ||
+        !leader_is_congested(n->role.leader) || !is_confirmed || !peers_are_quorum(n, false)) {
+        return;
+    }
+    n->followers.yields_at = mono_add_ms(n->env->now, YIELD_PAUSE_MS);
+    for (struct peer_conn *c = n->quorum_port.peers.first; c; c = c->next) {
+        peers_discard(&n->quorum_port.peers, c);
+    }
+    role_resign(&n->role, "its links are behind by syncLimit, so it lets another server lead");
+    node_run(n);
+    role_stand_aside(&n->role, n->cfg->sync_limit * n->cfg->tick_ms);
+}
+
 // Followers whose connections have closed may take this leader for dead (docs/decisions/0041).
 void node_lease_count_followers(struct node *n)
 {
@@ -218,6 +244,7 @@ void node_lease_tick(struct node *n)
         role_resign(&n->role, "no quorum of learners");
     } else if (role_leads(&n->role) && n->lease.suspects) {
         look_at_log(n);
+        look_at_links(n);
     }
 }
 

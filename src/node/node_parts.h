@@ -95,10 +95,11 @@ struct node {
     enum { LEASED_NOT_YET, LEASED, LEASED_NO_LONGER } leased; // as node_lease_check() last found
     int64_t log_idle_ms; // how long the log has not advanced, although it has work
     struct {
-        int64_t zxid;     // the last proposal that any of them has acknowledged
-        int64_t idle_ms;  // like log_idle_ms
-        int64_t well_ms;  // since their logs last hung
-        bool are_too_few; // those with a connection are no quorum with this leader
+        int64_t zxid;          // the last proposal that any of them has acknowledged
+        int64_t idle_ms;       // like log_idle_ms
+        int64_t well_ms;       // since their logs last hung
+        bool are_too_few;      // those with a connection are no quorum with this leader
+        struct mono yields_at; // this server gives way for congested links again
     } followers;
     struct {
         int64_t polled_ms; // how long this server has polled the voters; 0: it has no need

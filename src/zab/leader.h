@@ -48,6 +48,8 @@ size_t leader_in_flight(const struct leader *l);
 // A quorum has received the proposals up to this zxid, but may not have logged them.
 int64_t leader_received(const struct leader *l);
 void leader_want_receipt(struct leader *l); // of all proposals so far; the next tick asks for it
+// Whether each quorum has a follower whose link is behind by syncLimit.
+bool leader_is_congested(const struct leader *l);
 // Under strain, a learner that is heard has more time for an ACK.
 void leader_set_strained(struct leader *l, bool is_strained);
 // The leader according to the membership activated last (at SERVE or by ACTIVATE). If that is

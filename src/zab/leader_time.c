@@ -65,6 +65,22 @@ static bool has_quorum_at(const struct leader *l, enum peer_phase phase)
     return quorum_reached(&l->quorum, &there);
 }
 
+// A PING waits behind the proposals, and for no disk. There are two in a tick.
+bool leader_is_congested(const struct leader *l)
+{
+    struct quorum_acks prompt = {0}, all = {0};
+    quorum_ack(&l->quorum, &prompt, l->s.sid);
+    quorum_ack(&l->quorum, &all, l->s.sid);
+    for (size_t i = 0; i < l->peers_n; i++) {
+        const struct peer *p = &l->peers[i];
+        quorum_ack(&l->quorum, &all, p->sid);
+        if ((p->pings - p->pongs) / 2 < (uint64_t)l->s.sync_limit) {
+            quorum_ack(&l->quorum, &prompt, p->sid);
+        }
+    }
+    return quorum_reached(&l->quorum, &all) && !quorum_reached(&l->quorum, &prompt);
+}
+
 // Java: Leader.lead's loop, the check of the quorum once per tick. With an oracle, the other of two
 // voters can come back to a leader that serves, and it is there while it is synchronised.
 static void look_for_quorum(struct leader *l)

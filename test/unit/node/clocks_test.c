@@ -21,7 +21,7 @@ enum { SLACK = 2 * NRIG_TICK_MS };
 struct follower {
     int64_t sid; // also the id of its session
     uint32_t conn;
-    bool is_mute, hangs, has_no_lease;
+    bool is_mute, hangs, lags, has_no_lease;
     int64_t proposed, acked, committed;
     struct buf rows;
     int64_t renewed; // the zxid of the response to its REVALIDATE; 0: none has come
@@ -61,7 +61,7 @@ static void answer(struct nrig *r, struct follower *f, const struct qpacket *k)
     } else if (k->type == QPACKET_REVALIDATE) {
         f->renewed = k->zxid;
         f->reads_wait = k->data.n > QPACKET_VALID_LEN && k->data.p[QPACKET_VALID_LEN];
-    } else if (k->type == QPACKET_PING) {
+    } else if (k->type == QPACKET_PING && !f->lags) {
         nrig_send(r, f->conn, QPACKET_PING, k->zxid, SLICE_LIT(""));
     } else if (k->type == QPACKET_RECEIVED && f->sid == 3) {
         nrig_send(r, f->conn, QPACKET_RECEIVED, -k->zxid, SLICE_NULL);
@@ -328,6 +328,20 @@ static void a_follower_whose_disk_hangs_stays_but_is_not_counted(void **state)
     assert_int_equal(leader_figures(w->r->n->role.leader).synced_followers, 2);
 }
 
+static void a_leader_gives_way_if_all_its_links_lag(void **state)
+{
+    struct world *w = *state;
+    int64_t sync_ms = w->r->cfg.sync_limit * NRIG_TICK_MS;
+    for (int i = 0; i < 2; i++) {
+        assert_true(role_leads(&w->r->n->role));
+        w->of[i].lags = true;
+        pass(w, sync_ms + L);
+    }
+    assert_int_equal(w->r->n->role.run, RUN_SETTLING);
+    pass(w, sync_ms);
+    assert_int_equal(w->r->n->role.run, RUN_LOOKING);
+}
+
 // The followers' disks finish one more sync than the leader's, and recover first.
 static void it_stays_if_all_disks_hang(void **state)
 {
@@ -402,6 +416,7 @@ int main(void)
         TEST(so_it_does_if_the_connection_is_reset),
         TEST(a_leader_whose_disk_hangs_hands_over),
         TEST(a_follower_whose_disk_hangs_stays_but_is_not_counted),
+        TEST(a_leader_gives_way_if_all_its_links_lag),
         TEST(it_stays_if_all_disks_hang),
         TEST(a_leader_that_was_left_in_silence_steps_down_at_once),
         TEST(a_leader_that_may_be_taken_for_dead_answers_nobody),
