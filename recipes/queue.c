@@ -179,17 +179,18 @@ static void on_put_dirs(struct kit_object *o, void *arg, enum reeve_error e)
     }
 }
 
-// Holds a put back until the parents are created. Later puts wait behind it.
+// Holds a put back until the parents are created. Later puts wait behind it. A put that was
+// sent and refused is older than those that have not been sent.
 static void hold_back(struct put *p)
 {
     struct reeve_queue *q = p->q;
     bool first = !q->held;
     struct put **end = &q->held;
-    while (*end) {
+    while (*end && (!p->made_dirs || (*end)->made_dirs)) {
         end = &(*end)->next;
     }
+    p->next = *end;
     *end = p;
-    p->next = NULL;
     enum reeve_error e = first ? queue_make_dirs(q, q->producers, on_put_dirs, NULL) : REEVE_OK;
     if (e) {
         on_put_dirs(&q->o, NULL, e);

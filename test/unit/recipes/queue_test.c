@@ -109,6 +109,31 @@ static void gives_in_order(void **state)
     }
 }
 
+// The first puts find no parent. Later ones come at any step of its creation.
+static void the_first_puts_keep_their_order(void **state)
+{
+    (void)state;
+    for (int steps = 0; steps < 12; steps++) {
+        struct crig *w = crig_new();
+        struct reeve_queue *q = queue(crig_client(w, NULL), REEVE_QUEUE_SIMPLE, NULL);
+        static const char *const items[] = {"a", "b", "c", "d", "e"};
+        struct told t = {0};
+        crig_run(w);
+        for (int i = 0; i < 5; i++) {
+            for (int n = 0; i == 4 && n < steps; n++) {
+                crig_step(w);
+            }
+            assert_int_equal(reeve_queue_put_async(q, items[i], 1, 0, on_done, &t), REEVE_OK);
+        }
+        crig_run(w);
+        for (int i = 0; i < 5; i++) {
+            take_and_finish(q, items[i]);
+        }
+        reeve_queue_free(&q);
+        crig_free(&w);
+    }
+}
+
 static void says_what_is_wrong(void **state)
 {
     (void)state;
@@ -800,6 +825,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(gives_in_order),
+        cmocka_unit_test(the_first_puts_keep_their_order),
         cmocka_unit_test(says_what_is_wrong),
         cmocka_unit_test(items_come_back),
         cmocka_unit_test(waits_in_line),
