@@ -84,6 +84,9 @@ static void vanish_leaf(struct reeve_cache *c, struct cache_node *n)
     unsee(c, n);
     done_with(c, n, n->todo);
     detach_reads(c, n);
+    if (c->one_shot) { // the end of the cache finds only the watches of nodes in its tree
+        reeve_unwatch(c->o.zk, n->path, cache_on_event, c);
+    }
     pthread_mutex_lock(&c->lock);
     cache_tree_remove(&c->tree, n);
     pthread_mutex_unlock(&c->lock);

@@ -525,6 +525,36 @@ static void fails_when_it_may_not_ask(void **state)
     crig_free(&w);
 }
 
+static void a_node_that_it_drops_keeps_no_watch(void **state)
+{
+    (void)state;
+    struct crig *w = crig_new();
+    struct reeve *zk = crig_client(w, NULL), *other = crig_client(w, NULL);
+    struct reeve_cache *c;
+    struct reeve_result r;
+    make(other, "/c", "");
+    make(other, "/c/hidden", "");
+    make(other, "/c/hidden/x", "");
+    assert_int_equal(reeve_cache_new(&c, zk, "/c", &(struct reeve_cache_options){.one_shot = true}),
+                     REEVE_OK);
+    assert_int_equal(reeve_cache_wait_ready(c, 1000), REEVE_OK);
+    struct reeve_acl acl = {REEVE_PERM_ADMIN, "world", "anyone"};
+    struct reeve_request hide = {
+        .op = REEVE_OP_SET_ACL, .path = "/c/hidden", .acl = &acl, .acl_n = 1};
+    assert_int_equal(reeve_call(other, &hide, &r), REEVE_OK);
+    reeve_result_fini(&r);
+    assert_int_equal(reeve_cache_resync(c), REEVE_OK);
+    crig_run(w);
+    assert_int_equal(reeve_cache_count(c), 1);
+    reeve_cache_free(&c);
+    crig_run(w);
+    size_t messages = crig_messages(w, zk, CRIG_TO_CLIENT);
+    set(other, "/c/hidden/x", "new");
+    crig_run(w);
+    assert_int_equal(crig_messages(w, zk, CRIG_TO_CLIENT), messages);
+    crig_free(&w);
+}
+
 static void goes_on_without_memory(void **state)
 {
     (void)state;
@@ -645,6 +675,7 @@ int main(void)
         cmocka_unit_test(tells_a_new_subtree_after_a_gap),
         cmocka_unit_test(fails_when_it_is_too_big),
         cmocka_unit_test(fails_when_it_may_not_ask),
+        cmocka_unit_test(a_node_that_it_drops_keeps_no_watch),
         cmocka_unit_test(goes_on_without_memory),
         cmocka_unit_test(follows_without_memory),
         cmocka_unit_test(waits_and_is_freed_at_any_time),
