@@ -124,7 +124,8 @@ def test_a_search_prefers_the_world_with_more_weight(project):
 
 @pytest.mark.parametrize(("words", "failed"), [("search --time 10m", 0), ("gate quick", 1)])
 def test_ctrl_c_prints_the_summary_and_blames_no_seed(project, words, failed):
-    project.simulate("[ $(wc -l <calls) -lt 3 ] || exec sleep 600")
+    # Only builtins: an interrupted child of the script would stay in the group as a zombie.
+    project.simulate("if { read a && read b && read c; } <calls; then exec sleep 600; fi")
     with project.start(words + " --jobs 1") as process:
         harness.poll_until(lambda: len(project.calls()) == 3, 60)
         os.killpg(process.pid, signal.SIGINT)
