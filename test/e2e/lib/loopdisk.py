@@ -76,6 +76,11 @@ class ThinDisk:
         subprocess.run([*self.launcher, "sh", "-c", script, "sh", self.path], check=True,
                        stdout=subprocess.DEVNULL)
 
+    def size_of(self, name):
+        """Returns None if there is no such file."""
+        path = f"/proc/{self.holder.pid}/root{self.path}/{name}"
+        return os.path.getsize(path) if os.path.exists(path) else None
+
     def fail(self):
         self.run('sync -f "$1" && ! cat /dev/zero >"$1.pool/ballast" 2>/dev/null')
 
