@@ -3,6 +3,7 @@
 
 enum {
     ASK_FIRST_MS = 250, // most roles serve by then
+    DIAL_MS = 500,      // a role that ends earlier does not show that the voters cannot dial it
     LEARNER_ASK_MS = 500,
     LEADER_ASK_MS = 1500, // also the longest round trip that is measured
     DOUBLINGS_MAX = 16
@@ -93,7 +94,8 @@ static struct probation_out tick_leader(struct probation *t, const struct member
     struct probation_role *r = &t->role;
     struct probation_out out = {0};
     uint64_t self = probation_bit(m, r->vote.leader);
-    t->stands_back = !is_quorum(m, self | f->saved[1] | (f->saved[0] & ~r->deaf));
+    t->stands_back =
+        r->age_ms > DIAL_MS && !is_quorum(m, self | f->saved[1] | (f->saved[0] & ~r->deaf));
     if (t->stands_back && r->age_ms > f->patience_min_ms &&
         has_timed_out(t, r->age_ms - PROBATION_ROUND_TRIPS * r->round_trip_ms,
                       PROBATION_LEADER_MS)) {

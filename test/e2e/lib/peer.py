@@ -503,7 +503,7 @@ class Ghost:
     def vote(link, n, sid, leader, zxid, peer_epoch):
         """Sends the answer that makes a LOOKING server elect this leader. Answers each notification
         only once, because two servers that answer every answer would never stop."""
-        if n.leader == leader:
+        if n.leader == leader or (n.leader == NOBODY and leader != sid):  # it may stand back
             vote = (leader, n.zxid, n.round, n.peer_epoch)
         elif leader == sid:
             epoch = peer_epoch if peer_epoch is not None else max(n.peer_epoch, 0) + 1

@@ -80,6 +80,16 @@ static void it_never_votes_for_an_older_log_and_waits_longer_next_time(void **st
     assert_int_equal(r->n->role.run, RUN_LEADING);
 }
 
+static void a_leader_that_was_reached_at_once_stays_a_candidate(void **state)
+{
+    struct nrig *r = *state;
+    nrig_elect(r, 1);
+    nrig_pass(r, r->n->tick_ms); // a tick may come right after the election
+    nrig_hang_up(r, join(r, 2));
+    assert_int_equal(r->n->role.run, RUN_LOOKING);
+    assert_int_equal(last_note(r, 2).leader, 1);
+}
+
 static void a_slow_link_gets_more_time(void **state)
 {
     struct nrig *r = *state;
@@ -280,6 +290,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_leader_that_nobody_reaches_votes_for_another),
         TEST(it_never_votes_for_an_older_log_and_waits_longer_next_time),
+        TEST(a_leader_that_was_reached_at_once_stays_a_candidate),
         TEST(a_slow_link_gets_more_time),
         TEST(a_voter_that_starts_late_is_no_slow_link),
         TEST(a_voter_that_receives_nothing_does_not_count),
