@@ -121,6 +121,13 @@ static bool is_outvoted(const struct kinship *k, const struct members *m)
     return !k->record.own.serves && members_is_quorum(m, voters);
 }
 
+// An empty server passes on the votes of either side.
+static bool names_foreigner(const struct kinship *k, const struct note *n)
+{
+    const struct kinship_peer *candidate = find(k, n->leader);
+    return n->state == NOTE_LOOKING && candidate && candidate->is_foreign;
+}
+
 bool kinship_hear(struct kinship *k, const struct members *m, int64_t sid, struct note *n,
                   struct slice told)
 {
@@ -145,7 +152,7 @@ bool kinship_hear(struct kinship *k, const struct members *m, int64_t sid, struc
         note_if_ahead(k, p, n);
     }
     p->is_reported &= p->is_foreign;
-    if (p->is_foreign) {
+    if (p->is_foreign || names_foreigner(k, n)) {
         n->leader = sid;
         n->zxid = n->peer_epoch = -1;
         n->config = SLICE_NULL;

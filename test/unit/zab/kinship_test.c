@@ -43,12 +43,13 @@ static struct kinship server(struct ancestry own)
 }
 
 // Returns whether the vote counts.
-static bool hear(struct kinship *k, int64_t sid, struct ancestry theirs, bool tells)
+static bool hear_for(struct kinship *k, int64_t sid, int64_t candidate, struct ancestry theirs,
+                     bool tells)
 {
     struct members *m;
     struct buf told = {0};
     struct note n = {.state = theirs.serves ? NOTE_FOLLOWING : NOTE_LOOKING,
-                     .leader = sid,
+                     .leader = candidate,
                      .zxid = theirs.end,
                      .peer_epoch = zxid_epoch(theirs.end)};
     assert_int_equal(members_parse(SLICE_LIT("server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2"), &m),
@@ -58,6 +59,11 @@ static bool hear(struct kinship *k, int64_t sid, struct ancestry theirs, bool te
     buf_fini(&told);
     members_free(&m);
     return counts && n.zxid != -1;
+}
+
+static bool hear(struct kinship *k, int64_t sid, struct ancestry theirs, bool tells)
+{
+    return hear_for(k, sid, sid, theirs, tells);
 }
 
 static bool counts(struct ancestry own, struct ancestry theirs)
@@ -161,6 +167,18 @@ static void former_members_do_not_exclude_their_survivor(void **state)
     assert_false(kinship_is_out(&k));
     k.epoch = 1002; // it has led, so Apache's servers may have its state
     assert_int_equal(kinship_on_leader(&k, 1003, SLICE_NULL, false), KINSHIP_FOLLOW);
+    kinship_fini(&k);
+}
+
+static void an_empty_server_passes_on_no_foreign_vote(void **state)
+{
+    (void)state;
+    struct kinship k = server(with(empty, 1, 100, 5, 5));
+    assert_false(hear(&k, 2, with(empty, 1, 900, 9, 9), true));
+    assert_false(hear_for(&k, 3, 2, empty, true));
+    assert_true(hear_for(&k, 3, 1, empty, true));
+    assert_true(hear(&k, 2, empty, true));
+    assert_true(hear_for(&k, 3, 2, empty, true));
     kinship_fini(&k);
 }
 
@@ -274,6 +292,7 @@ int main(void)
         cmocka_unit_test(other_histories_are_noticed),
         cmocka_unit_test(data_without_an_id_is_known_by_its_age),
         cmocka_unit_test(former_members_do_not_exclude_their_survivor),
+        cmocka_unit_test(an_empty_server_passes_on_no_foreign_vote),
         cmocka_unit_test(only_a_quorum_excludes),
         cmocka_unit_test(a_leader_that_lacks_commits_is_refused),
         cmocka_unit_test(a_recovery_ends_only_the_history_before_it),
