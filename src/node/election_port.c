@@ -153,6 +153,20 @@ static bool deliver_poll(struct election_port *e, int64_t sid, struct slice byte
     return true;
 }
 
+// An observer for which this server is no voter answers each notification, and sends no others.
+// This server answers each one of an observer, too, so the two would never stop.
+static bool only_answers(const struct election_port *e, const struct member *m,
+                         const struct note *note)
+{
+    struct members *theirs;
+    if (!m || !m->observer || !note->config.p || members_parse(note->config, &theirs)) {
+        return false;
+    }
+    bool does = !members_is_voter(theirs, e->s.fle.sid);
+    members_free(&theirs);
+    return does;
+}
+
 // The vote of a server that cannot prove its host does not count. Otherwise it could be elected,
 // and no other server would follow it.
 static void deliver(struct election_port *e, uint32_t conn, int64_t sid, struct slice bytes)
@@ -171,7 +185,11 @@ static void deliver(struct election_port *e, uint32_t conn, int64_t sid, struct 
                  sid, err_text(err));
         return;
     }
+    bool is_echo = fle_state(e->fle) == NOTE_LEADING && only_answers(e, m, &note);
     if (e->s.kin && !kinship_hear(e->s.kin, e->members, sid, &note, note_rest(bytes, &note))) {
+        return;
+    }
+    if (is_echo) {
         return;
     }
     if (note.state == NOTE_LOOKING && note.zxid != -1) { // Apache's servers answer no poll
@@ -377,6 +395,11 @@ void election_port_ask(struct election_port *e, uint64_t voters)
 {
     e->answered &= ~voters;
     ask(e, voters, false);
+}
+
+void election_port_ask_member(struct election_port *e, int64_t sid)
+{
+    step_fle(e, (struct fle_event){.type = FLE_ASK, .ask = {sid, false}});
 }
 
 bool election_port_has_answered(const struct election_port *e, int64_t sid)

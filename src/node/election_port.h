@@ -55,6 +55,7 @@ void election_port_name_successor(struct election_port *e, const struct fle_vote
 // Sends a question to these voters (probation_bit), which also replaces dead connections.
 void election_port_ask(struct election_port *e, uint64_t voters);
 bool election_port_has_answered(const struct election_port *e, int64_t sid); // since then
+void election_port_ask_member(struct election_port *e, int64_t sid);         // also an observer
 // Once per tick until the role serves. Returns why the role must end, or NULL.
 const char *election_port_tick_probation(struct election_port *e,
                                          const struct probation_facts *facts);

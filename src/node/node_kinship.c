@@ -116,20 +116,20 @@ static void withdraw(struct node *n)
 }
 
 // A survivor that was recovered alone dials nobody, so its former ensemble must ask it.
-static void ask_absent_voters(struct node *n)
+// The survivor may have been an observer.
+static void ask_absent_members(struct node *n)
 {
     const struct members *m = n->membership.committed;
-    uint64_t absent = 0;
-    for (size_t i = 0; role_leads(&n->role) && i < m->voters_n; i++) {
-        int64_t sid = m->voters[i];
-        absent |= (uint64_t)(sid != n->membership.sid && !peers_of_sid(&n->quorum_port.peers, sid))
-                  << i;
+    bool is_due = n->kin.absent_ms + n->tick_ms >= ASK_MS, misses = false;
+    for (size_t i = 0; role_leads(&n->role) && i < m->n; i++) {
+        int64_t sid = m->servers[i].sid;
+        bool is_absent = sid != n->membership.sid && !peers_of_sid(&n->quorum_port.peers, sid);
+        if (is_absent && is_due) {
+            election_port_ask_member(n->election_port, sid);
+        }
+        misses |= is_absent;
     }
-    n->kin.absent_ms = absent ? n->kin.absent_ms + n->tick_ms : 0;
-    if (n->kin.absent_ms >= ASK_MS) {
-        n->kin.absent_ms = 0;
-        election_port_ask(n->election_port, absent);
-    }
+    n->kin.absent_ms = misses && !is_due ? n->kin.absent_ms + n->tick_ms : 0;
 }
 
 // A new epoch is saved at once, before a snapshot hides its first transaction from the next start.
@@ -170,7 +170,7 @@ void node_kinship_turn(struct node *n)
         kinship_on_served(k, own->serves ? n->tick_ms : 0,
                           (n->cfg->sync_limit + 2) * n->cfg->tick_ms);
         say_foreigners(n);
-        ask_absent_voters(n);
+        ask_absent_members(n);
     }
     node_kinship_save(n);
 }

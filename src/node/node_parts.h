@@ -133,7 +133,7 @@ struct node {
     struct {
         bool was_excluded;
         int64_t saved_epoch;
-        int64_t absent_ms; // for which the leader has missed a voter without asking it
+        int64_t absent_ms; // for which the leader has missed a member without asking it
         bool is_saved;     // for the last time before the stop
         struct mono tick, save_at, say_at;
     } kin;

@@ -71,6 +71,15 @@ static bool has_forked(const struct ancestry *a, const struct ancestry *b)
            went_on_without(b, a);
 }
 
+static bool knows_survivor(const struct kinship *k)
+{
+    bool does = false;
+    for (size_t i = 0; i < k->peers_n; i++) {
+        does |= k->peers[i].is_survivor;
+    }
+    return does;
+}
+
 static bool is_foreign(const struct kinship *k, int64_t sid, const struct note *n,
                        const struct ancestry *theirs)
 {
@@ -83,8 +92,8 @@ static bool is_foreign(const struct kinship *k, int64_t sid, const struct note *
     if (has_forked(own, theirs)) {
         return true;
     }
-    if (!looks) {
-        return k->record.is_excluded && ancestry_lacks(theirs, own);
+    if (!looks) { // other former members may serve on, because they have not met the survivor
+        return k->record.is_excluded && (ancestry_lacks(theirs, own) || knows_survivor(k));
     }
     bool would_win = n->leader == sid && n->peer_epoch > k->epoch;
     return (would_win && ancestry_lacks(theirs, own)) || ancestry_predates(theirs, own) ||
@@ -145,10 +154,11 @@ bool kinship_hear(struct kinship *k, const struct members *m, int64_t sid, struc
         // Empty servers were only faster than the one with the restored or recovered state.
         p->epoch = !own->n && !own->is_partial && ancestry_ends_with_root(&theirs) ? 0 : p->epoch;
         bool is_superseded = p != &stranger && n->zxid != -1 && ancestry_supersedes(&theirs, own);
+        p->is_survivor = is_superseded;
         k->record.is_excluded |= is_superseded || is_outvoted(k, m);
     } else {
         p->is_foreign = is_banned(k, sid, n);
-        p->serves = false;
+        p->serves = p->is_survivor = false;
         note_if_ahead(k, p, n);
     }
     p->is_reported &= p->is_foreign;

@@ -22,6 +22,7 @@ struct kinship_peer {
     int64_t epoch; // its currentEpoch is not later than this
     bool is_foreign;
     bool serves;        // a history that no recovery has ended
+    bool is_survivor;   // it was recovered from the history of this server
     bool is_reported;   // the log has said that it is foreign
     int64_t ahead_zxid; // it has no ancestry, and this zxid of a later epoch than the one served
     int64_t ahead_ms;   // how long this server has served since then

@@ -212,6 +212,22 @@ static void a_forgotten_connection_is_replaced_unless_it_answers(void **state)
     assert_null(fake_net_dial(&r->f->net, NRIG_ELECTION + 2));
 }
 
+static void a_leader_asks_an_absent_observer_and_answers_no_answer(void **state)
+{
+    teardown(state);
+    struct nrig *r = *state = nrig_new(1, 3, 1, "syncLimit=500\nsuspicionTimeout=0\n");
+    nrig_lead(r, 2);
+    nrig_vote_conn(r, 4);
+    nrig_pass(r, 11000);
+    struct note n = last_note(r, 4);
+    assert_true(fle_is_question(&n));
+    struct slice without_leader = SLICE_LIT("server.2=h2:1:2\nserver.4=h4:1:2:observer");
+    nrig_note(r, 4, (struct note){.config = without_leader});
+    assert_false(nrig_next_note(r, 4, &n));
+    nrig_note(r, 4, (struct note){0});
+    assert_int_equal(last_note(r, 4).state, NOTE_LEADING);
+}
+
 static void an_observer_avoids_the_former_leader_and_leaves_a_silent_master(void **state)
 {
     teardown(state);
@@ -300,6 +316,7 @@ int main(void)
         TEST(a_follower_stops_dialing_a_leader_that_has_given_up),
         TEST(a_close_before_the_first_byte_is_a_refusal),
         TEST(a_forgotten_connection_is_replaced_unless_it_answers),
+        TEST(a_leader_asks_an_absent_observer_and_answers_no_answer),
         TEST(an_observer_avoids_the_former_leader_and_leaves_a_silent_master),
         TEST(a_follower_is_ready_while_it_is_dialed),
         TEST(a_follower_dials_both_ports_of_another),

@@ -182,6 +182,19 @@ static void an_empty_server_passes_on_no_foreign_vote(void **state)
     kinship_fini(&k);
 }
 
+static void who_has_met_the_survivor_follows_no_former_member(void **state)
+{
+    (void)state;
+    struct ancestry former = with(empty, 1, 100, 5, 5);
+    struct kinship k = server(former);
+    assert_false(hear(&k, 2, root(former, 1001), true));
+    former.serves = true;
+    assert_false(hear(&k, 3, former, true));
+    assert_true(hear(&k, 2, empty, true));
+    assert_true(hear(&k, 3, former, true));
+    kinship_fini(&k);
+}
+
 static void only_a_quorum_excludes(void **state)
 {
     (void)state;
@@ -293,6 +306,7 @@ int main(void)
         cmocka_unit_test(data_without_an_id_is_known_by_its_age),
         cmocka_unit_test(former_members_do_not_exclude_their_survivor),
         cmocka_unit_test(an_empty_server_passes_on_no_foreign_vote),
+        cmocka_unit_test(who_has_met_the_survivor_follows_no_former_member),
         cmocka_unit_test(only_a_quorum_excludes),
         cmocka_unit_test(a_leader_that_lacks_commits_is_refused),
         cmocka_unit_test(a_recovery_ends_only_the_history_before_it),

@@ -199,6 +199,20 @@ def test_a_lost_majority_that_serves_already_finds_the_survivor(make_ensemble):
 
 
 @pytest.mark.long
+def test_a_lost_majority_finds_a_survivor_that_was_an_observer(make_ensemble):
+    e = make_ensemble("RRRRo", config=QUICK).start()
+    *lost, survivor = e
+    write(e, "/kept")
+    e.kill()
+    run("recover", "--execute", survivor.cfg_path)
+    start(e, [survivor, *lost])
+    harness.poll_until(lambda: sum(Path(m.version_dir, "excluded").exists() for m in lost) >= 2,
+                       40, e.words)
+    ensemble.wait_for(lambda: not any(m.mode() for m in lost))
+    assert "/kept" in write(e, "/new", [survivor])
+
+
+@pytest.mark.long
 def test_an_old_member_with_nothing_but_a_snapshot_stays_out(make_ensemble):
     e = make_ensemble("RRR", config={**QUICK, "snapCount": 20}).start()
     *rebuilt, old = e
