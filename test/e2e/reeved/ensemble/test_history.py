@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Members with another history stay out, and `reeve recover` (docs/decisions/0051)."""
 import shutil
+import urllib.request
 from pathlib import Path
 
 import ensemble
@@ -196,6 +197,29 @@ def test_a_lost_majority_that_serves_already_finds_the_survivor(make_ensemble):
     for m in lost:
         wait_out(e, m)
     assert "/lost" not in write(e, "/new", [survivor])
+
+
+def test_the_metrics_of_the_alerts_name_an_old_member(make_ensemble):
+    def metrics():
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=30) as response:
+            return dict(line.split() for line in response.read().decode().splitlines()
+                        if line.startswith("reeve_history_"))
+
+    port = harness.free_port()
+    provider = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider"
+    e = make_ensemble("RRR", config=QUICK, per_member={3: {
+        "metricsProvider.className": provider, "metricsProvider.httpPort": port}}).start()
+    *rebuilt, old = e
+    write(e, "/old")
+    assert set(metrics().values()) == {"0.0"}
+    e.stop()
+    for m in rebuilt:
+        m.wipe()
+    start(e, rebuilt)
+    write(e, "/new", rebuilt)
+    old.start()
+    wait_out(e, old)
+    assert metrics() == {"reeve_history_excluded": "1.0", "reeve_history_foreign_members": "2.0"}
 
 
 @pytest.mark.long
