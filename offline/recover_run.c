@@ -203,7 +203,8 @@ static void tell_next(struct run *r)
         }
     }
     buf_fmt(b, "next: start this server, and then %s\n",
-            r->server.node_dir ? "the other nodes; move reeve-quorum away on each controller first"
+            r->server.node_dir
+                ? "the other nodes; first move reeve-quorum away on their controllers"
             : r->q->keep_members ? "the others with an empty version-2"
                                  : "add members with an empty version-2, one at a time");
 }

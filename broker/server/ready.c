@@ -88,6 +88,9 @@ static const char *find_unfinished_start(const struct kbroker *b)
         kcoordinator_is_loading(&c->shares)) {
         return "this broker is loading groups or transactions";
     }
+    if (b->handlers.quorum && b->handlers.quorum->is_excluded) {
+        return "the other controllers have another history; see this node's log";
+    }
     // With zookeeper.connect, the controllers may wait for `reeve-broker move`.
     if (b->handlers.quorum && b->set->is_controller && !*b->set->zookeeper_connect &&
         b->handlers.quorum->leader < 0) {

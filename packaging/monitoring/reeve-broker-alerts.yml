@@ -53,6 +53,12 @@ groups:
         annotations:
           summary: A voter of {{ $labels.job }} does not follow the leader
           description: "`reeve kafka status` names it. Stop no other controller until it is back."
+      - alert: ReeveControllerHasAnotherHistory
+        expr: reeve_broker_quorum_excluded > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} stays out, because {{ $labels.job }} has another history"
+          description: If the cluster's metadata are right, stop that node, move its reeve-quorum away and start it.
       - alert: ReeveQuorumElectsOften
         expr: max by (job) (changes(reeve_broker_quorum_epoch[15m])) > 5
         labels: {severity: warning}

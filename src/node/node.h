@@ -50,8 +50,9 @@ struct node_view {
     bool leading;
     int64_t epoch; // current; 0 when standalone
     int64_t accepted_epoch;
-    int64_t leader; // of a member that serves
-    bool is_blank;  // it has lost its data, and has no vote
+    int64_t leader;   // of a member that serves
+    bool is_blank;    // it has lost its data, and has no vote
+    bool is_excluded; // the ensemble has another history
 };
 struct node_view node_view(const struct node *n);
 

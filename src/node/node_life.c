@@ -485,5 +485,6 @@ struct node_view node_view(const struct node *n)
                               .epoch = e.current,
                               .accepted_epoch = e.accepted,
                               .leader = n->membership.leader,
-                              .is_blank = disk_is_blank(n->storage.disk)};
+                              .is_blank = disk_is_blank(n->storage.disk),
+                              .is_excluded = kinship_is_out(&n->storage.kin)};
 }

@@ -107,11 +107,39 @@ static struct kfounding found(const struct kreport *own, const struct kvoters *f
     return (struct kfounding){.step = KFOUNDING_BEGIN, .voters = *first};
 }
 
+// Restored data must not take the voters of a quorum that may never serve again, because no voter
+// of another history would elect them. Returns whether that quorum is such a one. *obstacle: a node
+// that may have its data; NULL: no node has any.
+static bool is_stranded(const struct kvoters *voters, const struct kreport *reports, size_t n,
+                        const struct kreport **obstacle)
+{
+    const struct kreport *silent = NULL, *member = NULL;
+    size_t with_data = 0;
+    for (const struct kreport *r = reports; r < reports + n; r++) {
+        bool is_member = r->standing == KSTANDING_MEMBER && !r->is_blank;
+        bool is_voter = kvoters_have(voters, r->id);
+        if (is_member && r->serves) {
+            return false;
+        }
+        with_data += is_voter && (is_member || r->standing == KSTANDING_HOLDER);
+        silent = is_voter && r->standing == KSTANDING_UNKNOWN ? r : silent;
+        member = is_member ? r : member;
+    }
+    *obstacle = silent ? silent : member;
+    return with_data < voters->n;
+}
+
 struct kfounding kfounding_decide(int32_t self, const struct kvoters *first,
                                   const struct kreport *reports, size_t n)
 {
     const struct kreport *own = report_of(reports, n, self), *member = newest_member(reports, n);
-    if (member) {
+    const struct kreport *obstacle;
+    if (member && own->standing == KSTANDING_HOLDER &&
+        is_stranded(&member->voters, reports, n, &obstacle)) {
+        if (obstacle) {
+            return wait_for(obstacle);
+        }
+    } else if (member) {
         enum kfounding_step step = own->standing != KSTANDING_HOLDER     ? KFOUNDING_JOIN
                                    : kvoters_have(&member->voters, self) ? KFOUNDING_RESUME
                                                                          : KFOUNDING_REFUSE;

@@ -55,6 +55,7 @@ struct kreport {
     int64_t kraft_committed; // an offset that its broker knows to be committed
     bool has_newer_folders;  // than the log of the node that has this report
     bool serves;             // a member that takes the sessions of brokers
+    bool is_blank;           // a member that has not fetched the metadata yet
     bool disowns;            // such a member, whose import does not expect this node's partitions
     bool is_awaited;         // a takeover waits until it runs reeve-broker
 };

@@ -20,6 +20,7 @@ struct hello_status khello_status(struct kquorum *q, struct arena *mem)
                              .founding_id = slice_str(q->nodes.founding_id),
                              .standing = (int8_t)kquorum_standing(q),
                              .wants_vote = asks_for_vote && !m->was_voter,
+                             .is_blank = m->view.is_blank,
                              .leader_id =
                                  kmember_offers(m, KCHANNEL_SESSION) ? (int32_t)m->view.leader : -1,
                              .epoch = (int32_t)m->view.epoch,

@@ -21,6 +21,9 @@ static const char *why_not_ready(void *quorum)
     if (q->has_failed) {
         return "this controller has failed; see its log";
     }
+    if (q->port.is_excluded) {
+        return "the other controllers have another history; see this controller's log";
+    }
     if (q->port.is_unreachable) {
         return "no other voter can connect to this controller";
     }

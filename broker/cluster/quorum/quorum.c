@@ -344,6 +344,7 @@ static void publish(struct kquorum *q)
     q->port.voters = (int32_t)m->voters.n;
     q->port.live_voters = count_live_voters(q);
     q->port.is_unreachable = m->view.serving && node_is_unreachable(m->node);
+    q->port.is_excluded = m->view.is_excluded;
     q->port.has_vote = m->view.serving && kvoters_have(&m->voters, q->id);
 }
 

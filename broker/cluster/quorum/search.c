@@ -253,11 +253,18 @@ static void explain(struct kquorum *q, const struct kseed *seed, const struct kr
                  "controller.quorum.voters",
                  seed->at->host);
     } else if (seed || (n && obstacle->standing == KSTANDING_UNKNOWN)) {
-        log_warn(&q->log,
-                 "waiting for the controller at %.*s:%u. This node has no metadata. It joins a "
-                 "running cluster, or founds a new one when all first voters run",
+        log_warn(&q->log, "waiting for the controller at %.*s:%u. %s",
                  SLICE_ARG(seed ? slice_str(seed->at->host) : at.host),
-                 seed ? seed->at->port : at.port);
+                 seed ? seed->at->port : at.port,
+                 kquorum_standing(q) == KSTANDING_HOLDER
+                     ? "The metadata of this node are used when all first voters run"
+                     : "This node has no metadata. It joins a running cluster, or founds a new one "
+                       "when all first voters run");
+    } else if (n && obstacle->standing == KSTANDING_MEMBER) {
+        log_warn(&q->log,
+                 "the restored metadata are not used, because node %d still has the former ones; "
+                 "stop it, move its reeve-quorum away, and start it",
+                 obstacle->id);
     } else if (n && obstacle->standing == KSTANDING_LOST) {
         log_warn(&q->log,
                  "no cluster is founded, because node %d has belonged to one, whose metadata no "
@@ -332,6 +339,9 @@ static void explain_no_leader(struct kquorum *q)
                  q->set->voters_n ? "controller.quorum.voters"
                                   : "controller.quorum.bootstrap.servers");
         return;
+    }
+    if (m->view.is_excluded) {
+        return; // the member logs why it stays out
     }
     struct buf needs = {0};
     buf_fmt(&needs, "%zu of the %zu voters must run with their data and reach each other",

@@ -101,6 +101,7 @@ const char *khello_take(struct kquorum *q, const struct hello_status *s, struct 
                              .kraft_end = {s->kraft_offset, s->kraft_epoch},
                              .kraft_committed = s->kraft_committed,
                              .serves = s->leader_id >= 0,
+                             .is_blank = s->is_blank,
                              .disowns = s->kraft_disowns};
     for (int32_t i = 0; i < s->voters_n; i++) {
         kvoters_add(&report.voters, s->voters[i]);

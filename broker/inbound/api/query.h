@@ -28,6 +28,7 @@ struct kquorum_port {
     _Atomic int32_t live_voters; // that lead or have caught up; 0: this node does not lead
     _Atomic bool has_vote;
     _Atomic bool is_unreachable; // no other voter has been able to dial this one
+    _Atomic bool is_excluded;    // the other controllers have another history
     // For metrics, too: the node's own struct kauth_counts on that loop.
     _Atomic uint64_t failed_logins, failed_fetches;
     _Atomic int64_t keys_fetched_ns;

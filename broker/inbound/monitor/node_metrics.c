@@ -27,6 +27,8 @@ void knode_put_quorum(struct prom *p, const struct kquorum_port *q, bool is_cut_
     prom_gauge(p, "reeve_broker_quorum_voters", "voters, whether they run or not", q->voters);
     prom_gauge(p, "reeve_broker_quorum_has_vote",
                "1 if this node is a voter that leads, or follows the leader", q->has_vote);
+    prom_gauge(p, "reeve_broker_quorum_excluded",
+               "1 if this node stays out, because the quorum has another history", q->is_excluded);
     if (live_voters) {
         prom_gauge(p, "reeve_broker_quorum_live_voters",
                    "the leader, and the voters that have caught up with it", live_voters);

@@ -135,6 +135,21 @@ tests:
               summary: A voter of k does not follow the leader
               description: "`reeve kafka status` names it. Stop no other controller until it is back."
 
+  - name: a controller returns from before a restore
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_quorum_excluded{job="k",instance="a"}'
+        values: 0x4 1x4
+    alert_rule_test:
+      - {eval_time: 3m, alertname: ReeveControllerHasAnotherHistory}
+      - eval_time: 6m
+        alertname: ReeveControllerHasAnotherHistory
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, severity: critical}
+            exp_annotations:
+              summary: a stays out, because k has another history
+              description: If the cluster's metadata are right, stop that node, move its reeve-quorum away and start it.
+
   - name: a rolling restart is fine, but an election each minute is not
     interval: 1m
     input_series:

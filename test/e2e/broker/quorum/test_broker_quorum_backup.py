@@ -12,8 +12,9 @@ import timeouts
 from brokers import BIN
 from cluster import QUICK, Cluster
 from coordinators import new_producer_id
-from harness import poll_until
+from harness import free_port, poll_until
 from kcat_steps import check_records, produce, wait_in_sync
+from metrics_port import get, readiness
 
 OF_ZOOKEEPER = re.compile(r"(?i)zookeeper|znode|coordination|:2181\b")
 OF_DELAYS = re.compile("has been silent for|have had no leader for|no controller has been ready for"
@@ -142,8 +143,30 @@ def test_a_controller_from_before_a_restore_stays_out(tmp_path):
         old.stop()
         shutil.rmtree(quorum_dir(old))
         (tmp_path / "old").rename(quorum_dir(old))
+        old.properties["metrics.listener"] = metrics = f"http://127.0.0.1:{free_port()}"
         old.launch().wait_logged("this server stays out")
+        poll_until(lambda: "another history" in readiness(old)[1], 10, old.log)
+        assert "\nreeve_broker_quorum_excluded 1.0\n" in get(metrics, "/metrics")[1]
         produce(broker, "later", "2")
+
+
+@pytest.mark.long
+def test_a_restore_waits_for_a_controller_that_was_not_emptied(tmp_path):
+    with Cluster(tmp_path, ["controller"] * 3 + ["broker"]) as c:
+        first, second, old, broker = c.start().nodes
+        produce(broker, "t", "1")
+        reeve("backup", c.leader().file, tmp_path / "backup")
+        c.kill()
+        reeve("restore", "--replace", tmp_path / "backup", first.file)
+        shutil.rmtree(quorum_dir(second))
+        for node in first, second, old:
+            node.launch()
+        first.wait_logged(f"node {old.id} still has the former ones")
+        old.stop()
+        shutil.rmtree(quorum_dir(old))
+        c.start([old, broker])
+        poll_until(lambda: first.quorum()[2] == [1, 2, 3], 10, c.logs)
+        check_records(broker, ["1"])
 
 
 def test_an_election_is_no_reason_for_warnings(tmp_path):

@@ -135,6 +135,22 @@ static void the_newest_membership_counts(void **state)
     assert_int_equal(decide(0).step, KFOUNDING_REFUSE);
 }
 
+static void restored_data_wait_for_a_quorum_that_cannot_serve(void **state)
+{
+    (void)state;
+    report("HMM");
+    reports[1].serves = reports[2].serves = false;
+    assert_int_equal(decide(0).voters.n, 3); // all voters have data, as after several restores
+    reports[1].is_blank = true;
+    assert_int_equal(decide(0).step, KFOUNDING_WAIT);
+    assert_ptr_equal(decide(0).obstacle, &reports[2]);
+    reports[2].standing = KSTANDING_UNKNOWN;
+    assert_ptr_equal(decide(0).obstacle, &reports[2]);
+    reports[2].standing = KSTANDING_LOST;
+    assert_int_equal(decide(0).step, KFOUNDING_RESUME);
+    assert_int_equal(decide(0).voters.n, 1);
+}
+
 // ---- a takeover
 
 // Node i has the standing of letter i, and a log that ends at offset i of `ends`, or has none. The
@@ -271,6 +287,7 @@ int main(void)
         cmocka_unit_test(founders_must_agree_on_the_first_voters),
         cmocka_unit_test(only_a_known_first_voter_founds),
         cmocka_unit_test(the_newest_membership_counts),
+        cmocka_unit_test(restored_data_wait_for_a_quorum_that_cannot_serve),
         cmocka_unit_test(node_0_takes_over_by_the_reports),
         cmocka_unit_test(a_later_epoch_beats_a_longer_log),
         cmocka_unit_test(a_committed_offset_beats_a_shorter_log_of_any_epoch),
