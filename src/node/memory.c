@@ -148,6 +148,9 @@ void memory_on_probe(struct memory *m, int64_t tree_bytes, int64_t left, struct 
     } else if (m->left_mark == INT64_MAX) {
         m->left_mark = left;
     } else if (has_grown && left < m->left_mark - step(m)) {
+        if (m->is_compacting && left >= reserve / 2) {
+            return; // the growth may only be ahead of the compaction
+        }
         int64_t limit = left < reserve / 4 ? 0 : tree_bytes;
         m->tree_limit = greater(lesser(limit, m->tree_limit), m->tree_share / 4);
         m->uncounted = greater(0, m->s.total - reserve - tree_bytes - m->watch_peak);

@@ -53,6 +53,7 @@ struct memory {
     int64_t tree_low;  // the least size of the tree since it last grew by a step
     int64_t left_mark; // what was left when the shortage began, or last lowered the limit
     struct mono next_probe, next_compaction;
+    bool is_compacting; // the memory of deleted nodes is being given back
 
     struct memory_peer *peers; // in this role
     size_t peers_n, peers_cap;

@@ -232,11 +232,12 @@ void node_memory_turn(struct node *n)
 {
     struct memory *m = &n->memory;
     int64_t bytes = bytes_of_tree(n);
-    if (n->env->now.ns >= m->next_compaction.ns) {
+    bool probes = n->env->ops->memory_left && memory_wants_probe(m, bytes, n->env->now);
+    if (probes || n->env->now.ns >= m->next_compaction.ns) {
         m->next_compaction = mono_add_ms(n->env->now, COMPACT_MS);
-        tree_compact(n->storage.tree);
+        m->is_compacting = tree_compact(n->storage.tree);
     }
-    if (n->env->ops->memory_left && memory_wants_probe(m, bytes, n->env->now)) {
+    if (probes) {
         int64_t left = n->env->ops->memory_left(n->env) - tree_closing_bytes(n->storage.tree);
         memory_on_probe(m, bytes, left, n->env->now);
         node_memory_share(n);

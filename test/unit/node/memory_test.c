@@ -314,6 +314,18 @@ static void a_tree_stops_when_it_takes_from_the_reserve(void **state)
     memory_fini(&m);
 }
 
+static void growth_that_is_ahead_of_a_compaction_does_not_stop_the_tree(void **state)
+{
+    (void)state;
+    struct memory m;
+    memory_init(&m, &(struct memory_settings){.total = 1024 * MB});
+    assert_int_equal(probe(&m, 500, 190), 768);
+    m.is_compacting = true;
+    assert_int_equal(probe(&m, 510, 180), 768);
+    assert_int_equal(probe(&m, 600, 90), 600); // half of the reserve is gone
+    memory_fini(&m);
+}
+
 static void the_shares_never_add_up_to_more_than_the_memory(void **state)
 {
     (void)state;
@@ -361,6 +373,7 @@ int main(void)
         cmocka_unit_test(a_voter_takes_no_tree_that_would_end_it),
         cmocka_unit_test(an_observer_stays_if_the_voters_have_the_same_limit),
         cmocka_unit_test(a_tree_stops_when_it_takes_from_the_reserve),
+        cmocka_unit_test(growth_that_is_ahead_of_a_compaction_does_not_stop_the_tree),
         cmocka_unit_test(the_shares_never_add_up_to_more_than_the_memory),
         cmocka_unit_test(a_set_limit_and_a_broker_ignore_the_process),
     };
