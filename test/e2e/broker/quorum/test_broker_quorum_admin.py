@@ -161,7 +161,7 @@ def test_nodes_without_a_majority_say_so_and_stop(tmp_path):
         for node in addresses:
             assert describe(node.port)["leader_id"] == leader
             assert metrics(node) == {"leader": leader, "epoch": epoch, "voters": 2,
-                                     "has_vote": node is combined}
+                                     "has_vote": node is combined, "excluded": 0}
         controller.kill()
         poll_until(lambda: [metrics(n)["leader"] for n in addresses] == [-1, -1], 30, c.logs)
         response = ask(combined.controller_port, "describe_cluster", 1, endpoint_type=2)
