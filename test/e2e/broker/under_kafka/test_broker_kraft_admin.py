@@ -282,4 +282,4 @@ def test_the_metrics_show_kafkas_quorum(c):
     found = re.findall(r"(?m)^reeve_broker_((?:quorum|kafka)_\w+) (.*)", page)
     assert {name: float(value) for name, value in found} == {
         "kafka_controls": 1, "quorum_leader": c.kafka.id, "quorum_voters": 1, "quorum_has_vote": 0,
-        "quorum_epoch": c.shell.json("quorum", "list")["epoch"]}
+        "quorum_excluded": 0, "quorum_epoch": c.shell.json("quorum", "list")["epoch"]}
