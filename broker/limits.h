@@ -189,6 +189,10 @@ enum {
     KLIMIT_SHARE_STATE_BATCHES = 36000,
     // Of those states, each about 300 bytes and 24 for each range. New ones get half of it.
     KLIMIT_SHARE_STATE_BYTES = 256 << 20,
+    // Losses of records that a log directory keeps for its operator. Further ones are only logged.
+    KLIMIT_LOSSES = 32768,
+    // What an unclean election has set aside is deleted after this time at the latest.
+    KLIMIT_UNCLEAN_COPY_MS = 7 * 24 * 60 * 60 * 1000,
     // Links to other clusters, and the settings of the client of one, with its certificates.
     KLIMIT_LINKS = 16,
     KLIMIT_LINK_CLIENT_BYTES = 256 << 10,

@@ -108,7 +108,9 @@ static void plant_in_work(struct world *w, enum kstore_task_op op, struct kwork 
         work->append.txn.version = 0;
         work->append.txn.producer_epoch--;
     } else if (w->opt.plant == PLANT_DEEP_CUT && op == KSTORE_TRUNCATE) {
-        work->truncate = kreplica_of(work)->log.state.start;
+        work->removal.reason = KREMOVAL_REBASED; // with a false proof
+        work->removal.offset = kreplica_of(work)->log.state.start;
+        work->removal.bound = INT64_MAX;
     } else if (w->opt.plant == PLANT_OTHER_BATCH && op == KSTORE_FOLLOW) {
         change_batch(work->follow.batches);
     } else if (w->opt.plant == PLANT_OTHER_MIRROR && op == KSTORE_MIRROR) {

@@ -267,18 +267,30 @@ bool kctl_all_have_reported(const struct kctl *c, const struct kctl_partition *p
     return true;
 }
 
+bool kctl_awaits_running(const struct kctl *c, const struct kctl_partition *p,
+                         const struct klist *of)
+{
+    for (int32_t i = 0; i < klist_n(of); i++) {
+        if (!log_of(c, p, of->id[i]) && will_report(c, p, of->id[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 // A replica outside of the ISR is awaited, too: it may have left it after the last sync of the
 // others.
 bool kctl_awaits_reports(const struct kctl *c, const struct kctl_partition *p,
                          const struct klist *of)
 {
+    if (kctl_awaits_running(c, p, of)) {
+        return true;
+    }
     bool is_patient = true, lacks_one = false;
     for (int32_t i = 0; i < klist_n(of); i++) {
         int32_t id = of->id[i];
         if (log_of(c, p, id)) {
             is_patient &= kctl_find_broker(c, id)->waits || !may_be_complete(p, id);
-        } else if (will_report(c, p, id)) {
-            return true;
         } else if (c->all_report || klist_has(p->state.isr, id)) {
             lacks_one |= !klist_has(p->offline, id);
         }

@@ -186,12 +186,17 @@ static int32_t choose_after_crash(const struct kctl *c, const struct kctl_topic 
                                   const struct kctl_partition *p, const struct klist *all,
                                   const struct klist *crashed)
 {
-    bool compares = !t->unclean && kctl_can_compare(c, p, all);
+    bool compares = kctl_can_compare(c, p, all);
     if (compares && !kctl_awaits_reports(c, p, all)) {
         return kctl_best_log(c, p, all);
     }
-    if (compares && !p->unclean) {
+    // A topic with unclean elections waits only for the replicas that run, which report at once.
+    if (compares && !p->unclean && (!t->unclean || kctl_awaits_running(c, p, all))) {
         return -1;
+    }
+    int32_t best = compares && t->unclean ? kctl_best_log(c, p, all) : -1;
+    if (best >= 0) {
+        return best;
     }
     bool stays = !p->prefer && klist_has(crashed, p->state.leader);
     int32_t id = stays ? p->state.leader : first_of(all, crashed);

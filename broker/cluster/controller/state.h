@@ -196,6 +196,9 @@ bool kctl_can_compare(const struct kctl *c, const struct kctl_partition *p, cons
 // Whether the election after a crash of the ISR must wait for more reports.
 bool kctl_awaits_reports(const struct kctl *c, const struct kctl_partition *p,
                          const struct klist *of);
+// The same, but only for the replicas that run and answer.
+bool kctl_awaits_running(const struct kctl *c, const struct kctl_partition *p,
+                         const struct klist *of);
 bool kctl_all_have_reported(const struct kctl *c, const struct kctl_partition *p,
                             const struct klist *of, bool only_running);
 // The candidate with the best log; -1: no candidate has reported.

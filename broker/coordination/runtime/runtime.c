@@ -100,7 +100,8 @@ static void prune(struct kcoordinator *c, const struct kaction *action)
                                        action->prune.partition, -1, &error);
     if (p && action->prune.before > p->log.state.start) {
         struct pruning *x = mem_alloc(sizeof(*x));
-        x->work = (struct kwork){.log = &p->log, .delete_before = action->prune.before};
+        x->work = (struct kwork){
+            .log = &p->log, .removal = kreplica_removal(p, KREMOVAL_PRUNED, action->prune.before)};
         x->task = (struct kstore_task){.op = KSTORE_DELETE_RECORDS,
                                        .work = &x->work,
                                        .work_n = 1,

@@ -104,7 +104,8 @@ void kserve_delete_records(struct khandlers *h, struct krequest *r)
                 *error = KERR_OFFSET_OUT_OF_RANGE;
             } else if (at) {
                 int64_t before = p->offset < 0 ? at->core.high_watermark : p->offset;
-                klog_task_add(task, (struct kwork){.log = &at->log, .delete_before = before},
+                struct kremoval removal = kreplica_removal(at, KREMOVAL_DELETE_RECORDS, before);
+                klog_task_add(task, (struct kwork){.log = &at->log, .removal = removal},
                               &to->partitions[k]);
             }
         }

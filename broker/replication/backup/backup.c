@@ -15,6 +15,7 @@
 #include "broker/replication/backup/call.h"
 #include "broker/replication/backup/copy.h"
 #include "broker/replication/replica/tier_view.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/tier/manifest.h"
 
 enum {
@@ -373,6 +374,20 @@ static void begin_call(struct kbackup *b, enum err (*run)(struct ktransfer *t), 
     ktransfer_begin(&b->all->remote->transfers, &c->transfer);
 }
 
+static void delete_piece(struct kbackup *b)
+{
+    const struct kreplica *p = b->replica;
+    const struct kbackup_piece *piece = &b->unused.v[b->deletable - 1];
+    struct kremoval r = kreplica_removal(p, KREMOVAL_PIECE_UNUSED, 0);
+    struct kremoval_facts f = {.led_epoch = -1, .start = piece->start, .end = piece->end};
+    r.epoch = b->saved.state.leader_epoch;
+    if (kremoval_admit_objects(&b->all->env->log, p->topic->image->name, p->index, &r, &f)) {
+        begin_call(b, kbackup_call_delete, false);
+    } else {
+        retry(b);
+    }
+}
+
 // ---- rounds
 
 // Returns whether it has begun an operation, or ended the round.
@@ -421,7 +436,7 @@ static void proceed(struct kbackup *b)
     } else if (b->progress == KBACKUP_WRITES) {
         begin_call(b, kbackup_call_write, false);
     } else if (b->deletable) {
-        begin_call(b, kbackup_call_delete, false);
+        delete_piece(b);
     } else {
         b->is_behind &= log.high_watermark > b->saved.state.end;
         succeed(b);

@@ -16,6 +16,7 @@
 #include "base/crc32c.h"
 #include "broker/config/remote.h"
 #include "broker/replication/backup/survey.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/log/tiered.h"
 #include "broker/storage/tier/manifest.h"
 
@@ -98,12 +99,36 @@ static int16_t error_of(enum err e)
     return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
-static enum err begin_log(struct plog *log, const struct kbackup_survey *s)
+static struct kremoval removal_of(const struct kbackup_rebuild *r, enum kremoval_reason reason,
+                                  int64_t offset)
 {
+    struct kremoval x = {.reason = reason, .leader_epoch = r->last_epoch, .offset = offset};
+    memcpy(x.topic_id, r->target->of.topic_id, KTIER_ID);
+    return x;
+}
+
+static int64_t end_of(const struct kbackup_survey *s)
+{
+    return s->state.pieces.n ? s->state.end : s->copied_end;
+}
+
+static enum err begin_log(const struct kbackup_rebuild *r)
+{
+    struct plog *log = r->log->plog;
+    const struct kbackup_survey *s = &r->progress->survey;
+    struct kremoval x = removal_of(r, KREMOVAL_REFILLED, s->start);
+    x.bound = end_of(s);
+    x.epoch = plog_epochs_at(&s->epochs, x.bound - 1);
     if (s->start < s->copied_end) {
-        return plog_continue_at(log, s->start, s->copied_end, &s->epochs, buf_slice(&s->producers));
+        return plog_continue_at(log, &x, s->copied_end, &s->epochs, buf_slice(&s->producers));
     }
-    return s->start || plog_state(log).end ? plog_reset(log, s->start) : ERR_OK;
+    return s->start || plog_state(log).end ? plog_remove(log, &x) : ERR_OK;
+}
+
+static enum err undo_piece(const struct kbackup_rebuild *r)
+{
+    struct kremoval x = removal_of(r, KREMOVAL_BAD_PIECE, r->progress->end_before);
+    return plog_remove(r->log->plog, &x);
 }
 
 // The first piece may have batches that are deleted, or are in tiered segments.
@@ -140,7 +165,9 @@ static int16_t end_log(struct kstore *store, struct kbackup_rebuild *r, struct w
     struct plog_state s = plog_state(log);
     plog_set_high_watermark(log, s.end);
     if (!error && s.start < start) {
-        error = s.end < start ? error_of(plog_reset(log, start)) : plog_delete_records(log, start);
+        struct kremoval x = removal_of(r, KREMOVAL_BACKUP_START, start);
+        x.bound = r->progress->survey.start;
+        error = error_of(plog_remove(log, &x));
         error = error ? error : error_of(plog_dir_checkpoint(store->dirs[r->log->dir]));
     }
     return error ? error : error_of(plog_flush(log));
@@ -152,13 +179,13 @@ static void run_task(struct kstore *store, struct kstore_task *t)
     struct kbackup_progress *g = r->progress;
     switch (g->step) {
     case BEGIN:
-        t->work->error = error_of(begin_log(r->log->plog, &g->survey));
+        t->work->error = error_of(begin_log(r));
         break;
     case APPEND:
         t->work->error = append(r->log->plog, g, t->now);
         break;
     case UNDO:
-        t->work->error = error_of(plog_truncate(r->log->plog, g->end_before));
+        t->work->error = error_of(undo_piece(r));
         break;
     default:
         t->work->error = end_log(store, r, t->now);
@@ -246,7 +273,7 @@ static void lose_piece(struct kbackup_rebuild *r, const char *fault)
 // Objects of a later epoch than the replica's show that the metadata are old ones.
 static bool has_more_than(const struct kbackup_survey *s, const struct kreplica *p)
 {
-    int64_t end = s->state.pieces.n ? s->state.end : s->copied_end, own_end = p->log.state.end;
+    int64_t end = end_of(s), own_end = p->log.state.end;
     return s->last_epoch <= p->core.epoch && end > own_end &&
            plog_epochs_at(&s->epochs, end - 1) >= plog_epochs_at(&p->epochs, own_end - 1);
 }
@@ -342,6 +369,7 @@ static void put_task(struct kbackup_rebuild *r, struct kstore_task *t, struct kw
                                  .conf = target->conf,
                                  .flush_messages = INT64_MAX,
                                  .is_new = true,
+                                 .reason = KREMOVAL_RESTORE_CANCELLED,
                                  .keeps_log = r->folder == KREBUILD_OLD_FOLDER}};
     memcpy(w->open.id.topic_id, target->of.topic_id, KTIER_ID);
     t->work = w;

@@ -28,16 +28,18 @@ static void on_trimmed(struct kstore_task *t)
 void kstart_follow(struct kcopy *c)
 {
     struct kreplica *p = c->replica;
-    int64_t start = c->source->follows_start ? c->source_start : p->hole_end;
-    start = start < p->core.high_watermark ? start : p->core.high_watermark;
+    int64_t deleted_end = c->source->follows_start ? c->source_start : p->hole_end;
+    int64_t start = deleted_end < p->core.high_watermark ? deleted_end : p->core.high_watermark;
     if (c->history.is_verified && !c->trims && start > p->core.log.start) {
         struct trim *x = mem_alloc(sizeof(*x));
-        *x = (struct trim){.task = {.op = KSTORE_DELETE_RECORDS,
-                                    .work = &x->work,
-                                    .work_n = 1,
-                                    .owner = c,
-                                    .done = on_trimmed},
-                           .work = {.log = &p->log, .delete_before = start}};
+        *x = (struct trim){
+            .task = {.op = KSTORE_DELETE_RECORDS,
+                     .work = &x->work,
+                     .work_n = 1,
+                     .owner = c,
+                     .done = on_trimmed},
+            .work = {.log = &p->log, .removal = kreplica_removal(p, KREMOVAL_SOURCE_START, start)}};
+        x->work.removal.bound = deleted_end;
         c->trims = true;
         c->users++;
         kstore_put(p->rm->store, &x->task);

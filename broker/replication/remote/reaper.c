@@ -7,13 +7,14 @@
 #include "broker/metadata/rules.h"
 #include "broker/outbound/changes/change.h"
 #include "broker/replication/remote/remote.h"
+#include "broker/storage/log/remove.h"
 
 enum {
     PAUSE_MS = 1500, // before each step; a cancelled upload ends within that time
     BUSY_MAX = 8
 };
 
-struct kremoval {
+struct kreaping {
     struct kname key; // first
     struct kremote *remote;
     struct ktier_partition of;
@@ -24,18 +25,18 @@ struct kremoval {
     struct mono due;
     struct kfeed_write write;
     struct ktransfer transfer;
-    TAILQ_ENTRY(kremoval) link;
+    TAILQ_ENTRY(kreaping) link;
     uint8_t key_bytes[KFEED_KEY], name[];
 };
 
-static void pause_removal(struct kremoval *x)
+static void pause_removal(struct kreaping *x)
 {
     x->due = mono_add_ms(x->remote->env->now, PAUSE_MS);
     TAILQ_INSERT_TAIL(&x->remote->reaper.idle, x, link);
 }
 
 // Queues a removal that is in no list, or frees it.
-static void settle(struct kremoval *x)
+static void settle(struct kreaping *x)
 {
     if (x->must_record || x->is_recorded) {
         pause_removal(x);
@@ -45,16 +46,16 @@ static void settle(struct kremoval *x)
     }
 }
 
-static struct kremoval *find_removal(const struct kremote *r, const struct ktier_partition *of)
+static struct kreaping *find_removal(const struct kremote *r, const struct ktier_partition *of)
 {
     uint8_t key[KFEED_KEY];
     kfeed_key_of(of, key);
-    return (struct kremoval *)knames_get(&r->reaper.table, slice_of(key, KFEED_KEY));
+    return (struct kreaping *)knames_get(&r->reaper.table, slice_of(key, KFEED_KEY));
 }
 
-static struct kremoval *removal_of(struct kremote *r, const struct ktier_partition *of)
+static struct kreaping *removal_of(struct kremote *r, const struct ktier_partition *of)
 {
-    struct kremoval *x = find_removal(r, of);
+    struct kreaping *x = find_removal(r, of);
     if (!x) {
         x = mem_zalloc(sizeof(*x) + of->topic.n);
         kfeed_key_of(of, x->key_bytes);
@@ -72,7 +73,7 @@ static struct kremoval *removal_of(struct kremote *r, const struct ktier_partiti
 
 static void on_deletion(struct kremote *r, const struct ktier_partition *of, bool has_led)
 {
-    struct kremoval *x = removal_of(r, of);
+    struct kreaping *x = removal_of(r, of);
     x->must_record = true;
     x->has_led |= has_led;
     if (!x->is_busy) {
@@ -139,7 +140,7 @@ void kreaper_on_removals(struct kremote *r, const struct kcluster_update *n)
 
 void kreaper_on_record(struct kremote *r, const struct ktier_record *removal)
 {
-    struct kremoval *x = removal_of(r, &removal->of);
+    struct kreaping *x = removal_of(r, &removal->of);
     x->is_recorded = removal->state != KTIER_REMOVAL_FINISHED;
     x->is_renewed |= x->is_recorded;
     if (!x->is_busy && !x->must_record) {
@@ -173,7 +174,7 @@ static void send_receipts(struct kremote *r)
         memcpy(of.topic_id, x->topic_id, KTIER_ID);
         for (; x->partitions_n; x->partitions_n--) {
             of.index = x->partitions[x->partitions_n - 1];
-            const struct kremoval *open = find_removal(r, &of);
+            const struct kreaping *open = find_removal(r, &of);
             if (open && open->must_record) {
                 return;
             }
@@ -201,7 +202,7 @@ void kreaper_end_removal(struct kremote *r, const struct kcluster_removal *remov
 
 // ---- steps
 
-static void end_step(struct kremoval *x)
+static void end_step(struct kreaping *x)
 {
     x->is_busy = false;
     x->remote->reaper.busy--;
@@ -210,7 +211,7 @@ static void end_step(struct kremoval *x)
 
 static void on_marked(struct kfeed_write *w)
 {
-    struct kremoval *x = w->owner;
+    struct kreaping *x = w->owner;
     x->must_record = w->error != KERR_NONE;
     x->is_recorded |= x->has_led && !w->error;
     struct kremote *r = x->remote;
@@ -222,12 +223,12 @@ static void on_marked(struct kfeed_write *w)
 
 static void on_finished(struct kfeed_write *w)
 {
-    struct kremoval *x = w->owner;
+    struct kreaping *x = w->owner;
     x->is_recorded &= w->error || x->is_renewed;
     end_step(x);
 }
 
-static void record(struct kremoval *x, int8_t state, void (*done)(struct kfeed_write *w))
+static void record(struct kreaping *x, int8_t state, void (*done)(struct kfeed_write *w))
 {
     struct ktier_record removal = {.type = KTIER_REMOVAL,
                                    .of = x->of,
@@ -254,7 +255,7 @@ static bool delete_object(void *ctx, const char *name, uint64_t size)
 
 static enum err delete_objects(struct ktransfer *t)
 {
-    const struct kremoval *x = t->owner;
+    const struct kreaping *x = t->owner;
     const char *prefix = x->remote->conf->prefix;
     struct arena mem = {0};
     const char *folders[] = {ktier_backup_folder_name(&mem, prefix, x->of.topic_id, x->of.index),
@@ -270,7 +271,7 @@ static enum err delete_objects(struct ktransfer *t)
 
 static void on_deleted(struct ktransfer *t)
 {
-    struct kremoval *x = t->owner;
+    struct kreaping *x = t->owner;
     TAILQ_REMOVE(&x->remote->reaper.sweeps, x, link);
     if (t->err && !t->call.is_cancelled) {
         log_some(&x->remote->env->log, LOG_WARN, LOG_ONE, 0,
@@ -285,7 +286,7 @@ static void on_deleted(struct ktransfer *t)
 }
 
 // A topic with this id may have been restored from the bucket since.
-static bool may_sweep(struct kremote *r, const struct kremoval *x)
+static bool may_sweep(struct kremote *r, const struct kreaping *x)
 {
     const struct ktopic *t =
         ktopics_get_id(&r->meta->topics, (const struct kmsg_uuid *)x->of.topic_id);
@@ -293,7 +294,16 @@ static bool may_sweep(struct kremote *r, const struct kremoval *x)
            kowner_permits(r);
 }
 
-static void step(struct kremote *r, struct kremoval *x)
+static bool is_admitted(const struct kremote *r, const struct kreaping *x)
+{
+    struct kremoval removal = {.reason = KREMOVAL_OBJECTS_DELETED};
+    struct kremoval_facts objects = {.led_epoch = -1, .end = INT64_MAX};
+    memcpy(removal.topic_id, x->key_bytes, KTIER_ID); // as the deletion was recorded
+    memcpy(objects.topic_id, x->of.topic_id, KTIER_ID);
+    return kremoval_admit_objects(&r->env->log, x->of.topic, x->of.index, &removal, &objects);
+}
+
+static void step(struct kremote *r, struct kreaping *x)
 {
     TAILQ_REMOVE(&r->reaper.idle, x, link);
     x->is_busy = true;
@@ -302,7 +312,8 @@ static void step(struct kremote *r, struct kremoval *x)
     x->is_recorded &= x->has_led || kfeed_leads(r, &x->of, false);
     if (x->must_record) {
         record(x, KTIER_REMOVAL_MARKED, on_marked);
-    } else if (x->is_recorded && (x->has_led || kfeed_leads(r, &x->of, true)) && may_sweep(r, x)) {
+    } else if (x->is_recorded && (x->has_led || kfeed_leads(r, &x->of, true)) && may_sweep(r, x) &&
+               is_admitted(r, x)) {
         x->transfer = (struct ktransfer){
             .kind = KTRANSFER_DELETE, .run = delete_objects, .done = on_deleted, .owner = x};
         TAILQ_INSERT_TAIL(&r->reaper.sweeps, x, link);
@@ -315,7 +326,7 @@ static void step(struct kremote *r, struct kremoval *x)
 // A large partition takes much longer than a lease, and the prefix may get another owner meanwhile.
 static void check_sweeps(struct kremote *r)
 {
-    struct kremoval *x;
+    struct kreaping *x;
     TAILQ_FOREACH (x, &r->reaper.sweeps, link) {
         if (!may_sweep(r, x)) {
             ktransfer_cancel(&x->transfer);
@@ -327,7 +338,7 @@ void kreaper_run(struct kremote *r)
 {
     struct kreaper *all = &r->reaper;
     check_sweeps(r);
-    for (struct kremoval *x;
+    for (struct kreaping *x;
          (x = TAILQ_FIRST(&all->idle)) && all->busy < BUSY_MAX && !kloop_is_stopping(r->loop);) {
         if (x->due.ns > r->env->now.ns) {
             kloop_at(r->loop, &all->timer, x->due);
@@ -351,7 +362,7 @@ void kreaper_init(struct kremote *r)
 void kreaper_fini(struct kremote *r)
 {
     size_t i = 0;
-    for (struct kremoval *x; (x = (struct kremoval *)knames_next(&r->reaper.table, &i));) {
+    for (struct kreaping *x; (x = (struct kreaping *)knames_next(&r->reaper.table, &i));) {
         kfeed_write_cancel(&x->write);
         mem_free(x);
     }

@@ -17,9 +17,9 @@ struct kremote;
 
 struct kreaper {
     struct knames table;
-    TAILQ_HEAD(, kremoval) idle; // by the time of their next step
+    TAILQ_HEAD(, kreaping) idle; // by the time of their next step
     int32_t busy;
-    TAILQ_HEAD(, kremoval) sweeps;    // the busy ones that delete objects
+    TAILQ_HEAD(, kreaping) sweeps;    // the busy ones that delete objects
     STAILQ_HEAD(, kreceipt) receipts; // in the order of kreaper_end_removal()
     struct ktimer timer;
 };

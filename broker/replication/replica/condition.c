@@ -181,6 +181,7 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
     c->has_followed |= fitness.catches_up;
     if (fitness.cure) {
         if (fitness.cure == KCURE_LEADS_ANYWAY) {
+            kloss_on_forced(p, state);
             log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
                      "%.*s-%d: this replica may have lost records, and leads because no other "
                      "has more; its log ends at offset %lld",
@@ -190,6 +191,7 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
         begin_task(p, unmark);
     }
     c->refills = c->may_refill && state->leader == p->rm->self && kreplica_has_backup(p);
+    kloss_on_leader_and_isr(p, state);
     if ((c->is_blank || c->may_refill) && !c->is_incomplete && !c->refills && state->leader >= 0 &&
         is_in_isr(p->rm, state)) {
         end_blank(p);

@@ -4,6 +4,7 @@
 // leader lacks, and deletes what the leader has deleted. A partition is BUSY during each change. If
 // its role ends meanwhile, the next role begins after the change.
 #include "base/mem.h"
+#include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/storage/compact/compact.h"
@@ -35,6 +36,15 @@ static void put_change(struct change *c)
     kstore_put(kreplica_of(&c->work)->rm->store, &c->task);
 }
 
+static void delete_below(struct kreplica *p, int64_t offset, int64_t leader_start)
+{
+    struct change *c =
+        new_change(p, offset > p->core.log.end ? KSTORE_TRUNCATE : KSTORE_DELETE_RECORDS);
+    c->work.removal = kreplica_removal(p, KREMOVAL_LEADER_START, offset);
+    c->work.removal.bound = leader_start;
+    put_change(c);
+}
+
 // The follower deletes what the leader has deleted, once that is below the high watermark.
 static void follow_start(struct kreplica *p)
 {
@@ -43,9 +53,7 @@ static void follow_start(struct kreplica *p)
         start = p->core.high_watermark;
     }
     if (start > p->core.log.start && start <= p->core.high_watermark) {
-        struct change *c = new_change(p, KSTORE_DELETE_RECORDS);
-        c->work.delete_before = start;
-        put_change(c);
+        delete_below(p, start, p->follow.leader_start);
     }
 }
 
@@ -93,6 +101,10 @@ static void end_change(const struct kwork *w, size_t appended)
         catch_up_with_compaction(p);
         return;
     }
+    if (w->error == KERR_POLICY_VIOLATION) { // there is no space for a copy
+        kfetcher_delay(p, KFETCHER_PAUSE_MS);
+        return;
+    }
     if (w->error) {
         log_some(&p->rm->env->log, LOG_WARN, LOG_ONE, 0,
                  "%.*s-%d cannot take what its leader has sent: %s",
@@ -122,59 +134,31 @@ static void on_changed(struct kstore_task *t)
     mem_free(c);
 }
 
-static void salvage(struct kstore *s, struct kstore_task *t)
-{
-    (void)s;
-    enum err e = plog_salvage_from(t->work->log->plog, t->work->truncate);
-    t->work->error = e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
-}
-
 static int32_t epoch_of_last_record(const struct kreplica *p)
 {
     return plog_epochs_at(&p->epochs, p->core.log.end - 1);
 }
 
-// A follower's high watermark lags, and falls back to a checkpoint in a crash. So the records above
-// it are only known to be uncommitted if each leader since then has had all committed ones. Our
-// controller marks the epoch of a leader for which it cannot vouch.
-//
-// Kafka's controllers let the last leader return with less than it had. The partition is then
-// without a leader for one epoch, which an ordinary change of the leader lacks.
-static bool may_be_committed(const struct kreplica *p, int64_t offset)
+// Our controller marks the epoch of a leader for which it cannot vouch. Kafka's mark nothing, so
+// with unclean elections any leader may lack records. In KRaft mode they also let the last leader
+// return with less than it had. The partition is then without a leader for one epoch, which an
+// ordinary change of the leader lacks.
+static int32_t lossy_epoch(const struct kreplica *p)
 {
-    if (offset >= p->core.log.end || p->core.log.start == p->core.log.end) {
-        return false;
+    const struct kcontroller_rules *rules = krules_of(p->rm->meta);
+    if ((!rules->marks_lossy_epochs && p->topic->conf.unclean_election) ||
+        (rules->elects_last_leader && p->core.epoch - 1 > p->log.state.leader_epoch)) {
+        return p->core.epoch;
     }
-    return krules_of(p->rm->meta)->elects_last_leader
-               ? p->core.epoch - 1 > p->log.state.leader_epoch
-               : kcondition_may_have_lost(p, epoch_of_last_record(p));
+    return kleaders_latest(p->topic, p->index)->lossy_epoch;
 }
 
 void kfetchers_truncate(struct kreplica *p, int64_t offset)
 {
-    bool is_committed =
-        offset < p->core.high_watermark && p->core.log.start < p->core.high_watermark;
-    bool keeps = (is_committed || may_be_committed(p, offset)) && !p->topic->conf.unclean_election;
-    if (keeps && p->condition.is_paused) { // there is no space for a copy
-        kfetcher_delay(p, KFETCHER_PAUSE_MS);
-        return;
-    }
-    if (is_committed || keeps) {
-        int64_t local_start = p->log.state.local_start;
-        bool has_remote = offset < local_start && p->core.log.start < local_start;
-        log_some(&p->rm->env->log, is_committed && keeps ? LOG_ERROR : LOG_WARN, LOG_MANY, 0,
-                 "%.*s-%d: %scommitted records from offset %lld to %lld are %s, because the "
-                 "leader, broker %d, lacks them%s",
-                 SLICE_ARG(p->topic->image->name), p->index, is_committed ? "" : "possibly ",
-                 (long long)offset,
-                 (long long)(is_committed ? p->core.high_watermark : p->core.log.end) - 1,
-                 keeps ? "moved to files *.aside in its folder" : "removed", p->core.leader,
-                 has_remote ? "; those that are only in the bucket stay there, and are not served"
-                            : "");
-    }
-    struct change *c = new_change(p, keeps ? KSTORE_RUN : KSTORE_TRUNCATE);
-    c->task.run = salvage;
-    c->work.truncate = offset;
+    struct change *c = new_change(p, KSTORE_TRUNCATE);
+    c->work.removal = kreplica_removal(p, KREMOVAL_DIVERGED, offset);
+    c->work.removal.lossy = lossy_epoch(p);
+    c->work.removal.is_full = p->condition.is_paused;
     put_change(c);
 }
 
@@ -361,7 +345,7 @@ static bool would_wait(const struct kreplica *p)
 static void take_partition(struct kreplica *p, const struct fetch_response_partition *from)
 {
     if (from->error_code == KERR_OFFSET_OUT_OF_RANGE && from->log_start_offset > p->core.log.end) {
-        kfetchers_truncate(p, from->log_start_offset); // the leader has deleted the missing records
+        delete_below(p, from->log_start_offset, from->log_start_offset);
     } else if (from->error_code == KERR_OFFSET_OUT_OF_RANGE) {
         p->follow.seek = KSEEK_END;
         kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);
@@ -431,6 +415,8 @@ static void take_offset(struct kreplica *p, const struct list_offsets_response_p
     } else if (p->follow.seek == KSEEK_END && from->offset >= p->core.log.end) {
         p->follow.seek = KSEEK_START;
         kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);
+    } else if (p->follow.seek == KSEEK_START) {
+        delete_below(p, from->offset, from->offset);
     } else {
         kfetchers_truncate(p, from->offset);
     }

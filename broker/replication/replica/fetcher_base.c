@@ -17,7 +17,7 @@ enum {
 struct rebase {
     struct kstore_task task; // first
     struct kwork work;
-    int64_t start, end;
+    int64_t end;
     struct plog_epochs epochs;
     struct buf producers;
     enum err err;
@@ -27,8 +27,8 @@ static void run_rebase(struct kstore *s, struct kstore_task *t)
 {
     (void)s;
     struct rebase *x = (struct rebase *)t;
-    x->err =
-        plog_continue_at(x->work.log->plog, x->start, x->end, &x->epochs, buf_slice(&x->producers));
+    x->err = plog_continue_at(x->work.log->plog, &x->work.removal, x->end, &x->epochs,
+                              buf_slice(&x->producers));
     x->work.error = x->err && x->err != ERR_CORRUPT ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
@@ -71,17 +71,18 @@ static void on_lookup(struct klookup *from)
         return;
     }
     struct rebase *x = mem_alloc(sizeof(*x));
-    *x = (struct rebase){.task = {.op = KSTORE_RUN,
-                                  .work = &x->work,
-                                  .work_n = 1,
-                                  .run = run_rebase,
-                                  .done = on_rebased,
-                                  .excludes_syncs = true},
-                         .work.log = &p->log,
-                         .start = start,
-                         .end = end,
-                         .epochs = from->epochs,
-                         .producers = from->producers};
+    *x = (struct rebase){
+        .task = {.op = KSTORE_RUN,
+                 .work = &x->work,
+                 .work_n = 1,
+                 .run = run_rebase,
+                 .done = on_rebased,
+                 .excludes_syncs = true},
+        .work = {.log = &p->log, .removal = kreplica_removal(p, KREMOVAL_REBASED, start)},
+        .end = end,
+        .epochs = from->epochs,
+        .producers = from->producers};
+    x->work.removal.bound = end;
     from->epochs = (struct plog_epochs){0};
     from->producers = (struct buf){0};
     kfetcher_set_state(p, KFOLLOW_BUSY);

@@ -10,7 +10,7 @@
 #include "broker/metadata/links.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/replica/manager.h"
-#include "broker/storage/log/mirror.h"
+#include "broker/storage/log/remove.h"
 
 struct log_task {
     struct kstore_task task; // first
@@ -64,6 +64,7 @@ struct plog_conf kreplicas_log_conf(const struct kreplicas *rm, const struct kto
     conf.min_cleanable_dirty_ratio = c->min_cleanable_ratio;
     conf.cleanup_delete = (c->cleanup & KCLEANUP_DELETE) != 0;
     conf.cleanup_compact = (c->cleanup & KCLEANUP_COMPACT) != 0;
+    conf.allows_unclean = c->unclean_election;
     conf.tiered = c->remote;
     conf.untiered = !c->remote && c->remote_delete;
     conf.local_retention_bytes =
@@ -113,6 +114,11 @@ static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch
         t->work.open.conf.internal = p->listener != NULL;
         t->work.open.flush_messages = p->topic->conf.flush_messages;
         p->needs_configure = false;
+    }
+    if (op == KSTORE_DELETE) { // a topic is deleted in all of its epochs
+        bool is_moved = t->work.open.is_reassigned && p->index < p->topic->image->partitions_n;
+        t->work.open.reason = is_moved ? KREMOVAL_REASSIGNED : KREMOVAL_TOPIC_DELETED;
+        t->work.epoch = is_moved ? kleaders_latest(p->topic, p->index)->leader_epoch : INT32_MAX;
     }
     t->work.open.keeps_log = p->keeps_log;
     p->last_task = &t->task;
@@ -257,8 +263,11 @@ static void run_rewind(struct kstore *s, struct kstore_task *task)
 {
     (void)s;
     struct kwork *w = task->work;
-    w->error =
-        plog_rewind(w->log->plog, w->truncate, w->epoch) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
+    if (plog_remove(w->log->plog, &w->removal)) {
+        w->error = KERR_KAFKA_STORAGE_ERROR;
+    } else {
+        plog_begin_epoch(w->log->plog, w->epoch);
+    }
 }
 
 // An earlier task may have copied the epochs since the replica stopped. The latest one is still the
@@ -269,7 +278,7 @@ static void on_rewound(struct kstore_task *task)
     on_task(task);
 }
 
-static void begin_rewind(struct kreplica *p, int64_t offset, int32_t epoch)
+static void begin_rewind(struct kreplica *p, struct kremoval removal, int32_t epoch)
 {
     struct log_task *t = mem_zalloc(sizeof(*t));
     t->task = (struct kstore_task){.op = KSTORE_RUN,
@@ -278,7 +287,7 @@ static void begin_rewind(struct kreplica *p, int64_t offset, int32_t epoch)
                                    .run = run_rewind,
                                    .done = on_rewound,
                                    .excludes_syncs = true};
-    t->work = (struct kwork){.log = &p->log, .epoch = epoch, .truncate = offset};
+    t->work = (struct kwork){.log = &p->log, .epoch = epoch, .removal = removal};
     p->last_task = &t->task;
     kstore_put(p->rm->store, &t->task);
 }
@@ -287,10 +296,10 @@ void kreplica_rewind(struct kreplica *p, int64_t offset)
 {
     must(p->core.role == KPART_LEADER);
     must(!p->core.proposes);
-    int32_t epoch = p->core.epoch;
+    struct kremoval r = kreplica_removal(p, KREMOVAL_REVERSED, offset);
     set_state(p, KREPLICA_OPENING);
     kreplica_stop(p);
-    begin_rewind(p, offset, epoch);
+    begin_rewind(p, r, r.leader_epoch);
 }
 
 static bool has_missed(const struct kreplica *p, struct kmirror_cut cut)
@@ -322,7 +331,10 @@ static void cut_and_enter(struct kreplica *p, int32_t epoch)
              "*.aside in its folder",
              SLICE_ARG(p->topic->image->name), p->index,
              is_reversed ? "reversal of its link" : "end of its mirror", (long long)offset);
-    begin_rewind(p, offset, epoch);
+    struct kremoval r =
+        kreplica_removal(p, is_reversed ? KREMOVAL_REVERSED : KREMOVAL_MIRROR_ENDED, offset);
+    r.leader_epoch = kleaders_latest(p->topic, p->index)->leader_epoch;
+    begin_rewind(p, r, epoch);
 }
 
 void kreplica_configure(struct kreplica *p)
@@ -381,6 +393,7 @@ static void on_opened(struct kreplica *p, const struct kwork *w)
         p->condition.is_blank = w->open.is_blank && may_be_elsewhere(p);
         p->condition.may_refill = w->open.is_blank && p->rm->remote->bucket;
         p->condition.next_refill = p->rm->env->now;
+        kloss_on_opened(p, w->open.lost_tail, w->open.is_blank);
         kcondition_on_opened(p, w->open.is_incomplete);
         cut_and_enter(p, w->open.is_incomplete ? -1 : w->epoch);
     }

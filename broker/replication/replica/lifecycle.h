@@ -11,7 +11,7 @@
 
 // Begins the next change of state that the latest leader and ISR require, if there is one.
 void kreplica_update(struct kreplica *p);
-// The leader of a mirror ends its role, calls plog_rewind(), and takes the role again. No change
+// The leader of a mirror ends its role, sets its tail aside, and takes the role again. No change
 // of the ISR may be in flight, and no record of its epoch may be cut.
 void kreplica_rewind(struct kreplica *p, int64_t offset);
 void kreplica_configure(struct kreplica *p); // the same, after an update of the topic

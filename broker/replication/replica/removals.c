@@ -49,7 +49,10 @@ static enum err purge_dir(struct removals *x, struct plog_dir *d)
             struct plog_id id = id_of(r, i);
             bool was_there = false;
             enum err e = r->version < 0 ? ERR_OK : plog_keep_aside(d, &id);
-            e = e ? e : plog_purge(d, &id, &was_there);
+            e = e ? e
+                  : plog_purge(d, &id,
+                               r->version < 0 ? KREMOVAL_TOPIC_DELETED : KREMOVAL_REASSIGNED,
+                               &was_there);
             first = first ? first : e;
             x->folders += was_there && !e;
         }

@@ -172,6 +172,17 @@ void kreplica_stop(struct kreplica *p)
 
 // ---- results of tasks
 
+struct kremoval kreplica_removal(const struct kreplica *p, enum kremoval_reason reason,
+                                 int64_t offset)
+{
+    struct kremoval r = {.reason = reason,
+                         .leader_epoch = p->core.epoch,
+                         .offset = offset,
+                         .now_ms = p->rm->env->wall.ms};
+    memcpy(r.topic_id, p->topic->image->id, sizeof(r.topic_id));
+    return r;
+}
+
 void kreplica_count(struct kreplica *p, int what, int64_t n)
 {
     p->rm->traffic[what] += n;

@@ -10,6 +10,7 @@
 #include "broker/replication/replica/claim.h"
 #include "broker/replication/replica/condition.h"
 #include "broker/replication/replica/directories.h"
+#include "broker/replication/replica/loss.h"
 #include "broker/replication/replica/txn_guard.h"
 #include "broker/storage/store/store.h"
 
@@ -105,6 +106,7 @@ struct kreplica {
     struct ktxn_guards txn_guards;      // producers with a transaction here
     struct kclaim claim;
     struct kcondition condition; // what is wrong with the replica
+    struct kloss loss;
     struct kfollow follow;
     TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
     LIST_HEAD(, kreplica_watch) watches;
@@ -154,6 +156,9 @@ bool kreplica_has_elr(const struct kreplica *p, const struct kcluster_partition 
 void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state);
 void kreplica_stop(struct kreplica *p); // ends the role, and all that waits for the replica
 
+// A removal with the topic id and the leader epoch that the replica acts on.
+struct kremoval kreplica_removal(const struct kreplica *p, enum kremoval_reason reason,
+                                 int64_t offset);
 // Takes over the state of the log after a work, which has added `appended` bytes to it.
 void kreplica_on_work(const struct kwork *w, size_t appended);
 void kreplica_on_search(struct kstore_task *t, struct kwork *w); // the same as `on_work` of a read

@@ -6,6 +6,7 @@
 #include "broker/metadata/links.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/replication/replica/tier_duty.h"
+#include "broker/storage/log/remove.h"
 
 enum {
     PASSES_MAX = 4,
@@ -134,7 +135,10 @@ static void run_pass(struct kstore *s, struct kstore_task *task)
     if (!plog_has_offloaded(log) && x->first_kept > x->start) {
         x->start = x->first_kept;
     }
-    x->work.error = x->start >= 0 ? plog_delete_records(log, x->start) : KERR_NONE;
+    x->work.removal.offset = x->start;
+    if (x->start >= 0 && plog_remove(log, &x->work.removal)) {
+        x->work.error = KERR_OFFSET_OUT_OF_RANGE;
+    }
     x->was_busy = plog_state(log).has_expired;
     x->was_busy |= plog_offload(log, x->copied_end, x->is_full, x->roll_ms, task->now) == ERR_BUSY;
     int64_t local_start = plog_state(log).local_start;
@@ -257,6 +261,8 @@ static void begin_pass(struct kreplica_tier *t, bool may_copy)
                              .may_copy = may_copy && wants_copies(p) && !t->copy.change,
                              .is_only_replica = p->core.replicas_n == 1,
                              .policy = policy_of(&p->topic->conf)};
+    x->work.removal = kreplica_removal(p, KREMOVAL_REMOTE_RETENTION, 0);
+    x->work.removal.bound = ktier_list_start(r.list, r.epochs);
     x->start = may_expire(t) ? ktier_expire(&r, &x->policy) : -1;
     x->first_kept = x->start >= 0 && !rm->remote->feed.unreadable ? ktier_first_kept(&r) : -1;
     t->damaged_base = -1;

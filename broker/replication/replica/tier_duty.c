@@ -4,6 +4,7 @@
 #include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/storage/log/remove.h"
 
 enum { RETRY_BYTES_PER_MS = 20000 };
 
@@ -95,6 +96,39 @@ static struct kremote_change options_of(struct kreplica_tier *t,
                                    .owner = t};
 }
 
+// Keeps the segments that the judge lets go, and returns their number.
+static size_t admit(const struct kreplica *p, const struct ktier_replica *r,
+                    const struct ktier_waste *w, const struct ktier_segment **found, size_t n)
+{
+    const struct kfeed_log *log = &p->tier->log;
+    size_t admitted = 0;
+    for (size_t i = 0; i < n; i++) {
+        const struct ktier_segment *s = found[i];
+        struct kremoval x = kreplica_removal(p, KREMOVAL_SEGMENT_EXPIRED, r->local_start);
+        struct kremoval_facts f = {.led_epoch = r->list->leader_epoch,
+                                   .start = s->start,
+                                   .end = s->end,
+                                   .is_untiered =
+                                       !p->topic->conf.remote && p->topic->conf.remote_delete};
+        memcpy(f.topic_id, log->of.topic_id, KTIER_ID);
+        x.bound = w->deleted_end;
+        x.epoch = s->leader_epoch;
+        if (s->end > w->deleted_end && w->is_all) {
+            x.reason = KREMOVAL_SEGMENT_UNTIERED;
+        } else if (s->end > w->deleted_end && s->state == KTIER_DELETING) {
+            x.reason = KREMOVAL_SEGMENT_RESUMED;
+        } else if (s->end > w->deleted_end) {
+            int64_t from = s->start > w->deleted_end ? s->start : w->deleted_end;
+            x.reason = KREMOVAL_SEGMENT_UNFINISHED;
+            x.bound = ktier_list_copied_end(r->list, r->epochs, from, r->high_watermark);
+        }
+        if (kremoval_admit_objects(&p->rm->env->log, log->of.topic, p->index, &x, &f)) {
+            found[admitted++] = s;
+        }
+    }
+    return admitted;
+}
+
 void ktier_duty_begin_deletion(struct kreplica_tier *t)
 {
     const struct kreplica *p = t->replica;
@@ -112,8 +146,9 @@ void ktier_duty_begin_deletion(struct kreplica_tier *t)
     }
     size_t n = ktier_find_waste(&r, &waste, found, KREMOTE_DELETIONS_MAX);
     if (n && !p->rm->loop->health.is_cut_off && ktier_duty_may_begin(t, &t->deletion)) {
+        n = admit(p, &r, &waste, found, n);
         t->deletes_all = waste.is_all;
-        t->deletion.change = kremote_delete(&options, found, n);
+        t->deletion.change = n ? kremote_delete(&options, found, n) : NULL;
     } else if (!n) {
         ktier_duty_set_trouble(&t->deletion, NULL);
     }

@@ -8,6 +8,7 @@
 #include "broker/storage/log/dir.h"
 #include "broker/storage/log/folder.h"
 #include "broker/storage/log/incomplete.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/log/survey.h"
 
 static const uint8_t no_id[16];
@@ -100,7 +101,7 @@ static enum err compare(struct plog_dir *one, struct plog_dir *other)
             log_warn(&one->env->log,
                      "%s and %s are the same partition; %s is empty, and is removed", a.path,
                      b.path, f->path);
-            e = plog_folder_remove(f->dir, f->path);
+            e = plog_remove_empty_folder(f->dir, f->path);
         } else {
             log_error(&one->env->log,
                       "%s and %s are the same partition; move the one that is out of date out of "

@@ -3,12 +3,14 @@
 
 #include "broker/storage/files/topicid.h"
 #include "broker/storage/log/folder.h"
+#include "broker/storage/log/remove.h"
 
 static const uint8_t no_id[16];
 
 // A topic can have got its id while this broker was down. Its folder then has none, and a later
 // topic of the name would take it for its own. It proves nothing either, so it is only renamed.
-enum err plog_purge(struct plog_dir *d, const struct plog_id *id, bool *was_there)
+enum err plog_purge(struct plog_dir *d, const struct plog_id *id, enum kremoval_reason reason,
+                    bool *was_there)
 {
     struct plog_entry *entry = plog_dir_entry(d, id->topic, id->partition, false);
     *was_there = false;
@@ -25,8 +27,10 @@ enum err plog_purge(struct plog_dir *d, const struct plog_id *id, bool *was_ther
     if (e || memcmp(found, id->topic_id, sizeof(found)) != 0) {
         return e;
     }
+    struct kremoval r = {.reason = reason};
+    memcpy(r.topic_id, id->topic_id, sizeof(r.topic_id));
     *was_there = true;
-    e = plog_folder_remove(d, path);
+    e = plog_remove_folder(d, path, found, &r);
     if (!e) {
         plog_dir_forget(d, entry);
     }
@@ -55,9 +59,12 @@ enum err plog_purge_strays(struct plog_dir *d,
         plog_path(path, d->path, all + at, "");
         e = plog_folder_probe(d->env, path, &exists); // it finishes an interrupted deletion
         e = e ? e : plog_topic_id_check(d->env, path, no_id, found);
-        if (!e &&
-            (!exists || (memcmp(found, no_id, sizeof(found)) != 0 && is_deleted(ctx, found)))) {
-            e = plog_folder_remove(d, path);
+        if (!e && !exists) {
+            e = plog_remove_empty_folder(d, path);
+        } else if (!e && memcmp(found, no_id, sizeof(found)) != 0 && is_deleted(ctx, found)) {
+            struct kremoval r = {.reason = KREMOVAL_TOPIC_DELETED};
+            memcpy(r.topic_id, found, sizeof(r.topic_id));
+            e = plog_remove_folder(d, path, found, &r);
         }
     }
     buf_fini(&names);

@@ -5,9 +5,11 @@
 #pragma once
 
 #include "broker/storage/log/plog.h"
+#include "broker/storage/log/removal.h"
 
 // Deletes the partition's folder, unless its log is open or belongs to another topic.
-must_check enum err plog_purge(struct plog_dir *d, const struct plog_id *id, bool *was_there);
+must_check enum err plog_purge(struct plog_dir *d, const struct plog_id *id,
+                               enum kremoval_reason reason, bool *was_there);
 // Deletes the folders of deleted topics that have been renamed to -stray.
 must_check enum err plog_purge_strays(struct plog_dir *d,
                                       bool (*is_deleted)(void *ctx, const uint8_t topic_id[16]),

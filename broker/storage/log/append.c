@@ -4,6 +4,7 @@
 // bytes as they are. Both end in write_batches(), after which the batches are part of the log.
 #include "broker/storage/batch/old_format.h"
 #include "broker/storage/log/log.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/log/txnindex.h"
 #include "broker/storage/log/validate.h"
 
@@ -443,7 +444,11 @@ static enum err begin_with(struct plog *log, struct slice batches)
     if (inside && log->expired.is_taken) {
         return ERR_BUSY;
     }
-    return inside ? plog_reset(log, b.base_offset) : ERR_OK;
+    if (!inside) {
+        return ERR_OK;
+    }
+    struct kremoval r = plog_removal(log, KREMOVAL_REALIGNED, b.base_offset);
+    return plog_remove(log, &r);
 }
 
 // The records of a transaction that is forgotten would count as committed. So they must be below
@@ -460,12 +465,13 @@ static int16_t prepare_to_forget(struct plog *log, struct plog_origin from)
         return KERR_CONCURRENT_TRANSACTIONS;
     }
     if (log->high_watermark < start) {
-        plog_set_high_watermark(log, start); // first, because it publishes the present start
+        plog_set_high_watermark(log, start);
     }
-    if (plog_dir_set_start(log->dir, log->entry, start)) {
-        return KERR_KAFKA_STORAGE_ERROR;
-    }
-    return plog_delete_records(log, start);
+    struct kremoval r = plog_removal(log, KREMOVAL_LEADER_START, start);
+    r.bound = from.start;
+    enum err e = plog_remove(log, &r);
+    e = e ? e : plog_dir_set_start(log->dir, log->entry, start);
+    return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
 static bool forgets(const struct kbatch *b)

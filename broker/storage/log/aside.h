@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Data that recovery takes out of a log stays in the log's folder, in files whose names end in
-// .aside. Neither this broker nor Kafka reads or removes them, and a log line names each one.
+// .aside. Neither this broker nor Kafka reads them, and a log line names each one. Only those of
+// unclean elections are ever removed (remove.h).
 #pragma once
 
 #include "broker/storage/log/log.h"
 #include "broker/storage/log/survey.h"
 
-// `ending` is PLOG_ASIDE or PLOG_ASIDE_COMMITTED.
+// `ending` is one of survey.h that ends in PLOG_ASIDE.
 must_check enum err plog_aside_file(struct plog *log, const struct plog_name *name,
                                     const char *ending);
 // Takes segment `from` and all later ones out of the log.

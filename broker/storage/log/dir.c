@@ -11,6 +11,7 @@
 #include "broker/storage/files/owner.h"
 #include "broker/storage/log/folder.h"
 #include "broker/storage/log/log.h"
+#include "broker/storage/log/remove.h"
 
 #define CLEAN_FILE ".kafka_cleanshutdown"
 
@@ -311,6 +312,8 @@ static enum err write_checkpoints(struct plog_dir *d)
 
 enum err plog_dir_checkpoint(struct plog_dir *d)
 {
+    plog_losses_save(d);
+    plog_renew_removal_lines(d);
     lock(d);
     for (size_t i = 0; i < d->n; i++) {
         take_published(d->entries[i]);
@@ -414,6 +417,7 @@ static void free_dir(struct plog_dir **dp)
         buf_fini(&d->written[i]);
     }
     plog_file_drop(&d->journal);
+    plog_losses_fini(&d->losses);
     pthread_mutex_destroy(&d->mutex);
     mem_free(d->path);
     mem_free(d);
@@ -488,12 +492,14 @@ enum err plog_dir_open_locked(struct env *env, const char *path, struct plog_dir
     struct plog_dir *d = mem_zalloc(sizeof(*d));
     d->env = env;
     pthread_mutex_init(&d->mutex, NULL);
+    pthread_mutex_init(&d->losses.mutex, NULL);
     d->path = mem_strdup(path);
     enum err e = plog_identity_load(env, path, &id); // now no other broker can change it
     d->owner = id.owner;
     memcpy(d->id, id.directory_id, sizeof(d->id));
     d->lacks_generation = id.is_formatted && !id.is_used;
     e = e ? e : find_doubt(d);
+    e = e ? e : plog_losses_load(d);
     e = e ? e : take_clean_mark(d);
     for (int kind = 0; kind < PLOG_CHECKPOINTS && !e; kind++) {
         e = load_checkpoint(d, (enum plog_checkpoint)kind);

@@ -13,6 +13,7 @@
 #include <pthread.h>
 
 #include "broker/storage/files/names.h"
+#include "broker/storage/log/losses.h"
 #include "broker/storage/log/plog.h"
 
 enum plog_checkpoint {
@@ -60,7 +61,9 @@ struct plog_dir {
     uint64_t strays;             // folders that were renamed so
     struct plog_future *futures; // only at startup
     size_t futures_n, futures_cap;
-    pthread_mutex_t mutex;       // guards the fields below, and the entries
+    struct plog_losses losses;
+    _Atomic int64_t removal_lines; // for remove.c: since the last checkpoint
+    pthread_mutex_t mutex;         // guards the fields below, and the entries
     bool unclean;                // a log was closed in such a way that the next start must check it
     struct plog_entry **entries; // sorted by topic and partition
     size_t n, cap;

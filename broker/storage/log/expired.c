@@ -6,7 +6,7 @@
 // From so many segments on it is faster to write the checkpoint files than to sync for each.
 enum { MANY_SEGMENTS = 4 };
 
-static enum err take_out(struct plog *log, size_t n, int64_t start)
+static enum err take_out(struct plog *log, size_t n)
 {
     must(!log->expired.n);
     enum err e = n ? plog_start_unmark(log) : ERR_OK;
@@ -17,10 +17,9 @@ static enum err take_out(struct plog *log, size_t n, int64_t start)
     log->expired = (struct plog_expired){.v = memcpy(mem_alloc(bytes), log->segments, bytes),
                                          .n = n,
                                          .end = log->segments[n].base,
-                                         .start = log->is_tiered ? start : -1};
+                                         .start = log->is_tiered ? log->start : -1};
     plog_unlist_segments(log, 0, n);
     log->has_retained = true;
-    log->start = start;
     plog_publish(log);
     plog_epochs_cut(&log->epochs, log->start, log->end + 1); // an epoch may begin at the end
     return ERR_OK;
@@ -28,14 +27,14 @@ static enum err take_out(struct plog *log, size_t n, int64_t start)
 
 enum err plog_expire_segments(struct plog *log, size_t n)
 {
-    int64_t base = log->segments[n].base;
-    return take_out(log, n, log->start > base ? log->start : base);
+    must(log->segments[n].base <= log->start);
+    return take_out(log, n);
 }
 
 enum err plog_offload_segments(struct plog *log, size_t n)
 {
     enum err e = plog_prepare_offload(log, n);
-    return e ? e : take_out(log, n, log->start);
+    return e ? e : take_out(log, n);
 }
 
 // The first segment of a tiered log shows neither its start nor the transactions that are open. A

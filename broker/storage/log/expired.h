@@ -7,9 +7,9 @@
 
 #include "broker/storage/log/log.h"
 
-// Takes the first n segments out of a log that has no expired ones, and raises its start.
+// Takes the first n segments out of a log that has no expired ones. They are below its start.
 must_check enum err plog_expire_segments(struct plog *log, size_t n);
-// The same, but the start stays, because the bucket has their records.
+// The same for segments from the start on, whose records the bucket has.
 must_check enum err plog_offload_segments(struct plog *log, size_t n);
 must_check enum err plog_expired_delete(struct plog *log); // may run beside the log's other calls
 void plog_expired_forget(struct plog *log);                // after that has succeeded

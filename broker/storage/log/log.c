@@ -242,7 +242,7 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
     log->dir = d;
     log->active_since = now;
     log->rewritten = INT64_MAX;
-    log->saved_epoch = -1;
+    log->saved_epoch = log->led_epoch = -1;
     log->entry = plog_dir_entry(d, id->topic, id->partition, true);
     must(!log->entry->is_open);
     plog_configure(log, conf);

@@ -6,7 +6,7 @@
 //   cut.c      truncation, removal of segments  retention.c  deletion by time and size
 //   sync.c     syncs and the recovery point     snapshot.c   producer state snapshots
 //   verify.c   checks of synced segments        aside.c      data that recovery sets aside
-//   tiered.c   segments that are in a bucket
+//   tiered.c   segments that are in a bucket     remove.c     the gate for all removals
 //
 // Invariants: there is at least one segment; bases ascend, and a segment's offsets are below the
 // next one's base; start <= high_watermark <= end; recovery_point <= end, and all below it is
@@ -17,6 +17,7 @@
 #include "broker/storage/files/listing.h"
 #include "broker/storage/log/dir.h"
 #include "broker/storage/log/journal.h"
+#include "broker/storage/log/removal.h"
 #include "broker/storage/producers/producers.h"
 #include "broker/storage/segment/segment.h"
 
@@ -87,6 +88,10 @@ struct plog {
     int64_t damaged_from, damaged_to; // all missing records are in between; equal: none are missing
     struct plog_epochs epochs;
     int32_t cut_epoch; // the greatest one that was cut off, and that their file may still have
+    int32_t led_epoch; // the latest one that plog_begin_epoch() has got; -1: none
+    enum kremoval_reason refused; // of the last removal, if the judge has refused it
+    bool has_unclean_copies;      // the folder may have files that unclean elections have set aside
+    struct plog_lost_tail lost_tail;
     struct plog_producers producers;
     struct plog_gathered gathered;
     struct plog_covered covered;

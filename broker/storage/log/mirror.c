@@ -3,7 +3,6 @@
 
 #include "broker/storage/log/filler.h"
 #include "broker/storage/log/log.h"
-#include "broker/storage/log/salvage.h"
 #include "broker/storage/log/validate.h"
 
 // ---- appends
@@ -117,14 +116,5 @@ enum err plog_written_at(struct plog *log, struct wall *at)
     enum err e = plog_segment_file(s, log->env, log->path, &f);
     e = e ? e : log->env->ops->file_time(log->env, f->fd, at);
     plog_file_drop(&f);
-    return e;
-}
-
-enum err plog_rewind(struct plog *log, int64_t offset, int32_t leader_epoch)
-{
-    enum err e = plog_salvage_from(log, offset);
-    if (!e) {
-        plog_begin_epoch(log, leader_epoch);
-    }
     return e;
 }

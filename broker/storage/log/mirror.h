@@ -18,5 +18,3 @@ void plog_end_mirror(struct plog *log, int64_t stamp_ms, int32_t leader_epoch,
                      struct plog_appended *r);
 // When the last record was written. [cache]
 must_check enum err plog_written_at(struct plog *log, struct wall *at);
-// Sets the records from `offset` on aside, and begins the epoch again. [disk]
-must_check enum err plog_rewind(struct plog *log, int64_t offset, int32_t leader_epoch);

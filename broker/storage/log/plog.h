@@ -102,7 +102,8 @@ struct plog_conf {
     // Only this broker writes here. Its batches in a transaction are not numbered: their sequence
     // is -1, and none is treated as a duplicate.
     bool internal;
-    bool uses_reserve; // plog_dir_refuse_appends() does not apply to it
+    bool allows_unclean; // unclean.leader.election.enable
+    bool uses_reserve;   // plog_dir_refuse_appends() does not apply to it
 };
 
 struct plog_conf plog_conf_default(void); // Kafka's defaults [memory]
@@ -397,6 +398,8 @@ size_t plog_list_producers(const struct plog *log, struct plog_producer_info **v
 
 // Retention and compaction stay below the high watermark, which is checkpointed. [memory]
 void plog_set_high_watermark(struct plog *log, int64_t offset);
+// The next three are only for remove.h, which asks the judge first.
+//
 // DeleteRecords: records below `offset` are gone for readers at once, their segments by the next
 // retention run. OFFSET_OUT_OF_RANGE: above the high watermark. An offset below the start is fine.
 // plog_dir_checkpoint() makes it durable. [memory]

@@ -397,6 +397,7 @@ void plog_copy_epochs(const struct plog *log, struct plog_epochs *to)
 
 void plog_begin_epoch(struct plog *log, int32_t epoch)
 {
+    log->led_epoch = epoch > log->led_epoch ? epoch : log->led_epoch;
     if (epoch > plog_epochs_latest(&log->epochs)) {
         plog_epochs_assign(&log->epochs, epoch, log->end);
     }

@@ -12,6 +12,7 @@
 
 #include "broker/storage/files/listing.h"
 #include "broker/storage/log/aside.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/log/start.h"
 #include "broker/storage/log/swap.h"
 #include "broker/storage/log/txnindex.h"
@@ -129,19 +130,19 @@ static enum err end_log(struct plog *log, uint64_t good)
         return ERR_OK;
     }
     bool torn = false, unsynced = was_unsynced(log, log->end);
-    enum err e = plog_tail_is_torn(s, good, &torn);
-    if (!e && !torn) {
-        e = plog_aside_tail(log, s, good, PLOG_ASIDE);
-        e = e == ERR_NOSPACE && unsynced ? ERR_OK : e; // a power cut may take these bytes
+    enum err e = plog_remove_bytes(log, s, good, log->end, &torn);
+    if (e) {
+        return e;
     }
-    if (!e && !torn && !unsynced) {
+    if (!torn && !unsynced) {
         plog_note_damage(log, log->end, log->end + 1);
     }
-    if (!e) {
-        log_warn(&log->env->log, "%s: a batch is %s at offset %" PRId64 ": the log ends there",
-                 log->path, torn ? "cut" : "damaged", log->end);
+    if (!torn) {
+        plog_note_lost_tail(log, log->end + 1);
     }
-    return e ? e : plog_cut_tail(s, good);
+    log_warn(&log->env->log, "%s: a batch is %s at offset %" PRId64 ": the log ends there",
+             log->path, torn ? "cut" : "damaged", log->end);
+    return ERR_OK;
 }
 
 static enum err check_segment(struct plog *log, size_t i, int64_t recovery)
@@ -173,7 +174,9 @@ static enum err check_segment(struct plog *log, size_t i, int64_t recovery)
              "%s: records that were not synced are lost from offset %" PRId64
              " on: the log ends there",
              log->path, log->end);
-    e = plog_aside_segments(log, i + 1);
+    struct kremoval r = plog_removal(log, KREMOVAL_AFTER_GAP, s[1].base);
+    plog_note_lost_tail(log, plog_active(log)->base);
+    e = plog_remove(log, &r);
     return e ? e : end_log(log, good);
 }
 
@@ -298,8 +301,9 @@ static enum err restore_offsets(struct plog *log, int64_t recovery)
     enum err e = ERR_OK;
     log->start = plog_first_base(log);
     if (offsets[PLOG_LOG_START] > log->end) { // the log ends below its start offset
-        e = lost || log->dir->was_clean ? plog_aside_segments(log, 0) : ERR_OK;
-        e = e ? e : plog_reset(log, offsets[PLOG_LOG_START]);
+        struct kremoval r = plog_removal(log, KREMOVAL_BELOW_START, offsets[PLOG_LOG_START]);
+        r.bound = recovery;
+        e = plog_remove(log, &r);
     } else {
         log->start = start_of(log);
         // After a crash the file of epochs may be outdated, and an empty log has no batch that
@@ -313,7 +317,9 @@ static enum err restore_offsets(struct plog *log, int64_t recovery)
                   "%s: offsets %" PRId64 " to %" PRId64 " are missing at the end of the log",
                   log->path, log->end, recovery - 1);
         plog_note_damage(log, log->end, recovery);
+        plog_note_lost_tail(log, recovery);
     }
+    plog_note_lost_tail(log, offsets[PLOG_HIGH_WATERMARK]);
     return e;
 }
 
@@ -338,9 +344,11 @@ enum err plog_recover(struct plog *log, struct plog_listing *files, struct wall 
 {
     log->names_changed = true;
     plog_recover_tiers(log, files);
+    plog_find_unclean_copies(log, files);
     enum err e = plog_finish_swaps(log, files);
     e = e ? e : find_segments(log, files);
     e = e || !plog_listing_has_other(files, PLOG_EPOCHS_FILE) ? e : load_epochs(log);
+    log->lost_tail.epoch = plog_epochs_latest(&log->epochs);
     e = e ? e : plog_start_recover(log, files);
     if (e) {
         return e;
@@ -361,6 +369,9 @@ enum err plog_recover(struct plog *log, struct plog_listing *files, struct wall 
     e = e ? e : plog_lower_recovery(log->dir, log->entry, log->end);
     log->recovery_point = recovery < log->end ? recovery : log->end;
     e = e ? e : restore_offsets(log, recovery);
+    if (!e) {
+        plog_save_lost_tail(log, plog_listing_has_other(files, PLOG_LOST_TAIL_FILE));
+    }
     // In any other log, the steps above may have changed snapshots and transaction indexes.
     bool is_bare = files->n == 0 || (files->n == 1 && files->v[0].name.kind == PLOG_KIND_LOG);
     e = e ? e : plog_load_producers(log, is_bare ? files : NULL, rebuilt, now);

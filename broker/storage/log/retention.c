@@ -4,38 +4,60 @@
 // Kafka: UnifiedLog.deleteOldSegments.
 #include "broker/storage/log/expired.h"
 #include "broker/storage/log/log.h"
+#include "broker/storage/log/remove.h"
 
-// Counts the segments beyond retention.ms or retention.bytes, or below the log start offset.
-static enum err count_old(struct plog *log, struct wall now, bool is_full, size_t *n)
+// The oldest segments that may go.
+struct old {
+    size_t n;
+    int64_t large_end; // the first ones are beyond retention.bytes, or below the log start offset
+    int64_t newest_ms; // of the others
+    struct wall now;
+};
+
+static enum err count_old(struct plog *log, bool is_full, struct old *o)
 {
     const struct plog_conf *c = &log->conf;
     int64_t spare = (int64_t)(log->old_bytes + plog_active(log)->size) - c->retention_bytes;
-    for (*n = 0; *n < log->segments_n; ++*n) {
-        struct plog_segment *s = &log->segments[*n];
-        int64_t end = plog_segment_end(log, *n);
-        if (end > log->high_watermark || (*n + 1 == log->segments_n && s->size == 0)) {
-            break;
-        }
-        bool old = (is_full || *n + 1 < log->segments_n) && end <= log->start;
-        if (!old && c->cleanup_delete && c->retention_ms >= 0) {
-            // An empty file that stands for lost segments is younger than their records were.
-            bool goes_with_next = s->size == 0 && s[1].size > 0;
-            int64_t ms;
-            enum err e = plog_segment_time(s + goes_with_next, log->env, log->path, &ms);
-            if (e) {
-                return e;
-            }
-            old = now.ms - ms > c->retention_ms;
-        }
-        if (!old && c->cleanup_delete && c->retention_bytes >= 0) {
-            old = spare >= (int64_t)s->size;
-        }
-        if (!old) {
+    for (; o->n < log->segments_n; o->n++) {
+        struct plog_segment *s = &log->segments[o->n];
+        int64_t end = plog_segment_end(log, o->n);
+        bool is_last = o->n + 1 == log->segments_n;
+        if (end > log->high_watermark || (is_last && s->size == 0)) {
             break;
         }
         spare -= (int64_t)s->size;
+        if (((is_full || !is_last) && end <= log->start) ||
+            (c->cleanup_delete && c->retention_bytes >= 0 && spare >= 0)) {
+            o->large_end = end;
+            continue;
+        }
+        if (!c->cleanup_delete || c->retention_ms < 0) {
+            break;
+        }
+        // An empty file that stands for lost segments is younger than their records were.
+        bool goes_with_next = s->size == 0 && s[1].size > 0;
+        int64_t ms;
+        enum err e = plog_segment_time(s + goes_with_next, log->env, log->path, &ms);
+        if (e || o->now.ms - ms <= c->retention_ms) {
+            return e;
+        }
+        o->newest_ms = ms > o->newest_ms ? ms : o->newest_ms;
     }
     return ERR_OK;
+}
+
+// Raises the start past the first n of them, and takes those out of the log.
+static enum err expire(struct plog *log, const struct old *o, size_t n)
+{
+    int64_t end = log->segments[n].base;
+    struct kremoval large =
+        plog_removal(log, KREMOVAL_RETENTION_BYTES, o->large_end < end ? o->large_end : end);
+    struct kremoval aged = plog_removal(log, KREMOVAL_RETENTION_MS, end);
+    aged.now_ms = o->now.ms;
+    aged.newest_ms = o->newest_ms;
+    enum err e = plog_remove(log, &large);
+    e = e ? e : plog_remove(log, &aged);
+    return e ? e : plog_expire_segments(log, n);
 }
 
 void plog_expire_producers(struct plog *log, struct wall now)
@@ -44,24 +66,24 @@ void plog_expire_producers(struct plog *log, struct wall now)
     plog_producers_expire(&log->producers, log->conf.producer_expiration_ms);
 }
 
-static enum err remove_oldest(struct plog *log, size_t n)
+static enum err remove_oldest(struct plog *log, const struct old *o, size_t n)
 {
-    enum err e = plog_expire_segments(log, n);
+    enum err e = expire(log, o, n);
     return e ? e : plog_expired_finish(log);
 }
 
 // A roll writes the indexes and the producers, for which a full disk has no space. A segment that
 // is deleted at once needs no indexes, and the producers fit afterwards. Recovery rebuilds both if
 // a crash comes before the deletion.
-static enum err remove_all_without_roll(struct plog *log)
+static enum err remove_all_without_roll(struct plog *log, const struct old *o)
 {
     size_t n = log->segments_n;
     enum err e = plog_add_segment(log, log->end);
     if (e) { // deleting the other segments may free an inode
-        return e == ERR_NOSPACE ? remove_oldest(log, n - 1) : e;
+        return e == ERR_NOSPACE ? remove_oldest(log, o, n - 1) : e;
     }
     log->unindexed_aborts.n = 0;
-    e = remove_oldest(log, n);
+    e = remove_oldest(log, o, n);
     return e ? plog_fail(log, e, "a deletion") : plog_write_snapshot(log, log->end);
 }
 
@@ -71,6 +93,7 @@ static enum err apply(struct plog *log, struct wall now, bool is_full)
         return ERR_IO;
     }
     plog_expire_producers(log, now);
+    plog_remove_unclean_copies(log, now, is_full);
     if (log->compaction) {
         return ERR_OK; // a deletion would abort the compaction
     }
@@ -80,14 +103,14 @@ static enum err apply(struct plog *log, struct wall now, bool is_full)
     if (log->start < plog_first_base(log)) {
         return ERR_OK; // the oldest records are in the bucket, and the leader expires those
     }
-    size_t n;
+    struct old o = {.now = now};
     enum err e = plog_forget_tiers(log);
-    e = e ? e : count_old(log, now, is_full, &n);
-    if (e || n == 0) {
+    e = e ? e : count_old(log, is_full, &o);
+    if (e || o.n == 0) {
         return e;
     }
-    e = n == log->segments_n ? plog_roll(log) : ERR_OK;
-    return e == ERR_NOSPACE ? remove_all_without_roll(log) : e ? e : plog_expire_segments(log, n);
+    e = o.n == log->segments_n ? plog_roll(log) : ERR_OK;
+    return e == ERR_NOSPACE ? remove_all_without_roll(log, &o) : e ? e : expire(log, &o, o.n);
 }
 
 enum err plog_apply_retention(struct plog *log, struct wall now)

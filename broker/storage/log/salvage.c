@@ -10,14 +10,14 @@
 enum { SUFFIX_MAX = 32 };
 
 // For what a segment has from `offset` on.
-static const char *ending_of(const struct plog *log, int64_t offset)
+static const char *ending_of(const struct plog *log, int64_t offset, bool is_unclean)
 {
     bool is_committed = offset < log->high_watermark && log->start < log->high_watermark;
-    return is_committed ? PLOG_ASIDE_COMMITTED : PLOG_ASIDE;
+    return is_unclean ? PLOG_ASIDE_UNCLEAN : is_committed ? PLOG_ASIDE_COMMITTED : PLOG_ASIDE;
 }
 
 // Copies a segment from the batch that holds `offset` on, or from damage that comes before it.
-static enum err copy_tail(struct plog *log, struct plog_segment *s, int64_t offset)
+static enum err copy_tail(struct plog *log, struct plog_segment *s, int64_t offset, bool is_unclean)
 {
     enum err e = plog_segment_open(s, log->env, log->path, false);
     if (e) {
@@ -29,7 +29,7 @@ static enum err copy_tail(struct plog *log, struct plog_segment *s, int64_t offs
     while (!plog_walk_peek(&w, false, &batch) && kbatch_last_offset(&batch) < offset) {
         plog_walk_skip(&w, &batch);
     }
-    e = w.at < s->size ? plog_aside_tail(log, s, w.at, ending_of(log, offset)) : ERR_OK;
+    e = w.at < s->size ? plog_aside_tail(log, s, w.at, ending_of(log, offset, is_unclean)) : ERR_OK;
     plog_walk_fini(&w);
     if (s != plog_active(log)) {
         plog_segment_retire(s);
@@ -38,11 +38,12 @@ static enum err copy_tail(struct plog *log, struct plog_segment *s, int64_t offs
 }
 
 // A NULL suffix selects the names of aside.h.
-static enum err rename_segment(struct plog *log, const struct plog_segment *s, const char *suffix)
+static enum err rename_segment(struct plog *log, const struct plog_segment *s, const char *suffix,
+                               bool is_unclean)
 {
     if (!suffix) {
         struct plog_name name = {s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE};
-        return s->size ? plog_aside_file(log, &name, ending_of(log, s->base)) : ERR_OK;
+        return s->size ? plog_aside_file(log, &name, ending_of(log, s->base, is_unclean)) : ERR_OK;
     }
     char name[PLOG_NAME_MAX], from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
     plog_name_fmt(name, s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
@@ -52,11 +53,11 @@ static enum err rename_segment(struct plog *log, const struct plog_segment *s, c
 }
 
 // The last segment is renamed first, so that a crash leaves no gap.
-static enum err rename_segments(struct plog *log, size_t first, const char *suffix)
+static enum err rename_segments(struct plog *log, size_t first, const char *suffix, bool is_unclean)
 {
     enum err e = log->env->ops->sync_dir(log->env, log->path);
     for (size_t i = log->segments_n; i > first && !e; i--) {
-        e = rename_segment(log, &log->segments[i - 1], suffix);
+        e = rename_segment(log, &log->segments[i - 1], suffix, is_unclean);
         e = e && e != ERR_NOTFOUND ? e : log->env->ops->sync_dir(log->env, log->path);
     }
     return e;
@@ -79,7 +80,8 @@ enum err plog_uncommit_from(struct plog *log, int64_t offset)
 }
 
 // Segments from `first` on are renamed whole, and the log then ends at `offset`.
-static enum err salvage(struct plog *log, size_t first, int64_t offset, const char *suffix)
+static enum err salvage(struct plog *log, size_t first, int64_t offset, const char *suffix,
+                        bool is_unclean)
 {
     // Whatever needs space comes before the first change.
     enum err e = log->failed ? ERR_IO : plog_quiesce(log);
@@ -88,18 +90,18 @@ static enum err salvage(struct plog *log, size_t first, int64_t offset, const ch
     if (!e && first == 0) {
         e = plog_dir_set_start(log->dir, log->entry, offset);
     } else if (!e && plog_segment_end(log, first - 1) > offset) {
-        e = copy_tail(log, &log->segments[first - 1], offset);
+        e = copy_tail(log, &log->segments[first - 1], offset, is_unclean);
     }
     if (e) {
         return e;
     }
-    e = rename_segments(log, first, suffix);
+    e = rename_segments(log, first, suffix, is_unclean);
     plog_survey_watch(log->dir, log->path);
     e = e ? e : first == 0 ? plog_reset(log, offset) : plog_truncate(log, offset);
     return e ? plog_fail(log, e, "a truncation") : ERR_OK;
 }
 
-enum err plog_salvage_from(struct plog *log, int64_t offset)
+enum err plog_salvage_from(struct plog *log, int64_t offset, bool is_unclean)
 {
     if (offset >= log->end) {
         return plog_truncate(log, offset);
@@ -107,9 +109,9 @@ enum err plog_salvage_from(struct plog *log, int64_t offset)
     size_t first = first_from(log, offset);
     if (first == 0 && offset > log->start) { // the records below are in the bucket
         bool stays = offset == plog_first_base(log);
-        return salvage(log, stays, stays ? offset : log->start, NULL);
+        return salvage(log, stays, stays ? offset : log->start, NULL, is_unclean);
     }
-    return salvage(log, first, offset, NULL);
+    return salvage(log, first, offset, NULL, is_unclean);
 }
 
 // ---- damage
@@ -151,9 +153,9 @@ enum err plog_salvage_damaged(struct plog *log, int64_t damaged)
     }
     size_t next = first_from(log, damaged + 1);
     if (next <= 1 || log->segments[next - 1].base <= log->start) {
-        return salvage(log, 0, log->start, files.suffix);
+        return salvage(log, 0, log->start, files.suffix, false);
     }
-    return salvage(log, next - 1, log->segments[next - 1].base, files.suffix);
+    return salvage(log, next - 1, log->segments[next - 1].base, files.suffix, false);
 }
 
 enum err plog_salvage_drop(struct plog *log, int64_t damaged)

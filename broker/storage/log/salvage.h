@@ -10,8 +10,9 @@
 // Precedes a truncation that is on purpose. After a crash, a checkpointed high watermark above it
 // would count the cut records as lost, or new ones as committed.
 must_check enum err plog_uncommit_from(struct plog *log, int64_t offset);
-// As plog_truncate(). ERR_NOSPACE: the log has not changed.
-must_check enum err plog_salvage_from(struct plog *log, int64_t offset);
+// As plog_truncate(). is_unclean: the files get PLOG_ASIDE_UNCLEAN. ERR_NOSPACE: the log has not
+// changed.
+must_check enum err plog_salvage_from(struct plog *log, int64_t offset, bool is_unclean);
 // The same from the start of a damaged segment on, which copies nothing. ERR_EXISTS: this was done
 // before for the same damage, and the log has not changed.
 must_check enum err plog_salvage_damaged(struct plog *log, int64_t damaged);

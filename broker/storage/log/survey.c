@@ -9,6 +9,11 @@ bool plog_is_aside(const char *name)
     return slice_ends_with(slice_str(name), PLOG_ASIDE) || strstr(name, PLOG_ASIDE_DAMAGED);
 }
 
+bool plog_is_unclean_copy(const char *name)
+{
+    return slice_ends_with(slice_str(name), PLOG_ASIDE_UNCLEAN);
+}
+
 static bool has(const struct buf *paths, const char *path)
 {
     const char *all = (const char *)paths->p;

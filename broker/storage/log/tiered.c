@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/log/tiered.h"
 
-#include "broker/storage/log/expired.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/log/txnindex.h"
 
 // ---- whether a log is tiered
@@ -21,7 +21,8 @@ void plog_configure_tiers(struct plog *log)
 {
     bool was_tiered = log->is_tiered;
     if (log->conf.untiered && log->start < plog_first_base(log)) {
-        must(plog_delete_records(log, plog_first_base(log)) == KERR_NONE);
+        struct kremoval r = plog_removal(log, KREMOVAL_UNTIERED, plog_first_base(log));
+        must(plog_remove(log, &r) == ERR_OK);
     }
     log->is_tiered = !log->conf.untiered && (log->conf.tiered || log->has_tiered_file);
     if (log->is_tiered != was_tiered) {
@@ -134,7 +135,12 @@ enum err plog_offload(struct plog *log, int64_t copied_end, bool is_full, int64_
         }
         kept -= (int64_t)s->size;
     }
-    return e || n == 0 ? e : plog_offload_segments(log, n);
+    if (e || n == 0) {
+        return e;
+    }
+    struct kremoval r = plog_removal(log, KREMOVAL_OFFLOADED, log->segments[n].base);
+    r.bound = copied_end;
+    return plog_remove(log, &r);
 }
 
 // ---- segments to copy
@@ -270,9 +276,11 @@ static enum err move_empty_segment(struct plog *log, int64_t base)
     return plog_add_segment(log, base);
 }
 
-enum err plog_continue_at(struct plog *log, int64_t start, int64_t end,
+enum err plog_continue_at(struct plog *log, const struct kremoval *r, int64_t end,
                           const struct plog_epochs *epochs, struct slice producers)
 {
+    int64_t start = r->offset;
+    must(kremoval_part_of(r->reason) == KREMOVAL_ALL);
     must(start < end);
     struct plog_producers state = {.seed = log->env->seed, .now_ms = log->producers.now_ms};
     struct plog_epochs known = {0};
@@ -282,7 +290,7 @@ enum err plog_continue_at(struct plog *log, int64_t start, int64_t end,
     plog_epochs_cut(&known, start, end);
     enum err e = log->sync ? ERR_BUSY : plog_producers_decode(&state, producers);
     e = e || plog_producers_are_below(&state, end) ? e : ERR_CORRUPT;
-    e = e ? e : plog_reset(log, start);
+    e = e ? e : plog_remove(log, r);
     e = e ? e : mark(log);
     e = e ? e : save_snapshot(log, end, producers);
     e = e ? e : save_epochs(log, &known);

@@ -10,6 +10,7 @@
 #include "broker/storage/files/epochs.h"
 #include "broker/storage/files/names.h"
 #include "broker/storage/log/plog.h"
+#include "broker/storage/log/removal.h"
 
 #define PLOG_TIERED_FILE ".tiered"
 
@@ -66,5 +67,5 @@ int16_t plog_each_aborted_since(struct plog *log, int64_t from, int64_t to,
 // `epochs` are theirs, and `producers` is the snapshot at `end`. After a crash in this call, the
 // log is as before, or it is empty and ends at `start`. ERR_CORRUPT: the snapshot is damaged, and
 // nothing has changed. No sync may be running. [disk]
-must_check enum err plog_continue_at(struct plog *log, int64_t start, int64_t end,
+must_check enum err plog_continue_at(struct plog *log, const struct kremoval *r, int64_t end,
                                      const struct plog_epochs *epochs, struct slice producers);

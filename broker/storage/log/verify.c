@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "broker/storage/log/aside.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/log/txnindex.h"
 
 // ---- missing records
@@ -50,9 +51,10 @@ enum err plog_keep_rebuilt(struct plog *log, size_t i, uint64_t good, int64_t ne
         // A torn end stays in the file, so that the next start finds it again.
         bool torn = false;
         e = plog_tail_is_torn(s, good, &torn);
-        e = e || torn ? e : plog_aside_tail(log, s, good, PLOG_ASIDE);
         log->old_bytes -= s->size - good;
-        e = e || torn ? e : plog_cut_tail(s, good);
+        if (!e && !torn) {
+            e = plog_remove_bytes(log, s, good, next, &torn);
+        }
         s->size = good;
         plog_report_hole(log, i, next);
     } else {

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "broker/storage/log/folder.h"
 #include "broker/storage/log/incomplete.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/log/settle.h"
 #include "broker/storage/store/store.h"
 
@@ -72,6 +73,7 @@ static void prepare_log(struct kwork *w)
 {
     struct kstore_log *l = w->log;
     w->open.is_blank = w->open.had_log && plog_is_blank(l->plog);
+    w->open.lost_tail = plog_lost_tail(l->plog);
     w->open.is_incomplete = plog_is_incomplete(l->plog, w->open.is_relied_on);
     l->queue->flush_messages = w->open.flush_messages;
     if (w->epoch >= 0 && !w->open.is_incomplete) {
@@ -249,6 +251,13 @@ static void add_to_group(struct group *g, struct kwork *w)
     }
 }
 
+static enum err remove_log(struct plog **log, const struct kwork *w)
+{
+    struct kremoval r = {.reason = w->open.reason, .leader_epoch = w->epoch};
+    memcpy(r.topic_id, w->open.id.topic_id, sizeof(r.topic_id));
+    return plog_remove_log(log, &r);
+}
+
 // A log is never opened if its topic was already being deleted when this broker started. A folder
 // with the id of another topic stays.
 static void delete_unopened(struct kstore *s, struct kwork *w)
@@ -258,7 +267,7 @@ static void delete_unopened(struct kstore *s, struct kwork *w)
         struct plog *log;
         enum err failure = plog_open(s->dirs[i], &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING,
                                      w->task->now, &log);
-        failure = failure ? failure : plog_delete(&log);
+        failure = failure ? failure : remove_log(&log, w);
         e = failure && failure != ERR_NOTFOUND && failure != ERR_EXISTS ? failure : e;
     }
     w->error = error_of(e);
@@ -276,7 +285,7 @@ static void do_close(struct kstore *s, struct kwork *w, bool delete)
         w->open.is_durable = !delete && !plog_state(l->plog).failed && !plog_quiesce(l->plog);
         enum err e = !delete             ? plog_close(&l->plog, true)
                      : w->open.keeps_log ? plog_close_as_stray(&l->plog)
-                                         : plog_delete(&l->plog);
+                                         : remove_log(&l->plog, w);
         w->error = error_of(e);
     } else if (delete && w->open.id.topic.n) {
         delete_unopened(s, w);

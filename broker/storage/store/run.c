@@ -3,7 +3,7 @@
 // The job of one log: runs its works in order, as calls of broker/storage/log.
 #include "broker/storage/log/journal.h"
 #include "broker/storage/log/mirror.h"
-#include "broker/storage/log/salvage.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/store/store.h"
 #include "broker/wire/batch.h"
 
@@ -73,11 +73,13 @@ static int16_t follow(struct plog *log, const struct kwork *w, struct wall now)
     return out.error;
 }
 
-static int16_t truncate_at(struct plog *log, int64_t offset)
+static int16_t remove_records(struct klog_job *j, struct kwork *w, int16_t refusal)
 {
-    (void)!plog_uncommit_from(log, offset); // a full disk must not prevent the truncation
-    enum err e =
-        offset > plog_state(log).end ? plog_reset(log, offset) : plog_truncate(log, offset);
+    w->removal.now_ms = j->now.ms;
+    enum err e = plog_remove(w->log->plog, &w->removal);
+    if (e == ERR_INVALID) {
+        return refusal;
+    }
     return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
@@ -101,7 +103,7 @@ static void run_work(struct klog_job *j, struct kwork *w)
         w->producers.n = plog_list_producers(log, &w->producers.v);
         break;
     case KSTORE_DELETE_RECORDS:
-        w->error = plog_delete_records(log, w->delete_before);
+        w->error = remove_records(j, w, KERR_OFFSET_OUT_OF_RANGE);
         break;
     case KSTORE_END_TXN:
         plog_end_txn(log, &w->append.txn, w->epoch, j->now, &w->append.out);
@@ -120,7 +122,7 @@ static void run_work(struct klog_job *j, struct kwork *w)
         w->error = w->append.out.error;
         break;
     case KSTORE_TRUNCATE:
-        w->error = truncate_at(log, w->truncate);
+        w->error = remove_records(j, w, KERR_POLICY_VIOLATION);
         break;
     default:
         must(w->task->op == KSTORE_RUN);

@@ -8,7 +8,9 @@
 
 #include "broker/base/timers.h"
 #include "broker/storage/files/epochs.h"
+#include "broker/storage/log/losses.h"
 #include "broker/storage/log/plog.h"
+#include "broker/storage/log/removal.h"
 #include "broker/storage/store/tail.h"
 #include "broker/storage/tier/span.h"
 
@@ -96,6 +98,8 @@ struct kwork {
             bool no_space;      // out: the error is a lack of disk space or of open files
             bool is_durable;    // CLOSE, out: the log does not need the journal any more
             bool no_files;      // out: it is the latter
+            struct plog_lost_tail lost_tail; // OPEN, out
+            enum kremoval_reason reason;     // DELETE: `epoch` is the one that the owner has seen
         } open;
         struct {                 // APPEND, END_TXN
             struct plog_txn txn; // END_TXN
@@ -140,9 +144,11 @@ struct kwork {
             struct slice batches;
             struct plog_origin from;
         } follow;
-        int64_t delete_before; // DELETE_RECORDS
-        int64_t truncate;      // TRUNCATE: the new end; above the present end, it empties the log
-        double dirty_ratio;    // of the cleaner, out
+        // DELETE_RECORDS: a head within the log, or else OFFSET_OUT_OF_RANGE. TRUNCATE: any part
+        // of a log, or else POLICY_VIOLATION.
+        struct kremoval removal;
+        int64_t truncate;   // for the functions of RUN
+        double dirty_ratio; // of the cleaner, out
     };
 };
 

@@ -11,6 +11,7 @@ OF_QUORUM = ("describe_quorum", "add_raft_voter", "remove_raft_voter", "unregist
              "unregister_controller", "hello", "peer_heartbeat", "list_folders", "adopt_folders",
              "restore_topic", "restore_cluster", "verify_tier", "envelope",
              "alter_link", "describe_links", "transfer_quorum",
+             "list_losses", "acknowledge_losses",
              "fetch_snapshot", "broker_registration", "broker_heartbeat")
 LAST_KEY_OF_3 = 67
 

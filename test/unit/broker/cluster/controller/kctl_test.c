@@ -164,15 +164,16 @@ static void test_an_unclean_election_passes_over_an_emptied_replica(void **state
         enum kflaw flaw_of_2;
         int32_t leader;
     } cases[] = {
-        {{1, {1}}, "", "", {0, -1, -1}, KFLAW_NONE, 2},
+        {{1, {1}}, "", "", {0, 50, 50}, KFLAW_NONE, 2},
         {{1, {1}}, "", "", {0, 0, 50}, KFLAW_NONE, 3},
         {{1, {1}}, "", "", {0, 0, 0}, KFLAW_NONE, 1},
-        {{1, {1}}, "", "", {0, 50, -1}, KFLAW_INCOMPLETE, 3},
+        {{1, {1}}, "", "", {0, 50, 60}, KFLAW_INCOMPLETE, 3},
         {{1, {1}}, "2", "3", {0, -1, -1}, KFLAW_NONE, -1}, // until it answers, or its session ends
         {{1, {1}}, "23", "", {0, -1, -1}, KFLAW_NONE, 1},  // it waits for no absent broker
-        {{1, {1}}, "", "", {-1, -1, -1}, KFLAW_NONE, 1},   // and for no report
-        {{1, {1}}, "", "", {10, -1, -1}, KFLAW_NONE, 1},
-        {{2, {1, 3}}, "", "", {0, -1, -1}, KFLAW_NONE, 3},
+        {{1, {1}}, "2", "", {0, -1, 50}, KFLAW_NONE, 3},
+        {{1, {1}}, "", "", {0, -1, -1}, KFLAW_NONE, -1}, // but for the reports of those that run
+        {{1, {1}}, "", "", {10, -1, 50}, KFLAW_NONE, -1},
+        {{2, {1, 3}}, "", "", {0, 0, 50}, KFLAW_NONE, 3},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         setup(state);

@@ -293,6 +293,27 @@ static void expect_finding(int32_t id, enum kfinding_severity severity, const ch
     assert_non_null(strstr(arena_fmt(&w.r[id]->mem, "%.*s", SLICE_ARG(f->text)), words));
 }
 
+// Checks the one loss of a broker, and acknowledges it.
+static void expect_loss(int32_t id, const char *cause, int64_t from, int64_t to)
+{
+    const struct describe_log_dirs_response_finding *f;
+    assert_true(ask_findings(id, true, &f) > 0);
+    assert_true(slice_eq_str(f->kind, "records_lost"));
+    assert_int_equal(f->severity, KFINDING_DEGRADED);
+    krig_ask(w.r[id], w.client[id], KAPI_list_losses, 0, 9, &(struct list_losses_request){0});
+    const struct list_losses_response *a =
+        krig_answer(w.r[id], w.client[id], KAPI_list_losses, 0, 9);
+    assert_int_equal(a->losses_n, 1);
+    assert_true(slice_eq_str(a->losses->cause, cause));
+    assert_int_equal(a->losses->first_offset, from);
+    assert_int_equal(a->losses->end_offset, to);
+    krig_ask(w.r[id], w.client[id], KAPI_acknowledge_losses, 0, 9,
+             &(struct acknowledge_losses_request){a->losses, 1});
+    const struct acknowledge_losses_response *done =
+        krig_answer(w.r[id], w.client[id], KAPI_acknowledge_losses, 0, 9);
+    assert_int_equal(done->error_code, KERR_NONE);
+}
+
 static void test_a_partition_without_a_leader_names_what_it_waits_for(void **state)
 {
     (void)state;
@@ -341,6 +362,9 @@ static void test_committed_records_are_reported_until_their_file_is_removed(void
     const char *file = FOLDER "00000000000000000000.log.committed.aside";
     put_all(1, "ab");
     lead_with_other_records("x");
+    restart(2);
+    tell_topic(2);
+    expect_loss(2, "truncated", 0, 2);
     expect_finding(2, KFINDING_DEGRADED, file);
     restart(2);
     tell_topic(2);
@@ -358,6 +382,7 @@ static void test_a_reassignment_deletes_nothing_that_was_set_aside(void **state)
     decide(1, 1, 1);
     run();
     assert_false(has_file(2, FOLDER "00000000000000000000.log"));
+    expect_loss(2, "truncated", 0, 2);
     for (int i = 0; i < 2; i++) {
         const struct describe_log_dirs_response_finding *f;
         assert_int_equal(ask_findings(2, true, &f), 2);
@@ -379,6 +404,7 @@ static void test_an_old_high_watermark_lets_no_acknowledged_record_be_deleted(vo
     restart(2);
     lead_with_other_records("x");
     assert_true(slice_eq(crashdisk_peek(w.r[2]->f->disk, file), before));
+    expect_loss(2, "diverged", 0, 2);
     expect_finding(2, KFINDING_NOTICE, file);
 }
 

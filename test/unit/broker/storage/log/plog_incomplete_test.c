@@ -82,7 +82,7 @@ static void test_a_deliberate_cut_is_no_loss(void **state)
         plog_set_high_watermark(k.log, END);
         assert_int_equal(plog_flush(k.log), ERR_OK);
         assert_int_equal(plog_dir_checkpoint(k.dir), ERR_OK);
-        assert_int_equal(plog_salvage_from(k.log, offset), ERR_OK);
+        assert_int_equal(plog_salvage_from(k.log, offset, false), ERR_OK);
         pkit_reboot(&k, true);
         pkit_must_open(&k);
         assert_int_equal(plog_state(k.log).end, offset - offset % BATCH);

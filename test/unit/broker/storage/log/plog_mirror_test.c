@@ -11,6 +11,7 @@
 #include "broker/storage/log/filler.h"
 #include "broker/storage/log/incomplete.h"
 #include "broker/storage/log/mirror.h"
+#include "broker/storage/log/remove.h"
 #include "broker/wire/batch.h"
 #include "test/support/plog_kit.h"
 
@@ -59,6 +60,12 @@ static void assert_ends(struct pkit *k, int64_t copied_end, int64_t end)
     assert_int_equal(r.base_offset, copied_end);
     assert_int_equal(r.last_offset, end - 1);
     assert_int_equal(plog_state(k->log).open_txn, -1);
+}
+static void reverse(struct pkit *k, int64_t offset, int32_t epoch)
+{
+    struct kremoval r = plog_removal(k->log, KREMOVAL_REVERSED, offset);
+    assert_int_equal(plog_remove(k->log, &r), ERR_OK);
+    plog_begin_epoch(k->log, epoch);
 }
 
 static void test_gaps_are_no_damage_and_the_epoch_is_the_own(void **state)
@@ -178,7 +185,7 @@ static void test_the_epoch_begins_again_at_a_cut(void **state)
     copy(&k, 0, (struct pkit_batch){.producer = -1});
     copy(&k, 2, (struct pkit_batch){.producer = -1});
     plog_begin_epoch(k.log, EPOCH + 1);
-    assert_int_equal(plog_rewind(k.log, 2, EPOCH + 1), ERR_OK);
+    reverse(&k, 2, EPOCH + 1);
     assert_int_equal(plog_epoch_end(k.log, EPOCH).end_offset, 2);
     assert_int_equal(plog_state(k.log).leader_epoch, EPOCH + 1);
     pkit_fini(&k);
@@ -215,7 +222,7 @@ static void test_a_crash_does_not_bring_back_the_watermark_of_cut_records(void *
     plog_set_high_watermark(k.log, 8);
     pkit_reopen(&k, true);
     assert_int_equal(plog_state(k.log).high_watermark, 8);
-    assert_int_equal(plog_rewind(k.log, 2, EPOCH), ERR_OK);
+    reverse(&k, 2, EPOCH);
     copy(&k, 2, (struct pkit_batch){.producer = -1});
     pkit_reboot(&k, false);
     pkit_must_open(&k);

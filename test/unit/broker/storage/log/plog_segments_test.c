@@ -156,7 +156,7 @@ static void test_a_cut_in_a_gap_ends_with_a_batch(void **state)
     for (size_t i = 0; i < sizeof(offsets) / sizeof(*offsets); i++) {
         struct pkit k;
         open_sparse_log(&k, i + 1);
-        assert_int_equal(plog_salvage_from(k.log, offsets[i]), ERR_OK);
+        assert_int_equal(plog_salvage_from(k.log, offsets[i], false), ERR_OK);
         assert_whole_to(&k, offsets[i]);
         assert_int_equal(plog_dir_checkpoint(k.dir), ERR_OK);
         pkit_reboot(&k, true);
@@ -187,7 +187,7 @@ static void test_the_power_fails_during_a_cut_in_a_gap(void **state)
         struct pkit k;
         open_sparse_log(&k, at);
         crashdisk_crash_after(k.f->disk, at);
-        (void)!plog_salvage_from(k.log, 15);
+        (void)!plog_salvage_from(k.log, 15, false);
         cut = crashdisk_is_down(k.f->disk);
         crashdisk_crash_after(k.f->disk, 0);
         pkit_reboot(&k, true);

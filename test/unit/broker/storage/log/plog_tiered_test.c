@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "broker/storage/log/log.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/log/tiered.h"
 #include "broker/storage/producers/producers.h"
 #include "sim/crashdisk.h"
@@ -288,10 +289,12 @@ static void test_the_power_fails_while_a_follower_skips_to_a_segment(void **stat
     for (uint64_t at = 1, cut = 1; cut; at++) {
         struct pkit k;
         begin(&k, at);
-        assert_int_equal(plog_continue_at(k.log, 1, 5, &epochs, SLICE_LIT("no snapshot")),
+        struct kremoval r = plog_removal(k.log, KREMOVAL_REBASED, 1);
+        r.bound = INT64_MAX;
+        assert_int_equal(plog_continue_at(k.log, &r, 5, &epochs, SLICE_LIT("no snapshot")),
                          ERR_CORRUPT);
         crashdisk_crash_after(k.f->disk, at);
-        (void)!plog_continue_at(k.log, 1, 5, &epochs, buf_slice(&producers));
+        (void)!plog_continue_at(k.log, &r, 5, &epochs, buf_slice(&producers));
         cut = crashdisk_is_down(k.f->disk);
         crashdisk_crash_after(k.f->disk, 0);
         pkit_reboot(&k, true);

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Carries out removals: observes the log, asks the judge of removal.h, acts, writes a log line with
+// the reason and the offsets, and checks the log's invariants. tools/tidy lets no other file call
+// the functions that destroy records.
+//
+// Each call returns ERR_INVALID if the judge refuses, and has then changed nothing.
+#pragma once
+
+#include "broker/storage/log/plog.h"
+#include "broker/storage/log/removal.h"
+
+// A removal that the log decides on by itself, with its own topic id and epoch. [memory]
+struct kremoval plog_removal(const struct plog *log, enum kremoval_reason reason, int64_t offset);
+
+// For the parts from KREMOVAL_HEAD to KREMOVAL_SEGMENTS, except KREMOVAL_BYTES. A head within the
+// log is gone for readers at once, its segments by the next retention run, and
+// plog_dir_checkpoint() makes that durable. [memory for such a head, otherwise disk]
+must_check enum err plog_remove(struct plog *log, const struct kremoval *r);
+// Cuts an open segment at a position, where its batches have reached `offset`. *is_torn: the bytes
+// were only an interrupted write. [disk]
+struct plog_segment;
+must_check enum err plog_remove_bytes(struct plog *log, struct plog_segment *s, uint64_t at,
+                                      int64_t offset, bool *is_torn);
+struct plog_listing;
+void plog_find_unclean_copies(struct plog *log, const struct plog_listing *files); // at opening
+// Deletes what unclean elections have set aside, as far as the judge lets it. [disk]
+void plog_remove_unclean_copies(struct plog *log, struct wall now, bool is_full);
+
+// Deletes a log with its folder. After a refusal the folder is renamed to -stray. Frees *log in any
+// case. [disk]
+enum err plog_remove_log(struct plog **log, const struct kremoval *r);
+// Deletes the folder of a log that is not open. `topic_id` is that of its partition.metadata.
+must_check enum err plog_remove_folder(struct plog_dir *d, const char *path,
+                                       const uint8_t topic_id[16], const struct kremoval *r);
+// Deletes a folder whose segments have no bytes, which needs no proof. [disk]
+must_check enum err plog_remove_empty_folder(struct plog_dir *d, const char *path);
+// Asks the judge about objects, and logs its verdict. Only on the loop. [memory]
+bool kremoval_admit_objects(const struct logger *lg, struct slice topic, int32_t partition,
+                            const struct kremoval *r, const struct kremoval_facts *f);
+
+// Reports how many lines of a directory were left out, and allows further ones. [memory]
+void plog_renew_removal_lines(struct plog_dir *d);
