@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/rng.h"
+#include "broker/base/generation.h"
 #include "broker/config/roles.h"
 #include "broker/server/storeless.h"
 #include "broker/storage/files/owner.h"
@@ -60,10 +61,10 @@ static enum err claim_dirs(struct kprogram *p)
 
 // The directories get the new generation before the coordination service does, or a crash would
 // make them look like old copies. `reached` is set only if every directory has stored it.
-static enum err advance_generation(struct kprogram *p, int64_t *reached)
+static enum err advance_generation(struct kprogram *p, int64_t to, int64_t *reached)
 {
     enum err e = ERR_OK;
-    p->generation++;
+    p->generation = to;
     for (size_t i = 0; i < p->dirs_n && e == ERR_OK; i++) {
         e = log_dir_failure(p, i, plog_dir_set_generation(p->dirs[i], p->generation));
     }
@@ -78,8 +79,7 @@ static enum err check_generation(struct kprogram *p, size_t i, int64_t expected,
 {
     int64_t found;
     enum err e = plog_dir_generation(p->dirs[i], &found);
-    p->generation = found > p->generation ? found : p->generation;
-    if (e || (found >= expected && !is_restored)) {
+    if (e || (kgeneration_judge(found, expected) == KGENERATION_CURRENT && !is_restored)) {
         return e;
     }
     log_warn(&p->env->log, "log.dirs: %s %s", p->set->dirs[i],
@@ -88,6 +88,27 @@ static enum err check_generation(struct kprogram *p, size_t i, int64_t expected,
                          : "is new, or an old copy; its replicas are fetched from other brokers");
     p->was_clean = false;
     return plog_mark_all(p->dirs[i]);
+}
+
+// An order of the operator is an empty file in any of the directories.
+static enum err find_order(const struct kprogram *p, const char *name, bool *is_given)
+{
+    enum err e = ERR_OK;
+    *is_given = false;
+    for (size_t i = 0; i < p->dirs_n && !e && !*is_given; i++) {
+        e = log_dir_failure(p, i, disk_file_exists(p->env, p->set->dirs[i], name, is_given));
+    }
+    return e;
+}
+
+static enum err remove_order(const struct kprogram *p, const char *name)
+{
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < p->dirs_n && !e; i++) {
+        e = plog_small_remove(p->env, p->set->dirs[i], name);
+        e = log_dir_failure(p, i, e ? e : p->env->ops->sync_dir(p->env, p->set->dirs[i]));
+    }
+    return e;
 }
 
 // Kafka can stop cleanly after a crash that its controllers have not heard of. The mark of that
@@ -109,27 +130,62 @@ static enum err check_stop_of_kafka(struct kprogram *p)
     return e;
 }
 
-static enum err find_old_dirs(struct kprogram *p, const struct kzk_past *past, int64_t *generation)
+static enum err refuse_replaced_dirs(const struct kprogram *p)
 {
-    p->generation = past->generation;
-    enum err e = past->generation || !p->set->quorum ? ERR_OK : check_stop_of_kafka(p);
+    log_error(&p->env->log,
+              "broker %d has been replaced: the cluster has gone on with other log directories "
+              "than these. Nothing was deleted. To use these all the same, as after a start "
+              "without the disk, stop the other broker and run `touch %s/" KGENERATION_ACCEPT_FILE
+              "`; see \"When the old machine returns\" in the manual",
+              p->self.id, p->set->dirs[0]);
+    return ERR_INVALID;
+}
+
+// The highest generation speaks for the node, so a single directory may be new or an old one.
+static enum err read_generation(const struct kprogram *p, int64_t *highest)
+{
+    enum err e = ERR_OK;
+    *highest = 0;
+    for (size_t i = 0; i < p->dirs_n && !e; i++) {
+        int64_t found;
+        e = log_dir_failure(p, i, plog_dir_generation(p->dirs[i], &found));
+        *highest = found > *highest ? found : *highest;
+    }
+    return e;
+}
+
+static enum err find_old_dirs(struct kprogram *p, const struct kzk_past *past, int64_t *generation,
+                              bool *continues)
+{
+    int64_t found;
+    bool accepts = false;
+    enum err e = read_generation(p, &found);
+    e = e ? e : find_order(p, KGENERATION_ACCEPT_FILE, &accepts);
+    if (e) {
+        return e;
+    }
+    enum kgeneration_verdict verdict = kgeneration_judge(found, past->generation);
+    if (verdict == KGENERATION_REPLACED && !accepts) {
+        return refuse_replaced_dirs(p);
+    }
+    *continues = verdict == KGENERATION_CURRENT;
+    *generation = past->generation; // for a full disk
+    e = past->generation || !p->set->quorum ? ERR_OK : check_stop_of_kafka(p);
     for (size_t i = 0; i < p->dirs_n && e == ERR_OK; i++) {
         e = log_dir_failure(p, i, check_generation(p, i, past->generation, past->is_restored));
     }
-    return e ? e : advance_generation(p, generation);
+    int64_t next = kgeneration_next(found, past->generation, rng_next(&(struct rng){p->env->salt}));
+    e = e ? e : advance_generation(p, next, generation);
+    return e || !accepts ? e : remove_order(p, KGENERATION_ACCEPT_FILE);
 }
 
-static enum err read_stamps(const struct kprogram *p, struct plog_stamp *latest, bool *accepts)
+static enum err read_stamps(const struct kprogram *p, struct plog_stamp *latest)
 {
     enum err e = ERR_OK;
     for (size_t i = 0; i < p->dirs_n && !e; i++) {
         struct plog_stamp stamp;
-        bool has_order = false;
-        e = plog_stamp_get(p->env, p->set->dirs[i], &stamp);
-        e = e ? e : disk_file_exists(p->env, p->set->dirs[i], PLOG_ACCEPT_FILE, &has_order);
+        e = log_dir_failure(p, i, plog_stamp_get(p->env, p->set->dirs[i], &stamp));
         *latest = plog_stamp_is_before(*latest, stamp) ? stamp : *latest;
-        *accepts |= has_order;
-        log_dir_failure(p, i, e);
     }
     return e;
 }
@@ -152,18 +208,15 @@ static enum err find_old_metadata(struct kprogram *p, struct kzk_past *past)
 {
     struct plog_stamp own = {0};
     bool accepts = false;
-    enum err e = read_stamps(p, &own, &accepts);
+    enum err e = read_stamps(p, &own);
+    e = e ? e : find_order(p, PLOG_ACCEPT_FILE, &accepts);
     e = e ? e : kzk_read_past(p->kzk, p->self.id, past);
     if (!e && plog_stamp_is_before((struct plog_stamp){past->era, past->count}, own)) {
         e = accepts ? kzk_accept_old(p->kzk, own.era) : refuse_old_metadata(p);
         e = e ? e : kzk_read_past(p->kzk, p->self.id, past);
     }
     past->is_restored |= own.count && own.era < past->era; // the broker may be newer than a backup
-    for (size_t i = 0; i < p->dirs_n && accepts && !e; i++) {
-        e = plog_small_remove(p->env, p->set->dirs[i], PLOG_ACCEPT_FILE);
-        e = log_dir_failure(p, i, e ? e : p->env->ops->sync_dir(p->env, p->set->dirs[i]));
-    }
-    return e;
+    return e || !accepts ? e : remove_order(p, PLOG_ACCEPT_FILE);
 }
 
 static const char *cluster_of_dirs(const struct kprogram *p)
@@ -221,6 +274,7 @@ static enum err find_self(struct kprogram *p)
 static enum err join_znodes(struct kprogram *p)
 {
     int64_t generation = 0;
+    bool continues = false;
     struct kzk_past past = {0};
     enum err e = connect_cluster(p);
     if (e == ERR_OK) {
@@ -236,7 +290,7 @@ static enum err join_znodes(struct kprogram *p)
         e = log_dir_failure(p, i, plog_mark_all(p->dirs[i]));
     }
     if (e == ERR_OK && !is_alone(p)) { // a single broker has no replicas to fetch from
-        e = find_old_dirs(p, &past, &generation);
+        e = find_old_dirs(p, &past, &generation, &continues);
     }
     if (e == ERR_OK) {
         struct kbroker_parts parts = {.set = p->set,
@@ -252,7 +306,7 @@ static enum err join_znodes(struct kprogram *p)
         struct arena mem = {0};
         struct kcluster_broker endpoints;
         kbroker_endpoints(p->broker, &mem, &endpoints);
-        e = kzk_join(p->kzk, &endpoints, !p->was_clean, generation);
+        e = kzk_join(p->kzk, &endpoints, !p->was_clean, generation, continues);
         arena_fini(&mem);
     }
     return e;
@@ -340,8 +394,8 @@ enum err kprogram_end(struct kprogram *p, bool clean)
         kbroker_free(&p->broker);
         // A new generation marks the copies that were made while the broker ran as old.
         int64_t generation = 0;
-        if (clean && has_joined && p->generation && !advance_generation(p, &generation) &&
-            generation) {
+        if (clean && has_joined && p->generation &&
+            !advance_generation(p, p->generation + 1, &generation) && generation) {
             kzk_store_generation(p->kzk, generation);
         }
     }

@@ -85,6 +85,8 @@ struct broker {
     bool ends_when_alone;  // it goes down when no other broker is registered
     int64_t full_since_ns; // its disk has had no free block; 0: it has one
     bool has_run_since_copy;
+    bool has_image;         // it has had files from an image, which may have had a successor
+    bool is_replaced;       // its files have had one, and nobody orders it to use them
     struct buf copy;        // of its files at an earlier start
     int64_t features_epoch; // the highest that it has had, in any of its processes
     bool started;           // the start of this process has succeeded

@@ -2,6 +2,7 @@
 //
 // Drills: what happens to whole clusters in operation. Unlike the storm, a drill spares no replica,
 // and leaves nodes down for as long as it likes. The ledger and operator.h judge it.
+#include "broker/base/generation.h"
 #include "sim/broker/image.h"
 #include "sim/broker/operator.h"
 #include "sim/broker/pair.h"
@@ -123,6 +124,10 @@ static void replace_records(struct operator_state *o, unsigned hosts, struct buf
     put_images(o, hosts, VOLUME_RECORDS, images);
     ledger_after_fault(&o->cluster->ledger);
     o->replaced |= hosts;
+    while (images && hosts) {
+        cluster_broker(o->w->hosts[__builtin_ctz(hosts)])->has_image = true;
+        hosts &= hosts - 1;
+    }
 }
 
 // In any order and with any gaps. Clients may use the cluster before all are back.
@@ -229,8 +234,60 @@ static void old_metadata(struct operator_state *o)
     bring_back(o, o->nodes);
 }
 
+// The host stands for two machines. This exchanges one's files for those of the other.
+static void swap_machines(struct host *h, bool has_vote, struct buf other[2])
+{
+    struct broker *b = cluster_broker(h);
+    for (enum volume v = VOLUME_RECORDS; v <= (has_vote ? VOLUME_METADATA : VOLUME_RECORDS); v++) {
+        struct buf present = {0};
+        image_take(&present, h, v);
+        image_put(&other[v], h, v);
+        buf_fini(&other[v]);
+        other[v] = present;
+    }
+    b->is_replaced = !b->is_replaced;
+    if (has_vote) {
+        h->quorum_truth->nodes[h->index].is_replaced = b->is_replaced;
+    }
+}
+
+// A node gets a new machine. The old one boots again while that is down.
+static void old_machine_returns(struct operator_state *o)
+{
+    struct buf other[2] = {0};
+    unsigned one = one_of(o->w, o->brokers);
+    struct host *h = o->w->hosts[__builtin_ctz(one)];
+    bool has_vote = o->voters & one && quorum_truth_allows_loss(h->quorum_truth, h);
+    crash(o, one, 0);
+    image_take(&other[VOLUME_RECORDS], h, VOLUME_RECORDS);
+    image_take(&other[VOLUME_METADATA], h, VOLUME_METADATA);
+    replace_records(o, one, NULL);
+    if (has_vote) {
+        put_images(o, one, VOLUME_METADATA, NULL);
+        quorum_truth_on_loss(h->quorum_truth, h);
+    }
+    operator_audit(o);
+    operator_stop(o, one);
+    swap_machines(h, has_vote, other);
+    operator_start(o, one);
+    o->started &= ~one;
+    operator_pause(o, 20 * SIM_S);
+    if (host_runs(h) || !strstr(h->errors, KGENERATION_ACCEPT_FILE)) {
+        report_fail(&o->w->report, "the old machine of host %u names no way on", h->index);
+    }
+    operator_stop(o, one);
+    swap_machines(h, has_vote, other);
+    buf_fini(&other[VOLUME_RECORDS]);
+    buf_fini(&other[VOLUME_METADATA]);
+}
+
+// Kafka's controllers have their own rules for a replaced machine.
 static void empty_disks(struct operator_state *o)
 {
+    if (!o->w->kafka && world_chance(o->w, 1, 3)) {
+        old_machine_returns(o);
+        return;
+    }
     end_all(o);
     replace_records(o, some_of(o->w, o->brokers), NULL);
     bring_back(o, o->nodes);

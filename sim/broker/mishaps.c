@@ -118,6 +118,7 @@ static void meet(struct broker *b, enum mishap mishap, struct partition *p, cons
         lose_logs(b, NULL);
         crashdisk_lose(b->host->disk, "/");
         image_put(&b->copy, b->host, VOLUME_RECORDS);
+        b->has_image = true;
     } else if (mishap == MISHAP_LOST_FOLDER && has_folder(b, dir, p)) {
         truth_on_damage(p, b->id, true);
         p->replicas[b->id].hole = 0;

@@ -2,6 +2,7 @@
 //
 // reeve-broker as the program of a host. It starts and ends as in broker/main/main.c, and its
 // replicas are checked after every event.
+#include "broker/base/generation.h"
 #include "broker/cluster/zk/source_internal.h"
 #include "broker/coordination/group/kgroup.h"
 #include "broker/coordination/share_state/kshare_state.h"
@@ -17,6 +18,23 @@ static bool follows_truth(const struct host *h)
     return h->cluster->stage != STAGE_DRILL;
 }
 
+// The operator does what the log advises if she wants the files to be used.
+static void check_fence(struct broker *b)
+{
+    struct host *h = b->host;
+    if (b->is_replaced && b->started) {
+        report_fail(&h->w->report, "host %u starts with files that have had a successor", h->index);
+    }
+    if (b->is_replaced || !strstr(h->errors, KGENERATION_ACCEPT_FILE)) {
+        return;
+    }
+    if (!b->has_image) {
+        report_fail(&h->w->report, "host %u takes its present files for replaced ones", h->index);
+    }
+    report_line(&h->w->report, "operator: host %u may use its replaced files", h->index);
+    crashdisk_place(h->disk, "/one/" KGENERATION_ACCEPT_FILE, SLICE_LIT(""));
+}
+
 // After a start that fails the process ends and is started again, as a service manager does it.
 static void join(struct broker *b, enum err e)
 {
@@ -26,6 +44,7 @@ static void join(struct broker *b, enum err e)
     if (b->run.broker) {
         contract_init(&b->contract, &h->cluster->truth, b->id, &b->run.broker->admin.cluster);
     }
+    check_fence(b);
     b->has_run_since_copy |= b->started;
     if (b->started && h->stopping) { // the signal came during the start
         host_post(h, (struct inbox_item){.kind = INBOX_STOP});

@@ -136,7 +136,7 @@ void quorum_loop_turn(struct quorum_loop *l)
     }
     if (kquorum_has_failed(l->quorum)) {
         if (!h->may_fail && !crashdisk_is_down(h->disk) && !h->full_now && !h->stopping &&
-            !refuses_new_cluster(h, l->quorum)) {
+            !refuses_new_cluster(h, l->quorum) && !h->quorum_truth->nodes[h->index].is_replaced) {
             report_fail(&w->report, "the quorum's loop of host %u has failed", h->index);
         }
         host_stop(h);

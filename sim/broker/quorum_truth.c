@@ -185,6 +185,12 @@ void quorum_truth_follow(struct quorum_truth *qt, struct host *h, const struct k
         n->serves = n->leads = false;
         return;
     }
+    if (n->is_replaced) {
+        if (v->serving) {
+            report_fail(&qt->w->report, "host %u is in the quorum after its successor", h->index);
+        }
+        return;
+    }
     n->has_copy |= v->epoch > 0 && !v->is_blank;
     n->owed = !v->is_blank && tree_zxid(node_tree(q->member.node)) >= n->owed ? 0 : n->owed;
     n->elected_ns = n->leads ? n->elected_ns : qt->w->now_ns;

@@ -7,6 +7,7 @@
 // - Each epoch has one leader, which begins with all that is committed.
 // - The trees of all nodes that serve are equal at equal zxids.
 // - A majority of the voters that elect a leader have regained all that they had lost.
+// - A node whose disk has had a successor does not serve.
 #pragma once
 
 #include "broker/cluster/quorum/parts.h"
@@ -15,10 +16,11 @@
 struct quorum_truth_node {
     int32_t id;
     bool is_controller;
-    bool has_copy; // its disk has data of the present quorum
-    bool has_data; // it has served since its last loss
-    bool serves;   // at its last turn
-    int64_t owed;  // it has lost its data, and has not regained this zxid; 0: nothing
+    bool has_copy;    // its disk has data of the present quorum
+    bool has_data;    // it has served since its last loss
+    bool is_replaced; // its disk is one that has had a successor
+    bool serves;      // at its last turn
+    int64_t owed;     // it has lost its data, and has not regained this zxid; 0: nothing
     int64_t lost_ns;
     int64_t zxid; // the last one that it has served
     bool leads;

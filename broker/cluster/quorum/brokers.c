@@ -2,6 +2,8 @@
 //
 // The controllers' answers about the members of the cluster, which broker/cluster/zk/members.c
 // keeps.
+#include "base/slice_text.h"
+#include "broker/base/generation.h"
 #include "broker/cluster/quorum/parts.h"
 #include "broker/cluster/znodes/znodes.h"
 #include "broker/storage/files/checkpoint.h"
@@ -80,6 +82,43 @@ static void propose_removal(struct kquorum *q, const char *path)
     buf_fini(&body);
 }
 
+static const char *path_below(const struct kquorum *q, const char *parent, int32_t id,
+                              struct arena *mem)
+{
+    return arena_fmt(mem, "%s%s/%d", ktree_root(q, mem), parent, id);
+}
+
+// All zero if there is no such znode.
+static struct node_stat stat_of(const struct kquorum *q, const char *path)
+{
+    const struct tree *t = node_tree(q->member.node);
+    uint32_t node = tree_find(t, slice_str(path));
+    struct node_stat stat = {0};
+    if (node) {
+        tree_node_stat(t, node, &stat);
+    }
+    return stat;
+}
+
+// A member is a successor if it has joined since the broker last wrote its generation or its stamp.
+static void propose_fence(struct kquorum *q, int32_t id, struct arena *mem)
+{
+    size_t n;
+    const int32_t *members = ids_below(q, members_path(q, mem), mem, &n);
+    const char *path = path_below(q, KZ_GENERATIONS, id, mem);
+    int64_t started_zxid = stat_of(q, path).mzxid;
+    int64_t stamped_zxid = stat_of(q, path_below(q, KZ_STAMPS, id, mem)).mzxid;
+    bool has_successor = false;
+    for (size_t i = 0; started_zxid && i < n; i++) {
+        int64_t joined_zxid = stat_of(q, path_below(q, KZ_GENERATIONS, members[i], mem)).czxid;
+        has_successor |= joined_zxid > started_zxid && joined_zxid > stamped_zxid;
+    }
+    if (has_successor) {
+        int64_t next = kgeneration_retire(slice_number_or(ktree_data(q, path), INT64_MAX / 2, 0));
+        ktree_write(q, path, slice_str(arena_fmt(mem, "%lld", (long long)next)));
+    }
+}
+
 // Kafka also unregisters a broker that runs, which then serves no more. Here that is refused.
 bool ktree_unregister_broker(struct kinquiry *i, struct quorum_answer *a, struct arena *mem)
 {
@@ -104,6 +143,7 @@ bool ktree_unregister_broker(struct kinquiry *i, struct quorum_answer *a, struct
         return true;
     }
     if (kinquiry_may_write(i)) {
+        propose_fence(i->q, id, mem);
         propose_removal(i->q, copy);
         i->has_proposed = i->question->is_repeated = true;
     }

@@ -38,15 +38,25 @@ static void on_lost(struct kpeer *p)
     end(c, p->dial_error == ERR_REFUSED ? KQCALL_REFUSED : KQCALL_FAILED, 0, NULL);
 }
 
+// Returns NULL, or why the controller cannot be used.
+static const char *take_response(struct kquorum *q, const struct hello_response *a,
+                                 struct arena *mem)
+{
+    if (a->error_code && a->error_code != KERR_BROKER_NOT_AVAILABLE) {
+        kgenerations_on_stored(q, a->successor);
+        return arena_fmt(mem, "%.*s", SLICE_ARG(a->error_message));
+    }
+    return kgenerations_find_successor(q, &a->status) ? kgenerations_explain(&a->status, mem)
+                                                      : khello_take(q, &a->status, mem);
+}
+
 static bool on_response(struct kpeer *p, int16_t key, const void *msg)
 {
     (void)key;
     struct kqcall *c = (struct kqcall *)p;
     const struct hello_response *a = msg;
     struct arena mem = {0};
-    bool is_answer = !a->error_code || a->error_code == KERR_BROKER_NOT_AVAILABLE;
-    const char *why = is_answer ? khello_take(c->q, &a->status, &mem)
-                                : arena_fmt(&mem, "%.*s", SLICE_ARG(a->error_message));
+    const char *why = take_response(c->q, a, &mem);
     why = why || !c->channel ? why : kchannels_check_target(c->q, a->status.node_id, &mem);
     uint32_t conn = 0;
     c->q->port.is_refused = a->error_code == KERR_CLUSTER_AUTHORIZATION_FAILED;

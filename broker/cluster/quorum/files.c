@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The quorum's directory is the dataDir of the member. Beside that server's files it has `nodes`,
-// and its zoo.cfg is called `ensemble.cfg`. A node is a member once that file exists, so it is
-// written last. A guest, such as `reeve-broker move`, has no directory.
+// The quorum's directory is the dataDir of the member. Beside that server's files it has `nodes`
+// and `generation`, and its zoo.cfg is called `ensemble.cfg`. A node is a member once that file
+// exists, so it is written last. A guest, such as `reeve-broker move`, has no directory.
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -61,9 +61,11 @@ enum err kfiles_read(struct kquorum *q)
         return e;
     }
     e = disk_file_exists(q->env, dir, ENSEMBLE_FILE, &q->files.has_membership);
-    return log_failure(q, ENSEMBLE_FILE, e)
-               ? e
-               : log_failure(q, "version-2", find_data(q->env, q, &q->files.data_zxid));
+    if (log_failure(q, ENSEMBLE_FILE, e)) {
+        return e;
+    }
+    e = log_failure(q, "version-2", find_data(q->env, q, &q->files.data_zxid));
+    return e ? e : kgenerations_read(q);
 }
 
 // ---- the member's settings
@@ -194,7 +196,15 @@ static void run(struct env_job *job)
         e = q->set->is_controller ? write_membership(job->env, q) : ERR_OK;
         e = e || !takes_over ? e : ktakeover_retire_log(job->env, q->set, f->founding.origin);
     }
+    if (!e && f->generation) {
+        e = kgenerations_write(job->env, q->set->quorum_dir, f->generation);
+    }
     f->err = e;
+}
+
+static int64_t unwritten_generation(const struct kquorum *q)
+{
+    return q->generations.has_advanced ? 0 : q->generations.next;
 }
 
 static void begin(struct kquorum *q)
@@ -203,6 +213,7 @@ static void begin(struct kquorum *q)
     buf_clear(&f->text);
     knodes_fmt(&q->nodes, &f->text);
     q->nodes.has_changed = false;
+    f->generation = unwritten_generation(q);
     f->runs = true;
     f->job = (struct env_job){.run = run, .owner = q};
     q->env->ops->job(q->env, ENV_LANE_READ, &f->job);
@@ -237,7 +248,7 @@ void kfiles_run(struct kquorum *q)
     if (!q->set->quorum_dir || q->taking.takeover || f->runs || q->env->now.ns < f->retry_at.ns) {
         return;
     }
-    if (q->nodes.has_changed) {
+    if (q->nodes.has_changed || unwritten_generation(q)) {
         begin(q);
     } else if (awaits_move(q) && !f->look_timer.place) {
         kloop_after(&q->loop, &f->look_timer, LOOK_MS);
@@ -286,6 +297,9 @@ void kfiles_on_job(struct kquorum *q)
         f->retry_at = mono_add_ms(q->env->now, RETRY_MS);
         // The membership may be written, and only the next start would know.
         q->has_failed |= q->taking.takeover != NULL;
+    } else if (f->generation) {
+        q->generations.own = f->generation;
+        q->generations.has_advanced = true;
     } else if (step != KFOUNDING_WAIT && !kloop_is_stopping(&q->loop)) {
         on_step(q, step);
     }

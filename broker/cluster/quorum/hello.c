@@ -21,6 +21,8 @@ struct hello_status khello_status(struct kquorum *q, struct arena *mem)
                              .standing = (int8_t)kquorum_standing(q),
                              .wants_vote = asks_for_vote && !m->was_voter,
                              .is_blank = m->view.is_blank,
+                             .generation = q->generations.own,
+                             .has_advanced = q->generations.has_advanced,
                              .leader_id =
                                  kmember_offers(m, KCHANNEL_SESSION) ? (int32_t)m->view.leader : -1,
                              .epoch = (int32_t)m->view.epoch,
@@ -44,8 +46,9 @@ struct hello_status khello_status(struct kquorum *q, struct arena *mem)
 }
 
 // Returns NULL, or why the request is refused.
-static const char *examine(struct kquorum *q, struct krequest *r, int16_t *error)
+static const char *examine(struct kquorum *q, struct krequest *r, struct hello_response *out)
 {
+    int16_t *error = &out->error_code;
     const struct hello_request *hello = r->msg;
     struct kapplicant who = kapplicant_of(r->conn, hello->status.node_id);
     const char *why = kadmit_node(q, &who, &r->mem);
@@ -64,6 +67,12 @@ static const char *examine(struct kquorum *q, struct krequest *r, int16_t *error
         return arena_fmt(&r->mem, "node %d expects node %d there, but finds node %d",
                          hello->status.node_id, hello->to_id, q->id);
     }
+    int64_t successor = kgenerations_find_successor(q, &hello->status);
+    if (successor) { // a controller without a quorum may have another history, so it stops nobody
+        out->successor = kmember_offers(&q->member, KCHANNEL_SESSION) ? successor : 0;
+        *error = KERR_STALE_BROKER_EPOCH;
+        return kgenerations_explain(&hello->status, &r->mem);
+    }
     *error = KERR_INCONSISTENT_CLUSTER_ID;
     return khello_take(q, &hello->status, &r->mem);
 }
@@ -81,7 +90,8 @@ static void respond_with_answer(struct krequest *r, const struct quorum_answer *
 static bool offers(const struct kquorum *q, enum kchannel channel, const struct hello_status *to)
 {
     return kmember_offers(&q->member, channel) &&
-           (channel != KCHANNEL_REPLICATION || !ktree_lacks_history(q, to->founding_id));
+           (channel != KCHANNEL_REPLICATION ||
+            (!ktree_lacks_history(q, to->founding_id) && !kgenerations_is_taken(q, to)));
 }
 
 void khello_serve(struct khandlers *h, struct krequest *r)
@@ -89,7 +99,7 @@ void khello_serve(struct khandlers *h, struct krequest *r)
     struct kquorum *q = (struct kquorum *)h;
     const struct hello_request *hello = r->msg;
     struct hello_response *out = krequest_make(r, &kmsg_hello_response, 1);
-    const char *why = examine(q, r, &out->error_code);
+    const char *why = examine(q, r, out);
     if (why) {
         log_some(&q->log, LOG_WARN, LOG_MANY, hash_bytes(0, slice_str(r->conn->ip)),
                  "refused %s on the controller listener: %s", r->conn->ip, why);
@@ -98,6 +108,7 @@ void khello_serve(struct khandlers *h, struct krequest *r)
         return;
     }
     kadmission_exempt(r->conn);
+    kgenerations_on_hello(q, &hello->status);
     kchannels_on_hello(q, r->conn, hello->status.node_id);
     if (hello->question.kind) {
         kquery_begin(r, hello->question, respond_with_answer);

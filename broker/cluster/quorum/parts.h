@@ -6,6 +6,7 @@
 //   hello.c       the request Hello, and the opening of channels
 //   status.c      takes note of what another node says in Hello
 //   admit.c       who counts as a node of the cluster
+//   generations.c  refuses a controller that has had a successor
 //   channels.c    closes the channels of those who no longer count, and renews this node's logins
 //   call.c        one connection to a controller: dial, login, Hello
 //   search.c      asks the controllers for their status, and founds or joins the quorum
@@ -124,6 +125,28 @@ const char *kadmit_node(struct kquorum *q, const struct kapplicant *who, struct 
 struct slice kadmit_credential(void *quorum, struct slice user, const char *mechanism,
                                struct arena *mem);
 
+// ---- generations.c
+
+struct kgenerations {
+    int64_t own;       // in the file; 0: there is none
+    int64_t next;      // of this process, which files.c writes; 0: the member has not served yet
+    bool has_advanced; // `own` is `next`
+    struct ktimer pause;
+};
+
+must_check enum err kgenerations_read(
+    struct kquorum *q); // after the member's files; logs a failure
+must_check enum err kgenerations_write(struct env *env, const char *dir, int64_t generation);
+// The generation that has replaced that of another node, or 0.
+int64_t kgenerations_find_successor(const struct kquorum *q, const struct hello_status *s);
+const char *kgenerations_explain(const struct hello_status *s, struct arena *mem);
+// Whether the node has a new directory or an old copy, and one with its id follows this leader.
+bool kgenerations_is_taken(const struct kquorum *q, const struct hello_status *s);
+void kgenerations_on_hello(struct kquorum *q, const struct hello_status *s); // it was accepted
+// A working quorum has this generation for this node's id. The node fails if it is replaced.
+void kgenerations_on_stored(struct kquorum *q, int64_t stored);
+void kgenerations_run(struct kquorum *q); // while the member serves
+
 // ---- channels.c
 
 struct kchannels {
@@ -177,6 +200,7 @@ struct kfiles {
     struct env_job job;
     bool runs;
     struct buf text;           // of `nodes`, for the job
+    int64_t generation;        // for the job; 0: that file stays as it is
     struct kfounding founding; // for the job; WAIT: it writes only `nodes`
     enum err err;
     struct mono retry_at;
@@ -386,6 +410,7 @@ struct kquorum {
     struct kopening *openings;
     size_t openings_n, openings_cap;
     struct kchannels channels;
+    struct kgenerations generations;
 
     struct knodes nodes;
     LIST_HEAD(, kqcall) calls;

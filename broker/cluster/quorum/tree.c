@@ -257,6 +257,9 @@ void ktree_run(struct kquorum *q)
         read_ids(q);
     }
     q->awaits_voters = !q->is_seeded && !q->has_failed && ktaking_awaits_voters(q);
+    if (q->is_seeded) {
+        kgenerations_run(q);
+    }
     if (q->member.view.leading && q->is_seeded) {
         kprogress_update(q);
         ktree_store_files(q);

@@ -5,8 +5,7 @@
 // Servers that have lost their data show a cluster without topics. So each session first compares
 // the cluster id. Until the id matches, the broker gets no metadata and keeps what it has.
 //
-// The generation of a broker's directories is stored here as well: see
-// broker/storage/log/incomplete.h.
+// The broker also gets no metadata before it knows that it has no successor (generations.c).
 //
 // A restore writes a new era to the parent of those znodes (offline/restore_kafka.h, accept.c). The
 // metadata are then older than the logs. A broker stops if it runs, and has its logs compared with
@@ -62,9 +61,6 @@ static void on_verified(struct kzk *k)
         kzk_publish_entity(k, paths + at);
     }
     buf_fini(&k->deferred_entities);
-    if (k->registered && k->generation) { // the write may have been lost with a connection
-        kzk_store_generation(k, k->generation);
-    }
     kzk_reconcile_soon(k);
 }
 
@@ -81,7 +77,8 @@ static void on_foreign(struct kzk *k, struct slice found)
 // Returns whether the verification goes on with this result.
 static bool goes_on(struct kzk *k, const struct reeve_result *r)
 {
-    bool is_due = !k->left && !k->is_verified, has_failed = r->error && r->error != REEVE_NO_NODE;
+    bool is_due = !k->left && !k->is_verified && !k->is_replaced;
+    bool has_failed = r->error && r->error != REEVE_NO_NODE;
     if (is_due && has_failed) {
         kzk_retry_later(k, kzk_verify);
     }
@@ -114,6 +111,14 @@ static void on_stamp(void *ctx, const struct reeve_result *r)
     }
 }
 
+static void on_own_generation(void *ctx, const struct reeve_result *r)
+{
+    struct kzk *k = ctx;
+    if (kzk_take_generation(k, r) && goes_on(k, r)) {
+        kzk_get_stamp(k, on_stamp);
+    }
+}
+
 static void on_generations(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
@@ -121,7 +126,11 @@ static void on_generations(void *ctx, const struct reeve_result *r)
         k->is_verified = false;
         refuse_history(k, kzk_era_of(r) > k->stamp.era);
     } else if (goes_on(k, r)) {
-        kzk_get_stamp(k, on_stamp);
+        if (k->generation) {
+            kzk_get_generation(k, on_own_generation);
+        } else {
+            kzk_get_stamp(k, on_stamp);
+        }
     }
 }
 
@@ -205,17 +214,4 @@ enum err kzk_doubts_kraft_epoch(struct kzk *k, int32_t broker, int64_t epoch, bo
     reeve_result_fini(&r);
     arena_fini(&a);
     return e;
-}
-
-// Until the write succeeds, the copies of the previous generation pass as current.
-void kzk_store_generation(struct kzk *k, int64_t generation)
-{
-    struct arena a = {0};
-    const char *path = kzk_path(k, &a, "%s/%d", KZ_GENERATIONS, k->self.id);
-    const char *text = arena_fmt(&a, "%lld", (long long)generation);
-    struct reeve_request q = reeve_request_set(path, text, strlen(text), REEVE_ANY_VERSION);
-    reeve_submit(k->zk, &q, NULL, NULL);
-    q = kzk_create(k, path, text, strlen(text), REEVE_PERSISTENT); // for the first start
-    reeve_submit(k->zk, &q, NULL, NULL);
-    arena_fini(&a);
 }

@@ -124,9 +124,26 @@ static void on_unregistered(void *ctx, const struct reeve_result *r)
     }
 }
 
+static void on_last_stamp(void *ctx, const struct reeve_result *r)
+{
+    struct kcluster_change *c = ctx;
+    struct kzk *k = c->owner;
+    if (r->error && r->error != REEVE_NO_NODE) {
+        on_unregistered(c, r);
+        return;
+    }
+    const char *path = kzk_path(k, &c->mem, "%s/%d", KZ_MEMBERS, c->party.id);
+    struct reeve_request parts[2] = {kzk_versioned(REEVE_OP_DELETE, path, REEVE_ANY_VERSION)};
+    bool fences = kzk_retire(k, c->party.id, r->error ? 0 : r->stat.mzxid, &c->mem, &parts[1]);
+    struct reeve_request q = fences ? kzk_multi(parts, 2) : parts[0];
+    if (reeve_submit(k->zk, &q, on_unregistered, c)) {
+        kzk_complete(k, c, KERR_UNKNOWN_SERVER_ERROR, NULL, 0);
+    }
+}
+
 void kzk_unregister(struct kzk *k, struct kcluster_change *c)
 {
-    const char *path = kzk_path(k, &c->mem, "%s/%d", KZ_MEMBERS, c->party.id);
+    const char *stamp = kzk_path(k, &c->mem, "%s/%d", KZ_STAMPS, c->party.id);
     if (kzk_broker(k, c->party.id)) {
         kzk_complete(k, c, KERR_INVALID_REQUEST,
                      arena_fmt(&c->mem,
@@ -134,7 +151,7 @@ void kzk_unregister(struct kzk *k, struct kcluster_change *c)
                                "zookeeper.session.timeout.ms",
                                c->party.id),
                      0);
-    } else if (reeve_delete_async(k->zk, path, REEVE_ANY_VERSION, on_unregistered, c)) {
+    } else if (reeve_get_async(k->zk, stamp, NULL, on_last_stamp, c)) {
         kzk_complete(k, c, KERR_UNKNOWN_SERVER_ERROR, NULL, 0);
     }
 }

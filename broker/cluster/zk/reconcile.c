@@ -526,6 +526,9 @@ static void reconcile(void *ctx)
         kzk_feed_brokers(k);
     }
     kzk_check_registration(k);
+    if (!k->is_verified) {
+        return; // the states of the partitions may be meant for a successor
+    }
     if (k->controller_dirty) {
         refuse_kraft(k);
     }

@@ -5,9 +5,9 @@
 //   CONNECTED -> the cluster id matches and the caches are filled -> features -> register -> elect
 //
 // After kill -9, the znodes of the former run exist until its session expires. If they name the
-// endpoints of this process, their owner must be dead, so the broker replaces them without waiting.
-// If the owner does register again, it runs elsewhere with the same settings, and this broker
-// stops. If they name other endpoints, a roll call shows whether their owner runs.
+// endpoints of this process, which has the directories of that run, the broker replaces them
+// without waiting. Otherwise a roll call shows whether their owner runs. A process that has been
+// registered never takes the id back from another one: see generations.c.
 #include <stdlib.h>
 
 #include "broker/cluster/zk/source_internal.h"
@@ -41,6 +41,7 @@ void kzk_on_own_deleted(struct kzk *k, const char *path)
         log_warn(&k->log, "somebody has deleted %s; registering again", rest);
         k->registered = false;
         kzk_end_term(k);
+        kzk_verify(k); // it may have been a successor
     }
     kzk_reconcile_soon(k);
 }
@@ -95,9 +96,6 @@ static void enter(struct kzk *k, int64_t epoch)
     k->registered = k->reports_due = true;
     k->self.epoch = epoch;
     k->born = k->born ? k->born : epoch;
-    if (k->generation) {
-        kzk_store_generation(k, k->generation);
-    }
     kzk_retry_later(k, confirm_own);
     retry(k);
 }
@@ -110,27 +108,40 @@ static void do_register(struct kzk *k)
     kznode_put_broker(&json, &k->self, kzk_wall_ms());
     const char *path = kzk_path(k, &a, "%s/%d", KZ_BROKER_IDS, k->self.id);
     // Kafka creates the znode without data and then sets it. Its czxid is the broker's epoch.
-    struct reeve_request parts[] = {
-        kzk_create(k, path, NULL, 0, REEVE_EPHEMERAL),
-        reeve_request_set(path, json.p, json.n, 0),
-        // A new process may have lost records, so no write that was decided before its start may
-        // take effect. See writes.c, and alter_isr() in changes.c.
-        reeve_request_set(kzk_path(k, &a, KZ_BROKER_IDS), NULL, 0, REEVE_ANY_VERSION),
-    };
-    struct reeve_request q = kzk_multi(parts, k->born ? 2 : 3);
+    struct reeve_request parts[4] = {kzk_create(k, path, NULL, 0, REEVE_EPHEMERAL),
+                                     reeve_request_set(path, json.p, json.n, 0)};
+    size_t n = 2;
+    if (k->generation) {
+        parts[n++] = kzk_put_generation(k, k->generation, &a);
+    }
+    // A new process may have lost records, so no write that was decided before its start may take
+    // effect. See writes.c, and alter_isr() in changes.c.
+    if (!k->born) {
+        parts[n++] = reeve_request_set(kzk_path(k, &a, KZ_BROKER_IDS), NULL, 0, REEVE_ANY_VERSION);
+    }
+    struct reeve_request q = kzk_multi(parts, n);
     reeve_submit(k->zk, &q, on_registered, k);
     buf_fini(&json);
     arena_fini(&a);
 }
 
+// Another process may have stored its generation, so the next attempt reads that again.
+static void give_up_registration(struct kzk *k)
+{
+    kzk_verify(k);
+    give_up(k, &k->registering);
+}
+
 static void on_removed(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
-    if (r->error && r->error != REEVE_NO_NODE) {
+    if (r->error == REEVE_BAD_VERSION) {
+        give_up_registration(k);
+    } else if (r->error && r->error != REEVE_NO_NODE) {
         give_up(k, &k->registering);
-        return;
+    } else {
+        do_register(k);
     }
-    do_register(k);
 }
 
 static bool same_endpoints(const struct kcluster_broker *a, const struct kcluster_broker *b)
@@ -143,6 +154,14 @@ static bool same_endpoints(const struct kcluster_broker *a, const struct kcluste
     return same;
 }
 
+// Whether a registration is from an earlier session of this process, or from the run before it.
+static bool is_former(const struct kzk *k, const struct kcluster_broker *other)
+{
+    bool is_own = other->is_reeve && other->process == k->self.process;
+    return same_endpoints(other, &k->self) &&
+           (k->born ? is_own : k->continues || (is_own && other->process));
+}
+
 // The holder may be about to stop, so even a live one gets a session timeout. The session of one
 // that cannot answer lasts longer than that if the service has just elected a leader.
 static void on_held_elsewhere(struct kzk *k, const struct reeve_result *r,
@@ -151,7 +170,7 @@ static void on_held_elsewhere(struct kzk *k, const struct reeve_result *r,
     enum { ELECTION_GRACE_MS = 8000 };
     enum kzk_life life = kzk_call(k, r->stat.czxid, a);
     if (life == KZK_DEAD && !k->born) {
-        reeve_delete_async(k->zk, r->path, r->stat.version, on_removed, k);
+        kzk_delete_former(k, r, on_removed);
     } else if (reeve_now_ms(k->zk) >
                k->wait_until_ms + (life == KZK_ALIVE ? 0 : ELECTION_GRACE_MS)) {
         kzk_fail(k, "broker.id=%d belongs to another broker that runs: %.*s:%d", k->self.id,
@@ -159,8 +178,8 @@ static void on_held_elsewhere(struct kzk *k, const struct reeve_result *r,
     } else {
         if (!k->waiting) {
             log_info(&k->log,
-                     "broker %d is still registered, at another address; waiting to see whether it "
-                     "runs",
+                     "broker %d is still registered, at another address or with other directories; "
+                     "waiting to see whether it runs",
                      k->self.id);
             k->waiting = true;
         }
@@ -168,10 +187,18 @@ static void on_held_elsewhere(struct kzk *k, const struct reeve_result *r,
     }
 }
 
+static void on_generation(void *ctx, const struct reeve_result *r)
+{
+    (void)kzk_take_generation(ctx, r);
+}
+
 // Handles an existing registration with this broker's id.
 static void on_existing(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
+    if (k->is_replaced) {
+        return;
+    }
     if (r->error == REEVE_NO_NODE) {
         do_register(k);
         return;
@@ -185,13 +212,8 @@ static void on_existing(void *ctx, const struct reeve_result *r)
     bool read = kznode_get_broker(slice_of(r->data, r->data_len), &a, &other);
     if (r->stat.ephemeral_owner == k->session) {
         enter(k, r->stat.czxid); // this session has registered, but the response was lost
-    } else if (read && other.born && other.born < k->born) {
-        kzk_fail(k,
-                 "a broker that was started earlier has the same broker.id=%d and the same "
-                 "address; give each broker its own id and advertised.listeners",
-                 k->self.id);
-    } else if (k->options.own || (read && same_endpoints(&other, &k->self))) {
-        reeve_delete_async(k->zk, r->path, r->stat.version, on_removed, k);
+    } else if (k->options.own || (read && is_former(k, &other))) {
+        kzk_delete_former(k, r, on_removed);
     } else {
         on_held_elsewhere(k, r, read ? other.endpoints : NULL, &a);
     }
@@ -211,16 +233,21 @@ static void on_registered(void *ctx, const struct reeve_result *r)
     struct kzk *k = ctx;
     struct arena a = {0};
     if (r->error == REEVE_NODE_EXISTS) {
+        if (k->generation) {
+            kzk_get_generation(k, on_generation);
+        }
         reeve_get_async(k->zk, kzk_path(k, &a, "%s/%d", KZ_BROKER_IDS, k->self.id), NULL,
                         on_existing, k);
     } else if (r->error == REEVE_NO_AUTH || r->error == REEVE_INVALID_ACL) {
         kzk_fail_unauthorized(k, r->error);
+    } else if (r->error == REEVE_BAD_VERSION || r->error == REEVE_NO_NODE) {
+        give_up_registration(k); // or somebody has deleted the cluster's znodes
     } else if (r->error) {
-        if (r->error == REEVE_NO_NODE) { // somebody has deleted the cluster's znodes
-            kzk_verify(k);
-        }
         give_up(k, &k->registering);
     } else {
+        if (k->generation) {
+            k->generation_version = r->parts[2].stat.version;
+        }
         enter(k, r->parts[1].stat.czxid);
     }
     arena_fini(&a);
@@ -311,7 +338,7 @@ void kzk_check_registration(struct kzk *k)
     if (k->registered && stored && stored->epoch > k->self.epoch) {
         k->registered = false;
         kzk_end_term(k);
-        kzk_register(k);
+        kzk_verify(k);
     }
 }
 
@@ -423,7 +450,7 @@ static void on_controller(void *ctx, const struct reeve_result *r)
     }
     // The znode is from this session or a former run of this broker, so it is created again.
     if (id == k->self.id) {
-        reeve_delete_async(k->zk, r->path, r->stat.version, on_prepared, k);
+        kzk_delete_former(k, r, on_prepared);
         return;
     }
     k->electing = false; // the cache reports when /controller is deleted

@@ -313,6 +313,7 @@ struct kzk *kzk_alloc(const struct kzk_options *o)
         .log = {.write = o->env->log.write ? write_log : NULL, .ctx = o->env, .level = LOG_DEBUG},
         .options = *o,
         .controller_id = -1,
+        .generation_version = -1,
     };
     TAILQ_INIT(&k->dirty);
     TAILQ_INIT(&k->batches);
@@ -370,10 +371,11 @@ static void start_watch(void *ctx)
 }
 
 enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool crashed,
-                  int64_t generation)
+                  int64_t generation, bool continues)
 {
     k->self = kcluster_broker_copy(&k->mem, self);
     k->generation = generation;
+    k->continues = continues;
     k->self.crashed = crashed;
     k->self.reports = k->self.answers = true;
     struct buf line = {0};

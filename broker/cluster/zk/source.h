@@ -60,14 +60,15 @@ must_check enum err kzk_accept_old(struct kzk *k, int64_t era_of_logs);
 // one, or is not to be trusted for another reason. Blocks.
 must_check enum err kzk_doubts_kraft_epoch(struct kzk *k, int32_t broker, int64_t epoch,
                                            bool *doubts);
-// Stores the generation of this broker, which must be registered. Does not block.
+// Stores the generation of a clean stop, unless the broker has a successor. Does not block.
 void kzk_store_generation(struct kzk *k, int64_t generation);
 
 // Registers the broker, and begins to post updates. `self` is copied. `crashed` means that the last
 // stop was not clean, so records may be lost and every partition gets a new leader epoch.
-// `generation`, unless 0, is stored only after the registration, because the id may be in use.
-must_check enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool again,
-                             int64_t generation);
+// `generation`, unless 0, is stored only with the registration, because the id may be in use.
+// `continues` means that the directories are those of the last process that has registered.
+must_check enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool crashed,
+                             int64_t generation, bool continues);
 // Instead of kzk_new() and kzk_join(), for a controller of process.roles: a source that posts the
 // metadata and makes changes, but is no member of the cluster. Does not block.
 must_check enum err kzk_visit(struct env *env, const char *root, kzk_secure_fn *secure,

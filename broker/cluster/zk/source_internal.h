@@ -99,12 +99,17 @@ struct kzk {
     int64_t deposes;              // czxid of the /controller that this election replaces; 0: none
     int64_t session;
     int64_t born;          // czxid of the first registration of this process; 0: none yet
-    int64_t generation;    // of the log directories; 0: it is not stored
     int64_t wait_until_ms; // until then a former session of this or another broker may still exist
     int32_t controller_id; // -1: none
     bool controller_keeps_topics; // the controller has delete.topic.enable=false
     bool is_outage_logged;
     bool waiting; // the reason for a wait has been logged
+
+    // generations.c
+    int64_t generation;                 // of this process; 0: it is not stored
+    _Atomic int32_t generation_version; // of its znode, while no successor has written; -1: none
+    bool continues;                     // the process has the directories of the stored generation
+    bool is_replaced;
 
     // roll.c: the call for another holder of this broker's id
     struct kzk_call {
@@ -246,10 +251,22 @@ const char *kzk_result_text(const struct kzk *k, const struct reeve_result *r, c
                             size_t size);
 enum err kzk_log_failure(const struct kzk *k, const struct reeve_result *r); // returns ERR_IO
 
-// identity.c: the cluster id, and the generation of the log directories
+// identity.c: the cluster id, and the age of the metadata
 void kzk_verify(void *kzk);
 void kzk_verify_history(struct kzk *k); // within a session, whose cluster id is known
 void kzk_log_foreign(const struct kzk *k, const char *expected, struct slice found);
+
+// generations.c: the fence for a process that has had a successor
+void kzk_get_generation(struct kzk *k, reeve_done_fn *done);
+// Takes the result of that read. False: this process has been replaced, and stops.
+bool kzk_take_generation(struct kzk *k, const struct reeve_result *r);
+// These two writes fail if a successor has registered since that read.
+struct reeve_request kzk_put_generation(const struct kzk *k, int64_t generation, struct arena *a);
+void kzk_delete_former(struct kzk *k, const struct reeve_result *found, reeve_done_fn *done);
+// Whether a member has joined since this broker last wrote its generation or its stamp. If so,
+// `write` fences this broker.
+bool kzk_retire(const struct kzk *k, int32_t id, int64_t stamped_zxid, struct arena *a,
+                struct reeve_request *write);
 
 // stamps.c: the stamps that reveal old metadata
 int64_t kzk_number_of(const struct reeve_result *r); // 0: the znode has none

@@ -7,7 +7,7 @@
 // trusted.
 //
 // A log directory has a generation, a number that the coordination service also stores. A directory
-// whose generation is lower was restored from a copy.
+// whose generation is lower is an old copy, or has been replaced (broker/base/generation.h).
 //
 // All calls wait for the disk.
 #pragma once

@@ -80,14 +80,16 @@ def test_without_the_coordination_service(make_server, make_broker):
 
 
 def test_a_copy_of_a_running_broker_stops(make_server, make_broker):
-    """It takes the registration for one of its own former run, until the other one returns."""
-    same = {"zookeeper": make_server().hosts, "broker_id": 1,
+    """It has the same address, but other directories, so it leaves the registration alone."""
+    same = {"zookeeper": make_server({"tickTime": 500}).hosts, "broker_id": 1,
+            "zookeeper_session_timeout_ms": 4000,
             "advertised_listeners": f"PLAINTEXT://127.0.0.1:{free_port()}"}
     first = make_broker(**same)
     first.wait_logged("registered as broker 1")
     copy = make_broker(**same)
     assert copy.process.wait(30) == 1
-    assert "has the same broker.id=1 and the same address" in copy.log()
+    assert "broker.id=1 belongs to another broker that runs" in copy.log()
+    assert "somebody has deleted" not in first.log()
     first.stop()
 
 

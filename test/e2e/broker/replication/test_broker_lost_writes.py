@@ -16,8 +16,11 @@ def losing(c, op, path, then=lambda: None):
     """The first such request is lost."""
     lost = []
 
+    def names(request):
+        return zk.ustr(path) in request if op == zk.MULTI else request.startswith(zk.ustr(path))
+
     def loses(body):
-        if lost or not body[4:].startswith(zk.i32(op) + zk.ustr(path)):
+        if lost or not body[4:].startswith(zk.i32(op)) or not names(body[8:]):
             return False
         lost.append(body)
         then()
@@ -53,7 +56,7 @@ def test_an_old_copy_of_a_directory_is_still_noticed(on_service, tmp_path):
     (node,), path = c.nodes, "/admin/reeve_generations/1"
     node.stop()
     shutil.copytree(node.data, tmp_path / "copy")
-    with losing(c, zk.SET_DATA, path), zk.Conn(c.service.port) as conn:
+    with losing(c, zk.MULTI, path), zk.Conn(c.service.port) as conn:
         before = int(conn.get(path)[0])
         node.start()
         poll_until(lambda: int(conn.get(path)[0]) > before, 20, node.log)
