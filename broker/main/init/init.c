@@ -10,14 +10,16 @@
 #include <unistd.h>
 
 #include "base/must.h"
+#include "base/properties.h"
 #include "broker/main/init/authority.h"
 #include "broker/main/init/init_plan.h"
 #include "broker/main/init/new_files.h"
+#include "broker/main/init/shared_lines.h"
 #include "broker/outbound/os/java_options.h"
 
 static const char usage[] =
     "usage: reeve-broker init --out DIR [options] HOST[:PORT]...\n"
-    "       reeve-broker init --out DIR --add HOST[:PORT]...\n"
+    "       reeve-broker init --out DIR --add [--like N] HOST[:PORT]...\n"
     "       reeve-broker init --out DIR --renew\n"
     "\n"
     "Writes the files of a cluster with TLS, logins and ACLs, and prints the next steps. It\n"
@@ -32,7 +34,9 @@ static const char usage[] =
     "  --in-place         the nodes keep their files and data in DIR, not where the Debian\n"
     "                     package has them. Nodes that share a machine always do\n"
     "  --days N           how long the certificates of the nodes are valid; by default 730\n"
-    "  --add              write the files of further brokers\n"
+    "  --add              write the files of further brokers, with the changes that the files\n"
+    "                     of the nodes in DIR share\n"
+    "  --like N           with --add: take the changes of node N, if the files differ\n"
     "  --renew            give each node a new key and certificate, and keep the former file\n"
     "\n"
     "  reeve-broker init --out cluster kafka1.example.com kafka2.example.com kafka3.example.com\n"
@@ -49,10 +53,12 @@ struct command {
     const char *absolute_out;
     bool adds, renews, in_place;
     int days;
+    int like;  // the id of the node whose file counts; 0: all do
     int first; // the index of the first node that this run writes
     struct init_plan plan;
     struct authority authority;
     struct new_files files;
+    struct shared_lines shared;
     struct buf text, why;
 };
 
@@ -112,6 +118,9 @@ static int take_option(struct command *c, int option)
     case 'a':
         c->adds = true;
         return GO_ON;
+    case 'l':
+        c->like = init_plan_read_number(slice_str(optarg), INIT_NODES_MAX);
+        return c->like ? GO_ON : refuse(MISUSED, "--like needs the id of a node");
     case 'r':
         c->renews = true;
         return GO_ON;
@@ -125,10 +134,15 @@ static int take_option(struct command *c, int option)
 static int read_options(struct command *c, int argc, char **argv)
 {
     static const struct option longs[] = {
-        {"out", required_argument, NULL, 'o'},  {"controllers", required_argument, NULL, 'c'},
-        {"days", required_argument, NULL, 'd'}, {"in-place", no_argument, NULL, 'p'},
-        {"add", no_argument, NULL, 'a'},        {"renew", no_argument, NULL, 'r'},
-        {"help", no_argument, NULL, 'h'},       {NULL, 0, NULL, 0},
+        {"out", required_argument, NULL, 'o'},
+        {"controllers", required_argument, NULL, 'c'},
+        {"days", required_argument, NULL, 'd'},
+        {"in-place", no_argument, NULL, 'p'},
+        {"add", no_argument, NULL, 'a'},
+        {"renew", no_argument, NULL, 'r'},
+        {"like", required_argument, NULL, 'l'},
+        {"help", no_argument, NULL, 'h'},
+        {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "o:h", longs, NULL)) != -1;) {
         int code = take_option(c, option);
@@ -141,6 +155,9 @@ static int read_options(struct command *c, int argc, char **argv)
     }
     if (c->renews && (c->adds || c->in_place || optind < argc)) {
         return refuse(MISUSED, "--renew is for all nodes, and takes only --out and --days");
+    }
+    if (c->like && !c->adds) {
+        return refuse(MISUSED, "--like is only for --add");
     }
     if (c->plan.controllers_n && !is_new(c)) {
         return refuse(MISUSED, "--controllers is only for a new cluster");
@@ -171,6 +188,69 @@ static int read_cluster(struct command *c)
         return refuse(FAILED, "the authority has only %d days left, which limits --days", left);
     }
     c->first = c->adds ? c->plan.nodes_n : 0;
+    return GO_ON;
+}
+
+// The folder in which a node runs by its file, wherever that was. NULL: it does not run in place.
+static const char *find_place(struct command *c, int index, struct slice file)
+{
+    struct arena *mem = &c->plan.mem;
+    struct slice key = shared_lines_value(file, "ssl.keystore.location", mem);
+    struct slice end = slice_str(join(c, node_folder(c, "", index), "node.pem"));
+    if (key.n < end.n || !slice_eq(slice_skip(key, key.n - end.n), end)) {
+        return NULL;
+    }
+    return arena_fmt(mem, "%.*s", SLICE_ARG(slice_head(key, key.n - strlen("node.pem") - 1)));
+}
+
+static int read_node(struct command *c, int index, const char *path, bool *runs_in_place)
+{
+    struct buf file = {0};
+    int code = GO_ON;
+    if (java_options_read_file(path, &file, &c->why)) {
+        code = refuse(FAILED, "%.*s", SLICE_ARG(buf_slice(&c->why)));
+    } else {
+        const char *place = find_place(c, index, buf_slice(&file));
+        *runs_in_place = place != NULL;
+        init_plan_fmt_server(&c->plan, index, place, &c->text);
+        if (properties_check(buf_slice(&file), &c->why) ||
+            !shared_lines_add(&c->shared, buf_slice(&file), buf_slice(&c->text))) {
+            code = refuse(FAILED, "%s is no file of settings in UTF-8", path);
+        }
+        buf_clear(&c->text);
+    }
+    buf_fini(&file);
+    return code;
+}
+
+// The folder of a node that has left the cluster may be gone.
+static int read_nodes(struct command *c)
+{
+    int alone_n = 0, in_place_n = 0; // of the nodes with a machine of their own
+    for (int i = 0; i < c->plan.nodes_n; i++) {
+        const char *path = join(c, node_folder(c, c->out, i), "server.properties");
+        if (c->like ? i + 1 != c->like : access(path, F_OK) != 0 && errno == ENOENT) {
+            continue;
+        }
+        bool runs_in_place = false, is_alone = !init_plan_shares_machine(&c->plan, i);
+        int code = read_node(c, i, path, &runs_in_place);
+        if (code != GO_ON) {
+            return code;
+        }
+        alone_n += is_alone;
+        in_place_n += is_alone && runs_in_place;
+    }
+    c->in_place |= alone_n && in_place_n == alone_n;
+    if (c->like > c->plan.nodes_n) {
+        return refuse(MISUSED, "the cluster has no node %d", c->like);
+    }
+    shared_lines_fmt_keys(&c->shared, true, SHARED_CONFLICT, &c->text);
+    if (c->text.n) {
+        return refuse(FAILED,
+                      "the files %s differ in %.*s. Make them agree, or name the node whose file "
+                      "counts with --like N",
+                      join(c, c->out, "node-*/server.properties"), SLICE_ARG(buf_slice(&c->text)));
+    }
     return GO_ON;
 }
 
@@ -282,7 +362,10 @@ static void write_node(struct command *c, int index)
     put(c, folder, "node.pem");
     authority_encode_public(&c->authority, &c->text);
     put(c, folder, "ca.pem");
-    init_plan_fmt_server(&c->plan, index, is_in_place(c, index) ? folder : NULL, &c->text);
+    struct buf written = {0};
+    init_plan_fmt_server(&c->plan, index, is_in_place(c, index) ? folder : NULL, &written);
+    shared_lines_apply(&c->shared, !is_in_place(c, index), buf_slice(&written), &c->text);
+    buf_fini(&written);
     put(c, folder, "server.properties");
 }
 
@@ -321,6 +404,26 @@ static const char *word(struct command *c, const char *folder, const char *name)
     return arena_fmt(&c->plan.mem, "'%.*s'", SLICE_ARG(buf_slice(&c->text)));
 }
 
+static void print_changes(struct command *c, int index)
+{
+    const char *file = join(c, node_folder(c, c->out, index), "server.properties");
+    struct buf taken = {0}, left = {0};
+    shared_lines_fmt_keys(&c->shared, !is_in_place(c, index), SHARED_TAKEN, &taken);
+    shared_lines_fmt_keys(&c->shared, !is_in_place(c, index), SHARED_LEFT, &left);
+    if (!c->shared.files_n) {
+        printf("\nNo other node's file is in %s. Repeat your own changes in %s.\n", c->out, file);
+    }
+    if (taken.n) {
+        printf("\n%s has your changes of %.*s.\n", file, SLICE_ARG(buf_slice(&taken)));
+    }
+    if (left.n) {
+        printf("\nOther nodes have their own %.*s. Check that in %s.\n",
+               SLICE_ARG(buf_slice(&left)), file);
+    }
+    buf_fini(&taken);
+    buf_fini(&left);
+}
+
 static void print_start(struct command *c, int index)
 {
     const char *host = c->plan.nodes[index].host;
@@ -353,6 +456,9 @@ static void print_steps(struct command *c)
         return;
     }
     for (int i = c->first; i < c->plan.nodes_n; i++) {
+        if (c->adds) {
+            print_changes(c, i);
+        }
         print_start(c, i);
     }
     const char *admin = word(c, c->out, "admin.properties");
@@ -375,6 +481,7 @@ int init_main(int argc, char **argv)
     struct command c = {.out = "", .days = 730};
     int code = read_options(&c, argc, argv);
     code = code == GO_ON && !is_new(&c) ? read_cluster(&c) : code;
+    code = code == GO_ON && c.adds ? read_nodes(&c) : code;
     for (int i = optind; i < argc && code == GO_ON; i++) {
         if (!init_plan_add(&c.plan, slice_str(argv[i]), &c.why)) {
             code = refuse(MISUSED, "%.*s", SLICE_ARG(buf_slice(&c.why)));
@@ -387,6 +494,7 @@ int init_main(int argc, char **argv)
         code = fflush(stdout) != 0;
     }
     authority_fini(&c.authority);
+    shared_lines_fini(&c.shared);
     arena_fini(&c.plan.mem);
     buf_fini(&c.text);
     buf_fini(&c.why);

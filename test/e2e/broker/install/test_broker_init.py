@@ -106,6 +106,47 @@ def test_a_file_may_pass_through_windows_but_not_be_cut(tmp_path, name):
     assert settings(tmp_path, 4)[key] == settings(tmp_path, 1)[key]
 
 
+def change(out, nodes, old, new):
+    for node in nodes:
+        file = out / f"node-{node}/server.properties"
+        file.write_text(file.read_text().replace(old, new) if old else file.read_text() + new)
+
+
+def test_a_further_broker_gets_the_changes_that_the_files_share(tmp_path):
+    init(tmp_path, "a", "b", "c")
+    password = (tmp_path / "cluster.plan").read_text().split("=")[-1].strip()
+    change(tmp_path, [1, 2, 3], password, "another")
+    change(tmp_path, [1, 2, 3], "min.insync.replicas=2\n", "")
+    change(tmp_path, [1], "", "broker.rack=east\nlog.retention.hours=1\n")
+    change(tmp_path, [1, 2, 3], "", "log.dirs=/big\nlog.retention.hours=8760")
+    said = init(tmp_path, "--add", "d")
+    assert "log.retention.hours" in said and "their own broker.rack" in said
+    assert "another" not in said
+    own = ("process.roles", "node.id", "listeners", "advertised.listeners")
+    first, added = settings(tmp_path, 1), settings(tmp_path, 4)
+    assert {k: v for k, v in added.items() if k not in own} == {
+        k: v for k, v in first.items() if k not in (*own, "broker.rack")}
+    assert (added["node.id"], added["process.roles"]) == ("4", "broker")
+    init(tmp_path, "--add", "a:9192")  # it shares a machine, so it needs a directory of its own
+    assert settings(tmp_path, 5).items() >= {
+        "log.dirs": f"{tmp_path}/node-5/data", "log.retention.hours": "8760"}.items()
+
+
+def test_files_that_differ_are_refused_unless_one_is_named(tmp_path):
+    init(tmp_path, "--in-place", "a", "b", "c")
+    change(tmp_path, [2, 3], "", "log.cleanup.policy=compact\n")
+    before = files(tmp_path)
+    assert "differ in log.cleanup.policy." in init(tmp_path, "--add", "d", code=1)
+    assert "no node 4" in init(tmp_path, "--add", "--like=4", "d", code=2)
+    assert files(tmp_path) == before
+    init(tmp_path, "--add", "--like=2", "d")
+    (tmp_path / "node-1/server.properties").unlink()
+    init(tmp_path, "--add", "e")
+    for node in 4, 5:
+        assert settings(tmp_path, node).items() >= {
+            "log.dirs": f"{tmp_path}/node-{node}/data", "log.cleanup.policy": "compact"}.items()
+
+
 def connect(out, port, own=None):
     context = ssl.create_default_context(cafile=out / "ca.pem")
     context.verify_flags |= ssl.VERIFY_X509_STRICT
