@@ -5,7 +5,7 @@
 
 #include "base/slice_text.h"
 
-enum kind { NUMBER, FLAG, OWN_NUMBER, OWN_FLAG, OWN_PRESENCE };
+enum kind { NUMBER, FLAG, OWN_NUMBER, OWN_FLAG, OWN_PRESENCE, LIMIT, DELAY, POLICY };
 enum { ALL_ROLES = KCOMMON_BROKER | KCOMMON_CONTROLLER, VALUES_SHOWN = 5, NODES_SHOWN = 10 };
 
 static const struct {
@@ -27,6 +27,19 @@ int64_t kcommon_default(enum kcommon_key key)
     return rows[key].def;
 }
 
+static bool is_keep(enum kcommon_key key)
+{
+    return rows[key].kind >= LIMIT;
+}
+
+bool kcommon_keeps_less(enum kcommon_key key, int64_t value, int64_t other)
+{
+    if (!is_keep(key) || value == KCOMMON_UNSET || other == KCOMMON_UNSET) {
+        return false;
+    }
+    return rows[key].kind == POLICY ? (value & ~other) != 0 : value < other;
+}
+
 // ---- a file as text
 
 void kcommon_encode(struct buf *b, const struct kcommon_file *f)
@@ -39,17 +52,17 @@ void kcommon_encode(struct buf *b, const struct kcommon_file *f)
     }
 }
 
-// A number above INT32_MAX counts as that.
-static int64_t find_number(struct slice line, const char *name)
+// A number above `max` counts as that.
+static int64_t find_number(struct slice line, const char *name, int64_t max)
 {
     while (line.n) {
         struct slice digits = slice_cut(&line, ',');
         bool is_found = slice_eq_str(slice_cut(&digits, '='), name) && digits.n;
         int64_t number = 0;
         for (size_t i = 0; is_found && i < digits.n; i++) {
-            is_found = digits.p[i] >= '0' && digits.p[i] <= '9';
-            number = number * 10 + (digits.p[i] - '0');
-            number = number < INT32_MAX ? number : INT32_MAX;
+            int digit = digits.p[i] - '0';
+            is_found = digit >= 0 && digit <= 9;
+            number = is_found && number <= (max - digit) / 10 ? number * 10 + digit : max;
         }
         if (is_found) {
             return number;
@@ -61,11 +74,12 @@ static int64_t find_number(struct slice line, const char *name)
 struct kcommon_file kcommon_decode(struct slice *lines)
 {
     struct slice line = slice_cut(lines, '\n');
-    int64_t id = find_number(line, "node"), roles = find_number(line, "roles");
+    int64_t id = find_number(line, "node", INT32_MAX);
+    int64_t roles = find_number(line, "roles", INT32_MAX);
     struct kcommon_file f = {.id = (int32_t)id,
                              .roles = id < 0 || roles < 0 ? 0 : (int32_t)roles & ALL_ROLES};
     for (enum kcommon_key key = 0; key < KCOMMON_KEYS; key++) {
-        f.values[key] = find_number(line, rows[key].name);
+        f.values[key] = find_number(line, rows[key].name, is_keep(key) ? INT64_MAX : INT32_MAX);
     }
     return f;
 }
@@ -74,7 +88,7 @@ struct kcommon_file kcommon_decode(struct slice *lines)
 
 // A file without the key stands for the default if another node with the same roles has the key.
 // Otherwise it leaves the key to the nodes with other roles, but a node with both roles does not
-// leave it to brokers.
+// leave it to brokers. A row KEEP is missing only from controllers and from earlier releases.
 struct poll {
     const struct kcommon_file *all;
     size_t n;
@@ -86,7 +100,7 @@ static struct poll poll_of(const struct kcommon_file *all, size_t n, enum kcommo
 {
     struct poll p = {.all = all, .n = n, .key = key};
     for (size_t i = 0; i < n; i++) {
-        p.is_set[all[i].roles] |= all[i].values[key] != KCOMMON_UNSET;
+        p.is_set[all[i].roles] |= all[i].values[key] != KCOMMON_UNSET && !is_keep(key);
     }
     p.is_set[ALL_ROLES] |= p.is_set[KCOMMON_BROKER] && !p.is_set[KCOMMON_CONTROLLER];
     return p;
@@ -110,8 +124,28 @@ static int64_t most_careful(const struct poll *p, int32_t roles)
     return best;
 }
 
+// While the files agree, each broker goes by its own.
+static int64_t keep_most(const struct kcommon_file *all, size_t n, enum kcommon_key key)
+{
+    int64_t most = KCOMMON_UNSET;
+    bool differ = false;
+    for (size_t i = 0; i < n; i++) {
+        int64_t value = all[i].values[key];
+        if (most == KCOMMON_UNSET) {
+            most = value;
+        } else if (value != KCOMMON_UNSET && value != most) {
+            differ = true;
+            most = rows[key].kind == POLICY ? most & value : value > most ? value : most;
+        }
+    }
+    return differ ? most : KCOMMON_UNSET;
+}
+
 int64_t kcommon_decide(const struct kcommon_file *all, size_t n, enum kcommon_key key)
 {
+    if (is_keep(key)) {
+        return keep_most(all, n, key);
+    }
     if (rows[key].kind >= OWN_NUMBER) {
         return KCOMMON_UNSET;
     }
@@ -124,12 +158,16 @@ int64_t kcommon_decide(const struct kcommon_file *all, size_t n, enum kcommon_ke
 
 void kcommon_fmt_value(struct buf *b, enum kcommon_key key, int64_t value)
 {
-    if (rows[key].kind == NUMBER || rows[key].kind == OWN_NUMBER) {
-        buf_fmt(b, "%" PRId64, value);
-    } else if (rows[key].kind == OWN_PRESENCE) {
-        buf_fmt(b, "%s", value ? "set" : "not set");
-    } else {
+    static const char *const policies[] = {"", "delete", "compact", "compact,delete"};
+    enum kind kind = rows[key].kind;
+    if (kind == FLAG || kind == OWN_FLAG) {
         buf_fmt(b, "%s", value ? "true" : "false");
+    } else if (kind == OWN_PRESENCE) {
+        buf_fmt(b, "%s", value ? "set" : "not set");
+    } else if (kind == POLICY) {
+        buf_fmt(b, "%s", policies[value & 3]);
+    } else {
+        buf_fmt(b, "%" PRId64, kind == LIMIT && value == KCOMMON_NO_LIMIT ? -1 : value);
     }
 }
 
@@ -174,7 +212,9 @@ void kcommon_fmt_conflict(struct buf *b, const struct kcommon_file *all, size_t 
         value = next_value(&p, value);
     }
     value = kcommon_decide(all, n, key);
-    if (value != KCOMMON_UNSET) {
+    if (rows[key].kind == POLICY && value == 0) {
+        buf_fmt(b, "; until they agree, topics without a policy of their own keep all records");
+    } else if (value != KCOMMON_UNSET) {
         buf_fmt(b, "; of these the cluster takes ");
         kcommon_fmt_value(b, key, value);
     }

@@ -18,6 +18,7 @@ enum kcommon_key {
 };
 
 enum { KCOMMON_UNSET = -1, KCOMMON_BROKER = 1, KCOMMON_CONTROLLER = 2 };
+#define KCOMMON_NO_LIMIT INT64_MAX // stands for a negative value of the kind LIMIT
 
 struct kcommon_file {
     int32_t id;
@@ -32,6 +33,9 @@ struct kcommon_file kcommon_decode(struct slice *lines); // takes the first line
 const char *kcommon_name(enum kcommon_key key);
 int64_t kcommon_default(enum kcommon_key key);
 void kcommon_fmt_value(struct buf *b, enum kcommon_key key, int64_t value);
+
+// Whether `value` deletes records that `other` keeps. False for other rows than KEEP, or if unset.
+bool kcommon_keeps_less(enum kcommon_key key, int64_t value, int64_t other);
 
 // The value of the cluster. KCOMMON_UNSET: no file sets the key, or each node applies its own.
 int64_t kcommon_decide(const struct kcommon_file *all, size_t n, enum kcommon_key key);

@@ -188,6 +188,10 @@ struct kcommon_file kroles_common(const struct ksettings *s)
                                       (s->is_controller ? KCOMMON_CONTROLLER : 0)};
 #define COMMON(name, key, field, def, kind) \
     f.values[KCOMMON_##name] = ksettings_is_given(s, key) ? s->field : KCOMMON_UNSET;
+#define KEEP(name, key, field, def, kind)                        \
+    f.values[KCOMMON_##name] = !s->is_broker  ? KCOMMON_UNSET    \
+                               : s->field < 0 ? KCOMMON_NO_LIMIT \
+                                              : s->field;
 #include "broker/base/common.def"
     // A broker takes no rights from other files, so its defaults count.
     bool authorizes = *s->authorizer;
@@ -200,6 +204,7 @@ bool kroles_is_of_controllers(const struct ksetting *k)
 {
     static const char *const prefixes[] = {
 #define COMMON(name, key, ...) key,
+#define KEEP(...)
 #include "broker/base/common.def"
         "advertised.listeners",
         "broker.id",

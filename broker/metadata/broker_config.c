@@ -5,6 +5,7 @@
 
 #include "broker/base/common.h"
 #include "broker/base/findings.h"
+#include "broker/config/roles.h"
 #include "broker/config/setting_rules.h"
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/stored_settings.h"
@@ -44,10 +45,23 @@ static struct kconfig apply_common(struct kmetadata *meta)
     for (enum kcommon_key key = 0; key < KCOMMON_KEYS; key++) {
         struct slice name = slice_str(kcommon_name(key)), value = kconfig_own(all, name);
         if (value.p && ksetting_read(ksetting_find(name), value, s, &s->mem)) {
-            valid[n++] = (struct kcluster_setting){name, arena_copy(&s->mem, value)};
+            valid[n++] = (struct kcluster_setting){name, value.n ? arena_copy(&s->mem, value)
+                                                                 : SLICE_LIT("")};
         }
     }
     return (struct kconfig){valid, n};
+}
+
+// A bit for each default of topics that keeps less in `now`.
+static uint32_t find_shortened(const struct kcommon_file *before, const struct ksettings *now)
+{
+    _Static_assert(KCOMMON_KEYS <= 32, "a bit for each");
+    struct kcommon_file after = kroles_common(now);
+    uint32_t bits = 0;
+    for (enum kcommon_key key = 0; key < KCOMMON_KEYS; key++) {
+        bits |= (uint32_t)kcommon_keeps_less(key, after.values[key], before->values[key]) << key;
+    }
+    return bits;
 }
 
 static void put_in_force(struct kmetadata *meta)
@@ -56,7 +70,9 @@ static void put_in_force(struct kmetadata *meta)
     kstored_copy(&c->in_force, c->file);
     struct kconfig common = apply_common(meta);
     struct kconfig of_all = apply(meta, KBROKER_CONFIG_OF_ALL);
+    struct kcommon_file of_others = kroles_common(&c->in_force);
     struct kconfig own = apply(meta, c->own_path);
+    c->shortened = find_shortened(&of_others, &c->in_force);
     ksettings_bound_times(&c->in_force);
     kconfig_entries_init(&c->entries, meta->set, own, of_all, common, meta->env->seed);
 }
@@ -75,13 +91,39 @@ void kbroker_config_fini(struct kmetadata *meta)
     arena_fini(&meta->config.in_force.mem);
 }
 
+// The files of other nodes change these values, so this node's log must tell.
+static void log_retention(const struct kmetadata *meta, const struct kcommon_file *before)
+{
+    struct kcommon_file now = kroles_common(meta->set);
+    for (enum kcommon_key key = 0; key < KCOMMON_KEYS; key++) {
+        bool falls = kcommon_keeps_less(key, now.values[key], before->values[key]);
+        if (!falls && !kcommon_keeps_less(key, before->values[key], now.values[key])) {
+            continue;
+        }
+        struct buf text = {0};
+        buf_fmt(&text, "%s changes from '", kcommon_name(key));
+        kcommon_fmt_value(&text, key, before->values[key]);
+        buf_fmt(&text, "' to '");
+        kcommon_fmt_value(&text, key, now.values[key]);
+        log_warn(&meta->env->log, "%.*s', because %s", SLICE_ARG(buf_slice(&text)),
+                 falls ? "no broker's file keeps more any longer; topics without a value of their "
+                         "own lose their older records"
+                       : "the file of another broker keeps more records");
+        buf_fini(&text);
+    }
+}
+
 bool kbroker_config_on_entity(struct kmetadata *meta, struct slice path)
 {
     bool is_broker = (path.n > strlen(FOLDER) && slice_has_prefix(path, SLICE_LIT(FOLDER))) ||
                      slice_eq_str(path, KCOMMON_ENTITY);
     if (is_broker) {
+        struct kcommon_file before = kroles_common(meta->set);
         kbroker_config_fini(meta);
         put_in_force(meta);
+        if (slice_eq_str(path, KCOMMON_ENTITY)) {
+            log_retention(meta, &before);
+        }
     }
     return is_broker;
 }
@@ -98,6 +140,14 @@ void kbroker_config_find(const struct kmetadata *meta, struct kfindings *to)
         if (slice_eq_str(all.own[i].key, KCOMMON_CONFLICT)) {
             kfindings_add(to, "files_disagree", KFINDING_NOTICE, "%.*s",
                           SLICE_ARG(all.own[i].value));
+        }
+    }
+    for (enum kcommon_key key = 0; key < KCOMMON_KEYS; key++) {
+        if (meta->config.shortened >> key & 1) {
+            kfindings_add(to, "files_disagree", KFINDING_NOTICE,
+                          "broker %d has a %s of its own, which keeps fewer records than the "
+                          "cluster's default; a partition loses them when this broker leads it",
+                          meta->self.id, kcommon_name(key));
         }
     }
 }

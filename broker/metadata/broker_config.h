@@ -17,6 +17,7 @@ struct kbroker_config {
     struct ksettings in_force;
     struct kconfig_entries entries;
     char own_path[32];
+    uint32_t shortened; // a bit for each kcommon_key of which this broker's own value keeps less
 };
 
 void kbroker_config_init(struct kmetadata *meta, const struct ksettings *file);

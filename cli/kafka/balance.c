@@ -19,6 +19,8 @@ static bool read_options(struct kshell *k, struct kmove_options *o)
     o->stall_ms = 10 * 60 * 1000;
     o->tolerance_percent = 10;
     o->ignores_racks = kshell_has(k, "ignore-racks");
+    o->ignores_retention = kshell_has(k, "ignore-retention") || kshell_has(k, "cancel") ||
+                           kshell_has(k, "verify") || kshell_has(k, "export");
     o->lists_all = kshell_has(k, "verbose");
     kmanage_sort(o->topics, o->topics_n, sizeof(*o->topics));
     if (!kshell_bytes(k, "throttle", &o->rate) ||

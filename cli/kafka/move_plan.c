@@ -333,6 +333,9 @@ int kmove_plan_init(struct kshell *k, const struct kmove_options *o, struct kmov
                                    .keeps_replicas = o->only_leaders,
                                    .ignores_racks = o->ignores_racks}});
     }
+    if (code == CLI_OK && !p->refusal && p->moves_n && !o->ignores_retention) {
+        code = kmove_check_retention(k, p);
+    }
     return code;
 }
 

@@ -22,7 +22,7 @@ struct kmove_options {
     int32_t *leaving;
     int32_t topics_n, leaving_n;
     int64_t factor, tolerance_percent;
-    bool only_leaders, ignores_racks, lists_all;
+    bool only_leaders, ignores_racks, ignores_retention, lists_all;
     int64_t rate; // bytes per second; 0: no throttle
     int64_t batch, stall_ms;
 };
@@ -83,6 +83,11 @@ void kmove_given_plan(const struct kmove_options *o, struct kmove_plan *p);
 // These return an exit code.
 int kmove_given_verify(struct kshell *k, const struct kmove_file *f, const struct kmove_plan *p);
 int kmove_given_export(struct kshell *k, const struct kmove_file *f, const struct kmove_plan *p);
+
+// ---- move_retention.c
+
+// Sets p->refusal if a move would delete records. Returns an exit code.
+int kmove_check_retention(struct kshell *k, struct kmove_plan *p);
 
 // ---- move_show.c
 

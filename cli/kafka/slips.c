@@ -8,11 +8,13 @@ static const struct idle {
     const char *with, *without; // the other option, because of which these have no effect
 } idle[] = {
     {"balance drain reassign topic",
-     "throttle batch stall-timeout ignore-racks tolerance leaders factor", .with = "cancel"},
-    {"balance", "throttle batch stall-timeout ignore-racks tolerance leaders", .with = "status"},
+     "throttle batch stall-timeout ignore-racks ignore-retention tolerance leaders factor",
+     .with = "cancel"},
+    {"balance", "throttle batch stall-timeout ignore-racks ignore-retention tolerance leaders",
+     .with = "status"},
     {"balance", "tolerance", .with = "leaders"},
-    {"reassign", "throttle batch stall-timeout ignore-racks", .with = "verify"},
-    {"reassign", "throttle batch stall-timeout ignore-racks", .with = "export"},
+    {"reassign", "throttle batch stall-timeout ignore-racks ignore-retention", .with = "verify"},
+    {"reassign", "throttle batch stall-timeout ignore-racks ignore-retention", .with = "export"},
     {"adopt", "compacted", .with = "dismiss"},
     {"status", "all", .with = "quiet"},
     {"status", "quiet", .with = "json"},

@@ -99,8 +99,9 @@ static const struct kcluster_topic *entity_of(const struct kzk *k, const struct 
         int64_t value = is_granted ? k->options.session_ms : kcommon_decide(all->v, all->n, key);
         if (value != KCOMMON_UNSET) {
             kcommon_fmt_value(&text, key, value);
-            v[t->settings_n++] = (struct kcluster_setting){slice_str(kcommon_name(key)),
-                                                           arena_copy(a, buf_slice(&text))};
+            v[t->settings_n++] =
+                (struct kcluster_setting){slice_str(kcommon_name(key)),
+                                          text.n ? arena_copy(a, buf_slice(&text)) : SLICE_LIT("")};
         }
         buf_clear(&text);
         kcommon_fmt_conflict(&text, all->v, all->n, key);

@@ -39,6 +39,28 @@ static const struct example {
     {KCOMMON_UNCLEAN, {B | C, B | C, B}, {NO, NO, 1}, 0, ": false (nodes 0, 1), true (node 2)"},
     {KCOMMON_UNCLEAN, {C, B | C, B}, {1, NO, 1}, 1, ""},
     {KCOMMON_AUTHORIZER, {C, B, B}, {1, 0, 0}, NO, ": not set (nodes 1, 2), set (node 0)"},
+    {KCOMMON_RETENTION_MS, {C, B, B}, {NO, 5, 5}, NO, ""},
+    {KCOMMON_RETENTION_MS, {B, B, B}, {NO, 5, 5}, NO, ""}, // an earlier release
+    {KCOMMON_RETENTION_MS,
+     {B | C, B | C, B},
+     {604800000, 604800000, 31536000000},
+     31536000000,
+     ": 604800000 (nodes 0, 1), 31536000000 (node 2); of these the cluster takes 31536000000"},
+    {KCOMMON_RETENTION_BYTES,
+     {B, B, B},
+     {9, KCOMMON_NO_LIMIT, NO},
+     KCOMMON_NO_LIMIT,
+     ": 9 (node 0), -1 (node 1); of these the cluster takes -1"},
+    {KCOMMON_CLEANUP,
+     {B, B, B},
+     {KCLEANUP_COMPACT, KCLEANUP_COMPACT, KCLEANUP_DELETE},
+     0,
+     ": delete (node 2), compact (nodes 0, 1); until they agree"},
+    {KCOMMON_CLEANUP,
+     {B, B, C},
+     {KCLEANUP_COMPACT, KCLEANUP_COMPACT | KCLEANUP_DELETE, NO},
+     KCLEANUP_COMPACT,
+     "compact,delete (node 1); of these the cluster takes compact"},
 };
 
 static void the_files_give_one_value_in_any_order(void **state)
@@ -65,13 +87,16 @@ static void the_files_give_one_value_in_any_order(void **state)
 static void a_line_keeps_what_is_known_and_valid(void **state)
 {
     (void)state;
-    struct slice lines = SLICE_LIT("node=7,later=x,roles=2,num.partitions=99999999999999999999,"
-                                   "min.insync.replicas=-2,,=,delete.topic.enable=0\nroles=1\n");
+    struct slice lines =
+        SLICE_LIT("node=7,later=x,roles=2,num.partitions=99999999999999999999,"
+                  "log.retention.ms=31536000000,log.retention.bytes=99999999999999999999,"
+                  "min.insync.replicas=-2,,=,delete.topic.enable=0\nroles=1\n");
     struct kcommon_file f = kcommon_decode(&lines);
     struct buf text = {0};
     kcommon_encode(&text, &f);
-    assert_true(slice_eq_str(buf_slice(&text),
-                             "node=7,roles=2,num.partitions=2147483647,delete.topic.enable=0"));
+    assert_true(slice_eq_str(
+        buf_slice(&text), "node=7,roles=2,num.partitions=2147483647,delete.topic.enable=0,"
+                          "log.retention.ms=31536000000,log.retention.bytes=9223372036854775807"));
     assert_int_equal(kcommon_decode(&lines).roles, 0);
     assert_int_equal(lines.n, 0);
     buf_fini(&text);
