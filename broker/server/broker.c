@@ -57,6 +57,8 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     b->replicas = (struct kreplicas){COMMON, .store = &b->store, .peers = &b->peers,
                                      .remote = &b->remote, .admin = &b->admin};
     kreplicas_init(&b->replicas);
+    b->scrubber = (struct kscrubber){COMMON, .store = &b->store, .replicas = &b->replicas};
+    kscrubber_init(&b->scrubber);
     b->backups = (struct kbackups){COMMON, .replicas = &b->replicas, .remote = &b->remote};
     kbackups_init(&b->backups);
     b->restores = (struct krestores){.backups = &b->backups, .admin = &b->admin};
@@ -82,6 +84,7 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
                                      .admin = &b->admin,
                                      .replicas = &b->replicas,
                                      .coordinators = &b->coordinators,
+                                     .scrubber = &b->scrubber,
                                      .shares = &b->shares,
                                      .restores = &b->restores,
                                      .keeper = &b->keeper,
@@ -307,6 +310,7 @@ static void on_metadata(struct kbroker *b, struct kcluster_update *n)
     }
     if (d.brokers) {
         kpeers_on_brokers(&b->peers);
+        kscrubber_on_brokers(&b->scrubber);
     }
     if (d.brokers || d.controller || d.became_ready) {
         kheartbeats_on_brokers(b);
@@ -456,6 +460,7 @@ void kbroker_turn(struct kbroker *b)
              kshares_are_due(&b->shares));
     run_links(b);
     kreplicas_end_round(&b->replicas);
+    kscrubber_run(&b->scrubber);
     krestores_run(&b->restores);
     kbackups_run(&b->backups);
     kpeers_run(&b->peers);

@@ -148,7 +148,7 @@ static void tally(struct page *p, const struct kreplica *of, size_t what)
     n->leads += leader;
     n->lacking += leader && is_under_replicated(of->topic->image, of->index);
     n->too_few += leader && !kpart_has_enough(&of->core);
-    n->damaged += of->condition.is_damaged;
+    n->damaged += of->condition.is_damaged || of->suspicion.stuck.to > of->log.state.local_start;
     n->incomplete += of->condition.is_incomplete;
     p->cost += SAMPLE_COST;
 }
@@ -230,6 +230,13 @@ static void put_health(const struct kbroker *b, struct page *p)
                "appends, reads and other work on logs in progress", (double)b->store.tasks);
     prom_counter(&p->prom, "reeve_broker_log_stalls_total",
                  "appends and searches that have stalled", (double)b->store.overruns);
+    prom_counter(&p->prom, "reeve_broker_scrub_bytes_total", "bytes of segments that were verified",
+                 (double)b->scrubber.bytes);
+    prom_counter(&p->prom, "reeve_broker_scrub_passes_total",
+                 "passes of the scrubber over all logs that have ended",
+                 (double)b->scrubber.passes);
+    prom_counter(&p->prom, "reeve_broker_scrub_repairs_total",
+                 "damaged segments that were repaired", (double)b->scrubber.repairs);
     prom_gauge(&p->prom, "reeve_broker_damaged_replicas", "logs with records that cannot be read",
                (double)p->at->replicas.damaged);
     prom_gauge(&p->prom, "reeve_broker_incomplete_replicas",

@@ -16,6 +16,7 @@
 #include "broker/replication/backup/restore.h"
 #include "broker/replication/link/keeper.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/replication/scrub/scrubber.h"
 #include "broker/server/broker.h"
 #include "broker/server/heartbeats.h"
 #include "broker/server/metrics.h"
@@ -37,6 +38,7 @@ struct kbroker {
     struct kbackups backups;
     struct krestores restores;
     struct kforeigns foreigns;
+    struct kscrubber scrubber;
     struct kmirrors mirrors;
     struct kkeeper keeper;
     struct kcoordinators coordinators;

@@ -124,7 +124,7 @@ static void compare(struct truth *truth, struct partition *p, int32_t id, int64_
         return;
     }
     r->end = end_of(p, log);
-    r->hole = log->end > r->hole ? r->hole : 0;                    // a repair has cut it off
+    r->hole = log->end > r->hole && plog_next_damage(log, 0) >= 0 ? r->hole : 0; // it is repaired
     if (truth->w->opt.tiered && plog_first_base(log) >= r->hole) { // the store has that segment
         r->hole = 0;
     }

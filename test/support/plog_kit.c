@@ -218,7 +218,9 @@ int16_t plog_find(struct plog *log, int64_t offset, int64_t limit, size_t max_by
         struct plog_seek s;
         error = plog_seek_begin(log, next, limit, &s);
         error = error ? error : plog_seek_end(&s, max_bytes, first_whole, r, &next);
-        error = error || !s.damaged ? error : plog_seek_pass_damage(log, &s, &next);
+        if (!error && s.damaged && !plog_seek_is_stale(log, &s)) {
+            error = KERR_KAFKA_STORAGE_ERROR;
+        }
     } while (next >= 0 && !error);
     return error;
 }

@@ -3,10 +3,14 @@
 // Reads a partition of a coordinator's topic when this broker begins to lead it.
 #include "broker/coordination/runtime/coordinators.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/replication/replica/pause.h"
 #include "broker/replication/replica/read.h"
 #include "broker/storage/batch/plain.h"
 
-enum { LOAD_BYTES = 1024 * 1024 }; // read at a time
+enum {
+    LOAD_BYTES = 1024 * 1024, // read at a time
+    REPAIR_MS = 200           // before a read that has met damage is repeated
+};
 
 struct kcoordinator_load {
     struct kcommit_wait wait; // first
@@ -15,7 +19,7 @@ struct kcoordinator_load {
     struct kreplica *replica;
     struct kstore_task task;
     struct kwork work;
-    bool is_retry;      // the read in flight repeats a failed one
+    struct kreplica_pause pause;
     bool awaits_writes; // it has not begun to read
 };
 
@@ -24,8 +28,8 @@ static void on_read(struct kstore_task *t);
 static void read_from(struct kcoordinator_load *l, int64_t offset)
 {
     struct kreplica *p = l->replica;
-    l->task =
-        (struct kstore_task){.work = &l->work, .owner = l, .done = on_read, .room = LOAD_BYTES};
+    l->task = (struct kstore_task){
+        .work = &l->work, .owner = l, .done = on_read, .room = LOAD_BYTES, .verifies = true};
     kreplica_read_add(&l->task, p, offset, p->core.log.end, LOAD_BYTES);
     kreplica_read_begin(p->rm, &l->task);
 }
@@ -61,16 +65,33 @@ static void take(struct kcoordinator_load *l, struct slice data)
     }
 }
 
+static void after_pause(struct kreplica_pause *pause)
+{
+    struct kcoordinator_load *l =
+        (struct kcoordinator_load *)((char *)pause - offsetof(struct kcoordinator_load, pause));
+    bool goes_on = l->coordinator && pause->replica && !kloop_is_stopping(pause->rm->loop);
+    kreplica_pause_fini(pause);
+    if (goes_on) {
+        int64_t start = l->replica->log.state.start;
+        read_from(l, l->work.read.offset > start ? l->work.read.offset : start);
+    } else {
+        drop(l);
+    }
+}
+
+// State without a damaged batch would be wrong. So the load waits until the batch is repaired, or
+// an operator has given it up.
 static void on_read(struct kstore_task *t)
 {
     struct kcoordinator_load *l = t->owner;
     struct buf data = t->data;
-    // The first read that meets a damaged batch fails, and the next one passes it.
-    l->is_retry = !l->is_retry && l->work.error == KERR_KAFKA_STORAGE_ERROR;
     bool has_grown = l->work.read.limit < l->replica->core.log.end; // by a marker
     if (!l->coordinator) {
         drop(l);
-    } else if (l->is_retry || (!l->work.error && !data.n && has_grown)) {
+    } else if (l->work.error == KERR_KAFKA_STORAGE_ERROR || l->work.read.is_at_hole) {
+        kreplica_pause_init(&l->pause, l->replica, after_pause);
+        kreplica_pause_for(&l->pause, REPAIR_MS);
+    } else if (!l->work.error && !data.n && has_grown) {
         read_from(l, l->work.read.offset);
     } else if (l->work.error) {
         finish(l, l->work.error);

@@ -8,6 +8,7 @@
 #include "broker/replication/replica/manager.h"
 #include "broker/replication/replica/removals.h"
 #include "broker/replication/replica/unclaimed.h"
+#include "broker/replication/scrub/scrubber.h"
 #include "broker/storage/store/aside.h"
 
 void kfindings_of_disks(struct kstore *store, struct kfindings *to)
@@ -20,6 +21,7 @@ static void kfindings_of_state(const struct khandlers *h, struct kfindings *to)
 {
     kunclaimed_find(h->replicas, to);
     kleaderless_find(h->replicas, to);
+    kscrubber_find(h->scrubber, to);
     kremovals_find(h->replicas, to);
     kremote_find(h->replicas->remote, to);
     kbackups_find(h->replicas, to);

@@ -24,6 +24,7 @@ struct khandlers {
     struct knet *net;
     struct kadmin *admin;
     struct kreplicas *replicas;
+    struct kscrubber *scrubber;
     struct kcoordinators *coordinators;
     struct kshares *shares;
     struct krestores *restores;

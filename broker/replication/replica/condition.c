@@ -234,7 +234,20 @@ void kcondition_on_log(struct kreplica *p)
     }
     if (c->is_damaged != was_damaged) {
         c->damaged_since = p->rm->env->now;
+        p->suspicion.verdict = KSUSPICION_WAITS;
         kcondition_review(p);
+    }
+    if (c->is_damaged && !was_damaged) {
+        ksuspect(p, c->damaged_at);
+    }
+}
+
+void kcondition_on_whole(struct kreplica *p, int64_t from, int64_t to)
+{
+    struct kcondition *c = &p->condition;
+    if (c->damaged_at >= from && c->damaged_at < to) {
+        c->damaged_at = -1;
+        kcondition_on_log(p);
     }
 }
 

@@ -51,6 +51,8 @@ void kcondition_on_opened(struct kreplica *p, bool is_incomplete);
 void kcondition_on_refilled(struct kreplica *p); // it may lead after kreplica_update()
 // A task has reported the state of the log.
 void kcondition_on_log(struct kreplica *p);
+// The segment with these offsets has been verified, and repaired if that was necessary.
+void kcondition_on_whole(struct kreplica *p, int64_t from, int64_t to);
 // The leader and ISR are known, and the open replica is about to act on them.
 void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state);
 // Returns the leader that the replica acts on, or -1 if it must neither lead nor follow.

@@ -11,6 +11,8 @@
 #include "broker/storage/log/salvage.h"
 #include "broker/wire/batch.h"
 
+enum { SCRUB_MS = 50 }; // a follower waits so long for the scrubber, again and again
+
 // A task that changes the log of one replica.
 struct change {
     struct kstore_task task;
@@ -105,6 +107,10 @@ static void end_change(const struct kwork *w, size_t appended)
         kfetcher_delay(p, KFETCHER_PAUSE_MS);
         return;
     }
+    p->suspicion.trusted_below = 0;
+    if (w->error == KERR_CORRUPT_MESSAGE) {
+        ksuspect_leader(p, p->core.log.end, true);
+    }
     if (w->error) {
         log_some(&p->rm->env->log, LOG_WARN, LOG_ONE, 0,
                  "%.*s-%d cannot take what its leader has sent: %s",
@@ -189,7 +195,17 @@ static void on_damage_cut(struct kstore_task *t)
 static void repair(struct kreplica *p, int64_t leader_end)
 {
     int64_t at = p->condition.damaged_at;
-    if (!p->condition.is_damaged) { // retention has removed that part meanwhile
+    if (p->condition.is_damaged && p->suspicion.verdict == KSUSPICION_WAITS) {
+        ksuspect(p, at);
+        kfetcher_delay(p, SCRUB_MS);
+        return;
+    }
+    if (p->condition.is_damaged && p->suspicion.verdict == KSUSPICION_FOLLOWS) {
+        p->condition.was_repaired = true; // or it would leave the ISR again and again
+        p->condition.repaired_at = at;
+        kcondition_on_log(p);
+    }
+    if (!p->condition.is_damaged) { // it is repaired in place, or retention has removed that part
         p->condition.repairs = false;
         kfetcher_set_state(p, KFOLLOW_DUE);
         return;
@@ -353,8 +369,11 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
         p->follow.seek = KSEEK_LOCAL_START;
         p->follow.leader_start = from->log_start_offset;
         kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);
-    } else if (from->error_code || has_later_epoch(from->records, p->core.epoch)) {
+    } else if (from->error_code) {
         kfetcher_retry(p); // until both brokers know the latest leader and epoch
+    } else if (has_later_epoch(from->records, p->core.epoch)) {
+        ksuspect_leader(p, p->core.log.end, true);
+        kfetcher_retry(p);
     } else if (kclaim_is_possible(p, from)) {
         claim(p, from);
     } else if (from->diverging_epoch.epoch >= 0) {
@@ -363,6 +382,8 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
         diverge(p, from);
     } else if (from->records.n && would_wait(p)) {
         kfetcher_delay(p, KREPLICA_HELD_MS); // the other partitions must not wait for it
+    } else if (ksuspect_records(p, from->records)) {
+        kfetcher_delay(p, SCRUB_MS);
     } else if (overlaps_deleted(p, from)) {
         struct fetch_response_partition offsets = *from;
         offsets.records = SLICE_NULL;

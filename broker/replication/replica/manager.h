@@ -39,7 +39,8 @@ struct kreplicas {
     struct kdirectories directories;
     int32_t controller_epoch; // the highest in any request of a controller
     struct kto_controller to_controller;
-    struct kpurgatory waits; // requests that wait for replicas to stop or to delete records
+    struct kpurgatory waits;        // requests that wait for replicas to stop or to delete records
+    bool has_suspicions, has_reads; // for replication/scrub: see struct ksuspicion
     bool waits_are_due;
     bool doubts_are_due; // they may end, because a log was opened or the metadata have changed
     uint64_t leads;      // how often a replica has begun to lead

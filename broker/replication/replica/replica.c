@@ -162,6 +162,7 @@ void kreplica_stop(struct kreplica *p)
     kreplica_tier_stop(p);
     kreplica_step(p, (struct kpart_event){.type = KPART_STOPPED});
     kfetcher_set_state(p, KFOLLOW_NONE);
+    p->suspicion.trusted_below = 0;
     ktxn_guards_clear(&p->txn_guards);
     plog_epochs_fini(&p->epochs);
     if (p->coordinates) {
@@ -221,6 +222,8 @@ void kreplica_on_work(const struct kwork *w, size_t appended)
 
 void kreplica_on_search(struct kstore_task *t, struct kwork *w)
 {
-    (void)t;
+    if (t->op == KSTORE_READ) {
+        ksuspicion_on_search(kreplica_of(w), w);
+    }
     kreplica_on_work(w, 0);
 }

@@ -11,6 +11,7 @@
 #include "broker/replication/replica/condition.h"
 #include "broker/replication/replica/directories.h"
 #include "broker/replication/replica/loss.h"
+#include "broker/replication/replica/suspicion.h"
 #include "broker/replication/replica/txn_guard.h"
 #include "broker/storage/store/store.h"
 
@@ -107,6 +108,7 @@ struct kreplica {
     struct kclaim claim;
     struct kcondition condition; // what is wrong with the replica
     struct kloss loss;
+    struct ksuspicion suspicion;
     struct kfollow follow;
     TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it
     LIST_HEAD(, kreplica_watch) watches;

@@ -80,8 +80,8 @@ static bool is_overdue(struct plog *log, struct plog_segment *s, struct wall now
 static size_t count_sources(struct plog *log, struct wall now, double *ratio)
 {
     *ratio = 0;
-    if (log->failed || log->unindexed_aborts.n || !log->conf.cleanup_compact ||
-        now.ms < log->compact_from.ms) {
+    if (log->failed || log->unindexed_aborts.n || !log->conf.cleanup_compact || log->is_repaired ||
+        plog_next_damage(log, 0) >= 0 || now.ms < log->compact_from.ms) {
         return 0;
     }
     int64_t dirty_from = log->entry->offsets[PLOG_FIRST_DIRTY];
@@ -527,7 +527,8 @@ enum err plog_compact_end(struct plog_compaction **cp)
 enum err plog_compact_open_txns(struct plog *log, struct wall now)
 {
     int64_t end = plog_producers_open_end(&log->producers);
-    if (log->failed || log->sync || log->compaction || now.ms < log->compact_from.ms) {
+    if (log->failed || log->sync || log->compaction || log->is_repaired ||
+        now.ms < log->compact_from.ms) {
         return log->failed ? ERR_IO : ERR_BUSY;
     }
     if (end <= plog_first_base(log)) {

@@ -119,14 +119,14 @@ void plog_note_damage(struct plog *log, int64_t from, int64_t to)
 void plog_report_damage(struct plog *log, size_t i)
 {
     int64_t base = log->segments[i].base, end = plog_segment_end(log, i);
-    log_error(&log->env->log,
-              "%s: a batch in segment %" PRId64 " is cut or damaged; later records are served",
-              log->path, base);
+    log_error(&log->env->log, "%s: a batch in segment %" PRId64 " is cut or damaged", log->path,
+              base);
     plog_note_damage(log, base, end > base ? end : base + 1);
 }
 
 void plog_forget_damage(struct plog *log, int64_t end)
 {
+    plog_holes_remove(&log->holes, end, INT64_MAX);
     if (end <= log->damaged_from || end <= log->start) {
         log->damaged_from = log->damaged_to = 0;
     }
@@ -195,6 +195,7 @@ static void free_log(struct plog **lp)
     mem_free(log->unindexed_aborts.v);
     mem_free(log->aborts.v);
     mem_free(log->peaks.ms);
+    mem_free(log->holes.v);
     for (size_t i = 0; i < log->segments_n; i++) {
         plog_segment_fini(&log->segments[i]);
     }

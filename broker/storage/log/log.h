@@ -16,6 +16,7 @@
 #include "broker/storage/files/epochs.h"
 #include "broker/storage/files/listing.h"
 #include "broker/storage/log/dir.h"
+#include "broker/storage/log/holes.h"
 #include "broker/storage/log/journal.h"
 #include "broker/storage/log/removal.h"
 #include "broker/storage/producers/producers.h"
@@ -86,6 +87,9 @@ struct plog {
     uint64_t old_bytes; // of all segments but the active one
     int64_t start, end, high_watermark, recovery_point;
     int64_t damaged_from, damaged_to; // all missing records are in between; equal: none are missing
+    struct plog_holes holes;
+    int64_t replayed_from; // the producers' state has been read from the batches from here on
+    uint64_t tickets;      // see plog_segment.ticket
     struct plog_epochs epochs;
     int32_t cut_epoch; // the greatest one that was cut off, and that their file may still have
     int32_t led_epoch; // the latest one that plog_begin_epoch() has got; -1: none
@@ -113,6 +117,7 @@ struct plog {
     int64_t rewritten;
     bool names_changed; // the folder has unsynced entries
     bool failed;
+    bool is_repaired;     // a scrub writes a segment, with the names that compaction uses
     bool compacted;       // at least once since it was opened
     bool has_retained;    // retention has taken segments since then, which syncs the folder
     bool rolled;          // the folder has the file that plog_prepare_roll() makes

@@ -156,7 +156,7 @@ struct plog_state {
     int64_t bytes, segments; // of the .log files
     int64_t active_base;     // the first offset of the last one
     // Recovery or a read has found that records are missing from this offset on; -1: none are.
-    // Later records may be there, and are served. It equals `end` if the log has lost its last
+    // Later records may be there (holes.h). It equals `end` if the log has lost its last
     // durable records. plog_truncate() at this offset or below clears it, and so does plog_reset().
     int64_t damaged;
     int32_t leader_epoch;  // the latest one known; -1: none
@@ -325,10 +325,8 @@ bool plog_seek_is_cold(const struct plog_seek *s, size_t max_bytes);
 // search has to go on; -1: none. Any thread. [disk, if it is cold]
 int16_t plog_seek_end(struct plog_seek *s, size_t max_bytes, bool first_whole, struct plog_range *r,
                       int64_t *next);
-// After a search that has ended with s->damaged. The first search to meet the damage gets
-// KAFKA_STORAGE_ERROR and sets plog_state.damaged, so that a whole replica can take over. Later
-// ones get the offset behind the damage in *next. [disk]
-int16_t plog_seek_pass_damage(struct plog *log, const struct plog_seek *s, int64_t *next);
+// After a search that has ended with s->damaged: whether a truncation may be the reason. [memory]
+bool plog_seek_is_stale(const struct plog *log, const struct plog_seek *s);
 
 // Reads the range into p (r->n bytes). *got: what is read, whole batches only; less than r->n if
 // the log was truncated meanwhile. Any thread. [disk, if the pages are cold]

@@ -116,6 +116,14 @@ bool plog_seek_is_cold(const struct plog_seek *s, size_t max_bytes)
                                                           left < max_bytes ? left : max_bytes);
 }
 
+// A range is sent without a look at its bytes, so the file must have them.
+static bool is_cut(const struct plog_seek *s, uint64_t below)
+{
+    uint64_t size;
+    return (s->indexed || !s->is_new) &&
+           !s->file->env->ops->file_size(s->file->env, s->file->fd, &size) && size < below;
+}
+
 static enum err search(struct plog_seek *s, size_t max_bytes, bool first_whole,
                        struct plog_range *r, int64_t *next)
 {
@@ -127,7 +135,7 @@ static enum err search(struct plog_seek *s, size_t max_bytes, bool first_whole,
         *next = s->next_base;
         return ERR_OK;
     }
-    if (plog_walk_is_damage(e)) {
+    if (plog_walk_is_damage(e) || (!e && is_cut(s, at + b.bytes.n))) {
         s->damaged = true;
         *next = s->offset;
         return ERR_OK;
@@ -145,6 +153,9 @@ static enum err search(struct plog_seek *s, size_t max_bytes, bool first_whole,
     }
     size_t most = first_whole && max_bytes < b.bytes.n ? b.bytes.n : max_bytes;
     uint64_t n = end - at < most ? end - at : most;
+    if (n > b.bytes.n && is_cut(s, at + n)) {
+        n = b.bytes.n;
+    }
     if (n >= b.bytes.n) { // else not even one batch
         *r = (struct plog_range){.file = plog_file_ref(s->file),
                                  .fd = s->file->fd,
@@ -171,48 +182,9 @@ int16_t plog_seek_end(struct plog_seek *s, size_t max_bytes, bool first_whole, s
     return e ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
 
-// The offset of the first index entry behind `offset` that points to a whole batch; else the end of
-// the segment.
-static enum err find_whole(struct plog *log, size_t i, int64_t offset, int64_t *next)
+bool plog_seek_is_stale(const struct plog *log, const struct plog_seek *s)
 {
-    const struct plog_segment *g = &log->segments[i];
-    struct plog_file *f = NULL;
-    struct plog_index x = {0};
-    uint64_t at = 0;
-    enum err e = plog_segment_file(g, log->env, log->path, &f);
-    e = e ? e : plog_segment_index(g, log->env, log->path, PLOG_KIND_INDEX, &x);
-    e = e ? e : plog_index_find(&x, g->base, offset, &at);
-    struct plog_walk w;
-    plog_walk_init(&w, f, at, g->size, true);
-    *next = plog_segment_end(log, i);
-    int64_t entry;
-    while (!e && !(e = plog_index_find_behind(&x, g->base, w.at, &entry, &w.at)) && entry >= 0) {
-        struct kbatch b;
-        if (!plog_walk_peek(&w, false, &b) && kbatch_last_offset(&b) == entry && entry > offset &&
-            entry < *next) {
-            *next = entry;
-            break;
-        }
-    }
-    plog_walk_fini(&w);
-    plog_index_close(&x);
-    plog_file_drop(&f);
-    return e;
-}
-
-int16_t plog_seek_pass_damage(struct plog *log, const struct plog_seek *s, int64_t *next)
-{
-    *next = s->offset;
-    if (s->cuts != log->cuts) {
-        return KERR_NONE; // the file may have been truncated during the search
-    }
-    size_t i = plog_segment_of(log, s->offset);
-    if (s->base < log->damaged_from || s->offset >= log->damaged_to) {
-        plog_report_damage(log, i);
-        return KERR_KAFKA_STORAGE_ERROR;
-    }
-    enum err e = find_whole(log, i, s->offset, next);
-    return e ? failed(log, e, s->offset) : KERR_NONE;
+    return s->cuts != log->cuts;
 }
 
 enum err plog_range_read(const struct plog_range *r, uint8_t *p, size_t *got)

@@ -34,6 +34,7 @@ static void reset_segment(struct plog_segment *s)
     s->latest_known = true;
     s->times_damaged = false;
     s->unindexed = 0;
+    s->ticket = 0;
 }
 
 enum err plog_rebuild(struct plog *log, struct plog_segment *s, int64_t check_from, uint64_t *good,

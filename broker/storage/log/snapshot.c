@@ -253,6 +253,7 @@ enum err plog_load_producers(struct plog *log, const struct plog_listing *files,
     if (!e && from < 0) {
         e = find_first_producers(log, limit, &from);
     }
+    log->replayed_from = from;
     for (size_t i = plog_segment_of(log, from); i < log->segments_n && !e; i++) {
         // An empty segment may have the index of aborted transactions from before it was cut.
         if (plog_segment_end(log, i) > from || log->segments[i].base >= rebuilt) {

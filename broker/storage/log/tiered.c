@@ -191,7 +191,8 @@ enum err plog_closed_open(struct plog *log, int64_t offset, int64_t limit, struc
     }
     enum err e = plog_require_snapshot(log, i + 1);
     e = e ? e : plog_segment_time(s, log->env, log->path, &c->max_ms);
-    c->is_damaged = log->damaged_from < c->end && log->damaged_to > c->base;
+    int64_t damaged = plog_next_damage(log, c->base);
+    c->is_damaged = damaged >= 0 && damaged < c->end;
     e = e ? e : open_kind(log, c->base, PLOG_KIND_LOG, c);
     e = e ? e : open_kind(log, c->end, PLOG_KIND_SNAPSHOT, c);
     e = e || !plog_txnindex_exists(log, i) ? e : open_kind(log, c->base, PLOG_KIND_TXNINDEX, c);

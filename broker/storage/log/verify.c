@@ -28,9 +28,10 @@ void plog_report_hole(struct plog *log, size_t i, int64_t next)
     if (next < to && !is_below_start(log, i)) {
         log_error(&log->env->log,
                   "%s: offsets %" PRId64 " to %" PRId64
-                  " are missing at the end of segment %" PRId64 "; later records are served",
+                  " are missing at the end of segment %" PRId64,
                   log->path, next, to - 1, log->segments[i].base);
         plog_note_damage(log, next, to);
+        plog_holes_add(&log->holes, next, to);
     }
 }
 

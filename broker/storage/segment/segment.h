@@ -20,6 +20,10 @@ struct plog_segment {
     bool latest_known;         // if not, `latest` is that of the last batches
     bool times_damaged;        // the time index does not agree with the batches, and is not used
 
+    // Tells a scrub that its segment is still the same. 0: none has seen this content.
+    uint64_t ticket;
+    struct wall verified; // by the last scrub
+
     // What recovery has found in the folder.
     bool aborts_damaged; // the .txnindex file has a part of an entry
     unsigned found;      // a bit for each enum plog_kind

@@ -106,6 +106,21 @@ bool kstore_is_open(const struct kstore_log *l)
     return l->queue && l->queue->is_listed && !l->queue->openers;
 }
 
+void kstore_retain(struct kstore_log *l)
+{
+    l->queue->users++;
+}
+
+void kstore_release(struct kstore_log *l)
+{
+    l->queue->users--;
+}
+
+bool kstore_wants_log(const struct kstore_log *l)
+{
+    return l->queue->closes || l->queue->is_copied;
+}
+
 bool kstore_is_held(const struct kstore_log *l)
 {
     return l->queue && l->queue->holders;

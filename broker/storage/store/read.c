@@ -15,6 +15,7 @@
 // transactions.
 #include "base/mem.h"
 #include "broker/storage/batch/old_format.h"
+#include "broker/storage/log/holes.h"
 #include "broker/storage/log/tiered.h"
 #include "broker/storage/store/store.h"
 #include "broker/wire/batch.h"
@@ -49,10 +50,14 @@ static int16_t begin_search(const struct kstore_task *t, struct kwork *w)
 {
     struct plog *log = w->log->plog;
     struct plog_seek *s = &w->read.seek;
-    int16_t error = s->damaged ? plog_seek_pass_damage(log, s, &w->read.next) : KERR_NONE;
     int64_t from = w->read.next > w->read.offset ? w->read.next : w->read.offset;
-    error = error ? error : plog_seek_begin(log, from, w->read.limit, s);
+    int64_t limit = w->read.limit;
     w->read.aborted_n = 0;
+    w->read.is_at_hole = !plog_limit_to_hole(log, from, &limit);
+    if (w->read.is_at_hole || (s->damaged && !plog_seek_is_stale(log, s))) {
+        return KERR_KAFKA_STORAGE_ERROR;
+    }
+    int16_t error = plog_seek_begin(log, from, limit, s);
     if (error || !t->committed) {
         return error;
     }
@@ -128,6 +133,26 @@ static void take_copied(struct kstore_task *t, struct kwork *w, size_t at, size_
     }
 }
 
+// Step 1 reports the damage, unless the log was truncated meanwhile.
+static void note_damage(struct kwork *w)
+{
+    w->error = KERR_NONE;
+    w->read.seek.damaged = true;
+    w->read.next = w->read.seek.offset;
+}
+
+static bool are_intact(struct slice in, int64_t end)
+{
+    int64_t next = 0;
+    for (struct kbatch b; in.n && kbatch_next(&in, &b) == ERR_OK;) {
+        if (b.base_offset < next || b.base_offset >= end || !kbatch_crc_is_valid(&b)) {
+            return false;
+        }
+        next = kbatch_last_offset(&b) + 1;
+    }
+    return true;
+}
+
 // The search continues after batches without records, unless nothing follows them. librdkafka takes
 // a response that has only such batches for a response whose first record did not fit.
 static void copy_range(struct kstore_task *t, struct kwork *w, const struct plog_range *r,
@@ -139,16 +164,17 @@ static void copy_range(struct kstore_task *t, struct kwork *w, const struct plog
     }
     size_t at = t->data.n, n;
     buf_grow(&t->data, r->n > READ_MIN ? r->n : READ_MIN);
-    if (plog_range_read(r, t->data.p + at, &n)) {
-        w->error = KERR_KAFKA_STORAGE_ERROR;
+    const struct plog_seek *s = &w->read.seek;
+    if (plog_range_read(r, t->data.p + at, &n) || n == 0 ||
+        ((t->verifies || s->indexed) &&
+         !are_intact(slice_of(t->data.p + at, n), s->next_base < 0 ? INT64_MAX : s->next_base))) {
+        note_damage(w);
         return;
     }
-    if (n) {
-        t->data.n = at + n;
-        int64_t end = t->keeps_empty ? -1 : end_of_empty(slice_of(t->data.p + at, n));
-        w->read.next = end < w->read.limit ? end : -1;
-        take_copied(t, w, at, max);
-    }
+    t->data.n = at + n;
+    int64_t end = t->keeps_empty ? -1 : end_of_empty(slice_of(t->data.p + at, n));
+    w->read.next = end < w->read.limit ? end : -1;
+    take_copied(t, w, at, max);
 }
 
 static void read_source(struct kstore_task *t, struct kwork *w, size_t max)
@@ -191,6 +217,9 @@ static void read_file(struct kstore_task *t, struct kwork *w, size_t max)
         }
     } else if (r.n) {
         copy_range(t, w, &r, max);
+    }
+    if (w->error == KERR_KAFKA_STORAGE_ERROR) {
+        note_damage(w);
     }
     plog_range_free(&r);
 }

@@ -66,6 +66,11 @@ void kstore_put(struct kstore *s, struct kstore_task *task);
 bool kstore_read(struct kstore *s, struct kstore_task *task);
 void kstore_set_high_watermark(struct kstore_log *l, int64_t offset);
 bool kstore_is_open(const struct kstore_log *l); // and no task is about to close it
+// An open log stays open between these two calls. Its user ends soon once kstore_wants_log().
+void kstore_retain(struct kstore_log *l);
+void kstore_release(struct kstore_log *l);
+bool kstore_wants_log(
+    const struct kstore_log *l); // to close it, or to copy it to another directory
 // Whether retention, a truncation or the like has the log, so that other works would wait long.
 bool kstore_is_held(const struct kstore_log *l);
 bool kstore_deletes(const struct kstore_log *l); // expired segments, so a sync would wait long

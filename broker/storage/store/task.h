@@ -127,6 +127,7 @@ struct kwork {
             struct plog_seek seek;
             int64_t next; // the offset at which the search continues
             bool found, cold;
+            bool is_at_hole; // out: the error is about damage that the log knows
         } read;
         struct {
             int64_t wanted, limit; // a timestamp, and the offset below which it is searched
@@ -195,6 +196,7 @@ struct kstore_task {
     struct ktail_chunk *pin; // out: keeps those in the cache
     bool committed;          // lists the aborted transactions
     bool keeps_empty;        // a follower needs the batches without records, too
+    bool verifies;           // damaged batches are an error; only without `in_place`
     bool converts;           // the consumer knows only message formats up to `format`
     int8_t format;
     bool has_records; // so far

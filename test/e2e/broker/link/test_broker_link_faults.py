@@ -513,6 +513,7 @@ def test_a_new_replica_sets_aside_a_transaction_whose_marker_is_damaged(sites):
     [marker] = old.folders(f"t-0/{1:020}.log")
     marker.write_bytes(b"\xff" * marker.stat().st_size)
     target.revive()
+    kshell.Shell(target.addresses).ok("topic", "verify", "t", "--give-up", "--yes")
     assert log.read() == list(theirs.records.items())
     log.move(new)
     with timeouts.verdict():

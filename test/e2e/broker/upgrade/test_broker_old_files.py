@@ -12,6 +12,7 @@ import releases
 from brokers import kcat
 from harness import poll_until
 from kcat_steps import consume
+from kshell import Shell
 from releases import REEVE
 from znodes import plant_znodes
 
@@ -83,7 +84,8 @@ def test_internal_topics_in_every_format(make_broker):
 
 
 def test_damage_inside_a_segment_of_offsets_leaves_the_other_groups(make_broker):
-    """A clean start does not read that far, so the coordinator is the first to meet it."""
+    """A clean start does not read that far, so the coordinator is the first to meet it. It waits
+    until the operator gives the batch up."""
     b = make_broker(log_index_interval_bytes=100, **ONE_PARTITION)
     kcat(b, "-P", "-t", "t", stdin="x\n")
     ask_loaded(b, "find_coordinator", 1, key="any", key_type=0)
@@ -98,8 +100,9 @@ def test_damage_inside_a_segment_of_offsets_leaves_the_other_groups(make_broker)
     batches[3] = bytes(len(batches[3]))
     path.write_bytes(b"".join(batches))
     b.start()
+    b.wait_logged("at offsets 3 to 3, and no replica has them intact")
+    Shell(b.address).ok("topic", "verify", "__consumer_offsets", "--give-up", "--yes")
     assert [committed(b, group) for group in ("g2", "g3", "g9")] == [2, -1, 9]
-    assert "is cut or damaged" in b.log(0)
 
 
 def read(broker, topic, first):

@@ -10,6 +10,7 @@ NAME = b"\0\6tester"
 OF_QUORUM = ("describe_quorum", "add_raft_voter", "remove_raft_voter", "unregister_broker",
              "unregister_controller", "hello", "peer_heartbeat", "list_folders", "adopt_folders",
              "restore_topic", "restore_cluster", "verify_tier", "envelope",
+             "read_replica", "verify_replica",
              "alter_link", "describe_links", "transfer_quorum",
              "list_losses", "acknowledge_losses",
              "fetch_snapshot", "broker_registration", "broker_heartbeat")

@@ -30,7 +30,7 @@ static bool has_file(int32_t id, const char *path)
     return crashdisk_peek(w.r[id]->f->disk, path).p != NULL;
 }
 
-// Both connections between the brokers end with it.
+// All connections between the brokers end with it.
 static void restart(int32_t id)
 {
     int32_t other = MEMBERS + 1 - id;
@@ -40,7 +40,10 @@ static void restart(int32_t id)
     if (w.out[id]) {
         krig_disconnect(w.r[other], w.in[id]);
     }
-    w.out[1] = w.out[2] = 0;
+    if (w.side[other].out) {
+        krig_disconnect(w.r[other], w.side[other].out);
+    }
+    w.out[1] = w.out[2] = w.side[1].out = w.side[2].out = 0;
     krig_crash(w.r[id], false);
     w.client[id] = krig_connect(w.r[id]);
     w.is.before_start = true;
@@ -210,28 +213,27 @@ static void cut_second_segment(int32_t id)
     restart(id);
 }
 
+static bool have_equal(const char *path)
+{
+    return slice_eq(crashdisk_peek(w.r[1]->f->disk, path), crashdisk_peek(w.r[2]->f->disk, path));
+}
+
 static void test_a_damaged_replica_is_repaired_from_its_leader(void **state)
 {
     (void)state;
-    const char *old = FOLDER "00000000000000000002.log.damaged-1";
     put_all(1, "abcd");
     cut_second_segment(2);
+    w.cut = true;
     tell_topic(2);
     assert_int_equal(reported_flaw(2), KFLAW_DAMAGED);
-    w.cut = true;
     decide(1, 1, 1);
     pass_ms(1000);
-    assert_false(has_file(2, old)); // the leader has not shown that it has the records
     w.cut = false;
     pass_ms(1000);
-    assert_true(has_file(2, old));
     accept_proposal(1, 2);
-    assert_false(has_file(2, old));
     assert_int_equal(reported_flaw(2), KFLAW_NONE);
-    decide(2, 1, 2);
-    run();
-    assert_true(slice_eq(crashdisk_peek(w.r[1]->f->disk, FOLDER "00000000000000000001.log"),
-                         crashdisk_peek(w.r[2]->f->disk, FOLDER "00000000000000000001.log")));
+    assert_true(have_equal(FOLDER "00000000000000000001.log"));
+    assert_false(has_file(2, FOLDER "00000000000000000002.log.damaged-1"));
 }
 
 static void test_a_repair_keeps_what_the_leader_lacks(void **state)
@@ -243,7 +245,8 @@ static void test_a_repair_keeps_what_the_leader_lacks(void **state)
     decide(1, 1, 1);
     pass_ms(2000);
     accept_proposal(1, 2);
-    assert_true(has_file(2, FOLDER "00000000000000000001.log.damaged-1"));
+    assert_true(have_equal(FOLDER "00000000000000000002.log"));
+    assert_true(fake_env_logged(w.r[2]->f, "offsets 1 to 1, and no replica has them intact"));
     assert_int_equal(reported_flaw(2), KFLAW_NONE); // or it would leave the ISR again and again
 }
 
@@ -425,7 +428,7 @@ static void test_a_repair_keeps_what_a_lossy_leader_has_replaced(void **state)
     cut_second_segment(2);
     lead_with_other_records("vwxyz");
     accept_proposal(1, 2);
-    assert_true(has_file(2, FOLDER "00000000000000000003.log.damaged-1"));
+    assert_true(has_file(2, FOLDER "00000000000000000002.log.committed.aside"));
 }
 
 #define WITH_SEGMENTS(name) \

@@ -25,6 +25,10 @@ static struct {
     // What connects follower i with the other broker: its own connection, and that of the leader.
     uint32_t out[MEMBERS + 1], in[MEMBERS + 1];
     size_t asked[MEMBERS + 1], answered[MEMBERS + 1]; // bytes that were delivered
+    struct side { // the same for the connection of broker i's scrubber
+        uint32_t out, in;
+        size_t asked, answered;
+    } side[MEMBERS + 1];
     bool cut;
     int32_t starts; // of broker 2, as the leader knows
     bool moved;     // broker 2 is no replica any more
@@ -103,7 +107,13 @@ static inline bool connect(int32_t id)
 {
     struct krig *leader = w.r[MEMBERS + 1 - id];
     uint32_t conn = w.cut ? 0 : krig_dialed(w.r[id], (uint16_t)(PORT + leader->id));
-    if (conn) {
+    const struct kfetcher *f = LIST_FIRST(&w.r[id]->b->replicas.fetchers.leaders);
+    while (f && f->peer.conn != conn) {
+        f = LIST_NEXT(f, link);
+    }
+    if (conn && !f) {
+        w.side[id] = (struct side){.out = conn, .in = krig_connect(leader)};
+    } else if (conn) {
         w.out[id] = conn;
         w.in[id] = krig_connect(leader);
         w.asked[id] = w.answered[id] = 0;
@@ -119,6 +129,12 @@ static inline void run(void)
             struct krig *leader = w.r[MEMBERS + 1 - id];
             krig_turn(w.r[id]);
             busy |= connect(id);
+            struct side *s = &w.side[id];
+            if (s->out) {
+                busy |= carry(w.r[id], s->out, &s->asked, leader, s->in);
+                krig_turn(leader);
+                busy |= carry(leader, s->in, &s->answered, w.r[id], s->out);
+            }
             if (w.out[id]) {
                 busy |= carry(w.r[id], w.out[id], &w.asked[id], leader, w.in[id]);
                 krig_turn(leader);

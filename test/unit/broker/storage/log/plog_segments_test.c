@@ -403,7 +403,7 @@ static int64_t first_found(struct pkit *k, int64_t offset, int16_t *error)
     return got ? (int64_t)be64_get(bytes) : -1;
 }
 
-static void test_reads_go_on_behind_damage(void **state)
+static void test_a_read_never_passes_damage(void **state)
 {
     (void)state;
     enum { BATCH = 71, PER_SEGMENT = 14 };
@@ -425,10 +425,11 @@ static void test_reads_go_on_behind_damage(void **state)
         }
         int16_t error;
         assert_int_equal(first_found(&k, 17, &error), 17);
-        assert_int_equal(first_found(&k, 18, &error), -1);
-        assert_int_equal(error, KERR_KAFKA_STORAGE_ERROR);
-        assert_int_equal(plog_state(k.log).damaged, 14);
-        assert_int_equal(first_found(&k, 18, &error), is_cut ? 28 : 20);
+        for (int attempt = 0; attempt < 2; attempt++) {
+            assert_int_equal(first_found(&k, 18, &error), -1);
+            assert_int_equal(error, KERR_KAFKA_STORAGE_ERROR);
+        }
+        assert_int_equal(first_found(&k, 28, &error), 28);
         // A truncation can keep only what comes before the damage.
         assert_int_equal(plog_truncate(k.log, 25), ERR_OK);
         assert_int_equal(plog_state(k.log).end, 18);
@@ -507,7 +508,7 @@ int main(void)
         cmocka_unit_test(test_stored_batches_without_a_greatest_timestamp),
         cmocka_unit_test(test_the_power_fails_during_a_long_retention_pass),
         cmocka_unit_test(test_searches_by_time_follow_changes),
-        cmocka_unit_test(test_reads_go_on_behind_damage),
+        cmocka_unit_test(test_a_read_never_passes_damage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,416 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/storage/scrub/scrub.h"
+
+#include "base/mem.h"
+#include "broker/storage/batch/old_format.h"
+#include "broker/storage/log/aside.h"
+#include "broker/storage/log/losses.h"
+#include "broker/storage/log/txnindex.h"
+#include "broker/storage/scrub/excerpt.h"
+
+enum { WRITE_AT = 1024 * 1024 }; // output is gathered up to here
+
+// ---- the verification
+
+bool plog_scrub_begin(struct plog *log, int64_t offset, struct plog_scrub *s)
+{
+    *s = (struct plog_scrub){0};
+    offset = offset > plog_local_start(log) ? offset : plog_local_start(log);
+    if (offset >= log->end || log->failed) {
+        return false;
+    }
+    size_t i = plog_segment_of(log, offset);
+    struct plog_segment *g = &log->segments[i];
+    g->ticket = g->ticket ? g->ticket : ++log->tickets;
+    *s = (struct plog_scrub){.path = mem_strdup(log->path),
+                             .ticket = g->ticket,
+                             .start = log->start,
+                             .high_watermark = log->high_watermark,
+                             .index_interval_bytes = log->conf.index_interval_bytes,
+                             .is_active = g == plog_active(log),
+                             .is_compacted = plog_may_be_compacted(log, g->base)};
+    plog_sieve_init(&s->sieve, log, i);
+    s->err = s->sieve.err;
+    return true;
+}
+
+static void load_indexes(struct plog_scrub *s)
+{
+    plog_indexes_fini(&s->indexes);
+    s->err = plog_indexes_init(&s->indexes, s->sieve.env, s->path, s->sieve.base);
+    s->indexes.is_exact &= !s->is_compacted;
+    s->has_begun = true;
+}
+
+static void note_verified(struct plog_scrub *s, const struct kbatch *b)
+{
+    plog_indexes_note(&s->indexes, b, s->sieve.at - b->bytes.n);
+    if (b->base_offset >= s->start && s->sieve.next <= s->high_watermark) {
+        s->compared.from = s->compared.to ? s->compared.from : b->base_offset;
+        s->compared.to = s->sieve.next;
+        s->digest += plog_digest(b);
+    }
+}
+
+// The files of an active segment's offset and time indexes are not in use, and its transaction
+// index may have grown.
+static bool indexes_are_right(struct plog_scrub *s)
+{
+    const struct plog_indexes *x = &s->indexes;
+    size_t n = x->found.n < x->aborts.n ? x->found.n : x->aborts.n;
+    return s->is_active ? !x->is_exact || !n || !memcmp(x->found.p, x->aborts.p, n)
+                        : plog_indexes_are_right(x);
+}
+
+bool plog_scrub_verify(struct plog_scrub *s, size_t bytes, bool bypasses_cache)
+{
+    if (!s->has_begun && !s->err) {
+        load_indexes(s);
+        if (bypasses_cache) {
+            plog_sieve_bypass_cache(&s->sieve);
+        }
+    }
+    for (uint64_t stop = s->sieve.at + bytes; !s->err && s->sieve.at < stop;) {
+        struct kbatch b;
+        struct plog_hole hole;
+        enum plog_sifted found = plog_sieve_next(&s->sieve, &b, &hole);
+        if (found == PLOG_SIFTED_BATCH) {
+            note_verified(s, &b);
+        } else if (found == PLOG_SIFTED_HOLE) {
+            plog_holes_add(&s->holes, hole.from, hole.to);
+        } else if (found == PLOG_SIFTED_END) {
+            if (!indexes_are_right(s)) {
+                plog_sieve_note(&s->sieve, "an index is damaged");
+            }
+            return false;
+        }
+    }
+    return !s->err;
+}
+
+// Returns the segment, or NULL after an error.
+static struct plog_segment *find_segment(struct plog *log, struct plog_scrub *s)
+{
+    struct plog_segment *g = &log->segments[plog_segment_of(log, s->sieve.base)];
+    if (!s->err && (log->failed || g->ticket != s->ticket)) {
+        s->err = ERR_NOTFOUND;
+    }
+    return s->err ? NULL : g;
+}
+
+// Earlier segments are verified first, so the range of the damage shrinks from its start.
+static void note_whole(struct plog *log, const struct plog_scrub *s)
+{
+    int64_t start = plog_local_start(log), end = s->sieve.end;
+    int64_t from = log->damaged_from > start ? log->damaged_from : start;
+    plog_holes_remove(&log->holes, s->sieve.base, end);
+    if (from >= s->sieve.base && from < end && from < log->damaged_to) {
+        bool is_last = log->damaged_to <= end;
+        log->damaged_from = is_last ? 0 : end;
+        log->damaged_to = is_last ? 0 : log->damaged_to;
+    }
+}
+
+// Only a closed segment can be swapped. It may have grown since its verification.
+static enum err begin_repair(struct plog *log, struct plog_scrub *s, size_t i)
+{
+    if (log->compaction || log->is_repaired) {
+        return ERR_BUSY;
+    }
+    enum err e = i + 1 == log->segments_n ? plog_roll(log) : ERR_OK;
+    if (e) {
+        return e;
+    }
+    struct plog_sieve old = s->sieve;
+    plog_sieve_init(&s->sieve, log, i);
+    if (!s->sieve.file && old.file && s->is_active) { // it was removed, and only this scrub has it
+        s->sieve.file = plog_file_ref(old.file);
+        s->sieve.size = old.size;
+    }
+    s->sieve.flaw = old.flaw;
+    plog_sieve_fini(&old);
+    e = s->sieve.err;
+    if (!e && i > 0 && (plog_state(log).is_transactional || log->aborts.n)) {
+        e = plog_require_snapshot(log, i);
+    }
+    s->repairs = log->is_repaired = !e;
+    s->has_begun = false;
+    return e;
+}
+
+void plog_scrub_report(struct plog *log, struct plog_scrub *s, struct wall now)
+{
+    struct plog_segment *g = find_segment(log, s);
+    if (!g) {
+        return;
+    }
+    g->verified = now;
+    if (!s->sieve.flaw) {
+        note_whole(log, s);
+        return;
+    }
+    plog_holes_remove(&log->holes, s->sieve.base, s->sieve.end);
+    for (size_t i = 0; i < s->holes.n; i++) {
+        plog_holes_add(&log->holes, s->holes.v[i].from, s->holes.v[i].to);
+    }
+    s->err = begin_repair(log, s, (size_t)(g - log->segments));
+}
+
+// ---- the copy
+
+static void write_out(struct plog_scrub *s)
+{
+    struct slice out = buf_slice(&s->out);
+    if (!s->err && out.n) {
+        s->err = plog_file_write(s->file, s->copy.size - out.n, &out, 1);
+    }
+    buf_clear(&s->out);
+}
+
+static void put(struct plog_scrub *s, struct kbatch *b)
+{
+    if (s->copy.size + b->bytes.n > INT32_MAX) { // the hole has taken several segments
+        s->err = ERR_LIMIT;
+        return;
+    }
+    kbatch_guess_time(b);
+    plog_indexes_note(&s->indexes, b, s->copy.size);
+    plog_segment_note(&s->copy, b, s->copy.size, s->index_interval_bytes);
+    s->copied_to = kbatch_last_offset(b) + 1;
+    buf_put_slice(&s->out, b->bytes);
+    if (s->out.n >= WRITE_AT) {
+        write_out(s);
+    }
+}
+
+// As compaction leaves it.
+static void put_empty(struct plog_scrub *s, int64_t from, int64_t to)
+{
+    struct kbatch b = {.base_offset = from,
+                       .leader_epoch = plog_epochs_at(&s->sieve.epochs, from),
+                       .last_delta = (int32_t)(to - 1 - from),
+                       .base_timestamp = -1,
+                       .max_timestamp = -1,
+                       .producer_id = -1,
+                       .producer_epoch = -1,
+                       .base_sequence = -1};
+    struct buf bytes = {0};
+    kbatch_encode(&bytes, &b, SLICE_NULL);
+    must(kbatch_peek(buf_slice(&bytes), &b) == ERR_OK);
+    put(s, &b);
+    buf_fini(&bytes);
+}
+
+static void write_index(struct plog_scrub *s, enum plog_kind kind, const struct buf *content)
+{
+    char name[PLOG_NAME_MAX];
+    plog_name_fmt(name, s->copy.base, kind, PLOG_STAGE_CLEANED);
+    if (!s->err) {
+        s->err = plog_small_write(s->sieve.env, s->path, name, buf_slice(content));
+    }
+    if (!s->err) {
+        s->err = plog_small_sync(s->sieve.env, s->path, name);
+    }
+}
+
+static void begin_copy(struct plog_scrub *s)
+{
+    s->copy = (struct plog_segment){.base = s->sieve.base, .first_ms = -1, .latest = {-1, -1}};
+    s->copied_to = s->sieve.base;
+    load_indexes(s);
+    char path[PLOG_PATH_MAX];
+    plog_name_path(path, s->path, s->copy.base, PLOG_KIND_LOG, PLOG_STAGE_CLEANED);
+    if (!s->err) {
+        s->err = plog_file_open(s->sieve.env, path,
+                                ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNC, &s->file);
+    }
+}
+
+// A start takes a gap at the end of a segment for a hole.
+static void finish_copy(struct plog_scrub *s)
+{
+    struct env *env = s->sieve.env;
+    if (s->copied_to < s->sieve.end && s->sieve.next == s->sieve.end) {
+        put_empty(s, s->sieve.end - 1, s->sieve.end);
+    }
+    write_out(s);
+    struct wall modified; // records without timestamps are as old as their file
+    if (!s->err && s->sieve.file && !env->ops->file_time(env, s->sieve.file->fd, &modified)) {
+        s->err = env->ops->file_set_time(env, s->file->fd, modified);
+    }
+    if (!s->err) {
+        s->err = env->ops->file_sync(env, s->file->fd);
+    }
+    plog_index_put_time(&s->copy.times, s->copy.base, s->copy.latest);
+    write_index(s, PLOG_KIND_INDEX, &s->copy.index);
+    write_index(s, PLOG_KIND_TIMEINDEX, &s->copy.times);
+    plog_indexes_put_aborts(&s->indexes, &s->out);
+    s->has_aborts = s->out.n > 0;
+    if (s->has_aborts) {
+        write_index(s, PLOG_KIND_TXNINDEX, &s->out);
+    }
+    s->is_complete = !s->err;
+}
+
+void plog_scrub_copy(struct plog_scrub *s, size_t bytes)
+{
+    if (!s->has_begun) {
+        begin_copy(s);
+    }
+    uint64_t stop = s->sieve.at + bytes;
+    while (!s->err && !s->is_complete && s->wanted.from >= s->wanted.to && s->sieve.at < stop) {
+        struct kbatch b;
+        s->hole_at = s->sieve.searches ? s->hole_at : s->sieve.at;
+        enum plog_sifted found = plog_sieve_next(&s->sieve, &b, &s->wanted);
+        if (found == PLOG_SIFTED_BATCH) {
+            put(s, &b);
+        } else if (found == PLOG_SIFTED_HOLE && s->wanted.from < s->start) {
+            s->wanted.from = s->start; // the records before it are deleted
+            s->indexes.is_exact = false;
+        } else if (found == PLOG_SIFTED_END) {
+            finish_copy(s);
+        }
+    }
+}
+
+// Two logs with the same epoch at an offset have the same history up to there. Without compaction,
+// a gap may be a hole that the other replica has copied from an earlier release.
+static bool fits(const struct plog_scrub *s, struct slice batches, int64_t until,
+                 int32_t last_epoch)
+{
+    if (until <= s->wanted.from || until > s->wanted.to ||
+        last_epoch != plog_epochs_at(&s->sieve.epochs, until - 1)) {
+        return false;
+    }
+    int64_t next = s->wanted.from, least = next == s->start ? s->copied_to : next;
+    for (struct kbatch b; batches.n; least = next = kbatch_last_offset(&b) + 1) {
+        if (kbatch_next(&batches, &b) || !kbatch_crc_is_valid(&b) || b.base_offset < least ||
+            b.base_offset >= until || b.last_delta < 0 || kbatch_last_offset(&b) >= until ||
+            (!s->is_compacted && plog_first_offset(&b) > next)) {
+            return false;
+        }
+    }
+    return s->is_compacted || next == until;
+}
+
+bool plog_scrub_offer(struct plog_scrub *s, struct slice batches, int64_t until, int32_t last_epoch)
+{
+    if (!fits(s, batches, until, last_epoch)) {
+        return false;
+    }
+    for (struct kbatch b; batches.n && !s->err && !kbatch_next(&batches, &b);) {
+        put(s, &b);
+    }
+    s->fetched += until - s->wanted.from;
+    s->wanted.from = until;
+    return true;
+}
+
+// Each leader epoch gets a batch of its own, so that followers learn where it begins.
+void plog_scrub_give_up(struct plog_scrub *s, int64_t until)
+{
+    must(until > s->wanted.from);
+    must(until <= s->wanted.to);
+    s->aside_at = s->given_up ? s->aside_at : s->hole_at;
+    s->aside_end = s->sieve.at;
+    s->lost = (struct plog_hole){s->given_up ? s->lost.from : s->wanted.from, until};
+    s->given_up += until - s->wanted.from;
+    while (s->wanted.from < until) {
+        int64_t from = s->wanted.from, to = until - from > INT32_MAX ? from + INT32_MAX : until;
+        const struct plog_epochs *epochs = &s->sieve.epochs;
+        for (size_t i = 0; i < epochs->n; i++) {
+            to = epochs->v[i].start > from && epochs->v[i].start < to ? epochs->v[i].start : to;
+        }
+        put_empty(s, from, to);
+        s->wanted.from = to;
+    }
+}
+
+// ---- the swap
+
+// Most records of a damaged batch can still be read by hand. The loss is durable before the swap
+// removes its evidence.
+static enum err keep_given_up(struct plog *log, struct plog_scrub *s, struct wall now)
+{
+    struct plog_aside aside = {.base = s->sieve.base, .ending = PLOG_ASIDE};
+    enum err e = ERR_OK;
+    for (uint64_t at = s->aside_at; at < s->aside_end && !e; at += WRITE_AT) {
+        size_t n = s->aside_end - at < WRITE_AT ? (size_t)(s->aside_end - at) : WRITE_AT;
+        e = plog_aside_put(log, &aside, plog_sieve_view(&s->sieve, at, n));
+    }
+    if (!e) {
+        e = plog_aside_sync(log, &aside);
+    }
+    plog_aside_close(&aside);
+    if (!e) {
+        int32_t epoch = plog_epochs_latest(&log->epochs);
+        plog_note_loss(log, (struct plog_loss){.cause = PLOG_LOSS_GIVEN_UP,
+                                               .leader_epoch = epoch,
+                                               .from = s->lost.from,
+                                               .to = s->lost.to,
+                                               .ms = now.ms});
+    }
+    return e;
+}
+
+// The start has read the producers' state across the hole. A crash in here repeats this work,
+// because the recovery point is lowered first.
+static enum err reload_producers(struct plog *log, int64_t base, struct wall now)
+{
+    enum err e = plog_lower_recovery(log->dir, log->entry, base);
+    if (e) {
+        return e;
+    }
+    log->recovery_point = base < log->recovery_point ? base : log->recovery_point;
+    plog_publish(log);
+    e = plog_load_producers(log, NULL, base, now);
+    return e ? e : plog_flush(log);
+}
+
+static enum err swap_in(struct plog *log, struct plog_scrub *s, const struct plog_swap *swap,
+                        struct wall now)
+{
+    bool was_replayed = swap->end > log->replayed_from && log->damaged_from < swap->end &&
+                        log->damaged_to > swap->base;
+    enum err e = s->given_up ? keep_given_up(log, s, now) : ERR_OK;
+    // The other replica may have compacted less. Its old values must go before their tombstones do.
+    if (!e && s->fetched && log->conf.cleanup_compact) {
+        e = plog_lower_first_dirty(log->dir, log->entry, swap->base);
+    }
+    if (e) {
+        return e;
+    }
+    e = plog_swap_in(log, swap);
+    log->cuts++;
+    if (!e && s->has_aborts) {
+        plog_txnindex_mark(log, swap->end - 1);
+    }
+    if (!e) {
+        note_whole(log, s);
+    }
+    if (!e && was_replayed) {
+        e = reload_producers(log, swap->base, now);
+    }
+    return e ? plog_fail(log, e, "a repair") : ERR_OK;
+}
+
+bool plog_scrub_end(struct plog *log, struct plog_scrub *s, struct wall now)
+{
+    struct plog_swap swap = {s->sieve.base, s->sieve.end, s->copy.size, s->copy.latest};
+    if (s->is_complete && find_segment(log, s)) {
+        s->err = swap_in(log, s, &swap, now);
+    }
+    bool is_replaced = s->is_complete && !s->err;
+    if (s->repairs && !is_replaced && !log->failed) {
+        (void)!plog_swap_forget(log, &swap); // or else the next start removes the files
+    }
+    log->is_repaired &= !s->repairs;
+    plog_sieve_fini(&s->sieve);
+    plog_indexes_fini(&s->indexes);
+    plog_segment_fini(&s->copy);
+    plog_file_drop(&s->file);
+    buf_fini(&s->out);
+    mem_free(s->holes.v);
+    mem_free(s->path);
+    return is_replaced;
+}

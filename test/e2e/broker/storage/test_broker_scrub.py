@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Segments that rot are found, and are repaired from any replica that has their batches."""
+import shutil
+
+import pytest
+from cluster import Cluster, small_topics
+from kshell import NO, Shell
+
+LINES = [f"{i:0100}" for i in range(400)]
+
+
+@pytest.fixture
+def c(tmp_path):
+    """The first node leads the topic t, which has four segments. Only a sign of damage or an
+    operator makes the brokers verify one."""
+    properties = {**small_topics(3), "log.scrub.interval.ms": 0, "min.insync.replicas": 2}
+    with Cluster(tmp_path, properties=properties) as made:
+        made.start().wait_brokers_known()
+        made.create("t", [[1, 2, 3]], {"internal.segment.bytes": "15000"})
+        made.shell = Shell(made.addresses)
+        for i in range(0, len(LINES), 50):
+            made.shell.ok("produce", "t", input="\n".join(LINES[i:i + 50]).encode() + b"\n")
+        made.check_replicas()
+        made.whole = [file.read_bytes() for file in segments(made.nodes[0])]
+        yield made
+
+
+def segments(node, folder="t-0"):
+    return sorted(node.folders(f"{folder}/*.log"))
+
+
+def overwrite(file, at, data):
+    with open(file, "r+b") as f:
+        f.seek(at)
+        f.write(data)
+
+
+def wait_whole(c):
+    c.wait(lambda: all(b"".join(file.read_bytes() for file in segments(n)) == b"".join(c.whole)
+                       for n in c.live()), "all replicas are whole")
+    assert c.shell.ok("consume", "t").split() == LINES
+
+
+def test_a_consumer_meets_a_missing_and_a_cut_segment(c):
+    _, missing, cut, _ = segments(c.nodes[0])
+    missing.unlink()
+    cut.write_bytes(c.whole[2][:-100])
+    assert c.shell.ok("consume", "t").split() == LINES
+    wait_whole(c)
+
+
+def test_a_new_replica_gets_all_records_from_two_damaged_ones(c):
+    first, second, third = c.nodes
+    overwrite(segments(first)[0], 200, b"x")  # a record
+    overwrite(segments(first)[1], 6, b"\1")  # a base offset
+    overwrite(segments(second)[2], 0, bytes(4096))
+    third.kill()
+    shutil.rmtree(third.folders("t-0")[0])
+    c.start([third])
+    c.wait(lambda: len(segments(third)) == len(c.whole), "the new replica has caught up")
+    assert [t["repaired"] for t in c.shell.json("topic", "verify", "t")["topics"]] == [1]
+    wait_whole(c)
+
+
+def test_only_an_operator_lets_consumers_pass_records_that_no_replica_has(c):
+    for node in c.nodes:
+        overwrite(segments(node)[1], 200, b"x")
+    lost = int.from_bytes(c.whole[1][57:61], "big")
+    start = int(segments(c.nodes[0])[1].stem)
+    assert "no replica has them intact" in c.shell.run("topic", "verify", "t").stdout.decode()
+    status = c.shell.run("status")
+    assert status.returncode and b"topic verify t --partition 0 --give-up" in status.stdout
+    read = c.shell.run("consume", "t")
+    assert read.returncode and read.stdout.decode().split() == LINES[:start]
+
+    c.nodes[2].stop()
+    c.shell.fails(NO, "topic", "verify", "t", "--give-up", "--yes")
+    assert not c.nodes[0].folders("t-0/*.aside")
+    c.start(c.nodes[2:]).settle()
+    c.shell.ok("topic", "verify", "t", "--give-up", "--yes")
+    assert c.shell.ok("consume", "t").split() == LINES[:start] + LINES[start + lost:]
+    assert any(node.folders("t-0/*.aside") for node in c.nodes)
+    c.check_replicas()
+    assert c.shell.run("status").returncode
+    c.shell.ok("loss", "acknowledge", "t", "--yes")
+    c.shell.ok("status", "--wait", "30s")
+
+
+def test_replicas_with_other_records_are_reported(c):
+    """The batch is intact, and its epoch could be that of an old Kafka."""
+    overwrite(segments(c.nodes[1])[1], 12, b"\xff" * 4)
+    assert b"different records on brokers 1 and 2" in c.shell.run("topic", "verify", "t").stdout
+    assert c.shell.run("status").returncode
+
+
+def test_the_patrol_repairs_a_follower_and_remembers_its_place(c):
+    follower = c.nodes[2]
+    follower.stop()
+    overwrite(segments(follower)[1], 200, b"x")
+    follower.properties["log.scrub.interval.ms"] = 1000
+    c.start([follower])
+    wait_whole(c)
+    c.wait(lambda: follower.folders("reeve-scrubbed"), "the place is stored")

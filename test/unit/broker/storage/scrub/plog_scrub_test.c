@@ -1,0 +1,299 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Two logs with the same batches. One is damaged, and is repaired from the other.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "base/mem.h"
+#include "broker/storage/scrub/excerpt.h"
+#include "broker/storage/scrub/scrub.h"
+#include "test/support/plog_kit.h"
+
+static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex"};
+
+// Each segment has two leader epochs, and transactions that begin in the segment before it.
+static void fill(struct pkit *k)
+{
+    pkit_init(k, 1);
+    pkit_must_open(k);
+    for (int i = 0; i < 16; i++) {
+        struct plog_appended out;
+        k->leader_epoch = 2 + i / 2;
+        struct pkit_batch b = {.tag = "t", .n = 2, .ms = 1000 + 10 * i, .producer = 7 + i};
+        b.attributes = KBATCH_TRANSACTIONAL;
+        assert_int_equal(pkit_append(k, &b).error, 0);
+        pkit_put(k, "p", 1);
+        plog_end_txn(k->log, &(struct plog_txn){.producer_id = 6 + i, .commit = i % 2},
+                     k->leader_epoch, k->now, &out);
+    }
+    plog_set_high_watermark(k->log, k->log->end);
+    assert_int_equal(plog_flush(k->log), ERR_OK);
+    assert_true(k->log->segments_n > 3);
+}
+
+static const char *path_of(int64_t base, const char *suffix)
+{
+    static char path[64];
+    snprintf(path, sizeof(path), PKIT_LOG "/%020lld%s", (long long)base, suffix);
+    return path;
+}
+
+static void flip(struct pkit *k, const char *path, size_t at, int bit)
+{
+    crashdisk_poke(k->f->disk, path, at, (uint8_t)(fake_env_peek(k->f, path).p[at] ^ 1 << bit), 1);
+}
+
+static bool offer(struct plog_scrub *s, struct pkit *from, int64_t *resumes_at)
+{
+    struct plog_excerpt x = {.from = s->wanted.from, .to = s->wanted.to};
+    plog_excerpt_begin(from->log, &x);
+    plog_excerpt_read(&x);
+    bool helps = plog_scrub_offer(s, buf_slice(&x.batches), x.until, x.last_epoch);
+    *resumes_at = x.resumes_at < s->wanted.to ? x.resumes_at : s->wanted.to;
+    plog_excerpt_fini(&x);
+    return helps;
+}
+
+static void copy(struct pkit *k, int64_t offset, struct pkit *from, bool gives_up,
+                 struct plog_scrub *s)
+{
+    assert_true(plog_scrub_begin(k->log, offset, s));
+    while (plog_scrub_verify(s, 100, false)) {
+    }
+    plog_scrub_report(k->log, s, k->now);
+    while (s->repairs && !s->err && !s->is_complete) {
+        int64_t resumes_at;
+        if (s->wanted.from >= s->wanted.to || offer(s, from, &resumes_at)) {
+            plog_scrub_copy(s, 100);
+        } else if (gives_up) {
+            plog_scrub_give_up(s, resumes_at);
+        } else {
+            break;
+        }
+    }
+}
+
+// Returns whether the segment was replaced.
+static bool scrub(struct pkit *k, int64_t offset, struct pkit *from, bool gives_up)
+{
+    struct plog_scrub s;
+    copy(k, offset, from, gives_up, &s);
+    return plog_scrub_end(k->log, &s, k->now);
+}
+
+static bool are_equal(struct pkit *a, struct pkit *b, const char *path)
+{
+    return slice_eq(fake_env_peek(a->f, path), fake_env_peek(b->f, path));
+}
+
+static void expect_equal(struct pkit *a, struct pkit *b, int64_t base)
+{
+    for (size_t i = 0; i < sizeof(suffixes) / sizeof(*suffixes); i++) {
+        assert_true(are_equal(a, b, path_of(base, suffixes[i])));
+    }
+    assert_int_equal(plog_next_damage(a->log, 0), -1);
+}
+
+static struct pkit a, b;
+static int64_t base; // of the second segment
+
+static int setup(void **state)
+{
+    (void)state;
+    fill(&a);
+    fill(&b);
+    base = a.log->segments[1].base;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    pkit_fini(&a);
+    pkit_fini(&b);
+    return 0;
+}
+
+static void test_a_whole_log_stays_as_it_is(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < a.log->segments_n; i++) {
+        assert_false(scrub(&a, a.log->segments[i].base, &b, false));
+    }
+}
+
+// Only a comparison of replicas finds an epoch that has become that of a neighbour.
+static void test_a_bit_in_any_byte_of_a_segment_is_repaired(void **state)
+{
+    (void)state;
+    const char *path = path_of(base, ".log");
+    for (size_t at = 0; at < fake_env_peek(b.f, path).n; at++) {
+        flip(&a, path, at, 2 + (int)(at % 6));
+        if (!scrub(&a, base, &b, false) || !are_equal(&a, &b, path)) {
+            fail_msg("byte %zu is not repaired", at);
+        }
+    }
+    expect_equal(&a, &b, base);
+}
+
+// An offset in an index may point further into its batch, or beyond, without harm.
+static void test_damaged_indexes_are_built_again(void **state)
+{
+    (void)state;
+    const struct {
+        const char *suffix;
+        size_t entry, from, to;
+    } cases[] = {{".index", 8, 4, 8}, {".timeindex", 12, 0, 8}, {".txnindex", 34, 0, 34}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        size_t n = fake_env_peek(a.f, path_of(base, cases[i].suffix)).n;
+        assert_true(n > 0);
+        for (size_t at = 0; at < n; at++) {
+            if (at % cases[i].entry >= cases[i].from && at % cases[i].entry < cases[i].to) {
+                flip(&a, path_of(base, cases[i].suffix), at, (int)(at % 8));
+                assert_true(scrub(&a, base, &b, false));
+                expect_equal(&a, &b, base);
+            }
+        }
+        crashdisk_lose(a.f->disk, path_of(base, cases[i].suffix));
+        assert_true(scrub(&a, base, &b, false));
+        expect_equal(&a, &b, base);
+    }
+}
+
+static void test_a_missing_or_cut_file_is_fetched(void **state)
+{
+    (void)state;
+    const char *path = path_of(base, ".log");
+    for (size_t n = 0; n < fake_env_peek(b.f, path).n; n += 13) {
+        crashdisk_place(a.f->disk, path, slice_head(fake_env_peek(b.f, path), n));
+        if (n % 2) {
+            pkit_reopen(&a, true);
+        }
+        assert_true(scrub(&a, base, &b, false));
+        expect_equal(&a, &b, base);
+        path = path_of(base, ".log");
+    }
+    crashdisk_lose(a.f->disk, path);
+    assert_true(scrub(&a, base, &b, false));
+    expect_equal(&a, &b, base);
+}
+
+static void test_two_damaged_copies_repair_each_other(void **state)
+{
+    (void)state;
+    struct buf whole = {0};
+    buf_put_slice(&whole, fake_env_peek(a.f, path_of(base, ".log")));
+    crashdisk_poke(a.f->disk, path_of(base, ".log"), 0, 0, 200);
+    crashdisk_poke(b.f->disk, path_of(base, ".log"), 500, 0xff, 200);
+    assert_true(scrub(&a, base, &b, false));
+    assert_true(scrub(&b, base, &a, false));
+    assert_true(slice_eq(buf_slice(&whole), fake_env_peek(b.f, path_of(base, ".log"))));
+    expect_equal(&a, &b, base);
+    buf_fini(&whole);
+}
+
+static void test_the_active_segment_is_closed_for_its_repair(void **state)
+{
+    (void)state;
+    int64_t last = plog_active(a.log)->base, end = a.log->end;
+    flip(&a, path_of(last, ".log"), 65, 0);
+    assert_true(scrub(&a, last, &b, false));
+    assert_true(are_equal(&a, &b, path_of(last, ".log")));
+    assert_int_equal(pkit_put(&a, "later", 1), end);
+    pkit_reopen(&a, false);
+    assert_int_equal(plog_state(a.log).damaged, -1);
+    assert_int_equal(a.log->end, end + 1);
+}
+
+static void test_a_hole_stays_until_it_is_given_up(void **state)
+{
+    (void)state;
+    int64_t limit = INT64_MAX;
+    crashdisk_lose(a.f->disk, path_of(base, ".log"));
+    flip(&b, path_of(base, ".log"), 65, 0);
+    assert_false(scrub(&a, base, &b, false));
+    assert_false(plog_limit_to_hole(a.log, base, &limit));
+    limit = INT64_MAX;
+    assert_true(plog_limit_to_hole(a.log, 0, &limit));
+    assert_int_equal(limit, base);
+
+    struct plog_scrub s;
+    copy(&a, base, &b, true, &s);
+    assert_true(plog_scrub_end(a.log, &s, a.now));
+    assert_in_range(s.given_up, 1, 2); // only the batch that both lack
+    assert_true(scrub(&b, base, &a, false));
+    assert_true(are_equal(&a, &b, path_of(base, ".log")));
+    pkit_reopen(&a, true);
+    assert_int_equal(plog_next_damage(a.log, 0), -1);
+    assert_false(scrub(&a, base, &b, false));
+}
+
+static void test_batches_of_another_history_are_refused(void **state)
+{
+    (void)state;
+    assert_int_equal(plog_truncate(b.log, base), ERR_OK);
+    b.leader_epoch = 100;
+    while (b.log->end < a.log->end) {
+        pkit_put(&b, "other", 1);
+    }
+    flip(&a, path_of(base, ".log"), 65, 0);
+    assert_false(scrub(&a, base, &b, false));
+}
+
+static void test_a_truncation_makes_a_repair_stale(void **state)
+{
+    (void)state;
+    struct plog_scrub s;
+    flip(&a, path_of(base, ".log"), 65, 0);
+    copy(&a, base, &b, false, &s);
+    assert_true(s.is_complete);
+    assert_int_equal(plog_truncate(a.log, base + 5), ERR_OK);
+    assert_false(plog_scrub_end(a.log, &s, a.now));
+    assert_null(fake_env_peek(a.f, path_of(base, ".log.cleaned")).p);
+    assert_true(scrub(&a, base, &b, false));
+    assert_int_equal(plog_next_damage(a.log, 0), -1);
+}
+
+static void test_holes_join_and_split(void **state)
+{
+    (void)state;
+    struct plog_holes h = {0};
+    plog_holes_add(&h, 10, 20);
+    plog_holes_add(&h, 30, 40);
+    plog_holes_add(&h, 20, 30);
+    assert_int_equal(h.n, 1);
+    plog_holes_remove(&h, 15, 35);
+    assert_int_equal(plog_holes_find(&h, 0)->to, 15);
+    assert_int_equal(plog_holes_find(&h, 15)->from, 35);
+    assert_null(plog_holes_find(&h, 40));
+    for (int64_t i = 0; i < 2 * PLOG_HOLES_MAX; i++) {
+        plog_holes_add(&h, 100 + 2 * i, 101 + 2 * i);
+        assert_true(plog_holes_find(&h, 100 + 2 * i)->from <= 100 + 2 * i);
+    }
+    assert_int_equal(h.n, PLOG_HOLES_MAX);
+    mem_free(h.v);
+}
+
+#define WITH_LOGS(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_LOGS(test_a_whole_log_stays_as_it_is),
+        WITH_LOGS(test_a_bit_in_any_byte_of_a_segment_is_repaired),
+        WITH_LOGS(test_damaged_indexes_are_built_again),
+        WITH_LOGS(test_a_missing_or_cut_file_is_fetched),
+        WITH_LOGS(test_two_damaged_copies_repair_each_other),
+        WITH_LOGS(test_the_active_segment_is_closed_for_its_repair),
+        WITH_LOGS(test_a_hole_stays_until_it_is_given_up),
+        WITH_LOGS(test_batches_of_another_history_are_refused),
+        WITH_LOGS(test_a_truncation_makes_a_repair_stale),
+        cmocka_unit_test(test_holes_join_and_split),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
