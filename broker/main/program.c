@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/rng.h"
 #include "broker/base/generation.h"
@@ -165,7 +166,7 @@ static enum err find_old_dirs(struct kprogram *p, const struct kzk_past *past, i
         return e;
     }
     enum kgeneration_verdict verdict = kgeneration_judge(found, past->generation);
-    if (verdict == KGENERATION_REPLACED && !accepts) {
+    if (verdict == KGENERATION_REPLACED && !accepts && !past->is_awaited) {
         return refuse_replaced_dirs(p);
     }
     *continues = verdict == KGENERATION_CURRENT;
@@ -234,6 +235,15 @@ static bool is_alone(const struct kprogram *p)
     return p->mode == KMODE_EMBEDDED;
 }
 
+static uint32_t hash_place(const struct kprogram *p)
+{
+    uint64_t hash = hash_bytes(0, slice_str(p->host_name));
+    for (size_t i = 0; i < p->dirs_n; i++) {
+        hash = hash_bytes(hash, slice_str(p->set->dirs[i]));
+    }
+    return (uint32_t)hash;
+}
+
 static enum err connect_cluster(struct kprogram *p)
 {
     const struct ksettings *s = p->set;
@@ -253,6 +263,7 @@ static enum err connect_cluster(struct kprogram *p)
                             .secure = p->secure,
                             .secure_ctx = p,
                             .no_topic_ids = protocol < KPROTOCOL_TOPIC_IDS,
+                            .place = hash_place(p),
                             .file = kroles_common(s)};
     return kzk_new(&o, &p->kzk);
 }

@@ -130,7 +130,7 @@ static bool follows(const struct kquorum *q, int32_t id)
 
 bool kgenerations_is_taken(const struct kquorum *q, const struct hello_status *s)
 {
-    return follows(q, s->node_id) && s->generation < stored_for(q, s->node_id);
+    return !s->has_advanced && follows(q, s->node_id) && stored_for(q, s->node_id);
 }
 
 void kgenerations_on_stored(struct kquorum *q, int64_t stored)
@@ -165,7 +165,7 @@ static void store(struct kquorum *q)
     knodes_get(&q->nodes, q->id)->generation = g->has_advanced ? g->own : 0;
     for (const struct knode *n = q->nodes.v; n < q->nodes.v + q->nodes.n; n++) {
         int32_t id = n->report.id;
-        if (n->generation > stored_for(q, id) && (id == q->id || follows(q, id))) {
+        if (n->generation && n->generation > stored_for(q, id) && (id == q->id || follows(q, id))) {
             char path[PATH_BYTES], text[24];
             snprintf(text, sizeof(text), "%" PRId64, n->generation);
             ktree_write(q, path_of(id, path), slice_str(text));

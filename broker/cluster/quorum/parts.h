@@ -140,7 +140,7 @@ must_check enum err kgenerations_write(struct env *env, const char *dir, int64_t
 // The generation that has replaced that of another node, or 0.
 int64_t kgenerations_find_successor(const struct kquorum *q, const struct hello_status *s);
 const char *kgenerations_explain(const struct hello_status *s, struct arena *mem);
-// Whether the node has a new directory or an old copy, and one with its id follows this leader.
+// Whether the node has not served since its start, and one with its id follows this leader.
 bool kgenerations_is_taken(const struct kquorum *q, const struct hello_status *s);
 void kgenerations_on_hello(struct kquorum *q, const struct hello_status *s); // it was accepted
 // A working quorum has this generation for this node's id. The node fails if it is replaced.

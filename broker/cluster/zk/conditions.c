@@ -42,6 +42,7 @@ void kzk_on_conditions(struct kzk *k, const struct kcluster_change *change)
         }
         buf_put_u8(&k->conditions, '\n');
     }
+    kzk_note_losses(k, change->conditions, change->conditions_n);
     kzk_report_soon(k);
 }
 

@@ -3,6 +3,9 @@
 // Fences a process that has had a successor (docs/decisions/0055). A registration stores the
 // generation of its process in the same transaction, and only if that znode is as the process has
 // last read it. A process that reads a higher generation there stops.
+//
+// While a partition waits for records that this broker has lost, a former directory may have the only
+// copy. So long the znode N-waits lets such a directory start.
 #include "broker/base/generation.h"
 #include "broker/cluster/zk/source_internal.h"
 
@@ -62,6 +65,54 @@ void kzk_store_generation(struct kzk *k, int64_t generation)
     struct arena a = {0};
     struct reeve_request q = kzk_put_generation(k, generation, &a);
     reeve_submit(k->zk, &q, NULL, NULL);
+    arena_fini(&a);
+}
+
+const char *kzk_waits_path(const struct kzk *k, int32_t id, struct arena *a)
+{
+    return arena_fmt(a, "%s-waits", path_of(k, id, a));
+}
+
+// A log has an end in the report only while its partition has no leader.
+void kzk_note_losses(struct kzk *k, const struct kcluster_condition *all, int32_t n)
+{
+    bool has_lost = false, waits = false;
+    for (const struct kcluster_condition *c = all; c < all + n; c++) {
+        bool lacks = c->flaw == KFLAW_INCOMPLETE || c->is_blank;
+        has_lost |= lacks;
+        waits |= lacks && c->end >= 0;
+    }
+    k->waits_for_records = waits || (k->waits_for_records && has_lost);
+    kzk_reconcile_soon(k);
+}
+
+static void end_writing(void *kzk)
+{
+    struct kzk *k = kzk;
+    k->writes_waits = false;
+    kzk_reconcile_soon(k);
+}
+
+// The cache shows a success before the pause ends.
+static void on_written(void *kzk, const struct reeve_result *r)
+{
+    (void)r;
+    kzk_retry_later(kzk, end_writing);
+}
+
+void kzk_reconcile_waits(struct kzk *k)
+{
+    if (!k->generation || !k->registered || k->writes_waits) {
+        return;
+    }
+    struct arena a = {0};
+    const char *path = kzk_waits_path(k, k->self.id, &a);
+    bool exists = kzk_node(k, KZK_ADMIN, path, NULL, NULL, NULL);
+    if (exists != k->waits_for_records && (k->ready || !exists)) {
+        struct reeve_request q = exists ? kzk_versioned(REEVE_OP_DELETE, path, REEVE_ANY_VERSION)
+                                        : kzk_create(k, path, NULL, 0, REEVE_PERSISTENT);
+        k->writes_waits = reeve_submit(k->zk, &q, on_written, k) == REEVE_OK;
+    }
     arena_fini(&a);
 }
 

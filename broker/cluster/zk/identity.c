@@ -188,11 +188,13 @@ static enum err read_optional(struct kzk *k, const char *path, struct reeve_resu
 enum err kzk_read_past(struct kzk *k, int32_t broker, struct kzk_past *past)
 {
     struct arena a = {0};
-    struct reeve_result own, all = {0}, stamp = {0};
+    struct reeve_result own, all = {0}, stamp = {0}, waits = {0};
     reeve_sync_async(k->zk, "/", NULL, NULL);
     enum err e = read_optional(k, kzk_path(k, &a, "%s/%d", KZ_GENERATIONS, broker), &own);
     e = e ? e : read_optional(k, kzk_path(k, &a, KZ_GENERATIONS), &all);
     e = e ? e : read_optional(k, kzk_path(k, &a, "%s/%d", KZ_STAMPS, broker), &stamp);
+    e = e ? e : read_optional(k, kzk_waits_path(k, broker, &a), &waits);
+    past->is_awaited = !e && !waits.error;
     past->generation = kzk_number_of(&own);
     past->era = k->stamp.era = kzk_era_of(&all);
     past->count = k->stamp.count = kzk_number_of(&stamp);
@@ -200,6 +202,7 @@ enum err kzk_read_past(struct kzk *k, int32_t broker, struct kzk_past *past)
     reeve_result_fini(&own);
     reeve_result_fini(&all);
     reeve_result_fini(&stamp);
+    reeve_result_fini(&waits);
     arena_fini(&a);
     return e;
 }

@@ -549,6 +549,7 @@ static void reconcile(void *ctx)
     }
     reconcile_topics(k);
     kzk_report(k);
+    kzk_reconcile_waits(k);
     kzk_sweep_soon(k);
     kzk_announce_deletions(k);
     feed_controller(k);

@@ -10,6 +10,7 @@
 // registered never takes the id back from another one: see generations.c.
 #include <stdlib.h>
 
+#include "base/slice_text.h"
 #include "broker/cluster/zk/source_internal.h"
 #include "broker/cluster/znodes/znodes.h"
 
@@ -154,12 +155,28 @@ static bool same_endpoints(const struct kcluster_broker *a, const struct kcluste
     return same;
 }
 
+static struct slice place_of(const struct kcluster_broker *b)
+{
+    struct slice key = SLICE_NULL;
+    for (struct slice rest = b->common; rest.n;) {
+        key = slice_cut(&rest, ',');
+    }
+    return slice_has_prefix(key, SLICE_LIT(KZK_PLACE)) ? key : SLICE_NULL;
+}
+
+// The directories are locked, so the run before this one has ended if it had the same place. One
+// elsewhere may be the original of a copy. Earlier releases tell no place.
+static bool is_previous_run(const struct kzk *k, const struct kcluster_broker *other)
+{
+    return k->continues && (!place_of(other).p || slice_eq(place_of(other), place_of(&k->self)));
+}
+
 // Whether a registration is from an earlier session of this process, or from the run before it.
 static bool is_former(const struct kzk *k, const struct kcluster_broker *other)
 {
     bool is_own = other->is_reeve && other->process == k->self.process;
     return same_endpoints(other, &k->self) &&
-           (k->born ? is_own : k->continues || (is_own && other->process));
+           (k->born ? is_own : is_previous_run(k, other) || (is_own && other->process));
 }
 
 // The holder may be about to stop, so even a live one gets a session timeout. The session of one

@@ -381,6 +381,7 @@ enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool crashe
     struct buf line = {0};
     k->options.file.id = self->id;
     kcommon_encode(&line, &k->options.file);
+    buf_fmt(&line, "," KZK_PLACE "%u", k->options.place);
     k->self.common = arena_copy(&k->mem, buf_slice(&line));
     buf_fini(&line);
     k->self.cleans_up = !k->options.no_topic_ids;

@@ -26,6 +26,7 @@ struct kzk_options {
     // same id is from a former run.
     bool own;
     struct kcommon_file file; // of this node
+    uint32_t place;           // a hash of the machine's name and of log.dirs
     bool abstains;            // this broker never becomes the controller
     bool no_topic_ids;        // as below inter.broker.protocol.version 2.8
     bool protects;            // zookeeper.set.acl
@@ -49,6 +50,7 @@ struct kzk_past {
     int64_t generation; // the lowest that its log directories may have; 0: none
     int64_t era, count; // its stamp (broker/storage/files/stamp.h)
     bool is_restored;   // the broker has registered before a restore, and not since
+    bool is_awaited;    // a partition waits for records that its last directories lack
 };
 
 // Blocks. The source goes on from this stamp.

@@ -22,6 +22,9 @@
 
 enum { KZK_RETRY_MS = 500 }; // the delay before a failed operation is retried
 
+// The last key of a registration's line of common settings has kzk_options.place.
+#define KZK_PLACE "place="
+
 struct kzk_topic {
     struct kname name;      // first
     bool dirty, published;  // published: the broker has had an update for the topic
@@ -110,6 +113,7 @@ struct kzk {
     _Atomic int32_t generation_version; // of its znode, while no successor has written; -1: none
     bool continues;                     // the process has the directories of the stored generation
     bool is_replaced;
+    bool waits_for_records, writes_waits; // the znode N-waits should exist; it is being written
 
     // roll.c: the call for another holder of this broker's id
     struct kzk_call {
@@ -263,6 +267,9 @@ bool kzk_take_generation(struct kzk *k, const struct reeve_result *r);
 // These two writes fail if a successor has registered since that read.
 struct reeve_request kzk_put_generation(const struct kzk *k, int64_t generation, struct arena *a);
 void kzk_delete_former(struct kzk *k, const struct reeve_result *found, reeve_done_fn *done);
+const char *kzk_waits_path(const struct kzk *k, int32_t id, struct arena *a);
+void kzk_note_losses(struct kzk *k, const struct kcluster_condition *all, int32_t n);
+void kzk_reconcile_waits(struct kzk *k); // brings that znode up to date
 // Whether a member has joined since this broker last wrote its generation or its stamp. If so,
 // `write` fences this broker.
 bool kzk_retire(const struct kzk *k, int32_t id, int64_t stamped_zxid, struct arena *a,

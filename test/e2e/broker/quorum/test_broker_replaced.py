@@ -75,6 +75,17 @@ def test_a_frozen_broker_and_its_directory_stay_out(one_broker, successor_runs):
         assert "old copy" not in new.start().log(0)
 
 
+def test_a_copy_of_the_disk_does_not_replace_a_broker_that_runs(on_service):
+    c = on_service(1, {"console.listener": "off", "zookeeper.session.timeout.ms": 4000})
+    (node,) = c.nodes
+    copy = new_machine(c, node)
+    copy.properties["advertised.listeners"] = f"PLAINTEXT://{node.address}"
+    shutil.copytree(node.data, copy.data, ignore=shutil.ignore_patterns("reeve-stamp-*"))
+    assert copy.launch().process.wait(60) == 1
+    assert "belongs to another broker that runs" in copy.log(0)
+    assert node.alive() and "somebody has deleted" not in node.log(0)
+
+
 def test_a_disk_that_was_not_mounted_returns_by_an_order(one_broker, tmp_path):
     (node,) = one_broker.brokers
     shell = Shell(node.address)
