@@ -4,8 +4,8 @@
 // generation of its process in the same transaction, and only if that znode is as the process has
 // last read it. A process that reads a higher generation there stops.
 //
-// While a partition waits for records that this broker has lost, a former directory may have the only
-// copy. So long the znode N-waits lets such a directory start.
+// While a partition waits for records that this broker has lost, a former directory may have the
+// only copy. So long the znode N-waits lets such a directory start.
 #include "broker/base/generation.h"
 #include "broker/cluster/zk/source_internal.h"
 

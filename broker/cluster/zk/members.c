@@ -128,8 +128,8 @@ static void on_last_stamp(void *ctx, const struct reeve_result *r)
 {
     struct kcluster_change *c = ctx;
     struct kzk *k = c->owner;
-    if (r->error && r->error != REEVE_NO_NODE) {
-        on_unregistered(c, r);
+    if (k->left || (r->error && r->error != REEVE_NO_NODE)) { // the caches end with the source
+        kzk_complete(k, c, KERR_REQUEST_TIMED_OUT, reeve_error_text(r->error), 0);
         return;
     }
     const char *path = kzk_path(k, &c->mem, "%s/%d", KZ_MEMBERS, c->party.id);

@@ -5,9 +5,9 @@
 //   CONNECTED -> the cluster id matches and the caches are filled -> features -> register -> elect
 //
 // After kill -9, the znodes of the former run exist until its session expires. If they name the
-// endpoints of this process, which has the directories of that run, the broker replaces them
-// without waiting. Otherwise a roll call shows whether their owner runs. A process that has been
-// registered never takes the id back from another one: see generations.c.
+// endpoints and the place of this process, which has the directories of that run, the broker
+// replaces them without waiting. Otherwise a roll call shows whether their owner runs. A process
+// that has been registered never takes the id back from another one: see generations.c.
 #include <stdlib.h>
 
 #include "base/slice_text.h"
@@ -213,7 +213,7 @@ static void on_generation(void *ctx, const struct reeve_result *r)
 static void on_existing(void *ctx, const struct reeve_result *r)
 {
     struct kzk *k = ctx;
-    if (k->is_replaced) {
+    if (k->is_replaced || k->left) { // a roll call needs the caches
         return;
     }
     if (r->error == REEVE_NO_NODE) {
