@@ -428,7 +428,7 @@ static void test_a_repair_keeps_what_a_lossy_leader_has_replaced(void **state)
     cut_second_segment(2);
     lead_with_other_records("vwxyz");
     accept_proposal(1, 2);
-    assert_true(has_file(2, FOLDER "00000000000000000002.log.committed.aside"));
+    assert_true(has_file(2, FOLDER "00000000000000000003.log.aside"));
 }
 
 #define WITH_SEGMENTS(name) \

@@ -607,6 +607,8 @@ static void test_a_damaged_replica_that_rejoins_stays(void **state)
     produce();
     follow();
     struct kreplica *p = kreplica_get(&w.r->b->replicas, SLICE_LIT("t"), 0);
+    assert_int_equal(plog_flush(p->log.plog), ERR_OK);
+    crashdisk_poke(w.r->f->disk, plog_active(p->log.plog)->file->path, 0, 0, KBATCH_HEADER);
     plog_note_damage(p->log.plog, 0, 1);
     tell_topic();
     w.isr = IT;
