@@ -366,6 +366,9 @@ enum fault_kind drill_kind_of(const struct options *o)
         [PLANT_NO_MEMBERS] = FAULT_NODE_DOWN,   [PLANT_NO_STAMPS] = FAULT_OLD_TREE,
         [PLANT_BLANK_LEADER] = FAULT_UNMOUNTED, [PLANT_NO_ADVICE] = FAULT_UNMOUNTED,
         [PLANT_OLD_BACKUP] = FAULT_RESTORE};
+    if (o->faults == fault_bit(FAULT_ROT) && !o->tiered && !o->linked) {
+        return FAULT_ROT;
+    }
     for (enum fault_kind k = FAULT_TOTAL_CRASH; k < FAULTS; k++) {
         if ((o->faults == fault_bit(k) || of_plant[o->plant] == k) && is_possible(o, k)) {
             return k;
@@ -395,7 +398,7 @@ static void go_through(struct operator_state *o, enum fault_kind k)
         [FAULT_NODE_DOWN] = node_down,     [FAULT_MOVED] = moved_nodes,
         [FAULT_OLD_BROKERS] = old_brokers, [FAULT_OLD_TREE] = old_metadata,
         [FAULT_EMPTY] = empty_disks,       [FAULT_UNMOUNTED] = unmounted_disks,
-        [FAULT_RESTORE] = lost_cluster};
+        [FAULT_RESTORE] = lost_cluster,    [FAULT_ROT] = drill_rot};
     struct world *w = o->w;
     operator_prepare(o);
     if (world_chance(w, 2, 3)) { // otherwise the first group may begin during the drill

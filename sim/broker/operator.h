@@ -49,5 +49,6 @@ void operator_prepare(struct operator_state *o);          // creates the topics 
 // Uses the cluster, or the partitions of which enough replicas run. True: all of it has worked.
 bool operator_use(struct operator_state *o, bool insists);
 void operator_restore(struct operator_state *o); // from the store, which may have a fault
+void drill_rot(struct operator_state *o);        // rot.c
 // audit.c: waits for all nodes, and lets the ledger judge what they serve.
 void operator_audit(struct operator_state *o);

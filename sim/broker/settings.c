@@ -133,6 +133,9 @@ static void put_own(struct buf *text, const struct cluster *c, const struct brok
     buf_fmt(text, "offsets.topic.segment.bytes=%d\n", 2048 << world_below(w, 5));
     buf_fmt(text, "transaction.state.log.segment.bytes=%d\n", 2048 << world_below(w, 5));
     buf_fmt(text, "log.cleaner.backoff.ms=%d\n", 1000 << world_below(w, 5));
+    if (drill_kind_of(&w->opt) == FAULT_ROT || w->opt.seed % 8 == 5) {
+        buf_fmt(text, "log.scrub.interval.ms=20000\n");
+    }
     bool balances = world_chance(w, 1, 2) && c->trial.kind != FAULT_CUT_OFF;
     buf_fmt(text, "leader.imbalance.check.interval.seconds=%d\n", balances ? 4 : 3000);
     int32_t halves = c->mixes_suspicions ? (int32_t)world_below(w, 5) : 2;
