@@ -220,6 +220,10 @@ static void on_read(void *owner)
 void kpatrol_run(struct kscrubber *all)
 {
     struct kpatrol *x = &all->patrol;
+    if (x->check.timer.place && kloop_is_stopping(all->loop)) { // a stop waits for no timer
+        kloop_cancel(all->loop, &x->check.timer);
+        x->check.timer.fire(&x->check);
+    }
     if (all->replicas->has_reads && !x->runs && !x->readers_timer.place &&
         all->set->scrub_interval_ms) {
         kloop_after(all->loop, &x->readers_timer, READERS_MS);
