@@ -75,9 +75,10 @@ static void rot_batches(struct harms *all, int32_t id, const struct plog *log, c
     struct world *w = all->cluster->w;
     struct slice file = crashdisk_peek(disk_of(all, id), path), rest = file;
     bool is_harmed = false;
+    int intact = 2; // in a row; a single batch between two bad headers is not trusted
     for (struct kbatch b; kbatch_next(&rest, &b) == ERR_OK;) {
         size_t at = (size_t)(b.bytes.p - file.p);
-        if (b.base_offset % n == rank || b.base_offset < log->start ||
+        if (intact++ < 2 || b.base_offset % n == rank || b.base_offset < log->start ||
             kbatch_last_offset(&b) >= log->recovery_point || !world_chance(w, 1, 6)) {
             continue;
         }
@@ -87,9 +88,7 @@ static void rot_batches(struct harms *all, int32_t id, const struct plog *log, c
             flip(all, id, path, at + draw_byte(w, &b, log->conf.cleanup_compact));
         }
         is_harmed = true;
-        if (kbatch_next(&rest, &b) != ERR_OK) { // a batch between two holes is not always found
-            break;
-        }
+        intact = 0;
     }
     if (is_harmed) {
         note(all, id, path, "has rotten batches");
