@@ -12,7 +12,7 @@
 #define PLACE_FILE "reeve-scrubbed"
 
 enum {
-    PAUSE_MS = 30,            // after each part, which bounds the load on a core and on a disk
+    PAUSE_MS = 50,            // after each part, which bounds the load on a core and on a disk
     SEGMENT_COST = 64 * 1024, // as bytes, beside its size
     TICKS = 10000,            // in an interval
     TICK_MIN_MS = 100,
