@@ -17,6 +17,9 @@ static void log_line(void *ctx, enum log_level level, const char *line)
         size_t n = strlen(h->errors);
         snprintf(h->errors + n, sizeof(h->errors) - n, "%s\n", line);
     }
+    if (h->program->on_line && !h->dropping && !crashdisk_is_down(h->disk)) {
+        h->program->on_line(h, line);
+    }
     if (h->w->opt.verbose_node && !h->dropping) {
         report_line(&h->w->report, "host %u %s %s", h->index, log_level_name(level), line);
     }
@@ -409,8 +412,9 @@ void host_boot(struct host *h)
     set_time(h);
     h->booted_ns = w->now_ns;
     h->env.ops = &host_env_ops;
+    enum log_level needed = h->program->on_line ? LOG_INFO : LOG_ERROR;
     h->env.log = (struct logger){
-        .write = log_line, .ctx = h, .level = w->report.silent ? LOG_ERROR : LOG_DEBUG};
+        .write = log_line, .ctx = h, .level = w->report.silent ? needed : LOG_DEBUG};
     h->env.seed = rng_next(&w->rng);
     w->fig.boots++;
     report_line(&w->report, "host %u boots", h->index);

@@ -122,6 +122,7 @@ struct program {
     bool (*exits)(struct host *h, bool *failed); // after each turn: whether it ends by itself
     void (*drop)(struct host *h, bool power);    // frees the process when it has ended in any way
     bool cuts_disk; // the program decides what a power cut does to its disk
+    void (*on_line)(struct host *h, const char *line); // or NULL; gets the lines from INFO up
 };
 
 extern const struct program server_program;

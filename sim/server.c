@@ -42,4 +42,4 @@ static void drop(struct host *h, bool power)
     trail_end(h);
 }
 
-const struct program server_program = {start, step, turn, exits, drop, false};
+const struct program server_program = {start, step, turn, exits, drop, false, NULL};

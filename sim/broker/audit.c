@@ -9,38 +9,15 @@
 
 enum {
     TRANSACTION_S = 40, // twice the longest timeout
-    REREAD_S = 3
+    REREAD_S = 3,
+    REPORT_S = 60
 };
 
-// A mirror follows the start of its source, whose log may be longer.
-static void add_scratch_expiry(struct cluster *c, int32_t index, struct ledger_expiry *x)
-{
-    const struct tiers *t = &c->tiers;
-    if (index == 0 && c->truth.asked_start > x->below_offset) {
-        x->below_offset = c->truth.asked_start;
-    }
-    if (!c->w->opt.tiered) {
-        return;
-    }
-    if (c->truth.has_dropped || (c->pair && t->retention_bytes >= 0)) {
-        x->below_offset = INT64_MAX;
-    }
-    int64_t before_ms = t->retention_ms < 0 ? 0 : gaps_latest_wall_ms(c) - t->retention_ms + 1;
-    x->before_ms = before_ms > x->before_ms ? before_ms : x->before_ms;
-    x->kept_bytes = t->retention_bytes < 0 ? 0 : t->retention_bytes;
-}
-
-// The share coordinator deletes the records before its snapshots.
 static struct ledger_reading plan_reading(struct cluster *c, const struct placed *p)
 {
-    struct ledger_reading r = {.of = placed_in_ledger(p), .is_mirror = mirrors_have(c, p->topic)};
-    if (strcmp(p->topic, SHARES_TOPIC) == 0) {
-        r.expiry.is_pruned = true;
-    } else if (strcmp(p->topic, topic_names[SCRATCH]) == 0) {
-        add_scratch_expiry(c->pair ? c->pair->source : c, p->index, &r.expiry);
-        add_scratch_expiry(c->pair ? c->pair->target : c, p->index, &r.expiry);
-    }
-    return r;
+    return (struct ledger_reading){.of = placed_in_ledger(p),
+                                   .expiry = removals_expiry(c, slice_str(p->topic), p->index),
+                                   .is_mirror = mirrors_have(c, p->topic)};
 }
 
 static bool read_partition(struct operator_state *o)
@@ -63,6 +40,34 @@ static bool see_aside(struct operator_state *o)
     struct status s = shell_status(&o->shell);
     snprintf(o->shell.error, sizeof(o->shell.error), "nobody says that records are set aside");
     return strstr(s.summary, "aside");
+}
+
+static bool see_loss(struct operator_state *o)
+{
+    struct status s = shell_status(&o->shell);
+    if (shell_find_loss(&o->shell, o->reading->of)) {
+        return false;
+    }
+    snprintf(o->shell.error, sizeof(o->shell.error), "%s-%d has lost records, but is healthy",
+             o->reading->of.topic, o->reading->of.index);
+    return s.layout.n && !s.is_healthy && strstr(s.summary, "loss acknowledge");
+}
+
+static bool acknowledge_losses(struct operator_state *o)
+{
+    return !shell_acknowledge_losses(&o->shell);
+}
+
+// No excuse applies to this check, so she does not use operator_achieve().
+static void insist(struct operator_state *o, bool (*job)(struct operator_state *o))
+{
+    int64_t until_ns = o->w->now_ns + REPORT_S * SIM_S;
+    while (!o->w->report.failed && !job(o)) {
+        if (o->w->now_ns > until_ns) {
+            report_fail(&o->w->report, "losses: %s", o->shell.error);
+        }
+        operator_pause(o, SIM_S);
+    }
 }
 
 // An open transaction gets the time to expire.
@@ -107,14 +112,22 @@ void operator_audit(struct operator_state *o)
         allow_unclean_elections(o);
     }
     ledger_end_audit(&c->ledger);
+    bool has_losses = false;
     for (int32_t i = 0; i < n; i++) {
         o->reading = &readings[i];
+        if (readings[i].has_evident_loss) {
+            has_losses = true;
+            insist(o, see_loss);
+        }
         if (readings[i].set_aside & LEDGER_ON_DISK) {
             (void)operator_achieve(o, see_aside, false);
         }
         if (readings[i].set_aside & LEDGER_IN_STORE) {
             (void)operator_achieve(o, see_diverged, false);
         }
+    }
+    if (has_losses) {
+        insist(o, acknowledge_losses);
     }
     o->reading = NULL;
     o->crashed = o->behind = o->replaced = 0;

@@ -190,3 +190,7 @@ void cluster_check_full_disks(struct cluster *c);
 bool plant_drops_event(struct broker *b, const struct env_event *ev);
 void plant_on_disk(struct broker *b); // before it starts
 void plant_in_broker(struct broker *b);
+
+// removals.c
+struct ledger_expiry removals_expiry(struct cluster *c, struct slice topic, int32_t index);
+void removals_on_line(struct host *h, const char *line);

@@ -260,4 +260,4 @@ static void drop(struct host *h, bool power)
     host_finish_jobs(h);
 }
 
-const struct program broker_program = {start, step, turn, exits, drop, true};
+const struct program broker_program = {start, step, turn, exits, drop, true, removals_on_line};

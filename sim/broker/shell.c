@@ -144,6 +144,7 @@ static void take_status(struct status *to, const struct kmanage_cluster *op, int
     for (int32_t i = 0; i < op->brokers_n; i++) {
         brokers -= op->brokers[i].state == KMANAGE_UP;
     }
+    to->is_healthy = op->verdict == KMANAGE_WELL;
     to->is_complete =
         !brokers && op->verdict != KMANAGE_FAILING && op->counts[KMANAGE_HEALTHY] == op->partitions;
     for (int32_t i = 0; i < op->quorum.voters_n; i++) {
@@ -252,6 +253,45 @@ int16_t shell_dismiss(struct shell *s, int topic)
     }
     host_turn_soon(s->host);
     return end(s, &t, "adopt --dismiss", await(s, &t));
+}
+
+int16_t shell_find_loss(struct shell *s, struct ledger_partition p)
+{
+    struct ktask t = {0};
+    struct list_losses_request q = {.topic = slice_str(p.topic)};
+    struct kcalls *lists = ktask_send_to_all(begin(s, &t), KAPI_list_losses, &q);
+    struct kfailure f = await(s, &t);
+    bool is_listed = false;
+    for (int32_t i = 0; !f.code && i < lists->n; i++) {
+        const struct list_losses_response *a = lists->v[i]->response;
+        for (int32_t k = 0; a && k < a->losses_n; k++) {
+            is_listed |= a->losses[k].partition == p.index;
+        }
+    }
+    if (!f.code && !is_listed) {
+        f = (struct kfailure){
+            KERR_UNKNOWN_SERVER_ERROR,
+            arena_fmt(&t.mem, "no broker reports the loss in %s-%d", p.topic, p.index)};
+    }
+    return end(s, &t, "loss list", f);
+}
+
+int16_t shell_acknowledge_losses(struct shell *s)
+{
+    struct ktask t = {0};
+    struct list_losses_request all = {0};
+    struct kcalls *lists = ktask_send_to_all(begin(s, &t), KAPI_list_losses, &all);
+    struct kfailure f = await(s, &t);
+    for (int32_t i = 0; !f.code && i < lists->n; i++) {
+        const struct list_losses_response *a = lists->v[i]->response;
+        if (a && a->losses_n) {
+            struct acknowledge_losses_request *q = KTASK_NEW(&t, acknowledge_losses_request);
+            *q = (struct acknowledge_losses_request){a->losses, a->losses_n};
+            ktask_send(&t, lists->v[i]->to, KAPI_acknowledge_losses, q);
+        }
+    }
+    host_turn_soon(s->host);
+    return end(s, &t, "loss acknowledge", await(s, &t));
 }
 
 int16_t shell_find_diverged(struct shell *s, struct ledger_partition p)

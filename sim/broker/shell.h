@@ -39,8 +39,9 @@ static inline struct ledger_partition placed_in_ledger(const struct placed *p)
 }
 
 struct status {
-    struct layout layout;   // empty: the command has failed
-    bool is_complete;       // all nodes are up, and all replicas are in sync
+    struct layout layout; // empty: the command has failed
+    bool is_complete;     // all nodes are up, and all replicas are in sync
+    bool is_healthy;
     int32_t least_replicas; // of any partition
     char summary[SHELL_TEXT_MAX];
 };
@@ -63,5 +64,9 @@ int16_t shell_dismiss(struct shell *s, int topic); // sends what `adopt --dismis
 int16_t shell_restore(struct shell *s);
 int16_t shell_elect_unclean(struct shell *s);
 int16_t shell_allow_unclean(struct shell *s, const char *topic); // sets its setting for that
+// These send what `loss list` and `loss acknowledge` send. The first fails unless a broker lists
+// the partition.
+int16_t shell_find_loss(struct shell *s, struct ledger_partition p);
+int16_t shell_acknowledge_losses(struct shell *s);
 // Sends what `tier verify` sends for a partition. It fails unless that names a diverged segment.
 int16_t shell_find_diverged(struct shell *s, struct ledger_partition p);

@@ -251,7 +251,7 @@ static void drop(struct host *h, bool power)
 
 void controllers_add(struct world *w, const struct kafka_options *o)
 {
-    static const struct program program = {start, step, turn, exits, drop, false};
+    static const struct program program = {start, step, turn, exits, drop, false, NULL};
     struct controllers *k = mem_zalloc(sizeof(*k));
     must(w->hosts_n == 0);
     w->kafka = k;

@@ -66,9 +66,10 @@ static enum excuse election_excuse(const struct ledger *l, const struct ledger_l
 {
     if (e->epoch < log->unclean_epoch ||
         (l->is_unclean && (e->harm.is_given_up || e->harm.is_passed_over || e->harm.unmounted))) {
-        return !e->copies.kept   ? EXCUSE_UNCLEAN_DELETES
-               : l->w->opt.kraft ? EXCUSE_KAFKA_UNCLEAN
-                                 : EXCUSE_GIVEN_UP;
+        if (!e->copies.kept) {
+            return e->harm.is_dispensed ? EXCUSE_UNCLEAN_COPY : EXCUSE_NONE;
+        }
+        return l->w->opt.kraft ? EXCUSE_KAFKA_UNCLEAN : EXCUSE_GIVEN_UP;
     }
     if (e->harm.is_passed_over) {
         return EXCUSE_KAFKA_DAMAGED;
@@ -194,6 +195,11 @@ static bool judge_missing(struct ledger *l, struct ledger_log *log, const struct
                          : l->deleted_topic && ledger_log_is_of(log, l->deleted_topic);
     if (e->is_released) {
         return spreads;
+    }
+    // An order of the operator is its own acknowledgement.
+    bool is_evident = e->copies.kept & (IN_STORE - 1) || e->harm.is_evident;
+    if (log->reading && is_evident && !e->harm.order && !e->harm.is_reported) {
+        log->reading->has_evident_loss = e->harm.is_reported = true;
     }
     if (!excuse(l->w, why)) {
         report_loss(l, log, e);

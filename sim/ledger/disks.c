@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/storage/files/checkpoint.h"
 #include "broker/storage/files/names.h"
 #include "broker/wire/batch.h"
 #include "broker/wire/kid.h"
@@ -74,6 +75,13 @@ static struct ledger_log *log_of(const struct ledger_disk *d, const char *path, 
                           (struct ledger_partition){text, id, (int32_t)strtol(dash + 1, NULL, 10)});
 }
 
+struct ledger_log *ledger_log_at(struct ledger *l, int32_t broker, const char *folder)
+{
+    char path[PLOG_PATH_MAX];
+    snprintf(path, sizeof(path), "%s/", folder);
+    return log_of(&l->disks[broker], path, slice_str(strrchr(folder, '/') + 1));
+}
+
 static void take_written(struct ledger *l, struct ledger_log *log, const struct kbatch *b,
                          unsigned disk)
 {
@@ -94,7 +102,11 @@ static void take_written(struct ledger *l, struct ledger_log *log, const struct 
             e->size = i == b->count - 1 ? (int32_t)b->bytes.n : 0;
         }
         e->epoch = b->leader_epoch > e->epoch ? b->leader_epoch : e->epoch;
+        for (struct ledger_entry *x = ledger_entries_at(log, is.offset); x; x = x->rival) {
+            x->held_on &= ~disk;
+        }
         e->written_on |= disk;
+        e->held_on |= disk;
         e->harm.damaged_on &= ~disk;
         e->harm.is_destroyed = false;
     }
@@ -213,11 +225,61 @@ static void find_damage(struct ledger_log *log)
     }
 }
 
+struct evidence {
+    const struct ledger_disk *disk;
+    const struct ledger_log *log;
+    int64_t high_watermark;
+};
+
+// The checkpoint has no topic ids, so it counts only beside a folder with the right one.
+static void read_checkpoint(void *ctx, const char *name, struct slice content)
+{
+    struct evidence *x = ctx;
+    const char *file = strrchr(name, '/');
+    if (strcmp(file, "/replication-offset-checkpoint") != 0) {
+        return;
+    }
+    char path[PLOG_PATH_MAX];
+    snprintf(path, sizeof(path), "%.*s/%s/", (int)(file - name), name, x->log->name);
+    struct plog_lines in;
+    struct slice topic;
+    int64_t index, offset;
+    if (log_of(x->disk, path, slice_str(x->log->name)) != x->log ||
+        plog_lines_begin(&in, content)) {
+        return;
+    }
+    while (in.left > 0 && !plog_lines_next(&in, &topic, &index, &offset)) {
+        if (slice_eq_str(topic, x->log->of.topic) && index == x->log->of.index) {
+            x->high_watermark = offset;
+        }
+    }
+}
+
+static void find_evidence(const struct ledger *l, struct ledger_log *log)
+{
+    for (size_t i = 0; i < log->n; i++) {
+        log->v[i]->harm.is_evident = false;
+    }
+    for (int32_t id = 0; id < l->disks_n; id++) {
+        struct evidence x = {.disk = &l->disks[id], .log = log};
+        bool lacks_later = true; // a hole is not a lost end
+        crashdisk_walk(x.disk->disk, read_checkpoint, &x);
+        for (size_t offset = log->at_cap; offset-- > 0;) {
+            for (struct ledger_entry *e = log->at[offset]; e; e = e->rival) {
+                lacks_later &= !(e->copies.in_log & 1U << id);
+                e->harm.is_evident |=
+                    lacks_later && e->before.in_log & 1U << id && e->offset < x.high_watermark;
+            }
+        }
+    }
+}
+
 void ledger_after_fault(struct ledger *l)
 {
     for (struct ledger_log *log = l->logs; log; log = log->next) {
         ledger_look_at_log(l, log);
         find_damage(log);
+        find_evidence(l, log);
     }
 }
 

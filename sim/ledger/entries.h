@@ -22,6 +22,7 @@ struct ledger_entry {
 
     int64_t written_ns; // for the first time
     unsigned written_on;
+    unsigned held_on; // no logged removal and no rival has taken it from these logs since
     // At the last look at the disks, and at the one before it.
     struct ledger_copies {
         unsigned in_log; // in a segment of the replica, or in the store before its first segment
@@ -41,6 +42,9 @@ struct ledger_entry {
         unsigned damaged_on; // a fault has taken it or an earlier record, and it has not come back
         int32_t faults, unmounted;
         bool is_destroyed, is_given_up;
+        bool is_dispensed;   // a broker has said that its copy has expired, or had no space
+        bool is_evident;     // after the last fault, a checkpoint showed that a log lacks it
+        bool is_reported;    // an audit has made the operator look for its loss
         bool is_passed_over; // a broker was elected blindly whose copy is damaged
         enum excuse order;   // by which it may have been deleted
     } harm;
@@ -86,6 +90,7 @@ bool ledger_offsets_share_key(struct ledger_offset a, struct ledger_offset b);
 
 // disks.c
 void ledger_look_at_log(struct ledger *l, struct ledger_log *log); // renews entry.copies
+struct ledger_log *ledger_log_at(struct ledger *l, int32_t broker, const char *folder); // or NULL
 unsigned ledger_whole_on(const struct ledger_entry *e);
 
 // audit.c

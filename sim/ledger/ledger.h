@@ -5,6 +5,7 @@
 //
 //   writes to the disks, faults      --> disks.c    --+
 //   acknowledgements, orders         --> receipts.c --+-> one entry for each record of each log
+//   the brokers' removals            --> removals.c --> no promised record goes
 //   a reading of every partition     --> audit.c    --> each promised record is served
 //   the same, and the groups' offsets --> outcomes.c --> transactions and offsets are right
 //
@@ -146,6 +147,25 @@ struct ledger_expiry {
     bool is_pruned;     // all that are before the start
 };
 
+enum ledger_removal_kind {
+    LEDGER_EXPIRES,
+    LEDGER_OFFLOADS,
+    LEDGER_CUTS,
+    LEDGER_SETS_ASIDE,
+    LEDGER_DISPENSES // with the copy of what an unclean election has given up
+};
+
+struct ledger_removal {
+    int32_t broker;
+    const char *folder, *line;
+    enum ledger_removal_kind kind;
+    int64_t from, to;
+    struct ledger_expiry expiry;
+};
+
+// A broker has logged this. It fails the run if a promised record had to stay.
+void ledger_on_removal(struct ledger *l, const struct ledger_removal *r);
+
 // Where an audit finds records that had to give way. The operator must be told of them.
 enum ledger_place { LEDGER_ON_DISK = 1, LEDGER_IN_STORE = 2 };
 
@@ -157,6 +177,8 @@ struct ledger_reading {
     bool is_unreadable; // and the operator has an excuse for that
     bool has_open_txn;  // the ledger sets it, unless it has excused that transaction before
     unsigned set_aside; // enum ledger_place; the end of the audit sets it
+    // It sets this, too: a promised record is missing, and a disk has evidence of that.
+    bool has_evident_loss;
 };
 
 void ledger_begin_audit(struct ledger *l);

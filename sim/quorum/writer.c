@@ -161,4 +161,4 @@ static void drop(struct host *h, bool power)
     quorum_loop_drop(&n->loop);
 }
 
-const struct program writer_program = {start, step, turn, exits, drop, false};
+const struct program writer_program = {start, step, turn, exits, drop, false, NULL};

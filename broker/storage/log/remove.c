@@ -69,8 +69,9 @@ static const char *describe(char line[LINE_BYTES], const struct kremoval *r,
     } else if (range.from > 0 || kremoval_part_of(r->reason) < KREMOVAL_FILES) {
         snprintf(what, sizeof(what), "offsets from %" PRId64 " on", range.from);
     }
-    snprintf(line, LINE_BYTES, "%s %s (%s): %s", verbs[verdict], what, kremoval_name(r->reason),
-             verdict == KREMOVAL_REFUSE ? "the proof is missing" : kremoval_why(r->reason));
+    snprintf(line, LINE_BYTES, "%s %s (%s): %s%s", verbs[verdict], what, kremoval_name(r->reason),
+             verdict == KREMOVAL_REFUSE ? "the proof is missing" : kremoval_why(r->reason),
+             r->is_full ? ", and the disk is full" : "");
     return line;
 }
 

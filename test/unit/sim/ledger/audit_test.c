@@ -220,11 +220,45 @@ static void a_last_copy_gives_way_only_to_a_newer_record_and_stays(void **state)
 static void an_unclean_election_excuses_only_its_partition(void **state)
 {
     struct rig *r = *state;
-    drop(r, ALL, produce(r, ALL, (struct sending){0}));
+    struct record *x = produce(r, ALL, (struct sending){0});
+    drop(r, 3, x);
     ledger_on_unclean_election(&r->ledger, logs[SECOND], 1);
     audit(r, "offset 0 of t-0");
     ledger_on_unclean_election(&r->ledger, logs[FIRST], 1);
     audit(r, NULL);
+    assert_true(r->readings[FIRST].has_evident_loss);
+}
+
+static void an_unclean_election_excuses_no_deletion(void **state)
+{
+    struct rig *r = *state;
+    drop(r, ALL, produce(r, ALL, (struct sending){0}));
+    ledger_on_unclean_election(&r->ledger, logs[FIRST], 1);
+    audit(r, "is on 0x0");
+}
+
+static void remove_first(struct rig *r, int32_t broker, enum ledger_removal_kind kind,
+                         int64_t expired)
+{
+    ledger_on_removal(&r->ledger, &(struct ledger_removal){.broker = broker,
+                                                           .folder = FOLDER0,
+                                                           .line = "a line",
+                                                           .kind = kind,
+                                                           .to = 1,
+                                                           .expiry.below_offset = expired});
+}
+
+static void a_removal_is_checked_when_it_happens(void **state)
+{
+    struct rig *r = *state;
+    struct record *x = produce(r, ALL, (struct sending){0});
+    remove_first(r, 0, LEDGER_EXPIRES, 1);
+    expect(r, NULL);
+    remove_first(r, 1, LEDGER_OFFLOADS, 0);
+    expect(r, "broker 1 logs: a line");
+    drop(r, ALL, x);
+    remove_first(r, 2, LEDGER_CUTS, 0);
+    expect(r, "broker 2 logs: a line");
 }
 
 static void a_refused_excuse_fails(void **state)
@@ -363,6 +397,8 @@ int main(void)
         TEST(a_loss_excuses_no_other_record),
         TEST(a_last_copy_gives_way_only_to_a_newer_record_and_stays),
         TEST(an_unclean_election_excuses_only_its_partition),
+        TEST(an_unclean_election_excuses_no_deletion),
+        TEST(a_removal_is_checked_when_it_happens),
         TEST(a_refused_excuse_fails),
         TEST(compaction_keeps_the_last_record_of_a_key),
         TEST(a_lost_record_excuses_its_key_only_if_it_was_committed),
