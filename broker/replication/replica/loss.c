@@ -128,13 +128,21 @@ void kloss_on_forced(struct kreplica *p, const struct kcluster_partition *state)
     }
 }
 
-// A comparison of logs can elect a replica from outside, too, but then the ISR has taken part.
+// A comparison of logs can elect a replica from outside, too, but then the ISR has taken part. It
+// needs a report, so it never elects a replica that has seen no state yet.
 static bool is_unclean(const struct kreplica *p, const struct kcluster_partition *state)
 {
-    bool is_marked =
-        !krules_of(p->rm->meta)->marks_lossy_epochs || state->lossy_epoch == state->leader_epoch;
-    return p->loss.was_outside && state->leader == p->rm->self && state->isr_n == 1 && is_marked &&
-           !kbrokers_find(p->rm->meta, p->loss.insider);
+    const struct kloss *x = &p->loss;
+    bool has_marks = krules_of(p->rm->meta)->marks_lossy_epochs;
+    if (state->leader != p->rm->self || state->isr_n != 1 ||
+        (has_marks && (!state->lossy_epoch || state->lossy_epoch != state->leader_epoch))) {
+        return false;
+    }
+    if (x->has_seen_state) {
+        return x->was_outside && !kbrokers_find(p->rm->meta, x->insider);
+    }
+    return has_marks && p->topic->conf.unclean_election && state->before_start &&
+           !state->before_crash;
 }
 
 void kloss_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state)
@@ -143,6 +151,7 @@ void kloss_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition
     if (is_unclean(p, state)) {
         kloss_report(p, PLOG_LOSS_UNCLEAN, p->log.state.end, -1);
     }
+    x->has_seen_state = true;
     if (kcluster_relies_on(state, p->rm->self)) {
         x->was_outside = false;
     } else if (state->isr_n || state->elr_n) {

@@ -14,6 +14,7 @@ struct kloss {
     int32_t opened_in;          // the leader epoch in which the log was opened
     int32_t reported_in;        // the epoch of the leader that lacked the tail; -1: none has
     bool was_blank;             // the log took the place of a lost one when it was opened
+    bool has_seen_state;        // since then
     // In the last state, the replica was neither in sync nor eligible, and `insider` was.
     bool was_outside;
     int32_t insider;

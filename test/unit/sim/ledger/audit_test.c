@@ -241,7 +241,7 @@ static void remove_first(struct rig *r, int32_t broker, enum ledger_removal_kind
                          int64_t expired)
 {
     ledger_on_removal(&r->ledger, &(struct ledger_removal){.broker = broker,
-                                                           .folder = FOLDER0,
+                                                           .folder = "/one/t-0",
                                                            .line = "a line",
                                                            .kind = kind,
                                                            .to = 1,
