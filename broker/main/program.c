@@ -12,6 +12,7 @@
 #include "broker/storage/files/owner.h"
 #include "broker/storage/files/stamp.h"
 #include "broker/storage/folders/duplicates.h"
+#include "broker/storage/log/dir.h"
 #include "broker/storage/log/incomplete.h"
 #include "broker/storage/producers/retries.h"
 #include "disk/names.h"
@@ -88,6 +89,7 @@ static enum err check_generation(struct kprogram *p, size_t i, int64_t expected,
                            "when all its replicas run"
                          : "is new, or an old copy; its replicas are fetched from other brokers");
     p->was_clean = false;
+    p->dirs[i]->is_restored = is_restored;
     return plog_mark_all(p->dirs[i]);
 }
 
@@ -298,6 +300,7 @@ static enum err join_znodes(struct kprogram *p)
         e = find_old_metadata(p, &past);
     }
     for (size_t i = 0; i < p->dirs_n && !e && is_alone(p) && past.is_restored; i++) {
+        p->dirs[i]->is_restored = true;
         e = log_dir_failure(p, i, plog_mark_all(p->dirs[i]));
     }
     if (e == ERR_OK && !is_alone(p)) { // a single broker has no replicas to fetch from

@@ -152,6 +152,7 @@ enum ledger_removal_kind {
     LEDGER_OFFLOADS,
     LEDGER_CUTS,
     LEDGER_SETS_ASIDE,
+    LEDGER_MOVES,    // a reassignment deletes the replica
     LEDGER_DISPENSES // with the copy of what an unclean election has given up
 };
 

@@ -75,7 +75,7 @@ void ledger_on_removal(struct ledger *l, const struct ledger_removal *r)
     }
     if (r->kind == LEDGER_DISPENSES) {
         ledger_look_at_log(l, log);
-    } else if (needs_look(log, r, disk)) {
+    } else if (r->kind != LEDGER_MOVES && needs_look(log, r, disk)) {
         judge(l, log, r, disk);
     }
     for (size_t i = 0; i < log->n; i++) {
@@ -85,6 +85,9 @@ void ledger_on_removal(struct ledger *l, const struct ledger_removal *r)
         }
         if (r->kind == LEDGER_DISPENSES) {
             e->harm.is_dispensed |= e->written_on & ~e->copies.kept & disk;
+        }
+        if (r->kind == LEDGER_MOVES) {
+            e->harm.is_moved_away |= e->held_on & disk;
         }
         if (r->kind != LEDGER_DISPENSES || !(e->copies.in_log & disk)) {
             e->held_on &= ~disk;

@@ -6,6 +6,7 @@
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/storage/log/dir.h"
 
 // ---- tasks for the log
 
@@ -116,14 +117,16 @@ static void check_tail(struct kreplica *p, const struct kcluster_partition *stat
 // ---- elections
 
 // A crash can come between a partition's assignment and the creation of its log. That log is
-// incomplete, too, but it is neither blank nor has it records.
+// incomplete, too, but it is neither blank nor has it records. After a restore of the metadata each
+// log counts as incomplete, only so that the logs are compared.
 void kloss_on_forced(struct kreplica *p, const struct kcluster_partition *state)
 {
+    bool is_old_copy = p->log.state.end > 0 && !p->rm->store->dirs[p->log.dir]->is_restored;
     if (p->loss.tail.end > p->log.state.end && p->loss.reported_in < 0) {
         kloss_report(p, PLOG_LOSS_LOST_TAIL, p->log.state.end, p->loss.tail.end);
         begin_task(p, forget_tail, (struct plog_loss){0});
         p->loss.reported_in = state->leader_epoch;
-    } else if (p->loss.was_blank || p->log.state.end > 0) {
+    } else if (p->loss.was_blank || is_old_copy) {
         kloss_report(p, PLOG_LOSS_INCOMPLETE, p->log.state.end, -1);
     }
 }

@@ -52,6 +52,7 @@ struct plog_dir {
     // It is new, is an old copy or has lost a folder, or the metadata were restored.
     _Atomic bool is_doubted;
     _Atomic bool has_doubted_file;
+    bool is_restored; // this start has marked its logs only because the metadata were restored
     int64_t clean_epoch;
     struct plog_file *journal;       // NULL: there is none
     uint8_t journal_tail[ENV_BLOCK]; // the block in which its last write has ended

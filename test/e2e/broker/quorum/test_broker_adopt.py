@@ -158,6 +158,8 @@ def test_records_that_were_written_in_the_place_of_a_moved_partition(tmp_path):
         poll_until(lambda: s.partition("t")["leader"] is None, 30, s.status)
         s.ok("topic elect t --unclean --yes")
         s.ok("produce t", "later-record")
+        poll_until(lambda: "may be lost: t-0" in s.status(), 30, s.status)
+        s.ok("loss acknowledge t --yes")
         assert "degraded: broker 2 has folders" in s.status()
         assert "later records at the same offsets" in s.fails("adopt --execute")
         s.ok("adopt --execute --force")
