@@ -104,8 +104,8 @@ static void entries_are_void_after_a_truncation(void **state)
         struct rig r;
         begin(&r, seed);
         put_durably(&r, "d");
-        assert_int_equal(seed % 2 ? plog_truncate(r.k.log, 2) : plog_salvage_from(r.k.log, 2),
-                         ERR_OK);
+        assert_int_equal(
+            seed % 2 ? plog_truncate(r.k.log, 2) : plog_salvage_from(r.k.log, 2, false), ERR_OK);
         put_durably(&r, "x");
         pkit_reboot(&r.k, true);
         end_with(&r, "0:a 0 1:b 0 2:x 0 ");
