@@ -146,6 +146,31 @@ static enum err end_log(struct plog *log, uint64_t good)
     return ERR_OK;
 }
 
+// Returns the offset after the last batch that can be read in the segments after segment i.
+static int64_t find_later_end(struct plog *log, size_t i)
+{
+    int64_t end = 0;
+    for (size_t k = log->segments_n - 1; k > i && !end; k--) {
+        const struct plog_segment *s = &log->segments[k];
+        struct plog_file *f;
+        if (plog_segment_file(s, log->env, log->path, &f)) {
+            continue;
+        }
+        struct plog_walk w;
+        struct kbatch b;
+        plog_walk_init(&w, f, 0, s->size, false);
+        for (; !plog_walk_peek(&w, true, &b) && kbatch_crc_is_valid(&b); plog_walk_skip(&w, &b)) {
+            if (!plog_batch_follows(&b, w.at, end ? end : s->base, PLOG_OFFSET_MAX)) {
+                break;
+            }
+            end = kbatch_last_offset(&b) + 1;
+        }
+        plog_walk_fini(&w);
+        plog_file_drop(&f);
+    }
+    return end;
+}
+
 static enum err check_segment(struct plog *log, size_t i, int64_t recovery)
 {
     struct plog_segment *s = &log->segments[i];
@@ -177,6 +202,7 @@ static enum err check_segment(struct plog *log, size_t i, int64_t recovery)
              log->path, log->end);
     struct kremoval r = plog_removal(log, KREMOVAL_AFTER_GAP, s[1].base);
     plog_note_lost_tail(log, plog_active(log)->base);
+    plog_note_lost_tail(log, find_later_end(log, i));
     e = plog_remove(log, &r);
     return e ? e : end_log(log, good);
 }

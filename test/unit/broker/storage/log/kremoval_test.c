@@ -263,6 +263,24 @@ static void test_a_lost_tail_is_remembered_over_restarts(void **state)
     pkit_fini(&k);
 }
 
+static void test_the_records_after_a_gap_belong_to_the_lost_tail(void **state)
+{
+    (void)state;
+    struct pkit k;
+    pkit_init(&k, 1);
+    pkit_must_open(&k);
+    while (plog_state(k.log).segments < 2) {
+        pkit_put(&k, "a", 2);
+    }
+    int64_t end = plog_state(k.log).end;
+    pkit_reboot(&k, false);
+    fake_env_plant(k.f, PKIT_LOG "/00000000000000000000.log", SLICE_LIT(""));
+    pkit_must_open(&k);
+    assert_int_equal(plog_state(k.log).end, 0);
+    assert_int_equal(plog_lost_tail(k.log).end, end);
+    pkit_fini(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +289,7 @@ int main(void)
         cmocka_unit_test(test_the_copy_of_an_unclean_election_goes_and_its_loss_stays),
         cmocka_unit_test(test_a_full_disk_stops_only_a_follower_without_unclean_elections),
         cmocka_unit_test(test_a_lost_tail_is_remembered_over_restarts),
+        cmocka_unit_test(test_the_records_after_a_gap_belong_to_the_lost_tail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
