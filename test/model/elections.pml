@@ -8,7 +8,7 @@
  * once, and so two logs with the same record are equal up to it.
  *
  * A broker learns of a new state at once, and reports at once. Late messages and deposed leaders
- * are left to the simulator, and so are damaged files, reassignments and unclean elections.
+ * are left to the simulator, and so are holes in logs, reassignments and unclean elections.
  */
 #define ALL  7
 #define NONE 3
@@ -31,6 +31,9 @@ byte unclean_stop, crashed, incomplete, blank;
 
 /* The disks. */
 byte logs[3], log_epoch[3], epoch_of[3], written;
+/* Until its next start, the logs that end below their stored high watermark, and those that end below
+ * their recovery point. The former is stored without a sync of the log, and so may be ahead of it. */
+byte below_watermark, below_recovery;
 
 /* What only the judge knows. */
 byte pending;      /* the records whose producers wait at the present leader */
@@ -213,7 +216,17 @@ inline expire(r) {
     registered = registered & (up | ~one(r))
 }
 
+#ifndef NO_RECOVERY_POINT
+#define has_lost_files below_recovery
+#else
+#define has_lost_files (below_recovery | below_watermark)
+#endif
+
+/* Code: broker/storage/log/incomplete.c */
 inline start(r) {
+    incomplete = incomplete | (has_lost_files & listed & one(r));
+    below_watermark = 0;
+    below_recovery = 0;
     up = up | one(r);
     registered = registered | one(r);
     answered = up;
@@ -334,8 +347,21 @@ inline crash_all() {
 inline replace_disk(r) {
     fault();
     keep(r, 0);
-    incomplete = incomplete | (listed & one(r));
+    below_recovery = one(r);
     blank = blank | one(r)
+}
+
+/* A power cut has taken the last records. */
+inline lose_unsynced(r, records) {
+    below_watermark = (logs[r] & committed & ~(records) -> one(r) : 0);
+    keep(r, records)
+}
+
+/* The last record was synced, and its file is gone. */
+inline lose_file(r) {
+    fault();
+    below_recovery = one(r);
+    keep(r, (one(last(logs[r])) - 1))
 }
 
 active [3] proctype broker() {
@@ -348,15 +374,15 @@ end:
     :: step(!(listed & intact) -> decide(_pid, true, intact))
     :: step(has(registered & ~up, _pid) -> expire(_pid))
     :: step(!has(up, _pid) -> start(_pid))
-    /* A power cut has taken the last records. */
-    :: step(has(unclean_stop, _pid) && logs[_pid] > 3 -> keep(_pid, 3); start(_pid))
-    :: step(has(unclean_stop, _pid) && logs[_pid] > 1 -> keep(_pid, 1); start(_pid))
-    :: step(has(unclean_stop, _pid) && logs[_pid] > 0 -> keep(_pid, 0); start(_pid))
+    :: step(has(unclean_stop, _pid) && logs[_pid] > 3 -> lose_unsynced(_pid, 3); start(_pid))
+    :: step(has(unclean_stop, _pid) && logs[_pid] > 1 -> lose_unsynced(_pid, 1); start(_pid))
+    :: step(has(unclean_stop, _pid) && logs[_pid] > 0 -> lose_unsynced(_pid, 0); start(_pid))
     /* The faults. The first is a clean stop, and the last is lag or a suspicion. */
     :: step(may_fail && has(up, _pid) -> halt(one(_pid)); expire(_pid))
     :: step(may_fail && has(up, _pid) -> crash(one(_pid)))
     :: step(may_fail && _pid == 0 && up -> crash_all())
     :: step(may_fail && !has(up, _pid) -> replace_disk(_pid); start(_pid))
+    :: step(may_fail && !has(up, _pid) && logs[_pid] -> lose_file(_pid); start(_pid))
     :: step(may_fail && has(isr, _pid) && (listed & intact & ~one(_pid)) ->
             fault(); decide(_pid, false, (intact & ~one(_pid))))
     :: step(_pid == 0 && registered == up -> settle())

@@ -122,6 +122,30 @@ static bool is_marked(const struct plog *log, const char *file)
     return e != ERR_NOTFOUND;
 }
 
+// On failure, only this run of the broker knows.
+void plog_mark(struct plog *log)
+{
+    (void)!mark(log->env, log->path, PLOG_INCOMPLETE_FILE);
+}
+
+// The high watermark is checkpointed without a sync of the log. So a power cut may leave it ahead
+// on all replicas, and each of them would wait for all others.
+static bool lacks_committed(const struct plog *log)
+{
+    int64_t committed = log->entry->offsets[PLOG_HIGH_WATERMARK];
+    if (committed <= log->end) {
+        return false;
+    }
+    if (!log->was_unsynced || !log->conf.may_lose_unsynced) {
+        return true;
+    }
+    log_warn(&log->env->log,
+             "%s: committed offsets %" PRId64 " to %" PRId64
+             " were not synced, and a crash has taken them from this replica",
+             log->path, log->end, committed - 1);
+    return false;
+}
+
 static bool update_mark(struct plog *log, bool is_relied_on)
 {
     bool lost_end = plog_state(log).damaged == log->end;
@@ -132,9 +156,8 @@ static bool update_mark(struct plog *log, bool is_relied_on)
         plog_unmark(log);
         return false;
     }
-    if (lost_end || log->entry->offsets[PLOG_HIGH_WATERMARK] > log->end) {
-        // On failure, only this run of the broker knows.
-        (void)!mark(log->env, log->path, PLOG_INCOMPLETE_FILE);
+    if (lost_end || lacks_committed(log)) {
+        plog_mark(log);
         return true;
     }
     return is_marked(log, PLOG_INCOMPLETE_FILE);

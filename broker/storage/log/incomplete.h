@@ -37,8 +37,9 @@ void plog_end_doubt(struct plog_dir *d);
 must_check enum err plog_mark_all(struct plog_dir *d);
 // Right after plog_open(): whether the log is marked, or ends below its checkpointed offsets. In
 // that case it is marked. If the cluster does not rely on the log, the result is false and the mark
-// is removed.
+// is removed. With plog_conf.may_lose_unsynced, unsynced records are not missed.
 bool plog_is_incomplete(struct plog *log, bool is_relied_on);
+void plog_mark(struct plog *log);
 void plog_unmark(struct plog *log);
 // Whether the log was created in the place of a lost one, and has not been in sync since. If it is
 // empty, that does not show that the partition is.

@@ -117,16 +117,19 @@ struct plog {
     int64_t rewritten;
     bool names_changed; // the folder has unsynced entries
     bool failed;
-    bool is_repaired;     // a scrub writes a segment, with the names that compaction uses
-    bool compacted;       // at least once since it was opened
-    bool has_retained;    // retention has taken segments since then, which syncs the folder
-    bool rolled;          // the folder has the file that plog_prepare_roll() makes
-    bool is_checkpointed; // the checkpoint file is known to have a recovery point for the log
-    bool closing;         // the next sync includes the active segment's indexes
-    bool is_tiered;       // the start may be below the first segment
-    bool has_tiered_file; // see tiered.h
-    int32_t saved_epoch;  // the file of the epochs is known to reach so far; -1: not known
-    int64_t clean_end;    // end offset at opening after a clean stop; else -1
+    bool is_repaired;         // a scrub writes a segment, with the names that compaction uses
+    bool was_unsynced;        // at its opening: a power cut explains any loss of its end
+    bool compacted;           // at least once since it was opened
+    bool has_retained;        // retention has taken segments since then, which syncs the folder
+    bool rolled;              // the folder has the file that plog_prepare_roll() makes
+    bool is_checkpointed;     // the checkpoint file is known to have a recovery point for the log
+    bool closing;             // the next sync includes the active segment's indexes
+    bool is_tiered;           // the start may be below the first segment
+    bool has_tiered_file;     // see tiered.h
+    int32_t saved_epoch;      // the file of the epochs is known to reach so far; -1: not known
+    int64_t sync_batches_end; // no batch of KBATCH_SYNC_PRODUCER is at or above this offset
+    bool demands_sync;        // see plog_take_sync_demand()
+    int64_t clean_end;        // end offset at opening after a clean stop; else -1
 };
 
 static inline struct plog_segment *plog_active(const struct plog *log)

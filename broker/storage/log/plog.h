@@ -104,6 +104,8 @@ struct plog_conf {
     bool internal;
     bool allows_unclean; // unclean.leader.election.enable
     bool uses_reserve;   // plog_dir_refuse_appends() does not apply to it
+    // After a crash the controller does not rely on records above the recovery point.
+    bool may_lose_unsynced;
 };
 
 struct plog_conf plog_conf_default(void); // Kafka's defaults [memory]

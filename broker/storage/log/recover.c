@@ -12,6 +12,7 @@
 
 #include "broker/storage/files/listing.h"
 #include "broker/storage/log/aside.h"
+#include "broker/storage/log/incomplete.h"
 #include "broker/storage/log/remove.h"
 #include "broker/storage/log/start.h"
 #include "broker/storage/log/swap.h"
@@ -303,6 +304,16 @@ static bool has_lost_its_end(const struct plog *log, int64_t recovery)
     return recovery > log->end && recovery > log->entry->offsets[PLOG_LOG_START];
 }
 
+// Once the recovery point is lowered, the loss of synced records would look like a power cut.
+static void note_end(struct plog *log, int64_t recovery)
+{
+    bool lost = has_lost_its_end(log, recovery);
+    log->was_unsynced = !lost && was_unsynced(log, log->end);
+    if (lost && log->entry->offsets[PLOG_HIGH_WATERMARK] > log->end) {
+        plog_mark(log);
+    }
+}
+
 // Without a checkpoint, the start of a tiered log had better be too low: objects below it are
 // deleted. Kafka leaves no file that marks such a log, but its epochs also reach back to the start.
 static int64_t start_of(const struct plog *log)
@@ -384,11 +395,15 @@ enum err plog_recover(struct plog *log, struct plog_listing *files, struct wall 
     int64_t recovery = offsets[PLOG_RECOVERY_POINT] > 0 ? offsets[PLOG_RECOVERY_POINT] : 0;
     if (log->segments_n == 0) {
         log->end = offsets[PLOG_LOG_START] > 0 ? offsets[PLOG_LOG_START] : 0;
+        note_end(log, recovery);
         e = plog_lower_recovery(log->dir, log->entry, 0);
         e = e ? e : plog_add_segment(log, log->end);
     }
     int64_t rebuilt = INT64_MAX;
     e = e ? e : check_all(log, files, recovery, &rebuilt);
+    if (!e) {
+        note_end(log, recovery);
+    }
     // The checkpoints must not cover records that were lost.
     if (!e && offsets[PLOG_FIRST_DIRTY] > log->end) {
         e = plog_lower_first_dirty(log->dir, log->entry, -1);

@@ -9,8 +9,10 @@
 
 #include <cmocka.h>
 
+#include "broker/storage/files/checkpoint.h"
 #include "broker/storage/log/dir.h"
 #include "broker/storage/log/incomplete.h"
+#include "broker/storage/log/log.h"
 #include "broker/storage/log/salvage.h"
 #include "test/support/plog_kit.h"
 
@@ -67,6 +69,40 @@ static void test_the_checkpoint_falls_after_the_verdict(void **state)
     }
 }
 
+static void test_a_power_cut_is_left_to_the_controller(void **state)
+{
+    (void)state;
+    struct pkit k;
+    lose_committed_records(&k);
+    k.conf.may_lose_unsynced = true;
+    crash_and_open(&k);
+    assert_false(plog_is_incomplete(k.log, true));
+    pkit_fini(&k);
+}
+
+// The first start lowers the recovery point, so further ones see what a power cut would leave.
+static void test_lost_files_are_no_power_cut(void **state)
+{
+    (void)state;
+    for (int starts = 1; starts <= 2; starts++) {
+        struct pkit k;
+        pkit_init(&k, 1);
+        k.conf.may_lose_unsynced = true;
+        pkit_must_open(&k);
+        pkit_put(&k, "synced", COMMITTED);
+        assert_int_equal(plog_flush(k.log), ERR_OK);
+        plog_set_high_watermark(k.log, COMMITTED);
+        struct env *env = k.log->env;
+        assert_int_equal(plog_small_remove(env, k.log->path, "00000000000000000000.log"), ERR_OK);
+        assert_int_equal(env->ops->sync_dir(env, k.log->path), ERR_OK);
+        for (int i = 0; i < starts; i++) {
+            crash_and_open(&k);
+        }
+        assert_true(plog_is_incomplete(k.log, true));
+        pkit_fini(&k);
+    }
+}
+
 // Every offset is tried: inside a batch, between two, and at the start of a segment.
 static void test_a_deliberate_cut_is_no_loss(void **state)
 {
@@ -95,6 +131,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_early_checkpoint_hides_no_loss),
+        cmocka_unit_test(test_a_power_cut_is_left_to_the_controller),
+        cmocka_unit_test(test_lost_files_are_no_power_cut),
         cmocka_unit_test(test_a_deliberate_cut_is_no_loss),
         cmocka_unit_test(test_the_checkpoint_falls_after_the_verdict)};
     return cmocka_run_group_tests(tests, NULL, NULL);
