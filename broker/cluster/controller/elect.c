@@ -361,12 +361,16 @@ static bool can_take_over(const struct kctl *c, const struct kctl_partition *p, 
     return !b->is_suspect && !b->is_deaf && !is_deserted(p, b);
 }
 
-// A damaged replica that goes on leading has the end of its log.
-static bool is_lossy(const struct kctl *c, const struct kctl_partition *p, int32_t leader)
+// A damaged replica that goes on leading has the end of its log. Followers need to know of a loss,
+// and so do the coordinators of transactions.
+static bool is_lossy(const struct kctl *c, const struct kctl_topic *t,
+                     const struct kctl_partition *p, int32_t leader)
 {
+    bool matters = klist_n(p->replicas) > 1 || slice_eq_str(t->name.name, "__transaction_state") ||
+                   slice_eq_str(t->name.name, "__consumer_offsets");
     bool goes_on = leader == p->state.leader && kctl_flaw(p, leader) == KFLAW_DAMAGED &&
                    !kctl_has_crashed(p, kctl_find_broker(c, leader));
-    return leader >= 0 && klist_n(p->replicas) > 1 && !goes_on && !kctl_is_intact(c, p, leader);
+    return leader >= 0 && matters && !goes_on && !kctl_is_intact(c, p, leader);
 }
 
 // Computes the desired state. Returns false for a new partition that has no usable replica.
@@ -391,7 +395,7 @@ static bool choose(const struct kctl *c, const struct kctl_topic *t, const struc
         keep_suspects(c, t, p, set, to);
     }
     to->forced = kctl_reports_incomplete(p, to->leader);
-    to->lossy_epoch = is_lossy(c, p, to->leader) ? to->epoch : p->state.lossy_epoch;
+    to->lossy_epoch = is_lossy(c, t, p, to->leader) ? to->epoch : p->state.lossy_epoch;
     kctl_choose_elr(c, t, p, set, to);
     klist_free(&set);
     return to->leader >= 0 || p->state.epoch >= 0;

@@ -55,7 +55,7 @@ enum kcoord_event_type {
     KCOORD_FEATURES,    // their levels have changed
     KCOORD_SHARE_STATE, // errand, list: it has the results of that action
     // For transactions.
-    KCOORD_MARKED // mark: every partition has its marker, or was deleted
+    KCOORD_MARKED // mark, fresh_id: every partition has its marker, or was deleted
 };
 
 struct kcoord_event {
@@ -112,8 +112,10 @@ struct kaction {
             int64_t producer_id;
             int16_t producer_epoch;
             bool commit;
-            int8_t version; // of the transaction; from 2 on its end has raised the epoch
-            bool inherited; // the transaction began under another coordinator
+            int8_t version;     // of the transaction; from 2 on its end has raised the epoch
+            bool inherited;     // the transaction began under another coordinator
+            int64_t decided_ms; // this and the next are as in struct plog_txn
+            bool is_replay;
             int32_t coordinator_epoch;
             const struct transaction_log_value_topic *topics; // that get a marker
             int32_t topics_n;

@@ -9,6 +9,7 @@
 #include "broker/coordination/txn/ktxn.h"
 #include "broker/metadata/group_config.h"
 #include "broker/metadata/metadata.h"
+#include "broker/metadata/rules.h"
 #include "broker/outbound/changes/admin.h"
 #include "broker/replication/replica/manager.h"
 
@@ -79,10 +80,31 @@ static const struct kcoordinator_ops group_ops = {
 
 // ---- transactions -------------------------------------------------------------------------------
 
-static void *new_txn_core(const struct ksettings *set, uint64_t seed)
+// A new coordinator may not know a topic yet.
+static bool syncs_topic(const void *metadata, struct slice name)
 {
+    const struct ktopic *t = ktopics_get(&((const struct kmetadata *)metadata)->topics, name);
+    return !t || t->conf.flush_messages == 1;
+}
+
+static int32_t lossy_epoch(const void *metadata, struct slice name, int32_t partition)
+{
+    const struct kmetadata *meta = metadata;
+    const struct ktopic *t = ktopics_get(&meta->topics, name);
+    if (!krules_of(meta)->compares_logs) {
+        return KTXN_LOSS_UNKNOWN;
+    }
+    return t && partition >= 0 && partition < t->image->partitions_n
+               ? t->image->partitions[partition].lossy_epoch
+               : 0;
+}
+
+static void *new_txn_core(const struct kcoordinators *rt)
+{
+    const struct ksettings *set = rt->set;
     return ktxn_new(&(struct ktxn_settings){
-        .seed = seed,
+        .seed = rt->env->seed,
+        .view = {rt->meta, syncs_topic, lossy_epoch},
         .timeout_max_ms = (int32_t)set->txn_timeout_max_ms,
         .expiration_ms = set->txn_id_expiration_ms,
         .bytes_max = kbudget_share(set->memory_limit, KLIMIT_TRANSACTIONS_BYTES)});
@@ -94,7 +116,8 @@ static void step_txns(struct kcoordinator *c, struct kcoord_event *ev, struct kc
     if (ev->type == KCOORD_UNLOAD) {
         kmarker_sender_cancel(rt, ev->partition);
     }
-    ev->fresh_id = ev->type == KCOORD_REQUEST ? kproducer_ids_next(rt->admin) : -1;
+    bool may_take_id = ev->type == KCOORD_REQUEST || ev->type == KCOORD_MARKED;
+    ev->fresh_id = may_take_id ? kproducer_ids_next(rt->admin) : -1;
     ev->txn_level = rt->meta->features.levels[KFEATURE_TRANSACTION];
     ktxn_step(c->core, ev, out);
     if (out->took_id) {
@@ -163,9 +186,10 @@ static const struct kcoordinator_ops share_ops = {.topic = KSHARES_TOPIC,
 void kcoordinators_init(struct kcoordinators *rt)
 {
     kcoordinator_init(rt, &rt->groups, &group_ops, new_group_core(rt));
-    kcoordinator_init(rt, &rt->txns, &txn_ops, new_txn_core(rt->set, rt->env->seed));
+    kcoordinator_init(rt, &rt->txns, &txn_ops, new_txn_core(rt));
     kcoordinator_init(rt, &rt->shares, &share_ops, new_share_core(rt));
     kshare_state_init(rt);
+    korphans_init(rt);
     TAILQ_INIT(&rt->marker_sender.all);
     TAILQ_INIT(&rt->marker_sender.due);
 }
@@ -173,6 +197,7 @@ void kcoordinators_init(struct kcoordinators *rt)
 void kcoordinators_fini(struct kcoordinators *rt)
 {
     must(TAILQ_EMPTY(&rt->marker_sender.all));
+    must(!rt->orphans.search);
     kcoordinator_fini(&rt->groups);
     kcoordinator_fini(&rt->txns);
     kcoordinator_fini(&rt->shares);
@@ -206,6 +231,10 @@ static void tell_topic(struct kcoordinator *c, enum kcoord_event_type type, cons
 void kcoordinators_on_metadata(struct kcoordinators *rt, const struct kmetadata_delta *d)
 {
     tell_shares(rt, d);
+    const struct ktopic *t = d->topic ? d->topic : d->partitions.topic;
+    if (t && slice_eq_str(t->image->name, KTXNS_TOPIC)) {
+        korphans_on_coordinators(rt);
+    }
     if (d->features) {
         kcoordinator_step(&rt->groups, (struct kcoord_event){.type = KCOORD_FEATURES});
     }
@@ -224,6 +253,7 @@ void kcoordinators_run(struct kcoordinators *rt)
     kcoordinator_run(&rt->txns); // a write that has failed can lead to markers
     kmarker_sender_run(rt);
     kcoordinator_run(&rt->txns); // and markers to a write
+    korphans_run(rt);
     kshare_state_run(rt);
     kcoordinator_run(&rt->shares);
 }

@@ -5,6 +5,7 @@
 
 #include "broker/base/timers.h"
 #include "broker/coordination/runtime/marker_sender.h"
+#include "broker/coordination/runtime/orphans.h"
 #include "broker/coordination/runtime/runtime.h"
 #include "broker/coordination/runtime/share_state.h"
 
@@ -24,6 +25,7 @@ struct kcoordinators {
     struct kshare_state_client share_state;
     LIST_HEAD(, kshare_errand) errands; // of share groups: see share_task.c
     struct kmarker_sender marker_sender;
+    struct korphans orphans;
     struct ktimer next_round; // ensures a call of kcoordinators_run() when work is left for it
     uint64_t verifications;   // the number of the latest verification
 };

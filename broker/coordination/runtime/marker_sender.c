@@ -8,6 +8,7 @@
 #include "broker/metadata/metadata.h"
 #include "broker/replication/replica/append.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/wire/batch.h"
 
 enum {
     RETRY_MS = 100,
@@ -80,8 +81,13 @@ void kmarker_sender_add(struct kcoordinators *rt, const struct kaction *a)
     struct kmarker_send *e = mem_zalloc(sizeof(*e));
     e->mark = a->mark.id;
     e->partition = a->mark.partition;
-    e->txn = (struct plog_txn){a->mark.producer_id, a->mark.producer_epoch,
-                               a->mark.coordinator_epoch, a->mark.commit, a->mark.version};
+    e->txn = (struct plog_txn){.producer_id = a->mark.producer_id,
+                               .producer_epoch = a->mark.producer_epoch,
+                               .coordinator_epoch = a->mark.coordinator_epoch,
+                               .commit = a->mark.commit,
+                               .version = a->mark.version,
+                               .decided_ms = a->mark.decided_ms,
+                               .is_replay = a->mark.is_replay};
     int32_t all = 0;
     for (int32_t i = 0; i < a->mark.topics_n; i++) {
         all += a->mark.topics[i].partition_ids_n;
@@ -223,7 +229,9 @@ static const void *make_request(struct arena *mem, struct kpeers_call *const *ca
                                                       .topics = t,
                                                       .topics_n = s->n,
                                                       .coordinator_epoch = txn->coordinator_epoch,
-                                                      .transaction_version = txn->version};
+                                                      .transaction_version = txn->version,
+                                                      .decided_ms = txn->decided_ms,
+                                                      .is_replay = txn->is_replay};
     }
     return q;
 }
@@ -277,7 +285,9 @@ static void run(struct kmarker_send *e)
     // This broker may have missed an epoch in which another coordinator has written markers.
     const struct kreplica *own =
         kreplica_find(rt->replicas, SLICE_LIT(KTXNS_TOPIC), e->partition, -1, &error);
-    e->txn.coordinator_epoch = own ? own->core.epoch : e->txn.coordinator_epoch;
+    if (own && e->txn.producer_id != KBATCH_SYNC_PRODUCER) { // all coordinators share that id
+        e->txn.coordinator_epoch = own->core.epoch;
+    }
     for (int32_t i = 0; i < e->targets_n; i++) {
         e->targets[i].is_sent = false;
     }

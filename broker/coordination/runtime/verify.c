@@ -42,7 +42,8 @@ static bool guard_part(struct kcoordinators *rt, const struct kverification *q,
     struct ktxn_guard *x = ktxn_guards_find(&p->txn_guards, q->producer_id);
     if (!x || x->epoch != q->epoch) {
         x = x ? x : ktxn_guards_insert(&p->txn_guards, q->producer_id);
-        *x = (struct ktxn_guard){q->producer_id, q->epoch, false, rt->verifications};
+        *x = (struct ktxn_guard){
+            .producer_id = q->producer_id, .epoch = q->epoch, .verification = rt->verifications};
     }
     part->number = x->verification;
     return true;
@@ -94,6 +95,7 @@ static void finish_part(struct kcoordinators *rt, const struct kverification *q,
         p ? error_of(q, same || error ? error : KERR_CONCURRENT_TRANSACTIONS) : lookup_error;
     if (same && !error) {
         x->is_verified = true;
+        x->is_durable |= part->is_durable;
     } else if (same && !x->is_verified) {
         ktxn_guards_forget(&p->txn_guards, q->producer_id);
     }
@@ -109,6 +111,7 @@ static void take_results(struct kverification *q,
             struct kverification_part *part = kverification_find(q, t->name, p->partition_index);
             if (part) {
                 part->error = p->partition_error_code;
+                part->is_durable = a->is_durable;
             }
         }
     }

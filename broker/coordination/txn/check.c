@@ -17,9 +17,11 @@ static void check(const struct ktxn_coord *c, const struct ktxn_part *part, cons
     if (kframe_state(&c->frame, part->index) != KFRAME_LOADED) {
         return;
     }
-    must((x->write != NULL) + (x->mark_id != 0) + (x->timer.place != 0) == 1);
+    bool marks = x->mark_id && !x->ending;
+    must((x->write != NULL) + marks + (x->timer.place != 0) == 1);
+    must(!x->ending || (x->mark_id && x->timer.place && x->meta.state == KTXN_ONGOING));
     must(!x->write || x->write->txn == x);
-    must(!x->mark_id || ktxn_is_ending(x));
+    must(!marks || ktxn_is_ending(x));
     must(x->meta.epoch >= 0 || x->write);
     must(x->meta.state != KTXN_DEAD);
     must(x->meta.next_producer < 0 || ktxn_is_ending(x));

@@ -89,6 +89,7 @@ static void on_written(struct ktxn_coord *c, uint64_t id, int16_t error)
         if (!error) {
             struct slice old = x->meta.record;
             c->ended[x->meta.version != 0] += ktxn_is_ending(x); // its next record completes it
+            x->is_inherited &= w->next.producer == x->meta.producer;
             x->meta = w->next;
             w->next.record = old;
         }
@@ -170,7 +171,7 @@ static void handle(struct ktxn_coord *c, const struct kcoord_event *ev)
 void ktxn_step(struct ktxn_coord *c, const struct kcoord_event *ev, struct kcoord_out *out)
 {
     kframe_begin_step(&c->frame, ev->now, ev->wall);
-    c->fresh_id = ev->type == KCOORD_REQUEST ? ev->fresh_id : -1;
+    c->fresh_id = ev->type == KCOORD_REQUEST || ev->type == KCOORD_MARKED ? ev->fresh_id : -1;
     c->took_id = false;
     c->level = ev->txn_level;
     handle(c, ev);
@@ -182,6 +183,11 @@ void ktxn_free(struct ktxn_coord **cp)
 {
     struct ktxn_coord *c = *cp;
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
+        struct ktxn *x;
+        TAILQ_FOREACH (x, &c->parts[i].txns, link) {
+            mem_free(x->ending);
+            x->ending = NULL;
+        }
         ktxn_unload(c, i);
     }
     knames_fini(&c->txns);

@@ -6,6 +6,7 @@
 //   requests.c      InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn
 //   end.c           EndTxn
 //   transaction.c   a transaction's records, markers, timeout and expiry
+//   durable.c       what is synced, and what is not trusted after a crash
 //   describe.c      DescribeTransactions, ListTransactions
 //   partitions.c    sets of partitions
 //   load.c          records of a partition -> transactions
@@ -43,6 +44,8 @@ enum ktxn_state { // with the values of the records
     KTXN_DEAD // expired: its record is a tombstone
 };
 
+enum { KTXN_OFFSETS_SYNCED = -1 };
+
 struct ktxn_metadata {
     enum ktxn_state state;
     int64_t producer, last_producer; // the current id, and that of the state before; or -1
@@ -52,6 +55,10 @@ struct ktxn_metadata {
     int32_t timeout_ms;
     int64_t started_ms; // of the last transaction; -1 if this producer has had none
     int64_t updated_ms;
+    bool is_durable; // the replicas sync its record
+    // The sum of the lossy epochs of its partitions of __consumer_offsets, each when it was added.
+    // KTXN_OFFSETS_SYNCED: all were added to a durable transaction.
+    int64_t offsets_losses;
     struct slice record; // owned: the encoded value, which lists the partitions
 };
 
@@ -77,12 +84,16 @@ struct ktxn {
     struct ktxn_write *write; // in flight, or NULL
     struct kname mark;        // in ktxn_coord.marks, while markers are being written
     uint64_t mark_id;         // 0 if no markers are being written
+    struct kwaiter *ending;   // an EndTxn for which those markers sync the offsets, or NULL
+    bool is_inherited;        // it has its producer id from a load
+    int32_t loaded_epoch;     // the leader epoch of the record that was loaded
     struct ktimer timer;
 };
 
 struct ktxn_part {
     int32_t index, epoch;
     int16_t write_error; // of its last write
+    struct mono loaded_at;
     TAILQ_HEAD(, ktxn) txns;
 };
 
@@ -142,8 +153,29 @@ struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x,
 void ktxn_advance(struct ktxn_coord *c, struct ktxn *x, bool failed);
 void ktxn_on_timer(struct ktxn_coord *c, struct ktxn *x);
 void ktxn_on_marked(struct ktxn_coord *c, uint64_t mark);
+// Requests markers in these partitions. The caller sets what they say.
+struct kaction *ktxn_begin_mark(struct ktxn_coord *c, struct ktxn *x,
+                                const struct ktxn_partitions *s);
 // Aborts a transaction on the coordinator's behalf, and fences its producer with a higher epoch.
 struct ktxn_write *ktxn_abort(struct ktxn_coord *c, struct ktxn *x);
+
+// ---- durable.c
+
+// Whether the replicas are to sync the next record, which has this state and these partitions.
+bool ktxn_is_durable(const struct ktxn_coord *c, const struct ktxn *x, enum ktxn_state state,
+                     const struct ktxn_partitions *s);
+// Returns offsets_losses for the next record, which has these partitions.
+int64_t ktxn_note_offsets(const struct ktxn_coord *c, const struct ktxn *x,
+                          const struct ktxn_partitions *all);
+// Returns whether the EndTxn waits until the offsets are synced. ktxn_continue_end() follows.
+bool ktxn_sync_offsets(struct ktxn_coord *c, struct ktxn *x, struct kwaiter *t);
+bool ktxn_may_lack_offsets(const struct ktxn_coord *c, const struct ktxn *x); // and is durable
+// Whether the log may have lost epochs, so that a producer id from a load gets no further ones.
+bool ktxn_replaces_producer_ids(const struct ktxn_coord *c, const struct ktxn *x);
+// Whether the log may have lost transactions that followed the one that is ending.
+bool ktxn_may_be_replay(const struct ktxn_coord *c, const struct ktxn *x);
+// Whether a transaction of version 1 must not begin yet, because one may be open in its epoch.
+bool ktxn_awaits_aborts(const struct ktxn_coord *c, const struct ktxn *x);
 
 // ---- requests.c, end.c, describe.c
 
@@ -160,6 +192,7 @@ void ktxn_continue_additions(struct ktxn_coord *c, struct ktxn *x, struct ktxn_a
                              int16_t error);
 void ktxn_on_add_offsets(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_on_end(struct ktxn_coord *c, const struct kcoord_request *r);
+void ktxn_continue_end(struct ktxn_coord *c, struct kwaiter *t); // its offsets are synced
 void ktxn_on_describe(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r);
 

@@ -7,23 +7,28 @@
 #include "base/regex.h"
 #include "broker/coordination/txn/coord.h"
 
+static struct describe_transactions_response_topic *topics_of(struct ktxn_coord *c,
+                                                              const struct ktxn *x, int32_t *n)
+{
+    const struct transaction_log_value_topic *from = ktxn_partitions_by_topic(c, &x->partitions, n);
+    struct describe_transactions_response_topic *to =
+        kframe_make(&c->frame, &kmsg_describe_transactions_response_topic, *n);
+    for (int32_t i = 0; i < *n; i++) {
+        to[i] = (struct describe_transactions_response_topic){from[i].topic, from[i].partition_ids,
+                                                              from[i].partition_ids_n};
+    }
+    return to;
+}
+
 static void describe(struct ktxn_coord *c, const struct ktxn *x,
                      struct describe_transactions_response_state *to)
 {
-    int32_t n;
-    const struct transaction_log_value_topic *topics =
-        ktxn_partitions_by_topic(c, &x->partitions, &n);
     to->transaction_state = slice_str(ktxn_state_name(x->meta.state));
     to->transaction_timeout_ms = x->meta.timeout_ms;
     to->transaction_start_time_ms = x->meta.started_ms;
     to->producer_id = x->meta.producer;
     to->producer_epoch = x->meta.epoch;
-    to->topics = kframe_make(&c->frame, &kmsg_describe_transactions_response_topic, n);
-    to->topics_n = n;
-    for (int32_t i = 0; i < n; i++) {
-        to->topics[i] = (struct describe_transactions_response_topic){
-            topics[i].topic, topics[i].partition_ids, topics[i].partition_ids_n};
-    }
+    to->topics = topics_of(c, x, &to->topics_n);
 }
 
 void ktxn_on_describe(struct ktxn_coord *c, const struct kcoord_request *r)
@@ -128,11 +133,37 @@ static bool matches(const struct ktxn_coord *c, const struct ktxn *x, struct fil
            (!f->pattern || fits_pattern(f, x->id.name));
 }
 
+static void list(struct ktxn_coord *c, const struct list_transactions_request *q,
+                 const struct ktxn *x, struct list_transactions_response_state *to)
+{
+    to->transactional_id = x->id.name;
+    to->producer_id = x->meta.producer;
+    to->transaction_state = slice_str(ktxn_state_name(x->meta.state));
+    if (q->is_of_broker) {
+        to->producer_epoch = x->meta.epoch;
+        to->topics = topics_of(c, x, &to->topics_n);
+    }
+}
+
+// The record of an id that is not served may have an open transaction.
+static void list_partitions(struct ktxn_coord *c, struct list_transactions_response *a)
+{
+    a->partitions =
+        kframe_make(&c->frame, &kmsg_list_transactions_response_partition, c->frame.parts_n);
+    for (int32_t i = 0; i < c->frame.parts_n; i++) {
+        if (kframe_state(&c->frame, i) == KFRAME_LOADED && !c->frame.parts[i].refused_n) {
+            a->partitions[a->partitions_n++] =
+                (struct list_transactions_response_partition){i, c->parts[i].epoch};
+        }
+    }
+}
+
 void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r)
 {
+    const struct list_transactions_request *q = r->msg;
     struct list_transactions_response *a =
         kframe_make(&c->frame, &kmsg_list_transactions_response, 1);
-    struct filter filter = filter_of(c, r->msg, a);
+    struct filter filter = filter_of(c, q, a);
     a->transaction_states =
         kframe_make(&c->frame, &kmsg_list_transactions_response_state, (int32_t)c->txns.n);
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
@@ -142,9 +173,7 @@ void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r)
         const struct ktxn *x;
         TAILQ_FOREACH (x, &c->parts[i].txns, link) {
             if (kframe_state(&c->frame, i) == KFRAME_LOADED && matches(c, x, &filter)) {
-                a->transaction_states[a->transaction_states_n++] =
-                    (struct list_transactions_response_state){
-                        x->id.name, x->meta.producer, slice_str(ktxn_state_name(x->meta.state))};
+                list(c, q, x, &a->transaction_states[a->transaction_states_n++]);
             }
         }
     }
@@ -155,6 +184,8 @@ void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r)
     }
     if (a->error_code) {
         a->transaction_states_n = a->unknown_state_filters_n = 0;
+    } else if (q->is_of_broker) {
+        list_partitions(c, a);
     }
     kframe_respond(&c->frame, r, a);
 }

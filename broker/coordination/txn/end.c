@@ -4,7 +4,7 @@
 // part of the next one (KIP-890). Kafka: TransactionCoordinator.endTransaction
 #include "broker/coordination/txn/coord.h"
 
-enum { VERSION_NEW_EPOCH = 5 };
+enum { VERSION_ABORTABLE = 4, VERSION_NEW_EPOCH = 5 };
 enum { REFUSED = -1 }; // as a waiter's producer_id
 
 static enum ktxn_state prepared(const struct end_txn_request *q)
@@ -152,11 +152,44 @@ static void respond(struct kframe *f, const struct kwaiter *t)
     kframe_respond(f, t->request, a);
 }
 
+// Returns the id if the request is going to decide its transaction, or else NULL.
+static struct ktxn *find_open(const struct ktxn_coord *c, const struct end_txn_request *q)
+{
+    struct ktxn *x;
+    int16_t error =
+        ktxn_find_producer(c, q->transactional_id, q->producer_id, q->producer_epoch, &x);
+    return !error && !x->write && x->meta.state == KTXN_ONGOING ? x : NULL;
+}
+
+void ktxn_continue_end(struct ktxn_coord *c, struct kwaiter *t)
+{
+    const struct kcoord_request *r = t->request;
+    const struct end_txn_request *q = r->msg;
+    const struct ktxn *x = find_open(c, q);
+    struct ktxn_write *w = NULL;
+    if (x && q->committed && ktxn_may_lack_offsets(c, x)) {
+        kframe_log(&c->frame, LOG_WARN,
+                   "transaction %.*s has to abort, because a crash may have taken its offsets",
+                   SLICE_ARG(x->id.name));
+        // After either error a producer aborts, and goes on.
+        t->errors[0] =
+            r->version >= VERSION_ABORTABLE ? KERR_TRANSACTION_ABORTABLE : KERR_UNKNOWN_PRODUCER_ID;
+    } else if (r->version >= VERSION_NEW_EPOCH) {
+        t->errors[0] = end_with_new_epoch(c, t, &w);
+    } else {
+        t->errors[0] = end_in_epoch(c, q, &w);
+    }
+    ktxn_finish(c, t, w);
+}
+
 void ktxn_on_end(struct ktxn_coord *c, const struct kcoord_request *r)
 {
     struct kwaiter *t = kwaiter_new(r, 1, respond);
-    struct ktxn_write *w = NULL;
-    t->errors[0] = r->version >= VERSION_NEW_EPOCH ? end_with_new_epoch(c, t, &w)
-                                                   : end_in_epoch(c, r->msg, &w);
-    ktxn_finish(c, t, w);
+    struct ktxn *x = find_open(c, r->msg);
+    if (x && x->ending) {
+        t->errors[0] = KERR_CONCURRENT_TRANSACTIONS;
+        ktxn_finish(c, t, NULL);
+    } else if (!x || !ktxn_sync_offsets(c, x, t)) {
+        ktxn_continue_end(c, t);
+    }
 }

@@ -31,7 +31,19 @@
 #include "broker/coordination/frame/step.h"
 #include "broker/limits.h"
 
+enum { KTXN_LOSS_UNKNOWN = -1 };
+
+// What the coordinator looks up in the metadata. Without the functions, it finds false and 0.
+struct ktxn_view {
+    const void *of;
+    bool (*syncs)(const void *of, struct slice topic); // it has flush.messages=1
+    // The latest leader epoch of a partition that may have begun with a loss of records. 0: there
+    // is none. KTXN_LOSS_UNKNOWN: the controller does not tell.
+    int32_t (*lossy_epoch)(const void *of, struct slice topic, int32_t partition);
+};
+
 struct ktxn_settings {
+    struct ktxn_view view;
     uint64_t seed;          // random: for tables
     int32_t timeout_max_ms; // transaction.max.timeout.ms
     int64_t expiration_ms;  // transactional.id.expiration.ms

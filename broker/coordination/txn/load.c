@@ -42,6 +42,9 @@ bool ktxn_load_take(void *coord, int32_t partition, const struct kbatch *b, cons
     if (r->value.p) {
         x = x ? x : ktxn_add(c, k.transactional_id);
         ktext_set(&x->meta.record, r->value);
+        x->meta.is_durable = b->producer_id == KBATCH_SYNC_PRODUCER;
+        x->is_inherited = true;
+        x->loaded_epoch = b->leader_epoch;
     } else if (x) {
         ktxn_drop(c, x);
     }
@@ -62,6 +65,7 @@ static bool restore(struct ktxn_coord *c, struct ktxn *x)
     x->meta.version = v.client_transaction_version >= KTXN_VERSION_2 ? KTXN_VERSION_2 : 0;
     x->meta.last_producer = v.previous_producer_id;
     x->meta.next_producer = x->meta.version && ktxn_is_ending(x) ? v.next_producer_id : -1;
+    x->meta.offsets_losses = v.offsets_losses;
     x->meta.timeout_ms = v.transaction_timeout_ms;
     x->meta.started_ms = v.transaction_start_timestamp_ms;
     x->meta.updated_ms = v.transaction_last_update_timestamp_ms;
@@ -111,6 +115,7 @@ void ktxn_load_end(struct ktxn_coord *c, int32_t partition, int16_t error)
         drop_txns(c, part); // a transaction that was left out would never end
         return;
     }
+    part->loaded_at = c->frame.now;
     TAILQ_FOREACH (x, &part->txns, link) {
         ktxn_advance(c, x, false);
     }

@@ -41,6 +41,13 @@ int16_t ktxn_error_for(const struct kcoord_request *r, int16_t error)
     return error == KERR_PRODUCER_FENCED && r->version < from ? KERR_INVALID_PRODUCER_EPOCH : error;
 }
 
+// A response to a write precedes the change of the state.
+static bool is_durable(const struct ktxn_coord *c, struct slice id)
+{
+    const struct ktxn *x = ktxn_find(c, id);
+    return x && (x->write ? x->write->next.is_durable : x->meta.is_durable);
+}
+
 static void respond_add_partitions(struct kframe *f, const struct kwaiter *t)
 {
     int32_t n;
@@ -53,6 +60,7 @@ static void respond_add_partitions(struct kframe *f, const struct kwaiter *t)
     for (int32_t i = 0; i < n; i++) {
         struct add_partitions_to_txn_response_transaction *to = &a->results_by_transaction[i];
         to->transactional_id = q[i].transactional_id;
+        to->is_durable = is_durable((struct ktxn_coord *)f, q[i].transactional_id);
         to->topic_results_n = q[i].topics_n;
         to->topic_results =
             kframe_make(f, &kmsg_add_partitions_to_txn_response_topic, q[i].topics_n);
@@ -120,10 +128,12 @@ static bool is_replaced(const struct ktxn_metadata *meta, const struct init_prod
 {
     return q->producer_id != -1 && meta->epoch != -1 && q->producer_id != meta->producer &&
            q->producer_id != meta->next_producer &&
-           (q->producer_id != meta->last_producer || !ktxn_is_last_epoch(q->producer_epoch));
+           (q->producer_id != meta->last_producer ||
+            (!ktxn_is_last_epoch(q->producer_epoch) && q->producer_epoch != meta->last_epoch));
 }
 
-// Assigns the next epoch, or a new producer id if the epochs are used up.
+// Assigns the next epoch, or a new producer id if the epochs are used up. After a loss of the log's
+// end, the next epoch may have been used, and the producer may have a later one than the log.
 static int16_t renew(struct ktxn_coord *c, const struct init_producer_id_request *q,
                      const struct ktxn *x, struct ktxn_metadata *next)
 {
@@ -132,17 +142,20 @@ static int16_t renew(struct ktxn_coord *c, const struct init_producer_id_request
     *next = ktxn_next(c, x, KTXN_EMPTY);
     next->timeout_ms = q->transaction_timeout_ms;
     next->started_ms = -1;
-    if (is_recovery && meta->epoch != -1 && q->producer_epoch != meta->epoch) {
+    bool lacks_epochs = x->is_inherited && ktxn_replaces_producer_ids(c, x);
+    bool is_ahead =
+        lacks_epochs && q->producer_id == meta->producer && q->producer_epoch > meta->epoch;
+    if (is_recovery && meta->epoch != -1 && q->producer_epoch != meta->epoch && !is_ahead) {
         if (q->producer_epoch != meta->last_epoch) {
             return KERR_PRODUCER_FENCED;
         }
-        if (meta->epoch < INT16_MAX) { // the producer has missed its new epoch, and gets it again
+        if (meta->epoch < INT16_MAX && !lacks_epochs) { // it has missed its new epoch
             next->last_producer = meta->last_producer;
             return KERR_NONE;
         }
     }
     next->last_epoch = !is_recovery || meta->epoch == -1 ? -1 : q->producer_epoch;
-    if (ktxn_is_last_epoch(meta->epoch)) {
+    if (ktxn_is_last_epoch(meta->epoch) || lacks_epochs) {
         next->epoch = 0;
         return ktxn_take_id(c, &next->producer) ? KERR_NONE : KERR_COORDINATOR_LOAD_IN_PROGRESS;
     }
@@ -217,6 +230,9 @@ int16_t ktxn_find_producer(const struct ktxn_coord *c, struct slice id, int64_t 
     if (*x && producer >= 0 && (*x)->meta.next_producer == producer) {
         return KERR_CONCURRENT_TRANSACTIONS; // the id counts when the markers are written
     }
+    if (*x && (*x)->meta.producer != producer && ktxn_replaces_producer_ids(c, *x)) {
+        return KERR_PRODUCER_FENCED;
+    }
     return error                                    ? error
            : !*x || (*x)->meta.producer != producer ? KERR_INVALID_PRODUCER_ID_MAPPING
            : (*x)->meta.epoch != epoch              ? KERR_PRODUCER_FENCED
@@ -232,6 +248,9 @@ static int16_t add(struct ktxn_coord *c, struct ktxn *x, struct ktxn_partitions 
     if (x->meta.state == KTXN_ONGOING && !partitions.n) {
         return KERR_NONE;
     }
+    if (!version && ktxn_awaits_aborts(c, x)) {
+        return KERR_CONCURRENT_TRANSACTIONS;
+    }
     // Known producers get some headroom while new ids are refused.
     if (c->bytes > c->set.bytes_max + c->set.bytes_max / 4) {
         return refuse_for_memory(c, "a further partition of a transaction");
@@ -243,6 +262,7 @@ static int16_t add(struct ktxn_coord *c, struct ktxn *x, struct ktxn_partitions 
     ktxn_partitions_sort(&all);
     struct ktxn_metadata next = ktxn_next(c, x, KTXN_ONGOING);
     next.version = version;
+    next.offsets_losses = ktxn_note_offsets(c, x, &all);
     next.started_ms = x->meta.state == KTXN_ONGOING ? x->meta.started_ms : c->frame.wall.ms;
     x->began_here |= x->meta.state != KTXN_ONGOING;
     *w = ktxn_store(c, x, &next, all);

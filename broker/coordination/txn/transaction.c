@@ -9,6 +9,7 @@
 
 enum { RETRY_MS = 500, RETRY_MAX_MS = 60000 }; // after a write that failed
 enum { KEY_VERSION = 0 };
+enum { AHEAD_MAX_MS = 24 * 3600 * 1000 }; // of a record's time; beyond it a clock was wrong
 
 const char *ktxn_state_name(enum ktxn_state s)
 {
@@ -81,9 +82,20 @@ static void end_mark(struct ktxn_coord *c, struct ktxn *x)
     }
 }
 
-void ktxn_drop(struct ktxn_coord *c, struct ktxn *x)
+// An EndTxn that waits for its offsets is answered, and its producer retries.
+static void give_up_mark(struct ktxn_coord *c, struct ktxn *x, int16_t error)
 {
     end_mark(c, x);
+    if (x->ending) {
+        x->ending->errors[0] = error;
+        kwaiter_end_if_done(&c->frame, x->ending);
+        x->ending = NULL;
+    }
+}
+
+void ktxn_drop(struct ktxn_coord *c, struct ktxn *x)
+{
+    give_up_mark(c, x, KERR_NOT_COORDINATOR);
     if (x->write) {
         x->write->txn = NULL;
     }
@@ -106,7 +118,11 @@ struct ktxn_metadata ktxn_next(const struct ktxn_coord *c, const struct ktxn *x,
     next.state = state;
     next.last_producer = x->meta.producer;
     next.next_producer = -1;
-    next.updated_ms = c->frame.wall.ms;
+    // Each decision is later than the last one: see plog_txn.decided_ms.
+    int64_t now_ms = c->frame.wall.ms, last_ms = x->meta.updated_ms;
+    bool decides = x->meta.state == KTXN_ONGOING && state != KTXN_ONGOING;
+    bool is_ahead = last_ms >= now_ms && last_ms < now_ms + AHEAD_MAX_MS;
+    next.updated_ms = is_ahead ? last_ms + decides : now_ms;
     return next;
 }
 
@@ -132,6 +148,7 @@ static struct slice encode(struct ktxn_coord *c, const struct ktxn_metadata *met
                                       .client_transaction_version = meta->version,
                                       .next_producer_epoch = -1};
     if (meta->state != KTXN_EMPTY) { // else null, as Kafka has it
+        v.offsets_losses = meta->state == KTXN_ONGOING ? meta->offsets_losses : 0;
         v.transaction_partitions =
             ktxn_partitions_by_topic(c, partitions, &v.transaction_partitions_n);
     }
@@ -148,9 +165,11 @@ struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x,
                               const struct ktxn_metadata *next, struct ktxn_partitions partitions)
 {
     must(!x->write);
+    give_up_mark(c, x, KERR_CONCURRENT_TRANSACTIONS);
     struct ktxn_write *w = mem_zalloc(sizeof(*w));
     w->txn = x;
     w->next = *next;
+    w->next.is_durable = ktxn_is_durable(c, x, next->state, &partitions);
     w->next.record = next->state == KTXN_DEAD ? SLICE_NULL : encode(c, next, &partitions);
     x->write = w;
     ktimers_clear(&c->frame.timers, &x->timer); // the end of the write sets the next one
@@ -160,6 +179,9 @@ struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x,
     kframe_encode(&key, &kmsg_transaction_log_key, KEY_VERSION, &k);
     struct kbatch_builder m;
     kbatch_begin(&m, kframe_begin_write(&c->frame, &w->base, x->part->index), 0, c->frame.wall.ms);
+    if (w->next.is_durable) {
+        kbatch_set_producer(&m, KBATCH_SYNC_PRODUCER, 0, -1);
+    }
     kbatch_put(&m, buf_slice(&key), w->next.record, c->frame.wall.ms);
     kbatch_end(&m);
     buf_fini(&key);
@@ -190,37 +212,50 @@ static void complete(struct ktxn_coord *c, struct ktxn *x)
     ktxn_store(c, x, &next, (struct ktxn_partitions){0});
 }
 
+struct kaction *ktxn_begin_mark(struct ktxn_coord *c, struct ktxn *x,
+                                const struct ktxn_partitions *s)
+{
+    must(!x->mark_id);
+    x->mark_id = ++c->frame.last_id;
+    x->mark.name = slice_of(&x->mark_id, sizeof(x->mark_id));
+    knames_put(&c->marks, &x->mark);
+    struct kaction *a = kframe_act(&c->frame, KACTION_MARK);
+    a->mark.id = x->mark_id;
+    a->mark.partition = x->part->index;
+    a->mark.inherited = !x->began_here;
+    a->mark.topics = ktxn_partitions_by_topic(c, s, &a->mark.topics_n);
+    return a;
+}
+
 static void mark(struct ktxn_coord *c, struct ktxn *x)
 {
     if (!x->partitions.n) {
         complete(c, x);
         return;
     }
-    x->mark_id = ++c->frame.last_id;
-    x->mark.name = slice_of(&x->mark_id, sizeof(x->mark_id));
-    knames_put(&c->marks, &x->mark);
-    int32_t n;
-    const struct transaction_log_value_topic *topics =
-        ktxn_partitions_by_topic(c, &x->partitions, &n);
-    struct kaction *a = kframe_act(&c->frame, KACTION_MARK);
-    a->mark.id = x->mark_id;
-    a->mark.partition = x->part->index;
+    struct kaction *a = ktxn_begin_mark(c, x, &x->partitions);
     a->mark.producer_id = x->meta.producer;
     a->mark.producer_epoch = x->meta.epoch;
     a->mark.commit = x->meta.state == KTXN_PREPARE_COMMIT;
     a->mark.version = x->meta.version;
-    a->mark.inherited = !x->began_here;
     a->mark.coordinator_epoch = x->part->epoch;
-    a->mark.topics = topics;
-    a->mark.topics_n = n;
+    a->mark.decided_ms = x->meta.updated_ms;
+    a->mark.is_replay = ktxn_may_be_replay(c, x);
 }
 
 void ktxn_on_marked(struct ktxn_coord *c, uint64_t id)
 {
     struct kname *found = knames_get(&c->marks, slice_of(&id, sizeof(id)));
-    if (found) { // else the partition was unloaded meanwhile
-        struct ktxn *x = (struct ktxn *)(void *)((uint8_t *)found - offsetof(struct ktxn, mark));
-        end_mark(c, x);
+    if (!found) { // it was given up
+        return;
+    }
+    struct ktxn *x = (struct ktxn *)(void *)((uint8_t *)found - offsetof(struct ktxn, mark));
+    struct kwaiter *ending = x->ending;
+    end_mark(c, x);
+    x->ending = NULL;
+    if (ending) {
+        ktxn_continue_end(c, ending);
+    } else {
         complete(c, x);
     }
 }

@@ -62,7 +62,15 @@ void kserve_add_offsets_to_txn(struct khandlers *h, struct krequest *r)
 
 void kfilter_list_transactions(struct krequest *r, void *response)
 {
+    const struct list_transactions_request *q = r->msg;
     struct list_transactions_response *out = response;
+    if (q->is_of_broker) { // a list with omissions would make it abort transactions
+        if (!krequest_may_cluster(r, KACL_CLUSTER_ACTION)) {
+            out->error_code = KERR_CLUSTER_AUTHORIZATION_FAILED;
+            out->transaction_states_n = out->partitions_n = 0;
+        }
+        return;
+    }
     int32_t kept = 0;
     for (int32_t i = 0; i < out->transaction_states_n; i++) {
         if (krequest_may(r, KACL_TRANSACTIONAL_ID, out->transaction_states[i].transactional_id,

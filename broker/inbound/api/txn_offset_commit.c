@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // TxnOffsetCommit: an OffsetCommit in a transaction. The transaction coordinator first verifies
-// that the group's partition belongs to the transaction, or from version 5 on adds it.
+// that the group's partition belongs to the transaction, or from version 5 on adds it. If the
+// transaction is durable, the response waits until the replicas have synced the offsets.
 #include "broker/coordination/runtime/coordinators.h"
 #include "broker/coordination/runtime/verify.h"
 #include "broker/inbound/api/groups.h"
+#include "broker/replication/replica/append.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/replication/replica/replica.h"
+#include "broker/wire/batch.h"
 
 enum {
     VERSION_OFFSET_COMMIT = 9, // for the group's coordinator; the next one has topic ids
@@ -20,7 +23,10 @@ struct txn_commit {
     struct kverification verification; // first
     struct kverification_part part;
     struct krequest *request;
-    struct kcoordinator_call *call; // of an OffsetCommit
+    struct kcoordinator_call call; // of an OffsetCommit
+    bool is_durable;
+    struct kappend sync;
+    struct txn_offset_commit_response *response; // during the sync
 };
 
 static const struct offset_commit_request *as_offset_commit(struct krequest *r)
@@ -63,8 +69,9 @@ static int16_t error_for(int16_t version, int16_t error)
 }
 
 // Copies the coordinator's response. Without one, a partition gets its refusal, or else `error`.
-static void respond(struct krequest *r, const struct offset_commit_response *from,
-                    const int16_t *refused, int16_t error)
+static struct txn_offset_commit_response *make_response(struct krequest *r,
+                                                        const struct offset_commit_response *from,
+                                                        const int16_t *refused, int16_t error)
 {
     const struct txn_offset_commit_request *q = r->msg;
     struct txn_offset_commit_response *out = krequest_make(r, &kmsg_txn_offset_commit_response, 1);
@@ -85,12 +92,42 @@ static void respond(struct krequest *r, const struct offset_commit_response *fro
             p[k].error_code = error_for(r->head.version, e);
         }
     }
-    krequest_respond(r, out);
+    return out;
+}
+
+static void refuse(struct krequest *r, const int16_t *refused, int16_t error)
+{
+    krequest_respond(r, make_response(r, NULL, refused, error));
+}
+
+static void on_synced(struct kappend *sync)
+{
+    struct txn_commit *t = sync->owner;
+    if (sync->parts[0].error) { // the producer retries
+        refuse(t->request, t->call.request.refused, KERR_COORDINATOR_NOT_AVAILABLE);
+    } else {
+        krequest_respond(t->request, t->response);
+    }
 }
 
 static void on_committed(struct kcoordinator_call *call, const void *response)
 {
-    respond(call->owner, response, NULL, KERR_NONE);
+    struct krequest *r = call->owner;
+    struct txn_commit *t = (struct txn_commit *)((char *)call - offsetof(struct txn_commit, call));
+    t->response = make_response(r, response, NULL, KERR_NONE);
+    if (!t->is_durable) {
+        krequest_respond(r, t->response);
+        return;
+    }
+    kappend_init(r->handlers->replicas, &t->sync, &r->mem, 1);
+    t->sync.timeout_ms = KAPPEND_MARKERS_TIMEOUT_MS;
+    t->sync.done = on_synced;
+    t->sync.owner = t;
+    kappend_add_marker(&t->sync, SLICE_LIT(KGROUPS_TOPIC), t->part.partition,
+                       &(struct plog_txn){.producer_id = KBATCH_SYNC_PRODUCER});
+    if (!kappend_begin(&t->sync)) {
+        on_synced(&t->sync);
+    }
 }
 
 static int16_t error_of_verification(int16_t error)
@@ -109,9 +146,10 @@ static void on_verified(struct kverification *q)
 {
     struct txn_commit *t = (struct txn_commit *)q;
     if (t->part.error) {
-        respond(t->request, NULL, t->call->request.refused, error_of_verification(t->part.error));
+        refuse(t->request, t->call.request.refused, error_of_verification(t->part.error));
     } else {
-        kcoordinator_serve(&t->request->handlers->coordinators->groups, t->call);
+        t->is_durable = t->part.is_durable;
+        kcoordinator_serve(&t->request->handlers->coordinators->groups, &t->call);
     }
 }
 
@@ -130,21 +168,21 @@ void kserve_txn_offset_commit(struct khandlers *h, struct krequest *r)
     const struct offset_commit_request *commit = as_offset_commit(r);
     const int16_t *refused = koffset_commit_refusals(r, commit);
     if (has_nothing_to_commit(commit, refused)) { // such a request must not open a transaction
-        respond(r, NULL, refused, KERR_NONE);
+        refuse(r, refused, KERR_NONE);
         return;
     }
     struct txn_commit *t = arena_zalloc(&r->mem, sizeof(*t));
-    t->call = kcoordinator_call_of(r);
-    t->call->request = (struct kcoord_request){.key = KAPI_offset_commit,
-                                               .version = VERSION_OFFSET_COMMIT +
-                                                          (r->head.version >= VERSION_TOPIC_IDS),
-                                               .client_id = r->head.client,
-                                               .msg = commit,
-                                               .refused = refused,
-                                               .in_txn = true,
-                                               .producer_id = q->producer_id,
-                                               .producer_epoch = q->producer_epoch};
-    t->call->done = on_committed;
+    t->call.owner = r;
+    t->call.request = (struct kcoord_request){.key = KAPI_offset_commit,
+                                              .version = VERSION_OFFSET_COMMIT +
+                                                         (r->head.version >= VERSION_TOPIC_IDS),
+                                              .client_id = r->head.client,
+                                              .msg = commit,
+                                              .refused = refused,
+                                              .in_txn = true,
+                                              .producer_id = q->producer_id,
+                                              .producer_epoch = q->producer_epoch};
+    t->call.done = on_committed;
     t->request = r;
     int32_t partition = 0;
     const struct kcluster_broker *leader =
@@ -152,13 +190,14 @@ void kserve_txn_offset_commit(struct khandlers *h, struct krequest *r)
     int16_t error;
     const struct kreplica *p =
         leader ? kreplica_find(h->replicas, SLICE_LIT(KGROUPS_TOPIC), partition, -1, &error) : NULL;
+    t->part =
+        (struct kverification_part){.topic = SLICE_LIT(KGROUPS_TOPIC), .partition = partition};
     if (!p) {
-        respond(r, NULL, refused, leader ? KERR_NOT_COORDINATOR : KERR_COORDINATOR_NOT_AVAILABLE);
+        refuse(r, refused, leader ? KERR_NOT_COORDINATOR : KERR_COORDINATOR_NOT_AVAILABLE);
     } else if (ktxn_guards_allow(&p->txn_guards, q->producer_id, q->producer_epoch)) {
-        kcoordinator_serve(&h->coordinators->groups, t->call);
+        t->is_durable = ktxn_guards_find(&p->txn_guards, q->producer_id)->is_durable;
+        kcoordinator_serve(&h->coordinators->groups, &t->call);
     } else {
-        t->part =
-            (struct kverification_part){.topic = SLICE_LIT(KGROUPS_TOPIC), .partition = partition};
         t->verification = (struct kverification){.transactional_id = q->transactional_id,
                                                  .producer_id = q->producer_id,
                                                  .epoch = q->producer_epoch,

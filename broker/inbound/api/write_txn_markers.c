@@ -50,8 +50,13 @@ void kserve_write_txn_markers(struct khandlers *h, struct krequest *r)
     m->owner = r;
     for (int32_t i = 0; i < q->markers_n; i++) {
         const struct write_txn_markers_request_marker *x = &q->markers[i];
-        struct plog_txn txn = {x->producer_id, x->producer_epoch, x->coordinator_epoch,
-                               x->transaction_result, x->transaction_version};
+        struct plog_txn txn = {.producer_id = x->producer_id,
+                               .producer_epoch = x->producer_epoch,
+                               .coordinator_epoch = x->coordinator_epoch,
+                               .commit = x->transaction_result,
+                               .version = x->transaction_version,
+                               .decided_ms = x->decided_ms,
+                               .is_replay = x->is_replay};
         for (int32_t k = 0; k < x->topics_n; k++) {
             for (int32_t j = 0; j < x->topics[k].partition_indexes_n; j++) {
                 kappend_add_marker(m, x->topics[k].name, x->topics[k].partition_indexes[j], &txn);

@@ -17,6 +17,7 @@ enum kpeers_use {
     KPEERS_MARKERS,
     KPEERS_VERIFICATIONS,
     KPEERS_ADDITIONS, // of partitions to transactions; unlike verifications they wait for a write
+    KPEERS_ORPHANS,   // asks coordinators whether they know open transactions
     KPEERS_TO_BROKERS,
     KPEERS_TO_CONTROLLER,
     KPEERS_END_OFFSETS, // for the lag of groups

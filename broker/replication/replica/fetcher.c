@@ -165,9 +165,11 @@ struct kreplica *kfetcher_find(const struct kfetcher *f, const struct ktopic *t,
     return p && p->follow.state == state && p->follow.fetcher == f ? p : NULL;
 }
 
+// A coordinator's partition uses the journal while it has durable transactions.
 static bool syncs(const struct kreplica *p)
 {
-    return p->topic->conf.flush_messages != INT64_MAX;
+    return p->topic->conf.flush_messages != INT64_MAX ||
+           (p->listener && p->log.queue && p->log.queue->lap);
 }
 
 // In any other state the session has the partition's position, or gets it after the log's change.
@@ -184,7 +186,7 @@ void kfetcher_resume(struct kreplica *p)
 {
     if (p->follow.fetcher->syncs == syncs(p)) {
         kfetcher_set_state(p, KFOLLOW_DUE);
-    } else { // flush.messages has changed
+    } else { // it has begun or ceased to sync
         kfetcher_set_state(p, KFOLLOW_NONE);
         kfetchers_fetch(p);
     }

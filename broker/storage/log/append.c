@@ -122,6 +122,24 @@ static struct slice fitting(const struct plog *log, uint64_t before, struct slic
 
 // ---- writing
 
+static void note_sync_demand(struct plog *log, const struct kbatch *b)
+{
+    if (b->producer_id == KBATCH_SYNC_PRODUCER) {
+        log->sync_batches_end = kbatch_last_offset(b) + 1;
+        log->demands_sync = true;
+    } else if (b->attributes & KBATCH_CONTROL) {
+        const struct plog_producer *p = plog_producers_find(&log->producers, b->producer_id);
+        log->demands_sync |= p && p->txn_start >= 0 && p->txn_start < log->sync_batches_end;
+    }
+}
+
+bool plog_take_sync_demand(struct plog *log)
+{
+    bool demands = log->demands_sync;
+    log->demands_sync = false;
+    return demands;
+}
+
 // Updates the indexes, epochs, end offset and producer state for a batch that was written.
 static void note(struct plog *log, const struct kbatch *b, uint64_t at)
 {
@@ -131,6 +149,9 @@ static void note(struct plog *log, const struct kbatch *b, uint64_t at)
     }
     log->end = kbatch_last_offset(b) + 1;
     log->unsaved_bytes += b->bytes.n;
+    if (log->conf.internal) {
+        note_sync_demand(log, b);
+    }
     if (b->attributes & KBATCH_CONTROL) {
         plog_txn_end(log, b, false);
     } else {
@@ -375,15 +396,33 @@ static bool is_late(const struct plog_txn *t, const struct plog_producer *p)
             p->epoch < INT16_MAX);
 }
 
+// After a crash the open records may belong to another transaction than the commit: to an earlier
+// one whose marker is lost, or to a later one that the coordinator has lost.
+static bool would_adopt(const struct plog_txn *t, const struct plog_producer *p)
+{
+    bool keeps_epoch = t->decided_ms > 0 && !t->version; // Kafka may not tell the version
+    bool is_earlier = t->producer_epoch > p->epoch + !keeps_epoch;
+    bool is_later = t->is_replay && t->producer_epoch == p->epoch && t->decided_ms <= p->marked_ms;
+    return t->commit && p->txn_start >= 0 && (is_earlier || is_later);
+}
+
+static bool is_unchanged(const struct plog_producer *p, const struct plog_producer_info *was)
+{
+    return p && p->txn_start == was->txn_start && p->last_ms == was->last_ms &&
+           (p->sent_n ? p->sent[p->sent_n - 1].last_sequence : -1) == was->last_sequence;
+}
+
 // Kafka: ProducerAppendInfo.checkCoordinatorEpoch, EndTransactionMarker.
 static void end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epoch,
-                    struct wall now, int64_t base_ms, struct plog_appended *r)
+                    struct wall now, bool counts_from_0, struct plog_appended *r)
 {
     *r = PLOG_NOT_APPENDED;
     const struct plog_producer *p = plog_producers_find(&log->producers, t->producer_id);
     if (log->failed) {
         r->error = KERR_KAFKA_STORAGE_ERROR;
-    } else if (p && is_late(t, p)) {
+    } else if (t->only_if && !is_unchanged(p, t->only_if)) {
+        r->error = KERR_CONCURRENT_TRANSACTIONS;
+    } else if (p && (is_late(t, p) || would_adopt(t, p))) {
         r->error = KERR_INVALID_PRODUCER_EPOCH;
     } else if (p && t->coordinator_epoch < p->coordinator_epoch) {
         r->error = KERR_TRANSACTION_COORDINATOR_FENCED;
@@ -396,9 +435,10 @@ static void end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_e
     be32_put(value + 2, (uint32_t)t->coordinator_epoch);
     struct buf b = {0};
     struct kbatch_builder m;
-    kbatch_begin(&m, &b, KBATCH_CONTROL | KBATCH_TRANSACTIONAL, base_ms);
+    int64_t ms = t->decided_ms > 0 ? t->decided_ms : now.ms;
+    kbatch_begin(&m, &b, KBATCH_CONTROL | KBATCH_TRANSACTIONAL, counts_from_0 ? 0 : ms);
     kbatch_set_producer(&m, t->producer_id, t->producer_epoch, -1);
-    kbatch_put(&m, slice_of(key, sizeof(key)), slice_of(value, sizeof(value)), now.ms);
+    kbatch_put(&m, slice_of(key, sizeof(key)), slice_of(value, sizeof(value)), ms);
     kbatch_end(&m);
     kbatch_assign_offset(b.p, log->end, leader_epoch);
     r->base_offset = r->last_offset = log->end;
@@ -409,7 +449,7 @@ static void end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_e
 void plog_end_txn(struct plog *log, const struct plog_txn *t, int32_t leader_epoch, struct wall now,
                   struct plog_appended *r)
 {
-    end_txn(log, t, leader_epoch, now, now.ms, r);
+    end_txn(log, t, leader_epoch, now, false, r);
 }
 
 // These markers count their time from 0, which tells them from those of any coordinator.
@@ -424,7 +464,7 @@ int16_t plog_abort_open(struct plog *log, int32_t leader_epoch, struct wall now,
                              .coordinator_epoch =
                                  p->coordinator_epoch < 0 ? 0 : p->coordinator_epoch};
         if (p->txn_start >= 0) {
-            end_txn(log, &t, leader_epoch, now, 0, &out);
+            end_txn(log, &t, leader_epoch, now, true, &out);
             ++*count;
         }
     }

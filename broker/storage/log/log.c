@@ -266,6 +266,7 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
         }
         return e;
     }
+    log->sync_batches_end = log->end;
     plog_dir_on_open(log);
     plog_check(log);
     *out = log;

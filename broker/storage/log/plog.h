@@ -273,7 +273,18 @@ struct plog_txn {
     int32_t coordinator_epoch;
     bool commit;
     int8_t version; // of the transaction: 0 or KTXN_VERSION_2
+    // In version 1 all transactions of a producer have one epoch. The time of the decision rises
+    // with each of them, and is the marker's timestamp. 0: not known.
+    int64_t decided_ms;
+    bool is_replay; // the coordinator may have lost later transactions, which this must not end
+    // Optional. The marker is refused unless the producer's state is still this one.
+    const struct plog_producer_info *only_if;
 };
+
+// Whether batches were appended since the last call that count only when they are durable. In a
+// coordinator's topic these are the batches of KBATCH_SYNC_PRODUCER, and the marker of each
+// transaction that such a batch has found open. [memory]
+bool plog_take_sync_demand(struct plog *log);
 
 // Ends a producer's open transaction, as its coordinator has decided, by a marker behind the other
 // records. Errors: INVALID_PRODUCER_EPOCH, TRANSACTION_COORDINATOR_FENCED (this coordinator was

@@ -200,6 +200,11 @@ int16_t plog_producers_check(const struct plog_producers *p, const struct kbatch
     if (!e) {
         return KERR_NONE; // a new producer, or one whose records were all deleted: any sequence
     }
+    // A crash has taken the marker, and this transaction must not adopt the records before it.
+    if (e->txn_start >= 0 && b->producer_epoch > e->epoch &&
+        (b->attributes & KBATCH_TRANSACTIONAL)) {
+        return KERR_NOT_ENOUGH_REPLICAS; // the producer retries until they are aborted
+    }
     if (b->base_sequence < 0) {
         return KERR_NONE; // a coordinator's batch has no sequence
     }
@@ -287,6 +292,7 @@ int64_t plog_producers_end_txn(struct plog_producers *p, const struct kbatch *b,
     int64_t start = e->txn_start;
     set_epoch(e, b->producer_epoch);
     e->coordinator_epoch = m->coordinator_epoch;
+    e->marked_ms = b->max_timestamp;
     p->has_marker = true;
     touch(p, e, b->max_timestamp);
     e->txn_start = -1;

@@ -22,6 +22,7 @@ struct plog_producer {
     int64_t last_ms;   // greatest timestamp of its last batch, or its last marker's
     int64_t noted_ms;  // the broker's time when last_ms was set
     int64_t txn_start; // first offset of its open transaction; -1: none
+    int64_t marked_ms; // timestamp of its last marker; 0: not known, as after a snapshot
     int32_t coordinator_epoch;
     int16_t epoch;
     uint8_t sent_n;
@@ -59,8 +60,9 @@ void plog_producers_clear(struct plog_producers *p);
 struct plog_producer *plog_producers_find(const struct plog_producers *p, int64_t id); // or NULL
 
 // Whether a producer's batch may be appended now. For a duplicate, *sent is the stored batch and
-// the result is KERR_NONE. The errors are OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH or
-// INVALID_TXN_STATE. Kafka: ProducerStateEntry.findDuplicateBatch, ProducerAppendInfo.
+// the result is KERR_NONE. The errors are OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH,
+// INVALID_TXN_STATE, and NOT_ENOUGH_REPLICAS while a transaction of an earlier epoch is open.
+// Kafka: ProducerStateEntry.findDuplicateBatch, ProducerAppendInfo.
 int16_t plog_producers_check(const struct plog_producers *p, const struct kbatch *b,
                              const struct plog_batch_meta **sent);
 // Updates the state with an appended batch. Ignores control batches and those without a producer.

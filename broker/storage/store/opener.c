@@ -81,7 +81,10 @@ static void prepare_log(struct kwork *w)
     }
     // After a crash of the process the last records may be in the page cache only. They must be
     // durable before a consumer reads them or a producer's retry is acknowledged.
-    enum err e = w->open.flush_messages != INT64_MAX ? plog_flush(l->plog) : ERR_OK;
+    struct plog_state found = plog_state(l->plog);
+    bool syncs = w->open.flush_messages != INT64_MAX ||
+                 (w->open.conf.internal && found.recovery_point < found.end);
+    enum err e = syncs ? plog_flush(l->plog) : ERR_OK;
     w->state = plog_state(l->plog);
     w->state.unsynced = e && w->state.failed ? w->state.end - w->state.recovery_point : 0;
 }

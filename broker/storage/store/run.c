@@ -161,7 +161,7 @@ void klog_job_run(struct env_job *job)
     j->state = plog_state(log);
     if (appends) {
         q->unsynced += j->state.end - end;
-        j->must_sync = q->unsynced >= q->flush_messages;
+        j->must_sync = plog_take_sync_demand(log) || q->unsynced >= q->flush_messages;
     }
     // An entry is made only if no sync begins, which would cover the same records.
     bool syncs = j->may_sync && j->wants_sync;

@@ -347,7 +347,12 @@ static int16_t send_marker(struct world *w, int16_t epoch)
 {
     int32_t zero = 0;
     struct write_txn_markers_request_topic t = {SLICE_LIT("t"), &zero, 1};
-    struct write_txn_markers_request_marker m = {w->id, epoch, false, &t, 1, w->r->leader_epoch, 2};
+    struct write_txn_markers_request_marker m = {.producer_id = w->id,
+                                                 .producer_epoch = epoch,
+                                                 .topics = &t,
+                                                 .topics_n = 1,
+                                                 .coordinator_epoch = w->r->leader_epoch,
+                                                 .transaction_version = 2};
     struct write_txn_markers_request q = {&m, 1};
     return ASK(w, write_txn_markers, 2, &q)->markers->topics->partitions->error_code;
 }
