@@ -38,10 +38,7 @@ void truth_on_acknowledged(struct truth *truth, struct ledger_batch b)
     size_t sent = b.number;
     int64_t offset = b.offset;
     b.txn = truth->sent[sent].txn;
-    if (!ledger_on_batch(&truth->cluster->ledger, b)) {
-        truth->sent[sent].offset = offset; // the next batch does not wait for it
-        return;
-    }
+    ledger_on_batch(&truth->cluster->ledger, b);
     if (!b.is_promised || !truth_follows(truth, b.topic, b.partition)) {
         return;
     }
@@ -53,19 +50,14 @@ void truth_on_acknowledged(struct truth *truth, struct ledger_batch b)
     }
 }
 
-// A coordinator that has forgotten a transaction lets the next one adopt its records.
-static bool may_be_torn(struct truth *truth)
-{
-    return truth_has_lost(truth, TXNS_TOPIC) && excuse(truth->w, EXCUSE_TORN_TRANSACTION);
-}
-
 void truth_on_fate(struct truth *truth, size_t txn, enum fate fate, const char *witness)
 {
     struct txn *t = &truth->txns[txn];
-    if (fate == FATE_COMMITTED && !t->commit_asked && !may_be_torn(truth)) {
+    if (fate == FATE_COMMITTED && !t->commit_asked) {
         report_fail(&truth->w->report,
                     "transaction %zu is committed in %s, which nobody has asked for", txn, witness);
-    } else if (t->fate != FATE_OPEN && t->fate != fate && !may_be_torn(truth)) {
+    } else if (t->fate != FATE_OPEN && t->fate != fate &&
+               !(truth_has_lost(truth, TXNS_TOPIC) && excuse(truth->w, EXCUSE_LOST_COMMIT))) {
         report_fail(&truth->w->report, "transaction %zu is %s in %s, and the opposite elsewhere",
                     txn, fate == FATE_COMMITTED ? "committed" : "aborted", witness);
     }
@@ -129,14 +121,6 @@ static void take_marker(struct truth *truth, struct partition *p, const struct k
     }
 }
 
-// If a coordinator gives out an epoch twice, a leader continues the sequence of its first use.
-static bool may_skip_sequence(struct truth *truth, const struct sent *s)
-{
-    return s->txn && truth_has_lost(truth, TXNS_TOPIC) &&
-           ledger_is_epoch_reused(&truth->cluster->ledger, s->txn) &&
-           excuse(truth->w, EXCUSE_REUSED_EPOCH);
-}
-
 static size_t take_records(struct truth *truth, const struct partition *p, const struct kbatch *b)
 {
     size_t i = be32_get(first_record(b).value.p);
@@ -149,7 +133,7 @@ static size_t take_records(struct truth *truth, const struct partition *p, const
                     "batch %zu is committed at %" PRId64 ", and again at %" PRId64 " of %s", i,
                     s->offset, b->base_offset, p->name);
     } else if (s->behind > (s->txn ? 0 : truth->refused_sent) &&
-               truth->sent[s->behind].offset < 0 && !may_skip_sequence(truth, s)) {
+               truth->sent[s->behind].offset < 0) {
         report_fail(&truth->w->report, "batch %zu has overtaken batch %zu in %s", i, s->behind,
                     p->name);
     }
@@ -174,12 +158,17 @@ size_t truth_new_copy(struct truth *truth, int64_t offset, bool is_transactional
 static void take_epoch(struct truth *truth, const struct kbatch *b)
 {
     struct krecord r = first_record(b);
-    int16_t *highest = &truth->producer_epochs[r.key.p[r.key.n - 1] - 'a'];
+    struct last_producer *last = &truth->producers[r.key.p[r.key.n - 1] - 'a'];
+    int64_t id = (int64_t)be64_get(r.value.p + 2);
     int16_t epoch = (int16_t)be16_get(r.value.p + 2 + 8);
     enum { PREPARE_COMMIT = 2, COMPLETE_COMMIT = 4 };
     uint8_t state = r.value.p[2 + 8 + 2 + 4];
-    *highest =
-        epoch > *highest && state != PREPARE_COMMIT && state != COMPLETE_COMMIT ? epoch : *highest;
+    if (id != last->id) {
+        *last = (struct last_producer){id, 0};
+    }
+    if (epoch > last->epoch && state != PREPARE_COMMIT && state != COMPLETE_COMMIT) {
+        last->epoch = epoch;
+    }
 }
 
 void truth_commit(struct truth *truth, struct partition *p, const struct kbatch *b)

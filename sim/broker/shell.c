@@ -353,9 +353,9 @@ static struct kfailure write_batch(struct shell *s, struct kwriter *w, struct kt
     if (!f.code) {
         report_line(&c->w->report, "operator: batch %zu is at %" PRId64 " of %s-%d", batch,
                     w->last_offset, topic_names[topic], partition);
-        (void)ledger_on_batch(&c->ledger,
-                              (struct ledger_batch){topic_names[topic], partition, w->last_offset,
-                                                    batch, .is_promised = true});
+        ledger_on_batch(&c->ledger,
+                        (struct ledger_batch){topic_names[topic], partition, w->last_offset, batch,
+                                              .is_promised = true});
     }
     return f;
 }

@@ -24,7 +24,6 @@ struct transactor {
     struct user user;
     struct sender sender;
     enum step step;
-    struct ledger_grant grant;
     size_t txn;
     unsigned added, adding; // partitions, as bits
     int32_t bursts;         // how often the application will still write
@@ -53,8 +52,8 @@ static void begin_transaction(struct transactor *t)
     struct world *w = t->user.w;
     t->txn = truth_new_txn(&t->user.cluster->truth);
     t->user.cluster->truth.txns[t->txn].has_version_2 = t->sender.has_version_2;
-    t->grant.first_txn = t->grant.first_txn ? t->grant.first_txn : t->txn;
-    ledger_on_begin(&t->user.cluster->ledger, t->txn, user_group(&t->user), t->grant);
+    ledger_on_begin(&t->user.cluster->ledger, t->txn, user_group(&t->user),
+                    t->sender.has_version_2);
     t->added = 0;
     t->bursts = 1 + (int32_t)world_below(w, 3);
     t->with_offset = world_chance(w, 1, 2);
@@ -218,7 +217,8 @@ static bool is_justified(const struct transactor *t, int16_t error)
     const struct user *u = &t->user;
     bool fenced = error == KERR_PRODUCER_FENCED || error == KERR_INVALID_PRODUCER_EPOCH;
     fenced |= error == KERR_INVALID_TXN_STATE && t->sender.has_version_2 && t->step == END;
-    if (fenced && u->cluster->truth.producer_epochs[user_group(u).p[0] - 'a'] > t->sender.epoch) {
+    const struct last_producer *last = &u->cluster->truth.producers[user_group(u).p[0] - 'a'];
+    if (fenced && (last->id != t->sender.producer_id || last->epoch > t->sender.epoch)) {
         return true;
     }
     return (t->was_deposed || has_deposed_coordinator(u)) &&
@@ -257,18 +257,12 @@ static void on_offset(struct transactor *t, const void *answer)
     user_succeed(u);
 }
 
-static void take_grant(struct transactor *t, int64_t producer_id, int16_t epoch)
-{
-    sender_set_producer(&t->sender, producer_id, epoch);
-    t->grant = (struct ledger_grant){.producer_id = producer_id, .epoch = epoch};
-}
-
 static void on_done(struct transactor *t, const void *answer)
 {
     struct user *u = &t->user;
     if (t->step == INIT) {
         const struct init_producer_id_response *a = answer;
-        take_grant(t, a->producer_id, a->producer_epoch);
+        sender_set_producer(&t->sender, a->producer_id, a->producer_epoch);
         u->in_doubt = false;
         t->step = BEGIN;
     } else if (t->step == WRITE) {
@@ -286,7 +280,7 @@ static void on_done(struct transactor *t, const void *answer)
         t->offset = t->commits && t->with_offset ? (int64_t)t->txn : t->offset;
         if (t->sender.has_version_2) {
             const struct end_txn_response *a = answer;
-            take_grant(t, a->producer_id, a->producer_epoch);
+            sender_set_producer(&t->sender, a->producer_id, a->producer_epoch);
         }
         t->step = world_chance(u->w, 1, 2) ? FETCH_OFFSET : BEGIN;
         user_succeed(u);

@@ -144,6 +144,11 @@ struct txn {
     enum fate fate; // as the first marker, answer or offset has shown it
 };
 
+struct last_producer {
+    int64_t id;
+    int16_t epoch; // the highest committed one that no commit has given
+};
+
 struct truth {
     struct world *w;
     struct cluster *cluster;
@@ -164,8 +169,7 @@ struct truth {
     size_t sent_n, sent_cap;
     struct txn *txns;
     size_t txns_n, txns_cap;
-    // The highest committed one of the transactional ids "a" and "b" that no commit has given.
-    int16_t producer_epochs[2];
+    struct last_producer producers[2]; // of the transactional ids "a" and "b"
 };
 
 struct kbroker;

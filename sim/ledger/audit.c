@@ -42,7 +42,7 @@ void ledger_on_served(struct ledger *l, struct ledger_reading *r, struct ledger_
     }
     e->is_served = e->was_shown = true;
     e->fate = record.fate;
-    r->has_open_txn |= e->fate == LEDGER_OPEN && !e->is_left_open && !r->is_mirror;
+    r->has_open_txn |= e->fate == LEDGER_OPEN && !r->is_mirror;
 }
 
 // ---- excuses

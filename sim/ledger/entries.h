@@ -34,8 +34,7 @@ struct ledger_entry {
     bool is_acked_offset; // a client was told that this commit has succeeded
     bool is_served;       // in the last reading
     enum ledger_fate fate;
-    bool is_left_open; // an audit has excused that
-    bool is_released;  // it has expired, or a later record has its key
+    bool is_released; // it has expired, or a later record has its key
 
     // What has happened to it since an audit last read it.
     struct ledger_harm {
@@ -69,9 +68,8 @@ struct ledger_log {
 
 struct ledger_txn {
     struct slice transactional_id;
-    struct ledger_grant grant;
     int64_t begun_ns;
-    bool commit_asked;
+    bool commit_asked, has_version_2;
     enum ledger_fate told;
 };
 
@@ -101,6 +99,6 @@ enum excuse ledger_excuse_of(const struct ledger *l, const struct ledger_log *lo
 bool ledger_loss_spreads(const struct ledger *l, const struct ledger_entry *e);
 
 // outcomes.c
-// Whether the coordinator of a transaction, or any one (NULL), may have lost its state.
+// Whether the coordinator of a transaction may have lost its state.
 bool ledger_has_lost_state(const struct ledger *l, const struct ledger_txn *t);
 void ledger_check_outcomes(struct ledger *l);

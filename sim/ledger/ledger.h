@@ -80,25 +80,16 @@ struct ledger_offset {
     int64_t offset;
 };
 
-// The transactions of a producer have one grant, until a coordinator's response gives it an epoch.
-struct ledger_grant {
-    int64_t producer_id;
-    int16_t epoch;
-    size_t first_txn; // 0: none has begun
-};
-
 struct ledger_outcome {
     size_t txn;
     int64_t producer_id;
     bool commits;
 };
 
-bool ledger_on_batch(struct ledger *l, struct ledger_batch b); // false: an excuse says it is lost
+void ledger_on_batch(struct ledger *l, struct ledger_batch b);
 void ledger_on_offset(struct ledger *l, struct ledger_offset o, size_t txn, int64_t asked_ns);
 void ledger_on_begin(struct ledger *l, size_t txn, struct slice transactional_id,
-                     struct ledger_grant grant);
-// Whether another grant has had the producer id and the epoch of this transaction.
-bool ledger_is_epoch_reused(const struct ledger *l, size_t txn);
+                     bool has_version_2);
 void ledger_on_commit_asked(struct ledger *l, size_t txn);
 void ledger_on_outcome(struct ledger *l, struct ledger_outcome o);
 // A promotion passes the promises for a partition on to its mirror.

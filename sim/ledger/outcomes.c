@@ -38,8 +38,7 @@ bool ledger_has_lost_state(const struct ledger *l, const struct ledger_txn *t)
 {
     for (const struct ledger_log *log = l->logs; log; log = log->next) {
         if (ledger_log_is_of(log, TXNS_TOPIC) &&
-            (log->reading ? log->has_lost : may_have_lost(l, log)) &&
-            (!t || has_state_of(log, t))) {
+            (log->reading ? log->has_lost : may_have_lost(l, log)) && has_state_of(log, t)) {
             return true;
         }
     }
@@ -47,14 +46,25 @@ bool ledger_has_lost_state(const struct ledger *l, const struct ledger_txn *t)
 }
 
 // An open transaction also hides the outcomes of those that follow it.
-static void check_open(struct ledger *l, const struct ledger_log *log, struct ledger_entry *e)
+static void check_open(struct ledger *l, const struct ledger_log *log, const struct ledger_entry *e)
 {
-    e->is_left_open = true;
-    if (!log->reading->is_mirror && !((log->has_lost || ledger_has_lost_state(l, NULL)) &&
-                                      excuse(l->w, EXCUSE_OPEN_TRANSACTION))) {
+    if (!log->reading->is_mirror) {
         report_fail(&l->w->report, "ledger: a transaction stays open at %" PRId64 " of %s",
                     e->offset, log->name);
     }
+}
+
+static enum excuse excuse_of_fate(const struct ledger *l, const struct ledger_log *log,
+                                  const struct ledger_entry *e)
+{
+    const struct ledger_txn *t = &l->txns[e->txn];
+    if (t->commit_asked && (log->has_lost || ledger_has_lost_state(l, t))) {
+        return EXCUSE_LOST_COMMIT;
+    }
+    if (!t->has_version_2 && log->has_lost) {
+        return EXCUSE_LOST_ABORT;
+    }
+    return log->was_reversed && e->fate == LEDGER_ABORTED ? EXCUSE_FAILOVER : EXCUSE_NONE;
 }
 
 static void check_fate(struct ledger *l, const struct ledger_log *log, const struct ledger_entry *e)
@@ -67,10 +77,7 @@ static void check_fate(struct ledger *l, const struct ledger_log *log, const str
     if (e->fate == (t->told ? t->told : LEDGER_ABORTED)) {
         return;
     }
-    enum excuse why = log->has_lost || ledger_has_lost_state(l, t)     ? EXCUSE_TORN_TRANSACTION
-                      : log->was_reversed && e->fate == LEDGER_ABORTED ? EXCUSE_FAILOVER
-                                                                       : EXCUSE_NONE;
-    if (!excuse(l->w, why)) {
+    if (!excuse(l->w, excuse_of_fate(l, log, e))) {
         report_fail(&l->w->report,
                     "ledger: transaction %zu is %s at %" PRId64 " of %s, but not for its clients",
                     e->txn, e->fate == LEDGER_COMMITTED ? "committed" : "aborted", e->offset,

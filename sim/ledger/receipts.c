@@ -35,14 +35,10 @@ static struct ledger_entry *record_of(const struct ledger *l, struct ledger_batc
     return NULL;
 }
 
-bool ledger_on_batch(struct ledger *l, struct ledger_batch b)
+void ledger_on_batch(struct ledger *l, struct ledger_batch b)
 {
     struct ledger_entry *e = record_of(l, b, b.offset);
     int32_t needed = b.is_promised ? l->min_insync : 1;
-    if (!e && b.txn && ledger_has_lost_state(l, &l->txns[b.txn]) &&
-        ledger_is_epoch_reused(l, b.txn) && excuse(l->w, EXCUSE_REUSED_EPOCH)) {
-        return false;
-    }
     if (disks_of(e) < needed) {
         report_fail(&l->w->report,
                     "ledger: batch %zu is acknowledged at %" PRId64
@@ -56,7 +52,6 @@ bool ledger_on_batch(struct ledger *l, struct ledger_batch b)
             promise(l, e);
         }
     }
-    return true;
 }
 
 // ---- offsets and outcomes
@@ -93,28 +88,15 @@ void ledger_on_offset(struct ledger *l, struct ledger_offset o, size_t txn, int6
 }
 
 void ledger_on_begin(struct ledger *l, size_t txn, struct slice transactional_id,
-                     struct ledger_grant grant)
+                     bool has_version_2)
 {
     mem_grow((void **)&l->txns, &l->txns_cap, txn + 1, sizeof(*l->txns));
     while (l->txns_n <= txn) { // the copies in a mirror have numbers, too
         l->txns[l->txns_n++] = (struct ledger_txn){0};
     }
     l->txns[txn] = (struct ledger_txn){.transactional_id = arena_copy(&l->mem, transactional_id),
-                                       .grant = grant,
+                                       .has_version_2 = has_version_2,
                                        .begun_ns = l->w->now_ns};
-}
-
-bool ledger_is_epoch_reused(const struct ledger *l, size_t txn)
-{
-    const struct ledger_grant *own = &l->txns[txn].grant;
-    for (size_t i = 0; i < l->txns_n; i++) {
-        const struct ledger_grant *g = &l->txns[i].grant;
-        if (g->first_txn && g->first_txn != own->first_txn && g->producer_id == own->producer_id &&
-            g->epoch == own->epoch) {
-            return true;
-        }
-    }
-    return false;
 }
 
 void ledger_on_commit_asked(struct ledger *l, size_t txn)
@@ -150,7 +132,7 @@ void ledger_on_outcome(struct ledger *l, struct ledger_outcome o)
         }
     }
     // A coordinator that has forgotten the transaction takes this for a retry of the one before.
-    if (!found && ledger_has_lost_state(l, t) && excuse(l->w, EXCUSE_TORN_TRANSACTION)) {
+    if (!found && ledger_has_lost_state(l, t) && excuse(l->w, EXCUSE_LOST_COMMIT)) {
         return;
     }
     if (!found || disks_of(found) < l->min_insync) {

@@ -120,8 +120,8 @@ static struct record *produce(struct rig *r, unsigned disks, struct sending s)
     struct slice value = arena_copy(&r->mem, slice_of(label, sizeof(label)));
     struct record *x =
         store(r, disks, s.log, (struct ledger_served){s.offset, .key = s.key, .value = value});
-    assert_true(ledger_on_batch(
-        &r->ledger, (struct ledger_batch){"t", logs[s.log].index, s.offset, r->n, s.txn, true}));
+    ledger_on_batch(&r->ledger,
+                    (struct ledger_batch){"t", logs[s.log].index, s.offset, r->n, s.txn, true});
     return x;
 }
 
@@ -354,7 +354,7 @@ static void a_transaction_has_the_outcome_that_its_producer_was_told(void **stat
 {
     struct rig *r = *state;
     const struct ledger_outcome commit = {TXN, 5, true};
-    ledger_on_begin(&r->ledger, TXN, SLICE_LIT("x"), (struct ledger_grant){5, 0, TXN});
+    ledger_on_begin(&r->ledger, TXN, SLICE_LIT("x"), true);
     struct record *x = produce(r, ALL, (struct sending){.txn = TXN});
     audit(r, "transaction 1 is committed");
     ledger_on_commit_asked(&r->ledger, TXN);
@@ -372,19 +372,9 @@ static void a_transaction_has_the_outcome_that_its_producer_was_told(void **stat
     audit(r, "transaction 1 is aborted");
     strike(r, 3, decision);
     audit(r, NULL);
-    assert_int_equal(r->w.fig.excuses[EXCUSE_TORN_TRANSACTION], 1);
-}
-
-static void an_epoch_is_reused_only_if_it_was_granted_twice(void **state)
-{
-    struct ledger *l = &((struct rig *)*state)->ledger;
-    ledger_on_begin(l, 1, SLICE_LIT("x"), (struct ledger_grant){5, 0, 1});
-    ledger_on_begin(l, 2, SLICE_LIT("x"), (struct ledger_grant){5, 0, 1});
-    ledger_on_begin(l, 3, SLICE_LIT("x"), (struct ledger_grant){5, 1, 3});
-    assert_false(ledger_is_epoch_reused(l, 2));
-    assert_false(ledger_is_epoch_reused(l, 3));
-    ledger_on_begin(l, 4, SLICE_LIT("x"), (struct ledger_grant){5, 1, 4});
-    assert_true(ledger_is_epoch_reused(l, 4));
+    assert_int_equal(r->w.fig.excuses[EXCUSE_LOST_COMMIT], 1);
+    x->is.fate = LEDGER_OPEN;
+    audit(r, "stays open");
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
@@ -407,7 +397,6 @@ int main(void)
         TEST(a_group_keeps_its_offset),
         TEST(a_commit_without_an_acknowledgement_may_or_may_not_count),
         TEST(a_transaction_has_the_outcome_that_its_producer_was_told),
-        TEST(an_epoch_is_reused_only_if_it_was_granted_twice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
