@@ -81,15 +81,15 @@ static const struct kcoordinator_ops group_ops = {
 // ---- transactions -------------------------------------------------------------------------------
 
 // A new coordinator may not know a topic yet.
-static bool syncs_topic(const void *metadata, struct slice name)
+static bool syncs_topic(const void *of, struct slice name)
 {
-    const struct ktopic *t = ktopics_get(&((const struct kmetadata *)metadata)->topics, name);
+    const struct ktopic *t = ktopics_get(&((const struct kcoordinators *)of)->meta->topics, name);
     return !t || t->conf.flush_messages == 1;
 }
 
-static int32_t lossy_epoch(const void *metadata, struct slice name, int32_t partition)
+static int32_t lossy_epoch(const void *of, struct slice name, int32_t partition)
 {
-    const struct kmetadata *meta = metadata;
+    const struct kmetadata *meta = ((const struct kcoordinators *)of)->meta;
     const struct ktopic *t = ktopics_get(&meta->topics, name);
     if (!krules_of(meta)->compares_logs) {
         return KTXN_LOSS_UNKNOWN;
@@ -99,12 +99,21 @@ static int32_t lossy_epoch(const void *metadata, struct slice name, int32_t part
                : 0;
 }
 
+static int32_t leader_epoch(const void *of, int32_t partition)
+{
+    const struct kcoordinators *rt = of;
+    int16_t error;
+    const struct kreplica *p =
+        kreplica_find(rt->replicas, SLICE_LIT(KTXNS_TOPIC), partition, -1, &error);
+    return p ? p->core.epoch : -1;
+}
+
 static void *new_txn_core(const struct kcoordinators *rt)
 {
     const struct ksettings *set = rt->set;
     return ktxn_new(&(struct ktxn_settings){
         .seed = rt->env->seed,
-        .view = {rt->meta, syncs_topic, lossy_epoch},
+        .view = {rt, syncs_topic, lossy_epoch, leader_epoch},
         .timeout_max_ms = (int32_t)set->txn_timeout_max_ms,
         .expiration_ms = set->txn_id_expiration_ms,
         .bytes_max = kbudget_share(set->memory_limit, KLIMIT_TRANSACTIONS_BYTES)});

@@ -148,12 +148,14 @@ static void list(struct ktxn_coord *c, const struct list_transactions_request *q
 // The record of an id that is not served may have an open transaction.
 static void list_partitions(struct ktxn_coord *c, struct list_transactions_response *a)
 {
+    const struct ktxn_view *v = &c->set.view;
     a->partitions =
         kframe_make(&c->frame, &kmsg_list_transactions_response_partition, c->frame.parts_n);
     for (int32_t i = 0; i < c->frame.parts_n; i++) {
         if (kframe_state(&c->frame, i) == KFRAME_LOADED && !c->frame.parts[i].refused_n) {
+            int32_t epoch = v->leader_epoch ? v->leader_epoch(v->of, i) : 0;
             a->partitions[a->partitions_n++] =
-                (struct list_transactions_response_partition){i, c->parts[i].epoch};
+                (struct list_transactions_response_partition){i, epoch};
         }
     }
 }

@@ -40,6 +40,8 @@ struct ktxn_view {
     // The latest leader epoch of a partition that may have begun with a loss of records. 0: there
     // is none. KTXN_LOSS_UNKNOWN: the controller does not tell.
     int32_t (*lossy_epoch)(const void *of, struct slice topic, int32_t partition);
+    // Of a loaded partition. It also rises while this broker goes on leading.
+    int32_t (*leader_epoch)(const void *of, int32_t partition);
 };
 
 struct ktxn_settings {

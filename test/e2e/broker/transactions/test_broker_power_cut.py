@@ -59,11 +59,12 @@ class Site:
     def lose(self, **sizes):
         """Takes the ends of these logs. Without checkpoints they count as never synced."""
         self.crash()
-        node, = self.cluster.nodes
         for topic, size in sizes.items():
-            os.truncate(self.segments(topic)[0], size)
-        for path in pathlib.Path(node.data).glob("*-offset-checkpoint"):
-            path.unlink()
+            for path in self.segments(topic):
+                os.truncate(path, size)
+        for node in self.cluster.nodes:
+            for path in pathlib.Path(node.data).glob("*-offset-checkpoint"):
+                path.unlink()
         self.cluster.start()
 
     def send(self, me, topic, value, sequence=0, version=1):
@@ -195,6 +196,19 @@ def test_consumers_go_on_without_the_producer(make_site):
     site.k.produce("debit", "last", site.k.producer())
     site.expect("debit", "last")
     assert site.k.committed("g", "debit", stable=True) == 0
+
+
+def test_a_leader_asks_the_coordinator_at_another_node(make_site):
+    site = make_site(nodes=3)
+    me, size = site.k.producer("app"), site.ends(STATE)[-1]
+    topics = [f"at-{node.id}" for node in site.cluster.nodes]
+    for topic, node in zip(topics, site.cluster.nodes, strict=True):
+        site.cluster.create(topic, [[node.id]])
+        site.send(me, topic, "half")
+    site.lose(**{STATE: size})
+    for topic in topics:
+        site.k.produce(topic, "last", site.k.producer())
+        site.expect(topic, "last")
 
 
 @pytest.mark.parametrize("version", [1, 2])
