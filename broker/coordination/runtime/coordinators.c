@@ -91,7 +91,7 @@ static int32_t lossy_epoch(const void *of, struct slice name, int32_t partition)
 {
     const struct kmetadata *meta = ((const struct kcoordinators *)of)->meta;
     const struct ktopic *t = ktopics_get(&meta->topics, name);
-    if (!krules_of(meta)->compares_logs) {
+    if (!krules_of(meta)->marks_lossy_epochs) {
         return KTXN_LOSS_UNKNOWN;
     }
     return t && partition >= 0 && partition < t->image->partitions_n

@@ -269,7 +269,7 @@ static void on_listed(struct kstore_task *task, struct kwork *w)
 static bool may_have_lost_state(const struct kcoordinators *rt)
 {
     const struct kcluster_topic *t = state_topic(rt);
-    bool may = t && !krules_of(rt->meta)->compares_logs;
+    bool may = t && !krules_of(rt->meta)->marks_lossy_epochs;
     for (int32_t i = 0; t && i < t->partitions_n; i++) {
         may |= t->partitions[i].lossy_epoch > 0;
     }

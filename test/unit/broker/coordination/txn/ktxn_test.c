@@ -716,10 +716,52 @@ static void test_list_by_pattern(void **state)
     ktxn_rig_close(&r);
 }
 
+static bool syncs(const void *of, struct slice topic)
+{
+    (void)of;
+    return slice_eq_str(topic, "synced");
+}
+
+static void test_a_durable_commit_waits_for_its_offsets(void **state)
+{
+    (void)state;
+    enum { SYNCED, TIMED_OUT, MOVED, CASES };
+    const int16_t results[] = {KERR_NONE, KERR_CONCURRENT_TRANSACTIONS, KERR_NOT_COORDINATOR};
+    for (int i = 0; i < CASES; i++) {
+        struct ktxn_rig r;
+        ktxn_rig_open(&r);
+        r.set.view.syncs = syncs;
+        ktxn_rig_crash(&r, 0, 0);
+        struct producer p = init(&r);
+        assert_int_equal(add(&r, p, "__consumer_offsets", 1), 0);
+        assert_int_equal(add(&r, p, "synced", 0), 0);
+        struct end_txn_request q = {SLICE_LIT(ID), p.id, p.epoch, true};
+        const struct ktxn_ask *a = ktxn_rig_ask(&r, ID, KAPI_end_txn, 3, &q);
+        assert_null(a->answer);
+        assert_int_equal(r.marks[0].producer_id, KBATCH_SYNC_PRODUCER);
+        assert_int_equal(r.marks[0].topics_n, 1);
+        assert_int_equal(end(&r, p, true), KERR_CONCURRENT_TRANSACTIONS);
+        if (i == TIMED_OUT) {
+            ktxn_rig_pass(&r, 60000);
+        } else if (i == MOVED) {
+            ktxn_rig_lead(&r, r.marks[0].partition, 1, 0);
+        }
+        ktxn_rig_marked(&r);
+        assert_int_equal(((const struct end_txn_response *)a->answer)->error_code, results[i]);
+        assert_state(&r,
+                     i == SYNCED  ? "PrepareCommit"
+                     : i == MOVED ? "Ongoing"
+                                  : "PrepareAbort",
+                     2);
+        ktxn_rig_close(&r);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_commit),
+        cmocka_unit_test(test_a_durable_commit_waits_for_its_offsets),
         cmocka_unit_test(test_new_producer_fences_old),
         cmocka_unit_test(test_producer_goes_on),
         cmocka_unit_test(test_epochs_run_out),
