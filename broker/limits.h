@@ -130,6 +130,9 @@ enum {
 enum {
     // The znode of a topic lists them all, and a znode holds 1 MB.
     KLIMIT_TOPIC_PARTITIONS = 10000,
+    // The folders of deleted topics on one broker. A start reads a file in each one, so the oldest
+    // topics are erased early.
+    KLIMIT_TRASH_FOLDERS = 50000,
     // Of the keys and values that are stored for one topic or broker. They share a znode, and JSON
     // may need six bytes for one.
     KLIMIT_SETTINGS_BYTES = 128 << 10,

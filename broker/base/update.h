@@ -134,7 +134,8 @@ struct kcluster_removal {
     int32_t broker;
     struct slice topic;
     uint8_t topic_id[16];
-    int32_t version; // the first version of the topic without them; -1: the topic is deleted
+    int32_t version;       // the first version of the topic without them; -1: the topic is deleted
+    struct slice delay_ms; // the deleted topic's own file.delete.delay.ms; empty: it had none
     const int32_t *partitions;
     int32_t partitions_n;
 };

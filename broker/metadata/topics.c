@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/metadata.h"
+#include "broker/metadata/rules.h"
 #include "broker/metadata/tier_rules.h"
 
 struct folded {
@@ -170,6 +171,28 @@ struct ktopic_conf ktopic_conf_of(const struct kmetadata *meta, const struct kcl
     }
     ktier_rules_enforce(meta->set, t->name, &conf);
     return conf;
+}
+
+static int64_t trash_ms(const struct kmetadata *meta, struct slice name, int64_t delay_ms)
+{
+    if (!krules_of(meta)->undeletes || ktopic_name_is_internal(name)) {
+        return 0;
+    }
+    return delay_ms < INT64_MAX / 4 ? delay_ms : INT64_MAX / 4;
+}
+
+int64_t ktopic_trash_ms(const struct kmetadata *meta, const struct ktopic *t)
+{
+    bool has_id = !ktopic_id_is_null((const struct kmsg_uuid *)t->image->id); // also if removed
+    return has_id ? trash_ms(meta, t->image->name, t->conf.file_delete_delay_ms) : 0;
+}
+
+int64_t ktopic_trash_ms_of_removal(const struct kmetadata *meta, const struct kcluster_removal *r)
+{
+    struct kcluster_setting own = {SLICE_LIT("file.delete.delay.ms"), r->delay_ms};
+    struct kcluster_topic t = {.name = r->topic, .settings = &own, .settings_n = r->delay_ms.n > 0};
+    return r->version < 0 ? trash_ms(meta, r->topic, ktopic_conf_of(meta, &t).file_delete_delay_ms)
+                          : 0;
 }
 
 static bool is_unopened(const struct kmetadata *meta, const struct ktopic *t, int32_t i)

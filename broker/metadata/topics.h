@@ -92,6 +92,10 @@ void ktopic_free(struct ktopic **t); // a removed topic without replicas, or NUL
 void ktopic_set_state(struct kmetadata *meta, struct ktopic *t, int32_t index,
                       enum kreplica_state state);
 struct ktopic_conf ktopic_conf_of(const struct kmetadata *meta, const struct kcluster_topic *t);
+// How long the brokers keep a deleted topic for an undelete. It can be added to any time.
+int64_t ktopic_trash_ms(const struct kmetadata *meta, const struct ktopic *t);
+// The same for a topic whose deletion this broker may have missed. It is 0 for a move.
+int64_t ktopic_trash_ms_of_removal(const struct kmetadata *meta, const struct kcluster_removal *r);
 void ktopics_configure(struct kmetadata *meta); // after the defaults of topics have changed
 
 bool kname_char_is_plain(uint8_t c); // a letter, a digit, '.', '_' or '-'

@@ -107,6 +107,7 @@ static void put_cluster(struct buf *text, const struct cluster *c)
                   "group.share.min.record.lock.duration.ms=1000\n"
                   "group.share.partition.max.record.locks=100\n"
                   "errors.deadletterqueue.auto.create.topics.enable=true\n");
+    buf_fmt(text, "log.segment.delete.delay.ms=%d\n", (int)(c->w->opt.seed % 3) * 1500);
     if (c->pair) {
         buf_fmt(text, "link.sync.interval.ms=1000\n");
     }

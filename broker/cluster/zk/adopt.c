@@ -11,6 +11,7 @@
 #include "broker/cluster/zk/source_internal.h"
 #include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/api.h"
+#include "broker/wire/kid.h"
 
 enum { EPOCHS_SKIPPED = 10000 }; // clients may have seen epochs in which no record was written
 
@@ -125,6 +126,24 @@ static void put_settings(struct adoption *a, const struct kcluster_topic *t)
     }
 }
 
+// The removals that brokers have not carried out yet are of the topic's former life. Returns their
+// paths.
+static const char **find_removals(struct adoption *a, const uint8_t topic_id[16], size_t *n)
+{
+    char id[KID_TEXT + 1];
+    struct reeve_result r;
+    kid_fmt(topic_id, id);
+    reeve_cache_children(a->k->caches[KZK_ADMIN], kzk_path(a->k, a->mem, KZ_REMOVALS), &r);
+    const char **paths = (const char **)arena_alloc(a->mem, (r.children_n + 1) * sizeof(*paths));
+    for (size_t i = 0; i < r.children_n; i++) {
+        if (strstr(r.children[i], id)) {
+            paths[(*n)++] = kzk_path(a->k, a->mem, "%s/%s", KZ_REMOVALS, r.children[i]);
+        }
+    }
+    reeve_result_fini(&r);
+    return paths;
+}
+
 // Sets the partitions of the change's topic. False: the items do not fit the present topic.
 static bool merge(struct kcluster_change *c, const struct kcluster_topic *old)
 {
@@ -173,7 +192,12 @@ void kzk_adopt(struct kzk *k, struct kcluster_change *c)
     }
     struct buf assignment = {0};
     kznode_put_topic(&assignment, &c->topic);
-    a.parts = arena_alloc(a.mem, (2 * (size_t)c->items_n + 3) * sizeof(*a.parts));
+    size_t removals_n = 0;
+    const char **removals = exists ? NULL : find_removals(&a, c->topic.id, &removals_n);
+    a.parts = arena_alloc(a.mem, (2 * (size_t)c->items_n + 3 + removals_n) * sizeof(*a.parts));
+    for (size_t i = 0; i < removals_n; i++) {
+        a.parts[a.parts_n++] = kzk_versioned(REEVE_OP_DELETE, removals[i], REEVE_ANY_VERSION);
+    }
     if (!exists) {
         put_settings(&a, &c->topic);
         put(&a, KZK_BROKERS, a.path, &assignment);

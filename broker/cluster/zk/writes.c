@@ -145,13 +145,33 @@ static void delete_below(struct kzk_batch **bp, enum kzk_cache cache, const char
     arena_fini(&a);
 }
 
-// The removals belong to the entry of the write, so they take effect with it or not at all.
-static void add_removals(struct kzk_batch *b, const struct kctl_write *w)
+// The topic's own file.delete.delay.ms, or null.
+static struct slice find_delay(const struct kzk *k, const char *conf, struct arena *a)
+{
+    struct kcluster_topic t = {0};
+    struct slice text;
+    bool has = kzk_node(k, KZK_CONFIGS, conf, a, &text, NULL) && kznode_get_settings(text, a, &t);
+    for (int32_t i = 0; has && i < t.settings_n; i++) {
+        if (slice_eq_str(t.settings[i].key, "file.delete.delay.ms")) {
+            return t.settings[i].value;
+        }
+    }
+    return SLICE_NULL;
+}
+
+// The removals belong to the entry of the write, so they take effect with it or not at all. A topic
+// that was deleted before can have left one.
+static void add_removals(struct kzk_batch *b, const struct kctl_write *w, struct slice delay_ms)
 {
     for (int32_t i = 0; i < w->removals_n; i++) {
+        struct kcluster_removal r = w->removals[i];
+        const char *path = kzk_removal_path(b->k, &b->mem, &r);
+        struct reeve_stat stat;
         struct buf json = {0};
-        kznode_put_removal(&json, &w->removals[i]);
-        set_or_create(b, kzk_removal_path(b->k, &b->mem, &w->removals[i]), &json, -1);
+        r.delay_ms = delay_ms;
+        kznode_put_removal(&json, &r);
+        bool exists = kzk_node(b->k, KZK_ADMIN, path, NULL, NULL, &stat);
+        set_or_create(b, path, &json, exists ? stat.version : -1);
         buf_fini(&json);
     }
 }
@@ -175,7 +195,7 @@ static void add_deletion(struct kzk_batch **bp, const struct kctl_write *w)
         add_delete(*bp, request, REEVE_ANY_VERSION);
         add_part(*bp, reeve_request_set(all, NULL, 0, REEVE_ANY_VERSION)); // see rewrite.c
     }
-    add_removals(*bp, w);
+    add_removals(*bp, w, find_delay(k, conf, &a));
     if (w->skips_brokers) { // see isr.c
         const char *topics = kzk_path(k, &(*bp)->mem, KZ_TOPICS);
         add_part(*bp, reeve_request_set(topics, NULL, 0, REEVE_ANY_VERSION));
@@ -190,7 +210,7 @@ static void add_assignment(struct kzk_batch **bp, const struct kctl_write *w)
     kznode_put_topic(&json, w->assignment);
     set_or_create(*bp, kzk_path((*bp)->k, &(*bp)->mem, "%s/%.*s", KZ_TOPICS, SLICE_ARG(w->topic)),
                   &json, w->version);
-    add_removals(*bp, w);
+    add_removals(*bp, w, SLICE_NULL);
     buf_fini(&json);
 }
 

@@ -223,6 +223,7 @@ bool kznode_get_removal(struct slice text, struct arena *a, struct kcluster_remo
     r->broker = (int32_t)number_of(json_object_get(j, "broker"), -1);
     r->topic = text_of(json_object_get(j, "topic"), a);
     r->version = (int32_t)number_of(json_object_get(j, "topic_version"), INT32_MIN);
+    r->delay_ms = text_of(json_object_get(j, "delay_ms"), a);
     bool good = r->broker >= 0 && r->topic.n && r->version >= -1 &&
                 kid_parse(text_of(json_object_get(j, "topic_id"), a), r->topic_id) &&
                 ids_of(json_object_get(j, "partitions"), a, &r->partitions, &r->partitions_n);
@@ -238,6 +239,10 @@ void kznode_put_removal(struct buf *b, const struct kcluster_removal *r)
     put_text(b, r->topic);
     buf_fmt(b, ",\"topic_id\":\"%s\",\"topic_version\":%d,\"partitions\":", id, r->version);
     put_ids(b, r->partitions, r->partitions_n);
+    if (r->delay_ms.n) {
+        buf_fmt(b, ",\"delay_ms\":");
+        put_text(b, r->delay_ms);
+    }
     buf_put_u8(b, '}');
 }
 

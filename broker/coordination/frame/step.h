@@ -31,6 +31,9 @@ struct kcoord_request {
     // An error for each partition that msg names, in its order, or NULL. The response repeats the
     // error. Groups skip such a partition, and AddPartitionsToTxn adds none of that transaction.
     const int16_t *refused;
+    // An OffsetCommit for an undeleted topic. It needs no membership, and each offset that the
+    // group has already gets DUPLICATE_RESOURCE.
+    bool restores;
     // TxnOffsetCommit comes as an OffsetCommit that counts when this transaction is committed.
     bool in_txn;
     int64_t producer_id;

@@ -157,3 +157,18 @@ bool kgroup_visit_positions(const struct kgroup_coord *c, int32_t partition,
     }
     return true;
 }
+
+void kgroup_visit_topic(const struct kgroup_coord *c, struct slice topic,
+                        const struct kmsg_uuid *id, kgroup_position_fn *visit, void *ctx)
+{
+    const struct ktopic_offsets *t = kgroup_table_get(&c->topics, topic);
+    for (struct koffset *o = t ? LIST_FIRST(&t->all) : NULL; o; o = LIST_NEXT(o, topic_link)) {
+        if (o->known && koffset_is_of(o, id) && kgroup_is_loaded(c, o->group->part->index)) {
+            visit(ctx, &(struct kgroup_position){.group = o->group->id.name,
+                                                 .topic = topic,
+                                                 .partition = koffset_partition(o),
+                                                 .offset = o->offset,
+                                                 .metadata = o->metadata});
+        }
+    }
+}

@@ -49,3 +49,6 @@ bool kgroup_is_loaded(const struct kgroup_coord *c, int32_t partition); // of __
 // Returns false if there is no such partition.
 bool kgroup_visit_positions(const struct kgroup_coord *c, int32_t partition,
                             kgroup_position_fn *visit, void *ctx);
+// Visits the offsets that the loaded groups have committed in a topic, in no order.
+void kgroup_visit_topic(const struct kgroup_coord *c, struct slice topic,
+                        const struct kmsg_uuid *id, kgroup_position_fn *visit, void *ctx);

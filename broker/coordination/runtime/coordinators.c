@@ -5,6 +5,7 @@
 
 #include "broker/auth/authorizer.h"
 #include "broker/coordination/group/kgroup.h"
+#include "broker/coordination/runtime/deleted_topic.h"
 #include "broker/coordination/share_state/kshare_state.h"
 #include "broker/coordination/txn/ktxn.h"
 #include "broker/metadata/group_config.h"
@@ -239,6 +240,7 @@ static void tell_topic(struct kcoordinator *c, enum kcoord_event_type type, cons
 
 void kcoordinators_on_metadata(struct kcoordinators *rt, const struct kmetadata_delta *d)
 {
+    kdeleted_topic_on_metadata(rt, d);
     tell_shares(rt, d);
     const struct ktopic *t = d->topic ? d->topic : d->partitions.topic;
     if (t && slice_eq_str(t->image->name, KTXNS_TOPIC)) {

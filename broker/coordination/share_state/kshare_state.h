@@ -45,4 +45,9 @@ void kshare_coord_free(struct kshare_coord **c); // waiting requests get no resp
 void kshare_coord_step(struct kshare_coord *c, const struct kcoord_event *ev,
                        struct kcoord_out *out);
 struct kshare_coord_stats kshare_coord_stats(const struct kshare_coord *c);
+// Visits the start offsets that the loaded share partitions of a topic have, in no order.
+void kshare_coord_visit_topic(const struct kshare_coord *c, const struct kmsg_uuid *id,
+                              void (*visit)(void *ctx, const struct share_state_key *key,
+                                            int64_t start),
+                              void *ctx);
 void kshare_coord_check(const struct kshare_coord *c); // invariants, after every step in tests

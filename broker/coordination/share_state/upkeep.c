@@ -22,6 +22,20 @@ void kshare_coord_on_topic_gone(struct kshare_coord *c, const struct kmsg_uuid *
     }
 }
 
+void kshare_coord_visit_topic(const struct kshare_coord *c, const struct kmsg_uuid *id,
+                              void (*visit)(void *ctx, const struct share_state_key *key,
+                                            int64_t start),
+                              void *ctx)
+{
+    size_t at = 0;
+    for (struct kshare_entry *e; (e = (struct kshare_entry *)knames_next(&c->entries, &at));) {
+        if (e->exists && memcmp(&e->key.topic_id, id, sizeof(*id)) == 0 && e->start_offset >= 0 &&
+            kframe_state(&c->frame, e->part->index) == KFRAME_LOADED) {
+            visit(ctx, &e->key, e->start_offset);
+        }
+    }
+}
+
 // This broker may learn of a new topic after it has loaded the topic's state. So the topic must be
 // missing twice.
 static void look_for_topic(struct kshare_coord *c, struct kshare_entry *e)

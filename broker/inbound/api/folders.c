@@ -177,6 +177,29 @@ static void keep_records(struct kcluster_topic *t, bool is_compacted)
     t->settings_n = (int32_t)((is_compacted ? sizeof(compacted) : sizeof(plain)) / sizeof(*plain));
 }
 
+// Copies the settings into the change. False: they are not valid, and `why` explains that.
+static bool take_settings(const struct khandlers *h, const struct adopt_folders_request *q,
+                          struct kcluster_change *c, struct buf *why)
+{
+    if (q->settings_n > KLIMIT_CHANGES) {
+        buf_fmt(why, "more than %d settings", KLIMIT_CHANGES);
+        return false;
+    }
+    struct kcluster_setting *all = arena_alloc(&c->mem, ((size_t)q->settings_n + 1) * sizeof(*all));
+    for (int32_t i = 0; i < q->settings_n; i++) {
+        const struct saved_setting *s = &q->settings[i];
+        if (!s->value.p || !kconfig_check(h->meta, s->name, s->value, why)) {
+            return false;
+        }
+        buf_clear(why);
+        all[i] =
+            (struct kcluster_setting){arena_copy(&c->mem, s->name), arena_copy(&c->mem, s->value)};
+    }
+    c->topic.settings = all;
+    c->topic.settings_n = q->settings_n;
+    return kconfig_check_all(h->meta, q->topic, (struct kconfig){all, q->settings_n}, why);
+}
+
 static void on_written(struct kpending *op)
 {
     respond(op->owner, op->items[0].error, op->items[0].text);
@@ -187,11 +210,20 @@ static void write_partitions(struct khandlers *h, struct krequest *r)
     const struct adopt_folders_request *q = r->msg;
     struct kcluster_change *c = kchange_message(h->admin, KCLUSTER_ADOPT, q->topic);
     memcpy(c->topic.id, &q->topic_id, sizeof(c->topic.id));
+    struct buf why = {0};
     if (ktopic_name_is_internal(q->topic)) {
         kinternal_topic_configure(h->admin, c);
-    } else {
+    } else if (!q->has_settings) {
         keep_records(&c->topic, q->is_compacted);
+    } else if (!take_settings(h, q, c, &why)) {
+        respond(r, KERR_INVALID_CONFIG, buf_slice(&why));
+        kcluster_change_free(&c);
     }
+    buf_fini(&why);
+    if (!c) {
+        return;
+    }
+    krequest_log_topic(r, q->has_settings ? "undeletes" : "adopts", q->topic, c->topic.id);
     c->items = arena_alloc(&c->mem, (size_t)q->partitions_n * sizeof(*c->items));
     for (; c->items_n < q->partitions_n; c->items_n++) {
         const struct adopt_folders_request_partition *p = &q->partitions[c->items_n];

@@ -78,6 +78,7 @@ void kcall_init(struct kcall *c, struct ktask *t, struct kto to, int16_t key, co
     case KAPI_write_txn_markers: // a second marker would end the producer's next transaction
     case KAPI_unregister_broker:
     case KAPI_adopt_folders:
+    case KAPI_remove_aside:
     case KAPI_alter_link:
     case KAPI_alter_user_scram_credentials:
     case KAPI_create_delegation_token:

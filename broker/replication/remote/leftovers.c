@@ -30,10 +30,10 @@ static void keep_leftovers(struct kremote *r, size_t skipped)
     found->n = n;
 }
 
-static void list_soon(struct kremote *r)
+static void list_after(struct kremote *r, int64_t ms)
 {
     struct kleftovers *x = &r->leftovers;
-    struct mono at = mono_add_ms(r->env->now, DELAY_MS);
+    struct mono at = mono_add_ms(r->env->now, DELAY_MS + (ms < PERIOD_MS ? ms : PERIOD_MS));
     x->next_list = at.ns < x->next_list.ns ? at : x->next_list;
 }
 
@@ -63,7 +63,7 @@ static void on_listed(struct ktransfer *t)
     x->not_before = mono_add_ms(r->env->now, x->listed.objects * PAUSE_MS_PER_OBJECT);
     if (t->err) {
         kinventory_fini(&x->listed);
-        list_soon(r);
+        list_after(r, 0);
         return;
     }
     kinventory_fini(&x->found);
@@ -116,7 +116,7 @@ static void on_checked(struct ktransfer *t)
 void kleftovers_on_metadata(struct kremote *r, const struct kmetadata_delta *d)
 {
     if (d->removed_topic || d->is_after_gap) {
-        list_soon(r);
+        list_after(r, d->removed_topic ? 2 * ktopic_trash_ms(r->meta, d->removed_topic) : 0);
     }
 }
 
@@ -160,11 +160,12 @@ void kleftovers_find(const struct kremote *r, struct kfindings *to)
     const struct kleftovers *x = &r->leftovers;
     for (size_t i = 0; x->is_in_charge && i < x->found.n; i++) {
         if (lacks_topic(r, x->found.v[i])) {
-            kfindings_add(to, "unused_objects", KFINDING_NOTICE,
-                          "the bucket has objects of topics that the cluster lacks, such as "
-                          "%.350s; if they stay, list them with `reeve kafka tier verify`, and "
-                          "restore those topics or delete their objects",
-                          x->found.v[i]->path);
+            kfindings_add(
+                to, "unused_objects", KFINDING_NOTICE,
+                "the bucket has objects of topics that the cluster lacks, such as "
+                "%.300s; if they stay beyond file.delete.delay.ms, list them with "
+                "`reeve kafka tier verify`, and restore those topics or delete their objects",
+                x->found.v[i]->path);
             return;
         }
     }

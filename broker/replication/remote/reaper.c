@@ -11,7 +11,9 @@
 
 enum {
     PAUSE_MS = 1500, // before each step; a cancelled upload ends within that time
-    BUSY_MAX = 8
+    BUSY_MAX = 8,
+    GRACE_MS = 30000, // at most; the objects outlive the folders, whatever the clocks' difference
+    REVOKE_MS = 60000 // for so long after its deletion a topic may only seem to exist
 };
 
 struct kreaping {
@@ -22,6 +24,9 @@ struct kreaping {
     bool is_recorded; // and not yet recorded as finished
     bool has_led;     // Kafka ignores the record, so the last leader does not rely on another
     bool is_busy, is_renewed; // the latter: it was recorded again since the step began
+    bool is_purged;
+    int64_t kept_until_ms; // -1: its topic cannot be undeleted
+    struct mono learned;   // of its deletion, for the last time
     struct mono due;
     struct kfeed_write write;
     struct ktransfer transfer;
@@ -61,6 +66,7 @@ static struct kreaping *removal_of(struct kremote *r, const struct ktier_partiti
         kfeed_key_of(of, x->key_bytes);
         x->key.name = slice_of(x->key_bytes, KFEED_KEY);
         x->remote = r;
+        x->kept_until_ms = -1;
         x->of = *of;
         x->of.topic.p = memcpy(x->name, of->topic.p, of->topic.n);
         knames_put(&r->reaper.table, &x->key);
@@ -71,9 +77,19 @@ static struct kreaping *removal_of(struct kremote *r, const struct ktier_partiti
 
 // ---- events
 
-static void on_deletion(struct kremote *r, const struct ktier_partition *of, bool has_led)
+static void keep_until(struct kreaping *x, int64_t ms)
+{
+    x->kept_until_ms = ms > x->kept_until_ms ? ms : x->kept_until_ms;
+}
+
+static void on_deletion(struct kremote *r, const struct ktier_partition *of, bool has_led,
+                        int64_t period_ms)
 {
     struct kreaping *x = removal_of(r, of);
+    if (period_ms) {
+        keep_until(x, r->env->wall.ms + period_ms + (period_ms < GRACE_MS ? period_ms : GRACE_MS));
+    }
+    x->learned = r->env->now;
     x->must_record = true;
     x->has_led |= has_led;
     if (!x->is_busy) {
@@ -95,7 +111,7 @@ static void on_partition_deleted(struct kremote *r, const struct ktopic *t, int3
     if (has_id && may_have_objects &&
         (kcluster_ids_have(p->replicas, p->replicas_n, r->meta->self.id) ||
          kfeed_leads(r, &of, false))) {
-        on_deletion(r, &of, has_led);
+        on_deletion(r, &of, has_led, ktopic_trash_ms(r->meta, t));
     }
 }
 
@@ -131,9 +147,10 @@ void kreaper_on_removals(struct kremote *r, const struct kcluster_update *n)
         const struct kcluster_removal *x = &n->removals[k];
         struct ktier_partition of = {.topic = x->topic};
         memcpy(of.topic_id, x->topic_id, KTIER_ID);
+        int64_t period_ms = ktopic_trash_ms_of_removal(r->meta, x);
         for (int32_t i = 0; x->version < 0 && i < x->partitions_n; i++) {
             of.index = x->partitions[i];
-            on_deletion(r, &of, false);
+            on_deletion(r, &of, false, period_ms);
         }
     }
 }
@@ -141,11 +158,48 @@ void kreaper_on_removals(struct kremote *r, const struct kcluster_update *n)
 void kreaper_on_record(struct kremote *r, const struct ktier_record *removal)
 {
     struct kreaping *x = removal_of(r, &removal->of);
-    x->is_recorded = removal->state != KTIER_REMOVAL_FINISHED;
+    bool is_revoked = removal->kept_until_ms == KTIER_UNDELETED;
+    if (!is_revoked) {
+        keep_until(x, removal->kept_until_ms);
+    }
+    x->learned = r->env->now;
+    x->is_purged |= removal->state == KTIER_REMOVAL_STARTED;
+    x->is_purged &= !is_revoked;
+    x->is_recorded = removal->state != KTIER_REMOVAL_FINISHED && !is_revoked;
     x->is_renewed |= x->is_recorded;
     if (!x->is_busy && !x->must_record) {
         TAILQ_REMOVE(&r->reaper.idle, x, link);
         settle(x);
+    }
+}
+
+static struct kreaping *next_of_topic(const struct kremote *r, const struct kmsg_uuid *id,
+                                      size_t *at)
+{
+    struct kreaping *x;
+    do {
+        x = (struct kreaping *)knames_next(&r->reaper.table, at);
+    } while (x && memcmp(x->of.topic_id, id, KTIER_ID) != 0);
+    return x;
+}
+
+void kreaper_hold(struct kremote *r, const struct kmsg_uuid *topic_id, int64_t until_ms)
+{
+    size_t at = 0;
+    for (struct kreaping *x; r->bucket && (x = next_of_topic(r, topic_id, &at));) {
+        if (x->kept_until_ms > r->env->wall.ms) {
+            keep_until(x, until_ms);
+        }
+    }
+}
+
+void kreaper_purge(struct kremote *r, struct slice topic, const struct kmsg_uuid *topic_id)
+{
+    size_t at = 0;
+    for (struct kreaping *x; r->bucket && (x = next_of_topic(r, topic_id, &at));) {
+        if (slice_eq(x->of.topic, topic) && x->kept_until_ms > r->env->wall.ms) {
+            x->is_purged = x->must_record = true;
+        }
     }
 }
 
@@ -228,13 +282,14 @@ static void on_finished(struct kfeed_write *w)
     end_step(x);
 }
 
-static void record(struct kreaping *x, int8_t state, void (*done)(struct kfeed_write *w))
+static void record(struct kreaping *x, int8_t state, int64_t kept_until_ms,
+                   void (*done)(struct kfeed_write *w))
 {
     struct ktier_record removal = {.type = KTIER_REMOVAL,
                                    .of = x->of,
                                    .state = state,
                                    .leader_epoch = -1,
-                                   .log_start = -1,
+                                   .kept_until_ms = kept_until_ms,
                                    .indexes_crc = -1};
     x->write = (struct kfeed_write){.done = done, .owner = x};
     kfeed_write_begin(x->remote, &x->write, &removal, 1);
@@ -281,17 +336,34 @@ static void on_deleted(struct ktransfer *t)
     if (t->err || x->is_renewed || !x->is_recorded) {
         end_step(x);
     } else {
-        record(x, KTIER_REMOVAL_FINISHED, on_finished);
+        record(x, KTIER_REMOVAL_FINISHED, -1, on_finished);
     }
 }
 
-// A topic with this id may have been restored from the bucket since.
-static bool may_sweep(struct kremote *r, const struct kreaping *x)
+static bool knows_topics(const struct kremote *r)
+{
+    return r->meta->ready && !r->loop->health.is_cut_off;
+}
+
+// A topic with this id may have been undeleted, or restored from the bucket.
+static bool has_topic(const struct kremote *r, const struct kreaping *x)
 {
     const struct ktopic *t =
         ktopics_get_id(&r->meta->topics, (const struct kmsg_uuid *)x->of.topic_id);
-    return r->meta->ready && !r->loop->health.is_cut_off && (!t || t->image->deleting) &&
-           kowner_permits(r);
+    return t && !t->image->deleting;
+}
+
+static bool may_sweep(struct kremote *r, const struct kreaping *x)
+{
+    return knows_topics(r) && !has_topic(r, x) &&
+           (x->is_purged || x->kept_until_ms <= r->env->wall.ms) && kowner_permits(r);
+}
+
+// Otherwise the record would delete the objects if restored metadata lacked the topic.
+static bool must_revoke(const struct kremote *r, const struct kreaping *x)
+{
+    return x->kept_until_ms >= 0 && knows_topics(r) && has_topic(r, x) &&
+           mono_diff_ms(r->env->now, x->learned) >= REVOKE_MS;
 }
 
 static bool is_admitted(const struct kremote *r, const struct kreaping *x)
@@ -310,10 +382,13 @@ static void step(struct kremote *r, struct kreaping *x)
     x->is_renewed = false;
     r->reaper.busy++;
     x->is_recorded &= x->has_led || kfeed_leads(r, &x->of, false);
+    bool is_in_charge = x->is_recorded && (x->has_led || kfeed_leads(r, &x->of, true));
     if (x->must_record) {
-        record(x, KTIER_REMOVAL_MARKED, on_marked);
-    } else if (x->is_recorded && (x->has_led || kfeed_leads(r, &x->of, true)) && may_sweep(r, x) &&
-               is_admitted(r, x)) {
+        record(x, x->is_purged ? KTIER_REMOVAL_STARTED : KTIER_REMOVAL_MARKED, x->kept_until_ms,
+               on_marked);
+    } else if (is_in_charge && must_revoke(r, x)) {
+        record(x, KTIER_REMOVAL_MARKED, KTIER_UNDELETED, on_finished);
+    } else if (is_in_charge && may_sweep(r, x) && is_admitted(r, x)) {
         x->transfer = (struct ktransfer){
             .kind = KTRANSFER_DELETE, .run = delete_objects, .done = on_deleted, .owner = x};
         TAILQ_INSERT_TAIL(&r->reaper.sweeps, x, link);

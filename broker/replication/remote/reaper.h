@@ -7,6 +7,9 @@
 // missing in the metadata, as after a restore of the controllers, is left alone (leftovers.h).
 //
 // Our controllers keep the evidence of a deletion as a removal, until the broker has recorded it.
+//
+// The record says until when the topic may be undeleted, and the objects stay that long. An
+// undelete revokes the record, and a purge records that the removal has started.
 #pragma once
 
 #include "broker/base/names.h"
@@ -34,4 +37,7 @@ void kreaper_end_removal(struct kremote *r, const struct kcluster_removal *remov
 // Kafka's controller in ZooKeeper mode has stopped a replica because its topic is deleted.
 void kreaper_on_stop(struct kremote *r, const struct ktopic *t, int32_t index);
 void kreaper_on_record(struct kremote *r, const struct ktier_record *removal);
+// Keeps the objects of a deleted topic until this time, if that could still be undeleted.
+void kreaper_hold(struct kremote *r, const struct kmsg_uuid *topic_id, int64_t until_ms);
+void kreaper_purge(struct kremote *r, struct slice topic, const struct kmsg_uuid *topic_id);
 void kreaper_run(struct kremote *r); // in each round

@@ -105,6 +105,9 @@ static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch
         t->work.open.id.partition = p->index;
         memcpy(t->work.open.id.topic_id, p->topic->image->id, sizeof(p->topic->image->id));
         t->work.open.is_reassigned = !p->topic->image->deleting;
+        if (p->topic->image->deleting) {
+            t->work.open.trash_ms = ktopic_trash_ms(p->rm->meta, p->topic);
+        }
         t->work.open.is_new = op == KSTORE_OPEN && is_new(p);
         t->work.open.is_young = op == KSTORE_OPEN && is_young(p);
         t->work.open.had_log = op == KSTORE_OPEN && kcondition_may_have_had_log(p);

@@ -206,6 +206,7 @@ void kreplicas_end_round(struct kreplicas *rm)
 {
     kfetchers_run(rm);
     ktiers_run(rm);
+    ktrash_run(rm);
     kspace_run(rm->store, rm->meta->brokers && rm->meta->brokers->brokers_n > 1);
     kto_controller_run(rm);
 }
@@ -216,6 +217,7 @@ void kreplicas_fini(struct kreplicas *rm)
     kfetchers_fini(rm);
     ktiers_fini(rm);
     kunclaimed_fini(rm);
+    ktrash_fini(rm);
     kto_controller_fini(rm);
     kdirectories_fini(rm);
     kpart_out_fini(&rm->part_out);

@@ -15,6 +15,7 @@
 #include "broker/replication/replica/lifecycle.h"
 #include "broker/replication/replica/tier.h"
 #include "broker/replication/replica/to_controller.h"
+#include "broker/replication/replica/trash.h"
 #include "broker/replication/replica/unclaimed.h"
 
 struct kreplicas {
@@ -35,6 +36,7 @@ struct kreplicas {
     struct kisr isr;
     struct ktiers tiers;
     struct kunclaimed unclaimed;
+    struct ktrash trash;
     struct kconditions conditions;
     struct kdirectories directories;
     int32_t controller_epoch; // the highest in any request of a controller

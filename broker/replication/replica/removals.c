@@ -12,7 +12,8 @@ struct removals {
     struct kwork work;
     struct kstore_log log; // it is never opened
     struct kcluster_update *update;
-    size_t folders; // that were deleted
+    int64_t *periods_ms; // of each removal
+    size_t folders;      // that were deleted
     bool has_failed;
 };
 
@@ -25,11 +26,14 @@ static struct plog_id id_of(const struct kcluster_removal *r, int32_t i)
 
 // ---- in the job
 
-static bool is_deleted(void *update, const uint8_t topic_id[16])
+static bool is_deleted(void *removals, struct plog_id *id, int64_t *period_ms)
 {
-    const struct kcluster_update *u = update;
-    for (const struct kcluster_removal *r = u->removals; r < u->removals + u->removals_n; r++) {
-        if (r->version < 0 && memcmp(r->topic_id, topic_id, sizeof(r->topic_id)) == 0) {
+    const struct removals *x = removals;
+    for (int32_t k = 0; k < x->update->removals_n; k++) {
+        const struct kcluster_removal *r = &x->update->removals[k];
+        if (r->version < 0 && memcmp(r->topic_id, id->topic_id, sizeof(r->topic_id)) == 0) {
+            id->topic = r->topic;
+            *period_ms = x->periods_ms[k];
             return true;
         }
     }
@@ -38,33 +42,37 @@ static bool is_deleted(void *update, const uint8_t topic_id[16])
 
 // A broker that was only cut off may have seen the next topic of the name first, and has then
 // renamed the folders.
-static enum err purge_dir(struct removals *x, struct plog_dir *d)
+static enum err purge_dir(struct removals *x, struct kstore *s, size_t dir)
 {
+    struct plog_dir *d = s->dirs[dir];
     const struct kcluster_update *u = x->update;
     enum err first = ERR_OK;
     bool has_deletions = false;
     for (const struct kcluster_removal *r = u->removals; r < u->removals + u->removals_n; r++) {
         has_deletions |= r->version < 0;
+        enum kremoval_reason reason = r->version < 0 ? KREMOVAL_TOPIC_DELETED : KREMOVAL_REASSIGNED;
+        struct plog_disposal how =
+            kopener_disposal(s, dir, x->task.now, x->periods_ms[r - u->removals]);
         for (int32_t i = 0; i < r->partitions_n; i++) {
             struct plog_id id = id_of(r, i);
             bool was_there = false;
             enum err e = r->version < 0 ? ERR_OK : plog_keep_aside(d, &id);
-            e = e ? e
-                  : plog_purge(d, &id,
-                               r->version < 0 ? KREMOVAL_TOPIC_DELETED : KREMOVAL_REASSIGNED,
-                               &was_there);
+            e = e ? e : plog_purge(how, &id, reason, &was_there);
             first = first ? first : e;
             x->folders += was_there && !e;
         }
     }
-    return first || !has_deletions ? first : plog_purge_strays(d, is_deleted, x->update);
+    if (first || !has_deletions) {
+        return first;
+    }
+    return plog_purge_strays(kopener_disposal(s, dir, x->task.now, 0), is_deleted, x);
 }
 
 static void run(struct kstore *s, struct kstore_task *task)
 {
     struct removals *x = (struct removals *)task;
     for (size_t i = 0; i < s->dirs_n; i++) {
-        enum err e = purge_dir(x, s->dirs[i]);
+        enum err e = purge_dir(x, s, i);
         if (e) {
             log_warn(&s->env->log,
                      "%s: the folders of deleted or moved replicas stay until the next start: %s",
@@ -107,6 +115,10 @@ void kremovals_begin(struct kreplicas *rm, struct kcluster_update *update)
     }
     struct removals *x = mem_zalloc(sizeof(*x));
     x->update = update;
+    x->periods_ms = arena_alloc(&update->mem, (size_t)update->removals_n * sizeof(int64_t));
+    for (int32_t k = 0; k < update->removals_n; k++) {
+        x->periods_ms[k] = ktopic_trash_ms_of_removal(rm->meta, &update->removals[k]);
+    }
     x->work = (struct kwork){.log = &x->log, .open.id.topic = SLICE_LIT("")};
     x->task = (struct kstore_task){.op = KSTORE_DELETE,
                                    .work = &x->work,

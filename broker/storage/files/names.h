@@ -25,6 +25,8 @@ enum { PLOG_NAME_MAX = 256, PLOG_TOPIC_MAX = 249 };
 #define PLOG_DELETE "-delete" // to be removed
 #define PLOG_STRAY  "-stray"  // for an operator to look at
 enum { PLOG_FOLDER_ID_DIGITS = 32 };
+// A -delete folder with this file stays until the period of its topic ends (folders/trash.h).
+#define PLOG_TRASH_NOTE "reeve-deleted"
 // An empty file in the copy of a move. Kafka and every release of this broker remove a file with
 // such a name when they open the log.
 #define PLOG_COPY_MARK "04611686018427387903.index.deleted"

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/folders/purge.h"
 
+#include <stdio.h>
+
 #include "broker/storage/files/topicid.h"
 #include "broker/storage/log/folder.h"
 #include "broker/storage/log/remove.h"
@@ -9,9 +11,10 @@ static const uint8_t no_id[16];
 
 // A topic can have got its id while this broker was down. Its folder then has none, and a later
 // topic of the name would take it for its own. It proves nothing either, so it is only renamed.
-enum err plog_purge(struct plog_dir *d, const struct plog_id *id, enum kremoval_reason reason,
+enum err plog_purge(struct plog_disposal how, const struct plog_id *id, enum kremoval_reason reason,
                     bool *was_there)
 {
+    struct plog_dir *d = how.trash->dirs[how.dir];
     struct plog_entry *entry = plog_dir_entry(d, id->topic, id->partition, false);
     *was_there = false;
     if (!entry || entry->is_open || entry->is_shunned) {
@@ -27,10 +30,8 @@ enum err plog_purge(struct plog_dir *d, const struct plog_id *id, enum kremoval_
     if (e || memcmp(found, id->topic_id, sizeof(found)) != 0) {
         return e;
     }
-    struct kremoval r = {.reason = reason};
-    memcpy(r.topic_id, id->topic_id, sizeof(r.topic_id));
     *was_there = true;
-    e = plog_remove_folder(d, path, found, &r);
+    e = plog_trash_put_folder(how, id, entry, path, reason);
     if (!e) {
         plog_dir_forget(d, entry);
     }
@@ -46,26 +47,47 @@ static void collect_stray(void *names, const char *name, uint64_t size)
     }
 }
 
-enum err plog_purge_strays(struct plog_dir *d,
-                           bool (*is_deleted)(void *ctx, const uint8_t topic_id[16]), void *ctx)
+static bool find_partition(const char *stray, int32_t *partition)
 {
+    char own[PLOG_NAME_MAX];
+    struct slice topic;
+    if (!plog_folder_is_stray(stray)) {
+        return false;
+    }
+    snprintf(own, sizeof(own), "%.*s", (int)(strrchr(stray, '.') - stray), stray);
+    return plog_folder_parse(own, &topic, partition) && *partition != PLOG_TRASH_TOPIC;
+}
+
+static enum err purge_stray(struct plog_disposal how, const char *name,
+                            plog_deletion_fn *is_deleted, void *ctx)
+{
+    struct plog_dir *d = how.trash->dirs[how.dir];
+    char path[PLOG_PATH_MAX];
+    struct plog_id id = {0};
+    bool exists;
+    plog_path(path, d->path, name, "");
+    enum err e = plog_folder_probe(d->env, path, &exists); // it finishes an interrupted deletion
+    e = e ? e : plog_topic_id_check(d->env, path, no_id, id.topic_id);
+    if (e || !exists) {
+        return e ? e : plog_remove_empty_folder(d, path);
+    }
+    if (memcmp(id.topic_id, no_id, sizeof(no_id)) == 0 || !is_deleted(ctx, &id, &how.period_ms)) {
+        return ERR_OK;
+    }
+    if (!find_partition(name, &id.partition)) {
+        how.period_ms = 0;
+    }
+    return plog_trash_put_folder(how, &id, NULL, path, KREMOVAL_TOPIC_DELETED);
+}
+
+enum err plog_purge_strays(struct plog_disposal how, plog_deletion_fn *is_deleted, void *ctx)
+{
+    const struct plog_dir *d = how.trash->dirs[how.dir];
     struct buf names = {0};
     enum err e = d->env->ops->list_dirs(d->env, d->path, collect_stray, &names);
     const char *all = (const char *)names.p;
     for (size_t at = 0; !e && at < names.n; at += strlen(all + at) + 1) {
-        char path[PLOG_PATH_MAX];
-        uint8_t found[16];
-        bool exists;
-        plog_path(path, d->path, all + at, "");
-        e = plog_folder_probe(d->env, path, &exists); // it finishes an interrupted deletion
-        e = e ? e : plog_topic_id_check(d->env, path, no_id, found);
-        if (!e && !exists) {
-            e = plog_remove_empty_folder(d, path);
-        } else if (!e && memcmp(found, no_id, sizeof(found)) != 0 && is_deleted(ctx, found)) {
-            struct kremoval r = {.reason = KREMOVAL_TOPIC_DELETED};
-            memcpy(r.topic_id, found, sizeof(r.topic_id));
-            e = plog_remove_folder(d, path, found, &r);
-        }
+        e = purge_stray(how, all + at, is_deleted, ctx);
     }
     buf_fini(&names);
     return e;

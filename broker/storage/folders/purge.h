@@ -4,13 +4,13 @@
 // the id in partition.metadata decides. The functions run on the thread that opens logs.
 #pragma once
 
-#include "broker/storage/log/plog.h"
-#include "broker/storage/log/removal.h"
+#include "broker/storage/folders/trash.h"
 
-// Deletes the partition's folder, unless its log is open or belongs to another topic.
-must_check enum err plog_purge(struct plog_dir *d, const struct plog_id *id,
+// Disposes of the partition's folder, unless its log is open or belongs to another topic.
+must_check enum err plog_purge(struct plog_disposal how, const struct plog_id *id,
                                enum kremoval_reason reason, bool *was_there);
-// Deletes the folders of deleted topics that have been renamed to -stray.
-must_check enum err plog_purge_strays(struct plog_dir *d,
-                                      bool (*is_deleted)(void *ctx, const uint8_t topic_id[16]),
+// The same for the folders of deleted topics that have been renamed to -stray. `is_deleted` sets
+// the topic's period and its name, which a stray may have only in part.
+typedef bool plog_deletion_fn(void *ctx, struct plog_id *id, int64_t *period_ms);
+must_check enum err plog_purge_strays(struct plog_disposal how, plog_deletion_fn *is_deleted,
                                       void *ctx);

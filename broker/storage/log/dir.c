@@ -394,6 +394,16 @@ enum err plog_dir_adopt(struct plog_dir *d, struct plog_entry *e, const struct p
     return unlock(d, write_checkpoints(d));
 }
 
+enum err plog_dir_restore(struct plog_dir *d, struct plog_entry *e,
+                          const int64_t offsets[PLOG_CHECKPOINTS])
+{
+    lock(d);
+    for (int kind = 0; kind < PLOG_CHECKPOINTS; kind++) {
+        e->offsets[kind] = offsets[kind];
+    }
+    return unlock(d, write_checkpoints(d));
+}
+
 void plog_dir_shun(struct plog_dir *d, struct plog_entry *e)
 {
     lock(d);

@@ -99,6 +99,9 @@ must_check enum err plog_dir_renew(struct plog_dir *d, struct plog_entry *e);
 // Checkpoints the offsets of a log that is about to move here, and whose copy is synced.
 must_check enum err plog_dir_adopt(struct plog_dir *d, struct plog_entry *e,
                                    const struct plog *log);
+// The same for a log that returns from the trash.
+must_check enum err plog_dir_restore(struct plog_dir *d, struct plog_entry *e,
+                                     const int64_t offsets[PLOG_CHECKPOINTS]);
 void plog_dir_shun(struct plog_dir *d, struct plog_entry *e); // no log is opened there in this run
 // Makes the log start durable.
 must_check enum err plog_dir_set_start(struct plog_dir *d, struct plog_entry *e, int64_t offset);

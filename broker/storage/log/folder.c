@@ -37,11 +37,11 @@ static const char *next_name(const struct buf *names, size_t *at)
     return name;
 }
 
-static bool is_deleted(const struct buf *names)
+static bool has_file(const struct buf *names, const char *wanted)
 {
     size_t at = 0;
     for (const char *name; (name = next_name(names, &at));) {
-        if (strcmp(name, DELETED_FILE) == 0) {
+        if (strcmp(name, wanted) == 0) {
             return true;
         }
     }
@@ -80,7 +80,7 @@ static enum err probe(struct env *env, const char *path, bool *exists, bool *kee
     enum err e = list(env, path, &names);
     *keeps_aside = has_aside(&names);
     *exists = names.n > 0;
-    if (!e && is_deleted(&names)) {
+    if (!e && has_file(&names, DELETED_FILE)) {
         e = empty(env, path, &names);
         *exists = false;
     }
@@ -325,6 +325,20 @@ bool plog_folder_is_stray(const char *name)
     return is_marked(slice_str(name), SLICE_LIT(PLOG_STRAY));
 }
 
+bool plog_folder_is_deleted(const char *name)
+{
+    return is_marked(slice_str(name), SLICE_LIT(PLOG_DELETE));
+}
+
+static bool is_in_trash(struct plog_dir *d, const char *path)
+{
+    struct buf names = {0};
+    bool is = !list(d->env, path, &names) && has_file(&names, PLOG_TRASH_NOTE) &&
+              !has_file(&names, DELETED_FILE);
+    buf_fini(&names);
+    return is;
+}
+
 bool plog_folder_note_future(struct plog_dir *d, const char *name)
 {
     struct plog_future f = {0};
@@ -388,10 +402,10 @@ static enum err take(struct plog_dir *d, const struct found *f)
     if (strcmp(name, PLOG_JOURNAL_GUARD) == 0) { // the journal has been applied
         return drop(d, path);
     }
-    if (is_marked(slice_str(name), SLICE_LIT(PLOG_DELETE))) {
+    if (plog_folder_is_deleted(name)) {
         // A power cut must not give a part of it the name of the partition back.
         enum err e = d->env->ops->sync_dir(d->env, d->path);
-        return e ? e : remove_folder(d, path);
+        return e || is_in_trash(d, path) ? e : remove_folder(d, path);
     }
     if (plog_folder_note_future(d, name)) {
         return ERR_OK;

@@ -16,6 +16,7 @@ must_check enum err plog_folder_read(struct env *env, const char *path, struct p
 must_check enum err plog_folders_make(struct plog_dir *d, const struct plog_id *ids, size_t n);
 must_check enum err plog_folder_remove(struct plog_dir *d, const char *path);
 bool plog_folder_is_stray(const char *name);
+bool plog_folder_is_deleted(const char *name); // it ends in -delete
 // Adds the folder to d->futures. False: its name is not that of a move's copy.
 bool plog_folder_note_future(struct plog_dir *d, const char *name);
 // Adds the sizes of the folder's segments to *bytes.

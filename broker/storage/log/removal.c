@@ -107,6 +107,23 @@ static bool is_of_topic(const struct kremoval *r, const struct kremoval_facts *f
     return has_same_id(r, f) || f->is_open;
 }
 
+// `bound` is the time at which the period of a deleted topic ends.
+static bool is_overdue(const struct kremoval *r, const struct kremoval_facts *f)
+{
+    return has_same_id(r, f) && r->now_ms >= r->bound;
+}
+
+static bool lacks_room(const struct kremoval *r, const struct kremoval_facts *f)
+{
+    return has_same_id(r, f) && r->is_full;
+}
+
+static bool was_ordered(const struct kremoval *r, const struct kremoval_facts *f)
+{
+    (void)r;
+    return f->is_aside;
+}
+
 static bool is_below_starts(const struct kremoval *r, const struct kremoval_facts *f)
 {
     return f->end <= r->bound;

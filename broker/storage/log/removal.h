@@ -56,7 +56,8 @@ struct kremoval_facts {
     int64_t kept_bytes;                    // of the segments from kremoval.offset on
     int64_t retention_ms, retention_bytes; // -1: cleanup.policy or the setting keeps all
     bool is_tiered, is_untiered, allows_unclean;
-    bool is_open; // its topic id was compared with the metadata when it was opened
+    bool is_open;  // its topic id was compared with the metadata when it was opened
+    bool is_aside; // it is a file that was set aside
     // Only during recovery.
     int64_t saved_start;   // of the checkpoint
     int64_t unsynced_from; // a power cut can have taken the records from here on; -1: none

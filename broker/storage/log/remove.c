@@ -299,6 +299,19 @@ enum err plog_remove_folder(struct plog_dir *d, const char *path, const uint8_t 
     return verdict == KREMOVAL_DELETE ? plog_folder_remove(d, path) : ERR_INVALID;
 }
 
+enum err plog_remove_aside(struct plog_dir *d, const char *path)
+{
+    struct kremoval r = {.reason = KREMOVAL_ASIDE_REMOVED};
+    struct kremoval_facts f = {
+        .led_epoch = -1, .end = INT64_MAX, .is_aside = plog_is_aside(strrchr(path, '/') + 1)};
+    enum kremoval_verdict verdict = kremoval_judge(&r, &f);
+    enum err e = verdict == KREMOVAL_DELETE ? d->env->ops->unlink(d->env, path) : ERR_INVALID;
+    if (e != ERR_NOTFOUND) {
+        say(d, path, &r, &f, e ? KREMOVAL_REFUSE : verdict);
+    }
+    return e;
+}
+
 enum err plog_remove_empty_folder(struct plog_dir *d, const char *path)
 {
     uint64_t bytes = 0;

@@ -33,6 +33,8 @@ enum err plog_remove_log(struct plog **log, const struct kremoval *r);
 // Deletes the folder of a log that is not open. `topic_id` is that of its partition.metadata.
 must_check enum err plog_remove_folder(struct plog_dir *d, const char *path,
                                        const uint8_t topic_id[16], const struct kremoval *r);
+// Deletes a file that was set aside, on a user's order. [disk]
+must_check enum err plog_remove_aside(struct plog_dir *d, const char *path);
 // Deletes a folder whose segments have no bytes, which needs no proof. [disk]
 must_check enum err plog_remove_empty_folder(struct plog_dir *d, const char *path);
 // Asks the judge about objects, and logs its verdict. Only on the loop. [memory]

@@ -56,13 +56,13 @@ void kaside_find(struct kstore *s, struct kfindings *to)
     if (found.committed.files) {
         kfindings_add(to, "committed_aside", KFINDING_DEGRADED,
                       "broker %d has set acknowledged records aside that a new leader lacked, in "
-                      "%s (save what you need, and remove the files)",
+                      "%s (`reeve kafka aside` exports and removes them)",
                       to->self, files_of(&found.committed, &to->mem));
     }
     if (found.others.files) {
         kfindings_add(to, "files_aside", KFINDING_NOTICE,
                       "broker %d has set records aside that may have been acknowledged, in %s "
-                      "(once the replica is in sync, save what you need, and remove the files)",
+                      "(once the replica is in sync, `reeve kafka aside` exports and removes them)",
                       to->self, files_of(&found.others, &to->mem));
     }
 }

@@ -9,7 +9,6 @@
 #include "base/mem.h"
 #include "broker/storage/log/folder.h"
 #include "broker/storage/log/incomplete.h"
-#include "broker/storage/log/remove.h"
 #include "broker/storage/log/settle.h"
 #include "broker/storage/store/store.h"
 
@@ -97,6 +96,20 @@ static bool may_pass_over(struct kstore *s, size_t dir, const struct kwork *w)
            (w->open.is_young || !plog_dir_entry(s->dirs[dir], id->topic, id->partition, false));
 }
 
+// A topic that is undeleted has its former id. ERR_NOTFOUND: the trash lacks the log.
+static enum err open_from_trash(struct kstore *s, struct kwork *w)
+{
+    struct plog_trash_key key = {.partition = w->open.id.partition};
+    memcpy(&key.topic_id, w->open.id.topic_id, sizeof(key.topic_id));
+    struct plog_trashed *x = plog_trash_get(&s->trash, key);
+    if (!x || s->dirs_failed[x->dir]) {
+        return ERR_NOTFOUND;
+    }
+    w->log->dir = x->dir;
+    enum err e = plog_trash_restore(&s->trash, x, w->open.id.topic);
+    return e ? e : open_existing(s, x->dir, w, w->task->now);
+}
+
 // Opens the log in the directory that has it.
 static void find_log(void *group, size_t i)
 {
@@ -109,6 +122,9 @@ static void find_log(void *group, size_t i)
             e = open_existing(s, dir, w, w->task->now);
             w->log->dir = dir;
         }
+    }
+    if (e == ERR_NOTFOUND) {
+        e = open_from_trash(s, w);
     }
     if (!e) {
         s->opener.dirs_used[w->log->dir]++;
@@ -254,11 +270,17 @@ static void add_to_group(struct group *g, struct kwork *w)
     }
 }
 
-static enum err remove_log(struct plog **log, const struct kwork *w)
+struct plog_disposal kopener_disposal(struct kstore *s, size_t dir, struct wall now,
+                                      int64_t period_ms)
+{
+    return (struct plog_disposal){&s->trash, dir, now, s->dirs_full[dir] ? 0 : period_ms};
+}
+
+static enum err delete_log(struct kstore *s, size_t dir, const struct kwork *w, struct plog **log)
 {
     struct kremoval r = {.reason = w->open.reason, .leader_epoch = w->epoch};
     memcpy(r.topic_id, w->open.id.topic_id, sizeof(r.topic_id));
-    return plog_remove_log(log, &r);
+    return plog_trash_put_log(kopener_disposal(s, dir, w->task->now, w->open.trash_ms), log, &r);
 }
 
 // A log is never opened if its topic was already being deleted when this broker started. A folder
@@ -270,7 +292,7 @@ static void delete_unopened(struct kstore *s, struct kwork *w)
         struct plog *log;
         enum err failure = plog_open(s->dirs[i], &w->open.id, &w->open.conf, PLOG_OPEN_EXISTING,
                                      w->task->now, &log);
-        failure = failure ? failure : remove_log(&log, w);
+        failure = failure ? failure : delete_log(s, i, w, &log);
         e = failure && failure != ERR_NOTFOUND && failure != ERR_EXISTS ? failure : e;
     }
     w->error = error_of(e);
@@ -288,7 +310,7 @@ static void do_close(struct kstore *s, struct kwork *w, bool delete)
         w->open.is_durable = !delete && !plog_state(l->plog).failed && !plog_quiesce(l->plog);
         enum err e = !delete             ? plog_close(&l->plog, true)
                      : w->open.keeps_log ? plog_close_as_stray(&l->plog)
-                                         : remove_log(&l->plog, w);
+                                         : delete_log(s, l->dir, w, &l->plog);
         w->error = error_of(e);
     } else if (delete && w->open.id.topic.n) {
         delete_unopened(s, w);

@@ -17,6 +17,7 @@
 #include "base/log_rate.h"
 #include "broker/base/loop.h"
 #include "broker/config/settings.h"
+#include "broker/storage/folders/trash.h"
 #include "broker/storage/store/internal.h"
 #include "broker/storage/store/moves.h"
 
@@ -48,6 +49,7 @@ struct kstore {
     struct kspace space;
     struct kstamps stamps;
     struct kmoves moves;
+    struct plog_trash trash; // only for the log lane
     struct {
         struct ktimer timer;
         struct ktour tour;
@@ -87,6 +89,9 @@ bool kopener_has_backlog(const struct kstore *s); // logs wait for their turn to
 bool kopener_is_idle(const struct kstore *s);     // no log is being opened, closed or deleted
 bool kopener_has_doubts(const struct kstore *s);  // see plog_begin_doubt()
 void kopener_end_doubts(struct kstore *s);        // each log that may be lost has a folder again
+// For a job: what becomes of a folder of a deleted topic. A full directory keeps none.
+struct plog_disposal kopener_disposal(struct kstore *s, size_t dir, struct wall now,
+                                      int64_t period_ms);
 
 // Frees a range that a task has read. Closing a deleted file is slow, so the read lane does that.
 void kreads_close(struct kreads *r, struct plog_range *range);

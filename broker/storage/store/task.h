@@ -86,6 +86,7 @@ struct kwork {
             struct plog_id id;
             struct plog_conf conf;
             int64_t flush_messages;
+            int64_t trash_ms;   // DELETE: how long its folder stays in the trash
             size_t wanted_dir;  // for a log that is created; the store's
             bool is_new;        // nobody relies on a log in a directory that has failed
             bool is_young;      // a log with its name there is that of another topic

@@ -23,6 +23,7 @@ enum ktier_record_type { KTIER_SEGMENT, KTIER_UPDATE, KTIER_REMOVAL };
 // The states of a segment, and those of the removal of a deleted partition.
 enum { KTIER_COPYING, KTIER_COPIED, KTIER_DELETING, KTIER_DELETED };
 enum { KTIER_REMOVAL_MARKED, KTIER_REMOVAL_STARTED, KTIER_REMOVAL_FINISHED };
+#define KTIER_UNDELETED INT64_MAX // as kept_until_ms, it revokes the earlier records of a removal
 
 struct ktier_record {
     enum ktier_record_type type;
@@ -45,8 +46,11 @@ struct ktier_record {
 
     // The header. Without it the numbers are -1.
     int32_t leader_epoch; // of the writer
-    int64_t log_start;    // the ISR has deleted all records below; -1: not said
-    int64_t indexes_crc;  // CRC-32C of the object .indexes; -1: not said
+    union {
+        int64_t log_start;     // the ISR has deleted all records below; -1: not said
+        int64_t kept_until_ms; // KTIER_REMOVAL: the topic may be undeleted until then
+    };
+    int64_t indexes_crc; // CRC-32C of the object .indexes; -1: not said
 };
 
 // Adds a record to a batch.

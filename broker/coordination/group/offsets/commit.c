@@ -119,6 +119,18 @@ static void fail_long_metadata(const struct kgroup_coord *c, struct kwaiter *t)
     }
 }
 
+static void fail_known(struct kgroup_coord *c, const struct kgroup *g, struct kwaiter *t)
+{
+    const struct offset_commit_request *q = t->request->msg;
+    const struct offset_commit_request_partition *p;
+    for (struct kcommit_cursor at = {-1, -1, -1}; (p = kcommit_next(t, &at));) {
+        const struct koffset *o = koffset_find(c, g, q->topics[at.topic].name, p->partition_index);
+        if (o && koffset_is_of(o, &q->topics[at.topic].topic_id)) {
+            kwaiter_fail(t, at.item, 1, KERR_DUPLICATE_RESOURCE);
+        }
+    }
+}
+
 // A commit that only moves known offsets needs no memory, and always passes.
 static int16_t check_memory(struct kgroup_coord *c, const struct kgroup *g, const struct kwaiter *t)
 {
@@ -174,7 +186,13 @@ void kgroup_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request
         if (!error) {
             g = g ? g : kgroup_make(c, q->group_id);
             const struct kgroup_ops *ops = kgroup_ops(g);
-            error = ops->check_commit ? ops->check_commit(g, t) : KERR_GROUP_ID_NOT_FOUND;
+            if (!ops->check_commit) {
+                error = KERR_GROUP_ID_NOT_FOUND;
+            } else if (r->restores) {
+                fail_known(c, g, t);
+            } else {
+                error = ops->check_commit(g, t);
+            }
         }
         if (error) {
             kwaiter_fail(t, 0, t->items_n, error);

@@ -42,7 +42,7 @@ def delete_group(k, name):
 
 
 def topics_and_partitions(_, k, name):
-    k.create(name, {"retention.ms": "1000000"})
+    k.create(name, {"retention.ms": "1000000", "file.delete.delay.ms": "100"})
     k.ask("create_partitions", 1, timeout_ms=60000, topics=[{"name": name, "count": 2}])
     k.produce(name, "x", k.producer())
     k.commit("stays", name, 1)

@@ -18,7 +18,7 @@ def c(on_service):
     return on_service(2, {
         "default.replication.factor": 2, "num.partitions": 4, "offsets.topic.num.partitions": 4,
         "group.initial.rebalance.delay.ms": 0, "zookeeper.session.timeout.ms": 3000,
-        "leader.imbalance.check.interval.seconds": 2})
+        "leader.imbalance.check.interval.seconds": 2, "log.segment.delete.delay.ms": 100})
 
 
 def test_a_broker_dies_and_returns(c):

@@ -13,7 +13,8 @@ from harness import poll_until
 from kshell import NO, Shell
 
 SMALL = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
-         "share.coordinator.state.topic.num.partitions": 1, "console.listener": "off"}
+         "share.coordinator.state.topic.num.partitions": 1, "console.listener": "off",
+         "log.segment.delete.delay.ms": 0}
 INTERNAL = ("__consumer_offsets", "__transaction_state", "__share_group_state")
 REMOVALS = "/admin/reeve_removals"
 

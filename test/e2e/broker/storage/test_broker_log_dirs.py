@@ -95,6 +95,8 @@ def test_a_mount_point_is_not_moved(mounted, tmp_path):
 
 
 def test_a_mount_point_outlives_its_topic(mounted):
+    mounted.properties["log.segment.delete.delay.ms"] = 0  # its folder cannot be renamed
+    mounted.restart()
     answer = mounted.ask("delete_topics", 1, topic_names=["t"], timeout_ms=20000)
     assert answer["responses"][0]["error_code"] == 0
     kcat(mounted.restart(), "-P", "-t", "t", stdin="new\n")

@@ -27,7 +27,7 @@ class Churn(threading.Thread):
 
     def create(self, name):
         def new_id():
-            k.create(name, accept=self.accept)
+            k.create(name, {"file.delete.delay.ms": "1000"}, accept=self.accept)
             return {k.topic_id(name, accept=kclient.RETRIABLE)} - self.used_ids
 
         k = self.client

@@ -34,7 +34,8 @@ def tier_defaults(replicas=3):
     topic = "rlmm.config.remote.log.metadata.topic."
     return {"remote.log.storage.system.enable": "true", topic + "num.partitions": 2,
             topic + "replication.factor": replicas, topic + "min.isr": max(1, replicas - 1),
-            "remote.log.manager.task.interval.ms": 100, "log.retention.check.interval.ms": 100}
+            "remote.log.manager.task.interval.ms": 100, "log.retention.check.interval.ms": 100,
+            "log.segment.delete.delay.ms": 0}
 
 
 class TieredCluster(Cluster):

@@ -9,6 +9,8 @@ NAME = b"\0\6tester"
 # Only nodes with process.roles serve these, or they pass only between nodes.
 OF_QUORUM = ("describe_quorum", "add_raft_voter", "remove_raft_voter", "unregister_broker",
              "unregister_controller", "hello", "peer_heartbeat", "list_folders", "adopt_folders",
+             "list_trash", "purge_trash", "restore_offsets",
+             "list_aside", "read_aside", "remove_aside",
              "restore_topic", "restore_cluster", "verify_tier", "envelope",
              "read_replica", "verify_replica",
              "alter_link", "describe_links", "transfer_quorum",

@@ -17,7 +17,7 @@
 #define SET_ASIDE KREMOVAL_SET_ASIDE
 #define REFUSE    KREMOVAL_REFUSE
 
-enum sample { PLAIN, UNCLEAN, TIERED, UNTIERED, EMPTY, KEEPS_ALL, CRASHED, TORN, CLOSED };
+enum sample { PLAIN, UNCLEAN, TIERED, UNTIERED, EMPTY, KEEPS_ALL, CRASHED, TORN, CLOSED, ASIDE };
 
 // The offsets 10 to 29 are there, those below 20 are committed, and the last one is of epoch 3.
 static struct kremoval_facts facts_of(enum sample kind)
@@ -39,6 +39,7 @@ static struct kremoval_facts facts_of(enum sample kind)
                                    .is_untiered = kind == UNTIERED,
                                    .allows_unclean = kind == UNCLEAN,
                                    .is_open = kind != CLOSED,
+                                   .is_aside = kind == ASIDE,
                                    .saved_start = 40,
                                    .unsynced_from = kind == CRASHED ? 25 : -1,
                                    .is_torn = kind == TORN};
@@ -122,6 +123,16 @@ static const struct {
     CASE(UNCLEAN_COPY, KEEPS_ALL, DELETE, .is_full = true),
     CASE(TOPIC_DELETED, CLOSED, DELETE, .topic_id = {1}),
     CASE(TOPIC_DELETED, CLOSED, REFUSE, .topic_id = {0}),
+    CASE(TRASH_EXPIRED, CLOSED, DELETE, .topic_id = {1}, .now_ms = 5, .bound = 5),
+    CASE(TRASH_EXPIRED, CLOSED, REFUSE, .topic_id = {1}, .now_ms = 4, .bound = 5),
+    CASE(TRASH_FULL, CLOSED, DELETE, .topic_id = {1}, .is_full = true),
+    CASE(TRASH_FULL, CLOSED, REFUSE, .topic_id = {1}),
+    CASE(TRASH_PURGED, CLOSED, DELETE, .topic_id = {1}),
+    CASE(TRASH_PURGED, CLOSED, REFUSE, .topic_id = {0}),
+    CASE(TRASH_REPLACED, CLOSED, DELETE, .topic_id = {1}),
+    CASE(TRASH_REPLACED, CLOSED, REFUSE, .topic_id = {0}),
+    CASE(ASIDE_REMOVED, ASIDE, DELETE, .offset = 0),
+    CASE(ASIDE_REMOVED, CLOSED, REFUSE, .offset = 0),
     CASE(REASSIGNED, PLAIN, DELETE, .topic_id = {0}),
     CASE(RESTORE_CANCELLED, PLAIN, DELETE, .topic_id = {1}),
     CASE(SEGMENT_EXPIRED, PLAIN, DELETE, .bound = 30),
