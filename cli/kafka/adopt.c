@@ -5,11 +5,12 @@
 //   list -> compare with the replicas -> plan -> delete empty topics -> rename -> write metadata
 //
 // No step deletes a folder, so a run that fails can be repeated.
+#include "cli/kafka/adopt.h"
+
 #include "broker/metadata/topics.h"
 #include "broker/operate/manage/adoption.h"
 #include "broker/operate/manage/cluster.h"
 #include "broker/operate/manage/topic_changes.h"
-#include "cli/kafka/kshell.h"
 
 enum { POLL_MS = 100, PARTITIONS_PER_REQUEST = 500 }; // which is one transaction of the metadata
 
@@ -177,7 +178,7 @@ static void print_plan(struct run *r)
 
 // ---- carrying out
 
-static bool may_retry(struct kshell *k, struct mono began)
+bool kadopt_may_retry(struct kshell *k, struct mono began)
 {
     return mono_diff_ms(k->env->now, began) < k->timeout_ms && kshell_sleep(k, POLL_MS);
 }
@@ -189,7 +190,7 @@ static int send_step(struct kshell *k, int32_t broker, const struct adopt_folder
     int code = CLI_OK;
     do {
         a = kshell_call(k, kto_node(broker), KAPI_adopt_folders, q, &code);
-    } while (a && a->error_code == KERR_INVALID_UPDATE_VERSION && may_retry(k, began));
+    } while (a && a->error_code == KERR_INVALID_UPDATE_VERSION && kadopt_may_retry(k, began));
     if (!a || !a->error_code) {
         return code;
     }
@@ -228,12 +229,12 @@ static int rename_folders(struct run *r, int32_t broker, bool dismissed)
     return q->folders_n ? send_step(r->k, broker, q) : CLI_OK;
 }
 
-static int write_topic(struct run *r, struct adopt_folders_request q)
+int kadopt_write_topic(struct kshell *k, int32_t broker, struct adopt_folders_request q)
 {
     int code = CLI_OK;
     for (int32_t left = q.partitions_n; left && code == CLI_OK; left -= q.partitions_n) {
         q.partitions_n = left < PARTITIONS_PER_REQUEST ? left : PARTITIONS_PER_REQUEST;
-        code = send_step(r->k, r->brokers[0], &q);
+        code = send_step(k, broker, &q);
         q.partitions += q.partitions_n;
     }
     return code;
@@ -263,7 +264,7 @@ static int await_brokers(struct run *r)
         if (code != CLI_OK || !n) {
             return code;
         }
-    } while (may_retry(r->k, began));
+    } while (kadopt_may_retry(r->k, began));
     return kshell_refuse(r->k, "the metadata are written, but not all brokers have seen them yet");
 }
 
@@ -281,7 +282,7 @@ static int execute(struct run *r)
         code = code == CLI_OK ? rename_folders(r, r->brokers[i], false) : code;
     }
     for (int32_t i = 0; i < p->topics_n && code == CLI_OK; i++) {
-        code = write_topic(r, p->topics[i].request);
+        code = kadopt_write_topic(r->k, r->brokers[0], p->topics[i].request);
     }
     code = code == CLI_OK ? await_brokers(r) : code;
     return code == CLI_OK && has_obstacle ? kshell_refuse(r->k, "some topics were not adopted")

@@ -6,6 +6,7 @@
 #include "broker/base/text.h"
 #include "broker/operate/manage/topic_changes.h"
 #include "cli/kafka/config.h"
+#include "cli/kafka/topic_undelete.h"
 #include "cli/kinds.h"
 #include "env.h"
 
@@ -202,30 +203,61 @@ static int confirm_deletion(struct kshell *k, const struct kmanage_topics *op,
     if (n == 0) {
         return CLI_OK;
     }
-    return kshell_confirm(k, "Delete %s with %s?", kshell_names_text(k, "topic", names, n),
+    return kshell_confirm(k, "%s %s with %s?",
+                          kshell_has(k, "purge") ? "Delete and purge" : "Delete",
+                          kshell_names_text(k, "topic", names, n),
                           is_counted ? counted(k, records, "record") : "all records");
 }
 
-int kcmd_topic_delete(struct kshell *k)
+static bool are_all_missing(const struct kmanage_topics *op)
+{
+    bool are = true;
+    for (int32_t i = 0; i < op->topics_n; i++) {
+        are &= op->topics[i].failure.code == KERR_UNKNOWN_TOPIC_OR_PARTITION;
+    }
+    return are;
+}
+
+static int delete_topics(struct kshell *k, const struct kmanage_topics *topics)
 {
     struct kmanage_topic_change op = {0};
-    struct kmanage_topics topics = {.details = kshell_has(k, "yes") ? 0 : KMANAGE_WITH_OFFSETS};
-    struct slice *names = kshell_names(k, 0, &topics.names_n);
-    kmanage_sort(names, topics.names_n, sizeof(*names));
-    topics.names = names;
-    kmanage_topics_begin(kshell_task(k, &topics.task));
-    int code = kshell_wait(k, &topics.task);
-    code = code == CLI_OK ? confirm_deletion(k, &topics, &op) : code;
-    ktask_fini(&topics.task);
+    int code = confirm_deletion(k, topics, &op);
     if (code == CLI_OK && op.names_n > 0) {
         kmanage_delete_topics_begin(kshell_task(k, &op.task));
         code = kshell_wait(k, &op.task);
+    }
+    bool purges = code == CLI_OK && kshell_has(k, "purge");
+    int purged = CLI_OK;
+    for (int32_t i = 0; purges && i < op.outcomes.n && purged == CLI_OK; i++) {
+        const struct kmanage_topic *t = kmanage_topic_find(topics, op.outcomes.v[i].name);
+        if (t && !op.outcomes.v[i].failure.code) {
+            purged = kpurge_topic(k, topics, t);
+        }
     }
     if (code == CLI_OK && kshell_has(k, "if-exists")) {
         excuse(&op.outcomes, KERR_UNKNOWN_TOPIC_OR_PARTITION);
     }
     code = code == CLI_OK ? kshell_outcomes(k, &op.outcomes, "deleted topic") : code;
     ktask_fini(&op.task);
+    return code == CLI_OK ? purged : code;
+}
+
+int kcmd_topic_delete(struct kshell *k)
+{
+    struct kmanage_topics topics = {.details = kshell_has(k, "yes") ? 0 : KMANAGE_WITH_OFFSETS};
+    struct slice *names = kshell_names(k, 0, &topics.names_n);
+    kmanage_sort(names, topics.names_n, sizeof(*names));
+    topics.names = names;
+    kmanage_topics_begin(kshell_task(k, &topics.task));
+    int code = kshell_wait(k, &topics.task);
+    if (code == CLI_OK && kshell_has(k, "purge") && are_all_missing(&topics)) {
+        for (int32_t i = 0; i < topics.names_n && code == CLI_OK; i++) {
+            code = kpurge_deleted(k, names[i], kshell_has(k, "if-exists"));
+        }
+    } else if (code == CLI_OK) {
+        code = delete_topics(k, &topics);
+    }
+    ktask_fini(&topics.task);
     return code;
 }
 

@@ -83,7 +83,7 @@ def test_all_that_is_newer_than_the_backup(tmp_path):
         s.move("moved", [3, 4])
         s.move("half", [2, 3])
         s.move("single", [4])
-        s.ok("topic delete again --yes")
+        s.ok("topic delete again --yes --purge")
         s.ok("topic create again --replica-assignment 2:3")
         s.ok("topic create new --replica-assignment 3:4")
         s.ok("produce new", "a")
