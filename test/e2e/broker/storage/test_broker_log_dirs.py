@@ -95,8 +95,9 @@ def test_a_mount_point_is_not_moved(mounted, tmp_path):
 
 
 def test_a_mount_point_outlives_its_topic(mounted):
-    mounted.properties["log.segment.delete.delay.ms"] = 0  # its folder cannot be renamed
-    mounted.restart()
+    at_once = {"name": "file.delete.delay.ms", "value": "0"}  # the folder cannot be renamed
+    mounted.ask("alter_configs", 1,
+                resources=[{"resource_type": 2, "resource_name": "t", "configs": [at_once]}])
     answer = mounted.ask("delete_topics", 1, topic_names=["t"], timeout_ms=20000)
     assert answer["responses"][0]["error_code"] == 0
     kcat(mounted.restart(), "-P", "-t", "t", stdin="new\n")
