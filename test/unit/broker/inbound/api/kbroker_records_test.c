@@ -405,7 +405,7 @@ static void test_every_consumer_reads_every_format(void **state)
     krig_free(&r);
 }
 
-static void test_a_consumer_gets_past_a_cut(void **state)
+static void test_a_consumer_never_skips_a_cut(void **state)
 {
     (void)state;
     struct krig *r = krig_new("log.segment.bytes=100\n");
@@ -418,7 +418,8 @@ static void test_a_consumer_gets_past_a_cut(void **state)
     b.n = 30;
     plant_segment(r, 0, &b);
     assert_int_equal(fetch_as(r, c, V, 0)->error_code, KERR_KAFKA_STORAGE_ERROR);
-    expect_values(fetch_as(r, c, V, 0)->records, "next ");
+    assert_int_equal(fetch_as(r, c, V, 0)->error_code, KERR_CORRUPT_MESSAGE);
+    expect_values(fetch_as(r, c, V, 1)->records, "next ");
     krig_free(&r);
 }
 
@@ -480,7 +481,7 @@ int main(void)
         cmocka_unit_test(test_many_topics_by_use),
         cmocka_unit_test(test_upkeep),
         cmocka_unit_test(test_every_consumer_reads_every_format),
-        cmocka_unit_test(test_a_consumer_gets_past_a_cut),
+        cmocka_unit_test(test_a_consumer_never_skips_a_cut),
         cmocka_unit_test(test_an_expensive_search_is_made_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
