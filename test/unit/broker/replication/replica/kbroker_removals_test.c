@@ -27,7 +27,8 @@ static void remove_replica(struct krig *r, uint8_t which, int32_t version)
     static const int32_t first;
     struct kcluster_update *n = kcluster_update_new(KCLUSTER_REMOVALS);
     struct kcluster_removal *x = arena_alloc(&n->mem, sizeof(*x));
-    *x = (struct kcluster_removal){r->id, SLICE_LIT("t"), {'t', which}, version, &first, 1};
+    *x = (struct kcluster_removal){r->id, SLICE_LIT("t"), {'t', which}, version, SLICE_NULL, &first,
+                                   1};
     n->removals = x;
     n->removals_n = 1;
     krig_tell(r, n);
@@ -52,7 +53,7 @@ static int folders(struct krig *r)
 // The broker has a folder of the topic OLD, which its metadata lack.
 static struct krig *setup(void)
 {
-    struct krig *r = krig_new("");
+    struct krig *r = krig_new("log.segment.delete.delay.ms=0\n");
     tell_topic(r, OLD, false);
     assert_int_equal(krig_produce(r, krig_connect(r), "t", "old")->error_code, KERR_NONE);
     krig_topic_gone(r, "t");
@@ -101,7 +102,7 @@ static const struct metadata_response *list_topics(struct krig *r)
 static void test_no_topic_seems_offline_while_it_comes_or_goes(void **state)
 {
     (void)state;
-    struct krig *r = krig_new("");
+    struct krig *r = krig_new("log.segment.delete.delay.ms=0\n");
     struct kcluster_topic t = {.name = SLICE_LIT("t"), .partitions_n = 1};
     krig_tell_topic(r, &t);
     assert_int_equal(list_topics(r)->topics[0].partitions[0].leader_id, r->id);

@@ -230,7 +230,7 @@ static void a_disk_without_room_for_the_journal_still_takes_records(void **state
 static void a_new_topic_does_not_get_the_entries_of_a_deleted_one(void **state)
 {
     (void)state;
-    struct world w = begin(FLUSH "log.segment.bytes=100000\n");
+    struct world w = begin(FLUSH "log.segment.bytes=100000\nlog.segment.delete.delay.ms=0\n");
     produce_to_all(&w, 5);
     krig_topic_with(w.r, &(struct kcluster_topic){
                              .name = slice_str(names[0]), .partitions_n = 1, .deleting = true});

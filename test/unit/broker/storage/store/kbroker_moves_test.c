@@ -147,7 +147,8 @@ static void test_an_end_at_any_moment(void **state)
 {
     (void)state;
     for (int i = 0; i < 3 * 7; i++) {
-        struct krig *r = setup(DIRS "log.flush.interval.messages=1\n");
+        struct krig *r =
+            setup(DIRS "log.flush.interval.messages=1\nlog.segment.delete.delay.ms=0\n");
         request(r, "t", "/b");
         for (int jobs = i / 3; jobs > 0; jobs--) {
             (void)(krig_run_work(r, ENV_WORK_SHORT) || krig_run_work(r, ENV_WORK_WAIT));

@@ -312,7 +312,8 @@ static void a_new_log_rewrites_the_checkpoints_only_if_they_name_it(void **state
     krig_turn(r);
     krig_pass_ms(r, CHECKPOINT_MS);
     size_t size = fake_env_peek(r->f, path).n;
-    tell(r, "t0", (struct kcluster_topic){.deleting = true});
+    struct kcluster_setting at_once = {SLICE_LIT("file.delete.delay.ms"), SLICE_LIT("0")};
+    tell(r, "t0", (struct kcluster_topic){.deleting = true, .settings = &at_once, .settings_n = 1});
     tell(r, "t1", (struct kcluster_topic){.deleting = true});
     krig_topic_gone(r, "t0");
     krig_topic(r, "new", 1);
