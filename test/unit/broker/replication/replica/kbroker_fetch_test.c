@@ -368,7 +368,8 @@ static void test_walks(void **state)
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         struct walk w = {.rng = {seed}};
-        w.r = krig_new("log.segment.bytes=70000\n");
+        // A new topic of the rig has the id of the deleted one, which would be an undelete.
+        w.r = krig_new("log.segment.bytes=70000\nlog.segment.delete.delay.ms=0\n");
         w.r->f->rng.state = seed;
         w.r->f->cold_one_in = (uint32_t)(seed % 4);
         w.producer = krig_connect(w.r);
