@@ -91,6 +91,7 @@ OWN_KEYS = {"allow.everyone.if.no.acl.found", "broker.suspicion.timeout.ms", "co
             "console.login.listener.name", "metrics.group.lag.interval.ms",
             "coordinator.hash", "metrics.listener", "num.threads", "super.users",
             "takeover.lost.nodes", "console.access", "console.cluster.name",
+            "log.scrub.interval.ms",
             *(f"console.schema.registry.{key}" for key in (
                 "url", "basic.auth.user.info", "ssl.truststore.location", "ssl.truststore.password",
                 "ssl.keystore.location", "ssl.keystore.password"))}
