@@ -283,8 +283,10 @@ static bool may_have_orphans(const struct kreplica *p, bool lacks_state)
         kmirror_writer(p->rm->meta, p->topic).p) {
         return false;
     }
+    bool has_crashed = p->topic->image->partitions[p->index].before_start &&
+                       !plog_dir_was_clean(p->rm->store->dirs[p->log.dir]);
     return lacks_state || kcondition_may_have_lost(p, 0) ||
-           (p->core.replicas_n == 1 && !plog_dir_was_clean(p->rm->store->dirs[p->log.dir]));
+           (p->core.replicas_n == 1 && has_crashed);
 }
 
 static void begin(void *owner)
