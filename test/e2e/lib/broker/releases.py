@@ -10,6 +10,7 @@ REEVE = "reeve-broker"  # the present program
 EARLY_0_1 = "d14242d"  # it has the former hash of groups and transactional ids
 V0_1 = "681ba9df"  # it has no features and no process.roles
 V0_2 = "7b0ad842"
+V0_3 = "95b22068"
 
 
 @functools.cache
