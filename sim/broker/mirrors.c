@@ -120,7 +120,8 @@ int64_t mirrors_other_start(const struct cluster *c, const struct partition *p)
     return !other ? 0 : other->lost || other->cut.is ? INT64_MAX : other->start;
 }
 
-// A mirror applies the retention by itself, which gaps.c checks.
+// A mirror applies the retention by itself, which gaps.c checks. What an old source had deleted
+// before the reversal stays deleted, also if its partition is copied as a whole.
 void mirrors_on_start(const struct cluster *c, const struct partition *p)
 {
     if (c->w->opt.tiered && (c->tiers.retention_ms >= 0 || c->tiers.retention_bytes >= 0)) {
@@ -128,7 +129,8 @@ void mirrors_on_start(const struct cluster *c, const struct partition *p)
     }
     const struct cluster *source = c->pair ? c->pair->source : NULL;
     if (source && is_mirror(c, topic_of(p)) && !p->cut.is_pending && !is_lost_at_source(c, p) &&
-        !(p->lost && p->cut.is) && p->start > partition_of(source, topic_of(p), p->index)->start) {
+        !(p->lost && p->cut.is) && p->start > p->cut.start &&
+        p->start > partition_of(source, topic_of(p), p->index)->start) {
         report_fail(&c->w->report, "the mirror %s begins at %" PRId64 ", and the source earlier",
                     p->name, p->start);
     }

@@ -58,6 +58,7 @@ void reversal_begin(struct truth *truth, struct topic *t, const struct parting *
 {
     truth->rewinding++;
     for (int32_t i = 0; i < t->partitions_n; i++) {
+        t->partitions[i].cut.start = t->partitions[i].start;
         cut(truth, &t->partitions[i], at[i].offset);
         t->partitions[i].cut.parted = at[i].offset;
         t->partitions[i].cut.shared = t->partitions[i].end;

@@ -104,6 +104,7 @@ struct partition {
     struct {
         bool is, is_pending; // pending: the mirror does not copy yet
         int64_t parted;      // where the mirror of the other cluster has ended
+        int64_t start;       // of its log before the reversal
         int64_t shared;      // both clusters have had the records below
         int64_t offset;      // the same, or 0 if the partition is copied as a whole
         int32_t epoch;       // the highest of the records behind that offset; -1: there were none
