@@ -227,8 +227,23 @@ static bool is_justified(const struct transactor *t, int16_t error)
            excuse(u->w, EXCUSE_DEPOSED);
 }
 
+// Clients abort after these errors, and go on.
+static bool has_to_abort(const struct transactor *t, int16_t error)
+{
+    const struct user *u = &t->user;
+    const struct topic *offsets = truth_topic(&u->cluster->truth, OFFSETS_TOPIC);
+    return t->step == END && t->commits && t->with_offset && offsets && offsets->partitions_n &&
+           (error == KERR_TRANSACTION_ABORTABLE || error == KERR_UNKNOWN_PRODUCER_ID) &&
+           offsets->partitions[ktext_partition(user_group(u), offsets->partitions_n)].epoch > 0 &&
+           excuse(u->w, EXCUSE_FORCED_ABORT);
+}
+
 static void on_error(struct transactor *t, int16_t error)
 {
+    if (has_to_abort(t, error)) {
+        t->commits = false;
+        return;
+    }
     if (!is_justified(t, error)) {
         user_end(&t->user, error);
     }
