@@ -247,7 +247,7 @@ static int list_replicas(struct run *r, const int32_t *only, int32_t only_n, str
         if (t->failure.code) {
             return kshell_fail(r->k, &t->failure);
         }
-        if (only_n && only[only_n - 1] >= t->partitions_n) {
+        if (only && only_n && only[only_n - 1] >= t->partitions_n) {
             return kshell_refuse(r->k, "topic %s has no partition %d", kshell_text(r->k, t->name),
                                  only[only_n - 1]);
         }

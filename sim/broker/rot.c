@@ -107,6 +107,7 @@ static void rot_index(struct harms *all, int32_t id, const struct plog *log, int
     enum plog_kind kind = PLOG_KIND_INDEX + world_below(w, log->conf.cleanup_compact ? 2 : 3);
     char path[PLOG_PATH_MAX];
     plog_name_path(path, log->path, base, kind, PLOG_STAGE_LIVE);
+    must(fields[kind].entry);
     size_t entries = crashdisk_peek(disk_of(all, id), path).n / fields[kind].entry;
     if (entries) {
         size_t at = world_below(w, entries) * fields[kind].entry + fields[kind].from;

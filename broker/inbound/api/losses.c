@@ -129,6 +129,7 @@ void kserve_acknowledge_losses(struct khandlers *h, struct krequest *r)
     v->log = &h->store->env->log;
     if (q->losses_n > 0) {
         buf_put(&v->losses, q->losses, (size_t)q->losses_n * sizeof(*q->losses));
+        must(v->losses.p);
         qsort(v->losses.p, (size_t)q->losses_n, sizeof(*q->losses), compare);
     }
     kstore_put(h->store, &v->task);

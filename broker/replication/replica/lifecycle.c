@@ -121,7 +121,8 @@ static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch
         p->needs_configure = false;
     }
     if (op == KSTORE_DELETE) { // a topic is deleted in all of its epochs
-        bool is_moved = t->work.open.is_reassigned && p->index < p->topic->image->partitions_n;
+        bool is_moved =
+            p->topic && t->work.open.is_reassigned && p->index < p->topic->image->partitions_n;
         t->work.open.reason = is_moved ? KREMOVAL_REASSIGNED : KREMOVAL_TOPIC_DELETED;
         t->work.epoch = is_moved ? kleaders_latest(p->topic, p->index)->leader_epoch : INT32_MAX;
     }
