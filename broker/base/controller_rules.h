@@ -2,7 +2,7 @@
 //
 // The kinds of controller under which a broker can live, and their properties. Code asks for a
 // property and not for the kind, so the rules of one kind can be read in one column. Only
-// partition/fitness.c and replica/to_controller.c choose by the kind, which tools/tidy enforces.
+// partition/fitness.c and controller/to_controller.c choose by the kind, which tools/tidy enforces.
 #pragma once
 
 #include <stdbool.h>

@@ -57,6 +57,9 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     b->replicas = (struct kreplicas){COMMON, .store = &b->store, .peers = &b->peers,
                                      .remote = &b->remote, .admin = &b->admin};
     kreplicas_init(&b->replicas);
+    kfetches_init(&b->fetches, &b->replicas);
+    kfetchers_init(&b->fetchers, &b->replicas);
+    kto_controller_init(&b->to_controller, &b->replicas);
     b->scrubber = (struct kscrubber){COMMON, .store = &b->store, .replicas = &b->replicas};
     kscrubber_init(&b->scrubber);
     b->backups = (struct kbackups){COMMON, .replicas = &b->replicas, .remote = &b->remote};
@@ -148,6 +151,9 @@ void kbroker_free(struct kbroker **bp)
     kforeigns_fini(&b->foreigns);
     krestores_fini(&b->restores);
     kbackups_fini(&b->backups);
+    kto_controller_fini(&b->replicas);
+    kfetchers_fini(&b->replicas);
+    ksessions_fini(&b->replicas);
     kreplicas_fini(&b->replicas);
     kadmin_fini(&b->admin);
     knet_fini(&b->net);
@@ -323,6 +329,10 @@ static void on_metadata(struct kbroker *b, struct kcluster_update *n)
     kremote_on_metadata(&b->remote, &d);
     krestores_on_metadata(&b->restores, &d);
     kreplicas_on_metadata(&b->replicas, &d);
+    if (d.brokers) {
+        kfetchers_on_brokers(&b->replicas);
+    }
+    kto_controller_on_metadata(&b->replicas, &d);
     kmirrors_on_metadata(&b->mirrors, &d);
     kkeeper_on_metadata(&b->keeper, &d);
     kshares_on_metadata(&b->shares, &d);
@@ -451,6 +461,8 @@ void kbroker_turn(struct kbroker *b)
     ksuccession_run(b);
     do { // a follower's fetch can commit what a coordinator or another connection waits for
         kreplicas_run(&b->replicas);
+        kfetches_run(&b->replicas);
+        kreplicas_check_waits(&b->replicas);
         kadmin_run(&b->admin);
         kshares_run(&b->shares);
         kcoordinators_run(&b->coordinators);
@@ -459,7 +471,9 @@ void kbroker_turn(struct kbroker *b)
     } while (kfetches_are_due(&b->replicas) || kcoordinators_are_due(&b->coordinators) ||
              kshares_are_due(&b->shares));
     run_links(b);
+    kfetchers_run(&b->replicas);
     kreplicas_end_round(&b->replicas);
+    kto_controller_run(&b->replicas);
     kscrubber_run(&b->scrubber);
     krestores_run(&b->restores);
     kbackups_run(&b->backups);

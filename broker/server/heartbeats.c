@@ -296,13 +296,13 @@ static void await_fetch(struct kbroker *b, const struct ksession *s)
 static void need_replication_links(struct kbroker *b)
 {
     const struct kfetcher *f;
-    LIST_FOREACH (f, &b->replicas.fetchers.leaders, link) {
+    LIST_FOREACH (f, &b->fetchers.leaders, link) {
         if (kfetcher_is_active(f)) {
             need(b, f->peer.id);
         }
     }
     const struct ksession *s;
-    TAILQ_FOREACH (s, &b->replicas.fetches.sessions.cached, link) {
+    TAILQ_FOREACH (s, &b->fetches.sessions.cached, link) {
         if (s->replica_id >= 0 && !s->fetch &&
             mono_diff_ms(b->env->now, s->used) < b->set->replica_timeout_ms) {
             await_fetch(b, s);

@@ -14,6 +14,9 @@
 #include "broker/operate/console/console.h"
 #include "broker/outbound/changes/admin.h"
 #include "broker/replication/backup/restore.h"
+#include "broker/replication/controller/to_controller.h"
+#include "broker/replication/fetch/fetch.h"
+#include "broker/replication/follower/fetcher.h"
 #include "broker/replication/link/keeper.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/replication/scrub/scrubber.h"
@@ -35,6 +38,9 @@ struct kbroker {
     struct kadmin admin;
     struct kremote remote;
     struct kreplicas replicas;
+    struct kfetches fetches;
+    struct kfetchers fetchers;
+    struct kto_controller to_controller;
     struct kbackups backups;
     struct krestores restores;
     struct kforeigns foreigns;

@@ -2,6 +2,7 @@
 //
 // The beginning of a share fetch: what its request changes in the session and the share partitions.
 #include "broker/coordination/share_fetch/fetch.h"
+#include "broker/replication/fetch/fetch_session.h"
 
 static bool has_acks(const struct share_fetch_request *q)
 {

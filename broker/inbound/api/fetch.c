@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Fetch: begins a fetch operation (replica/fetch.h), and sends the records that it has found.
-#include "broker/replication/replica/fetch.h"
+// Fetch: begins a fetch operation (fetch/fetch.h), and sends the records that it has found.
+#include "broker/replication/fetch/fetch.h"
 #include "broker/inbound/api/handlers.h"
 #include "broker/inbound/api/redirect.h"
 #include "broker/inbound/net/conn.h"

@@ -4,7 +4,7 @@
 #include "broker/backup/saver.h"
 #include "broker/inbound/api/remote_status.h"
 #include "broker/replication/backup/backups.h"
-#include "broker/replication/replica/leaderless.h"
+#include "broker/replication/controller/leaderless.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/replication/replica/removals.h"
 #include "broker/replication/replica/unclaimed.h"

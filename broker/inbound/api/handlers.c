@@ -5,6 +5,7 @@
 #include "broker/inbound/net/conn.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/rules.h"
+#include "broker/replication/fetch/fetch_session.h"
 #include "broker/wire/kid.h"
 
 void khandlers_on_close(struct khandlers *h, struct kconn *c)

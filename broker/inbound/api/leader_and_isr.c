@@ -2,7 +2,7 @@
 //
 // LeaderAndIsr: Kafka's controller announces the leaders and ISRs of this broker's partitions.
 #include "broker/inbound/api/handlers.h"
-#include "broker/replication/replica/from_controller.h"
+#include "broker/replication/controller/from_controller.h"
 
 void kserve_leader_and_isr(struct khandlers *h, struct krequest *r)
 {

@@ -2,6 +2,7 @@
 //
 // ListOffsets: the offset for a timestamp, or the start or end of a log.
 #include "broker/inbound/api/log_task.h"
+#include "broker/replication/fetch/fetch_session.h"
 #include "broker/replication/replica/search.h"
 
 enum {

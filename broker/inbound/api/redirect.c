@@ -3,6 +3,7 @@
 #include "broker/inbound/api/handlers.h"
 #include "broker/inbound/net/conn.h"
 #include "broker/metadata/brokers.h"
+#include "broker/replication/follower/fetcher.h"
 #include "broker/replication/replica/manager.h"
 
 enum { FETCH_VERSION_PREFERRED = 11, FETCH_VERSION_BY_ID = 13, FETCH_VERSION_ENDPOINTS = 16 };

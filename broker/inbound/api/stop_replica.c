@@ -3,6 +3,7 @@
 // StopReplica, which Kafka's controller sends. The response is sent when the replicas have stopped
 // and, if the request demands it, their logs are deleted.
 #include "broker/inbound/api/handlers.h"
+#include "broker/replication/controller/from_controller.h"
 #include "broker/replication/replica/manager.h"
 
 struct stop {

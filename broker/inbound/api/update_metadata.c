@@ -3,7 +3,7 @@
 // UpdateMetadata, which Kafka's controller sends. The broker only checks the sender, because it
 // reads the same metadata from ZooKeeper.
 #include "broker/inbound/api/handlers.h"
-#include "broker/replication/replica/from_controller.h"
+#include "broker/replication/controller/from_controller.h"
 
 void kserve_update_metadata(struct khandlers *h, struct krequest *r)
 {

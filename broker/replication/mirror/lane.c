@@ -5,6 +5,7 @@
 // ISR sets the pace. A broker has several lanes, because a connection over a long distance carries
 // only so much.
 #include "base/mem.h"
+#include "broker/replication/fetch/fetch_session.h"
 #include "broker/replication/mirror/parts.h"
 #include "broker/replication/replica/append.h"
 

@@ -323,6 +323,13 @@ static void set_report(struct kreplica *p, const struct kcluster_condition *now)
     p->condition.report = now ? memcpy(mem_alloc(sizeof(*now)), now, sizeof(*now)) : NULL;
 }
 
+// Another leader may have stored records in an epoch that this broker has not seen.
+static bool claims(const struct kreplica *p, const struct kcluster_partition *state)
+{
+    return p->claim.state == KCLAIM_HOLDS && state && !p->condition.is_damaged &&
+           state->leader_epoch == p->claim.epoch + (state->leader < 0);
+}
+
 void kcondition_review(struct kreplica *p)
 {
     struct kcondition *c = &p->condition;
@@ -338,7 +345,7 @@ void kcondition_review(struct kreplica *p)
                                      .end = reports_end ? p->log.state.end : -1,
                                      .high_watermark = reports_end ? p->core.high_watermark : -1,
                                      .is_blank = c->is_blank && !p->log.state.end,
-                                     .claims = kclaim_holds(p, state),
+                                     .claims = claims(p, state),
                                      .claim = p->claim.at};
     if (reports_end) {
         put_tail(p, &now);
@@ -346,7 +353,7 @@ void kcondition_review(struct kreplica *p)
     set_report(p, reports_end || now.flaw != KFLAW_NONE || now.claims ? &now : NULL);
     p->rm->conditions.offline_changed |= fitness.is_offline != c->is_offline;
     c->is_offline = fitness.is_offline;
-    kdirectories_review(p);
+    p->rm->hooks.on_review(p);
 }
 
 // Copies the reports to `to`, unless it is NULL, and returns their number.

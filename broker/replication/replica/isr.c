@@ -52,7 +52,7 @@ static void on_result(void *owner, const struct kcluster_update *result)
     }
     if (is_refused) {
         p->proposal.needs_version = true;
-        kdirectories_review(p);
+        rm->hooks.on_review(p);
     }
     set_list(p, result->error ? &rm->isr.failed : NULL);
     if (result->error && !rm->isr.retry.place) {
@@ -111,7 +111,7 @@ static void send_proposal(struct kreplica *p)
     kisr_put_state(p, true, change);
     kchange_await(p->rm->admin, &p->proposal.change, change, on_result, p);
     set_list(p, &p->rm->isr.in_flight);
-    kto_controller_propose_isr(p, change);
+    p->rm->hooks.propose_isr(p, change);
 }
 
 // A replica is proposed during its fetch, whose broker epoch is the registered one.

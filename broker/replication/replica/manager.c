@@ -60,8 +60,7 @@ static void update_topic(struct kreplicas *rm, struct ktopic *t)
     while (t->replicas_n < n) {
         t->replicas[t->replicas_n++] = NULL;
     }
-    if (krules_of(rm->meta)->marks_initial_metadata &&
-        rm->directories.phase == KDIRECTORIES_LOADING) {
+    if (krules_of(rm->meta)->marks_initial_metadata && !rm->is_loaded) {
         t->initial_n = n;
     }
     for (int32_t i = 0; i < n; i++) {
@@ -138,16 +137,11 @@ void kreplicas_on_metadata(struct kreplicas *rm, const struct kmetadata_delta *d
         update_partitions(rm, d);
     }
     if (d->settings) {
-        rm->directories.is_report_due = true;
-        kfetchers_configure(rm);
+        kthrottles_configure(rm);
         kreplicas_update(rm);
     }
     if (d->brokers) {
-        kfetchers_on_brokers(rm);
         kisr_check(rm);
-    }
-    if (d->controller) {
-        kfrom_controller_on_change(rm);
     }
 }
 
@@ -156,13 +150,10 @@ void kreplicas_init(struct kreplicas *rm)
     rm->self = rm->meta->self.id;
     TAILQ_INIT(&rm->all);
     kpurgatory_init(&rm->waits, rm->loop);
-    kfetches_init(rm);
     kisr_init(rm);
     ktiers_init(rm);
     kunclaimed_init(rm);
-    kfetchers_configure(rm);
-    kto_controller_init(rm);
-    kdirectories_init(rm);
+    kthrottles_configure(rm);
 }
 
 static bool has_opened_old_logs(const struct kreplicas *rm)
@@ -195,7 +186,10 @@ void kreplicas_run(struct kreplicas *rm)
             kopener_end_doubts(rm->store);
         }
     }
-    kfetches_run(rm);
+}
+
+void kreplicas_check_waits(struct kreplicas *rm)
+{
     if (rm->waits_are_due) {
         rm->waits_are_due = false;
         kpurgatory_check(&rm->waits);
@@ -204,22 +198,16 @@ void kreplicas_run(struct kreplicas *rm)
 
 void kreplicas_end_round(struct kreplicas *rm)
 {
-    kfetchers_run(rm);
     ktiers_run(rm);
     ktrash_run(rm);
     kspace_run(rm->store, rm->meta->brokers && rm->meta->brokers->brokers_n > 1);
-    kto_controller_run(rm);
 }
 
 void kreplicas_fini(struct kreplicas *rm)
 {
-    ksessions_fini(rm);
-    kfetchers_fini(rm);
     ktiers_fini(rm);
     kunclaimed_fini(rm);
     ktrash_fini(rm);
-    kto_controller_fini(rm);
-    kdirectories_fini(rm);
     kpart_out_fini(&rm->part_out);
     for (struct kreplica *p; (p = TAILQ_FIRST(&rm->all));) {
         TAILQ_REMOVE(&rm->all, p, link);

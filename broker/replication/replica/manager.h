@@ -7,16 +7,28 @@
 #pragma once
 #include "broker/base/purgatory.h"
 #include "broker/metadata/metadata.h"
+#include "broker/outbound/peer/pool.h"
 #include "broker/replication/remote/remote.h"
-#include "broker/replication/replica/fetch.h"
-#include "broker/replication/replica/fetcher.h"
-#include "broker/replication/replica/from_controller.h"
 #include "broker/replication/replica/isr.h"
 #include "broker/replication/replica/lifecycle.h"
+#include "broker/replication/replica/throttle.h"
 #include "broker/replication/replica/tier.h"
-#include "broker/replication/replica/to_controller.h"
 #include "broker/replication/replica/trash.h"
 #include "broker/replication/replica/unclaimed.h"
+
+// All that a replica calls in the folders above this one. Each folder fills in its own members.
+struct kreplica_hooks {
+    // replication/fetch
+    void (*on_change)(struct kreplica *p);  // an offset, the epoch or the ISR has changed
+    void (*on_stop)(struct kreplica *p);    // the replica closes, or changes its role
+    void (*on_epoch)(struct kreplicas *rm); // it has begun to lead followers in a new epoch
+    // replication/follower
+    void (*follow)(struct kreplica *p, const struct kpart_action *a); // FETCH, APPEND or TRUNCATE
+    void (*unfollow)(struct kreplica *p);
+    // replication/controller
+    void (*propose_isr)(struct kreplica *p, struct kcluster_change *change); // takes it over
+    void (*on_review)(struct kreplica *p); // the replica or its partition has changed
+};
 
 struct kreplicas {
     struct env *env;
@@ -31,17 +43,18 @@ struct kreplicas {
     TAILQ_HEAD(, kreplica) all; // those of a topic are together, in ascending order
     struct kreplica_listener *listeners;
     struct kpart_out part_out; // of the present kreplica_step()
-    struct kfetches fetches;
-    struct kfetchers fetchers;
+    struct kreplica_hooks hooks;
+    struct kfetches *fetches; // these three let the hooks find their state
+    struct kfetchers *fetchers;
+    struct kto_controller *to_controller;
+    struct kthrottles throttles;
     struct kisr isr;
     struct ktiers tiers;
     struct kunclaimed unclaimed;
     struct ktrash trash;
     struct kconditions conditions;
-    struct kdirectories directories;
-    int32_t controller_epoch; // the highest in any request of a controller
-    struct kto_controller to_controller;
-    struct kpurgatory waits;        // requests that wait for replicas to stop or to delete records
+    bool is_loaded;          // under Kafka's controllers: the broker has the initial metadata
+    struct kpurgatory waits; // requests that wait for replicas to stop or to delete records
     bool has_suspicions, has_reads; // for replication/scrub: see struct ksuspicion
     bool waits_are_due;
     bool doubts_are_due; // they may end, because a log was opened or the metadata have changed
@@ -53,8 +66,9 @@ struct kreplicas {
 void kreplicas_init(struct kreplicas *rm); // the caller has set all members up to `admin`
 void kreplicas_fini(struct kreplicas *rm); // all logs must be closed
 void kreplicas_listen(struct kreplicas *rm, struct kreplica_listener *l); // before any update
-void kreplicas_run(struct kreplicas *rm);       // in each round: continues the operations that wait
-void kreplicas_end_round(struct kreplicas *rm); // sends what is due to leaders and the controller
+void kreplicas_run(struct kreplicas *rm);         // in each round, before the fetches are served
+void kreplicas_check_waits(struct kreplicas *rm); // after them, because they commit records
+void kreplicas_end_round(struct kreplicas *rm);   // continues the work in the background
 void kreplicas_on_metadata(struct kreplicas *rm, const struct kmetadata_delta *d);
 // Updates all replicas, because the broker stops or the state of a directory has changed.
 void kreplicas_update(struct kreplicas *rm);

@@ -23,13 +23,9 @@ static void act(struct kreplica *p, const struct kpart_action *a)
         p->diverging = a->epoch_end;
         break;
     case KPART_FETCH:
-        kfetchers_fetch(p);
-        break;
     case KPART_APPEND:
-        kfetchers_append(p);
-        break;
     case KPART_TRUNCATE:
-        kfetchers_truncate(p, a->offset);
+        p->rm->hooks.follow(p, a);
         break;
     }
 }
@@ -71,11 +67,11 @@ void kreplica_step(struct kreplica *p, struct kpart_event ev)
         kisr_forget(p);
     }
     if (epoch != core->epoch && core->role == KPART_LEADER && core->replicas_n > 1) {
-        kfetches_on_epoch(p->rm);
+        p->rm->hooks.on_epoch(p->rm);
     }
     if (epoch != core->epoch || version != core->version ||
         high_watermark != core->high_watermark || memcmp(&log, &core->log, sizeof(log)) != 0) {
-        kfetches_on_change(p);
+        p->rm->hooks.on_change(p);
         if (p->tier && core->role != KPART_IDLE) {
             kreplica_tier_on_step(p);
         }
@@ -157,11 +153,11 @@ void kreplica_assign(struct kreplica *p, const struct kcluster_partition *state)
 
 void kreplica_stop(struct kreplica *p)
 {
-    kfetches_on_stop(p);
+    p->rm->hooks.on_stop(p);
     notify(p, true);
     kreplica_tier_stop(p);
     kreplica_step(p, (struct kpart_event){.type = KPART_STOPPED});
-    kfetcher_set_state(p, KFOLLOW_NONE);
+    p->rm->hooks.unfollow(p);
     p->suspicion.trusted_below = 0;
     ktxn_guards_clear(&p->txn_guards);
     plog_epochs_fini(&p->epochs);

@@ -7,9 +7,7 @@
 #include "broker/metadata/topics.h"
 #include "broker/outbound/changes/change.h"
 #include "broker/replication/partition/kpart.h"
-#include "broker/replication/replica/claim.h"
 #include "broker/replication/replica/condition.h"
-#include "broker/replication/replica/directories.h"
 #include "broker/replication/replica/loss.h"
 #include "broker/replication/replica/suspicion.h"
 #include "broker/replication/replica/txn_guard.h"
@@ -21,7 +19,7 @@ struct kcommit_wait {
     void (*done)(struct kcommit_wait *w, int16_t error);
 };
 
-// The states of a partition that this broker follows: see fetcher.h.
+// The states of a partition that this broker follows: see follower/fetcher.h.
 enum kfollow_state {
     KFOLLOW_NONE,
     KFOLLOW_DUE,          // the next fetch names it
@@ -49,9 +47,22 @@ struct kfollow {
     bool in_session;  // the leader's fetch session has it
 };
 
+// See follower/claim.h.
+struct kclaim {
+    enum { KCLAIM_NONE, KCLAIM_HOLDS, KCLAIM_REFUTED } state;
+    int32_t epoch; // of the leader to which `state` refers
+    int64_t at;    // where the logs diverge
+};
+
+// The last assignment to a directory that was sent: see controller/directories.h.
+struct kassignment {
+    struct kcluster_dir dir; // all zero: none
+    int32_t version;         // of the partition at that time
+};
+
 // A proposed change of the ISR: see isr.h.
 struct kproposal {
-    // These three are for metadata in znodes (to_znodes.h).
+    // These three are for metadata in znodes (controller/to_znodes.h).
     int32_t untried;         // the first version of the partition for which nothing was proposed
     int32_t brokers_version; // of the list of brokers when the open proposal was made
     uint64_t sent;           // the change that was last sent to the controller

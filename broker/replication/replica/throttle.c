@@ -13,12 +13,19 @@ enum {
     ROOM_MIN = 1 << 16, // members of the ISR share the response
 };
 
-void kthrottle_set(struct kthrottle *r, struct mono now, int64_t bytes_per_s)
+// A rate of INT64_MAX means no limit.
+static void set_rate(struct kthrottle *r, struct mono now, int64_t bytes_per_s)
 {
     if (r->account.rate != (double)bytes_per_s) {
         r->account = (struct kaccount){.rate = (double)bytes_per_s, .at = now};
     }
     r->is_on = bytes_per_s != INT64_MAX;
+}
+
+void kthrottles_configure(struct kreplicas *rm)
+{
+    set_rate(&rm->throttles.sent, rm->env->now, rm->set->leader_rate);
+    set_rate(&rm->throttles.fetched, rm->env->now, rm->set->follower_rate);
 }
 
 void kthrottle_add(struct kthrottle *r, struct mono now, size_t bytes)

@@ -13,8 +13,11 @@ struct kthrottle {
     struct kaccount account;
 };
 
-// A rate of INT64_MAX means no limit.
-void kthrottle_set(struct kthrottle *r, struct mono now, int64_t bytes_per_s);
+struct kthrottles {
+    struct kthrottle sent, fetched;
+};
+
+void kthrottles_configure(struct kreplicas *rm); // at the start, and when the settings change
 void kthrottle_add(struct kthrottle *r, struct mono now, size_t bytes);
 // Returns how long to wait before the next check, or 0 if more may be copied now.
 int64_t kthrottle_wait_ms(struct kthrottle *r, struct mono now);

@@ -107,7 +107,7 @@ static inline bool connect(int32_t id)
 {
     struct krig *leader = w.r[MEMBERS + 1 - id];
     uint32_t conn = w.cut ? 0 : krig_dialed(w.r[id], (uint16_t)(PORT + leader->id));
-    const struct kfetcher *f = LIST_FIRST(&w.r[id]->b->replicas.fetchers.leaders);
+    const struct kfetcher *f = LIST_FIRST(&w.r[id]->b->fetchers.leaders);
     while (f && f->peer.conn != conn) {
         f = LIST_NEXT(f, link);
     }

@@ -6,9 +6,14 @@
 #pragma once
 
 #include "broker/outbound/peer/pool.h"
+#include "broker/replication/controller/directories.h"
 #include "broker/replication/replica/replica.h"
 
+struct kmetadata_delta;
+
 struct kto_controller {
+    struct kdirectories directories;
+    int32_t epoch; // the highest in any request of a controller
     struct kpeers_call call;
     int32_t target;      // the controller to which the call is in flight; -1: none
     struct ktimer retry; // while it is set, no ControlledShutdown is sent
@@ -26,10 +31,9 @@ struct kcontroller_ops {
 
 extern const struct kcontroller_ops kto_own, kto_kafka_zk, kto_kafka_kraft;
 
-void kto_controller_init(struct kreplicas *rm);
+void kto_controller_init(struct kto_controller *c, struct kreplicas *rm); // `c` is zeroed
 void kto_controller_fini(struct kreplicas *rm);
-// Takes over a change of the type KCLUSTER_ALTER_ISR.
-void kto_controller_propose_isr(struct kreplica *p, struct kcluster_change *change);
+void kto_controller_on_metadata(struct kreplicas *rm, const struct kmetadata_delta *d);
 // Requests that the controller moves the leaderships away from this broker.
 void kto_controller_leave(struct kreplicas *rm);
 bool kto_controller_has_left(const struct kreplicas *rm);

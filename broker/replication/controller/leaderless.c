@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/replication/replica/leaderless.h"
+#include "broker/replication/controller/leaderless.h"
 
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"

@@ -6,11 +6,12 @@
 //
 // A fetcher whose partitions lack nothing rests: the more brokers there are, the longer the leader
 // may hold its fetch. The leader still responds at once to new records and to a new epoch.
-#include "broker/replication/replica/fetcher.h"
+#include "broker/replication/follower/fetcher.h"
 
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/rules.h"
+#include "broker/replication/fetch/fetch_session.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/replication/replica/search.h"
 #include "broker/storage/files/names.h"
@@ -34,14 +35,14 @@ static void mark_due(struct kfetcher *f)
 {
     if (!f->is_due) {
         f->is_due = true;
-        LIST_INSERT_HEAD(&f->rm->fetchers.due, f, due_link);
+        LIST_INSERT_HEAD(&f->rm->fetchers->due, f, due_link);
     }
 }
 
 static struct kfetcher *find(struct kreplicas *rm, int32_t id, bool syncs)
 {
     struct kfetcher *f;
-    LIST_FOREACH (f, &rm->fetchers.leaders, link) {
+    LIST_FOREACH (f, &rm->fetchers->leaders, link) {
         if (f->peer.id == id && f->syncs == syncs) {
             return f;
         }
@@ -55,19 +56,36 @@ static struct kfetcher *find(struct kreplicas *rm, int32_t id, bool syncs)
     for (int i = 0; i < KFOLLOW_STATES; i++) {
         TAILQ_INIT(&f->partitions[i]);
     }
-    LIST_INSERT_HEAD(&rm->fetchers.leaders, f, link);
+    LIST_INSERT_HEAD(&rm->fetchers->leaders, f, link);
     return f;
 }
 
-void kfetchers_configure(struct kreplicas *rm)
+static void follow(struct kreplica *p, const struct kpart_action *a)
 {
-    kthrottle_set(&rm->fetchers.sent, rm->env->now, rm->set->leader_rate);
-    kthrottle_set(&rm->fetchers.fetched, rm->env->now, rm->set->follower_rate);
+    if (a->type == KPART_FETCH) {
+        kfetchers_fetch(p);
+    } else if (a->type == KPART_APPEND) {
+        kfetchers_append(p);
+    } else {
+        kfetchers_truncate(p, a->offset);
+    }
+}
+
+static void unfollow(struct kreplica *p)
+{
+    kfetcher_set_state(p, KFOLLOW_NONE);
+}
+
+void kfetchers_init(struct kfetchers *all, struct kreplicas *rm)
+{
+    rm->fetchers = all;
+    rm->hooks.follow = follow;
+    rm->hooks.unfollow = unfollow;
 }
 
 void kfetchers_fini(struct kreplicas *rm)
 {
-    for (struct kfetcher *f = LIST_FIRST(&rm->fetchers.leaders), *next; f; f = next) {
+    for (struct kfetcher *f = LIST_FIRST(&rm->fetchers->leaders), *next; f; f = next) {
         next = LIST_NEXT(f, link);
         for (int i = 0; i < KFOLLOW_STATES; i++) {
             must(TAILQ_EMPTY(&f->partitions[i]));
@@ -236,7 +254,7 @@ static void after_pause(void *fetcher)
 // Delays the throttled partitions that have to wait. Returns max_bytes for the fetch.
 static size_t throttle(struct kfetcher *f)
 {
-    struct kthrottle *rate = &f->rm->fetchers.fetched;
+    struct kthrottle *rate = &f->rm->throttles.fetched;
     size_t room = (size_t)f->rm->set->replica_answer_max;
     int64_t ms = kthrottle_wait_ms(rate, f->rm->env->now);
     bool any = false;
@@ -509,7 +527,7 @@ static void run(struct kfetcher *f)
 
 void kfetchers_run(struct kreplicas *rm)
 {
-    for (struct kfetcher *f = LIST_FIRST(&rm->fetchers.due), *next; f; f = next) {
+    for (struct kfetcher *f = LIST_FIRST(&rm->fetchers->due), *next; f; f = next) {
         next = LIST_NEXT(f, due_link);
         run(f);
         if (!has_work(f) || (f->peer.pending_key >= 0 && !f->peer.closing)) {
@@ -562,7 +580,7 @@ static void on_lost(struct kpeer *p)
 void kfetchers_on_brokers(struct kreplicas *rm)
 {
     struct kfetcher *f;
-    LIST_FOREACH (f, &rm->fetchers.leaders, link) {
+    LIST_FOREACH (f, &rm->fetchers->leaders, link) {
         const struct kcluster_broker *broker = kbrokers_find(rm->meta, f->peer.id);
         if (broker && broker->epoch != f->registration) {
             kpeer_close(&f->peer);

@@ -11,7 +11,6 @@
 #pragma once
 #include "broker/outbound/peer/conn.h"
 #include "broker/replication/replica/replica.h"
-#include "broker/replication/replica/throttle.h"
 
 // A follower with a full disk must not join the ISR, but needs the leader's log start and high
 // watermark to delete anything. So it fetches from beyond any end, at this interval. The leader
@@ -49,10 +48,9 @@ struct kfetcher {
 
 struct kfetchers {
     LIST_HEAD(, kfetcher) leaders, due;
-    struct kthrottle sent, fetched; // of throttled replicas
 };
 
-void kfetchers_configure(struct kreplicas *rm); // at the start, and after the settings have changed
+void kfetchers_init(struct kfetchers *all, struct kreplicas *rm); // `all` is zeroed
 // All connections must be closed, and no partition may be followed.
 void kfetchers_fini(struct kreplicas *rm);
 

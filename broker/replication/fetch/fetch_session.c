@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Kafka: FetchManager.newContext, FetchSessionCache.
-#include "broker/replication/replica/fetch_session.h"
+#include "broker/replication/fetch/fetch_session.h"
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "broker/replication/fetch/fetch.h"
 #include "broker/replication/replica/manager.h"
 
 enum {
@@ -109,15 +110,15 @@ void ksession_end(struct kreplicas *rm, struct ksession *s)
 {
     s->fetch = NULL;
     if (!s->cache) {
-        free_slots(&rm->fetches.sessions, &s->dirty);
-        free_slots(&rm->fetches.sessions, &s->clean);
+        free_slots(&rm->fetches->sessions, &s->dirty);
+        free_slots(&rm->fetches->sessions, &s->clean);
         mem_free(s);
     }
 }
 
 static void drop(struct kreplicas *rm, struct ksession **cache)
 {
-    struct ksessions *all = &rm->fetches.sessions;
+    struct ksessions *all = &rm->fetches->sessions;
     struct ksession *s = *cache;
     TAILQ_REMOVE(&all->cached, s, link);
     all->n--;
@@ -142,7 +143,7 @@ static void hand_over(struct ksession *s, struct ksession **to)
 // A parked session leaves its replicas, so that it costs their appends nothing.
 static void park(struct kreplicas *rm, struct ksession *s)
 {
-    struct ksessions *all = &rm->fetches.sessions;
+    struct ksessions *all = &rm->fetches->sessions;
     struct kslot *x;
     while ((x = TAILQ_FIRST(&s->clean))) {
         kslot_set_dirty(x, true);
@@ -172,7 +173,7 @@ void ksessions_release(struct kreplicas *rm, struct ksession **cache)
 static void expire(void *owner)
 {
     struct kreplicas *rm = owner;
-    struct ksessions *all = &rm->fetches.sessions;
+    struct ksessions *all = &rm->fetches->sessions;
     for (struct ksession *s = TAILQ_FIRST(&all->cached), *next; s && s->parked; s = next) {
         next = TAILQ_NEXT(s, link);
         if (mono_diff_ms(rm->env->now, s->used) >= STALE_MS) {
@@ -185,16 +186,16 @@ static void expire(void *owner)
 
 void ksessions_init(struct kreplicas *rm)
 {
-    TAILQ_INIT(&rm->fetches.sessions.cached);
-    ktimer_init(&rm->fetches.sessions.expiry, expire, rm);
+    TAILQ_INIT(&rm->fetches->sessions.cached);
+    ktimer_init(&rm->fetches->sessions.expiry, expire, rm);
 }
 
 void ksessions_fini(struct kreplicas *rm)
 {
-    for (struct ksession *s; (s = TAILQ_FIRST(&rm->fetches.sessions.cached));) {
+    for (struct ksession *s; (s = TAILQ_FIRST(&rm->fetches->sessions.cached));) {
         drop(rm, s->cache);
     }
-    kloop_cancel(rm->loop, &rm->fetches.sessions.expiry);
+    kloop_cancel(rm->loop, &rm->fetches->sessions.expiry);
 }
 
 static size_t bytes_max(const struct kreplicas *rm)
@@ -204,7 +205,7 @@ static size_t bytes_max(const struct kreplicas *rm)
 
 static bool fits(const struct kreplicas *rm, const struct ksession *s, size_t bytes)
 {
-    const struct ksessions *all = &rm->fetches.sessions;
+    const struct ksessions *all = &rm->fetches->sessions;
     return all->bytes + bytes <= bytes_max(rm) &&
            (s->cache || (int64_t)all->n < rm->set->fetch_sessions_max);
 }
@@ -213,7 +214,7 @@ static bool fits(const struct kreplicas *rm, const struct ksession *s, size_t by
 // all of them would then send full requests. A follower evicts any consumer.
 static bool make_room(struct kreplicas *rm, const struct ksession *s, size_t bytes)
 {
-    struct ksessions *all = &rm->fetches.sessions;
+    struct ksessions *all = &rm->fetches->sessions;
     if (bytes > bytes_max(rm) - s->bytes) {
         return false;
     }
@@ -245,7 +246,7 @@ static struct ksession *find_id(const struct ksessions *all, int32_t id)
 static void put_in_cache(const struct kfetch *f, struct ksession *s)
 {
     struct kreplicas *rm = f->rm;
-    struct ksessions *all = &rm->fetches.sessions;
+    struct ksessions *all = &rm->fetches->sessions;
     while (!s->id || find_id(all, s->id)) {
         uint64_t n = ++all->ids_made;
         s->id = (int32_t)(hash_bytes(rm->env->salt, slice_of(&n, sizeof(n))) & INT32_MAX);
@@ -324,7 +325,7 @@ static struct ksession *find_named(const struct kfetch *f)
     if (*f->cache && (*f->cache)->id == id) {
         return *f->cache;
     }
-    struct ksession *s = id ? find_id(&f->rm->fetches.sessions, id) : NULL;
+    struct ksession *s = id ? find_id(&f->rm->fetches->sessions, id) : NULL;
     return s && s->replica_id < 0 && strcmp(s->user, f->user) == 0 ? s : NULL;
 }
 
@@ -380,7 +381,7 @@ static int16_t resume(struct kfetch *f)
 struct ksession *ksession_begin(struct kfetch *f, int16_t *error)
 {
     const struct fetch_request *q = f->request;
-    struct ksessions *all = &f->rm->fetches.sessions;
+    struct ksessions *all = &f->rm->fetches->sessions;
     bool is_full = q->session_epoch <= EPOCH_FIRST;
     *error = is_full ? (int16_t)KERR_NONE : resume(f);
     if (*error) {

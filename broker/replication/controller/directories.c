@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/replication/replica/directories.h"
+#include "broker/replication/controller/directories.h"
 
 #include <stdatomic.h>
 
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
+#include "broker/replication/controller/to_controller.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/storage/log/journal.h"
 
@@ -82,7 +83,7 @@ static bool is_due(const struct kreplica *p)
 
 void kdirectories_review(struct kreplica *p)
 {
-    struct kdirectories *d = &p->rm->directories;
+    struct kdirectories *d = &p->rm->to_controller->directories;
     if (krules_of(p->rm->meta)->assigns_directories) {
         d->are_assignments_due |= p->topic && is_due(p);
         d->is_report_due |=
@@ -101,8 +102,8 @@ static void on_assigned(void *owner, const struct kcluster_update *result)
     TAILQ_FOREACH (p, &rm->all, link) {
         p->assignment.version = -1;
     }
-    rm->directories.are_assignments_due = true;
-    kloop_after(rm->loop, &rm->directories.pause, RETRY_MS);
+    rm->to_controller->directories.are_assignments_due = true;
+    kloop_after(rm->loop, &rm->to_controller->directories.pause, RETRY_MS);
 }
 
 static void add_assignment(struct kcluster_change *change, struct kreplica *p)
@@ -116,7 +117,7 @@ static void add_assignment(struct kcluster_change *change, struct kreplica *p)
 
 static void send_assignments(struct kreplicas *rm)
 {
-    struct kdirectories *d = &rm->directories;
+    struct kdirectories *d = &rm->to_controller->directories;
     struct kcluster_change *change = kchange_message(rm->admin, KCLUSTER_ASSIGN_DIRS, SLICE_NULL);
     struct kreplica *p;
     TAILQ_FOREACH (p, &rm->all, link) {
@@ -181,8 +182,8 @@ void kdirectories_on_loaded(struct kreplicas *rm)
     if (kloop_is_stopping(rm->loop)) {
         return;
     }
-    rm->directories.phase = KDIRECTORIES_OPENING;
-    rm->directories.is_report_due = true;
+    rm->is_loaded = true;
+    rm->to_controller->directories.is_report_due = true;
     kstrays_set_aside(rm->store, has_replica, rm);
 }
 
@@ -202,8 +203,8 @@ static bool is_recovered(const struct kreplicas *rm)
 
 void kdirectories_run(struct kreplicas *rm)
 {
-    struct kdirectories *d = &rm->directories;
-    if (d->phase == KDIRECTORIES_LOADING || kloop_is_stopping(rm->loop)) {
+    struct kdirectories *d = &rm->to_controller->directories;
+    if (!rm->is_loaded || kloop_is_stopping(rm->loop)) {
         return;
     }
     d->are_assignments_due |= rm->store->logs_have_moved;
@@ -215,14 +216,14 @@ void kdirectories_run(struct kreplicas *rm)
         d->is_report_due = false;
         send_report(rm);
     }
-    if (d->phase == KDIRECTORIES_OPENING && kopener_is_idle(rm->store) && is_recovered(rm)) {
-        d->phase = KDIRECTORIES_RECOVERED;
+    if (!d->is_recovered && kopener_is_idle(rm->store) && is_recovered(rm)) {
+        d->is_recovered = true;
         kchange_send(rm->admin, kcluster_change_new(KCLUSTER_RECOVERED, 0));
     }
 }
 
 void kdirectories_fini(struct kreplicas *rm)
 {
-    kchange_cancel(rm->admin, &rm->directories.assignment);
-    kloop_cancel(rm->loop, &rm->directories.pause);
+    kchange_cancel(rm->admin, &rm->to_controller->directories.assignment);
+    kloop_cancel(rm->loop, &rm->to_controller->directories.pause);
 }

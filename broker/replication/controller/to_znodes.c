@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/replication/replica/to_znodes.h"
+#include "broker/replication/controller/to_znodes.h"
 
 #include "base/mem.h"
 #include "broker/metadata/leaders.h"
@@ -24,9 +24,9 @@ static void drop(struct kqueued_changes *all)
 
 void kto_znodes_fini(struct kreplicas *rm)
 {
-    drop(&rm->to_controller.due);
-    drop(&rm->to_controller.sent);
-    drop(&rm->to_controller.barred);
+    drop(&rm->to_controller->due);
+    drop(&rm->to_controller->sent);
+    drop(&rm->to_controller->barred);
 }
 
 // ---- proposals
@@ -85,7 +85,7 @@ void kto_znodes_propose_isr(struct kreplica *p, struct kcluster_change *change, 
         kchange_send(rm->admin, change);
         return;
     }
-    struct kqueued_changes *list = barred ? &rm->to_controller.barred : &rm->to_controller.due;
+    struct kqueued_changes *list = barred ? &rm->to_controller->barred : &rm->to_controller->due;
     struct kqueued_change *c = mem_zalloc(sizeof(*c));
     c->change = change;
     TAILQ_INSERT_TAIL(list, c, link);
@@ -119,31 +119,31 @@ void kto_znodes_write(struct kreplicas *rm, struct kqueued_changes *all)
 static void refuse_barred(struct kreplicas *rm)
 {
     const struct kqueued_change *c;
-    TAILQ_FOREACH (c, &rm->to_controller.barred, link) {
+    TAILQ_FOREACH (c, &rm->to_controller->barred, link) {
         struct kreplica *p = kto_znodes_find_waiting(rm, c->change);
         if (p) {
             kisr_withdraw(p);
         }
     }
-    drop(&rm->to_controller.barred);
+    drop(&rm->to_controller->barred);
 }
 
 // ---- the stop, and rounds
 
 void kto_znodes_leave(struct kreplicas *rm)
 {
-    rm->to_controller.leaves = true;
+    rm->to_controller->leaves = true;
 }
 
 bool kto_znodes_has_left(const struct kreplicas *rm)
 {
-    return rm->to_controller.may_leave ||
-           (!rm->to_controller.leaves && !kleaders_include_self(rm->meta));
+    return rm->to_controller->may_leave ||
+           (!rm->to_controller->leaves && !kleaders_include_self(rm->meta));
 }
 
 bool kto_znodes_run(struct kreplicas *rm)
 {
-    struct kto_controller *c = &rm->to_controller;
+    struct kto_controller *c = rm->to_controller;
     kconditions_run(rm);
     refuse_barred(rm);
     if (c->target >= 0 && c->target != rm->meta->controller) {

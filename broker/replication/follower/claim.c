@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/replication/replica/claim.h"
+#include "broker/replication/follower/claim.h"
 
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/links.h"
+#include "broker/replication/follower/fetcher.h"
 #include "broker/replication/replica/manager.h"
 
 // Kafka and earlier releases would leave the follower waiting. A missing broker is soon replaced.
@@ -61,11 +62,4 @@ void kclaim_on_end(struct kreplica *p, int64_t end)
     p->claim.state = holds ? KCLAIM_HOLDS : KCLAIM_REFUTED;
     kcondition_review(p);
     kfetcher_retry(p);
-}
-
-// Another leader may have stored records in an epoch that this broker has not seen.
-bool kclaim_holds(const struct kreplica *p, const struct kcluster_partition *state)
-{
-    return p->claim.state == KCLAIM_HOLDS && state && !p->condition.is_damaged &&
-           state->leader_epoch == p->claim.epoch + (state->leader < 0);
 }

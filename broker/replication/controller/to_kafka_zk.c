@@ -4,8 +4,8 @@
 // it cannot be reached, the ISR is changed in the znodes.
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
+#include "broker/replication/controller/to_znodes.h"
 #include "broker/replication/replica/manager.h"
-#include "broker/replication/replica/to_znodes.h"
 
 enum {
     ALTER_VERSION = 0, // every controller has it, and later versions need topic ids
@@ -38,25 +38,25 @@ static void on_altered(struct kpeers_call *c, const void *msg)
 {
     struct kreplicas *rm = c->owner;
     const struct alter_partition_response *response = msg;
-    rm->to_controller.target = -1;
+    rm->to_controller->target = -1;
     for (int32_t i = 0; response && i < response->topics_n; i++) {
         for (int32_t k = 0; k < response->topics[i].partitions_n; k++) {
             take_partition(rm, response->topics[i].topic_name, &response->topics[i].partitions[k]);
         }
     }
-    kto_znodes_write(rm, &rm->to_controller.sent);
+    kto_znodes_write(rm, &rm->to_controller->sent);
 }
 
 static void on_left(struct kpeers_call *c, const void *msg)
 {
     struct kreplicas *rm = c->owner;
     const struct controlled_shutdown_response *response = msg;
-    rm->to_controller.target = -1;
+    rm->to_controller->target = -1;
     if (response && !response->error_code && !response->remaining_partitions_n) {
-        rm->to_controller.leaves = false;
-        rm->to_controller.may_leave = true;
+        rm->to_controller->leaves = false;
+        rm->to_controller->may_leave = true;
     } else {
-        kloop_after(rm->loop, &rm->to_controller.retry, RETRY_MS);
+        kloop_after(rm->loop, &rm->to_controller->retry, RETRY_MS);
     }
 }
 
@@ -67,14 +67,14 @@ static void send_alter_partition(struct kreplicas *rm)
     struct arena mem = {0};
     struct kqueued_change *c;
     size_t n = 0;
-    TAILQ_FOREACH (c, &rm->to_controller.due, link) {
+    TAILQ_FOREACH (c, &rm->to_controller->due, link) {
         n++;
     }
     struct alter_partition_request_topic *t = arena_zalloc(&mem, n * sizeof(*t));
     struct alter_partition_request_partition *p = arena_zalloc(&mem, n * sizeof(*p));
     struct alter_partition_request q = {
         .broker_id = rm->self, .broker_epoch = kbrokers_epoch_of(rm->meta, rm->self), .topics = t};
-    TAILQ_FOREACH (c, &rm->to_controller.due, link) {
+    TAILQ_FOREACH (c, &rm->to_controller->due, link) {
         const struct kcluster_partition *state = c->change->topic.partitions;
         struct kreplica *replica = kto_znodes_find_waiting(rm, c->change);
         if (!replica) {
@@ -91,11 +91,11 @@ static void send_alter_partition(struct kreplicas *rm)
         t[q.topics_n++] = (struct alter_partition_request_topic){
             .topic_name = c->change->topic.name, .partitions = to, .partitions_n = 1};
     }
-    TAILQ_CONCAT(&rm->to_controller.sent, &rm->to_controller.due, link);
-    rm->to_controller.target = rm->meta->controller;
-    rm->to_controller.call.done = on_altered;
+    TAILQ_CONCAT(&rm->to_controller->sent, &rm->to_controller->due, link);
+    rm->to_controller->target = rm->meta->controller;
+    rm->to_controller->call.done = on_altered;
     kpeers_request(rm->peers, rm->meta->controller, KAPI_alter_partition, ALTER_VERSION, &q,
-                   &rm->to_controller.call);
+                   &rm->to_controller->call);
     arena_fini(&mem);
 }
 
@@ -106,7 +106,7 @@ static void propose_isr(struct kreplica *p, struct kcluster_change *change)
 
 static void run(struct kreplicas *rm)
 {
-    struct kto_controller *c = &rm->to_controller;
+    struct kto_controller *c = rm->to_controller;
     if (!kto_znodes_run(rm)) {
         return;
     }

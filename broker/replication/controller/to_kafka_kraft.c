@@ -2,6 +2,7 @@
 //
 // Apache Kafka's controllers in KRaft mode get all requests through the source of the metadata.
 // They learn of flawed replicas from directories.c.
+#include "broker/replication/controller/to_controller.h"
 #include "broker/replication/replica/manager.h"
 
 // A broker that restarts leaves each ISR, which changes the version of the partition. So only the
@@ -25,19 +26,19 @@ static void propose_isr(struct kreplica *p, struct kcluster_change *change)
 static void on_resigned(void *owner, const struct kcluster_update *result)
 {
     (void)result;
-    ((struct kreplicas *)owner)->to_controller.may_leave = true;
+    ((struct kreplicas *)owner)->to_controller->may_leave = true;
 }
 
 static void leave(struct kreplicas *rm)
 {
     struct kcluster_change *change = kchange_message(rm->admin, KCLUSTER_RESIGN, SLICE_NULL);
-    kchange_await(rm->admin, &rm->to_controller.resignation, change, on_resigned, rm);
+    kchange_await(rm->admin, &rm->to_controller->resignation, change, on_resigned, rm);
     kchange_send(rm->admin, change);
 }
 
 static bool has_left(const struct kreplicas *rm)
 {
-    return rm->to_controller.may_leave;
+    return rm->to_controller->may_leave;
 }
 
 const struct kcontroller_ops kto_kafka_kraft = {

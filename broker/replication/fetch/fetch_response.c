@@ -3,6 +3,7 @@
 // Builds the response to a fetch. A full response has all partitions in the order of the request.
 // An incremental one has the partitions with records, an error, or offsets that have changed.
 #include "base/mem.h"
+#include "broker/replication/fetch/fetch.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/wire/batch.h"
 
@@ -83,7 +84,7 @@ static void put_records(struct kfetch *f, const struct kslot *x,
     if (f->session->replica_id < 0) {
         kreplica_count(x->replica, KTRAFFIC_BYTES_OUT, (int64_t)w->read.n);
     } else if (x->replica->throttles_leader) {
-        kthrottle_add(&f->rm->fetchers.sent, f->rm->env->now, w->read.n);
+        kthrottle_add(&f->rm->throttles.sent, f->rm->env->now, w->read.n);
     }
 }
 

@@ -6,6 +6,7 @@
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
+#include "broker/replication/fetch/fetch.h"
 #include "broker/replication/replica/manager.h"
 
 static bool is_follower(const struct kslot *x)

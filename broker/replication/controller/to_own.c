@@ -2,8 +2,8 @@
 //
 // Our controller is sent nothing. It reads the ISR, the flaws and the registrations in the znodes.
 #include "broker/metadata/leaders.h"
+#include "broker/replication/controller/to_znodes.h"
 #include "broker/replication/replica/manager.h"
-#include "broker/replication/replica/to_znodes.h"
 
 static void propose_isr(struct kreplica *p, struct kcluster_change *change)
 {
@@ -12,7 +12,7 @@ static void propose_isr(struct kreplica *p, struct kcluster_change *change)
 
 static void run(struct kreplicas *rm)
 {
-    struct kto_controller *c = &rm->to_controller;
+    struct kto_controller *c = rm->to_controller;
     if (!kto_znodes_run(rm)) {
         return;
     }

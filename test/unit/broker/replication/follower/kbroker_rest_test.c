@@ -7,7 +7,7 @@ enum { BROKERS = 31, WAIT_MS = 500, REST_MS = WAIT_MS * (BROKERS - 1) / 2 };
 
 static const struct kfetcher *fetcher(void)
 {
-    return LIST_FIRST(&w.r[2]->b->replicas.fetchers.leaders);
+    return LIST_FIRST(&w.r[2]->b->fetchers.leaders);
 }
 
 // The leader holds fetches for less time while its epoch is young.
@@ -38,7 +38,7 @@ static void test_it_fetches_rarely_and_gets_records_at_once(void **state)
     (void)state;
     grow_cluster(true);
     assert_int_equal(fetches_in(4 * REST_MS), 4);
-    assert_true(LIST_EMPTY(&w.r[2]->b->replicas.fetchers.due));
+    assert_true(LIST_EMPTY(&w.r[2]->b->fetchers.due));
     send(1, -1, "a");
     run();
     assert_int_equal(answer(1), 0);

@@ -14,15 +14,8 @@
 struct fetch_response_partition;
 struct kreplica;
 
-struct kclaim {
-    enum { KCLAIM_NONE, KCLAIM_HOLDS, KCLAIM_REFUTED } state;
-    int32_t epoch; // of the leader to which `state` refers
-    int64_t at;    // where the logs diverge
-};
-
 // Whether this log continues the leader's, provided that the latter ends where they diverge.
 bool kclaim_is_possible(const struct kreplica *p, const struct fetch_response_partition *diverged);
 // These two ask for the end of the leader's log, and take the response.
 void kclaim_check(struct kreplica *p, int64_t at);
 void kclaim_on_end(struct kreplica *p, int64_t end);
-bool kclaim_holds(const struct kreplica *p, const struct kcluster_partition *state);

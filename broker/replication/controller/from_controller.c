@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/replication/replica/from_controller.h"
+#include "broker/replication/controller/from_controller.h"
 
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
+#include "broker/replication/controller/to_controller.h"
 #include "broker/replication/replica/manager.h"
 
 // Kafka: KafkaApis, isBrokerEpochStale; ReplicaManager, controllerEpoch. A request may be meant for
@@ -19,10 +20,10 @@ int16_t kfrom_controller_check_sender(struct kreplicas *rm, int32_t controller, 
     if (self && broker_epoch >= 0 && broker_epoch < self->epoch) {
         return KERR_STALE_BROKER_EPOCH;
     }
-    if (epoch < rm->controller_epoch) {
+    if (epoch < rm->to_controller->epoch) {
         return KERR_STALE_CONTROLLER_EPOCH;
     }
-    rm->controller_epoch = epoch;
+    rm->to_controller->epoch = epoch;
     return KERR_NONE;
 }
 

@@ -7,7 +7,7 @@
 //    ^        '-> WAITING, if there are too few records
 //    '---------------' once, and whenever the bucket has delivered something
 #pragma once
-#include "broker/replication/replica/fetch_session.h"
+#include "broker/replication/fetch/fetch_session.h"
 #include "broker/storage/store/store.h"
 
 // From these versions on clients expect records in format 1, and in format 2.
@@ -57,7 +57,7 @@ struct kfetches {
     struct mono led_since;               // when the latest epoch with followers began here
 };
 
-void kfetches_init(struct kreplicas *rm);
+void kfetches_init(struct kfetches *all, struct kreplicas *rm); // `all` is zeroed
 // Returns the error of the whole request, or NONE if the operation has begun.
 int16_t kfetch_begin(struct kreplicas *rm, struct kfetch *f);
 void kfetch_cancel(struct kfetch *f); // nothing more is read, and `done` follows soon
@@ -65,12 +65,6 @@ void kfetch_cancel(struct kfetch *f); // nothing more is read, and `done` follow
 // Continues the fetches that are due.
 void kfetches_run(struct kreplicas *rm);
 bool kfetches_are_due(const struct kreplicas *rm);
-// An offset, the epoch or the ISR of the partition has changed.
-void kfetches_on_change(struct kreplica *p);
-// The replica closes, or changes its role.
-void kfetches_on_stop(struct kreplica *p);
-// This broker has begun an epoch as the leader of a partition with followers.
-void kfetches_on_epoch(struct kreplicas *rm);
 
 // ---- fetch_slot.c. All functions but the first need a slot that is attached.
 

@@ -6,6 +6,8 @@
 #include "base/mem.h"
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
+#include "broker/replication/follower/claim.h"
+#include "broker/replication/follower/fetcher.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/storage/compact/compact.h"
 #include "broker/storage/log/salvage.h"
@@ -271,7 +273,7 @@ void kfetchers_append(struct kreplica *p)
         check_for_gap(p, f->records);
     }
     if (p->throttles_follower) {
-        kthrottle_add(&p->rm->fetchers.fetched, p->rm->env->now, f->records.n);
+        kthrottle_add(&p->rm->throttles.fetched, p->rm->env->now, f->records.n);
     }
 }
 

@@ -4,7 +4,7 @@
 // while proposals are in flight, so both work on the same queues.
 #pragma once
 
-#include "broker/replication/replica/to_controller.h"
+#include "broker/replication/controller/to_controller.h"
 
 struct kqueued_change {
     TAILQ_ENTRY(kqueued_change) link;

@@ -7,6 +7,7 @@
 // Kafka: TierStateMachine.
 #include "base/log_rate.h"
 #include "base/mem.h"
+#include "broker/replication/follower/fetcher.h"
 #include "broker/replication/replica/manager.h"
 
 enum {

@@ -8,7 +8,7 @@
 //                  files (store/read.c)
 //   on_read        responds if there are min_bytes (fetch_response.c), and else calls begin_wait
 //   end_wait       queues the fetch for its last read, after enough appends or after max_wait_ms
-#include "broker/replication/replica/fetch.h"
+#include "broker/replication/fetch/fetch.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/replication/replica/read.h"
 
@@ -17,15 +17,8 @@ enum {
     READS_MAX = 1024,
     SHORT_READ_BYTES = 256 * 1024, // the limit of a read while other reads hold much memory
     HOLD_OPENING_MS = 50,          // while logs wait to be opened, epochs begin all the time
-    HOLD_MIN_MS = 2                // see kfetches_on_epoch()
+    HOLD_MIN_MS = 2                // see on_epoch()
 };
-
-void kfetches_init(struct kreplicas *rm)
-{
-    ksessions_init(rm);
-    TAILQ_INIT(&rm->fetches.due);
-    TAILQ_INIT(&rm->fetches.followers);
-}
 
 // ---- waiting
 
@@ -33,15 +26,15 @@ static void set_state(struct kfetch *f, enum kfetch_state to)
 {
     bool follows = f->session->replica_id >= 0;
     if (f->state == KFETCH_DUE) {
-        TAILQ_REMOVE(&f->rm->fetches.due, f, link);
+        TAILQ_REMOVE(&f->rm->fetches->due, f, link);
     } else if (f->state == KFETCH_WAITING && follows) {
-        TAILQ_REMOVE(&f->rm->fetches.followers, f, link);
+        TAILQ_REMOVE(&f->rm->fetches->followers, f, link);
     }
     f->state = to;
     if (to == KFETCH_DUE) {
-        TAILQ_INSERT_TAIL(&f->rm->fetches.due, f, link);
+        TAILQ_INSERT_TAIL(&f->rm->fetches->due, f, link);
     } else if (to == KFETCH_WAITING && follows) {
-        TAILQ_INSERT_TAIL(&f->rm->fetches.followers, f, link);
+        TAILQ_INSERT_TAIL(&f->rm->fetches->followers, f, link);
     }
 }
 
@@ -93,7 +86,7 @@ void kfetch_cancel(struct kfetch *f)
 }
 
 // Only the bytes are counted here. The records are read when there are enough of them.
-void kfetches_on_change(struct kreplica *p)
+static void on_change(struct kreplica *p)
 {
     struct kslot *x;
     TAILQ_FOREACH (x, &p->slots, replica_link) {
@@ -111,7 +104,7 @@ void kfetches_on_change(struct kreplica *p)
     }
 }
 
-void kfetches_on_stop(struct kreplica *p)
+static void on_stop(struct kreplica *p)
 {
     for (struct kslot *x; (x = TAILQ_FIRST(&p->slots));) {
         kslot_attach(x, NULL);
@@ -126,12 +119,23 @@ void kfetches_on_stop(struct kreplica *p)
 // A follower cannot add a partition to its session while its fetch waits here, and producers wait
 // for that follower. It learns of the epoch at about the same time as this broker. So the fetches
 // of followers return at once now, and wait longer as the epoch gets older.
-void kfetches_on_epoch(struct kreplicas *rm)
+static void on_epoch(struct kreplicas *rm)
 {
-    rm->fetches.led_since = rm->env->now;
-    for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.followers));) {
+    rm->fetches->led_since = rm->env->now;
+    for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches->followers));) {
         end_wait(f);
     }
+}
+
+void kfetches_init(struct kfetches *all, struct kreplicas *rm)
+{
+    rm->fetches = all;
+    rm->hooks.on_change = on_change;
+    rm->hooks.on_stop = on_stop;
+    rm->hooks.on_epoch = on_epoch;
+    ksessions_init(rm);
+    TAILQ_INIT(&all->due);
+    TAILQ_INIT(&all->followers);
 }
 
 // ---- the bucket
@@ -275,7 +279,7 @@ static void begin_read(struct kfetch *f, int32_t n)
 
 static void throttle(struct kfetch *f, struct kslot *x)
 {
-    struct kthrottle *rate = &f->rm->fetchers.sent;
+    struct kthrottle *rate = &f->rm->throttles.sent;
     int64_t ms = kthrottle_wait_ms(rate, f->rm->env->now);
     if (ms) {
         x->found.has_records = false;
@@ -343,7 +347,7 @@ static void examine(struct kfetch *f)
     }
     if (f->session->replica_id >= 0) {
         int64_t least_ms = kopener_has_backlog(f->rm->store) ? HOLD_OPENING_MS : HOLD_MIN_MS;
-        wait_at_most(f, least_ms + mono_diff_ms(f->rm->env->now, f->rm->fetches.led_since) / 4);
+        wait_at_most(f, least_ms + mono_diff_ms(f->rm->env->now, f->rm->fetches->led_since) / 4);
     }
     f->available = 0;
     set_state(f, KFETCH_READING);
@@ -358,14 +362,14 @@ static void examine(struct kfetch *f)
 
 void kfetches_run(struct kreplicas *rm)
 {
-    for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches.due));) {
+    for (struct kfetch *f; (f = TAILQ_FIRST(&rm->fetches->due));) {
         examine(f);
     }
 }
 
 bool kfetches_are_due(const struct kreplicas *rm)
 {
-    return !TAILQ_EMPTY(&rm->fetches.due);
+    return !TAILQ_EMPTY(&rm->fetches->due);
 }
 
 // ---- beginning
@@ -401,6 +405,6 @@ int16_t kfetch_begin(struct kreplicas *rm, struct kfetch *f)
     f->min_bytes = q->min_bytes;
     f->must_respond = q->max_wait_ms <= 0 || q->min_bytes <= 0 || is_empty;
     f->room = room > limit ? (size_t)limit : room > 0 ? (size_t)room : 0;
-    TAILQ_INSERT_TAIL(&rm->fetches.due, f, link);
+    TAILQ_INSERT_TAIL(&rm->fetches->due, f, link);
     return KERR_NONE;
 }

@@ -14,14 +14,8 @@
 struct kreplica;
 struct kreplicas;
 
-// The last assignment that was sent for a replica.
-struct kassignment {
-    struct kcluster_dir dir; // all zero: none
-    int32_t version;         // of the partition at that time
-};
-
 struct kdirectories {
-    enum { KDIRECTORIES_LOADING, KDIRECTORIES_OPENING, KDIRECTORIES_RECOVERED } phase;
+    bool is_recovered; // the broker has asked to be unfenced
     bool are_assignments_due, is_report_due;
     struct kchange assignment;
     struct ktimer pause; // while it is set, no assignment is sent
