@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/crc32c.h"
+
 enum { CHUNK = 1024 * 1024 };
 
 // The first of <name><ending>, <name>.2<ending> and so on that does not exist.
@@ -91,17 +93,16 @@ void plog_aside_close(struct plog_aside *a)
 
 // ---- the end of a segment
 
-static enum err read_chunk(const struct plog_segment *s, uint64_t at, struct buf *b)
+static enum err read_chunk(const struct plog_file *f, uint64_t at, uint64_t size, struct buf *b)
 {
-    struct env *env = s->file->env;
-    size_t n = s->size - at < CHUNK ? (size_t)(s->size - at) : CHUNK, got;
+    size_t n = size - at < CHUNK ? (size_t)(size - at) : CHUNK, got;
     buf_clear(b);
-    enum err e = env->ops->file_read(env, s->file->fd, at, buf_reserve(b, n), n, &got);
+    enum err e = f->env->ops->file_read(f->env, f->fd, at, buf_reserve(b, n), n, &got);
     return e ? e : got < n ? ERR_IO : ERR_OK;
 }
 
 // A batch with a damaged length also seems to reach beyond the end of the file. It differs from a
-// torn one in that the header of the next batch follows somewhere.
+// torn one in that the header of the next batch follows somewhere, or its checksum is right.
 static bool has_header(struct slice in, int64_t base_offset)
 {
     struct kbatch b;
@@ -113,25 +114,30 @@ static bool has_header(struct slice in, int64_t base_offset)
     return false;
 }
 
+static bool is_whole(struct slice in, const struct kbatch *b)
+{
+    return b->magic == KBATCH_MAGIC && crc32c(0, slice_skip(in, KBATCH_SUMMED_AT)) == b->crc;
+}
+
 static bool is_zeros(struct slice in)
 {
     return in.n == 0 || (in.p[0] == 0 && memcmp(in.p, in.p + 1, in.n - 1) == 0);
 }
 
-enum err plog_tail_is_torn(const struct plog_segment *s, uint64_t at, bool *torn)
+enum err plog_tail_is_torn(const struct plog_file *f, uint64_t at, uint64_t size, bool *torn)
 {
     struct buf chunk = {0};
-    enum err e = read_chunk(s, at, &chunk);
+    enum err e = read_chunk(f, at, size, &chunk);
     struct kbatch b;
     enum err header = e ? e : kbatch_peek(buf_slice(&chunk), &b);
     if (header == ERR_OK) {
-        *torn = b.bytes.n > s->size - at && s->size - at <= CHUNK &&
+        *torn = b.bytes.n > size - at && size - at <= CHUNK && !is_whole(buf_slice(&chunk), &b) &&
                 !has_header(slice_skip(buf_slice(&chunk), 1), kbatch_last_offset(&b) + 1);
     } else if (header == ERR_CUT) {
         *torn = true;
     } else { // log.preallocate of Kafka leaves up to a segment of zeros
-        while (!e && (*torn = is_zeros(buf_slice(&chunk))) && (at += chunk.n) < s->size) {
-            e = read_chunk(s, at, &chunk);
+        while (!e && (*torn = is_zeros(buf_slice(&chunk))) && (at += chunk.n) < size) {
+            e = read_chunk(f, at, size, &chunk);
         }
     }
     buf_fini(&chunk);
@@ -145,7 +151,7 @@ enum err plog_aside_tail(struct plog *log, const struct plog_segment *s, uint64_
     struct buf chunk = {0};
     enum err e = ERR_OK;
     for (uint64_t next = at; next < s->size && !e; next += chunk.n) {
-        e = read_chunk(s, next, &chunk);
+        e = read_chunk(s->file, next, s->size, &chunk);
         e = e ? e : plog_aside_put(log, &to, buf_slice(&chunk));
     }
     buf_fini(&chunk);

@@ -27,9 +27,10 @@ must_check enum err plog_aside_put(struct plog *log, struct plog_aside *a, struc
 must_check enum err plog_aside_sync(struct plog *log, struct plog_aside *a); // after the last bytes
 void plog_aside_close(struct plog_aside *a); // removes the file if it was not synced
 
-// Whether the bytes of an open segment from position `at` on are what an interrupted write leaves:
+// Whether the bytes of a segment from position `at` to `size` are what an interrupted write leaves:
 // zeros, or the beginning of a single batch.
-must_check enum err plog_tail_is_torn(const struct plog_segment *s, uint64_t at, bool *torn);
+must_check enum err plog_tail_is_torn(const struct plog_file *f, uint64_t at, uint64_t size,
+                                      bool *torn);
 // Copies the bytes of an open segment from position `at` on into a file of their own, durably.
 must_check enum err plog_aside_tail(struct plog *log, const struct plog_segment *s, uint64_t at,
                                     const char *ending);

@@ -5,7 +5,8 @@
 #include "broker/storage/files/listing.h"
 #include "broker/storage/log/expired.h"
 #include "broker/storage/log/filler.h"
-#include "broker/storage/log/log.h"
+#include "broker/storage/log/observe.h"
+#include "broker/storage/log/pass.h"
 #include "broker/storage/log/start.h"
 #include "broker/storage/log/txnindex.h"
 
@@ -72,33 +73,45 @@ static void clamp(struct plog *log, int64_t end, int64_t synced_max)
     plog_sync_limit(log, synced_max);
 }
 
+// Returns the next batch. Damage is passed if an intact batch after it lies below `offset`.
+static enum err peek_past_damage(struct plog_pass *p, int64_t offset, struct kbatch *b)
+{
+    enum err damage = plog_pass_peek(p, b);
+    if (!plog_walk_is_damage(damage) || p->next >= offset) {
+        return damage;
+    }
+    uint64_t at = p->walk.at;
+    enum err e = plog_pass_resume(p, b);
+    if (e == ERR_NOTFOUND || (!e && kbatch_last_offset(b) >= offset)) {
+        p->walk.at = at;
+        return damage;
+    }
+    return e;
+}
+
 // Finds the first batch that reaches `offset`. An error of plog_walk_is_damage(): a damaged one
-// comes before it. *end is where the log ends without the batch that was found, and *kept_to is
-// where the batches before it end.
+// comes directly before it. *end is where the log ends without the batch that was found, and
+// *kept_to is where the batches before it end.
 static enum err find_cut(const struct plog_segment *s, int64_t offset, uint64_t *at, int64_t *end,
                          int64_t *kept_to)
 {
-    struct plog_walk w;
+    struct plog_pass p;
     struct kbatch b;
     enum err e;
     int64_t next = s->base;
-    plog_walk_init(&w, s->file, 0, s->size, false);
-    while (!(e = plog_walk_peek(&w, false, &b)) && kbatch_last_offset(&b) < offset) {
-        if (!plog_batch_follows(&b, w.at, next, PLOG_OFFSET_MAX)) {
-            e = ERR_CORRUPT;
-            break;
-        }
-        next = kbatch_last_offset(&b) + 1;
-        plog_walk_skip(&w, &b);
+    plog_pass_init(&p, s->file, s->size, s->base, PLOG_OFFSET_MAX);
+    while (!(e = peek_past_damage(&p, offset, &b)) && kbatch_last_offset(&b) < offset) {
+        plog_pass_skip(&p, &b);
+        next = p.next;
     }
     if (!e && b.magic < KBATCH_MAGIC) {
-        e = plog_walk_peek(&w, true, &b);
+        e = plog_walk_peek(&p.walk, true, &b);
     }
     int64_t first = !e ? plog_first_offset(&b) : e == ERR_NOTFOUND ? offset : next;
     *end = first > offset ? offset : first > next ? first : next;
-    *at = w.at;
+    *at = p.walk.at;
     *kept_to = next;
-    plog_walk_fini(&w);
+    plog_pass_fini(&p);
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }
 
@@ -168,9 +181,7 @@ static enum err cut_last(struct plog *log, int64_t offset, int64_t *gap)
     }
     cut_epochs(log);
     plog_correct_epochs(log, -1);
-    uint64_t good;
-    int64_t next;
-    return plog_rebuild(log, s, INT64_MAX, &good, &next);
+    return plog_reindex_active(log);
 }
 
 // After a cut in a gap, which compaction leaves, the batches end before the log does. No follower

@@ -238,15 +238,10 @@ static void take_published(struct plog_entry *e)
     }
 }
 
-// A high watermark behind the log's end shows that records are lost. Other threads write
-// checkpoints at any time, so it stays until plog_is_incomplete() has marked the log.
 void plog_dir_on_open(struct plog *log)
 {
     lock(log->dir);
     publish(log);
-    if (log->entry->offsets[PLOG_HIGH_WATERMARK] > log->end) {
-        log->entry->published[PLOG_HIGH_WATERMARK] = log->entry->offsets[PLOG_HIGH_WATERMARK];
-    }
     log->entry->is_open = log->entry->recovered = true;
     unlock(log->dir, ERR_OK);
 }

@@ -113,75 +113,39 @@ enum err plog_mark_all(struct plog_dir *d)
     return m.error;
 }
 
-// A mark that cannot be read counts, too.
-static bool is_marked(const struct plog *log, const char *file)
-{
-    struct buf content = {0};
-    enum err e = plog_small_load(log->env, log->path, file, &content);
-    buf_fini(&content);
-    return e != ERR_NOTFOUND;
-}
-
 // On failure, only this run of the broker knows.
 void plog_mark(struct plog *log)
 {
     (void)!mark(log->env, log->path, PLOG_INCOMPLETE_FILE);
 }
 
-// The high watermark is checkpointed without a sync of the log. So a power cut may leave it ahead
-// on all replicas, and each of them would wait for all others.
-static bool lacks_committed(const struct plog *log)
+bool plog_is_incomplete(struct plog *log, bool is_relied_on)
 {
-    int64_t committed = log->entry->offsets[PLOG_HIGH_WATERMARK];
-    if (committed <= log->end) {
-        return false;
-    }
-    if (!log->was_unsynced || !log->conf.may_lose_unsynced) {
-        return true;
-    }
-    log_warn(&log->env->log,
-             "%s: committed offsets %" PRId64 " to %" PRId64
-             " were not synced, and a crash has taken them from this replica",
-             log->path, log->end, committed - 1);
-    return false;
-}
-
-static bool update_mark(struct plog *log, bool is_relied_on)
-{
-    bool lost_end = plog_state(log).damaged == log->end;
-    if (lost_end) {
+    if (plog_state(log).damaged == log->end) {
         plog_forget_damage(log, log->end); // there is no hole to repair
     }
     if (!is_relied_on) {
         plog_unmark(log);
-        return false;
     }
-    if (lost_end || lacks_committed(log)) {
-        plog_mark(log);
-        return true;
-    }
-    return is_marked(log, PLOG_INCOMPLETE_FILE);
-}
-
-bool plog_is_incomplete(struct plog *log, bool is_relied_on)
-{
-    bool is_incomplete = update_mark(log, is_relied_on);
-    plog_publish(log); // see plog_dir_on_open()
-    return is_incomplete;
+    return log->is_incomplete;
 }
 
 // A mark that stays by mistake costs only a comparison of the replicas after the next start.
 void plog_unmark(struct plog *log)
 {
-    if (is_marked(log, PLOG_INCOMPLETE_FILE) &&
-        !plog_small_remove(log->env, log->path, PLOG_INCOMPLETE_FILE)) {
+    if (log->is_incomplete && !plog_small_remove(log->env, log->path, PLOG_INCOMPLETE_FILE)) {
         (void)!log->env->ops->sync_dir(log->env, log->path);
     }
+    log->is_incomplete = false;
 }
 
+// A mark that cannot be read counts, too.
 bool plog_is_blank(const struct plog *log)
 {
-    return is_marked(log, PLOG_BLANK_FILE);
+    struct buf content = {0};
+    enum err e = plog_small_load(log->env, log->path, PLOG_BLANK_FILE, &content);
+    buf_fini(&content);
+    return e != ERR_NOTFOUND;
 }
 
 void plog_unmark_blank(struct plog *log)

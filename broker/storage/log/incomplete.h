@@ -35,9 +35,8 @@ must_check enum err plog_begin_doubt(struct plog_dir *d);
 void plog_end_doubt(struct plog_dir *d);
 // Marks every log of a directory, before any of them is open.
 must_check enum err plog_mark_all(struct plog_dir *d);
-// Right after plog_open(): whether the log is marked, or ends below its checkpointed offsets. In
-// that case it is marked. If the cluster does not rely on the log, the result is false and the mark
-// is removed. With plog_conf.may_lose_unsynced, unsynced records are not missed.
+// Right after plog_open(): whether plog_reconcile() has found the log incomplete, which is then
+// marked. If the cluster does not rely on the log, the result is false and the mark is removed.
 bool plog_is_incomplete(struct plog *log, bool is_relied_on);
 void plog_mark(struct plog *log);
 void plog_unmark(struct plog *log);

@@ -116,6 +116,17 @@ void plog_note_damage(struct plog *log, int64_t from, int64_t to)
     log->damaged_to = to > log->damaged_to ? to : log->damaged_to;
 }
 
+void plog_note_hole(struct plog *log, int64_t from, int64_t to)
+{
+    const struct plog_hole *known = plog_holes_find(&log->holes, from);
+    if (!known || known->from > from || known->to < to) {
+        log_error(&log->env->log, "%s: offsets %" PRId64 " to %" PRId64 " are missing or damaged",
+                  log->path, from, to - 1);
+    }
+    plog_note_damage(log, from, to);
+    plog_holes_add(&log->holes, from, to);
+}
+
 void plog_report_damage(struct plog *log, size_t i)
 {
     int64_t base = log->segments[i].base, end = plog_segment_end(log, i);

@@ -2,11 +2,11 @@
 //
 // The state of a log that these files share:
 //   log.c      opening, closing, state          append.c     appends and segment rolls
-//   recover.c  recovery at startup              read.c       lookups by offset and timestamp
-//   cut.c      truncation, removal of segments  retention.c  deletion by time and size
-//   sync.c     syncs and the recovery point     snapshot.c   producer state snapshots
-//   verify.c   checks of synced segments        aside.c      data that recovery sets aside
-//   tiered.c   segments that are in a bucket     remove.c     the gate for all removals
+//   observe.c  what an opening reads            read.c       lookups by offset and timestamp
+//   recover.c  what an opening writes           retention.c  deletion by time and size
+//   cut.c      truncation, removal of segments  snapshot.c   producer state snapshots
+//   sync.c     syncs and the recovery point     aside.c      data that recovery sets aside
+//   tiered.c   segments that are in a bucket    remove.c     the gate for all removals
 //
 // Invariants: there is at least one segment; bases ascend, and a segment's offsets are below the
 // next one's base; start <= high_watermark <= end; recovery_point <= end, and all below it is
@@ -118,7 +118,7 @@ struct plog {
     bool names_changed; // the folder has unsynced entries
     bool failed;
     bool is_repaired;         // a scrub writes a segment, with the names that compaction uses
-    bool was_unsynced;        // at its opening: a power cut explains any loss of its end
+    bool is_incomplete;       // see incomplete.h
     bool compacted;           // at least once since it was opened
     bool has_retained;        // retention has taken segments since then, which syncs the folder
     bool rolled;              // the folder has the file that plog_prepare_roll() makes
@@ -177,6 +177,8 @@ enum err plog_fail(struct plog *log, enum err e, const char *doing);
 
 // Records from offset `from` on and below `to` are missing: see plog_state.damaged.
 void plog_note_damage(struct plog *log, int64_t from, int64_t to);
+// The same for a range that is known exactly, which no read may then pass. It writes a log line.
+void plog_note_hole(struct plog *log, int64_t from, int64_t to);
 // Logs and records that segment i has an incomplete or corrupt batch.
 void plog_report_damage(struct plog *log, size_t i);
 // The log is about to end at `end`. What was missing from there on will be appended again.
@@ -185,13 +187,13 @@ void plog_forget_damage(struct plog *log, int64_t end);
 // Leaves the log ready for appends. `files` is a fresh listing of its folder, and may be changed.
 must_check enum err plog_recover(struct plog *log, struct plog_listing *files, struct wall now);
 // Before a roll: writes what recovery needs to tell a power cut from other causes of a gap.
+//
+// Kafka's compaction leaves gaps between segments, and so does a power cut. This broker's
+// compaction does not. This file records that the segments above the recovery point of a compacted
+// log were ended by this broker. It exists from the first roll until the log is closed cleanly.
+#define PLOG_ROLLED_FILE ".rolled"
 must_check enum err plog_prepare_roll(struct plog *log);
 must_check enum err plog_forget_rolls(struct plog *log); // when all is synced for a clean stop
-// Walks over a segment, builds its indexes in memory, and adds its epochs. Checksums are compared
-// from offset `check_from` on. *good: how many bytes are whole batches; *next: the offset behind
-// them.
-must_check enum err plog_rebuild(struct plog *log, struct plog_segment *s, int64_t check_from,
-                                 uint64_t *good, int64_t *next);
 // Takes the producers' state of the log's end from the latest snapshot and the batches behind it.
 // Aborted transactions are entered again into the indexes of segments from base `rebuilt` on.
 // `files` has the present snapshots and transaction indexes. NULL: the folder is listed.

@@ -1,97 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Log recovery. After a clean stop the log ends at the recovery point, and the last segment is
-// looked at from its last index entry on. In all other cases the segments from the recovery point
-// on are walked: the batches below it were synced, and only their headers are read; of the others
-// the checksums are compared. verify.c checks older segments.
-//
-// Damage above the recovery point after a crash is the work of a power cut. It ends the log, for
-// nothing behind it was acknowledged as durable. Any other damage leaves later segments in the log,
-// and is reported. Only the torn end of a single write is deleted; all else is kept aside.
+// Opens a log in three steps: observe.h reads, reconcile.h decides, and this file acts. Each write
+// may erase a sign of a loss, so the losses are stored first. A crash at any point then leaves the
+// next opening with the same verdict.
 #include <inttypes.h>
 
-#include "broker/storage/files/listing.h"
-#include "broker/storage/log/aside.h"
 #include "broker/storage/log/incomplete.h"
+#include "broker/storage/log/observe.h"
 #include "broker/storage/log/remove.h"
 #include "broker/storage/log/start.h"
 #include "broker/storage/log/swap.h"
 #include "broker/storage/log/txnindex.h"
-#include "broker/storage/log/verify.h"
 
-// Kafka's compaction leaves gaps between segments, and so does a power cut. This broker's
-// compaction does not. This file records that the segments above the recovery point of a compacted
-// log were ended by this broker. It exists from the first roll until the log is closed cleanly.
-#define ROLLED_FILE ".rolled"
+struct opening {
+    struct plog *log;
+    const struct plog_listing *files;
+    struct plog_observed seen;
+    struct plog_verdict verdict;
+    struct wall now;
+};
 
-enum { TXNINDEX_ENTRY = 34 };
-
-static void reset_segment(struct plog_segment *s)
-{
-    buf_clear(&s->index);
-    buf_clear(&s->times);
-    s->first_ms = -1;
-    s->latest = (struct plog_time){-1, -1};
-    s->latest_known = true;
-    s->times_damaged = false;
-    s->unindexed = 0;
-    s->ticket = 0;
-}
-
-enum err plog_rebuild(struct plog *log, struct plog_segment *s, int64_t check_from, uint64_t *good,
-                      int64_t *next)
-{
-    struct plog_walk w;
-    plog_walk_init(&w, s->file, 0, s->size, false);
-    reset_segment(s);
-    *next = s->base;
-    int64_t limit = s == plog_active(log) ? PLOG_OFFSET_MAX : s[1].base;
-    enum err e;
-    struct kbatch b;
-    while (!(e = plog_walk_peek(&w, false, &b))) {
-        if (!plog_batch_follows(&b, w.at, *next, limit)) {
-            e = ERR_CORRUPT;
-            break;
-        }
-        if (kbatch_last_offset(&b) >= check_from) {
-            e = plog_walk_peek(&w, true, &b);
-            e = e || kbatch_crc_is_valid(&b) ? e : ERR_CORRUPT;
-            if (e) {
-                break;
-            }
-        }
-        plog_segment_note(s, &b, w.at, log->conf.index_interval_bytes);
-        if (b.leader_epoch > plog_epochs_latest(&log->epochs)) {
-            plog_epochs_assign(&log->epochs, b.leader_epoch, b.base_offset);
-        }
-        *next = kbatch_last_offset(&b) + 1;
-        plog_walk_skip(&w, &b);
-    }
-    *good = w.at;
-    plog_walk_fini(&w);
-    return e == ERR_NOTFOUND ? ERR_OK : e;
-}
-
-// ---- after a clean stop
-
-// Resumes the last segment without a full check if it is as a clean stop has left it.
-static enum err trust(struct plog *log, bool *trusted)
-{
-    struct plog_segment *s = plog_active(log);
-    struct plog_tail t;
-    enum err e = plog_segment_open(s, log->env, log->path, false);
-    e = e ? e : plog_segment_resume(s, log->env, log->path, &t);
-    *trusted = !e && t.next == log->entry->offsets[PLOG_RECOVERY_POINT] && !s->aborts_damaged &&
-               t.leader_epoch <= plog_epochs_latest(&log->epochs);
-    if (*trusted) {
-        log->end = t.next;
-    } else {
-        plog_segment_retire(s);
-    }
-    return plog_walk_is_damage(e) ? ERR_OK : e;
-}
-
-// ---- after a crash
+// ---- what a running log writes for its next opening
 
 enum err plog_prepare_roll(struct plog *log)
 {
@@ -104,7 +33,7 @@ enum err plog_prepare_roll(struct plog *log)
         plog_start_mark(log);
     }
     if (!e && log->conf.cleanup_compact && !log->rolled) {
-        e = plog_small_write(log->env, log->path, ROLLED_FILE, SLICE_LIT(""));
+        e = plog_small_write(log->env, log->path, PLOG_ROLLED_FILE, SLICE_LIT(""));
         e = e ? e : log->env->ops->sync_dir(log->env, log->path);
         log->rolled = !e;
     }
@@ -113,260 +42,206 @@ enum err plog_prepare_roll(struct plog *log)
 
 enum err plog_forget_rolls(struct plog *log)
 {
-    return log->rolled ? plog_small_remove(log->env, log->path, ROLLED_FILE) : ERR_OK;
+    return log->rolled ? plog_small_remove(log->env, log->path, PLOG_ROLLED_FILE) : ERR_OK;
 }
 
-// Whether a power cut can have taken the records from this offset on. Without a recovery point the
-// folder was moved here or the checkpoint file is lost, and nothing is known.
-static bool was_unsynced(const struct plog *log, int64_t offset)
+// ---- the flaws
+
+static void report_end(const struct opening *x)
 {
-    int64_t recovery = log->entry->offsets[PLOG_RECOVERY_POINT];
-    return !log->dir->was_clean && recovery >= 0 && offset >= recovery;
+    const struct plog *log = x->log;
+    const struct plog_verdict *v = &x->verdict;
+    if (v->missing_to > v->end) {
+        log_error(&log->env->log,
+                  "%s: offsets %" PRId64 " to %" PRId64 " are missing at the end of the log",
+                  log->path, v->end, v->missing_to - 1);
+    } else if (x->seen.stored.high_watermark > v->end && !v->is_incomplete) {
+        log_warn(&log->env->log,
+                 "%s: committed offsets %" PRId64 " to %" PRId64
+                 " were not synced, and a crash has taken them from this replica",
+                 log->path, v->end, x->seen.stored.high_watermark - 1);
+    }
 }
 
-// Ends the last segment, and so the log, at position `good`.
-static enum err end_log(struct plog *log, uint64_t good)
+static enum err store_flaws(struct opening *x)
 {
-    struct plog_segment *s = plog_active(log);
-    if (good == s->size) {
-        return ERR_OK;
+    struct plog *log = x->log;
+    const struct plog_verdict *v = &x->verdict;
+    report_end(x);
+    for (size_t i = 0; i < v->holes.n; i++) {
+        plog_note_hole(log, v->holes.v[i].from, v->holes.v[i].to);
     }
-    bool torn = false, unsynced = was_unsynced(log, log->end);
-    enum err e = plog_remove_bytes(log, s, good, log->end, &torn);
-    if (e) {
-        return e;
+    log->is_incomplete = v->is_incomplete;
+    if (v->is_incomplete && !x->seen.stored.is_incomplete) {
+        plog_mark(log);
     }
-    if (!torn && !unsynced) {
-        plog_note_damage(log, log->end, log->end + 1);
-    }
-    if (!torn) {
-        plog_note_lost_tail(log, log->end + 1);
-    }
-    log_warn(&log->env->log, "%s: a batch is %s at offset %" PRId64 ": the log ends there",
-             log->path, torn ? "cut" : "damaged", log->end);
+    log->end = v->end;
+    plog_note_lost_tail(log, v->reached);
+    plog_save_lost_tail(log, plog_listing_has_other(x->files, PLOG_LOST_TAIL_FILE));
+    log->end = v->batches_end;
     return ERR_OK;
 }
 
-// Returns the offset after the last batch that can be read in the segments after segment i.
-static int64_t find_later_end(struct plog *log, size_t i)
+// ---- the files
+
+static enum err remove_orphans(struct opening *x)
 {
-    int64_t end = 0;
-    for (size_t k = log->segments_n - 1; k > i && !end; k--) {
-        const struct plog_segment *s = &log->segments[k];
-        struct plog_file *f;
-        if (plog_segment_file(s, log->env, log->path, &f)) {
-            continue;
+    enum err e = ERR_OK;
+    int64_t base = -1;
+    for (size_t i = 0; i < x->files->n && !e; i++) {
+        const struct plog_name *n = &x->files->v[i].name;
+        base = n->kind == PLOG_KIND_LOG ? n->offset : base;
+        if (n->offset != base && n->kind != PLOG_KIND_SNAPSHOT) {
+            e = plog_listed_remove(x->log->env, x->log->path, n);
         }
-        struct plog_walk w;
-        struct kbatch b;
-        plog_walk_init(&w, f, 0, s->size, false);
-        for (; !plog_walk_peek(&w, true, &b) && kbatch_crc_is_valid(&b); plog_walk_skip(&w, &b)) {
-            if (!plog_batch_follows(&b, w.at, end ? end : s->base, PLOG_OFFSET_MAX)) {
-                break;
-            }
-            end = kbatch_last_offset(&b) + 1;
-        }
-        plog_walk_fini(&w);
-        plog_file_drop(&f);
     }
-    return end;
+    return e;
 }
 
-static enum err check_segment(struct plog *log, size_t i, int64_t recovery)
+static enum err create_first_segment(struct opening *x)
 {
+    struct plog *log = x->log;
+    enum err e = ERR_OK;
+    if (x->seen.lacks_first) {
+        char name[PLOG_NAME_MAX];
+        plog_name_fmt(name, plog_first_base(log), PLOG_KIND_LOG, PLOG_STAGE_LIVE);
+        e = plog_small_write(log->env, log->path, name, SLICE_LIT(""));
+        e = e ? e : log->env->ops->sync_dir(log->env, log->path);
+    }
+    e = e ? e : plog_start_renew_mark(log, x->seen.stored.marked_start);
+    if (!e && !log->segments_n) {
+        e = plog_lower_recovery(log->dir, log->entry, 0);
+        e = e ? e : plog_add_segment(log, log->end);
+    }
+    return e;
+}
+
+static enum err cut_segment(struct opening *x, size_t i)
+{
+    struct plog *log = x->log;
+    const struct plog_found_segment *f = &x->seen.found.v[i];
     struct plog_segment *s = &log->segments[i];
-    uint64_t size = s->size, good;
     enum err e = plog_segment_open(s, log->env, log->path, false);
-    e = e ? e : plog_rebuild(log, s, recovery, &good, &log->end);
-    if (e && !plog_walk_is_damage(e)) {
-        return e;
+    e = e ? e : plog_remove_bytes(log, s, f->good, f->next, f->is_torn);
+    if (s != plog_active(log)) {
+        plog_file_drop(&s->file);
+    } else if (!e) {
+        log_warn(&log->env->log, "%s: a batch is %s at offset %" PRId64 ": the log ends there",
+                 log->path, f->is_torn ? "cut" : "damaged", f->next);
     }
-    s->size = size;
-    if (s == plog_active(log)) {
-        return end_log(log, good);
-    }
-    if (plog_gap_is_explained(log, i, log->end) || !was_unsynced(log, s[1].base - 1)) {
-        return plog_keep_rebuilt(log, i, good, log->end);
-    }
-    // Kafka may have compacted the segment just before its crash. And after a truncation, the
-    // records that were not synced may have followed a gap.
-    bool may_be_compacted = good == size && log->conf.cleanup_compact;
-    if (!was_unsynced(log, log->end) || (may_be_compacted && !log->rolled)) {
-        if (may_be_compacted) {
-            plog_report_hole(log, i, log->end); // plog_keep_rebuilt() reports any other
-        }
-        return plog_keep_rebuilt(log, i, good, log->end);
-    }
+    return e;
+}
+
+static enum err remove_segments(struct opening *x, size_t from)
+{
+    struct plog *log = x->log;
+    struct kremoval r = plog_removal(log, KREMOVAL_AFTER_GAP, log->segments[from].base);
     log_warn(&log->env->log,
              "%s: records that were not synced are lost from offset %" PRId64
              " on: the log ends there",
              log->path, log->end);
-    struct kremoval r = plog_removal(log, KREMOVAL_AFTER_GAP, s[1].base);
-    plog_note_lost_tail(log, plog_active(log)->base);
-    plog_note_lost_tail(log, find_later_end(log, i));
-    e = plog_remove(log, &r);
-    return e ? e : end_log(log, good);
+    return plog_remove(log, &r);
 }
 
-// ---- after any stop
-
-static void note_file(struct plog_segment *s, const struct plog_listed *f)
-{
-    s->found |= 1u << f->name.kind;
-    s->aborts_damaged |= f->name.kind == PLOG_KIND_TXNINDEX && f->size % TXNINDEX_ENTRY != 0;
-}
-
-// Builds the list of segments from the folder, and removes indexes whose segment is gone.
-static enum err find_segments(struct plog *log, const struct plog_listing *l)
+static enum err run_removals(struct opening *x)
 {
     enum err e = ERR_OK;
-    for (size_t i = 0; i < l->n && !e; i++) {
-        const struct plog_name *n = &l->v[i].name;
-        if (n->kind == PLOG_KIND_LOG) {
-            struct plog_segment s = {.base = n->offset,
-                                     .size = l->v[i].size,
-                                     .first_ms = -1,
-                                     .latest = {-1, -1},
-                                     .orphan = -1};
-            mem_grow((void **)&log->segments, &log->segments_cap, log->segments_n + 1, sizeof(s));
-            log->segments[log->segments_n++] = s;
-        } else if (n->kind == PLOG_KIND_SNAPSHOT) {
-            continue;
-        } else if (log->segments_n && plog_active(log)->base == n->offset) {
-            note_file(plog_active(log), &l->v[i]);
-        } else {
-            e = plog_listed_remove(log->env, log->path, n);
-            if (log->segments_n) {
-                plog_active(log)->orphan = n->offset;
-            }
+    for (size_t i = 0; i < x->verdict.removals_n && !e; i++) {
+        const struct plog_planned_removal *r = &x->verdict.removals[i];
+        e = (r->reason == KREMOVAL_AFTER_GAP ? remove_segments : cut_segment)(x, r->segment);
+    }
+    x->log->old_bytes = 0;
+    for (size_t i = 0; i + 1 < x->log->segments_n && !e; i++) {
+        x->log->segments[i].size = x->seen.found.v[i].good;
+        x->log->old_bytes += x->log->segments[i].size;
+    }
+    return e;
+}
+
+// The next sync covers the segments above the recovery point, and those that are `written`. A whole
+// log may have lost its indexes, so older segments are synced here, and do not stay open.
+static enum err close_segment(struct opening *x, size_t i)
+{
+    struct plog *log = x->log;
+    struct plog_segment *s = &log->segments[i];
+    enum err e = plog_segment_write_indexes(s, log->env, log->path);
+    if (!e && i < x->seen.first_unsynced) {
+        e = plog_name_sync(log->env, log->path, s->base, PLOG_KIND_INDEX);
+        e = e ? e : plog_name_sync(log->env, log->path, s->base, PLOG_KIND_TIMEINDEX);
+    } else if (!e && s[1].base <= x->seen.stored.recovery_point) {
+        s->written = plog_file_ref(s->file);
+    }
+    plog_segment_retire(s);
+    log->cuts++;
+    return e;
+}
+
+static enum err write_indexes(struct opening *x)
+{
+    struct plog *log = x->log;
+    enum err e = plog_txnindex_restore(log, x->seen.first_unsynced);
+    for (size_t i = 0; i < x->verdict.kept && !e; i++) {
+        enum plog_reading reading = x->seen.readings[i];
+        if (reading == PLOG_READ_UNINDEXED) {
+            e = plog_observe_again(log, &x->seen, i);
+        } else if (reading == PLOG_READ_INDEXED) {
+            e = plog_segment_open(&log->segments[i], log->env, log->path, false);
+        }
+        if (!e && reading != PLOG_READ_TAIL && i + 1 < x->verdict.kept) {
+            e = close_segment(x, i);
         }
     }
-    for (size_t i = 0; i + 1 < log->segments_n; i++) {
-        log->old_bytes += log->segments[i].size;
-    }
     return e;
 }
 
-static enum err load_epochs(struct plog *log)
-{
-    struct buf text = {0};
-    enum err e = plog_small_load(log->env, log->path, PLOG_EPOCHS_FILE, &text);
-    // Kafka creates the file empty.
-    if (!e && text.n && plog_epochs_parse(&log->epochs, buf_slice(&text))) {
-        log_warn(&log->env->log,
-                 "%s/" PLOG_EPOCHS_FILE " is damaged: what it holds is taken from "
-                 "the records where they have it",
-                 log->path);
-    }
-    buf_fini(&text);
-    return e == ERR_NOTFOUND ? ERR_OK : e;
-}
+// ---- the offsets
 
-// The first segment that is not known to be complete and synced, or else the last one.
-static size_t first_unsynced(const struct plog *log, int64_t recovery)
+// The checkpoints must not cover records that were lost.
+static enum err lower_checkpoints(struct opening *x)
 {
-    // After a crash, one that ends at the recovery point may have got its indexes after that.
-    int64_t sure_below = log->dir->was_clean ? recovery + 1 : recovery;
-    size_t i = log->segments_n - 1;
-    while (i > 0 && log->segments[i].base >= sure_below) {
-        i--;
-    }
-    return i;
-}
-
-// Finds the end of the log. *rebuilt: the base of the first segment that was walked for that.
-static enum err check_all(struct plog *log, const struct plog_listing *files, int64_t recovery,
-                          int64_t *rebuilt)
-{
-    size_t first = first_unsynced(log, recovery);
-    if (!log->dir->was_clean) { // what came later is in the batches
-        int64_t on_disk = log->is_tiered ? plog_first_base(log) : 0;
-        plog_epochs_cut(&log->epochs, 0, recovery > on_disk ? recovery : on_disk);
-    }
-    bool trusted = false;
-    enum err e = plog_verify(log, first);
-    if (!e && log->dir->was_clean && first + 1 == log->segments_n) {
-        e = trust(log, &trusted);
-    }
-    log->clean_end = trusted ? log->end : -1;
-    *rebuilt = trusted ? INT64_MAX : log->segments[first].base;
-    log->rolled = !trusted && plog_listing_has_other(files, ROLLED_FILE);
-    for (size_t i = first; i < log->segments_n && !e && !trusted; i++) {
-        e = check_segment(log, i, recovery);
-    }
-    return e;
-}
-
-// Whether the log ends below what was synced. While it is being reset, the recovery point may be as
-// high as the new log start offset.
-static bool has_lost_its_end(const struct plog *log, int64_t recovery)
-{
-    return recovery > log->end && recovery > log->entry->offsets[PLOG_LOG_START];
-}
-
-// Once the recovery point is lowered, the loss of synced records would look like a power cut.
-static void note_end(struct plog *log, int64_t recovery)
-{
-    bool lost = has_lost_its_end(log, recovery);
-    log->was_unsynced = !lost && was_unsynced(log, log->end);
-    if (lost && log->entry->offsets[PLOG_HIGH_WATERMARK] > log->end) {
-        plog_mark(log);
-    }
-}
-
-// Without a checkpoint, the start of a tiered log had better be too low: objects below it are
-// deleted. Kafka leaves no file that marks such a log, but its epochs also reach back to the start.
-static int64_t start_of(const struct plog *log)
-{
-    int64_t saved = log->entry->offsets[PLOG_LOG_START], base = plog_first_base(log);
-    if (log->is_tiered && saved >= 0) {
-        return saved;
-    }
-    if (log->is_tiered && log->epochs.n && log->epochs.v[0].start < base) {
-        return log->epochs.v[0].start;
-    }
-    if (log->is_tiered && log->has_tiered_file) {
-        return 0;
-    }
-    return saved > base ? saved : base;
-}
-
-// Restores the log start offset and the high watermark from the checkpoints, within the log.
-static enum err restore_offsets(struct plog *log, int64_t recovery)
-{
-    const _Atomic int64_t *offsets = log->entry->offsets;
-    bool lost = has_lost_its_end(log, recovery);
+    struct plog *log = x->log;
     enum err e = ERR_OK;
+    if (x->seen.stored.first_dirty > log->end) {
+        e = plog_lower_first_dirty(log->dir, log->entry, -1);
+    }
+    return e ? e : plog_lower_recovery(log->dir, log->entry, log->end);
+}
+
+static enum err set_offsets(struct opening *x)
+{
+    struct plog *log = x->log;
+    const struct plog_verdict *v = &x->verdict;
     log->start = plog_first_base(log);
-    if (offsets[PLOG_LOG_START] > log->end) { // the log ends below its start offset
-        struct kremoval r = plog_removal(log, KREMOVAL_BELOW_START, offsets[PLOG_LOG_START]);
-        r.bound = recovery;
-        e = plog_remove(log, &r);
-    } else {
-        log->start = start_of(log);
-        // After a crash the file of epochs may be outdated, and an empty log has no batch that
-        // corrects it. A leader would take an old epoch for a sign that the log diverges.
-        bool is_empty = log->start == log->end && plog_first_base(log) == log->end;
-        plog_epochs_cut(&log->epochs, log->start, is_empty && !log->dir->was_clean ? 0 : log->end);
-        plog_set_high_watermark(log, offsets[PLOG_HIGH_WATERMARK]);
+    if (v->batches_end < v->start) {
+        struct kremoval r = plog_removal(log, KREMOVAL_BELOW_START, v->start);
+        r.bound = x->seen.stored.recovery_point;
+        enum err e = plog_remove(log, &r);
+        if (e) {
+            return e;
+        }
     }
-    if (lost) {
-        log_error(&log->env->log,
-                  "%s: offsets %" PRId64 " to %" PRId64 " are missing at the end of the log",
-                  log->path, log->end, recovery - 1);
-        plog_note_damage(log, log->end, recovery);
-        plog_note_lost_tail(log, recovery);
+    log->start = v->start;
+    log->high_watermark = v->high_watermark;
+    log->recovery_point = v->recovery_point;
+    // After a crash the file of epochs may be outdated, and an empty log has no batch that
+    // corrects it. A leader would take an old epoch for a sign that the log diverges.
+    bool is_empty = log->start == log->end && plog_first_base(log) == log->end;
+    plog_epochs_cut(&log->epochs, log->start, is_empty && !log->dir->was_clean ? 0 : log->end);
+    if (v->missing_to > v->end && !v->holes.n) {
+        plog_note_damage(log, v->end, v->missing_to);
     }
-    plog_note_lost_tail(log, offsets[PLOG_HIGH_WATERMARK]);
-    return e;
+    if (v->removals_n && v->reached > v->end) { // they may have made room for it on a full disk
+        plog_save_lost_tail(log, true);
+    }
+    return ERR_OK;
 }
 
 // A gap that was kept above the recovery point would look like the work of a power cut after the
-// next crash. So the recovery point moves behind it at once.
-static enum err settle_gaps(struct plog *log, int64_t rebuilt)
+// next crash. So the recovery point moves past it at once.
+static enum err settle_gaps(struct opening *x)
 {
-    bool has_unreported_gaps = log->conf.cleanup_compact && !was_unsynced(log, INT64_MAX);
-    if (rebuilt >= plog_active(log)->base || !(log->damaged_to || has_unreported_gaps)) {
+    struct plog *log = x->log;
+    if (!log->damaged_to && (!log->conf.cleanup_compact || x->verdict.is_after_crash)) {
         return ERR_OK;
     }
     _Atomic int64_t *recovery = &log->entry->offsets[PLOG_RECOVERY_POINT];
@@ -378,44 +253,51 @@ static enum err settle_gaps(struct plog *log, int64_t rebuilt)
     return e == ERR_NOSPACE ? ERR_OK : e;
 }
 
+static enum err load_producers(struct opening *x)
+{
+    struct plog *log = x->log;
+    const struct plog_observed *seen = &x->seen;
+    bool is_trusted = seen->found.n && seen->readings[seen->first_unsynced] == PLOG_READ_TAIL;
+    int64_t rebuilt = is_trusted      ? INT64_MAX
+                      : seen->found.n ? seen->found.v[seen->first_unsynced].base
+                                      : log->end;
+    log->clean_end = is_trusted ? x->verdict.batches_end : -1;
+    log->rolled = !is_trusted && seen->stored.has_rolled;
+    // In any other log, the earlier steps may have changed snapshots and transaction indexes.
+    const struct plog_listing *files = x->files;
+    bool is_bare = files->n == 0 || (files->n == 1 && files->v[0].name.kind == PLOG_KIND_LOG);
+    enum err e = plog_load_producers(log, is_bare ? files : NULL, rebuilt, x->now);
+    return e || rebuilt >= plog_active(log)->base ? e : settle_gaps(x);
+}
+
+// ---- the opening
+
+static enum err act(struct opening *x)
+{
+    static enum err (*const steps[])(struct opening *) = {
+        store_flaws,   remove_orphans,    create_first_segment, run_removals,
+        write_indexes, lower_checkpoints, set_offsets,          load_producers};
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < sizeof(steps) / sizeof(*steps) && !e; i++) {
+        e = steps[i](x);
+    }
+    must(e || x->log->end == x->verdict.end);
+    return e;
+}
+
 enum err plog_recover(struct plog *log, struct plog_listing *files, struct wall now)
 {
+    struct opening x = {.log = log, .files = files, .now = now};
     log->names_changed = true;
     plog_recover_tiers(log, files);
     plog_find_unclean_copies(log, files);
     enum err e = plog_finish_swaps(log, files);
-    e = e ? e : find_segments(log, files);
-    e = e || !plog_listing_has_other(files, PLOG_EPOCHS_FILE) ? e : load_epochs(log);
-    log->lost_tail.epoch = plog_epochs_latest(&log->epochs);
-    e = e ? e : plog_start_recover(log, files);
-    if (e) {
-        return e;
-    }
-    const _Atomic int64_t *offsets = log->entry->offsets;
-    int64_t recovery = offsets[PLOG_RECOVERY_POINT] > 0 ? offsets[PLOG_RECOVERY_POINT] : 0;
-    if (log->segments_n == 0) {
-        log->end = offsets[PLOG_LOG_START] > 0 ? offsets[PLOG_LOG_START] : 0;
-        note_end(log, recovery);
-        e = plog_lower_recovery(log->dir, log->entry, 0);
-        e = e ? e : plog_add_segment(log, log->end);
-    }
-    int64_t rebuilt = INT64_MAX;
-    e = e ? e : check_all(log, files, recovery, &rebuilt);
+    e = e ? e : plog_observe(log, files, &x.seen);
     if (!e) {
-        note_end(log, recovery);
+        x.verdict = plog_reconcile(&x.seen.stored, &x.seen.found, &x.seen.expected);
+        e = act(&x);
     }
-    // The checkpoints must not cover records that were lost.
-    if (!e && offsets[PLOG_FIRST_DIRTY] > log->end) {
-        e = plog_lower_first_dirty(log->dir, log->entry, -1);
-    }
-    e = e ? e : plog_lower_recovery(log->dir, log->entry, log->end);
-    log->recovery_point = recovery < log->end ? recovery : log->end;
-    e = e ? e : restore_offsets(log, recovery);
-    if (!e) {
-        plog_save_lost_tail(log, plog_listing_has_other(files, PLOG_LOST_TAIL_FILE));
-    }
-    // In any other log, the steps above may have changed snapshots and transaction indexes.
-    bool is_bare = files->n == 0 || (files->n == 1 && files->v[0].name.kind == PLOG_KIND_LOG);
-    e = e ? e : plog_load_producers(log, is_bare ? files : NULL, rebuilt, now);
-    return e ? e : settle_gaps(log, rebuilt);
+    plog_verdict_fini(&x.verdict);
+    plog_observed_fini(&x.seen);
+    return e;
 }

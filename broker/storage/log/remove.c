@@ -205,13 +205,13 @@ enum err plog_remove(struct plog *log, const struct kremoval *r)
 }
 
 enum err plog_remove_bytes(struct plog *log, struct plog_segment *s, uint64_t at, int64_t offset,
-                           bool *is_torn)
+                           bool is_torn)
 {
     struct kremoval r = plog_removal(log, KREMOVAL_DAMAGED_END, offset);
     struct kremoval_facts f = observe(log, &r);
-    enum err e = plog_tail_is_torn(s, at, &f.is_torn);
-    *is_torn = f.is_torn;
-    if (!e && kremoval_judge(&r, &f) != KREMOVAL_DELETE) {
+    enum err e = ERR_OK;
+    f.is_torn = is_torn;
+    if (kremoval_judge(&r, &f) != KREMOVAL_DELETE) {
         e = plog_aside_tail(log, s, at, PLOG_ASIDE);
         r.is_full = e == ERR_NOSPACE;
     }

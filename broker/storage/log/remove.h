@@ -17,11 +17,11 @@ struct kremoval plog_removal(const struct plog *log, enum kremoval_reason reason
 // log is gone for readers at once, its segments by the next retention run, and
 // plog_dir_checkpoint() makes that durable. [memory for such a head, otherwise disk]
 must_check enum err plog_remove(struct plog *log, const struct kremoval *r);
-// Cuts an open segment at a position, where its batches have reached `offset`. *is_torn: the bytes
-// were only an interrupted write. [disk]
+// Cuts an open segment at a position, where its batches have reached `offset`. is_torn: the bytes
+// are only an interrupted write. [disk]
 struct plog_segment;
 must_check enum err plog_remove_bytes(struct plog *log, struct plog_segment *s, uint64_t at,
-                                      int64_t offset, bool *is_torn);
+                                      int64_t offset, bool is_torn);
 struct plog_listing;
 void plog_find_unclean_copies(struct plog *log, const struct plog_listing *files); // at opening
 // Deletes what unclean elections have set aside, as far as the judge lets it. [disk]

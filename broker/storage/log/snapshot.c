@@ -9,6 +9,7 @@
 
 #include "broker/storage/files/listing.h"
 #include "broker/storage/log/log.h"
+#include "broker/storage/log/pass.h"
 #include "broker/storage/log/txnindex.h"
 
 enum { SMALL_SNAPSHOT = 16 * 1024 }; // costs little more than the file itself
@@ -158,24 +159,31 @@ static enum err find_first_producers(struct plog *log, int64_t limit, int64_t *f
 }
 
 // listed: the segment's aborted transactions are in its index.
-static enum err replay_batch(struct plog *log, struct plog_walk *w, bool listed)
+static enum err replay_batch(struct plog *log, struct plog_walk *w, struct kbatch *b, bool listed)
 {
-    struct kbatch b;
-    enum err e = plog_walk_peek(w, false, &b);
-    if (!e && (b.attributes & KBATCH_CONTROL)) {
-        e = plog_walk_peek(w, true, &b);
-    }
-    if (e) {
-        return e;
-    }
-    if (b.attributes & KBATCH_CONTROL) {
-        plog_txn_end(log, &b, listed);
+    if (b->attributes & KBATCH_CONTROL) {
+        enum err e = plog_walk_peek(w, true, b);
+        if (e) {
+            return e;
+        }
+        plog_txn_end(log, b, listed);
     } else {
-        plog_producers_note(&log->producers, &b);
+        plog_producers_note(&log->producers, b);
     }
-    log->unsaved_bytes += b.bytes.n;
-    plog_walk_skip(w, &b);
+    log->unsaved_bytes += b->bytes.n;
     return ERR_OK;
+}
+
+// The repair of a hole reads the producers' state again.
+static enum err pass_damage(struct plog *log, struct plog_pass *p, struct kbatch *b)
+{
+    int64_t from = p->next;
+    enum err e = plog_pass_resume(p, b);
+    int64_t to = e ? p->limit : p->next;
+    if ((!e || e == ERR_NOTFOUND) && from < p->limit) {
+        plog_note_hole(log, from, to > from ? to : from + 1);
+    }
+    return e;
 }
 
 static enum err replay_batches(struct plog *log, size_t i, int64_t from, bool listed)
@@ -186,15 +194,29 @@ static enum err replay_batches(struct plog *log, size_t i, int64_t from, bool li
     if (e) {
         return e;
     }
-    uint64_t at = 0;
+    struct plog_pass p;
     struct kbatch b;
-    e = from > s->base ? plog_segment_find(s, f, log->path, from, &at, &b) : ERR_OK;
-    struct plog_walk w;
-    plog_walk_init(&w, f, at, s->size, false);
-    while (!e) {
-        e = replay_batch(log, &w, listed);
+    plog_pass_init(&p, f, s->size, s->base, plog_segment_end(log, i));
+    e = from > s->base ? plog_segment_find(s, f, log->path, from, &p.walk.at, &b) : ERR_OK;
+    if (plog_walk_is_damage(e)) {
+        p.walk.at = 0;
+        e = ERR_OK;
+    } else if (!e && p.walk.at) {
+        p.next = b.base_offset < from ? b.base_offset : from;
     }
-    plog_walk_fini(&w);
+    while (!e) {
+        e = plog_pass_peek(&p, &b);
+        if (plog_walk_is_damage(e)) {
+            e = pass_damage(log, &p, &b);
+        }
+        if (!e && kbatch_last_offset(&b) >= from) {
+            e = replay_batch(log, &p.walk, &b, listed);
+        }
+        if (!e) {
+            plog_pass_skip(&p, &b);
+        }
+    }
+    plog_pass_fini(&p);
     plog_file_drop(&f);
     if (plog_walk_is_damage(e)) {
         plog_report_damage(log, i);

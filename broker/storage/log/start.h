@@ -13,5 +13,7 @@
 void plog_start_mark(struct plog *log);
 // The folder has to be synced between this and the deletion of the first segment.
 must_check enum err plog_start_unmark(struct plog *log);
-// Puts an empty segment in the place of lost first ones, so that they are a hole like any other.
-must_check enum err plog_start_recover(struct plog *log, const struct plog_listing *files);
+// Returns the highest base with a mark, or -1. plog_lost_start() draws the conclusion.
+int64_t plog_start_find_mark(const struct plog_listing *files);
+// At opening: moves that mark to the first segment.
+must_check enum err plog_start_renew_mark(struct plog *log, int64_t marked);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/log/txnindex.h"
 
+#include "broker/storage/log/pass.h"
+
 enum {
     ENTRY = 34,
     CHUNK = 120 // entries in one read
@@ -237,4 +239,86 @@ void plog_txn_end(struct plog *log, const struct kbatch *b, bool listed)
     plog_aborted_add(&log->unindexed_aborts,
                      (struct plog_aborted){b->producer_id, first, b->base_offset,
                                            open >= 0 ? open : b->base_offset + 1});
+}
+
+// ---- lost indexes
+
+// A segment has no transaction index if no transaction was aborted in it. So it is taken for lost
+// only together with the offset index.
+static bool lacks_aborts(const struct plog_segment *s)
+{
+    return s->aborts_damaged || !(s->found & (1U << PLOG_KIND_INDEX | 1U << PLOG_KIND_TXNINDEX));
+}
+
+static void note_batch(struct plog_producers *open, const struct kbatch *b, struct buf *entries)
+{
+    if (!(b->attributes & KBATCH_CONTROL)) {
+        if (b->attributes & KBATCH_TRANSACTIONAL) {
+            plog_producers_note(open, b);
+        }
+        return;
+    }
+    struct plog_marker m = plog_marker_of(b);
+    int64_t first = m.is_marker ? plog_producers_end_txn(open, b, &m) : -1;
+    if (m.aborted && first >= 0) {
+        int64_t oldest = plog_producers_open_txn(open);
+        struct plog_aborted a = {b->producer_id, first, b->base_offset,
+                                 oldest >= 0 ? oldest : b->base_offset + 1};
+        plog_txnindex_encode(entries, &a);
+    }
+}
+
+static enum err find_aborts(struct plog *log, const struct plog_segment *s,
+                            struct plog_producers *open, struct buf *entries)
+{
+    struct plog_file *f;
+    enum err e = plog_segment_file(s, log->env, log->path, &f);
+    if (e) {
+        return e;
+    }
+    struct plog_pass p;
+    plog_pass_init(&p, f, s->size, s->base, s[1].base);
+    while (!e) {
+        struct kbatch b;
+        e = plog_pass_peek(&p, &b);
+        if (plog_walk_is_damage(e)) {
+            e = plog_pass_resume(&p, &b);
+        }
+        if (!e && (b.attributes & KBATCH_CONTROL)) {
+            e = plog_walk_peek(&p.walk, true, &b);
+        }
+        if (!e) {
+            note_batch(open, &b, entries);
+            plog_pass_skip(&p, &b);
+        }
+    }
+    plog_pass_fini(&p);
+    plog_file_drop(&f);
+    return e == ERR_NOTFOUND || plog_walk_is_damage(e) ? ERR_OK : e;
+}
+
+// A transaction may begin in any earlier segment, so the log is read from its start. The files are
+// durable before the offset indexes come back, whose absence would cause this again.
+enum err plog_txnindex_restore(struct plog *log, size_t n)
+{
+    int64_t start = log->entry->offsets[PLOG_LOG_START];
+    while (n && (!lacks_aborts(&log->segments[n - 1]) || log->segments[n].base <= start)) {
+        n--;
+    }
+    struct plog_producers open = {0};
+    struct buf entries = {0};
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < n && !e; i++) {
+        const struct plog_segment *s = &log->segments[i];
+        buf_clear(&entries);
+        e = find_aborts(log, s, &open, &entries);
+        if (!e && lacks_aborts(s) && (entries.n || s->aborts_damaged)) {
+            char name[PLOG_NAME_MAX];
+            plog_name_fmt(name, s->base, PLOG_KIND_TXNINDEX, PLOG_STAGE_LIVE);
+            e = plog_small_replace(log->env, log->path, name, buf_slice(&entries));
+        }
+    }
+    buf_fini(&entries);
+    plog_producers_fini(&open);
+    return e;
 }

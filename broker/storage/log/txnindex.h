@@ -25,3 +25,5 @@ void plog_txnindex_forget_below(struct plog *log, int64_t offset); // their segm
 void plog_txn_end(struct plog *log, const struct kbatch *b, bool listed);
 // Moves log->unindexed_aborts into the index of the segment with this base.
 must_check enum err plog_txnindex_write(struct plog *log, int64_t segment_base);
+// At opening: writes the lost indexes of the first n segments, which do not include the active one.
+must_check enum err plog_txnindex_restore(struct plog *log, size_t n);

@@ -27,7 +27,6 @@ struct plog_segment {
     // What recovery has found in the folder.
     bool aborts_damaged; // the .txnindex file has a part of an entry
     unsigned found;      // a bit for each enum plog_kind
-    int64_t orphan; // the base of the last index without a segment before the next one; -1: none
 
     // Only for the active segment.
     struct plog_file *file;

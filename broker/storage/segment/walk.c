@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/segment/walk.h"
 
-enum { CHUNK = 256 * 1024, SHORT_CHUNK = 8 * 1024 };
+#include "base/crc32c.h"
+
+enum {
+    CHUNK = 256 * 1024,
+    SHORT_CHUNK = 8 * 1024,
+    OLD_MAX = 128 * 1024 * 1024 // a larger message of format 0 or 1 is taken for damage
+};
 
 void plog_walk_init(struct plog_walk *w, struct plog_file *file, uint64_t at, uint64_t end,
                     bool is_short)
@@ -63,4 +69,26 @@ enum err plog_walk_peek(struct plog_walk *w, bool whole, struct kbatch *b)
     }
     kbatch_guess_time(b);
     return e;
+}
+
+enum err plog_walk_verify(struct plog_walk *w, const struct kbatch *b)
+{
+    if (b->magic < KBATCH_MAGIC || b->bytes.n <= CHUNK) {
+        struct kbatch whole;
+        enum err e = b->bytes.n > OLD_MAX ? ERR_CORRUPT : plog_walk_peek(w, true, &whole);
+        return e || kbatch_crc_is_valid(&whole) ? e : ERR_CORRUPT;
+    }
+    uint64_t at = w->at, end = at + b->bytes.n;
+    uint32_t sum = 0;
+    enum err e = ERR_OK;
+    for (w->at += KBATCH_SUMMED_AT; w->at < end && !e;) {
+        e = fill(w, 1);
+        struct slice part = held(w);
+        part.n = part.n < end - w->at ? part.n : (size_t)(end - w->at);
+        e = e || part.n ? e : ERR_CUT;
+        sum = crc32c(sum, part);
+        w->at += part.n;
+    }
+    w->at = at;
+    return e || sum == b->crc ? e : ERR_CORRUPT;
 }

@@ -25,6 +25,10 @@ void plog_walk_fini(struct plog_walk *w);
 // read. The bytes are valid until the next call.
 must_check enum err plog_walk_peek(struct plog_walk *w, bool whole, struct kbatch *b);
 
+// Compares the checksum of the batch at w->at, whose header is *b. ERR_CORRUPT: it is wrong. The
+// memory does not grow with the batch, because its length may be what is wrong.
+must_check enum err plog_walk_verify(struct plog_walk *w, const struct kbatch *b);
+
 static inline void plog_walk_skip(struct plog_walk *w, const struct kbatch *b)
 {
     w->at += b->bytes.n;

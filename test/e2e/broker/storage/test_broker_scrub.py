@@ -101,3 +101,31 @@ def test_the_patrol_repairs_a_follower_and_remembers_its_place(c):
     c.start([follower])
     wait_whole(c)
     c.wait(lambda: follower.folders("reeve-scrubbed"), "the place is stored")
+
+
+def batch_positions(data):
+    at = 0
+    while at < len(data):
+        yield at
+        at += 12 + int.from_bytes(data[at + 8:at + 12], "big")
+
+
+def test_a_start_keeps_the_batches_after_rot_in_the_active_segment(c):
+    """Each replica lacks the end of the log if it is cut at the damage."""
+    more = [f"more{i}" for i in range(5)]
+    for line in more:
+        c.shell.ok("produce", "t", input=f"{line}\n".encode())
+    c.check_replicas()
+    whole = b"".join(file.read_bytes() for file in segments(c.nodes[0]))
+    for node in reversed(c.nodes):
+        node.stop()
+    # The format, the length and the base offset of a batch.
+    for node, batch, byte in zip(c.nodes, (-4, -3, -1), (16, 10, 6)):
+        active = segments(node)[-1]
+        overwrite(active, list(batch_positions(active.read_bytes()))[batch] + byte, b"\x40")
+    c.start()
+    c.wait(lambda: all(b"".join(file.read_bytes() for file in segments(n)) == whole
+                       for n in c.nodes), "all replicas are whole")
+    assert c.shell.ok("consume", "t").split() == LINES + more
+    assert not any(node.folders("t-0/*.aside") for node in c.nodes)
+    c.shell.ok("status", "--wait", "60s")

@@ -26,10 +26,11 @@ static void crash_and_open(struct pkit *k)
 }
 
 // The seed decides whether a power cut takes the unsynced records.
-static void lose_committed_records(struct pkit *k)
+static void lose_committed_records(struct pkit *k, bool may_lose_unsynced)
 {
     for (uint64_t seed = 1; seed < 100; seed++) {
         pkit_init(k, seed);
+        k->conf.may_lose_unsynced = may_lose_unsynced;
         pkit_must_open(k);
         pkit_put(k, "synced", SYNCED);
         assert_int_equal(plog_flush(k->log), ERR_OK);
@@ -48,7 +49,7 @@ static void test_an_early_checkpoint_hides_no_loss(void **state)
 {
     (void)state;
     struct pkit k;
-    lose_committed_records(&k);
+    lose_committed_records(&k, false);
     crash_and_open(&k);
     assert_int_equal(plog_dir_checkpoint(k.dir), ERR_OK);
     assert_true(plog_is_incomplete(k.log, true));
@@ -60,7 +61,7 @@ static void test_the_checkpoint_falls_after_the_verdict(void **state)
     (void)state;
     for (int is_relied_on = 0; is_relied_on < 2; is_relied_on++) {
         struct pkit k;
-        lose_committed_records(&k);
+        lose_committed_records(&k, false);
         assert_int_equal(plog_is_incomplete(k.log, is_relied_on), is_relied_on);
         crash_and_open(&k);
         assert_int_equal(plog_checkpointed(k.log, PLOG_HIGH_WATERMARK), SYNCED);
@@ -73,8 +74,7 @@ static void test_a_power_cut_is_left_to_the_controller(void **state)
 {
     (void)state;
     struct pkit k;
-    lose_committed_records(&k);
-    k.conf.may_lose_unsynced = true;
+    lose_committed_records(&k, true);
     crash_and_open(&k);
     assert_false(plog_is_incomplete(k.log, true));
     pkit_fini(&k);

@@ -520,9 +520,10 @@ static void test_damage_without_checkpoints_leaves_later_segments(void **state)
     crashdisk_poke(k.f->disk, pplant_path(3, ".log"), 2 * BATCH - 2, 'y', 1);
     pkit_must_open(&k);
     assert_int_equal(plog_state(k.log).damaged, 4);
-    assert_int_equal(plog_state(k.log).bytes, 7 * BATCH);
-    assert_int_equal(pplant_size(&k, 3, ".log.aside"), 2 * BATCH);
-    pplant_assert_records(&k, 7, "0:a=x 1:b=x 2:c=x 3:d=x 6:g=x");
+    assert_int_equal(plog_next_damage(k.log, 5), -1);
+    assert_int_equal(plog_state(k.log).bytes, 9 * BATCH);
+    assert_int_equal(plog_state(k.log).end, 9);
+    assert_int_equal(pplant_size(&k, 3, ".log.aside"), -1);
     pkit_fini(&k);
 }
 

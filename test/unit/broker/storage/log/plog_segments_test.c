@@ -430,9 +430,10 @@ static void test_a_read_never_passes_damage(void **state)
             assert_int_equal(error, KERR_KAFKA_STORAGE_ERROR);
         }
         assert_int_equal(first_found(&k, 28, &error), 28);
-        // A truncation can keep only what comes before the damage.
+        // A truncation keeps the intact batches on both sides of the damage.
         assert_int_equal(plog_truncate(k.log, 25), ERR_OK);
-        assert_int_equal(plog_state(k.log).end, 18);
+        assert_int_equal(plog_state(k.log).end, is_cut ? 18 : 25);
+        assert_int_equal(plog_state(k.log).damaged, 18);
         assert_int_equal(plog_truncate(k.log, plog_state(k.log).damaged), ERR_OK);
         assert_int_equal(plog_state(k.log).damaged, -1);
         buf_fini(&head);

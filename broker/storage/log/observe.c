@@ -1,0 +1,300 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/storage/log/observe.h"
+
+#include "base/mem.h"
+#include "broker/storage/log/aside.h"
+#include "broker/storage/log/incomplete.h"
+#include "broker/storage/log/pass.h"
+#include "broker/storage/log/start.h"
+
+enum {
+    TXNINDEX_ENTRY = 34,
+    INDEXED_MAX = 16 // so many of the last segments keep their new indexes in memory
+};
+
+// ---- walking a segment
+
+struct walk_rules {
+    int64_t checks_from, known_end; // see plog_pass
+    int64_t rot_limit;              // see plog_rot_limit()
+    int64_t listed_below;           // see plog_observed
+};
+
+static void reset_segment(struct plog_segment *s)
+{
+    buf_clear(&s->index);
+    buf_clear(&s->times);
+    s->first_ms = -1;
+    s->latest = (struct plog_time){-1, -1};
+    s->latest_known = true;
+    s->times_damaged = false;
+    s->unindexed = 0;
+    s->ticket = 0;
+}
+
+// No checksum covers the epoch. A new one is wrong if the next batch has a lower one, or if only
+// this batch contradicts the file.
+static void note_epoch(struct plog *log, const struct plog_pass *p, const struct kbatch *b,
+                       int64_t listed_below)
+{
+    if (b->leader_epoch > plog_epochs_latest(&log->epochs) &&
+        (p->next_epoch >= b->leader_epoch || b->base_offset >= listed_below)) {
+        plog_epochs_assign(&log->epochs, b->leader_epoch, b->base_offset);
+    }
+}
+
+// Moves past damage that is rot, and adds its hole. ERR_NOTFOUND: it is none, so the segment's
+// batches end here. Bad bytes at the end are a hole only if no batch is among them, which a later
+// walk with a higher limit would take into the log.
+static enum err pass_rot(struct plog_pass *p, const struct plog_segment *s, int64_t rot_limit,
+                         struct plog_found_segment *found, struct plog_holes *rot)
+{
+    int64_t from = p->next, to = p->limit < rot_limit ? p->limit : rot_limit;
+    struct kbatch b;
+    enum err e = plog_tail_is_torn(s->file, p->walk.at, found->size, &found->is_torn);
+    if (e || from >= to) {
+        return e ? e : ERR_NOTFOUND;
+    }
+    e = plog_pass_resume(p, &b);
+    found->is_torn &= e == ERR_NOTFOUND;
+    if (e == ERR_NOTFOUND && !found->is_torn && to < PLOG_OFFSET_MAX) {
+        p->walk.at = found->size;
+        p->next = to;
+    } else if (e || p->next > rot_limit) {
+        return e ? e : ERR_NOTFOUND;
+    }
+    plog_holes_add(rot, from, p->next > from ? p->next : from + 1);
+    return ERR_OK;
+}
+
+// Builds the indexes of an open segment in memory, and adds its epochs.
+static enum err walk(struct plog *log, struct plog_segment *s, struct walk_rules rules,
+                     struct plog_found_segment *found, struct plog_holes *rot)
+{
+    struct plog_pass p;
+    plog_pass_init(&p, s->file, found->size, s->base,
+                   s == plog_active(log) ? PLOG_OFFSET_MAX : s[1].base);
+    p.checks_from = rules.checks_from;
+    p.known_end = rules.known_end;
+    reset_segment(s);
+    enum err e = ERR_OK;
+    while (!e) {
+        struct kbatch b;
+        found->good = p.walk.at;
+        found->next = p.next;
+        e = plog_pass_peek(&p, &b);
+        if (!e) {
+            plog_segment_note(s, &b, p.walk.at, log->conf.index_interval_bytes);
+            note_epoch(log, &p, &b, rules.listed_below);
+            plog_pass_skip(&p, &b);
+        } else if (plog_walk_is_damage(e)) {
+            e = pass_rot(&p, s, rules.rot_limit, found, rot);
+            // The next batch gets an index entry, so that no search for it walks over the damage.
+            s->unindexed += e ? 0 : (uint64_t)log->conf.index_interval_bytes + 1;
+        }
+    }
+    plog_pass_fini(&p);
+    s->size = found->size;
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
+enum err plog_reindex_active(struct plog *log)
+{
+    struct plog_segment *s = plog_active(log);
+    struct plog_found_segment found = {.size = s->size};
+    struct plog_holes rot = {0};
+    struct walk_rules rules = {INT64_MAX, -1, log->end, INT64_MAX};
+    enum err e = walk(log, s, rules, &found, &rot);
+    for (size_t i = 0; i < rot.n; i++) {
+        plog_note_hole(log, rot.v[i].from, rot.v[i].to);
+    }
+    mem_free(rot.v);
+    return e || found.good == found.size ? e : ERR_CORRUPT;
+}
+
+// ---- the segments of a log
+
+// After a truncation of a compacted log, Kafka's recovery point may lie in a gap.
+static enum err walk_at_opening(struct plog *log, const struct plog_observed *o, size_t i,
+                                struct plog_found_segment *found, struct plog_holes *rot)
+{
+    const struct plog_stored *stored = &o->stored;
+    struct walk_rules rules = {
+        .checks_from = i < o->first_unsynced ? INT64_MAX : stored->recovery_point,
+        .known_end = stored->was_clean || !o->expected.is_compacted ? stored->recovery_point : -1,
+        .rot_limit = plog_rot_limit(stored, i + 1 == o->found.n),
+        .listed_below = o->listed_below};
+    enum err e = plog_segment_open(&log->segments[i], log->env, log->path, false);
+    return e ? e : walk(log, &log->segments[i], rules, found, rot);
+}
+
+enum err plog_observe_again(struct plog *log, const struct plog_observed *o, size_t i)
+{
+    struct plog_found_segment found = {.size = log->segments[i].size};
+    struct plog_holes rot = {0};
+    enum err e = walk_at_opening(log, o, i, &found, &rot);
+    mem_free(rot.v);
+    return e;
+}
+
+// An error of plog_walk_is_damage(): the segment has to be walked.
+static enum err read_tail(struct plog *log, const struct plog_observed *o, size_t i,
+                          struct plog_found_segment *found)
+{
+    const unsigned both = 1U << PLOG_KIND_INDEX | 1U << PLOG_KIND_TIMEINDEX;
+    struct plog_segment *s = &log->segments[i];
+    struct plog_tail t = {0};
+    enum err e = ERR_CORRUPT;
+    if (i < o->first_unsynced && (s->found & both) == both) {
+        e = plog_segment_tail(s, log->env, log->path, s[1].base, &t);
+        s->latest = t.latest;
+    } else if (i == o->first_unsynced && s == plog_active(log) && o->stored.was_clean) {
+        e = plog_segment_open(s, log->env, log->path, false);
+        e = e ? e : plog_segment_resume(s, log->env, log->path, &t);
+        if (!e && (t.next != o->stored.recovery_point || s->aborts_damaged)) {
+            e = ERR_CORRUPT;
+        }
+    }
+    found->next = t.next;
+    found->good = found->size;
+    // A later epoch than all that are known: the file of epochs is lost, or is out of date.
+    return e || t.leader_epoch <= plog_epochs_latest(&log->epochs) ? e : ERR_CORRUPT;
+}
+
+static enum err read_segment(struct plog *log, struct plog_observed *o, size_t i)
+{
+    struct plog_segment *s = &log->segments[i];
+    enum err e = read_tail(log, o, i, &o->found.v[i]);
+    if (!plog_walk_is_damage(e)) {
+        return e;
+    }
+    e = walk_at_opening(log, o, i, &o->found.v[i], &o->found.rot);
+    o->readings[i] = o->found.n - i <= INDEXED_MAX ? PLOG_READ_INDEXED : PLOG_READ_UNINDEXED;
+    if (o->readings[i] == PLOG_READ_UNINDEXED) {
+        plog_segment_retire(s);
+    } else if (s != plog_active(log)) {
+        plog_file_drop(&s->file);
+    }
+    return e;
+}
+
+static size_t find_first_unsynced(const struct plog_observed *o)
+{
+    // After a crash, one that ends at the recovery point may have got its indexes after that.
+    int64_t sure_below = (o->stored.recovery_point > 0 ? o->stored.recovery_point : 0) +
+                         (o->stored.was_clean ? 1 : 0);
+    size_t i = o->found.n ? o->found.n - 1 : 0;
+    while (i > 0 && o->found.v[i].base >= sure_below) {
+        i--;
+    }
+    return i;
+}
+
+// ---- the folder
+
+static void insert_segment(struct plog *log, struct plog_found *found, size_t i,
+                           struct plog_found_segment f)
+{
+    struct plog_segment s = {.base = f.base, .size = f.size, .first_ms = -1, .latest = {-1, -1}};
+    mem_grow((void **)&log->segments, &log->segments_cap, found->n + 1, sizeof(s));
+    memmove(log->segments + i + 1, log->segments + i, (found->n - i) * sizeof(s));
+    memmove(found->v + i + 1, found->v + i, (found->n - i) * sizeof(f));
+    log->segments[i] = s;
+    found->v[i] = f;
+    log->segments_n = ++found->n;
+}
+
+static void list_segments(struct plog *log, const struct plog_listing *files,
+                          struct plog_found *found)
+{
+    for (size_t i = 0; i < files->n; i++) {
+        const struct plog_listed *f = &files->v[i];
+        if (f->name.kind == PLOG_KIND_LOG) {
+            struct plog_found_segment s = {.base = f->name.offset, .orphan = -1, .size = f->size};
+            insert_segment(log, found, found->n, s);
+        } else if (f->name.kind == PLOG_KIND_SNAPSHOT || !found->n) {
+            continue;
+        } else if (plog_active(log)->base == f->name.offset) {
+            plog_active(log)->found |= 1U << f->name.kind;
+            plog_active(log)->aborts_damaged |=
+                f->name.kind == PLOG_KIND_TXNINDEX && f->size % TXNINDEX_ENTRY != 0;
+        } else {
+            found->v[found->n - 1].orphan = f->name.offset;
+        }
+    }
+}
+
+static enum err load_epochs(struct plog *log)
+{
+    struct buf text = {0};
+    enum err e = plog_small_load(log->env, log->path, PLOG_EPOCHS_FILE, &text);
+    // Kafka creates the file empty.
+    if (!e && text.n && plog_epochs_parse(&log->epochs, buf_slice(&text))) {
+        log_warn(&log->env->log,
+                 "%s/" PLOG_EPOCHS_FILE " is damaged: what it holds is taken from "
+                 "the records where they have it",
+                 log->path);
+    }
+    buf_fini(&text);
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
+static void read_stored(const struct plog *log, const struct plog_listing *files,
+                        struct plog_observed *o)
+{
+    const _Atomic int64_t *offsets = log->entry->offsets;
+    bool has_epochs = log->epochs.n && !log->epochs.dirty;
+    o->stored = (struct plog_stored){
+        .recovery_point = offsets[PLOG_RECOVERY_POINT],
+        .log_start = offsets[PLOG_LOG_START],
+        .high_watermark = offsets[PLOG_HIGH_WATERMARK],
+        .first_dirty = offsets[PLOG_FIRST_DIRTY],
+        .marked_start = plog_start_find_mark(files),
+        .epochs_start = log->epochs.n ? log->epochs.v[0].start : -1,
+        .was_clean = log->dir->was_clean,
+        .has_final_epochs = has_epochs && log->dir->was_clean && !log->entry->recovered,
+        .has_rolled = plog_listing_has_other(files, PLOG_ROLLED_FILE),
+        .has_offloaded = log->has_tiered_file,
+        .is_incomplete = plog_listing_has_other(files, PLOG_INCOMPLETE_FILE)};
+    o->expected = (struct plog_expected){.is_compacted = log->conf.cleanup_compact,
+                                         .is_tiered = log->is_tiered,
+                                         .may_lose_unsynced = log->conf.may_lose_unsynced};
+    o->listed_below = has_epochs ? o->stored.recovery_point : 0;
+}
+
+enum err plog_observe(struct plog *log, const struct plog_listing *files, struct plog_observed *o)
+{
+    *o = (struct plog_observed){.found.v = mem_alloc((files->n + 1) * sizeof(*o->found.v)),
+                                .readings = mem_zalloc((files->n + 1) * sizeof(*o->readings))};
+    enum err e = plog_listing_has_other(files, PLOG_EPOCHS_FILE) ? load_epochs(log) : ERR_OK;
+    if (e) {
+        return e;
+    }
+    log->lost_tail.epoch = plog_epochs_latest(&log->epochs);
+    read_stored(log, files, o);
+    list_segments(log, files, &o->found);
+    int64_t lost = plog_lost_start(&o->stored, &o->found, &o->expected);
+    if (lost >= 0) {
+        struct plog_found_segment s = {.base = lost, .next = lost, .orphan = lost};
+        insert_segment(log, &o->found, 0, s);
+        o->readings[0] = PLOG_READ_UNINDEXED;
+        o->lacks_first = true;
+    }
+    o->first_unsynced = find_first_unsynced(o);
+    if (!o->stored.was_clean) { // the later epochs are in the batches
+        int64_t on_disk = log->is_tiered && o->found.n ? o->found.v[0].base : 0;
+        int64_t synced = o->stored.recovery_point;
+        plog_epochs_cut(&log->epochs, 0, synced > on_disk ? synced : on_disk);
+    }
+    for (size_t i = o->lacks_first; i < o->found.n && !e; i++) {
+        e = read_segment(log, o, i);
+    }
+    return e;
+}
+
+void plog_observed_fini(struct plog_observed *o)
+{
+    mem_free(o->found.v);
+    mem_free(o->found.rot.v);
+    mem_free(o->readings);
+}

@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// An opening keeps the batches around rot, and a crash inside of it changes nothing of its verdict.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "broker/storage/log/incomplete.h"
+#include "broker/storage/log/log.h"
+#include "test/support/plog_plant.h"
+
+enum { BATCH = 70, EPOCH_AT = 12, END = 9 }; // a batch has one record like "1:a=x"
+
+// Three segments of three batches. The first `synced` batches are below the recovery point.
+static void setup(struct pkit *k, uint64_t seed, bool is_clean, int synced)
+{
+    pkit_init(k, seed);
+    pplant_segment(k, 0, ".log", "0:a=x 1:b=x 2:c=x");
+    pplant_segment(k, 3, ".log", "3:d=x 4:e=x 5:f=x");
+    pplant_segment(k, 6, ".log", "6:g=x 7:h=x 8:i=x");
+    pkit_must_open(k);
+    plog_set_high_watermark(k->log, synced);
+    assert_int_equal(pkit_close(k, true), ERR_OK);
+    fake_env_reboot(k->f, false);
+    if (!is_clean) {
+        char text[32];
+        snprintf(text, sizeof(text), "0\n1\nt 0 %d\n", synced);
+        crashdisk_lose(k->f->disk, PKIT_DIR "/.kafka_cleanshutdown");
+        crashdisk_place(k->f->disk, PKIT_DIR "/recovery-point-offset-checkpoint", slice_str(text));
+    }
+}
+
+static void flip(struct pkit *k, int offset, size_t byte, int bit)
+{
+    const char *path = pplant_path(offset - offset % 3, ".log");
+    size_t at = (size_t)(offset % 3) * BATCH + byte;
+    crashdisk_poke(k->f->disk, path, at, fake_env_peek(k->f, path).p[at] ^ (uint8_t)(1 << bit), 1);
+}
+
+static void cut(struct pkit *k, int64_t base, size_t size)
+{
+    const char *path = pplant_path(base, ".log");
+    crashdisk_place(k->f->disk, path, slice_of(fake_env_peek(k->f, path).p, size));
+}
+
+static void assert_readable(struct pkit *k, int64_t offset)
+{
+    struct plog_range r;
+    struct kbatch b;
+    uint8_t bytes[2 * BATCH];
+    size_t got = 0;
+    assert_int_equal(plog_find(k->log, offset, INT64_MAX, 1, true, &r), KERR_NONE);
+    assert_in_range(r.n, BATCH, sizeof(bytes));
+    assert_int_equal(plog_range_read(&r, bytes, &got), ERR_OK);
+    assert_int_equal(kbatch_peek(slice_of(bytes, got), &b), ERR_OK);
+    assert_int_equal(b.base_offset, offset);
+    plog_range_free(&r);
+}
+
+// An opening does not compare each checksum, so it may miss the rot. It must never make it worse.
+static void check_rot(struct pkit *k, int offset)
+{
+    assert_int_equal(plog_state(k->log).end, END);
+    assert_int_equal(plog_state(k->log).leader_epoch, 0);
+    assert_false(plog_is_incomplete(k->log, true));
+    assert_int_equal(plog_lost_tail(k->log).end, 0);
+    assert_int_equal(plog_state(k->log).bytes, END * BATCH);
+    assert_in_range(k->log->holes.n, 0, 1);
+    if (k->log->holes.n) {
+        assert_int_equal(k->log->holes.v->from, offset);
+        assert_int_equal(k->log->holes.v->to, offset + 1);
+    }
+    for (int i = 0; i < END; i++) {
+        if (i != offset) {
+            assert_readable(k, i);
+        }
+    }
+}
+
+static void test_any_flipped_bit_in_a_synced_batch_costs_only_that_batch(void **state)
+{
+    (void)state;
+    enum { SUMMED_END = 27 }; // later bytes are like those of the last offset delta
+    for (int i = 0; i < 6 * SUMMED_END * 8; i++) {
+        int offset = 3 + i % 6, bit = i / 6 % 8;
+        size_t byte = (size_t)i / 48;
+        struct pkit k;
+        setup(&k, 1, (bit + offset) % 2, END);
+        flip(&k, offset, byte, bit);
+        pkit_must_open(&k);
+        check_rot(&k, offset);
+        assert_true(byte >= EPOCH_AT || k.log->holes.n);
+        pkit_reopen(&k, bit & 2);
+        check_rot(&k, offset);
+        pkit_fini(&k);
+    }
+}
+
+static void test_a_log_with_rot_goes_on(void **state)
+{
+    (void)state;
+    for (int offset = 6; offset < END; offset++) {
+        struct pkit k;
+        setup(&k, 1, true, END);
+        flip(&k, offset, 16, 6);
+        pkit_must_open(&k);
+        for (int64_t next = END; next < END + 3; next++) {
+            assert_int_equal(pkit_put(&k, "x", 1), next);
+            pkit_reopen(&k, false);
+            assert_int_equal(plog_state(k.log).damaged, offset);
+            assert_readable(&k, next);
+        }
+        assert_int_equal(plog_truncate(k.log, END + 1), ERR_OK);
+        assert_int_equal(plog_state(k.log).end, END + 1);
+        assert_int_equal(plog_state(k.log).damaged, offset);
+        assert_readable(&k, END);
+        pkit_fini(&k);
+    }
+}
+
+static void test_a_power_cut_after_rot_ends_the_log(void **state)
+{
+    (void)state;
+    struct pkit k;
+    setup(&k, 1, false, 7);
+    flip(&k, 6, 16, 6);
+    flip(&k, 8, 30, 0);
+    pkit_must_open(&k);
+    assert_int_equal(plog_state(k.log).damaged, 6);
+    assert_int_equal(plog_state(k.log).end, 8);
+    assert_int_equal(pplant_size(&k, 6, ".log.aside"), BATCH);
+    assert_readable(&k, 7);
+    pkit_fini(&k);
+}
+
+// ---- crashes inside of an opening
+
+enum fault { LOST_END, BAD_END, GAP, LOST_START, LOST_ALL, ROT, OLD_FOLDER, FAULTS };
+
+static void setup_fault(struct pkit *k, uint64_t seed, enum fault fault)
+{
+    setup(k, seed, fault == LOST_END, fault == BAD_END || fault == GAP ? 4 : END);
+    k->conf.may_lose_unsynced = true;
+    crashdisk_lose(k->f->disk, PKIT_DIR "/replication-offset-checkpoint"); // it would be evidence
+    if (fault == LOST_END) {
+        cut(k, 6, BATCH + 30);
+    } else if (fault == BAD_END || fault == ROT) {
+        flip(k, 7, 16, 6);
+    } else if (fault == GAP) {
+        cut(k, 3, BATCH + 30);
+    } else if (fault == OLD_FOLDER) {
+        crashdisk_lose(k->f->disk, pplant_path(6, "."));
+        crashdisk_place(k->f->disk, PKIT_DIR "/log-start-offset-checkpoint",
+                        SLICE_LIT("0\n1\nt 0 7\n"));
+    } else {
+        crashdisk_lose(k->f->disk, fault == LOST_START ? pplant_path(0, ".") : PKIT_LOG "/0");
+    }
+}
+
+static void fmt_verdict(struct pkit *k, char text[128])
+{
+    bool is_incomplete = plog_is_incomplete(k->log, true);
+    struct plog_state s = plog_state(k->log);
+    snprintf(text, 128, "%d-%d damaged:%d reached:%d incomplete:%d", (int)s.start, (int)s.end,
+             (int)s.damaged, (int)plog_lost_tail(k->log).end, is_incomplete);
+}
+
+static void test_a_crash_at_any_point_of_an_opening_leaves_its_verdict(void **state)
+{
+    (void)state;
+    static const char *const verdicts[FAULTS] = {
+        [LOST_END] = "0-7 damaged:-1 reached:9 incomplete:1",
+        [BAD_END] = "0-7 damaged:-1 reached:8 incomplete:0",
+        [GAP] = "0-4 damaged:-1 reached:9 incomplete:0",
+        [LOST_START] = "0-9 damaged:0 reached:0 incomplete:0",
+        [LOST_ALL] = "0-0 damaged:-1 reached:9 incomplete:1",
+        [ROT] = "0-9 damaged:7 reached:0 incomplete:0",
+        [OLD_FOLDER] = "7-7 damaged:-1 reached:9 incomplete:1"};
+    for (int i = 0; i < 3 * FAULTS; i++) {
+        enum err e = ERR_CRASHED;
+        for (uint64_t calls = 1; e; calls++) {
+            struct pkit k;
+            char text[128];
+            setup_fault(&k, calls + 1000 * (uint64_t)i, (enum fault)(i / 3));
+            crashdisk_crash_after(k.f->disk, calls);
+            e = pkit_open(&k);
+            crashdisk_crash_after(k.f->disk, 0);
+            pkit_reboot(&k, i % 3);
+            pkit_must_open(&k);
+            fmt_verdict(&k, text);
+            assert_string_equal(text, verdicts[i / 3]);
+            pkit_fini(&k);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_any_flipped_bit_in_a_synced_batch_costs_only_that_batch),
+        cmocka_unit_test(test_a_log_with_rot_goes_on),
+        cmocka_unit_test(test_a_power_cut_after_rot_ends_the_log),
+        cmocka_unit_test(test_a_crash_at_any_point_of_an_opening_leaves_its_verdict)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
