@@ -148,8 +148,8 @@ static void tally(struct page *p, const struct kreplica *of, size_t what)
     n->leads += leader;
     n->lacking += leader && is_under_replicated(of->topic->image, of->index);
     n->too_few += leader && !kpart_has_enough(&of->core);
-    n->damaged += of->condition.is_damaged || of->suspicion.stuck.to > of->log.state.local_start;
-    n->incomplete += of->condition.is_incomplete;
+    n->damaged += kreplica_is_damaged(of) || of->suspicion.stuck.to > of->log.state.local_start;
+    n->incomplete += kreplica_is_incomplete(of);
     p->cost += SAMPLE_COST;
 }
 

@@ -338,8 +338,8 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     r->lost_watermark = r->damaged || r->lost_watermark == watermark ? watermark : 0;
     bool may_doubt = truth->cluster->brokers[id].host->may_fail || r->lost_watermark > r->end ||
                      plog_checkpointed(is->log.plog, PLOG_RECOVERY_POINT) < 0;
-    r->is_doubted = is->condition.is_incomplete && (r->is_doubted || may_doubt);
-    if (is->condition.is_incomplete && r->intact_to && !r->damaged && !r->hole && !p->lost &&
+    r->is_doubted = kreplica_is_incomplete(is) && (r->is_doubted || may_doubt);
+    if (kreplica_is_incomplete(is) && r->intact_to && !r->damaged && !r->hole && !p->lost &&
         !p->topic->deleted && !r->is_doubted) {
         report_fail(&truth->w->report,
                     "%s counts as incomplete on broker %d, which has lost nothing", p->name, id);
@@ -347,7 +347,7 @@ static void check_replica(struct truth *truth, struct partition *p, int32_t id,
     // The truth has no elections of a deleted topic. It cannot follow a damaged leader there, and
     // so cannot judge what the followers copy from that leader.
     p->lost |= p->topic->deleted && r->damaged && is->core.role == KPART_LEADER;
-    if (p->lost || (p->topic->deleted && r->damaged) || is->condition.is_incomplete) {
+    if (p->lost || (p->topic->deleted && r->damaged) || kreplica_is_incomplete(is)) {
         return;
     }
     compare(truth, p, id, is->core.high_watermark);

@@ -87,7 +87,7 @@ static void on_rebuilt(struct kbackup_rebuild *r)
 static bool is_due(const struct kbackups *all, const struct kreplica *p)
 {
     const struct kcondition *c = &p->condition;
-    return p->state == KREPLICA_OPEN && c->refills && !c->is_incomplete &&
+    return p->state == KREPLICA_OPEN && c->refill == KREFILL_DUE && c->trust == KTRUST_WHOLE &&
            c->next_refill.ns <= all->env->now.ns && (!p->tier || p->tier->log.is_loaded) &&
            !is_running(p);
 }
@@ -136,7 +136,7 @@ void kbackup_refill_tick(struct kbackups *all, struct kreplica *p)
 
 void kbackup_refill_find(const struct kreplica *p, struct kfindings *to)
 {
-    if (p->state == KREPLICA_OPEN && p->condition.refills) {
+    if (p->state == KREPLICA_OPEN && p->condition.refill == KREFILL_DUE) {
         kfindings_add(to, "waits_for_bucket", KFINDING_FAILING,
                       "%.*s-%d has lost its log, and is not served until broker %d has taken it "
                       "from the bucket",

@@ -60,7 +60,7 @@ static bool is_candidate(const struct kcluster_partition *state, int32_t id)
 static bool lacks_disk(const struct kreplica *p, const struct kcluster_partition *state)
 {
     return p && is_candidate(state, p->rm->self) &&
-           (p->state == KREPLICA_OFFLINE || p->condition.is_incomplete || p->condition.is_offline);
+           (p->state == KREPLICA_OFFLINE || kreplica_is_incomplete(p) || p->condition.is_offline);
 }
 
 // A partition waits for its absent candidates. If all of them run and yet none is elected, any

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "broker/metadata/leaders.h"
+#include "broker/replication/controller/reports.h"
 #include "broker/replication/replica/manager.h"
 
 // Takes the change out of its list.
@@ -144,7 +145,7 @@ bool kto_znodes_has_left(const struct kreplicas *rm)
 bool kto_znodes_run(struct kreplicas *rm)
 {
     struct kto_controller *c = rm->to_controller;
-    kconditions_run(rm);
+    kreports_run(rm);
     refuse_barred(rm);
     if (c->target >= 0 && c->target != rm->meta->controller) {
         kpeers_disconnect(rm->peers, c->target, KPEERS_TO_CONTROLLER);

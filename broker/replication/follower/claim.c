@@ -36,7 +36,7 @@ bool kclaim_is_possible(const struct kreplica *p, const struct fetch_response_pa
     bool continues = at == diverged->log_start_offset || (ours.epoch == epoch && ours.start >= at);
     bool is_refuted = p->claim.state == KCLAIM_REFUTED && p->claim.epoch == p->core.epoch;
     return continues && plog_epochs_at(&p->epochs, log->end - 1) < state->lossy_epoch &&
-           !is_refuted && !p->condition.is_damaged && !p->topic->conf.unclean_election &&
+           !is_refuted && !kreplica_is_damaged(p) && !p->topic->conf.unclean_election &&
            !kcluster_relies_on(state, p->rm->self) && would_be_heard(p->rm->meta, state);
 }
 

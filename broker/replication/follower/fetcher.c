@@ -481,7 +481,7 @@ static void divert_repairs(struct kfetcher *f)
 {
     for (struct kreplica *p = TAILQ_FIRST(&f->partitions[KFOLLOW_DUE]), *next; p; p = next) {
         next = TAILQ_NEXT(p, follow.link);
-        if (p->condition.repairs && !p->condition.is_paused) {
+        if (krepair_holds_fetches(p->condition.repair) && !p->condition.is_paused) {
             p->follow.seek = KSEEK_END;
             kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);
         }

@@ -184,12 +184,9 @@ static void cut_damage(struct kstore *s, struct kstore_task *t)
 static void on_damage_cut(struct kstore_task *t)
 {
     struct change *c = (struct change *)t;
-    struct kcondition *condition = &kreplica_of(&c->work)->condition;
     if (!c->work.error) {
-        condition->repairs = condition->is_damaged = false;
-        condition->was_repaired = true;
-        condition->repaired_at = c->work.truncate;
-        condition->drops_salvage = !c->is_futile && !c->is_ahead;
+        kcondition_on_salvaged(kreplica_of(&c->work), c->work.truncate,
+                               !c->is_futile && !c->is_ahead);
     }
     on_changed(t);
 }
@@ -197,18 +194,14 @@ static void on_damage_cut(struct kstore_task *t)
 static void repair(struct kreplica *p, int64_t leader_end)
 {
     int64_t at = p->condition.damaged_at;
-    if (p->condition.is_damaged && p->suspicion.verdict == KSUSPICION_WAITS) {
+    if (kreplica_is_damaged(p) && p->suspicion.verdict == KSUSPICION_WAITS) {
         ksuspect(p, at);
         kfetcher_delay(p, SCRUB_MS);
         return;
     }
-    if (p->condition.is_damaged && p->suspicion.verdict == KSUSPICION_FOLLOWS) {
-        p->condition.was_repaired = true; // or it would leave the ISR again and again
-        p->condition.repaired_at = at;
-        kcondition_on_log(p);
-    }
-    if (!p->condition.is_damaged) { // it is repaired in place, or retention has removed that part
-        p->condition.repairs = false;
+    if (!kreplica_is_damaged(p) ||
+        (p->suspicion.verdict == KSUSPICION_FOLLOWS && p->log.state.damaged >= 0)) {
+        kcondition_accept_damage(p);
         kfetcher_set_state(p, KFOLLOW_DUE);
         return;
     }
@@ -233,12 +226,12 @@ static void check_for_gap(struct kreplica *p, struct slice records)
     int64_t next = p->core.log.end;
     while (records.n && kbatch_next(&records, &batch) == ERR_OK) {
         if (batch.base_offset > next) {
-            p->condition.drops_salvage = false;
             log_warn(&p->rm->env->log,
                      "%.*s-%d: the leader has no record at offset %lld, because of compaction or "
                      "damage; the files *.log.damaged-%lld are kept until you delete them",
                      SLICE_ARG(p->topic->image->name), p->index, (long long)next,
-                     (long long)p->condition.repaired_at);
+                     (long long)p->condition.salvaged_at);
+            p->condition.salvaged_at = -1;
             return;
         }
         next = kbatch_last_offset(&batch) + 1;
@@ -269,7 +262,7 @@ void kfetchers_append(struct kreplica *p)
     p->follow.may_forget = false;
     t->work[t->work_n++] = (struct kwork){.log = &p->log, .follow = {f->records, from}};
     kfetcher_set_state(p, KFOLLOW_BUSY);
-    if (p->condition.drops_salvage) {
+    if (p->condition.salvaged_at >= 0) {
         check_for_gap(p, f->records);
     }
     if (p->throttles_follower) {
@@ -293,7 +286,7 @@ static bool has_later_epoch(struct slice records, int32_t epoch)
 static void receive(struct kreplica *p, const struct fetch_response_partition *from)
 {
     bool has_new_start = from->log_start_offset > p->follow.leader_start;
-    p->condition.may_refill = false;
+    kcondition_on_fetched(p);
     p->follow.fetcher->records = from->records;
     p->follow.leader_start = from->log_start_offset;
     kreplica_step(p, (struct kpart_event){.type = KPART_RECEIVED,
@@ -431,7 +424,7 @@ static void take_offset(struct kreplica *p, const struct list_offsets_response_p
         kfetcher_retry(p);
     } else if (p->follow.seek == KSEEK_LOCAL_START) {
         kfetcher_skip_to(p, from->offset);
-    } else if (p->condition.repairs) {
+    } else if (krepair_holds_fetches(p->condition.repair)) {
         repair(p, from->offset);
     } else if (p->follow.seek == KSEEK_CLAIM) {
         kclaim_on_end(p, from->offset);

@@ -13,12 +13,7 @@
 #include "broker/storage/log/incomplete.h"
 #include "broker/storage/log/salvage.h"
 
-enum {
-    REPORT_PAUSE_MS = 20,       // changes within this time share a report, which lists all replicas
-    REPORT_BYTES_PER_MS = 1000, // a large report makes that time longer
-    REPORT_NUMBERS_BYTES = 30,  // of a replica, beside the name of its topic
-    WITHHOLD_MS = 5000          // the time for the controller to replace a damaged replica
-};
+enum { WITHHOLD_MS = 5000 }; // the time for the controller to replace a damaged replica
 
 // Returns the latest leader and ISR, even of a closed replica, or NULL if the topic is deleted.
 static const struct kcluster_partition *latest_state(const struct kreplica *p)
@@ -42,10 +37,10 @@ static bool is_full(const struct kreplica *p)
 
 static enum kflaw flaw_of(const struct kreplica *p)
 {
-    if (p->condition.is_incomplete) {
+    if (kreplica_is_incomplete(p)) {
         return KFLAW_INCOMPLETE;
     }
-    if (p->condition.is_damaged) {
+    if (kreplica_is_damaged(p)) {
         return KFLAW_DAMAGED;
     }
     return p->log.state.segments && is_full(p) ? KFLAW_FULL : KFLAW_NONE;
@@ -66,7 +61,7 @@ static struct kfitness judge(const struct kreplica *p, const struct kcluster_par
                               .has_records = p->log.state.end > 0,
                               .is_blank = p->condition.is_blank,
                               .incomplete_in = p->condition.incomplete_in,
-                              .has_followed = p->condition.has_followed};
+                              .has_followed = p->condition.trust == KTRUST_CATCHING_UP};
     return kfitness_judge(&c);
 }
 
@@ -93,7 +88,7 @@ static void begin_task(struct kreplica *p, void (*run)(struct kstore *s, struct 
     struct log_task *c = mem_zalloc(sizeof(*c));
     c->task = (struct kstore_task){
         .op = KSTORE_RUN, .work = &c->work, .work_n = 1, .run = run, .done = free_task};
-    c->work = (struct kwork){.log = &p->log, .truncate = p->condition.repaired_at};
+    c->work = (struct kwork){.log = &p->log, .truncate = p->condition.salvaged_at};
     kstore_put(p->rm->store, &c->task);
 }
 
@@ -119,16 +114,16 @@ static void end_repair(struct kreplica *p)
 {
     struct kcondition *c = &p->condition;
     struct slice topic = p->topic->image->name;
-    c->drops_salvage = c->was_repaired = false;
     if (kcondition_may_have_lost(p, c->salvaged_epoch) && !p->topic->conf.unclean_election) {
         log_warn(&p->rm->env->log,
                  "%.*s-%d is repaired, but from a leader that may have lost records; the files "
                  "*.log.damaged-%lld are kept until you delete them",
-                 SLICE_ARG(topic), p->index, (long long)c->repaired_at);
+                 SLICE_ARG(topic), p->index, (long long)c->salvaged_at);
     } else {
         log_info(&p->rm->env->log, "%.*s-%d is repaired", SLICE_ARG(topic), p->index);
         begin_task(p, drop_salvage);
     }
+    c->salvaged_at = c->accepted_at = -1;
 }
 
 // ---- incomplete replicas
@@ -144,12 +139,24 @@ bool kcondition_is_relied_on(const struct kreplica *p)
     return kcondition_may_have_had_log(p) && judge(p, latest_state(p)).is_electable;
 }
 
-void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
+// A single replica that has lost its log has nothing to wait for, unless the metadata are restored
+// ones: the partition may have moved since the backup.
+static bool may_be_elsewhere(const struct kreplica *p)
+{
+    return kleaders_latest(p->topic, p->index)->replicas_n > 1 || p->rm->store->stamps.latest.era;
+}
+
+void kcondition_on_opened(struct kreplica *p, bool is_incomplete, bool is_blank)
 {
     const struct kcluster_partition *state = latest_state(p);
-    p->condition.is_incomplete = state && is_incomplete;
-    p->condition.has_followed = false;
-    p->condition.incomplete_in = state ? state->leader_epoch : -1;
+    struct kcondition *c = &p->condition;
+    bool may_refill = is_blank && p->rm->remote->bucket;
+    c->is_blank = is_blank && may_be_elsewhere(p);
+    c->refill = krefill_next(c->refill, may_refill ? KREFILL_OPENED_BLANK : KREFILL_ENDED);
+    c->next_refill = p->rm->env->now;
+    c->trust = ktrust_next(c->trust,
+                           state && is_incomplete ? KTRUST_OPENED_INCOMPLETE : KTRUST_OPENED_WHOLE);
+    c->incomplete_in = state ? state->leader_epoch : -1;
     struct kfitness fitness = judge(p, state);
     if (!is_incomplete || !fitness.is_electable || fitness.is_last_resort) {
         return;
@@ -165,7 +172,8 @@ void kcondition_on_opened(struct kreplica *p, bool is_incomplete)
 
 static void end_blank(struct kreplica *p)
 {
-    p->condition.is_blank = p->condition.may_refill = false;
+    p->condition.is_blank = false;
+    p->condition.refill = krefill_next(p->condition.refill, KREFILL_ENDED);
     begin_task(p, unmark_blank);
 }
 
@@ -174,11 +182,18 @@ void kcondition_on_refilled(struct kreplica *p)
     end_blank(p);
 }
 
+void kcondition_on_fetched(struct kreplica *p)
+{
+    p->condition.refill = krefill_next(p->condition.refill, KREFILL_ENDED);
+}
+
 void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state)
 {
     struct kcondition *c = &p->condition;
     struct kfitness fitness = judge(p, state);
-    c->has_followed |= fitness.catches_up;
+    if (fitness.catches_up) {
+        c->trust = ktrust_next(c->trust, KTRUST_FOLLOWS);
+    }
     if (fitness.cure) {
         if (fitness.cure == KCURE_LEADS_ANYWAY) {
             kloss_on_forced(p, state);
@@ -187,30 +202,31 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
                      "has more; its log ends at offset %lld",
                      SLICE_ARG(p->topic->image->name), p->index, (long long)p->log.state.end);
         }
-        c->is_incomplete = false;
+        c->trust = ktrust_next(c->trust, KTRUST_CURED);
         begin_task(p, unmark);
     }
-    c->refills = c->may_refill && state->leader == p->rm->self && kreplica_has_backup(p);
+    bool leads_with_backup = state->leader == p->rm->self && kreplica_has_backup(p);
+    c->refill = krefill_next(c->refill, leads_with_backup ? KREFILL_LEADS : KREFILL_YIELDS);
     kloss_on_leader_and_isr(p, state);
-    if ((c->is_blank || c->may_refill) && !c->is_incomplete && !c->refills && state->leader >= 0 &&
-        is_in_isr(p->rm, state)) {
+    if ((c->is_blank || c->refill != KREFILL_NONE) && c->trust == KTRUST_WHOLE &&
+        c->refill != KREFILL_DUE && state->leader >= 0 && is_in_isr(p->rm, state)) {
         end_blank(p);
     }
-    if (fitness.needs_restart && c->is_damaged && c->is_offline && !c->has_advised) {
+    if (fitness.needs_restart && kreplica_is_damaged(p) && c->is_offline && !c->has_advised) {
         c->has_advised = true;
         log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
                  "%.*s-%d is damaged, and does not lead while another replica is in sync. To "
                  "repair it, restart this broker while min.insync.replicas others are in sync",
                  SLICE_ARG(p->topic->image->name), p->index);
     }
-    if (c->drops_salvage && is_in_isr(p->rm, state)) {
+    if (c->salvaged_at >= 0 && is_in_isr(p->rm, state)) {
         end_repair(p);
     }
 }
 
 int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partition *state)
 {
-    return judge(p, state).takes_role && !p->condition.refills ? state->leader : -1;
+    return judge(p, state).takes_role && p->condition.refill != KREFILL_DUE ? state->leader : -1;
 }
 
 bool kcondition_pauses(const struct kreplica *p, const struct kcluster_partition *state)
@@ -225,21 +241,42 @@ bool kcondition_pauses(const struct kreplica *p, const struct kcluster_partition
 void kcondition_on_log(struct kreplica *p)
 {
     struct kcondition *c = &p->condition;
-    bool was_damaged = c->is_damaged;
+    bool is_damaged = kreplica_is_damaged(p);
     if (p->log.state.damaged >= 0) {
         c->damaged_at = p->log.state.damaged;
-        c->is_damaged = !c->was_repaired || c->repaired_at != c->damaged_at;
+        is_damaged = c->damaged_at != c->accepted_at;
     } else if (c->damaged_at < p->log.state.local_start || c->damaged_at >= p->log.state.end) {
-        c->is_damaged = false;
+        is_damaged = false;
     }
-    if (c->is_damaged != was_damaged) {
-        c->damaged_since = p->rm->env->now;
-        p->suspicion.verdict = KSUSPICION_WAITS;
-        kcondition_review(p);
+    if (is_damaged == kreplica_is_damaged(p)) {
+        return;
     }
-    if (c->is_damaged && !was_damaged) {
+    c->repair = krepair_next(c->repair, is_damaged ? KREPAIR_FOUND : KREPAIR_GONE);
+    c->damaged_since = p->rm->env->now;
+    p->suspicion.verdict = KSUSPICION_WAITS;
+    kcondition_review(p);
+    if (is_damaged) {
         ksuspect(p, c->damaged_at);
     }
+}
+
+void kcondition_accept_damage(struct kreplica *p)
+{
+    struct kcondition *c = &p->condition;
+    if (kreplica_is_damaged(p)) {
+        c->accepted_at = p->log.state.damaged;
+        kcondition_on_log(p);
+    }
+    must(c->repair == KREPAIR_HEALED);
+    c->repair = krepair_next(c->repair, KREPAIR_ENDED);
+}
+
+void kcondition_on_salvaged(struct kreplica *p, int64_t at, bool drops_files)
+{
+    struct kcondition *c = &p->condition;
+    c->repair = krepair_next(c->repair, KREPAIR_ENDED);
+    c->accepted_at = at;
+    c->salvaged_at = drops_files ? at : -1;
 }
 
 void kcondition_on_whole(struct kreplica *p, int64_t from, int64_t to)
@@ -255,7 +292,7 @@ static void warn_of_wait(const struct kreplica *p, const struct kcluster_partiti
 {
     struct slice topic = p->topic->image->name;
     bool waits = state->leader < 0 && is_in_isr(p->rm, state) && !p->topic->conf.unclean_election &&
-                 (state->before_crash || p->condition.is_incomplete || p->condition.is_damaged);
+                 (state->before_crash || kreplica_is_incomplete(p) || kreplica_is_damaged(p));
     for (int32_t i = 0; waits && i < state->elr_n; i++) {
         const struct kcluster_broker *b = kbrokers_find(p->rm->meta, state->elr[i]);
         if (!b || b->health.verdict || b->health.is_deaf) {
@@ -268,13 +305,12 @@ static void warn_of_wait(const struct kreplica *p, const struct kcluster_partiti
     }
 }
 
-// A leader that has received a fetch of this replica may be adding it to the ISR. So a repair,
-// which shortens the log, begins only before the first fetch of an epoch.
 void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *state)
 {
     struct kcondition *c = &p->condition;
-    bool has_fetched = !c->repairs && state->leader_epoch < c->unfetched_from;
-    c->repairs = c->is_damaged && !has_fetched && !judge(p, state).is_electable;
+    bool has_fetched = !krepair_holds_fetches(c->repair) && state->leader_epoch < c->unfetched_from;
+    bool may_begin = !has_fetched && !judge(p, state).is_electable;
+    c->repair = krepair_next(c->repair, may_begin ? KREPAIR_MAY_BEGIN : KREPAIR_MUST_WAIT);
     c->is_paused = kcondition_pauses(p, state);
     if (kcondition_leader(p, state) >= 0 && !c->is_paused) {
         c->unfetched_from = state->leader_epoch + 1;
@@ -284,13 +320,13 @@ void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *sta
 
 bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p)
 {
-    if (p->condition.is_incomplete || p->condition.refills) {
+    if (kreplica_is_incomplete(p) || p->condition.refill == KREFILL_DUE) {
         return true; // OFFSET_OUT_OF_RANGE would reset a consumer's position
     }
-    if (p->condition.is_damaged && p->core.role != KPART_LEADER) {
+    if (kreplica_is_damaged(p) && p->core.role != KPART_LEADER) {
         return true; // a consumer of its rack would skip records that the leader has
     }
-    const struct kcluster_partition *state = p->condition.is_damaged ? latest_state(p) : NULL;
+    const struct kcluster_partition *state = kreplica_is_damaged(p) ? latest_state(p) : NULL;
     return state && (state->isr_n + state->elr_n > 1 || !is_in_isr(rm, state)) &&
            mono_diff_ms(rm->env->now, p->condition.damaged_since) < WITHHOLD_MS;
 }
@@ -326,7 +362,7 @@ static void set_report(struct kreplica *p, const struct kcluster_condition *now)
 // Another leader may have stored records in an epoch that this broker has not seen.
 static bool claims(const struct kreplica *p, const struct kcluster_partition *state)
 {
-    return p->claim.state == KCLAIM_HOLDS && state && !p->condition.is_damaged &&
+    return p->claim.state == KCLAIM_HOLDS && state && !kreplica_is_damaged(p) &&
            state->leader_epoch == p->claim.epoch + (state->leader < 0);
 }
 
@@ -354,73 +390,4 @@ void kcondition_review(struct kreplica *p)
     p->rm->conditions.offline_changed |= fitness.is_offline != c->is_offline;
     c->is_offline = fitness.is_offline;
     p->rm->hooks.on_review(p);
-}
-
-// Copies the reports to `to`, unless it is NULL, and returns their number.
-static int32_t collect(const struct kreplicas *rm, struct kcluster_condition *to, struct arena *mem)
-{
-    int32_t n = 0;
-    const struct kreplica *p, *last = NULL;
-    TAILQ_FOREACH (p, &rm->all, link) {
-        if (p->condition.report && to) {
-            to[n] = *p->condition.report;
-            to[n].topic = last && last->topic == p->topic ? to[n - 1].topic
-                                                          : arena_copy(mem, p->topic->image->name);
-            last = p;
-        }
-        n += p->condition.report != NULL;
-    }
-    return n;
-}
-
-static void pause_after(struct kreplicas *rm, struct ktimer *pause, size_t bytes)
-{
-    kloop_after(rm->loop, pause, REPORT_PAUSE_MS + (int64_t)bytes / REPORT_BYTES_PER_MS);
-}
-
-static void report_conditions(struct kreplicas *rm)
-{
-    struct kcluster_change *change = kcluster_change_new(KCLUSTER_CONDITIONS, 0);
-    size_t n = (size_t)collect(rm, NULL, NULL);
-    change->conditions = arena_alloc(&change->mem, (n + 1) * sizeof(*change->conditions));
-    change->conditions_n = collect(rm, change->conditions, &change->mem);
-    rm->conditions.reported_n = change->conditions_n;
-    size_t bytes = 0;
-    for (size_t i = 0; i < n; i++) {
-        bytes += change->conditions[i].topic.n + REPORT_NUMBERS_BYTES;
-    }
-    pause_after(rm, &rm->conditions.pause, bytes);
-    kchange_send(rm->admin, change);
-}
-
-// The replicas of a topic that is being deleted are left out, so that they do not delay it.
-static void report_offline(struct kreplicas *rm)
-{
-    struct kcluster_change *change = kcluster_change_new(KCLUSTER_OFFLINE, 0);
-    size_t bytes = 0;
-    const struct kreplica *p;
-    TAILQ_FOREACH (p, &rm->all, link) {
-        const struct kcluster_topic *t = p->topic->image;
-        if (!t->deleting &&
-            (p->state == KREPLICA_OFFLINE || p->no_space || p->condition.is_offline)) {
-            kcluster_change_add_target(change, t->name, p->index);
-            bytes += t->name.n + REPORT_NUMBERS_BYTES;
-        }
-    }
-    rm->conditions.offline_n = change->targets_n;
-    pause_after(rm, &rm->conditions.offline_pause, bytes);
-    kchange_send(rm->admin, change);
-}
-
-void kconditions_run(struct kreplicas *rm)
-{
-    struct kconditions *all = &rm->conditions;
-    if (all->changed && !all->pause.place && !kloop_is_stopping(rm->loop)) {
-        all->changed = false;
-        report_conditions(rm);
-    }
-    if (all->offline_changed && !all->offline_pause.place && !kloop_is_stopping(rm->loop)) {
-        all->offline_changed = false;
-        report_offline(rm);
-    }
 }

@@ -377,13 +377,6 @@ static void check_epoch(const struct kreplica *p, int32_t of_log)
     }
 }
 
-// A single replica that has lost its log has nothing to wait for, unless the metadata are restored
-// ones: the partition may have moved since the backup.
-static bool may_be_elsewhere(const struct kreplica *p)
-{
-    return kleaders_latest(p->topic, p->index)->replicas_n > 1 || p->rm->store->stamps.latest.era;
-}
-
 static void on_opened(struct kreplica *p, const struct kwork *w)
 {
     p->rm->conditions.offline_changed |= w->error || p->no_space;
@@ -396,11 +389,8 @@ static void on_opened(struct kreplica *p, const struct kwork *w)
         if (p->is_initial) {
             check_epoch(p, w->state.leader_epoch);
         }
-        p->condition.is_blank = w->open.is_blank && may_be_elsewhere(p);
-        p->condition.may_refill = w->open.is_blank && p->rm->remote->bucket;
-        p->condition.next_refill = p->rm->env->now;
         kloss_on_opened(p, w->open.lost_tail, w->open.is_blank);
-        kcondition_on_opened(p, w->open.is_incomplete);
+        kcondition_on_opened(p, w->open.is_incomplete, w->open.is_blank);
         cut_and_enter(p, w->open.is_incomplete ? -1 : w->epoch);
     }
     if (p->no_space) {

@@ -161,8 +161,8 @@ void kloss_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition
         x->was_outside = true;
         x->insider = state->isr_n ? state->isr[0] : state->elr[0];
     }
-    bool is_in_sync = state->leader >= 0 && !state->before_crash && !p->condition.is_incomplete &&
-                      !p->condition.refills &&
+    bool is_in_sync = state->leader >= 0 && !state->before_crash && !kreplica_is_incomplete(p) &&
+                      p->condition.refill != KREFILL_DUE &&
                       kcluster_ids_have(state->isr, state->isr_n, p->rm->self);
     if (x->tail.end && is_in_sync) {
         check_tail(p, state);

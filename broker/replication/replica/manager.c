@@ -34,6 +34,7 @@ static void add_replica(struct kreplicas *rm, struct ktopic *t, int32_t index)
                            .topic = t,
                            .index = index,
                            .listener = listener,
+                           .condition = KCONDITION_WHOLE,
                            .is_initial = index < t->initial_n};
     p->log.flush_ms = t->conf.flush_ms;
     kpart_init(&p->core, rm->self, rm->set->replica_lag_ms);

@@ -147,6 +147,16 @@ static inline int64_t kreplica_start(const struct kreplica *p)
     return due > p->core.log.start ? due : p->core.log.start;
 }
 
+static inline bool kreplica_is_incomplete(const struct kreplica *p)
+{
+    return p->condition.trust != KTRUST_WHOLE;
+}
+
+static inline bool kreplica_is_damaged(const struct kreplica *p)
+{
+    return krepair_has_damage(p->condition.repair);
+}
+
 static inline bool kreplica_is_closed(const struct kreplica *p)
 {
     return p->state == KREPLICA_ELSEWHERE || p->state == KREPLICA_OFFLINE;

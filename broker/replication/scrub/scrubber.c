@@ -41,7 +41,7 @@ static void end_walk(struct kscrubber *all, struct kreplica *p)
     if (!all->has_failed) {
         s->stuck = (struct plog_hole){0};
         s->is_lost = false;
-        s->verdict = p->condition.is_damaged ? KSUSPICION_REFETCHES : KSUSPICION_WAITS;
+        s->verdict = kreplica_is_damaged(p) ? KSUSPICION_REFETCHES : KSUSPICION_WAITS;
     }
 }
 
@@ -57,7 +57,7 @@ static void on_checked(struct kscrub_check *c)
             p->suspicion.not_before =
                 mono_add_ms(all->env->now, c->is_whole ? REST_MS + ms : REST_MS);
         }
-        if (p->condition.is_damaged && (c->is_whole || !c->has_segment)) {
+        if (kreplica_is_damaged(p) && (c->is_whole || !c->has_segment)) {
             kscrubber_retry(all, p, 0);
         }
     } else if (!c->has_segment) {
