@@ -183,7 +183,7 @@ inline commit() {
 #define sets_aside(r) false
 #endif
 
-/* Code: broker/replication/follower/fetcher_apply.c and claim.c */
+/* Code: broker/replication/partition/following.c */
 inline fetch(r) {
     if
     :: !leads || r == leader || !has(up & ~incomplete, r)

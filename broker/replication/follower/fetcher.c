@@ -60,29 +60,6 @@ static struct kfetcher *find(struct kreplicas *rm, int32_t id, bool syncs)
     return f;
 }
 
-static void follow(struct kreplica *p, const struct kpart_action *a)
-{
-    if (a->type == KPART_FETCH) {
-        kfetchers_fetch(p);
-    } else if (a->type == KPART_APPEND) {
-        kfetchers_append(p);
-    } else {
-        kfetchers_truncate(p, a->offset);
-    }
-}
-
-static void unfollow(struct kreplica *p)
-{
-    kfetcher_set_state(p, KFOLLOW_NONE);
-}
-
-void kfetchers_init(struct kfetchers *all, struct kreplicas *rm)
-{
-    rm->fetchers = all;
-    rm->hooks.follow = follow;
-    rm->hooks.unfollow = unfollow;
-}
-
 void kfetchers_fini(struct kreplicas *rm)
 {
     for (struct kfetcher *f = LIST_FIRST(&rm->fetchers->leaders), *next; f; f = next) {
@@ -191,7 +168,7 @@ static bool syncs(const struct kreplica *p)
 }
 
 // In any other state the session has the partition's position, or gets it after the log's change.
-void kfetchers_fetch(struct kreplica *p)
+static void begin_to_follow(struct kreplica *p)
 {
     if (p->follow.state == KFOLLOW_NONE) {
         p->follow = (struct kfollow){.fetcher = find(p->rm, p->core.leader, syncs(p))};
@@ -206,8 +183,31 @@ void kfetcher_resume(struct kreplica *p)
         kfetcher_set_state(p, KFOLLOW_DUE);
     } else { // it has begun or ceased to sync
         kfetcher_set_state(p, KFOLLOW_NONE);
-        kfetchers_fetch(p);
+        begin_to_follow(p);
     }
+}
+
+static void follow(struct kreplica *p, const struct kpart_action *a)
+{
+    if (a->type == KPART_FETCH) {
+        begin_to_follow(p);
+    } else if (a->type == KPART_APPEND) {
+        kfetcher_append(p);
+    } else {
+        kfetcher_on_diverged(p, a->offset);
+    }
+}
+
+static void unfollow(struct kreplica *p)
+{
+    kfetcher_set_state(p, KFOLLOW_NONE);
+}
+
+void kfetchers_init(struct kfetchers *all, struct kreplicas *rm)
+{
+    rm->fetchers = all;
+    rm->hooks.follow = follow;
+    rm->hooks.unfollow = unfollow;
 }
 
 // ---- waiting
@@ -439,7 +439,7 @@ static void delay_paused(struct kfetcher *f)
     for (struct kreplica *p = TAILQ_FIRST(&f->partitions[KFOLLOW_DUE]), *next; p; p = next) {
         next = TAILQ_NEXT(p, follow.link);
         if (p->condition.is_paused && (!is_trusted || p->log.state.leader_epoch < 0)) {
-            kfetcher_delay(p, KFETCHER_PAUSE_MS);
+            kfetcher_delay(p, KFOLLOW_PAUSE_MS);
         }
     }
 }
@@ -482,7 +482,7 @@ static void divert_repairs(struct kfetcher *f)
     for (struct kreplica *p = TAILQ_FIRST(&f->partitions[KFOLLOW_DUE]), *next; p; p = next) {
         next = TAILQ_NEXT(p, follow.link);
         if (krepair_holds_fetches(p->condition.repair) && !p->condition.is_paused) {
-            p->follow.seek = KSEEK_END;
+            p->follow.seek = KSEEK_REPAIR;
             kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);
         }
     }

@@ -2,8 +2,9 @@
 //
 // struct kfetcher: a connection to one leader, over which this broker fetches the partitions that
 // it follows there. Those with flush.messages have a second one, so that the others do not wait for
-// their syncs. fetcher.c sends the requests, and fetcher_apply.c applies the responses to the logs.
-// enum kfollow_state has the states of a partition. Kafka: ReplicaFetcherThread.
+// their syncs. fetcher.c sends the requests. For each response, fetcher_apply.c observes the facts,
+// partition/following.h decides, and fetcher_act.c acts. enum kfollow_state has the states of a
+// partition. Kafka: ReplicaFetcherThread.
 //
 //   DUE -> REQUESTED -> BUSY -> DUE
 //              |-> DELAYED -> DUE
@@ -12,10 +13,7 @@
 #include "broker/outbound/peer/conn.h"
 #include "broker/replication/replica/replica.h"
 
-// A follower with a full disk must not join the ISR, but needs the leader's log start and high
-// watermark to delete anything. So it fetches from beyond any end, at this interval. The leader
-// takes that for a divergence: it counts nothing, and says where the follower's last epoch ends.
-enum { KFETCHER_PAUSE_MS = 1000 };
+struct klookup;
 
 struct kfetcher {
     struct kpeer peer; // first; at the end of its pause, DELAYED partitions are DUE
@@ -43,7 +41,9 @@ struct kfetcher {
     struct kstore_task append;
     size_t append_cap;
     struct buf response;
-    struct slice records; // of the present KPART_RECEIVED event
+    // Of the present KPART_RECEIVED event.
+    struct slice records;
+    int64_t gap; // see struct kfollow_batches
 };
 
 struct kfetchers {
@@ -54,18 +54,13 @@ void kfetchers_init(struct kfetchers *all, struct kreplicas *rm); // `all` is ze
 // All connections must be closed, and no partition may be followed.
 void kfetchers_fini(struct kreplicas *rm);
 
-// These carry out the actions of a follower's core.
-void kfetchers_fetch(struct kreplica *p);
-void kfetchers_append(struct kreplica *p);
-void kfetchers_truncate(struct kreplica *p, int64_t offset);
-
 void kfetchers_on_brokers(struct kreplicas *rm);   // the registrations of brokers have changed
 void kfetchers_run(struct kreplicas *rm);          // ends a round: sends what is due
 bool kfetcher_is_active(const struct kfetcher *f); // it has partitions, and does not rest
 // Whether the replica follows, and has a connection to its leader.
 bool kfetchers_reach_leader(const struct kreplica *p);
 
-// ---- fetcher.c, for fetcher_apply.c
+// ---- fetcher.c, for the other files
 void kfetcher_set_state(struct kreplica *p, enum kfollow_state to);
 bool kfetcher_follows_reeve(const struct kfetcher *f); // false: the leader may be Apache Kafka
 void kfetcher_retry(struct kreplica *p);               // after an error
@@ -75,11 +70,22 @@ void kfetcher_resume(struct kreplica *p); // after a change of its log
 struct kreplica *kfetcher_find(const struct kfetcher *f, const struct ktopic *t, int32_t index,
                                enum kfollow_state state);
 
-// ---- fetcher_base.c
-// The leader has the records below its local start only in the bucket. The follower leaves them
-// there, and goes on behind a segment.
-void kfetcher_skip_to(struct kreplica *p, int64_t local_start);
-
-// ---- fetcher_apply.c, for fetcher.c
+// ---- fetcher_apply.c
 void kfetcher_take_records(struct kfetcher *f, const struct fetch_response *response);
 void kfetcher_take_offsets(struct kfetcher *f, const struct list_offsets_response *response);
+void kfetcher_on_diverged(struct kreplica *p, int64_t at);        // KPART_TRUNCATE
+void kfetcher_on_changed(const struct kwork *w, size_t appended); // a change of the log has ended
+void kfetcher_on_base(struct kreplica *p, struct klookup *base);  // a segment's state was read
+
+// ---- fetcher_act.c
+// For all actions that need no more than their own fields.
+void kfetcher_act(struct kreplica *p, struct kfollow_action a);
+void kfetcher_append(struct kreplica *p); // KPART_APPEND
+void kfetcher_find_epoch(struct kreplica *p, struct kpart_epoch_end diverging);
+
+// ---- fetcher_base.c
+// The leader has the records below its local start only in the bucket. The follower leaves them
+// there, and goes on after a segment.
+void kfetcher_look_up(struct kreplica *p, int64_t local_start);
+void kfetcher_lack_bucket(struct kreplica *p);
+void kfetcher_rebase(struct kreplica *p, struct klookup *base, int64_t start, int64_t end);

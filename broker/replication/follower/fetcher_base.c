@@ -55,22 +55,8 @@ static void on_rebased(struct kstore_task *t)
     mem_free(x);
 }
 
-static void on_lookup(struct klookup *from)
+void kfetcher_rebase(struct kreplica *p, struct klookup *base, int64_t start, int64_t end)
 {
-    struct kreplica *p = from->owner;
-    int64_t end = from->segment.last + 1;
-    int64_t start =
-        p->follow.leader_start > p->core.log.start ? p->follow.leader_start : p->core.log.start;
-    p->tier->base = NULL;
-    p->tier->not_before = mono_add_ms(p->rm->env->now, from->transfer.err ? FAILURE_MS : 0);
-    if (from->transfer.err && kremote_error_of(from->transfer.err) == KERR_KAFKA_STORAGE_ERROR) {
-        return; // nothing is wrong with this segment
-    }
-    p->tier->based_at = end;
-    if (from->transfer.err || p->follow.state == KFOLLOW_BUSY || p->follow.state == KFOLLOW_NONE ||
-        p->core.log.end >= end || start >= end) {
-        return;
-    }
     struct rebase *x = mem_alloc(sizeof(*x));
     *x = (struct rebase){
         .task = {.op = KSTORE_RUN,
@@ -81,13 +67,28 @@ static void on_lookup(struct klookup *from)
                  .excludes_syncs = true},
         .work = {.log = &p->log, .removal = kreplica_removal(p, KREMOVAL_REBASED, start)},
         .end = end,
-        .epochs = from->epochs,
-        .producers = from->producers};
+        .epochs = base->epochs,
+        .producers = base->producers};
     x->work.removal.bound = end;
-    from->epochs = (struct plog_epochs){0};
-    from->producers = (struct buf){0};
+    base->epochs = (struct plog_epochs){0};
+    base->producers = (struct buf){0};
     kfetcher_set_state(p, KFOLLOW_BUSY);
     kstore_put(p->rm->store, &x->task);
+}
+
+static void on_lookup(struct klookup *base)
+{
+    struct kreplica *p = base->owner;
+    enum err e = base->transfer.err;
+    p->tier->base = NULL;
+    p->tier->not_before = mono_add_ms(p->rm->env->now, e ? FAILURE_MS : 0);
+    if (e && kremote_error_of(e) == KERR_KAFKA_STORAGE_ERROR) {
+        return; // nothing is wrong with this segment
+    }
+    p->tier->based_at = base->segment.last + 1;
+    if (!e && p->follow.state != KFOLLOW_BUSY && p->follow.state != KFOLLOW_NONE) {
+        kfetcher_on_base(p, base);
+    }
 }
 
 static const struct ktier_segment *choose(struct kreplica *p, int64_t local_start)
@@ -106,22 +107,19 @@ static const struct ktier_segment *choose(struct kreplica *p, int64_t local_star
     return s;
 }
 
-void kfetcher_skip_to(struct kreplica *p, int64_t local_start)
+void kfetcher_lack_bucket(struct kreplica *p)
 {
-    kreplica_tier_require(p);
+    log_some(&p->rm->env->log, LOG_ERROR, LOG_MANY, 0,
+             "%.*s-%d cannot follow its leader, which has records in a bucket: give this broker "
+             "the same remote.log.storage.system.enable and rsm.config.*",
+             SLICE_ARG(p->topic->image->name), p->index);
+    kfetcher_delay(p, FAILURE_MS);
+}
+
+void kfetcher_look_up(struct kreplica *p, int64_t local_start)
+{
     struct kreplica_tier *t = p->tier;
-    if (!t) {
-        log_some(
-            &p->rm->env->log, LOG_ERROR, LOG_MANY, 0,
-            "%.*s-%d cannot follow its leader, which has records in a bucket: give this broker "
-            "the same remote.log.storage.system.enable and rsm.config.*",
-            SLICE_ARG(p->topic->image->name), p->index);
-        kfetcher_delay(p, FAILURE_MS);
-        return;
-    }
-    bool may_look = !t->base && t->log.is_loaded && local_start > p->core.log.end &&
-                    t->not_before.ns <= p->rm->env->now.ns;
-    const struct ktier_segment *s = may_look ? choose(p, local_start) : NULL;
+    const struct ktier_segment *s = choose(p, local_start);
     if (!s) {
         kfetcher_retry(p);
         return;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The states of a replica's flaws, and the events that change them. They are independent: a log can
-// be incomplete, blank and damaged at once. fitness.h decides what a replica in these states may do.
+// be incomplete, blank and damaged at once. fitness.h decides what the replica may then do.
 //
 //   trust    WHOLE -> INCOMPLETE -> CATCHING_UP -> WHOLE
 //   repair   NONE <-> DAMAGED <-> DUE <-> HEALED, and from the last two to NONE

@@ -6,7 +6,7 @@
 
 #include "broker/metadata/topics.h"
 #include "broker/outbound/changes/change.h"
-#include "broker/replication/partition/kpart.h"
+#include "broker/replication/partition/following.h"
 #include "broker/replication/replica/condition.h"
 #include "broker/replication/replica/loss.h"
 #include "broker/replication/replica/suspicion.h"
@@ -31,11 +31,6 @@ enum kfollow_state {
     KFOLLOW_STATES
 };
 
-// A leader of Kafka does not send its offsets with OFFSET_OUT_OF_RANGE. So the follower requests
-// the end of the leader's log, and then its start. A claim needs the end, too. A follower whose
-// next records are only in the bucket needs the leader's local start.
-enum kfollow_seek { KSEEK_END, KSEEK_START, KSEEK_CLAIM, KSEEK_LOCAL_START };
-
 struct kfollow {
     enum kfollow_state state;
     enum kfollow_seek seek;
@@ -47,7 +42,7 @@ struct kfollow {
     bool in_session;  // the leader's fetch session has it
 };
 
-// See follower/claim.h.
+// See struct kfollow_standing.
 struct kclaim {
     enum { KCLAIM_NONE, KCLAIM_HOLDS, KCLAIM_REFUTED } state;
     int32_t epoch; // of the leader to which `state` refers

@@ -2,7 +2,6 @@
 #include "broker/replication/replica/suspicion.h"
 
 #include "broker/replication/replica/manager.h"
-#include "broker/wire/batch.h"
 
 void ksuspect(struct kreplica *p, int64_t offset)
 {
@@ -15,24 +14,6 @@ void ksuspect_leader(struct kreplica *p, int64_t below, bool has_refused)
     p->suspicion.doubts_leader = p->rm->has_suspicions = true;
     p->suspicion.has_refused = has_refused;
     p->suspicion.doubted_below = below;
-}
-
-// The offset of a compressed message of an old format is that of its last record.
-bool ksuspect_records(struct kreplica *p, struct slice records)
-{
-    bool may_have_gaps = p->topic->conf.cleanup & KCLEANUP_COMPACT;
-    int64_t next = p->core.log.end;
-    int32_t epoch = plog_epochs_latest(&p->epochs);
-    for (struct kbatch b; records.n && kbatch_next(&records, &b) == ERR_OK;) {
-        bool is_odd = (b.base_offset > next && !may_have_gaps) || b.leader_epoch < epoch;
-        if (is_odd && b.magic == KBATCH_MAGIC && b.base_offset >= p->suspicion.trusted_below) {
-            ksuspect_leader(p, b.base_offset + (b.base_offset < INT64_MAX), false);
-            return true;
-        }
-        next = kbatch_last_offset(&b) + (kbatch_last_offset(&b) < INT64_MAX);
-        epoch = b.leader_epoch;
-    }
-    return false;
 }
 
 // Clients retry after KAFKA_STORAGE_ERROR, and pass CORRUPT_MESSAGE on to the application.

@@ -37,8 +37,5 @@ struct ksuspicion {
 void ksuspect(struct kreplica *p, int64_t offset);
 // Asks the leader to verify its log, from the end of this one to below the offset.
 void ksuspect_leader(struct kreplica *p, int64_t below, bool has_refused);
-// Whether a follower has to wait until its leader has verified these batches, because they leave a
-// gap or their epochs fall.
-bool ksuspect_records(struct kreplica *p, struct slice records);
 struct kwork;
 void ksuspicion_on_search(struct kreplica *p, struct kwork *w); // of a read

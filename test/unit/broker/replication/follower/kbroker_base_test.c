@@ -40,7 +40,7 @@ static struct kreplica *follower_with_segments(void)
 // Returns the start of the segment that the follower tries next, and makes that attempt fail.
 static int64_t try_next(struct kreplica *p)
 {
-    kfetcher_skip_to(p, LOCAL_START);
+    kfetcher_look_up(p, LOCAL_START);
     assert_non_null(p->tier->base);
     int64_t start = p->tier->base->segment.start;
     const char *manifest = arena_fmt(&w.r[2]->mem, "%s" KTIER_MANIFEST, p->tier->base->name);
@@ -66,7 +66,7 @@ static void test_a_search_keeps_its_order_when_the_log_becomes_empty(void **stat
     put_all(1, "ab");
     struct kreplica *p = follower_with_segments();
     assert_int_equal(try_next(p), 0);
-    kfetchers_truncate(p, 0); // as after a segment of a lost history
+    kfetcher_on_diverged(p, 0); // as after a segment of a lost history
     run();
     assert_int_equal(p->core.log.end, 0);
     assert_int_equal(try_next(p), 10);
