@@ -52,8 +52,7 @@ static void begin_transaction(struct transactor *t)
     struct world *w = t->user.w;
     t->txn = truth_new_txn(&t->user.cluster->truth);
     t->user.cluster->truth.txns[t->txn].has_version_2 = t->sender.has_version_2;
-    ledger_on_begin(&t->user.cluster->ledger, t->txn, user_group(&t->user),
-                    t->sender.has_version_2);
+    ledger_on_begin(&t->user.cluster->ledger, t->txn, user_group(&t->user));
     t->added = 0;
     t->bursts = 1 + (int32_t)world_below(w, 3);
     t->with_offset = world_chance(w, 1, 2);
@@ -227,23 +226,8 @@ static bool is_justified(const struct transactor *t, int16_t error)
            excuse(u->w, EXCUSE_DEPOSED);
 }
 
-// Clients abort after these errors, and go on.
-static bool has_to_abort(const struct transactor *t, int16_t error)
-{
-    const struct user *u = &t->user;
-    const struct topic *offsets = truth_topic(&u->cluster->truth, OFFSETS_TOPIC);
-    return t->step == END && t->commits && t->with_offset && offsets && offsets->partitions_n &&
-           (error == KERR_TRANSACTION_ABORTABLE || error == KERR_UNKNOWN_PRODUCER_ID) &&
-           offsets->partitions[ktext_partition(user_group(u), offsets->partitions_n)].epoch > 0 &&
-           excuse(u->w, EXCUSE_FORCED_ABORT);
-}
-
 static void on_error(struct transactor *t, int16_t error)
 {
-    if (has_to_abort(t, error)) {
-        t->commits = false;
-        return;
-    }
     if (!is_justified(t, error)) {
         user_end(&t->user, error);
     }

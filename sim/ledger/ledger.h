@@ -88,8 +88,7 @@ struct ledger_outcome {
 
 void ledger_on_batch(struct ledger *l, struct ledger_batch b);
 void ledger_on_offset(struct ledger *l, struct ledger_offset o, size_t txn, int64_t asked_ns);
-void ledger_on_begin(struct ledger *l, size_t txn, struct slice transactional_id,
-                     bool has_version_2);
+void ledger_on_begin(struct ledger *l, size_t txn, struct slice transactional_id);
 void ledger_on_commit_asked(struct ledger *l, size_t txn);
 void ledger_on_outcome(struct ledger *l, struct ledger_outcome o);
 // A promotion passes the promises for a partition on to its mirror.

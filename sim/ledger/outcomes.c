@@ -61,9 +61,6 @@ static enum excuse excuse_of_fate(const struct ledger *l, const struct ledger_lo
     if (t->commit_asked && (log->has_lost || ledger_has_lost_state(l, t))) {
         return EXCUSE_LOST_COMMIT;
     }
-    if (!t->has_version_2 && log->has_lost) {
-        return EXCUSE_LOST_ABORT;
-    }
     return log->was_reversed && e->fate == LEDGER_ABORTED ? EXCUSE_FAILOVER : EXCUSE_NONE;
 }
 

@@ -87,15 +87,13 @@ void ledger_on_offset(struct ledger *l, struct ledger_offset o, size_t txn, int6
     promise(l, found);
 }
 
-void ledger_on_begin(struct ledger *l, size_t txn, struct slice transactional_id,
-                     bool has_version_2)
+void ledger_on_begin(struct ledger *l, size_t txn, struct slice transactional_id)
 {
     mem_grow((void **)&l->txns, &l->txns_cap, txn + 1, sizeof(*l->txns));
     while (l->txns_n <= txn) { // the copies in a mirror have numbers, too
         l->txns[l->txns_n++] = (struct ledger_txn){0};
     }
     l->txns[txn] = (struct ledger_txn){.transactional_id = arena_copy(&l->mem, transactional_id),
-                                       .has_version_2 = has_version_2,
                                        .begun_ns = l->w->now_ns};
 }
 

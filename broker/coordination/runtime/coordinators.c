@@ -88,6 +88,18 @@ static bool syncs_topic(const void *of, struct slice name)
     return !t || t->conf.flush_messages == 1;
 }
 
+static bool syncs_any_topic(const void *of)
+{
+    const struct kmetadata *meta = ((const struct kcoordinators *)of)->meta;
+    size_t at = 0;
+    for (const struct ktopic *t; (t = ktopics_next(&meta->topics, &at));) {
+        if (t->conf.flush_messages == 1 && !ktopic_name_is_internal(t->image->name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int32_t lossy_epoch(const void *of, struct slice name, int32_t partition)
 {
     const struct kmetadata *meta = ((const struct kcoordinators *)of)->meta;
@@ -114,7 +126,7 @@ static void *new_txn_core(const struct kcoordinators *rt)
     const struct ksettings *set = rt->set;
     return ktxn_new(&(struct ktxn_settings){
         .seed = rt->env->seed,
-        .view = {rt, syncs_topic, lossy_epoch, leader_epoch},
+        .view = {rt, syncs_topic, syncs_any_topic, lossy_epoch, leader_epoch},
         .timeout_max_ms = (int32_t)set->txn_timeout_max_ms,
         .expiration_ms = set->txn_id_expiration_ms,
         .bytes_max = kbudget_share(set->memory_limit, KLIMIT_TRANSACTIONS_BYTES)});

@@ -213,6 +213,9 @@ struct transaction_log_value_topic *ktxn_partitions_by_topic(struct ktxn_coord *
 
 enum { KTXN_VALUE_FLEXIBLE = 1 }; // the version of a record's value that has tagged fields
 
+// A value without tagged fields has no place for offsets_losses, so a header of the record has it.
+void ktxn_put_offsets_header(struct buf *to, int64_t offsets_losses);
+
 // Decodes the value of a record. Returns false if it cannot be read.
 bool ktxn_decode(struct ktxn_coord *c, struct slice record, struct transaction_log_value *v);
 void ktxn_load_begin(struct ktxn_coord *c, const struct kcoord_event *ev);

@@ -48,6 +48,7 @@ static int32_t count_offsets(const struct ktxn_partitions *s)
 }
 
 // A producer's offsets often overtake its records. Until those come, its last transaction decides.
+// Its first one is taken for durable if any can be.
 bool ktxn_is_durable(const struct ktxn_coord *c, const struct ktxn *x, enum ktxn_state state,
                      const struct ktxn_partitions *s)
 {
@@ -57,7 +58,12 @@ bool ktxn_is_durable(const struct ktxn_coord *c, const struct ktxn *x, enum ktxn
     if (state != KTXN_ONGOING) {
         return x->meta.is_durable && state != KTXN_DEAD;
     }
-    bool inherits = x->meta.state == KTXN_ONGOING || count_offsets(s) == s->n;
+    const struct ktxn_view *v = &c->set.view;
+    bool has_only_offsets = count_offsets(s) == s->n;
+    if (has_only_offsets && x->meta.state == KTXN_EMPTY && v->syncs_any && v->syncs_any(v->of)) {
+        return true;
+    }
+    bool inherits = x->meta.state == KTXN_ONGOING || has_only_offsets;
     return (x->meta.is_durable && inherits) || has_synced_topic(c, s);
 }
 

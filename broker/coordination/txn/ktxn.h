@@ -37,6 +37,7 @@ enum { KTXN_LOSS_UNKNOWN = -1 };
 struct ktxn_view {
     const void *of;
     bool (*syncs)(const void *of, struct slice topic); // it has flush.messages=1
+    bool (*syncs_any)(const void *of);                 // some topic has
     // The latest leader epoch of a partition that may have begun with a loss of records. 0: there
     // is none. KTXN_LOSS_UNKNOWN: the controller does not tell.
     int32_t (*lossy_epoch)(const void *of, struct slice topic, int32_t partition);

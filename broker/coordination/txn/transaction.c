@@ -182,8 +182,17 @@ struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x,
     if (w->next.is_durable) {
         kbatch_set_producer(&m, KBATCH_SYNC_PRODUCER, 0, -1);
     }
-    kbatch_put(&m, buf_slice(&key), w->next.record, c->frame.wall.ms);
+    struct krecord record = {.key = buf_slice(&key), .value = w->next.record};
+    struct buf header = {0};
+    if (next->state == KTXN_ONGOING && next->offsets_losses && !is_flexible(c, next)) {
+        ktxn_put_offsets_header(&header, next->offsets_losses);
+        record.headers = buf_slice(&header);
+        record.headers_n = 1;
+    }
+    krecord_encode(m.b, &record);
+    m.count++;
     kbatch_end(&m);
+    buf_fini(&header);
     buf_fini(&key);
     return w;
 }

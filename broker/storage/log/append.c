@@ -133,6 +133,14 @@ static void note_sync_demand(struct plog *log, const struct kbatch *b)
     }
 }
 
+// The next transaction of version 1 has the same epoch. If a power cut took this marker, nothing
+// would tell the aborted records from those that its commit is meant for.
+static bool aborts_within_epoch(const struct plog *log, const struct kbatch *b)
+{
+    const struct plog_producer *p = plog_producers_find(&log->producers, b->producer_id);
+    return p && p->txn_start >= 0 && p->epoch == b->producer_epoch && plog_marker_of(b).aborted;
+}
+
 bool plog_take_sync_demand(struct plog *log)
 {
     bool demands = log->demands_sync;
@@ -153,6 +161,7 @@ static void note(struct plog *log, const struct kbatch *b, uint64_t at)
         note_sync_demand(log, b);
     }
     if (b->attributes & KBATCH_CONTROL) {
+        log->demands_sync |= aborts_within_epoch(log, b);
         plog_txn_end(log, b, false);
     } else {
         plog_producers_note(&log->producers, b);

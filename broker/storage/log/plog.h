@@ -283,7 +283,8 @@ struct plog_txn {
 
 // Whether batches were appended since the last call that count only when they are durable. In a
 // coordinator's topic these are the batches of KBATCH_SYNC_PRODUCER, and the marker of each
-// transaction that such a batch has found open. [memory]
+// transaction that such a batch has found open. In any topic they include an abort marker that
+// keeps the producer's epoch. [memory]
 bool plog_take_sync_demand(struct plog *log);
 
 // Ends a producer's open transaction, as its coordinator has decided, by a marker behind the other

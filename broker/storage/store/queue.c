@@ -10,8 +10,8 @@
 // once, so that all replicas sync at the same time. Small appends are made durable by the
 // directory's journal, and others by a sync of the log. A sync runs beside the log's jobs, which
 // begin and end it, and all appends that arrive meanwhile share the next one. A deletion of
-// expired segments takes the place of a sync, but does not count as one. The batches of a durable
-// transaction in a coordinator's topic wait in the same way: see plog_take_sync_demand().
+// expired segments takes the place of a sync, but does not count as one. Some batches of
+// transactions wait in the same way: see plog_take_sync_demand().
 //
 // If the log fails while appends wait, they end with an error. Their records stay in the log, and
 // each later work reports them as unsynced, so the high watermark never passes them.

@@ -10,6 +10,7 @@ import pytest
 from brokers import preloading
 from cluster import Cluster
 from kcat_steps import consume
+from kshell import Shell
 
 SETTINGS = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
             "broker.session.timeout.ms": 4000, "console.listener": "off"}
@@ -143,9 +144,25 @@ def test_an_open_transaction_goes_on(make_site):
     assert site.k.committed("g", "debit", stable=True) == 7
 
 
+@pytest.mark.parametrize("level", [0, 1])
+def test_a_first_transaction_goes_on_although_its_offsets_came_first(make_site, level):
+    site = make_site(SYNCED)
+    Shell(site.cluster.addresses).ok("feature", "set", f"transaction.version={level}",
+                                     "--downgrade")
+    me = site.k.producer("app")
+    site.k.commit("g", "debit", 7, me)
+    site.send(me, "debit", "first")
+    site.cut_power()
+    site.end(me)
+    site.expect("debit", "first")
+    assert site.k.committed("g", "debit", stable=True) == 7
+
+
 def test_a_transaction_that_may_lack_its_offsets_has_to_abort(make_site):
     site = make_site(SYNCED)
+    site.k.create("plain")
     me = site.k.producer("app")
+    site.send(me, "plain", "first")
     site.k.commit("g", "debit", 7, me)
     site.send(me, "debit", "half")
     site.cut_power()
@@ -223,6 +240,19 @@ def test_a_running_producer_commits_no_records_whose_abort_is_lost(make_site, ve
     site.send(me, "debit", "whole", sequence=int(version == 1), version=version)
     site.end(me, version)
     site.expect("debit", "whole")
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_a_power_cut_takes_no_abort_that_the_next_transaction_follows(make_site, nodes):
+    site = make_site(nodes=nodes)
+    me = site.k.producer("app")
+    site.send(me, "debit", "half")
+    site.end(me, commits=False)
+    site.wait_ended()
+    size = site.ends("debit")[-1]
+    site.send(me, "debit", "next", sequence=1)
+    site.cut_power()
+    assert all(path.stat().st_size >= size for path in site.segments("debit"))
 
 
 def test_a_producer_with_forgotten_epochs_recovers(make_site):

@@ -354,7 +354,7 @@ static void a_transaction_has_the_outcome_that_its_producer_was_told(void **stat
 {
     struct rig *r = *state;
     const struct ledger_outcome commit = {TXN, 5, true};
-    ledger_on_begin(&r->ledger, TXN, SLICE_LIT("x"), true);
+    ledger_on_begin(&r->ledger, TXN, SLICE_LIT("x"));
     struct record *x = produce(r, ALL, (struct sending){.txn = TXN});
     audit(r, "transaction 1 is committed");
     ledger_on_commit_asked(&r->ledger, TXN);
