@@ -203,8 +203,8 @@ static void take_records(struct consumer *c, const struct fetch_response_partiti
             ++*offset;
         }
         const struct entry *e = *offset < p->end ? &p->entries[*offset] : NULL;
-        if (!e || e->base != b.base_offset || e->crc != b.crc || !tiers_allow_epoch(u, p, e, &b) ||
-            !kbatch_crc_is_valid(&b)) {
+        if (!e || e->base != b.base_offset || e->crc != b.crc ||
+            e->leader_epoch != b.leader_epoch || !kbatch_crc_is_valid(&b)) {
             report_fail(&u->w->report,
                         "%s gets a batch from broker %d that is not committed at %" PRId64 " of %s",
                         u->name, u->broker, *offset, p->name);

@@ -122,8 +122,8 @@ static void take_records(struct historian *h, const struct fetch_response_partit
     for (struct kbatch b; kbatch_next(&rest, &b) == ERR_OK;) {
         const struct entry *e = h->offset < p->end ? &p->entries[h->offset] : NULL;
         if (h->offset >= p->trimmed &&
-            (!e || e->base != b.base_offset || e->crc != b.crc || !tiers_allow_epoch(u, p, e, &b) ||
-             !kbatch_crc_is_valid(&b))) {
+            (!e || e->base != b.base_offset || e->crc != b.crc ||
+             e->leader_epoch != b.leader_epoch || !kbatch_crc_is_valid(&b))) {
             report_fail(&u->w->report,
                         "%s gets a batch from broker %d that is not committed at %" PRId64 " of %s",
                         u->name, u->broker, h->offset, p->name);

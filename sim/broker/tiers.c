@@ -249,12 +249,3 @@ bool tiers_are_at_rest(const struct cluster *c, struct buf *why)
 {
     return gaps_are_at_rest(c, why) && copies_are_at_rest(c, why) && backups_are_at_rest(c, why);
 }
-
-// No checksum covers the epoch of a batch. A broker can only tell one that has not begun.
-bool tiers_allow_epoch(const struct user *u, const struct partition *p, const struct entry *e,
-                       const struct kbatch *b)
-{
-    return b->leader_epoch == e->leader_epoch ||
-           (u->cluster->tiers.store && u->cluster->tiers.store->has_served_damage &&
-            b->leader_epoch <= p->epoch && excuse(u->w, EXCUSE_FLIPPED_EPOCH));
-}

@@ -76,9 +76,7 @@ void tiers_put_settings(struct cluster *c, struct buf *text); // of one broker
 // Of a new topic. Returns how many there are.
 int32_t tiers_topic_settings(const struct cluster *c, int topic, struct arena *mem,
                              struct create_topics_request_config v[TIERS_SETTINGS_MAX]);
-bool tiers_allow_epoch(const struct user *u, const struct partition *p, const struct entry *e,
-                       const struct kbatch *b); // of a batch that it has fetched
-bool tiers_configure(struct user *admin);       // false: it has sent no request
+bool tiers_configure(struct user *admin); // false: it has sent no request
 void tiers_on_configured(struct user *admin, const struct incremental_alter_configs_response *a);
 bool tiers_explain_error(const struct user *u); // it may have asked for a damaged object
 void tiers_look(struct cluster *c);

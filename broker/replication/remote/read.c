@@ -217,7 +217,9 @@ static void make_span(struct kremote_read *q)
     *s = (struct ktier_span){.at = q->place->cursor.at,
                              .size = (uint64_t)of->size,
                              .end = of->last + 1,
-                             .epoch = plog_epochs_latest(q->epochs)};
+                             .epoch = plog_epochs_latest(q->epochs),
+                             .epochs = of->epochs,
+                             .epochs_n = (size_t)of->epochs_n};
     while (s->pieces_n < KTIER_PIECES_MAX) {
         struct kwindow *w = kcache_window_at(q->segment, s->at + s->n);
         if (!w || w->item.state != KCACHED_READY) {

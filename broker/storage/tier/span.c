@@ -34,6 +34,17 @@ void ktier_span_copy(const struct ktier_span *s, uint64_t at, uint8_t *to, size_
     }
 }
 
+// Batches of Kafka's old formats have the epoch -1, and Kafka may have lost the first entries.
+static bool has_right_epoch(const struct ktier_span *s, const struct kbatch *b)
+{
+    size_t n = s->epochs_n;
+    while (n && s->epochs[n - 1].start > kbatch_last_offset(b)) {
+        n--;
+    }
+    return n ? b->leader_epoch == s->epochs[n - 1].epoch || b->leader_epoch == -1
+             : b->leader_epoch <= s->epoch;
+}
+
 // Reads the header at the cursor. Only the length of b->bytes is valid afterwards. ERR_CUT: the
 // span lacks it.
 static enum err peek(const struct ktier_span *s, const struct ktier_cursor *c, struct kbatch *b)
@@ -50,7 +61,7 @@ static enum err peek(const struct ktier_span *s, const struct ktier_cursor *c, s
     b->bytes.p = b->records.p = NULL;
     bool fits = b->bytes.n <= s->size - c->at && b->base_offset >= c->next &&
                 b->base_offset < s->end && b->last_delta >= 0 && kbatch_last_offset(b) < s->end &&
-                b->leader_epoch <= s->epoch;
+                has_right_epoch(s, b);
     return fits ? ERR_OK : ERR_MALFORMED;
 }
 

@@ -4,9 +4,11 @@
 //
 // A damaged byte must not make a consumer jump, but a batch's checksum does not cover its offset.
 // So a batch is served only if the next one begins above it. It is passed over only if the next one
-// follows it without a gap, or else if its checksum is right.
+// follows it without a gap, or else if its checksum is right. The checksum does not cover the
+// leader epoch either, so that must be the one that the list of segments has for the offset.
 #pragma once
 
+#include "broker/storage/files/epochs.h"
 #include "broker/wire/batch.h"
 
 enum { KTIER_PIECES_MAX = 16 };
@@ -19,6 +21,8 @@ struct ktier_span {
     uint64_t size; // of the segment
     int64_t end;   // the offset behind the segment
     int32_t epoch; // the log's latest; a consumer would wait for a later one for ever
+    const struct plog_epoch *epochs; // of the segment
+    size_t epochs_n;
 };
 
 // Where a search stands.

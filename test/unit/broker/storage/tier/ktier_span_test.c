@@ -19,14 +19,21 @@ static void make_segment(struct buf *b, int64_t stride)
     for (int i = 0; i < BATCHES; i++) {
         size_t at = b->n;
         pkit_make(b, &(struct pkit_batch){.tag = "a", .n = RECORDS, .producer = -1});
-        kbatch_assign_offset(b->p + at, BASE + i * stride, 0);
+        kbatch_assign_offset(b->p + at, BASE + i * stride, i > 0);
     }
 }
 
 // It has only the n bytes from the cursor on.
 static struct ktier_span span_of(const struct buf *segment, int64_t end, uint64_t at, size_t n)
 {
-    struct ktier_span s = {.at = at, .n = n, .size = segment->n, .end = end, .epoch = INT32_MAX};
+    static const struct plog_epoch epochs[] = {{0, BASE}, {1, BASE + RECORDS}};
+    struct ktier_span s = {.at = at,
+                           .n = n,
+                           .size = segment->n,
+                           .end = end,
+                           .epoch = INT32_MAX,
+                           .epochs = epochs,
+                           .epochs_n = 2};
     size_t step = n / KTIER_PIECES_MAX + PIECE;
     for (size_t done = 0; done < n; done += step) {
         s.pieces[s.pieces_n++] =
@@ -108,8 +115,7 @@ static void test_a_mark_may_have_the_offset_of_a_later_batch(void **state)
     buf_fini(&segment);
 }
 
-// No checksum covers a batch's leader epoch, so that alone may be served wrong.
-static void test_no_flipped_bit_makes_a_consumer_jump(void **state)
+static void test_no_flipped_bit_is_served(void **state)
 {
     (void)state;
     struct buf good = {0}, bad = {0}, got = {0};
@@ -126,8 +132,7 @@ static void test_no_flipped_bit_makes_a_consumer_jump(void **state)
             if (result != KTIER_DAMAGED) {
                 served++;
                 assert_int_equal(got.n, size);
-                assert_memory_equal(got.p, want, KBATCH_LENGTH_AT);
-                assert_memory_equal(got.p + 16, want + 16, size - 16);
+                assert_memory_equal(got.p, want, size);
             }
         }
         bad.p[bit / 8] = good.p[bit / 8];
@@ -166,7 +171,7 @@ int main(void)
         cmocka_unit_test(test_a_read_in_a_gap_goes_on_behind_it),
         cmocka_unit_test(test_only_a_follower_gets_a_batch_without_records),
         cmocka_unit_test(test_a_mark_may_have_the_offset_of_a_later_batch),
-        cmocka_unit_test(test_no_flipped_bit_makes_a_consumer_jump),
+        cmocka_unit_test(test_no_flipped_bit_is_served),
         cmocka_unit_test(test_a_reader_goes_on_after_any_bit_was_flipped_in_transit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
