@@ -18,7 +18,7 @@ struct kmetrics_cursor {
     struct buf topic; // empty: the section has not begun
     int32_t partition;
     struct kmetrics_tally {
-        int64_t open, leads, lacking, broken, too_few, damaged, incomplete;
+        int64_t open, leads, lacking, broken, too_few, damaged, lost, incomplete;
     } replicas; // the first section counts them
 };
 

@@ -149,11 +149,21 @@ static void tally(struct page *p, const struct kreplica *of, size_t what)
     n->lacking += leader && is_under_replicated(of->topic->image, of->index);
     n->too_few += leader && !kpart_has_enough(&of->core);
     n->damaged += kreplica_is_damaged(of) || of->suspicion.stuck.to > of->log.state.local_start;
+    n->lost += of->suspicion.is_lost && of->suspicion.stuck.to > of->log.state.local_start;
     n->incomplete += kreplica_is_incomplete(of);
     p->cost += SAMPLE_COST;
 }
 
 // ---- the other families
+
+static size_t count_losses(const struct kstore *s)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < s->dirs_n; i++) {
+        n += s->dirs[i]->losses.count;
+    }
+    return n;
+}
 
 static void put_replicas(const struct kbroker *b, struct page *p)
 {
@@ -239,6 +249,12 @@ static void put_health(const struct kbroker *b, struct page *p)
                  "damaged segments that were repaired", (double)b->scrubber.repairs);
     prom_gauge(&p->prom, "reeve_broker_damaged_replicas", "logs with records that cannot be read",
                (double)p->at->replicas.damaged);
+    prom_gauge(&p->prom, "reeve_broker_unrepairable_replicas",
+               "logs with damaged records that no replica has intact",
+               (double)p->at->replicas.lost);
+    prom_gauge(&p->prom, "reeve_broker_unacknowledged_losses",
+               "losses of acknowledged records that `reeve kafka loss list` shows",
+               (double)count_losses(&b->store));
     prom_gauge(&p->prom, "reeve_broker_incomplete_replicas",
                "logs that may have lost records, and wait for a leader",
                (double)p->at->replicas.incomplete);

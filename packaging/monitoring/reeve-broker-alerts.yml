@@ -129,6 +129,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has replicas that are offline or damaged"
           description: Its log names them, and says why.
+      - alert: ReeveRecordsUnreadable
+        expr: max by (job) (reeve_broker_unrepairable_replicas) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No replica in {{ $labels.job }} has an intact copy of some records
+          description: Consumers stop there. `reeve kafka status` names the offsets and the way out.
+      - alert: ReeveRecordsLost
+        # A report ends by itself if a late replica brings the records back.
+        expr: max by (job) (reeve_broker_unacknowledged_losses) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has or may have lost acknowledged records"
+          description: See `reeve kafka loss list`. The alert lasts until you acknowledge the losses.
 
   - name: reeve-broker-disks
     rules:

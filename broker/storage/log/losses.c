@@ -72,6 +72,7 @@ static void add(struct plog_losses *all, struct plog_loss loss, struct slice top
     loss.topic = memcpy(name, topic.p, topic.n);
     mem_grow((void **)&all->v, &all->cap, all->n + 1, sizeof(loss));
     all->v[all->n++] = loss;
+    all->count = all->n;
 }
 
 // A cause of a later release counts as the vaguest one.
@@ -187,7 +188,7 @@ static enum err forget(struct plog_dir *d, const bool *goes)
             all->v[kept++] = all->v[i];
         }
     }
-    all->n = all->saved_n = kept;
+    all->count = all->n = all->saved_n = kept;
     return ERR_OK;
 }
 

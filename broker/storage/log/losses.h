@@ -44,7 +44,8 @@ struct plog_losses {
     pthread_mutex_t mutex;
     struct plog_loss *v;
     size_t n, cap;
-    size_t saved_n; // the first ones are in the file
+    _Atomic size_t count; // n, for those who must not wait for the mutex
+    size_t saved_n;       // the first ones are in the file
 };
 
 const char *plog_loss_name(enum plog_loss_cause cause);

@@ -311,6 +311,31 @@ tests:
               summary: a has replicas that are offline or damaged
               description: Its log names them, and says why.
 
+  - name: records are intact nowhere, are given up, and the loss is acknowledged
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_unrepairable_replicas{job="k",instance="a"}'
+        values: 1x3 0x8
+      - series: 'reeve_broker_unacknowledged_losses{job="k",instance="a"}'
+        values: 0x3 1x3 0x4
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ReeveRecordsUnreadable
+        exp_alerts:
+          - exp_labels: {job: k, severity: critical}
+            exp_annotations:
+              summary: No replica in k has an intact copy of some records
+              description: Consumers stop there. `reeve kafka status` names the offsets and the way out.
+      - {eval_time: 6m, alertname: ReeveRecordsUnreadable}
+      - eval_time: 6m
+        alertname: ReeveRecordsLost
+        exp_alerts:
+          - exp_labels: {job: k, severity: critical}
+            exp_annotations:
+              summary: k has or may have lost acknowledged records
+              description: See `reeve kafka loss list`. The alert lasts until you acknowledge the losses.
+      - {eval_time: 9m, alertname: ReeveRecordsLost}
+
   - name: a directory is full, and later one fails
     interval: 1m
     input_series:
