@@ -67,9 +67,7 @@ static enum excuse election_excuse(const struct ledger *l, const struct ledger_l
     if (e->epoch < log->unclean_epoch ||
         (l->is_unclean && (e->harm.is_given_up || e->harm.is_passed_over || e->harm.unmounted))) {
         if (!e->copies.kept) {
-            return e->harm.is_dispensed    ? EXCUSE_UNCLEAN_COPY
-                   : e->harm.is_moved_away ? EXCUSE_UNCLEAN_MOVED
-                                           : EXCUSE_NONE;
+            return e->harm.is_dispensed ? EXCUSE_UNCLEAN_COPY : EXCUSE_NONE;
         }
         return l->w->opt.kraft ? EXCUSE_KAFKA_UNCLEAN : EXCUSE_GIVEN_UP;
     }

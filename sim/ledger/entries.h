@@ -42,7 +42,6 @@ struct ledger_entry {
         int32_t faults, unmounted;
         bool is_destroyed, is_given_up;
         bool is_dispensed;   // a broker has said that its copy has expired, or had no space
-        bool is_moved_away;  // a reassignment has deleted a replica that had it
         bool is_evident;     // after the last fault, a checkpoint showed that a log lacks it
         bool is_reported;    // an audit has made the operator look for its loss
         bool is_passed_over; // a broker was elected blindly whose copy is damaged
@@ -69,7 +68,7 @@ struct ledger_log {
 struct ledger_txn {
     struct slice transactional_id;
     int64_t begun_ns;
-    bool commit_asked, has_version_2;
+    bool commit_asked;
     enum ledger_fate told;
 };
 

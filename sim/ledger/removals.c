@@ -86,9 +86,6 @@ void ledger_on_removal(struct ledger *l, const struct ledger_removal *r)
         if (r->kind == LEDGER_DISPENSES) {
             e->harm.is_dispensed |= e->written_on & ~e->copies.kept & disk;
         }
-        if (r->kind == LEDGER_MOVES) {
-            e->harm.is_moved_away |= e->held_on & disk;
-        }
         if (r->kind != LEDGER_DISPENSES || !(e->copies.in_log & disk)) {
             e->held_on &= ~disk;
         }

@@ -12,6 +12,7 @@
 #include "broker/replication/backup/backup.h"
 
 #include "broker/config/remote.h"
+#include "broker/metadata/leaders.h"
 #include "broker/replication/backup/call.h"
 #include "broker/replication/backup/copy.h"
 #include "broker/replication/replica/tier_view.h"
@@ -379,7 +380,9 @@ static void delete_piece(struct kbackup *b)
     const struct kreplica *p = b->replica;
     const struct kbackup_piece *piece = &b->unused.v[b->deletable - 1];
     struct kremoval r = kreplica_removal(p, KREMOVAL_PIECE_UNUSED, 0);
-    struct kremoval_facts f = {.led_epoch = -1, .start = piece->start, .end = piece->end};
+    struct kremoval_facts f = {.led_epoch = kleaders_latest(p->topic, p->index)->leader_epoch,
+                               .start = piece->start,
+                               .end = piece->end};
     r.epoch = b->saved.state.leader_epoch;
     if (kremoval_admit_objects(&b->all->env->log, p->topic->image->name, p->index, &r, &f)) {
         begin_call(b, kbackup_call_delete, false);

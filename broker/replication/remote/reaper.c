@@ -26,7 +26,10 @@ struct kreaping {
     bool is_busy, is_renewed; // the latter: it was recorded again since the step began
     bool is_purged;
     int64_t kept_until_ms; // -1: its topic cannot be undeleted
-    struct mono learned;   // of its deletion, for the last time
+    int64_t confirmed_ms;  // this broker was still a member of the cluster after that time
+    int64_t probed_ms;
+    struct kchange probe;
+    struct mono learned; // of its deletion, for the last time
     struct mono due;
     struct kfeed_write write;
     struct ktransfer transfer;
@@ -366,10 +369,38 @@ static bool must_revoke(const struct kremote *r, const struct kreaping *x)
            mono_diff_ms(r->env->now, x->learned) >= REVOKE_MS;
 }
 
+static void on_probed(void *reaping, const struct kcluster_update *result)
+{
+    struct kreaping *x = reaping;
+    if (!result->error) {
+        x->confirmed_ms = x->probed_ms;
+    }
+    end_step(x);
+}
+
+// A broker that was frozen sees the period end before it learns that it has missed an undelete. As
+// a member it gets all earlier metadata, and the pause after this step is the time for that.
+static void begin_probe(struct kremote *r, struct kreaping *x)
+{
+    struct kcluster_change *change = kchange_message(r->admin, KCLUSTER_PROBE, SLICE_LIT(""));
+    x->probed_ms = r->env->wall.ms;
+    kchange_await(r->admin, &x->probe, change, on_probed, x);
+    kchange_send(r->admin, change);
+}
+
+// The time until which the topic could be undeleted.
+static int64_t end_of_period(const struct kremote *r, const struct kreaping *x)
+{
+    return x->is_purged || !krules_of(r->meta)->undeletes ? -1 : x->kept_until_ms;
+}
+
 static bool is_admitted(const struct kremote *r, const struct kreaping *x)
 {
-    struct kremoval removal = {.reason = KREMOVAL_OBJECTS_DELETED};
-    struct kremoval_facts objects = {.led_epoch = -1, .end = INT64_MAX};
+    struct kremoval removal = {.reason = KREMOVAL_OBJECTS_DELETED,
+                               .now_ms = x->confirmed_ms,
+                               .bound = end_of_period(r, x)};
+    struct kremoval_facts objects = {
+        .led_epoch = -1, .end = INT64_MAX, .is_in_use = has_topic(r, x)};
     memcpy(removal.topic_id, x->key_bytes, KTIER_ID); // as the deletion was recorded
     memcpy(objects.topic_id, x->of.topic_id, KTIER_ID);
     return kremoval_admit_objects(&r->env->log, x->of.topic, x->of.index, &removal, &objects);
@@ -388,6 +419,8 @@ static void step(struct kremote *r, struct kreaping *x)
                on_marked);
     } else if (is_in_charge && must_revoke(r, x)) {
         record(x, KTIER_REMOVAL_MARKED, KTIER_UNDELETED, on_finished);
+    } else if (is_in_charge && x->confirmed_ms < end_of_period(r, x) && may_sweep(r, x)) {
+        begin_probe(r, x);
     } else if (is_in_charge && may_sweep(r, x) && is_admitted(r, x)) {
         x->transfer = (struct ktransfer){
             .kind = KTRANSFER_DELETE, .run = delete_objects, .done = on_deleted, .owner = x};

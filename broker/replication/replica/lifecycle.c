@@ -125,6 +125,8 @@ static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch
             p->topic && t->work.open.is_reassigned && p->index < p->topic->image->partitions_n;
         t->work.open.reason = is_moved ? KREMOVAL_REASSIGNED : KREMOVAL_TOPIC_DELETED;
         t->work.epoch = is_moved ? kleaders_latest(p->topic, p->index)->leader_epoch : INT32_MAX;
+        t->work.open.lossy = is_moved ? kloss_epoch_before_move(p) : 0;
+        t->work.open.followed = p->loss.followed_in;
     }
     t->work.open.keeps_log = p->keeps_log;
     p->last_task = &t->task;

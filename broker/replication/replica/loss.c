@@ -164,7 +164,23 @@ void kloss_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition
     bool is_in_sync = state->leader >= 0 && !state->before_crash && !kreplica_is_incomplete(p) &&
                       p->condition.refill != KREFILL_DUE &&
                       kcluster_ids_have(state->isr, state->isr_n, p->rm->self);
+    if (is_in_sync) {
+        x->followed_in = state->leader_epoch;
+    }
     if (x->tail.end && is_in_sync) {
         check_tail(p, state);
     }
+}
+
+// Kafka's controllers mark no elections, so with unclean ones each counts, except those that end
+// the reassignment. That is one in KRaft mode. In ZooKeeper mode each removed replica adds another.
+int32_t kloss_epoch_before_move(const struct kreplica *p)
+{
+    const struct kcontroller_rules *rules = krules_of(p->rm->meta);
+    const struct kcluster_partition *state = kleaders_latest(p->topic, p->index);
+    if (rules->marks_lossy_epochs) {
+        return state->lossy_epoch;
+    }
+    int32_t own = rules->keeps_leader_epoch ? 1 : p->core.replicas_n;
+    return p->topic->conf.unclean_election ? state->leader_epoch - own : 0;
 }

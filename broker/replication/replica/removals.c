@@ -3,15 +3,29 @@
 
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
+#include "broker/metadata/leaders.h"
+#include "broker/replication/replica/lifecycle.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/storage/files/topicid.h"
 #include "broker/storage/folders/purge.h"
 #include "broker/storage/log/dir.h"
+#include "broker/storage/log/remove.h"
+
+// A replica that has moved away from a partition with a lossy election. Only its log can tell
+// whether it has followed since.
+struct doubt {
+    struct doubt *next;
+    struct plog_id id;
+    struct plog_conf conf;
+    struct kremoval removal;
+};
 
 struct removals {
     struct kstore_task task; // first
     struct kwork work;
     struct kstore_log log; // it is never opened
     struct kcluster_update *update;
+    struct doubt *doubts;
     int64_t *periods_ms; // of each removal
     size_t folders;      // that were deleted
     bool has_failed;
@@ -40,6 +54,30 @@ static bool is_deleted(void *removals, struct plog_id *id, int64_t *period_ms)
     return false;
 }
 
+// The folders of other topics, and those without an id, are left to plog_purge().
+static enum err remove_doubted(struct plog_dir *d, const struct doubt *x, struct wall now)
+{
+    static const uint8_t no_id[16];
+    const struct plog_entry *entry = plog_dir_entry(d, x->id.topic, x->id.partition, false);
+    if (!entry || entry->is_open) {
+        return ERR_OK;
+    }
+    char path[PLOG_PATH_MAX];
+    uint8_t found[16];
+    plog_dir_path(d, entry, path);
+    enum err e = plog_topic_id_check(d->env, path, no_id, found);
+    if (e || memcmp(found, x->id.topic_id, sizeof(found)) != 0) {
+        return e;
+    }
+    struct plog *log;
+    e = plog_open(d, &x->id, &x->conf, PLOG_OPEN_EXISTING, now, &log);
+    if (e) {
+        return e == ERR_NOTFOUND ? ERR_OK : e;
+    }
+    return plog_keep_aside(d, &x->id) ? plog_close_as_stray(&log)
+                                      : plog_remove_log(&log, &x->removal);
+}
+
 // A broker that was only cut off may have seen the next topic of the name first, and has then
 // renamed the folders.
 static enum err purge_dir(struct removals *x, struct kstore *s, size_t dir)
@@ -48,6 +86,12 @@ static enum err purge_dir(struct removals *x, struct kstore *s, size_t dir)
     const struct kcluster_update *u = x->update;
     enum err first = ERR_OK;
     bool has_deletions = false;
+    for (const struct doubt *doubt = x->doubts; doubt; doubt = doubt->next) {
+        enum err e = remove_doubted(d, doubt, x->task.now);
+        if (e) {
+            return e;
+        }
+    }
     for (const struct kcluster_removal *r = u->removals; r < u->removals + u->removals_n; r++) {
         has_deletions |= r->version < 0;
         enum kremoval_reason reason = r->version < 0 ? KREMOVAL_TOPIC_DELETED : KREMOVAL_REASSIGNED;
@@ -101,6 +145,31 @@ static void on_done(struct kstore_task *task)
     mem_free(x);
 }
 
+static void add_doubts(struct removals *x, const struct kreplicas *rm,
+                       const struct kcluster_removal *r)
+{
+    const struct ktopic *t =
+        ktopics_get_id(&rm->meta->topics, (const struct kmsg_uuid *)r->topic_id);
+    for (int32_t i = 0; t && r->version >= 0 && !t->image->deleting && i < r->partitions_n; i++) {
+        const struct kcluster_partition *state =
+            ktopics_have_partition(&rm->meta->topics, t->image->name, r->partitions[i])
+                ? kleaders_latest(t, r->partitions[i])
+                : NULL;
+        if (state && state->lossy_epoch > 0) {
+            struct doubt *doubt = arena_alloc(&x->update->mem, sizeof(*doubt));
+            *doubt = (struct doubt){.next = x->doubts,
+                                    .id = id_of(r, i),
+                                    .conf = kreplicas_log_conf(rm, &t->conf),
+                                    .removal = {.reason = KREMOVAL_REASSIGNED,
+                                                .leader_epoch = state->leader_epoch,
+                                                .now_ms = rm->env->wall.ms,
+                                                .lossy = state->lossy_epoch}};
+            memcpy(doubt->removal.topic_id, r->topic_id, sizeof(r->topic_id));
+            x->doubts = doubt;
+        }
+    }
+}
+
 void kremovals_begin(struct kreplicas *rm, struct kcluster_update *update)
 {
     if (kloop_is_closing(rm->loop)) {
@@ -118,6 +187,7 @@ void kremovals_begin(struct kreplicas *rm, struct kcluster_update *update)
     x->periods_ms = arena_alloc(&update->mem, (size_t)update->removals_n * sizeof(int64_t));
     for (int32_t k = 0; k < update->removals_n; k++) {
         x->periods_ms[k] = ktopic_trash_ms_of_removal(rm->meta, &update->removals[k]);
+        add_doubts(x, rm, &update->removals[k]);
     }
     x->work = (struct kwork){.log = &x->log, .open.id.topic = SLICE_LIT("")};
     x->task = (struct kstore_task){.op = KSTORE_DELETE,

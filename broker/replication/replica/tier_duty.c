@@ -3,6 +3,7 @@
 
 #include "base/log_rate.h"
 #include "base/mem.h"
+#include "broker/metadata/leaders.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/storage/log/remove.h"
 
@@ -101,11 +102,13 @@ static size_t admit(const struct kreplica *p, const struct ktier_replica *r,
                     const struct ktier_waste *w, const struct ktier_segment **found, size_t n)
 {
     const struct kfeed_log *log = &p->tier->log;
+    int32_t known = kleaders_latest(p->topic, p->index)->leader_epoch,
+            listed = r->list->leader_epoch;
     size_t admitted = 0;
     for (size_t i = 0; i < n; i++) {
         const struct ktier_segment *s = found[i];
         struct kremoval x = kreplica_removal(p, KREMOVAL_SEGMENT_EXPIRED, r->local_start);
-        struct kremoval_facts f = {.led_epoch = r->list->leader_epoch,
+        struct kremoval_facts f = {.led_epoch = known > listed ? known : listed,
                                    .start = s->start,
                                    .end = s->end,
                                    .is_untiered =

@@ -107,10 +107,24 @@ static bool is_of_topic(const struct kremoval *r, const struct kremoval_facts *f
     return has_same_id(r, f) || f->is_open;
 }
 
+// A leader that may have lacked committed records has made this log drop those, if the log has
+// followed it or a later one. `epoch` is the latest one in which it is known to have done so.
+static bool has_followed(const struct kremoval *r, const struct kremoval_facts *f)
+{
+    return is_of_topic(r, f) && (r->lossy <= 0 || r->lossy <= r->epoch ||
+                                 r->lossy <= f->last_epoch || f->local_start >= f->end);
+}
+
 // `bound` is the time at which the period of a deleted topic ends.
 static bool is_overdue(const struct kremoval *r, const struct kremoval_facts *f)
 {
     return has_same_id(r, f) && r->now_ms >= r->bound;
+}
+
+// `now_ms` is when the controllers have last confirmed that this broker's metadata are current.
+static bool is_abandoned(const struct kremoval *r, const struct kremoval_facts *f)
+{
+    return is_overdue(r, f) && !f->is_in_use;
 }
 
 static bool lacks_room(const struct kremoval *r, const struct kremoval_facts *f)

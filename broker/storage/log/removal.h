@@ -41,7 +41,7 @@ struct kremoval {
 
     // The evidence. Each proof reads only what it needs.
     int64_t bound;     // another log, or the bucket, has deleted or stores all below this offset
-    int32_t epoch;     // of the last record there, or of the leader that has written this down
+    int32_t epoch;     // of the last record there, or of a leader that has written or agreed
     int32_t lossy;     // the latest epoch whose leader may have lacked committed records; 0: none
     int64_t newest_ms; // the time of the newest record that goes
     bool is_full;      // the disk has no space for a copy
@@ -56,8 +56,9 @@ struct kremoval_facts {
     int64_t kept_bytes;                    // of the segments from kremoval.offset on
     int64_t retention_ms, retention_bytes; // -1: cleanup.policy or the setting keeps all
     bool is_tiered, is_untiered, allows_unclean;
-    bool is_open;  // its topic id was compared with the metadata when it was opened
-    bool is_aside; // it is a file that was set aside
+    bool is_open;   // its topic id was compared with the metadata when it was opened
+    bool is_aside;  // it is a file that was set aside
+    bool is_in_use; // the metadata have a topic with the id of these objects
     // Only during recovery.
     int64_t saved_start;   // of the checkpoint
     int64_t unsynced_from; // a power cut can have taken the records from here on; -1: none

@@ -281,12 +281,30 @@ void plog_remove_unclean_copies(struct plog *log, struct wall now, bool is_full)
     buf_fini(&names);
 }
 
+// The loss is durable first. Nothing tells where the leader's log differs, so all records stay.
+static enum err set_replica_aside(struct plog *log, const struct kremoval *r,
+                                  const struct kremoval_facts *f)
+{
+    struct plog_id id = {.topic = slice_str(log->entry->topic), .partition = log->entry->partition};
+    plog_note_loss(log, (struct plog_loss){.cause = PLOG_LOSS_MOVED,
+                                           .leader_epoch = r->leader_epoch,
+                                           .from = f->local_start,
+                                           .to = f->end,
+                                           .ms = r->now_ms});
+    enum err e = log->failed ? ERR_IO : plog_quiesce(log);
+    e = e ? e : plog_aside_segments(log, 0);
+    return e ? plog_fail(log, e, "setting it aside") : plog_keep_aside(log->dir, &id);
+}
+
 enum err plog_remove_log(struct plog **log, const struct kremoval *r)
 {
     struct kremoval_facts f = observe(*log, r);
     enum kremoval_verdict verdict = kremoval_judge(r, &f);
+    if (verdict == KREMOVAL_SET_ASIDE && set_replica_aside(*log, r, &f)) {
+        verdict = KREMOVAL_REFUSE;
+    }
     say((*log)->dir, (*log)->path, r, &f, verdict);
-    return verdict == KREMOVAL_DELETE ? plog_delete(log) : plog_close_as_stray(log);
+    return verdict == KREMOVAL_REFUSE ? plog_close_as_stray(log) : plog_delete(log);
 }
 
 enum err plog_remove_folder(struct plog_dir *d, const char *path, const uint8_t topic_id[16],

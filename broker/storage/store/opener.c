@@ -278,7 +278,11 @@ struct plog_disposal kopener_disposal(struct kstore *s, size_t dir, struct wall 
 
 static enum err delete_log(struct kstore *s, size_t dir, const struct kwork *w, struct plog **log)
 {
-    struct kremoval r = {.reason = w->open.reason, .leader_epoch = w->epoch};
+    struct kremoval r = {.reason = w->open.reason,
+                         .leader_epoch = w->epoch,
+                         .now_ms = w->task->now.ms,
+                         .epoch = w->open.followed,
+                         .lossy = w->open.lossy};
     memcpy(r.topic_id, w->open.id.topic_id, sizeof(r.topic_id));
     return plog_trash_put_log(kopener_disposal(s, dir, w->task->now, w->open.trash_ms), log, &r);
 }

@@ -100,6 +100,7 @@ struct kwork {
             bool is_durable;    // CLOSE, out: the log does not need the journal any more
             bool no_files;      // out: it is the latter
             struct plog_lost_tail lost_tail; // OPEN, out
+            int32_t lossy, followed;         // DELETE: `lossy` and `epoch` of a struct kremoval
             enum kremoval_reason reason;     // DELETE: `epoch` is the one that the owner has seen
         } open;
         struct {                 // APPEND, END_TXN

@@ -99,6 +99,30 @@ def test_an_unclean_election_sets_records_aside_and_is_reported(tmp_path):
         assert shell.ok("consume", "t", *WAIT).split() == ["a", "c"]
 
 
+def move(cluster, shell, nodes):
+    ids = [node.id for node in nodes]
+    plan = {"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": ids}]}
+    shell.ok("reassign", "-", "--yes", "--throttle", 0, input=json.dumps(plan))
+    poll_until(lambda: partition(shell).get("replicas") == ids, 60, cluster.logs)
+
+
+def test_a_replica_that_moves_away_keeps_what_an_unclean_leader_lacks(tmp_path):
+    with Cluster(tmp_path, BROKERS, SETTINGS) as cluster:
+        shell, (last, *others) = leave_one_in_sync(cluster)
+        last.stop()
+        cluster.start(others)
+        poll_until(lambda: len(partition(shell).get("isr", [])) == 2, 60, cluster.logs)
+        stays, followed = sorted(others, key=lambda node: node.id != partition(shell)["leader"])
+        move(cluster, shell, [stays])
+        last.start()
+        poll_until(lambda: not folder(last).exists() and not folder(followed).exists(), 60,
+                   cluster.logs)
+        poll_until(lambda: sorted(losses(shell)) == [("moved", 0, 1), ("unclean", 1, None)], 60,
+                   cluster.logs)
+        (file,) = shell.json("aside", "list")["files"]
+        assert shell.ok("aside", "export", file["path"], "--format", r"%v\n").split() == ["a", "b"]
+
+
 def test_an_emptied_last_replica_gives_way_despite_unclean_elections(tmp_path):
     settings = {**SETTINGS, "broker.session.timeout.ms": 600000, "broker.suspicion.timeout.ms": 0}
     with Cluster(tmp_path, BROKERS, settings) as cluster:

@@ -40,6 +40,7 @@ static struct kremoval_facts facts_of(enum sample kind)
                                    .allows_unclean = kind == UNCLEAN,
                                    .is_open = kind != CLOSED,
                                    .is_aside = kind == ASIDE,
+                                   .is_in_use = kind != CLOSED,
                                    .saved_start = 40,
                                    .unsynced_from = kind == CRASHED ? 25 : -1,
                                    .is_torn = kind == TORN};
@@ -134,6 +135,10 @@ static const struct {
     CASE(ASIDE_REMOVED, ASIDE, DELETE, .offset = 0),
     CASE(ASIDE_REMOVED, CLOSED, REFUSE, .offset = 0),
     CASE(REASSIGNED, PLAIN, DELETE, .topic_id = {0}),
+    CASE(REASSIGNED, PLAIN, DELETE, .lossy = 3),
+    CASE(REASSIGNED, PLAIN, SET_ASIDE, .lossy = 4, .epoch = 3),
+    CASE(REASSIGNED, PLAIN, DELETE, .lossy = 4, .epoch = 4),
+    CASE(REASSIGNED, EMPTY, DELETE, .lossy = 4),
     CASE(RESTORE_CANCELLED, PLAIN, DELETE, .topic_id = {1}),
     CASE(SEGMENT_EXPIRED, PLAIN, DELETE, .bound = 30),
     CASE(SEGMENT_EXPIRED, PLAIN, REFUSE, .bound = 29),
@@ -146,7 +151,9 @@ static const struct {
     CASE(SEGMENT_RESUMED, PLAIN, REFUSE, .epoch = 6),
     CASE(PIECE_UNUSED, PLAIN, DELETE, .epoch = 5),
     CASE(PIECE_UNUSED, PLAIN, REFUSE, .epoch = 4),
-    CASE(OBJECTS_DELETED, CLOSED, DELETE, .topic_id = {1}),
+    CASE(OBJECTS_DELETED, CLOSED, DELETE, .topic_id = {1}, .now_ms = 5, .bound = 5),
+    CASE(OBJECTS_DELETED, CLOSED, REFUSE, .topic_id = {1}, .now_ms = 4, .bound = 5),
+    CASE(OBJECTS_DELETED, PLAIN, REFUSE, .topic_id = {1}),
 };
 
 static void test_each_reason_needs_its_proof(void **state)
