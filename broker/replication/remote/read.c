@@ -43,7 +43,8 @@ struct taken {
     struct kplace place;
     struct kcached_segment *segment;
     struct kwindow *windows[KTIER_PIECES_MAX];
-    size_t bytes; // that it may check
+    size_t bytes;               // that it may check
+    struct plog_epoch epochs[]; // of the span, because the log's may change while the job runs
 };
 
 // ---- places
@@ -218,8 +219,15 @@ static void make_span(struct kremote_read *q)
                              .size = (uint64_t)of->size,
                              .end = of->last + 1,
                              .epoch = plog_epochs_latest(q->epochs),
-                             .epochs = of->epochs,
-                             .epochs_n = (size_t)of->epochs_n};
+                             .epochs = q->epochs->v,
+                             .epochs_n = q->epochs->n,
+                             .valid_end = q->valid_end};
+    while (s->epochs_n && s->epochs[s->epochs_n - 1].start >= s->valid_end) {
+        s->epochs_n--;
+    }
+    for (; s->epochs_n > 1 && s->epochs[1].start <= of->start; s->epochs_n--) {
+        s->epochs++;
+    }
     while (s->pieces_n < KTIER_PIECES_MAX) {
         struct kwindow *w = kcache_window_at(q->segment, s->at + s->n);
         if (!w || w->item.state != KCACHED_READY) {
@@ -408,7 +416,7 @@ void kremote_read_take(struct kremote_read *q, struct kwork *w)
            s->n - s->pieces[s->pieces_n - 1].n >= q->need) {
         s->n -= s->pieces[--s->pieces_n].n;
     }
-    struct taken *t = mem_alloc(sizeof(*t));
+    struct taken *t = mem_alloc(sizeof(*t) + s->epochs_n * sizeof(*s->epochs));
     *t = (struct taken){.source = {.span = *s,
                                    .cursor = q->place->cursor,
                                    .aborts_from = -1,
@@ -416,6 +424,10 @@ void kremote_read_take(struct kremote_read *q, struct kwork *w)
                                    .release = release},
                         .remote = q->remote,
                         .segment = q->segment};
+    for (size_t i = 0; i < s->epochs_n; i++) {
+        t->epochs[i] = s->epochs[i];
+    }
+    t->source.span.epochs = t->epochs;
     for (size_t i = 0; i < s->pieces_n; i++) {
         kcache_pin(t->windows[i] = q->windows[i]);
     }

@@ -34,10 +34,10 @@ void ktier_span_copy(const struct ktier_span *s, uint64_t at, uint8_t *to, size_
     }
 }
 
-// Batches of Kafka's old formats have the epoch -1, and Kafka may have lost the first entries.
+// Batches of Kafka's old formats have the epoch -1, and a log may not know its first epochs.
 static bool has_right_epoch(const struct ktier_span *s, const struct kbatch *b)
 {
-    size_t n = s->epochs_n;
+    size_t n = kbatch_last_offset(b) < s->valid_end ? s->epochs_n : 0;
     while (n && s->epochs[n - 1].start > kbatch_last_offset(b)) {
         n--;
     }

@@ -5,7 +5,7 @@
 // A damaged byte must not make a consumer jump, but a batch's checksum does not cover its offset.
 // So a batch is served only if the next one begins above it. It is passed over only if the next one
 // follows it without a gap, or else if its checksum is right. The checksum does not cover the
-// leader epoch either, so that must be the one that the list of segments has for the offset.
+// leader epoch either, so that must be the one that the replica's log has for the offset.
 #pragma once
 
 #include "broker/storage/files/epochs.h"
@@ -21,8 +21,11 @@ struct ktier_span {
     uint64_t size; // of the segment
     int64_t end;   // the offset behind the segment
     int32_t epoch; // the log's latest; a consumer would wait for a later one for ever
-    const struct plog_epoch *epochs; // of the segment
+    // The log's epochs, which apply below `valid_end`. Those in the list of segments would not do:
+    // the first one there also stands for earlier records of an unknown epoch.
+    const struct plog_epoch *epochs;
     size_t epochs_n;
+    int64_t valid_end;
 };
 
 // Where a search stands.

@@ -33,7 +33,8 @@ static struct ktier_span span_of(const struct buf *segment, int64_t end, uint64_
                            .end = end,
                            .epoch = INT32_MAX,
                            .epochs = epochs,
-                           .epochs_n = 2};
+                           .epochs_n = 2,
+                           .valid_end = end};
     size_t step = n / KTIER_PIECES_MAX + PIECE;
     for (size_t done = 0; done < n; done += step) {
         s.pieces[s.pieces_n++] =
