@@ -12,6 +12,7 @@
 
 #include <cmocka.h>
 
+#include "broker/storage/files/checkpoint.h"
 #include "broker/wire/batch.h"
 #include "test/support/disk_kit.h"
 #include "test/support/plog_kit.h"
@@ -71,6 +72,9 @@ static void assert_same(struct pkit *k, const char *name)
     snprintf(path, sizeof(path), PKIT_DIR "/%s", name);
     struct slice have = fake_env_peek(k->f, path);
     assert_false(slice_is_null(have));
+    if (strstr(name, "-checkpoint")) {
+        plog_lines_seal(&want);
+    }
     assert_int_equal(have.n, want.n);
     assert_memory_equal(have.p, want.p, want.n);
     buf_fini(&want);

@@ -192,7 +192,7 @@ static void fmt_epochs(const struct plog_epochs *all, int64_t end, struct buf *t
     while (before.n && before.v[before.n - 1].start >= end) {
         before.n--;
     }
-    plog_epochs_fmt(&before, to);
+    plog_epochs_fmt_unsealed(&before, to);
 }
 
 // So that `done` never runs inside the call that begins the operation.

@@ -94,10 +94,17 @@ enum err plog_epochs_parse(struct plog_epochs *x, struct slice text)
     return e;
 }
 
-void plog_epochs_fmt(const struct plog_epochs *x, struct buf *b)
+void plog_epochs_fmt_unsealed(const struct plog_epochs *x, struct buf *b)
 {
     buf_fmt(b, "0\n%zu\n", x->n);
     for (size_t i = 0; i < x->n; i++) {
         buf_fmt(b, "%" PRId32 " %" PRId64 "\n", x->v[i].epoch, x->v[i].start);
     }
+}
+
+void plog_epochs_fmt(const struct plog_epochs *x, struct buf *b)
+{
+    must(b->n == 0);
+    plog_epochs_fmt_unsealed(x, b);
+    plog_lines_seal(b);
 }

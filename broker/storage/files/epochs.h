@@ -32,4 +32,5 @@ void plog_epochs_cut(struct plog_epochs *x, int64_t log_start, int64_t log_end);
 
 // ERR_CORRUPT: the file is damaged; x has the entries before the damage.
 must_check enum err plog_epochs_parse(struct plog_epochs *x, struct slice text);
-void plog_epochs_fmt(const struct plog_epochs *x, struct buf *b);
+void plog_epochs_fmt(const struct plog_epochs *x, struct buf *b); // for the file; see checkpoint.h
+void plog_epochs_fmt_unsealed(const struct plog_epochs *x, struct buf *b);

@@ -32,12 +32,26 @@ static enum err write_id(struct env *env, const char *dir, const uint8_t id[16])
     return e;
 }
 
+// Ids are random, so two that differ in a single character are not those of two topics.
+static bool is_damaged_copy(const uint8_t want[16], const uint8_t have[16])
+{
+    char wanted[KID_TEXT + 1], found[KID_TEXT + 1];
+    kid_fmt(want, wanted);
+    kid_fmt(have, found);
+    int differing = 0, changes = 0;
+    for (int i = 0; i < KID_TEXT; i++) {
+        differing += wanted[i] != found[i];
+        changes += wanted[i] != wanted[i + 1];
+    }
+    return differing == 1 && changes > KID_TEXT / 2; // Kafka's reserved ids are mostly zeros
+}
+
 enum err plog_topic_id_check(struct env *env, const char *dir, const uint8_t want[16],
                              uint8_t have[16])
 {
     struct buf text = {0};
     enum err e = plog_small_load(env, dir, PLOG_TOPIC_ID_FILE, &text);
-    bool found = !e && parse(buf_slice(&text), have);
+    bool found = !e && parse(buf_slice(&text), have) && !is_damaged_copy(want, have);
     buf_fini(&text);
     if (e && e != ERR_NOTFOUND) {
         return e;

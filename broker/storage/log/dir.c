@@ -195,7 +195,7 @@ static enum err parse(struct plog_dir *d, enum plog_checkpoint kind, struct slic
 static enum err load_checkpoint(struct plog_dir *d, enum plog_checkpoint kind)
 {
     struct buf *text = &d->written[kind];
-    enum err e = plog_small_load(d->env, d->path, files[kind], text);
+    enum err e = plog_lines_load(d->env, d->path, files[kind], text);
     if (e && e != ERR_NOTFOUND) {
         return e;
     }
@@ -279,6 +279,7 @@ static enum err write_checkpoint(struct plog_dir *d, enum plog_checkpoint kind)
     buf_fmt(&text, "0\n%zu\n", n);
     buf_put_slice(&text, buf_slice(&lines));
     buf_fini(&lines);
+    plog_lines_seal(&text);
     bool none = n == 0 && d->written[kind].n == 0; // no entries and no file
     if (none || slice_eq(buf_slice(&text), buf_slice(&d->written[kind]))) {
         buf_fini(&text);

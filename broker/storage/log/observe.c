@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/log/observe.h"
 
+#include "broker/storage/files/checkpoint.h"
+
 #include "base/mem.h"
 #include "broker/storage/log/aside.h"
 #include "broker/storage/log/incomplete.h"
@@ -227,7 +229,7 @@ static void list_segments(struct plog *log, const struct plog_listing *files,
 static enum err load_epochs(struct plog *log)
 {
     struct buf text = {0};
-    enum err e = plog_small_load(log->env, log->path, PLOG_EPOCHS_FILE, &text);
+    enum err e = plog_lines_load(log->env, log->path, PLOG_EPOCHS_FILE, &text);
     // Kafka creates the file empty.
     if (!e && text.n && plog_epochs_parse(&log->epochs, buf_slice(&text))) {
         log_warn(&log->env->log,

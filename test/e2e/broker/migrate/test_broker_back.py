@@ -267,7 +267,8 @@ def test_batches_in_flight_are_not_stored_twice(tmp_path, first):
 
         send_all(first)
         marks = pathlib.Path(node.data, "replication-offset-checkpoint")
-        marks.write_text(marks.read_text().replace("t 0 5", "t 0 0"))  # as if a follower had lagged
+        lagging = marks.read_text().replace("t 0 5", "t 0 0")  # as if a follower had lagged
+        marks.write_text(lagging.rstrip() + "\n")  # without its checksum
         if first == REEVE:
             c.run_everywhere("move", "back")
         send_all(KAFKA if first == REEVE else REEVE)

@@ -30,7 +30,7 @@ def forget_checkpoints(h, broker, partition, _):
     names = h.pick(CHECKPOINTS, [h.pick(*CHECKPOINTS)])
     for name in names:
         path = h.cluster.logs(broker) / name
-        lines = path.read_text().splitlines() if path.exists() else []
+        lines = path.read_text().rstrip().splitlines() if path.exists() else []
         kept = [line for line in lines[2:] if not line.startswith(f"{h.topic} {partition.index} ")]
         if lines:
             path.write_text("".join(f"{line}\n" for line in [lines[0], len(kept), *kept]))

@@ -733,15 +733,15 @@ static void test_kafka_finds_no_stale_epoch_after_a_crash(void **state)
     plog_sync_run(sync);
     assert_int_equal(plog_sync_end(&sync), ERR_OK);
     assert_int_equal(plog_truncate(k.log, 1), ERR_OK);
-    assert_true(
-        slice_eq_str(fake_env_peek(k.f, PKIT_LOG "/leader-epoch-checkpoint"), "0\n2\n0 0\n5 1\n"));
+    assert_true(slice_eq_str(slice_trim(fake_env_peek(k.f, PKIT_LOG "/leader-epoch-checkpoint")),
+                             "0\n2\n0 0\n5 1"));
     pkit_make(&b, &(struct pkit_batch){.tag = "a", .n = 1, .ms = 1, .producer = -1});
     be64_put(b.p, 1);
     be32_put(b.p + 12, 4); // its leader epoch
     plog_append_as_follower(k.log, buf_slice(&b), k.now, &r);
     assert_int_equal(r.error, KERR_NONE);
-    assert_true(
-        slice_eq_str(fake_env_peek(k.f, PKIT_LOG "/leader-epoch-checkpoint"), "0\n1\n0 0\n"));
+    assert_true(slice_eq_str(slice_trim(fake_env_peek(k.f, PKIT_LOG "/leader-epoch-checkpoint")),
+                             "0\n1\n0 0"));
     buf_fini(&b);
     pkit_fini(&k);
 }

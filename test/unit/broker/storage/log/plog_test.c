@@ -355,7 +355,7 @@ static void test_leader_epochs(void **state)
     assert_int_equal(plog_truncate(k.log, 3), ERR_OK);
     assert_int_equal(plog_state(k.log).leader_epoch, 0);
     struct slice file = fake_env_peek(k.f, PKIT_DIR "/t-0/leader-epoch-checkpoint");
-    assert_true(slice_eq_str(file, "0\n1\n0 0\n")); // for Kafka, if a crash follows
+    assert_true(slice_eq_str(slice_trim(file), "0\n1\n0 0")); // for Kafka, if a crash follows
     pkit_fini(&k);
 }
 
