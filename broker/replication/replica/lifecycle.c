@@ -392,6 +392,7 @@ static void on_opened(struct kreplica *p, const struct kwork *w)
             check_epoch(p, w->state.leader_epoch);
         }
         kloss_on_opened(p, w->open.lost_tail, w->open.is_blank);
+        ksuspicion_on_opened(p);
         kcondition_on_opened(p, w->open.is_incomplete, w->open.is_blank);
         cut_and_enter(p, w->open.is_incomplete ? -1 : w->epoch);
     }

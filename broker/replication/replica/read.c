@@ -25,7 +25,7 @@ enum kremote_poll kreplica_read_poll(struct kreplica *p, struct kremote_read *q,
     }
     q->log = &p->tier->log;
     q->epochs = &p->epochs;
-    q->local_start = p->log.state.local_start;
+    q->local_start = q->local_start ? q->local_start : p->log.state.local_start;
     return kremote_read_poll(p->rm->remote, q, wait);
 }
 
@@ -41,13 +41,26 @@ void kreplica_read_take(struct kremote_read *q, enum kremote_poll result, struct
 struct lone_read {
     struct kreplica_pause pause; // first
     struct kstore_task *task;
+    bool is_of_copy;
 };
+
+static bool has_copy(const struct kreplica *p, int64_t offset)
+{
+    int64_t end;
+    return p->tier && ktier_list_find(&p->tier->log.list, &p->epochs, offset, &end);
+}
+
+bool kreplica_may_have_copy(struct kreplica *p, int64_t offset)
+{
+    return p->tier && (!p->tier->log.is_loaded || has_copy(p, offset));
+}
 
 static void try_read(struct kreplica_pause *pause)
 {
     struct kstore_task *t = ((struct lone_read *)pause)->task;
     struct kreplica *p = pause->replica;
     struct kwork *w = t->work;
+    bool is_of_copy = ((struct lone_read *)pause)->is_of_copy;
     if (!p || w->error) {
         w->error = w->error ? w->error : KERR_NOT_LEADER_OR_FOLLOWER;
         kreplica_pause_fini(pause);
@@ -55,10 +68,21 @@ static void try_read(struct kreplica_pause *pause)
         t->done(t);
         return;
     }
-    if (w->read.offset >= p->log.state.start && w->read.offset < p->log.state.local_start) {
-        struct kremote_read q = {
-            .offset = w->read.offset, .max = w->read.max, .committed = t->committed};
-        enum kremote_poll result = kreplica_read_poll(p, &q, &pause->wait);
+    if (is_of_copy ||
+        (w->read.offset >= p->log.state.start && w->read.offset < p->log.state.local_start)) {
+        struct kremote_read q = {.local_start = is_of_copy ? w->read.offset + 1 : 0,
+                                 .offset = w->read.offset,
+                                 .max = w->read.max,
+                                 .committed = t->committed,
+                                 .keeps_empty = t->keeps_empty,
+                                 .error = KERR_KAFKA_STORAGE_ERROR};
+        enum kremote_poll result = is_of_copy && !has_copy(p, q.offset)
+                                       ? KREMOTE_FAILED
+                                       : kreplica_read_poll(p, &q, &pause->wait);
+        if (is_of_copy && result == KREMOTE_LOCAL) { // the object has no such record
+            q.error = KERR_UNKNOWN_SERVER_ERROR;
+            result = KREMOTE_FAILED;
+        }
         if (result == KREMOTE_FAILED) {
             w->error = q.error;
             kreplica_pause_for(pause, FAILURE_MS);
@@ -73,15 +97,26 @@ static void try_read(struct kreplica_pause *pause)
     kreplica_read_begin(p->rm, t);
 }
 
+static void begin_lone_read(struct kstore_task *t, bool is_of_copy)
+{
+    struct lone_read *x = mem_alloc(sizeof(*x));
+    x->task = t;
+    x->is_of_copy = is_of_copy;
+    kreplica_pause_init(&x->pause, kreplica_of(t->work), try_read);
+    try_read(&x->pause);
+}
+
 void kreplica_read_one(struct kstore_task *t)
 {
     struct kreplica *p = kreplica_of(t->work);
     if (t->work->read.offset >= p->log.state.local_start) {
         kreplica_read_begin(p->rm, t);
-        return;
+    } else {
+        begin_lone_read(t, false);
     }
-    struct lone_read *x = mem_alloc(sizeof(*x));
-    x->task = t;
-    kreplica_pause_init(&x->pause, p, try_read);
-    try_read(&x->pause);
+}
+
+void kreplica_read_copy(struct kstore_task *t)
+{
+    begin_lone_read(t, true);
 }

@@ -3,6 +3,13 @@
 
 #include "broker/replication/replica/manager.h"
 
+void ksuspicion_on_opened(struct kreplica *p)
+{
+    if (p->log.state.has_holes) {
+        p->suspicion.has_damage = p->rm->has_suspicions = true;
+    }
+}
+
 void ksuspect(struct kreplica *p, int64_t offset)
 {
     p->suspicion.is_due = p->rm->has_suspicions = true;

@@ -34,6 +34,7 @@ struct ksuspicion {
     int64_t doubted_below, trusted_below;
 };
 
+void ksuspicion_on_opened(struct kreplica *p);
 void ksuspect(struct kreplica *p, int64_t offset);
 // Asks the leader to verify its log, from the end of this one to below the offset.
 void ksuspect_leader(struct kreplica *p, int64_t below, bool has_refused);

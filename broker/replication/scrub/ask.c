@@ -95,7 +95,7 @@ static void on_read(struct kstore *s, struct kstore_job *job)
         .last_epoch = x.last_epoch,
         .resumes_at = x.resumes_at,
         .digest = (int64_t)x.digest,
-        .is_compacted = x.is_compacted,
+        .is_compacted = x.is_thinned,
         .is_damaged = x.is_damaged,
         .batches = x.batches.n ? buf_slice(&x.batches) : SLICE_LIT("")};
     a->done(a);

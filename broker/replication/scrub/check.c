@@ -5,6 +5,7 @@
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/replication/replica/read.h"
 #include "broker/replication/scrub/scrubber.h"
 
 enum {
@@ -47,8 +48,9 @@ static void copy(struct env_job *job)
 {
     struct kscrub_check *c = check_of(job);
     const struct read_replica_response *r = &c->ask.response;
-    c->has_taken = c->has_offer && plog_scrub_offer(&c->scrub, r->batches, r->until, r->last_epoch);
-    if (c->gives_up_now) {
+    c->has_taken = c->step == KSCRUB_OFFERS &&
+                   plog_scrub_offer(&c->scrub, r->batches, r->until, r->last_epoch);
+    if (c->step == KSCRUB_GIVES_UP) {
         plog_scrub_give_up(&c->scrub, c->answers.resumes_at);
     }
     plog_scrub_copy(&c->scrub, KSCRUB_PART_BYTES);
@@ -65,13 +67,14 @@ static void end(struct kstore *s, struct kstore_task *t)
     (void)s;
     struct kscrub_check *c = t->owner;
     struct plog *log = t->work->log->plog;
-    const struct plog_holes *holes = &c->scrub.holes;
-    bool needs_old_peer = !c->scrub.err && !c->scrub.is_complete && c->answers.has_unsupported;
+    bool is_stuck = c->scrub.left.n > 0;
+    bool needs_old_peer = is_stuck && !c->scrub.err && c->needs_old_peer;
+    const struct plog_holes *holes = needs_old_peer ? &c->scrub.left : &c->scrub.holes;
     if (holes->n && (needs_old_peer || has_failed_here(&c->scrub))) {
         plog_note_damage(log, holes->v[0].from, holes->v[holes->n - 1].to);
     }
     c->is_repaired = plog_scrub_end(log, &c->scrub, t->now);
-    c->is_whole = c->is_repaired || (!c->scrub.err && !c->scrub.sieve.flaw);
+    c->is_whole = !c->scrub.err && (c->is_repaired ? !is_stuck : !c->scrub.sieve.flaw);
 }
 
 static void report(struct kstore *s, struct kstore_task *t)
@@ -222,19 +225,28 @@ static void compare(void *check)
 bool kscrub_fmt_damage(const struct kreplica *p, struct buf *to)
 {
     const struct ksuspicion *s = &p->suspicion;
-    if (!p->topic || s->stuck.from >= s->stuck.to || s->stuck.to <= p->log.state.local_start) {
+    bool is_stuck = s->stuck.from < s->stuck.to && s->stuck.to > p->log.state.local_start;
+    if (!p->topic || !(is_stuck || p->log.state.has_holes)) {
         return false;
     }
     struct slice topic = p->topic->image->name;
+    if (!is_stuck) {
+        buf_fmt(to, "%.*s-%d is damaged on broker %d, which asks the other replicas for a repair",
+                SLICE_ARG(topic), p->index, p->rm->self);
+        return true;
+    }
     buf_fmt(to, "%.*s-%d is damaged on broker %d at offsets %lld to %lld, ", SLICE_ARG(topic),
             p->index, p->rm->self, (long long)s->stuck.from, (long long)s->stuck.to - 1);
     if (s->stuck_error) {
         buf_fmt(to, "and the repair has failed (%s); check the disk", err_text(s->stuck_error));
     } else {
         buf_fmt(to,
-                "and %s. Readers get an error there. %s, run `reeve kafka topic verify %.*s "
+                "and %s. %s. %s, run `reeve kafka topic verify %.*s "
                 "--partition %d --give-up%s`",
                 s->is_lost ? "no replica has them intact" : "no replica that answers has them",
+                p->listener ? "A coordinator cannot load this partition, so its groups or "
+                              "transactions wait from the next change of its leader on"
+                            : "Readers get an error there",
                 s->is_lost ? "To go on without them"
                            : "Start the other replicas. If they are lost for good",
                 SLICE_ARG(topic), p->index, s->is_lost ? "" : " --force");
@@ -272,19 +284,22 @@ static void note_whole(struct kscrub_check *c)
         kscrubber_retry(c->all, p, 0); // other segments may be damaged, too
     }
     kcondition_on_whole(p, scrub->sieve.base, scrub->sieve.end);
-    c->all->repairs += c->is_repaired;
-    if (c->is_repaired) {
-        log_some(&c->all->env->log, LOG_WARN, LOG_MANY, 0,
-                 "%.*s-%d is repaired in segment %lld (%s); other replicas gave %lld offsets",
-                 SLICE_ARG(p->topic->image->name), p->index, (long long)scrub->sieve.base,
-                 scrub->sieve.flaw, (long long)scrub->fetched);
-    }
+}
+
+static void note_repair(struct kscrub_check *c)
+{
+    const struct kreplica *p = c->replica;
+    c->all->repairs++;
+    log_some(&c->all->env->log, LOG_WARN, LOG_MANY, 0,
+             "%.*s-%d is %srepaired in segment %lld (%s); other replicas gave %lld offsets",
+             SLICE_ARG(p->topic->image->name), p->index, c->is_whole ? "" : "partly ",
+             (long long)c->scrub.sieve.base, c->scrub.sieve.flaw, (long long)c->scrub.fetched);
 }
 
 static void note_stuck(struct kscrub_check *c, struct plog_hole hole)
 {
     struct ksuspicion *s = &c->replica->suspicion;
-    const struct kscrub_answers *a = &c->answers;
+    const struct kscrub_answers *a = &c->stuck_answers;
     bool was_stuck = s->stuck.from < s->stuck.to && s->stuck.to > c->replica->log.state.local_start;
     if (was_stuck && s->stuck.to <= c->scrub.sieve.base) {
         return; // the first hole counts
@@ -314,7 +329,7 @@ static void note_damaged(struct kscrub_check *c)
     if (has_failed_here(scrub)) {
         note_stuck(c, (struct plog_hole){scrub->sieve.base, scrub->sieve.end});
     } else if (!scrub->err) {
-        note_stuck(c, (struct plog_hole){scrub->wanted.from, c->answers.resumes_at});
+        note_stuck(c, c->stuck);
     } else if (scrub->sieve.flaw && !scrub->holes.n) { // the log does not remember it
         ksuspect(c->replica, scrub->sieve.base);
         s->not_before = mono_add_ms(c->all->env->now, ms);
@@ -330,10 +345,13 @@ static void on_ended(struct kstore_task *t)
     struct kscrub_check *c = t->owner;
     const struct plog_scrub *s = &c->scrub;
     c->all->bytes += (int64_t)s->sieve.at;
+    if (c->replica->topic && c->is_repaired) {
+        note_repair(c);
+    }
     if (c->replica->topic) {
         (c->is_whole ? note_whole : note_damaged)(c);
     }
-    if (c->compares && c->is_whole && !c->is_repaired && !s->is_compacted && s->compared.to) {
+    if (c->compares && c->is_whole && !c->is_repaired && s->compared.to) {
         c->turn = -1;
         compare_with_next(c);
     } else {
@@ -354,11 +372,15 @@ static void put_end(struct kscrub_check *c)
 static void on_copied(struct kstore *s, struct kstore_job *j);
 static void ask_next(struct kscrub_check *c);
 
-static void begin_copy(struct kscrub_check *c, bool has_offer, bool gives_up)
+static void begin_copy(struct kscrub_check *c, enum kscrub_step step)
 {
-    c->has_offer = has_offer;
-    c->gives_up_now = gives_up;
+    c->step = step;
     spawn(c, copy, on_copied);
+}
+
+static uint64_t bit_of_turn(const struct kscrub_check *c, const struct kcluster_partition *state)
+{
+    return state && c->turn % state->replicas_n < 64 ? 1ULL << c->turn % state->replicas_n : 0;
 }
 
 static void note_refusal(struct kscrub_check *c)
@@ -370,6 +392,7 @@ static void note_refusal(struct kscrub_check *c)
     int64_t at = ask->response.resumes_at;
     a->has_unsupported |= ask->call.unsupported;
     a->has_silent |= !ask->is_answered && !ask->call.unsupported;
+    c->silent |= ask->is_answered || ask->call.unsupported ? 0 : bit_of_turn(c, state);
     a->leader_is_unsupported |= is_leader && ask->call.unsupported;
     a->leader_lacks |= is_leader && ask->is_answered;
     if (ask->is_answered && at > c->scrub.wanted.from && at < a->resumes_at) {
@@ -382,10 +405,56 @@ static void note_refusal(struct kscrub_check *c)
 static void on_batches(struct kscrub_ask *a)
 {
     if (a->is_answered) {
-        begin_copy(a->owner, true, false);
+        begin_copy(a->owner, KSCRUB_OFFERS);
     } else {
         note_refusal(a->owner);
     }
+}
+
+// The store has checked the batches. A damaged object counts as a copy that lacks them.
+static void on_bucket(struct kstore_task *t)
+{
+    struct kscrub_check *c = t->owner;
+    struct read_replica_response *r = &c->ask.response;
+    buf_fini(&c->ask.batches);
+    c->ask.batches = t->data;
+    *r = (struct read_replica_response){.batches = buf_slice(&t->data)};
+    struct slice rest = r->batches;
+    for (struct kbatch b; rest.n && kbatch_next(&rest, &b) == ERR_OK;) {
+        r->until = kbatch_last_offset(&b) + 1;
+        r->last_epoch = b.leader_epoch;
+    }
+    if (c->work.error) {
+        c->answers.has_silent |= c->work.error != KERR_UNKNOWN_SERVER_ERROR;
+        ask_next(c);
+    } else {
+        begin_copy(c, KSCRUB_OFFERS);
+    }
+}
+
+static void ask_bucket(struct kscrub_check *c)
+{
+    c->answers.has_asked_bucket = true;
+    c->task = (struct kstore_task){.work = &c->work,
+                                   .owner = c,
+                                   .done = on_bucket,
+                                   .room = KSCRUB_PART_BYTES,
+                                   .keeps_empty = true};
+    kreplica_read_add(&c->task, c->replica, c->scrub.wanted.from, c->scrub.wanted.to,
+                      KSCRUB_PART_BYTES);
+    kreplica_read_copy(&c->task);
+}
+
+static void skip(struct kscrub_check *c)
+{
+    if (!c->scrub.left.n) {
+        c->stuck = (struct plog_hole){c->scrub.wanted.from, c->answers.resumes_at};
+        c->stuck_answers = c->answers;
+        c->needs_old_peer = false;
+    }
+    c->needs_old_peer |= c->answers.has_unsupported;
+    plog_scrub_skip(&c->scrub, c->answers.resumes_at);
+    begin_copy(c, KSCRUB_COPIES);
 }
 
 // A replica that has helped is asked first for the next offsets.
@@ -396,7 +465,8 @@ static void ask_next(struct kscrub_check *c)
     for (; state && a->asked < state->replicas_n; c->turn++) {
         int32_t broker = state->replicas[c->turn % state->replicas_n];
         a->asked++;
-        if (broker != c->all->self && may_answer(c, broker)) {
+        if (broker != c->all->self && may_answer(c, broker) &&
+            !(c->silent & bit_of_turn(c, state))) {
             c->ask.done = on_batches;
             kscrub_ask_begin(&c->ask, c->replica, broker,
                              (struct read_replica_request){.from = c->scrub.wanted.from,
@@ -406,10 +476,14 @@ static void ask_next(struct kscrub_check *c)
         }
         a->has_silent |= broker != c->all->self;
     }
-    if (state && c->gives_up && (c->forces || (!a->has_silent && !a->has_unsupported))) {
-        begin_copy(c, false, true);
-    } else {
+    if (!state) {
         put_end(c);
+    } else if (!a->has_asked_bucket && kreplica_may_have_copy(c->replica, c->scrub.wanted.from)) {
+        ask_bucket(c);
+    } else if (c->gives_up && (c->forces || (!a->has_silent && !a->has_unsupported))) {
+        begin_copy(c, KSCRUB_GIVES_UP);
+    } else {
+        skip(c);
     }
 }
 
@@ -418,15 +492,17 @@ static void on_copied(struct kstore *s, struct kstore_job *j)
     (void)s;
     struct kscrub_check *c = check_of(&j->job);
     const struct plog_scrub *scrub = &c->scrub;
-    if (scrub->err || scrub->is_complete || !state_of(c)) {
+    if (scrub->err || scrub->is_done || !state_of(c)) {
         put_end(c);
-    } else if (c->has_offer && !c->has_taken) {
+    } else if (c->step == KSCRUB_OFFERS && !c->has_taken && c->answers.has_asked_bucket) {
+        ask_next(c);
+    } else if (c->step == KSCRUB_OFFERS && !c->has_taken) {
         note_refusal(c);
     } else if (scrub->wanted.from < scrub->wanted.to) {
         c->answers = (struct kscrub_answers){.resumes_at = scrub->wanted.to};
         ask_next(c);
     } else {
-        begin_copy(c, false, false);
+        begin_copy(c, KSCRUB_COPIES);
     }
 }
 
@@ -436,7 +512,7 @@ static void on_reported(struct kstore_task *t)
 {
     struct kscrub_check *c = t->owner;
     if (c->scrub.repairs) {
-        begin_copy(c, false, false);
+        begin_copy(c, KSCRUB_COPIES);
     } else {
         put_end(c);
     }
@@ -451,7 +527,7 @@ static void on_verified(struct kstore *s, struct kstore_job *j)
     if (!state_of(c)) {
         put_end(c);
     } else if (!c->has_more) {
-        put_task(c, report, c->scrub.sieve.flaw != NULL, on_reported);
+        put_task(c, report, c->scrub.sieve.flaw || c->scrub.indexes.has_bad_snapshot, on_reported);
     } else if (c->scrub.sieve.flaw) {
         verify_part(c);
     } else {

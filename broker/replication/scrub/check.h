@@ -7,7 +7,7 @@
 //   begin -> verify ... -> report -> copy ... -> end -> compare ...
 //                                     |    ^
 //                                     v    |
-//                                  ask each replica
+//                                  ask each replica, and then the bucket
 #pragma once
 
 #include "broker/replication/scrub/ask.h"
@@ -42,14 +42,18 @@ struct kscrub_check {
     struct ktimer timer;
     bool has_more;
     struct kscrub_ask ask;
-    int32_t turn; // an index into the partition's replicas
+    int32_t turn;    // an index into the partition's replicas
+    uint64_t silent; // those that have not answered are not asked again
     // What the replicas have answered for the first wanted offset.
     struct kscrub_answers {
         int32_t asked;
-        bool has_silent, has_unsupported, leader_lacks, leader_is_unsupported;
+        bool has_silent, has_unsupported, leader_lacks, leader_is_unsupported, has_asked_bucket;
         int64_t resumes_at;
-    } answers;
-    bool has_offer, has_taken, gives_up_now;
+    } answers, stuck_answers; // the second: for `stuck`
+    struct plog_hole stuck;   // the first offsets that it has not got
+    bool needs_old_peer;
+    enum kscrub_step { KSCRUB_COPIES, KSCRUB_OFFERS, KSCRUB_GIVES_UP } step;
+    bool has_taken;
     int64_t compared_to;
     uint64_t digest;
 };

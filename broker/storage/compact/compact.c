@@ -179,12 +179,13 @@ static void close_source(struct plog_compaction *c)
     plog_walk_fini(&c->walk);
 }
 
-// The next batch of the source, with its records. Damaged offsets must not reach an index or the
-// map of keys.
+// The next batch of the source, with its records. Damage ends the compaction, which would act on a
+// wrong header, or drop a tombstone whose value a repair brings back.
 static enum err look(struct plog_compaction *c, struct kbatch *b)
 {
     enum err e = plog_walk_peek(&c->walk, true, b);
-    if (!e && !plog_batch_follows(b, c->walk.at, c->next, c->sources[c->at].end)) {
+    if (!e && (!plog_batch_follows(b, c->walk.at, c->next, c->sources[c->at].end) ||
+               !kbatch_crc_is_valid(b))) {
         e = ERR_CORRUPT;
     }
     return e;
@@ -517,6 +518,9 @@ enum err plog_compact_end(struct plog_compaction **cp)
         log->compact_from.ms = c->began_at.ms + RETRY_MS;
         log_warn(&log->env->log, "%s: cannot compact the log (%s); the next try is in %d minutes",
                  log->path, err_text(e), RETRY_MS / 60000);
+        if (plog_walk_is_damage(e) && c->cuts == log->cuts) {
+            plog_report_damage(log, plog_segment_of(log, c->next)); // a repair takes over
+        }
     }
     free_compaction(c);
     return e;
@@ -556,9 +560,6 @@ enum err plog_compact_open_txns(struct plog *log, struct wall now)
     }
     plog_compact_swap(c);
     e = c->err;
-    if (plog_walk_is_damage(e)) {
-        plog_report_damage(log, plog_segment_of(log, c->next)); // a repair takes over
-    }
     enum err ended = plog_compact_end(&c);
     return e ? e : ended;
 }

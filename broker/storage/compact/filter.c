@@ -139,9 +139,6 @@ static bool open_batch(struct plog_filter *f, const struct kbatch *b, int64_t fr
                        struct opened *o)
 {
     enum { AT_OLD_ATTRIBUTES = 17 };
-    if (!kbatch_crc_is_valid(b)) {
-        return false;
-    }
     if (b->magic == KBATCH_MAGIC) {
         o->header = *b;
         return plog_records_of(b, &f->plain, &o->records) == ERR_OK && has_sound_records(o);
@@ -307,7 +304,7 @@ static bool put_marker(struct plog_filter *f, const struct kbatch *b, struct buf
     if (b->count == 0 && !is_last_of_producer(f, b)) {
         return false; // Kafka has emptied it
     }
-    bool is_marker = b->count == 1 && kbatch_crc_is_valid(b) && plog_marker_of(b).is_marker;
+    bool is_marker = b->count == 1 && plog_marker_of(b).is_marker;
     if (!is_marker || take_kept(f, b->producer_id)) {
         buf_put_slice(out, b->bytes);
         return true;

@@ -12,8 +12,8 @@
 // it where the epoch began, and needs that as a leader to find where a follower's log diverges.
 //
 // Messages of formats 0 and 1 stay as they are, until one has to be changed: then it becomes a
-// batch of format 2. A batch that is damaged, or whose records contradict its header, stays as it
-// is, and its records replace no others.
+// batch of format 2. A batch whose records contradict its header stays as it is, and its records
+// replace no others. The caller has compared the checksums.
 //
 // Kafka: Cleaner.cleanInto, MemoryRecords.filterTo.
 #pragma once

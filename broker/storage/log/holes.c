@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/log/holes.h"
 
+#include "base/crc32c.h"
 #include "base/mem.h"
+#include "broker/storage/files/checkpoint.h"
 #include "broker/storage/log/log.h"
 
 static size_t count_before(const struct plog_holes *h, int64_t offset)
@@ -85,4 +87,50 @@ int64_t plog_next_damage(const struct plog *log, int64_t offset)
     }
     first = first > offset ? first : offset;
     return first < log->end ? first : -1;
+}
+
+// ---- the file
+
+// Another program may have changed the log since.
+void plog_holes_load(struct plog *log)
+{
+    struct buf text = {0};
+    struct plog_lines in = {0};
+    int64_t start = plog_local_start(log);
+    enum err e = plog_lines_load(log->env, log->path, PLOG_HOLES_FILE, &text);
+    e = e ? e : plog_lines_begin(&in, buf_slice(&text));
+    for (int64_t from, to; !e && in.left && !(e = plog_lines_next(&in, NULL, &from, &to));) {
+        plog_holes_add(&log->holes, from > start ? from : start, to < log->end ? to : log->end);
+    }
+    if (e) {
+        log_warn(&log->env->log, "%s/" PLOG_HOLES_FILE " cannot be read: %s", log->path,
+                 err_text(e));
+    }
+    log->holes.has_file = true;
+    log->holes.file_sum = crc32c(0, buf_slice(&text));
+    buf_fini(&text);
+    plog_holes_save(log);
+}
+
+void plog_holes_save(struct plog *log)
+{
+    struct plog_holes *h = &log->holes;
+    plog_holes_remove(h, 0, plog_local_start(log));
+    if (!h->n) {
+        h->has_file = h->has_file && plog_small_remove(log->env, log->path, PLOG_HOLES_FILE);
+        return;
+    }
+    struct buf text = {0};
+    buf_fmt(&text, "0\n%zu\n", h->n);
+    for (size_t i = 0; i < h->n; i++) {
+        buf_fmt(&text, "%lld %lld\n", (long long)h->v[i].from, (long long)h->v[i].to);
+    }
+    plog_lines_seal(&text);
+    uint32_t sum = crc32c(0, buf_slice(&text));
+    if ((!h->has_file || sum != h->file_sum) &&
+        !plog_small_replace(log->env, log->path, PLOG_HOLES_FILE, buf_slice(&text))) {
+        h->has_file = true;
+        h->file_sum = sum;
+    }
+    buf_fini(&text);
 }

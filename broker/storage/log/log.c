@@ -166,6 +166,7 @@ struct plog_state plog_state(const struct plog *log)
         .failed = log->failed,
         .needs_sync = plog_needs_sync(log),
         .is_transactional = log->producers.has_marker || log->producers.txns.open_n,
+        .has_holes = log->holes.n && plog_holes_find(&log->holes, plog_local_start(log)),
         .has_expired = log->expired.n && !log->failed,
     };
     if (log->segments_n) {
@@ -264,6 +265,9 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
     struct plog_listing files = {0};
     enum err e = enter(log, id, mode, &files);
     e = e ? e : plog_recover(log, &files, now);
+    if (!e && plog_listing_has_other(&files, PLOG_HOLES_FILE)) {
+        plog_holes_load(log);
+    }
     plog_listing_fini(&files);
     if (e) {
         struct plog_entry *entry = log->entry;

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/log/observe.h"
 
-#include "broker/storage/files/checkpoint.h"
-
 #include "base/mem.h"
+#include "broker/storage/files/checkpoint.h"
 #include "broker/storage/log/aside.h"
 #include "broker/storage/log/incomplete.h"
 #include "broker/storage/log/pass.h"

@@ -165,6 +165,7 @@ struct plog_state {
     bool failed;           // takes no more writes
     bool needs_sync;       // plog_sync_begin() has something to do
     bool is_transactional; // it knows a producer that has used a transaction
+    bool has_holes;        // see holes.h
     bool has_expired;      // retention has left files for a sync to delete
     uint8_t topic_id[16];  // of partition.metadata
 };
@@ -319,12 +320,13 @@ struct plog_range {
 struct plog_seek {
     struct plog_file *file; // NULL: there is nothing
     struct plog_index index;
-    bool indexed; // the index is still to be searched
-    bool is_new;  // the offset has not been synced yet
-    int64_t base, next_base, offset, limit;
-    uint64_t size, from, limit_from; // of the .log file; where to begin to walk
-    uint64_t cuts;                   // of the log, when the search began
-    bool damaged;                    // the second step has met something that is no whole batch
+    bool indexed;                                // the index is still to be searched
+    bool is_new;                                 // the offset has not been synced yet
+    int64_t base, end, next_base, offset, limit; // the first two are the segment's
+    uint64_t size, from, limit_from;             // of the .log file; where to begin to walk
+    int64_t from_offset;                         // the index has it for `from`; -1: not known
+    uint64_t cuts;                               // of the log, when the search began
+    bool damaged; // the second step has met something that is no whole batch
 };
 
 int16_t plog_seek_begin(struct plog *log, int64_t offset, int64_t limit, struct plog_seek *s);
@@ -345,6 +347,10 @@ bool plog_seek_is_stale(const struct plog *log, const struct plog_seek *s);
 // Reads the range into p (r->n bytes). *got: what is read, whole batches only; less than r->n if
 // the log was truncated meanwhile. Any thread. [disk, if the pages are cold]
 must_check enum err plog_range_read(const struct plog_range *r, uint8_t *p, size_t *got);
+// Shortens the range to its first intact batches, which lie below offset `end`. It fails if there
+// are none. Any thread. [disk, if the pages are cold]
+must_check enum err plog_range_check(struct plog_range *r, int64_t end);
+size_t plog_sound_bytes(struct slice batches, int64_t end); // the same for a copy [memory]
 // Brings the range into the page cache, to be sent from there. Any thread. [disk]
 must_check enum err plog_range_warm(const struct plog_range *r);
 void plog_range_free(struct plog_range *r); // any thread [cache]

@@ -27,6 +27,13 @@ static enum err search_index(struct plog_seek *s)
     return e;
 }
 
+static enum err find_entry(struct plog_seek *s)
+{
+    uint64_t at;
+    return s->from ? plog_index_find_behind(&s->index, s->base, s->from - 1, &s->from_offset, &at)
+                   : ERR_OK;
+}
+
 // The index of the active segment is in memory and changes. The index files of other segments are
 // searched by plog_seek_end().
 static enum err begin(struct plog *log, size_t i, struct plog_seek *s)
@@ -40,6 +47,7 @@ static enum err begin(struct plog *log, size_t i, struct plog_seek *s)
     }
     s->base = g->base;
     s->size = g->size;
+    s->end = plog_segment_end(log, i);
     s->indexed = s->index.env != NULL;
     s->is_new = s->offset >= log->recovery_point;
     if (i + 1 < log->segments_n) {
@@ -48,6 +56,7 @@ static enum err begin(struct plog *log, size_t i, struct plog_seek *s)
     s->limit = s->limit < plog_segment_end(log, i) ? s->limit : INT64_MAX;
     if (!s->indexed) {
         e = search_index(s);
+        e = e ? e : find_entry(s);
         must(e == ERR_OK); // it is in memory, or empty
     }
     return ERR_OK;
@@ -56,7 +65,8 @@ static enum err begin(struct plog *log, size_t i, struct plog_seek *s)
 int16_t plog_seek_begin(struct plog *log, int64_t offset, int64_t limit, struct plog_seek *s)
 {
     limit = limit < log->end ? limit : log->end;
-    *s = (struct plog_seek){.offset = offset, .limit = limit, .next_base = -1, .cuts = log->cuts};
+    *s = (struct plog_seek){
+        .offset = offset, .limit = limit, .next_base = -1, .from_offset = -1, .cuts = log->cuts};
     if (offset < log->start || offset > log->end) {
         return KERR_OFFSET_OUT_OF_RANGE;
     }
@@ -124,6 +134,48 @@ static bool is_cut(const struct plog_seek *s, uint64_t below)
            !s->file->env->ops->file_size(s->file->env, s->file->fd, &size) && size < below;
 }
 
+// Whether the batches from `from` to the one after position `at` ascend, and the one before `at` is
+// intact. ERR_NOTFOUND: none of them has the offset of the index entry.
+static enum err walk_around(const struct plog_seek *s, uint64_t from, uint64_t at)
+{
+    struct plog_walk w;
+    struct kbatch b;
+    enum err e;
+    int64_t next = s->base;
+    bool meets_entry = from == 0;
+    plog_walk_init(&w, s->file, from, s->size, true);
+    for (; !(e = plog_walk_peek(&w, false, &b)); plog_walk_skip(&w, &b)) {
+        bool precedes = w.at + b.bytes.n == at;
+        if (precedes && (e = plog_walk_peek(&w, true, &b))) {
+            break;
+        }
+        if (b.base_offset < next || (precedes && !kbatch_crc_is_valid(&b)) ||
+            (w.at == at && (b.base_offset >= s->end || kbatch_last_offset(&b) >= s->end))) {
+            e = ERR_CORRUPT;
+        }
+        if (e || w.at > at) {
+            break;
+        }
+        next = kbatch_last_offset(&b) + (kbatch_last_offset(&b) < INT64_MAX);
+        meets_entry |= next - 1 == s->from_offset;
+    }
+    bool is_later = w.at > at && e != ERR_CORRUPT; // the next search meets that
+    plog_walk_fini(&w);
+    if (e && e != ERR_NOTFOUND && !is_later) {
+        return e;
+    }
+    return meets_entry ? ERR_OK : ERR_NOTFOUND;
+}
+
+// The wanted offset lies in a gap before position `at`. Compaction leaves gaps, but so does a
+// damaged offset in a header, and the reader would never learn what it has skipped.
+static enum err check_gap(struct plog_seek *s, uint64_t at)
+{
+    enum err e = s->indexed ? find_entry(s) : ERR_OK;
+    e = e ? e : walk_around(s, s->from <= at ? s->from : 0, at);
+    return e && s->from ? walk_around(s, 0, at) : e; // the index may be what is wrong
+}
+
 static enum err search(struct plog_seek *s, size_t max_bytes, bool first_whole,
                        struct plog_range *r, int64_t *next)
 {
@@ -131,6 +183,10 @@ static enum err search(struct plog_seek *s, size_t max_bytes, bool first_whole,
     uint64_t at, end = s->size;
     struct kbatch b, beyond;
     e = e ? e : plog_segment_walk(s->file, s->size, s->from, s->offset, &at, &b);
+    if (e == ERR_NOTFOUND || (!e && b.magic == KBATCH_MAGIC && b.base_offset > s->offset)) {
+        enum err flaw = check_gap(s, e ? s->size : at);
+        e = flaw ? flaw : e;
+    }
     if (e == ERR_NOTFOUND) { // compaction has left nothing from here to the next segment
         *next = s->next_base;
         return ERR_OK;
@@ -201,6 +257,50 @@ enum err plog_range_read(const struct plog_range *r, uint8_t *p, size_t *got)
         *got += b.bytes.n;
     }
     return e;
+}
+
+struct soundness {
+    int64_t next, end;
+    size_t seen, sound; // bytes
+};
+
+// A batch after a gap may have a wrong offset, until its successor is seen.
+static bool note_batch(struct soundness *s, const struct kbatch *b)
+{
+    if (b->base_offset < s->next || b->base_offset >= s->end || !kbatch_crc_is_valid(b)) {
+        return false;
+    }
+    bool is_sure = !s->seen || b->base_offset == s->next || b->magic < KBATCH_MAGIC;
+    s->sound = s->seen + (is_sure ? b->bytes.n : 0);
+    s->seen += b->bytes.n;
+    s->next = kbatch_last_offset(b) + 1;
+    return true;
+}
+
+size_t plog_sound_bytes(struct slice batches, int64_t end)
+{
+    struct soundness s = {.end = end};
+    for (struct kbatch b; batches.n && !kbatch_next(&batches, &b) && note_batch(&s, &b);) {
+    }
+    return s.sound;
+}
+
+// A cut last batch stays, because consumers ignore it and fetch.min.bytes counts it.
+enum err plog_range_check(struct plog_range *r, int64_t end)
+{
+    struct soundness s = {.end = end};
+    struct plog_walk w;
+    struct kbatch b;
+    enum err e;
+    plog_walk_init(&w, r->file, r->at, r->at + r->n, false);
+    while (!(e = plog_walk_peek(&w, true, &b)) && note_batch(&s, &b)) {
+        plog_walk_skip(&w, &b);
+    }
+    plog_walk_fini(&w);
+    if (e != ERR_CUT || s.sound < s.seen) {
+        r->n = s.sound;
+    }
+    return s.sound ? ERR_OK : ERR_CORRUPT;
 }
 
 enum err plog_range_warm(const struct plog_range *r)

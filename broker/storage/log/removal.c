@@ -89,6 +89,13 @@ static bool is_interrupted(const struct kremoval *r, const struct kremoval_facts
 
 // ---- proofs for files and objects
 
+// The copy reaches `offset`, and has `bound` bytes of the segment's own batches. Another pass over
+// the segment has counted its intact bytes.
+static bool keeps_intact(const struct kremoval *r, const struct kremoval_facts *f)
+{
+    return r->offset >= f->end && r->bound >= f->kept_bytes;
+}
+
 static bool is_dispensable(const struct kremoval *r, const struct kremoval_facts *f)
 {
     int64_t age_ms = r->now_ms - r->newest_ms;

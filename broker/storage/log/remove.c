@@ -10,6 +10,7 @@
 #include "broker/storage/log/expired.h"
 #include "broker/storage/log/folder.h"
 #include "broker/storage/log/salvage.h"
+#include "broker/storage/log/swap.h"
 
 enum {
     LINES_MAX = 1000, // of a directory between two checkpoints; further ones have the level DEBUG
@@ -69,7 +70,9 @@ static const char *describe(char line[LINE_BYTES], const struct kremoval *r,
     } else if (range.from > 0 || kremoval_part_of(r->reason) < KREMOVAL_FILES) {
         snprintf(what, sizeof(what), "offsets from %" PRId64 " on", range.from);
     }
-    snprintf(line, LINE_BYTES, "%s %s (%s): %s%s", verbs[verdict], what, kremoval_name(r->reason),
+    snprintf(line, LINE_BYTES, "%s %s%s (%s): %s%s", verbs[verdict],
+             r->reason == KREMOVAL_REPAIRED ? "the damaged files of " : "", what,
+             kremoval_name(r->reason),
              verdict == KREMOVAL_REFUSE ? "the proof is missing" : kremoval_why(r->reason),
              r->is_full ? ", and the disk is full" : "");
     return line;
@@ -221,6 +224,26 @@ enum err plog_remove_bytes(struct plog *log, struct plog_segment *s, uint64_t at
     }
     say(log->dir, log->path, &r, &f, verdict);
     return plog_cut_tail(s, at);
+}
+
+enum err plog_remove_damaged(struct plog *log, const struct plog_swap *copy,
+                             const struct kremoval *r, int64_t intact_bytes)
+{
+    struct kremoval_facts f = observe(log, r);
+    f.start = copy->base;
+    f.end = plog_segment_end(log, plog_segment_of(log, copy->base));
+    f.kept_bytes = intact_bytes;
+    if (kremoval_judge(r, &f) != KREMOVAL_DELETE) {
+        return refuse(log, r, &f);
+    }
+    enum err e = plog_swap_in(log, copy);
+    log->cuts++;
+    if (e) {
+        return plog_fail(log, e, "a repair");
+    }
+    say(log->dir, log->path, r, &f, KREMOVAL_DELETE);
+    plog_check(log);
+    return ERR_OK;
 }
 
 // ---- files and folders

@@ -2,7 +2,7 @@
 //
 // The files <offset>.snapshot hold the producers' state before that offset. One is written at a
 // clean stop, and when a segment begins unless it is large for the records since the last one.
-// Recovery takes the latest that it can trust and reads on from there, headers only. If there is
+// Recovery takes the latest that it can trust and reads on from there. If there is
 // none, it reads the whole log, because any batch may belong to an open transaction. Kafka:
 // UnifiedLog.rebuildProducerState.
 #include <inttypes.h>
@@ -197,6 +197,7 @@ static enum err replay_batches(struct plog *log, size_t i, int64_t from, bool li
     struct plog_pass p;
     struct kbatch b;
     plog_pass_init(&p, f, s->size, s->base, plog_segment_end(log, i));
+    p.checks_from = from; // a damaged header could open or end a transaction
     e = from > s->base ? plog_segment_find(s, f, log->path, from, &p.walk.at, &b) : ERR_OK;
     if (plog_walk_is_damage(e)) {
         p.walk.at = 0;

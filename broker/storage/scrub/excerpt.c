@@ -11,6 +11,12 @@ uint64_t plog_digest(const struct kbatch *b)
     return kbatch_is_empty(b) ? 0 : place * ((uint64_t)sum << 1 | 1);
 }
 
+bool plog_shows_compaction(const struct kbatch *b, int64_t expected)
+{
+    return b->magic < KBATCH_MAGIC || b->base_offset != expected || b->count <= b->last_delta ||
+           b->attributes & KBATCH_DELETE_HORIZON;
+}
+
 bool plog_may_be_compacted(const struct plog *log, int64_t offset)
 {
     return log->conf.cleanup_compact || offset < log->entry->offsets[PLOG_FIRST_DIRTY];
@@ -73,6 +79,7 @@ static bool take(struct plog_excerpt *x, size_t *bytes)
     struct plog_hole hole;
     enum plog_sifted found = plog_sieve_next(s, &b, &hole);
     if (found == PLOG_SIFTED_END) {
+        x->is_thinned |= x->is_compacted && x->until < s->end;
         x->until = s->err || stops_at_gap(x, s->end) ? x->until : s->end;
         return false;
     }
@@ -86,6 +93,7 @@ static bool take(struct plog_excerpt *x, size_t *bytes)
     if (b.magic == KBATCH_MAGIC && stops_at_gap(x, b.base_offset)) {
         return false;
     }
+    x->is_thinned |= x->is_compacted && plog_shows_compaction(&b, x->until);
     if (s->next > x->to) {
         x->until = b.magic == KBATCH_MAGIC && b.base_offset > x->until ? b.base_offset : x->until;
         return false;

@@ -23,7 +23,8 @@ struct plog_excerpt {
     int32_t last_epoch; // of the offset before `until`
     int64_t resumes_at; // if it lacks `from`: the next offset that the log may have
     uint64_t digest;    // the sum of plog_digest()
-    bool is_compacted;  // so its digest may differ from that of other replicas
+    bool is_compacted;  // compaction may have run here
+    bool is_thinned;    // it has, so the digest may differ from that of other replicas
     bool is_damaged;    // the segment needs a repair
     bool is_known;      // the log has a hole in it already
     struct buf batches;
@@ -33,6 +34,8 @@ struct plog_excerpt {
 };
 
 uint64_t plog_digest(const struct kbatch *b);
+// Whether a batch has lost records, or does not begin at the expected offset.
+bool plog_shows_compaction(const struct kbatch *b, int64_t expected);
 // Whether compaction may have removed records from this offset on.
 bool plog_may_be_compacted(const struct plog *log, int64_t offset);
 

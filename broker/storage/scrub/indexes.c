@@ -30,8 +30,8 @@ enum err plog_indexes_init(struct plog_indexes *x, struct env *env, const char *
         x->is_wrong |= e == ERR_NOTFOUND && kind < PLOG_KIND_TXNINDEX;
         failure = e == ERR_CORRUPT || e == ERR_NOTFOUND ? ERR_OK : e;
     }
-    x->is_exact =
-        base == 0 || (snapshot.n && !plog_producers_decode(&x->open, buf_slice(&snapshot)));
+    x->has_bad_snapshot = snapshot.n && plog_producers_decode(&x->open, buf_slice(&snapshot));
+    x->is_exact = (base == 0 || snapshot.n) && !x->has_bad_snapshot;
     buf_fini(&snapshot);
     return failure;
 }

@@ -5,10 +5,14 @@
 #include "broker/storage/batch/old_format.h"
 #include "broker/storage/log/aside.h"
 #include "broker/storage/log/losses.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/log/txnindex.h"
 #include "broker/storage/scrub/excerpt.h"
 
-enum { WRITE_AT = 1024 * 1024 }; // output is gathered up to here
+enum {
+    WRITE_AT = 1024 * 1024,    // output is gathered up to here
+    WRAPPED_MAX = 4 * WRITE_AT // damaged bytes that stay in the segment, for one hole
+};
 
 // ---- the verification
 
@@ -28,7 +32,8 @@ bool plog_scrub_begin(struct plog *log, int64_t offset, struct plog_scrub *s)
                              .high_watermark = log->high_watermark,
                              .index_interval_bytes = log->conf.index_interval_bytes,
                              .is_active = g == plog_active(log),
-                             .is_compacted = plog_may_be_compacted(log, g->base)};
+                             .is_compacted = plog_may_be_compacted(log, g->base),
+                             .is_cleaned = g->base < log->entry->offsets[PLOG_FIRST_DIRTY]};
     plog_sieve_init(&s->sieve, log, i);
     s->err = s->sieve.err;
     return true;
@@ -38,14 +43,20 @@ static void load_indexes(struct plog_scrub *s)
 {
     plog_indexes_fini(&s->indexes);
     s->err = plog_indexes_init(&s->indexes, s->sieve.env, s->path, s->sieve.base);
-    s->indexes.is_exact &= !s->is_compacted;
+    s->indexes.is_exact &= !s->is_cleaned;
     s->has_begun = true;
 }
 
+// Compaction makes replicas differ, so they are compared only after its last trace.
 static void note_verified(struct plog_scrub *s, const struct kbatch *b)
 {
+    int64_t expected = s->indexes.next;
     plog_indexes_note(&s->indexes, b, s->sieve.at - b->bytes.n);
-    if (b->base_offset >= s->start && s->sieve.next <= s->high_watermark) {
+    s->intact_bytes += (int64_t)b->bytes.n;
+    if (s->is_compacted && plog_shows_compaction(b, expected)) {
+        s->compared = (struct plog_hole){0};
+        s->digest = 0;
+    } else if (b->base_offset >= s->start && s->sieve.next <= s->high_watermark) {
         s->compared.from = s->compared.to ? s->compared.from : b->base_offset;
         s->compared.to = s->sieve.next;
         s->digest += plog_digest(b);
@@ -98,6 +109,14 @@ static struct plog_segment *find_segment(struct plog *log, struct plog_scrub *s)
     return s->err ? NULL : g;
 }
 
+static void note_holes(struct plog *log, const struct plog_scrub *s, const struct plog_holes *h)
+{
+    plog_holes_remove(&log->holes, s->sieve.base, s->sieve.end);
+    for (size_t i = 0; i < h->n; i++) {
+        plog_holes_add(&log->holes, h->v[i].from, h->v[i].to);
+    }
+}
+
 // Earlier segments are verified first, so the range of the damage shrinks from its start.
 static void note_whole(struct plog *log, const struct plog_scrub *s)
 {
@@ -134,8 +153,18 @@ static enum err begin_repair(struct plog *log, struct plog_scrub *s, size_t i)
         e = plog_require_snapshot(log, i);
     }
     s->repairs = log->is_repaired = !e;
+    s->is_trial = s->holes.n > 0;
     s->has_begun = false;
     return e;
+}
+
+// Nothing tells the producers' state before the first segment.
+static void renew_snapshot(struct plog *log, size_t i)
+{
+    struct plog_name name = {log->segments[i].base, PLOG_KIND_SNAPSHOT, PLOG_STAGE_LIVE};
+    if (i == 0 || plog_next_damage(log, 0) >= 0 || plog_require_snapshot(log, i)) {
+        (void)!plog_listed_remove(log->env, log->path, &name);
+    }
 }
 
 void plog_scrub_report(struct plog *log, struct plog_scrub *s, struct wall now)
@@ -145,14 +174,15 @@ void plog_scrub_report(struct plog *log, struct plog_scrub *s, struct wall now)
         return;
     }
     g->verified = now;
+    if (s->indexes.has_bad_snapshot) {
+        renew_snapshot(log, (size_t)(g - log->segments));
+    }
     if (!s->sieve.flaw) {
         note_whole(log, s);
         return;
     }
-    plog_holes_remove(&log->holes, s->sieve.base, s->sieve.end);
-    for (size_t i = 0; i < s->holes.n; i++) {
-        plog_holes_add(&log->holes, s->holes.v[i].from, s->holes.v[i].to);
-    }
+    note_holes(log, s, &s->holes);
+    plog_holes_save(log);
     s->err = begin_repair(log, s, (size_t)(g - log->segments));
 }
 
@@ -183,22 +213,65 @@ static void put(struct plog_scrub *s, struct kbatch *b)
     }
 }
 
-// As compaction leaves it.
-static void put_empty(struct plog_scrub *s, int64_t from, int64_t to)
+static struct kbatch header_for(const struct plog_scrub *s, int64_t from, int64_t to)
 {
-    struct kbatch b = {.base_offset = from,
-                       .leader_epoch = plog_epochs_at(&s->sieve.epochs, from),
-                       .last_delta = (int32_t)(to - 1 - from),
-                       .base_timestamp = -1,
-                       .max_timestamp = -1,
-                       .producer_id = -1,
-                       .producer_epoch = -1,
-                       .base_sequence = -1};
+    return (struct kbatch){.base_offset = from,
+                           .leader_epoch = plog_epochs_at(&s->sieve.epochs, from),
+                           .last_delta =
+                               to - from > INT32_MAX ? INT32_MAX - 1 : (int32_t)(to - 1 - from),
+                           .base_timestamp = -1,
+                           .max_timestamp = -1,
+                           .producer_id = -1,
+                           .producer_epoch = -1,
+                           .base_sequence = -1};
+}
+
+// A batch that claims records gets a wrong checksum.
+static void put_made(struct plog_scrub *s, struct kbatch b, struct slice content)
+{
     struct buf bytes = {0};
-    kbatch_encode(&bytes, &b, SLICE_NULL);
+    kbatch_encode(&bytes, &b, content);
+    if (b.count) {
+        bytes.p[KBATCH_SUMMED_AT - 1] ^= UINT8_MAX;
+    }
     must(kbatch_peek(buf_slice(&bytes), &b) == ERR_OK);
     put(s, &b);
     buf_fini(&bytes);
+}
+
+// As compaction leaves it.
+static void put_empty(struct plog_scrub *s, int64_t from, int64_t to)
+{
+    put_made(s, header_for(s, from, to), SLICE_NULL);
+}
+
+static void set_hole_aside(struct plog_scrub *s)
+{
+    if (s->hole_at < s->sieve.at) {
+        s->aside_at = s->aside_end ? s->aside_at : s->hole_at;
+        s->aside_end = s->sieve.at;
+    }
+}
+
+// Every program that reads this batch meets damage, as it did before. The batch has the damaged
+// bytes, and a header that a walk can pass.
+static void put_skipped(struct plog_scrub *s)
+{
+    if (s->skipped.from >= s->skipped.to) {
+        return;
+    }
+    struct kbatch b = header_for(s, s->skipped.from, s->skipped.to);
+    struct slice damaged = SLICE_NULL;
+    if (s->sieve.at - s->hole_at > WRAPPED_MAX) {
+        set_hole_aside(s);
+    } else if (s->hole_at < s->sieve.at) {
+        damaged = plog_sieve_view(&s->sieve, s->hole_at, (size_t)(s->sieve.at - s->hole_at));
+    }
+    b.count = b.last_delta + 1;
+    s->indexes.is_exact = false;
+    put_made(s, b, damaged);
+    s->hole_at = s->sieve.at;
+    s->skipped = (struct plog_hole){0};
 }
 
 static void write_index(struct plog_scrub *s, enum plog_kind kind, const struct buf *content)
@@ -230,6 +303,10 @@ static void begin_copy(struct plog_scrub *s)
 static void finish_copy(struct plog_scrub *s)
 {
     struct env *env = s->sieve.env;
+    s->is_done = true;
+    if (s->left.n && !s->has_gained) {
+        return;
+    }
     if (s->copied_to < s->sieve.end && s->sieve.next == s->sieve.end) {
         put_empty(s, s->sieve.end - 1, s->sieve.end);
     }
@@ -252,17 +329,44 @@ static void finish_copy(struct plog_scrub *s)
     s->is_complete = !s->err;
 }
 
+// The copy will ask for all holes again.
+static void end_trial(struct plog_scrub *s)
+{
+    s->is_trial = false;
+    s->wanted = (struct plog_hole){0};
+    s->left.n = 0;
+}
+
+static void try_next_hole(struct plog_scrub *s)
+{
+    while (s->wanted.from >= s->wanted.to && s->tried < s->holes.n) {
+        s->wanted = s->holes.v[s->tried++];
+        s->wanted.from = s->wanted.from > s->start ? s->wanted.from : s->start;
+    }
+    if (s->wanted.from >= s->wanted.to && s->left.n) {
+        s->is_done = true;
+    } else if (s->wanted.from >= s->wanted.to) {
+        end_trial(s);
+    }
+}
+
 void plog_scrub_copy(struct plog_scrub *s, size_t bytes)
 {
+    if (s->is_trial) {
+        try_next_hole(s);
+        return;
+    }
     if (!s->has_begun) {
         begin_copy(s);
     }
     uint64_t stop = s->sieve.at + bytes;
-    while (!s->err && !s->is_complete && s->wanted.from >= s->wanted.to && s->sieve.at < stop) {
+    while (!s->err && !s->is_done && s->wanted.from >= s->wanted.to && s->sieve.at < stop) {
         struct kbatch b;
+        put_skipped(s);
         s->hole_at = s->sieve.searches ? s->hole_at : s->sieve.at;
         enum plog_sifted found = plog_sieve_next(&s->sieve, &b, &s->wanted);
         if (found == PLOG_SIFTED_BATCH) {
+            s->kept_bytes += (int64_t)b.bytes.n;
             put(s, &b);
         } else if (found == PLOG_SIFTED_HOLE && s->wanted.from < s->start) {
             s->wanted.from = s->start; // the records before it are deleted
@@ -298,12 +402,31 @@ bool plog_scrub_offer(struct plog_scrub *s, struct slice batches, int64_t until,
     if (!fits(s, batches, until, last_epoch)) {
         return false;
     }
+    if (s->is_trial && batches.n) {
+        end_trial(s);
+        return true;
+    }
+    if (batches.n) {
+        put_skipped(s);
+        s->has_gained = true;
+    }
     for (struct kbatch b; batches.n && !s->err && !kbatch_next(&batches, &b);) {
         put(s, &b);
     }
-    s->fetched += until - s->wanted.from;
+    s->fetched += s->is_trial ? 0 : until - s->wanted.from;
     s->wanted.from = until;
     return true;
+}
+
+void plog_scrub_skip(struct plog_scrub *s, int64_t until)
+{
+    must(until > s->wanted.from);
+    must(until <= s->wanted.to);
+    plog_holes_add(&s->left, s->wanted.from, until);
+    if (!s->is_trial) {
+        s->skipped = (struct plog_hole){s->skipped.to ? s->skipped.from : s->wanted.from, until};
+    }
+    s->wanted.from = until;
 }
 
 // Each leader epoch gets a batch of its own, so that followers learn where it begins.
@@ -311,8 +434,13 @@ void plog_scrub_give_up(struct plog_scrub *s, int64_t until)
 {
     must(until > s->wanted.from);
     must(until <= s->wanted.to);
-    s->aside_at = s->given_up ? s->aside_at : s->hole_at;
-    s->aside_end = s->sieve.at;
+    if (s->is_trial) {
+        end_trial(s);
+        return;
+    }
+    set_hole_aside(s);
+    put_skipped(s);
+    s->has_gained = true;
     s->lost = (struct plog_hole){s->given_up ? s->lost.from : s->wanted.from, until};
     s->given_up += until - s->wanted.from;
     while (s->wanted.from < until) {
@@ -330,7 +458,7 @@ void plog_scrub_give_up(struct plog_scrub *s, int64_t until)
 
 // Most records of a damaged batch can still be read by hand. The loss is durable before the swap
 // removes its evidence.
-static enum err keep_given_up(struct plog *log, struct plog_scrub *s, struct wall now)
+static enum err keep_damaged(struct plog *log, struct plog_scrub *s, struct wall now)
 {
     struct plog_aside aside = {.base = s->sieve.base, .ending = PLOG_ASIDE};
     enum err e = ERR_OK;
@@ -342,7 +470,7 @@ static enum err keep_given_up(struct plog *log, struct plog_scrub *s, struct wal
         e = plog_aside_sync(log, &aside);
     }
     plog_aside_close(&aside);
-    if (!e) {
+    if (!e && s->given_up) {
         int32_t epoch = plog_epochs_latest(&log->epochs);
         plog_note_loss(log, (struct plog_loss){.cause = PLOG_LOSS_GIVEN_UP,
                                                .leader_epoch = epoch,
@@ -372,25 +500,26 @@ static enum err swap_in(struct plog *log, struct plog_scrub *s, const struct plo
 {
     bool was_replayed = swap->end > log->replayed_from && log->damaged_from < swap->end &&
                         log->damaged_to > swap->base;
-    enum err e = s->given_up ? keep_given_up(log, s, now) : ERR_OK;
+    enum err e = s->given_up || s->aside_end ? keep_damaged(log, s, now) : ERR_OK;
     // The other replica may have compacted less. Its old values must go before their tombstones do.
     if (!e && s->fetched && log->conf.cleanup_compact) {
         e = plog_lower_first_dirty(log->dir, log->entry, swap->base);
     }
+    struct kremoval r = plog_removal(log, KREMOVAL_REPAIRED, s->sieve.end);
+    r.bound = s->kept_bytes;
+    e = e ? e : plog_remove_damaged(log, swap, &r, s->intact_bytes);
     if (e) {
-        return e;
+        return e == ERR_INVALID ? ERR_NOTFOUND : e; // the segment has changed since it was verified
     }
-    e = plog_swap_in(log, swap);
-    log->cuts++;
-    if (!e && s->has_aborts) {
+    if (s->has_aborts) {
         plog_txnindex_mark(log, swap->end - 1);
     }
-    if (!e) {
-        note_whole(log, s);
+    if (s->left.n) {
+        note_holes(log, s, &s->left);
+        return ERR_OK;
     }
-    if (!e && was_replayed) {
-        e = reload_producers(log, swap->base, now);
-    }
+    note_whole(log, s);
+    e = was_replayed ? reload_producers(log, swap->base, now) : ERR_OK;
     return e ? plog_fail(log, e, "a repair") : ERR_OK;
 }
 
@@ -405,12 +534,16 @@ bool plog_scrub_end(struct plog *log, struct plog_scrub *s, struct wall now)
         (void)!plog_swap_forget(log, &swap); // or else the next start removes the files
     }
     log->is_repaired &= !s->repairs;
+    if (!log->failed) {
+        plog_holes_save(log);
+    }
     plog_sieve_fini(&s->sieve);
     plog_indexes_fini(&s->indexes);
     plog_segment_fini(&s->copy);
     plog_file_drop(&s->file);
     buf_fini(&s->out);
     mem_free(s->holes.v);
+    mem_free(s->left.v);
     mem_free(s->path);
     return is_replaced;
 }

@@ -172,10 +172,11 @@ static bool is_intact(struct plog_sieve *s, uint64_t at, struct kbatch *b, struc
 static void correct_epoch(struct plog_sieve *s, struct kbatch *b, const struct kbatch *after)
 {
     int32_t listed = plog_epochs_at(&s->epochs, b->base_offset), epoch = b->leader_epoch;
-    bool precedes_lower = after->bytes.n && after->leader_epoch >= 0 &&
-                          after->leader_epoch < epoch &&
-                          after->leader_epoch == plog_epochs_at(&s->epochs, after->base_offset);
-    bool is_odd = epoch < s->epoch || epoch > plog_epochs_latest(&s->epochs) || precedes_lower;
+    bool next_agrees = after->bytes.n && after->leader_epoch >= 0 &&
+                       after->leader_epoch == plog_epochs_at(&s->epochs, after->base_offset);
+    bool stands_alone = (s->epoch >= 0 || !s->at) && (next_agrees || !after->bytes.n);
+    bool is_odd = epoch < s->epoch || epoch > plog_epochs_latest(&s->epochs) || stands_alone ||
+                  (next_agrees && after->leader_epoch < epoch);
     if (b->magic == KBATCH_MAGIC && listed >= 0 && epoch != listed && epoch != -1 && is_odd) {
         plog_sieve_note(s, "a batch has a wrong leader epoch");
         kbatch_assign_offset((uint8_t *)(uintptr_t)b->bytes.p, b->base_offset, listed);

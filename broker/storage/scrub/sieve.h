@@ -6,7 +6,7 @@
 //
 // No checksum covers a batch's length, base offset and leader epoch. A wrong length fails the
 // checksum all the same. A wrong offset collides with a neighbour, and makes a hole. A wrong epoch
-// contradicts both a neighbour and the log's list of epochs, and is corrected from that list.
+// contradicts the log's list of epochs. It is corrected if its neighbours agree with that list.
 #pragma once
 
 #include "broker/storage/log/log.h"

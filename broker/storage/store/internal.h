@@ -171,6 +171,16 @@ void kopener_turn(struct kstore *s);
 
 // ---- read.c
 
+enum { KREADS_RECENT = 1024 };
+
+// Which ranges are verified before they are sent. Jobs use the atomic members.
+struct kread_checks {
+    _Atomic int64_t credit; // bytes
+    _Atomic bool takes_any; // and not only repeated reads
+    struct mono earned_at;
+    _Atomic uint32_t recent[KREADS_RECENT]; // hashes of the places of unverified reads
+};
+
 struct kreads {
     struct kstore_job job;             // first; on the read lane
     struct kstore_tasks next, running; // these convert to an old format
@@ -179,6 +189,7 @@ struct kreads {
         struct plog_range *v;
         size_t n, cap;
     } to_close, closing; // by the next job, and by the running job
+    struct kread_checks checks;
 };
 
 void kreads_init(struct kreads *r);

@@ -13,6 +13,13 @@
 // A partition whose batches are in the cache (tail.h) needs no search. If that is true of all, the
 // task needs no job at all. One with bytes from a bucket needs step 1 only for aborted
 // transactions.
+//
+// The kernel sends a range from its file without a look at the bytes. So step 2 first verifies a
+// consumer's range, as long as that stays within a rate. A consumer that has got a bad checksum
+// reads the same place again, and such reads may overdraw the rate.
+#include <stdatomic.h>
+
+#include "base/hash.h"
 #include "base/mem.h"
 #include "broker/storage/batch/old_format.h"
 #include "broker/storage/log/holes.h"
@@ -25,6 +32,8 @@ enum {
     READ_WEIGHT = 8 * 1024, // of one partition
     FILE_MIN = 16 * 1024    // fewer bytes are copied, which costs less than one more system call
 };
+
+enum { CHECK_BYTES_PER_MS = 8 * 1024, CHECK_BURST = 64 * 1024 * 1024 };
 
 static size_t smaller(size_t a, size_t b)
 {
@@ -141,15 +150,23 @@ static void note_damage(struct kwork *w)
     w->read.next = w->read.seek.offset;
 }
 
-static bool are_intact(struct slice in, int64_t end)
+static bool is_worth_a_check(const struct kstore_task *t, const struct kwork *w,
+                             const struct plog_range *r)
 {
-    int64_t next = 0;
-    for (struct kbatch b; in.n && kbatch_next(&in, &b) == ERR_OK;) {
-        if (b.base_offset < next || b.base_offset >= end || !kbatch_crc_is_valid(&b)) {
+    struct kread_checks *c = t->checks;
+    if (t->keeps_empty) { // a follower checks what it gets
+        return false;
+    }
+    if (c->credit <= 0 || !c->takes_any) {
+        const int64_t place[] = {w->read.seek.offset, w->read.seek.base, (int64_t)r->at};
+        uint64_t hash = hash_bytes(0, slice_of(place, sizeof(place)));
+        _Atomic uint32_t *recent = &c->recent[hash % KREADS_RECENT];
+        uint32_t tag = (uint32_t)(hash >> 32);
+        if (atomic_exchange(recent, tag) != tag || c->credit <= -CHECK_BURST) {
             return false;
         }
-        next = kbatch_last_offset(&b) + 1;
     }
+    c->credit -= (int64_t)r->n;
     return true;
 }
 
@@ -165,9 +182,11 @@ static void copy_range(struct kstore_task *t, struct kwork *w, const struct plog
     size_t at = t->data.n, n;
     buf_grow(&t->data, r->n > READ_MIN ? r->n : READ_MIN);
     const struct plog_seek *s = &w->read.seek;
-    if (plog_range_read(r, t->data.p + at, &n) || n == 0 ||
-        ((t->verifies || s->indexed) &&
-         !are_intact(slice_of(t->data.p + at, n), s->next_base < 0 ? INT64_MAX : s->next_base))) {
+    enum err e = plog_range_read(r, t->data.p + at, &n);
+    if (t->verifies || s->indexed || is_worth_a_check(t, w, r)) {
+        n = plog_sound_bytes(slice_of(t->data.p + at, n), s->end);
+    }
+    if (e || n == 0) {
         note_damage(w);
         return;
     }
@@ -204,10 +223,14 @@ static void read_file(struct kstore_task *t, struct kwork *w, size_t max)
 {
     struct plog_range r;
     w->error = plog_seek_end(&w->read.seek, max, !t->has_records, &r, &w->read.next);
-    if (t->take_range && r.n) {
+    // A response with aborted transactions needs the last offset, which only the batches have.
+    bool is_sent = t->in_place && !r.empty && r.n >= FILE_MIN && !w->read.aborted_n;
+    if (r.n && (is_sent || t->take_range) && is_worth_a_check(t, w, &r) &&
+        plog_range_check(&r, w->read.seek.end)) {
+        w->error = KERR_KAFKA_STORAGE_ERROR;
+    } else if (t->take_range && r.n) {
         w->error = t->take_range(t, w, &r) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
-    } else if (t->in_place && !r.empty && r.n >= FILE_MIN && !w->read.aborted_n) {
-        // A response with aborted transactions needs the last offset, which only the batches have.
+    } else if (is_sent) {
         if (plog_range_warm(&r)) {
             w->error = KERR_KAFKA_STORAGE_ERROR;
         } else {
@@ -337,8 +360,21 @@ bool kreads_needs_search(const struct kwork *w)
     return is_pending(w) && !w->read.tail.entry && (!s || s->aborts_from >= 0);
 }
 
+static void earn_checks(const struct kstore *s, struct kread_checks *c)
+{
+    int64_t ms = mono_diff_ms(s->env->now, c->earned_at), lack = CHECK_BURST - c->credit;
+    if (ms > 0 || !c->earned_at.ns) {
+        bool fills = !c->earned_at.ns || ms > lack / CHECK_BYTES_PER_MS;
+        c->credit += fills ? lack : ms * CHECK_BYTES_PER_MS;
+        c->earned_at = s->env->now;
+        c->takes_any = s->set->scrub_interval_ms > 0;
+    }
+}
+
 void kreads_on_found(struct kstore *s, struct kstore_task *t)
 {
+    t->checks = &s->reads.checks;
+    earn_checks(s, t->checks);
     if (t->converts) {
         TAILQ_INSERT_TAIL(&s->reads.next, t, link);
         return;

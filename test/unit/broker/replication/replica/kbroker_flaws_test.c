@@ -140,6 +140,7 @@ static void test_a_full_former_leader_does_not_take_its_tail_for_committed(void 
     krig_tell_setting(w.r[1], "brokers/1", "log.retention.ms", "1");
     pass_ms(2000);
     assert_false(has_file(1, FOLDER "00000000000000000000.log"));
+    crashdisk_set_capacity(disk, UINT64_MAX); // for the checkpoints of its stop
 }
 
 static void test_an_empty_replica_leads_only_when_it_is_forced(void **state)

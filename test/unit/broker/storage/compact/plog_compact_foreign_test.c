@@ -147,10 +147,17 @@ static void test_unsound_batches_stay_and_replace_nothing(void **state)
     pplant_records(&b, KBATCH_MAGIC, KBATCH_PLAIN, "60:z=2");
     open_with(&k, &b);
     crashdisk_poke(k.f->disk, pplant_path(0, ".log"), value_at, '7', 1);
+    struct plog_compaction *c = begin(&k);
+    while (plog_compact_run(c, 300)) {
+    }
+    assert_int_equal(plog_compact_end(&c), ERR_CORRUPT);
+    assert_int_equal(plog_state(k.log).damaged, 0); // which starts a repair
+    crashdisk_poke(k.f->disk, pplant_path(0, ".log"), value_at, '2', 1);
+    pkit_reopen(&k, true);
     compact(&k);
     pplant_assert_records(&k, ACTIVE,
-                          "0:a=1 1:b=1 2:c=1 3:d=1 4:e=1 10:? 20:b=2 30:c=2 31:c=3 40:d=2 45:d=3 "
-                          "50:? 60:z=2");
+                          "0:a=1 1:b=1 2:c=1 3:d=1 10:? 20:b=2 30:c=2 31:c=3 40:d=2 45:d=3 "
+                          "50:e=2 60:z=2");
     pkit_fini(&k);
 }
 

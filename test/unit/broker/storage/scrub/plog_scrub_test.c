@@ -66,14 +66,14 @@ static void copy(struct pkit *k, int64_t offset, struct pkit *from, bool gives_u
     while (plog_scrub_verify(s, 100, false)) {
     }
     plog_scrub_report(k->log, s, k->now);
-    while (s->repairs && !s->err && !s->is_complete) {
+    while (s->repairs && !s->err && !s->is_done) {
         int64_t resumes_at;
         if (s->wanted.from >= s->wanted.to || offer(s, from, &resumes_at)) {
             plog_scrub_copy(s, 100);
         } else if (gives_up) {
             plog_scrub_give_up(s, resumes_at);
         } else {
-            break;
+            plog_scrub_skip(s, resumes_at);
         }
     }
 }
@@ -216,8 +216,12 @@ static void test_a_hole_stays_until_it_is_given_up(void **state)
     int64_t limit = INT64_MAX;
     crashdisk_lose(a.f->disk, path_of(base, ".log"));
     flip(&b, path_of(base, ".log"), 65, 0);
-    assert_false(scrub(&a, base, &b, false));
+    assert_true(scrub(&a, base, &b, false));
+    assert_false(scrub(&a, base, &b, false)); // it has all that it can get
+    assert_int_equal(plog_dir_checkpoint(a.dir), ERR_OK);
+    pkit_reopen(&a, false);
     assert_false(plog_limit_to_hole(a.log, base, &limit));
+    assert_true(plog_limit_to_hole(a.log, base + 2, &limit));
     limit = INT64_MAX;
     assert_true(plog_limit_to_hole(a.log, 0, &limit));
     assert_int_equal(limit, base);
@@ -228,9 +232,105 @@ static void test_a_hole_stays_until_it_is_given_up(void **state)
     assert_in_range(s.given_up, 1, 2); // only the batch that both lack
     assert_true(scrub(&b, base, &a, false));
     assert_true(are_equal(&a, &b, path_of(base, ".log")));
+    assert_null(fake_env_peek(a.f, PKIT_LOG "/" PLOG_HOLES_FILE).p);
     pkit_reopen(&a, true);
     assert_int_equal(plog_next_damage(a.log, 0), -1);
     assert_false(scrub(&a, base, &b, false));
+}
+
+static void test_a_lost_batch_keeps_no_neighbour_from_its_repair(void **state)
+{
+    (void)state;
+    const char *path = path_of(base, ".log");
+    size_t n = fake_env_peek(a.f, path).n;
+    flip(&a, path, 65, 0);
+    flip(&a, path, n - 1, 0);
+    flip(&b, path, 65, 1);
+    assert_true(scrub(&a, base, &b, false));
+    assert_int_equal(a.log->holes.n, 1);
+    assert_int_equal(a.log->holes.v[0].from, base);
+
+    flip(&b, path, 65, 1); // as if a replica with that batch had returned
+    assert_true(scrub(&a, base, &b, false));
+    expect_equal(&a, &b, base);
+}
+
+static void test_a_copy_without_all_intact_batches_is_refused(void **state)
+{
+    (void)state;
+    struct plog_scrub s;
+    flip(&a, path_of(base, ".log"), 65, 0);
+    copy(&a, base, &b, false, &s);
+    s.kept_bytes--;
+    assert_false(plog_scrub_end(a.log, &s, a.now));
+    assert_false(plog_state(a.log).failed);
+    assert_true(scrub(&a, base, &b, false));
+}
+
+// Returns the offset after the batches that a checked read gets, or -1 after an error.
+static int64_t read_at(int64_t offset)
+{
+    struct plog_seek s;
+    struct plog_range r;
+    int64_t next;
+    assert_int_equal(plog_seek_begin(a.log, offset, INT64_MAX, &s), KERR_NONE);
+    assert_int_equal(plog_seek_end(&s, 1000, true, &r, &next), KERR_NONE);
+    bool is_refused = s.damaged || plog_range_check(&r, s.end);
+    struct slice in = slice_of(fake_env_peek(a.f, path_of(base, ".log")).p + r.at, r.n);
+    for (struct kbatch x; !is_refused && in.n && !kbatch_next(&in, &x);) {
+        assert_int_equal(x.base_offset, offset);
+        offset = kbatch_last_offset(&x) + 1;
+    }
+    plog_range_free(&r);
+    return is_refused ? -1 : offset;
+}
+
+static void test_no_read_passes_a_bit_in_any_byte_but_the_epoch(void **state)
+{
+    (void)state;
+    const char *path = path_of(base, ".log");
+    struct slice rest = fake_env_peek(b.f, path);
+    for (struct kbatch x; rest.n && !kbatch_next(&rest, &x);) {
+        size_t at = (size_t)(x.bytes.p - fake_env_peek(b.f, path).p);
+        for (size_t bit = 0; bit < 8 * x.bytes.n; bit += bit == 8 * 12 - 1 ? 33 : 1) {
+            flip(&a, path, at + bit / 8, (int)(bit % 8));
+            int64_t offset = base;
+            while (offset >= 0 && offset <= x.base_offset) {
+                offset = read_at(offset);
+            }
+            assert_int_equal(offset, -1);
+            flip(&a, path, at + bit / 8, (int)(bit % 8));
+        }
+    }
+}
+
+static void test_a_damaged_snapshot_is_made_again(void **state)
+{
+    (void)state;
+    flip(&a, path_of(base, ".snapshot"), 20, 0);
+    assert_false(scrub(&a, base, &b, false));
+    assert_true(are_equal(&a, &b, path_of(base, ".snapshot")));
+}
+
+static void test_any_byte_of_a_small_file_is_corrected_by_a_start(void **state)
+{
+    (void)state;
+    static const char *const paths[] = {PKIT_DIR "/log-start-offset-checkpoint",
+                                        PKIT_LOG "/leader-epoch-checkpoint"};
+    assert_int_equal(plog_delete_records(a.log, 1), KERR_NONE);
+    pkit_reopen(&a, true);
+    for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++) {
+        struct buf whole = {0};
+        buf_put_slice(&whole, fake_env_peek(a.f, paths[i]));
+        for (size_t at = 0; at < 2 * whole.n; at++) {
+            uint8_t wrong = whole.p[at / 2] ^ (at % 2 ? '\t' ^ ' ' : 1 << at / 2 % 8);
+            crashdisk_poke(a.f->disk, paths[i], at / 2, wrong, 1);
+            pkit_reopen(&a, true);
+            assert_true(slice_eq(fake_env_peek(a.f, paths[i]), buf_slice(&whole)));
+            assert_int_equal(a.log->start, 1);
+        }
+        buf_fini(&whole);
+    }
 }
 
 static void test_batches_of_another_history_are_refused(void **state)
@@ -291,6 +391,11 @@ int main(void)
         WITH_LOGS(test_two_damaged_copies_repair_each_other),
         WITH_LOGS(test_the_active_segment_is_closed_for_its_repair),
         WITH_LOGS(test_a_hole_stays_until_it_is_given_up),
+        WITH_LOGS(test_a_lost_batch_keeps_no_neighbour_from_its_repair),
+        WITH_LOGS(test_a_copy_without_all_intact_batches_is_refused),
+        WITH_LOGS(test_no_read_passes_a_bit_in_any_byte_but_the_epoch),
+        WITH_LOGS(test_a_damaged_snapshot_is_made_again),
+        WITH_LOGS(test_any_byte_of_a_small_file_is_corrected_by_a_start),
         WITH_LOGS(test_batches_of_another_history_are_refused),
         WITH_LOGS(test_a_truncation_makes_a_repair_stale),
         cmocka_unit_test(test_holes_join_and_split),
