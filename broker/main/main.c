@@ -93,8 +93,11 @@ static void print_banner(const struct kbroker *b, struct slice console, const ch
 static enum err start_quorum(struct program *p)
 {
     const struct ksettings *s = &p->options->settings;
-    struct kquorum_options o = {
-        .set = s, .format = &p->format, .host_name = p->host_name, .source = embedded_source};
+    struct kquorum_options o = {.set = s,
+                                .format = &p->format,
+                                .host_name = p->host_name,
+                                .machine = p->run.machine,
+                                .source = embedded_source};
     enum err e = ERR_OK;
     if (ktakeover_is_due(&p->format)) {
         o.takeover = &p->takeover;
@@ -277,6 +280,7 @@ static int serve(const struct options *o, const struct buf *warnings)
                               .set = s,
                               .mode = o->mode,
                               .host_name = p.host_name,
+                              .machine = options_find_machine(),
                               .secure = service_secure};
     if (s->quorum && (kback_check_start(p.env, s) || kformat_read(p.env, s, &p.mem, &p.format))) {
         p.failed = true;

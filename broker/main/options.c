@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/commit.h"
+#include "base/hash.h"
 #include "broker/outbound/os/java_options.h"
 #include "broker/outbound/os/providers.h"
 #include "broker/storage/files/names.h"
@@ -326,4 +327,16 @@ void options_find_host_name(const struct ksettings *s, char *name, size_t size)
         }
         freeaddrinfo(found);
     }
+}
+
+uint64_t options_find_machine(void)
+{
+    char name[256] = "", id[64] = "";
+    (void)!gethostname(name, sizeof(name) - 1);
+    FILE *file = fopen("/etc/machine-id", "re"); // a container may have none
+    if (file) {
+        (void)!fread(id, 1, sizeof(id) - 1, file);
+        fclose(file);
+    }
+    return hash_bytes(hash_bytes(0, slice_str(name)), slice_str(id));
 }

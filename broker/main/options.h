@@ -20,3 +20,5 @@ void options_fini(struct options *o);
 // The name that `hostname -f` prints, which other machines can resolve. The resolver may be slow,
 // so it is called only if a listener needs the name.
 void options_find_host_name(const struct ksettings *s, char *name, size_t size);
+// A hash of the host name and of /etc/machine-id. A new machine often gets the name of a lost one.
+uint64_t options_find_machine(void);

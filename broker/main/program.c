@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "base/hash.h"
 #include "base/mem.h"
 #include "base/rng.h"
 #include "broker/base/generation.h"
@@ -157,8 +156,13 @@ static enum err read_generation(const struct kprogram *p, int64_t *highest)
     return e;
 }
 
-static enum err find_old_dirs(struct kprogram *p, const struct kzk_past *past, int64_t *generation,
-                              bool *continues)
+static uint32_t place_of(const struct kprogram *p)
+{
+    return kgeneration_place(p->machine, (const char *const *)p->set->dirs, p->dirs_n);
+}
+
+static enum err find_old_dirs(struct kprogram *p, const struct kzk_past *past,
+                              struct kzk_start *start)
 {
     int64_t found;
     bool accepts = false;
@@ -171,14 +175,17 @@ static enum err find_old_dirs(struct kprogram *p, const struct kzk_past *past, i
     if (verdict == KGENERATION_REPLACED && !accepts && !past->is_awaited) {
         return refuse_replaced_dirs(p);
     }
-    *continues = verdict == KGENERATION_CURRENT;
-    *generation = past->generation; // for a full disk
+    start->continues = verdict == KGENERATION_CURRENT;
+    start->has_served =
+        found && past->generation && !accepts && (found <= past->generation || start->continues);
+    start->generation = past->generation; // for a full disk
     e = past->generation || !p->set->quorum ? ERR_OK : check_stop_of_kafka(p);
     for (size_t i = 0; i < p->dirs_n && e == ERR_OK; i++) {
         e = log_dir_failure(p, i, check_generation(p, i, past->generation, past->is_restored));
     }
-    int64_t next = kgeneration_next(found, past->generation, rng_next(&(struct rng){p->env->salt}));
-    e = e ? e : advance_generation(p, next, generation);
+    uint64_t random = rng_next(&(struct rng){p->env->salt});
+    int64_t next = kgeneration_next(found, past->generation, place_of(p), random);
+    e = e ? e : advance_generation(p, next, &start->generation);
     return e || !accepts ? e : remove_order(p, KGENERATION_ACCEPT_FILE);
 }
 
@@ -237,15 +244,6 @@ static bool is_alone(const struct kprogram *p)
     return p->mode == KMODE_EMBEDDED;
 }
 
-static uint32_t hash_place(const struct kprogram *p)
-{
-    uint64_t hash = hash_bytes(0, slice_str(p->host_name));
-    for (size_t i = 0; i < p->dirs_n; i++) {
-        hash = hash_bytes(hash, slice_str(p->set->dirs[i]));
-    }
-    return (uint32_t)hash;
-}
-
 static enum err connect_cluster(struct kprogram *p)
 {
     const struct ksettings *s = p->set;
@@ -265,7 +263,7 @@ static enum err connect_cluster(struct kprogram *p)
                             .secure = p->secure,
                             .secure_ctx = p,
                             .no_topic_ids = protocol < KPROTOCOL_TOPIC_IDS,
-                            .place = hash_place(p),
+                            .place = place_of(p),
                             .file = kroles_common(s)};
     return kzk_new(&o, &p->kzk);
 }
@@ -286,8 +284,7 @@ static enum err find_self(struct kprogram *p)
 
 static enum err join_znodes(struct kprogram *p)
 {
-    int64_t generation = 0;
-    bool continues = false;
+    struct kzk_start start = {0};
     struct kzk_past past = {0};
     enum err e = connect_cluster(p);
     if (e == ERR_OK) {
@@ -304,7 +301,7 @@ static enum err join_znodes(struct kprogram *p)
         e = log_dir_failure(p, i, plog_mark_all(p->dirs[i]));
     }
     if (e == ERR_OK && !is_alone(p)) { // a single broker has no replicas to fetch from
-        e = find_old_dirs(p, &past, &generation, &continues);
+        e = find_old_dirs(p, &past, &start);
     }
     if (e == ERR_OK) {
         struct kbroker_parts parts = {.set = p->set,
@@ -320,7 +317,8 @@ static enum err join_znodes(struct kprogram *p)
         struct arena mem = {0};
         struct kcluster_broker endpoints;
         kbroker_endpoints(p->broker, &mem, &endpoints);
-        e = kzk_join(p->kzk, &endpoints, !p->was_clean, generation, continues);
+        start.crashed = !p->was_clean;
+        e = kzk_join(p->kzk, &endpoints, start);
         arena_fini(&mem);
     }
     return e;
@@ -371,10 +369,16 @@ static enum err join_kafka(struct kprogram *p)
                                   .observer_env = kobserver_env(p->observer),
                                   .dirs = p->dirs,
                                   .dirs_n = p->dirs_n};
+    bool accepts = false;
     enum err e = find_dir_ids(p, ids);
+    e = e ? e : find_order(p, KGENERATION_ACCEPT_FILE, &accepts);
+    if (!e && accepts) {
+        e = remove_order(p, KGENERATION_ACCEPT_FILE);
+    }
     e = e ? e : kbroker_new(p->env, &parts, &p->broker);
     if (e == ERR_OK) {
-        struct kapplication a = {.env = p->env, .previous_epoch = p->clean_epoch};
+        struct kapplication a = {
+            .env = p->env, .previous_epoch = p->clean_epoch, .may_be_replaced = accepts};
         kbroker_endpoints(p->broker, &mem, &a.self);
         a.self.dirs = ids;
         a.self.dirs_n = (int32_t)p->dirs_n;
@@ -408,8 +412,10 @@ enum err kprogram_end(struct kprogram *p, bool clean)
         kbroker_free(&p->broker);
         // A new generation marks the copies that were made while the broker ran as old.
         int64_t generation = 0;
-        if (clean && has_joined && p->generation &&
-            !advance_generation(p, p->generation + 1, &generation) && generation) {
+        if (p->generation && kzk_is_replaced(p->kzk)) {
+            (void)!advance_generation(p, KGENERATION_OUSTED, &generation);
+        } else if (clean && has_joined && p->generation &&
+                   !advance_generation(p, p->generation + 1, &generation) && generation) {
             kzk_store_generation(p->kzk, generation);
         }
     }

@@ -15,6 +15,7 @@ struct kprogram {
     const struct ksettings *set;
     enum kmode mode;
     const char *host_name;
+    uint64_t machine;      // for kgeneration_place()
     kzk_secure_fn *secure; // gets this struct as its context; may be NULL
     // The coordination service inside this process, to which `secure` connects the client.
     // NULL: the broker uses zookeeper.connect.

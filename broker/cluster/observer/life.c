@@ -52,6 +52,8 @@ static void judge_cluster(struct klife *l, const struct klife_event *ev, struct 
         fail(l, KLIFE_STRANGER, out);
     } else if (l->previous_epoch > newest) {
         fail(l, KLIFE_BEHIND, out);
+    } else if (l->has_logs && ev->view.is_replaced) {
+        fail(l, KLIFE_REPLACED, out);
     } else if (!ev->view.is_usable) {
         fail(l, KLIFE_UNUSABLE, out);
     } else {

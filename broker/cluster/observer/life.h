@@ -37,6 +37,7 @@ struct klife_view {
     bool is_usable;     // it has no obstacle
     bool is_known;      // a registration or a partition names the broker
     bool is_registered; // a registration does, and has this epoch
+    bool is_replaced;   // that registration has only other log directories
     int64_t epoch;
 };
 
@@ -74,6 +75,7 @@ enum klife_failure {
     KLIFE_UNUSABLE,  // the cluster has an obstacle
     KLIFE_BEHIND,    // the log lacks the registration of the broker's last clean stop
     KLIFE_STRANGER,  // the broker has logs, of which the metadata know nothing
+    KLIFE_REPLACED,  // the broker has logs, and other directories have been registered since
     KLIFE_REFUSED,   // the registration has got `error`
     KLIFE_TIMED_OUT, // the start; `error` is that of the last registration
     KLIFE_OUSTED     // the registration was removed or replaced

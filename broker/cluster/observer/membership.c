@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/rng.h"
+#include "broker/base/generation.h"
 #include "broker/cluster/observer/parts.h"
 #include "broker/cluster/takeover/obstacles.h"
 
@@ -170,6 +171,15 @@ static void fail(struct kobserver *ob, enum klife_failure failure)
             "newly formatted directories; otherwise the controllers have lost their data",
             ob->id);
         break;
+    case KLIFE_REPLACED:
+        kobserver_fail(
+            ob,
+            "broker %d has been replaced: its last registration has none of the "
+            "directory.ids of log.dirs. Nothing was deleted. To use these directories "
+            "all the same, stop the other broker and run `touch %s/" KGENERATION_ACCEPT_FILE
+            "`; see \"When the old machine returns\" in the manual",
+            ob->id, ob->set->dirs[0]);
+        break;
     case KLIFE_REFUSED:
         kobserver_fail(ob, "Kafka's controllers refuse this broker: %s", reason_of(l->error));
         break;
@@ -211,6 +221,19 @@ static bool has_replica(const struct kraft_image *image, int32_t id)
     return false;
 }
 
+// A registration has no directories below metadata.version 3.7, and after `reeve-broker move back`.
+static bool has_other_dirs(const struct register_broker_record *r,
+                           const struct kcluster_broker *own)
+{
+    bool has = r->log_dirs_n > 0;
+    for (int32_t i = 0; i < r->log_dirs_n; i++) {
+        for (int32_t k = 0; k < own->dirs_n; k++) {
+            has &= memcmp(&r->log_dirs[i], own->dirs[k].id, sizeof(own->dirs[k].id)) != 0;
+        }
+    }
+    return has;
+}
+
 void kmembership_on_read(struct kobserver *ob, bool is_current)
 {
     const struct kraft_image *image = &ob->fetcher.image;
@@ -223,6 +246,8 @@ void kmembership_on_read(struct kobserver *ob, bool is_current)
     if (is_current && ob->membership.life.state == KLIFE_READING) {
         v.is_registered = self != NULL;
         v.epoch = self ? self->r.broker_epoch : -1;
+        v.is_replaced = self && !ob->application.may_be_replaced &&
+                        has_other_dirs(&self->r, &ob->application.self);
         v.is_known = self || has_replica(image, ob->id);
         v.is_usable = !kobstacles_find(&ob->log, image, ob->set, KWAY_BESIDE);
     }

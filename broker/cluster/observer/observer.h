@@ -34,6 +34,7 @@ struct kapplication {
     struct kcluster_broker self; // id, rack, endpoints and dirs
     int64_t previous_epoch;      // of the last clean stop; -1: there was none
     bool has_logs;               // the directories have partitions
+    bool may_be_replaced;        // the operator wants them even if they have had a successor
 };
 
 // Logs the reason of a failure.

@@ -100,7 +100,6 @@ static struct node_stat stat_of(const struct kquorum *q, const char *path)
     return stat;
 }
 
-// A member is a successor if it has joined since the broker last wrote its generation or its stamp.
 static void propose_fence(struct kquorum *q, int32_t id, struct arena *mem)
 {
     size_t n;
@@ -109,9 +108,9 @@ static void propose_fence(struct kquorum *q, int32_t id, struct arena *mem)
     int64_t started_zxid = stat_of(q, path).mzxid;
     int64_t stamped_zxid = stat_of(q, path_below(q, KZ_STAMPS, id, mem)).mzxid;
     bool has_successor = false;
-    for (size_t i = 0; started_zxid && i < n; i++) {
+    for (size_t i = 0; i < n; i++) {
         int64_t joined_zxid = stat_of(q, path_below(q, KZ_GENERATIONS, members[i], mem)).czxid;
-        has_successor |= joined_zxid > started_zxid && joined_zxid > stamped_zxid;
+        has_successor |= kgeneration_has_joined_since(joined_zxid, started_zxid, stamped_zxid);
     }
     if (has_successor) {
         int64_t next = kgeneration_retire(slice_number_or(ktree_data(q, path), INT64_MAX / 2, 0));

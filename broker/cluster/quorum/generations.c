@@ -14,6 +14,7 @@
 #include "broker/cluster/quorum/parts.h"
 #include "broker/cluster/znodes/layout.h"
 #include "broker/storage/files/file.h"
+#include "broker/storage/files/names.h"
 #include "disk/names.h"
 
 #define GENERATION_FILE "generation"
@@ -45,13 +46,24 @@ static const char *order_dir(const struct ksettings *s, size_t i)
     return s->is_broker ? s->dirs[i] : s->metadata_dir;
 }
 
-static enum err find_order(const struct kquorum *q, bool *has_order)
+static enum err find_file(const struct kquorum *q, const char *name, bool *exists)
 {
     enum err e = ERR_OK;
-    for (size_t i = 0; i < (q->set->is_broker ? q->set->dirs_n : 1) && !e && !*has_order; i++) {
-        e = disk_file_exists(q->env, order_dir(q->set, i), KGENERATION_ACCEPT_FILE, has_order);
+    for (size_t i = 0; i < (q->set->is_broker ? q->set->dirs_n : 1) && !e && !*exists; i++) {
+        e = disk_file_exists(q->env, order_dir(q->set, i), name, exists);
     }
     return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
+// The node's broker may have met the successor before its controller has.
+static enum err heed_broker(const struct kquorum *q, int64_t *found)
+{
+    char name[PATH_BYTES];
+    bool is_ousted = false;
+    snprintf(name, sizeof(name), PLOG_GENERATION_PREFIX "%d", KGENERATION_OUSTED);
+    enum err e = find_file(q, name, &is_ousted);
+    *found = is_ousted ? KGENERATION_OUSTED : *found;
+    return e;
 }
 
 static enum err remove_file(struct env *env, const char *dir, const char *name)
@@ -68,7 +80,10 @@ enum err kgenerations_read(struct kquorum *q)
     enum err e = plog_small_load(q->env, dir, GENERATION_FILE, &text);
     int64_t found = e ? 0 : number_of(buf_slice(&text));
     buf_fini(&text);
-    e = e && e != ERR_NOTFOUND ? e : find_order(q, &has_order);
+    e = e && e != ERR_NOTFOUND ? e : find_file(q, KGENERATION_ACCEPT_FILE, &has_order);
+    if (!e && found) {
+        e = heed_broker(q, &found);
+    }
     if (!e && found && (has_order || !q->files.has_membership || q->files.data_zxid < 0)) {
         found = 0;
         e = remove_file(q->env, dir, GENERATION_FILE);
@@ -90,6 +105,13 @@ enum err kgenerations_write(struct env *env, const char *dir, int64_t generation
     enum err e = plog_small_replace(env, dir, GENERATION_FILE, buf_slice(&text));
     buf_fini(&text);
     return e;
+}
+
+void kgenerations_fini(struct kquorum *q)
+{
+    if (q->generations.is_ousted) {
+        (void)!kgenerations_write(q->env, q->set->quorum_dir, KGENERATION_OUSTED);
+    }
 }
 
 // ---- verdicts
@@ -135,7 +157,7 @@ bool kgenerations_is_taken(const struct kquorum *q, const struct hello_status *s
 
 void kgenerations_on_stored(struct kquorum *q, int64_t stored)
 {
-    const struct kgenerations *g = &q->generations;
+    struct kgenerations *g = &q->generations;
     if (q->has_failed || !is_replaced(g->own, g->has_advanced, stored)) {
         return;
     }
@@ -145,6 +167,7 @@ void kgenerations_on_stored(struct kquorum *q, int64_t stored)
               "run `touch %s/" KGENERATION_ACCEPT_FILE
               "`; see \"When the old machine returns\" in the manual",
               q->id, order_dir(q->set, 0));
+    g->is_ousted = g->has_advanced;
     q->has_failed = true;
 }
 
@@ -200,7 +223,8 @@ void kgenerations_run(struct kquorum *q)
     }
     // No random step: that of an earlier process could still be on its way, and must not be higher.
     if (!g->next) {
-        g->next = kgeneration_next(g->own, stored, 0);
+        uint32_t place = kgeneration_place(g->machine, &q->set->quorum_dir, 1);
+        g->next = kgeneration_next(g->own, stored, place, 0);
     }
     if (q->member.view.leading) {
         store(q);

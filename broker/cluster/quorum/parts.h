@@ -128,15 +128,18 @@ struct slice kadmit_credential(void *quorum, struct slice user, const char *mech
 // ---- generations.c
 
 struct kgenerations {
-    int64_t own;       // in the file; 0: there is none
-    int64_t next;      // of this process, which files.c writes; 0: the member has not served yet
+    int64_t own;  // in the file; 0: there is none
+    int64_t next; // of this process, which files.c writes; 0: the member has not served yet
+    uint64_t machine;
     bool has_advanced; // `own` is `next`
+    bool is_ousted;    // this process has met its successor
     struct ktimer pause;
 };
 
 must_check enum err kgenerations_read(
     struct kquorum *q); // after the member's files; logs a failure
 must_check enum err kgenerations_write(struct env *env, const char *dir, int64_t generation);
+void kgenerations_fini(struct kquorum *q);
 // The generation that has replaced that of another node, or 0.
 int64_t kgenerations_find_successor(const struct kquorum *q, const struct hello_status *s);
 const char *kgenerations_explain(const struct hello_status *s, struct arena *mem);

@@ -120,6 +120,7 @@ enum err kquorum_new(struct env *env, const struct kquorum_options *o, struct kq
              o->format->cluster_id ? o->format->cluster_id : "");
     knodes_get(&q->nodes, q->id); // so that it always has room
     make_parts(q, o->host_name);
+    q->generations.machine = o->machine;
     enum err e = kauth_init(&q->auth, &q->loop, &q->meta);
     q->auth.source = (struct kauth_source){kadmit_credential, ktree_apply_acls, q};
     e = e ? e : kfiles_read(q);
@@ -141,6 +142,7 @@ void kquorum_free(struct kquorum **qp)
 {
     struct kquorum *q = *qp;
     *qp = NULL;
+    kgenerations_fini(q);
     q->env->log.rate = NULL;
     kmonitor_fini(&q->metrics.monitor);
     kchannels_fini(q);

@@ -32,6 +32,7 @@ struct kquorum_options {
     const struct ksettings *set; // of the whole node
     const struct kformat *format;
     const char *host_name; // advertised if nothing else names this node
+    uint64_t machine;      // for kgeneration_place()
     // NULL unless a takeover is due. While it is not guarded, the quorum's directory does not exist
     // yet, and a job makes it with open_dir(), which logs its failure.
     struct ktakeover *takeover;

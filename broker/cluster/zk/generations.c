@@ -21,6 +21,22 @@ void kzk_get_generation(struct kzk *k, reeve_done_fn *done)
     arena_fini(&a);
 }
 
+void kzk_yield(struct kzk *k, const char *why)
+{
+    k->is_replaced = k->resigned = true;
+    k->is_verified = k->registered = false;
+    kzk_end_term(k);
+    kzk_fail(k,
+             "broker %d has been replaced: %s. Nothing was deleted; see \"When the old machine "
+             "returns\" in the manual",
+             k->self.id, why);
+}
+
+bool kzk_is_replaced(const struct kzk *k)
+{
+    return k->is_replaced;
+}
+
 bool kzk_take_generation(struct kzk *k, const struct reeve_result *r)
 {
     if (k->is_replaced || (r->error && r->error != REEVE_NO_NODE)) {
@@ -30,13 +46,7 @@ bool kzk_take_generation(struct kzk *k, const struct reeve_result *r)
         k->generation_version = r->error ? -1 : r->stat.version;
         return true;
     }
-    k->is_replaced = k->resigned = true;
-    k->is_verified = k->registered = false;
-    kzk_end_term(k);
-    kzk_fail(k,
-             "broker %d has been replaced: another process has registered in its place. Nothing "
-             "was deleted; see \"When the old machine returns\" in the manual",
-             k->self.id);
+    kzk_yield(k, "another process has registered in its place");
     return false;
 }
 
@@ -116,7 +126,6 @@ void kzk_reconcile_waits(struct kzk *k)
     arena_fini(&a);
 }
 
-// broker/cluster/quorum/brokers.c has the same rule.
 bool kzk_retire(const struct kzk *k, int32_t id, int64_t stamped_zxid, struct arena *a,
                 struct reeve_request *write)
 {
@@ -128,7 +137,7 @@ bool kzk_retire(const struct kzk *k, int32_t id, int64_t stamped_zxid, struct ar
         struct reeve_stat other;
         has_successor |=
             kzk_node(k, KZK_ADMIN, path_of(k, k->members[i].id, a), NULL, NULL, &other) &&
-            other.czxid > own.stat.mzxid && other.czxid > stamped_zxid;
+            kgeneration_has_joined_since(other.czxid, own.stat.mzxid, stamped_zxid);
     }
     const char *text = arena_fmt(a, "%lld", (long long)kgeneration_retire(kzk_number_of(&own)));
     *write = reeve_request_set(path, text, strlen(text), own.stat.version);

@@ -181,17 +181,24 @@ static bool is_former(const struct kzk *k, const struct kcluster_broker *other)
 
 // The holder may be about to stop, so even a live one gets a session timeout. The session of one
 // that cannot answer lasts longer than that if the service has just elected a leader.
+//
+// A copy of the holder's directories must not wait for that stop, because its logs are older.
 static void on_held_elsewhere(struct kzk *k, const struct reeve_result *r,
                               const struct kcluster_endpoint *at, struct arena *a)
 {
     enum { ELECTION_GRACE_MS = 8000 };
     enum kzk_life life = kzk_call(k, r->stat.czxid, a);
+    bool is_over =
+        reeve_now_ms(k->zk) > k->wait_until_ms + (life == KZK_ALIVE ? 0 : ELECTION_GRACE_MS);
+    const char *why =
+        arena_fmt(a, "broker.id=%d belongs to another broker that runs: %.*s:%d", k->self.id,
+                  SLICE_ARG(at ? at->host : SLICE_LIT("?")), at ? at->port : 0);
     if (life == KZK_DEAD && !k->born) {
         kzk_delete_former(k, r, on_removed);
-    } else if (reeve_now_ms(k->zk) >
-               k->wait_until_ms + (life == KZK_ALIVE ? 0 : ELECTION_GRACE_MS)) {
-        kzk_fail(k, "broker.id=%d belongs to another broker that runs: %.*s:%d", k->self.id,
-                 SLICE_ARG(at ? at->host : SLICE_LIT("?")), at ? at->port : 0);
+    } else if (k->has_served && !k->born && (life == KZK_ALIVE || (is_over && !k->continues))) {
+        kzk_yield(k, why);
+    } else if (is_over) {
+        kzk_fail(k, "%s", why);
     } else {
         if (!k->waiting) {
             log_info(&k->log,

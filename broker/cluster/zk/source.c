@@ -370,13 +370,13 @@ static void start_watch(void *ctx)
     }
 }
 
-enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool crashed,
-                  int64_t generation, bool continues)
+enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, struct kzk_start start)
 {
     k->self = kcluster_broker_copy(&k->mem, self);
-    k->generation = generation;
-    k->continues = continues;
-    k->self.crashed = crashed;
+    k->generation = start.generation;
+    k->continues = start.continues;
+    k->has_served = start.has_served;
+    k->self.crashed = start.crashed;
     k->self.reports = k->self.answers = true;
     struct buf line = {0};
     k->options.file.id = self->id;

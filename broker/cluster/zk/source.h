@@ -26,7 +26,7 @@ struct kzk_options {
     // same id is from a former run.
     bool own;
     struct kcommon_file file; // of this node
-    uint32_t place;           // a hash of the machine's name and of log.dirs
+    uint32_t place;           // kgeneration_place() of log.dirs
     bool abstains;            // this broker never becomes the controller
     bool no_topic_ids;        // as below inter.broker.protocol.version 2.8
     bool protects;            // zookeeper.set.acl
@@ -65,12 +65,20 @@ must_check enum err kzk_doubts_kraft_epoch(struct kzk *k, int32_t broker, int64_
 // Stores the generation of a clean stop, unless the broker has a successor. Does not block.
 void kzk_store_generation(struct kzk *k, int64_t generation);
 
-// Registers the broker, and begins to post updates. `self` is copied. `crashed` means that the last
-// stop was not clean, so records may be lost and every partition gets a new leader epoch.
-// `generation`, unless 0, is stored only with the registration, because the id may be in use.
-// `continues` means that the directories are those of the last process that has registered.
-must_check enum err kzk_join(struct kzk *k, const struct kcluster_broker *self, bool crashed,
-                             int64_t generation, bool continues);
+// What a start has found in the log directories.
+struct kzk_start {
+    int64_t
+        generation;  // unless 0, it is stored with the registration, because the id may be in use
+    bool crashed;    // records may be lost, so every partition gets a new leader epoch
+    bool continues;  // they are those of the last process that has registered
+    bool has_served; // they are, or are a copy of, those of a process that has registered
+};
+
+// Registers the broker, and begins to post updates. `self` is copied.
+must_check enum err kzk_join(struct kzk *k, const struct kcluster_broker *self,
+                             struct kzk_start start);
+// Whether this process has met its successor. Call it after KCLUSTER_LEFT or KCLUSTER_FAILED.
+bool kzk_is_replaced(const struct kzk *k);
 // Instead of kzk_new() and kzk_join(), for a controller of process.roles: a source that posts the
 // metadata and makes changes, but is no member of the cluster. Does not block.
 must_check enum err kzk_visit(struct env *env, const char *root, kzk_secure_fn *secure,

@@ -112,6 +112,7 @@ struct kzk {
     int64_t generation;                 // of this process; 0: it is not stored
     _Atomic int32_t generation_version; // of its znode, while no successor has written; -1: none
     bool continues;                     // the process has the directories of the stored generation
+    bool has_served;                    // its directories have that one, or an earlier one
     bool is_replaced;
     bool waits_for_records, writes_waits; // the znode N-waits should exist; it is being written
 
@@ -264,6 +265,7 @@ void kzk_log_foreign(const struct kzk *k, const char *expected, struct slice fou
 void kzk_get_generation(struct kzk *k, reeve_done_fn *done);
 // Takes the result of that read. False: this process has been replaced, and stops.
 bool kzk_take_generation(struct kzk *k, const struct reeve_result *r);
+void kzk_yield(struct kzk *k, const char *why); // to a successor, for good
 // These two writes fail if a successor has registered since that read.
 struct reeve_request kzk_put_generation(const struct kzk *k, int64_t generation, struct arena *a);
 void kzk_delete_former(struct kzk *k, const struct reeve_result *found, reeve_done_fn *done);

@@ -29,6 +29,10 @@ def assert_refused(node, text=ORDER):
     assert "has been replaced" in node.log(0) and text in node.log(0), node.log()
 
 
+def copy_disk(node, to):
+    shutil.copytree(node.data, to, ignore=shutil.ignore_patterns("reeve-stamp-*"))
+
+
 def order(node):
     pathlib.Path(node.data, ORDER).touch()
 
@@ -80,10 +84,61 @@ def test_a_copy_of_the_disk_does_not_replace_a_broker_that_runs(on_service):
     (node,) = c.nodes
     copy = new_machine(c, node)
     copy.properties["advertised.listeners"] = f"PLAINTEXT://{node.address}"
-    shutil.copytree(node.data, copy.data, ignore=shutil.ignore_patterns("reeve-stamp-*"))
+    copy_disk(node, copy.data)
     assert copy.launch().process.wait(60) == 1
     assert "belongs to another broker that runs" in copy.log(0)
     assert node.alive() and "somebody has deleted" not in node.log(0)
+    node.kill()
+    assert_refused(copy.launch())  # its logs are older
+    assert "old copy" not in node.start().log(0)
+
+
+def test_successors_on_copies_of_the_disk(one_broker):
+    (first,) = line = one_broker.brokers
+    one_broker.create("t", [[first.id]])
+    for end in "kill", "stop":
+        Shell(line[-1].address).ok("produce", "t", input=f"{end}\n")
+        getattr(line[-1], end)()
+        line.append(new_machine(one_broker, line[-1]))
+        copy_disk(line[-2], line[-1].data)
+        assert "old copy" not in line[-1].start().log(0)
+        one_broker.settle()
+    last = line.pop()
+    last.stop()
+    for old in line:
+        assert_refused(old.launch())
+    assert "old copy" not in last.start().log(0)
+    assert Shell(last.address).ok("consume", "t") == "kill\nstop\n"
+
+
+def test_an_old_copy_that_has_met_the_successor_stays_out(one_broker):
+    """It is of the same lineage, as between two machines that cannot be told apart."""
+    (new,) = one_broker.brokers
+    new.stop()
+    old = new_machine(one_broker, new)
+    copy_disk(new, old.data)
+    new.start()
+    assert_refused(old.launch(), "belongs to another broker that runs")
+    assert new.log(0).count("registered as broker") == 1
+    new.stop()
+    assert_refused(old.launch())
+    assert "old copy" not in new.start().log(0)
+
+
+@pytest.mark.parametrize("roles", ["controller", "broker,controller"])
+def test_a_voter_on_a_copy_of_the_disk_is_a_successor(tmp_path, roles):
+    with Cluster(tmp_path, [roles] * 3, QUICK, dynamic=True) as c:
+        old = c.start().leader()
+        await_stored(c, old)
+        old.kill()
+        new = new_machine(c, old)
+        copy_disk(old, new.data)
+        new.start()
+        c.wait(lambda: generation(new) > generation(old), "it takes a generation")
+        await_stored(c, new)
+        new.stop()
+        assert_refused(old.launch())
+        new.start()
 
 
 def test_a_disk_that_was_not_mounted_returns_by_an_order(one_broker, tmp_path):

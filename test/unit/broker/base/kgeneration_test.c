@@ -12,6 +12,8 @@
 
 #define OF(lineage, count) ((int64_t)(lineage) << 32 | (count))
 
+enum { PLACE = 4, HERE = (PLACE + 1) << 16, THERE = 9 << 16 };
+
 static const struct example {
     int64_t found, stored;
     enum kgeneration_verdict verdict;
@@ -21,6 +23,13 @@ static const struct example {
     {OF(3, 4), 0, KGENERATION_CURRENT, false},
     {7, 7, KGENERATION_CURRENT, false},
     {OF(3, 6), OF(3, 4), KGENERATION_CURRENT, false}, // its last start did not register
+    {OF(3, HERE + 4), OF(3, HERE + 4), KGENERATION_CURRENT, false},
+    {OF(3, THERE + 4), OF(3, THERE + 4), KGENERATION_CURRENT, true}, // it has moved, or is a copy
+    {OF(4, HERE + 6), OF(3, THERE + 4), KGENERATION_CURRENT, true},  // and has not registered yet
+    {OF(4, HERE + 6), OF(3, THERE + 8), KGENERATION_DOUBTED, true},  // and the original went on
+    {OF(3, THERE + 6), OF(3, HERE + 8), KGENERATION_DOUBTED, true},
+    {KGENERATION_OUSTED, 7, KGENERATION_REPLACED, true},
+    {KGENERATION_OUSTED, OF(0, HERE + 4), KGENERATION_REPLACED, true},
     {0, 7, KGENERATION_DOUBTED, true},
     {0, OF(3, 4), KGENERATION_DOUBTED, true},
     {6, 7, KGENERATION_DOUBTED, true},
@@ -37,10 +46,11 @@ static void a_start_continues_a_lineage_or_begins_one(void **state)
     for (const struct example *x = examples; x < examples + sizeof(examples) / sizeof(*x); x++) {
         assert_int_equal(kgeneration_judge(x->found, x->stored), x->verdict);
         for (size_t i = 0; i < sizeof(randoms) / sizeof(*randoms); i++) {
-            int64_t next = kgeneration_next(x->found, x->stored, randoms[i]);
+            int64_t next = kgeneration_next(x->found, x->stored, PLACE, randoms[i]);
             assert_true(next > x->found);
             assert_true(next > x->stored + 1); // also after a clean stop of the former process
-            assert_int_equal(kgeneration_judge(next, next), KGENERATION_CURRENT);
+            assert_int_equal(kgeneration_judge(next, x->stored) == KGENERATION_CURRENT,
+                             x->verdict == KGENERATION_CURRENT); // if it does not register
             assert_int_equal(kgeneration_judge(x->stored, next) == KGENERATION_REPLACED,
                              x->replaces);
         }
@@ -60,7 +70,7 @@ static void generations_stay_readable(void **state)
     (void)state;
     int64_t stored = OF((1 << 30) - 5000, 2);
     for (int i = 0; i < 100; i++) {
-        int64_t next = kgeneration_next(0, stored, 1023);
+        int64_t next = kgeneration_next(0, stored, PLACE, 1023);
         assert_true(next > stored);
         assert_true(next < INT64_MAX / 2);
         stored = next;
