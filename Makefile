@@ -237,7 +237,7 @@ ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk src/n
             src/fle/poll $(addprefix broker/cluster/quorum/,founding nodes status) \
             broker/cluster/takeover/folders broker/replication/backup/state \
             broker/replication/remote/claim \
-            $(addprefix broker/operate/manage/,fetched record_json kcat_json)) \
+            $(addprefix broker/operate/manage/,fetched file_scan record_json kcat_json)) \
             $(call archives,fuzz,$(FUZZED))
 
 # Each *_test.c is a program. It runs in the top folder of the repository. $(1): flavour.

@@ -27,6 +27,34 @@ static bool is_plausible(const struct kfile_scan *s, const struct kbatch *b)
            b->attributes >= 0 && b->attributes < 2 * KBATCH_DELETE_HORIZON;
 }
 
+// Data with many zeros often look like an old header, and a checksum at each such position would
+// take hours. So the lengths of the key and the value must add up first.
+static bool is_intact(const struct kbatch *b)
+{
+    enum { KEY_AT_0 = 18, KEY_AT_1 = 26 };
+    if (b->magic < KBATCH_MAGIC) {
+        struct kin in = kin_of(slice_skip(b->bytes, b->magic ? KEY_AT_1 : KEY_AT_0));
+        for (int i = 0; i < 2; i++) {
+            int32_t n = kin_i32(&in);
+            (void)kin_take(&in, n > 0 ? (size_t)n : 0);
+        }
+        if (in.err || kin_left(&in)) {
+            return false;
+        }
+    }
+    return kbatch_crc_is_valid(b);
+}
+
+// Whether the damaged batch at the start of `in` still has its true length. It is then skipped as a
+// whole, because a value in it may hold a batch of its own.
+static bool is_continued(struct slice in, const struct kbatch *b)
+{
+    struct kbatch next;
+    return b->magic == KBATCH_MAGIC && !kbatch_peek(slice_skip(in, b->bytes.n), &next) &&
+           next.base_offset > b->base_offset &&
+           next.base_offset - b->base_offset - 1 == b->last_delta;
+}
+
 static void advance(struct kfile_scan *s, size_t n, bool is_lost)
 {
     s->used += n;
@@ -45,14 +73,15 @@ enum kfile_step kfile_scan_next(struct kfile_scan *s, struct kbatch *b)
         struct slice in = slice_skip(buf_slice(&s->window), s->used);
         enum err e = kbatch_peek(in, b);
         bool may_be_one = !e && is_plausible(s, b);
-        if ((e == ERR_CUT && kfile_scan_wanted(s) < s->size) || (may_be_one && b->bytes.n > in.n)) {
+        bool is_cut = e == ERR_CUT || (may_be_one && b->bytes.n + KBATCH_HEADER > in.n);
+        if (is_cut && kfile_scan_wanted(s) < s->size) {
             return KFILE_NEEDS_BYTES;
         }
-        if (may_be_one && kbatch_crc_is_valid(b)) {
+        if (may_be_one && is_intact(b)) {
             advance(s, b->bytes.n, false);
             return KFILE_BATCH;
         }
-        advance(s, 1, true);
+        advance(s, may_be_one && is_continued(in, b) ? b->bytes.n : 1, true);
     }
     return KFILE_END;
 }
@@ -70,7 +99,8 @@ void kfile_scan_put(struct kfile_scan *s, struct slice piece)
         s->used = 0;
     }
     if (piece.n) {
-        buf_put_slice(&s->window, piece);
+        size_t left = (size_t)(s->size - kfile_scan_wanted(s)); // the file may have grown
+        buf_put_slice(&s->window, slice_head(piece, piece.n < left ? piece.n : left));
     } else {
         s->size = kfile_scan_wanted(s);
     }

@@ -1,14 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """`reeve kafka aside` lists, exports, produces and removes the records that were set aside."""
+import gzip
 import json
+import os
 import pathlib
+import resource
+import time
 
 import kshell
+import kwire
 import pytest
 from cluster import Cluster
 
 STRAY = f"t-0.{'0' * 32}-stray"
 FILE = f"{0:020}.log"
+GZIP, TRANSACTIONAL, CONTROL = 1, 0x10, 0x20
+NOW_MS = int(time.time() * 1000)
 
 
 @pytest.fixture
@@ -66,3 +73,54 @@ def test_a_request_reaches_no_other_file(node):
         assert node.ask("read_aside", 0, path=path, position=0)["error_code"]
         assert node.ask("remove_aside", 0, path=path, is_forced=True)["error_code"]
     assert node.shell.ok("consume", "t") == "a\n"
+
+
+def place(node, name, data):
+    pathlib.Path(node.data, "t-0", name).write_bytes(data)
+    return f"t-0/{name}"
+
+
+def test_only_committed_records_are_produced_without_a_word(node):
+    def data(offset, value, producer):
+        return kwire.batch([value], base=offset, attributes=TRANSACTIONAL | GZIP, producer=producer,
+                           time=NOW_MS, data=gzip.compress(kwire.record(0, value)))
+
+    def marker(offset, commits, producer):
+        return kwire.batch([bytes(6)], keys=[bytes([0, 0, 0, commits])], base=offset,
+                           attributes=TRANSACTIONAL | CONTROL, producer=producer)
+
+    name = place(node, "a.aside", b"".join([
+        data(0, b"aborted", 1), data(1, b"committed", 2), marker(2, False, 1), marker(3, True, 2),
+        kwire.message(b"old", offset=4, time=NOW_MS), data(5, b"open", 1)]))
+    done = node.shell.run("aside", "produce", name, "--to", "found")
+    assert b"1 aborted, and 1 whose outcome is not in the file" in done.stderr
+    node.shell.ok("aside", "produce", name, "--to", "found", "--pending", "--offset", 5)
+    assert node.shell.ok("consume", "found").split() == ["committed", "old", "open"]
+    lines = node.shell.ok("aside", "export", name).splitlines()
+    assert [("aborted" in x.split("\t")[-1], "pending" in x) for x in lines] == [
+        (True, False), (False, False), (False, False), (False, True)]
+
+
+def test_odd_names(node):
+    names = [place(node, name, kwire.batch([b"v"]))
+             for name in ("a b\n\x1b[2J.aside", os.fsdecode(b"\xff.aside"), "x" * 249 + ".aside")]
+    place(node, "empty.aside", b"")
+    assert "\x1b" not in node.shell.ok("aside", "list")
+    assert len(node.shell.json("aside", "list")["files"]) == 4
+    for name in names:
+        assert node.shell.ok("aside", "export", os.fsencode(name), "--format", "%v") == "v"
+    assert "\x1b" not in node.shell.ok("aside", "remove", "t", "--yes", "--force")
+    assert not node.folders("t-0/*.aside")
+
+
+@pytest.mark.long
+def test_a_file_that_is_larger_than_the_memory(node):
+    """It has 256 MiB, and the command may allocate 96."""
+    batch = kwire.batch([b"x" * 1000] * 512, attributes=TRANSACTIONAL, producer=1, time=NOW_MS)
+    name = place(node, "large.aside", batch * 512)
+    for words, end in ((["export", "--format", "."], b"." * 512 * 512),
+                       (["produce", "--to", "found", "--pending"], b"262144 records to found\n")):
+        with node.shell.start("aside", *words, name) as p:
+            resource.prlimit(p.pid, resource.RLIMIT_DATA, (96 << 20, 96 << 20))
+            out, err = p.communicate(timeout=kshell.WAIT_S)
+        assert out.endswith(end), err

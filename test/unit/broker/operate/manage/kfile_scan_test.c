@@ -61,6 +61,36 @@ static void test_each_byte_is_damaged_or_is_the_last(void **state)
     buf_fini(&file);
 }
 
+static void test_a_batch_in_a_damaged_one_is_no_record(void **state)
+{
+    (void)state;
+    struct buf inner = {0}, file = {0};
+    put_batch(&inner, 0, 2, SLICE_NULL);
+    put_batch(&file, 0, 0, buf_slice(&inner));
+    size_t second = file.n;
+    put_batch(&file, 0, 1, SLICE_NULL);
+    kbatch_assign_offset(file.p + second, 1, 0);
+    file.p[second - 2] ^= 1;
+    for (size_t piece = 1; piece < file.n; piece++) {
+        assert_int_equal(scan(buf_slice(&file), file.n, piece), 1U << 1);
+    }
+    buf_fini(&inner);
+    buf_fini(&file);
+}
+
+// Each fourth position has the header of a message of 60 KB. Their checksums would cover 60 GB.
+static void test_small_numbers_are_scanned_quickly(void **state)
+{
+    (void)state;
+    struct buf file = {0};
+    while (file.n < 4 << 20) {
+        buf_put_i32(&file, 60000);
+    }
+    put_batch(&file, 0, 1, SLICE_NULL);
+    assert_int_equal(scan(buf_slice(&file), file.n, 1 << 20), 1U << 1);
+    buf_fini(&file);
+}
+
 static void test_outcomes(void **state)
 {
     (void)state;
@@ -103,6 +133,8 @@ static void test_outcomes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_each_byte_is_damaged_or_is_the_last),
+                                       cmocka_unit_test(test_a_batch_in_a_damaged_one_is_no_record),
+                                       cmocka_unit_test(test_small_numbers_are_scanned_quickly),
                                        cmocka_unit_test(test_outcomes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
