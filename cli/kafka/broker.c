@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // broker list, disks and unregister.
+#include "broker/base/keeper.h"
 #include "cli/kafka/status.h"
 
 enum { POLL_MS = 200, ASK_AGAIN = -1 };
@@ -98,6 +99,22 @@ static int check_gone(struct kshell *k, const struct kmanage_broker *b)
     return CLI_OK;
 }
 
+static int check_retention(struct kshell *k, const struct kmanage_cluster *c, int32_t id)
+{
+    const char *keeper = arena_fmt(&k->mem, KKEEPER_TEXT, id);
+    for (int32_t i = 0; i < c->findings_n && !kshell_has(k, "ignore-retention"); i++) {
+        const struct kmanage_finding *f = &c->findings[i];
+        if (strcmp(f->kind, KKEEPER_FINDING) == 0 &&
+            strncmp(f->text, keeper, strlen(keeper)) == 0) {
+            return kshell_refuse(k,
+                                 "without broker %d the others would delete records: %s. "
+                                 "--ignore-retention accepts the loss",
+                                 id, f->text);
+        }
+    }
+    return CLI_OK;
+}
+
 static int unregister(struct kshell *k, const struct kmanage_cluster *c)
 {
     struct unregister_broker_request q;
@@ -110,6 +127,9 @@ static int unregister(struct kshell *k, const struct kmanage_cluster *c)
         return ASK_AGAIN; // it may have just been stopped
     }
     int code = b ? check_gone(k, b) : CLI_OK;
+    if (code == CLI_OK) {
+        code = check_retention(k, c, q.broker_id);
+    }
     // Without a quorum, a registration may have ended with the broker's session.
     bool is_fenced = b && kmanage_is_fenced(b);
     if (code == CLI_OK && (is_fenced || c->quorum.task.failure.code != KERR_UNSUPPORTED_VERSION)) {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "broker/base/keeper.h"
 #include "broker/cluster/zk/source_internal.h"
 #include "broker/cluster/znodes/znodes.h"
 
@@ -85,10 +86,29 @@ static void put_in_force(struct kzk *k, const struct files *all)
     }
 }
 
+// The broker whose file alone keeps more records than each other one, or -1.
+static int32_t find_keeper(const struct files *all, enum kcommon_key key)
+{
+    for (const struct kcommon_file *f = all->v; f < all->v + all->n; f++) {
+        size_t less = 0, i = 0;
+        for (; i < all->n; i++) {
+            if (kcommon_keeps_less(key, all->v[i].values[key], f->values[key])) {
+                less++;
+            } else if (&all->v[i] != f && all->v[i].values[key] != KCOMMON_UNSET) {
+                break;
+            }
+        }
+        if (less && i == all->n) {
+            return f->id;
+        }
+    }
+    return -1;
+}
+
 static const struct kcluster_topic *entity_of(const struct kzk *k, const struct files *all,
                                               struct arena *a)
 {
-    struct kcluster_setting *v = arena_alloc(a, sizeof(*v) * 2 * KCOMMON_KEYS);
+    struct kcluster_setting *v = arena_alloc(a, sizeof(*v) * 3 * KCOMMON_KEYS);
     struct kcluster_topic *t = arena_alloc(a, sizeof(*t));
     *t = (struct kcluster_topic){
         .name = SLICE_LIT(KCOMMON_ENTITY), .settings = v, .settings_version = 1};
@@ -108,6 +128,12 @@ static const struct kcluster_topic *entity_of(const struct kzk *k, const struct 
         if (text.n) {
             v[t->settings_n++] = (struct kcluster_setting){SLICE_LIT(KCOMMON_CONFLICT),
                                                            arena_copy(a, buf_slice(&text))};
+        }
+        int32_t keeper = text.n ? find_keeper(all, key) : -1;
+        if (keeper >= 0) {
+            v[t->settings_n++] =
+                (struct kcluster_setting){slice_str(arena_fmt(a, KKEEPER_KEY, kcommon_name(key))),
+                                          slice_str(arena_fmt(a, KKEEPER_TEXT, keeper))};
         }
         buf_fini(&text);
     }

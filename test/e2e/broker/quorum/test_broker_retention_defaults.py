@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Brokers whose defaults of retention differ lose no records by a move or a new leader."""
+import contextlib
+
 import pytest
 from administer import BROKER, configure
 from cluster import Cluster
 from harness import poll_until
 from kshell import NO, Shell
+from smalldisk import SmallDisk
 
 EAGER = {"log.retention.check.interval.ms": 100, "log.initial.task.delay.ms": 0,
          "console.listener": "off"}
@@ -34,6 +37,7 @@ def test_a_leader_with_a_shorter_file_keeps_the_records(tmp_path, key, value, fi
         shell.ok("produce", "old", "--key=k", "--timestamp=30d", input="kept\n")
         shell.ok("drain", "1", "--yes")
         other.restart()
+        c.wait_brokers_known()
 
         # A topic with a retention of its own shows that the check has run.
         c.create("short", [[2]], {"retention.ms": "1000", "cleanup.policy": "delete"})
@@ -63,3 +67,38 @@ def test_a_move_to_a_broker_with_a_shorter_value_of_its_own_is_refused(tmp_path)
             assert "would lose records, because broker 2 has log.retention.ms=1000" in said
         shell.ok("topic", "replicas", "own", "compacted", "from-short", "--factor=2", "--dry-run")
         shell.ok("drain", "1", "--ignore-retention", "--yes")
+
+
+def test_the_only_broker_with_a_longer_file_is_not_unregistered_unnoticed(tmp_path):
+    with Cluster(tmp_path, ROLES, EAGER) as c:
+        first, keeper = c.nodes
+        keeper.properties["log.retention.hours"] = 8760
+        shell = Shell(c.start().wait_brokers_known().nodes[0].address)
+        c.create("old", [[1]])
+        shell.ok("produce", "old", "--timestamp=30d", input="kept\n")
+        keeper.stop()
+        first.restart()
+        await_finding(shell, "the file of broker 2 alone makes a broker keep more records")
+        assert "--ignore-retention" in shell.fails(NO, "broker", "unregister", 2)
+        shell.ok("config", "set", "--all-brokers", "log.retention.ms=365d")
+        poll_until(lambda: "keep more" not in status(shell), 30, lambda: status(shell))
+        shell.ok("broker", "unregister", 2)
+        assert shell.ok("consume", "old") == "kept\n"
+
+
+def test_a_disk_that_a_mistaken_file_fills_names_that_file(tmp_path):
+    with (contextlib.closing(SmallDisk(tmp_path / "disk", 64 << 10)) as disk,
+          Cluster(tmp_path, ROLES, {**EAGER, "log.segment.bytes": 1 << 20}) as c):
+        small = c.nodes[1]
+        small.properties.update({"log.dirs": f"{disk.path}/logs", "log.retention.bytes": 4 << 20})
+        small.launcher = disk.launcher
+        shell = Shell(c.start().wait_brokers_known().nodes[0].address)
+        small.wait_logged("the file of another broker keeps more records", 30)
+        c.create("t", [[small.id]])
+        shell.ok("produce", "t", input=("x" * 65535 + "\n") * 16 * 16)
+        disk.fill(leave=5 << 20)
+        await_finding(shell, "degraded: the file of broker 1 alone makes broker 2 keep")
+        disk.fill()
+        small.wait_logged("no space left", 30)
+        shell.ok("config", "set", "--all-brokers", "log.retention.bytes=4M")
+        shell.ok("status", "--wait", "60s")
