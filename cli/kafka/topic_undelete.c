@@ -2,7 +2,7 @@
 //
 // topic undelete, and the purge of deleted topics.
 //
-//   list -> describe and hold -> plan -> offsets -> write metadata -> wait -> share groups
+//   list -> describe and hold -> plan -> offsets -> write metadata -> share groups -> wait
 //
 // A broker takes its folder out of the trash when the metadata give it the replica. So no step has
 // to be undone, and a second run completes what the first has left. The offsets come before the
@@ -87,10 +87,16 @@ static const struct list_trash_response *ask(struct kshell *k, int32_t broker,
 {
     struct list_trash_request *q = KSHELL_NEW(k, list_trash_request);
     q->topic_id = topic_id;
-    const struct kcall *c = kshell_send(k, kto_node(broker), KAPI_list_trash, q);
-    *code = kshell_wait(k, c->task);
-    const struct list_trash_response *a = *code == CLI_OK ? c->response : NULL;
-    if (a) {
+    const struct list_trash_response *a;
+    struct mono began = k->env->now;
+    do {
+        const struct kcall *c = kshell_send(k, kto_node(broker), KAPI_list_trash, q);
+        *code = kshell_wait(k, c->task);
+        a = *code == CLI_OK ? c->response : NULL;
+    } while (a && a->error_code == KERR_INVALID_UPDATE_VERSION && kadopt_may_retry(k, began));
+    if (a && a->error_code == KERR_INVALID_UPDATE_VERSION) {
+        *code = kshell_refuse(k, "broker %d is still deleting the topic; try again", broker);
+    } else if (a) {
         struct slice name = slice_str(kshell_number_text(k, broker));
         *code = kshell_check(k, a->error_code, SLICE_NULL, "broker", name);
     }
@@ -318,62 +324,54 @@ static int64_t offset_of(const struct run *r, const struct saved_position *p)
     return is_planned && r->plan.ends[i] < p->offset ? r->plan.ends[i] : p->offset;
 }
 
+// A share group's offsets are overwritten, so it gets only those of the partitions that this run
+// has brought back.
 static int restore_group(struct run *r, const struct saved_group *g)
 {
     struct kshell *k = r->k;
     struct restore_offsets_request *q = KSHELL_NEW(k, restore_offsets_request);
     *q = (struct restore_offsets_request){
         g->name, r->name, r->plan.request.topic_id,
-        KSHELL_ARRAY(k, offset_commit_request_partition, g->positions_n), g->positions_n};
-    for (int32_t i = 0; i < g->positions_n; i++) {
-        q->partitions[i].partition_index = g->positions[i].partition;
-        q->partitions[i].committed_offset = offset_of(r, &g->positions[i]);
-        q->partitions[i].committed_metadata = g->positions[i].metadata;
-    }
-    int code;
-    const struct restore_offsets_response *a =
-        kshell_call(k, kto_coordinator(KTO_GROUP, g->name), KAPI_restore_offsets, q, &code);
-    if (!a) {
-        return code;
-    }
-    r->offsets += a->restored;
-    return kshell_check(k, a->error_code, SLICE_NULL, "group", g->name);
-}
-
-// The request overwrites, so it is sent only for the partitions that this run has brought back.
-static int restore_share_group(struct run *r, const struct saved_group *g)
-{
-    struct kshell *k = r->k;
-    struct alter_share_group_offsets_request *q = KSHELL_NEW(k, alter_share_group_offsets_request);
-    struct alter_share_group_offsets_request_topic *t =
-        KSHELL_NEW(k, alter_share_group_offsets_request_topic);
-    *q =
-        (struct alter_share_group_offsets_request){.group_id = g->name, .topics = t, .topics_n = 1};
-    t->topic_name = r->name;
-    t->partitions = KSHELL_ARRAY(k, alter_share_group_offsets_request_partition, g->positions_n);
-    for (int32_t i = 0; i < g->positions_n; i++) {
-        if (g->positions[i].partition >= r->plan.present_n) {
-            t->partitions[t->partitions_n].partition_index = g->positions[i].partition;
-            t->partitions[t->partitions_n++].start_offset = offset_of(r, &g->positions[i]);
+        KSHELL_ARRAY(k, offset_commit_request_partition, g->positions_n), 0};
+    for (const struct saved_position *p = g->positions; p < g->positions + g->positions_n; p++) {
+        if (!g->is_share || p->partition >= r->plan.present_n) {
+            struct offset_commit_request_partition *to = &q->partitions[q->partitions_n++];
+            to->partition_index = p->partition;
+            to->committed_offset = offset_of(r, p);
+            to->committed_metadata = p->metadata;
         }
     }
     int code = CLI_OK;
-    const struct alter_share_group_offsets_response *a =
-        t->partitions_n ? kshell_call(k, kto_coordinator(KTO_GROUP, g->name),
-                                      KAPI_alter_share_group_offsets, q, &code)
-                        : NULL;
-    int16_t error = a ? a->error_code : 0;
-    for (int32_t i = 0; a && a->responses_n && i < a->responses->partitions_n && !error; i++) {
-        error = a->responses->partitions[i].error_code;
+    const struct restore_offsets_response *a = NULL;
+    struct mono began = k->env->now;
+    while (q->partitions_n) { // a share group's coordinator may not know the topic yet
+        a = kshell_call(k, kto_coordinator(KTO_GROUP, g->name), KAPI_restore_offsets, q, &code);
+        if (!a || a->error_code != KERR_UNKNOWN_TOPIC_OR_PARTITION || !kadopt_may_retry(k, began)) {
+            break;
+        }
     }
-    code = a ? kshell_check(k, error, SLICE_NULL, "group", g->name) : code;
-    for (int32_t i = 0; code != CLI_OK && i < t->partitions_n; i++) {
+    if (a) {
+        r->offsets += a->restored;
+        code = kshell_check(k, a->error_code, SLICE_NULL, "group", g->name);
+    }
+    for (int32_t i = 0; g->is_share && code != CLI_OK && i < q->partitions_n; i++) {
         out_note(&k->out, "share group %s was at offset %lld of partition %d",
-                 kshell_text(k, g->name), (long long)t->partitions[i].start_offset,
-                 t->partitions[i].partition_index);
+                 kshell_text(k, g->name), (long long)q->partitions[i].committed_offset,
+                 q->partitions[i].partition_index);
     }
-    r->offsets += code == CLI_OK ? t->partitions_n : 0;
     return code;
+}
+
+// Unlike a consumer group, a share group outlives its topics. So one that is missing was deleted.
+static bool is_deleted_share_group(struct kshell *k, struct slice name)
+{
+    struct share_group_describe_request *q = KSHELL_NEW(k, share_group_describe_request);
+    q->group_ids = memcpy(arena_alloc(&k->mem, sizeof(name)), &name, sizeof(name));
+    q->group_ids_n = 1;
+    const struct kcall *c =
+        kshell_send(k, kto_coordinator(KTO_GROUP, name), KAPI_share_group_describe, q);
+    const struct share_group_describe_response *a = kshell_wait(k, c->task) ? NULL : c->response;
+    return a && a->groups_n && a->groups->error_code == KERR_GROUP_ID_NOT_FOUND;
 }
 
 static int restore_groups(struct run *r, bool of_shares)
@@ -383,8 +381,8 @@ static int restore_groups(struct run *r, bool of_shares)
         const struct trash_note *note = kundeletion_note_of(&r->plan, &r->answers[i]);
         for (int32_t n = 0; note && n < note->groups_n && !r->k->interrupted; n++) {
             const struct saved_group *g = &note->groups[n];
-            if (g->is_share == of_shares) {
-                int own = of_shares ? restore_share_group(r, g) : restore_group(r, g);
+            if (g->is_share == of_shares && !(of_shares && is_deleted_share_group(r->k, g->name))) {
+                int own = restore_group(r, g);
                 code = own == CLI_OK ? code : own;
             }
         }
@@ -433,7 +431,6 @@ static void report(struct run *r)
 {
     struct kshell *k = r->k;
     const struct kundeletion *p = &r->plan;
-    const char *name = kshell_text(k, r->name);
     if (k->out.json) {
         struct json *j = kshell_json(k);
         json_begin_object(j, NULL);
@@ -459,10 +456,8 @@ static void report(struct run *r)
                           "repeat this command when it is back");
     }
     if (p->has_open_txn) {
-        out_note(&k->out,
-                 "a transaction was open at the deletion, and may hold up consumers with "
-                 "read_committed; see `reeve kafka txn hanging %s`",
-                 name);
+        out_note(&k->out, "a transaction was open at the deletion. If it has ended since, its "
+                          "records in this topic are aborted, even if it has committed others");
     }
 }
 
@@ -477,12 +472,15 @@ static int execute(struct run *r)
                                                  "command, or add --force to go on without them");
     }
     code = kadopt_write_topic(k, r->answers[0].broker, r->plan.request);
-    code = code == CLI_OK ? await_topic(r) : code;
+    if (code != CLI_OK) {
+        return code;
+    }
+    int of_shares = restore_groups(r, true); // a second run would leave them out
+    code = await_topic(r);
     if (code == CLI_OK) {
-        code = restore_groups(r, true);
         report(r);
     }
-    return code;
+    return code == CLI_OK ? of_shares : code;
 }
 
 static int undelete(struct run *r, const struct trash_topic *t)

@@ -127,17 +127,24 @@ static void put_settings(struct adoption *a, const struct kcluster_topic *t)
 }
 
 // The removals that brokers have not carried out yet are of the topic's former life. Returns their
-// paths.
-static const char **find_removals(struct adoption *a, const uint8_t topic_id[16], size_t *n)
+// paths. One with another name stays, because nothing else would remove the folders of that name.
+static const char **find_removals(struct adoption *a, const struct kcluster_topic *t, size_t *n)
 {
     char id[KID_TEXT + 1];
     struct reeve_result r;
-    kid_fmt(topic_id, id);
+    kid_fmt(t->id, id);
     reeve_cache_children(a->k->caches[KZK_ADMIN], kzk_path(a->k, a->mem, KZ_REMOVALS), &r);
     const char **paths = (const char **)arena_alloc(a->mem, (r.children_n + 1) * sizeof(*paths));
     for (size_t i = 0; i < r.children_n; i++) {
-        if (strstr(r.children[i], id)) {
-            paths[(*n)++] = kzk_path(a->k, a->mem, "%s/%s", KZ_REMOVALS, r.children[i]);
+        if (!strstr(r.children[i], id)) {
+            continue;
+        }
+        const char *path = kzk_path(a->k, a->mem, "%s/%s", KZ_REMOVALS, r.children[i]);
+        struct kcluster_removal removal;
+        struct slice text;
+        if (!kzk_node(a->k, KZK_ADMIN, path, a->mem, &text, NULL) ||
+            !kznode_get_removal(text, a->mem, &removal) || slice_eq(removal.topic, t->name)) {
+            paths[(*n)++] = path;
         }
     }
     reeve_result_fini(&r);
@@ -193,7 +200,7 @@ void kzk_adopt(struct kzk *k, struct kcluster_change *c)
     struct buf assignment = {0};
     kznode_put_topic(&assignment, &c->topic);
     size_t removals_n = 0;
-    const char **removals = exists ? NULL : find_removals(&a, c->topic.id, &removals_n);
+    const char **removals = exists ? NULL : find_removals(&a, &c->topic, &removals_n);
     a.parts = arena_alloc(a.mem, (2 * (size_t)c->items_n + 3 + removals_n) * sizeof(*a.parts));
     for (size_t i = 0; i < removals_n; i++) {
         a.parts[a.parts_n++] = kzk_versioned(REEVE_OP_DELETE, removals[i], REEVE_ANY_VERSION);

@@ -172,3 +172,9 @@ void kgroup_visit_topic(const struct kgroup_coord *c, struct slice topic,
         }
     }
 }
+
+bool kgroup_is_share(const struct kgroup_coord *c, struct slice group_id)
+{
+    const struct kgroup *g = kgroup_find(c, group_id);
+    return g && g->type == KGROUP_SHARE;
+}

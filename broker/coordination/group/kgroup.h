@@ -45,6 +45,7 @@ struct kgroup_stats {
 struct kgroup_stats kgroup_stats(const struct kgroup_coord *c); // visits all groups
 
 bool kgroup_is_loaded(const struct kgroup_coord *c, int32_t partition); // of __consumer_offsets
+bool kgroup_is_share(const struct kgroup_coord *c, struct slice group_id);
 // Visits the groups of a partition of __consumer_offsets one after the other, if it is loaded.
 // Returns false if there is no such partition.
 bool kgroup_visit_positions(const struct kgroup_coord *c, int32_t partition,

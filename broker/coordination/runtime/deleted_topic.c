@@ -114,3 +114,8 @@ void kdeleted_topic_on_metadata(struct kcoordinators *rt, const struct kmetadata
         save(rt, d->topic);
     }
 }
+
+bool kdeleted_topic_is_for_shares(const struct kcoordinators *rt, struct slice group_id)
+{
+    return kgroup_is_share(rt->groups.core, group_id);
+}

@@ -78,7 +78,7 @@ static void on_aborted(struct kappend *a)
         }
         log_some(&s->rt->env->log, LOG_WARN, LOG_MANY, 0,
                  "%.*s-%d: the transaction of producer %lld from offset %lld on is aborted, "
-                 "because no coordinator knows it after a crash",
+                 "because no coordinator knows it after a crash or an undelete",
                  SLICE_ARG(x->topic), x->partition, (long long)x->producer.id,
                  (long long)x->producer.txn_start);
     }

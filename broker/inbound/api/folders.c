@@ -177,7 +177,8 @@ static void keep_records(struct kcluster_topic *t, bool is_compacted)
     t->settings_n = (int32_t)((is_compacted ? sizeof(compacted) : sizeof(plain)) / sizeof(*plain));
 }
 
-// Copies the settings into the change. False: they are not valid, and `why` explains that.
+// Copies the settings into the change. False: they cannot be used, and `why` explains that. The
+// rules for new settings do not apply, because the topic may be from another release or from Kafka.
 static bool take_settings(const struct khandlers *h, const struct adopt_folders_request *q,
                           struct kcluster_change *c, struct buf *why)
 {
@@ -188,16 +189,18 @@ static bool take_settings(const struct khandlers *h, const struct adopt_folders_
     struct kcluster_setting *all = arena_alloc(&c->mem, ((size_t)q->settings_n + 1) * sizeof(*all));
     for (int32_t i = 0; i < q->settings_n; i++) {
         const struct saved_setting *s = &q->settings[i];
-        if (!s->value.p || !kconfig_check(h->meta, s->name, s->value, why)) {
-            return false;
+        if (s->value.p) {
+            all[c->topic.settings_n++] = (struct kcluster_setting){
+                arena_copy(&c->mem, s->name),
+                s->value.n ? arena_copy(&c->mem, s->value) : SLICE_LIT("")};
         }
-        buf_clear(why);
-        all[i] =
-            (struct kcluster_setting){arena_copy(&c->mem, s->name), arena_copy(&c->mem, s->value)};
     }
     c->topic.settings = all;
-    c->topic.settings_n = q->settings_n;
-    return kconfig_check_all(h->meta, q->topic, (struct kconfig){all, q->settings_n}, why);
+    if (ktopic_conf_of(h->meta, &c->topic).remote && !h->meta->set->remote_enabled) {
+        buf_fmt(why, "it is tiered, and this broker has no remote.log.storage.system.enable=true");
+        return false;
+    }
+    return kconfig_check_size((struct kconfig){all, c->topic.settings_n}, why);
 }
 
 static void on_written(struct kpending *op)

@@ -3,6 +3,7 @@
 // ListTrash, PurgeTrash and RestoreOffsets: the steps of `reeve kafka topic undelete`
 // (broker/operate/manage/undeletion.h). AdoptFolders writes the metadata.
 #include "broker/coordination/runtime/coordinators.h"
+#include "broker/coordination/runtime/deleted_topic.h"
 #include "broker/inbound/api/handlers.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/storage/folders/unserved.h"
@@ -120,6 +121,13 @@ void kserve_list_trash(struct khandlers *h, struct krequest *r)
 {
     const struct list_trash_request *q = r->msg;
     bool describes = !ktopic_id_is_null(&q->topic_id);
+    const struct ktopic *t = describes ? ktopics_get_id(&h->meta->topics, &q->topic_id) : NULL;
+    // Folders are still to come, and the offsets of groups are still to be deleted.
+    if (describes && (!h->meta->ready || (t && t->image->deleting))) {
+        krequest_respond(r,
+                         &(struct list_trash_response){.error_code = KERR_INVALID_UPDATE_VERSION});
+        return;
+    }
     if (describes) {
         kreaper_hold(h->replicas->remote, &q->topic_id, h->env->wall.ms + HOLD_MS);
     }
@@ -184,9 +192,55 @@ static void on_committed(struct kcoordinator_call *call, const void *response)
     krequest_respond(call->owner, &to);
 }
 
-void kserve_restore_offsets(struct khandlers *h, struct krequest *r)
+static void ask_to_commit(struct krequest *r, struct kcoordinator_call *call)
 {
     enum { VERSION_COMMIT = 9 };
+    const struct restore_offsets_request *q = r->msg;
+    struct offset_commit_request *commit = krequest_make(r, &kmsg_offset_commit_request, 1);
+    KLIST_MAKE(r, commit->topics, offset_commit_request_topic, 1);
+    commit->group_id = q->group_id;
+    *commit->topics =
+        (struct offset_commit_request_topic){q->topic, q->topic_id, q->partitions, q->partitions_n};
+    call->request.key = KAPI_offset_commit;
+    call->request.version = VERSION_COMMIT;
+    call->request.msg = commit;
+    call->done = on_committed;
+}
+
+static void on_altered(struct kcoordinator_call *call, const void *response)
+{
+    const struct alter_share_group_offsets_response *a = response;
+    struct restore_offsets_response to = {.error_code = a->error_code};
+    for (int32_t i = 0; a->responses_n && i < a->responses->partitions_n; i++) {
+        int16_t error = a->responses->partitions[i].error_code;
+        to.restored += !error;
+        to.error_code = error ? error : to.error_code;
+    }
+    krequest_respond(call->owner, &to);
+}
+
+static void ask_to_alter(struct krequest *r, struct kcoordinator_call *call)
+{
+    const struct restore_offsets_request *q = r->msg;
+    struct alter_share_group_offsets_request *alter =
+        krequest_make(r, &kmsg_alter_share_group_offsets_request, 1);
+    KLIST_MAKE(r, alter->topics, alter_share_group_offsets_request_topic, 1);
+    KLIST_MAKE(r, alter->topics->partitions, alter_share_group_offsets_request_partition,
+               q->partitions_n);
+    alter->group_id = q->group_id;
+    alter->topics->topic_name = q->topic;
+    for (int32_t i = 0; i < q->partitions_n; i++) {
+        alter->topics->partitions[i].partition_index = q->partitions[i].partition_index;
+        alter->topics->partitions[i].start_offset = q->partitions[i].committed_offset;
+    }
+    call->request.key = KAPI_alter_share_group_offsets;
+    call->request.version = 0;
+    call->request.msg = alter;
+    call->done = on_altered;
+}
+
+void kserve_restore_offsets(struct khandlers *h, struct krequest *r)
+{
     const struct restore_offsets_request *q = r->msg;
     bool is_valid = ktopic_name_is_valid(q->topic);
     for (int32_t i = 0; i < q->partitions_n; i++) {
@@ -197,16 +251,12 @@ void kserve_restore_offsets(struct khandlers *h, struct krequest *r)
         krequest_respond(r, &(struct restore_offsets_response){.error_code = KERR_INVALID_REQUEST});
         return;
     }
-    struct offset_commit_request *commit = krequest_make(r, &kmsg_offset_commit_request, 1);
-    KLIST_MAKE(r, commit->topics, offset_commit_request_topic, 1);
-    commit->group_id = q->group_id;
-    *commit->topics =
-        (struct offset_commit_request_topic){q->topic, q->topic_id, q->partitions, q->partitions_n};
     struct kcoordinator_call *call = kcoordinator_call_of(r);
-    call->request.key = KAPI_offset_commit;
-    call->request.version = VERSION_COMMIT;
-    call->request.msg = commit;
     call->request.restores = true;
-    call->done = on_committed;
+    if (kdeleted_topic_is_for_shares(h->coordinators, q->group_id)) {
+        ask_to_alter(r, call);
+    } else {
+        ask_to_commit(r, call);
+    }
     kcoordinator_serve(&h->coordinators->groups, call);
 }

@@ -187,17 +187,17 @@ static const char *check_topic(const struct kundeletion *u, int32_t partitions_n
     }
     if (!u->note) {
         return "only brokers that have missed its deletion still have folders, so its settings, "
-               "its "
-               "offsets and its objects in a bucket are gone; start all brokers, or add --force, "
-               "which serves those folders";
+               "its offsets and its objects in a bucket are gone; start all brokers, or add "
+               "--force, which serves those folders";
     }
     if (u->note->is_tiered && u->has_strangers) {
         return "it is tiered, and a broker that keeps no deleted topics may have deleted its "
                "objects; add --force, and then run `reeve kafka tier verify`";
     }
     if (u->note->is_mirror) {
-        return "it was a mirror, which its link can copy again; add --force to bring it back as an "
-               "ordinary topic";
+        return "it was a mirror, which its link can copy again; add --force to bring it back. It "
+               "is "
+               "then an ordinary topic, unless the link still lists it";
     }
     return NULL;
 }

@@ -27,9 +27,10 @@ static struct slice message_of(struct kgroup_coord *c, struct slice group_id, in
     }
 }
 
-static int16_t check_idle(struct kgroup *g)
+// The members of a group wait for the state of an undeleted topic, so they are no obstacle to it.
+static int16_t check_idle(struct kgroup *g, const struct kwaiter *t)
 {
-    if (kgroup_members(g)) {
+    if (kgroup_members(g) && !t->request->restores) {
         return KERR_NON_EMPTY_GROUP;
     }
     if (g->modern && kshare_group_of(g)->errand) {
@@ -48,7 +49,7 @@ static struct kgroup *find_idle(struct kgroup_coord *c, struct slice id, bool cr
         error = KERR_GROUP_ID_NOT_FOUND;
     }
     g = g || error ? g : kgroup_make(c, id);
-    error = error ? error : check_idle(g);
+    error = error ? error : check_idle(g, t);
     if (!error && !g->modern) {
         error = kmemory_admit_share_topics(g, sizeof(struct kmodern));
     }
@@ -205,7 +206,7 @@ void kgroup_on_delete_share_offsets(struct kgroup_coord *c, const struct kcoord_
 
 size_t kshare_group_delete(struct kgroup *g, struct kwaiter *t, int32_t item)
 {
-    int16_t error = check_idle(g);
+    int16_t error = check_idle(g, t);
     if (error) {
         kwaiter_fail(t, item, 1, error);
         return 0;
