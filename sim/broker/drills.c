@@ -281,10 +281,9 @@ static void old_machine_returns(struct operator_state *o)
     buf_fini(&other[VOLUME_METADATA]);
 }
 
-// Kafka's controllers have their own rules for a replaced machine.
 static void empty_disks(struct operator_state *o)
 {
-    if (!o->w->kafka && world_chance(o->w, 1, 3)) {
+    if (world_chance(o->w, 1, 3)) {
         old_machine_returns(o);
         return;
     }

@@ -18,14 +18,19 @@ static bool follows_truth(const struct host *h)
     return h->cluster->stage != STAGE_DRILL;
 }
 
+static bool is_fenced(const struct broker *b)
+{
+    return strstr(b->host->errors, KGENERATION_ACCEPT_FILE) != NULL;
+}
+
 // The operator does what the log advises if she wants the files to be used.
-static void check_fence(struct broker *b)
+static void check_fence(struct broker *b, bool may_register)
 {
     struct host *h = b->host;
-    if (b->is_replaced && b->started) {
+    if (b->is_replaced && may_register) {
         report_fail(&h->w->report, "host %u starts with files that have had a successor", h->index);
     }
-    if (b->is_replaced || !strstr(h->errors, KGENERATION_ACCEPT_FILE)) {
+    if (b->is_replaced || !is_fenced(b)) {
         return;
     }
     if (!b->has_image) {
@@ -44,7 +49,7 @@ static void join(struct broker *b, enum err e)
     if (b->run.broker) {
         contract_init(&b->contract, &h->cluster->truth, b->id, &b->run.broker->admin.cluster);
     }
-    check_fence(b);
+    check_fence(b, b->started && !b->run.observer);
     b->has_run_since_copy |= b->started;
     if (b->started && h->stopping) { // the signal came during the start
         host_post(h, (struct inbox_item){.kind = INBOX_STOP});
@@ -226,6 +231,11 @@ static bool exits(struct host *h, bool *failed)
     }
     if (!has_stopped(b, failed)) {
         return false;
+    }
+    if (b->run.observer) { // it learns of a successor only after its start
+        check_fence(b, kobserver_epoch(b->run.observer) >= 0);
+        h->stopping |= is_fenced(b);
+        *failed &= !is_fenced(b);
     }
     b->has_failed |= *failed;
     end(b, b->started ? !*failed || b->run.observer : b->run.was_clean);
