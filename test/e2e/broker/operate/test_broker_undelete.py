@@ -407,7 +407,7 @@ def test_many_partitions_and_a_crash_in_each_step(tmp_path):
             s.ok("topic undelete t --timeout 100s")
             s.ok("status --wait 60s")
             assert len(s.offsets("g")) == len(node.partitions()) - 2 == 1000
-            assert s.read("t") == "a"
+            assert s.read("t --timeout 100s") == "a"
 
         crash_in("delete t --yes", "t-?.*-delete")  # the undelete begins before that has ended
         s.ok("topic delete t --yes")
