@@ -64,11 +64,15 @@ def test_a_hanging_read_delays_no_other_partition_of_its_fetch(tier):
             "topics": [cold.wanted(0), tail.wanted(tail_offset)]}))
 
     def check_response(offset):
-        response = conn.answer("fetch", 11)
-        with timeouts.limit():
-            assert time.monotonic() - began < WAIT_MS / 2000
-        assert not kclient.errors(response)
-        assert next(committed(response["responses"][-1]["partitions"][0]))[0] == offset
+        while True:
+            response = conn.answer("fetch", 11)
+            with timeouts.limit():
+                assert time.monotonic() - began < WAIT_MS / 2000
+            assert not kclient.errors(response)
+            if records := list(committed(response["responses"][-1]["partitions"][0])):
+                break
+            fetch(offset)  # a response is empty while the log rolls or deletes a segment
+        assert records[0][0] == offset
 
     cold, tail = (tier.topic(f"{name}-{time.time_ns()}").fill(15) for name in ("cold", "tail"))
     cold.wait_offloaded()
