@@ -213,6 +213,13 @@ static bool place(struct khandlers *h, struct kpending *op, struct kpending_item
     return kcreation_add_replicas(&c->totals, i, p, i->partitions);
 }
 
+static int32_t replicas_of(const struct khandlers *h, const struct create_topics_request_topic *q)
+{
+    return q->assignments_n              ? q->assignments[0].broker_ids_n
+           : q->replication_factor == -1 ? (int32_t)h->set->replication_factor
+                                         : q->replication_factor;
+}
+
 static void create(struct kpending *op, int32_t index)
 {
     struct krequest *r = op->owner;
@@ -225,9 +232,7 @@ static void create(struct kpending *op, int32_t index)
         return;
     }
     i->partitions = check_partitions(h, op, i, q);
-    int32_t replicas = q->assignments_n              ? q->assignments[0].broker_ids_n
-                       : q->replication_factor == -1 ? (int32_t)h->set->replication_factor
-                                                     : q->replication_factor;
+    int32_t replicas = replicas_of(h, q);
     if (!i->partitions || !kcreation_check_replicas(i, replicas)) {
         return;
     }
@@ -284,7 +289,9 @@ void kserve_create_topics(struct khandlers *h, struct krequest *r)
     op->begin = create;
     op->is_limited = true;
     for (int32_t i = 0; i < q->topics_n; i++) {
+        int32_t replicas = replicas_of(h, &q->topics[i]);
         op->items[i].name = q->topics[i].name;
+        op->brokers_needed = replicas > op->brokers_needed ? replicas : op->brokers_needed;
     }
     kpending_find_duplicates(op);
     kpending_serve(op, q->timeout_ms);

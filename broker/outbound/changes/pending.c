@@ -6,8 +6,12 @@
 
 #include "base/mem.h"
 #include "broker/metadata/leaders.h"
+#include "broker/outbound/changes/placement.h"
 
-enum { PART_ITEMS = 250 }; // begun at a time, while fewer changes than that are open
+enum {
+    PART_ITEMS = 250, // begun at a time, while fewer changes than that are open
+    BROKERS_MS = 500  // the longest wait for `brokers_needed`
+};
 
 struct kpending_change {
     struct kchange wait;
@@ -170,6 +174,12 @@ static bool is_done(const struct kpending *a, const struct kpending_item *i)
     return kleaders_are_ready(meta, t, i->partitions) && t->image->settings_version >= i->settings;
 }
 
+static bool awaits_brokers(const struct kpending *a)
+{
+    return !a->begun_n && a->brokers_needed && a->admin->env->now.ns < a->brokers_deadline.ns &&
+           kplacement_count(a->admin).members < a->brokers_needed;
+}
+
 // A timeout does not stop the change, so the rest is begun then, even without results.
 static bool may_begin_part(struct kpending *a)
 {
@@ -201,6 +211,10 @@ static void repeat_outdated(struct kpending *a)
 static bool advance(void *owner)
 {
     struct kpending *a = owner;
+    if (awaits_brokers(a)) {
+        kloop_at(a->admin->loop, &a->timer, a->brokers_deadline);
+        return false;
+    }
     for (int left = may_begin_part(a) ? PART_ITEMS : 0; left && a->begun_n < a->items_n; left--) {
         a->begin(a, a->begun_n++);
     }
@@ -248,6 +262,9 @@ bool kpending_begin(struct kpending *a, int32_t timeout_ms)
     ktimer_init(&a->timer, on_timer, a);
     a->delayed = (struct kdelayed){.is_complete = advance, .done = finish, .owner = a};
     a->deadline = mono_add_ms(a->admin->env->now, timeout_ms > 0 ? timeout_ms : 0);
+    // Half of the time is left for the change.
+    a->brokers_deadline =
+        mono_add_ms(a->admin->env->now, timeout_ms / 2 < BROKERS_MS ? timeout_ms / 2 : BROKERS_MS);
     a->begun_n = a->begin ? 0 : a->items_n;
     return kdelayed_begin(&a->admin->waits, &a->delayed, -1);
 }

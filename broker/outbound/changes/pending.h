@@ -43,6 +43,10 @@ struct kpending {
     // pass, so that a flood holds up neither an ISR nor the ACL that ends it.
     bool is_limited;
     struct mono deadline;
+    // A broker that has just registered may not be in this broker's metadata yet. So if they have
+    // fewer members than the request needs, `begin` is called a little later.
+    int32_t brokers_needed;
+    struct mono brokers_deadline;
     // Sends or refuses one item. NULL: the handler does so for all items before kpending_begin().
     void (*begin)(struct kpending *a, int32_t index);
     // Sends or refuses an outdated item again, when the metadata have the topic's later settings.

@@ -118,6 +118,7 @@ static void test_create_refused(void **state)
     krig_topic(r, "a_b.c", 1);
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         create(r, c, cases[i].topic);
+        krig_pass_ms(r, cases[i].error == KERR_INVALID_REPLICATION_FACTOR ? 500 : 0);
         const struct create_topics_response_topic *a = created(r, c);
         assert_int_equal(a->error_code, cases[i].error);
         assert_true(slice_eq_str(a->error_message, cases[i].text));
@@ -146,6 +147,7 @@ static void test_too_few_brokers(void **state)
     create(r, c,
            (struct create_topics_request_topic){
                .name = SLICE_LIT("t"), .num_partitions = 1, .replication_factor = -1});
+    krig_pass_ms(r, 500);
     assert_int_equal(created(r, c)->error_code, KERR_INVALID_REPLICATION_FACTOR);
     assert_int_equal(use(r, c, "t"), KERR_LEADER_NOT_AVAILABLE);
     assert_int_equal(use(r, c, "__consumer_offsets"), KERR_LEADER_NOT_AVAILABLE);
@@ -158,6 +160,31 @@ static void test_too_few_brokers(void **state)
     assert_int_equal(r->asks_n, asks);
     assert_int_equal(use(r, c, "__transaction_state"), KERR_LEADER_NOT_AVAILABLE);
     assert_int_equal(r->asks[asks]->topic.partitions->replicas_n, 1);
+    krig_free(&r);
+}
+
+// The other broker has registered, but the request has overtaken that update.
+static void test_create_waits_for_a_new_broker(void **state)
+{
+    (void)state;
+    uint32_t c;
+    struct krig *r = start(&c);
+    create(r, c,
+           (struct create_topics_request_topic){
+               .name = SLICE_LIT("t"), .num_partitions = 1, .replication_factor = 2});
+    krig_pass_ms(r, 100);
+    assert_false(krig_has_answer(r, c));
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_BROKERS);
+    struct kcluster_broker *both = arena_zalloc(&n->mem, 2 * sizeof(*both));
+    kbroker_endpoints(r->b, &n->mem, &both[0]);
+    both[1] = both[0];
+    both[1].id++;
+    n->brokers = both;
+    n->brokers_n = 2;
+    krig_tell(r, n);
+    krig_turn(r);
+    assert_int_equal(r->asks[r->asks_n - 1]->type, KCLUSTER_CREATE);
+    assert_int_equal(r->asks[r->asks_n - 1]->topic.partitions->replicas_n, 2);
     krig_free(&r);
 }
 
@@ -732,6 +759,7 @@ int main(void)
         cmocka_unit_test(test_log_dirs),
         cmocka_unit_test(test_lists),
         cmocka_unit_test(test_too_few_brokers),
+        cmocka_unit_test(test_create_waits_for_a_new_broker),
         cmocka_unit_test(test_colliding_names),
         cmocka_unit_test(test_limits_of_one_request),
         cmocka_unit_test(test_many_topics_are_begun_in_parts),
