@@ -438,6 +438,9 @@ void drill_run(struct cluster *c)
         if (k != FAULTS) {
             operator_audit(&operators[i]);
         }
+        if (k != FAULTS && !w->kafka && !c->pair && world_chance(w, 1, 3)) {
+            operator_undelete(&operators[i]);
+        }
         operators[i].cluster->shell = NULL;
     }
 }

@@ -162,7 +162,8 @@ static void elect_unclean(struct operator_state *o, const struct layout *layout)
     struct status s = shell_status(&o->shell);
     for (int32_t i = 0; i < s.layout.n; i++) {
         if (!s.layout.v[i].has_leader) {
-            (void)shell_allow_unclean(&o->shell, s.layout.v[i].topic);
+            (void)shell_set(&o->shell, s.layout.v[i].topic, "unclean.leader.election.enable",
+                            "true");
         }
     }
 }
@@ -253,7 +254,7 @@ static bool read_topics(struct operator_state *o)
 
 static bool start_group(struct operator_state *o)
 {
-    return !shell_start_group(&o->shell);
+    return !shell_start_group(&o->shell, STEADY, &o->group);
 }
 
 static bool see_complete(struct operator_state *o)

@@ -22,8 +22,10 @@ struct operator_state {
     struct layout layout;           // when she last waited for the whole cluster
     const struct placed *focus;     // her job needs only this partition; NULL: it needs all
     struct ledger_reading *reading; // during an audit
-    bool has_given_up;              // she has ordered an unclean election
-    bool has_gone_back;             // all replicas of a partition may have got an old copy
+    struct started_group group;     // this and the next are for an undelete
+    struct kmsg_uuid deleted_id;
+    bool has_given_up;  // she has ordered an unclean election
+    bool has_gone_back; // all replicas of a partition may have got an old copy
 
     // Sets of hosts.
     unsigned nodes, brokers, voters;
@@ -48,7 +50,8 @@ void operator_run_applications(struct operator_state *o); // until each has done
 void operator_prepare(struct operator_state *o);          // creates the topics and writes to them
 // Uses the cluster, or the partitions of which enough replicas run. True: all of it has worked.
 bool operator_use(struct operator_state *o, bool insists);
-void operator_restore(struct operator_state *o); // from the store, which may have a fault
-void drill_rot(struct operator_state *o);        // rot.c
+void operator_restore(struct operator_state *o);  // from the store, which may have a fault
+void drill_rot(struct operator_state *o);         // rot.c
+void operator_undelete(struct operator_state *o); // undelete.c; it follows an audit
 // audit.c: waits for all nodes, and lets the ledger judge what they serve.
 void operator_audit(struct operator_state *o);

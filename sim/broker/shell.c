@@ -9,6 +9,7 @@
 #include "broker/operate/manage/read.h"
 #include "broker/operate/manage/reset.h"
 #include "broker/operate/manage/topic_changes.h"
+#include "broker/operate/manage/undeletion.h"
 #include "broker/operate/manage/write.h"
 #include "broker/outbound/client/client.h"
 #include "sim/broker/user.h"
@@ -214,11 +215,10 @@ int16_t shell_elect_unclean(struct shell *s)
     return end(s, &op.task, "topic elect --unclean", await_outcomes(s, &op.task, &op.outcomes));
 }
 
-int16_t shell_allow_unclean(struct shell *s, const char *topic)
+int16_t shell_set(struct shell *s, const char *topic, const char *key, const char *value)
 {
     struct slice name = slice_str(topic);
-    struct kmanage_edit edit = {SLICE_LIT("unclean.leader.election.enable"), SLICE_LIT("true"),
-                                KMANAGE_SET};
+    struct kmanage_edit edit = {slice_str(key), slice_str(value), KMANAGE_SET};
     struct kmanage_alter_configs op = {
         .kind = KMANAGE_CONFIG_TOPIC, .names = &name, .names_n = 1, .edits = &edit, .edits_n = 1};
     begin(s, &op.task);
@@ -310,13 +310,16 @@ int16_t shell_find_diverged(struct shell *s, struct ledger_partition p)
     return end(s, &t, "tier verify", f);
 }
 
-int16_t shell_start_group(struct shell *s)
+int16_t shell_start_group(struct shell *s, int topic, struct started_group *group)
 {
-    char name[32];
-    snprintf(name, sizeof(name), "group-%" PRIu64, s->host->boots);
-    struct kmanage_reset_target all = {slice_str(topic_names[STEADY]), -1, 0};
-    struct kmanage_reset op = {
-        .group = slice_str(name), .targets = &all, .targets_n = 1, .execute = true};
+    *group = (struct started_group){0};
+    snprintf(group->name, sizeof(group->name), "group-%" PRIu64, s->host->boots);
+    struct kmanage_reset_target all = {slice_str(topic_names[topic]), -1, 0};
+    struct kmanage_reset op = {.group = slice_str(group->name),
+                               .to = topic == SCRATCH ? KMANAGE_TO_LATEST : KMANAGE_TO_EARLIEST,
+                               .targets = &all,
+                               .targets_n = 1,
+                               .execute = true};
     begin(s, &op.task);
     int64_t asked_ns = s->host->w->now_ns;
     kmanage_reset_begin(&op);
@@ -326,6 +329,7 @@ int16_t shell_start_group(struct shell *s)
         if (!f.code) {
             struct ledger_offset o = {op.group, all.topic, i, op.changes[i].new_offset};
             ledger_on_offset(&s->cluster->ledger, o, 0, asked_ns);
+            group->offsets[group->offsets_n++] = o.offset;
         }
     }
     return end(s, &op.task, "group reset", f);
@@ -478,6 +482,20 @@ int16_t shell_audit_offsets(struct shell *s)
     return end(s, &t, "group describe", f);
 }
 
+int16_t shell_find_offsets(struct shell *s, int topic, const struct started_group *group)
+{
+    struct ktask t = {0};
+    struct kfailure f = {0};
+    for (int32_t i = 0; i < group->offsets_n && !f.code; i++) {
+        struct ledger_offset o = {slice_str(group->name), slice_str(topic_names[topic]), i, -1};
+        f = fetch_offset(s, &t, &o);
+        if (!f.code && o.offset != group->offsets[i]) {
+            f = (struct kfailure){KERR_UNKNOWN_SERVER_ERROR, "the group lacks its offsets"};
+        }
+    }
+    return end(s, &t, "group describe", f);
+}
+
 // ---- a restore
 
 struct restoring {
@@ -488,12 +506,12 @@ struct restoring {
 };
 
 // Returns the response, which is valid until the next call, or NULL after any failure.
-static const void *call(struct restoring *r, int32_t broker, int16_t key, const void *request)
+static const void *call(struct restoring *r, struct kto to, int16_t key, const void *request)
 {
     if (r->failure.code) {
         return NULL;
     }
-    struct kcall *c = ktask_send(begin(r->shell, &r->task), kto_node(broker), key, request);
+    struct kcall *c = ktask_send(begin(r->shell, &r->task), to, key, request);
     r->failure = await(r->shell, &r->task);
     r->failure = r->failure.code ? r->failure : c->failure;
     return r->failure.code ? NULL : c->response;
@@ -511,7 +529,7 @@ static bool has_ended(struct restoring *r, int16_t error, struct slice why, bool
 static const struct restore_cluster_response *take_step(struct restoring *r, int32_t broker,
                                                         struct restore_cluster_request q)
 {
-    const struct restore_cluster_response *a = call(r, broker, KAPI_restore_cluster, &q);
+    const struct restore_cluster_response *a = call(r, kto_node(broker), KAPI_restore_cluster, &q);
     bool waits = q.step == KSAVED_AWAIT;
     return a && has_ended(r, a->error_code, a->error_message, a->is_done || !waits) ? a : NULL;
 }
@@ -526,7 +544,7 @@ static void restore_topic(struct restoring *r, int32_t broker, const struct save
     for (const struct saved_setting *x = t->settings; q.configs_n < t->settings_n; x++) {
         q.configs[q.configs_n++] = (struct restore_topic_request_config){x->name, x->value};
     }
-    const struct restore_topic_response *a = call(r, broker, KAPI_restore_topic, &q);
+    const struct restore_topic_response *a = call(r, kto_node(broker), KAPI_restore_topic, &q);
     if (a && a->error_code != KERR_TOPIC_ALREADY_EXISTS) {
         (void)has_ended(r, a->error_code, a->error_message, a->is_done);
     }
@@ -569,6 +587,77 @@ int16_t shell_restore(struct shell *s)
     (void)take_step(
         &r, 0, (struct restore_cluster_request){.step = KSAVED_ACLS, .generation = generation});
     int16_t code = end(s, &r.task, "tier restore", r.failure);
+    arena_fini(&r.mem);
+    return code;
+}
+
+// ---- an undelete
+
+static void restore_offsets(struct restoring *r, const struct adopt_folders_request *of,
+                            const struct saved_group *g)
+{
+    struct offset_commit_request_partition v[PARTITIONS_MAX] = {0};
+    for (int32_t i = 0; i < g->positions_n; i++) {
+        v[i].partition_index = g->positions[i].partition;
+        v[i].committed_offset = g->positions[i].offset;
+        v[i].committed_metadata = g->positions[i].metadata;
+    }
+    struct restore_offsets_request q = {g->name, of->topic, of->topic_id, v, g->positions_n};
+    const struct restore_offsets_response *a =
+        call(r, kto_coordinator(KTO_GROUP, g->name), KAPI_restore_offsets, &q);
+    if (a) {
+        (void)has_ended(r, a->error_code, slice_str(kerr_name(a->error_code)), true);
+    }
+}
+
+static void carry_out(struct restoring *r, const struct kundeletion *plan)
+{
+    for (int32_t i = 0; i < plan->answers_n; i++) {
+        const struct trash_note *note = kundeletion_note_of(plan, &plan->answers[i]);
+        for (int32_t k = 0; note && k < note->groups_n; k++) {
+            if (!note->groups[k].is_share) {
+                restore_offsets(r, &plan->request, &note->groups[k]);
+            }
+        }
+    }
+    const struct adopt_folders_response *a =
+        call(r, kto_node(0), KAPI_adopt_folders, &plan->request);
+    if (a) {
+        (void)has_ended(r, a->error_code, a->error_message, true);
+    }
+}
+
+int16_t shell_undelete(struct shell *s, int topic, struct kmsg_uuid id)
+{
+    struct restoring r = {.shell = s};
+    struct ktask lists = {0}; // it keeps the responses
+    struct kundeletion_answer answers[BROKERS_MAX];
+    int32_t members[BROKERS_MAX];
+    struct kundeletion plan = {.mem = &r.mem, .answers = answers, .members = members};
+    struct list_trash_request q = {.topic_id = id};
+    const struct kcall *calls[BROKERS_MAX];
+    begin(s, &lists);
+    for (; plan.members_n < s->cluster->brokers_n; plan.members_n++) {
+        members[plan.members_n] = plan.members_n;
+        calls[plan.members_n] = ktask_send(&lists, kto_node(plan.members_n), KAPI_list_trash, &q);
+    }
+    r.failure = await(s, &lists);
+    for (; !r.failure.code && plan.answers_n < plan.members_n; plan.answers_n++) {
+        const struct kcall *c = calls[plan.answers_n];
+        answers[plan.answers_n] = (struct kundeletion_answer){plan.answers_n, c->response};
+        r.failure = c->failure;
+    }
+    if (!r.failure.code) {
+        kundeletion_plan(&plan);
+        plan.request.topic = slice_str(topic_names[topic]);
+        plan.request.topic_id = id;
+        if (plan.obstacle) {
+            r.failure = (struct kfailure){KERR_UNKNOWN_SERVER_ERROR, plan.obstacle};
+        }
+        carry_out(&r, &plan);
+    }
+    ktask_fini(&lists);
+    int16_t code = end(s, &r.task, "topic undelete", r.failure);
     arena_fini(&r.mem);
     return code;
 }

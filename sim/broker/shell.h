@@ -46,6 +46,12 @@ struct status {
     char summary[SHELL_TEXT_MAX];
 };
 
+struct started_group {
+    char name[32];
+    int64_t offsets[PARTITIONS_MAX];
+    int32_t offsets_n;
+};
+
 void shell_init(struct shell *s, struct cluster *c);
 struct status shell_status(struct shell *s);
 
@@ -58,12 +64,16 @@ int16_t shell_write(struct shell *s, int topic, int32_t partition); // a few bat
 int16_t shell_read(struct shell *s, int topic, int32_t partition, size_t *oldest_batch);
 int16_t shell_audit(struct shell *s, struct ledger_reading *reading);
 int16_t shell_audit_offsets(struct shell *s);
-int16_t shell_start_group(struct shell *s);        // commits its first offsets
+// The first commits the offsets of a new group, and the second fails unless the group has them.
+int16_t shell_start_group(struct shell *s, int topic, struct started_group *group);
+int16_t shell_find_offsets(struct shell *s, int topic, const struct started_group *group);
+// Sends the requests of `topic undelete`, with all brokers running.
+int16_t shell_undelete(struct shell *s, int topic, struct kmsg_uuid id);
 int16_t shell_dismiss(struct shell *s, int topic); // sends what `adopt --dismiss` sends
 // Sends the requests of `tier restore` for the topics, until one of them has to be repeated.
 int16_t shell_restore(struct shell *s);
 int16_t shell_elect_unclean(struct shell *s);
-int16_t shell_allow_unclean(struct shell *s, const char *topic); // sets its setting for that
+int16_t shell_set(struct shell *s, const char *topic, const char *key, const char *value);
 // These send what `loss list` and `loss acknowledge` send. The first fails unless a broker lists
 // the partition.
 int16_t shell_find_loss(struct shell *s, struct ledger_partition p);
