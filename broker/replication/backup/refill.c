@@ -64,8 +64,6 @@ static void take_listing(struct kreplica *p, const struct kbackup_rebuild *r)
     if (r->error) {
         p->tier->checked_round = 0;
         p->condition.next_refill = mono_add_ms(p->rm->env->now, RETRY_MS);
-    } else {
-        kremote_on_relisted(p->rm->remote, &p->tier->log.of);
     }
 }
 

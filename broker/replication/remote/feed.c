@@ -121,6 +121,7 @@ void kfeed_add(struct kremote *r, struct kfeed_log *l)
 
 void kfeed_remove(struct kremote *r, struct kfeed_log *l)
 {
+    ktroubles_on_removed(r, l);
     kremote_wake_all(&l->waits);
     detach(r, l);
     knames_del(&r->feed.logs, &l->key);

@@ -23,6 +23,8 @@ struct kfeed_log {
     struct ktier_partition of;
     void (*on_change)(struct kfeed_log *l); // of the list, or of is_loaded; it only makes a note
     void *owner;
+    const struct plog_state *state; // this and `epochs` are those of the replica's log
+    const struct plog_epochs *epochs;
 
     struct ktier_list list;
     // The list has all that was recorded before kfeed_add() or kfeed_refresh(). Until then it is

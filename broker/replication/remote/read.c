@@ -108,6 +108,9 @@ static enum kremote_poll fail(struct kremote_read *q, enum err e)
 static enum kremote_poll await(struct kremote_read *q, struct kcached *x)
 {
     if (x->state == KCACHED_FAILED) {
+        if (kremote_error_of(x->transfer.err) != KERR_KAFKA_STORAGE_ERROR) {
+            ktroubles_on_failure(q->remote, q->log, q->place->offset);
+        }
         return fail(q, x->transfer.err);
     }
     if (x->state == KCACHED_READY) {
@@ -118,22 +121,14 @@ static enum kremote_poll await(struct kremote_read *q, struct kcached *x)
     return KREMOTE_WAITS;
 }
 
-static void note_damage(struct kremote *r, struct kcached_segment *g, uint64_t at)
+static void note_damage(struct kremote *r, struct kcached_segment *g, uint64_t at, int64_t offset)
 {
     g->damaged_at = at;
     g->damaged_until = mono_add_ms(r->env->now, DAMAGED_MS);
     kcache_discard(g, at);
-    kremote_on_loss(r, "%s" KTIER_LOG " in %s has a damaged batch at position %llu", g->name,
+    kremote_on_loss(r, &g->record.of, offset,
+                    "%s" KTIER_LOG " in %s has a damaged batch at position %llu", g->name,
                     kbucket_name(r->bucket), (unsigned long long)at);
-    r->loss_at = at;
-}
-
-// The finding ends when a reader gets past the place that it names.
-static void note_progress(struct kremote *r, const struct kcached_segment *g, uint64_t to)
-{
-    if (r->loss.why[0] && r->loss_at < to && strstr(r->loss.why, g->name)) {
-        r->loss.why[0] = '\0';
-    }
 }
 
 static enum kremote_poll on_hole(struct kremote_read *q, int64_t offset)
@@ -288,7 +283,7 @@ static enum kremote_poll seek(struct kremote_read *q)
             g->outline.marks_n = 0;
             enter(x, g);
         } else if (result == KTIER_DAMAGED || q->need > BATCH_MAX) {
-            note_damage(q->remote, g, x->cursor.at);
+            note_damage(q->remote, g, x->cursor.at, x->offset);
             return fail(q, ERR_CORRUPT);
         } else if (result == KTIER_ENDED || x->cursor.at != q->span.at) {
             spend_passed(q->windows, q->span.pieces_n, x->cursor.at);
@@ -335,6 +330,16 @@ enum kremote_poll kremote_read_poll(struct kremote *r, struct kremote_read *q,
     }
     q->next = x->offset;
     return KREMOTE_LOCAL;
+}
+
+bool kremote_read_check(const struct kremote_read *q)
+{
+    struct ktier_cursor c = q->place->cursor;
+    if (!ktier_span_check(&q->span, &c, q->valid_end, 1, true)) {
+        note_damage(q->remote, q->segment, c.at, q->place->offset);
+        return false;
+    }
+    return true;
 }
 
 // ---- read-ahead
@@ -384,7 +389,7 @@ static void on_read(struct kread_source *source)
     struct taken *t = (struct taken *)source;
     const struct ktier_cursor *c = &source->cursor;
     if (c->at > source->span.at) {
-        note_progress(t->remote, t->segment, c->at);
+        ktroubles_on_progress(t->remote, t->place.key.partition, t->place.key.offset, c->next);
         t->place.key.offset = t->place.offset = c->next;
         t->place.run += (int64_t)(c->at - source->span.at);
         t->place.cursor = *c;
@@ -403,7 +408,7 @@ static void release(struct kread_source *source)
     }
     spend_passed(t->windows, source->span.pieces_n, source->cursor.at);
     if (source->is_damaged) {
-        note_damage(t->remote, t->segment, source->cursor.at);
+        note_damage(t->remote, t->segment, source->cursor.at, t->place.offset);
     }
     mem_free(t);
 }

@@ -49,5 +49,7 @@ struct kplaces {
 void kplaces_fini(struct kplaces *all);
 enum kremote_poll kremote_read_poll(struct kremote *r, struct kremote_read *q,
                                     struct kremote_wait *wait);
+// After KREMOTE_READY, in the place of kremote_read_take(): whether the first batch is sound.
+bool kremote_read_check(const struct kremote_read *q);
 // Gives the batches to a part of a task of the store, and reads ahead.
 void kremote_read_take(struct kremote_read *q, struct kwork *w);

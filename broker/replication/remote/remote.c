@@ -15,9 +15,7 @@
 
 enum {
     CALL_MS = 15000,
-    CREATION_MS = 500, // between two attempts
-    OUTAGE_MS = 30000, // for which a failure is reported
-    LOSS_MS = 600000,
+    CREATION_MS = 500,    // between two attempts
     CHUNK_MAX = 256 << 20 // of a compressed segment
 };
 
@@ -45,6 +43,7 @@ void kremote_init(struct kremote *r)
     kreaper_init(r);
     kleftovers_init(r);
     kcache_init(&r->cache, r);
+    ktroubles_init(r);
     ktimer_init(&r->creation, create_topic, r);
 }
 
@@ -54,6 +53,7 @@ void kremote_fini(struct kremote *r)
         return;
     }
     kloop_cancel(r->loop, &r->creation);
+    ktroubles_fini(r);
     kplaces_fini(&r->places);
     kcache_fini(&r->cache);
     kleftovers_fini(r);
@@ -187,33 +187,22 @@ static void log_loss(struct kremote *r, const char *why)
              "records cannot be read from the bucket: %s", why);
 }
 
-void kremote_on_loss(struct kremote *r, const char *fmt, ...)
+void kremote_on_loss(struct kremote *r, const struct ktier_partition *of, int64_t offset,
+                     const char *fmt, ...)
 {
+    char why[KFINDING_TEXT_MAX];
     va_list args;
     va_start(args, fmt);
-    vsnprintf(r->loss.why, sizeof(r->loss.why), fmt, args);
+    vsnprintf(why, sizeof(why), fmt, args);
     va_end(args);
-    r->loss_at = 0;
-    r->loss.until = mono_add_ms(r->env->now, LOSS_MS);
-    log_loss(r, r->loss.why);
+    ktrouble_note(r, KTROUBLE_LOSS, kfeed_get(r, of), offset, why);
+    log_loss(r, why);
 }
-
-#define HOLE_OF "%.*s-%d: no segment in " KTIER_TOPIC
 
 void kremote_on_hole(struct kremote *r, const struct ktier_partition *of, int64_t offset)
 {
-    kremote_on_loss(r, HOLE_OF " has offset %lld", SLICE_ARG(of->topic), of->index,
-                    (long long)offset);
-}
-
-// If the hole is still there, the next reader reports it again.
-void kremote_on_relisted(struct kremote *r, const struct ktier_partition *of)
-{
-    char hole[sizeof(r->loss.why)];
-    snprintf(hole, sizeof(hole), HOLE_OF, SLICE_ARG(of->topic), of->index);
-    if (slice_has_prefix(slice_str(r->loss.why), slice_str(hole))) {
-        r->loss.why[0] = '\0';
-    }
+    kremote_on_loss(r, of, offset, "%.*s-%d: no segment in " KTIER_TOPIC " has offset %lld",
+                    SLICE_ARG(of->topic), of->index, (long long)offset);
 }
 
 // A deletion is recorded before it begins, but this replica may lag or still load its list. So only
@@ -235,27 +224,25 @@ static bool may_be_deleted(struct kremote *r, const struct ktier_record *segment
 void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_record *segment,
                      bool is_for_follower)
 {
+    if (!t->err || is_loss(t->err)) { // the store has answered
+        ktrouble_end(r, KTROUBLE_OUTAGE);
+    }
     if (!t->err) {
-        r->outage.why[0] = '\0';
-    } else if (may_be_deleted(r, segment, t->err)) {
+        return;
+    }
+    struct kfeed_log *log = kfeed_get(r, &segment->of);
+    if (may_be_deleted(r, segment, t->err)) {
         t->err = ERR_IO;
     } else if (is_loss(t->err) && is_for_follower) {
-        snprintf(r->stall.why, sizeof(r->stall.why), "%s", t->call.why);
-        r->stall.until = mono_add_ms(r->env->now, OUTAGE_MS);
+        ktrouble_note(r, KTROUBLE_STALL, log, segment->last, t->call.why);
         log_loss(r, t->call.why);
     } else if (is_loss(t->err)) {
-        kremote_on_loss(r, "%s", t->call.why);
+        kremote_on_loss(r, &segment->of, segment->start, "%s", t->call.why);
     } else if (!t->call.is_cancelled) {
-        snprintf(r->outage.why, sizeof(r->outage.why), "%s", t->call.why);
-        r->outage.until = mono_add_ms(r->env->now, OUTAGE_MS);
+        ktrouble_note(r, KTROUBLE_OUTAGE, log, segment->start, t->call.why);
         log_some(&r->env->log, LOG_WARN, LOG_ONE, 0, "a read from the bucket has failed: %s",
                  t->call.why);
     }
-}
-
-static bool lasts(const struct kremote *r, const struct kremote_trouble *t)
-{
-    return t->why[0] && r->env->now.ns < t->until.ns;
 }
 
 void kremote_find(const struct kremote *r, struct kfindings *to)
@@ -266,20 +253,5 @@ void kremote_find(const struct kremote *r, struct kfindings *to)
     kowner_find(r, to);
     kfeed_find(r, to);
     kleftovers_find(r, to);
-    if (lasts(r, &r->outage)) {
-        kfindings_add(to, "bucket_unreadable", KFINDING_DEGRADED,
-                      "consumers of old records wait for the store: %s", r->outage.why);
-    }
-    if (lasts(r, &r->stall)) {
-        kfindings_add(to, "bucket_unreadable", KFINDING_DEGRADED,
-                      "%.400s; a follower may not catch up until you put the object back or delete "
-                      "those records, and `reeve kafka tier verify` lists all damage",
-                      r->stall.why);
-    }
-    if (lasts(r, &r->loss)) {
-        kfindings_add(to, "bucket_lacks_records", KFINDING_FAILING,
-                      "%.400s; consumers stop there until you put the object back or delete those "
-                      "records, and `reeve kafka tier verify` lists all damage",
-                      r->loss.why);
-    }
+    ktroubles_find(r, to);
 }

@@ -12,12 +12,7 @@
 #include "broker/replication/remote/read.h"
 #include "broker/replication/remote/reaper.h"
 #include "broker/replication/remote/transfer.h"
-
-// The latest failure of one kind, for `reeve kafka status`.
-struct kremote_trouble {
-    char why[KFINDING_TEXT_MAX];
-    struct mono until;
-};
+#include "broker/replication/remote/troubles.h"
 
 struct plog_closed;
 
@@ -42,8 +37,7 @@ struct kremote {
     struct kleftovers leftovers;
     struct kcache cache;
     struct kplaces places;
-    struct kremote_trouble outage, loss, stall;
-    uint64_t loss_at;       // the position in the segment that `loss` names, or 0
+    struct ktrouble troubles[KTROUBLE_KINDS];
     struct ktimer creation; // of __remote_log_metadata
     uint64_t ids_made;
 };
@@ -71,14 +65,12 @@ must_check enum err kremote_get_indexes(struct kbucket_call *c, const char *name
                                         struct ktier_manifest *m, struct buf *bytes,
                                         struct slice parts[KTIER_INDEX_KINDS]);
 // A transfer that reads this segment has ended. A failure is logged and reported, unless the
-// segment may have been deleted. Then the error becomes one after which clients retry. A loss that
-// a follower meets is reported only briefly. It turns to another segment, or else tries again.
+// segment may have been deleted. Then the error becomes one after which clients retry.
 void kremote_on_read(struct kremote *r, struct ktransfer *t, const struct ktier_record *segment,
                      bool is_for_follower);
-// Records are missing or damaged.
-void kremote_on_loss(struct kremote *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+// The record at this offset is missing or damaged.
+void kremote_on_loss(struct kremote *r, const struct ktier_partition *of, int64_t offset,
+                     const char *fmt, ...) __attribute__((format(printf, 4, 5)));
 void kremote_on_hole(struct kremote *r, const struct ktier_partition *of, int64_t offset);
-void kremote_on_relisted(struct kremote *r,
-                         const struct ktier_partition *of); // its holes may be gone
 // What a client is told. All clients retry after KAFKA_STORAGE_ERROR, which stands for an outage.
 int16_t kremote_error_of(enum err e);

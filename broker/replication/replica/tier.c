@@ -344,6 +344,8 @@ void kreplica_tier_require(struct kreplica *p)
                                 .damaged_base = -1};
     t->log.of.topic = slice_of(memcpy(t->name, name.p, name.n), name.n);
     memcpy(t->log.of.topic_id, p->topic->image->id, KTIER_ID);
+    t->log.state = &p->log.state;
+    t->log.epochs = &p->epochs;
     ktimer_init(&t->timer, on_timer, t);
     kfeed_add(p->rm->remote, &t->log);
 }

@@ -132,6 +132,22 @@ def test_a_damaged_object_is_named_and_never_skipped(tier, damage):
     tier.wait(lambda: name not in findings(tier), lambda: findings(tier))
 
 
+@pytest.mark.parametrize("way_out", ["deletion", *harness.long("repair")])
+def test_the_finding_of_a_missing_object_ends_without_a_consumer(tier, way_out):
+    log = tier.topic(way_out).fill(25)
+    log.wait_offloaded()
+    name = log.objects(LOG)[0]
+    whole = tier.store.get(name)
+    tier.store.delete(name)
+    log.wait(lambda: "UNKNOWN_SERVER_ERROR" in kclient.errors(log.fetch(0)), "an error")
+    assert name in findings(tier)
+    if way_out == "repair":
+        tier.store.put(name, whole)
+    else:
+        log.delete_records(10)
+    tier.wait(lambda: name not in findings(tier), lambda: findings(tier))
+
+
 @pytest.mark.long
 def test_a_missing_object_that_holds_up_a_new_replica_is_named(tier):
     first, second, new = tier.brokers
