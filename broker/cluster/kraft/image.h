@@ -69,6 +69,9 @@ enum { KRAFT_DIR_MIGRATING, KRAFT_DIR_UNASSIGNED, KRAFT_DIR_LOST };
 struct kraft_partition {
     struct partition_record r;
     int64_t written;
+    // The latest leader epoch that has begun with an unclean election or after a time without a
+    // leader. A snapshot does not tell, so its epoch counts.
+    int32_t doubted_epoch;
 };
 
 struct kraft_topic {

@@ -87,8 +87,9 @@ static void post_brokers(const struct kraft_publisher *p, const struct kraft_ima
 
 // ---- topics
 
-static struct kcluster_partition partition_of(const struct partition_record *r, struct arena *a)
+static struct kcluster_partition partition_of(const struct kraft_partition *p, struct arena *a)
 {
+    const struct partition_record *r = &p->r;
     return (struct kcluster_partition){
         .leader = r->leader,
         .leader_epoch = r->leader_epoch,
@@ -105,6 +106,7 @@ static struct kcluster_partition partition_of(const struct partition_record *r, 
         .elr_n = r->elr_n,
         .last_elr = kcluster_ids_copy(a, r->last_known_elr, r->last_known_elr_n),
         .last_elr_n = r->last_known_elr_n,
+        .lossy_epoch = p->doubted_epoch > 0 ? p->doubted_epoch : 0,
         .dirs = copy_dirs(a, r->directories, r->directories_n)};
 }
 
@@ -117,7 +119,7 @@ static void post_topic(const struct kraft_publisher *p, const struct kraft_image
         kraft_describe(u, t->name, r ? r->settings : NULL, r ? (size_t)r->settings_n : 0);
     struct kcluster_partition *all = arena_alloc(&u->mem, (size_t)t->partitions_n * sizeof(*all));
     for (int32_t i = 0; i < t->partitions_n; i++) {
-        all[i] = partition_of(&t->partitions[i]->r, &u->mem);
+        all[i] = partition_of(t->partitions[i], &u->mem);
     }
     t->settings_version = t->settings_version ? t->settings_version : p->version;
     t->entry.is_published = true;
@@ -139,7 +141,7 @@ static void post_partitions(const struct kraft_publisher *p, struct kraft_topic 
     struct kcluster_topic *to = kraft_describe(u, t->name, NULL, 0);
     struct kcluster_partition *all = arena_alloc(&u->mem, changed.n * sizeof(*all));
     for (size_t i = 0; i < changed.n; i++) {
-        all[i] = partition_of(&t->partitions[changed.v[i]]->r, &u->mem);
+        all[i] = partition_of(t->partitions[changed.v[i]], &u->mem);
     }
     memcpy(to->id, t->id.bytes, sizeof(to->id));
     to->created = t->entry.created;

@@ -106,7 +106,7 @@ static enum err put_partition(struct kraft_image *m, struct kraft_topic *t,
     r.elr = r.elr_n ? r.elr : NULL;
     r.last_known_elr = r.last_known_elr_n ? r.last_known_elr : NULL;
     struct kraft_partition *p = kraft_own(&kmsg_partition_record, &r, sizeof(*p));
-    *p = (struct kraft_partition){r, offset};
+    *p = (struct kraft_partition){r, offset, r.leader_epoch};
     extend(m, t, id + 1);
     if (!t->partitions[id]) {
         m->holes--;
@@ -129,6 +129,13 @@ static void merge_ids(int32_t **ids, int32_t *n, int32_t *change, int32_t change
     }
 }
 
+// An unclean election sets the recovery state, unless an earlier one has left it set.
+static bool is_doubted(const struct partition_record *was, const struct partition_change_record *c)
+{
+    return c->leader >= 0 &&
+           (was->leader < 0 || was->leader_recovery_state > 0 || c->leader_recovery_state > 0);
+}
+
 // The leader epoch rises whenever the record names a leader, even the same one.
 static enum err change_partition(struct kraft_image *m, struct kraft_topic *t,
                                  const struct partition_change_record *c, int64_t offset,
@@ -139,6 +146,7 @@ static enum err change_partition(struct kraft_image *m, struct kraft_topic *t,
         return refuse(why, t, id, "is changed, but does not exist");
     }
     struct partition_record r = t->partitions[id]->r;
+    int32_t doubted = is_doubted(&r, c) ? r.leader_epoch + 1 : t->partitions[id]->doubted_epoch;
     merge_ids(&r.replicas, &r.replicas_n, c->replicas, c->replicas_n);
     merge_ids(&r.isr, &r.isr_n, c->isr, c->isr_n);
     merge_ids(&r.adding, &r.adding_n, c->adding, c->adding_n);
@@ -157,7 +165,11 @@ static enum err change_partition(struct kraft_image *m, struct kraft_topic *t,
         r.leader_recovery_state = c->leader_recovery_state;
     }
     r.partition_epoch++;
-    return put_partition(m, t, r, offset, a, why);
+    enum err e = put_partition(m, t, r, offset, a, why);
+    if (!e) {
+        t->partitions[id]->doubted_epoch = doubted;
+    }
+    return e;
 }
 
 static enum err clear_elr(struct kraft_image *m, struct kraft_topic *t, int64_t offset,

@@ -90,7 +90,7 @@ static struct kfollow_standing observe_standing(const struct kreplica *p, int32_
     return (struct kfollow_standing){
         .ours = {ours.epoch, ours.start},
         .last_epoch = plog_epochs_at(&p->epochs, p->core.log.end - 1),
-        .lossy_epoch = state->lossy_epoch,
+        .lossy_epoch = krules_of(p->rm->meta)->marks_lossy_epochs ? state->lossy_epoch : 0,
         .is_refuted = p->claim.state == KCLAIM_REFUTED && p->claim.epoch == p->core.epoch,
         .is_rewinding = kmirror_of(p->rm->meta, p->topic).state == KMIRROR_REWINDING,
         .allows_unclean = p->topic->conf.unclean_election,

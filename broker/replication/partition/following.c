@@ -186,16 +186,19 @@ struct kfollow_action kfollowing_on_fetched(const struct kfollowing *f,
 // Our controller marks the epoch of a leader for which it cannot vouch. Kafka's mark nothing, so
 // with unclean elections any leader may lack records. In KRaft mode they also let the last leader
 // return with less than it had. The partition is then without a leader for one epoch, which an
-// ordinary change of the leader lacks.
+// ordinary change of the leader lacks. Their log shows which epochs are free of both, and the state
+// has the latest one that is not.
 struct kfollow_action kfollowing_on_diverged(const struct kfollowing *f,
                                              const struct kfollow_elections *e, int64_t at)
 {
-    bool is_unmarked = (!e->marks_lossy_epochs && e->allows_unclean) ||
-                       (e->elects_last_leader && f->epoch - 1 > f->log_epoch);
-    return checked(f,
-                   (struct kfollow_action){.type = KACT_TRUNCATE,
-                                           .offset = at,
-                                           .lossy_epoch = is_unmarked ? f->epoch : e->lossy_epoch});
+    int32_t lossy = e->lossy_epoch;
+    if (e->elects_last_leader && !e->allows_unclean && f->epoch - 1 <= f->log_epoch) {
+        lossy = 0;
+    } else if (!e->marks_lossy_epochs && !e->elects_last_leader && e->allows_unclean) {
+        lossy = f->epoch;
+    }
+    return checked(
+        f, (struct kfollow_action){.type = KACT_TRUNCATE, .offset = at, .lossy_epoch = lossy});
 }
 
 // ---- results of ListOffsets

@@ -68,7 +68,8 @@ static struct kfitness judge(const struct kreplica *p, const struct kcluster_par
 bool kcondition_may_have_lost(const struct kreplica *p, int32_t epoch)
 {
     const struct kcluster_partition *state = latest_state(p);
-    return state && state->lossy_epoch > 0 && state->lossy_epoch > epoch;
+    return state && krules_of(p->rm->meta)->marks_lossy_epochs && state->lossy_epoch > 0 &&
+           state->lossy_epoch > epoch;
 }
 
 // ---- small tasks for the log

@@ -6,7 +6,7 @@
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/replica/manager.h"
-#include "broker/storage/log/dir.h"
+#include "broker/storage/log/incomplete.h"
 
 // ---- tasks for the log
 
@@ -20,6 +20,13 @@ static void note(struct kstore *s, struct kstore_task *t)
 {
     (void)s;
     plog_note_loss(t->work->log->plog, ((struct loss_task *)t)->loss);
+}
+
+static void note_unless_restored(struct kstore *s, struct kstore_task *t)
+{
+    if (!plog_is_marked_by_restore(t->work->log->plog)) {
+        note(s, t);
+    }
 }
 
 static void withdraw(struct kstore *s, struct kstore_task *t)
@@ -50,14 +57,19 @@ static void begin_task(struct kreplica *p, void (*run)(struct kstore *s, struct 
     kstore_put(p->rm->store, &x->task);
 }
 
+static struct plog_loss loss_of(const struct kreplica *p, enum plog_loss_cause cause, int64_t from,
+                                int64_t to)
+{
+    return (struct plog_loss){.cause = cause,
+                              .leader_epoch = kleaders_latest(p->topic, p->index)->leader_epoch,
+                              .from = from,
+                              .to = to,
+                              .ms = p->rm->env->wall.ms};
+}
+
 void kloss_report(struct kreplica *p, enum plog_loss_cause cause, int64_t from, int64_t to)
 {
-    begin_task(p, note,
-               (struct plog_loss){.cause = cause,
-                                  .leader_epoch = kleaders_latest(p->topic, p->index)->leader_epoch,
-                                  .from = from,
-                                  .to = to,
-                                  .ms = p->rm->env->wall.ms});
+    begin_task(p, note, loss_of(p, cause, from, to));
 }
 
 // ---- a lost tail
@@ -121,13 +133,14 @@ static void check_tail(struct kreplica *p, const struct kcluster_partition *stat
 // log counts as incomplete, only so that the logs are compared.
 void kloss_on_forced(struct kreplica *p, const struct kcluster_partition *state)
 {
-    bool is_old_copy = p->log.state.end > 0 && !p->rm->store->dirs[p->log.dir]->is_restored;
     if (p->loss.tail.end > p->log.state.end && p->loss.reported_in < 0) {
         kloss_report(p, PLOG_LOSS_LOST_TAIL, p->log.state.end, p->loss.tail.end);
         begin_task(p, forget_tail, (struct plog_loss){0});
         p->loss.reported_in = state->leader_epoch;
-    } else if (p->loss.was_blank || is_old_copy) {
+    } else if (p->loss.was_blank) {
         kloss_report(p, PLOG_LOSS_INCOMPLETE, p->log.state.end, -1);
+    } else if (p->log.state.end > 0) {
+        begin_task(p, note_unless_restored, loss_of(p, PLOG_LOSS_INCOMPLETE, p->log.state.end, -1));
     }
 }
 
@@ -172,7 +185,7 @@ void kloss_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition
     }
 }
 
-// Kafka's controllers mark no elections, so with unclean ones each counts, except those that end
+// Kafka's controllers mark no elections, so with unclean ones each may count, except those that end
 // the reassignment. That is one in KRaft mode. In ZooKeeper mode each removed replica adds another.
 int32_t kloss_epoch_before_move(const struct kreplica *p)
 {
@@ -181,6 +194,11 @@ int32_t kloss_epoch_before_move(const struct kreplica *p)
     if (rules->marks_lossy_epochs) {
         return state->lossy_epoch;
     }
-    int32_t own = rules->keeps_leader_epoch ? 1 : p->core.replicas_n;
-    return p->topic->conf.unclean_election ? state->leader_epoch - own : 0;
+    if (!p->topic->conf.unclean_election) {
+        return 0;
+    }
+    if (!rules->elects_last_leader) {
+        return state->leader_epoch - p->core.replicas_n;
+    }
+    return state->lossy_epoch < state->leader_epoch ? state->lossy_epoch : state->leader_epoch - 1;
 }

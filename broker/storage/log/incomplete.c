@@ -12,6 +12,9 @@
 
 // ---- the mark
 
+// The content of a mark whose only cause is a restore of the metadata. Any other one is empty.
+static const struct slice restored = SLICE_LIT("restored\n");
+
 static enum err mark(struct env *env, const char *folder, const char *file)
 {
     enum err e = plog_small_write(env, folder, file, SLICE_LIT(""));
@@ -89,6 +92,21 @@ void plog_end_doubt(struct plog_dir *d)
     }
 }
 
+// A mark with another cause stays as it is.
+static enum err mark_restored(struct env *env, const char *folder)
+{
+    struct buf content = {0};
+    enum err e = plog_small_load(env, folder, PLOG_INCOMPLETE_FILE, &content);
+    buf_fini(&content);
+    if (e == ERR_NOTFOUND) {
+        e = plog_small_write(env, folder, PLOG_INCOMPLETE_FILE, restored);
+    }
+    if (e) { // an empty file may still fit on the disk
+        return mark(env, folder, PLOG_INCOMPLETE_FILE);
+    }
+    return env->ops->sync_dir(env, folder);
+}
+
 struct marking {
     struct plog_dir *dir;
     enum err error;
@@ -102,7 +120,8 @@ static void mark_one(void *ctx, struct slice topic, int32_t partition)
     plog_dir_path(m->dir, plog_dir_entry(m->dir, topic, partition, false), folder);
     m->error = m->error ? m->error : plog_folder_probe(m->dir->env, folder, &exists);
     if (!m->error && exists) {
-        m->error = mark(m->dir->env, folder, PLOG_INCOMPLETE_FILE);
+        m->error = m->dir->is_restored ? mark_restored(m->dir->env, folder)
+                                       : mark(m->dir->env, folder, PLOG_INCOMPLETE_FILE);
     }
 }
 
@@ -117,6 +136,15 @@ enum err plog_mark_all(struct plog_dir *d)
 void plog_mark(struct plog *log)
 {
     (void)!mark(log->env, log->path, PLOG_INCOMPLETE_FILE);
+}
+
+bool plog_is_marked_by_restore(const struct plog *log)
+{
+    struct buf content = {0};
+    bool is = !plog_small_load(log->env, log->path, PLOG_INCOMPLETE_FILE, &content) &&
+              slice_eq(buf_slice(&content), restored);
+    buf_fini(&content);
+    return is;
 }
 
 bool plog_is_incomplete(struct plog *log, bool is_relied_on)

@@ -39,6 +39,8 @@ must_check enum err plog_mark_all(struct plog_dir *d);
 // marked. If the cluster does not rely on the log, the result is false and the mark is removed.
 bool plog_is_incomplete(struct plog *log, bool is_relied_on);
 void plog_mark(struct plog *log);
+// Whether it has its mark only because the metadata were restored, and so has lost nothing.
+bool plog_is_marked_by_restore(const struct plog *log);
 void plog_unmark(struct plog *log);
 // Whether the log was created in the place of a lost one, and has not been in sync since. If it is
 // empty, that does not show that the partition is.

@@ -103,6 +103,25 @@ def test_an_image_of_running_controllers(tmp_path, keeps_running):
         assert shell.ok("consume", "t").split() == ["0", "1", "2"]
 
 
+def test_a_restart_before_the_first_election_reports_no_loss(tmp_path):
+    with Cluster(tmp_path, ["controller", "broker", "broker"], QUICK) as c:
+        controller, *members = c.start().wait_brokers_known().nodes
+        shell = shell_of(members)
+        shell.ok("topic", "create", "t", "-r", 2)
+        shell.ok("produce", "t", input="0\n")
+        image = Image([controller])
+        change_metadata(members, "t")
+        c.kill()
+        image.put_back()
+        controller.start()
+        follow_advice(refusal(members[0]))
+        for node in members:
+            node.start().stop()
+        c.start(members)
+        shell.ok("produce", "t", "--timeout", "60s", input="1\n")
+        assert shell.json("loss", "list")["losses"] == []
+
+
 def test_combined_nodes_accept_together_and_keep_the_longest_log(tmp_path):
     with Cluster(tmp_path, properties=QUICK) as c:
         behind, *others = c.start().wait_brokers_known().nodes

@@ -269,11 +269,37 @@ static void test_only_changed_partitions_are_published(void **state)
     end(&r);
 }
 
+static void test_only_some_elections_are_doubted(void **state)
+{
+    (void)state;
+    static const struct {
+        int32_t leader;
+        int8_t recovery_state;
+        int32_t doubted_epoch;
+    } steps[] = {{2, -1, 4}, {-1, -1, 4}, {2, -1, 7}, {1, -1, 7}, {3, 1, 9}, {2, -1, 10}};
+    struct rig r;
+    begin(&r);
+    assert_int_equal(BATCH(&r, LEVEL(33), TOPIC("t", 1), partition(1, 0)), ERR_OK);
+    for (size_t i = 0; i < sizeof(steps) / sizeof(*steps); i++) {
+        struct kraft_record change = MARK(PARTITION_CHANGE);
+        change.partition_change.partition_id = 0;
+        change.partition_change.topic_id = (struct kmsg_uuid){{1}};
+        change.partition_change.leader = steps[i].leader;
+        change.partition_change.leader_recovery_state = steps[i].recovery_state;
+        assert_int_equal(BATCH(&r, change), ERR_OK);
+        size_t at = 0;
+        const struct kraft_topic *t = kraft_image_next(&r.m, KRAFT_TOPICS, &at);
+        assert_int_equal(t->partitions[0]->doubted_epoch, steps[i].doubted_epoch);
+    }
+    end(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_changed_partitions_are_published),
         cmocka_unit_test(test_unknown_records_are_named_and_nothing_of_their_batch_applies),
+        cmocka_unit_test(test_only_some_elections_are_doubted),
         cmocka_unit_test(test_contradictions_are_refused),
         cmocka_unit_test(test_a_transaction_shows_only_at_its_end),
         cmocka_unit_test(test_a_broker_is_told_what_has_changed),

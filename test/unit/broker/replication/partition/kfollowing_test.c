@@ -306,8 +306,13 @@ static void test_a_tail_is_set_aside_if_a_leader_may_have_lacked_it(void **state
         {{.marks_lossy_epochs = true, .lossy_epoch = 4}, 3, KREMOVAL_SET_ASIDE},
         {{0}, 3, KREMOVAL_DELETE},
         {{.allows_unclean = true}, 4, KREMOVAL_SET_ASIDE},
-        {{.elects_last_leader = true}, 4, KREMOVAL_DELETE},
-        {{.elects_last_leader = true}, 3, KREMOVAL_SET_ASIDE},
+        {{.elects_last_leader = true, .lossy_epoch = 5}, 4, KREMOVAL_DELETE},
+        {{.elects_last_leader = true, .lossy_epoch = 5}, 3, KREMOVAL_SET_ASIDE},
+        {{.elects_last_leader = true, .lossy_epoch = 3}, 3, KREMOVAL_DELETE},
+        {{.elects_last_leader = true, .allows_unclean = true}, 4, KREMOVAL_DELETE},
+        {{.elects_last_leader = true, .allows_unclean = true, .lossy_epoch = 5},
+         4,
+         KREMOVAL_SET_ASIDE},
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
         struct kfollowing f = {LOG};
