@@ -110,7 +110,7 @@ static void receive(struct kreplica *p, const struct kfollow_fetched *r, struct 
     bool has_new_start = r->start > p->follow.leader_start;
     kcondition_on_fetched(p);
     if (r->diverging.epoch < 0 && !r->batches.overlaps) {
-        p->loss.followed_in = p->core.epoch;
+        kloss_on_followed(p, p->core.epoch);
     }
     p->follow.fetcher->records = records;
     p->follow.fetcher->gap = r->batches.gap;

@@ -6,6 +6,7 @@
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/replica/manager.h"
+#include "broker/storage/log/followed.h"
 #include "broker/storage/log/incomplete.h"
 
 // ---- tasks for the log
@@ -39,6 +40,12 @@ static void forget_tail(struct kstore *s, struct kstore_task *t)
 {
     (void)s;
     plog_forget_lost_tail(t->work->log->plog);
+}
+
+static void note_followed(struct kstore *s, struct kstore_task *t)
+{
+    (void)s;
+    plog_note_followed(t->work->log->plog, ((struct loss_task *)t)->loss.leader_epoch);
 }
 
 static void free_task(struct kstore_task *t)
@@ -128,6 +135,19 @@ static void check_tail(struct kreplica *p, const struct kcluster_partition *stat
 
 // ---- elections
 
+void kloss_on_followed(struct kreplica *p, int32_t epoch)
+{
+    int32_t before = p->loss.followed_in;
+    if (epoch <= before) {
+        return;
+    }
+    p->loss.followed_in = epoch;
+    int32_t lossy = kleaders_latest(p->topic, p->index)->lossy_epoch;
+    if (krules_of(p->rm->meta)->marks_lossy_epochs && before < lossy && lossy <= epoch) {
+        begin_task(p, note_followed, (struct plog_loss){.leader_epoch = lossy});
+    }
+}
+
 // A crash can come between a partition's assignment and the creation of its log. That log is
 // incomplete, too, but it is neither blank nor has it records. After a restore of the metadata each
 // log counts as incomplete, only so that the logs are compared.
@@ -178,7 +198,7 @@ void kloss_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition
                       p->condition.refill != KREFILL_DUE &&
                       kcluster_ids_have(state->isr, state->isr_n, p->rm->self);
     if (is_in_sync) {
-        x->followed_in = state->leader_epoch;
+        kloss_on_followed(p, state->leader_epoch);
     }
     if (x->tail.end && is_in_sync) {
         check_tail(p, state);

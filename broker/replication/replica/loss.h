@@ -25,6 +25,7 @@ void kloss_on_opened(struct kreplica *p, struct plog_lost_tail tail, bool is_bla
 // The replica leads although it is incomplete. Call it before the mark of that is removed.
 void kloss_on_forced(struct kreplica *p, const struct kcluster_partition *state);
 void kloss_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state);
+void kloss_on_followed(struct kreplica *p, int32_t epoch); // its leader has all of this log
 // The latest epoch whose leader may have lacked records of a replica that has moved away; 0: none.
 int32_t kloss_epoch_before_move(const struct kreplica *p);
 // For a loss that another part has found. The log must be open. `to` is -1 if it is not known.

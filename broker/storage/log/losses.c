@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "broker/limits.h"
 #include "broker/storage/files/checkpoint.h"
+#include "broker/storage/log/followed.h"
 #include "broker/storage/log/log.h"
 #include "broker/wire/kid.h"
 
@@ -298,6 +299,8 @@ void plog_save_lost_tail(struct plog *log, bool has_file)
         return;
     }
     int32_t latest = plog_epochs_latest(&log->epochs);
+    int32_t followed = plog_followed_epoch(log);
+    latest = followed > latest ? followed : latest;
     t->epoch = latest > t->epoch ? latest : t->epoch;
     char text[48];
     snprintf(text, sizeof(text), "%" PRId64 " %d\n", t->end, t->epoch);

@@ -9,6 +9,7 @@
 #include "broker/storage/log/aside.h"
 #include "broker/storage/log/expired.h"
 #include "broker/storage/log/folder.h"
+#include "broker/storage/log/followed.h"
 #include "broker/storage/log/salvage.h"
 #include "broker/storage/log/swap.h"
 
@@ -322,6 +323,10 @@ static enum err set_replica_aside(struct plog *log, const struct kremoval *r,
 enum err plog_remove_log(struct plog **log, const struct kremoval *r)
 {
     struct kremoval_facts f = observe(*log, r);
+    if (r->lossy > f.last_epoch) {
+        int32_t followed = plog_followed_epoch(*log);
+        f.last_epoch = followed > f.last_epoch ? followed : f.last_epoch;
+    }
     enum kremoval_verdict verdict = kremoval_judge(r, &f);
     if (verdict == KREMOVAL_SET_ASIDE && set_replica_aside(*log, r, &f)) {
         verdict = KREMOVAL_REFUSE;

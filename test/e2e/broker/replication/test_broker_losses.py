@@ -113,8 +113,9 @@ def test_a_replica_that_moves_away_keeps_what_an_unclean_leader_lacks(tmp_path):
         cluster.start(others)
         poll_until(lambda: len(partition(shell).get("isr", [])) == 2, 60, cluster.logs)
         stays, followed = sorted(others, key=lambda node: node.id != partition(shell)["leader"])
+        followed.stop()  # none of its records shows that it has followed
         move(cluster, shell, [stays])
-        last.start()
+        cluster.start([last, followed])
         poll_until(lambda: not folder(last).exists() and not folder(followed).exists(), 60,
                    cluster.logs)
         poll_until(lambda: sorted(losses(shell)) == [("moved", 0, 1), ("unclean", 1, None)], 60,
