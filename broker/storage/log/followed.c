@@ -25,10 +25,10 @@ int32_t plog_followed_epoch(const struct plog *log)
     return (int32_t)epoch;
 }
 
-// A failure costs at most a needless report.
+// The epochs of an adopted or undeleted topic may begin lower. A failure costs a needless report.
 void plog_note_followed(struct plog *log, int32_t epoch)
 {
-    if (!log->failed && epoch > plog_followed_epoch(log)) {
+    if (!log->failed && epoch != plog_followed_epoch(log)) {
         char text[32];
         snprintf(text, sizeof(text), "%d\n%d\n", epoch, epoch);
         (void)!plog_small_replace(log->env, log->path, FOLLOWED_FILE, slice_str(text));

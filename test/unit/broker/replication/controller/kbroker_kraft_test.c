@@ -27,7 +27,7 @@ static const struct kcluster_dir unassigned = {.id[15] = 1}, lost = {.id[15] = 2
 static struct {
     struct krig *r;
     uint32_t client;
-    int32_t leader, epoch, version, replicas, isr, elr, last_elr;
+    int32_t leader, epoch, lossy_epoch, version, replicas, isr, elr, last_elr;
     struct kcluster_dir dir, other_dir;
     uint8_t topic_id;
     struct kcluster_setting setting;
@@ -72,6 +72,7 @@ static void tell_topic(void)
     *p = (struct kcluster_partition){
         .leader = w.leader,
         .leader_epoch = w.epoch,
+        .lossy_epoch = w.lossy_epoch,
         .version = ++w.version,
         .dirs = kcluster_dirs_copy(&n->mem, (struct kcluster_dir[]){w.dir, w.other_dir}, 2)};
     p->replicas = ids_of(w.replicas == IT ? IT : BOTH, &p->replicas_n);
@@ -96,6 +97,9 @@ static void tell_topic(void)
 static void decide(int32_t leader, int32_t isr, int32_t elr)
 {
     w.epoch += leader != w.leader;
+    if (w.leader < 0 && leader >= 0) { // as in cluster/kraft/topics.c
+        w.lossy_epoch = w.epoch;
+    }
     w.leader = leader;
     w.isr = isr;
     w.elr = elr;
@@ -667,6 +671,17 @@ static void test_a_change_of_the_leader_keeps_nothing_aside(void **state)
     truncate_uncommitted(false);
 }
 
+static void test_two_ordinary_elections_keep_nothing_aside(void **state)
+{
+    (void)state;
+    int32_t epoch = w.epoch;
+    produce();
+    w.epoch++;
+    answer_fetch(follow(), (struct fetch_response_diverging_epoch){epoch, 0});
+    assert_int_equal(core()->log.end, 0);
+    assert_false(exists("/kafka/t-0" SEGMENT ".aside"));
+}
+
 static void test_what_a_returning_leader_lacks_is_kept_aside(void **state)
 {
     (void)state;
@@ -778,6 +793,7 @@ int main(void)
         TEST(test_a_replica_that_follows_again_in_an_epoch_begins_a_new_session),
         TEST(test_a_replica_that_diverges_from_kafka_begins_a_new_session),
         TEST(test_a_change_of_the_leader_keeps_nothing_aside),
+        TEST(test_two_ordinary_elections_keep_nothing_aside),
         TEST(test_what_a_returning_leader_lacks_is_kept_aside),
         TEST_WITH(test_a_failed_directory_is_reported, "log.dirs=/a,/b\ncordoned.log.dirs=/b\n"),
         TEST_WITH(test_a_move_is_reported, "log.dirs=/a,/b\n"),

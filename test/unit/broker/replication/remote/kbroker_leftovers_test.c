@@ -107,18 +107,26 @@ static void tell_snapshot_without_topic(void)
     krig_tell(r, n);
 }
 
-static int setup(void **state)
+#define SETTINGS                              \
+    "remote.log.storage.system.enable=true\n" \
+    "rsm.config.storage.root=/store\n"        \
+    "remote.log.backup.max.lag.ms=-1\n"
+
+static void begin(struct krig *rig)
 {
-    (void)state;
     memset(other_end, 0, sizeof(other_end));
-    r = krig_new_under_kafka("remote.log.storage.system.enable=true\n"
-                             "rsm.config.storage.root=/store\n"
-                             "remote.log.backup.max.lag.ms=-1\n");
+    r = rig;
     assert_int_equal(r->f->ops.make_dir(&r->f->env, "/store"), ERR_OK);
     krig_topic(r, KTIER_TOPIC, 1);
     tell_topic();
     pass_a_minute();
     put_object(SEGMENT);
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    begin(krig_new_under_kafka(SETTINGS));
     return 0;
 }
 
@@ -238,6 +246,38 @@ static void test_an_upload_after_the_deletion_is_named_within_a_day(void **state
     assert_true(status_names(FOLDER));
 }
 
+static void answer_probes(int16_t error)
+{
+    pass_a_minute();
+    while (r->asks_n) {
+        if (r->asks[0]->type == KCLUSTER_PROBE) {
+            krig_answer_ask(r, error, 0);
+        } else {
+            krig_drop_ask(r);
+        }
+    }
+    pass_a_minute();
+}
+
+// Under our controllers. The broker may have been frozen while the topic was undeleted.
+static void test_only_a_confirmed_member_deletes_objects_after_the_period(void **state)
+{
+    (void)state;
+    static const struct kcluster_setting tiered = {SLICE_LIT("remote.storage.enable"),
+                                                   SLICE_LIT("true")};
+    begin(krig_new(SETTINGS "log.segment.delete.delay.ms=1000\n"));
+    krig_topic_with(r, &(struct kcluster_topic){.name = SLICE_LIT("t"),
+                                                .deleting = true,
+                                                .partitions_n = 1,
+                                                .settings = &tiered,
+                                                .settings_n = 1});
+    krig_topic_gone(r, "t");
+    answer_probes(KERR_REQUEST_TIMED_OUT);
+    assert_true(has_object(SEGMENT));
+    answer_probes(KERR_NONE);
+    assert_false(has_object(SEGMENT));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -249,6 +289,8 @@ int main(void)
         TEST(test_after_a_start_without_the_topic_they_are_named_until_it_returns),
         TEST(test_a_failed_list_is_repeated),
         TEST(test_an_upload_after_the_deletion_is_named_within_a_day),
+        cmocka_unit_test_teardown(test_only_a_confirmed_member_deletes_objects_after_the_period,
+                                  teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
