@@ -12,7 +12,7 @@
 #include "broker/operate/manage/cluster.h"
 #include "broker/operate/manage/topic_changes.h"
 
-enum { POLL_MS = 100, PARTITIONS_PER_REQUEST = 500 }; // which is one transaction of the metadata
+enum { POLL_MS = 100 };
 
 struct run {
     struct kshell *k;
@@ -229,11 +229,28 @@ static int rename_folders(struct run *r, int32_t broker, bool dismissed)
     return q->folders_n ? send_step(r->k, broker, q) : CLI_OK;
 }
 
+// A request is one transaction of the metadata, which may have 1 MB. It has the topic's assignment,
+// and two znodes for each of its partitions.
+static int32_t partitions_per_request(const struct adopt_folders_request *q)
+{
+    enum { BYTES_MAX = 900000, ASSIGNMENT_BYTES = 32, ZNODES_BYTES = 520, PARTITIONS_MIN = 500 };
+    int64_t all = q->partitions_n ? q->partitions[q->partitions_n - 1].index + 1 : 0;
+    int64_t n = (BYTES_MAX - all * ASSIGNMENT_BYTES) / (ZNODES_BYTES + 2 * (int64_t)q->topic.n);
+    return n > PARTITIONS_MIN ? (int32_t)n : PARTITIONS_MIN;
+}
+
 int kadopt_write_topic(struct kshell *k, int32_t broker, struct adopt_folders_request q)
 {
     int code = CLI_OK;
+    int32_t most = partitions_per_request(&q);
+    if (q.partitions_n > most) {
+        out_note(&k->out,
+                 "topic %s comes back in steps of %d partitions. Restart the producers that run, "
+                 "or they may choose partitions for keys among too few",
+                 kshell_text(k, q.topic), most);
+    }
     for (int32_t left = q.partitions_n; left && code == CLI_OK; left -= q.partitions_n) {
-        q.partitions_n = left < PARTITIONS_PER_REQUEST ? left : PARTITIONS_PER_REQUEST;
+        q.partitions_n = left < most ? left : most;
         code = send_step(k, broker, &q);
         q.partitions += q.partitions_n;
     }

@@ -4,6 +4,8 @@
 // as they come. A file with transactions is fetched twice, because their outcomes follow them.
 #include <inttypes.h>
 
+#include "base/slice_text.h"
+#include "broker/operate/manage/configs.h"
 #include "broker/operate/manage/fetched.h"
 #include "broker/operate/manage/file_scan.h"
 #include "broker/operate/manage/write.h"
@@ -24,6 +26,7 @@ struct reader {
     struct ktext_format format;
     struct buf text;
     struct kwriter writer;
+    int64_t kept_from_ms, expired; // the topic's retention deletes older records, and so many are
 };
 
 // ---- reading
@@ -190,8 +193,32 @@ static int write_record(struct reader *r, struct kmanage_record *record)
     if (kshell_has(r->k, "repartition")) {
         record->partition = -1;
     }
+    r->expired += record->timestamp >= 0 && record->timestamp < r->kept_from_ms;
     kwriter_put(&r->writer, record, r->records);
     return send_records(r, QUEUED_BYTES);
+}
+
+static struct slice setting_of(const struct kmanage_config *c, const char *key)
+{
+    const struct kmanage_setting *s =
+        kmanage_find(c->settings, c->settings_n, sizeof(*s), slice_str(key));
+    return s ? s->value : SLICE_NULL;
+}
+
+// The records keep their times. A user who may not see the settings gets no warning.
+static void find_retention(struct reader *r)
+{
+    struct kmanage_configs op = {
+        .kind = KMANAGE_CONFIG_TOPIC, .names = &r->writer.topic, .names_n = 1};
+    kmanage_configs_begin(kshell_task(r->k, &op.task));
+    if (kshell_wait(r->k, &op.task) == CLI_OK && op.resources_n) {
+        int64_t ms = slice_number_or(setting_of(op.resources, "retention.ms"), INT64_MAX, -1);
+        if (ms >= 0 && !slice_eq_str(setting_of(op.resources, "cleanup.policy"), "compact") &&
+            slice_eq_str(setting_of(op.resources, "message.timestamp.type"), "CreateTime")) {
+            r->kept_from_ms = r->k->env->wall.ms - ms;
+        }
+    }
+    ktask_fini(&op.task);
 }
 
 static int open_writer(struct reader *r, const struct kaside_file *all, int32_t n)
@@ -221,6 +248,12 @@ static void report(struct reader *r)
 {
     struct kshell *k = r->k;
     int64_t written = r->writer.written, pending = kshell_has(k, "pending") ? 0 : r->pending;
+    if (r->expired) {
+        out_note(&k->out,
+                 "records that are older than the retention.ms of %s, and may be deleted within "
+                 "minutes: %" PRId64 ". Keep the files, raise that setting, and produce them again",
+                 kshell_text(k, r->writer.topic), r->expired);
+    }
     if (k->out.json) {
         struct json *j = kshell_json(k);
         json_begin_object(j, NULL);
@@ -263,6 +296,7 @@ int kcmd_aside_produce(struct kshell *k)
     }
     code = open_writer(&r, all, n);
     if (code == CLI_OK) {
+        find_retention(&r);
         for (int32_t i = 0; i < n && code == CLI_OK; i++) {
             code = read_file(&r, &all[i]);
         }

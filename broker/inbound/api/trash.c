@@ -138,14 +138,25 @@ void kserve_list_trash(struct khandlers *h, struct krequest *r)
 
 // ---- PurgeTrash
 
+// The ACLs of the name speak for the id only if a folder has both.
+static bool has_had_name(const struct plog_trash *trash, const struct purge_trash_request *q)
+{
+    bool has = false;
+    for (const struct plog_trashed *x = trash->v; x < trash->v + trash->n; x++) {
+        has |= is_same(&q->topic_id, &x->key.topic_id) && slice_eq_str(q->topic, x->topic);
+    }
+    return has;
+}
+
+// A topic that was undeleted under another name can have folders with either one.
 static void purge(struct ktrash_task *t, struct kstore *s)
 {
     const struct purge_trash_request *q = krequest_of(t->owner)->msg;
     struct purge_trash_response *to = ((struct visit *)t)->response;
-    for (size_t i = 0; i < s->trash.n; i++) {
+    bool may = s->trash.n && has_had_name(&s->trash, q);
+    for (size_t i = 0; may && i < s->trash.n; i++) {
         struct plog_trashed *x = &s->trash.v[i];
-        if (!x->is_gone && slice_eq_str(q->topic, x->topic) &&
-            is_same(&q->topic_id, &x->key.topic_id)) {
+        if (!x->is_gone && is_same(&q->topic_id, &x->key.topic_id)) {
             to->folders++;
             if (plog_trash_erase(&s->trash, x,
                                  (struct kremoval){.reason = KREMOVAL_TRASH_PURGED})) {

@@ -6,7 +6,6 @@ import shutil
 
 import pytest
 from cluster import KRAFT, Cluster
-from kafka_java import CLUSTER_ID
 from kshell import NO, Shell
 from nodes import KAFKA
 from releases import REEVE
@@ -36,9 +35,10 @@ def leave_all_kinds_of_files(c, node, shell):
 
 
 def replace_the_disk(c, node, shell, old):
+    cluster_id = node.ask("metadata", 9, topics=[])["cluster_id"]
     node.stop()
     shutil.move(node.data, old)
-    assert not node.command("format", "-t", CLUSTER_ID, "-c").returncode
+    assert not node.command("format", f"--cluster-id={cluster_id}", "-c").returncode
     node.start().stop()
     shutil.rmtree(node.data)
     shutil.move(old, node.data)

@@ -101,6 +101,13 @@ def test_only_committed_records_are_produced_without_a_word(node):
         (True, False), (False, False), (False, False), (False, True)]
 
 
+def test_records_that_the_topic_will_not_keep(node):
+    name = place(node, "a.aside", kwire.batch([b"old", b"new"], times=[1000, NOW_MS]))
+    assert b"within minutes: 1." in node.shell.run("aside", "produce", name, "--to", "found").stderr
+    node.shell.ok("topic", "create", "kept", "-c", "retention.ms=-1")
+    assert b"retention" not in node.shell.run("aside", "produce", name, "--to", "kept").stderr
+
+
 def test_odd_names(node):
     names = [place(node, name, kwire.batch([b"v"]))
              for name in ("a b\n\x1b[2J.aside", os.fsdecode(b"\xff.aside"), "x" * 249 + ".aside")]

@@ -235,6 +235,22 @@ def test_a_broker_misses_the_deletion_and_the_undelete(tmp_path, name):
         assert not s.trash()
 
 
+def test_a_purge_takes_the_folders_with_a_former_name(tmp_path):
+    with site(tmp_path, 2) as s:
+        second = s.nodes[1]
+        s.ok("topic create t --replica-assignment 1:2")
+        s.ok("topic delete t --yes")
+        second.stop()
+        s.ok("topic undelete t --as u")
+        assert reassign(s.nodes[0].port, "u", [1]) == "NONE"
+        s.wait(lambda: s.nodes[0].partitions()["u", 0]["replica_nodes"] == [1])
+        second.start()
+        s.cluster.wait_brokers_known()
+        assert second.folders("t-0.*-delete")
+        s.ok("topic delete u --yes --purge")
+        assert not s.trash()
+
+
 def test_a_broker_that_misses_the_undelete_is_no_leader_with_its_old_copy(tmp_path):
     with site(tmp_path, 2, {"broker.session.timeout.ms": 4000}) as s:
         second = s.nodes[1]
@@ -408,6 +424,7 @@ def test_many_partitions_and_a_crash_in_each_step(tmp_path):
             s.ok("status --wait 60s")
             assert len(s.offsets("g")) == len(node.partitions()) - 2 == 1000
             assert s.read("t --timeout 100s") == "a"
+            assert node.log(0).count("undeletes topic") <= 1  # producers see all partitions or none
 
         crash_in("delete t --yes", "t-?.*-delete")  # the undelete begins before that has ended
         s.ok("topic delete t --yes")
