@@ -393,10 +393,10 @@ enum err plog_dir_adopt(struct plog_dir *d, struct plog_entry *e, const struct p
 enum err plog_dir_restore(struct plog_dir *d, struct plog_entry *e,
                           const int64_t offsets[PLOG_CHECKPOINTS])
 {
-    lock(d);
     for (int kind = 0; kind < PLOG_CHECKPOINTS; kind++) {
         e->offsets[kind] = offsets[kind];
     }
+    lock(d); // only now, so that one write serves all threads that wait here
     return unlock(d, write_checkpoints(d));
 }
 

@@ -127,3 +127,17 @@ void plog_settle_many(struct plog_dir *d, struct plog *const *logs, size_t n)
     }
     mem_free((void *)g.logs);
 }
+
+static void settle_one(void *logs, size_t i)
+{
+    struct plog *log = ((struct plog **)logs)[i];
+    if (!log->failed && !plog_quiesce(log) && !plog_settle(log)) {
+        log->clean_end = log->end;
+        log->cuts = 0;
+    }
+}
+
+void plog_settle_each(struct env *env, struct plog **logs, size_t n)
+{
+    env->ops->fan_out(env, n, settle_one, (void *)logs);
+}

@@ -12,3 +12,6 @@ must_check enum err plog_settle(struct plog *log); // [disk]
 // instead of about seven syncs for each log. It does nothing if too few logs need it. Only
 // plog_close() may follow, which settles a log that was left out here. [disk]
 void plog_settle_many(struct plog_dir *d, struct plog *const *logs, size_t n);
+// The same for logs in any directories, on several threads, so that the disk combines their syncs.
+// It suits a broker that goes on, whose other logs have much that is not synced. [disk]
+void plog_settle_each(struct env *env, struct plog **logs, size_t n);

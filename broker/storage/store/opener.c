@@ -12,8 +12,9 @@
 #include "broker/storage/log/settle.h"
 #include "broker/storage/store/store.h"
 
-enum { TASKS_MAX = 4 };  // in a job: each may sync some files
-enum { GROUP_MAX = 64 }; // the same, if the further ones open logs
+enum { TASKS_MAX = 4 };    // in a job: each may sync some files
+enum { GROUP_MAX = 64 };   // the same, if the further ones open logs
+enum { TRASHED_MAX = 16 }; // the same, if they put logs into the trash
 enum { RETRY_MS = 2000 };
 
 static int16_t error_of(enum err e)
@@ -338,6 +339,27 @@ static void settle_closing(struct kstore *s, const struct kstore_task *t)
     mem_free((void *)logs);
 }
 
+static bool trashes_log(const struct kstore_task *t)
+{
+    return t && t->op == KSTORE_DELETE && !t->run && t->work->open.trash_ms;
+}
+
+// The same for the logs that go into the trash. A full directory keeps none.
+static void settle_trashed(struct kstore *s, const struct kstore_task *t)
+{
+    struct plog *logs[TRASHED_MAX];
+    size_t n = 0;
+    for (; trashes_log(t) && n < TRASHED_MAX; t = TAILQ_NEXT(t, link)) {
+        const struct kstore_log *l = t->work->log;
+        if (l->plog && !s->dirs_full[l->dir]) {
+            logs[n++] = l->plog;
+        }
+    }
+    if (n > 1) {
+        plog_settle_each(s->env, logs, n);
+    }
+}
+
 static void run(struct env_job *job)
 {
     struct kstore *s = job->owner;
@@ -349,6 +371,9 @@ static void run(struct env_job *job)
         }
         if (t->op == KSTORE_CLOSE && s->opener.closes_all && !(before && before->op == t->op)) {
             settle_closing(s, t);
+        }
+        if (trashes_log(t) && !trashes_log(before)) {
+            settle_trashed(s, t);
         }
         if (t->op == KSTORE_OPEN) {
             add_to_group(&group, t->work);
@@ -507,7 +532,8 @@ void kopener_turn(struct kstore *s)
     struct kstore_task *t;
     for (int n = 0; (t = TAILQ_FIRST(&o->next)); n++) {
         struct kstore_log *l = t->work->log;
-        bool fits = o->closes_all || n < (t->op == KSTORE_OPEN ? GROUP_MAX : TASKS_MAX);
+        int most = t->op == KSTORE_OPEN ? GROUP_MAX : trashes_log(t) ? TRASHED_MAX : TASKS_MAX;
+        bool fits = o->closes_all || n < most;
         if (!fits || !may_begin(t, n == 0)) {
             break;
         }
