@@ -492,8 +492,8 @@ static int undelete(struct run *r, const struct trash_topic *t)
     r->name = live ? live->name : as ? slice_str(as) : t->name;
     if (!live && kmanage_topic_find(&r->cluster.topics, r->name)) {
         return kshell_refuse(k,
-                             "another topic has the name %s; delete it, or choose a free name "
-                             "with --as",
+                             "another topic has the name %s; stop the clients that would create it "
+                             "again and delete it, or choose a free name with --as",
                              kshell_text(k, r->name));
     }
     if (live) {

@@ -435,10 +435,18 @@ bool plog_trash_sweep(struct plog_trash *t, const struct plog_sweep *s)
     }
     bool has_more =
         s->knows_topics && t->n > KLIMIT_TRASH_FOLDERS && give_up_oldest(t, s, SIZE_MAX);
+    bool has_erased = erasures || has_more;
     for (size_t i = 0; i < t->dirs_n; i++) {
-        bool is_low = (s->knows_topics || s->dirs_full[i]) && is_short(t->dirs[i]);
-        if (is_low || s->dirs_full[i]) { // a quota shows only in the flag, which falls later
-            has_more |= give_up_oldest(t, s, i) && is_low;
+        if ((s->knows_topics || s->dirs_full[i]) && is_short(t->dirs[i]) &&
+            give_up_oldest(t, s, i)) {
+            has_erased = true;
+            has_more |= is_short(t->dirs[i]);
+        }
+    }
+    // A quota shows only in the flag. It falls some time after an erasure, so the next one waits.
+    for (size_t i = 0; i < t->dirs_n && !has_erased; i++) {
+        if (s->dirs_full[i]) {
+            (void)give_up_oldest(t, s, i);
         }
     }
     forget_gone(t);

@@ -100,9 +100,35 @@ static void test_sweeps(void **state)
     }
 }
 
+// The flag of a full directory is still set when the erasure has made room.
+static void test_a_full_disk_gives_up_no_more_than_it_needs(void **state)
+{
+    (void)state;
+    struct pkit k;
+    struct plog_trash t;
+    fill(&k, 1);
+    plog_trash_init(&t, &k.dir, 1);
+    assert_int_equal(put(&k, &t), ERR_OK);
+    k.now.ms++;
+    struct plog_id id = {.topic = SLICE_LIT("newer"), .topic_id = {4}};
+    struct kremoval r = {.reason = KREMOVAL_TOPIC_DELETED, .topic_id = {4}};
+    assert_int_equal(plog_open(k.dir, &id, &k.conf, PLOG_OPEN_OR_CREATE, k.now, &k.log), ERR_OK);
+    assert_int_equal(
+        plog_trash_put_log((struct plog_disposal){&t, 0, k.now, PERIOD_MS}, &k.log, &r), ERR_OK);
+    crashdisk_set_capacity(k.f->disk, crashdisk_used(k.f->disk) + 100);
+    _Atomic bool is_full = true;
+    struct plog_sweep sweep = {.now = k.now, .knows_topics = true, .dirs_full = &is_full};
+    assert_false(plog_trash_sweep(&t, &sweep));
+    assert_int_equal(t.n, 1);
+    assert_string_equal(t.v->topic, "newer");
+    plog_trash_fini(&t);
+    pkit_fini(&k);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_power_cut_at_each_step),
-                                       cmocka_unit_test(test_sweeps)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_power_cut_at_each_step), cmocka_unit_test(test_sweeps),
+        cmocka_unit_test(test_a_full_disk_gives_up_no_more_than_it_needs)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
