@@ -7,7 +7,8 @@
 #include "base/hex.h"
 #include "broker/metadata/metadata.h"
 
-#define STAMP "state" // its name and since_ms, as in "copying 1700000000000"
+#define STAMP "state"    // its name and since_ms, as in "copying 1700000000000"
+#define SKIP  "skipped." // and the partition. Its value is "<tag> <count> <to>"
 
 // The hexadecimal digits of a cut. Their number is fixed, because each replica looks up its own.
 enum { OFFSET_DIGITS = 16, EPOCH_DIGITS = 8, CUT_DIGITS = OFFSET_DIGITS + EPOCH_DIGITS };
@@ -217,6 +218,49 @@ static struct slice fmt_id(const struct kmsg_uuid *id, struct arena *mem)
     char *text = arena_alloc(mem, 2 * sizeof(id->bytes));
     hex_encode(text, slice_of(id->bytes, sizeof(id->bytes)));
     return slice_of(text, 2 * sizeof(id->bytes));
+}
+
+// An earlier release leaves these keys when it removes the mirror, so they name their topic.
+static int64_t tag_of(const struct ktopic *t)
+{
+    return be32_get(t->image->id);
+}
+
+struct kmirror_skip kmirror_skip(const struct kmetadata *meta, const struct ktopic *t,
+                                 int32_t partition)
+{
+    char key[32];
+    snprintf(key, sizeof(key), SKIP "%d", partition);
+    struct slice text = text_of(find(meta, KMIRRORS_FOLDER, t->image->name), key);
+    int64_t tag = number_of(ksetting_next_word(&text, ' '));
+    int64_t count = number_of(ksetting_next_word(&text, ' '));
+    return tag == tag_of(t) ? (struct kmirror_skip){count, number_of(text)}
+                            : (struct kmirror_skip){0};
+}
+
+struct kcluster_setting kmirror_fmt_skip(const struct ktopic *t, int32_t partition,
+                                         struct kmirror_skip skip, struct arena *mem)
+{
+    const char *value = arena_fmt(mem, "%lld %lld %lld", (long long)tag_of(t),
+                                  (long long)skip.count, (long long)skip.to);
+    return (struct kcluster_setting){slice_str(arena_fmt(mem, SKIP "%d", partition)),
+                                     slice_str(value)};
+}
+
+void kmirror_drop_skips(struct kcluster_change *c, const struct kmetadata *meta, struct slice topic)
+{
+    const struct kentity *e = find(meta, KMIRRORS_FOLDER, topic);
+    int32_t stored_n = e ? e->image->settings_n : 0, n = c->topic.settings_n;
+    struct kcluster_setting *all = arena_alloc(&c->mem, (size_t)(n + stored_n) * sizeof(*all));
+    memcpy(all, c->topic.settings, (size_t)n * sizeof(*all));
+    for (int32_t i = 0; i < stored_n; i++) {
+        struct slice key = e->image->settings[i].key;
+        if (slice_has_prefix(key, SLICE_LIT(SKIP))) {
+            all[n++] = (struct kcluster_setting){arena_copy(&c->mem, key), SLICE_NULL};
+        }
+    }
+    c->topic.settings = all;
+    c->topic.settings_n = n;
 }
 
 void kmirror_confirm(struct kcluster_change *c, struct slice topic, const struct kmirror *m)

@@ -107,6 +107,22 @@ struct kmirror_cut {
 struct kmirror_cut kmirror_cut(struct slice cuts, int32_t partition);
 void kmirror_fmt_cut(struct buf *cuts, struct kmirror_cut cut); // of the next partition
 
+// The offsets of a partition that the source had deleted before they were copied. Each partition
+// has a key of its own, so that the leaders do not overwrite each other.
+struct kmirror_skip {
+    int64_t count;
+    int64_t to; // the offset after the last of them
+};
+
+struct kmirror_skip kmirror_skip(const struct kmetadata *meta, const struct ktopic *t,
+                                 int32_t partition);
+// The setting that stores it, in a change of kmirror_confirm().
+struct kcluster_setting kmirror_fmt_skip(const struct ktopic *t, int32_t partition,
+                                         struct kmirror_skip skip, struct arena *mem);
+// Lets a change of kmirror_put() remove those of all partitions.
+void kmirror_drop_skips(struct kcluster_change *c, const struct kmetadata *meta,
+                        struct slice topic);
+
 // Fills a change of type CONFIGURE_ENTITY, which succeeds only if the stored mirror still has
 // m->stamp. It stores *m with a later since_ms, or deletes the mirror if the state is NONE.
 void kmirror_put(struct kcluster_change *c, struct slice topic, const struct kmirror *m,

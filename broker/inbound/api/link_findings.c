@@ -57,10 +57,10 @@ static void find_in(const struct describe_links_link *l, int64_t lasting_ms, str
     }
     if (skipping.n) {
         kfindings_add(to, "mirror_skipped", KFINDING_NOTICE,
-                      "the source of the link %.*s has deleted records of %.*s-%d%s before broker "
-                      "%d could copy them; raise the retention there, or the link's rate",
+                      "the source of the link %.*s has deleted records of %.*s-%d%s before they "
+                      "were copied; raise the retention there, or the link's rate",
                       SLICE_ARG(l->name), SLICE_ARG(skipping.mirror->topic),
-                      skipping.partition->index, others(&skipping, &to->mem), to->self);
+                      skipping.partition->index, others(&skipping, &to->mem));
     }
     if (l->troubles_n) {
         kfindings_add(to, "link_incomplete", KFINDING_NOTICE,

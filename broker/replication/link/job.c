@@ -144,6 +144,9 @@ struct klink_write *klink_put_mirror(struct klink_job *j, struct slice topic,
     struct kcluster_change *change =
         kchange_message(j->keeper->admin, KCLUSTER_CONFIGURE_ENTITY, topic);
     kmirror_put(change, topic, m, j->keeper->meta->env->wall.ms);
+    if (m->state != KMIRROR_COPYING && m->state != KMIRROR_STOPPED && m->state != KMIRROR_ENDING) {
+        kmirror_drop_skips(change, j->keeper->meta, topic);
+    }
     return send_change(j, change);
 }
 
@@ -153,6 +156,7 @@ void klink_remove_leftover(struct klink_job *j, struct slice topic, struct kmirr
         kchange_message(j->keeper->admin, KCLUSTER_CONFIGURE_ENTITY, topic);
     m.state = KMIRROR_NONE;
     kmirror_put(change, topic, &m, j->keeper->meta->env->wall.ms);
+    kmirror_drop_skips(change, j->keeper->meta, topic);
     change->missing_topic = arena_copy(&change->mem, topic);
     memcpy(change->topic.id, m.id.bytes, sizeof(m.id.bytes));
     send_change(j, change)->is_needed = false;

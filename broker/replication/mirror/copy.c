@@ -40,6 +40,7 @@ void kcopy_new(struct ksource *s, struct kreplica *p, const struct kmirror *m)
                         .synced_ms = s->all->env->wall.ms};
     LIST_INSERT_HEAD(&p->watches, &c->watch, link);
     LIST_INSERT_HEAD(&s->copies, c, of_source);
+    kstart_load(c);
     kcopy_move(c, &s->fresh);
 }
 

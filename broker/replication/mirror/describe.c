@@ -59,7 +59,7 @@ static void put_mirror(const struct ktopic *t, const struct kmirror *m, struct a
                 .end = p->core.high_watermark,
                 .source_end = c->source_end,
                 .lag_ms = lag_ms_of(c),
-                .skipped = p->skipped,
+                .skipped = c->skip.count,
                 .trouble = arena_copy(mem, slice_str(c->trouble))};
             put_settled(c, &to->partitions[to->partitions_n++]);
         }

@@ -167,8 +167,8 @@ void kmirrors_run(struct kmirrors *all)
             free_source(s);
             continue;
         }
-        kprepare_run(s);
         klanes_run(s);
+        kprepare_run(s);
         if (!s->is_paused) {
             klookups_run(s);
         }

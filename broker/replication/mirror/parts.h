@@ -48,6 +48,9 @@ struct kcopy {
     int64_t since_ms; // of that state
     int64_t settled;  // ENDING: where the copy has ended, or -1. REWINDING: where it has to end
 
+    struct kmirror_skip skip;
+    int64_t stored_to; // the metadata have `skip` up to this offset
+
     struct khistory history;
     int32_t leader_epoch, last_epoch; // at the source: the present one, and that of the last batch
     int32_t highest_epoch;            // that the source has named to this copy
@@ -126,6 +129,7 @@ void kcopy_interrupt(struct kcopy *c); // it leaves its lane, and is verified ag
 // ---- start.c
 
 void kstart_follow(struct kcopy *c);
+void kstart_load(struct kcopy *c); // takes what the metadata know of its holes
 // For a response that khistory_take() has accepted, while c->history had a hole. `was` is the
 // history before it. Returns what to append: `fresh`, a filler or nothing.
 struct slice kstart_pass_hole(struct kcopy *c, const struct khistory *was, struct slice fresh,

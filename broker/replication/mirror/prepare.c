@@ -230,6 +230,7 @@ static void on_confirmed(void *confirm, const struct kcluster_update *result)
             continue;
         }
         c->replica->is_surely_mirror = true;
+        kstart_load(c);
         if (c->state == KMIRROR_STOPPED) {
             kcopy_set_trouble(c, NULL);
             kcopy_move(c, NULL);
@@ -257,11 +258,18 @@ void kprepare_run(struct ksource *s)
         struct kconfirm *x = mem_zalloc(sizeof(*x));
         int32_t ends_n;
         const int64_t *ends = kmirror_ends(&m, &change->mem, &ends_n);
+        struct kcluster_setting *skips =
+            arena_alloc(&change->mem, (size_t)t->replicas_n * sizeof(*skips));
+        change->topic.settings = skips;
         TAILQ_INIT(&x->copies);
         LIST_INSERT_HEAD(&s->confirms, x, link);
         while ((c = TAILQ_FIRST(&s->fresh)) && c->replica->topic == t) {
             int32_t index = c->replica->index;
             c->settled = c->state != KMIRROR_REWINDING ? -1 : index < ends_n ? ends[index] : 0;
+            if (c->skip.to > c->stored_to) {
+                skips[change->topic.settings_n++] =
+                    kmirror_fmt_skip(t, index, c->skip, &change->mem);
+            }
             kcopy_move(c, &x->copies);
         }
         kmirror_confirm(change, t->image->name, &m);

@@ -3,6 +3,8 @@
 // If the source has deleted what a mirror needs next, the mirror has a hole. It passes the hole by
 // appending a batch behind it, and moves its start only when that batch is committed. So a leader
 // never shows an offset that its successor may lack.
+//
+// The log keeps no trace of a hole below its start, so the metadata get the hole before the append.
 #include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/replication/mirror/parts.h"
@@ -48,17 +50,56 @@ void kstart_follow(struct kcopy *c)
 
 // ---- holes
 
-static void report(struct kreplica *p, int64_t first, int64_t end)
+// The hole hides no records of a mirror with a retention of its own, which may have got them since.
+void kstart_load(struct kcopy *c)
 {
-    first = first > p->skipped_to ? first : p->skipped_to; // the append may have been refused
-    if (first > 0 && first < end) {
-        p->skipped += end - first;
-        p->skipped_to = end;
+    struct kreplica *p = c->replica;
+    struct kmirror_skip stored = kmirror_skip(c->source->all->meta, p->topic, p->index);
+    c->stored_to = stored.to;
+    c->skip = stored.to >= c->skip.to ? stored : c->skip;
+    if (c->state == KMIRROR_COPYING && c->source->follows_start && stored.to > p->hole_end &&
+        stored.to <= p->core.log.end) {
+        p->hole_end = stored.to;
+    }
+}
+
+static void count_hole(struct kcopy *c, int64_t first, int64_t end)
+{
+    const struct kreplica *p = c->replica;
+    first = first > c->skip.to ? first : c->skip.to; // the append may have been refused
+    if (first < end) {
+        c->skip = (struct kmirror_skip){c->skip.count + end - first, end};
         log_some(&p->rm->env->log, LOG_ERROR, LOG_MANY, 0,
                  "the mirror %.*s-%d lacks the offsets %lld to %lld, which the source has deleted "
                  "before they were copied",
                  SLICE_ARG(p->topic->image->name), p->index, (long long)first, (long long)end - 1);
     }
+}
+
+// Returns whether the metadata know of the hole. If not, the copy stores it with the confirmation
+// of its state. It does not wait again for a hole that has grown meanwhile, or it might never pass.
+static bool store_hole(struct kcopy *c, int64_t first)
+{
+    if (c->stored_to <= first) {
+        c->is_prepared = false;
+        kcopy_interrupt(c);
+        kcopy_move(c, &c->source->fresh);
+        return false;
+    }
+    if (c->skip.to > c->stored_to) {
+        const struct kreplica *p = c->replica;
+        struct slice topic = p->topic->image->name;
+        struct kmirror m = kmirror_of(c->source->all->meta, p->topic);
+        struct kcluster_change *change =
+            kchange_message(p->rm->admin, KCLUSTER_CONFIGURE_ENTITY, topic);
+        kmirror_confirm(change, topic, &m);
+        struct kcluster_setting *skip = arena_alloc(&change->mem, sizeof(*skip));
+        *skip = kmirror_fmt_skip(p->topic, p->index, c->skip, &change->mem);
+        change->topic.settings = skip;
+        change->topic.settings_n = 1;
+        kchange_send(p->rm->admin, change);
+    }
+    return true;
 }
 
 // The marker of an open transaction may be in the hole, so the filler forgets the transactions. If
@@ -83,7 +124,13 @@ struct slice kstart_pass_hole(struct kcopy *c, const struct khistory *was, struc
         kcopy_retry(c, KCOPY_AWAITS_REPLICAS);
         return SLICE_NULL;
     }
-    report(c->replica, first, end);
+    if (first > 0 && first < end) {
+        count_hole(c, first, end);
+        if (!store_hole(c, first)) {
+            c->history = *was;
+            return SLICE_NULL;
+        }
+    }
     c->replica->hole_end = is_hidden ? was->next : c->replica->hole_end;
     if (has_batch && !forgets) {
         return fresh;

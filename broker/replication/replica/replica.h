@@ -125,8 +125,6 @@ struct kreplica {
     bool is_surely_mirror;      // the controllers have confirmed the state of `copy`
     struct kreplica_tier *tier; // NULL: it has nothing in a bucket
     struct kcopy *copy;         // of replication/mirror; NULL: it leads no mirror
-    int64_t skipped;            // offsets that the source of its mirror had deleted
-    int64_t skipped_to;         // behind the last of them
     int64_t hole_end;           // of that copy: the log's start moves there after a commit
 };
 

@@ -168,6 +168,28 @@ def test_a_hole_ends_a_transaction_that_its_leader_has_never_seen(source, sites,
     assert mirror.read() == log.read()
 
 
+def test_skipped_offsets_outlast_a_change_of_leader_and_a_restart(source, sites, name):
+    (target,) = sites(THREE)
+    target.wait_brokers_known()
+    log = source.topic(name).fill(3)
+    link = Link(target, name).create(source, name)
+    link.wait_copied(name)
+    mirror = target.log(name)
+    mirror.move(*target.nodes)
+    for leader, start, skipped in zip(target.nodes, (8, 16), (5, 11)):
+        link.ask(PAUSE)
+        log.fill(7).delete_records(start)
+        link.ask(RESUME)
+        link.wait_copied(name)
+        mirror.lead(target.nodes[2])
+        mirror.lead(leader)
+        assert link.wait_end(name, start)["skipped"] == skipped
+    for node in target.nodes:
+        node.kill()
+    target.start()
+    assert link.wait_end(name, 17)["skipped"] == 11
+
+
 @pytest.mark.parametrize("start", [4, 5], ids=["records follow", "nothing follows"])
 def test_a_consumer_that_waits_before_a_hole_is_out_of_range(source, target, link, name, start):
     log = source.topic(name).fill(2)
