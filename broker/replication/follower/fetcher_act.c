@@ -6,7 +6,7 @@
 #include "broker/replication/follower/fetcher.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/storage/compact/compact.h"
-#include "broker/storage/log/salvage.h"
+#include "broker/storage/log/remove.h"
 
 // A task that changes the log of one replica.
 struct change {
@@ -121,7 +121,7 @@ static void run_salvage(struct kstore *s, struct kstore_task *t)
 {
     (void)s;
     struct change *c = (struct change *)t;
-    enum err e = plog_salvage_damaged(c->work.log->plog, c->work.truncate);
+    enum err e = plog_remove_to_refetch(c->work.log->plog, &c->work.removal);
     c->is_futile = e == ERR_EXISTS;
     c->work.error = e && !c->is_futile ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
 }
@@ -130,7 +130,7 @@ static void on_salvaged(struct kstore_task *t)
 {
     struct change *c = (struct change *)t;
     if (!c->work.error) {
-        kcondition_on_salvaged(kreplica_of(&c->work), c->work.truncate,
+        kcondition_on_salvaged(kreplica_of(&c->work), c->work.removal.offset,
                                !c->is_futile && !c->is_ahead);
     }
     on_changed(t);
@@ -148,7 +148,7 @@ static void salvage(struct kreplica *p, int64_t at, int64_t leader_end)
     c->is_ahead = leader_end < p->core.high_watermark;
     c->task.run = run_salvage;
     c->task.done = on_salvaged;
-    c->work.truncate = at;
+    c->work.removal = kreplica_removal(p, KREMOVAL_REFETCHING, at);
     put_change(c);
 }
 

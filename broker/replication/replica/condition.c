@@ -11,7 +11,7 @@
 #include "broker/replication/partition/fitness.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/storage/log/incomplete.h"
-#include "broker/storage/log/salvage.h"
+#include "broker/storage/log/remove.h"
 
 enum { WITHHOLD_MS = 5000 }; // the time for the controller to replace a damaged replica
 
@@ -84,12 +84,16 @@ static void free_task(struct kstore_task *task)
     mem_free(task);
 }
 
-static void begin_task(struct kreplica *p, void (*run)(struct kstore *s, struct kstore_task *task))
+static void begin_task(struct kreplica *p, void (*run)(struct kstore *s, struct kstore_task *task),
+                       const struct kremoval *removal)
 {
     struct log_task *c = mem_zalloc(sizeof(*c));
     c->task = (struct kstore_task){
         .op = KSTORE_RUN, .work = &c->work, .work_n = 1, .run = run, .done = free_task};
-    c->work = (struct kwork){.log = &p->log, .truncate = p->condition.salvaged_at};
+    c->work = (struct kwork){.log = &p->log};
+    if (removal) {
+        c->work.removal = *removal;
+    }
     kstore_put(p->rm->store, &c->task);
 }
 
@@ -108,22 +112,19 @@ static void unmark_blank(struct kstore *s, struct kstore_task *task)
 static void drop_salvage(struct kstore *s, struct kstore_task *task)
 {
     (void)s;
-    (void)!plog_salvage_drop(task->work->log->plog, task->work->truncate);
+    (void)!plog_remove_refetched(task->work->log->plog, &task->work->removal);
 }
 
 static void end_repair(struct kreplica *p)
 {
     struct kcondition *c = &p->condition;
-    struct slice topic = p->topic->image->name;
-    if (kcondition_may_have_lost(p, c->salvaged_epoch) && !p->topic->conf.unclean_election) {
-        log_warn(&p->rm->env->log,
-                 "%.*s-%d is repaired, but from a leader that may have lost records; the files "
-                 "*.log.damaged-%lld are kept until you delete them",
-                 SLICE_ARG(topic), p->index, (long long)c->salvaged_at);
-    } else {
-        log_info(&p->rm->env->log, "%.*s-%d is repaired", SLICE_ARG(topic), p->index);
-        begin_task(p, drop_salvage);
-    }
+    const struct kcluster_partition *state = kleaders_latest(p->topic, p->index);
+    struct kremoval r = kreplica_removal(p, KREMOVAL_REFETCHED, c->salvaged_at);
+    r.leader_epoch = state->leader_epoch;
+    r.epoch = c->salvaged_epoch;
+    r.lossy = state->lossy_epoch;
+    log_info(&p->rm->env->log, "%.*s-%d is repaired", SLICE_ARG(p->topic->image->name), p->index);
+    begin_task(p, drop_salvage, &r);
     c->salvaged_at = c->accepted_at = -1;
 }
 
@@ -175,7 +176,7 @@ static void end_blank(struct kreplica *p)
 {
     p->condition.is_blank = false;
     p->condition.refill = krefill_next(p->condition.refill, KREFILL_ENDED);
-    begin_task(p, unmark_blank);
+    begin_task(p, unmark_blank, NULL);
 }
 
 void kcondition_on_refilled(struct kreplica *p)
@@ -204,7 +205,7 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
                      SLICE_ARG(p->topic->image->name), p->index, (long long)p->log.state.end);
         }
         c->trust = ktrust_next(c->trust, KTRUST_CURED);
-        begin_task(p, unmark);
+        begin_task(p, unmark, NULL);
     }
     bool leads_with_backup = state->leader == p->rm->self && kreplica_has_backup(p);
     c->refill = krefill_next(c->refill, leads_with_backup ? KREFILL_LEADS : KREFILL_YIELDS);

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "broker/storage/compact/filter.h"
 #include "broker/storage/log/aside.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/log/swap.h"
 
 enum {
@@ -482,11 +483,16 @@ void plog_compact_swap(struct plog_compaction *c)
     if (!c->err && (log->failed || c->cuts != log->cuts)) {
         c->err = ERR_NOTFOUND;
     }
-    size_t n = c->err ? 0 : count_complete(c);
-    for (size_t i = 0; i < n && !log->failed; i++) {
-        enum err e = plog_swap_in(log, &c->swaps[i]);
-        c->err = e ? plog_fail(log, e, "a compaction") : ERR_OK;
+    size_t complete = c->err ? 0 : count_complete(c), n = 0;
+    for (; n < complete && !c->err; n += !c->err) {
+        const struct plog_swap *copy = &c->swaps[n];
+        struct kremoval r = plog_removal(
+            log, c->filter.only_aborted ? KREMOVAL_TXN_FORGOTTEN : KREMOVAL_COMPACTED, copy->base);
+        r.bound = copy->end;
+        r.read_to = c->filter.keys_end;
+        c->err = plog_remove_compacted(log, &r, copy);
     }
+    n = log->failed ? complete : n;
     if (n) { // after a failure the next start finishes them or removes them
         c->swaps_n -= n;
         memmove(c->swaps, c->swaps + n, c->swaps_n * sizeof(*c->swaps));
@@ -513,7 +519,8 @@ enum err plog_compact_end(struct plog_compaction **cp)
     }
     if (e) {
         plog_fail(log, e, "a compaction");
-    } else if (c->err && c->err != ERR_NOTFOUND) { // ERR_NOTFOUND: a source was deleted
+    } else if (c->err && c->err != ERR_NOTFOUND && c->err != ERR_INVALID) {
+        // The others are no failures: a source was deleted, or the judge has refused.
         e = c->err;
         log->compact_from.ms = c->began_at.ms + RETRY_MS;
         log_warn(&log->env->log, "%s: cannot compact the log (%s); the next try is in %d minutes",

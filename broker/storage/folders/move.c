@@ -6,10 +6,12 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "broker/storage/files/topicid.h"
 #include "broker/storage/folders/mirror.h"
 #include "broker/storage/folders/overlap.h"
 #include "broker/storage/log/folder.h"
 #include "broker/storage/log/log.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/log/survey.h"
 
 enum { CLEAN_BYTES = 8 * 1024 * 1024 }; // of plog_mirror_run(): 64 files, or one of 512 MB
@@ -31,6 +33,7 @@ struct plog_move {
     struct plog_outline planned;
     bool is_planned; // and the pass has not begun
     bool has_log_failed, is_log_damaged;
+    bool is_doubted; // the original may lack records of the copy
 };
 
 static void set_path(char **path, const struct plog_dir *d, const char *name, const char *suffix)
@@ -258,17 +261,39 @@ static void move_in(struct plog_move *m, struct plog *log, struct home *h)
     plog_survey_watch(log->dir, log->path);
 }
 
+// The files of the original may have lost bytes that the log still counts.
+static enum err judge_original(const struct plog_move *m, const struct plog *log,
+                               const struct home *h)
+{
+    static const uint8_t any_id[16];
+    struct plog_state state = plog_state(log);
+    struct kremoval r = plog_removal(log, KREMOVAL_DIRECTORY_LEFT, 0);
+    struct kremoval_facts f = {.led_epoch = -1, .start = state.local_start, .end = state.end};
+    uint64_t stored = 0, copied = 0;
+    enum err e = plog_folder_add_bytes(m->env, log->path, &stored);
+    e = e ? e : plog_folder_add_bytes(m->env, h->path, &copied);
+    e = e ? e : plog_topic_id_check(m->env, log->path, any_id, f.topic_id);
+    e = e ? e : plog_topic_id_check(m->env, h->path, any_id, r.topic_id);
+    if (e) {
+        return e;
+    }
+    f.bytes = (int64_t)stored < state.bytes ? (int64_t)stored : state.bytes;
+    f.copied_bytes = (int64_t)copied;
+    return plog_judge_move(log->dir, log->path, &r, &f) == KREMOVAL_DELETE ? ERR_OK : ERR_CORRUPT;
+}
+
 static enum err replace_original(struct plog_move *m, struct plog *log, struct home *h)
 {
     struct plog_dir *from = log->dir;
     struct plog_entry *entry = log->entry;
     char deleted[PLOG_PATH_MAX];
     plog_path(deleted, from->path, m->name, PLOG_DELETE);
-    enum err e = m->env->ops->rename(m->env, log->path, deleted);
+    enum err refusal = judge_original(m, log, h);
+    enum err e = refusal ? refusal : m->env->ops->rename(m->env, log->path, deleted);
     if (e) {
         plog_file_drop(&h->active);
     }
-    if (e == ERR_NOSPACE || e == ERR_UNSUPPORTED) { // nothing has been renamed
+    if (refusal || e == ERR_NOSPACE || e == ERR_UNSUPPORTED) { // nothing has been renamed
         withdraw_copy(m, h);
         return e;
     }
@@ -322,13 +347,22 @@ bool plog_move_original_has_failed(const struct plog_move *m)
     return m->has_log_failed || m->mirror.is_unreadable;
 }
 
-// After an error the next start decides about the copy.
-void plog_move_keep_copy(struct plog_move *m)
+void plog_move_doubt_original(struct plog_move *m)
 {
-    if (m->state == COPYING && !is_empty(m)) {
-        (void)!plog_folder_keep_copy(m->to, m->name, "its original is lost or damaged");
-        m->state = ENDED;
+    m->is_doubted = true;
+}
+
+// Returns whether the copy may be deleted. After an error the next start decides about it.
+static bool judge_copy(struct plog_move *m)
+{
+    struct kremoval r = {.reason = KREMOVAL_MOVE_ENDED};
+    struct kremoval_facts f = {.led_epoch = -1, .is_damaged = m->is_doubted};
+    f.end = is_empty(m) ? 0 : INT64_MAX;
+    if (plog_judge_move(m->to, m->spare, &r, &f) == KREMOVAL_DELETE) {
+        return true;
     }
+    (void)!plog_folder_keep_copy(m->to, m->name, "its original is lost or damaged");
+    return false;
 }
 
 // The sync also keeps a copy that was withdrawn from getting the log's name back in a power cut.
@@ -345,6 +379,9 @@ static enum err discard_copy(struct plog_move *m)
 
 bool plog_move_clean(struct plog_move *m)
 {
+    if (m->state == COPYING && !judge_copy(m)) {
+        m->state = ENDED;
+    }
     if (m->state == ENDED) {
         return false;
     }

@@ -51,8 +51,8 @@ must_check enum err plog_move_finish(struct plog_move *m, struct plog *log, uint
                                      struct plog_move_progress *p);
 // Whether the move's last error has come from the original. [memory]
 bool plog_move_original_has_failed(const struct plog_move *m);
-// Lets plog_move_clean() leave a copy with records to the operator, as <...>-stray. [disk]
-void plog_move_keep_copy(struct plog_move *m);
+// Lets plog_move_clean() leave a copy with records to the operator, as <...>-stray. [memory]
+void plog_move_doubt_original(struct plog_move *m);
 // Ends the move: removes a part of the folder that is left over, which is the original or the copy.
 // False: nothing more is to be done. After the first call, the next start removes the rest. [disk]
 bool plog_move_clean(struct plog_move *m);

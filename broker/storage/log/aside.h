@@ -8,7 +8,7 @@
 #include "broker/storage/log/log.h"
 #include "broker/storage/log/survey.h"
 
-// `ending` is one of survey.h that ends in PLOG_ASIDE.
+// `ending` is one of survey.h. The file gets a name that no other one has.
 must_check enum err plog_aside_file(struct plog *log, const struct plog_name *name,
                                     const char *ending);
 // Takes segment `from` and all later ones out of the log.

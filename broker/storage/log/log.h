@@ -88,6 +88,7 @@ struct plog {
     int64_t start, end, high_watermark, recovery_point;
     int64_t damaged_from, damaged_to; // all missing records are in between; equal: none are missing
     struct plog_holes holes;
+    int64_t refetches_to;  // its high watermark before plog_remove_to_refetch()
     int64_t replayed_from; // the producers' state has been read from the batches from here on
     uint64_t tickets;      // see plog_segment.ticket
     struct plog_epochs epochs;

@@ -72,6 +72,22 @@ static bool is_surpassed(const struct kremoval *r, const struct kremoval_facts *
     return is_stored_there(r, f) && r->epoch >= f->last_epoch;
 }
 
+// ---- proofs for single records
+
+// A record gives way only to a later one that no truncation, abort or power cut can take back. A
+// repair could bring an old value back after its tombstone has gone.
+static bool may_be_compacted(const struct kremoval *r, const struct kremoval_facts *f)
+{
+    int64_t read_to = r->read_to > r->bound ? r->read_to : r->bound;
+    return f->is_compacted && !f->is_damaged && read_to <= f->high_watermark &&
+           read_to <= f->synced_end && (f->open_txn < 0 || read_to <= f->open_txn);
+}
+
+static bool is_in_open_txn(const struct kremoval *r, const struct kremoval_facts *f)
+{
+    return f->open_txn >= 0 && f->open_txn < r->bound && r->bound <= f->synced_end;
+}
+
 // ---- proofs of recovery
 
 // The disk was free to lose bytes that were not synced, so they must not keep a full one closed.
@@ -103,9 +119,28 @@ static bool is_dispensable(const struct kremoval *r, const struct kremoval_facts
            (f->retention_ms >= 0 && age_ms > f->retention_ms);
 }
 
+// `bound` is the high watermark that the log had, and `epoch` that of its last record then.
+static bool is_refetched(const struct kremoval *r, const struct kremoval_facts *f)
+{
+    return !f->is_damaged && f->end >= r->bound &&
+           (r->lossy <= 0 || r->lossy <= r->epoch || f->allows_unclean);
+}
+
+static bool has_sound_original(const struct kremoval *r, const struct kremoval_facts *f)
+{
+    (void)r;
+    return !f->is_damaged || f->start >= f->end;
+}
+
 static bool has_same_id(const struct kremoval *r, const struct kremoval_facts *f)
 {
     return memcmp(r->topic_id, f->topic_id, sizeof(r->topic_id)) == 0;
+}
+
+// The removal names the topic id that the copy has.
+static bool has_whole_copy(const struct kremoval *r, const struct kremoval_facts *f)
+{
+    return has_same_id(r, f) && f->copied_bytes >= f->bytes;
 }
 
 // A topic can get its id while its log is open.
@@ -203,6 +238,8 @@ struct kremoval_range kremoval_range_of(const struct kremoval *r, const struct k
     case KREMOVAL_BYTES:
     case KREMOVAL_SEGMENTS:
         return (struct kremoval_range){r->offset, INT64_MAX};
+    case KREMOVAL_SOME:
+        return (struct kremoval_range){r->offset, r->bound};
     default:
         return (struct kremoval_range){f->start, f->end};
     }

@@ -27,6 +27,7 @@ enum kremoval_part {
     KREMOVAL_ALL,        // all local records, and the log goes on at the offset
     KREMOVAL_BYTES,      // the rest of one segment, after the batch that ends at the offset
     KREMOVAL_SEGMENTS,   // the segment that begins at the offset, and all later ones
+    KREMOVAL_SOME,       // single records from the offset on, and below `bound`
     KREMOVAL_FILES,      // whole files or folders, which the facts describe
     KREMOVAL_OBJECTS     // the same in a bucket
 };
@@ -43,6 +44,7 @@ struct kremoval {
     int64_t bound;     // another log, or the bucket, has deleted or stores all below this offset
     int32_t epoch;     // of the last record there, or of a leader that has written or agreed
     int32_t lossy;     // the latest epoch whose leader may have lacked committed records; 0: none
+    int64_t read_to;   // a compaction has read the keys below this offset
     int64_t newest_ms; // the time of the newest record that goes
     bool is_full;      // the disk has no space for a copy
 };
@@ -53,12 +55,16 @@ struct kremoval_facts {
     int32_t led_epoch;  // the latest one in which this process has led; -1: none
     int32_t last_epoch; // of the last record; -1: not known
     int64_t start, local_start, high_watermark, end;
-    int64_t kept_bytes;                    // of the segments from kremoval.offset on
+    int64_t synced_end;          // the recovery point
+    int64_t open_txn;            // the first offset of the oldest open transaction; -1: none
+    int64_t bytes, copied_bytes; // of a log that moves, and of its copy
+    int64_t kept_bytes;          // of the segments from kremoval.offset on
     int64_t retention_ms, retention_bytes; // -1: cleanup.policy or the setting keeps all
-    bool is_tiered, is_untiered, allows_unclean;
-    bool is_open;   // its topic id was compared with the metadata when it was opened
-    bool is_aside;  // it is a file that was set aside
-    bool is_in_use; // the metadata have a topic with the id of these objects
+    bool is_tiered, is_untiered, allows_unclean, is_compacted;
+    bool is_damaged; // the log lacks records, or may do so
+    bool is_open;    // its topic id was compared with the metadata when it was opened
+    bool is_aside;   // it is a file that was set aside
+    bool is_in_use;  // the metadata have a topic with the id of these objects
     // Only during recovery.
     int64_t saved_start;   // of the checkpoint
     int64_t unsynced_from; // a power cut can have taken the records from here on; -1: none

@@ -36,6 +36,10 @@ static struct kremoval_facts observe(const struct plog *log, const struct kremov
                                .local_start = plog_local_start(log),
                                .high_watermark = log->high_watermark,
                                .end = log->end,
+                               .synced_end = log->recovery_point,
+                               .open_txn = plog_producers_open_txn(&log->producers),
+                               .is_compacted = c->cleanup_compact,
+                               .is_damaged = plog_next_damage(log, 0) >= 0,
                                .retention_ms = c->cleanup_delete ? c->retention_ms : -1,
                                .retention_bytes = c->cleanup_delete ? c->retention_bytes : -1,
                                .is_tiered = c->tiered,
@@ -67,7 +71,9 @@ static const char *describe(char line[LINE_BYTES], const struct kremoval *r,
     struct kremoval_range range = kremoval_range_of(r, f);
     char what[80] = "all records";
     if (range.to < INT64_MAX) {
-        snprintf(what, sizeof(what), "offsets %" PRId64 " to %" PRId64, range.from, range.to - 1);
+        snprintf(what, sizeof(what), "%soffsets %" PRId64 " to %" PRId64,
+                 kremoval_part_of(r->reason) == KREMOVAL_SOME ? "some records of " : "", range.from,
+                 range.to - 1);
     } else if (range.from > 0 || kremoval_part_of(r->reason) < KREMOVAL_FILES) {
         snprintf(what, sizeof(what), "offsets from %" PRId64 " on", range.from);
     }
@@ -143,6 +149,9 @@ static void note_divergence(struct plog *log, const struct kremoval *r,
 
 static enum err remove_tail(struct plog *log, const struct kremoval *r, bool keeps)
 {
+    if (r->reason == KREMOVAL_REFETCHING) {
+        return plog_salvage_damaged(log, r->offset, r->bound);
+    }
     if (keeps) {
         bool is_given_up = r->reason == KREMOVAL_DIVERGED && log->conf.allows_unclean;
         log->has_unclean_copies |= is_given_up;
@@ -206,6 +215,38 @@ enum err plog_remove(struct plog *log, const struct kremoval *r)
     without_space.is_full = true;
     e = try_removal(log, &without_space);
     return e == ERR_INVALID ? ERR_NOSPACE : e;
+}
+
+enum err plog_remove_to_refetch(struct plog *log, const struct kremoval *r)
+{
+    struct kremoval from_segment = *r;
+    int64_t base = log->segments[plog_segment_of(log, r->offset)].base;
+    from_segment.offset = base > plog_local_start(log) ? base : log->start;
+    from_segment.bound = r->offset;
+    log->refetches_to = log->high_watermark;
+    return try_removal(log, &from_segment);
+}
+
+enum err plog_remove_compacted(struct plog *log, const struct kremoval *r,
+                               const struct plog_swap *copy)
+{
+    must(r->offset == copy->base);
+    must(r->bound == copy->end);
+    struct kremoval_facts f = observe(log, r);
+    if (kremoval_judge(r, &f) != KREMOVAL_DELETE) {
+        return refuse(log, r, &f);
+    }
+    log->refused = KREMOVAL_NO_REASON;
+    uint64_t bytes = log->old_bytes;
+    enum err e = plog_swap_in(log, copy);
+    if (e) {
+        return plog_fail(log, e, "a compaction");
+    }
+    if (log->old_bytes != bytes) {
+        say(log->dir, log->path, r, &f, KREMOVAL_DELETE);
+    }
+    plog_check(log);
+    return ERR_OK;
 }
 
 enum err plog_remove_bytes(struct plog *log, struct plog_segment *s, uint64_t at, int64_t offset,
@@ -303,6 +344,28 @@ void plog_remove_unclean_copies(struct plog *log, struct wall now, bool is_full)
     }
     log->has_unclean_copies = has_any;
     buf_fini(&names);
+}
+
+enum err plog_remove_refetched(struct plog *log, const struct kremoval *r)
+{
+    struct kremoval complete = *r;
+    struct kremoval_facts f = observe(log, r);
+    char files[PLOG_PATH_MAX];
+    snprintf(files, sizeof(files), "%s/*.log" PLOG_ASIDE_DAMAGED "%" PRId64, log->path, r->offset);
+    complete.bound = log->refetches_to;
+    enum kremoval_verdict verdict = kremoval_judge(&complete, &f);
+    f.start = 0;
+    f.end = INT64_MAX;
+    say(log->dir, files, r, &f, verdict);
+    return verdict == KREMOVAL_DELETE ? plog_salvage_drop(log, r->offset) : ERR_INVALID;
+}
+
+enum kremoval_verdict plog_judge_move(struct plog_dir *d, const char *path,
+                                      const struct kremoval *r, const struct kremoval_facts *f)
+{
+    enum kremoval_verdict verdict = kremoval_judge(r, f);
+    say(d, path, r, f, verdict);
+    return verdict;
 }
 
 // The loss is durable first. Nothing tells where the leader's log differs, so all records stay.

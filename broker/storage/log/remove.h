@@ -17,6 +17,15 @@ struct kremoval plog_removal(const struct plog *log, enum kremoval_reason reason
 // log is gone for readers at once, its segments by the next retention run, and
 // plog_dir_checkpoint() makes that durable. [memory for such a head, otherwise disk]
 must_check enum err plog_remove(struct plog *log, const struct kremoval *r);
+// For KREMOVAL_REFETCHING: sets the log aside from the segment on that is damaged at r->offset.
+// ERR_EXISTS: this was done before for the same damage, and the log has not changed. [disk]
+must_check enum err plog_remove_to_refetch(struct plog *log, const struct kremoval *r);
+// For KREMOVAL_REFETCHED: deletes those files. [disk]
+must_check enum err plog_remove_refetched(struct plog *log, const struct kremoval *r);
+// For KREMOVAL_SOME: lets a copy replace its segments. [disk]
+struct plog_swap;
+must_check enum err plog_remove_compacted(struct plog *log, const struct kremoval *r,
+                                          const struct plog_swap *copy);
 // Cuts an open segment at a position, where its batches have reached `offset`. is_torn: the bytes
 // are only an interrupted write. [disk]
 struct plog_segment;
@@ -41,6 +50,9 @@ must_check enum err plog_remove_folder(struct plog_dir *d, const char *path,
 must_check enum err plog_remove_aside(struct plog_dir *d, const char *path);
 // Deletes a folder whose segments have no bytes, which needs no proof. [disk]
 must_check enum err plog_remove_empty_folder(struct plog_dir *d, const char *path);
+// Asks the judge about one of the two folders of a move, and logs its verdict. [memory]
+enum kremoval_verdict plog_judge_move(struct plog_dir *d, const char *path,
+                                      const struct kremoval *r, const struct kremoval_facts *f);
 // Asks the judge about objects, and logs its verdict. Only on the loop. [memory]
 bool kremoval_admit_objects(const struct logger *lg, struct slice topic, int32_t partition,
                             const struct kremoval *r, const struct kremoval_facts *f);

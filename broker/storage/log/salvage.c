@@ -41,15 +41,11 @@ static enum err copy_tail(struct plog *log, struct plog_segment *s, int64_t offs
 static enum err rename_segment(struct plog *log, const struct plog_segment *s, const char *suffix,
                                bool is_unclean)
 {
-    if (!suffix) {
-        struct plog_name name = {s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE};
-        return s->size ? plog_aside_file(log, &name, ending_of(log, s->base, is_unclean)) : ERR_OK;
+    struct plog_name name = {s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE};
+    if (suffix) { // even an empty file shows that this damage has had a repair
+        return plog_aside_file(log, &name, suffix);
     }
-    char name[PLOG_NAME_MAX], from[PLOG_PATH_MAX], to[PLOG_PATH_MAX];
-    plog_name_fmt(name, s->base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
-    plog_path(from, log->path, name, "");
-    plog_path(to, log->path, name, suffix);
-    return log->env->ops->rename(log->env, from, to);
+    return s->size ? plog_aside_file(log, &name, ending_of(log, s->base, is_unclean)) : ERR_OK;
 }
 
 // The last segment is renamed first, so that a crash leaves no gap.
@@ -142,7 +138,7 @@ static enum err find_salvaged(struct plog *log, int64_t damaged, struct salvaged
     return log->env->ops->list(log->env, log->path, collect, files);
 }
 
-enum err plog_salvage_damaged(struct plog *log, int64_t damaged)
+enum err plog_salvage_damaged(struct plog *log, int64_t offset, int64_t damaged)
 {
     struct salvaged files;
     enum err e = find_salvaged(log, damaged, &files);
@@ -151,11 +147,8 @@ enum err plog_salvage_damaged(struct plog *log, int64_t damaged)
     if (e) {
         return e;
     }
-    size_t next = first_from(log, damaged + 1);
-    if (next <= 1 || log->segments[next - 1].base <= log->start) {
-        return salvage(log, 0, log->start, files.suffix, false);
-    }
-    return salvage(log, next - 1, log->segments[next - 1].base, files.suffix, false);
+    size_t first = offset > log->start ? first_from(log, offset) : 0;
+    return salvage(log, first, offset, files.suffix, false);
 }
 
 enum err plog_salvage_drop(struct plog *log, int64_t damaged)

@@ -13,8 +13,8 @@ must_check enum err plog_uncommit_from(struct plog *log, int64_t offset);
 // As plog_truncate(). is_unclean: the files get PLOG_ASIDE_UNCLEAN. ERR_NOSPACE: the log has not
 // changed.
 must_check enum err plog_salvage_from(struct plog *log, int64_t offset, bool is_unclean);
-// The same from the start of a damaged segment on, which copies nothing. ERR_EXISTS: this was done
-// before for the same damage, and the log has not changed.
-must_check enum err plog_salvage_damaged(struct plog *log, int64_t damaged);
+// The same from the log's start or the base of a damaged segment on, which copies nothing.
+// ERR_EXISTS: this was done before for the same damage, and the log has not changed.
+must_check enum err plog_salvage_damaged(struct plog *log, int64_t offset, int64_t damaged);
 // Deletes the files that were set aside for this damage.
 must_check enum err plog_salvage_drop(struct plog *log, int64_t damaged);

@@ -73,7 +73,7 @@ static void run_job(struct env_job *job)
         m->err = is_needed ? ERR_CORRUPT : plog_move_copy(m->files, m->part_bytes, &m->result);
     } else {
         if (m->is_doubted) {
-            plog_move_keep_copy(m->files);
+            plog_move_doubt_original(m->files);
         }
         m->has_more = plog_move_clean(m->files);
     }

@@ -150,7 +150,6 @@ struct kwork {
         // DELETE_RECORDS: a head within the log, or else OFFSET_OUT_OF_RANGE. TRUNCATE: any part
         // of a log, or else POLICY_VIOLATION.
         struct kremoval removal;
-        int64_t truncate;   // for the functions of RUN
         double dirty_ratio; // of the cleaner, out
     };
 };

@@ -91,6 +91,28 @@ static void test_last_values_stay(void **state)
     pkit_fini(&k);
 }
 
+static void test_a_compaction_removes_nothing_after_the_policy_has_changed(void **state)
+{
+    (void)state;
+    struct pkit k;
+    setup(&k);
+    put(&k, "a", "old");
+    put(&k, "a", "new");
+    roll(&k);
+    plog_set_high_watermark(k.log, plog_state(k.log).end);
+    assert_int_equal(plog_flush(k.log), ERR_OK);
+    struct plog_compaction *c = plog_compact_begin(k.log, k.now);
+    while (plog_compact_run(c, 300)) {
+    }
+    k.conf.cleanup_compact = false;
+    plog_configure(k.log, &k.conf);
+    assert_int_equal(plog_compact_end(&c), ERR_OK);
+    assert_text(&k, 2, "0:a=old 0 1:a=new 0 ");
+    assert_true(fake_env_logged(k.f, "refuses to remove some records of offsets 0 to"));
+    assert_null(fake_env_peek(k.f, PKIT_LOG "/00000000000000000000.log.cleaned").p);
+    pkit_fini(&k);
+}
+
 // A new replica has only the batches to tell it where an epoch began.
 static void test_the_start_of_an_epoch_stays(void **state)
 {
@@ -330,6 +352,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_last_values_stay),
+        cmocka_unit_test(test_a_compaction_removes_nothing_after_the_policy_has_changed),
         cmocka_unit_test(test_the_start_of_an_epoch_stays),
         cmocka_unit_test(test_tombstones_stay_for_a_while),
         cmocka_unit_test(test_tombstones_that_stay_for_ever),

@@ -17,13 +17,34 @@
 #define SET_ASIDE KREMOVAL_SET_ASIDE
 #define REFUSE    KREMOVAL_REFUSE
 
-enum sample { PLAIN, UNCLEAN, TIERED, UNTIERED, EMPTY, KEEPS_ALL, CRASHED, TORN, CLOSED, ASIDE };
+enum sample {
+    PLAIN,
+    UNCLEAN,
+    TIERED,
+    UNTIERED,
+    EMPTY,
+    KEEPS_ALL,
+    CRASHED,
+    TORN,
+    CLOSED,
+    ASIDE,
+    COMPACTED,
+    IN_TXN,
+    UNSYNCED,
+    HOLED
+};
 
 // The offsets 10 to 29 are there, those below 20 are committed, and the last one is of epoch 3.
 static struct kremoval_facts facts_of(enum sample kind)
 {
     bool is_remote = kind == TIERED || kind == UNTIERED;
     return (struct kremoval_facts){.topic_id = {1},
+                                   .synced_end = kind == UNSYNCED ? 15 : 25,
+                                   .open_txn = kind == IN_TXN ? 15 : -1,
+                                   .bytes = 100,
+                                   .copied_bytes = kind == HOLED ? 99 : 100,
+                                   .is_compacted = kind >= COMPACTED,
+                                   .is_damaged = kind == HOLED,
                                    .led_epoch = 2,
                                    .last_epoch = 3,
                                    .start = kind == EMPTY ? 30 : 10,
@@ -113,6 +134,29 @@ static const struct {
     CASE(DAMAGED_END, CRASHED, DELETE, .offset = 25, .is_full = true),
     CASE(DAMAGED_END, CRASHED, SET_ASIDE, .offset = 24, .is_full = true),
     CASE(DAMAGED_END, PLAIN, SET_ASIDE, .offset = 25, .is_full = true),
+    CASE(REFETCHING, HOLED, SET_ASIDE, .offset = 25),
+    CASE(REFETCHED, PLAIN, DELETE, .bound = 30, .epoch = 3, .lossy = 3),
+    CASE(REFETCHED, PLAIN, REFUSE, .bound = 30, .epoch = 3, .lossy = 4),
+    CASE(REFETCHED, UNCLEAN, DELETE, .bound = 30, .epoch = 3, .lossy = 4),
+    CASE(REFETCHED, PLAIN, REFUSE, .bound = 31),
+    CASE(REFETCHED, HOLED, REFUSE, .bound = 30),
+    CASE(COMPACTED, COMPACTED, DELETE, .offset = 10, .bound = 15, .read_to = 20),
+    CASE(COMPACTED, COMPACTED, REFUSE, .offset = 10, .bound = 15, .read_to = 21),
+    CASE(COMPACTED, COMPACTED, REFUSE, .offset = 10, .bound = 21, .read_to = 20),
+    CASE(COMPACTED, PLAIN, REFUSE, .offset = 10, .bound = 15, .read_to = 15),
+    CASE(COMPACTED, HOLED, REFUSE, .offset = 10, .bound = 15, .read_to = 15),
+    CASE(COMPACTED, IN_TXN, DELETE, .offset = 10, .bound = 15, .read_to = 15),
+    CASE(COMPACTED, IN_TXN, REFUSE, .offset = 10, .bound = 15, .read_to = 16),
+    CASE(COMPACTED, UNSYNCED, REFUSE, .offset = 10, .bound = 15, .read_to = 16),
+    CASE(TXN_FORGOTTEN, IN_TXN, DELETE, .offset = 10, .bound = 25),
+    CASE(TXN_FORGOTTEN, IN_TXN, REFUSE, .offset = 10, .bound = 15),
+    CASE(TXN_FORGOTTEN, IN_TXN, REFUSE, .offset = 10, .bound = 26),
+    CASE(TXN_FORGOTTEN, COMPACTED, REFUSE, .offset = 10, .bound = 25),
+    CASE(DIRECTORY_LEFT, PLAIN, DELETE, .topic_id = {1}),
+    CASE(DIRECTORY_LEFT, PLAIN, REFUSE, .topic_id = {0}),
+    CASE(DIRECTORY_LEFT, HOLED, REFUSE, .topic_id = {1}),
+    CASE(MOVE_ENDED, PLAIN, DELETE, .offset = 0),
+    CASE(MOVE_ENDED, HOLED, SET_ASIDE, .offset = 0),
     CASE(AFTER_GAP, CRASHED, SET_ASIDE, .offset = 40),
     CASE(BELOW_START, CRASHED, DELETE, .offset = 40, .bound = 40),
     CASE(BELOW_START, CRASHED, SET_ASIDE, .offset = 40, .bound = 41),
