@@ -233,6 +233,7 @@ enum err plog_truncate(struct plog *log, int64_t offset)
           : plog_load_producers(log, NULL, plog_active(log)->base,
                                 (struct wall){log->producers.now_ms});
     e = e || gap == log->end ? e : close_gap(log, gap);
+    plog_holes_save(log);
     return e ? plog_fail(log, e, "a truncation") : ERR_OK;
 }
 
@@ -259,6 +260,7 @@ enum err plog_reset(struct plog *log, int64_t offset)
     plog_forget_damage(log, 0);
     clamp(log, offset, offset);
     log->start = log->high_watermark = log->recovery_point = offset;
+    plog_holes_save(log);
     plog_publish(log);
     plog_epochs_cut(&log->epochs, 0, 0);
     log->saved_epoch = -1;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A hole is a range of offsets whose batches are missing or damaged. No read passes one. Holes are
-// found by a start and by storage/scrub, which also fills them. Those that a repair has left are
+// found by a start and by storage/scrub, which also fills them. Until then they are
 // lines of the file reeve-holes in the log's folder, in the format of a checkpoint. That file is
 // only a reminder: the segments show their damage, and the scrubber verifies them after a start.
 #pragma once
@@ -34,5 +34,5 @@ bool plog_limit_to_hole(const struct plog *log, int64_t offset, int64_t *limit);
 int64_t plog_next_damage(const struct plog *log, int64_t offset);
 
 // After a failure of these two, a read or the scrubber has to meet the damage again. [disk]
-void plog_holes_load(struct plog *log); // after recovery, if the folder has the file
+void plog_holes_load(struct plog *log); // at opening, if the folder has the file
 void plog_holes_save(struct plog *log); // if they have changed

@@ -265,9 +265,6 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
     struct plog_listing files = {0};
     enum err e = enter(log, id, mode, &files);
     e = e ? e : plog_recover(log, &files, now);
-    if (!e && plog_listing_has_other(&files, PLOG_HOLES_FILE)) {
-        plog_holes_load(log);
-    }
     plog_listing_fini(&files);
     if (e) {
         struct plog_entry *entry = log->entry;

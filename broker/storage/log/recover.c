@@ -71,11 +71,16 @@ static enum err store_flaws(struct opening *x)
     for (size_t i = 0; i < v->holes.n; i++) {
         plog_note_hole(log, v->holes.v[i].from, v->holes.v[i].to);
     }
+    log->start = v->start;
+    log->end = v->end;
+    if (plog_listing_has_other(x->files, PLOG_HOLES_FILE)) {
+        plog_holes_load(log);
+    }
+    plog_holes_save(log);
     log->is_incomplete = v->is_incomplete;
     if (v->is_incomplete && !x->seen.stored.is_incomplete) {
         plog_mark(log);
     }
-    log->end = v->end;
     plog_note_lost_tail(log, v->reached);
     plog_save_lost_tail(log, plog_listing_has_other(x->files, PLOG_LOST_TAIL_FILE));
     log->end = v->batches_end;
@@ -267,6 +272,7 @@ static enum err load_producers(struct opening *x)
     const struct plog_listing *files = x->files;
     bool is_bare = files->n == 0 || (files->n == 1 && files->v[0].name.kind == PLOG_KIND_LOG);
     enum err e = plog_load_producers(log, is_bare ? files : NULL, rebuilt, x->now);
+    plog_holes_save(log); // the replay may have met further ones
     return e || rebuilt >= plog_active(log)->base ? e : settle_gaps(x);
 }
 

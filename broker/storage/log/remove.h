@@ -32,7 +32,6 @@ struct plog_segment;
 must_check enum err plog_remove_bytes(struct plog *log, struct plog_segment *s, uint64_t at,
                                       int64_t offset, bool is_torn);
 // Replaces a damaged segment by its copy. A verification has found `intact_bytes` in it. [disk]
-struct plog_swap;
 must_check enum err plog_remove_damaged(struct plog *log, const struct plog_swap *copy,
                                         const struct kremoval *r, int64_t intact_bytes);
 struct plog_listing;

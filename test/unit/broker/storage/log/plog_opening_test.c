@@ -140,7 +140,18 @@ static void test_a_power_cut_after_rot_ends_the_log(void **state)
 
 // ---- crashes inside of an opening
 
-enum fault { LOST_END, BAD_END, GAP, LOST_START, LOST_ALL, ROT, OLD_FOLDER, FAULTS };
+enum fault {
+    LOST_END,
+    BAD_END,
+    GAP,
+    LOST_START,
+    LOST_ALL,
+    ROT,
+    OLD_ROT,
+    ORPHAN,
+    OLD_FOLDER,
+    FAULTS
+};
 
 static void setup_fault(struct pkit *k, uint64_t seed, enum fault fault)
 {
@@ -151,6 +162,11 @@ static void setup_fault(struct pkit *k, uint64_t seed, enum fault fault)
         cut(k, 6, BATCH + 30);
     } else if (fault == BAD_END || fault == ROT) {
         flip(k, 7, 16, 6);
+    } else if (fault == OLD_ROT) { // with a new index, the end of the segment looks sound
+        flip(k, 0, 16, 6);
+    } else if (fault == ORPHAN) {
+        k->conf.cleanup_compact = true;
+        crashdisk_lose(k->f->disk, pplant_path(3, ".log"));
     } else if (fault == GAP) {
         cut(k, 3, BATCH + 30);
     } else if (fault == OLD_FOLDER) {
@@ -167,7 +183,7 @@ static void fmt_verdict(struct pkit *k, char text[128])
     bool is_incomplete = plog_is_incomplete(k->log, true);
     struct plog_state s = plog_state(k->log);
     snprintf(text, 128, "%d-%d damaged:%d reached:%d incomplete:%d", (int)s.start, (int)s.end,
-             (int)s.damaged, (int)plog_lost_tail(k->log).end, is_incomplete);
+             (int)plog_next_damage(k->log, 0), (int)plog_lost_tail(k->log).end, is_incomplete);
 }
 
 static void test_a_crash_at_any_point_of_an_opening_leaves_its_verdict(void **state)
@@ -180,6 +196,8 @@ static void test_a_crash_at_any_point_of_an_opening_leaves_its_verdict(void **st
         [LOST_START] = "0-9 damaged:0 reached:0 incomplete:0",
         [LOST_ALL] = "0-0 damaged:-1 reached:9 incomplete:1",
         [ROT] = "0-9 damaged:7 reached:0 incomplete:0",
+        [OLD_ROT] = "0-9 damaged:0 reached:0 incomplete:0",
+        [ORPHAN] = "0-9 damaged:3 reached:0 incomplete:0",
         [OLD_FOLDER] = "7-7 damaged:-1 reached:9 incomplete:1"};
     for (int i = 0; i < 3 * FAULTS; i++) {
         enum err e = ERR_CRASHED;
