@@ -140,14 +140,21 @@ bool kctl_reports_empty(const struct kctl *c, const struct kctl_partition *p, in
     return log && log->end == 0;
 }
 
-// A log has no epoch if all its records were deleted or are in formats 0 and 1. Such a log may end
-// in records of a deposed leader, so only its committed records count against a log with an epoch.
+// An empty log reports its epoch only as its tail.
+static int32_t epoch_of(const struct kcluster_condition *log)
+{
+    return log->log_epoch < 0 && log->tail_n ? log->tail[0].epoch : log->log_epoch;
+}
+
+// A log has no epoch if its records are in formats 0 and 1, or if it is empty and a crash or an
+// earlier release has dropped the epoch. Such a log may end in records of a deposed leader, so only
+// its committed records count against a log with an epoch.
 static bool is_better(const struct kcluster_condition *a, const struct kcluster_condition *b)
 {
-    if (a->log_epoch != b->log_epoch) {
-        return a->log_epoch < 0   ? a->high_watermark > b->end
-               : b->log_epoch < 0 ? b->high_watermark <= a->end
-                                  : a->log_epoch > b->log_epoch;
+    if (epoch_of(a) != epoch_of(b)) {
+        return epoch_of(a) < 0   ? a->high_watermark > b->end
+               : epoch_of(b) < 0 ? b->high_watermark <= a->end
+                                 : epoch_of(a) > epoch_of(b);
     }
     return a->end == b->end ? a->flaw < b->flaw : a->end > b->end;
 }
@@ -157,7 +164,7 @@ static bool is_better(const struct kcluster_condition *a, const struct kcluster_
 static bool surpasses(const struct kcluster_condition *a, const struct kcluster_condition *in_sync)
 {
     return is_better(a, in_sync) &&
-           (a->log_epoch == in_sync->log_epoch || a->high_watermark > in_sync->end);
+           (epoch_of(a) == epoch_of(in_sync) || a->high_watermark > in_sync->end);
 }
 
 static bool may_be_complete(const struct kctl_partition *p, int32_t id)

@@ -106,7 +106,7 @@ static void begin_lookup(struct lookups *all, struct kreplica *at, int64_t time,
             to};
         all->running++;
         ksearch_begin(at, &x->search);
-    } else if (time == PLOG_EARLIEST && start > at->core.log.start) {
+    } else if (time == PLOG_EARLIEST && q->replica_id < 0 && start > at->core.log.start) {
         struct plog_timestamp_offset found = {.offset = start,
                                               .leader_epoch = plog_epochs_at(&at->epochs, start)};
         put_found(r, time, KERR_NONE, found, to);

@@ -124,9 +124,8 @@ static bool predates_epochs(const struct kreplicas *rm, const struct kslot *x)
     return at && at->is_reeve;
 }
 
-// An empty log without epochs may have got its start from a history that an unclean election or the
-// reversal of a link has ended. In the ISR it would lack this log's records below that start. A
-// follower that can be elected keeps its end, so that no offset is given out twice.
+// The leader's side of lacks_position() in partition/following.c. It is for followers of earlier
+// releases, and for those that have fetched in this epoch before and so must not shrink unasked.
 static bool skips_records(const struct kreplicas *rm, const struct kslot *x)
 {
     const struct fetch_request_partition *q = &x->request;

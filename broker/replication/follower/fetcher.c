@@ -475,16 +475,11 @@ static void send_fetch(struct kfetcher *f)
     arena_reset(&f->mem);
 }
 
-// A damaged replica keeps its records until the leader has shown that it leads. A fetch would show
-// that, too, but could bring the replica into the ISR.
-static void divert_repairs(struct kfetcher *f)
+static void examine_due(struct kfetcher *f)
 {
     for (struct kreplica *p = TAILQ_FIRST(&f->partitions[KFOLLOW_DUE]), *next; p; p = next) {
         next = TAILQ_NEXT(p, follow.link);
-        if (krepair_holds_fetches(p->condition.repair) && !p->condition.is_paused) {
-            p->follow.seek = KSEEK_REPAIR;
-            kfetcher_set_state(p, KFOLLOW_OUT_OF_RANGE);
-        }
+        kfetcher_on_due(p);
     }
 }
 
@@ -513,7 +508,7 @@ static void run(struct kfetcher *f)
         return;
     }
     if (kpeer_is_free(&f->peer)) {
-        divert_repairs(f);
+        examine_due(f);
     }
     if (kpeer_may_dial(&f->peer)) {
         f->registration = kbrokers_epoch_of(f->rm->meta, f->peer.id);

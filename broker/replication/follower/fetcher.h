@@ -73,6 +73,7 @@ struct kreplica *kfetcher_find(const struct kfetcher *f, const struct ktopic *t,
 // ---- fetcher_apply.c
 void kfetcher_take_records(struct kfetcher *f, const struct fetch_response *response);
 void kfetcher_take_offsets(struct kfetcher *f, const struct list_offsets_response *response);
+void kfetcher_on_due(struct kreplica *p);                         // it may cease to be DUE
 void kfetcher_on_diverged(struct kreplica *p, int64_t at);        // KPART_TRUNCATE
 void kfetcher_on_changed(const struct kwork *w, size_t appended); // a change of the log has ended
 void kfetcher_on_base(struct kreplica *p, struct klookup *base);  // a segment's state was read

@@ -39,20 +39,22 @@ static void put_change(struct change *c)
 
 // ---- removals
 
-static void delete_below(struct kreplica *p, int64_t offset, int64_t leader_start)
+static void delete_below(struct kreplica *p, struct kfollow_action a)
 {
     struct change *c =
-        new_change(p, offset > p->core.log.end ? KSTORE_TRUNCATE : KSTORE_DELETE_RECORDS);
-    c->work.removal = kreplica_removal(p, KREMOVAL_LEADER_START, offset);
-    c->work.removal.bound = leader_start;
+        new_change(p, a.offset > p->core.log.end ? KSTORE_TRUNCATE : KSTORE_DELETE_RECORDS);
+    c->work.removal = kreplica_removal(p, KREMOVAL_LEADER_START, a.offset);
+    c->work.removal.bound = a.bound;
+    c->work.epoch = a.epoch;
     put_change(c);
 }
 
-static void truncate_to(struct kreplica *p, int64_t offset, int32_t lossy_epoch)
+static void truncate_to(struct kreplica *p, struct kfollow_action a)
 {
     struct change *c = new_change(p, KSTORE_TRUNCATE);
-    c->work.removal = kreplica_removal(p, KREMOVAL_DIVERGED, offset);
-    c->work.removal.lossy = lossy_epoch;
+    c->work.removal = kreplica_removal(p, KREMOVAL_DIVERGED, a.offset);
+    c->work.removal.lossy = a.lossy_epoch;
+    c->work.epoch = a.epoch;
     c->work.removal.is_full = p->condition.is_paused;
     put_change(c);
 }
@@ -256,10 +258,10 @@ void kfetcher_act(struct kreplica *p, struct kfollow_action a)
         seek(p, a.seek, a.offset);
         break;
     case KACT_TRUNCATE:
-        truncate_to(p, a.offset, a.lossy_epoch);
+        truncate_to(p, a);
         break;
     case KACT_DELETE_BELOW:
-        delete_below(p, a.offset, a.bound);
+        delete_below(p, a);
         break;
     case KACT_DROP_TXNS:
         drop_txns(p);

@@ -19,6 +19,7 @@ static struct kfollowing observe(const struct kreplica *p)
                                .leader_start = p->follow.leader_start,
                                .repair = p->condition.repair,
                                .is_paused = p->condition.is_paused,
+                               .may_shrink = p->condition.may_shrink,
                                .is_compacted = p->topic->conf.cleanup & KCLEANUP_COMPACT};
 }
 
@@ -30,6 +31,12 @@ static struct kfollow_elections observe_elections(const struct kreplica *p)
                                       .marks_lossy_epochs = rules->marks_lossy_epochs,
                                       .elects_last_leader = rules->elects_last_leader,
                                       .allows_unclean = p->topic->conf.unclean_election};
+}
+
+void kfetcher_on_due(struct kreplica *p)
+{
+    struct kfollowing f = observe(p);
+    kfetcher_act(p, kfollowing_on_due(&f));
 }
 
 // ---- changes of the log
@@ -203,6 +210,7 @@ static void take_offset(struct kreplica *p, const struct list_offsets_response_p
         .seek = p->follow.seek,
         .error = from->error_code,
         .offset = from->offset,
+        .epoch = from->leader_epoch,
         .elections = observe_elections(p),
         .claim_at = p->claim.at,
         .damaged_at = p->condition.damaged_at,
@@ -210,6 +218,9 @@ static void take_offset(struct kreplica *p, const struct list_offsets_response_p
         .is_shared = p->suspicion.verdict == KSUSPICION_FOLLOWS && p->log.state.damaged >= 0,
         .has_bucket = t != NULL,
         .may_look_up = t && !t->base && t->log.is_loaded && t->not_before.ns <= p->rm->env->now.ns};
+    if (r.seek == KSEEK_START && !r.error && r.offset >= 0) {
+        p->follow.leader_start = r.offset;
+    }
     kfetcher_act(p, kfollowing_on_sought(&f, &r));
 }
 

@@ -21,10 +21,16 @@ static struct kfollow_action seek(enum kfollow_seek what, int64_t offset)
     return (struct kfollow_action){.type = KACT_SEEK, .seek = what, .offset = offset};
 }
 
-static struct kfollow_action delete_below(int64_t offset, int64_t leader_start)
+static struct kfollow_action delete_below(int64_t offset, int64_t leader_start, int32_t epoch)
 {
     return (struct kfollow_action){
-        .type = KACT_DELETE_BELOW, .offset = offset, .bound = leader_start};
+        .type = KACT_DELETE_BELOW, .offset = offset, .bound = leader_start, .epoch = epoch};
+}
+
+// An empty log loses no record by this.
+static struct kfollow_action move_empty_log(int64_t offset, int32_t epoch)
+{
+    return (struct kfollow_action){.type = KACT_TRUNCATE, .offset = offset, .epoch = epoch};
 }
 
 static struct kfollow_action checked(const struct kfollowing *f, struct kfollow_action a)
@@ -40,6 +46,7 @@ static struct kfollow_action checked(const struct kfollowing *f, struct kfollow_
         break;
     case KACT_TRUNCATE:
         must(a.offset <= f->end);
+        must(a.epoch < 0 || (f->start == f->end && f->may_shrink));
         break;
     case KACT_SCRUB:
     case KACT_SALVAGE: // no leader counts on the log
@@ -54,6 +61,31 @@ static struct kfollow_action checked(const struct kfollowing *f, struct kfollow_
         break;
     }
     return a;
+}
+
+// ---- before a fetch
+
+// An empty log without an epoch may have got its start from a history that an unclean election has
+// ended. In the ISR it would lack the leader's records below that start. A log that can be elected
+// keeps its end, so that no offset is given out twice.
+static bool lacks_position(const struct kfollowing *f)
+{
+    return f->start == f->end && f->log_epoch < 0 && f->start > f->leader_start && f->may_shrink;
+}
+
+// A fetch could bring the replica into the ISR, so a log that may have to shrink asks first.
+struct kfollow_action kfollowing_on_due(const struct kfollowing *f)
+{
+    if (f->is_paused) {
+        return just(KACT_STAY);
+    }
+    if (krepair_holds_fetches(f->repair)) {
+        return seek(KSEEK_REPAIR, 0);
+    }
+    if (f->start == f->end && f->log_epoch > f->epoch) { // the controllers were restored
+        return checked(f, move_empty_log(f->end, -1));
+    }
+    return lacks_position(f) ? seek(KSEEK_START, 0) : just(KACT_STAY);
 }
 
 // ---- fetch responses
@@ -91,7 +123,7 @@ struct kfollow_batches kfollowing_scan(const struct kfollowing *f, struct slice 
 static struct kfollow_action on_error(const struct kfollowing *f, const struct kfollow_fetched *r)
 {
     if (r->error == KERR_OFFSET_OUT_OF_RANGE) {
-        return r->start > f->end ? delete_below(r->start, r->start) : seek(KSEEK_END, 0);
+        return seek(r->start > f->end ? KSEEK_START : KSEEK_END, 0);
     }
     if (r->error == KERR_OFFSET_MOVED_TO_TIERED_STORAGE) {
         return seek(KSEEK_LOCAL_START, r->start);
@@ -197,8 +229,8 @@ struct kfollow_action kfollowing_on_diverged(const struct kfollowing *f,
     } else if (!e->marks_lossy_epochs && !e->elects_last_leader && e->allows_unclean) {
         lossy = f->epoch;
     }
-    return checked(
-        f, (struct kfollow_action){.type = KACT_TRUNCATE, .offset = at, .lossy_epoch = lossy});
+    return checked(f, (struct kfollow_action){
+                          .type = KACT_TRUNCATE, .offset = at, .epoch = -1, .lossy_epoch = lossy});
 }
 
 // ---- results of ListOffsets
@@ -230,6 +262,16 @@ static struct kfollow_action on_local_start(const struct kfollowing *f,
     return (struct kfollow_action){.type = KACT_LOOK_UP, .offset = r->offset};
 }
 
+static struct kfollow_action on_start(const struct kfollowing *f, const struct kfollow_sought *r)
+{
+    int32_t epoch = r->epoch <= f->epoch ? r->epoch : -1;
+    if (r->offset > f->end) {
+        return delete_below(r->offset, r->offset, epoch);
+    }
+    // Any other log is in range again, because the leader's has changed since the fetch.
+    return lacks_position(f) ? move_empty_log(r->offset, epoch) : just(KACT_RETRY);
+}
+
 // Kafka: AbstractFetcherThread.fetchOffsetAndTruncate
 static struct kfollow_action on_sought(const struct kfollowing *f, const struct kfollow_sought *r)
 {
@@ -240,8 +282,8 @@ static struct kfollow_action on_sought(const struct kfollowing *f, const struct 
     case KSEEK_END:
         return r->offset >= f->end ? seek(KSEEK_START, 0)
                                    : kfollowing_on_diverged(f, &r->elections, r->offset);
-    case KSEEK_START: // or else the leader's log has changed since the fetch
-        return r->offset > f->end ? delete_below(r->offset, r->offset) : just(KACT_RETRY);
+    case KSEEK_START:
+        return on_start(f, r);
     case KSEEK_CLAIM:
         return just(r->offset == r->claim_at ? KACT_CLAIM : KACT_YIELD);
     case KSEEK_REPAIR:
@@ -298,5 +340,5 @@ struct kfollow_action kfollowing_on_idle(const struct kfollowing *f)
     if (start <= f->start || start > f->high_watermark) {
         return just(KACT_STAY);
     }
-    return checked(f, delete_below(start, f->leader_start));
+    return checked(f, delete_below(start, f->leader_start, -1));
 }

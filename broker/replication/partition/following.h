@@ -5,7 +5,8 @@
 // both, and acts. Kafka: AbstractFetcherThread.
 //
 //   news                   actions beside RETRY and WAIT
-//   a fetch response       APPEND, TAKE_OFFSETS, FIND_EPOCH, DELETE_BELOW, SEEK, DOUBT, REFUSE
+//   a fetch is due         SEEK, TRUNCATE
+//   a fetch response       APPEND, TAKE_OFFSETS, FIND_EPOCH, SEEK, DOUBT, REFUSE
 //   a ListOffsets result   SEEK, TRUNCATE, DELETE_BELOW, CLAIM, YIELD, LOOK_UP, LACK_BUCKET,
 //                          SCRUB, ACCEPT, SALVAGE
 //   the logs diverge       TRUNCATE
@@ -27,7 +28,7 @@ enum { KFOLLOW_SCRUB_MS = 50 }; // a follower waits so long for a scrubber, agai
 // What a follower asks its leader by ListOffsets.
 enum kfollow_seek {
     KSEEK_END,         // a leader of Kafka does not send its offsets with OFFSET_OUT_OF_RANGE
-    KSEEK_START,       // the same, after the end
+    KSEEK_START,       // the start, with the epoch there, at which an empty log begins anew
     KSEEK_CLAIM,       // the end: whether the leader has stored records where the logs diverge
     KSEEK_REPAIR,      // the end: it shows that the leader leads, and cannot lead into the ISR
     KSEEK_LOCAL_START, // the next records are only in the bucket
@@ -42,6 +43,7 @@ struct kfollowing {
     enum krepair repair;
     bool is_paused; // see KFOLLOW_PAUSE_MS
     bool is_compacted;
+    bool may_shrink; // nobody relies on the log, and no leader has accepted its end in this epoch
 };
 
 // ---- news
@@ -94,6 +96,7 @@ struct kfollow_sought {
     enum kfollow_seek seek;
     int16_t error;
     int64_t offset;
+    int32_t epoch; // at that offset; -1: not known
     // Only for KSEEK_END.
     struct kfollow_elections elections;
     // Only for KSEEK_CLAIM.
@@ -140,6 +143,7 @@ struct kfollow_action {
     enum kfollow_seek seek;
     int16_t error;
     int32_t lossy_epoch, ms;
+    int32_t epoch; // of a log that TRUNCATE or DELETE_BELOW leaves empty; -1: none
     int64_t offset, bound;
 };
 
@@ -147,6 +151,8 @@ struct kfollow_action {
 struct kfollow_batches kfollowing_scan(const struct kfollowing *f, struct slice records,
                                        int64_t trusted_below);
 
+// KACT_STAY: the fetch can be sent.
+struct kfollow_action kfollowing_on_due(const struct kfollowing *f);
 struct kfollow_action kfollowing_on_fetched(const struct kfollowing *f,
                                             const struct kfollow_fetched *r);
 struct kfollow_action kfollowing_on_sought(const struct kfollowing *f,

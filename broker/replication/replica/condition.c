@@ -186,6 +186,7 @@ void kcondition_on_refilled(struct kreplica *p)
 
 void kcondition_on_fetched(struct kreplica *p)
 {
+    p->condition.may_shrink = false;
     p->condition.refill = krefill_next(p->condition.refill, KREFILL_ENDED);
 }
 
@@ -311,8 +312,8 @@ void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *sta
 {
     struct kcondition *c = &p->condition;
     bool has_fetched = !krepair_holds_fetches(c->repair) && state->leader_epoch < c->unfetched_from;
-    bool may_begin = !has_fetched && !judge(p, state).is_electable;
-    c->repair = krepair_next(c->repair, may_begin ? KREPAIR_MAY_BEGIN : KREPAIR_MUST_WAIT);
+    c->may_shrink = !has_fetched && !judge(p, state).is_electable;
+    c->repair = krepair_next(c->repair, c->may_shrink ? KREPAIR_MAY_BEGIN : KREPAIR_MUST_WAIT);
     c->is_paused = kcondition_pauses(p, state);
     if (kcondition_leader(p, state) >= 0 && !c->is_paused) {
         c->unfetched_from = state->leader_epoch + 1;
@@ -348,6 +349,12 @@ static void put_tail(const struct kreplica *p, struct kcluster_condition *to)
             to->tail[to->tail_n++] = (struct kcluster_epoch_end){p->epochs.v[i].epoch, end};
             end = p->epochs.v[i].start;
         }
+    }
+    // The epoch of an empty log is its tail. Controllers of earlier releases take a log with
+    // `log_epoch` for one with records, which a high watermark cannot prove to be continued.
+    if (!to->tail_n && end > 0 && end == p->log.state.start && to->log_epoch >= 0) {
+        to->tail[to->tail_n++] = (struct kcluster_epoch_end){to->log_epoch, end};
+        to->log_epoch = -1;
     }
 }
 

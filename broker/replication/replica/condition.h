@@ -31,6 +31,7 @@ struct kcondition {
 
     // What was last decided or said.
     bool is_paused, is_offline;
+    bool may_shrink;                   // see struct kfollowing
     bool has_advised;                  // in KRaft: the log has said how the replica can be repaired
     struct kcluster_condition *report; // for the controller, without the topic; NULL: none
 };

@@ -260,6 +260,7 @@ static void read_stored(const struct plog *log, const struct plog_listing *files
     o->expected = (struct plog_expected){.is_compacted = log->conf.cleanup_compact,
                                          .is_tiered = log->is_tiered,
                                          .may_lose_unsynced = log->conf.may_lose_unsynced};
+    o->first_epoch = has_epochs ? log->epochs.v[0].epoch : -1;
     o->listed_below = has_epochs ? o->stored.recovery_point : 0;
 }
 

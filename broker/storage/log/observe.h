@@ -24,6 +24,7 @@ struct plog_observed {
     enum plog_reading *readings; // for each segment
     size_t first_unsynced; // the first segment that is not known to be synced, or else the last one
     int64_t listed_below;  // the file of the epochs has all of them that begin below this offset
+    int32_t first_epoch;   // of that file, if it is intact; otherwise -1
     bool lacks_first;      // the first segment stands for lost ones, and has no file yet
 };
 

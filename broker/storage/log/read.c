@@ -470,7 +470,16 @@ void plog_copy_epochs(const struct plog *log, struct plog_epochs *to)
 void plog_begin_epoch(struct plog *log, int32_t epoch)
 {
     log->led_epoch = epoch > log->led_epoch ? epoch : log->led_epoch;
-    if (epoch > plog_epochs_latest(&log->epochs)) {
+    // Restored controllers give out epochs again, and no record of an empty log contradicts them.
+    if (epoch > plog_epochs_latest(&log->epochs) || log->start == log->end) {
         plog_epochs_assign(&log->epochs, epoch, log->end);
+    }
+}
+
+// Offset 0 is a part of each history.
+void plog_keep_epoch(struct plog *log, int32_t epoch, int64_t offset)
+{
+    if (offset > 0 && log->start == offset && log->end == offset && !log->epochs.n) {
+        plog_epochs_assign(&log->epochs, epoch, offset);
     }
 }

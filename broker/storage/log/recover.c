@@ -229,9 +229,11 @@ static enum err set_offsets(struct opening *x)
     log->high_watermark = v->high_watermark;
     log->recovery_point = v->recovery_point;
     // After a crash the file of epochs may be outdated, and an empty log has no batch that
-    // corrects it. A leader would take an old epoch for a sign that the log diverges.
+    // corrects it. A leader would take an old epoch for a sign that the log diverges. So the file
+    // only counts if it was written when the log began where it ends now.
     bool is_empty = log->start == log->end && plog_first_base(log) == log->end;
     plog_epochs_cut(&log->epochs, log->start, is_empty && !log->dir->was_clean ? 0 : log->end);
+    plog_keep_epoch(log, x->seen.first_epoch, x->seen.stored.epochs_start);
     if (v->missing_to > v->end && !v->holes.n) {
         plog_note_damage(log, v->end, v->missing_to);
     }

@@ -123,6 +123,9 @@ static void run_work(struct klog_job *j, struct kwork *w)
         break;
     case KSTORE_TRUNCATE:
         w->error = remove_records(j, w, KERR_POLICY_VIOLATION);
+        if (!w->error) {
+            plog_keep_epoch(log, w->epoch, w->removal.offset);
+        }
         break;
     default:
         must(w->task->op == KSTORE_RUN);

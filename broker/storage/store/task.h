@@ -148,7 +148,7 @@ struct kwork {
             struct plog_origin from;
         } follow;
         // DELETE_RECORDS: a head within the log, or else OFFSET_OUT_OF_RANGE. TRUNCATE: any part
-        // of a log, or else POLICY_VIOLATION.
+        // of a log, or else POLICY_VIOLATION; `epoch` is for plog_keep_epoch().
         struct kremoval removal;
         double dirty_ratio; // of the cleaner, out
     };

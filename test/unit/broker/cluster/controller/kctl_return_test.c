@@ -116,6 +116,34 @@ static void test_an_emptied_log_beats_one_that_may_have_diverged_earlier(void **
     expect(1, 3, "1");
 }
 
+// All records below offset 5 were deleted, and the log has kept its epoch.
+static struct kcluster_condition emptied_in(int32_t epoch)
+{
+    return (struct kcluster_condition){
+        .log_epoch = -1, .end = 5, .high_watermark = 5, .tail = {{epoch, 5}}, .tail_n = 1};
+}
+
+static void test_an_emptied_log_is_continued_by_one_with_its_epoch(void **state)
+{
+    (void)state;
+    reporting_brokers("23", "");
+    reporting_brokers("2", "13");
+    report_log(1, emptied_in(0), false);
+    report_log(3, log_to(9), false);
+    expect(3, 3, "3");
+}
+
+static void test_an_emptied_log_beats_a_longer_one_of_a_deposed_leader(void **state)
+{
+    (void)state;
+    reporting_brokers("", "");
+    reporting_brokers("", "123");
+    report_log(1, log_to(9), false);
+    report_log(2, emptied_in(1), false);
+    report_log(3, log_to(2), false);
+    expect(2, 2, "2");
+}
+
 static void test_fewer_crashed_members_than_the_minimum_wait(void **state)
 {
     (void)state;
@@ -231,6 +259,8 @@ int main(void)
         RULE(test_a_log_that_diverges_does_not_continue),
         RULE(test_an_emptied_log_is_continued_by_one_that_is_committed_as_far),
         RULE(test_an_emptied_log_beats_one_that_may_have_diverged_earlier),
+        RULE(test_an_emptied_log_is_continued_by_one_with_its_epoch),
+        RULE(test_an_emptied_log_beats_a_longer_one_of_a_deposed_leader),
         RULE(test_fewer_crashed_members_than_the_minimum_wait),
         RULE(test_enough_crashed_eligible_replicas_do_without_the_isr),
         RULE(test_a_claim_wins),

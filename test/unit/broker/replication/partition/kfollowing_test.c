@@ -23,11 +23,59 @@
 static void expect(const char *name, struct kfollow_action is, struct kfollow_action want)
 {
     if (is.type != want.type || is.seek != want.seek || is.error != want.error ||
-        is.lossy_epoch != want.lossy_epoch || is.ms != want.ms || is.offset != want.offset ||
-        is.bound != want.bound) {
+        is.lossy_epoch != want.lossy_epoch || is.ms != want.ms || is.epoch != want.epoch ||
+        is.offset != want.offset || is.bound != want.bound) {
         fail_msg("%s: action %d with offset %lld and bound %lld", name, is.type,
                  (long long)is.offset, (long long)is.bound);
     }
+}
+
+// ---- before a fetch
+
+#define EMPTY .epoch = 5, .start = 30, .high_watermark = 30, .end = 30
+
+static void test_each_class_of_log_that_is_due(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *name;
+        struct kfollowing f;
+        struct kfollow_action want;
+    } rows[] = {
+        {"records", {LOG, .may_shrink = true}, {.type = KACT_STAY}},
+        {"old formats",
+         {.log_epoch = -1, .start = 1, .end = 2, .may_shrink = true},
+         {.type = KACT_STAY}},
+        {"damaged", {LOG, .repair = KREPAIR_DAMAGED}, {.type = KACT_STAY}},
+        {"a repair", {LOG, .repair = KREPAIR_DUE}, {.type = KACT_SEEK, .seek = KSEEK_REPAIR}},
+        {"paused", {LOG, .repair = KREPAIR_DUE, .is_paused = true}, {.type = KACT_STAY}},
+        {"new", {.log_epoch = -1, .may_shrink = true}, {.type = KACT_STAY}},
+        {"an epoch", {EMPTY, .log_epoch = 5, .may_shrink = true}, {.type = KACT_STAY}},
+        {"a later epoch",
+         {EMPTY, .log_epoch = 6},
+         {.type = KACT_TRUNCATE, .offset = 30, .epoch = -1}},
+        {"no epoch",
+         {EMPTY, .log_epoch = -1, .may_shrink = true},
+         {.type = KACT_SEEK, .seek = KSEEK_START}},
+        {"relied on", {EMPTY, .log_epoch = -1}, {.type = KACT_STAY}},
+        {"at the leader's start",
+         {EMPTY, .log_epoch = -1, .leader_start = 30, .may_shrink = true},
+         {.type = KACT_STAY}},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        expect(rows[i].name, kfollowing_on_due(&rows[i].f), rows[i].want);
+    }
+}
+
+static void test_a_log_without_a_position_begins_at_the_start_of_the_leader(void **state)
+{
+    (void)state;
+    struct kfollowing f = {EMPTY, .log_epoch = -1, .may_shrink = true};
+    struct kfollow_sought r = {KSEEK_START, .offset = 7, .epoch = 2};
+    expect("it may", kfollowing_on_sought(&f, &r),
+           (struct kfollow_action){.type = KACT_TRUNCATE, .offset = 7, .epoch = 2});
+    f.may_shrink = false;
+    expect("it may not", kfollowing_on_sought(&f, &r), (struct kfollow_action){.type = KACT_RETRY});
 }
 
 // ---- fetch responses
@@ -115,7 +163,7 @@ static const struct {
     {"below the leader's start",
      {LOG},
      {.error = KERR_OFFSET_OUT_OF_RANGE, .start = 31},
-     {.type = KACT_DELETE_BELOW, .offset = 31, .bound = 31}},
+     {.type = KACT_SEEK, .seek = KSEEK_START}},
     {"out of Kafka's range",
      {LOG},
      {.error = KERR_OFFSET_OUT_OF_RANGE, .start = -1},
@@ -211,15 +259,19 @@ static const struct {
     {"a shorter log",
      KREPAIR_NONE,
      {KSEEK_END, .offset = 29, .elections.lossy_epoch = 4},
-     {.type = KACT_TRUNCATE, .offset = 29, .lossy_epoch = 4}},
+     {.type = KACT_TRUNCATE, .offset = 29, .lossy_epoch = 4, .epoch = -1}},
     {"no shorter log",
      KREPAIR_NONE,
      {KSEEK_END, .offset = 30},
      {.type = KACT_SEEK, .seek = KSEEK_START}},
     {"a later start",
      KREPAIR_NONE,
-     {KSEEK_START, .offset = 31},
-     {.type = KACT_DELETE_BELOW, .offset = 31, .bound = 31}},
+     {KSEEK_START, .offset = 31, .epoch = 4},
+     {.type = KACT_DELETE_BELOW, .offset = 31, .bound = 31, .epoch = 4}},
+    {"an epoch after the leader's",
+     KREPAIR_NONE,
+     {KSEEK_START, .offset = 31, .epoch = 6},
+     {.type = KACT_DELETE_BELOW, .offset = 31, .bound = 31, .epoch = -1}},
     {"in range again", KREPAIR_NONE, {KSEEK_START, .offset = 30}, {.type = KACT_RETRY}},
     {"a claim holds",
      KREPAIR_NONE,
@@ -361,6 +413,8 @@ static void test_the_gate_admits_each_removal_of_a_head(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_each_class_of_log_that_is_due),
+        cmocka_unit_test(test_a_log_without_a_position_begins_at_the_start_of_the_leader),
         cmocka_unit_test(test_batches_are_compared_with_the_end_of_the_log),
         cmocka_unit_test(test_each_class_of_fetch_response),
         cmocka_unit_test(test_any_reason_against_a_claim_prevents_it),

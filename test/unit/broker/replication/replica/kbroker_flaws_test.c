@@ -30,20 +30,9 @@ static bool has_file(int32_t id, const char *path)
     return crashdisk_peek(w.r[id]->f->disk, path).p != NULL;
 }
 
-// All connections between the brokers end with it.
 static void restart(int32_t id)
 {
-    int32_t other = MEMBERS + 1 - id;
-    if (w.out[other]) {
-        krig_disconnect(w.r[other], w.out[other]);
-    }
-    if (w.out[id]) {
-        krig_disconnect(w.r[other], w.in[id]);
-    }
-    if (w.side[other].out) {
-        krig_disconnect(w.r[other], w.side[other].out);
-    }
-    w.out[1] = w.out[2] = w.side[1].out = w.side[2].out = 0;
+    drop_connections(id);
     krig_crash(w.r[id], false);
     w.client[id] = krig_connect(w.r[id]);
     w.is.before_start = true;

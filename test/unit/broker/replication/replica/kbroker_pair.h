@@ -30,6 +30,7 @@ static struct {
         size_t asked, answered;
     } side[MEMBERS + 1];
     bool cut;
+    bool are_kafka; // each takes the other one for a broker of Apache Kafka
     int32_t starts; // of broker 2, as the leader knows
     bool moved;     // broker 2 is no replica any more
     uint32_t client[MEMBERS + 1];
@@ -43,7 +44,7 @@ static inline void tell_brokers(int32_t id)
     struct kcluster_broker *all = arena_zalloc(&n->mem, MEMBERS * sizeof(*all));
     for (int32_t i = 1; i <= MEMBERS; i++) {
         kbroker_endpoints(w.r[i]->b, &n->mem, &all[i - 1]);
-        all[i - 1].is_reeve = true;
+        all[i - 1].is_reeve = !w.are_kafka;
         all[i - 1].epoch = i == 2 && id == 1 ? w.starts : 0; // broker 2 hears of no later one
     }
     n->brokers = all;
@@ -142,6 +143,22 @@ static inline void run(void)
             }
         }
     }
+}
+
+// Before a crash of this broker: the other one loses all connections with it.
+static inline void drop_connections(int32_t id)
+{
+    int32_t other = MEMBERS + 1 - id;
+    if (w.out[other]) {
+        krig_disconnect(w.r[other], w.out[other]);
+    }
+    if (w.out[id]) {
+        krig_disconnect(w.r[other], w.in[id]);
+    }
+    if (w.side[other].out) {
+        krig_disconnect(w.r[other], w.side[other].out);
+    }
+    w.out[1] = w.out[2] = w.side[1].out = w.side[2].out = 0;
 }
 
 static inline void pass_ms(int64_t ms)
