@@ -9,6 +9,7 @@
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/links.h"
 #include "broker/metadata/rules.h"
+#include "broker/replication/partition/missed_cut.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/storage/log/remove.h"
 
@@ -310,29 +311,25 @@ void kreplica_rewind(struct kreplica *p, int64_t offset)
     begin_rewind(p, r, r.leader_epoch);
 }
 
-static bool has_missed(const struct kreplica *p, struct kmirror_cut cut)
-{
-    const struct plog_state *log = &p->log.state;
-    bool goes_on = cut.epoch && log->end > cut.offset && log->end > log->start;
-    int32_t last = goes_on ? plog_epochs_at(&p->epochs, log->end - 1) : -1;
-    return last >= 0 && last < cut.epoch;
-}
-
-// A replica that has missed the reversal of a link or the end of a mirror may have records that no
-// other one has. They would win it a comparison of logs, so it sets them aside before it takes a
-// role. Committed copies behind the end were lost by the others. They may return, unless the log
-// has transactions: nothing would end those, or make the replicas forget their producers.
 static void cut_and_enter(struct kreplica *p, int32_t epoch)
 {
     struct kmirror m = kmirror_of(p->rm->meta, p->topic);
     struct kmirror_cut reversal = kmirror_cut(m.cuts, p->index);
     struct kmirror_cut end = kmirror_cut(m.end_cuts, p->index);
-    bool is_reversed = has_missed(p, reversal);
-    bool may_return = p->log.state.high_watermark > end.offset && !p->log.state.is_transactional;
-    if (!is_reversed && (!has_missed(p, end) || may_return)) {
+    const struct plog_state *log = &p->log.state;
+    enum kmissed_cut missed = kmissed_cut_find(
+        &(struct kmissed_cut_case){.start = log->start,
+                                   .high_watermark = log->high_watermark,
+                                   .end = log->end,
+                                   .last_epoch = plog_epochs_at(&p->epochs, log->end - 1),
+                                   .is_transactional = log->is_transactional,
+                                   .reversal = {reversal.epoch, reversal.offset},
+                                   .mirror_end = {end.epoch, end.offset}});
+    if (missed == KMISSED_NONE) {
         enter(p, epoch);
         return;
     }
+    bool is_reversed = missed == KMISSED_REVERSAL;
     int64_t offset = is_reversed ? reversal.offset : end.offset;
     log_some(&p->rm->env->log, LOG_WARN, LOG_MANY, 0,
              "%.*s-%d has missed the %s, and moves the records from offset %lld on to files "
