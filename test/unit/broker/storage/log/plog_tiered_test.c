@@ -302,7 +302,9 @@ static void test_the_power_fails_while_a_follower_skips_to_a_segment(void **stat
         struct plog_state s = plog_state(k.log);
         if (cut && s.end < 5) {
             assert_true(s.start == s.end && s.end <= 1);
-            assert_int_equal(s.leader_epoch, -1);
+            // The segment's later epochs would make the leader report a divergence.
+            bool has_file = crashdisk_peek(k.f->disk, PKIT_LOG "/" PLOG_EPOCHS_FILE).n > 0;
+            assert_int_equal(s.leader_epoch, has_file ? plog_epochs_at(&epochs, s.end) : -1);
         } else {
             assert_offsets(&k, 1, 5, 5);
             assert_int_equal(s.leader_epoch, 2);
