@@ -27,12 +27,11 @@ enum { KFOLLOW_SCRUB_MS = 50 }; // a follower waits so long for a scrubber, agai
 
 // What a follower asks its leader by ListOffsets.
 enum kfollow_seek {
-    KSEEK_END,         // a leader of Kafka does not send its offsets with OFFSET_OUT_OF_RANGE
-    KSEEK_START,       // the start, with the epoch there, at which an empty log begins anew
-    KSEEK_CLAIM,       // the end: whether the leader has stored records where the logs diverge
-    KSEEK_REPAIR,      // the end: it shows that the leader leads, and cannot lead into the ISR
-    KSEEK_LOCAL_START, // the next records are only in the bucket
-    KSEEKS
+    KSEEK_END,        // a leader of Kafka does not send its offsets with OFFSET_OUT_OF_RANGE
+    KSEEK_START,      // the start, with the epoch there, at which an empty log begins anew
+    KSEEK_CLAIM,      // the end: whether the leader has stored records where the logs diverge
+    KSEEK_REPAIR,     // the end: it shows that the leader leads, and cannot lead into the ISR
+    KSEEK_LOCAL_START // the next records are only in the bucket
 };
 
 struct kfollowing {
@@ -134,8 +133,7 @@ enum kfollow_action_type {
     KACT_SALVAGE,      // set the log aside from `offset` on; the leader's end is `bound`
     KACT_LOOK_UP,      // read the state after a segment near the leader's local start, `offset`
     KACT_LACK_BUCKET,  // report that, and wait
-    KACT_REBASE,       // begin anew with the start `offset` and the end `bound`
-    KACTS
+    KACT_REBASE        // begin anew with the start `offset` and the end `bound`
 };
 
 struct kfollow_action {
