@@ -104,7 +104,12 @@ static void test_a_reset_takes_the_epoch_at_the_start_of_the_leader(void **state
     assert_int_equal(log_of(2)->leader_epoch, 1);
     pass_ms(SYNC_MS);
     struct slice file = crashdisk_peek(w.r[2]->f->disk, "/kafka/t-0/" PLOG_EPOCHS_FILE);
-    assert_true(slice_eq_str(slice_head(file, 8), "0\n1\n1 3\n"));
+    struct plog_epochs stored = {0};
+    assert_int_equal(plog_epochs_parse(&stored, file), ERR_OK);
+    assert_int_equal(stored.n, 1);
+    assert_int_equal(stored.v[0].epoch, 1);
+    assert_int_equal(stored.v[0].start, 3);
+    plog_epochs_fini(&stored);
 }
 
 static const struct kcluster_condition *report_of(int32_t id)
