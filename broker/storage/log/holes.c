@@ -91,16 +91,14 @@ int64_t plog_next_damage(const struct plog *log, int64_t offset)
 
 // ---- the file
 
-// Another program may have changed the log since.
-void plog_holes_load(struct plog *log)
+void plog_holes_load(struct plog *log, struct plog_holes *stored)
 {
     struct buf text = {0};
     struct plog_lines in = {0};
-    int64_t start = plog_local_start(log);
     enum err e = plog_lines_load(log->env, log->path, PLOG_HOLES_FILE, &text);
     e = e ? e : plog_lines_begin(&in, buf_slice(&text));
     for (int64_t from, to; !e && in.left && !(e = plog_lines_next(&in, NULL, &from, &to));) {
-        plog_holes_add(&log->holes, from > start ? from : start, to < log->end ? to : log->end);
+        plog_holes_add(stored, from, to);
     }
     if (e) {
         log_warn(&log->env->log, "%s/" PLOG_HOLES_FILE " cannot be read: %s", log->path,
@@ -109,7 +107,6 @@ void plog_holes_load(struct plog *log)
     log->holes.has_file = true;
     log->holes.file_sum = crc32c(0, buf_slice(&text));
     buf_fini(&text);
-    plog_holes_save(log);
 }
 
 void plog_holes_save(struct plog *log)

@@ -34,5 +34,5 @@ bool plog_limit_to_hole(const struct plog *log, int64_t offset, int64_t *limit);
 int64_t plog_next_damage(const struct plog *log, int64_t offset);
 
 // After a failure of these two, a read or the scrubber has to meet the damage again. [disk]
-void plog_holes_load(struct plog *log); // at opening, if the folder has the file
-void plog_holes_save(struct plog *log); // if they have changed
+void plog_holes_load(struct plog *log, struct plog_holes *stored); // if there is the file
+void plog_holes_save(struct plog *log);                            // if they have changed

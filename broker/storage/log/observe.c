@@ -19,6 +19,7 @@ struct walk_rules {
     int64_t checks_from, known_end; // see plog_pass
     int64_t rot_limit;              // see plog_rot_limit()
     int64_t listed_below;           // see plog_observed
+    const struct plog_holes *known;
 };
 
 static void reset_segment(struct plog_segment *s)
@@ -47,10 +48,13 @@ static void note_epoch(struct plog *log, const struct plog_pass *p, const struct
 // Moves past damage that is rot, and adds its hole. ERR_NOTFOUND: it is none, so the segment's
 // batches end here. Bad bytes at the end are a hole only if no batch is among them, which a later
 // walk with a higher limit would take into the log.
-static enum err pass_rot(struct plog_pass *p, const struct plog_segment *s, int64_t rot_limit,
-                         struct plog_found_segment *found, struct plog_holes *rot)
+static enum err pass_rot(struct plog_pass *p, const struct plog_segment *s,
+                         const struct walk_rules *rules, struct plog_found_segment *found,
+                         struct plog_holes *rot)
 {
-    int64_t from = p->next, to = p->limit < rot_limit ? p->limit : rot_limit;
+    int64_t from = p->next, hole_end = plog_known_hole_end(rules->known, from);
+    int64_t rot_limit = hole_end > rules->rot_limit ? hole_end : rules->rot_limit;
+    int64_t to = p->limit < rot_limit ? p->limit : rot_limit;
     struct kbatch b;
     enum err e = plog_tail_is_torn(s->file, p->walk.at, found->size, &found->is_torn);
     if (e || from >= to) {
@@ -58,7 +62,8 @@ static enum err pass_rot(struct plog_pass *p, const struct plog_segment *s, int6
     }
     e = plog_pass_resume(p, &b);
     found->is_torn &= e == ERR_NOTFOUND;
-    if (e == ERR_NOTFOUND && !found->is_torn && to < PLOG_OFFSET_MAX) {
+    if (e == ERR_NOTFOUND && !found->is_torn && to < PLOG_OFFSET_MAX &&
+        (to == p->limit || to == rules->rot_limit)) {
         p->walk.at = found->size;
         p->next = to;
     } else if (e || p->next > rot_limit) {
@@ -89,7 +94,7 @@ static enum err walk(struct plog *log, struct plog_segment *s, struct walk_rules
             note_epoch(log, &p, &b, rules.listed_below);
             plog_pass_skip(&p, &b);
         } else if (plog_walk_is_damage(e)) {
-            e = pass_rot(&p, s, rules.rot_limit, found, rot);
+            e = pass_rot(&p, s, &rules, found, rot);
             // The next batch gets an index entry, so that no search for it walks over the damage.
             s->unindexed += e ? 0 : (uint64_t)log->conf.index_interval_bytes + 1;
         }
@@ -104,7 +109,7 @@ enum err plog_reindex_active(struct plog *log)
     struct plog_segment *s = plog_active(log);
     struct plog_found_segment found = {.size = s->size};
     struct plog_holes rot = {0};
-    struct walk_rules rules = {INT64_MAX, -1, log->end, INT64_MAX};
+    struct walk_rules rules = {INT64_MAX, -1, log->end, INT64_MAX, &log->holes};
     enum err e = walk(log, s, rules, &found, &rot);
     for (size_t i = 0; i < rot.n; i++) {
         plog_note_hole(log, rot.v[i].from, rot.v[i].to);
@@ -124,7 +129,8 @@ static enum err walk_at_opening(struct plog *log, const struct plog_observed *o,
         .checks_from = i < o->first_unsynced ? INT64_MAX : stored->recovery_point,
         .known_end = stored->was_clean || !o->expected.is_compacted ? stored->recovery_point : -1,
         .rot_limit = plog_rot_limit(stored, i + 1 == o->found.n),
-        .listed_below = o->listed_below};
+        .listed_below = o->listed_below,
+        .known = &stored->holes};
     enum err e = plog_segment_open(&log->segments[i], log->env, log->path, false);
     return e ? e : walk(log, &log->segments[i], rules, found, rot);
 }
@@ -274,6 +280,9 @@ enum err plog_observe(struct plog *log, const struct plog_listing *files, struct
     }
     log->lost_tail.epoch = plog_epochs_latest(&log->epochs);
     read_stored(log, files, o);
+    if (plog_listing_has_other(files, PLOG_HOLES_FILE)) {
+        plog_holes_load(log, &o->stored.holes);
+    }
     list_segments(log, files, &o->found);
     int64_t lost = plog_lost_start(&o->stored, &o->found, &o->expected);
     if (lost >= 0) {
@@ -296,6 +305,7 @@ enum err plog_observe(struct plog *log, const struct plog_listing *files, struct
 
 void plog_observed_fini(struct plog_observed *o)
 {
+    mem_free(o->stored.holes.v);
     mem_free(o->found.v);
     mem_free(o->found.rot.v);
     mem_free(o->readings);

@@ -53,6 +53,12 @@ int64_t plog_rot_limit(const struct plog_stored *stored, bool is_last_segment)
     return is_last_segment && !stored->was_clean ? -1 : INT64_MAX;
 }
 
+int64_t plog_known_hole_end(const struct plog_holes *stored, int64_t from)
+{
+    const struct plog_hole *hole = plog_holes_find(stored, from);
+    return hole && hole->from <= from ? hole->to : -1;
+}
+
 // ---- the end of a segment that is not the last one
 
 enum ending { IS_WHOLE, HAS_HOLE, ENDS_LOG };
@@ -75,7 +81,8 @@ static enum ending judge_ending(const struct inputs *in, const struct plog_found
     // Kafka may have compacted the segment just before its crash. And after a truncation, the
     // records that were not synced may have followed a gap.
     bool may_be_compacted = !is_cut && in->expected->is_compacted && !stored->has_rolled;
-    return may_be_compacted || !was_unsynced(stored, s->next) ? HAS_HOLE : ENDS_LOG;
+    bool is_known = plog_known_hole_end(&stored->holes, s->next) >= to;
+    return is_known || may_be_compacted || !was_unsynced(stored, s->next) ? HAS_HOLE : ENDS_LOG;
 }
 
 static void plan(struct plog_verdict *v, enum kremoval_reason reason, size_t segment)

@@ -14,8 +14,9 @@
 // What the checkpoints and the small files say. An offset of -1: they have none.
 struct plog_stored {
     int64_t recovery_point, log_start, high_watermark, first_dirty;
-    int64_t marked_start;  // see start.h
-    int64_t epochs_start;  // where the first leader epoch begins
+    int64_t marked_start; // see start.h
+    int64_t epochs_start; // where the first leader epoch begins
+    struct plog_holes holes;
     bool was_clean;        // the broker has stopped cleanly
     bool has_final_epochs; // their file is intact, and as that stop has left it
     bool has_rolled;       // see plog_prepare_roll()
@@ -41,7 +42,7 @@ struct plog_found_segment {
 struct plog_found {
     struct plog_found_segment *v; // by base. A lost first segment is an empty one
     size_t n;
-    struct plog_holes rot; // in the segments, and below plog_rot_limit()
+    struct plog_holes rot; // in the segments, by the two functions below
 };
 
 struct plog_planned_removal {
@@ -71,6 +72,9 @@ int64_t plog_lost_start(const struct plog_stored *stored, const struct plog_foun
                         const struct plog_expected *expected);
 // Damage is rot if the batches go on at this offset or below it.
 int64_t plog_rot_limit(const struct plog_stored *stored, bool is_last_segment);
+// The same for damage at `from` if that is in a stored hole, and otherwise -1. The recovery point
+// may have fallen since the hole was found.
+int64_t plog_known_hole_end(const struct plog_holes *stored, int64_t from);
 
 struct plog_verdict plog_reconcile(const struct plog_stored *stored, const struct plog_found *found,
                                    const struct plog_expected *expected);

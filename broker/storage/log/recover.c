@@ -73,9 +73,11 @@ static enum err store_flaws(struct opening *x)
     }
     log->start = v->start;
     log->end = v->end;
-    if (plog_listing_has_other(x->files, PLOG_HOLES_FILE)) {
-        plog_holes_load(log);
+    const struct plog_holes *known = &x->seen.stored.holes; // the log may have changed since
+    for (size_t i = 0; i < known->n; i++) {
+        plog_holes_add(&log->holes, known->v[i].from, known->v[i].to);
     }
+    plog_holes_remove(&log->holes, v->end, INT64_MAX);
     plog_holes_save(log);
     log->is_incomplete = v->is_incomplete;
     if (v->is_incomplete && !x->seen.stored.is_incomplete) {

@@ -138,6 +138,29 @@ static void test_a_power_cut_after_rot_ends_the_log(void **state)
     pkit_fini(&k);
 }
 
+// The repair of an earlier segment lowers the recovery point for a moment.
+static void test_a_known_hole_is_no_power_cut(void **state)
+{
+    (void)state;
+    for (int offset = 3; offset < END; offset++) {
+        struct pkit k;
+        setup(&k, 1, true, END);
+        if (offset == END - 1) {
+            cut(&k, 3, BATCH);
+        } else {
+            flip(&k, offset, 16, 6);
+        }
+        pkit_must_open(&k);
+        int64_t damaged = plog_state(k.log).damaged;
+        assert_int_equal(plog_lower_recovery(k.dir, k.log->entry, 0), ERR_OK);
+        pkit_reboot(&k, true);
+        pkit_must_open(&k);
+        assert_int_equal(plog_state(k.log).end, END);
+        assert_int_equal(plog_state(k.log).damaged, damaged);
+        pkit_fini(&k);
+    }
+}
+
 // ---- crashes inside of an opening
 
 enum fault {
@@ -223,6 +246,7 @@ int main(void)
         cmocka_unit_test(test_any_flipped_bit_in_a_synced_batch_costs_only_that_batch),
         cmocka_unit_test(test_a_log_with_rot_goes_on),
         cmocka_unit_test(test_a_power_cut_after_rot_ends_the_log),
+        cmocka_unit_test(test_a_known_hole_is_no_power_cut),
         cmocka_unit_test(test_a_crash_at_any_point_of_an_opening_leaves_its_verdict)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
