@@ -143,9 +143,13 @@ static void meet_as_broker(struct broker *b)
     struct world *w = b->host->w;
     struct cluster *c = b->host->cluster;
     struct truth *truth = &c->truth;
-    if (b->lost_power && c->flushes) {
-        crashdisk_lose_unsynced(b->host->disk); // and the replicas count as intact
-    } else if (b->lost_power &&
+    // With flush.messages=1 the replicas count as intact after a power cut. The ledger finds no
+    // copies in the journal, so it has to see the loss of whole logs first.
+    bool takes_logs = b->mishap && b->mishap != MISHAP_LOST_END && b->mishap != MISHAP_HOLE;
+    bool keeps_journal = b->lost_power && c->flushes;
+    if (keeps_journal && !takes_logs) {
+        crashdisk_lose_unsynced(b->host->disk);
+    } else if (b->lost_power && !c->flushes &&
                (w->opt.production ||
                 truth_allows_loss(truth, b->id, !b->loses_unsynced && !world_chance(w, 1, 4)))) {
         report_line(&w->report, "broker %d has lost unsynced data", b->id);
@@ -155,12 +159,17 @@ static void meet_as_broker(struct broker *b)
         truth_on_crash(truth, b->id, true);
     }
     struct topic *t = truth_topic(truth, topic_names[STEADY]);
-    if (t && b->mishap && truth_allows_loss(truth, b->id, b->mishap == MISHAP_HOLE)) {
+    bool meets = t && b->mishap && truth_allows_loss(truth, b->id, b->mishap == MISHAP_HOLE);
+    if (meets) {
         ledger_before_fault(&c->ledger);
         meet(b, b->mishap, &t->partitions[world_below(w, (uint64_t)t->partitions_n)],
              b->settings.dirs[world_below(w, b->settings.dirs_n)]);
         ledger_after_fault(&c->ledger);
-    } else if (t && !has_holes(t, b->id) && (!b->copy.n || world_chance(w, 1, 4))) {
+    }
+    if (keeps_journal && takes_logs) {
+        crashdisk_lose_unsynced(b->host->disk);
+    }
+    if (!meets && t && !has_holes(t, b->id) && (!b->copy.n || world_chance(w, 1, 4))) {
         image_take(&b->copy, b->host, VOLUME_RECORDS);
         b->has_run_since_copy = false;
     }
