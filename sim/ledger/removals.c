@@ -26,8 +26,8 @@ static bool may_go(const struct ledger_removal *r, const struct ledger_entry *e,
         return e->copies.kept & IN_STORE;
     case LEDGER_SETS_ASIDE: // compaction may have removed it before
         return e->copies.kept & (disk | IN_STORE) || e->key.p;
-    default: // a mirror's new leader copies a record again
-        return e->copies.in_log || e->copies.kept & IN_STORE;
+    default: // a mirror's new leader copies a record again, unless the source has compacted it
+        return e->copies.in_log || e->copies.kept & IN_STORE || (e->key.p && e->copies.kept & disk);
     }
 }
 
