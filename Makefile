@@ -227,7 +227,7 @@ FUZZED   := $(addprefix broker/,cluster/format cluster/kraft outbound/decode \
             outbound/bucket \
             $(addprefix coordination/group/,share consumer modern classic offsets common) \
             $(addprefix coordination/,group share_state assign frame) \
-            $(addprefix storage/,tier compact log producers segment files batch) \
+            $(addprefix storage/,tier compact scrub log producers segment files batch) \
             auth metadata config wire base) \
             $(filter-out broker/% offline recipes src/admin src/node src/fle src/os $(LIB_TLS) \
             $(LIB_GSS),$(LAYERS))

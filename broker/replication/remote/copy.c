@@ -7,6 +7,7 @@
 #include "broker/config/remote.h"
 #include "broker/replication/remote/objects.h"
 #include "broker/replication/remote/remote.h"
+#include "broker/storage/scrub/indexes.h"
 
 // ---- life
 
@@ -124,6 +125,15 @@ static bool may_transfer(struct kremote_change *c, int8_t state)
 
 // ---- copies
 
+// No scrubber repairs an index in the bucket.
+static void derive_aborts(const struct plog_closed *c, struct buf *aborts)
+{
+    const struct plog_file *f = c->files[PLOG_KIND_LOG];
+    char dir[PLOG_PATH_MAX];
+    snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(f->path, '/') - f->path), f->path);
+    plog_indexes_derive_aborts(f->env, dir, c->base, c->size, aborts);
+}
+
 static enum err upload(struct ktransfer *t)
 {
     static const enum plog_kind kinds[KTIER_INDEX_KINDS] = {[KTIER_OFFSETS] = PLOG_KIND_INDEX,
@@ -142,6 +152,9 @@ static enum err upload(struct ktransfer *t)
     enum err e = ERR_OK;
     for (int i = 0; i < KTIER_INDEX_KINDS && !e; i++) {
         e = i == KTIER_EPOCHS ? ERR_OK : plog_closed_load(&c->closed, kinds[i], &indexes[i]);
+        if (!e && i == KTIER_ABORTS && indexes[i].n) {
+            derive_aborts(&c->closed, &indexes[i]);
+        }
         from.indexes[i] = buf_slice(i == KTIER_EPOCHS ? &c->epochs : &indexes[i]);
     }
     const char *name = ktier_segment_name(&c->mem, set->prefix, c->segments);

@@ -118,6 +118,10 @@ static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch
         t->work.open.conf.internal = p->listener != NULL;
         t->work.open.conf.may_lose_unsynced =
             p->topic->conf.flush_messages != 1 && krules_of(p->rm->meta)->compares_logs;
+        if (op == KSTORE_OPEN) {
+            t->work.open.conf.epochs_below =
+                kleaders_latest(p->topic, p->index)->leader_epoch + 1LL;
+        }
         t->work.open.flush_messages = p->topic->conf.flush_messages;
         p->needs_configure = false;
     }

@@ -22,6 +22,7 @@ struct ksuspicion {
     bool was_read;   // a consumer has begun to read the closed segment `read_base`
     int64_t at, read_base;
     struct mono not_before, retry_at, stuck_since;
+    struct mono refused_since, refused_at; // damage has refused one read after the other
     enum ksuspicion_verdict verdict;
     struct plog_hole stuck;     // the first offsets that a repair has not got
     bool is_lost;               // all other replicas have answered that they lack them

@@ -4,7 +4,7 @@
 // - The check of a suspicion (replica/suspicion.h), and the retries of repairs, at full speed.
 // - A follower's request that its leader verify what it has sent.
 // - The patrol, which goes through all logs once in log.scrub.interval.ms, slowly. In between it
-//   verifies closed segments that consumers read, because those bytes are sent unchecked.
+//   verifies closed segments that consumers read, because many of those bytes are sent unchecked.
 #pragma once
 
 #include "broker/base/findings.h"

@@ -13,6 +13,7 @@
 #include "broker/storage/log/aside.h"
 #include "broker/storage/log/remove.h"
 #include "broker/storage/log/swap.h"
+#include "broker/storage/scrub/indexes.h"
 
 enum {
     WRITE_AT = 1024 * 1024,   // output is gathered up to here
@@ -431,12 +432,32 @@ static enum err copy(struct plog_compaction *c, size_t *bytes)
 
 // ---- running a compaction
 
+// A damaged index would make aborted records committed, or remove committed ones.
+static enum err load_aborts(struct plog_compaction *c, const struct source *s)
+{
+    struct plog_aborted_list *all = &c->filter.aborted;
+    size_t before = all->n;
+    enum err e = plog_txnindex_load(c->env, c->path, s->base, all);
+    if (e || all->n == before || s->base < c->dirty_from || c->filter.only_aborted) {
+        return e;
+    }
+    struct buf entries = {0};
+    for (size_t i = before; i < all->n; i++) {
+        plog_txnindex_encode(&entries, &all->v[i]);
+    }
+    plog_indexes_derive_aborts(c->env, c->path, s->base, s->size, &entries);
+    all->n = before;
+    plog_txnindex_decode(buf_slice(&entries), all);
+    buf_fini(&entries);
+    return ERR_OK;
+}
+
 static enum err begin(struct plog_compaction *c)
 {
     enum err e = ERR_OK;
     // A transaction is listed in the segment of its marker, which may be any later one.
     for (size_t i = 0; i < c->segments_n && !e; i++) {
-        e = plog_txnindex_load(c->env, c->path, c->sources[i].base, &c->filter.aborted);
+        e = load_aborts(c, &c->sources[i]);
     }
     plog_filter_init(&c->filter);
     plog_keymap_init(&c->filter.keys, PLOG_KEYS_MAX, c->env->seed);

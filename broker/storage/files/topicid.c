@@ -21,28 +21,33 @@ static bool parse(struct slice text, uint8_t id[16])
     return false;
 }
 
-static enum err write_id(struct env *env, const char *dir, const uint8_t id[16])
+static void fmt_file(struct buf *to, const uint8_t id[16])
 {
     char text[KID_TEXT + 1];
     kid_fmt(id, text);
+    buf_fmt(to, "version: 0\ntopic_id: %s", text);
+}
+
+static enum err write_id(struct env *env, const char *dir, const uint8_t id[16])
+{
     struct buf b = {0};
-    buf_fmt(&b, "version: 0\ntopic_id: %s", text);
+    fmt_file(&b, id);
     enum err e = plog_small_replace(env, dir, PLOG_TOPIC_ID_FILE, buf_slice(&b));
     buf_fini(&b);
     return e;
 }
 
-// Ids are random, so two that differ in a single character are not those of two topics.
-static bool is_damaged_copy(const uint8_t want[16], const uint8_t have[16])
+// Ids are random, so a file with a single other byte is not that of another topic.
+static bool is_damaged_copy(struct slice text, const uint8_t id[16])
 {
-    char wanted[KID_TEXT + 1], found[KID_TEXT + 1];
-    kid_fmt(want, wanted);
-    kid_fmt(have, found);
+    struct buf right = {0};
+    fmt_file(&right, id);
     int differing = 0, changes = 0;
-    for (int i = 0; i < KID_TEXT; i++) {
-        differing += wanted[i] != found[i];
-        changes += wanted[i] != wanted[i + 1];
+    for (size_t i = 0; i < right.n && text.n >= right.n; i++) {
+        differing += text.p[i] != right.p[i];
+        changes += i > right.n - KID_TEXT && right.p[i] != right.p[i - 1];
     }
+    buf_fini(&right);
     return differing == 1 && changes > KID_TEXT / 2; // Kafka's reserved ids are mostly zeros
 }
 
@@ -51,7 +56,7 @@ enum err plog_topic_id_check(struct env *env, const char *dir, const uint8_t wan
 {
     struct buf text = {0};
     enum err e = plog_small_load(env, dir, PLOG_TOPIC_ID_FILE, &text);
-    bool found = !e && parse(buf_slice(&text), have) && !is_damaged_copy(want, have);
+    bool found = !e && parse(buf_slice(&text), have) && !is_damaged_copy(buf_slice(&text), want);
     buf_fini(&text);
     if (e && e != ERR_NOTFOUND) {
         return e;

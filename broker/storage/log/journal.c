@@ -270,9 +270,24 @@ struct entries {
     size_t n, cap;
 };
 
+// A damaged entry costs only its own log the later records, unless its length is what is damaged.
+static bool decode_next(struct slice *rest, struct entry *x)
+{
+    struct slice from = *rest;
+    if (decode(rest, x)) {
+        return true;
+    }
+    size_t n = from.n >= FRAME_BYTES ? be32_get(from.p + 4) : 0;
+    if (n == 0 || n > from.n - FRAME_BYTES) {
+        return false;
+    }
+    *rest = slice_skip(from, FRAME_BYTES + n);
+    return decode(rest, x);
+}
+
 static void collect(struct entries *all, struct slice rest)
 {
-    for (struct entry x; decode(&rest, &x);) {
+    for (struct entry x; decode_next(&rest, &x);) {
         mem_grow((void **)&all->v, &all->cap, all->n + 1, sizeof(*all->v));
         all->v[all->n++] = x;
     }

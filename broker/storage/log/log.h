@@ -88,9 +88,9 @@ struct plog {
     int64_t start, end, high_watermark, recovery_point;
     int64_t damaged_from, damaged_to; // all missing records are in between; equal: none are missing
     struct plog_holes holes;
-    int64_t refetches_to;  // its high watermark before plog_remove_to_refetch()
-    int64_t replayed_from; // the producers' state has been read from the batches from here on
-    uint64_t tickets;      // see plog_segment.ticket
+    int64_t refetches_to;               // its high watermark before plog_remove_to_refetch()
+    int64_t replayed_from, replayed_to; // the producers' state has been read from these batches
+    uint64_t tickets;                   // see plog_segment.ticket
     struct plog_epochs epochs;
     int32_t cut_epoch; // the greatest one that was cut off, and that their file may still have
     int32_t led_epoch; // the latest one that plog_begin_epoch() has got; -1: none

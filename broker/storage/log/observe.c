@@ -34,13 +34,15 @@ static void reset_segment(struct plog_segment *s)
     s->ticket = 0;
 }
 
-// No checksum covers the epoch. A new one is wrong if the next batch has a lower one, or if only
-// this batch contradicts the file.
+// No checksum covers the epoch. A new one is wrong if the next batch has a lower one. Without a
+// next one it is wrong if it contradicts the file, or if the controller has not begun it.
 static void note_epoch(struct plog *log, const struct plog_pass *p, const struct kbatch *b,
                        int64_t listed_below)
 {
+    int64_t limit = log->conf.epochs_below;
+    bool is_possible = b->base_offset >= listed_below && (!limit || b->leader_epoch < limit);
     if (b->leader_epoch > plog_epochs_latest(&log->epochs) &&
-        (p->next_epoch >= b->leader_epoch || b->base_offset >= listed_below)) {
+        (p->next_epoch < 0 ? is_possible : p->next_epoch >= b->leader_epoch)) {
         plog_epochs_assign(&log->epochs, b->leader_epoch, b->base_offset);
     }
 }

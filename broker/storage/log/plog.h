@@ -106,6 +106,7 @@ struct plog_conf {
     bool uses_reserve;   // plog_dir_refuse_appends() does not apply to it
     // After a crash the controller does not rely on records above the recovery point.
     bool may_lose_unsynced;
+    int64_t epochs_below; // for the opening: the controller has begun no other ones; 0: not known
 };
 
 struct plog_conf plog_conf_default(void); // Kafka's defaults [memory]

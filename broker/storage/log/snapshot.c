@@ -277,6 +277,7 @@ enum err plog_load_producers(struct plog *log, const struct plog_listing *files,
         e = find_first_producers(log, limit, &from);
     }
     log->replayed_from = from;
+    log->replayed_to = log->end;
     for (size_t i = plog_segment_of(log, from); i < log->segments_n && !e; i++) {
         // An empty segment may have the index of aborted transactions from before it was cut.
         if (plog_segment_end(log, i) > from || log->segments[i].base >= rebuilt) {
@@ -306,6 +307,17 @@ static enum err load_before(struct plog *log, const struct plog_listing *l, size
     return e == ERR_CORRUPT ? ERR_OK : e;
 }
 
+// The repair of a hole among these offsets has to read the producers' state again.
+static void note_replay(struct plog *log, int64_t from, int64_t to)
+{
+    const struct plog_hole *hole = plog_holes_find(&log->holes, from);
+    if (hole && hole->from < to) {
+        plog_note_damage(log, hole->from, hole->to);
+        log->replayed_from = from < log->replayed_from ? from : log->replayed_from;
+        log->replayed_to = to > log->replayed_to ? to : log->replayed_to;
+    }
+}
+
 static enum err make_snapshot(struct plog *log, size_t i)
 {
     struct plog_producers present = log->producers;
@@ -318,6 +330,7 @@ static enum err make_snapshot(struct plog *log, size_t i)
     for (size_t k = from; k < i && !e; k++) {
         e = replay_batches(log, k, -1, true);
     }
+    note_replay(log, log->segments[from].base, log->segments[i].base);
     e = e ? e : plog_write_snapshot(log, log->segments[i].base);
     plog_listing_fini(&l);
     plog_producers_fini(&log->producers);

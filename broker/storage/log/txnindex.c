@@ -34,6 +34,13 @@ static struct plog_aborted decode(const uint8_t *entry)
     return a;
 }
 
+void plog_txnindex_decode(struct slice entries, struct plog_aborted_list *l)
+{
+    for (; entries.n >= ENTRY; entries = slice_skip(entries, ENTRY)) {
+        plog_aborted_add(l, decode(entries.p));
+    }
+}
+
 // ---- which segments have a transaction index
 
 // The first mark that is not below the offset.

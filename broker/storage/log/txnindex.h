@@ -11,6 +11,7 @@ void plog_aborted_add(struct plog_aborted_list *l, struct plog_aborted a);
 // Adds the entries of a segment. A missing file is no error.
 must_check enum err plog_txnindex_load(struct env *env, const char *dir, int64_t segment_base,
                                        struct plog_aborted_list *l);
+void plog_txnindex_decode(struct slice entries, struct plog_aborted_list *l); // adds them
 void plog_txnindex_encode(struct buf *b, const struct plog_aborted *a);
 
 // Notes that the segment with this offset has an index, whose markers are not behind the offset.

@@ -125,3 +125,29 @@ void plog_indexes_put_aborts(const struct plog_indexes *x, struct buf *to)
         }
     }
 }
+
+void plog_indexes_derive_aborts(struct env *env, const char *dir, int64_t base, uint64_t size,
+                                struct buf *aborts)
+{
+    char path[PLOG_PATH_MAX];
+    struct plog_indexes x;
+    struct plog_file *file = NULL;
+    struct plog_walk w;
+    struct kbatch b;
+    plog_name_path(path, dir, base, PLOG_KIND_LOG, PLOG_STAGE_LIVE);
+    enum err e = plog_indexes_init(&x, env, dir, base);
+    e = e ? e : plog_file_open(env, path, ENV_OPEN_READ, &file);
+    plog_walk_init(&w, file, 0, size, false);
+    while (!e && x.is_exact && !(e = plog_walk_peek(&w, true, &b))) {
+        x.is_exact = kbatch_crc_is_valid(&b);
+        plog_indexes_note(&x, &b, w.at);
+        plog_walk_skip(&w, &b);
+    }
+    if (file && e == ERR_NOTFOUND && x.is_exact) {
+        buf_clear(aborts);
+        buf_put_slice(aborts, buf_slice(&x.found));
+    }
+    plog_walk_fini(&w);
+    plog_file_drop(&file);
+    plog_indexes_fini(&x);
+}

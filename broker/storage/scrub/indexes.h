@@ -28,3 +28,9 @@ void plog_indexes_note(struct plog_indexes *x, const struct kbatch *b, uint64_t 
 // These two follow the last batch.
 bool plog_indexes_are_right(const struct plog_indexes *x);
 void plog_indexes_put_aborts(const struct plog_indexes *x, struct buf *to);
+
+// For whoever acts on a transaction index for good, because it has no checksum. Replaces its
+// content in *aborts by the entries that the first `size` bytes of the segment show, if those are
+// intact and tell everything.
+void plog_indexes_derive_aborts(struct env *env, const char *dir, int64_t base, uint64_t size,
+                                struct buf *aborts);

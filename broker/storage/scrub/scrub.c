@@ -491,15 +491,17 @@ static enum err reload_producers(struct plog *log, int64_t base, struct wall now
     }
     log->recovery_point = base < log->recovery_point ? base : log->recovery_point;
     plog_publish(log);
+    int64_t from = log->replayed_from; // an earlier hole may still be open
     e = plog_load_producers(log, NULL, base, now);
+    log->replayed_from = from < log->replayed_from ? from : log->replayed_from;
     return e ? e : plog_flush(log);
 }
 
 static enum err swap_in(struct plog *log, struct plog_scrub *s, const struct plog_swap *swap,
                         struct wall now)
 {
-    bool was_replayed = swap->end > log->replayed_from && log->damaged_from < swap->end &&
-                        log->damaged_to > swap->base;
+    bool was_replayed = swap->end > log->replayed_from && swap->base < log->replayed_to &&
+                        log->damaged_from < swap->end && log->damaged_to > swap->base;
     enum err e = s->given_up || s->aside_end ? keep_damaged(log, s, now) : ERR_OK;
     // The other replica may have compacted less. Its old values must go before their tombstones do.
     if (!e && s->fetched && log->conf.cleanup_compact) {

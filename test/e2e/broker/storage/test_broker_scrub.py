@@ -3,8 +3,10 @@
 import shutil
 
 import pytest
+from brokers import kcat, preloading
 from cluster import Cluster, small_topics
 from kshell import NO, Shell
+from tiered import KEEPS_LOCAL, TieredCluster
 
 LINES = [f"{i:0100}" for i in range(400)]
 
@@ -73,6 +75,9 @@ def test_only_an_operator_lets_consumers_pass_records_that_no_replica_has(c):
     read = c.shell.run("consume", "t")
     assert read.returncode and read.stdout.decode().split() == LINES[:start]
 
+    c.stop()
+    c.start()
+    c.wait(lambda: b"t-0 is damaged" in c.shell.run("status").stdout, "the hole is remembered")
     c.nodes[2].stop()
     c.shell.fails(NO, "topic", "verify", "t", "--give-up", "--yes")
     assert not c.nodes[0].folders("t-0/*.aside")
@@ -86,11 +91,80 @@ def test_only_an_operator_lets_consumers_pass_records_that_no_replica_has(c):
     c.shell.ok("status", "--wait", "30s")
 
 
+def test_a_consumer_without_checksums_gets_no_damaged_record(tmp_path):
+    lines = [f"{i:01000}" for i in range(200)]
+    with Cluster(tmp_path, properties=small_topics(3)) as c:
+        c.start().wait_brokers_known()
+        c.create("t", [[1, 2, 3]], {"internal.segment.bytes": "120000"})
+        for i in (0, 100):
+            Shell(c.addresses).ok("produce", "t", input="\n".join(lines[i:i + 100]).encode())
+        overwrite(segments(c.nodes[0])[0], 50500, b"x")
+        assert kcat(c.nodes[0], "-C", "-e", "-q", "-t", "t").split() == lines
+
+
+@pytest.mark.long
+def test_another_replica_leads_during_a_slow_repair(tmp_path):
+    slowness = tmp_path / "slowness"
+    properties = {**small_topics(2), "broker.suspicion.timeout.ms": 0}
+    with Cluster(tmp_path, ("broker", "broker,controller"), properties) as c:
+        c.nodes[0].launcher = [*preloading("slow_sync", tmp_path), f"SYNC_TIME_FILE={slowness}"]
+        c.start().wait_brokers_known()
+        c.create("t", [[1, 2]], {"internal.segment.bytes": "30000"})
+        for i in (0, 200):
+            Shell(c.addresses).ok("produce", "t", input="\n".join(LINES[i:i + 200]).encode())
+        c.check_replicas()
+        slowness.write_bytes(bytes(600000))
+        overwrite(segments(c.nodes[0])[0], 200, b"x")
+        try:
+            assert kcat(c.nodes[1], "-C", "-e", "-q", "-t", "t").split() == LINES
+        finally:
+            slowness.unlink()
+        c.settle().check_replicas()
+
+
+def test_the_bucket_repairs_the_only_replica(tmp_path):
+    with TieredCluster(tmp_path, ("broker,controller",)) as c:
+        log = c.start().topic("t", KEEPS_LOCAL).fill(25)
+        log.wait_uploaded()
+        file = segments(c.nodes[0])[1]
+        whole = file.read_bytes()
+        overwrite(file, 300, bytes(200))
+        Shell(c.addresses).ok("consume", "t", "--json")
+        assert file.read_bytes() == whole
+        log.check()
+
+
+def test_one_command_ends_the_wait_of_a_coordinator(tmp_path):
+    with Cluster(tmp_path, ("broker,controller",), small_topics(1, partitions=1)) as c:
+        shell = Shell(c.start().addresses)
+        c.create("t", [[1]])
+        shell.ok("produce", "t", input=b"a\nb\nc\n")
+        for group, offset in ("g", 1), ("g", 2), ("h", 3):
+            shell.ok("group", "reset", group, "-t", "t", "--to-offset", str(offset), "--execute")
+        c.stop()
+        (file,) = segments(c.nodes[0], "__consumer_offsets-0")
+        overwrite(file, file.stat().st_size * 2 // 3 - 5, b"xx")
+        c.start()
+        command = "topic verify __consumer_offsets --partition 0 --give-up"
+        c.wait(lambda: command.encode() in shell.run("status").stdout, "status names the command")
+        shell.ok(*command.split(), "--yes")
+        assert shell.ok("consume", "t", "-g", "g").split() == ["b", "c"]
+        assert shell.ok("consume", "t", "-g", "h") == ""
+
+
 def test_replicas_with_other_records_are_reported(c):
     """The batch is intact, and its epoch could be that of an old Kafka."""
     overwrite(segments(c.nodes[1])[1], 12, b"\xff" * 4)
     assert b"different records on brokers 1 and 2" in c.shell.run("topic", "verify", "t").stdout
     assert c.shell.run("status").returncode
+
+
+def test_compacted_replicas_are_compared_where_compaction_has_not_run(c):
+    c.create("keyed", [[1, 2, 3]], {"cleanup.policy": "compact"})
+    kcat(c.nodes[0], "-P", "-t", "keyed", "-K", ":", stdin="key:value\n")
+    c.check_replicas()
+    overwrite(segments(c.nodes[1], "keyed-0")[0], 12, b"\xff" * 4)
+    assert b"different records" in c.shell.run("topic", "verify", "keyed").stdout
 
 
 def test_the_patrol_repairs_a_follower_and_remembers_its_place(c):

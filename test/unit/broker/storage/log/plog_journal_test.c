@@ -140,6 +140,19 @@ static void a_torn_entry_is_not_used(void **state)
     end_with(&r, "0:a 0 1:b 0 ");
 }
 
+static void a_damaged_entry_hides_no_later_one(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 1);
+    assert_int_equal(plog_flush(r.k.log), ERR_OK);
+    r.synced = fake_env_peek(r.k.f, SEGMENT).n;
+    put_durably(&r, "d");
+    lose_all_but_the_first_record(&r);
+    crashdisk_poke(r.k.f->disk, JOURNAL, 50, fake_env_peek(r.k.f, JOURNAL).p[50] ^ 1, 1);
+    end_with(&r, "0:a 0 1:b 0 2:c 0 3:d 0 ");
+}
+
 static void a_log_needs_a_sync_after_a_gap_or_for_many_bytes(void **state)
 {
     (void)state;
@@ -196,6 +209,7 @@ int main(void)
         cmocka_unit_test(entries_are_void_after_a_truncation),
         cmocka_unit_test(entries_are_void_after_a_program_without_the_journal),
         cmocka_unit_test(a_torn_entry_is_not_used),
+        cmocka_unit_test(a_damaged_entry_hides_no_later_one),
         cmocka_unit_test(a_log_needs_a_sync_after_a_gap_or_for_many_bytes),
         cmocka_unit_test(a_sync_does_not_count_if_another_one_has_failed),
         cmocka_unit_test(a_clean_stop_leaves_neither_journal_nor_mark),

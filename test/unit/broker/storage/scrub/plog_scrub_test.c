@@ -304,6 +304,54 @@ static void test_no_read_passes_a_bit_in_any_byte_but_the_epoch(void **state)
     }
 }
 
+static void test_a_start_takes_no_damaged_epoch_from_unsynced_batches(void **state)
+{
+    (void)state;
+    a.conf.segment_bytes = 1 << 20;
+    a.conf.epochs_below = a.leader_epoch + 1;
+    pkit_reopen(&a, true);
+    for (int later = 0; later < 2; later++) {
+        const char *path = path_of(plog_active(a.log)->base, ".log");
+        size_t at = fake_env_peek(a.f, path).n;
+        for (int i = 0; i <= later; i++) {
+            pkit_put(&a, "unsynced", 1);
+        }
+        flip(&a, path, at + 15, 6 - later);
+        pkit_reboot(&a, false);
+        pkit_must_open(&a);
+        assert_int_equal(plog_state(a.log).leader_epoch, a.leader_epoch);
+    }
+}
+
+static void test_aborts_are_right_if_a_later_hole_is_repaired_first(void **state)
+{
+    (void)state;
+    int64_t later = a.log->segments[2].base, end = a.log->end;
+    pkit_reopen(&a, true);
+    crashdisk_lose(a.f->disk, path_of(base, ".log"));
+    flip(&a, path_of(later, ".log"), 65, 0);
+    for (size_t i = 2; i < a.log->segments_n; i++) {
+        crashdisk_lose(a.f->disk, path_of(a.log->segments[i].base, ".snapshot"));
+    }
+    crashdisk_lose(a.f->disk, path_of(end, ".snapshot"));
+    pkit_reopen(&a, true);
+    assert_true(scrub(&a, later, &b, false));
+    assert_true(scrub(&a, base, &b, false));
+    assert_true(are_equal(&a, &b, path_of(later, ".txnindex")));
+    assert_true(are_equal(&a, &b, path_of(later, ".snapshot")));
+}
+
+static void test_an_upload_or_a_compaction_derives_the_aborts(void **state)
+{
+    (void)state;
+    struct buf aborts = {0};
+    flip(&a, path_of(base, ".txnindex"), 9, 0);
+    buf_put_slice(&aborts, fake_env_peek(a.f, path_of(base, ".txnindex")));
+    plog_indexes_derive_aborts(a.log->env, a.log->path, base, a.log->segments[1].size, &aborts);
+    assert_true(slice_eq(buf_slice(&aborts), fake_env_peek(b.f, path_of(base, ".txnindex"))));
+    buf_fini(&aborts);
+}
+
 static void test_a_damaged_snapshot_is_made_again(void **state)
 {
     (void)state;
@@ -394,6 +442,9 @@ int main(void)
         WITH_LOGS(test_a_lost_batch_keeps_no_neighbour_from_its_repair),
         WITH_LOGS(test_a_copy_without_all_intact_batches_is_refused),
         WITH_LOGS(test_no_read_passes_a_bit_in_any_byte_but_the_epoch),
+        WITH_LOGS(test_a_start_takes_no_damaged_epoch_from_unsynced_batches),
+        WITH_LOGS(test_aborts_are_right_if_a_later_hole_is_repaired_first),
+        WITH_LOGS(test_an_upload_or_a_compaction_derives_the_aborts),
         WITH_LOGS(test_a_damaged_snapshot_is_made_again),
         WITH_LOGS(test_any_byte_of_a_small_file_is_corrected_by_a_start),
         WITH_LOGS(test_batches_of_another_history_are_refused),
