@@ -532,12 +532,13 @@ void crashdisk_watch(struct crashdisk *d,
     d->watcher = ctx;
 }
 
-static void tell_watcher(struct crashdisk *d, struct file *f, size_t from)
+static void tell_watcher(struct crashdisk *d, struct file *f, size_t from, size_t to)
 {
     for (size_t i = 0; d->on_write && i < d->seen.n; i++) {
         if (d->seen.v[i].file == f) {
-            d->on_write(d->watcher, &(struct crashdisk_written){
-                                        d->seen.v[i].path, buf_slice(&f->seen), from, &f->cursor});
+            d->on_write(d->watcher,
+                        &(struct crashdisk_written){d->seen.v[i].path, buf_slice(&f->seen), from,
+                                                    to, &f->cursor});
         }
     }
 }
@@ -569,7 +570,7 @@ enum err crashdisk_write(struct crashdisk *d, int fd, uint64_t off, const void *
         buf_put(&c.data, p, take);
         change(f, c);
         f->modified = *d->clock;
-        tell_watcher(d, f, off);
+        tell_watcher(d, f, off, off + take);
     }
     return e;
 }
@@ -826,8 +827,10 @@ void crashdisk_poke(struct crashdisk *d, const char *path, uint64_t off, uint8_t
     struct name *e = find(&d->seen, path);
     must(e && off + n <= e->file->seen.n);
     memset(e->file->seen.p + off, byte, n);
-    must(off + n <= e->file->synced.n);
-    memset(e->file->synced.p + off, byte, n);
+    if (off < e->file->synced.n) {
+        size_t synced = e->file->synced.n - (size_t)off;
+        memset(e->file->synced.p + off, byte, n < synced ? n : synced);
+    }
 }
 
 static void lose_names(struct names *ns, const char *prefix)

@@ -81,7 +81,7 @@ void crashdisk_poke(struct crashdisk *d, const char *path, uint64_t off, uint8_t
 struct crashdisk_written {
     const char *path;
     struct slice content; // of the whole file
-    size_t from;          // where the write began
+    size_t from, to;      // where the write began and ended
     size_t *cursor;       // belongs to the watcher; each file has one, which begins as 0
 };
 

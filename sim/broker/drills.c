@@ -365,7 +365,7 @@ enum fault_kind drill_kind_of(const struct options *o)
         [PLANT_NO_MEMBERS] = FAULT_NODE_DOWN,   [PLANT_NO_STAMPS] = FAULT_OLD_TREE,
         [PLANT_BLANK_LEADER] = FAULT_UNMOUNTED, [PLANT_NO_ADVICE] = FAULT_UNMOUNTED,
         [PLANT_OLD_BACKUP] = FAULT_RESTORE};
-    if (o->faults == fault_bit(FAULT_ROT) && !o->tiered && !o->linked) {
+    if (o->faults == fault_bit(FAULT_ROT) && !o->linked) {
         return FAULT_ROT;
     }
     for (enum fault_kind k = FAULT_TOTAL_CRASH; k < FAULTS; k++) {

@@ -12,6 +12,7 @@
 #include "broker/operate/manage/undeletion.h"
 #include "broker/operate/manage/write.h"
 #include "broker/outbound/client/client.h"
+#include "broker/storage/files/names.h"
 #include "sim/broker/user.h"
 
 enum { TIMEOUT_MS = 4000, VERIFY_MS = 120000, ROUNDS_MAX = 3 };
@@ -515,6 +516,24 @@ static const void *call(struct restoring *r, struct kto to, int16_t key, const v
     r->failure = await(r->shell, &r->task);
     r->failure = r->failure.code ? r->failure : c->failure;
     return r->failure.code ? NULL : c->response;
+}
+
+// A broker without such a replica answers with an error.
+int16_t shell_give_up(struct shell *s, const char *folder)
+{
+    struct restoring r = {.shell = s};
+    struct verify_replica_request q = {.gives_up = true};
+    must(plog_folder_parse(folder, &q.topic, &q.partition));
+    for (int32_t id = 0; id < s->cluster->brokers_n; id++) {
+        for (q.offset = 0; q.offset >= 0;) {
+            const struct verify_replica_response *a =
+                call(&r, kto_node(id), KAPI_verify_replica, &q);
+            q.offset = a && a->next > q.offset ? a->next : -1;
+        }
+    }
+    int16_t code = end(s, &r.task, "topic verify --give-up", r.failure);
+    arena_fini(&r.mem);
+    return code;
 }
 
 static bool has_ended(struct restoring *r, int16_t error, struct slice why, bool is_done)

@@ -123,7 +123,7 @@ static void on_write(void *ctx, const struct crashdisk_written *x)
     }
     *x->cursor = *x->cursor <= x->from ? *x->cursor : 0;
     struct slice rest = slice_skip(x->content, *x->cursor);
-    for (struct kbatch b; next_batch(&rest, &b);) {
+    for (struct kbatch b; *x->cursor < x->to && next_batch(&rest, &b);) {
         *x->cursor = x->content.n - rest.n;
         if (*x->cursor > x->from) {
             take_written(d->ledger, log, &b, 1U << (d - d->ledger->disks));
