@@ -43,6 +43,8 @@ static void load_indexes(struct plog_scrub *s)
 {
     plog_indexes_fini(&s->indexes);
     s->err = plog_indexes_init(&s->indexes, s->sieve.env, s->path, s->sieve.base);
+    // Without a snapshot, the transaction index cannot be checked.
+    s->indexes.has_bad_snapshot |= !s->indexes.is_exact && s->indexes.aborts.n && !s->is_cleaned;
     s->indexes.is_exact &= !s->is_cleaned;
     s->has_begun = true;
 }
@@ -158,11 +160,27 @@ static enum err begin_repair(struct plog *log, struct plog_scrub *s, size_t i)
     return e;
 }
 
+// A snapshot is made from an earlier one, while the log takes no appends.
+static bool has_near_snapshot(const struct plog *log, size_t i)
+{
+    for (uint64_t bytes = 0; i-- > 0 && (bytes += log->segments[i].size) <= INT32_MAX;) {
+        char path[PLOG_PATH_MAX];
+        struct plog_file *f = NULL;
+        plog_name_path(path, log->path, log->segments[i].base, PLOG_KIND_SNAPSHOT, PLOG_STAGE_LIVE);
+        if (i == 0 || !plog_file_open(log->env, path, ENV_OPEN_READ, &f)) {
+            plog_file_drop(&f);
+            return true;
+        }
+    }
+    return false;
+}
+
 // Nothing tells the producers' state before the first segment.
 static void renew_snapshot(struct plog *log, size_t i)
 {
     struct plog_name name = {log->segments[i].base, PLOG_KIND_SNAPSHOT, PLOG_STAGE_LIVE};
-    if (i == 0 || plog_next_damage(log, 0) >= 0 || plog_require_snapshot(log, i)) {
+    if (plog_next_damage(log, 0) >= 0 || !has_near_snapshot(log, i) ||
+        plog_require_snapshot(log, i)) {
         (void)!plog_listed_remove(log->env, log->path, &name);
     }
 }

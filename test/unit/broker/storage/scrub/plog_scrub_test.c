@@ -358,6 +358,9 @@ static void test_a_damaged_snapshot_is_made_again(void **state)
     flip(&a, path_of(base, ".snapshot"), 20, 0);
     assert_false(scrub(&a, base, &b, false));
     assert_true(are_equal(&a, &b, path_of(base, ".snapshot")));
+    crashdisk_lose(a.f->disk, path_of(base, ".snapshot"));
+    assert_false(scrub(&a, base, &b, false));
+    assert_true(are_equal(&a, &b, path_of(base, ".snapshot")));
 }
 
 static void test_any_byte_of_a_small_file_is_corrected_by_a_start(void **state)
