@@ -107,7 +107,8 @@ def test_another_replica_leads_during_a_slow_repair(tmp_path):
     slowness = tmp_path / "slowness"
     properties = {**small_topics(2), "broker.suspicion.timeout.ms": 0}
     with Cluster(tmp_path, ("broker", "broker,controller"), properties) as c:
-        c.nodes[0].launcher = [*preloading("slow_sync", tmp_path), f"SYNC_TIME_FILE={slowness}"]
+        c.nodes[0].launcher = [*preloading("slow_sync", tmp_path), f"SYNC_TIME_FILE={slowness}",
+                               "SYNC_ONLY=.cleaned"]
         c.start().wait_brokers_known()
         c.create("t", [[1, 2]], {"internal.segment.bytes": "30000"})
         for i in (0, 200):
@@ -119,7 +120,8 @@ def test_another_replica_leads_during_a_slow_repair(tmp_path):
             assert kcat(c.nodes[1], "-C", "-e", "-q", "-t", "t").split() == LINES
         finally:
             slowness.unlink()
-        c.settle().check_replicas()
+        c.settle()
+        c.check_replicas()
 
 
 def test_the_bucket_repairs_the_only_replica(tmp_path):

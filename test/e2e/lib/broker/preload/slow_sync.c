@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // For LD_PRELOAD: each sync takes as many milliseconds as the file SYNC_TIME_FILE has bytes. A
-// change of that size also holds for the syncs in progress, so a hung disk can recover.
+// change of that size also holds for the syncs in progress, so a hung disk can recover. With
+// SYNC_ONLY, that holds only for files whose paths contain its value.
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -18,9 +21,17 @@ static int64_t now_ms(void)
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
+static int is_chosen(int fd)
+{
+    const char *part = getenv("SYNC_ONLY");
+    char link[64], path[4096] = "";
+    snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    return !part || (readlink(link, path, sizeof(path) - 1) > 0 && strstr(path, part));
+}
+
 static int sync_late(long call, int fd)
 {
-    const char *path = getenv("SYNC_TIME_FILE");
+    const char *path = is_chosen(fd) ? getenv("SYNC_TIME_FILE") : NULL;
     int64_t begin_ms = now_ms();
     struct stat file;
     while (path && !stat(path, &file) && now_ms() - begin_ms < file.st_size) {
