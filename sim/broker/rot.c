@@ -246,6 +246,23 @@ static enum cure cure_of(const struct file *f, size_t at)
     return is_offset || (f->is_active && f->of.kind != PLOG_KIND_TXNINDEX) ? CURE_NONE : CURE_SCRUB;
 }
 
+// Of the segment of an index. A follower also gets what its leader has compacted.
+static bool shows_compaction(struct rot *r, const struct file *f)
+{
+    const char *path =
+        arena_fmt(&r->mem, "%.*s.log", (int)(strrchr(f->path, '.') - f->path), f->path);
+    struct slice rest = crashdisk_peek(host_of(r, f->id)->disk, path);
+    int64_t next = f->of.offset;
+    bool shows = !f->is_active;
+    for (struct kbatch b; rest.n && !shows; next = kbatch_last_offset(&b) + 1) {
+        if (kbatch_next(&rest, &b)) {
+            return is_compacted(f);
+        }
+        shows = b.base_offset != next || kbatch_is_empty(&b);
+    }
+    return shows && is_compacted(f);
+}
+
 // The ledger reads partition.metadata at each write, and the model of Kafka's controllers takes a
 // wrong cluster id for a bug. The batches that compaction leaves do not show all aborts.
 static void rot_file(struct rot *r, const struct file *f)
@@ -253,7 +270,7 @@ static void rot_file(struct rot *r, const struct file *f)
     size_t n = content_of(r, f).n;
     bool runs = host_runs(host_of(r, f->id));
     if (!n || (runs && strcmp(f->name, "partition.metadata") == 0) ||
-        (is_kind(f, PLOG_KIND_TXNINDEX) && is_compacted(f) && !f->is_active) ||
+        (is_kind(f, PLOG_KIND_TXNINDEX) && shows_compaction(r, f)) ||
         (r->w->kafka && strcmp(f->name, PLOG_OWNER_FILE) == 0)) {
         return;
     }
