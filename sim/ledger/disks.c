@@ -122,7 +122,11 @@ static void on_write(void *ctx, const struct crashdisk_written *x)
         return;
     }
     *x->cursor = *x->cursor <= x->from ? *x->cursor : 0;
-    struct slice rest = slice_skip(x->content, *x->cursor);
+    struct slice rest = slice_skip(x->content, x->from);
+    if (next_batch(&rest, &(struct kbatch){0})) { // an earlier batch may have rotted
+        *x->cursor = x->from;
+    }
+    rest = slice_skip(x->content, *x->cursor);
     for (struct kbatch b; *x->cursor < x->to && next_batch(&rest, &b);) {
         *x->cursor = x->content.n - rest.n;
         if (*x->cursor > x->from) {
