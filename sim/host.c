@@ -203,7 +203,8 @@ static void after_turn(struct host *h)
     if (failed ? !h->may_fail && !may_give_up : !h->stopping) {
         report_fail(&w->report, "host %u stopped by itself%s", h->index, failed ? ", failed" : "");
     }
-    bool again = w->phase < PHASE_STOP;
+    bool again = w->phase < PHASE_STOP || h->starts_again;
+    h->starts_again = false;
     host_down(h, crashdisk_is_down(h->disk) && !h->kill_only);
     if (again) {
         host_boot_later(h, world_delay(w, 500 * SIM_MS));

@@ -160,6 +160,7 @@ struct host {
     int64_t sync_ns, slow_until_ns; // until then, each job takes so much longer
     uint64_t timer_gen;
     bool may_fail;       // an injected error may have stopped the server
+    bool starts_again;   // the operator starts it after its next stop
     bool kill_only;      // the file calls fail because the process has ended, not the power
     bool rotten;         // a snapshot was corrupted
     bool lost;           // the whole disk was lost, and the server has not served since

@@ -38,6 +38,7 @@ static void check_fence(struct broker *b, bool may_register)
     }
     report_line(&h->w->report, "operator: host %u may use its replaced files", h->index);
     crashdisk_place(h->disk, "/one/" KGENERATION_ACCEPT_FILE, SLICE_LIT(""));
+    h->starts_again = h->cluster->stage == STAGE_AGAIN;
 }
 
 // After a start that fails the process ends and is started again, as a service manager does it.
