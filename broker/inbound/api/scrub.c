@@ -15,6 +15,7 @@ void kserve_read_replica(struct khandlers *h, struct krequest *r)
 {
     struct kscrub_answer *a = arena_alloc(&r->mem, sizeof(*a));
     *a = (struct kscrub_answer){.request = r->msg, .done = on_answer, .owner = r};
+    a->spare = &h->scrubber->spare;
     int16_t error = kscrub_answer_begin(h->replicas, a);
     if (error) {
         krequest_respond(

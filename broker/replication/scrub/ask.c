@@ -57,6 +57,8 @@ void kscrub_ask_begin(struct kscrub_ask *a, const struct kreplica *p, int32_t br
 
 // ---- answering
 
+enum { SPARE_MAX = 2 * 1024 * 1024 };
+
 struct kreplica *kscrub_find(struct kreplicas *rm, struct slice topic, int32_t partition,
                              int16_t *error)
 {
@@ -98,6 +100,10 @@ static void on_read(struct kstore *s, struct kstore_job *job)
         .is_compacted = x.is_thinned,
         .is_damaged = x.is_damaged,
         .batches = x.batches.n ? buf_slice(&x.batches) : SLICE_LIT("")};
+    if (!a->spare->p && x.memory.cap <= SPARE_MAX) {
+        *a->spare = x.memory;
+        x.memory = (struct buf){0};
+    }
     a->done(a);
     plog_excerpt_fini(&x);
 }
@@ -124,8 +130,9 @@ int16_t kscrub_answer_begin(struct kreplicas *rm, struct kscrub_answer *a)
         return KERR_INVALID_REQUEST;
     }
     a->rm = rm;
-    a->excerpt =
-        (struct plog_excerpt){.from = q->from, .to = q->to, .use = (enum plog_excerpt_use)q->use};
+    a->excerpt = (struct plog_excerpt){
+        .from = q->from, .to = q->to, .use = (enum plog_excerpt_use)q->use, .memory = *a->spare};
+    *a->spare = (struct buf){0};
     a->work = (struct kwork){.log = &p->log};
     a->task = (struct kstore_task){.op = KSTORE_RUN,
                                    .work = &a->work,

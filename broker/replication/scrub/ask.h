@@ -34,6 +34,7 @@ struct kscrub_answer {
     struct read_replica_response response; // valid during `done`
     void (*done)(struct kscrub_answer *a);
     void *owner;
+    struct buf *spare; // memory that one answer leaves for the next
 
     struct kreplicas *rm;
     struct kstore_task task;

@@ -161,6 +161,11 @@ static void on_timer(void *owner)
     ((struct kscrubber *)owner)->replicas->has_suspicions = true;
 }
 
+void kscrubber_fini(struct kscrubber *all)
+{
+    buf_fini(&all->spare);
+}
+
 void kscrubber_init(struct kscrubber *all)
 {
     all->self = all->replicas->self;

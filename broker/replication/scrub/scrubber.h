@@ -45,12 +45,14 @@ struct kscrubber {
     int32_t asked_epoch;
     struct ktimer timer;
     struct kpatrol patrol;
-    size_t requests; // of operators, in progress
+    size_t requests;  // of operators, in progress
+    struct buf spare; // for kscrub_answer
 
     int64_t bytes, repairs, passes; // for metrics
 };
 
-void kscrubber_init(struct kscrubber *all);       // the caller has set the members up to `replicas`
+void kscrubber_init(struct kscrubber *all); // the caller has set the members up to `replicas`
+void kscrubber_fini(struct kscrubber *all);
 void kscrubber_run(struct kscrubber *all);        // in each round
 void kscrubber_on_brokers(struct kscrubber *all); // one that has returned may have missing batches
 void kscrubber_find(const struct kscrubber *all, struct kfindings *to);

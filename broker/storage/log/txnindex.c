@@ -25,6 +25,7 @@ void plog_txnindex_encode(struct buf *b, const struct plog_aborted *a)
 
 static struct plog_aborted decode(const uint8_t *entry)
 {
+    must(entry);
     struct kin in = kin_of(slice_of(entry, ENTRY));
     kin_i16(&in);
     struct plog_aborted a = {.producer_id = kin_i64(&in)};

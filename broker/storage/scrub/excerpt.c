@@ -22,18 +22,26 @@ bool plog_may_be_compacted(const struct plog *log, int64_t offset)
     return log->conf.cleanup_compact || offset < log->entry->offsets[PLOG_FIRST_DIRTY];
 }
 
-// Begins at the index entry before the offset, if the batch there confirms the entry.
-static void seek(struct plog_excerpt *x, const struct plog_index *index)
+// Finds the index entry before the offset.
+static void find_entry(struct plog_excerpt *x, const struct plog_index *index)
+{
+    uint64_t at = 0;
+    if (!plog_index_find(index, x->sieve.base, x->from, &at) && at > 0 &&
+        !plog_index_find_behind(index, x->sieve.base, at - 1, &x->entry_last, &at)) {
+        x->entry_at = at;
+    }
+}
+
+// Begins at that entry, if the batch there confirms it.
+static void seek(struct plog_excerpt *x)
 {
     struct plog_sieve *s = &x->sieve;
-    uint64_t at = 0;
-    int64_t last = -1;
     struct kbatch b;
-    if (!plog_index_find(index, s->base, x->from, &at) && at > 0 &&
-        !plog_index_find_behind(index, s->base, at - 1, &last, &at) && at < s->size &&
-        !kbatch_peek(plog_sieve_view(s, at, KBATCH_HEADER), &b) && kbatch_last_offset(&b) == last &&
-        last <= x->from && b.base_offset >= s->base && b.base_offset <= last) {
-        plog_sieve_seek(s, at, b.base_offset);
+    if (x->entry_at && x->entry_at < s->size && x->entry_last <= x->from &&
+        !kbatch_peek(plog_sieve_view(s, x->entry_at, KBATCH_HEADER), &b) &&
+        kbatch_last_offset(&b) == x->entry_last && b.base_offset >= s->base &&
+        b.base_offset <= x->entry_last) {
+        plog_sieve_seek(s, x->entry_at, b.base_offset);
     }
 }
 
@@ -56,7 +64,7 @@ void plog_excerpt_begin(struct plog *log, struct plog_excerpt *x)
         plog_segment_index(&log->segments[i], log->env, log->path, PLOG_KIND_INDEX, &x->index)) {
         x->index = (struct plog_index){0};
     } else if (!x->index.env) { // it is in the log's memory, which changes
-        seek(x, &x->index);
+        find_entry(x, &x->index);
         x->index = (struct plog_index){0};
     }
 }
@@ -113,22 +121,28 @@ void plog_excerpt_read(struct plog_excerpt *x)
     if (!s->env) {
         return;
     }
+    must(!s->memory.p);
+    s->memory = x->memory;
     if (x->use == PLOG_EXCERPT_DIGEST) {
         plog_sieve_bypass_cache(s);
     }
     if (x->index.env) {
-        seek(x, &x->index);
+        find_entry(x, &x->index);
         plog_index_close(&x->index);
     }
+    seek(x);
     for (size_t bytes = 0; take(x, &bytes);) {
     }
     x->until = x->until < x->to ? x->until : x->to;
     x->last_epoch = plog_epochs_at(&s->epochs, x->until - 1);
     x->is_damaged = s->flaw != NULL;
+    x->memory = s->memory;
+    s->memory = (struct buf){0};
     plog_sieve_fini(s);
 }
 
 void plog_excerpt_fini(struct plog_excerpt *x)
 {
     buf_fini(&x->batches);
+    buf_fini(&x->memory);
 }

@@ -18,6 +18,9 @@ struct plog_excerpt {
     // The caller sets these.
     int64_t from, to;
     enum plog_excerpt_use use;
+    // Memory for the reads, which may be empty. A caller that passes it on to the next excerpt
+    // saves page faults that cost more than the reads.
+    struct buf memory;
 
     int64_t until;      // the log has no other batches from `from` to below this offset
     int32_t last_epoch; // of the offset before `until`
@@ -31,6 +34,8 @@ struct plog_excerpt {
 
     struct plog_sieve sieve;
     struct plog_index index;
+    uint64_t entry_at;  // the position in the index entry before `from`; 0: there is none
+    int64_t entry_last; // its offset
 };
 
 uint64_t plog_digest(const struct kbatch *b);

@@ -2,6 +2,7 @@
 #include "broker/storage/scrub/sieve.h"
 
 #include "base/crc32c.h"
+#include "base/give_way.h"
 #include "broker/storage/batch/old_format.h"
 
 enum {
@@ -234,6 +235,7 @@ enum plog_sifted plog_sieve_next(struct plog_sieve *s, struct kbatch *b, struct 
         return end_hole(s, s->end, hole);
     }
     struct kbatch after;
+    give_way();
     if (!s->searches && is_intact(s, s->at, b, &after)) {
         correct_epoch(s, b, &after);
         kbatch_guess_time(b);
