@@ -521,6 +521,9 @@ void drill_rot(struct operator_state *o)
     restart_all(r);
     operator_await_all(o);
     await_cure(r, CURE_START);
+    for (uint32_t i = 0; i < o->w->hosts_n && !o->w->report.failed; i++) {
+        operator_rot_controller(o, o->w->hosts[i]);
+    }
     if (!o->w->report.failed && world_chance(o->w, 1, 2)) {
         lose_batch(r);
     }

@@ -127,6 +127,36 @@ static enum err check_id(struct kquorum *q, struct buf *why)
     return e;
 }
 
+static bool is_our_server(const struct member *m)
+{
+    char host[32];
+    snprintf(host, sizeof(host), "node-%" PRId64, m->sid);
+    return m->addrs_n == 1 && slice_eq_str(m->addrs->host, host) &&
+           m->addrs->quorum_port == KCHANNEL_REPLICATION &&
+           m->addrs->election_port == KCHANNEL_ELECTION;
+}
+
+// A membership has no checksum, but each line follows from its id. The member reports the other
+// faults of the file.
+static enum err check_membership(struct kquorum *q, const char *name, struct buf *why)
+{
+    struct buf text = {0};
+    struct members *m = NULL;
+    enum err e = ERR_OK;
+    if (!plog_small_load(q->env, q->set->quorum_dir, name, &text) &&
+        !members_parse(buf_slice(&text), &m)) {
+        for (size_t i = 0; i < m->n && !e; i++) {
+            e = is_our_server(&m->servers[i]) ? ERR_OK : ERR_CORRUPT;
+        }
+        members_free(&m);
+    }
+    if (e) {
+        buf_fmt(why, "%s is damaged", name);
+    }
+    buf_fini(&text);
+    return e;
+}
+
 enum err kfiles_configure(struct kquorum *q, struct config *c)
 {
     const char *dir = q->set->quorum_dir;
@@ -147,6 +177,8 @@ enum err kfiles_configure(struct kquorum *q, struct config *c)
         must(members_parse(buf_slice(&self), &c->embedded) == ERR_OK);
         e = config_finish(c, &warnings, &why);
     }
+    e = e ? e : check_membership(q, strrchr(c->dynamic_file, '/') + 1, &why);
+    e = e ? e : check_membership(q, ENSEMBLE_FILE ".dynamic.next", &why);
     if (e && why.n) {
         log_error(&q->log, "%s: %.*s", dir, SLICE_ARG(buf_slice(&why)));
     }
