@@ -374,7 +374,8 @@ static void test_any_byte_of_a_small_file_is_corrected_by_a_start(void **state)
         struct buf whole = {0};
         buf_put_slice(&whole, fake_env_peek(a.f, paths[i]));
         for (size_t at = 0; at < 2 * whole.n; at++) {
-            uint8_t wrong = whole.p[at / 2] ^ (at % 2 ? '\t' ^ ' ' : 1 << at / 2 % 8);
+            int flip = at % 2 ? '\t' ^ ' ' : 1 << at / 2 % 8;
+            uint8_t wrong = (uint8_t)(whole.p[at / 2] ^ flip);
             crashdisk_poke(a.f->disk, paths[i], at / 2, wrong, 1);
             pkit_reopen(&a, true);
             assert_true(slice_eq(fake_env_peek(a.f, paths[i]), buf_slice(&whole)));
