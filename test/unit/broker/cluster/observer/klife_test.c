@@ -103,16 +103,15 @@ static void test_a_cluster_is_judged_before_the_registration(void **state)
     (void)state;
     static const struct {
         int64_t previous_epoch;
-        bool has_logs, is_known, is_usable;
+        bool has_logs, is_known, is_usable, is_replaced;
         enum klife_failure failure;
-        bool is_replaced;
-    } cases[] = {{-1, true, true, true, KLIFE_REPLACED, true},
-                 {-1, false, true, true, KLIFE_FINE, true}, // it is the successor
-                 {END - 1, true, true, true, KLIFE_FINE, false},
-                 {END, true, true, true, KLIFE_BEHIND, false},
-                 {-1, false, false, true, KLIFE_FINE, false},
-                 {-1, true, false, true, KLIFE_STRANGER, false},
-                 {-1, true, true, false, KLIFE_UNUSABLE, false}};
+    } cases[] = {{-1, true, true, true, true, KLIFE_REPLACED},
+                 {-1, false, true, true, true, KLIFE_FINE}, // it is the successor
+                 {END - 1, true, true, true, false, KLIFE_FINE},
+                 {END, true, true, true, false, KLIFE_BEHIND},
+                 {-1, false, false, true, false, KLIFE_FINE},
+                 {-1, true, false, true, false, KLIFE_STRANGER},
+                 {-1, true, true, false, false, KLIFE_UNUSABLE}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         join(cases[i].previous_epoch, cases[i].has_logs);
         struct klife_view v = {END, .is_known = cases[i].is_known, .is_usable = cases[i].is_usable,
