@@ -12,7 +12,11 @@
 #define PLACE_FILE "reeve-scrubbed"
 
 enum {
-    PAUSE_MS = 50,            // after each part, which bounds the load on a core and on a disk
+    // After each part, which bounds the load on a core and on a disk. The short pause is for a pass
+    // that has fallen behind, and for what consumers have read.
+    PAUSE_MS = 200,
+    SHORT_PAUSE_MS = 50,
+    BEHIND_ONE_IN = 100,      // of the bytes are due when a pass has fallen behind
     SEGMENT_COST = 64 * 1024, // as bytes, beside its size
     TICKS = 10000,            // in an interval
     TICK_MIN_MS = 100,
@@ -138,13 +142,14 @@ static void begin_check(struct kscrubber *all, struct kreplica *p, enum kscrub_s
                         int64_t offset)
 {
     struct kpatrol *x = &all->patrol;
+    bool hurries = subject == KSCRUB_READ || x->credit > x->total / BEHIND_ONE_IN;
     x->runs = true;
     x->has_served_reader = subject == KSCRUB_READ;
     x->check = (struct kscrub_check){.all = all,
                                      .replica = p,
                                      .offset = offset,
                                      .subject = subject,
-                                     .pause_ms = PAUSE_MS,
+                                     .pause_ms = hurries ? SHORT_PAUSE_MS : PAUSE_MS,
                                      .compares = subject == KSCRUB_OFFSET,
                                      .done = on_checked};
     kscrub_check_begin(&x->check);
@@ -193,6 +198,7 @@ static void earn(struct kscrubber *all, int64_t ms)
         }
     }
     struct kpatrol *x = &all->patrol;
+    x->total = total;
     x->credit += total * (double)ms / (0.9 * (double)all->set->scrub_interval_ms);
     x->credit = x->credit < total ? x->credit : total;
 }

@@ -17,6 +17,7 @@ struct kpatrol {
     struct kscrub_check check;
     bool runs, has_served_reader;
     double credit; // bytes that it may verify now
+    double total;  // bytes of a whole pass
     // The place of the next segment. The file has it as a line of text.
     struct kpatrol_place {
         char topic[PLOG_TOPIC_MAX + 1];

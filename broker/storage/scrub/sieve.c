@@ -7,6 +7,7 @@
 
 enum {
     CHUNK = 512 * 1024,
+    READ_MAX = 192 * 1024,       // of one system call, during which the core is not given up
     LARGE = 16 * CHUNK,          // a damaged length must not claim more memory than this
     OLD_MAX = 128 * 1024 * 1024, // the same for a message of format 0 or 1
     FAILED_READS_MAX = 256       // each may take seconds, so later ones cost a whole chunk
@@ -85,8 +86,14 @@ void plog_sieve_seek(struct plog_sieve *s, uint64_t at, int64_t offset)
 static bool read_all(struct plog_sieve *s, const struct plog_file *f, uint64_t at, uint8_t *p,
                      size_t n)
 {
-    size_t got = 0;
-    return n == 0 || (!s->env->ops->file_read(s->env, f->fd, at, p, n, &got) && got == n);
+    for (size_t done = 0, got = 0; done < n; done += got) {
+        size_t part = n - done < READ_MAX ? n - done : READ_MAX;
+        give_way();
+        if (s->env->ops->file_read(s->env, f->fd, at + done, p + done, part, &got) || got != part) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static void read_blocks(struct plog_sieve *s, uint64_t at, uint8_t *p, size_t n)
