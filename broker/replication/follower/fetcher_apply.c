@@ -23,16 +23,15 @@ static struct kfollowing observe(const struct kreplica *p)
                                .is_compacted = p->topic->conf.cleanup & KCLEANUP_COMPACT};
 }
 
-// The reversal of a link makes a leader cut committed records, without an election that is marked.
 static struct kfollow_elections observe_elections(const struct kreplica *p)
 {
     const struct kcontroller_rules *rules = krules_of(p->rm->meta);
-    bool is_rewinding = kmirror_of(p->rm->meta, p->topic).state == KMIRROR_REWINDING;
-    int32_t marked = kleaders_latest(p->topic, p->index)->lossy_epoch;
-    return (struct kfollow_elections){.lossy_epoch = is_rewinding ? p->core.epoch : marked,
-                                      .marks_lossy_epochs = rules->marks_lossy_epochs,
-                                      .elects_last_leader = rules->elects_last_leader,
-                                      .allows_unclean = p->topic->conf.unclean_election};
+    return (struct kfollow_elections){
+        .lossy_epoch = kleaders_latest(p->topic, p->index)->lossy_epoch,
+        .marks_lossy_epochs = rules->marks_lossy_epochs,
+        .elects_last_leader = rules->elects_last_leader,
+        .allows_unclean = p->topic->conf.unclean_election,
+        .is_rewinding = kmirror_of(p->rm->meta, p->topic).state == KMIRROR_REWINDING};
 }
 
 void kfetcher_on_due(struct kreplica *p)

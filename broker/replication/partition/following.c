@@ -224,10 +224,11 @@ struct kfollow_action kfollowing_on_diverged(const struct kfollowing *f,
                                              const struct kfollow_elections *e, int64_t at)
 {
     int32_t lossy = e->lossy_epoch;
-    if (e->elects_last_leader && !e->allows_unclean && f->epoch - 1 <= f->log_epoch) {
-        lossy = 0;
-    } else if (!e->marks_lossy_epochs && !e->elects_last_leader && e->allows_unclean) {
+    bool is_unmarked = !e->marks_lossy_epochs && !e->elects_last_leader && e->allows_unclean;
+    if (e->is_rewinding || is_unmarked) {
         lossy = f->epoch;
+    } else if (e->elects_last_leader && !e->allows_unclean && f->epoch - 1 <= f->log_epoch) {
+        lossy = 0;
     }
     return checked(f, (struct kfollow_action){
                           .type = KACT_TRUNCATE, .offset = at, .epoch = -1, .lossy_epoch = lossy});

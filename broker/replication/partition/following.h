@@ -89,6 +89,7 @@ struct kfollow_elections {
     bool marks_lossy_epochs; // these two are rules of the controller
     bool elects_last_leader;
     bool allows_unclean;
+    bool is_rewinding; // the reversal of a link lets a leader cut them, and no election shows that
 };
 
 struct kfollow_sought {

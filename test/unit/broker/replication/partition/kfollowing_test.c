@@ -365,6 +365,8 @@ static void test_a_tail_is_set_aside_if_a_leader_may_have_lacked_it(void **state
         {{.elects_last_leader = true, .allows_unclean = true, .lossy_epoch = 5},
          4,
          KREMOVAL_SET_ASIDE},
+        {{.marks_lossy_epochs = true, .is_rewinding = true}, 4, KREMOVAL_SET_ASIDE},
+        {{.elects_last_leader = true, .is_rewinding = true}, 4, KREMOVAL_SET_ASIDE},
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
         struct kfollowing f = {LOG};
