@@ -548,6 +548,28 @@ static void test_an_empty_replica_leads_only_by_an_unclean_election(void **state
     assert_int_equal(core()->role, KPART_LEADER);
 }
 
+static int32_t count_losses(void)
+{
+    krig_ask(w.r, w.client, KAPI_list_losses, 0, 9, &(struct list_losses_request){0});
+    const struct list_losses_response *a = krig_answer(w.r, w.client, KAPI_list_losses, 0, 9);
+    return a->losses_n;
+}
+
+// The other broker runs all the time, as it does after the loss of a disk.
+static void test_the_election_of_an_outsider_is_reported_unless_it_led_last(void **state)
+{
+    (void)state;
+    decide(SELF, BOTH, NONE);
+    w.last_elr = ME;
+    decide(-1, NONE, IT);
+    w.last_elr = NONE;
+    decide(SELF, ME, NONE);
+    assert_int_equal(count_losses(), 0);
+    decide(-1, IT, NONE);
+    decide(SELF, ME, NONE);
+    assert_int_equal(count_losses(), 1);
+}
+
 static void test_a_short_replica_leads_when_no_other_is_eligible(void **state)
 {
     (void)state;
@@ -783,6 +805,7 @@ int main(void)
         TEST(test_a_stop_during_the_start_makes_no_folder_stray),
         TEST(test_an_empty_replica_is_lost_until_it_has_caught_up),
         TEST(test_an_empty_replica_leads_only_by_an_unclean_election),
+        TEST(test_the_election_of_an_outsider_is_reported_unless_it_led_last),
         TEST(test_a_short_replica_leads_when_no_other_is_eligible),
         TEST(test_a_full_replica_that_rejoins_is_taken_out_again),
         TEST(test_a_damaged_replica_that_rejoins_stays),
