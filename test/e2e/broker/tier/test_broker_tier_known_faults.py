@@ -222,9 +222,10 @@ def test_kafka_16511_and_17428_overlapping_and_half_copied_segments_are_deleted(
     log = overlapping(tier, "leaky")
     with log.failing(stores.DOWN, "PUT", MANIFEST):
         log.fill(40).wait(lambda: 80 in map(start_of, log.requests("PUT", MANIFEST)), "half a copy")
-        log.lead(tier.brokers[0])
-        log.delete_records(125)
-    log.wait_remote()
+        with log.failing(stores.DOWN, "PUT"):  # the old leader may have one in flight
+            log.lead(tier.brokers[0])
+            log.delete_records(125)
+            log.wait_remote()
     log.check(125)
 
 
