@@ -7,6 +7,7 @@
 #include "broker/storage/batch/old_format.h"
 #include "broker/storage/batch/scan.h"
 #include "broker/storage/log/log.h"
+#include "broker/storage/log/pass.h"
 #include "broker/storage/log/txnindex.h"
 
 static int16_t failed(const struct plog *log, enum err e, int64_t offset)
@@ -363,9 +364,11 @@ bool plog_find_record(const struct kbatch *b, int64_t ms, int64_t from,
     return e != ERR_NOTFOUND;
 }
 
-static enum err find_in_segment(struct plog *log, struct plog_segment *s, int64_t ms,
+// A damaged batch may be the wanted one, whatever its header says. So each batch is verified.
+static enum err find_in_segment(struct plog *log, size_t i, int64_t ms,
                                 struct plog_timestamp_offset *spot)
 {
+    struct plog_segment *s = &log->segments[i];
     struct plog_file *f;
     enum err e = plog_segment_file(s, log->env, log->path, &f);
     if (e) {
@@ -373,21 +376,34 @@ static enum err find_in_segment(struct plog *log, struct plog_segment *s, int64_
     }
     uint64_t at = 0;
     e = plog_segment_find_time(s, f, log->path, ms, &at);
-    struct plog_walk w;
+    struct plog_pass p;
     struct kbatch b;
-    plog_walk_init(&w, f, at, s->size, true);
-    while (!e && !(e = plog_walk_peek(&w, false, &b))) {
+    plog_pass_init(&p, f, s->size, s->base, plog_segment_end(log, i));
+    plog_walk_init(&p.walk, f, at, s->size, true);
+    p.checks_from = 0;
+    while (!e && !(e = plog_pass_peek(&p, &b))) {
         if (b.max_timestamp >= ms && kbatch_last_offset(&b) >= log->start) {
-            e = plog_walk_peek(&w, true, &b);
+            e = plog_walk_peek(&p.walk, true, &b);
             if (e || plog_find_record(&b, ms, log->start, spot)) {
                 break;
             }
         }
-        plog_walk_skip(&w, &b);
+        plog_pass_skip(&p, &b);
     }
-    plog_walk_fini(&w);
+    plog_pass_fini(&p);
     plog_file_drop(&f);
-    return plog_walk_is_damage(e) ? ERR_NOTFOUND : e;
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
+// Begins the repair of segment i after a failure in it, unless the damage is known.
+static enum err note_failure(struct plog *log, size_t i, enum err e)
+{
+    int64_t known = plog_next_damage(log, log->segments[i].base);
+    if ((plog_walk_is_damage(e) || e == ERR_NOTFOUND || e == ERR_IO) &&
+        (known < 0 || known >= plog_segment_end(log, i))) {
+        plog_report_damage(log, i);
+    }
+    return e;
 }
 
 // Adds ended segments to log->peaks until one has reached ms. *peak: the greatest time in them.
@@ -401,7 +417,7 @@ static enum err extend_peaks(struct plog *log, int64_t ms, int64_t *peak)
         struct plog_segment *s = &log->segments[p->n];
         enum err e = plog_segment_latest(s, log->env, log->path);
         if (e) {
-            return e;
+            return note_failure(log, p->n, e);
         }
         *peak = s->latest.ms > *peak ? s->latest.ms : *peak;
         mem_grow((void **)&p->ms, &p->cap, p->n + 1, sizeof(*p->ms));
@@ -423,11 +439,13 @@ static enum err find_time(struct plog *log, int64_t ms, struct plog_timestamp_of
         struct plog_segment *s = &log->segments[i];
         e = plog_segment_latest(s, log->env, log->path);
         if (!e && s->latest.ms >= ms && plog_segment_end(log, i) > log->start) {
-            e = find_in_segment(log, s, ms, spot);
-            e = e == ERR_NOTFOUND ? ERR_OK : e;
+            e = find_in_segment(log, i, ms, spot);
         }
+        e = note_failure(log, i, e);
     }
-    return e;
+    // The indexes lack the times in a hole, so they may have led the search past it.
+    int64_t before = (spot->offset < 0 ? log->end : spot->offset) - 1, limit = INT64_MAX;
+    return e || plog_limit_to_hole(log, before, &limit) ? e : ERR_CORRUPT;
 }
 
 int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit,
@@ -444,13 +462,13 @@ int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit,
         return KERR_UNSUPPORTED_VERSION;
     }
     enum err e = find_time(log, timestamp_ms, s);
-    if (e) {
-        return failed(log, e, log->start);
-    }
-    if (s->offset >= limit) {
+    if (e || s->offset >= limit) {
         *s = (struct plog_timestamp_offset){-1, -1, -1};
     }
-    return KERR_NONE;
+    if (plog_walk_is_damage(e)) { // it is logged already
+        return KERR_KAFKA_STORAGE_ERROR;
+    }
+    return e ? failed(log, e, log->start) : KERR_NONE;
 }
 
 struct plog_epoch_end plog_epoch_end(const struct plog *log, int32_t epoch)

@@ -209,8 +209,10 @@ void plog_index_close(struct plog_index *x)
     }
 }
 
-// For a time index that is missing, empty or damaged.
-static enum err walk_latest(struct plog_segment *s, struct env *env, const char *dir)
+// For a time index that is missing or empty, or that the batches contradict. If those are damaged,
+// its last entry may be right all the same.
+static enum err walk_latest(struct plog_segment *s, struct env *env, const char *dir,
+                            struct plog_time indexed)
 {
     struct plog_file *f;
     enum err e = plog_segment_file(s, env, dir, &f);
@@ -221,7 +223,7 @@ static enum err walk_latest(struct plog_segment *s, struct env *env, const char 
     struct kbatch b;
     plog_walk_init(&w, f, 0, s->size, false);
     s->latest = (struct plog_time){-1, -1};
-    while (!(e = plog_walk_peek(&w, false, &b))) {
+    while (!(e = plog_walk_peek(&w, false, &b)) && !(e = plog_walk_verify(&w, &b))) {
         if (b.max_timestamp > s->latest.ms) {
             s->latest = (struct plog_time){b.max_timestamp, kbatch_last_offset(&b)};
         }
@@ -229,6 +231,9 @@ static enum err walk_latest(struct plog_segment *s, struct env *env, const char 
     }
     plog_walk_fini(&w);
     plog_file_drop(&f);
+    if (plog_walk_is_damage(e) && indexed.ms > s->latest.ms) {
+        s->latest = indexed;
+    }
     return e == ERR_NOTFOUND || plog_walk_is_damage(e) ? ERR_OK : e;
 }
 
@@ -254,7 +259,7 @@ enum err plog_segment_latest(struct plog_segment *s, struct env *env, const char
         return ERR_OK;
     }
     struct plog_index x;
-    struct plog_time last;
+    struct plog_time last = {-1, -1};
     enum err e = plog_segment_index(s, env, dir, PLOG_KIND_TIMEINDEX, &x);
     e = e ? e : plog_index_last_time(&x, s->base, &last);
     plog_index_close(&x);
@@ -266,7 +271,7 @@ enum err plog_segment_latest(struct plog_segment *s, struct env *env, const char
         s->latest = last;
     } else if (plog_walk_is_damage(e)) {
         s->times_damaged = true;
-        e = walk_latest(s, env, dir);
+        e = walk_latest(s, env, dir, last);
     }
     s->latest_known = !e;
     return e;
@@ -376,7 +381,8 @@ enum err plog_segment_find_time(struct plog_segment *s, struct plog_file *f, con
     // All batches up to t.offset, but for the one that ends there, are older than ms.
     struct kbatch b;
     e = e || t.ms < 0 ? e : plog_segment_find(s, f, dir, t.offset, at, &b);
-    if (e == ERR_NOTFOUND || plog_walk_is_damage(e)) {
+    bool is_wrong = !e && t.ms >= 0 && b.max_timestamp != t.ms;
+    if (is_wrong || e == ERR_NOTFOUND || plog_walk_is_damage(e)) {
         *at = 0;
         return ERR_OK;
     }

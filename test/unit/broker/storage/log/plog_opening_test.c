@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // An opening keeps the batches around rot, and a crash inside of it changes nothing of its verdict.
+// Rot misleads no search by time.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -161,6 +162,87 @@ static void test_a_known_hole_is_no_power_cut(void **state)
     }
 }
 
+// ---- times
+
+static int16_t find_time(struct pkit *k, int offset)
+{
+    struct plog_timestamp_offset spot;
+    int16_t error = plog_find_time(k->log, PPLANT_MS + offset, END, &spot);
+    assert_int_equal(spot.offset, error ? -1 : offset);
+    return error;
+}
+
+// The rot comes before the opening, or after it.
+static void test_a_search_by_time_skips_no_damaged_batch(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 6 * BATCH * 2; i++) {
+        int offset = 3 + i % 6, is_open = i / 6 % 2;
+        size_t byte = (size_t)i / 12;
+        struct pkit k;
+        setup(&k, 1, true, END);
+        if (is_open) {
+            pkit_must_open(&k);
+        }
+        flip(&k, offset, byte, 1);
+        if (!is_open) {
+            pkit_must_open(&k);
+        }
+        for (int wanted = END - 1; wanted >= 0; wanted--) {
+            assert_true(!find_time(&k, wanted) || plog_state(k.log).damaged >= 0);
+        }
+        assert_int_equal(find_time(&k, 2), KERR_NONE);
+        pkit_fini(&k);
+    }
+}
+
+static void test_a_search_by_time_meets_a_lost_segment(void **state)
+{
+    (void)state;
+    struct pkit k;
+    setup(&k, 1, true, END);
+    pkit_must_open(&k);
+    assert_int_equal(find_time(&k, 8), KERR_NONE);
+    crashdisk_lose(k.f->disk, pplant_path(3, ".log"));
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(find_time(&k, 4), KERR_KAFKA_STORAGE_ERROR);
+        assert_int_equal(plog_state(k.log).damaged, 3);
+        assert_int_equal(find_time(&k, 7), KERR_NONE);
+        pkit_reopen(&k, true);
+    }
+    pkit_fini(&k);
+}
+
+static void test_a_search_by_time_checks_its_index_entry(void **state)
+{
+    (void)state;
+    struct pkit k;
+    pkit_init(&k, 1);
+    k.conf.index_interval_bytes = 0;
+    pplant_segment(&k, 0, ".log", "0:a=x 1:b=x 2:c=x 3:d=x");
+    pplant_segment(&k, 4, ".log", "4:e=x");
+    pkit_must_open(&k);
+    crashdisk_poke(k.f->disk, pplant_path(0, ".timeindex"), 12 + 7, 0, 1); // of offset 2
+    assert_int_equal(find_time(&k, 1), KERR_NONE);
+    pkit_fini(&k);
+}
+
+static void test_rot_makes_no_segment_older(void **state)
+{
+    (void)state;
+    for (size_t byte = 0; byte < BATCH; byte++) {
+        struct pkit k;
+        setup(&k, 1, true, END);
+        pkit_must_open(&k);
+        flip(&k, 4 + byte % 2, byte, 2);
+        k.conf.retention_ms = k.now.ms - (PPLANT_MS + 5);
+        plog_configure(k.log, &k.conf);
+        assert_int_equal(pkit_retain(k.log, k.now), ERR_OK);
+        assert_int_equal(plog_state(k.log).start, 3);
+        pkit_fini(&k);
+    }
+}
+
 // ---- crashes inside of an opening
 
 enum fault {
@@ -247,6 +329,10 @@ int main(void)
         cmocka_unit_test(test_a_log_with_rot_goes_on),
         cmocka_unit_test(test_a_power_cut_after_rot_ends_the_log),
         cmocka_unit_test(test_a_known_hole_is_no_power_cut),
+        cmocka_unit_test(test_a_search_by_time_skips_no_damaged_batch),
+        cmocka_unit_test(test_a_search_by_time_meets_a_lost_segment),
+        cmocka_unit_test(test_a_search_by_time_checks_its_index_entry),
+        cmocka_unit_test(test_rot_makes_no_segment_older),
         cmocka_unit_test(test_a_crash_at_any_point_of_an_opening_leaves_its_verdict)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
