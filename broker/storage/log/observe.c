@@ -47,29 +47,75 @@ static void note_epoch(struct plog *log, const struct plog_pass *p, const struct
     }
 }
 
+// What a damaged batch still tells.
+struct damage {
+    uint64_t at;
+    struct kbatch header;
+    bool is_cut;    // by its length, it reaches beyond the file
+    bool has_zeros; // see plog_walk_find_zeros()
+};
+
+static enum err read_damage(struct plog_pass *p, struct damage *d)
+{
+    *d =
+        (struct damage){.at = p->walk.at, .header = {.leader_epoch = -1, .bytes.n = KBATCH_HEADER}};
+    enum err e = plog_walk_peek(&p->walk, false, &d->header);
+    d->is_cut = e == ERR_CUT;
+    return e && !plog_walk_is_damage(e)
+               ? e
+               : plog_walk_find_zeros(&p->walk, d->header.bytes.n, &d->has_zeros);
+}
+
+// A power cut leaves zeros, or cuts the file. So other damage is rot even among batches that were
+// not synced. Its repair needs the leader epoch of the hole, which the batch `next` must confirm.
+// ERR_NOTFOUND: it does not count as rot.
+static enum err check_unsynced(const struct plog *log, struct plog_pass *p, struct damage *d,
+                               const struct kbatch *next)
+{
+    int32_t latest = plog_epochs_latest(&log->epochs);
+    if (d->has_zeros || next->leader_epoch < latest ||
+        (next->leader_epoch > latest && next->leader_epoch != d->header.leader_epoch)) {
+        return ERR_NOTFOUND;
+    }
+    if (!d->is_cut) {
+        return ERR_OK;
+    }
+    // Either its length is wrong, or it is torn and `next` is a part of a record's value.
+    uint64_t next_at = p->walk.at;
+    d->header.bytes.n = (size_t)(next_at - d->at);
+    p->walk.at = d->at;
+    enum err e = plog_walk_verify_sum(&p->walk, &d->header);
+    p->walk.at = next_at;
+    return plog_walk_is_damage(e) ? ERR_NOTFOUND : e;
+}
+
 // Moves past damage that is rot, and adds its hole. ERR_NOTFOUND: it is none, so the segment's
 // batches end here. Bad bytes at the end are a hole only if no batch is among them, which a later
 // walk with a higher limit would take into the log.
-static enum err pass_rot(struct plog_pass *p, const struct plog_segment *s,
-                         const struct walk_rules *rules, struct plog_found_segment *found,
-                         struct plog_holes *rot)
+static enum err pass_rot(struct plog *log, struct plog_pass *p, const struct walk_rules *rules,
+                         struct plog_found_segment *found, struct plog_holes *rot)
 {
     int64_t from = p->next, hole_end = plog_known_hole_end(rules->known, from);
     int64_t rot_limit = hole_end > rules->rot_limit ? hole_end : rules->rot_limit;
     int64_t to = p->limit < rot_limit ? p->limit : rot_limit;
     struct kbatch b;
-    enum err e = plog_tail_is_torn(s->file, p->walk.at, found->size, &found->is_torn);
-    if (e || from >= to) {
+    struct damage d;
+    enum err e = plog_tail_is_torn(p->walk.file, p->walk.at, found->size, &found->is_torn);
+    e = e ? e : read_damage(p, &d);
+    if (e || from >= p->limit || (from >= to && (found->is_torn || d.has_zeros))) {
         return e ? e : ERR_NOTFOUND;
     }
     e = plog_pass_resume(p, &b);
     found->is_torn &= e == ERR_NOTFOUND;
-    if (e == ERR_NOTFOUND && !found->is_torn && to < PLOG_OFFSET_MAX &&
+    if (e == ERR_NOTFOUND && !found->is_torn && from < to && to < PLOG_OFFSET_MAX &&
         (to == p->limit || to == rules->rot_limit)) {
         p->walk.at = found->size;
         p->next = to;
-    } else if (e || p->next > rot_limit) {
-        return e ? e : ERR_NOTFOUND;
+    } else if (e || (p->next > rot_limit && (e = check_unsynced(log, p, &d, &b)))) {
+        return e;
+    } else if (b.leader_epoch == d.header.leader_epoch &&
+               b.leader_epoch > plog_epochs_latest(&log->epochs)) {
+        plog_epochs_assign(&log->epochs, b.leader_epoch, from);
     }
     plog_holes_add(rot, from, p->next > from ? p->next : from + 1);
     return ERR_OK;
@@ -96,7 +142,7 @@ static enum err walk(struct plog *log, struct plog_segment *s, struct walk_rules
             note_epoch(log, &p, &b, rules.listed_below);
             plog_pass_skip(&p, &b);
         } else if (plog_walk_is_damage(e)) {
-            e = pass_rot(&p, s, &rules, found, rot);
+            e = pass_rot(log, &p, &rules, found, rot);
             // The next batch gets an index entry, so that no search for it walks over the damage.
             s->unindexed += e ? 0 : (uint64_t)log->conf.index_interval_bytes + 1;
         }

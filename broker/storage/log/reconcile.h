@@ -3,7 +3,7 @@
 // What the opening of a log decides (docs/decisions/0059). observe.h gathers the inputs without a
 // write, these functions are pure, and recover.c carries the verdict out.
 //
-// A power cut can tear or lose anything at or above the recovery point. Such damage ends the log,
+// A power cut can zero or cut off anything at or above the recovery point. That ends the log,
 // for nothing after it was acknowledged as durable. Any other damage is rot: it leaves a hole, and
 // the batches after it stay.
 #pragma once
@@ -70,7 +70,7 @@ struct plog_verdict {
 // and sizes of the segments.
 int64_t plog_lost_start(const struct plog_stored *stored, const struct plog_found *found,
                         const struct plog_expected *expected);
-// Damage is rot if the batches go on at this offset or below it.
+// Any damage is rot if the batches go on at this offset or below it.
 int64_t plog_rot_limit(const struct plog_stored *stored, bool is_last_segment);
 // The same for damage at `from` if that is in a stored hole, and otherwise -1. The recovery point
 // may have fallen since the hole was found.

@@ -6,6 +6,7 @@
 enum {
     CHUNK = 256 * 1024,
     SHORT_CHUNK = 8 * 1024,
+    SECTOR = 512,
     OLD_MAX = 128 * 1024 * 1024 // a larger message of format 0 or 1 is taken for damage
 };
 
@@ -78,6 +79,11 @@ enum err plog_walk_verify(struct plog_walk *w, const struct kbatch *b)
         enum err e = b->bytes.n > OLD_MAX ? ERR_CORRUPT : plog_walk_peek(w, true, &whole);
         return e || kbatch_crc_is_valid(&whole) ? e : ERR_CORRUPT;
     }
+    return plog_walk_verify_sum(w, b);
+}
+
+enum err plog_walk_verify_sum(struct plog_walk *w, const struct kbatch *b)
+{
     uint64_t at = w->at, end = at + b->bytes.n;
     uint32_t sum = 0;
     enum err e = ERR_OK;
@@ -91,4 +97,20 @@ enum err plog_walk_verify(struct plog_walk *w, const struct kbatch *b)
     }
     w->at = at;
     return e || sum == b->crc ? e : ERR_CORRUPT;
+}
+
+enum err plog_walk_find_zeros(struct plog_walk *w, size_t n, bool *found)
+{
+    static const uint8_t zeros[SECTOR];
+    uint64_t at = w->at, end = n < w->end - at ? at + n : w->end;
+    enum err e = ERR_OK;
+    for (*found = false; w->at < end && !e && !*found;) {
+        size_t part = SECTOR - w->at % SECTOR;
+        part = part < end - w->at ? part : (size_t)(end - w->at);
+        e = fill(w, part);
+        *found = held(w).n < part || memcmp(held(w).p, zeros, part) == 0;
+        w->at += part;
+    }
+    w->at = at;
+    return e;
 }

@@ -28,6 +28,10 @@ must_check enum err plog_walk_peek(struct plog_walk *w, bool whole, struct kbatc
 // Compares the checksum of the batch at w->at, whose header is *b. ERR_CORRUPT: it is wrong. The
 // memory does not grow with the batch, because its length may be what is wrong.
 must_check enum err plog_walk_verify(struct plog_walk *w, const struct kbatch *b);
+// The same for format 2 with the length in *b, whatever length the file has.
+must_check enum err plog_walk_verify_sum(struct plog_walk *w, const struct kbatch *b);
+// Whether a sector's share of the n bytes from w->at on is all zeros, as a power cut leaves it.
+must_check enum err plog_walk_find_zeros(struct plog_walk *w, size_t n, bool *found);
 
 static inline void plog_walk_skip(struct plog_walk *w, const struct kbatch *b)
 {

@@ -43,6 +43,13 @@ static void flip(struct pkit *k, int offset, size_t byte, int bit)
     crashdisk_poke(k->f->disk, path, at, fake_env_peek(k->f, path).p[at] ^ (uint8_t)(1 << bit), 1);
 }
 
+// As a power cut leaves it.
+static void lose(struct pkit *k, int offset)
+{
+    crashdisk_poke(k->f->disk, pplant_path(offset - offset % 3, ".log"),
+                   (size_t)(offset % 3) * BATCH, 0, BATCH);
+}
+
 static void cut(struct pkit *k, int64_t base, size_t size)
 {
     const char *path = pplant_path(base, ".log");
@@ -98,6 +105,67 @@ static void test_any_flipped_bit_in_a_synced_batch_costs_only_that_batch(void **
         assert_true(byte >= EPOCH_AT || k.log->holes.n);
         pkit_reopen(&k, bit & 2);
         check_rot(&k, offset);
+        pkit_fini(&k);
+    }
+}
+
+// Otherwise replicas that crash together would each lose what follows their own damage.
+static void test_a_flipped_bit_before_an_unsynced_batch_is_no_power_cut(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 4 * BATCH * 2; i++) {
+        int offset = (const int[]){3, 4, 6, 7}[i % 4];
+        struct pkit k;
+        setup(&k, 1, false, 2);
+        flip(&k, offset, i / 8, i / 4 % 2 ? 6 : 0);
+        pkit_must_open(&k);
+        check_rot(&k, offset);
+        pkit_reboot(&k, true);
+        pkit_must_open(&k);
+        check_rot(&k, offset);
+        pkit_fini(&k);
+    }
+}
+
+// The batch with offset 1 begins an epoch, and has three sectors. Its value holds two batches.
+static void setup_unsynced(struct pkit *k, struct buf *file)
+{
+    struct buf value = {0};
+    pkit_init(k, 1);
+    pplant_records(file, KBATCH_MAGIC, KBATCH_PLAIN, "0:a=x");
+    pplant_records(&value, KBATCH_MAGIC, KBATCH_PLAIN, "2:b=y");
+    pplant_records(&value, KBATCH_MAGIC, KBATCH_PLAIN, "3:c=y");
+    kbatch_assign_offset(value.p, 2, 5);
+    memset(buf_reserve(&value, 1000), 'v', 1000);
+    kbatch_encode(file, &(struct kbatch){.base_offset = 1, .leader_epoch = 5, .producer_id = -1},
+                  buf_slice(&value));
+    pplant_records(file, KBATCH_MAGIC, KBATCH_PLAIN, "2:d=x");
+    kbatch_assign_offset(file->p + file->n - BATCH, 2, 5);
+    buf_fini(&value);
+}
+
+static void test_only_zeros_or_a_cut_end_the_unsynced_batches(void **state)
+{
+    (void)state;
+    const struct {
+        size_t at, n, cut;
+        uint8_t byte;
+        int end, epoch;
+    } cases[] = {{600, 300, 0, 0, 3, 5},   {512, 512, 0, 'g', 3, 5}, {512, 512, 0, 0, 1, 0},
+                 {BATCH, 442, 0, 0, 1, 0}, {1024, 247, 0, 0, 1, 0},  {0, 0, 200, 0, 1, 0}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        struct pkit k;
+        struct buf file = {0};
+        setup_unsynced(&k, &file);
+        memset(file.p + cases[i].at, cases[i].byte, cases[i].n);
+        pplant_file(&k, 0, ".log", slice_of(file.p, file.n - cases[i].cut));
+        for (int opening = 0; opening < 2; opening++) {
+            pkit_must_open(&k);
+            assert_int_equal(plog_state(k.log).end, cases[i].end);
+            assert_int_equal(plog_epochs_at(&k.log->epochs, cases[i].end / 2), cases[i].epoch);
+            pkit_reboot(&k, false);
+        }
+        buf_fini(&file);
         pkit_fini(&k);
     }
 }
@@ -252,6 +320,7 @@ enum fault {
     LOST_START,
     LOST_ALL,
     ROT,
+    UNSYNCED_ROT,
     OLD_ROT,
     ORPHAN,
     OLD_FOLDER,
@@ -260,12 +329,15 @@ enum fault {
 
 static void setup_fault(struct pkit *k, uint64_t seed, enum fault fault)
 {
-    setup(k, seed, fault == LOST_END, fault == BAD_END || fault == GAP ? 4 : END);
+    bool is_synced = fault != BAD_END && fault != GAP && fault != UNSYNCED_ROT;
+    setup(k, seed, fault == LOST_END, is_synced ? END : 4);
     k->conf.may_lose_unsynced = true;
     crashdisk_lose(k->f->disk, PKIT_DIR "/replication-offset-checkpoint"); // it would be evidence
     if (fault == LOST_END) {
         cut(k, 6, BATCH + 30);
-    } else if (fault == BAD_END || fault == ROT) {
+    } else if (fault == BAD_END) {
+        lose(k, 7);
+    } else if (fault == ROT || fault == UNSYNCED_ROT) {
         flip(k, 7, 16, 6);
     } else if (fault == OLD_ROT) { // with a new index, the end of the segment looks sound
         flip(k, 0, 16, 6);
@@ -301,6 +373,7 @@ static void test_a_crash_at_any_point_of_an_opening_leaves_its_verdict(void **st
         [LOST_START] = "0-9 damaged:0 reached:0 incomplete:0",
         [LOST_ALL] = "0-0 damaged:-1 reached:9 incomplete:1",
         [ROT] = "0-9 damaged:7 reached:0 incomplete:0",
+        [UNSYNCED_ROT] = "0-9 damaged:7 reached:0 incomplete:0",
         [OLD_ROT] = "0-9 damaged:0 reached:0 incomplete:0",
         [ORPHAN] = "0-9 damaged:3 reached:0 incomplete:0",
         [OLD_FOLDER] = "7-7 damaged:-1 reached:9 incomplete:1"};
@@ -326,6 +399,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_any_flipped_bit_in_a_synced_batch_costs_only_that_batch),
+        cmocka_unit_test(test_a_flipped_bit_before_an_unsynced_batch_is_no_power_cut),
+        cmocka_unit_test(test_only_zeros_or_a_cut_end_the_unsynced_batches),
         cmocka_unit_test(test_a_log_with_rot_goes_on),
         cmocka_unit_test(test_a_power_cut_after_rot_ends_the_log),
         cmocka_unit_test(test_a_known_hole_is_no_power_cut),

@@ -487,10 +487,10 @@ static void test_only_a_torn_end_is_deleted(void **state)
         int end, aside;
     } cases[] = {{2 * BATCH + 5, 0, 2, -1},
                  {3 * BATCH - 1, 0, 2, -1},
-                 {3000000, 0, 3, -1},                      // preallocated
-                 {3 * BATCH, BATCH + 9, 1, 2 * BATCH},     // a length
-                 {3 * BATCH, BATCH + 16, 1, 2 * BATCH},    // a format
-                 {3 * BATCH, 2 * BATCH - 2, 1, 2 * BATCH}, // a value
+                 {3000000, 0, 3, -1},                   // preallocated
+                 {3 * BATCH, 2 * BATCH + 9, 2, BATCH},  // a length
+                 {3 * BATCH, 2 * BATCH + 16, 2, BATCH}, // a format
+                 {3 * BATCH, 3 * BATCH - 2, 2, BATCH},  // a value
                  {3000000, 2999999, 3, 3000000 - 3 * BATCH}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         struct pkit k;
