@@ -208,6 +208,18 @@ static bool skip_by_length(struct plog_sieve *s, struct kbatch *b)
     return true;
 }
 
+// One field of the next header may be damaged, too.
+static bool has_successor(struct plog_sieve *s, const struct kbatch *b, const struct kbatch *after)
+{
+    uint64_t at = s->at + b->bytes.n;
+    if (at == s->size || after->magic == KBATCH_MAGIC ||
+        (after->bytes.n && after->base_offset > kbatch_last_offset(b))) {
+        return true;
+    }
+    struct slice base = plog_sieve_view(s, at, sizeof(int64_t));
+    return base.n == sizeof(int64_t) && (int64_t)be64_get(base.p) == kbatch_last_offset(b) + 1;
+}
+
 static bool search(struct plog_sieve *s, struct kbatch *b)
 {
     struct kbatch after;
@@ -215,9 +227,7 @@ static bool search(struct plog_sieve *s, struct kbatch *b)
         if (++s->at == s->size) {
             return true;
         }
-        if (is_intact(s, s->at, b, &after) &&
-            (s->at + b->bytes.n == s->size ||
-             (after.bytes.n && after.base_offset > kbatch_last_offset(b)))) {
+        if (is_intact(s, s->at, b, &after) && has_successor(s, b, &after)) {
             return true;
         }
     }

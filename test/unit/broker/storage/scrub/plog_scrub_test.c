@@ -197,6 +197,29 @@ static void test_two_damaged_copies_repair_each_other(void **state)
     buf_fini(&whole);
 }
 
+// Each replica has every other batch. The fields are the base offset, the length and the format.
+static void test_a_batch_between_two_damaged_headers_is_kept(void **state)
+{
+    (void)state;
+    const size_t fields[] = {0, 8, 16};
+    struct buf whole = {0};
+    buf_put_slice(&whole, fake_env_peek(a.f, path_of(base, ".log")));
+    for (size_t i = 0; i < 9; i++) {
+        const char *path = path_of(base, ".log");
+        struct slice rest = buf_slice(&whole);
+        struct kbatch x;
+        for (size_t k = 0; k < 3 && !kbatch_next(&rest, &x); k++) {
+            size_t field = fields[k ? i % 3 : i / 3];
+            flip(k == 1 ? &b : &a, path, (size_t)(x.bytes.p - whole.p) + field, 7);
+        }
+        assert_true(scrub(&b, base, &a, false));
+        assert_true(scrub(&a, base, &b, false));
+        assert_true(slice_eq(buf_slice(&whole), fake_env_peek(a.f, path)));
+        expect_equal(&a, &b, base);
+    }
+    buf_fini(&whole);
+}
+
 static void test_the_active_segment_is_closed_for_its_repair(void **state)
 {
     (void)state;
@@ -441,6 +464,7 @@ int main(void)
         WITH_LOGS(test_damaged_indexes_are_built_again),
         WITH_LOGS(test_a_missing_or_cut_file_is_fetched),
         WITH_LOGS(test_two_damaged_copies_repair_each_other),
+        WITH_LOGS(test_a_batch_between_two_damaged_headers_is_kept),
         WITH_LOGS(test_the_active_segment_is_closed_for_its_repair),
         WITH_LOGS(test_a_hole_stays_until_it_is_given_up),
         WITH_LOGS(test_a_lost_batch_keeps_no_neighbour_from_its_repair),
