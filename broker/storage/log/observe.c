@@ -173,9 +173,11 @@ static enum err walk_at_opening(struct plog *log, const struct plog_observed *o,
                                 struct plog_found_segment *found, struct plog_holes *rot)
 {
     const struct plog_stored *stored = &o->stored;
+    int64_t checkpoint = stored->recovery_point > stored->high_watermark ? stored->recovery_point
+                                                                         : stored->high_watermark;
     struct walk_rules rules = {
         .checks_from = i < o->first_unsynced ? INT64_MAX : stored->recovery_point,
-        .known_end = stored->was_clean || !o->expected.is_compacted ? stored->recovery_point : -1,
+        .known_end = stored->was_clean || !o->expected.is_compacted ? checkpoint : -1,
         .rot_limit = plog_rot_limit(stored, i + 1 == o->found.n),
         .listed_below = o->listed_below,
         .known = &stored->holes};

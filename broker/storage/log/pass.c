@@ -50,9 +50,8 @@ static bool is_misplaced(const struct plog_pass *p, const struct kbatch *b,
     if (b->base_offset == p->next || b->magic < KBATCH_MAGIC) {
         return false;
     }
-    return after->bytes.n ? after->base_offset >= end_without_gap &&
-                                after->base_offset <= kbatch_last_offset(b)
-                          : end_without_gap == p->known_end;
+    int64_t successor = after->bytes.n ? after->base_offset : p->known_end;
+    return successor >= end_without_gap && successor <= kbatch_last_offset(b);
 }
 
 enum err plog_pass_peek(struct plog_pass *p, struct kbatch *b)

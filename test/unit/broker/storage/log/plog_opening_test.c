@@ -170,6 +170,25 @@ static void test_only_zeros_or_a_cut_end_the_unsynced_batches(void **state)
     }
 }
 
+// A log that seems longer than it is would win an election.
+static void test_a_wrong_offset_in_the_last_batch_makes_no_log_longer(void **state)
+{
+    (void)state;
+    for (int is_clean = 0; is_clean < 2; is_clean++) {
+        struct pkit k;
+        setup(&k, 1, is_clean, is_clean ? END : 2);
+        crashdisk_place(k.f->disk, PKIT_DIR "/replication-offset-checkpoint",
+                        SLICE_LIT("0\n1\nt 0 9\n"));
+        if (is_clean) {
+            crashdisk_lose(k.f->disk, pplant_path(6, "."));
+        }
+        flip(&k, is_clean ? 5 : 8, 6, 4);
+        pkit_must_open(&k);
+        assert_in_range(plog_state(k.log).end, 5, END);
+        pkit_fini(&k);
+    }
+}
+
 static void test_a_log_with_rot_goes_on(void **state)
 {
     (void)state;
@@ -401,6 +420,7 @@ int main(void)
         cmocka_unit_test(test_any_flipped_bit_in_a_synced_batch_costs_only_that_batch),
         cmocka_unit_test(test_a_flipped_bit_before_an_unsynced_batch_is_no_power_cut),
         cmocka_unit_test(test_only_zeros_or_a_cut_end_the_unsynced_batches),
+        cmocka_unit_test(test_a_wrong_offset_in_the_last_batch_makes_no_log_longer),
         cmocka_unit_test(test_a_log_with_rot_goes_on),
         cmocka_unit_test(test_a_power_cut_after_rot_ends_the_log),
         cmocka_unit_test(test_a_known_hole_is_no_power_cut),
