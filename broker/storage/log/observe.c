@@ -61,9 +61,12 @@ static enum err read_damage(struct plog_pass *p, struct damage *d)
         (struct damage){.at = p->walk.at, .header = {.leader_epoch = -1, .bytes.n = KBATCH_HEADER}};
     enum err e = plog_walk_peek(&p->walk, false, &d->header);
     d->is_cut = e == ERR_CUT;
-    return e && !plog_walk_is_damage(e)
-               ? e
-               : plog_walk_find_zeros(&p->walk, d->header.bytes.n, &d->has_zeros);
+    if (e && !plog_walk_is_damage(e)) {
+        return e;
+    }
+    // A base offset begins with zeros.
+    size_t right = d->header.base_offset == p->next ? sizeof(int64_t) : 0;
+    return plog_walk_find_zeros(&p->walk, right, d->header.bytes.n, &d->has_zeros);
 }
 
 // A power cut leaves zeros, or cuts the file. So other damage is rot even among batches that were

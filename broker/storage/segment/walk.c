@@ -99,12 +99,13 @@ enum err plog_walk_verify_sum(struct plog_walk *w, const struct kbatch *b)
     return e || sum == b->crc ? e : ERR_CORRUPT;
 }
 
-enum err plog_walk_find_zeros(struct plog_walk *w, size_t n, bool *found)
+enum err plog_walk_find_zeros(struct plog_walk *w, size_t from, size_t to, bool *found)
 {
     static const uint8_t zeros[SECTOR];
-    uint64_t at = w->at, end = n < w->end - at ? at + n : w->end;
+    uint64_t at = w->at, end = to < w->end - at ? at + to : w->end;
     enum err e = ERR_OK;
-    for (*found = false; w->at < end && !e && !*found;) {
+    *found = false;
+    for (w->at += from; w->at < end && !e && !*found;) {
         size_t part = SECTOR - w->at % SECTOR;
         part = part < end - w->at ? part : (size_t)(end - w->at);
         e = fill(w, part);

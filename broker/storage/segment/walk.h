@@ -30,8 +30,8 @@ must_check enum err plog_walk_peek(struct plog_walk *w, bool whole, struct kbatc
 must_check enum err plog_walk_verify(struct plog_walk *w, const struct kbatch *b);
 // The same for format 2 with the length in *b, whatever length the file has.
 must_check enum err plog_walk_verify_sum(struct plog_walk *w, const struct kbatch *b);
-// Whether a sector's share of the n bytes from w->at on is all zeros, as a power cut leaves it.
-must_check enum err plog_walk_find_zeros(struct plog_walk *w, size_t n, bool *found);
+// Whether these bytes, counted from w->at, are all zeros in some sector, as after a power cut.
+must_check enum err plog_walk_find_zeros(struct plog_walk *w, size_t from, size_t to, bool *found);
 
 static inline void plog_walk_skip(struct plog_walk *w, const struct kbatch *b)
 {

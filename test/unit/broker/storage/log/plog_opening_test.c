@@ -189,6 +189,26 @@ static void test_a_wrong_offset_in_the_last_batch_makes_no_log_longer(void **sta
     }
 }
 
+static void test_the_zeros_of_a_base_offset_are_no_lost_sector(void **state)
+{
+    (void)state;
+    enum { AT = 509 };
+    struct pkit k;
+    struct buf file = {0};
+    uint8_t value[AT - KBATCH_HEADER];
+    memset(value, 'v', sizeof(value));
+    pkit_init(&k, 1);
+    kbatch_encode(&file, &(struct kbatch){.producer_id = -1}, slice_of(value, sizeof(value)));
+    pplant_records(&file, KBATCH_MAGIC, KBATCH_PLAIN, "1:a=x");
+    pplant_records(&file, KBATCH_MAGIC, KBATCH_PLAIN, "2:b=x");
+    file.p[AT + KBATCH_HEADER] ^= 1;
+    pplant_file(&k, 0, ".log", buf_slice(&file));
+    pkit_must_open(&k);
+    assert_int_equal(plog_state(k.log).end, 3);
+    buf_fini(&file);
+    pkit_fini(&k);
+}
+
 static void test_a_log_with_rot_goes_on(void **state)
 {
     (void)state;
@@ -421,6 +441,7 @@ int main(void)
         cmocka_unit_test(test_a_flipped_bit_before_an_unsynced_batch_is_no_power_cut),
         cmocka_unit_test(test_only_zeros_or_a_cut_end_the_unsynced_batches),
         cmocka_unit_test(test_a_wrong_offset_in_the_last_batch_makes_no_log_longer),
+        cmocka_unit_test(test_the_zeros_of_a_base_offset_are_no_lost_sector),
         cmocka_unit_test(test_a_log_with_rot_goes_on),
         cmocka_unit_test(test_a_power_cut_after_rot_ends_the_log),
         cmocka_unit_test(test_a_known_hole_is_no_power_cut),
