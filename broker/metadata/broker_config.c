@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "broker/base/common.h"
 #include "broker/base/findings.h"
 #include "broker/config/roles.h"
 #include "broker/config/setting_rules.h"
@@ -52,27 +51,14 @@ static struct kconfig apply_common(struct kmetadata *meta)
     return (struct kconfig){valid, n};
 }
 
-// A bit for each default of topics that keeps less in `now`.
-static uint32_t find_shortened(const struct kcommon_file *before, const struct ksettings *now)
-{
-    _Static_assert(KCOMMON_KEYS <= 32, "a bit for each");
-    struct kcommon_file after = kroles_common(now);
-    uint32_t bits = 0;
-    for (enum kcommon_key key = 0; key < KCOMMON_KEYS; key++) {
-        bits |= (uint32_t)kcommon_keeps_less(key, after.values[key], before->values[key]) << key;
-    }
-    return bits;
-}
-
 static void put_in_force(struct kmetadata *meta)
 {
     struct kbroker_config *c = &meta->config;
     kstored_copy(&c->in_force, c->file);
     struct kconfig common = apply_common(meta);
     struct kconfig of_all = apply(meta, KBROKER_CONFIG_OF_ALL);
-    struct kcommon_file of_others = kroles_common(&c->in_force);
+    c->of_cluster = kroles_common(&c->in_force);
     struct kconfig own = apply(meta, c->own_path);
-    c->shortened = find_shortened(&of_others, &c->in_force);
     ksettings_bound_times(&c->in_force);
     kconfig_entries_init(&c->entries, meta->set, own, of_all, common, meta->env->seed);
 }
@@ -142,12 +128,16 @@ void kbroker_config_find(const struct kmetadata *meta, struct kfindings *to)
                           SLICE_ARG(all.own[i].value));
         }
     }
+    const int64_t *usual = meta->config.of_cluster.values;
+    struct kcommon_file own = kroles_common(meta->set);
     for (enum kcommon_key key = 0; key < KCOMMON_KEYS; key++) {
-        if (meta->config.shortened >> key & 1) {
+        bool is_less = kcommon_keeps_less(key, own.values[key], usual[key]);
+        if (is_less || kcommon_keeps_less(key, usual[key], own.values[key])) {
             kfindings_add(to, "files_disagree", KFINDING_NOTICE,
-                          "broker %d has a %s of its own, which keeps fewer records than the "
-                          "cluster's default; a partition loses them when this broker leads it",
-                          meta->self.id, kcommon_name(key));
+                          "broker %d has a %s of its own, which keeps %s records than the "
+                          "cluster's default; a partition loses them when %s leads it",
+                          meta->self.id, kcommon_name(key), is_less ? "fewer" : "more",
+                          is_less ? "this broker" : "a broker without that value");
         }
     }
 }

@@ -6,6 +6,7 @@
 // Each stored key without effect gets a warning in the log.
 #pragma once
 
+#include "broker/base/common.h"
 #include "broker/metadata/config_entries.h"
 
 #define KBROKER_CONFIG_OF_ALL "brokers/<default>"
@@ -17,7 +18,7 @@ struct kbroker_config {
     struct ksettings in_force;
     struct kconfig_entries entries;
     char own_path[32];
-    uint32_t shortened; // a bit for each kcommon_key of which this broker's own value keeps less
+    struct kcommon_file of_cluster; // the values without those that are set for this broker alone
 };
 
 void kbroker_config_init(struct kmetadata *meta, const struct ksettings *file);

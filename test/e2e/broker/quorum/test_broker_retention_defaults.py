@@ -68,6 +68,9 @@ def test_a_move_to_a_broker_with_a_shorter_value_of_its_own_is_refused(tmp_path)
         shell.ok("topic", "replicas", "own", "compacted", "from-short", "--factor=2", "--dry-run")
         shell.ok("drain", "1", "--ignore-retention", "--yes")
 
+        assert configure(second.port, BROKER, "2", "log.retention.ms", "-1") == "NONE"
+        await_finding(shell, "broker 2 has a log.retention.ms of its own, which keeps more")
+
 
 def test_the_only_broker_with_a_longer_file_is_not_unregistered_unnoticed(tmp_path):
     with Cluster(tmp_path, ROLES, EAGER) as c:
