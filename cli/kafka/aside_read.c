@@ -18,9 +18,10 @@ struct reader {
     struct kshell *k;
     int (*on_record)(struct reader *r, struct kmanage_record *record); // returns an exit code
     int64_t from, until;                                               // offsets
-    const struct kaside_file *file;
+    const struct kaside_file *file, *files_end;
     struct kfile_markers markers;
-    bool has_markers;
+    const struct kaside_file *unmarked; // the first file whose markers are not known; NULL: no more
+    int64_t marked_last;                // the last offset of the files before it
     int64_t records, aborted, pending, unreadable; // the last one counts batches
 
     struct ktext_format format;
@@ -31,16 +32,16 @@ struct reader {
 
 // ---- reading
 
-static int fetch_piece(struct reader *r, struct kfile_scan *s)
+static int fetch_piece(struct reader *r, const struct kaside_file *f, struct kfile_scan *s)
 {
     struct ktask t;
-    struct read_aside_request q = {r->file->is.path, kfile_scan_wanted(s)};
+    struct read_aside_request q = {f->is.path, kfile_scan_wanted(s)};
     const struct kcall *c =
-        ktask_send(kshell_task(r->k, &t), kto_node(r->file->broker), KAPI_read_aside, &q);
+        ktask_send(kshell_task(r->k, &t), kto_node(f->broker), KAPI_read_aside, &q);
     int code = kshell_wait(r->k, &t);
     const struct read_aside_response *a = c->response;
     if (code == CLI_OK) {
-        code = a ? kaside_check(r->k, r->file, a->error_code, a->error_message)
+        code = a ? kaside_check(r->k, f, a->error_code, a->error_message)
                  : kshell_fail(r->k, &c->failure);
     }
     if (code == CLI_OK && a) {
@@ -51,32 +52,56 @@ static int fetch_piece(struct reader *r, struct kfile_scan *s)
 }
 
 // False: the file has ended, or *code has a failure.
-static bool next_batch(struct reader *r, struct kfile_scan *s, struct kbatch *b, int *code)
+static bool next_batch(struct reader *r, const struct kaside_file *f, struct kfile_scan *s,
+                       struct kbatch *b, int *code)
 {
     enum kfile_step step = KFILE_END;
     while (*code == CLI_OK && (step = kfile_scan_next(s, b)) == KFILE_NEEDS_BYTES) {
-        *code = fetch_piece(r, s);
+        *code = fetch_piece(r, f, s);
     }
     return *code == CLI_OK && step == KFILE_BATCH;
 }
 
-static int find_markers(struct reader *r)
+static bool are_in_one_folder(const struct kaside_file *a, const struct kaside_file *b)
 {
-    struct kfile_scan s = {.size = r->file->is.bytes};
+    size_t n = a->is.path.n;
+    while (n && a->is.path.p[n - 1] != '/') {
+        n--;
+    }
+    return a->broker == b->broker && slice_has_prefix(b->is.path, slice_head(a->is.path, n));
+}
+
+// Each segment becomes a file of its own, so a transaction can end in a later one. That file must
+// go on at the next offset, or it may be from another history of the log.
+static int find_more_markers(struct reader *r)
+{
+    const struct kaside_file *f = r->unmarked;
+    struct kfile_scan s = {.size = f->is.bytes};
     struct kbatch b;
     int code = CLI_OK;
-    while (next_batch(r, &s, &b, &code)) {
+    bool continues = f == r->file;
+    while (next_batch(r, f, &s, &b, &code) && (continues || b.base_offset - 1 == r->marked_last)) {
+        continues = true;
+        r->marked_last = kbatch_last_offset(&b);
         kfile_markers_add(&r->markers, &s, &b);
     }
+    kfile_markers_end_file(&r->markers, &s);
     kfile_scan_fini(&s);
-    r->has_markers = true;
+    r->unmarked = continues && f + 1 < r->files_end && are_in_one_folder(f, f + 1) ? f + 1 : NULL;
     return code;
 }
 
 static int read_batch(struct reader *r, const struct kfile_scan *s, const struct kbatch *b)
 {
-    int code = b->attributes & KBATCH_TRANSACTIONAL && !r->has_markers ? find_markers(r) : CLI_OK;
+    int code = CLI_OK;
     enum kfile_outcome outcome = kfile_markers_judge(&r->markers, s, b);
+    while (outcome == KFILE_UNKNOWN && r->unmarked && code == CLI_OK) {
+        code = find_more_markers(r);
+        outcome = kfile_markers_judge(&r->markers, s, b);
+    }
+    if (kbatch_codec(b) != KBATCH_PLAIN) { // a record may fit max.message.bytes only in that form
+        r->writer.codec = kbatch_codec(b);
+    }
     struct fetch_response_partition p = {.partition_index = r->file->is.partition,
                                          .records = b->bytes};
     struct kfetched f;
@@ -102,11 +127,10 @@ static int read_file(struct reader *r, const struct kaside_file *f)
     struct kfile_scan s = {.size = f->is.bytes};
     struct kbatch b;
     int code = CLI_OK;
-    r->file = f;
+    r->file = r->unmarked = f;
     r->markers = (struct kfile_markers){0};
-    r->has_markers = false;
     r->unreadable = 0;
-    while (next_batch(r, &s, &b, &code)) {
+    while (next_batch(r, f, &s, &b, &code)) {
         code = read_batch(r, &s, &b);
     }
     if (s.gaps || r->unreadable) {
@@ -117,6 +141,16 @@ static int read_file(struct reader *r, const struct kaside_file *f)
     }
     kfile_markers_fini(&r->markers);
     kfile_scan_fini(&s);
+    return code;
+}
+
+static int read_files(struct reader *r, const struct kaside_file *all, int32_t n)
+{
+    int code = CLI_OK;
+    r->files_end = all + n;
+    for (int32_t i = 0; i < n && code == CLI_OK; i++) {
+        code = read_file(r, &all[i]);
+    }
     return code;
 }
 
@@ -158,9 +192,7 @@ int kcmd_aside_export(struct kshell *k)
     struct kaside_file *all;
     int32_t n;
     int code = kaside_select(k, &all, &n);
-    for (int32_t i = 0; i < n && code == CLI_OK; i++) {
-        code = read_file(&r, &all[i]);
-    }
+    code = code == CLI_OK ? read_files(&r, all, n) : code;
     buf_fini(&r.text);
     if (r.aborted || r.pending) {
         out_note(&k->out,
@@ -297,9 +329,7 @@ int kcmd_aside_produce(struct kshell *k)
     code = open_writer(&r, all, n);
     if (code == CLI_OK) {
         find_retention(&r);
-        for (int32_t i = 0; i < n && code == CLI_OK; i++) {
-            code = read_file(&r, &all[i]);
-        }
+        code = read_files(&r, all, n);
         code = code == CLI_OK ? send_records(&r, 0) : code;
         report(&r);
     }

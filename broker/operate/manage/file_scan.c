@@ -129,10 +129,17 @@ void kfile_markers_add(struct kfile_markers *m, const struct kfile_scan *s, cons
     krecord_next(&in, &r);
     if (!in.err && r.key.n >= KEY_BYTES && be16_get(r.key.p + TYPE_AT) <= TYPE_COMMIT) {
         mem_grow((void **)&m->v, &m->cap, m->n + 1, sizeof(*m->v));
-        m->v[m->n++] = (struct kfile_marker){b->producer_id, s->position, s->gaps,
-                                             be16_get(r.key.p + TYPE_AT) == TYPE_COMMIT};
+        m->v[m->n++] =
+            (struct kfile_marker){b->producer_id, m->bytes + s->position, m->gaps + s->gaps,
+                                  be16_get(r.key.p + TYPE_AT) == TYPE_COMMIT};
         m->is_sorted = false;
     }
+}
+
+void kfile_markers_end_file(struct kfile_markers *m, const struct kfile_scan *s)
+{
+    m->bytes += s->position;
+    m->gaps += s->gaps;
 }
 
 static int compare_markers(const void *x, const void *y)

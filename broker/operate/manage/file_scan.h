@@ -35,11 +35,15 @@ struct kfile_markers {
     struct kfile_marker *v;
     size_t n, cap;
     bool is_sorted;
+    int64_t bytes, gaps; // of the files that have ended
 };
 
 // `b` is the batch that the scan has just found. Markers beyond a limit are left out.
 void kfile_markers_add(struct kfile_markers *m, const struct kfile_scan *s, const struct kbatch *b);
-// The outcome is unknown if no marker follows, or if damage before it may hide another one.
+// Further markers are from a file that continues the one of this scan.
+void kfile_markers_end_file(struct kfile_markers *m, const struct kfile_scan *s);
+// `b` is from the first file. The outcome is unknown if no marker follows, or if damage before it
+// may hide another one.
 enum kfile_outcome kfile_markers_judge(struct kfile_markers *m, const struct kfile_scan *s,
                                        const struct kbatch *b);
 void kfile_markers_fini(struct kfile_markers *m);

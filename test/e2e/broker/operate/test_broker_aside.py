@@ -36,12 +36,12 @@ def segment(node, *words):
 
 
 def test_from_the_finding_to_the_removal(node):
-    shell, data = node.shell, pathlib.Path(node.data)
+    shell, folder = node.shell, pathlib.Path(node.data)
     whole = segment(node, "first", "second", "third", "fourth")
     node.stop()
-    (data / STRAY).mkdir()
-    (data / STRAY / f"{FILE}.damaged-1").write_bytes(whole.replace(b"second", b"sec\0nd")[:-3])
-    (data / "t-0" / f"{FILE}.committed.aside").write_bytes(whole)
+    (folder / STRAY).mkdir()
+    (folder / STRAY / f"{FILE}.damaged-1").write_bytes(whole.replace(b"second", b"sec\0nd")[:-3])
+    (folder / "t-0" / f"{FILE}.committed.aside").write_bytes(whole)
     node.start()
     assert b"reeve kafka aside" in shell.run("status").stdout
 
@@ -61,7 +61,7 @@ def test_from_the_finding_to_the_removal(node):
     assert "a file of found" in shell.fails(kshell.NO, "aside", "remove", "t", "found", "--yes")
     shell.ok("aside", "remove", "t", "--yes", "--force")
     assert shell.json("aside", "list") == {"files": []}
-    assert not (data / STRAY).exists()
+    assert not (folder / STRAY).exists()
     assert len(shell.ok("consume", "t").split()) == 4
 
 
@@ -80,15 +80,17 @@ def place(node, name, data):
     return f"t-0/{name}"
 
 
+def data(offset, value, producer):
+    return kwire.batch([value], base=offset, attributes=TRANSACTIONAL | GZIP, producer=producer,
+                       time=NOW_MS, data=gzip.compress(kwire.record(0, value)))
+
+
+def marker(offset, commits, producer):
+    return kwire.batch([bytes(6)], keys=[bytes([0, 0, 0, commits])], base=offset,
+                       attributes=TRANSACTIONAL | CONTROL, producer=producer)
+
+
 def test_only_committed_records_are_produced_without_a_word(node):
-    def data(offset, value, producer):
-        return kwire.batch([value], base=offset, attributes=TRANSACTIONAL | GZIP, producer=producer,
-                           time=NOW_MS, data=gzip.compress(kwire.record(0, value)))
-
-    def marker(offset, commits, producer):
-        return kwire.batch([bytes(6)], keys=[bytes([0, 0, 0, commits])], base=offset,
-                           attributes=TRANSACTIONAL | CONTROL, producer=producer)
-
     name = place(node, "a.aside", b"".join([
         data(0, b"aborted", 1), data(1, b"committed", 2), marker(2, False, 1), marker(3, True, 2),
         kwire.message(b"old", offset=4, time=NOW_MS), data(5, b"open", 1)]))
@@ -99,6 +101,24 @@ def test_only_committed_records_are_produced_without_a_word(node):
     lines = node.shell.ok("aside", "export", name).splitlines()
     assert [("aborted" in x.split("\t")[-1], "pending" in x) for x in lines] == [
         (True, False), (False, False), (False, False), (False, True)]
+
+
+def test_a_transaction_ends_in_the_file_of_a_later_segment(node):
+    place(node, "0.aside", b"".join([data(0, b"aborted", 1), data(1, b"committed", 2),
+                                     data(2, b"open", 3)]))
+    place(node, "3.aside", marker(3, False, 1))
+    place(node, "4.aside", marker(4, True, 2))
+    place(node, "6.aside", marker(6, True, 3))  # offset 5 may have aborted it
+    done = node.shell.run("aside", "produce", "t", "--to", "found")
+    assert b"1 aborted, and 1 whose outcome" in done.stderr
+    assert node.shell.ok("consume", "found") == "committed\n"
+
+
+def test_a_record_that_fits_only_when_it_is_compressed(node):
+    large = b"x" * (2 << 20)
+    name = place(node, "a.aside", data(0, large, 1) + marker(1, True, 1))
+    node.shell.ok("aside", "produce", name, "--to", "found")
+    assert node.shell.ok("consume", "found", "--format", "%S") == str(len(large))
 
 
 def test_records_that_the_topic_will_not_keep(node):
