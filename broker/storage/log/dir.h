@@ -35,6 +35,12 @@ struct plog_entry {
     bool is_shunned; // its folder is the copy of a move that has failed
 };
 
+// A young log can have acknowledged records before its first sync.
+static inline bool plog_entry_had_records(const struct plog_entry *e)
+{
+    return e->offsets[PLOG_RECOVERY_POINT] > 0 || e->offsets[PLOG_HIGH_WATERMARK] > 0;
+}
+
 // The folder of a move that an earlier run has left.
 struct plog_future {
     char name[PLOG_NAME_MAX]; // without the suffix

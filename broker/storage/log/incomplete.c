@@ -26,7 +26,7 @@ bool plog_may_be_lost(struct plog_dir *const *dirs, size_t n, const struct plog_
     bool may = false;
     for (size_t i = 0; i < n; i++) {
         const struct plog_entry *e = plog_dir_entry(dirs[i], id->topic, id->partition, false);
-        may |= dirs[i]->is_doubted || (e && e->offsets[PLOG_RECOVERY_POINT] > 0);
+        may |= dirs[i]->is_doubted || (e && plog_entry_had_records(e));
     }
     return may;
 }

@@ -270,7 +270,7 @@ enum err plog_open(struct plog_dir *d, const struct plog_id *id, const struct pl
         struct plog_entry *entry = log->entry;
         free_log(&log);
         if (known && e == ERR_NOTFOUND && mode == PLOG_OPEN_EXPECTED &&
-            entry->offsets[PLOG_RECOVERY_POINT] > 0) {
+            plog_entry_had_records(entry)) {
             (void)!plog_begin_doubt(d); // on failure, only this run of the broker knows
         }
         if (!known || e == ERR_NOTFOUND) {

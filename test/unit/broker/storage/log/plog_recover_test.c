@@ -164,19 +164,21 @@ static void test_a_loss_right_behind_a_gap_is_reported(void **state)
 static void test_a_missing_folder_counts_as_lost_after_its_checkpoints_have_gone(void **state)
 {
     (void)state;
-    struct pkit k;
-    struct plog_id id = {.topic = SLICE_LIT("t")};
-    pkit_init(&k, 1);
-    plant_stop(&k, false, 5);
-    for (int start = 0; start < 2; start++) {
-        assert_int_equal(plog_dir_open(&k.f->env, PKIT_DIR, &k.dir), ERR_OK);
-        assert_int_equal(plog_open(k.dir, &id, &k.conf, PLOG_OPEN_EXPECTED, k.now, &k.log),
-                         ERR_NOTFOUND);
-        assert_int_equal(plog_dir_checkpoint(k.dir), ERR_OK);
-        assert_true(plog_may_be_lost(&k.dir, 1, &id));
-        pkit_reboot(&k, true);
+    for (int was_synced = 0; was_synced < 2; was_synced++) {
+        struct pkit k;
+        struct plog_id id = {.topic = SLICE_LIT("t")};
+        pkit_init(&k, 1);
+        plant_checkpoint(&k, was_synced ? "recovery-point-offset" : "replication-offset", 5);
+        for (int start = 0; start < 2; start++) {
+            assert_int_equal(plog_dir_open(&k.f->env, PKIT_DIR, &k.dir), ERR_OK);
+            assert_int_equal(plog_open(k.dir, &id, &k.conf, PLOG_OPEN_EXPECTED, k.now, &k.log),
+                             ERR_NOTFOUND);
+            assert_int_equal(plog_dir_checkpoint(k.dir), ERR_OK);
+            assert_true(plog_may_be_lost(&k.dir, 1, &id));
+            pkit_reboot(&k, true);
+        }
+        pkit_fini(&k);
     }
-    pkit_fini(&k);
 }
 
 static void test_a_folder_without_segments_is_blank_only_if_it_lacks_the_topic_id(void **state)
