@@ -115,6 +115,13 @@ static enum err find_cut(const struct plog_segment *s, int64_t offset, uint64_t 
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }
 
+enum err plog_find_cut(const struct plog_segment *s, int64_t offset, uint64_t *at)
+{
+    int64_t end, kept_to;
+    enum err e = find_cut(s, offset, at, &end, &kept_to);
+    return plog_walk_is_damage(e) ? ERR_OK : e;
+}
+
 static void cut_epochs(struct plog *log)
 {
     int32_t latest = plog_epochs_latest(&log->epochs);

@@ -220,6 +220,8 @@ must_check enum err plog_remove_segments(struct plog *log, size_t from);
 must_check enum err plog_delete_segment(const struct plog *log, struct plog_segment *s, bool sync,
                                         bool *gone);
 void plog_unlist_segments(struct plog *log, size_t from, size_t to);
+// The position at which a truncation to `offset` cuts this open segment.
+must_check enum err plog_find_cut(const struct plog_segment *s, int64_t offset, uint64_t *at);
 
 // Before segments are deleted whose records stay in the bucket: makes durable what the log has to
 // know of them. `kept` is the first other segment. ERR_BUSY: not while this sync runs.

@@ -16,21 +16,18 @@ static const char *ending_of(const struct plog *log, int64_t offset, bool is_unc
     return is_unclean ? PLOG_ASIDE_UNCLEAN : is_committed ? PLOG_ASIDE_COMMITTED : PLOG_ASIDE;
 }
 
-// Copies a segment from the batch that holds `offset` on, or from damage that comes before it.
+// Copies what a truncation at `offset` takes from a segment.
 static enum err copy_tail(struct plog *log, struct plog_segment *s, int64_t offset, bool is_unclean)
 {
+    uint64_t at = 0;
     enum err e = plog_segment_open(s, log->env, log->path, false);
     if (e) {
         return e;
     }
-    struct plog_walk w;
-    struct kbatch batch;
-    plog_walk_init(&w, s->file, 0, s->size, false);
-    while (!plog_walk_peek(&w, false, &batch) && kbatch_last_offset(&batch) < offset) {
-        plog_walk_skip(&w, &batch);
+    e = plog_find_cut(s, offset, &at);
+    if (!e && at < s->size) {
+        e = plog_aside_tail(log, s, at, ending_of(log, offset, is_unclean));
     }
-    e = w.at < s->size ? plog_aside_tail(log, s, w.at, ending_of(log, offset, is_unclean)) : ERR_OK;
-    plog_walk_fini(&w);
     if (s != plog_active(log)) {
         plog_segment_retire(s);
     }

@@ -269,6 +269,28 @@ static enum err diverge(struct pkit *k)
     return plog_remove(k->log, &r);
 }
 
+// A wrong length in a batch that stays leads a walk into the records that go.
+static void test_earlier_damage_does_not_shorten_a_copy(void **state)
+{
+    (void)state;
+    const char *path = PKIT_LOG "/00000000000000000000.log";
+    struct pkit k;
+    struct kbatch first;
+    struct buf rest = {0};
+    begin(&k, true);
+    struct slice file = fake_env_peek(k.f, path);
+    assert_int_equal(kbatch_next(&file, &first), ERR_OK);
+    buf_put_slice(&rest, file);
+    crashdisk_poke(k.f->disk, path, KBATCH_LENGTH_AT - 1, first.bytes.p[KBATCH_LENGTH_AT - 1] + 8,
+                   1);
+    assert_int_equal(diverge(&k), ERR_OK);
+    struct slice copy = fake_env_peek(k.f, COPY);
+    assert_true(copy.n >= rest.n);
+    assert_true(slice_eq(slice_skip(copy, copy.n - rest.n), buf_slice(&rest)));
+    buf_fini(&rest);
+    pkit_fini(&k);
+}
+
 static void test_the_copy_of_an_unclean_election_goes_and_its_loss_stays(void **state)
 {
     (void)state;
@@ -351,6 +373,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_reason_needs_its_proof),
         cmocka_unit_test(test_no_proof_counts_for_another_topic_or_an_earlier_epoch),
+        cmocka_unit_test(test_earlier_damage_does_not_shorten_a_copy),
         cmocka_unit_test(test_the_copy_of_an_unclean_election_goes_and_its_loss_stays),
         cmocka_unit_test(test_a_full_disk_stops_only_a_follower_without_unclean_elections),
         cmocka_unit_test(test_a_lost_tail_is_remembered_over_restarts),
