@@ -13,6 +13,7 @@
 #include "base/give_way.h"
 #include "base/hash.h"
 #include "broker/storage/batch/codec.h"
+#include "broker/storage/tier/outline.h"
 #include "sasl/md5.h"
 
 enum { PIECE_BYTES = 64 * 1024, OLD_SUM_AT = 12, OLD_SUMMED_AT = 16 };
@@ -38,6 +39,7 @@ struct check {
     uint32_t sum, expected; // its checksums
     bool is_old;            // it has format 0 or 1
     uint8_t head[KBATCH_HEADER];
+    const struct plog_epochs *epochs; // of the log; readers refuse a batch that contradicts them
 };
 
 static void sum_bytes(struct check *k, struct slice s)
@@ -55,8 +57,9 @@ static void sum_bytes(struct check *k, struct slice s)
 static bool begin_batch(struct check *k, const struct kbatch *b)
 {
     int64_t last = kbatch_last_offset(b);
+    int32_t epoch = plog_epochs_at(k->epochs, last);
     if (b->base_offset < (k->at ? k->next : 0) || last < b->base_offset || last < k->next ||
-        last > k->last) {
+        last > k->last || (epoch >= 0 && b->leader_epoch != epoch && b->leader_epoch != -1)) {
         return false;
     }
     struct slice earlier = slice_of(k->head, k->seen);
@@ -109,6 +112,7 @@ struct upload {
     uint64_t *chunk_ends; // NULL: no compression
     size_t chunk;         // the one in `packed`
     struct buf plain, packed;
+    struct plog_epochs epochs;
     enum err read_error;
 };
 
@@ -165,7 +169,7 @@ static void choose_chunks(struct upload *u, struct arena *mem)
 static enum err survey(struct upload *u, struct kbucket_body *body)
 {
     const struct ktier_record *r = &u->from->segment;
-    struct check k = {.next = r->start, .last = r->last};
+    struct check k = {.next = r->start, .last = r->last, .epochs = &u->epochs};
     size_t piece_bytes = u->chunk_ends ? u->manifest.chunk_bytes : PIECE_BYTES;
     struct md5 md5;
     md5_init(&md5);
@@ -259,6 +263,25 @@ static enum err put_indexes(struct upload *u, const char *object)
     return e;
 }
 
+// No scrubber repairs the bucket, and the replicas delete their segments after the upload.
+static enum err check_indexes(struct upload *u)
+{
+    struct kobjects_source *from = u->from;
+    struct ktier_outline outline;
+    if (plog_epochs_parse(&u->epochs, from->indexes[KTIER_EPOCHS])) {
+        u->epochs.n = 0;
+    }
+    enum err e = ktier_outline_init(&outline, &from->segment, from->indexes, from->log->env->seed);
+    ktier_outline_fini(&outline);
+    if (!e || from->keeps_damage) {
+        return ERR_OK;
+    }
+    snprintf(u->call->why, sizeof(u->call->why),
+             "The file %.400s has a damaged index of aborted transactions", from->log->path);
+    from->is_damaged = true;
+    return e;
+}
+
 enum err kobjects_put(struct kbucket_call *c, const char *name, struct kobjects_source *from)
 {
     must(from->segment.size >= 0);
@@ -269,7 +292,9 @@ enum err kobjects_put(struct kbucket_call *c, const char *name, struct kobjects_
     struct upload u = {.call = c, .from = from, .manifest.segment = from->segment};
     from->is_damaged = false;
     choose_chunks(&u, &mem);
-    enum err e = put_log(&u, object_name(object, name, KTIER_LOG));
+    enum err e = check_indexes(&u);
+    e = e ? e : put_log(&u, object_name(object, name, KTIER_LOG));
+    plog_epochs_fini(&u.epochs);
     buf_fini(&u.plain);
     buf_fini(&u.packed);
     if (!e) {

@@ -22,7 +22,7 @@ struct kobjects_source {
     bool is_damaged;     // out: the error is about the file, not about the bucket
 };
 
-// Checks the frame, the checksum and the offsets of every batch, and then writes the objects, the
+// Checks every batch and the aborted transactions as readers do, and then writes the objects, the
 // manifest last. Beside a chunk that it compresses, it needs little memory for any size.
 must_check enum err kobjects_put(struct kbucket_call *c, const char *name,
                                  struct kobjects_source *from);

@@ -10,6 +10,7 @@
 
 #include "broker/config/remote.h"
 #include "broker/replication/remote/objects.h"
+#include "broker/storage/log/txnindex.h"
 #include "test/support/disk_kit.h"
 #include "test/support/plog_kit.h"
 
@@ -189,20 +190,26 @@ static void expect_damage(struct rig *r, size_t missing)
 
 static void nothing_of_a_damaged_file_is_written(void **state)
 {
-    enum { EPOCH_AT = 12, MAGIC_AT = 16 }; // no checksum covers the leader's epoch
     struct rig *r = *state;
     add_batch(r, 0, 99, 0);
     size_t second = r->log.n;
     add_batch(r, 99, 1, 0);
     for (size_t i = second; i < r->log.n; i++) {
-        if (i - second < EPOCH_AT || i - second >= MAGIC_AT) {
-            r->log.p[i] ^= 1;
-            expect_damage(r, 0);
-            r->log.p[i] ^= 1;
-        }
+        r->log.p[i] ^= 1;
+        expect_damage(r, 0);
+        r->log.p[i] ^= 1;
     }
     expect_damage(r, 1);
     r->log.n--;
+    expect_damage(r, 0);
+}
+
+static void no_index_is_written_that_readers_would_refuse(void **state)
+{
+    struct rig *r = *state;
+    add_batch(r, 0, 100, 0);
+    plog_txnindex_encode(&r->indexes, &(struct plog_aborted){.first = 1 << 20, .last = 9});
+    r->from.indexes[KTIER_ABORTS] = buf_slice(&r->indexes);
     expect_damage(r, 0);
 }
 
@@ -245,6 +252,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(empty_and_large_files, begin, end),
         cmocka_unit_test_setup_teardown(the_first_batch_decides_about_compression, begin, end),
         cmocka_unit_test_setup_teardown(nothing_of_a_damaged_file_is_written, begin, end),
+        cmocka_unit_test_setup_teardown(no_index_is_written_that_readers_would_refuse, begin, end),
         cmocka_unit_test_setup_teardown(damaged_and_deleted_objects, begin, end),
         cmocka_unit_test_setup_teardown(a_full_store_is_no_damage, begin, end),
     };
