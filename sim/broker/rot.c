@@ -268,8 +268,9 @@ static bool shows_compaction(struct rot *r, const struct file *f)
 static void rot_file(struct rot *r, const struct file *f)
 {
     size_t n = content_of(r, f).n;
-    bool runs = host_runs(host_of(r, f->id));
-    if (!n || (runs && strcmp(f->name, "partition.metadata") == 0) ||
+    const struct host *h = host_of(r, f->id);
+    bool may_write = host_runs(h) || r->o->crashed & 1U << h->index; // a start applies the journal
+    if (!n || (may_write && strcmp(f->name, "partition.metadata") == 0) ||
         (is_kind(f, PLOG_KIND_TXNINDEX) && shows_compaction(r, f)) ||
         (r->w->kafka && strcmp(f->name, PLOG_OWNER_FILE) == 0)) {
         return;
