@@ -3,7 +3,7 @@
 
 #include "broker/storage/log/txnindex.h"
 
-enum { ABORT_ENTRY = 34, ABORT_LAST_AT = 18 };
+enum { ABORT_ENTRY = 34, ABORT_PRODUCER_AT = 2, ABORT_LAST_AT = 18 };
 
 // ERR_NOTFOUND: the file is missing. ERR_CORRUPT: it cannot be read.
 static enum err load(struct env *env, const char *dir, int64_t base, enum plog_kind kind,
@@ -45,6 +45,27 @@ void plog_indexes_fini(struct plog_indexes *x)
     plog_producers_fini(&x->open);
 }
 
+static int64_t marker_of(struct slice entries)
+{
+    return entries.n < ABORT_ENTRY ? INT64_MAX : (int64_t)be64_get(entries.p + ABORT_LAST_AT);
+}
+
+// Even without a snapshot, a marker tells the producer of its entry.
+static void correct_abort(struct plog_indexes *x, const struct kbatch *marker)
+{
+    int64_t at;
+    while ((at = marker_of(slice_skip(buf_slice(&x->aborts), x->aborts_at))) <
+           marker->base_offset) {
+        x->aborts_at += ABORT_ENTRY;
+    }
+    if (at == marker->base_offset) {
+        uint8_t right[ABORT_PRODUCER_AT + sizeof(int64_t)] = {0};
+        be64_put(right + ABORT_PRODUCER_AT, (uint64_t)marker->producer_id);
+        x->is_wrong |= memcmp(x->aborts.p + x->aborts_at, right, sizeof(right)) != 0;
+        memcpy(x->aborts.p + x->aborts_at, right, sizeof(right));
+    }
+}
+
 static void note_transaction(struct plog_indexes *x, const struct kbatch *b)
 {
     if (!(b->attributes & KBATCH_CONTROL)) {
@@ -57,6 +78,9 @@ static void note_transaction(struct plog_indexes *x, const struct kbatch *b)
     int64_t first = m.is_marker ? plog_producers_end_txn(&x->open, b, &m) : -1;
     if (m.forgets) {
         plog_producers_clear(&x->open);
+    }
+    if (m.aborted && !x->is_exact) {
+        correct_abort(x, b);
     }
     if (m.aborted && first >= 0) {
         int64_t oldest = plog_producers_open_txn(&x->open);
@@ -104,11 +128,6 @@ bool plog_indexes_are_right(const struct plog_indexes *x)
                              (!x->found.n || !memcmp(x->aborts.p, x->found.p, x->found.n))));
 }
 
-static int64_t marker_of(struct slice entries)
-{
-    return entries.n < ABORT_ENTRY ? INT64_MAX : (int64_t)be64_get(entries.p + ABORT_LAST_AT);
-}
-
 // Unless the batches tell everything, the entries of the file stay.
 void plog_indexes_put_aborts(const struct plog_indexes *x, struct buf *to)
 {
@@ -138,14 +157,13 @@ void plog_indexes_derive_aborts(struct env *env, const char *dir, int64_t base, 
     enum err e = plog_indexes_init(&x, env, dir, base);
     e = e ? e : plog_file_open(env, path, ENV_OPEN_READ, &file);
     plog_walk_init(&w, file, 0, size, false);
-    while (!e && x.is_exact && !(e = plog_walk_peek(&w, true, &b))) {
-        x.is_exact = kbatch_crc_is_valid(&b);
+    while (!e && !(e = plog_walk_peek(&w, true, &b)) && kbatch_crc_is_valid(&b)) {
         plog_indexes_note(&x, &b, w.at);
         plog_walk_skip(&w, &b);
     }
-    if (file && e == ERR_NOTFOUND && x.is_exact) {
+    if (file && e == ERR_NOTFOUND && (x.is_exact || x.aborts.n == aborts->n)) {
         buf_clear(aborts);
-        buf_put_slice(aborts, buf_slice(&x.found));
+        buf_put_slice(aborts, buf_slice(x.is_exact ? &x.found : &x.aborts));
     }
     plog_walk_fini(&w);
     plog_file_drop(&file);

@@ -9,8 +9,8 @@
 
 struct plog_indexes {
     int64_t base;
-    struct buf offsets, times, aborts; // the files
-    size_t offsets_at, times_at;       // their next entries
+    struct buf offsets, times, aborts;      // the files
+    size_t offsets_at, times_at, aborts_at; // their next entries
     int64_t latest_ms;
     int64_t next; // the offset after the last batch
     bool is_wrong, has_bad_snapshot;
@@ -31,6 +31,6 @@ void plog_indexes_put_aborts(const struct plog_indexes *x, struct buf *to);
 
 // For whoever acts on a transaction index for good, because it has no checksum. Replaces its
 // content in *aborts by the entries that the first `size` bytes of the segment show, if those are
-// intact and tell everything.
+// intact. If they do not tell everything, it only corrects the producers.
 void plog_indexes_derive_aborts(struct env *env, const char *dir, int64_t base, uint64_t size,
                                 struct buf *aborts);

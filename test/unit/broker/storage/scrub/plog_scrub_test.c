@@ -375,6 +375,21 @@ static void test_an_upload_or_a_compaction_derives_the_aborts(void **state)
     buf_fini(&aborts);
 }
 
+// The first segment on the disk of a tiered log can get no new snapshot.
+static void test_markers_correct_the_aborts_without_a_snapshot(void **state)
+{
+    (void)state;
+    struct buf aborts = {0};
+    flip(&a, path_of(base, ".snapshot"), 20, 0);
+    flip(&a, path_of(base, ".txnindex"), 9, 0);
+    buf_put_slice(&aborts, fake_env_peek(a.f, path_of(base, ".txnindex")));
+    plog_indexes_derive_aborts(a.log->env, a.log->path, base, a.log->segments[1].size, &aborts);
+    assert_true(slice_eq(buf_slice(&aborts), fake_env_peek(b.f, path_of(base, ".txnindex"))));
+    assert_true(scrub(&a, base, &b, false));
+    expect_equal(&a, &b, base);
+    buf_fini(&aborts);
+}
+
 static void test_a_damaged_snapshot_is_made_again(void **state)
 {
     (void)state;
@@ -473,6 +488,7 @@ int main(void)
         WITH_LOGS(test_a_start_takes_no_damaged_epoch_from_unsynced_batches),
         WITH_LOGS(test_aborts_are_right_if_a_later_hole_is_repaired_first),
         WITH_LOGS(test_an_upload_or_a_compaction_derives_the_aborts),
+        WITH_LOGS(test_markers_correct_the_aborts_without_a_snapshot),
         WITH_LOGS(test_a_damaged_snapshot_is_made_again),
         WITH_LOGS(test_any_byte_of_a_small_file_is_corrected_by_a_start),
         WITH_LOGS(test_batches_of_another_history_are_refused),
