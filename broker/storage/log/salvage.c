@@ -72,6 +72,14 @@ enum err plog_uncommit_from(struct plog *log, int64_t offset)
                                              : ERR_OK;
 }
 
+// A truncation to the end removes no segment, so the empty one there needs a new file.
+static enum err renew_active(struct plog *log)
+{
+    plog_file_drop(&plog_active(log)->file);
+    enum err e = plog_segment_open(plog_active(log), log->env, log->path, true);
+    return e ? e : log->env->ops->sync_dir(log->env, log->path);
+}
+
 // Segments from `first` on are renamed whole, and the log then ends at `offset`.
 static enum err salvage(struct plog *log, size_t first, int64_t offset, const char *suffix,
                         bool is_unclean)
@@ -90,6 +98,9 @@ static enum err salvage(struct plog *log, size_t first, int64_t offset, const ch
     }
     e = rename_segments(log, first, suffix, is_unclean);
     plog_survey_watch(log->dir, log->path);
+    if (!e && first > 0 && first < log->segments_n && offset >= log->end) {
+        e = renew_active(log);
+    }
     e = e ? e : first == 0 ? plog_reset(log, offset) : plog_truncate(log, offset);
     return e ? plog_fail(log, e, "a truncation") : ERR_OK;
 }

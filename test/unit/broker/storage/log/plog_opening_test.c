@@ -13,6 +13,7 @@
 
 #include "broker/storage/log/incomplete.h"
 #include "broker/storage/log/log.h"
+#include "broker/storage/log/salvage.h"
 #include "test/support/plog_plant.h"
 
 enum { BATCH = 70, EPOCH_AT = 12, END = 9 }; // a batch has one record like "1:a=x"
@@ -269,6 +270,24 @@ static void test_a_known_hole_is_no_power_cut(void **state)
     }
 }
 
+// A repair rolls the log, so its lost end may be fetched again into an empty segment.
+static void test_a_refetch_from_an_empty_segment_keeps_what_it_fetches(void **state)
+{
+    (void)state;
+    struct pkit k;
+    setup(&k, 1, true, END);
+    pkit_must_open(&k);
+    assert_int_equal(plog_roll(k.log), ERR_OK);
+    assert_int_equal(plog_salvage_damaged(k.log, END, END), ERR_OK);
+    assert_int_equal(plog_salvage_damaged(k.log, END, END), ERR_EXISTS);
+    assert_int_equal(pkit_put(&k, "x", 1), END);
+    assert_int_equal(plog_salvage_drop(k.log, END), ERR_OK);
+    pkit_reopen(&k, true);
+    assert_int_equal(plog_state(k.log).end, END + 1);
+    assert_readable(&k, END);
+    pkit_fini(&k);
+}
+
 // ---- times
 
 static int16_t find_time(struct pkit *k, int offset)
@@ -445,6 +464,7 @@ int main(void)
         cmocka_unit_test(test_a_log_with_rot_goes_on),
         cmocka_unit_test(test_a_power_cut_after_rot_ends_the_log),
         cmocka_unit_test(test_a_known_hole_is_no_power_cut),
+        cmocka_unit_test(test_a_refetch_from_an_empty_segment_keeps_what_it_fetches),
         cmocka_unit_test(test_a_search_by_time_skips_no_damaged_batch),
         cmocka_unit_test(test_a_search_by_time_meets_a_lost_segment),
         cmocka_unit_test(test_a_search_by_time_checks_its_index_entry),
