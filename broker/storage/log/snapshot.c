@@ -134,7 +134,7 @@ static enum err begins_with_old_format(struct plog *log, const struct plog_segme
     struct plog_file *f;
     enum err e = plog_segment_file(s, log->env, log->path, &f);
     if (e) {
-        return e;
+        return e == ERR_NOTFOUND ? ERR_OK : e; // the replay notes the hole
     }
     uint64_t at;
     struct kbatch b;
@@ -191,6 +191,10 @@ static enum err replay_batches(struct plog *log, size_t i, int64_t from, bool li
     struct plog_segment *s = &log->segments[i];
     struct plog_file *f;
     enum err e = plog_segment_file(s, log->env, log->path, &f);
+    if (e == ERR_NOTFOUND && s->base < plog_segment_end(log, i)) {
+        plog_note_hole(log, s->base, plog_segment_end(log, i));
+        return ERR_OK;
+    }
     if (e) {
         return e;
     }

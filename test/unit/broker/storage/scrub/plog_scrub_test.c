@@ -364,6 +364,26 @@ static void test_aborts_are_right_if_a_later_hole_is_repaired_first(void **state
     assert_true(are_equal(&a, &b, path_of(later, ".snapshot")));
 }
 
+static void test_a_repair_that_meets_a_missing_segment_stops_no_log(void **state)
+{
+    (void)state;
+    int64_t later = a.log->segments[2].base, end = a.log->end;
+    pkit_reopen(&a, true);
+    flip(&a, path_of(base, ".log"), 65, 0);
+    for (size_t i = 2; i < a.log->segments_n; i++) {
+        crashdisk_lose(a.f->disk, path_of(a.log->segments[i].base, ".snapshot"));
+    }
+    crashdisk_lose(a.f->disk, path_of(end, ".snapshot"));
+    pkit_reopen(&a, true);
+    crashdisk_lose(a.f->disk, path_of(later, ".log"));
+    assert_true(scrub(&a, base, &b, false));
+    assert_int_equal(plog_next_damage(a.log, 0), later);
+    assert_true(scrub(&a, later, &b, false));
+    for (size_t i = 0; i + 1 < a.log->segments_n; i++) {
+        expect_equal(&a, &b, a.log->segments[i].base);
+    }
+}
+
 static void test_an_upload_or_a_compaction_derives_the_aborts(void **state)
 {
     (void)state;
@@ -487,6 +507,7 @@ int main(void)
         WITH_LOGS(test_no_read_passes_a_bit_in_any_byte_but_the_epoch),
         WITH_LOGS(test_a_start_takes_no_damaged_epoch_from_unsynced_batches),
         WITH_LOGS(test_aborts_are_right_if_a_later_hole_is_repaired_first),
+        WITH_LOGS(test_a_repair_that_meets_a_missing_segment_stops_no_log),
         WITH_LOGS(test_an_upload_or_a_compaction_derives_the_aborts),
         WITH_LOGS(test_markers_correct_the_aborts_without_a_snapshot),
         WITH_LOGS(test_a_damaged_snapshot_is_made_again),
