@@ -5,7 +5,7 @@
 
 #include "base/slice_text.h"
 
-enum kind { NUMBER, FLAG, OWN_NUMBER, OWN_FLAG, OWN_PRESENCE, LIMIT, DELAY, POLICY };
+enum kind { NUMBER, FLAG, OWN_NUMBER, OWN_FLAG, OWN_PRESENCE, OWN_DELAY, LIMIT, DELAY, POLICY };
 enum { ALL_ROLES = KCOMMON_BROKER | KCOMMON_CONTROLLER, VALUES_SHOWN = 5, NODES_SHOWN = 10 };
 
 static const struct {
@@ -100,7 +100,7 @@ static struct poll poll_of(const struct kcommon_file *all, size_t n, enum kcommo
 {
     struct poll p = {.all = all, .n = n, .key = key};
     for (size_t i = 0; i < n; i++) {
-        p.is_set[all[i].roles] |= all[i].values[key] != KCOMMON_UNSET && !is_keep(key);
+        p.is_set[all[i].roles] |= all[i].values[key] != KCOMMON_UNSET && rows[key].kind < OWN_DELAY;
     }
     p.is_set[ALL_ROLES] |= p.is_set[KCOMMON_BROKER] && !p.is_set[KCOMMON_CONTROLLER];
     return p;

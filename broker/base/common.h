@@ -34,7 +34,7 @@ const char *kcommon_name(enum kcommon_key key);
 int64_t kcommon_default(enum kcommon_key key);
 void kcommon_fmt_value(struct buf *b, enum kcommon_key key, int64_t value);
 
-// Whether `value` deletes records that `other` keeps. False for other rows than KEEP, or if unset.
+// Whether `value` deletes records that `other` keeps. Only for LIMIT, DELAY and POLICY, if set.
 bool kcommon_keeps_less(enum kcommon_key key, int64_t value, int64_t other);
 
 // The value of the cluster. KCOMMON_UNSET: no file sets the key, or each node applies its own.

@@ -39,6 +39,8 @@ static const struct example {
     {KCOMMON_UNCLEAN, {B | C, B | C, B}, {NO, NO, 1}, 0, ": false (nodes 0, 1), true (node 2)"},
     {KCOMMON_UNCLEAN, {C, B | C, B}, {1, NO, 1}, 1, ""},
     {KCOMMON_AUTHORIZER, {C, B, B}, {1, 0, 0}, NO, ": not set (nodes 1, 2), set (node 0)"},
+    {KCOMMON_OFFSETS_MINUTES, {B, B, B}, {5, 5, 9}, NO, ": 5 (nodes 0, 1), 9 (node 2)"},
+    {KCOMMON_OFFSETS_MINUTES, {B, B, B}, {NO, 5, 5}, NO, ""}, // an earlier release
     {KCOMMON_RETENTION_MS, {C, B, B}, {NO, 5, 5}, NO, ""},
     {KCOMMON_RETENTION_MS, {B, B, B}, {NO, 5, 5}, NO, ""}, // an earlier release
     {KCOMMON_RETENTION_MS,
