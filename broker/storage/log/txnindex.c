@@ -23,7 +23,7 @@ void plog_txnindex_encode(struct buf *b, const struct plog_aborted *a)
     buf_put_i64(b, a->stable);
 }
 
-static struct plog_aborted decode(const uint8_t *entry)
+struct plog_aborted plog_txnindex_entry(const uint8_t *entry)
 {
     must(entry);
     struct kin in = kin_of(slice_of(entry, ENTRY));
@@ -38,7 +38,7 @@ static struct plog_aborted decode(const uint8_t *entry)
 void plog_txnindex_decode(struct slice entries, struct plog_aborted_list *l)
 {
     for (; entries.n >= ENTRY; entries = slice_skip(entries, ENTRY)) {
-        plog_aborted_add(l, decode(entries.p));
+        plog_aborted_add(l, plog_txnindex_entry(entries.p));
     }
 }
 
@@ -118,7 +118,7 @@ static enum err find_entry(const struct plog_file *f, uint64_t n, int64_t from, 
         uint64_t middle = *first + (n - *first) / 2;
         uint8_t entry[ENTRY];
         e = read_entries(f, middle, 1, entry);
-        if (!e && decode(entry).last < from) {
+        if (!e && plog_txnindex_entry(entry).last < from) {
             *first = middle + 1;
         } else {
             n = middle;
@@ -140,7 +140,7 @@ static enum err read_index(struct env *env, const char *dir, int64_t base, int64
         size_t chunk_n = n - at < CHUNK ? (size_t)(n - at) : CHUNK;
         e = read_entries(f, at, chunk_n, chunk);
         for (size_t i = 0; !e && more && i < chunk_n; i++) {
-            struct plog_aborted a = decode(chunk + i * ENTRY);
+            struct plog_aborted a = plog_txnindex_entry(chunk + i * ENTRY);
             more = each(ctx, &a);
         }
     }

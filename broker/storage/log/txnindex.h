@@ -12,6 +12,7 @@ void plog_aborted_add(struct plog_aborted_list *l, struct plog_aborted a);
 must_check enum err plog_txnindex_load(struct env *env, const char *dir, int64_t segment_base,
                                        struct plog_aborted_list *l);
 void plog_txnindex_decode(struct slice entries, struct plog_aborted_list *l); // adds them
+struct plog_aborted plog_txnindex_entry(const uint8_t *entry);
 void plog_txnindex_encode(struct buf *b, const struct plog_aborted *a);
 
 // Notes that the segment with this offset has an index, whose markers are not behind the offset.

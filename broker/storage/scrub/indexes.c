@@ -3,7 +3,7 @@
 
 #include "broker/storage/log/txnindex.h"
 
-enum { ABORT_ENTRY = 34, ABORT_PRODUCER_AT = 2, ABORT_LAST_AT = 18 };
+enum { ABORT_ENTRY = 34, ABORT_LAST_AT = 18 };
 
 // ERR_NOTFOUND: the file is missing. ERR_CORRUPT: it cannot be read.
 static enum err load(struct env *env, const char *dir, int64_t base, enum plog_kind kind,
@@ -50,20 +50,26 @@ static int64_t marker_of(struct slice entries)
     return entries.n < ABORT_ENTRY ? INT64_MAX : (int64_t)be64_get(entries.p + ABORT_LAST_AT);
 }
 
-// Even without a snapshot, a marker tells the producer of its entry.
-static void correct_abort(struct plog_indexes *x, const struct kbatch *marker)
+// Without a snapshot or after a compaction, a marker still tells the producer of its entry, and
+// upper bounds for the offsets there. `first` is that of the batches so far, or -1.
+static void correct_abort(struct plog_indexes *x, const struct kbatch *marker, int64_t first)
 {
-    int64_t at;
-    while ((at = marker_of(slice_skip(buf_slice(&x->aborts), x->aborts_at))) <
-           marker->base_offset) {
+    struct slice rest = slice_skip(buf_slice(&x->aborts), x->aborts_at);
+    for (; marker_of(rest) < marker->base_offset; rest = slice_skip(rest, ABORT_ENTRY)) {
         x->aborts_at += ABORT_ENTRY;
     }
-    if (at == marker->base_offset) {
-        uint8_t right[ABORT_PRODUCER_AT + sizeof(int64_t)] = {0};
-        be64_put(right + ABORT_PRODUCER_AT, (uint64_t)marker->producer_id);
-        x->is_wrong |= memcmp(x->aborts.p + x->aborts_at, right, sizeof(right)) != 0;
-        memcpy(x->aborts.p + x->aborts_at, right, sizeof(right));
+    if (marker_of(rest) != marker->base_offset) {
+        return;
     }
+    struct plog_aborted a = plog_txnindex_entry(rest.p);
+    struct buf right = {0};
+    a.producer_id = marker->producer_id;
+    a.first = first >= 0 && (a.first < 0 || a.first > first) ? first : a.first;
+    a.stable = a.stable < 0 || a.stable > a.last + 1 ? 0 : a.stable; // a search then goes on
+    plog_txnindex_encode(&right, &a);
+    x->is_wrong |= memcmp(rest.p, right.p, ABORT_ENTRY) != 0;
+    memcpy(x->aborts.p + x->aborts_at, right.p, ABORT_ENTRY);
+    buf_fini(&right);
 }
 
 static void note_transaction(struct plog_indexes *x, const struct kbatch *b)
@@ -80,7 +86,7 @@ static void note_transaction(struct plog_indexes *x, const struct kbatch *b)
         plog_producers_clear(&x->open);
     }
     if (m.aborted && !x->is_exact) {
-        correct_abort(x, b);
+        correct_abort(x, b, first);
     }
     if (m.aborted && first >= 0) {
         int64_t oldest = plog_producers_open_txn(&x->open);

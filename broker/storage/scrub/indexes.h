@@ -31,6 +31,6 @@ void plog_indexes_put_aborts(const struct plog_indexes *x, struct buf *to);
 
 // For whoever acts on a transaction index for good, because it has no checksum. Replaces its
 // content in *aborts by the entries that the first `size` bytes of the segment show, if those are
-// intact. If they do not tell everything, it only corrects the producers.
+// intact. If they do not tell everything, it only corrects what they contradict.
 void plog_indexes_derive_aborts(struct env *env, const char *dir, int64_t base, uint64_t size,
                                 struct buf *aborts);

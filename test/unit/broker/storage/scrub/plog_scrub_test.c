@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "broker/storage/log/txnindex.h"
 #include "broker/storage/scrub/excerpt.h"
 #include "broker/storage/scrub/scrub.h"
 #include "test/support/plog_kit.h"
@@ -410,6 +411,25 @@ static void test_markers_correct_the_aborts_without_a_snapshot(void **state)
     buf_fini(&aborts);
 }
 
+static void test_batches_bound_the_offsets_of_aborts_without_a_snapshot(void **state)
+{
+    (void)state;
+    enum { ENTRY = 34, FIRST_AT = 10, STABLE_AT = 26 };
+    const char *path = path_of(base, ".txnindex");
+    size_t at = fake_env_peek(a.f, path).n - ENTRY;
+    struct plog_aborted was = plog_txnindex_entry(fake_env_peek(a.f, path).p + at);
+    assert_true(was.first >= base);
+    flip(&a, path, at + FIRST_AT + 5, 0);
+    flip(&a, path, at + STABLE_AT + 5, 0);
+    flip(&a, path_of(base, ".snapshot"), 20, 0);
+    struct buf aborts = {0};
+    buf_put_slice(&aborts, fake_env_peek(a.f, path_of(base, ".txnindex")));
+    plog_indexes_derive_aborts(a.log->env, a.log->path, base, a.log->segments[1].size, &aborts);
+    assert_int_equal(plog_txnindex_entry(aborts.p + at).first, was.first);
+    assert_in_range(plog_txnindex_entry(aborts.p + at).stable, 0, was.stable);
+    buf_fini(&aborts);
+}
+
 static void test_a_damaged_snapshot_is_made_again(void **state)
 {
     (void)state;
@@ -510,6 +530,7 @@ int main(void)
         WITH_LOGS(test_a_repair_that_meets_a_missing_segment_stops_no_log),
         WITH_LOGS(test_an_upload_or_a_compaction_derives_the_aborts),
         WITH_LOGS(test_markers_correct_the_aborts_without_a_snapshot),
+        WITH_LOGS(test_batches_bound_the_offsets_of_aborts_without_a_snapshot),
         WITH_LOGS(test_a_damaged_snapshot_is_made_again),
         WITH_LOGS(test_any_byte_of_a_small_file_is_corrected_by_a_start),
         WITH_LOGS(test_batches_of_another_history_are_refused),
