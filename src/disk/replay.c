@@ -10,6 +10,8 @@
 #include "tree/apply.h"
 #include "tree/load.h"
 
+#define WRONG_RECORD "a record's checksum or length is wrong"
+
 enum { LOOK_BYTES = 256 * 1024 };
 
 // The file that is being replayed.
@@ -25,15 +27,25 @@ struct reader {
     struct file_window w;
     struct arena arena;
     int64_t prev_zxid; // the zxid of the previous record, perhaps in an earlier file
+    // The file that has ended with bad bytes after that record, and their position. NULL: none.
+    const struct disk_file *torn;
+    uint64_t torn_at;
 };
 
-static enum err damaged(const struct reader *rd, enum err e, const char *what)
+static enum err damaged_at(const struct reader *rd, const struct disk_file *file, uint64_t at,
+                           const char *what)
 {
     log_error(&rd->env->log,
               "%s/%s is damaged at offset %" PRIu64 ": %s. Restore this directory from another "
               "server or a backup; or, to give up every transaction from there on, cut the file "
               "(truncate -s %" PRIu64 ") and remove the log files after it",
-              rd->dir, rd->file->name, rd->w.at, what, rd->w.at);
+              rd->dir, file->name, at, what, at);
+    return ERR_CORRUPT;
+}
+
+static enum err damaged(const struct reader *rd, enum err e, const char *what)
+{
+    (void)damaged_at(rd, rd->file, rd->w.at, what);
     return e;
 }
 
@@ -129,10 +141,16 @@ static enum err find_later(struct reader *rd, struct later *later)
     return ERR_OK;
 }
 
+static bool only_zeros(struct slice s)
+{
+    return s.n == 0 || (s.p[0] == 0 && memcmp(s.p, s.p + 1, s.n - 1) == 0);
+}
+
+// Apache's server leaves an interrupted write as it is, and continues in the next file.
 static enum err judge(struct reader *rd, const char *what)
 {
-    if (!rd->last) {
-        return damaged(rd, ERR_CORRUPT, what);
+    if (!rd->last && only_zeros(file_window_slice(&rd->w))) {
+        return ERR_OK;
     }
     struct later later;
     enum err e = find_later(rd, &later);
@@ -145,12 +163,12 @@ static enum err judge(struct reader *rd, const char *what)
             return damaged(rd, ERR_CORRUPT, what);
         }
     }
-    return cut_end(rd, true);
-}
-
-static bool only_zeros(struct slice s)
-{
-    return s.n == 0 || (s.p[0] == 0 && memcmp(s.p, s.p + 1, s.n - 1) == 0);
+    if (rd->last) {
+        return cut_end(rd, true);
+    }
+    rd->torn = rd->file;
+    rd->torn_at = rd->w.at;
+    return ERR_OK;
 }
 
 // Whether there are only zeros from here on. The window may have only the first of them.
@@ -176,7 +194,7 @@ static enum err look_to_end(const struct reader *rd, bool *zeros)
 static enum err at_end(struct reader *rd)
 {
     if (!rd->last) {
-        return ERR_OK;
+        return judge(rd, "records are missing");
     }
     bool zeros;
     enum err e = look_to_end(rd, &zeros);
@@ -189,10 +207,7 @@ static enum err at_end(struct reader *rd)
 // Handles a file that ends inside a record or without room for one.
 static enum err at_cut(struct reader *rd)
 {
-    if (!rd->last) {
-        return ERR_OK; // as on Apache's server, the next file continues
-    }
-    if (file_window_slice(&rd->w).n < LOGFILE_RECORD_HEAD) {
+    if (rd->last && file_window_slice(&rd->w).n < LOGFILE_RECORD_HEAD) {
         return cut_end(rd, !only_zeros(file_window_slice(&rd->w)));
     }
     return judge(rd, "it ends inside a record");
@@ -241,6 +256,10 @@ static enum err replay_entry(struct reader *rd, struct slice entry)
     if (hdr.zxid <= tree_zxid(rd->tree) && rd->r->txns == 0) {
         return ERR_OK; // the snapshot contains it
     }
+    if (rd->torn && hdr.zxid >> 32 == rd->prev_zxid >> 32 && hdr.zxid > rd->prev_zxid + 1) {
+        return damaged_at(rd, rd->torn, rd->torn_at, "the next file does not continue it");
+    }
+    rd->torn = NULL;
     check_order(rd, hdr.zxid);
     arena_reset(&rd->arena);
     struct txn txn;
@@ -290,9 +309,9 @@ static enum err replay_records(struct reader *rd)
         case LOGFILE_END:
             return at_end(rd);
         case LOGFILE_TORN:
-            return rd->last ? judge(rd, "a record does not end as one") : ERR_OK;
+            return judge(rd, "a record does not end as one");
         case LOGFILE_CORRUPT:
-            return judge(rd, "a record's checksum or length is wrong");
+            return rd->last ? judge(rd, WRONG_RECORD) : damaged(rd, ERR_CORRUPT, WRONG_RECORD);
         }
     }
 }

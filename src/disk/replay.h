@@ -11,6 +11,8 @@
 // - There is one more than a batch after it: the file is damaged.
 // - There is one closer to it: the write was interrupted only if the bad record lacks whole
 //   sectors, as after a power failure.
+//
+// An earlier file may end with an interrupted write, too, if the next file leaves no gap.
 #pragma once
 
 #include "disk/disk.h"

@@ -424,6 +424,27 @@ static void a_torn_tail_of_an_earlier_file_is_apaches(void **state)
     buf_fini(&b);
 }
 
+// The next file continues in the same epoch, so the loss of the last record shows, too.
+static void a_wrong_length_in_an_earlier_file_is_no_torn_tail(void **state)
+{
+    enum { LENGTH_AT = 8 };
+    struct dkit *k = *state;
+    make_fresh(k);
+    plant_log(k, "log.5", 5, 6);
+    for (int before = 1; before < 4; before += 2) {
+        struct buf b = {0};
+        log_kit_file(&b, 1, before);
+        size_t at = b.n;
+        buf_clear(&b);
+        log_kit_file(&b, 1, 4);
+        b.p[at + LENGTH_AT + 1] ^= 1;
+        plant(k, "log.1", buf_slice(&b));
+        expect_refusal(k, ERR_CORRUPT, "log.1 is damaged at offset");
+        fake_env_reboot(k->f, false);
+        buf_fini(&b);
+    }
+}
+
 static void a_hole_in_the_zxids_is_named(void **state)
 {
     struct dkit *k = *state;
@@ -645,6 +666,7 @@ int main(void)
         T(a_hole_far_before_the_end_is_damage),
         T(damage_in_an_earlier_file_is_damage),
         T(a_torn_tail_of_an_earlier_file_is_apaches),
+        T(a_wrong_length_in_an_earlier_file_is_no_torn_tail),
         T(a_hole_in_the_zxids_is_named),
         T(a_record_that_is_no_transaction),
         T(every_failing_call_of_a_start),
