@@ -102,6 +102,11 @@ static const char *put_segment(struct rig *r, int64_t start, int64_t end)
     plog_epochs_fmt(&own, &history);
     plog_epochs_cut(&own, start, end);
     make_batches(start, end, &log, &producers);
+    struct slice rest = buf_slice(&log);
+    for (struct kbatch b; rest.n && !kbatch_next(&rest, &b);) {
+        kbatch_assign_offset(log.p + (b.bytes.p - log.p), b.base_offset,
+                             plog_epochs_at(&r->epochs, b.base_offset));
+    }
     fake_env_plant(r->f, "/segment", buf_slice(&log));
     struct kobjects_source from = {
         .segment = {.of = partition,
