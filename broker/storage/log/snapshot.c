@@ -199,7 +199,7 @@ static enum err replay_batches(struct plog *log, size_t i, int64_t from, bool li
         return e;
     }
     struct plog_pass p;
-    struct kbatch b;
+    struct kbatch b = {0};
     plog_pass_init(&p, f, s->size, s->base, plog_segment_end(log, i));
     p.checks_from = from; // a damaged header could open or end a transaction
     e = from > s->base ? plog_segment_find(s, f, log->path, from, &p.walk.at, &b) : ERR_OK;

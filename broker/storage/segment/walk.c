@@ -109,7 +109,8 @@ enum err plog_walk_find_zeros(struct plog_walk *w, size_t from, size_t to, bool 
         size_t part = SECTOR - w->at % SECTOR;
         part = part < end - w->at ? part : (size_t)(end - w->at);
         e = fill(w, part);
-        *found = held(w).n < part || memcmp(held(w).p, zeros, part) == 0;
+        struct slice bytes = held(w);
+        *found = bytes.n < part || slice_has_prefix(bytes, slice_of(zeros, part));
         w->at += part;
     }
     w->at = at;
