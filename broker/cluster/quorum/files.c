@@ -10,6 +10,7 @@
 #include "base/slice_text.h"
 #include "broker/cluster/quorum/parts.h"
 #include "broker/cluster/takeover/guard.h"
+#include "broker/storage/files/checkpoint.h"
 #include "broker/storage/files/file.h"
 #include "disk/names.h"
 #include "wire/members.h"
@@ -53,7 +54,8 @@ enum err kfiles_read(struct kquorum *q)
 {
     const char *dir = q->set->quorum_dir;
     struct buf text = {0};
-    enum err e = dir ? plog_small_load(q->env, dir, NODES_FILE, &text) : ERR_NOTFOUND;
+    enum err e = dir ? plog_lines_load(q->env, dir, NODES_FILE, &text) : ERR_NOTFOUND;
+    e = !e && plog_lines_break_seal(buf_slice(&text)) ? ERR_CORRUPT : e;
     e = e == ERR_NOTFOUND ? ERR_OK : e ? e : knodes_parse(&q->nodes, buf_slice(&text));
     buf_fini(&text);
     e = e || !q->nodes.origin.offset ? e : ktakeover_sync(q->env, q->set);
@@ -244,6 +246,8 @@ static void begin(struct kquorum *q)
     struct kfiles *f = &q->files;
     buf_clear(&f->text);
     knodes_fmt(&q->nodes, &f->text);
+    buf_fmt(&f->text, "# The blanks are a checksum. Remove this line if you edit the file.\n");
+    plog_lines_seal(&f->text);
     q->nodes.has_changed = false;
     f->generation = unwritten_generation(q);
     f->runs = true;

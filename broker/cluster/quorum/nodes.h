@@ -11,6 +11,8 @@
 //   acls.decide.anonymous=true
 //   acls.decide.own.user=true
 //   node.7=STARTED_MS DIRECTORY_ID PORT HOST
+//
+// files.c adds a comment with the seal of checkpoint.h.
 #pragma once
 
 #include "broker/base/common.h"

@@ -53,6 +53,12 @@ static uint64_t compare_seal(struct slice text, uint8_t right[SEAL_BYTES])
     return wrong;
 }
 
+bool plog_lines_break_seal(struct slice text)
+{
+    uint8_t right[SEAL_BYTES];
+    return compare_seal(text, right) != 0;
+}
+
 // A CRC is linear. Run backwards, the difference of two sums shrinks to eight bits at the place of
 // a single wrong byte.
 static bool correct_byte(uint8_t *body, size_t n, uint32_t difference)
@@ -128,8 +134,7 @@ enum err plog_lines_begin(struct plog_lines *in, struct slice text)
 {
     *in = (struct plog_lines){.rest = text};
     int64_t version;
-    uint8_t seal[SEAL_BYTES];
-    bool is_damaged = compare_seal(text, seal) || (text.n && memchr(text.p, 0, text.n));
+    bool is_damaged = plog_lines_break_seal(text) || (text.n && memchr(text.p, 0, text.n));
     if (is_damaged || !plog_number(next_line(in), &version) || version != 0 ||
         !plog_number(next_line(in), &in->left)) {
         in->left = 0;

@@ -23,6 +23,7 @@ must_check enum err plog_lines_next(struct plog_lines *in, struct slice *topic, 
 
 // Adds the seal to a complete text, unless it has no entries.
 void plog_lines_seal(struct buf *text);
+bool plog_lines_break_seal(struct slice text); // false also if there is no seal
 // As plog_small_load() into an empty buffer. If the seal shows that a single byte is wrong, it
 // corrects the text and the file. [disk]
 must_check enum err plog_lines_load(struct env *env, const char *dir, const char *name,

@@ -31,3 +31,27 @@ def test_a_damaged_membership_is_named_and_fetched_again(tmp_path, right, wrong)
         node.launch()
         poll_until(lambda: node.log(0).count("leads the controllers") > served, 30, c.logs)
         c.stop()
+
+
+def test_a_wrong_founding_id_is_corrected_or_named(tmp_path):
+    with Cluster(tmp_path, ["broker,controller"]) as c:
+        node = c.start().nodes[0]
+        node.stop()
+        file = Path(node.data, "reeve-quorum", "nodes")
+
+        def rot(letters):
+            text = bytearray(file.read_bytes())
+            for at in range(len("founding.id="), len("founding.id=") + letters):
+                text[at] = ord("B" if text[at] == ord("A") else "A")
+            file.write_bytes(text)
+
+        founding_id = file.read_text().splitlines()[0]
+        rot(1)
+        node.start()
+        node.stop()
+        assert "nodes has a damaged byte, which is corrected" in node.log(0)
+        assert file.read_text().splitlines()[0] == founding_id
+        rot(2)
+        node.launch()
+        poll_until(lambda: f"{file}: " in node.log(0), 30, node.log)
+        assert node.process.wait(30) != 0
