@@ -295,7 +295,10 @@ static enum err make_one(struct env *env, const char *path)
     if (stat(path, &st) == 0 && S_ISDIR(st.st_mode)) {
         return ERR_OK; // mkdir reports different errors for a folder that exists
     }
-    errno = e == EEXIST ? ENOTDIR : e;
+    if (e == EEXIST) { // another process may have removed the folder since, and made it again
+        e = lstat(path, &st) == 0 && !S_ISDIR(st.st_mode) ? ENOTDIR : ENOENT;
+    }
+    errno = e;
     return failed(env, "make the folder", path);
 }
 
