@@ -22,7 +22,12 @@ static struct ledger_reading plan_reading(struct cluster *c, const struct placed
 
 static bool read_partition(struct operator_state *o)
 {
-    return !shell_audit(&o->shell, o->reading);
+    struct ledger_reading *r = o->reading;
+    bool is_read = !shell_audit(&o->shell, r);
+    // Retention goes on during the reading.
+    r->expiry.before_ms =
+        removals_expiry(o->cluster, slice_str(r->of.topic), r->of.index).before_ms;
+    return is_read;
 }
 
 static bool fetch_offsets(struct operator_state *o)
