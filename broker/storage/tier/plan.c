@@ -88,7 +88,7 @@ int64_t ktier_expire(const struct ktier_replica *r, const struct ktier_policy *p
         start = c.end > start ? c.end : start;
     }
     // The replica was away while tiering was turned off.
-    bool is_emptied = !r->list->n && r->list->leader_epoch >= 0;
+    bool is_emptied = !r->list->n && r->list->highest_end > 0;
     start = start < r->local_start && !is_emptied ? start : r->local_start;
     start = start > recorded || r->list->is_inferred ? start : recorded; // a crash has undone it
     return start > r->start ? start : r->start;

@@ -288,6 +288,8 @@ static void test_a_log_begins_on_the_disk_if_all_its_segments_were_deleted(void 
     struct rig r;
     begin(&r, 10);
     assert_int_equal(expire(&r, -1, -1), 0); // the list may be of other metadata
+    update(&r, UINT32_MAX, KTIER_COPIED, 0, 0);
+    assert_int_equal(expire(&r, -1, -1), 0); // or the first record of a segment is lost
     update(&r, add(&r, 0, 10, 0, KTIER_COPIED), KTIER_DELETED, 0, 0);
     assert_int_equal(expire(&r, -1, -1), 10);
     end(&r);
