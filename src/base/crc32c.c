@@ -169,3 +169,20 @@ uint32_t crc32c(uint32_t sum, struct slice s)
     uint32_t c = ~sum;
     return ~(has_instruction() ? by_instruction(c, s.p, s.n) : by_table(c, s.p, s.n));
 }
+
+// A CRC is linear. Run backwards, the difference of two sums shrinks to eight bits at the place of
+// a single wrong byte.
+bool crc32c_correct(uint8_t *body, size_t n, uint32_t difference)
+{
+    const uint32_t polynomial = 0x82f63b78;
+    while (n-- > 0) {
+        for (int bit = 0; bit < 8; bit++) {
+            difference = difference >> 31 ? (difference ^ polynomial) << 1 | 1 : difference << 1;
+        }
+        if (difference <= UINT8_MAX) {
+            body[n] ^= (uint8_t)difference;
+            return true;
+        }
+    }
+    return false;
+}

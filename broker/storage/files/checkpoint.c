@@ -59,23 +59,6 @@ bool plog_lines_break_seal(struct slice text)
     return compare_seal(text, right) != 0;
 }
 
-// A CRC is linear. Run backwards, the difference of two sums shrinks to eight bits at the place of
-// a single wrong byte.
-static bool correct_byte(uint8_t *body, size_t n, uint32_t difference)
-{
-    const uint32_t polynomial = 0x82f63b78;
-    while (n-- > 0) {
-        for (int bit = 0; bit < 8; bit++) {
-            difference = difference >> 31 ? (difference ^ polynomial) << 1 | 1 : difference << 1;
-        }
-        if (difference <= UINT8_MAX) {
-            body[n] ^= (uint8_t)difference;
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool correct(struct buf *text)
 {
     uint8_t right[SEAL_BYTES];
@@ -87,7 +70,7 @@ static bool correct(struct buf *text)
         memcpy(text->p + text->n - SEAL_BYTES, right, SEAL_BYTES);
         return true;
     }
-    return correct_byte(text->p, text->n - SEAL_BYTES, (uint32_t)wrong) &&
+    return crc32c_correct(text->p, text->n - SEAL_BYTES, (uint32_t)wrong) &&
            !compare_seal(buf_slice(text), right);
 }
 

@@ -206,6 +206,9 @@ must_check enum err plog_write_snapshot(struct plog *log, int64_t offset); // of
 bool plog_snapshot_is_due(const struct plog *log);
 // Makes sure that there is a snapshot at the base of segment i.
 must_check enum err plog_require_snapshot(struct plog *log, size_t i);
+// No replay gives the state at a tiered log's first segment, but the checksum of its snapshot can
+// correct one byte. Returns whether it has.
+bool plog_correct_first_snapshot(struct plog *log);
 must_check enum err plog_trim_snapshots(struct plog *log, int64_t above); // removes those above
 
 // Adds a segment behind the others and makes it the active one.

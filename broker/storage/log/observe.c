@@ -316,6 +316,11 @@ static void read_stored(const struct plog *log, const struct plog_listing *files
         .has_rolled = plog_listing_has_other(files, PLOG_ROLLED_FILE),
         .has_offloaded = log->has_tiered_file,
         .is_incomplete = plog_listing_has_other(files, PLOG_INCOMPLETE_FILE)};
+    for (size_t i = 0; i < files->n; i++) {
+        const struct plog_name *n = &files->v[i].name;
+        o->stored.has_marked_index |=
+            n->kind == PLOG_KIND_INDEX && n->offset == o->stored.marked_start;
+    }
     o->expected = (struct plog_expected){.is_compacted = log->conf.cleanup_compact,
                                          .is_tiered = log->is_tiered,
                                          .may_lose_unsynced = log->conf.may_lose_unsynced};

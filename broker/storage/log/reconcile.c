@@ -33,8 +33,13 @@ static bool was_unsynced(const struct plog_stored *s, int64_t offset)
 int64_t plog_lost_start(const struct plog_stored *stored, const struct plog_found *found,
                         const struct plog_expected *expected)
 {
-    if (!found->n || expected->is_tiered || stored->has_offloaded) {
+    if (!found->n) {
         return -1;
+    }
+    if (expected->is_tiered || stored->has_offloaded) { // its epochs reach into the bucket
+        bool is_lost = stored->has_marked_index && stored->marked_start < found->v[0].base &&
+                       stored->log_start < found->v[0].base;
+        return is_lost ? stored->marked_start : -1;
     }
     bool has_epochs = stored->epochs_start >= 0;
     bool mark_shows = stored->marked_start >= 0 && (has_epochs || found->v[0].size);

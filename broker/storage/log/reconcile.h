@@ -19,6 +19,7 @@ struct plog_stored {
     struct plog_holes holes;
     bool was_clean;        // the broker has stopped cleanly
     bool has_final_epochs; // their file is intact, and as that stop has left it
+    bool has_marked_index; // an offset index has the base `marked_start`
     bool has_rolled;       // see plog_prepare_roll()
     bool has_offloaded;    // see tiered.h
     bool is_incomplete;    // see incomplete.h

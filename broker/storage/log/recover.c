@@ -91,10 +91,11 @@ static enum err store_flaws(struct opening *x)
 
 // ---- the files
 
+// The transaction index of a lost first segment may be all that tells where an abort began.
 static enum err remove_orphans(struct opening *x)
 {
     enum err e = ERR_OK;
-    int64_t base = -1;
+    int64_t base = x->seen.lacks_first ? plog_first_base(x->log) : -1;
     for (size_t i = 0; i < x->files->n && !e; i++) {
         const struct plog_name *n = &x->files->v[i].name;
         base = n->kind == PLOG_KIND_LOG ? n->offset : base;

@@ -72,11 +72,32 @@ static enum err read_whole(struct plog *log, const struct plog_listed *l, struct
     return e;
 }
 
+// In a large file, other damage would too often pass for a single wrong byte.
+bool plog_correct_first_snapshot(struct plog *log)
+{
+    char name[PLOG_NAME_MAX];
+    plog_name_fmt(name, plog_first_base(log), PLOG_KIND_SNAPSHOT, PLOG_STAGE_LIVE);
+    struct buf b = {0};
+    bool is_corrected = log->start < plog_first_base(log) &&
+                        !plog_small_load(log->env, log->path, name, &b) && b.n <= SMALL_SNAPSHOT &&
+                        plog_producers_correct(&b) &&
+                        plog_producers_may_decode(buf_slice(&b), b.n) &&
+                        !plog_small_replace(log->env, log->path, name, buf_slice(&b));
+    if (is_corrected) {
+        log_warn(&log->env->log, "%s/%s has a damaged byte, which is corrected", log->path, name);
+    }
+    buf_fini(&b);
+    return is_corrected;
+}
+
 // ERR_CORRUPT: the snapshot cannot be used.
 static enum err load_one(struct plog *log, const struct plog_listed *l)
 {
     struct plog_producers *p = &log->producers;
     struct buf b = {0};
+    if (l->name.offset == plog_first_base(log)) {
+        plog_correct_first_snapshot(log);
+    }
     enum err e = read_whole(log, l, &b);
     e = e ? e : plog_producers_decode(p, buf_slice(&b));
     buf_fini(&b);
@@ -156,6 +177,19 @@ static enum err find_first_producers(struct plog *log, int64_t limit, int64_t *f
     }
     *from = log->segments[i].base;
     return e;
+}
+
+// The replay may write the indexes anew, so what they have told is stored first.
+static enum err begin_without_snapshot(struct plog *log)
+{
+    enum err e = plog_txnindex_reopen(log);
+    if (e || plog_producers_open_txn(&log->producers) < 0) {
+        return e;
+    }
+    e = plog_write_snapshot(log, plog_first_base(log));
+    e = e ? e : plog_name_sync(log->env, log->path, plog_first_base(log), PLOG_KIND_SNAPSHOT);
+    e = e ? e : log->env->ops->sync_dir(log->env, log->path);
+    return e == ERR_NOSPACE ? ERR_OK : e;
 }
 
 // listed: the segment's aborted transactions are in its index.
@@ -279,6 +313,7 @@ enum err plog_load_producers(struct plog *log, const struct plog_listing *files,
     plog_listing_fini(&l);
     if (!e && from < 0) {
         e = find_first_producers(log, limit, &from);
+        e = e || from > plog_first_base(log) ? e : begin_without_snapshot(log);
     }
     log->replayed_from = from;
     log->replayed_to = log->end;
@@ -308,7 +343,7 @@ static enum err load_before(struct plog *log, const struct plog_listing *l, size
             *from = e ? 0 : at;
         }
     }
-    return e == ERR_CORRUPT ? ERR_OK : e;
+    return e == ERR_CORRUPT ? begin_without_snapshot(log) : e;
 }
 
 // The repair of a hole among these offsets has to read the producers' state again.

@@ -4,7 +4,8 @@
 // behind them, and its followers would delete those records, too.
 //
 // The empty file .start-<offset> says that the segment with that base is the first one, and is not
-// being deleted. A log with one segment needs none. A tiered log keeps its start in any case.
+// being deleted. A log with one segment needs none. A tiered log keeps its start in any case,
+// and has lost that segment only if the segment's offset index is still there.
 #pragma once
 
 #include "broker/storage/log/log.h"

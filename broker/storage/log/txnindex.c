@@ -249,6 +249,49 @@ void plog_txn_end(struct plog *log, const struct kbatch *b, bool listed)
                                            open >= 0 ? open : b->base_offset + 1});
 }
 
+// ---- a lost snapshot
+
+// An entry has no checksum, and a wrong producer's transaction would never end.
+static int64_t producer_of(struct plog *log, const struct plog_aborted *a)
+{
+    struct plog_segment *s = &log->segments[plog_segment_of(log, a->last)];
+    struct plog_file *f = NULL;
+    struct kbatch b;
+    uint64_t at = 0;
+    bool is_marker = !plog_segment_file(s, log->env, log->path, &f) &&
+                     !plog_segment_walk(f, s->size, 0, a->last, &at, &b) &&
+                     b.base_offset == a->last && (b.attributes & KBATCH_CONTROL);
+    struct plog_walk w;
+    plog_walk_init(&w, f, at, s->size, true);
+    is_marker = is_marker && !plog_walk_verify(&w, &b);
+    plog_walk_fini(&w);
+    plog_file_drop(&f);
+    return is_marker ? b.producer_id : a->producer_id;
+}
+
+static bool reopen(void *ctx, const struct plog_aborted *a)
+{
+    struct plog *log = ctx;
+    if (a->first >= 0 && a->first < plog_first_base(log)) {
+        plog_producers_note(&log->producers, &(struct kbatch){.base_offset = a->first,
+                                                              .attributes = KBATCH_TRANSACTIONAL,
+                                                              .producer_id = producer_of(log, a),
+                                                              .base_sequence = -1,
+                                                              .max_timestamp = -1});
+    }
+    return true;
+}
+
+enum err plog_txnindex_reopen(struct plog *log)
+{
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < log->segments_n && log->start < plog_first_base(log) && !e; i++) {
+        int64_t base = log->segments[i].base;
+        e = read_index(log->env, log->path, base, base, reopen, log);
+    }
+    return e;
+}
+
 // ---- lost indexes
 
 // A segment has no transaction index if no transaction was aborted in it. So it is taken for lost

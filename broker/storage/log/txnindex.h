@@ -27,5 +27,8 @@ void plog_txnindex_forget_below(struct plog *log, int64_t offset); // their segm
 void plog_txn_end(struct plog *log, const struct kbatch *b, bool listed);
 // Moves log->unindexed_aborts into the index of the segment with this base.
 must_check enum err plog_txnindex_write(struct plog *log, int64_t segment_base);
+// For a tiered log without a snapshot at its first segment. Opens the aborted transactions that
+// began before that segment in log->producers, which is empty. Only the indexes still know them.
+must_check enum err plog_txnindex_reopen(struct plog *log);
 // At opening: writes the lost indexes of the first n segments, which do not include the active one.
 must_check enum err plog_txnindex_restore(struct plog *log, size_t n);

@@ -433,6 +433,26 @@ bool plog_producers_are_below(const struct plog_producers *p, int64_t offset)
     return true;
 }
 
+bool plog_producers_correct(struct buf *file)
+{
+    if (file->n < SNAPSHOT_HEADER) {
+        return false;
+    }
+    struct slice summed = slice_skip(buf_slice(file), SNAPSHOT_SUMMED_AT);
+    uint32_t sum = crc32c(0, summed), wrong = sum ^ be32_get(file->p + 2);
+    if (be16_get(file->p) != SNAPSHOT_VERSION) {
+        be16_put(file->p, SNAPSHOT_VERSION);
+        return !wrong;
+    }
+    for (int shift = 0; wrong && shift < 32; shift += 8) {
+        if (!(wrong & ~((uint32_t)UINT8_MAX << shift))) {
+            be32_put(file->p + 2, sum);
+            return true;
+        }
+    }
+    return wrong && crc32c_correct(file->p + SNAPSHOT_SUMMED_AT, summed.n, wrong);
+}
+
 enum err plog_producers_decode(struct plog_producers *p, struct slice s)
 {
     if (!plog_producers_may_decode(s, s.n) ||

@@ -99,5 +99,6 @@ uint64_t plog_producers_encoded_max(const struct plog_producers *p); // bytes
 // Whether a file of this size can begin with these bytes, of which 10 are enough.
 bool plog_producers_may_decode(struct slice head, uint64_t size);
 bool plog_producers_are_below(const struct plog_producers *p, int64_t offset); // all their records
+bool plog_producers_correct(struct buf *file); // false: it is intact, or has several wrong bytes
 // ERR_CORRUPT: the file is damaged; nothing is taken from it.
 must_check enum err plog_producers_decode(struct plog_producers *p, struct slice s);

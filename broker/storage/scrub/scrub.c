@@ -175,9 +175,11 @@ static bool has_near_snapshot(const struct plog *log, size_t i)
     return false;
 }
 
-// Nothing tells the producers' state before the first segment.
 static void renew_snapshot(struct plog *log, size_t i)
 {
+    if (i == 0 && plog_correct_first_snapshot(log)) {
+        return;
+    }
     struct plog_name name = {log->segments[i].base, PLOG_KIND_SNAPSHOT, PLOG_STAGE_LIVE};
     if (plog_next_damage(log, 0) >= 0 || !has_near_snapshot(log, i) ||
         plog_require_snapshot(log, i)) {

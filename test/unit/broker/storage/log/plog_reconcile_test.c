@@ -24,7 +24,8 @@ enum flag {
     MARKED = 1 << 4,
     TIERED = 1 << 5,
     OFFLOADED = 1 << 6,
-    FINAL_EPOCHS = 1 << 7
+    FINAL_EPOCHS = 1 << 7,
+    MARKED_INDEX = 1 << 8
 };
 
 // A segment is "base-next". After that, "t" is a torn end, "x" other bad bytes, and "o" an index
@@ -55,6 +56,7 @@ static struct plog_stored stored_of(unsigned flags, int64_t recovery_point)
                                 .epochs_start = NONE,
                                 .was_clean = flags & CLEAN,
                                 .has_final_epochs = flags & FINAL_EPOCHS,
+                                .has_marked_index = flags & MARKED_INDEX,
                                 .has_rolled = flags & ROLLED,
                                 .has_offloaded = flags & OFFLOADED,
                                 .is_incomplete = flags & MARKED};
@@ -187,6 +189,10 @@ static void test_what_shows_that_first_segments_are_lost(void **state)
                  {FINAL_EPOCHS, 4, NONE, NONE, 0, "5-9", NONE},
                  {TIERED, 9, NONE, 0, 0, "5-9", NONE},
                  {OFFLOADED, 9, NONE, 0, 0, "5-9", NONE},
+                 {TIERED | MARKED_INDEX, 9, 0, 3, 0, "5-9", 3},
+                 {OFFLOADED | MARKED_INDEX, 9, NONE, 3, 0, "5-9", 3},
+                 {TIERED | MARKED_INDEX, 9, 0, 5, 0, "5-9", NONE},
+                 {TIERED | MARKED_INDEX, 9, 5, 3, 0, "5-9", NONE},
                  {0, 9, NONE, 0, 0, "", NONE}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         struct plog_found_segment segments[SEGMENTS_MAX];

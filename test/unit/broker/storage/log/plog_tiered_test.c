@@ -188,6 +188,86 @@ static void test_the_power_fails_while_segments_leave(void **state)
     }
 }
 
+static void test_a_lost_first_segment_is_not_taken_for_an_offloaded_one(void **state)
+{
+    (void)state;
+    struct pkit k;
+    begin(&k, 1);
+    fill(&k);
+    assert_int_equal(offload(&k, 3), ERR_OK);
+    assert_int_equal(pkit_close(&k, true), ERR_OK);
+    crashdisk_lose(k.f->disk, PKIT_LOG "/00000000000000000003.log");
+    fake_env_reboot(k.f, false);
+    pkit_must_open(&k);
+    assert_int_equal(plog_state(k.log).local_start, 3);
+    assert_int_equal(plog_next_damage(k.log, 0), 3);
+    pkit_fini(&k);
+}
+
+static void test_any_wrong_byte_of_the_first_snapshot_is_corrected(void **state)
+{
+    (void)state;
+    const char *path = PKIT_LOG "/00000000000000000007.snapshot";
+    struct pkit k;
+    struct buf whole = {0};
+    begin(&k, 1);
+    fill(&k);
+    assert_int_equal(offload(&k, 7), ERR_OK);
+    buf_put_slice(&whole, fake_env_peek(k.f, path));
+    assert_true(whole.n > 50);
+    assert_false(plog_correct_first_snapshot(k.log));
+    for (size_t at = 0; at < whole.n; at++) {
+        crashdisk_poke(k.f->disk, path, at, (uint8_t)(whole.p[at] ^ (at + 1)), 1);
+        pkit_reboot(&k, false);
+        pkit_must_open(&k);
+        assert_true(slice_eq(fake_env_peek(k.f, path), buf_slice(&whole)));
+    }
+    crashdisk_poke(k.f->disk, path, 20, 0x55, 8);
+    assert_false(plog_correct_first_snapshot(k.log));
+    buf_fini(&whole);
+    pkit_fini(&k);
+}
+
+static void take_abort(void *ctx, int64_t producer_id, int64_t first_offset)
+{
+    assert_int_equal(producer_id, PRODUCER);
+    *(int64_t *)ctx = first_offset;
+}
+
+// A start after a crash writes the transaction indexes anew.
+static void test_an_abort_outlives_the_snapshot_at_the_first_segment(void **state)
+{
+    (void)state;
+    enum { PRODUCER_AT = 9 };
+    for (int rots_producer = 0; rots_producer < 2; rots_producer++) {
+        struct pkit k;
+        struct plog_appended out;
+        begin(&k, 1);
+        for (int i = 0; i < 3; i++) {
+            struct pkit_batch b = batch_at(i, k.now.ms);
+            b.attributes = KBATCH_TRANSACTIONAL;
+            assert_int_equal(pkit_append(&k, &b).error, KERR_NONE);
+        }
+        plog_end_txn(k.log, &(struct plog_txn){.producer_id = PRODUCER}, 0, k.now, &out);
+        plog_set_high_watermark(k.log, 4);
+        assert_int_equal(offload(&k, 2), ERR_OK);
+        if (rots_producer) {
+            crashdisk_poke(k.f->disk, PKIT_LOG "/00000000000000000003.txnindex", PRODUCER_AT, 9, 1);
+        }
+        crashdisk_lose(k.f->disk, PKIT_LOG "/00000000000000000002.snapshot");
+        crashdisk_lose(k.f->disk, PKIT_LOG "/00000000000000000003.snapshot");
+        for (int crashes = 0; crashes < 2; crashes++) {
+            int64_t first = -1;
+            pkit_reboot(&k, false);
+            pkit_must_open(&k);
+            assert_int_equal(plog_each_aborted_since(k.log, 2, 4, take_abort, &first), KERR_NONE);
+            assert_int_equal(first, 0);
+            assert_int_equal(plog_producers_open_txn(&k.log->producers), -1);
+        }
+        pkit_fini(&k);
+    }
+}
+
 // None of the records is synced, so the log may end where it begins after the power cut. Segments
 // from before a topic became tiered may have no snapshots.
 static void test_a_transaction_stays_open_wherever_a_deletion_is_cut_off(void **state)
@@ -340,6 +420,9 @@ int main(void)
         cmocka_unit_test(test_an_idle_segment_is_rolled_even_with_a_record_from_the_future),
         cmocka_unit_test(test_old_timestamps_do_not_roll_a_segment_for_each_batch),
         cmocka_unit_test(test_the_power_fails_while_segments_leave),
+        cmocka_unit_test(test_a_lost_first_segment_is_not_taken_for_an_offloaded_one),
+        cmocka_unit_test(test_any_wrong_byte_of_the_first_snapshot_is_corrected),
+        cmocka_unit_test(test_an_abort_outlives_the_snapshot_at_the_first_segment),
         cmocka_unit_test(test_the_epochs_of_a_log_that_was_reset_do_not_return),
         cmocka_unit_test(test_a_log_that_retention_has_emptied_names_no_outdated_epoch),
         cmocka_unit_test(test_a_transaction_stays_open_wherever_a_deletion_is_cut_off),
