@@ -149,6 +149,9 @@ struct look {
     unsigned disk;
     bool is_in_log;
     int64_t first_base; // of the replica's segments; -1: it has none
+    // A move renames its copy before the original. Until then, a start goes on with the original.
+    struct slice copy; // that folder's path with its last slash, or empty
+    int folders;       // with the replica's name
 };
 
 static void take_copies(void *ctx, struct slice batches)
@@ -167,6 +170,20 @@ static void take_copies(void *ctx, struct slice batches)
     }
 }
 
+static void find_copy(void *ctx, const char *name, struct slice content)
+{
+    (void)content;
+    struct look *x = ctx;
+    const char *folder = strchr(name + 1, '/'), *file = strrchr(name, '/');
+    if (folder && folder < file &&
+        slice_eq_str(slice_of(folder + 1, (size_t)(file - folder - 1)), x->log->name)) {
+        x->folders += strcmp(file + 1, "partition.metadata") == 0;
+        if (strcmp(file + 1, PLOG_COPY_MARK) == 0) {
+            x->copy = slice_of(name, (size_t)(file + 1 - name));
+        }
+    }
+}
+
 static void look_at_file(void *ctx, const char *name, struct slice content)
 {
     struct look *x = ctx;
@@ -176,6 +193,7 @@ static void look_at_file(void *ctx, const char *name, struct slice content)
         return;
     }
     x->is_in_log = path.is_of_replica && (!*path.ending || strcmp(path.ending, ".swap") == 0);
+    x->is_in_log &= x->folders < 2 || !x->copy.n || !slice_has_prefix(slice_str(name), x->copy);
     if (x->is_in_log && (x->first_base < 0 || path.base < x->first_base)) {
         x->first_base = path.base;
     }
@@ -191,6 +209,7 @@ void ledger_look_at_log(struct ledger *l, struct ledger_log *log)
     l->walk_store(l->owner, log->of, take_copies, &(struct look){.log = log, .disk = IN_STORE});
     for (int32_t id = 0; id < l->disks_n; id++) {
         struct look x = {.log = log, .disk = 1U << id, .first_base = -1};
+        crashdisk_walk(l->disks[id].disk, find_copy, &x);
         crashdisk_walk(l->disks[id].disk, look_at_file, &x);
         for (size_t i = 0; i < log->n; i++) {
             struct ledger_entry *e = log->v[i];
