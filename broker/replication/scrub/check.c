@@ -68,9 +68,9 @@ static void end(struct kstore *s, struct kstore_task *t)
     struct kscrub_check *c = t->owner;
     struct plog *log = t->work->log->plog;
     bool is_stuck = c->scrub.left.n > 0;
-    bool needs_old_peer = is_stuck && !c->scrub.err && c->needs_old_peer;
-    const struct plog_holes *holes = needs_old_peer ? &c->scrub.left : &c->scrub.holes;
-    if (holes->n && (needs_old_peer || has_failed_here(&c->scrub))) {
+    bool needs_refetch = is_stuck && !c->scrub.err && c->needs_refetch;
+    const struct plog_holes *holes = needs_refetch ? &c->scrub.left : &c->scrub.holes;
+    if (holes->n && (needs_refetch || has_failed_here(&c->scrub))) {
         plog_note_damage(log, holes->v[0].from, holes->v[holes->n - 1].to);
     }
     c->is_repaired = plog_scrub_end(log, &c->scrub, t->now);
@@ -304,15 +304,16 @@ static void note_stuck(struct kscrub_check *c, struct plog_hole hole)
     if (was_stuck && s->stuck.to <= c->scrub.sieve.base) {
         return; // the first hole counts
     }
-    bool is_lost = !c->scrub.err && !a->has_silent && !a->has_unsupported;
+    bool is_lost = !c->scrub.err && !a->has_silent && !a->has_unsupported && !a->leader_differs;
     bool is_news = !was_stuck || s->stuck.from != hole.from || s->is_lost != is_lost;
     s->stuck_since = was_stuck ? s->stuck_since : c->all->env->now;
     s->stuck = hole;
     s->is_lost = is_lost;
     s->stuck_error = c->scrub.err;
-    s->verdict = c->scrub.err || a->leader_is_unsupported ? KSUSPICION_REFETCHES
-                 : a->leader_lacks                        ? KSUSPICION_FOLLOWS
-                                                          : KSUSPICION_WAITS;
+    s->verdict = c->scrub.err || a->leader_is_unsupported || a->leader_differs
+                     ? KSUSPICION_REFETCHES
+                 : a->leader_lacks ? KSUSPICION_FOLLOWS
+                                   : KSUSPICION_WAITS;
     struct buf text = {0};
     if (is_news && kscrub_fmt_damage(c->replica, &text)) {
         log_some(&c->all->env->log, LOG_ERROR, LOG_MANY, 0, "%.*s", SLICE_ARG(buf_slice(&text)));
@@ -394,6 +395,11 @@ static void note_refusal(struct kscrub_check *c)
     a->has_silent |= !ask->is_answered && !ask->call.unsupported;
     c->silent |= ask->is_answered || ask->call.unsupported ? 0 : bit_of_turn(c, state);
     a->leader_is_unsupported |= is_leader && ask->call.unsupported;
+    // A crash may have taken the epochs of a hole, so that no batches seem to fit there.
+    const struct read_replica_response *r = &ask->response;
+    bool differs = ask->is_answered && r->batches.n &&
+                   r->last_epoch != plog_epochs_at(&c->scrub.sieve.epochs, r->until - 1);
+    a->leader_differs |= is_leader && differs;
     a->leader_lacks |= is_leader && ask->is_answered;
     if (ask->is_answered && at > c->scrub.wanted.from && at < a->resumes_at) {
         a->resumes_at = at;
@@ -450,9 +456,9 @@ static void skip(struct kscrub_check *c)
     if (!c->scrub.left.n) {
         c->stuck = (struct plog_hole){c->scrub.wanted.from, c->answers.resumes_at};
         c->stuck_answers = c->answers;
-        c->needs_old_peer = false;
+        c->needs_refetch = false;
     }
-    c->needs_old_peer |= c->answers.has_unsupported;
+    c->needs_refetch |= c->answers.has_unsupported || c->answers.leader_differs;
     plog_scrub_skip(&c->scrub, c->answers.resumes_at);
     begin_copy(c, KSCRUB_COPIES);
 }
@@ -480,7 +486,8 @@ static void ask_next(struct kscrub_check *c)
         put_end(c);
     } else if (!a->has_asked_bucket && kreplica_may_have_copy(c->replica, c->scrub.wanted.from)) {
         ask_bucket(c);
-    } else if (c->gives_up && (c->forces || (!a->has_silent && !a->has_unsupported))) {
+    } else if (c->gives_up && !a->leader_differs &&
+               (c->forces || (!a->has_silent && !a->has_unsupported))) {
         begin_copy(c, KSCRUB_GIVES_UP);
     } else {
         skip(c);

@@ -48,10 +48,11 @@ struct kscrub_check {
     struct kscrub_answers {
         int32_t asked;
         bool has_silent, has_unsupported, leader_lacks, leader_is_unsupported, has_asked_bucket;
+        bool leader_differs; // it has batches there, but of another epoch than this log expects
         int64_t resumes_at;
     } answers, stuck_answers; // the second: for `stuck`
     struct plog_hole stuck;   // the first offsets that it has not got
-    bool needs_old_peer;
+    bool needs_refetch;
     enum kscrub_step { KSCRUB_COPIES, KSCRUB_OFFERS, KSCRUB_GIVES_UP } step;
     bool has_taken;
     int64_t compared_to;

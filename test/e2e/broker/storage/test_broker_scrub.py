@@ -205,3 +205,23 @@ def test_a_start_keeps_the_batches_after_rot_in_the_active_segment(c):
     assert c.shell.ok("consume", "t").split() == LINES + more
     assert not any(node.folders("t-0/*.aside") for node in c.nodes)
     c.shell.ok("status", "--wait", "60s")
+
+
+def test_a_lost_segment_returns_although_a_crash_has_taken_its_leader_epochs(c):
+    first, _, third = c.nodes
+    third.restart()  # the recovery point is in the last segment
+    c.check_replicas()
+    lost = segments(third)[-1]
+    first.stop()
+    more = [f"{i:0200}" for i in range(100)]
+    for line in more[:2]:
+        c.shell.ok("produce", "t", input=f"{line}\n".encode())
+    c.shell.ok("produce", "t", input="\n".join(more[2:50]).encode() + b"\n")
+    c.shell.ok("produce", "t", input="\n".join(more[50:]).encode() + b"\n")
+    assert segments(third)[-1] != lost
+    third.kill()
+    lost.unlink()
+    c.start([first, third])
+    c.wait(lambda: len({b"".join(file.read_bytes() for file in segments(n)) for n in c.nodes}) == 1,
+           "all replicas are whole")
+    assert c.shell.ok("consume", "t").split() == LINES + more
