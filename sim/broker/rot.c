@@ -312,17 +312,27 @@ static void rot_hosts(struct rot *r, unsigned hosts)
 
 // ---- the cure
 
+// Whether there is an offset index with the offset in the file's name.
+static bool has_index(const struct rot *r, const struct file *f)
+{
+    char index[PLOG_PATH_MAX];
+    snprintf(index, sizeof(index), "%.*s.index", (int)(strrchr(f->path, '.') - f->path), f->path);
+    return crashdisk_peek(host_of(r, f->id)->disk, index).p != NULL;
+}
+
 // Compaction, retention and truncation may have changed or removed the file meanwhile.
 static bool is_mended(const struct rot *r, const struct harm *h)
 {
     struct slice now = content_of(r, &h->file);
+    if (is_kind(&h->file, PLOG_KIND_SNAPSHOT) && is_compacted(&h->file) && !h->file.is_active &&
+        !has_index(r, &h->file)) {
+        return true; // compaction has merged its segment, and the next start removes it
+    }
     if (!is_kind(&h->file, PLOG_KIND_LOG)) {
         return !slice_has_prefix(now, h->rotten);
     }
     if (!now.p) {
-        char index[PLOG_PATH_MAX];
-        snprintf(index, sizeof(index), "%.*s.index", (int)(strlen(h->file.path) - 4), h->file.path);
-        return !crashdisk_peek(host_of(r, h->file.id)->disk, index).p;
+        return !has_index(r, &h->file);
     }
     size_t n = now.n < h->whole.n ? now.n : h->whole.n;
     if (!is_compacted(&h->file) && memcmp(now.p, h->whole.p, n) == 0) {
