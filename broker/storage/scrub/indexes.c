@@ -67,7 +67,7 @@ static void correct_abort(struct plog_indexes *x, const struct kbatch *marker, i
     a.first = first >= 0 && (a.first < 0 || a.first > first) ? first : a.first;
     a.stable = a.stable < 0 || a.stable > a.last + 1 ? 0 : a.stable; // a search then goes on
     plog_txnindex_encode(&right, &a);
-    x->is_wrong |= memcmp(rest.p, right.p, ABORT_ENTRY) != 0;
+    x->has_wrong_abort |= memcmp(rest.p, right.p, ABORT_ENTRY) != 0;
     memcpy(x->aborts.p + x->aborts_at, right.p, ABORT_ENTRY);
     buf_fini(&right);
 }
@@ -122,8 +122,9 @@ void plog_indexes_note(struct plog_indexes *x, const struct kbatch *b, uint64_t 
 
 bool plog_indexes_are_right(const struct plog_indexes *x)
 {
-    if (x->is_wrong || x->offsets_at < x->offsets.n || x->times_at < x->times.n ||
-        x->aborts.n % ABORT_ENTRY || !plog_index_is_sound(buf_slice(&x->offsets), INT32_MAX) ||
+    if (x->is_wrong || x->has_wrong_abort || x->offsets_at < x->offsets.n ||
+        x->times_at < x->times.n || x->aborts.n % ABORT_ENTRY ||
+        !plog_index_is_sound(buf_slice(&x->offsets), INT32_MAX) ||
         !plog_timeindex_is_sound(buf_slice(&x->times))) {
         return false;
     }

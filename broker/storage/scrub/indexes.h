@@ -13,7 +13,7 @@ struct plog_indexes {
     size_t offsets_at, times_at, aborts_at; // their next entries
     int64_t latest_ms;
     int64_t next; // the offset after the last batch
-    bool is_wrong, has_bad_snapshot;
+    bool is_wrong, has_wrong_abort, has_bad_snapshot;
     struct plog_producers open; // the transactions
     struct buf found;           // the entries for the markers so far
     // The transactions before the segment are known, and it has all batches that it ever had.

@@ -71,8 +71,10 @@ static bool indexes_are_right(struct plog_scrub *s)
 {
     const struct plog_indexes *x = &s->indexes;
     size_t n = x->found.n < x->aborts.n ? x->found.n : x->aborts.n;
-    return s->is_active ? !x->is_exact || !n || !memcmp(x->found.p, x->aborts.p, n)
-                        : plog_indexes_are_right(x);
+    if (!s->is_active) {
+        return plog_indexes_are_right(x);
+    }
+    return !x->has_wrong_abort && (!x->is_exact || !n || !memcmp(x->found.p, x->aborts.p, n));
 }
 
 bool plog_scrub_verify(struct plog_scrub *s, size_t bytes, bool bypasses_cache)

@@ -411,6 +411,20 @@ static void test_markers_correct_the_aborts_without_a_snapshot(void **state)
     buf_fini(&aborts);
 }
 
+static void test_a_marker_corrects_an_abort_of_the_active_segment(void **state)
+{
+    (void)state;
+    struct plog_appended out;
+    assert_int_equal(plog_roll(a.log), ERR_OK);
+    int64_t last = a.log->end;
+    plog_end_txn(a.log, &(struct plog_txn){.producer_id = 22}, a.leader_epoch, a.now, &out);
+    crashdisk_lose(a.f->disk, path_of(last, ".snapshot"));
+    flip(&a, path_of(last, ".txnindex"), 9, 0);
+    assert_true(scrub(&a, last, &b, false));
+    struct slice entry = fake_env_peek(a.f, path_of(last, ".txnindex"));
+    assert_int_equal(plog_txnindex_entry(entry.p).producer_id, 22);
+}
+
 static void test_batches_bound_the_offsets_of_aborts_without_a_snapshot(void **state)
 {
     (void)state;
@@ -530,6 +544,7 @@ int main(void)
         WITH_LOGS(test_a_repair_that_meets_a_missing_segment_stops_no_log),
         WITH_LOGS(test_an_upload_or_a_compaction_derives_the_aborts),
         WITH_LOGS(test_markers_correct_the_aborts_without_a_snapshot),
+        WITH_LOGS(test_a_marker_corrects_an_abort_of_the_active_segment),
         WITH_LOGS(test_batches_bound_the_offsets_of_aborts_without_a_snapshot),
         WITH_LOGS(test_a_damaged_snapshot_is_made_again),
         WITH_LOGS(test_any_byte_of_a_small_file_is_corrected_by_a_start),
