@@ -196,22 +196,31 @@ static void fmt_nodes(struct buf *b, const struct poll *p, int64_t value)
     buf_fini(&ids);
 }
 
-void kcommon_fmt_conflict(struct buf *b, const struct kcommon_file *all, size_t n,
-                          enum kcommon_key key)
+bool kcommon_fmt_differences(struct buf *b, const char *opening, const struct kcommon_file *all,
+                             size_t n, enum kcommon_key key)
 {
     struct poll p = poll_of(all, n, key);
     int64_t value = next_value(&p, KCOMMON_UNSET);
     if (next_value(&p, value) == KCOMMON_UNSET) {
-        return;
+        return false;
     }
-    buf_fmt(b, "the files of the nodes disagree on %s", rows[key].name);
+    buf_fmt(b, "%s %s", opening, rows[key].name);
     for (int i = 0; i < VALUES_SHOWN && value != KCOMMON_UNSET; i++) {
         buf_fmt(b, "%s", i ? ", " : ": ");
         kcommon_fmt_value(b, key, value);
         fmt_nodes(b, &p, value);
         value = next_value(&p, value);
     }
-    value = kcommon_decide(all, n, key);
+    return true;
+}
+
+void kcommon_fmt_conflict(struct buf *b, const struct kcommon_file *all, size_t n,
+                          enum kcommon_key key)
+{
+    if (!kcommon_fmt_differences(b, "the files of the nodes disagree on", all, n, key)) {
+        return;
+    }
+    int64_t value = kcommon_decide(all, n, key);
     if (rows[key].kind == POLICY && value == 0) {
         buf_fmt(b, "; until they agree, topics without a policy of their own keep all records");
     } else if (value != KCOMMON_UNSET) {

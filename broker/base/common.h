@@ -18,7 +18,8 @@ enum kcommon_key {
 };
 
 enum { KCOMMON_UNSET = -1, KCOMMON_BROKER = 1, KCOMMON_CONTROLLER = 2 };
-#define KCOMMON_NO_LIMIT INT64_MAX // stands for a negative value of the kind LIMIT
+enum { KCLEANUP_DELETE = 1, KCLEANUP_COMPACT = 2 }; // the bits of cleanup.policy
+#define KCOMMON_NO_LIMIT INT64_MAX                  // stands for a negative value of the kind LIMIT
 
 struct kcommon_file {
     int32_t id;
@@ -39,6 +40,9 @@ bool kcommon_keeps_less(enum kcommon_key key, int64_t value, int64_t other);
 
 // The value of the cluster. KCOMMON_UNSET: no file sets the key, or each node applies its own.
 int64_t kcommon_decide(const struct kcommon_file *all, size_t n, enum kcommon_key key);
-// Names the nodes and their values if the files disagree, and otherwise writes nothing.
+// If the values differ, writes the opening, the key, and each value with its nodes.
+bool kcommon_fmt_differences(struct buf *b, const char *opening, const struct kcommon_file *all,
+                             size_t n, enum kcommon_key key);
+// The same for files, with the value that counts.
 void kcommon_fmt_conflict(struct buf *b, const struct kcommon_file *all, size_t n,
                           enum kcommon_key key);

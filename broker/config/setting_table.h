@@ -8,6 +8,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "broker/base/common.h"
 
 enum ksetting_type {
     KSETTING_SHORT,
@@ -39,8 +40,6 @@ enum ksetting_type {
 #define KSETTING_C_CLEANUP  int64_t // KCLEANUP_*
 #define KSETTING_C_REPLICAS bool    // whether the list has entries
 #define KSETTING_C_VERSION  int64_t // as ksetting_version() returns it
-
-enum { KCLEANUP_DELETE = 1, KCLEANUP_COMPACT = 2 };
 
 enum ksetting_flag {
     KSETTING_LIVE = 1 << 0,     // a dynamic config: it can be changed at run time

@@ -155,6 +155,13 @@ static void count_topic(struct kmanage_cluster *op, const struct kmanage_topic *
     }
 }
 
+static void on_described(struct ktask *t)
+{
+    struct kmanage_cluster *op = (struct kmanage_cluster *)t;
+    kmanage_retention_take(op);
+    kmanage_cluster_judge(op);
+}
+
 static void on_collected(struct ktask *t)
 {
     struct kmanage_cluster *op = (struct kmanage_cluster *)t;
@@ -170,7 +177,8 @@ static void on_collected(struct ktask *t)
     for (int32_t i = 0; i < op->topics.topics_n; i++) {
         count_topic(op, &op->topics.topics[i]);
     }
-    kmanage_cluster_judge(op);
+    kmanage_retention_ask(op);
+    ktask_then(t, on_described);
 }
 
 // The other requests wait for a first response. So they go to a broker that is known to answer, and

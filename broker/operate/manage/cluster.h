@@ -4,6 +4,8 @@
 // the Metadata must arrive. What a node does not tell, or the user may not see, is unknown.
 #pragma once
 
+#include "broker/base/common.h"
+#include "broker/operate/manage/configs.h"
 #include "broker/operate/manage/topics.h"
 
 struct kmanage_disk {
@@ -81,7 +83,7 @@ enum { KMANAGE_FINDINGS_MAX = 200 };
 struct kmanage_finding {
     const char *kind, *text;
     enum kmanage_verdict verdict;
-    int32_t broker; // the first that has reported it
+    int32_t broker; // the first that has reported it; -1: it follows from several answers
     bool is_in_summary;
 };
 
@@ -104,6 +106,8 @@ struct kmanage_cluster {
     int32_t controller;             // -1: none. With a quorum, Apache Kafka names any broker here.
     struct kmanage_broker *brokers; // sorted by id
     int32_t brokers_n;
+    struct kcommon_file *defaults; // of retention and cleanup, for each of several brokers
+    bool do_defaults_differ;
     struct kmanage_quorum quorum; // only if it has no failure
     struct kmanage_topics topics; // with sizes and health
     int32_t partitions, counts[KMANAGE_HEALTHS];
@@ -115,6 +119,7 @@ struct kmanage_cluster {
     const char *summary;
 
     struct kcall *first, *fenced; // private
+    struct kmanage_configs described;
 };
 
 void kmanage_cluster_begin(struct kmanage_cluster *op);
@@ -124,6 +129,14 @@ void kmanage_cluster_json(struct json *j, const struct kmanage_cluster *op);
 void kmanage_brokers_json(struct json *j, const char *key, const struct kmanage_cluster *op);
 struct kmanage_broker *kmanage_broker_find(const struct kmanage_cluster *op, int32_t id); // or NULL
 
+// The two stages that set `defaults`. A broker that does not tell leaves its values unset.
+void kmanage_retention_ask(struct kmanage_cluster *op);
+void kmanage_retention_take(struct kmanage_cluster *op);
+// The setting `name` of a topic or broker, as a value of `key`. KCOMMON_UNSET: c has none.
+int64_t kmanage_retention_value(const struct kmanage_config *c, const char *name,
+                                enum kcommon_key key);
+
+void kmanage_findings_add(struct kmanage_cluster *op, struct kmanage_finding f);
 void kmanage_findings_take(struct kmanage_cluster *op, int32_t broker,
                            const struct describe_log_dirs_response *r);
 void kmanage_findings_json(struct json *j, const char *key, const struct kmanage_cluster *op);

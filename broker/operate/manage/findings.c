@@ -16,7 +16,7 @@ static const char *clean(struct kmanage_cluster *op, struct slice s)
 }
 
 // If there is no room, the mildest one is dropped.
-static void insert(struct kmanage_cluster *op, struct kmanage_finding f)
+void kmanage_findings_add(struct kmanage_cluster *op, struct kmanage_finding f)
 {
     int32_t at = 0;
     for (; at < op->findings_n && op->findings[at].verdict >= f.verdict; at++) {
@@ -40,10 +40,10 @@ void kmanage_findings_take(struct kmanage_cluster *op, int32_t broker,
         enum kmanage_verdict verdict = f->severity >= KFINDING_FAILING    ? KMANAGE_FAILING
                                        : f->severity == KFINDING_DEGRADED ? KMANAGE_DEGRADED
                                                                           : KMANAGE_WELL;
-        insert(op, (struct kmanage_finding){.kind = clean(op, f->kind),
-                                            .text = clean(op, f->text),
-                                            .verdict = verdict,
-                                            .broker = broker});
+        kmanage_findings_add(op, (struct kmanage_finding){.kind = clean(op, f->kind),
+                                                          .text = clean(op, f->text),
+                                                          .verdict = verdict,
+                                                          .broker = broker});
     }
 }
 
@@ -60,7 +60,7 @@ void kmanage_findings_json(struct json *j, const char *key, const struct kmanage
         json_begin_object(j, NULL);
         json_text(j, "kind", slice_str(f->kind));
         json_text(j, "severity", slice_str(severity_name(f)));
-        json_int(j, "broker", f->broker);
+        json_int_or_null(j, "broker", f->broker);
         json_text(j, "text", slice_str(f->text));
         json_object_end(j);
     }

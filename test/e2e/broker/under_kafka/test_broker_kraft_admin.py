@@ -275,6 +275,18 @@ def test_the_shell(c, tmp_path):
     shell.ok("topic", "delete", "shell", "--yes")
 
 
+def test_status_names_a_broker_of_kafka_with_a_shorter_retention(c):
+    def status():
+        return " ".join(c.shell.ok("status").split())
+
+    assert "differ" not in status()
+    c.shell.ok("config", "set", "--broker", c.kafka.id, "log.retention.ms=1h")
+    text = f"the brokers differ in log.retention.ms: 3600000 (node {c.kafka.id}), "
+    poll_until(lambda: text in status(), 30, status)
+    c.shell.ok("config", "unset", "--broker", c.kafka.id, "log.retention.ms")
+    poll_until(lambda: "differ" not in status(), 30, status)
+
+
 def test_the_metrics_show_kafkas_quorum(c):
     client = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with client.open(c.reeve.properties["metrics.listener"] + "/metrics", timeout=30) as response:
