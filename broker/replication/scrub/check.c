@@ -384,6 +384,15 @@ static uint64_t bit_of_turn(const struct kscrub_check *c, const struct kcluster_
     return state && c->turn % state->replicas_n < 64 ? 1ULL << c->turn % state->replicas_n : 0;
 }
 
+// A crash may have taken the epochs of a hole, so that no batches seem to fit there. An epoch that
+// the log has not reached means that it diverges, which the follower finds by itself.
+static bool shows_lost_epoch(const struct kscrub_check *c, const struct read_replica_response *r)
+{
+    const struct plog_epochs *epochs = &c->scrub.sieve.epochs;
+    return r->batches.n && r->last_epoch > plog_epochs_at(epochs, r->until - 1) &&
+           r->last_epoch <= plog_epochs_latest(epochs);
+}
+
 static void note_refusal(struct kscrub_check *c)
 {
     const struct kcluster_partition *state = state_of(c);
@@ -395,11 +404,7 @@ static void note_refusal(struct kscrub_check *c)
     a->has_silent |= !ask->is_answered && !ask->call.unsupported;
     c->silent |= ask->is_answered || ask->call.unsupported ? 0 : bit_of_turn(c, state);
     a->leader_is_unsupported |= is_leader && ask->call.unsupported;
-    // A crash may have taken the epochs of a hole, so that no batches seem to fit there.
-    const struct read_replica_response *r = &ask->response;
-    bool differs = ask->is_answered && r->batches.n &&
-                   r->last_epoch != plog_epochs_at(&c->scrub.sieve.epochs, r->until - 1);
-    a->leader_differs |= is_leader && differs;
+    a->leader_differs |= is_leader && ask->is_answered && shows_lost_epoch(c, &ask->response);
     a->leader_lacks |= is_leader && ask->is_answered;
     if (ask->is_answered && at > c->scrub.wanted.from && at < a->resumes_at) {
         a->resumes_at = at;

@@ -48,7 +48,7 @@ struct kscrub_check {
     struct kscrub_answers {
         int32_t asked;
         bool has_silent, has_unsupported, leader_lacks, leader_is_unsupported, has_asked_bucket;
-        bool leader_differs; // it has batches there, but of another epoch than this log expects
+        bool leader_differs; // it has batches there, of an epoch that this log lists only later
         int64_t resumes_at;
     } answers, stuck_answers; // the second: for `stuck`
     struct plog_hole stuck;   // the first offsets that it has not got
