@@ -268,6 +268,7 @@ static void drop(struct host *h, bool power)
     end(b, false);
     quorum_loop_drop(&b->loop);
     observer_loop_drop(&b->observing);
+    b->run.observer = NULL; // the next process may be stopped before it has one
     host_finish_jobs(h);
 }
 
