@@ -202,7 +202,9 @@ static void make_durable(struct kqueue *q, const struct klog_job *j, struct kdur
         durable->sync = q->syncs_begun + !j->began_sync;
         q->wants_sync |= !j->began_sync;
         q->retracts = j->has_entry;
-        kjournal_want(q);
+        if (q->flush_messages != INT64_MAX) { // after a crash, a journal keeps Kafka from starting
+            kjournal_want(q);
+        }
     }
 }
 

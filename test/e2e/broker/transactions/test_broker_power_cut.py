@@ -251,6 +251,8 @@ def test_a_power_cut_takes_no_abort_that_the_next_transaction_follows(make_site,
     site.wait_ended()
     size = site.ends("debit")[-1]
     site.send(me, "debit", "next", sequence=1)
+    # Without flush.messages, Kafka can open the directory after a crash.
+    assert not any(node.folders("reeve-journal") for node in site.cluster.nodes)
     site.cut_power()
     assert all(path.stat().st_size >= size for path in site.segments("debit"))
 
