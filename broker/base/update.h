@@ -50,6 +50,7 @@ struct kcluster_partition {
     // The position at which the state was written. A state without a leader keeps the position of
     // the previous state, because no leader has checked its ISR for crashes since then.
     int64_t written;
+    bool keeps_written; // for a write: so does this state, although it has a leader
     // The eligible leader replicas (docs/decisions/0028). They are outside of the ISR, and have all
     // committed records unless they have crashed after the position `elr_since`.
     const int32_t *elr;

@@ -365,7 +365,7 @@ void kznode_put_state(struct buf *b, const struct kcluster_partition *p, int32_t
     if (p->lossy_epoch) {
         buf_fmt(b, ",\"reeve_lossy_epoch\":%d", p->lossy_epoch);
     }
-    if (p->leader < 0 && p->written > 0) {
+    if ((p->leader < 0 || p->keeps_written) && p->written > 0) {
         buf_fmt(b, ",\"reeve_isr_zxid\":%lld", (long long)p->written);
     }
     if (p->elr_n) {

@@ -83,6 +83,24 @@ static void put_elr(const struct kreplica *p, struct kcluster_partition *to, str
     }
 }
 
+// A new controller finds a crash in the ISR by a state that is older than the broker's restart. So
+// a leader's write must not make the state younger before a controller has seen the restart. Only
+// a joiner needs that, and its write fails if the list of brokers has changed.
+static void put_position(const struct kreplica *p, struct kcluster_partition *to)
+{
+    const struct kcluster_partition *from = kleaders_latest(p->topic, p->index);
+    bool has_joiner = false, has_restarted = false;
+    for (int32_t i = 0; i < to->isr_n; i++) {
+        int32_t id = to->isr[i];
+        bool stays = kcluster_ids_have(from->isr, from->isr_n, id);
+        has_joiner |= !stays;
+        has_restarted |=
+            stays && id != p->rm->self && kbrokers_epoch_of(p->rm->meta, id) > from->written;
+    }
+    to->keeps_written = from->version == to->version && (!has_joiner || has_restarted);
+    to->written = to->keeps_written ? from->written : 0;
+}
+
 void kisr_put_state(const struct kreplica *p, bool proposed, struct kcluster_change *change)
 {
     struct kcluster_partition *state = arena_alloc(&change->mem, sizeof(*state));
@@ -98,6 +116,7 @@ void kisr_put_state(const struct kreplica *p, bool proposed, struct kcluster_cha
     }
     state->lossy_epoch = p->topic->image->partitions[p->index].lossy_epoch;
     put_elr(p, state, &change->mem);
+    put_position(p, state);
     change->topic.partitions = state;
     change->topic.partitions_n = 1;
     change->partition = p->index;

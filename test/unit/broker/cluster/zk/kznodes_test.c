@@ -45,6 +45,7 @@ static void both_parsers_read_the_same_state(void **state)
                                        .elr_n = n % 3,
                                        .elr_since = 0x200000005,
                                        .written = 0x300000007,
+                                       .keeps_written = n % 2,
                                        .lossy_epoch = n % 5,
                                        .forced = n % 7 == 1};
         kznode_put_state(&b, &p, 7);

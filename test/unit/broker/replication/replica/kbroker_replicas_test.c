@@ -368,6 +368,32 @@ static void test_a_follower_of_a_deleted_topic_acknowledges_nothing_of_the_next(
     assert_int_equal(answer(1), 0);
 }
 
+static int64_t proposed_position(void)
+{
+    while (w.r[1]->asks_n && w.r[1]->asks[0]->type != KCLUSTER_ALTER_ISR) {
+        krig_drop_ask(w.r[1]);
+    }
+    assert_int_equal(w.r[1]->asks_n, 1);
+    const struct kcluster_partition *p = w.r[1]->asks[0]->topic.partitions;
+    return p->keeps_written ? p->written : -1;
+}
+
+// Or else the next controller would take a member that has crashed meanwhile for intact.
+static void test_only_a_joiner_makes_the_state_younger(void **state)
+{
+    (void)state;
+    w.is.written = 7;
+    decide(1, 1, 1);
+    pass_ms(1000);
+    assert_int_equal(proposed_position(), -1);
+    w.is.written = 8;
+    accept_proposal(1, 2);
+    w.cut = true;
+    send(1, -1, "a");
+    pass_ms(2 * LAG_MS);
+    assert_int_equal(proposed_position(), 8);
+}
+
 // The end of a reassignment changes the replicas without a new epoch.
 static void test_a_proposal_ends_when_its_replica_has_gone(void **state)
 {
@@ -543,6 +569,7 @@ int main(void)
         WITH_TWO(test_a_follower_has_diverged_below_the_start_of_its_leader),
         WITH_TWO(test_a_follower_that_has_truncated_learns_the_high_watermark),
         WITH_TWO(test_a_follower_of_a_deleted_topic_acknowledges_nothing_of_the_next),
+        WITH_TWO(test_only_a_joiner_makes_the_state_younger),
         WITH_TWO(test_a_proposal_ends_when_its_replica_has_gone),
         WITH_TWO(test_a_crash_counts_until_the_controller_has_acted),
         WITH_TWO(test_producers_that_fill_the_memory_do_not_block_followers),
