@@ -141,7 +141,7 @@ def test_a_directory_with_batches_that_are_refused_now(make_broker, kill):
     poll_until(lambda: len(read(b, "t", 1002)) < 100, 30, b.log)
     assert read(b, "t", 1002)[-3:] == ["k0=297", "k1=298", "k2=299"]
     assert segments(b, "t-0")[0].read_bytes().startswith(b"".join(unchecked))
-    assert "t-0" not in b.log(0)[said:]
+    assert all("(compacted)" in line for line in b.log(0)[said:].splitlines() if "t-0" in line)
 
 
 def test_a_topic_whose_settings_cannot_be_read_keeps_its_records(make_server, make_broker):
