@@ -95,7 +95,9 @@ static bool removes_nothing(const struct kremoval *r, const struct kremoval_fact
 static void say(struct plog_dir *d, const char *path, const struct kremoval *r,
                 const struct kremoval_facts *f, enum kremoval_verdict verdict)
 {
-    if (removes_nothing(r, f)) {
+    bool is_only_in_bucket = // and a truncation leaves the bucket as it is
+        kremoval_part_of(r->reason) == KREMOVAL_TAIL && f->local_start >= f->end;
+    if (removes_nothing(r, f) || is_only_in_bucket) {
         return;
     }
     char line[LINE_BYTES];
