@@ -208,8 +208,9 @@ void kloss_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition
     }
 }
 
-// Kafka's controllers mark no elections, so with unclean ones each may count, except those that end
-// the reassignment. That is one in KRaft mode. In ZooKeeper mode each removed replica adds another.
+// Kafka's controllers mark no elections. In KRaft mode their log shows the doubtful ones, also one
+// that an operator has forced. In ZooKeeper mode each may count if unclean ones are on. Those that
+// end the reassignment never do: one, or in ZooKeeper mode one for each removed replica.
 int32_t kloss_epoch_before_move(const struct kreplica *p)
 {
     const struct kcontroller_rules *rules = krules_of(p->rm->meta);
@@ -217,11 +218,8 @@ int32_t kloss_epoch_before_move(const struct kreplica *p)
     if (rules->marks_lossy_epochs) {
         return state->lossy_epoch;
     }
-    if (!p->topic->conf.unclean_election) {
-        return 0;
-    }
     if (!rules->elects_last_leader) {
-        return state->leader_epoch - p->core.replicas_n;
+        return p->topic->conf.unclean_election ? state->leader_epoch - p->core.replicas_n : 0;
     }
     return state->lossy_epoch < state->leader_epoch ? state->lossy_epoch : state->leader_epoch - 1;
 }

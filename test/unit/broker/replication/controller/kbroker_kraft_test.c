@@ -467,6 +467,22 @@ static void test_a_log_that_is_taken_away_after_a_gap_is_kept(void **state)
     assert_false(fake_env_logged(w.r->f, PLOG_STRAY));
 }
 
+// An operator can force such an election although the topic allows no unclean ones.
+static void test_a_move_after_an_unclean_election_keeps_the_old_log(void **state)
+{
+    (void)state;
+    decide(SELF, ME, NONE);
+    produce();
+    decide(-1, NONE, NONE);
+    decide(OTHER, IT, NONE);
+    w.replicas = IT;
+    w.epoch++;
+    tell_topic();
+    krig_turn(w.r);
+    assert_false(exists("/kafka/t-0" SEGMENT));
+    assert_true(fake_env_logged(w.r->f, "sets aside offsets 0 to 0 (reassigned)"));
+}
+
 static void test_a_stray_folder_is_renamed_only_after_catching_up(void **state)
 {
     (void)state;
@@ -801,6 +817,7 @@ int main(void)
         TEST(test_a_follower_sends_the_topic_id_and_its_epoch),
         TEST(test_a_removed_topic_is_deleted),
         TEST(test_a_log_that_is_taken_away_after_a_gap_is_kept),
+        TEST(test_a_move_after_an_unclean_election_keeps_the_old_log),
         TEST(test_a_stray_folder_is_renamed_only_after_catching_up),
         TEST(test_a_stop_during_the_start_makes_no_folder_stray),
         TEST(test_an_empty_replica_is_lost_until_it_has_caught_up),
