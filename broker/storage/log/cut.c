@@ -149,7 +149,7 @@ void plog_correct_epochs(struct plog *log, int32_t next)
 
 // Cuts the last segment before the first batch that reaches `offset`, and makes it active again.
 // The offsets from *gap to the new end have no batch.
-static enum err cut_last(struct plog *log, int64_t offset, int64_t *gap)
+static enum err cut_last(struct plog *log, int64_t offset, bool keeps_gap, int64_t *gap)
 {
     struct plog_segment *s = plog_active(log);
     struct env *env = log->env;
@@ -162,6 +162,9 @@ static enum err cut_last(struct plog *log, int64_t offset, int64_t *gap)
     e = find_cut(s, offset, &at, &end, gap);
     *gap = log->damaged_from < end && *gap < log->damaged_to ? end : *gap; // damage is no gap
     bool loses = plog_walk_is_damage(e) && end < offset;
+    if (!keeps_gap && !e && *gap >= log->start && *gap >= log->entry->offsets[PLOG_FIRST_DIRTY]) {
+        end = *gap;
+    }
     e = e && !plog_walk_is_damage(e) ? e : plog_lower_recovery(log->dir, log->entry, *gap);
     // The offset may be inside a batch. A high watermark that stayed there would look like a loss.
     if (!e && !loses && plog_checkpointed(log, PLOG_HIGH_WATERMARK) <= offset) {
@@ -211,7 +214,7 @@ static enum err close_gap(struct plog *log, int64_t gap)
     return e == ERR_NOSPACE ? ERR_OK : e;
 }
 
-enum err plog_truncate(struct plog *log, int64_t offset)
+static enum err cut_at(struct plog *log, int64_t offset, bool keeps_gap)
 {
     if (log->failed) {
         return ERR_IO;
@@ -235,13 +238,23 @@ enum err plog_truncate(struct plog *log, int64_t offset)
     }
     int64_t gap = offset;
     e = plog_remove_segments(log, keep);
-    e = e ? e : cut_last(log, offset, &gap);
+    e = e ? e : cut_last(log, offset, keeps_gap, &gap);
     e = e ? e
           : plog_load_producers(log, NULL, plog_active(log)->base,
                                 (struct wall){log->producers.now_ms});
     e = e || gap == log->end ? e : close_gap(log, gap);
     plog_holes_save(log);
     return e ? plog_fail(log, e, "a truncation") : ERR_OK;
+}
+
+enum err plog_truncate(struct plog *log, int64_t offset)
+{
+    return cut_at(log, offset, true);
+}
+
+enum err plog_truncate_uncommitted(struct plog *log, int64_t offset)
+{
+    return cut_at(log, offset, false);
 }
 
 enum err plog_reset(struct plog *log, int64_t offset)

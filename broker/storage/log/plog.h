@@ -428,6 +428,9 @@ int16_t plog_delete_records(struct plog *log, int64_t offset);
 // Removes the records from `offset` on. Below the local start, the log then ends at its start. In a
 // gap between batches, it ends with a filler (filler.h). [disk]
 must_check enum err plog_truncate(struct plog *log, int64_t offset);
+// The same for a follower's records that were not committed. Compaction leaves no gap before those,
+// but a damaged base offset does. So the log ends with its last batch, and fetches the rest again.
+must_check enum err plog_truncate_uncommitted(struct plog *log, int64_t offset);
 // Removes everything; the next record gets `offset`. [disk]
 must_check enum err plog_reset(struct plog *log, int64_t offset);
 

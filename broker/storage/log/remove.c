@@ -160,7 +160,8 @@ static enum err remove_tail(struct plog *log, const struct kremoval *r, bool kee
         return plog_salvage_from(log, r->offset, is_given_up);
     }
     (void)!plog_uncommit_from(log, r->offset); // a full disk must not prevent the truncation
-    return plog_truncate(log, r->offset);
+    bool is_uncommitted = r->reason == KREMOVAL_DIVERGED && !r->is_full;
+    return (is_uncommitted ? plog_truncate_uncommitted : plog_truncate)(log, r->offset);
 }
 
 static enum err act(struct plog *log, const struct kremoval *r, enum kremoval_verdict verdict)

@@ -13,6 +13,7 @@
 #include "broker/storage/folders/duplicates.h"
 #include "broker/storage/log/incomplete.h"
 #include "broker/storage/log/log.h"
+#include "broker/storage/log/remove.h"
 #include "test/support/plog_plant.h"
 
 enum { BATCH = 70 }; // bytes of a batch with one record like "1:a=x"
@@ -96,6 +97,23 @@ static void test_gaps_survive_whatever_the_checkpoints_say(void **state)
         pplant_assert_records(&k, 201, "7:a=x 200:b=x");
         pkit_fini(&k);
     }
+}
+
+// After a crash, nothing tells a raised base offset in the last batch from a gap of compaction.
+static void test_a_follower_fetches_the_gap_before_uncommitted_records_again(void **state)
+{
+    (void)state;
+    struct pkit k;
+    pkit_init(&k, 1);
+    k.conf.cleanup_compact = true;
+    pplant_segment(&k, 0, ".log", "0:a=x 65:b=x");
+    plant_stop(&k, false, 0);
+    pkit_must_open(&k);
+    assert_int_equal(plog_state(k.log).end, 66);
+    struct kremoval r = plog_removal(k.log, KREMOVAL_DIVERGED, 2);
+    assert_int_equal(plog_remove(k.log, &r), ERR_OK);
+    assert_int_equal(plog_state(k.log).end, 1);
+    pkit_fini(&k);
 }
 
 static void test_gaps_of_a_formerly_compacted_topic_are_no_damage(void **state)
@@ -752,6 +770,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_gaps_survive_whatever_the_checkpoints_say),
+        cmocka_unit_test(test_a_follower_fetches_the_gap_before_uncommitted_records_again),
         cmocka_unit_test(test_gaps_of_a_formerly_compacted_topic_are_no_damage),
         cmocka_unit_test(test_a_compaction_of_removed_records_explains_no_later_gap),
         cmocka_unit_test(test_a_loss_right_behind_a_gap_is_reported),
