@@ -320,11 +320,7 @@ def test_a_read_finds_a_hole(c, p, role):
     p.write()
     cut_a_segment(node)
     read_second(node)
-    if role == "follower":
-        p.wait_offline(node)
-        node.wait_logged("To repair it, restart this broker", 60)
-        p.write()
-        node.replace(REEVE)
+    node.wait_logged("t-0 is repaired in segment 1", 60)
     p.check()
 
 
