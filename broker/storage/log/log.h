@@ -94,6 +94,7 @@ struct plog {
     struct plog_epochs epochs;
     int32_t cut_epoch; // the greatest one that was cut off, and that their file may still have
     int32_t led_epoch; // the latest one that plog_begin_epoch() has got; -1: none
+    bool is_ahead;     // of restored controllers, so new batches have lower epochs than the list
     enum kremoval_reason refused; // of the last removal, if the judge has refused it
     bool has_unclean_copies;      // the folder may have files that unclean elections have set aside
     struct plog_lost_tail lost_tail;

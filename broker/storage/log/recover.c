@@ -236,6 +236,8 @@ static enum err set_offsets(struct opening *x)
     // only counts if it was written when the log began where it ends now.
     bool is_empty = log->start == log->end && plog_first_base(log) == log->end;
     plog_epochs_cut(&log->epochs, log->start, is_empty && !log->dir->was_clean ? 0 : log->end);
+    log->is_ahead =
+        log->conf.epochs_below && plog_epochs_latest(&log->epochs) >= log->conf.epochs_below;
     plog_keep_epoch(log, x->seen.first_epoch, x->seen.stored.epochs_start);
     if (v->missing_to > v->end && !v->holes.n) {
         plog_note_damage(log, v->end, v->missing_to);

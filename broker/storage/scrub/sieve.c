@@ -54,6 +54,7 @@ void plog_sieve_init(struct plog_sieve *s, const struct plog *log, size_t i)
                              .lacks_end = last && last->from < end};
     plog_sieve_seek(s, 0, g->base);
     plog_copy_epochs(log, &s->epochs);
+    s->keeps_epochs = log->is_ahead;
     open_file(s, log, g);
 }
 
@@ -185,7 +186,8 @@ static void correct_epoch(struct plog_sieve *s, struct kbatch *b, const struct k
     bool stands_alone = (s->epoch >= 0 || !s->at) && (next_agrees || !after->bytes.n);
     bool is_odd = epoch < s->epoch || epoch > plog_epochs_latest(&s->epochs) || stands_alone ||
                   (next_agrees && after->leader_epoch < epoch);
-    if (b->magic == KBATCH_MAGIC && listed >= 0 && epoch != listed && epoch != -1 && is_odd) {
+    if (b->magic == KBATCH_MAGIC && listed >= 0 && epoch != listed && epoch != -1 && is_odd &&
+        !s->keeps_epochs) {
         plog_sieve_note(s, "a batch has a wrong leader epoch");
         kbatch_assign_offset((uint8_t *)(uintptr_t)b->bytes.p, b->base_offset, listed);
         b->leader_epoch = listed;

@@ -19,6 +19,7 @@ struct plog_sieve {
     uint64_t size;
     bool lacks_end; // the offsets after its last batch are a hole
     struct plog_epochs epochs;
+    bool keeps_epochs; // see plog.is_ahead
 
     uint64_t at;      // the next byte
     int64_t next;     // the offset after the last result
