@@ -110,11 +110,11 @@ int intent_check(struct cli *c, const struct cli_command *row, const struct args
     return CLI_OK;
 }
 
-// A script that names its servers gets no line for each single node.
+// Scripts may capture both streams. Whoever names the servers gets no line for each single node.
 void intent_announce(struct cli *c, const struct cli_command *row, const struct args *a)
 {
     bool is_named = c->opt.servers_source == CLI_BY_OPTION || c->opt.interactive;
-    if (!(is_named ? destroys_much : destroys)(row->name, a)) {
+    if (!cli_tells_state(c) || !(is_named ? destroys_much : destroys)(row->name, a)) {
         return;
     }
     struct string paths = {0};

@@ -8,5 +8,5 @@
 
 // Prints warnings, and returns an exit code. It needs no connection.
 int intent_check(struct cli *c, const struct cli_command *row, const struct args *a);
-// Names the ensemble and the whole paths before a command destroys something.
+// On a terminal, names the ensemble and the whole paths before a command destroys something.
 void intent_announce(struct cli *c, const struct cli_command *row, const struct args *a);

@@ -37,7 +37,7 @@ void kshell_announce(struct kshell *k, const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
-    if (!kshell_has(k, "dry-run")) {
+    if (k->out.err_terminal && !kshell_has(k, "dry-run")) { // scripts may capture both streams
         out_note(&k->out, "%s", with_cluster(k, fmt, ap));
     }
     va_end(ap);

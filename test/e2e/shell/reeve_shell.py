@@ -65,8 +65,7 @@ def run_connected(server, *args, **more):
 def ok(server, *args, **more):
     answer = run_connected(server, *args, **more)
     assert answer.code == OK, answer
-    announces = args and args[0] in ("deleteall", "rm", "import", "reconfig")
-    assert re.fullmatch(rf"(Ensemble \S+: {args[0]}.*\n)?" if announces else "", answer.err), answer
+    assert answer.err == "", answer
     return answer
 
 

@@ -63,10 +63,6 @@ def test_words_are_apaches(any_server, apaches_shell):
     for command in SAME:
         a = plain(apaches_shell.run(command.replace("AT", "/theirs")), "/theirs")
         b = plain(ours.run(command.replace("AT", "/ours00")), "/ours00")
-        if command.startswith("deleteall"):  # only this shell names the ensemble
-            b.remove(f"Ensemble {any_server.hosts}: deleteall {command.split()[1]}")
-        if command.startswith("reconfig"):
-            b.remove(f"Ensemble {any_server.hosts}: reconfig")
         if a != b:
             different.append((command, a, b))
     assert ours.quit() != OK    # many commands failed

@@ -52,8 +52,7 @@ def tree_of(conn, path):
 def ok_with_note(service, *args, **more):
     answer = run(service, *args, **more)
     assert answer.code == OK, answer
-    err = answer.err.removeprefix(f"Ensemble {service.hosts}: import {args[-1]}\n")
-    assert err in ("", "1 ephemeral nodes were left out: their sessions are gone\n"), answer
+    assert answer.err in ("", "1 ephemeral nodes were left out: their sessions are gone\n"), answer
     return answer
 
 

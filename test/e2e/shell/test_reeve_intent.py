@@ -4,7 +4,7 @@ import pytest
 from reeve_shell import OK, USAGE, ok, program, run
 
 
-def test_a_deletion_names_the_ensemble_and_needs_a_clear_target(any_server):
+def test_a_deletion_needs_a_clear_target(any_server):
     hosts = any_server.hosts
     ok(any_server, "create", "-p", "/app/a/b", "kept")
     for line in (["deleteall", "/app/"], ["rm", "-r", "/app/a/b", "/app//a"], ["mv", "/app/a", ""],
@@ -13,9 +13,16 @@ def test_a_deletion_names_the_ensemble_and_needs_a_clear_target(any_server):
         assert run(any_server, *line).code == USAGE, line
     assert ok(any_server, "get", "/app/a/b/").out == "kept\n"
     done = program("delete", "app/a/b", REEVE_SERVER=hosts)
-    assert (done.code, done.err) == (OK, f"Ensemble {hosts}: delete /app/a/b\n")
+    assert (done.code, done.err) == (OK, "")
     done = program("-s", hosts, "deleteall", "/app", REEVE_SERVER=f"{hosts}/other")
-    assert (done.code, done.err) == (OK, f"Ensemble {hosts}: deleteall /app\n")
+    assert (done.code, done.err) == (OK, "")
+
+
+def test_only_a_terminal_is_told_the_ensemble(service, terminal, top):
+    ok(service, "create", "-p", f"{top}/a/b")
+    t = terminal()
+    t.send(f"deleteall {top}/a\n")
+    t.expect(f"Ensemble {service.hosts}: deleteall {top}/a")
 
 
 @pytest.mark.parametrize("line, says", [

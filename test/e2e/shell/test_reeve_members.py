@@ -15,8 +15,7 @@ def test_config_of_a_server_alone(service):
         "cZxid" in stat_of(ok(service, "config", "-s").lines)
     answer = run(service, "reconfig", "-add", "server.5=h:1:2;3")
     assert (answer.code, answer.err) == (
-        NO, (f"Ensemble {service.hosts}: reconfig\n"
-             "reeve: reconfig: Reconfig is disabled (RECONFIGDISABLED)\n"))
+        NO, "reeve: reconfig: Reconfig is disabled (RECONFIGDISABLED)\n")
 
 
 @pytest.mark.parametrize("members", ["RRR"] if harness.KIND != "apache" else ["AAA"])

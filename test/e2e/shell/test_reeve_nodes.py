@@ -247,7 +247,5 @@ def test_old_spellings(service, top, conn):
     assert answer.code == NO and "deprecated" in answer.err
     answer = run(service, "rmr", f"{top}/a")
     assert answer.code == OK
-    assert answer.err == (f"Ensemble {service.hosts}: rmr {top}/a\n"
-                          "The command 'rmr' has been deprecated. Please use 'deleteall' "
-                          "instead.\n")
+    assert answer.err == "The command 'rmr' has been deprecated. Please use 'deleteall' instead.\n"
     assert conn.exists(f"{top}/a") is None

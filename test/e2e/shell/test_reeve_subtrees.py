@@ -150,8 +150,7 @@ def test_rm_where_some_is_hidden(service, conn, top):
     conn.set_acl(top + "/a/b", [(zk.READ, "ip", "10.0.0.1")])
     answer = run(service, "rm", "-r", f"{top}/a")
     assert (answer.code, answer.err) == (
-        NO, (f"Ensemble {service.hosts}: rm {top}/a\n"
-             f"reeve: rm: {top}/a: the children of 1 nodes may not be read (NOAUTH)\n"))
+        NO, f"reeve: rm: {top}/a: the children of 1 nodes may not be read (NOAUTH)\n")
 
 
 MANY = 10000

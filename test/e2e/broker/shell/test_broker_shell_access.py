@@ -145,6 +145,12 @@ def test_users(node, shell, tmp_path):
     assert "does not exist" in shell.fails(NO, "user", "list", name)
 
 
+def test_only_a_terminal_is_told_the_cluster(shell):
+    removal = ("quota", "unset", "--user", "told", "producer_byte_rate")
+    assert b"Cluster " not in shell.run(*removal).stderr
+    assert b": Removing quotas of " in shell.in_terminal(*removal)[1]
+
+
 def test_quotas(shell):
     def quotas(*options):
         return shell.json("quota", "list", *options)["quotas"]
