@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/base/budget.h"
+#include "broker/base/events.h"
 #include "broker/base/open_files.h"
 #include "broker/base/timers.h"
 #include "env.h"
@@ -36,6 +37,7 @@ struct kloop {
     struct kopen_files files;
     enum kphase phase;
     struct kown_health health;
+    struct kevent_sink events; // the timeline; without `put` events only go to the log
     bool has_failed; // a part has logged why the broker cannot go on; it stops after this event
 };
 
