@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # For `promtool test rules`: each alert fires when it should, and is silent in a harmless case.
-rule_files: [../../../../packaging/monitoring/reeve-broker-alerts.yml]
+# test_broker_alerts.py adds the rules, the descriptions, and the tests of rules that read findings.
 tests:
   - name: one broker vanishes from the targets, and then the other
     interval: 1m
@@ -18,7 +18,6 @@ tests:
           - exp_labels: {job: k, severity: critical}
             exp_annotations:
               summary: No broker of k is ready
-              description: Start the controllers and the brokers. Their /readyz gives the reason.
 
   - name: a rolling restart takes 40 minutes
     interval: 1m
@@ -55,14 +54,12 @@ tests:
           - exp_labels: {job: k, instance: a, severity: warning}
             exp_annotations:
               summary: a does not answer
-              description: Start the node, or take it out of the job if it has left the cluster.
       - eval_time: 90m
         alertname: ReeveNodeDown
         exp_alerts:
           - exp_labels: {job: k, instance: a, severity: warning}
             exp_annotations:
               summary: a does not answer
-              description: Start the node, or take it out of the job if it has left the cluster.
 
   - name: a broker dies, and later the controllers are away
     interval: 1m
@@ -79,7 +76,6 @@ tests:
           - exp_labels: {job: k, severity: warning}
             exp_annotations:
               summary: A broker of k has died or hung in the last 10 minutes
-              description: The other brokers' logs name it. A regular stop does not count.
       - {eval_time: 25m, alertname: ReeveBrokerFailed}
 
   - name: a start does not end
@@ -97,7 +93,6 @@ tests:
           - exp_labels: {job: k, instance: a, severity: warning}
             exp_annotations:
               summary: a is not ready
-              description: Its /readyz gives the reason.
 
   - name: first one node knows no leader, and then none does
     interval: 1m
@@ -114,7 +109,6 @@ tests:
           - exp_labels: {job: k, severity: critical}
             exp_annotations:
               summary: The controllers of k have no leader
-              description: No failed broker is replaced. Start a majority of the voters.
 
   - name: a voter stays away
     interval: 1m
@@ -133,7 +127,6 @@ tests:
           - exp_labels: {job: k, instance: a, severity: warning}
             exp_annotations:
               summary: A voter of k does not follow the leader
-              description: "`reeve kafka status` names it. Stop no other controller until it is back."
 
   - name: a controller returns from before a restore
     interval: 1m
@@ -148,7 +141,6 @@ tests:
           - exp_labels: {job: k, instance: a, severity: critical}
             exp_annotations:
               summary: a stays out, because k has another history
-              description: If the cluster's metadata are right, stop that node, move its reeve-quorum away and start it.
 
   - name: a rolling restart is fine, but an election each minute is not
     interval: 1m
@@ -163,7 +155,6 @@ tests:
           - exp_labels: {job: k, severity: warning}
             exp_annotations:
               summary: The controllers of k keep changing their leader
-              description: Look for a slow disk, a lack of CPU time or packet loss on the controllers.
 
   - name: the controller is cut off and replaced, and then its successor is cut off
     interval: 1m
@@ -184,7 +175,6 @@ tests:
           - exp_labels: {job: k, severity: critical}
             exp_annotations:
               summary: k does not have exactly one active controller
-              description: Partitions get no new leaders. Check the controllers, or ZooKeeper.
 
   - name: Apache Kafka controls, and then its controllers are lost
     interval: 1m
@@ -203,7 +193,6 @@ tests:
           - exp_labels: {job: k, severity: critical}
             exp_annotations:
               summary: k does not have exactly one active controller
-              description: Partitions get no new leaders. Check the controllers, or ZooKeeper.
 
   - name: one broker is cut off, and then all are
     interval: 1m
@@ -219,7 +208,6 @@ tests:
           - exp_labels: {job: k, instance: a, severity: warning}
             exp_annotations:
               summary: a does not reach the metadata, but other brokers do
-              description: Check its network and its log.
       - {eval_time: 8m, alertname: ReeveBrokerCutOff}
 
   - name: a failover is fine, a partition counts once, and a broker that is cut off has no say
@@ -245,7 +233,6 @@ tests:
           - exp_labels: {job: k, severity: critical}
             exp_annotations:
               summary: 2 partitions of k have no leader
-              description: They cannot be written or read. `reeve kafka status` lists them.
 
   - name: each leader counts its own partitions
     interval: 1m
@@ -262,7 +249,6 @@ tests:
           - exp_labels: {job: k, severity: critical}
             exp_annotations:
               summary: 3 partitions of k are below min.insync.replicas
-              description: They refuse acks=all. Bring back the brokers of the missing replicas.
 
   - name: a restart is fine, but a lasting lack is not
     interval: 1m
@@ -277,7 +263,6 @@ tests:
           - exp_labels: {job: k, severity: warning}
             exp_annotations:
               summary: 4 partitions of k lack a replica in their ISR
-              description: A broker is down or too slow.
 
   - name: one large shrink is fine, but lasting small ones are not
     interval: 1m
@@ -292,7 +277,6 @@ tests:
           - exp_labels: {job: k, severity: warning}
             exp_annotations:
               summary: Replicas of k keep leaving the ISR
-              description: Look for a follower with a slow disk or network.
 
   - name: a replica is damaged
     interval: 1m
@@ -309,7 +293,6 @@ tests:
           - exp_labels: {job: k, instance: a, severity: warning}
             exp_annotations:
               summary: a has replicas that are offline or damaged
-              description: Its log names them, and says why.
 
   - name: records are intact nowhere, are given up, and the loss is acknowledged
     interval: 1m
@@ -325,7 +308,6 @@ tests:
           - exp_labels: {job: k, severity: critical}
             exp_annotations:
               summary: No replica in k has an intact copy of some records
-              description: Consumers stop there. `reeve kafka status` names the offsets and the way out.
       - {eval_time: 6m, alertname: ReeveRecordsUnreadable}
       - eval_time: 6m
         alertname: ReeveRecordsLost
@@ -333,7 +315,6 @@ tests:
           - exp_labels: {job: k, severity: critical}
             exp_annotations:
               summary: k has or may have lost acknowledged records
-              description: See `reeve kafka loss list`. The alert lasts until you acknowledge the losses.
       - {eval_time: 9m, alertname: ReeveRecordsLost}
 
   - name: a directory is full, and later one fails
@@ -350,7 +331,6 @@ tests:
           - exp_labels: {job: k, instance: a, severity: critical}
             exp_annotations:
               summary: A log directory of a is full or has failed
-              description: Free some space, or replace the disk and restart the broker.
       - {eval_time: 2m, alertname: ReeveLogDirectoryUnusable}
       - eval_time: 3m
         alertname: ReeveLogDirectoryUnusable
@@ -358,7 +338,6 @@ tests:
           - exp_labels: {job: k, instance: a, severity: critical}
             exp_annotations:
               summary: A log directory of a is full or has failed
-              description: Free some space, or replace the disk and restart the broker.
 
   - name: the free space falls below a tenth
     interval: 1m
@@ -375,7 +354,6 @@ tests:
           - exp_labels: {job: k, instance: a, dir: /d, severity: warning}
             exp_annotations:
               summary: Less than 10 % are free in /d on a
-              description: Shorten the retention, add space, or move replicas with `reeve kafka balance`.
 
   - name: one disk fills up, and another stays at a fifth
     interval: 1m
@@ -396,7 +374,6 @@ tests:
           - exp_labels: {job: k, instance: a, dir: /d, severity: critical}
             exp_annotations:
               summary: /d on a will be full within four hours
-              description: Shorten the retention, add space, or move replicas with `reeve kafka balance`.
 
   - name: only the broker's own faults count
     interval: 1m
@@ -413,7 +390,6 @@ tests:
           - exp_labels: {job: k, instance: a, request: Produce, error: KAFKA_STORAGE_ERROR, severity: warning}
             exp_annotations:
               summary: Produce fails with KAFKA_STORAGE_ERROR on a
-              description: See the broker's log, and the alerts about partitions and disks.
 
   - name: Produce is slow, Fetch is not, and CreateTopics may be
     interval: 1m
@@ -450,7 +426,6 @@ tests:
           - exp_labels: {job: k, instance: a, request: Produce, severity: warning}
             exp_annotations:
               summary: Over 1 % of Produce take more than a second on a
-              description: Look at the disks and CPUs of this broker, and for Produce also of its followers.
 
   - name: a busy loop
     interval: 1m
@@ -467,7 +442,6 @@ tests:
           - exp_labels: {job: k, instance: a, severity: warning}
             exp_annotations:
               summary: The event loop of a is busy for over 80 % of the time
-              description: If it lacks CPU time, give it more. Otherwise let producers batch more records, or add brokers.
 
   - name: only a large lag that grows counts, also when the coordinator changes
     interval: 1m
@@ -490,7 +464,6 @@ tests:
           - exp_labels: {job: k, group: slow, topic: t, severity: warning}
             exp_annotations:
               summary: Group slow falls behind in t
-              description: Its consumers are too slow or have stopped. Delete it if it is abandoned.
 
   - name: the store fails for two minutes, and later for one topic and then for a broker
     interval: 1m
@@ -507,7 +480,6 @@ tests:
           - exp_labels: {job: k, severity: warning}
             exp_annotations:
               summary: The brokers of k have trouble with their store
-              description: "`reeve kafka tier status` names the cause. Meanwhile the disks keep all new segments."
       - {eval_time: 17m, alertname: ReeveStoreFails}
       - {eval_time: 26m, alertname: ReeveStoreFails, exp_alerts: *store_fails}
 
@@ -526,7 +498,6 @@ tests:
           - exp_labels: {job: k, topic: stuck, severity: warning}
             exp_annotations:
               summary: The uploads of stuck have not caught up for over 15 minutes
-              description: Look at the store, the network and remote.log.manager.copy.max.bytes.per.second.
 
   - name: a link falls behind, beside one that is paused and one that catches up
     interval: 1m
@@ -551,7 +522,6 @@ tests:
           - exp_labels: {job: k, link: east, severity: warning}
             exp_annotations:
               summary: The link east is over 5 minutes behind its source
-              description: A failover would lose that much. `reeve kafka link status` names the mirrors and the cause.
 
   - name: a mirror stops, and is resumed
     interval: 1m
@@ -570,7 +540,6 @@ tests:
           - exp_labels: {job: k, link: east, severity: warning}
             exp_annotations:
               summary: A mirror of the link east has stopped
-              description: It does not go on by itself. `reeve kafka link status` says why, and names the ways out.
       - {eval_time: 11m, alertname: ReeveMirrorStopped}
 
   - name: the backup of a topic falls behind, and later that of the metadata
@@ -590,6 +559,58 @@ tests:
           - exp_labels: {job: k, severity: warning}
             exp_annotations:
               summary: The backup of k is older than remote.log.backup.max.lag.ms allows
-              description: A restore would lose more than planned. `reeve kafka tier status` names the topics.
       - {eval_time: 18m, alertname: ReeveBackupFallsBehind}
       - {eval_time: 27m, alertname: ReeveBackupFallsBehind, exp_alerts: *backup_behind}
+
+  - name: an unclean election, and a restart that resets the count
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="k",instance="a"}'
+        values: 0x4 1x19 0x9
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ReeveUncleanElection}
+      - eval_time: 5m
+        alertname: ReeveUncleanElection
+        exp_alerts:
+          - exp_labels: {job: k, severity: warning}
+            exp_annotations:
+              summary: k has had an unclean leader election in the last 10 minutes
+      - {eval_time: 16m, alertname: ReeveUncleanElection}
+      - {eval_time: 27m, alertname: ReeveUncleanElection}
+
+  - name: a link fails for a moment, then for long, and is then paused
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_link_troubles{job="k",instance="a",link="east"}'
+        values: 1 1 0x2 2x20
+      - series: 'reeve_broker_link_paused{job="k",instance="a",link="east"}'
+        values: 0x14 1x10
+    alert_rule_test:
+      - {eval_time: 6m, alertname: ReeveLinkFails}
+      - eval_time: 11m
+        alertname: ReeveLinkFails
+        exp_alerts:
+          - exp_labels: {job: k, link: east, severity: warning}
+            exp_annotations:
+              summary: The link east fails to copy something
+      - {eval_time: 22m, alertname: ReeveLinkFails}
+
+  - name: a new link skips offsets, its leader moves, and it skips more
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_link_skipped_offsets{job="k",instance="a",link="east"}'
+        values: 0x4 100x74 0x120
+      - series: 'reeve_broker_link_skipped_offsets{job="k",instance="b",link="east"}'
+        values: 0x84 100x74 150x40
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ReeveMirrorSkippedRecords}
+      - eval_time: 7m
+        alertname: ReeveMirrorSkippedRecords
+        exp_alerts: &skipped
+          - exp_labels: {job: k, link: east, severity: critical}
+            exp_annotations:
+              summary: The source of the link east has deleted records before they were copied
+      - {eval_time: 70m, alertname: ReeveMirrorSkippedRecords}
+      - {eval_time: 90m, alertname: ReeveMirrorSkippedRecords}
+      - {eval_time: 143m, alertname: ReeveMirrorSkippedRecords}
+      - {eval_time: 163m, alertname: ReeveMirrorSkippedRecords, exp_alerts: *skipped}
