@@ -138,7 +138,7 @@ def cases_of_findings(rule):
 
 def test_each_rule_fires_and_stays_silent(tmp_path):
     by_name = {rule["alert"]: rule for rule in rules()}
-    tests = yaml.safe_load(RULE_TESTS.read_text())["tests"]
+    tests = yaml.load(RULE_TESTS.read_text(), yaml.BaseLoader)["tests"]  # 0x5 is no number
     tests += [test for rule in by_name.values() for test in cases_of_findings(rule)]
     cases = [case for test in tests for case in test["alert_rule_test"]]
     for case in cases:
