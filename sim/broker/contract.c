@@ -132,7 +132,7 @@ void contract_on_update(struct contract *c, const struct kcluster_update *u)
 void contract_init(struct contract *c, struct truth *truth, int32_t id, struct kcluster_port *port)
 {
     *c = (struct contract){.truth = truth, .id = id, .source = *port};
-    *port = (struct kcluster_port){submit, c, is_busy};
+    *port = (struct kcluster_port){.submit = submit, .ctx = c, .is_busy = is_busy};
     for (struct topic *t = truth->topics; t; t = t->older) {
         t->given[id] = (struct given){0};
     }

@@ -32,6 +32,11 @@ struct krequest {
     struct kapi_header head;
     struct mono received;
     int64_t waited_ns; // for records, as the client has asked; the handler sets it
+    struct {           // for request_metrics.h
+        struct mono queued, completed;
+        struct mono begun; // the handlers of Produce and Fetch set these two
+        int64_t remote_ns;
+    } times;
     struct buf frame, out;
     struct slice body;          // the message in the frame
     struct kenvelope *envelope; // NULL: the request is the connection's own

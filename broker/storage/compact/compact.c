@@ -107,10 +107,11 @@ static size_t count_sources(struct plog *log, struct wall now, double *ratio)
     return dirty && (overdue || *ratio > log->conf.min_cleanable_dirty_ratio) ? n : 0;
 }
 
-double plog_dirty_ratio(struct plog *log, struct wall now)
+double plog_dirty_ratio(struct plog *log, struct wall now, bool *is_due)
 {
     double ratio;
-    return count_sources(log, now, &ratio) ? ratio : 0;
+    *is_due = count_sources(log, now, &ratio) > 0;
+    return ratio;
 }
 
 // Its sources are the n segments from `first` on.

@@ -9,10 +9,9 @@
 
 struct plog_compaction;
 
-// The share of the compactable bytes that is not compacted yet. 0: no compaction is due, by
-// min.cleanable.dirty.ratio and the two lags, or the last compaction failed a short time ago.
-// [cache]
-double plog_dirty_ratio(struct plog *log, struct wall now);
+// The share of the compactable bytes that is not compacted yet; 0 if the last compaction failed a
+// short time ago. *is_due: by min.cleanable.dirty.ratio and the two lags. [cache]
+double plog_dirty_ratio(struct plog *log, struct wall now, bool *is_due);
 struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now); // NULL: none is due
 // Does a part of the work, which ends when this many bytes were read. False: all is done, or it has
 // failed. [disk]

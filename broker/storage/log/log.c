@@ -160,6 +160,8 @@ struct plog_state plog_state(const struct plog *log)
         .high_watermark = log->high_watermark,
         .recovery_point = log->recovery_point,
         .open_txn = plog_producers_open_txn(&log->producers),
+        .open_txn_ms = plog_producers_open_txn_ms(&log->producers),
+        .producers = (int64_t)log->producers.n,
         .segments = (int64_t)log->segments_n,
         .damaged = first_damaged(log),
         .leader_epoch = plog_epochs_latest(&log->epochs),

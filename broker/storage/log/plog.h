@@ -156,6 +156,8 @@ struct plog_state {
     int64_t recovery_point;  // all below is synced
     int64_t unsynced;        // 0; for a caller that counts the records that wait for flush.messages
     int64_t open_txn;        // first offset of the oldest open transaction; -1: none
+    int64_t open_txn_ms;     // timestamp of its last batch
+    int64_t producers;       // whose ids it knows
     int64_t bytes, segments; // of the .log files
     int64_t active_base;     // the first offset of the last one
     // Recovery or a read has found that records are missing from this offset on; -1: none are.

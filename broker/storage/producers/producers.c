@@ -100,14 +100,14 @@ static void touch(struct plog_producers *p, struct plog_producer *e, int64_t las
 // ---- open transactions
 
 // Offsets ascend, so the new one is the last, except in a damaged log.
-static void open_txn(struct plog_txn_starts *t, int64_t offset)
+static void open_txn(struct plog_txn_starts *t, int64_t offset, int64_t producer_id)
 {
     mem_grow((void **)&t->v, &t->cap, t->n + 1, sizeof(*t->v));
     size_t i = t->n++;
     for (; i > t->first && t->v[i - 1].offset > offset; i--) {
         t->v[i] = t->v[i - 1];
     }
-    t->v[i] = (struct plog_txn_start){offset, false};
+    t->v[i] = (struct plog_txn_start){offset, producer_id, false};
     t->open_n++;
 }
 
@@ -160,7 +160,7 @@ static void find_open_txns(struct plog_producers *p)
     for (size_t i = 0; i < p->n; i++) {
         if (p->v[i].txn_start >= 0) {
             mem_grow((void **)&t->v, &t->cap, t->n + 1, sizeof(*t->v));
-            t->v[t->n++] = (struct plog_txn_start){p->v[i].txn_start, false};
+            t->v[t->n++] = (struct plog_txn_start){p->v[i].txn_start, p->v[i].id, false};
         }
     }
     t->open_n = t->n;
@@ -262,7 +262,7 @@ void plog_producers_note(struct plog_producers *p, const struct kbatch *b)
     touch(p, e, b->max_timestamp);
     if ((b->attributes & KBATCH_TRANSACTIONAL) && e->txn_start < 0 && b->base_offset >= 0) {
         e->txn_start = b->base_offset;
-        open_txn(&p->txns, b->base_offset);
+        open_txn(&p->txns, b->base_offset, b->producer_id);
     }
 }
 
@@ -305,6 +305,13 @@ int64_t plog_producers_end_txn(struct plog_producers *p, const struct kbatch *b,
 int64_t plog_producers_open_txn(const struct plog_producers *p)
 {
     return p->txns.open_n ? p->txns.v[p->txns.first].offset : -1;
+}
+
+int64_t plog_producers_open_txn_ms(const struct plog_producers *p)
+{
+    const struct plog_producer *oldest =
+        p->txns.open_n ? plog_producers_find(p, p->txns.v[p->txns.first].producer_id) : NULL;
+    return oldest ? oldest->last_ms : -1;
 }
 
 void plog_producers_expire(struct plog_producers *p, int64_t idle_ms)

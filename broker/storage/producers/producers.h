@@ -30,7 +30,7 @@ struct plog_producer {
 };
 
 struct plog_txn_start {
-    int64_t offset;
+    int64_t offset, producer_id;
     bool ended;
 };
 
@@ -85,7 +85,8 @@ struct plog_marker plog_marker_of(const struct kbatch *b);
 int64_t plog_producers_end_txn(struct plog_producers *p, const struct kbatch *b,
                                const struct plog_marker *m);
 
-int64_t plog_producers_open_txn(const struct plog_producers *p); // the oldest's start; -1: none
+int64_t plog_producers_open_txn(const struct plog_producers *p);    // the oldest's start; -1: none
+int64_t plog_producers_open_txn_ms(const struct plog_producers *p); // its last_ms; -1: none
 // The offset behind the last record of any open transaction; -1: none is open.
 int64_t plog_producers_open_end(const struct plog_producers *p);
 // Removes the producers that have been idle for idle_ms. As in Kafka, that counts from the

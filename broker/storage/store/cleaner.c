@@ -18,7 +18,7 @@ enum { PART_BYTES = 16 * 1024 * 1024 }; // read at a time: closing the log waits
 static void measure(struct kstore *s, struct kstore_task *t)
 {
     (void)s;
-    t->work->dirty_ratio = plog_dirty_ratio(t->work->log->plog, t->now);
+    t->work->dirt.ratio = plog_dirty_ratio(t->work->log->plog, t->now, &t->work->dirt.is_due);
 }
 
 static void begin(struct kstore *s, struct kstore_task *t)
@@ -97,16 +97,16 @@ static void choose_log(struct kstore *s)
 {
     struct kcleaner *c = &s->cleaner;
     struct kqueue *best = NULL;
+    c->chose_at = s->loop->env->now;
     for (size_t i = 0; i < s->logs_n; i++) {
         struct kqueue *q = s->logs[i]->queue;
-        best = !q->closes && !q->is_copied && q->dirty_ratio > (best ? best->dirty_ratio : 0)
-                   ? q
-                   : best;
+        bool waits = q->needs_compaction && !q->closes && !q->is_copied;
+        best = waits && (!best || q->dirty_ratio > best->dirty_ratio) ? q : best;
     }
     if (best) {
         c->state = KCLEANER_COMPACTING;
         c->work = (struct kwork){.log = best->log};
-        best->dirty_ratio = 0;
+        best->needs_compaction = false;
         best->users++;
         put_task(s, begin);
     } else if (c->has_compacted) {
@@ -124,7 +124,8 @@ static bool compacts(const struct kqueue *q)
 static void on_measured(struct kstore_task *t, struct kwork *w)
 {
     (void)t;
-    w->log->queue->dirty_ratio = w->dirty_ratio;
+    w->log->queue->dirty_ratio = w->dirt.ratio;
+    w->log->queue->needs_compaction = w->dirt.is_due;
 }
 
 void kcleaner_on_synced(struct kstore *s)
@@ -157,6 +158,7 @@ void kcleaner_init(struct kstore *s)
     const struct kstore_task visit = {
         .op = KSTORE_RUN, .run = measure, .is_short = true, .on_work = on_measured};
     s->cleaner = (struct kcleaner){.backoff_ms = -1,
+                                   .chose_at = s->loop->env->now,
                                    .tour = {.visit = visit, .wants = compacts, .done = choose_log},
                                    .job = {.job.run = run_part, .done = on_part}};
     ktimer_init(&s->cleaner.timer, on_timer, s);

@@ -82,7 +82,8 @@ struct kqueue {
     bool compacts;             // cleanup.policy has compact
     bool has_unsynced_segment; // other than the active one
     struct kmove *move;        // to another directory, or NULL
-    double dirty_ratio;        // when the cleaner last looked; 0: no compaction is due
+    double dirty_ratio;        // when the cleaner last looked
+    bool needs_compaction;     // then, and it has not begun since
 
     // Only for the job that has the log.
     int64_t flush_messages;
@@ -310,7 +311,8 @@ struct kcleaner {
     struct ktimer timer;
     int64_t backoff_ms; // of the timer; -1: it is not set
     struct ktour tour;
-    bool has_compacted; // since the last tour
+    bool has_compacted;   // since the last tour
+    struct mono chose_at; // when it last looked for the dirtiest log
     struct kstore_task task;
     struct kwork work;     // on the log that is being compacted
     struct kstore_job job; // on the background lane

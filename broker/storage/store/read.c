@@ -101,6 +101,15 @@ static int64_t end_of_empty(struct slice in)
     return end;
 }
 
+static int64_t count_messages(struct slice all, int8_t format_max)
+{
+    int64_t n = 0;
+    for (struct kbatch b; all.n && kbatch_next(&all, &b) == ERR_OK && b.magic <= format_max;) {
+        n++;
+    }
+    return n;
+}
+
 // Replaces the batches that were just copied by messages of an old format. Decompressed bytes count
 // against the task's room, too, which bounds the work for one request.
 static int16_t convert(struct kstore_task *t, struct kwork *w, size_t max)
@@ -110,6 +119,9 @@ static int16_t convert(struct kstore_task *t, struct kwork *w, size_t max)
     size_t unpacked;
     enum err e = plog_to_old(batches, t->format, w->read.offset, max, &messages, &unpacked);
     t->room -= smaller(unpacked, t->room);
+    int64_t added =
+        count_messages(buf_slice(&messages), t->format) - count_messages(batches, t->format);
+    w->read.converted = added > 0 ? added : 0;
     w->read.next = -1;
     struct kbatch b;
     while (!e && !messages.n && kbatch_next(&batches, &b) == ERR_OK) {

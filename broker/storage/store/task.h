@@ -125,6 +125,7 @@ struct kwork {
             struct kaborted
                 *aborted; // out, with kstore_task.committed: those that may overlap the bytes
             size_t aborted_n, aborted_cap;
+            int64_t converted; // out, with kstore_task.converts: records
             // Only for read.c.
             struct plog_seek seek;
             int64_t next; // the offset at which the search continues
@@ -150,7 +151,10 @@ struct kwork {
         // DELETE_RECORDS: a head within the log, or else OFFSET_OUT_OF_RANGE. TRUNCATE: any part
         // of a log, or else POLICY_VIOLATION; `epoch` is for plog_keep_epoch().
         struct kremoval removal;
-        double dirty_ratio; // of the cleaner, out
+        struct { // of the cleaner, out
+            double ratio;
+            bool is_due;
+        } dirt;
     };
 };
 

@@ -225,7 +225,9 @@ static void test_the_disk_need_not_hold_the_log_twice(void **state)
         }
     }
     assert_int_equal(plog_compact_end(&c), ERR_OK);
-    assert_true(plog_dirty_ratio(k.log, k.now) == 0);
+    bool is_due;
+    (void)plog_dirty_ratio(k.log, k.now, &is_due);
+    assert_false(is_due);
     assert_false(crashdisk_refused(k.f->disk));
     pkit_fini(&k);
 }
