@@ -321,6 +321,13 @@ struct env_times {
     int64_t loop_held_ns; // by the clock
 };
 
+// What the process has taken from the system. A value is -1 if it is unknown.
+struct env_usage {
+    struct wall started;
+    int64_t cpu_ms, open_fds, max_fds, mem_rss, mem_virtual;
+    int64_t disk_read_bytes, disk_write_bytes; // without what the page cache has served
+};
+
 struct env_sysinfo {
     int64_t pid, open_fds, max_fds, mem_total, mem_free, mem_rss, mem_virtual, cpu_ms;
     int64_t mem_limit;      // the least of mem_total and the limits of the process; 0: unknown
@@ -536,6 +543,8 @@ struct env_ops {
     // env.now. From any thread.
     struct mono (*clock)(struct env *e);
     void (*sysinfo)(struct env *e, struct env_sysinfo *info); // core thread
+    // From a job, because it visits each open file. NULL in an env that cannot tell.
+    struct env_usage (*usage)(struct env *e);
     // Core thread of an env with threads. NULL in an env that cannot tell.
     struct env_times (*times)(struct env *e);
     // How many more bytes the process can take from the system. Memory that the allocator keeps for

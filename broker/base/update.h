@@ -441,4 +441,6 @@ struct kcluster_port {
     // Optional. Whether the source has made progress with other work since the call before this
     // one.
     bool (*is_busy)(void *ctx);
+    // Optional. The source counts those of its own controller.
+    const _Atomic int64_t *unclean_elections;
 };

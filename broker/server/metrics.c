@@ -2,6 +2,7 @@
 #include "broker/server/metrics.h"
 
 #include "broker/server/parts.h"
+#include "broker/storage/log/survey.h"
 
 enum { START_CHECK_MS = 1000 };
 
@@ -27,6 +28,25 @@ static const char *why_not_ready(void *broker)
     return kmetrics_why_not_ready(broker);
 }
 
+static void measure(void *broker, struct env *env)
+{
+    (void)env;
+    struct kbroker *b = broker;
+    struct plog_survey found = {0};
+    for (size_t i = 0; i < b->store.dirs_n; i++) {
+        if (!b->store.dirs_failed[i]) {
+            plog_survey_add(b->store.dirs[i], &found);
+        }
+    }
+    b->metrics.measured = (struct kmetrics_aside){found.committed.files, found.others.files};
+}
+
+static void on_measured(void *broker)
+{
+    struct kbroker *b = broker;
+    b->metrics.aside = b->metrics.measured;
+}
+
 // The start must end even if nobody asks /readyz, or a later fault would count as a part of it.
 static void on_start_timer(void *broker)
 {
@@ -43,6 +63,8 @@ void kmetrics_open(struct kbroker *b)
     m->monitor = (struct kmonitor){.loop = &b->loop,
                                    .write_metrics = write_metrics,
                                    .why_not_ready = why_not_ready,
+                                   .measure = measure,
+                                   .on_measured = on_measured,
                                    .owner = b};
     kmonitor_open(&m->monitor, b->set);
     if (m->monitor.http) {

@@ -27,7 +27,10 @@ struct kmetrics {
     struct kmonitor monitor;
     bool disconnected; // from the coordination service
     int64_t disconnects, expirations;
-    bool has_started; // see ready.c
+    struct kmetrics_aside {
+        int64_t committed, others;
+    } aside, measured; // files; the latter belongs to the monitor's job
+    bool has_started;  // see ready.c
     struct ktimer start_timer;
 };
 

@@ -185,6 +185,9 @@ static void put_replicas(const struct kbroker *b, struct page *p)
                b->meta.controller == b->meta.self.id);
     prom_gauge(&p->prom, "reeve_broker_kafka_controls", "1 if the controller is Apache Kafka's",
                krules_of(&b->meta)->has_its_own_metrics);
+    const _Atomic int64_t *unclean = b->admin.cluster.unclean_elections;
+    prom_counter(&p->prom, "kafka_controller_controllerstats_uncleanleaderelections_total", NULL,
+                 unclean ? (double)*unclean : 0);
     // Dashboards add this up over all brokers, so only the controller counts.
     prom_gauge(&p->prom, "kafka_controller_kafkacontroller_offlinepartitionscount", NULL,
                b->meta.controller == b->meta.self.id ? (double)offline : 0);
@@ -255,6 +258,12 @@ static void put_health(const struct kbroker *b, struct page *p)
     prom_gauge(&p->prom, "reeve_broker_unacknowledged_losses",
                "losses of acknowledged records that `reeve kafka loss list` shows",
                (double)count_losses(&b->store));
+    (void)prom_family(&p->prom, "reeve_broker_aside_files", "gauge",
+                      "files with records that were set aside");
+    prom_value(&p->prom, "reeve_broker_aside_files", "records=\"committed\",",
+               (double)b->metrics.aside.committed);
+    prom_value(&p->prom, "reeve_broker_aside_files", "records=\"other\",",
+               (double)b->metrics.aside.others);
     prom_gauge(&p->prom, "reeve_broker_incomplete_replicas",
                "logs that may have lost records, and wait for a leader",
                (double)p->at->replicas.incomplete);

@@ -305,6 +305,7 @@ static const struct env_ops ops = {
     .child_end = child_end,
     .clock = clock_now,
     .sysinfo = sysinfo_get,
+    .usage = sysinfo_usage,
     .times = pool_times,
     .memory_left = sysinfo_memory_left,
 };

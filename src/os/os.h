@@ -367,6 +367,7 @@ enum err file_failed(struct env *env, const char *what, int fd); // logs and tra
 void file_fini(struct env_uv *e);
 
 void sysinfo_get(struct env *env, struct env_sysinfo *info);
+struct env_usage sysinfo_usage(struct env *env);
 int64_t sysinfo_memory_left(struct env *env);
 
 // stderr.c

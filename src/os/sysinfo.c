@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "os/cgroup.h"
@@ -32,16 +33,23 @@ struct memory_use {
     int64_t mapped, data, resident, anonymous;
 };
 
-static struct memory_use memory_use(void)
+// Returns false if the file is missing or empty. The text ends with a NUL in any case.
+static bool read_text(const char *path, char *text, size_t size)
 {
-    enum { SIZE, RESIDENT, SHARED, TEXT, LIB, DATA, FIELDS };
-    char text[160];
-    FILE *f = fopen("/proc/self/statm", "re");
-    char *rest = f ? fgets(text, sizeof(text), f) : NULL;
+    FILE *f = fopen(path, "re");
+    size_t n = f ? fread(text, 1, size - 1, f) : 0;
     if (f) {
         fclose(f);
     }
-    if (!rest) {
+    text[n] = '\0';
+    return n > 0;
+}
+
+static struct memory_use memory_use(void)
+{
+    enum { SIZE, RESIDENT, SHARED, TEXT, LIB, DATA, FIELDS };
+    char text[160], *rest = text;
+    if (!read_text("/proc/self/statm", text, sizeof(text))) {
         return (struct memory_use){-1, -1, -1, -1};
     }
     int64_t v[FIELDS];
@@ -93,6 +101,51 @@ static int64_t cpu_ms(void)
            (int64_t)(u.ru_utime.tv_usec + u.ru_stime.tv_usec) / 1000;
 }
 
+static int64_t max_fds(void)
+{
+    uint64_t n = limit_of(RLIMIT_NOFILE);
+    return n < INT64_MAX ? (int64_t)n : INT64_MAX;
+}
+
+// The kernel has the start in ticks since the boot. The process name may hold spaces and brackets.
+static struct wall find_start(void)
+{
+    enum { START_FIELD = 20 }; // counted from the name
+    char text[1024];
+    const char *at = read_text("/proc/self/stat", text, sizeof(text)) ? strrchr(text, ')') : NULL;
+    for (int i = 0; at && i < START_FIELD; i++) {
+        at = strchr(at + 1, ' ');
+    }
+    struct timespec now, up;
+    if (!at || clock_gettime(CLOCK_REALTIME, &now) || clock_gettime(CLOCK_BOOTTIME, &up)) {
+        return (struct wall){-1};
+    }
+    int64_t boot_ms = (now.tv_sec - up.tv_sec) * 1000 + (now.tv_nsec - up.tv_nsec) / 1000000;
+    return (struct wall){boot_ms + strtoll(at, NULL, 10) * 1000 / sysconf(_SC_CLK_TCK)};
+}
+
+static int64_t number_after(const char *text, const char *key)
+{
+    const char *at = strstr(text, key);
+    return at ? strtoll(at + strlen(key), NULL, 10) : -1;
+}
+
+struct env_usage sysinfo_usage(struct env *env)
+{
+    (void)env;
+    char io[512];
+    struct memory_use use = memory_use();
+    (void)read_text("/proc/self/io", io, sizeof(io));
+    return (struct env_usage){.started = find_start(),
+                              .cpu_ms = cpu_ms(),
+                              .open_fds = count_fds(),
+                              .max_fds = max_fds(),
+                              .mem_rss = use.resident,
+                              .mem_virtual = use.mapped,
+                              .disk_read_bytes = number_after(io, "\nread_bytes:"),
+                              .disk_write_bytes = number_after(io, "\nwrite_bytes:")};
+}
+
 static void copy(char *to, size_t n, const char *from)
 {
     size_t len = from ? strlen(from) : 0;
@@ -124,10 +177,7 @@ void sysinfo_get(struct env *env, struct env_sysinfo *info)
     info->tls_handshakes = secure_pending(e);
     info->client_cert_ends_s = secure_cert_ends(e, false);
     info->server_cert_ends_s = secure_cert_ends(e, true);
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
-        info->max_fds = limit.rlim_cur == RLIM_INFINITY ? INT64_MAX : (int64_t)limit.rlim_cur;
-    }
+    info->max_fds = max_fds();
     info->mem_total = (int64_t)uv_get_total_memory();
     info->mem_limit = memory_beyond((struct memory_use){0});
     info->mem_free = (int64_t)uv_get_free_memory();

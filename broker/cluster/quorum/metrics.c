@@ -4,8 +4,6 @@
 #include "broker/cluster/quorum/parts.h"
 #include "broker/inbound/monitor/node_metrics.h"
 
-enum { MEASURE_MS = 5000 };
-
 static bool write_metrics(void *quorum, struct prom *p)
 {
     const struct kquorum *q = quorum;
@@ -32,27 +30,16 @@ static const char *why_not_ready(void *quorum)
 
 // ---- the disk
 
-static void measure(struct env_job *job)
-{
-    struct kquorum *q = job->owner;
-    q->metrics.measured = plog_space_of(job->env, q->set->quorum_dir);
-}
-
-static void on_timer(void *quorum)
+static void measure(void *quorum, struct env *env)
 {
     struct kquorum *q = quorum;
-    if (!kloop_is_stopping(&q->loop)) {
-        q->metrics.measures = true;
-        q->metrics.job = (struct env_job){.run = measure, .owner = q};
-        q->env->ops->job(q->env, ENV_LANE_READ, &q->metrics.job);
-    }
+    q->metrics.measured = plog_space_of(env, q->set->quorum_dir);
 }
 
-void kquorum_metrics_on_job(struct kquorum *q)
+static void on_measured(void *quorum)
 {
-    q->metrics.measures = false;
+    struct kquorum *q = quorum;
     q->metrics.space = q->metrics.measured;
-    kloop_after(&q->loop, &q->metrics.timer, MEASURE_MS);
 }
 
 void kquorum_metrics_open(struct kquorum *q)
@@ -61,10 +48,8 @@ void kquorum_metrics_open(struct kquorum *q)
     m->monitor = (struct kmonitor){.loop = &q->loop,
                                    .write_metrics = write_metrics,
                                    .why_not_ready = why_not_ready,
+                                   .measure = measure,
+                                   .on_measured = on_measured,
                                    .owner = q};
     kmonitor_open(&m->monitor, q->set);
-    if (m->monitor.http) {
-        ktimer_init(&m->timer, on_timer, q);
-        kloop_after(&q->loop, &m->timer, 0);
-    }
 }

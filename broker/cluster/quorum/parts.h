@@ -374,14 +374,10 @@ void krelays_close(struct kquorum *q);
 
 struct kquorum_metrics {
     struct kmonitor monitor;
-    struct plog_space space, measured; // the latter belongs to the job
-    struct env_job job;
-    bool measures; // the job runs
-    struct ktimer timer;
+    struct plog_space space, measured; // the latter belongs to the monitor's job
 };
 
 void kquorum_metrics_open(struct kquorum *q);
-void kquorum_metrics_on_job(struct kquorum *q);
 
 // ---- quorum.c
 

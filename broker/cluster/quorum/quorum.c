@@ -188,8 +188,7 @@ bool kquorum_has_stopped(const struct kquorum *q)
     return kloop_is_stopping(&q->loop) && q->loop.files.connections == 0 && LIST_EMPTY(&q->calls) &&
            LIST_EMPTY(&q->relays) && !q->handlers.queries && !q->files.runs &&
            kauth_is_idle(&q->auth) && (!q->member.node || q->member.has_ended) && !q->member.jobs &&
-           kmonitor_is_closed(&q->metrics.monitor) && !q->metrics.measures &&
-           q->admin.state == KQADMIN_CLOSED;
+           kmonitor_is_closed(&q->metrics.monitor) && q->admin.state == KQADMIN_CLOSED;
 }
 
 bool kquorum_is_found(const struct kquorum *q)
@@ -307,8 +306,6 @@ void kquorum_step(struct kquorum *q, const struct env_event *ev)
     case ENV_JOB_DONE:
         if (ev->job == &q->files.job) {
             kfiles_on_job(q);
-        } else if (ev->job == &q->metrics.job) {
-            kquorum_metrics_on_job(q);
         } else if (kquery_of(ev->job)) {
             kinquiries_take(q, kquery_of(ev->job));
         } else if (!kauth_on_job(&q->auth, ev->job) && !kquorum_admin_on_job(q, ev->job)) {

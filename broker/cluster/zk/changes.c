@@ -391,5 +391,5 @@ static void enqueue(void *ctx, struct kcluster_change *c)
 
 struct kcluster_port kzk_port(struct kzk *k)
 {
-    return (struct kcluster_port){enqueue, k, kzk_is_busy};
+    return (struct kcluster_port){enqueue, k, kzk_is_busy, &k->unclean_elections};
 }

@@ -149,7 +149,8 @@ struct kzk {
     bool unclean_default;       // unclean.leader.election.enable, with the dynamic broker configs
     int32_t min_insync_default; // the same for min.insync.replicas
     struct kctl_out out;
-    int64_t terms; // counts the terms of this process
+    int64_t terms;                     // counts the terms of this process
+    _Atomic int64_t unclean_elections; // in all of them; the broker's loop reads it
     LIST_HEAD(, kzk_send) sends;
     int32_t reassign_version, prefer_version; // of the znodes, as the controller knows them
     LIST_HEAD(, kzk_request) requests;        // that await their response

@@ -279,6 +279,7 @@ static void report(struct kzk_batch *b, enum kctl_outcome outcome)
                 kzk_mark_topic(k, all[i].topic);
             }
             if (all[i].is_unclean && outcome == KCTL_DONE) {
+                k->unclean_elections++;
                 log_warn(&k->log, "%.*s-%d: broker %d leads after an unclean election",
                          SLICE_ARG(all[i].topic), all[i].partition, all[i].state.leader);
             }

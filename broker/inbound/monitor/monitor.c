@@ -2,46 +2,170 @@
 #include "broker/inbound/monitor/monitor.h"
 
 #include "base/mem.h"
+#include "broker/inbound/monitor/node_metrics.h"
 #include "broker/inbound/net/listen.h"
 #include "http/http.h"
 
-enum { TICK_MS = 100, PAUSE_MS = 1, IDLE_MS = 60000, BODY_MAX = 1024 };
+enum { TICK_MS = 100, PAUSE_MS = 1, MEASURE_MS = 250, IDLE_MS = 60000, BODY_MAX = 1024 };
+enum { SEND_BYTES = 1024 * 1024 }; // to all readers at a time
+enum { PAGES_MAX = 3 };            // complete ones that slow readers keep in memory
 
-static void answer(struct kmonitor *m, uint32_t conn, int status, const struct buf *body)
+static void answer(struct kmonitor *m, uint32_t conn, int status, struct slice body, uint64_t more)
 {
     struct http_answer a = {.status = status,
                             .type = "text/plain; version=0.0.4; charset=utf-8",
-                            .body = buf_slice(body)};
+                            .body = body,
+                            .more = more};
     http_answer(m->http, conn, &a);
 }
 
-static void write_part(struct kmonitor *m)
+// ---- sending a page
+
+static void release(struct kmonitor_page **pagep)
 {
-    if (!m->write_metrics(m->owner, &(struct prom){.b = &m->page})) {
-        kloop_after(m->loop, &m->next_part, PAUSE_MS);
-        return;
+    struct kmonitor_page *page = *pagep;
+    if (page && --page->users == 0) {
+        while (page->n) {
+            buf_fini(&page->parts[--page->n]);
+        }
+        mem_free(page->parts);
+        mem_free(page);
     }
-    for (size_t i = 0; i < m->readers_n; i++) {
-        answer(m, m->readers[i], 200, &m->page);
-    }
-    m->readers_n = 0;
-    buf_fini(&m->page);
+    *pagep = NULL;
 }
 
-static void add_reader(struct kmonitor *m, uint32_t conn)
+static void drop_reader(struct kmonitor *m, size_t i)
 {
-    mem_grow((void **)&m->readers, &m->readers_cap, m->readers_n + 1, sizeof(*m->readers));
-    m->readers[m->readers_n++] = conn;
-    if (!m->next_part.place) {
+    release(&m->readers[i].page);
+    memmove(&m->readers[i], &m->readers[i + 1], (--m->readers_n - i) * sizeof(*m->readers));
+}
+
+static void send_parts(struct kmonitor *m)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < m->readers_n && m->readers[i].page != m->page;) {
+        struct kmonitor_reader *r = &m->readers[i];
+        if (r->next == r->page->n) {
+            drop_reader(m, i);
+        } else if (!http_wants_more(m->http, r->conn)) {
+            i++;
+        } else if (bytes >= SEND_BYTES) {
+            kloop_after(m->loop, &m->next_send, PAUSE_MS);
+            return;
+        } else {
+            bytes += r->page->parts[r->next].n;
+            http_put(m->http, r->conn, buf_slice(&r->page->parts[r->next++]));
+        }
+    }
+}
+
+static size_t count_pages(const struct kmonitor *m)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < m->readers_n; i++) {
+        n += !i || m->readers[i].page != m->readers[i - 1].page;
+    }
+    return n;
+}
+
+static void end_page(struct kmonitor *m)
+{
+    for (size_t i = 0; i < m->readers_n; i++) {
+        if (m->readers[i].page == m->page) {
+            answer(m, m->readers[i].conn, 200, SLICE_NULL, m->page->bytes);
+        }
+    }
+    release(&m->page);
+    m->state = KMONITOR_IDLE;
+    while (count_pages(m) > PAGES_MAX) {
+        http_break(m->http, m->readers[0].conn);
+        drop_reader(m, 0);
+    }
+    send_parts(m);
+}
+
+// ---- writing a page
+
+static void write_part(struct kmonitor *m)
+{
+    struct kmonitor_page *page = m->page;
+    struct buf part = {0};
+    struct prom to = {.b = &part};
+    if (m->state == KMONITOR_MEASURING && m->has_usage) {
+        knode_put_process(&to, &m->usage);
+    }
+    m->state = KMONITOR_WRITING;
+    bool is_last = m->write_metrics(m->owner, &to);
+    if (part.n) {
+        mem_grow((void **)&page->parts, &page->cap, page->n + 1, sizeof(*page->parts));
+        page->parts[page->n++] = (struct buf){mem_realloc(part.p, part.n), part.n, part.n};
+        page->bytes += part.n;
+    }
+    if (is_last) {
+        kloop_cancel(m->loop, &m->next_part);
+        end_page(m);
+    } else {
+        kloop_after(m->loop, &m->next_part, PAUSE_MS);
+    }
+}
+
+static void measure(struct env_job *job)
+{
+    struct kmonitor *m = job->owner;
+    if (job->env->ops->usage) {
+        m->measured = job->env->ops->usage(job->env);
+    }
+    if (m->measure) {
+        m->measure(m->owner, job->env);
+    }
+}
+
+// The start follows from two clocks, and would otherwise vary by a millisecond.
+static void on_job(struct kmonitor *m)
+{
+    m->measured.started = m->has_usage ? m->usage.started : m->measured.started;
+    m->usage = m->measured;
+    m->has_usage = m->loop->env->ops->usage != NULL;
+    m->has_job = false;
+    if (m->on_measured) {
+        m->on_measured(m->owner);
+    }
+    if (m->state == KMONITOR_MEASURING) {
         write_part(m);
     }
 }
 
+static void begin_page(struct kmonitor *m)
+{
+    struct env *env = m->loop->env;
+    m->state = KMONITOR_MEASURING;
+    m->page = mem_alloc(sizeof(*m->page));
+    *m->page = (struct kmonitor_page){.users = 1};
+    kloop_after(m->loop, &m->next_part, m->has_job ? 0 : MEASURE_MS);
+    if (!m->has_job) {
+        m->has_job = true;
+        m->job = (struct env_job){.run = measure, .owner = m};
+        env->ops->job(env, ENV_LANE_READ, &m->job);
+    }
+}
+
+// ---- requests
+
+static void add_reader(struct kmonitor *m, uint32_t conn)
+{
+    if (m->state == KMONITOR_IDLE) {
+        begin_page(m);
+    }
+    mem_grow((void **)&m->readers, &m->readers_cap, m->readers_n + 1, sizeof(*m->readers));
+    m->readers[m->readers_n++] = (struct kmonitor_reader){.conn = conn, .page = m->page};
+    m->page->users++;
+}
+
 static void forget_reader(struct kmonitor *m, uint32_t conn)
 {
-    for (size_t i = 0; i < m->readers_n; i++) {
-        if (m->readers[i] == conn) {
-            m->readers[i] = m->readers[--m->readers_n];
+    for (size_t i = m->readers_n; i-- > 0;) {
+        if (m->readers[i].conn == conn) {
+            drop_reader(m, i);
         }
     }
 }
@@ -50,7 +174,7 @@ static void answer_health(struct kmonitor *m, uint32_t conn, const char *why)
 {
     struct buf body = {0};
     buf_fmt(&body, "%s\n", why ? why : "ok");
-    answer(m, conn, why ? 500 : 200, &body);
+    answer(m, conn, why ? 500 : 200, buf_slice(&body), 0);
     buf_fini(&body);
 }
 
@@ -80,6 +204,11 @@ bool kmonitor_on_event(struct kmonitor *m, const struct env_event *ev)
 {
     struct http *h = m->http;
     bool of_conn = ev->type == ENV_DATA || ev->type == ENV_DRAINED || ev->type == ENV_CLOSED;
+    if (ev->type == ENV_JOB_DONE && ev->job == &m->job) {
+        on_job(m);
+        serve_requests(m);
+        return true;
+    }
     if (!h || !(ev->type == ENV_ACCEPT ? http_listens(h, ev->accept.listener)
                                        : of_conn && http_has(h, ev->conn))) {
         return false;
@@ -88,6 +217,7 @@ bool kmonitor_on_event(struct kmonitor *m, const struct env_event *ev)
         forget_reader(m, ev->conn);
     }
     http_on_env(h, ev);
+    send_parts(m);
     serve_requests(m);
     return true;
 }
@@ -105,6 +235,12 @@ static void on_timer(void *monitor)
 static void on_next_part(void *monitor)
 {
     write_part(monitor);
+    serve_requests(monitor);
+}
+
+static void on_next_send(void *monitor)
+{
+    send_parts(monitor);
     serve_requests(monitor);
 }
 
@@ -126,25 +262,37 @@ void kmonitor_open(struct kmonitor *m, const struct ksettings *set)
         return;
     }
     ktimer_init(&m->next_part, on_next_part, m);
+    ktimer_init(&m->next_send, on_next_send, m);
     ktimer_init(&m->timer, on_timer, m);
     kloop_after(m->loop, &m->timer, TICK_MS);
+}
+
+static void drop_pages(struct kmonitor *m)
+{
+    m->state = KMONITOR_IDLE;
+    release(&m->page);
+    while (m->readers_n) {
+        drop_reader(m, m->readers_n - 1);
+    }
 }
 
 void kmonitor_close(struct kmonitor *m)
 {
     if (m->http) {
         http_close(m->http);
+        kloop_cancel(m->loop, &m->next_part);
+        drop_pages(m);
     }
 }
 
 bool kmonitor_is_closed(const struct kmonitor *m)
 {
-    return !m->http || http_count(m->http) == 0;
+    return !m->http || (http_count(m->http) == 0 && !m->has_job);
 }
 
 void kmonitor_fini(struct kmonitor *m)
 {
-    buf_fini(&m->page);
+    drop_pages(m);
     mem_free(m->readers);
     if (m->http) {
         http_free(&m->http);

@@ -1,6 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/inbound/monitor/node_metrics.h"
 
+void knode_put_process(struct prom *p, const struct env_usage *u)
+{
+    const struct {
+        void (*put)(struct prom *p, const char *name, const char *help, double v);
+        const char *name;
+        double value;
+    } all[] = {
+        {prom_counter, "process_cpu_seconds_total", (double)u->cpu_ms / 1000},
+        {prom_gauge, "process_start_time_seconds", (double)u->started.ms / 1000},
+        {prom_gauge, "process_open_fds", (double)u->open_fds},
+        {prom_gauge, "process_max_fds", (double)u->max_fds},
+        {prom_gauge, "process_resident_memory_bytes", (double)u->mem_rss},
+        {prom_gauge, "process_virtual_memory_bytes", (double)u->mem_virtual},
+        {prom_gauge, "kafka_server_kafkaserver_linux_disk_read_bytes", (double)u->disk_read_bytes},
+        {prom_gauge, "kafka_server_kafkaserver_linux_disk_write_bytes",
+         (double)u->disk_write_bytes}};
+    for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++) {
+        if (all[i].value >= 0) {
+            all[i].put(p, all[i].name, NULL, all[i].value);
+        }
+    }
+}
+
 void knode_put_disks(struct prom *p, const struct kdisk *disks, size_t n)
 {
     static const char *const names[] = {"reeve_broker_disk_free_bytes",

@@ -13,6 +13,7 @@ struct kdisk {
     struct plog_space space; // a total below 1: it is not known
 };
 
+void knode_put_process(struct prom *p, const struct env_usage *u);
 void knode_put_disks(struct prom *p, const struct kdisk *disks, size_t n);
 // `is_cut_off`: what the port says of the leader is out of date.
 void knode_put_quorum(struct prom *p, const struct kquorum_port *q, bool is_cut_off);

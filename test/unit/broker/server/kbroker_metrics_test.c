@@ -30,12 +30,19 @@ static struct buf *ask(struct krig *r, uint32_t conn, const char *path)
     return sent;
 }
 
+static void finish_page(struct krig *r)
+{
+    while (r->b->metrics.monitor.readers_n) {
+        krig_pass_ms(r, 1);
+    }
+}
+
 // Returns the whole answer, valid until the next one.
 static const char *get(struct krig *r, uint32_t conn, const char *path)
 {
     struct buf *sent = ask(r, conn, path);
-    while (!sent->n && r->b->metrics.monitor.next_part.place) {
-        krig_pass_ms(r, 1);
+    if (strcmp(path, "/metrics") == 0) {
+        finish_page(r);
     }
     buf_put_u8(sent, 0);
     return (const char *)sent->p;
@@ -121,14 +128,15 @@ static void test_a_large_page_is_written_in_parts(void **state)
     assert_has(get(r, second, "/livez"), "ok\n");
     assert_int_equal(ask(r, second, "/metrics")->n, 0);
     krig_disconnect(r, first);
-    while (!m->monitor.page.n && m->monitor.next_part.place) { // the replicas are being counted
+    while (!m->monitor.page->bytes) { // the replicas are being counted
         krig_pass_ms(r, 1);
     }
     krig_topic_gone(r, arena_fmt(&r->mem, "%.*s", SLICE_ARG(m->cursor.topic)));
-    for (size_t n = 0; m->monitor.next_part.place; krig_pass_ms(r, 1)) {
-        assert_in_range(m->monitor.page.n - n, 0, PART_MAX);
-        n = m->monitor.page.n;
+    for (uint64_t n = 0; m->monitor.page; krig_pass_ms(r, 1)) {
+        assert_in_range(m->monitor.page->bytes - n, 0, PART_MAX);
+        n = m->monitor.page->bytes;
     }
+    finish_page(r);
     struct slice text = buf_slice(&r->f->net.conns[second].sent);
     assert_int_equal(
         count_lines(text, "kafka_server_brokertopicmetrics_messagesin_total{topic=\"a"),
@@ -163,6 +171,7 @@ static void test_what_alarms_are_set_on(void **state)
                      "error=\"UNKNOWN_TOPIC_OR_PARTITION\",} 1.0\n");
     assert_has(text, "\nkafka_server_brokertopicmetrics_failedproducerequests_total 1.0\n");
     assert_has(text, "\nkafka_server_brokertopicmetrics_failedfetchrequests_total 0.0\n");
+    assert_has(text, "_uncleanleaderelections_total 0.0\n");
     assert_has(text, "\nreeve_broker_coordination_connected 0.0\n");
     assert_has(text, "\nkafka_server_sessionexpirelistener_zookeeperdisconnects_total 1.0\n");
     assert_has(text, "\nkafka_server_sessionexpirelistener_zookeeperexpires_total 1.0\n");
