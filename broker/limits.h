@@ -194,6 +194,14 @@ enum {
     KLIMIT_SHARE_STATE_BYTES = 256 << 20,
     // Losses of records that a log directory keeps for its operator. Further ones are only logged.
     KLIMIT_LOSSES = 32768,
+    // The events of one category in a broker's timeline, each about 400 bytes.
+    KLIMIT_TIMELINE_BYTES = 2 << 20,
+    // Kinds that one request for the timeline names. Each is compared with each event.
+    KLIMIT_TIMELINE_KINDS = 32,
+    // Topics, clients, and pairs of both, whose traffic a broker counts. The rest are "others".
+    KLIMIT_TRAFFIC_ROWS = 1024,
+    // A longer user name or client id is cut there.
+    KLIMIT_TRAFFIC_NAME_BYTES = 255,
     // What an unclean election has set aside is deleted after this time at the latest.
     KLIMIT_UNCLEAN_COPY_MS = 7 * 24 * 60 * 60 * 1000,
     // Links to other clusters, and the settings of the client of one, with its certificates.

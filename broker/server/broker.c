@@ -40,6 +40,7 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     kstore_init(&b->store, &b->loop, b->set, parts->dirs, parts->dirs_n);
     b->store.stamps.latest.era = parts->era;
     b->peers = (struct kpeers){COMMON, .auth = &b->auth};
+    ktimeline_init(&b->timeline, &b->store, &b->peers);
     b->net = (struct knet){COMMON, .auth = &b->auth, .store = &b->store, .handlers = &b->handlers};
     b->routes = mem_alloc(kroutes_n * sizeof(*b->routes));
     knet_init(
@@ -92,7 +93,10 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
                                      .restores = &b->restores,
                                      .keeper = &b->keeper,
                                      .saver = &b->saver,
+                                     .timeline = &b->timeline,
+                                     .top = &b->top,
                                      .quorum = parts->quorum};
+    ktop_init(&b->top, b->env->now);
     krefusals_init(&b->handlers.refusals, b->env->seed);
     kheartbeats_init(b);
 }
@@ -143,6 +147,7 @@ void kbroker_free(struct kbroker **bp)
     kmetrics_fini(b);
     kconsole_free(&b->console);
     kheartbeats_fini(b);
+    ktop_fini(&b->top);
     krefusals_fini(&b->handlers.refusals);
     kshares_fini(&b->shares);
     kcoordinators_fini(&b->coordinators);
@@ -160,6 +165,7 @@ void kbroker_free(struct kbroker **bp)
     knet_fini(&b->net);
     kremote_fini(&b->remote); // responses use its cache
     mem_free(b->routes);
+    ktimeline_fini(&b->timeline);
     kpeers_fini(&b->peers);
     klag_fini(&b->lag);
     ksaver_fini(&b->saver);
@@ -318,6 +324,7 @@ static void on_metadata(struct kbroker *b, struct kcluster_update *n)
     if (d.brokers) {
         kpeers_on_brokers(&b->peers);
         kscrubber_on_brokers(&b->scrubber);
+        ktimeline_on_brokers(&b->timeline);
     }
     if (d.brokers || d.controller || d.became_ready) {
         kheartbeats_on_brokers(b);
@@ -480,6 +487,7 @@ void kbroker_turn(struct kbroker *b)
     kbackups_run(&b->backups);
     kpeers_run(&b->peers);
     kheartbeats_run(b);
+    ktimeline_run(&b->timeline);
     continue_stop(b);
     kstore_turn(&b->store);
     if (b->loop.phase == KPHASE_CLOSING) { // the store may have become idle without a job

@@ -9,6 +9,7 @@
 #include "broker/coordination/runtime/coordinators.h"
 #include "broker/coordination/runtime/lag.h"
 #include "broker/coordination/share_fetch/shares.h"
+#include "broker/inbound/api/describe_traffic.h"
 #include "broker/inbound/api/handlers.h"
 #include "broker/inbound/net/net.h"
 #include "broker/operate/console/console.h"
@@ -20,6 +21,7 @@
 #include "broker/replication/link/keeper.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/replication/scrub/scrubber.h"
+#include "broker/replication/timeline/timeline.h"
 #include "broker/server/broker.h"
 #include "broker/server/heartbeats.h"
 #include "broker/server/metrics.h"
@@ -33,6 +35,7 @@ struct kbroker {
     struct kauth auth;
     struct kstore store;
     struct kpeers peers;
+    struct ktimeline timeline;
     struct kroute *routes;
     struct knet net;
     struct kadmin admin;
@@ -51,6 +54,7 @@ struct kbroker {
     struct klag lag;
     struct kshares shares;
     struct ksaver saver;
+    struct ktop top;
     struct khandlers handlers;
     struct {
         STAILQ_HEAD(, env_job) queued;

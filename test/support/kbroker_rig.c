@@ -134,6 +134,9 @@ static void start(struct krig *r)
     }
     assert_int_equal(plog_resolve_duplicates(r->dirs, r->dirs_n), ERR_OK);
     assert_int_equal(kbroker_new(&r->f->env, &parts, &r->b), ERR_OK);
+    if (!r->keeps_timeline) {
+        r->b->loop.events.put = NULL;
+    }
     if (!r->starts_untold) {
         tell_self(r);
     }

@@ -26,6 +26,9 @@ struct krig {
     bool before_start;  // the topics that the test tells of are older than the process
     bool starts_untold; // after a crash, the test gives the broker all its metadata
     bool under_kafka;
+    // From the next start on. Otherwise events only go to the log, so that their copies and their
+    // file add no dials and no writes to those that a test expects.
+    bool keeps_timeline;
 };
 
 // properties: lines of server.properties; "" is fine. The broker is number 7, listens on port 9092,

@@ -30,7 +30,9 @@ struct khandlers {
     struct krestores *restores;
     struct kkeeper *keeper; // of links
     const struct ksaver *saver;
-    struct kfinder *finder;      // findings.h
+    struct kfinder *finder; // findings.h
+    struct ktimeline *timeline;
+    struct ktop *top;
     struct kquorum_port *quorum; // NULL: the node has no process.roles
     size_t queries;              // that wait for their answers (query.h)
     size_t bucket_requests;      // that wait for their transfers (tier.c)

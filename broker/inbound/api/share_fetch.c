@@ -4,6 +4,7 @@
 // begin the operation of share_fetch/fetch.h, which also checks the ACLs of the topics. Version 2
 // adds the renewal of locks, and the mode with an exact limit of records.
 #include "broker/coordination/share_fetch/fetch.h"
+#include "broker/inbound/api/describe_traffic.h"
 #include "broker/inbound/api/handlers.h"
 #include "broker/inbound/api/redirect.h"
 #include "broker/inbound/net/conn.h"
@@ -18,6 +19,7 @@ static void respond_to_fetch(struct kshare_fetch *f, struct share_fetch_response
     struct krequest *r = f->owner;
     r->waited_ns = f->waited_ns;
     r->records = (struct krecords){.ranges = f->files, .ranges_n = f->files_n};
+    ktop_on_share_fetch(r, out);
     kredirect_sharer(r->handlers, r, out);
     krequest_respond(r, out);
 }

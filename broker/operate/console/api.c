@@ -9,6 +9,7 @@
 
 #include "base/slice_text.h"
 #include "broker/operate/console/accounts.h"
+#include "broker/operate/console/activity.h"
 #include "broker/operate/console/parts.h"
 #include "broker/operate/console/records.h"
 #include "broker/operate/console/removals.h"
@@ -489,6 +490,8 @@ const struct kconsole_route *kconsole_find_route(struct slice name, enum kconsol
         {"lag", KWEB_LOCAL, kconsole_get_lag},
         {"reassignments", KWEB_SURVEY, get_reassignments},
         {"links", KWEB_SURVEY, get_links},
+        {"events", KWEB_SURVEY, kconsole_get_events},
+        {"top", KWEB_SURVEY, kconsole_get_top},
         {"create-topic", KWEB_CHANGE, create_topic},
         {"set-config", KWEB_CHANGE, set_config},
         {"produce", KWEB_CHANGE, kconsole_produce},

@@ -43,6 +43,9 @@
 //                   an hour. They begin with the user's first request for this group.
 // GET   reassignments     manage/reassignments.h
 // GET   links       link=(all).  manage/links.h
+// GET   events      max=200 until_ms= kind= principal= object_type= object= search=.
+//                   manage/events.h
+// GET   top         topic=(all) sort=bytes max=20.  manage/top.h
 //
 // POST  create-topic      topic= partitions= replicas=, and config=KEY=VALUE for each setting
 // POST  set-config        topic= or node=, key=, and value=; without a value the key is deleted
