@@ -165,7 +165,11 @@ void kshell_announce_retention(struct kshell *k, const struct kmanage_alter_conf
                                         [KMANAGE_UNSET] = "becomes",
                                         [KMANAGE_APPEND] = "gets",
                                         [KMANAGE_SUBTRACT] = "loses"};
-    for (int32_t i = 0; i < change->edits_n && !change->is_dry_run; i++) {
+    bool has_changed = false;
+    for (int32_t i = 0; i < change->outcomes.n && !change->is_dry_run; i++) {
+        has_changed |= !change->outcomes.v[i].failure.code;
+    }
+    for (int32_t i = 0; i < change->edits_n && has_changed; i++) {
         const struct kmanage_edit *e = &change->edits[i];
         const char *name = kshell_text(k, e->name);
         struct kmanage_setting s = {.name = e->name, .value = e->value};
@@ -363,9 +367,9 @@ static int alter(struct kshell *k, const struct buf *edits)
     code = code || kshell_edits_agree(k, op.edits, op.edits_n) ? code : CLI_USAGE;
     code = code == CLI_OK ? kshell_check_keys(k, &op) : code;
     if (code == CLI_OK) {
-        kshell_announce_retention(k, &op);
         kmanage_alter_configs_begin(kshell_task(k, &op.task));
         code = kshell_wait(k, &op.task);
+        kshell_announce_retention(k, &op);
     }
     if (code == CLI_OK) {
         const char *whose = !s.names[0].n                     ? "all brokers"

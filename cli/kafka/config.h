@@ -12,7 +12,7 @@ bool kshell_edits_agree(struct kshell *k, const struct kmanage_edit *v, int32_t 
 // Looks up the keys of the edits in the first resource, because Kafka accepts the removal of any
 // key, and a broker's setting with any name. Returns an exit code.
 int kshell_check_keys(struct kshell *k, const struct kmanage_alter_configs *change);
-// Names the cluster and the value for each edit that may delete records.
+// After the change, if it has succeeded: names the cluster and each value that may delete records.
 void kshell_announce_retention(struct kshell *k, const struct kmanage_alter_configs *change);
 
 bool kshell_is_default(const struct kmanage_setting *s);

@@ -276,6 +276,12 @@ static bool choose_servers(struct target *t)
         t->first++;
     }
     compare_sources(t);
+    if (t->first == RANKS && t->name) {
+        kshell_refuse(
+            k, "cluster %s names no server in %s; save it again with `cluster add --replace`",
+            t->name, t->file);
+        return false;
+    }
     k->cluster_text = t->first == RANKS ? "localhost:9092" : kshell_text(k, slice_str(describe(t)));
     return (t->first < BY_VARIABLE || check_misspelt_variables(t)) &&
            (t->first == RANKS ? check_other_tools(t) : set_servers(t, s));

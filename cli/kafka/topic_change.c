@@ -125,9 +125,9 @@ static int alter(struct kshell *k, struct kmanage_alter_configs settings,
     int code = CLI_OK;
     settings.is_dry_run = partitions.is_dry_run |= done == NULL;
     if (settings.edits_n > 0) {
-        kshell_announce_retention(k, &settings);
         kmanage_alter_configs_begin(kshell_task(k, &settings.task));
         code = kshell_wait(k, &settings.task);
+        kshell_announce_retention(k, &settings);
     }
     if (code == CLI_OK && partitions.partitions > 0 && !has_failure(o)) {
         kmanage_extend_topics_begin(kshell_task(k, &partitions.task));

@@ -139,6 +139,15 @@ def test_swapped_routes_are_refused(tmp_path):
             NO_CONNECTION, "status")
 
 
+def test_a_saved_cluster_without_servers_is_not_localhost(home):
+    home.says(OK, "cluster add prod -b {A}")
+    (home.folder / "reeve/clusters/prod.properties").write_text("")
+    assert "names no server" in home.says(USAGE, "topic list --profile prod")
+    assert "names no server" in home.says(USAGE, "topic list", "PROFILE=prod")
+    home.says(OK, "cluster add prod --replace -b {A}")
+    home.goes_to("A", "broker unregister 4 --yes --profile prod")
+
+
 def test_two_brokers_of_one_cluster_are_no_contradiction(home):
     with Cluster(home.folder, ("broker,controller", "broker")) as cluster, \
             socket.create_server(("127.0.0.1", 0)) as stranger:
