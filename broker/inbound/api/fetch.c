@@ -2,6 +2,7 @@
 //
 // Fetch: begins a fetch operation (fetch/fetch.h), and sends the records that it has found.
 #include "broker/replication/fetch/fetch.h"
+#include "broker/inbound/api/describe_traffic.h"
 #include "broker/inbound/api/handlers.h"
 #include "broker/inbound/api/redirect.h"
 #include "broker/inbound/net/conn.h"
@@ -17,6 +18,7 @@ static void respond(struct kfetch *f, const struct fetch_response *response)
     r->waited_ns = f->waited_ns;
     r->records = f->records;
     struct fetch_response out = *response;
+    ktop_on_fetch(r, &out);
     kredirect_consumer(r->handlers, r, &out);
     krequest_respond(r, &out);
 }

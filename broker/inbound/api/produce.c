@@ -7,6 +7,7 @@
 // verified holds back the next request until then. produce_refusals.h deals with the batches behind
 // a refused batch.
 #include "broker/coordination/runtime/verify.h"
+#include "broker/inbound/api/describe_traffic.h"
 #include "broker/inbound/api/handlers.h"
 #include "broker/inbound/api/redirect.h"
 #include "broker/inbound/net/conn.h"
@@ -351,6 +352,7 @@ static void begin(struct khandlers *h, struct krequest *r, const struct kverific
             add(h, r, p, from, &from->partition_data[k], &to->partition_responses[k]);
         }
     }
+    ktop_on_produce(r, p->response);
     // A log accepts any sequence from a producer that it does not know. So the next request waits
     // for a first batch to be written, or the log might store the second batch without it.
     if (p->has_first) {

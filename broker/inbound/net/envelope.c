@@ -12,6 +12,8 @@ static bool may_be_inside(int16_t key)
                                    KAPI_describe_quorum,
                                    KAPI_describe_log_dirs,
                                    KAPI_describe_links,
+                                   KAPI_list_events,
+                                   KAPI_describe_traffic,
                                    KAPI_describe_configs,
                                    KAPI_list_partition_reassignments,
                                    KAPI_list_offsets,
