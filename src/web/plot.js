@@ -3,15 +3,23 @@
 // A plot of one or two series over the last minutes. All plots share the time under the pointer, so that one
 // moment can be compared in all of them.
 
-import { el } from "/console/ui.js";
+import { bytes, el } from "/console/ui.js";
 
 let pointed = null; // time in ms, or null
 
-// The next number above v of the form 1, 2 or 5 times a power of ten.
-function ceiling(v) {
+const AXIS = 15; // the height of the times below the lines
+const TICK_ROOM = 80;
+const TICK_SECONDS = [10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600];
+
+// The next number above v of the form 1, 2 or 5 times a power of ten. For bytes it is a power of two.
+function ceiling(v, format) {
+  if (format === bytes) return 2 ** Math.ceil(Math.log2(v));
   const power = 10 ** Math.floor(Math.log10(v));
   return [1, 2, 5, 10].map((n) => n * power).find((n) => n >= v * 0.999);
 }
+
+// Local time with 24 hours, as in the tables.
+const clock = (ms, hasSeconds = true) => new Date(ms).toTimeString().slice(0, hasSeconds ? 8 : 5);
 
 export class Plot {
   // series: [{name, at}], where `at` is the position in a sample. least: the smallest top of the scale.
@@ -56,10 +64,10 @@ export class Plot {
     c.scale(scale, scale);
     const end = this.samples.at(-1)[0], begin = end - seconds * 1000;
     const seen = this.samples.filter((s) => s[0] >= begin - this.gap_ms);
-    const top = ceiling(Math.max(this.least, ...seen.flatMap((s) => this.series.map((x) => s[x.at]))));
+    const top = ceiling(Math.max(this.least, ...seen.flatMap((s) => this.series.map((x) => s[x.at]))), this.format);
     const view = {
       x: (t) => (t - begin) / (end - begin) * (width - 3),
-      y: (v) => height - 3 - v / top * (height - 18),
+      y: (v) => height - AXIS - 3 - v / top * (height - AXIS - 18),
     };
     const style = getComputedStyle(document.documentElement);
     this.shade(c, view, seen, top, style);
@@ -67,11 +75,12 @@ export class Plot {
     for (const v of [0, top / 2, top]) c.fillRect(0, Math.round(view.y(v)), width, 1);
     this.series.forEach((s, i) => this.line(c, view, seen, s.at, style.getPropertyValue(i ? "--b" : "--a")));
     this.scale(c, view, top, style);
+    this.axis(c, view, begin, end, width);
     if (view.x(seen[0][0]) > 260) { // says why the left part is empty
-      const since = `recorded since ${new Date(seen[0][0]).toLocaleTimeString()}`;
+      const since = `recorded since ${clock(seen[0][0])}`;
       c.fillText(since, view.x(seen[0][0]) - c.measureText(since).width - 10, view.y(0) - 6);
     }
-    const chosen = this.mark(c, view, seen, height, style) ?? seen.at(-1);
+    const chosen = this.mark(c, view, seen, style) ?? seen.at(-1);
     this.values.forEach((b, i) => { b.textContent = this.format(chosen[this.series[i].at]) + (this.lacks(chosen) ? " (in part)" : ""); });
     canvas.ariaLabel = `${this.title}: ${this.values.map((b, i) =>
       `${this.series[i].name} ${b.textContent}`).join(", ")}`;
@@ -103,6 +112,16 @@ export class Plot {
     }
   }
 
+  // Marks round times, as many as fit.
+  axis(c, view, begin, end, width) {
+    const step = 1000 * (TICK_SECONDS.find((s) => s / this.seconds * width >= TICK_ROOM) ?? TICK_SECONDS.at(-1));
+    for (let t = Math.ceil(begin / step) * step; t <= end; t += step) {
+      const x = Math.round(view.x(t)), text = clock(t, step < 60000), half = c.measureText(text).width / 2;
+      c.fillRect(x, view.y(0) + 1, 1, 3);
+      if (x >= half && x + half <= width) c.fillText(text, x - half, view.y(0) + AXIS);
+    }
+  }
+
   line(c, view, seen, at, colour) {
     Object.assign(c, { strokeStyle: colour, fillStyle: colour, lineWidth: 1.6, lineJoin: "round", lineCap: "round" });
     for (let from = 0, to = 1; from < seen.length; from = to++) {
@@ -127,13 +146,13 @@ export class Plot {
   }
 
   // The moment under the pointer. Returns its sample.
-  mark(c, view, seen, height, style) {
+  mark(c, view, seen, style) {
     if (!pointed) return null;
     const near = seen.reduce((a, b) => Math.abs(b[0] - pointed) < Math.abs(a[0] - pointed) ? b : a);
     const x = Math.round(view.x(near[0]));
     c.fillStyle = style.getPropertyValue("--dim");
-    c.fillRect(x, 12, 1, height);
-    const text = new Date(near[0]).toLocaleTimeString();
+    c.fillRect(x, 12, 1, view.y(0) - 12);
+    const text = clock(near[0]);
     const room = c.measureText(text).width;
     c.fillText(text, Math.min(Math.max(x - room / 2, 44), c.canvas.clientWidth - room), 9);
     return near;

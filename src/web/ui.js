@@ -108,9 +108,9 @@ export function count(n) {
 }
 
 export function bytes(n) {
-  const units = ["B", "kB", "MB", "GB", "TB", "PB"];
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
   let i = 0;
-  for (; n >= 999.5 && i < 5; i++) n /= 1000;
+  for (; n >= 1023.5 && i < 5; i++) n /= 1024;
   return `${i && n < 10 ? n.toFixed(1) : Math.round(n)} ${units[i]}`;
 }
 

@@ -24,6 +24,8 @@ WEB_EMBED(kconsole_settings_js, "broker/operate/console/page/settings.js");
 WEB_EMBED(kconsole_groups_js, "broker/operate/console/page/groups.js");
 WEB_EMBED(kconsole_reassignments_js, "broker/operate/console/page/reassignments.js");
 WEB_EMBED(kconsole_links_js, "broker/operate/console/page/links.js");
+WEB_EMBED(kconsole_events_js, "broker/operate/console/page/events.js");
+WEB_EMBED(kconsole_top_js, "broker/operate/console/page/top.js");
 
 static const struct web_file files[] = {
     {"", kconsole_index_html, kconsole_index_html_end},
@@ -47,6 +49,8 @@ static const struct web_file files[] = {
     {"groups.js", kconsole_groups_js, kconsole_groups_js_end},
     {"reassignments.js", kconsole_reassignments_js, kconsole_reassignments_js_end},
     {"links.js", kconsole_links_js, kconsole_links_js_end},
+    {"events.js", kconsole_events_js, kconsole_events_js_end},
+    {"top.js", kconsole_top_js, kconsole_top_js_end},
     {0},
 };
 

@@ -18,7 +18,7 @@ const plots = [
   new Plot("Requests per second", [{ name: "reads", at: 1 }, { name: "writes", at: 2 }], count, 10),
   new Plot("Latency of 99 %", [{ name: "reads", at: 3 }, { name: "writes", at: 4 }], ms, 5),
   new Plot("Writing the log, 99 %", [{ name: "", at: 5 }], (us) => `${count(us / 1000)} ms`, 1000),
-  new Plot("Traffic per second", [{ name: "in", at: 6 }, { name: "out", at: 7 }], bytes, 1000),
+  new Plot("Traffic per second", [{ name: "in", at: 6 }, { name: "out", at: 7 }], bytes, 1024),
   new Plot("Connections", [{ name: "", at: 8 }], count, 10),
   new Plot("Requests in process", [{ name: "", at: 9 }], count, 10),
 ];

@@ -69,7 +69,7 @@ function traffic(route, down) {
   const latency = (us) => `${count(us / 1000)} ms`;
   const plots = [
     new Plot("Records per second", [{ name: "in", at: 1 }], count, 10),
-    new Plot("Bytes per second", [{ name: "in", at: 2 }, { name: "out", at: 3 }], bytes, 1000),
+    new Plot("Bytes per second", [{ name: "in", at: 2 }, { name: "out", at: 3 }], bytes, 1024),
     new Plot("Requests per second", [{ name: "all", at: 4 }, { name: "failed", at: 5 }], count, 10),
     new Plot("Latency of 99 %", [{ name: "produce", at: 6 }, { name: "fetch", at: 7 }], latency, 1000),
   ];

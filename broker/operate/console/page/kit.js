@@ -28,6 +28,7 @@ const RIGHTS = {
   "delete-offsets": "Delete on the group and Read on the topic", traffic: "Describe on the cluster to see its traffic",
   users: "Describe on the cluster", acls: "Describe on the cluster", "change-acls": "Alter on the cluster",
   "create-user": "Alter on the cluster", "set-password": "Alter on the cluster", "delete-user": "Alter on the cluster",
+  events: "Alter on the cluster", top: "Describe on the cluster to see its traffic",
 };
 
 // A number that JavaScript would round stays a text.
@@ -99,6 +100,9 @@ export function failure(e) {
   const title = { 403: "Not allowed. ", 404: "Not found. " }[e.status];
   return notice(title ? "warn" : "bad", title && el("b", {}, title), safe(shorten(e.message, 600)));
 }
+
+export const silentNote = (ids, effect) => ids.length > 0 && notice("warn",
+  `${effect}, because these brokers do not answer, or run Apache Kafka or an earlier release: ${ids.join(", ")}.`);
 
 // Calls `show` with the result of `load`, at once and then every `every_ms` while the user can see the view. A slow
 // cluster is asked less often. Returns an element that has `content` after the first result, or says why there is

@@ -4,10 +4,12 @@
 
 import { aclsView, usersView } from "/console/accounts.js";
 import { brokerView, clusterView } from "/console/cluster.js";
+import { eventsView } from "/console/events.js";
 import { groupView, groupsView } from "/console/groups.js";
 import { change, cluster, failure, field, get, input, notice, pause } from "/console/kit.js";
 import { linkView, linksView } from "/console/links.js";
 import { reassignmentsView } from "/console/reassignments.js";
+import { trafficView } from "/console/top.js";
 import { topicView, topicsView } from "/console/topics.js";
 import { $, el, headers, label, markView, safe, shorten, showTrouble, startFrame, update, visible } from "/console/ui.js";
 
@@ -21,6 +23,8 @@ const views = new Map([
   ["users", ["users", usersView]],
   ["acls", ["acls", aclsView]],
   ["links", ["links", linksView, linkView]],
+  ["traffic", ["traffic", trafficView]],
+  ["events", ["events", eventsView]],
 ]);
 
 let session = null, leave = new AbortController();

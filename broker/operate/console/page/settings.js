@@ -9,7 +9,7 @@ const SOURCES = { topic: "this topic", broker: "broker", "all-brokers": "all bro
 const UNITS = { ms: "You can also write 30s, 12h or 7d.", bytes: "You can also write 512k, 100M or 10G." };
 
 // A time or a size in units for people, or null.
-function readable(name, value) {
+export function readable(name, value) {
   if (!/[.](ms|bytes)$/.test(name) || !/^\d{4,}$/.test(value ?? "")) return null;
   if (value.length > 18) return "no limit";
   return name.endsWith(".ms") ? age(Number(value)).replace(/ 0 \w+$/, "") : bytes(Number(value));

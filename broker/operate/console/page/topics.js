@@ -2,6 +2,7 @@
 //
 // The list of topics, a topic with its partitions, and the creation of a topic.
 
+import { eventsOf } from "/console/events.js";
 import { groupList } from "/console/groups.js";
 import {
   address, amount, badge, change, confirmChange, field, filter, get, heading, healthBadge, healthColumn, input, linkTo, list,
@@ -12,7 +13,8 @@ import { records } from "/console/records.js";
 import { deleteTopic, emptyTopic } from "/console/removals.js";
 import { search } from "/console/search.js";
 import { send } from "/console/send.js";
-import { settings } from "/console/settings.js";
+import { readable, settings } from "/console/settings.js";
+import { traffic } from "/console/top.js";
 import { button, dialog, el, label, terms, update } from "/console/ui.js";
 
 function create() {
@@ -84,11 +86,19 @@ function partitions(route, name) {
   return Object.assign(panel(null, rows.element), { show });
 }
 
+// The limits that make the topic delete records. Compaction alone has none.
+function retention(setting) {
+  if (setting("retention.ms") === "–") return "–";
+  const limits = ["retention.ms", "retention.bytes"].filter((name) => /^\d{1,18}$/.test(setting(name)))
+    .map((name) => readable(name, setting(name)) ?? `${setting(name)} ${name.endsWith(".ms") ? "ms" : "B"}`);
+  return setting("cleanup.policy").includes("delete") && limits.length ? limits.join(" or ") : "no limit";
+}
+
 function facts(t) {
   const setting = (name) => t.settings?.find((s) => s.name === name)?.value ?? "–";
   return terms([["Health", healthBadge(t.health)], ["Partitions", whole(t.partition_count)], ["Replicas", whole(t.replication_factor)],
     ["Min ISR", whole(t.min_isr)], ["Records", whole(t.records)], ["Size", size(t.bytes)], ["With replicas", size(t.all_bytes)],
-    ["Cleanup", label(setting("cleanup.policy"))], ...t.tier ? tierFacts(t.tier) : [],
+    ["Cleanup", label(setting("cleanup.policy"))], ["Retention", retention(setting)], ...t.tier ? tierFacts(t.tier) : [],
     ...t.mirror ? [["Mirror of the link", [linkTo(["links", t.mirror.link], t.mirror.link, 30), tag(t.mirror.state)]]] : []]);
 }
 
@@ -96,7 +106,8 @@ export function topicView(route) {
   const topic = route.parts[1], figures = el("dl", { className: "facts" });
   const parts = [["records", "Records", () => records(route, topic)], ["search", "Search", () => search(route, topic)],
     ["partitions", "Partitions", () => partitions(route, topic)],
-    ["groups", "Groups", () => groupList(route, topic)], ["settings", "Settings", () => settings(route, { topic })]];
+    ["groups", "Groups", () => groupList(route, topic)], ["traffic", "Traffic", () => traffic(route, topic)],
+    ["settings", "Settings", () => settings(route, { topic })]];
   const [chosen, , make] = parts.find(([name]) => name === route.parts[2]) ?? parts[0], part = make();
   const tools = el("div", { className: "tools" });
   const reload = () => dispatchEvent(new Event("hashchange"));
@@ -106,7 +117,7 @@ export function topicView(route) {
     update(figures, facts(t));
     part.show?.(t);
   };
-  return [heading([["topics"], "Topics"], label(topic, 80), tools),
+  return [heading([["topics"], "Topics"], label(topic, 80), el("a", { href: eventsOf("topic", topic) }, "Events"), tools),
     poll(route, 3000, async () => (await get(route, "topic", { topic })).topics[0], show,
       figures, tabs(["topics", topic], parts, chosen), part)];
 }

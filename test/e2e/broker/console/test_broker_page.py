@@ -125,7 +125,7 @@ def test_hostile_and_large_records_stay_text(scene, page):
     page.press("2", "tbody")
     see(page, "Value: null", ".record")
     page.press("3", "tbody")
-    see(page, "Value: 996 kB", ".record")
+    see(page, "Value: 973 KiB", ".record")
     assert len(text_of(page, "main")) < 100000
     page.press("Hex", ".record")
     see(page, "000000  73 6f 6d 65", ".record")
@@ -199,7 +199,8 @@ def test_a_user_sees_what_her_acls_allow(scene, page):
     page.press("Send a record")
     page.press("Send", "dialog")
     see(page, "an ACL that allows Write on the topic", "dialog")
-    for address in ("topics/anns/settings", "topics/secrets", "groups/hidden", "reassignments"):
+    for address in ("topics/anns/settings", "topics/secrets", "groups/hidden", "reassignments",
+                    "events", "traffic"):
         go(page, f"#/{address}")
         see(page, "Not allowed.")
         look(page, "denied-" + address.replace("/", "-"))
