@@ -236,7 +236,7 @@ ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk src/n
             serve_rig token_kit) \
             src/fle/poll $(addprefix broker/cluster/quorum/,founding nodes status) \
             broker/cluster/takeover/folders broker/replication/backup/state \
-            broker/replication/remote/claim \
+            broker/replication/remote/claim broker/replication/timeline/entries \
             $(addprefix broker/operate/manage/,fetched file_scan record_json kcat_json)) \
             $(call archives,fuzz,$(FUZZED))
 
