@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/operate/console/activity.h"
 
+#include "broker/operate/console/parts.h"
 #include "broker/operate/manage/events.h"
 #include "broker/operate/manage/top.h"
 
@@ -34,6 +35,7 @@ void kconsole_get_events(struct kweb_request *x)
         .object_type = optional(x, "object_type"),
         .object = optional(x, "object"),
         .search = optional(x, "search")};
+    op->census.backoffs = &x->console->backoffs;
     if (kweb_start(x, &op->task, put_events)) {
         kmanage_events_begin(op);
     }
@@ -57,6 +59,7 @@ void kconsole_get_top(struct kweb_request *x)
         ktask_fail(&x->task, KERR_INVALID_REQUEST,
                    "sort must be bytes, in, out, records or requests");
     }
+    op->census.backoffs = &x->console->backoffs;
     if (kweb_start(x, &op->task, put_top)) {
         kmanage_top_begin(op);
     }

@@ -6,6 +6,7 @@
 #include "broker/operate/console/history.h"
 #include "broker/operate/console/login.h"
 #include "broker/operate/console/web_request.h"
+#include "broker/operate/manage/census.h"
 
 struct kconsole {
     struct env *env;
@@ -24,6 +25,7 @@ struct kconsole {
     struct kconsole_logins logins;
     struct kweb_queue queue;
     struct khistory history;
+    struct kmanage_backoffs backoffs;
 };
 
 // Begins a task whose requests reach the brokers as those of `caller`. The metadata must be ready.

@@ -5,7 +5,7 @@
 
 #include "broker/outbound/client/client.h"
 
-enum { PAUSE_MIN_MS = 500, PAUSE_MAX_MS = 60000 };
+enum { PAUSE_MIN_MS = 500, PAUSE_MAX_MS = 30000 };
 
 // That of the broker, or else a free one. NULL: there is neither.
 static struct kmanage_backoff *backoff_of(const struct kmanage_census *op, int32_t broker)

@@ -71,6 +71,10 @@ static void save(struct env_job *job)
 {
     struct ktimeline_file *f = (struct ktimeline_file *)job;
     const char *dir = f->store->dirs[f->dir]->path;
+    for (size_t at = 0; at < f->records.n; at += HEAD_BYTES + be32_get(f->records.p + at)) {
+        uint8_t *head = f->records.p + at;
+        be32_put(head + 4, crc32c(0, slice_of(head + HEAD_BYTES, be32_get(head))));
+    }
     f->err = f->size ? append(job->env, dir, f)
                      : plog_small_replace(job->env, dir, KTIMELINE_FILE, buf_slice(&f->records));
     if (f->err) {
@@ -147,11 +151,16 @@ static void begin_save(struct ktimeline_file *f)
     if (f->size > 2 * f->replaced_size + GROWTH_BYTES) {
         f->size = 0;
     }
+    size_t room = 0; // for a replacement, so that the buffer is not copied while it grows
+    for (size_t i = 0; i < KEVENT_CATEGORIES && !f->size; i++) {
+        room += f->entries->shelves[i].bytes;
+    }
+    buf_grow(&f->records, room);
     const struct kentry *e =
         f->size ? kentries_after(f->entries, f->written) : TAILQ_FIRST(&f->entries->arrived);
     for (; e; e = TAILQ_NEXT(e, link)) {
         buf_put_i32(&f->records, (int32_t)e->n);
-        buf_put_i32(&f->records, (int32_t)crc32c(0, slice_of(e->bytes, e->n)));
+        buf_put_i32(&f->records, 0); // the job computes the checksum
         buf_put(&f->records, e->bytes, e->n);
     }
     f->written = f->entries->arrivals;

@@ -95,6 +95,9 @@ static void send_batch(struct kneighbour *n)
 
 static void serve(struct kneighbour *n)
 {
+    if (!n->all_until) { // only a first copy shows whether it takes any
+        n->all_until = n->all->entries->arrivals;
+    }
     if (n->is_unable) {
         kpeer_close(&n->peer);
     } else if (!needs_copies(n) || n->peer.pause.place) {

@@ -351,6 +351,16 @@ static void others_stand_in_for_kafka_and_for_a_silent_broker(void **state)
     assert_int_equal(fake_net_dials(&r->f->net), 0);
 }
 
+// Otherwise a replaced broker behind one of Kafka would get nothing until the next own event.
+static void a_neighbour_is_tried_without_an_own_event(void **state)
+{
+    (void)state;
+    tell_brokers(NULL, -1);
+    receive("change", "x", 1, 1);
+    assert_string_equal(copies(accept_as(8, false)), "");
+    assert_string_equal(copies(accept_as(9, true)), "x");
+}
+
 static void one_copy_leaves_the_rack(void **state)
 {
     (void)state;
@@ -374,6 +384,7 @@ int main(void)
         TEST(an_idle_timeline_writes_nothing),
         TEST(a_new_neighbour_gets_all_and_then_only_own_events),
         TEST(others_stand_in_for_kafka_and_for_a_silent_broker),
+        TEST(a_neighbour_is_tried_without_an_own_event),
         TEST(one_copy_leaves_the_rack),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
