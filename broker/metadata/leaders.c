@@ -133,6 +133,7 @@ void kleaders_count(struct kleaders *all, const struct kcluster_topic *t, int32_
     struct kleader *l = &all->v[at];
     l->partitions += sign;
     l->lasting += t->deleting ? 0 : sign;
+    l->unpreferred += !t->deleting && p->replicas_n && p->leader != p->replicas[0] ? sign : 0;
     l->with_successor += !t->deleting && p->isr_n + p->elr_n > 1 ? sign : 0;
     if (!l->partitions) {
         memmove(l, l + 1, (--all->n - at) * sizeof(*l));

@@ -30,6 +30,7 @@ struct kleader {
     int32_t id; // -1 stands for the partitions without a leader
     int64_t partitions;
     int64_t lasting;        // those whose topic is not being deleted
+    int64_t unpreferred;    // the lasting ones that prefer another leader
     int64_t with_successor; // the lasting ones that another broker can take over
 };
 

@@ -22,8 +22,20 @@ struct kmetadata_delta;
 
 enum { KTOPIC_NAME_MAX = 249 };
 
-// What producers and consumers have transferred since the start, in partitions that are led here.
-enum { KTRAFFIC_MESSAGES_IN, KTRAFFIC_BYTES_IN, KTRAFFIC_BYTES_OUT, KTRAFFIC_N };
+// What the replicas on this broker have served since the start. Kafka: BrokerTopicMetrics.
+enum {
+    KTRAFFIC_MESSAGES_IN,
+    KTRAFFIC_BYTES_IN,
+    KTRAFFIC_BYTES_OUT, // to consumers
+    // These four count each partition of a request. A failure is an unexpected error.
+    KTRAFFIC_PRODUCES,
+    KTRAFFIC_FAILED_PRODUCES,
+    KTRAFFIC_FETCHES, // lags behind: see kslot_count_fetches()
+    KTRAFFIC_FAILED_FETCHES,
+    KTRAFFIC_CONVERTED_IN, // records that have got another format or compression
+    KTRAFFIC_CONVERTED_OUT,
+    KTRAFFIC_N
+};
 
 enum kreplica_state {
     KREPLICA_ELSEWHERE, // this broker has no open log of the partition

@@ -11,6 +11,7 @@ enum { START_CHECK_MS = 1000 };
 void kmetrics_on_session(struct kbroker *b, enum kcluster_session state)
 {
     struct kmetrics *m = &b->metrics;
+    m->connects += state == KCLUSTER_CONNECTED && (m->disconnected || !m->connects);
     m->disconnects += !m->disconnected && state != KCLUSTER_CONNECTED;
     m->expirations += state == KCLUSTER_EXPIRED;
     m->disconnected = state != KCLUSTER_CONNECTED;
@@ -70,7 +71,9 @@ void kmetrics_open(struct kbroker *b)
     if (m->monitor.http) {
         ktimer_init(&m->start_timer, on_start_timer, b);
         kloop_after(&b->loop, &m->start_timer, START_CHECK_MS);
-        b->store.space.measures = true;
+        m->busy = m->unclean = kmeter_at(b->env->now);
+        m->quorum = knode_meters_at(b->env->now);
+        b->store.space.measures = b->net.has_reader = true;
         klag_start(&b->lag, &b->coordinators);
     }
 }

@@ -7,18 +7,23 @@
 
 #include "broker/base/update.h"
 #include "broker/inbound/monitor/monitor.h"
-#include "broker/inbound/net/request_metrics.h"
+#include "broker/inbound/monitor/node_metrics.h"
 
 struct kbroker;
-struct ktopic;
 
 // Where the page goes on. It holds no pointer, because topics come and go between two parts.
 struct kmetrics_cursor {
-    size_t section;
-    struct buf topic; // empty: the section has not begun
+    size_t section, family;
+    struct buf topic; // empty: the family has not begun
     int32_t partition;
+    struct kmetrics_sum {
+        int64_t sum, most;
+    } of_topic; // over its replicas before `partition`
     struct kmetrics_tally {
-        int64_t open, leads, lacking, broken, too_few, damaged, lost, incomplete;
+        int64_t open, broken, damaged, lost, incomplete;
+        int64_t leads, lacking, too_few, at_minimum, reassigning, late;
+        int64_t producers, lag_max, to_compact;
+        double dirty_max;
     } replicas; // the first section counts them
 };
 
@@ -26,7 +31,9 @@ struct kmetrics {
     struct kmetrics_cursor cursor;
     struct kmonitor monitor;
     bool disconnected; // from the coordination service
-    int64_t disconnects, expirations;
+    int64_t connects, disconnects, expirations;
+    struct kmeter busy, unclean;
+    struct knode_meters quorum;
     struct kmetrics_aside {
         int64_t committed, others;
     } aside, measured; // files; the latter belongs to the monitor's job
@@ -43,13 +50,5 @@ bool kmetrics_on_event(struct kbroker *b, const struct env_event *ev); // false:
 
 void kmetrics_on_session(struct kbroker *b, enum kcluster_session state);
 
-// metrics_tier.c: the families with a sample for each topic, and the others.
-enum { KMETRICS_TIER_NAMES = 6 };
-extern const char *const kmetrics_tier_names[KMETRICS_TIER_NAMES];
-double kmetrics_tier_value(const struct ktopic *t, size_t what); // negative: it has none here
-void kmetrics_put_store(const struct kbroker *b, struct prom *p);
-
-const char *kmetrics_why_not_ready(struct kbroker *b);              // ready.c; NULL: it is ready
-bool kmetrics_write_part(struct kbroker *b, struct prom *to);       // metrics_page.c
-void kmetrics_put_links(const struct kbroker *b, struct prom *p);   // metrics_link.c
-void kmetrics_put_requests(const struct knet *net, struct prom *p); // metrics_requests.c
+const char *kmetrics_why_not_ready(struct kbroker *b);        // ready.c; NULL: it is ready
+bool kmetrics_write_part(struct kbroker *b, struct prom *to); // metrics_page.c

@@ -2,9 +2,8 @@
 //
 // The part of /metrics that is about links. Only a cluster with a link has it. No label names a
 // topic, so the limit of links bounds the samples.
-#include "base/prometheus.h"
 #include "broker/metadata/links.h"
-#include "broker/server/parts.h"
+#include "broker/server/metrics_page.h"
 
 enum { LAG_RECORDS, LAG_SECONDS, BYTES, SKIPPED, TROUBLES, PAUSED, FAMILIES };
 
@@ -51,8 +50,9 @@ static struct figures figures_of(const struct describe_links_link *l)
     return f;
 }
 
-void kmetrics_put_links(const struct kbroker *b, struct prom *p)
+void kmetrics_put_links(struct kbroker *b, struct kmetrics_page *page)
 {
+    struct prom *p = &page->prom;
     static const char mirrors[] = "reeve_broker_link_mirrors";
     struct arena mem = {0};
     struct buf labels = {0};

@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The part of /metrics that is about tiered storage. Only a broker with a store has it.
-#include "base/prometheus.h"
 #include "broker/backup/saver.h"
 #include "broker/inbound/api/remote_status.h"
 #include "broker/replication/backup/view.h"
 #include "broker/replication/replica/tier_view.h"
-#include "broker/server/parts.h"
+#include "broker/server/metrics_page.h"
 
 // ---- for each topic
 
 enum { REMOTE_BYTES, LAG_BYTES, LAG_SEGMENTS, UPLOAD_LAG, BACKUP_LAG, FAILING };
 
-const char *const kmetrics_tier_names[KMETRICS_TIER_NAMES] = {
+static const char *const names[KMETRICS_TIER_NAMES] = {
     [REMOTE_BYTES] = "kafka_server_brokertopicmetrics_remotelogsizebytes",
     [LAG_BYTES] = "kafka_server_brokertopicmetrics_remotecopylagbytes",
     [LAG_SEGMENTS] = "kafka_server_brokertopicmetrics_remotecopylagsegments",
@@ -36,16 +35,33 @@ static int64_t value_of(const struct kreplica *p, size_t what)
     return values[what];
 }
 
-double kmetrics_tier_value(const struct ktopic *t, size_t what)
+static void add_replica(struct kmetrics_page *p, struct kreplica *of, size_t what)
 {
-    int64_t sum = 0, most = -1;
-    for (int32_t i = 0; i < t->replicas_n; i++) {
-        int64_t n = t->replicas[i] ? value_of(t->replicas[i], what) : -1;
-        sum += n > 0 ? n : 0;
-        most = n > most ? n : most;
-    }
+    struct kmetrics_sum *all = &p->at->of_topic;
+    int64_t n = value_of(of, what);
+    all->sum += n > 0 ? n : 0;
+    all->most = n > all->most ? n : all->most;
+}
+
+static void put_topic(struct kmetrics_page *p, const struct ktopic *t, size_t what)
+{
+    const struct kmetrics_sum *all = &p->at->of_topic;
     bool is_time = what == UPLOAD_LAG || what == BACKUP_LAG;
-    return most < 0 ? -1 : is_time ? (double)most / 1000 : (double)sum;
+    if (all->most >= 0) {
+        prom_put_label(&p->labels, "topic", t->image->name);
+        kmetrics_put(p, names[what], is_time ? (double)all->most / 1000 : (double)all->sum);
+    }
+}
+
+bool kmetrics_put_tiers(struct kbroker *b, struct kmetrics_page *p, size_t what)
+{
+    if (!b->set->remote) {
+        return true;
+    }
+    if (kmetrics_section_begins(p)) {
+        (void)prom_family(&p->prom, names[what], "gauge", NULL);
+    }
+    return kmetrics_visit(b, p, (struct kmetrics_visitor){add_replica, put_topic}, what);
 }
 
 // ---- for the broker
@@ -87,8 +103,9 @@ static void put_backup(const struct kbroker *b, struct prom *p)
     }
 }
 
-void kmetrics_put_store(const struct kbroker *b, struct prom *p)
+void kmetrics_put_store(struct kbroker *b, struct kmetrics_page *page)
 {
+    struct prom *p = &page->prom;
     if (!b->set->remote) {
         return;
     }

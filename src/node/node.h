@@ -71,6 +71,13 @@ struct node_learner {
 size_t node_learners(const struct node *n);
 struct node_learner node_learner(const struct node *n, size_t i);
 
+struct node_progress {
+    int64_t appended, applied; // zxids
+    int64_t vote;              // the server that it has elected, or votes for; -1: none
+    int64_t bytes_in, bytes_out, packets_in, packets_out; // between leaders and learners
+};
+struct node_progress node_progress(const struct node *n);
+
 // Proposes a write without a session, if this server leads. Only the tree shows the result.
 void node_submit(struct node *n, int32_t op, struct slice body);
 // Proposes the membership of these server.N lines. Returns why it is refused.

@@ -472,6 +472,25 @@ void node_check(const struct node *n)
     }
 }
 
+struct node_progress node_progress(const struct node *n)
+{
+    const struct storage *s = &n->storage;
+    struct peers_traffic t = peers_traffic(&n->quorum_port.peers);
+    bool has_role = n->role.leader || n->role.learner;
+    int64_t applied = tree_zxid(s->tree);
+    return (struct node_progress){
+        .appended = s->open_n > s->open_first ? s->open[s->open_n - 1].zxid : applied,
+        .applied = applied,
+        .vote = n->role.run == RUN_LOOKING
+                    ? fle_proposal(election_port_fle(n->election_port))->leader
+                : has_role ? n->role.leader_sid
+                           : -1,
+        .bytes_in = t.bytes_in,
+        .bytes_out = t.bytes_out,
+        .packets_in = t.packets_in,
+        .packets_out = t.packets_out};
+}
+
 struct node_view node_view(const struct node *n)
 {
     struct disk_epochs e = {0};

@@ -65,9 +65,11 @@ static void flush(struct peers *p, struct peer_conn *c, bool all)
 {
     struct buf *b = c->is_paced ? &c->urgent : &c->out;
     if (b->n) {
+        c->bytes_out += (int64_t)b->n;
         c->unsent = peer_auths_send(&p->auths, c->conn, b);
     }
     while (c->is_paced && (b = window_next(&c->window, &c->out, all, p->env->now)) != NULL) {
+        c->bytes_out += (int64_t)b->n;
         c->unsent = peer_auths_send(&p->auths, c->conn, b);
     }
 }
@@ -95,6 +97,23 @@ void peers_discard(struct peers *p, struct peer_conn *c)
     c->unsent = 0;
 }
 
+static void add_traffic(struct peers_traffic *to, const struct peer_conn *c)
+{
+    to->bytes_in += c->bytes_in;
+    to->bytes_out += c->bytes_out;
+    to->packets_in += c->received;
+    to->packets_out += c->sent;
+}
+
+struct peers_traffic peers_traffic(const struct peers *p)
+{
+    struct peers_traffic all = p->closed;
+    for (const struct peer_conn *c = p->first; c; c = c->next) {
+        add_traffic(&all, c);
+    }
+    return all;
+}
+
 void peers_del(struct peers *p, struct peer_conn *c)
 {
     struct peer_conn **at = &p->first;
@@ -103,6 +122,7 @@ void peers_del(struct peers *p, struct peer_conn *c)
     }
     *at = c->next;
     p->n--;
+    add_traffic(&p->closed, c);
     buf_fini(&c->in);
     buf_fini(&c->out);
     buf_fini(&c->held);
@@ -120,6 +140,7 @@ void peers_put(struct peer_conn *c, struct slice bytes)
         c->in_at = 0;
     }
     buf_put_slice(&c->in, bytes);
+    c->bytes_in += (int64_t)bytes.n;
 }
 
 struct slice peers_unread(const struct peer_conn *c)

@@ -17,6 +17,10 @@
 
 #define PEER_UNKNOWN INT64_MIN
 
+struct peers_traffic {
+    int64_t bytes_in, bytes_out, packets_in, packets_out;
+};
+
 struct peer_conn {
     struct peer_conn *next;
     uint32_t conn;
@@ -44,9 +48,11 @@ struct peer_conn {
     bool streaming; // a snapshot goes out; packets wait in `held`
     struct wall since;
     int64_t received, sent, requests; // packets
+    int64_t bytes_in, bytes_out;
 };
 
 struct peers {
+    struct peers_traffic closed; // of the connections that have ended
     struct env *env;
     struct peer_auths auths;
     size_t bytes_max;        // longest data of a packet
@@ -64,9 +70,10 @@ struct peer_conn *peers_add(struct peers *p, uint32_t conn, int64_t sid);
 struct peer_conn *peers_of_conn(const struct peers *p, uint32_t conn); // NULL: none
 struct peer_conn *peers_of_sid(const struct peers *p, int64_t sid);    // not one that is closing
 void peers_name(struct peers *p, struct peer_conn *c, int64_t sid);    // it has said who it is
-void peers_close(struct peers *p, struct peer_conn *c);   // its end is told by ENV_CLOSED
-void peers_discard(struct peers *p, struct peer_conn *c); // closes it, and frees its backlog
-void peers_del(struct peers *p, struct peer_conn *c);     // after ENV_CLOSED
+void peers_close(struct peers *p, struct peer_conn *c);    // its end is told by ENV_CLOSED
+void peers_discard(struct peers *p, struct peer_conn *c);  // closes it, and frees its backlog
+void peers_del(struct peers *p, struct peer_conn *c);      // after ENV_CLOSED
+struct peers_traffic peers_traffic(const struct peers *p); // since the start
 
 void peers_put(struct peer_conn *c, struct slice bytes);
 struct slice peers_unread(const struct peer_conn *c);

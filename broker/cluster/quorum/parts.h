@@ -23,7 +23,7 @@
 //   voters.c      adds and removes a voter on request
 //   admin.c       serves settings, ACLs and the like with the handlers of a broker
 //   relay.c       the session of this node's broker
-//   metrics.c     metrics.listener of a node without a broker
+//   metrics.c     the counts of the metadata log, and metrics.listener of a node without a broker
 #pragma once
 
 #include "base/log_rate.h"
@@ -34,6 +34,7 @@
 #include "broker/inbound/api/handlers.h"
 #include "broker/inbound/api/query.h"
 #include "broker/inbound/monitor/monitor.h"
+#include "broker/inbound/monitor/node_metrics.h"
 #include "broker/inbound/net/net.h"
 #include "broker/outbound/peer/conn.h"
 #include "broker/outbound/peer/pool.h"
@@ -375,9 +376,14 @@ void krelays_close(struct kquorum *q);
 struct kquorum_metrics {
     struct kmonitor monitor;
     struct plog_space space, measured; // the latter belongs to the monitor's job
+    struct knode_meters meters;
+    struct node_progress seen; // in the last turn
+    int64_t timed_zxid;        // whose commit is awaited; 0: none
+    struct mono timed_since;
 };
 
 void kquorum_metrics_open(struct kquorum *q);
+void kquorum_metrics_publish(struct kquorum *q); // on a controller, at the end of a turn
 
 // ---- quorum.c
 

@@ -375,6 +375,7 @@ void kquorum_turn(struct kquorum *q)
     kquorum_admin_run(q);
     if (q->set->is_controller) {
         publish(q);
+        kquorum_metrics_publish(q);
     }
     publish_logins(q);
     struct mono at;

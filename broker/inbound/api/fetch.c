@@ -15,7 +15,7 @@ static bool may_read(void *owner, struct slice topic)
 static void respond(struct kfetch *f, const struct fetch_response *response)
 {
     struct krequest *r = f->owner;
-    r->waited_ns = f->waited_ns;
+    r->waited_ns = r->times.remote_ns = f->waited_ns;
     r->records = f->records;
     struct fetch_response out = *response;
     ktop_on_fetch(r, &out);
@@ -51,6 +51,7 @@ void kserve_fetch(struct khandlers *h, struct krequest *r)
                          .may_read = may_read,
                          .done = respond,
                          .owner = r};
+    r->times.begun = h->env->now;
     r->operation = f;
     r->cancel = cancel;
     r->conn->on_close = khandlers_on_close;

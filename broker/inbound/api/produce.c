@@ -38,8 +38,9 @@ struct produce {
     struct produce_response *response;
     struct part *parts; // one for each part of `append`
     bool failed;
-    bool has_first;                           // a batch begins a producer's sequence
-    int16_t error;                            // for all parts; 0: none
+    struct mono written; // from then on it waits for the ISR; 0: it has written nothing
+    bool has_first;      // a batch begins a producer's sequence
+    int16_t error;       // for all parts; 0: none
     const struct kverification *verification; // of the transaction; NULL: none was needed
 };
 
@@ -124,6 +125,7 @@ static void begin(struct khandlers *h, struct krequest *r, const struct kverific
 static void on_verified(struct kverification *q)
 {
     struct krequest *r = q->owner;
+    r->times.remote_ns = r->handlers->env->now.ns - r->times.begun.ns;
     if (r->head.version >= VERSION_TOPIC_IDS) {
         forget_deleted(r->handlers, r);
     }
@@ -235,6 +237,8 @@ static void add(struct khandlers *h, struct krequest *r, struct produce *p,
     }
     if (at && !to->error_code && lacks_replicas(r->msg, at)) {
         to->error_code = KERR_NOT_ENOUGH_REPLICAS;
+        kreplica_count(at, KTRAFFIC_PRODUCES, 1);
+        kreplica_count(at, KTRAFFIC_FAILED_PRODUCES, 1);
     }
     struct slice key = has_id ? slice_of(&of->topic_id, sizeof(of->topic_id)) : topic;
     struct ksequence sequence = ksequence_of(key, q->index, q->records);
@@ -261,12 +265,19 @@ static void release_next(struct kappend *a)
     r->holds_next = false;
 }
 
+static void on_written(struct kappend *a)
+{
+    ((struct produce *)a)->written = a->rm->env->now;
+    release_next(a);
+}
+
 static void finish(struct kappend *a)
 {
     const struct produce *p = (struct produce *)a;
     struct krequest *r = a->owner;
     struct khandlers *h = r->handlers;
     const struct produce_request *q = r->msg;
+    r->times.remote_ns += p->written.ns ? h->env->now.ns - p->written.ns : 0;
     if (q->acks == 0) {
         krequest_end_silently(r, p->failed);
         return;
@@ -335,7 +346,7 @@ static void begin(struct khandlers *h, struct krequest *r, const struct kverific
     kappend_init(h->replicas, &p->append, &r->mem, all);
     p->append.skips_isr = q->acks != -1;
     p->append.timeout_ms = q->timeout_ms > 0 ? q->timeout_ms : 0;
-    p->append.on_written = release_next;
+    p->append.on_written = on_written;
     p->append.on_part = on_part;
     p->append.done = finish;
     p->append.owner = r;
@@ -367,6 +378,7 @@ static void begin(struct khandlers *h, struct krequest *r, const struct kverific
 
 void kserve_produce(struct khandlers *h, struct krequest *r)
 {
+    r->times.begun = h->env->now;
     if (r->head.version >= VERSION_TOPIC_IDS) {
         if (has_stale_versions(h, r->msg)) {
             krequest_end_silently(r, true); // on its next connection it sends names

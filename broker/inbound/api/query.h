@@ -17,6 +17,17 @@
 struct khandlers;
 struct krequest;
 
+// What a controller tells of its copy of the metadata, for the metrics that Kafka has of Raft.
+struct kquorum_log {
+    _Atomic bool exists;
+    _Atomic bool is_voter;
+    _Atomic int32_t vote;               // -1: none
+    _Atomic int64_t end, committed;     // zxids
+    _Atomic int64_t appended, fetched;  // transactions, as the leader and from it
+    _Atomic int64_t commits, commit_us; // of a sample of those that it has appended as the leader
+    _Atomic int64_t bytes_in, bytes_out, packets_in, packets_out; // from and to its leaders
+};
+
 // What the quorum's loop shares with the broker's.
 struct kquorum_port {
     struct env *env;
@@ -29,6 +40,7 @@ struct kquorum_port {
     _Atomic bool has_vote;
     _Atomic bool is_unreachable; // no other voter has been able to dial this one
     _Atomic bool is_excluded;    // the other controllers have another history
+    struct kquorum_log log;
     // For metrics, too: the node's own struct kauth_counts on that loop.
     _Atomic uint64_t failed_logins, failed_fetches;
     _Atomic int64_t keys_fetched_ns;

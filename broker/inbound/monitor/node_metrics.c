@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/inbound/monitor/node_metrics.h"
 
+#include <math.h>
+
+#include "broker/inbound/net/net.h"
+
 void knode_put_process(struct prom *p, const struct env_usage *u)
 {
     const struct {
@@ -56,6 +60,68 @@ void knode_put_quorum(struct prom *p, const struct kquorum_port *q, bool is_cut_
         prom_gauge(p, "reeve_broker_quorum_live_voters",
                    "the leader, and the voters that have caught up with it", live_voters);
     }
+}
+
+// ---- the quorum, as Kafka reports it. Kafka: KafkaRaftMetrics.
+
+#define RAFT    "kafka_server_raftmetrics_"
+#define CHANNEL "kafka_server_raftchannelmetrics_"
+
+struct knode_meters knode_meters_at(struct mono now)
+{
+    struct kmeter m = kmeter_at(now);
+    return (struct knode_meters){m, m, m, m};
+}
+
+static const char *label_of_state(const struct kquorum_port *q, int32_t leader)
+{
+    return !q->log.is_voter   ? "current_state=\"observer\","
+           : q->live_voters   ? "current_state=\"leader\","
+           : leader >= 0      ? "current_state=\"follower\","
+           : q->log.vote >= 0 ? "current_state=\"candidate\","
+                              : "current_state=\"unattached\",";
+}
+
+void knode_put_raft(struct prom *p, const struct kquorum_port *q, int32_t leader,
+                    struct knode_meters *m, struct mono now)
+{
+    const struct kquorum_log *log = &q->log;
+    (void)prom_family(p, RAFT "current_state", "gauge", NULL);
+    prom_value(p, RAFT "current_state", label_of_state(q, leader), 1);
+    prom_gauge(p, RAFT "current_leader", NULL, leader);
+    prom_gauge(p, RAFT "current_epoch", NULL, q->epoch);
+    prom_gauge(p, RAFT "current_vote", NULL, log->exists ? log->vote : -1);
+    if (!log->exists) {
+        return;
+    }
+    double commits = kmeter_rate(&m->commits, now, log->commits, KMETER_WINDOW_MS);
+    double commit_us = kmeter_rate(&m->commit_us, now, log->commit_us, KMETER_WINDOW_MS);
+    prom_gauge(p, RAFT "high_watermark", NULL, (double)log->committed);
+    prom_gauge(p, RAFT "log_end_offset", NULL, (double)log->end);
+    prom_gauge(p, RAFT "append_records_rate", NULL,
+               kmeter_rate(&m->appended, now, log->appended, KMETER_WINDOW_MS));
+    prom_gauge(p, RAFT "fetch_records_rate", NULL,
+               kmeter_rate(&m->fetched, now, log->fetched, KMETER_WINDOW_MS));
+    prom_gauge(p, RAFT "commit_latency_avg", NULL,
+               commits > 0 ? commit_us / commits / 1000 : (double)NAN);
+    prom_counter(p, CHANNEL "incoming_byte_total", NULL, (double)log->bytes_in);
+    prom_counter(p, CHANNEL "outgoing_byte_total", NULL, (double)log->bytes_out);
+    prom_counter(p, CHANNEL "request_total", NULL, (double)log->packets_out);
+    prom_counter(p, CHANNEL "response_total", NULL, (double)log->packets_in);
+}
+
+// ---- clients
+
+void knode_put_connections(struct prom *p, const struct knet *net)
+{
+    static const char name[] = "kafka_server_socket_server_metrics_connection_count";
+    struct buf labels = {0};
+    (void)prom_family(p, name, "gauge", NULL);
+    for (size_t i = 0; i < net->set->listeners_n; i++) {
+        prom_put_label(&labels, "listener", slice_str(net->set->listeners[i].name));
+        prom_sample(p, name, &labels, (double)net->admission.listeners[i].count);
+    }
+    buf_fini(&labels);
 }
 
 void knode_put_logins(struct prom *p, struct kauth_counts n, struct mono now)

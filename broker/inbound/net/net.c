@@ -59,10 +59,7 @@ void knet_fini(struct knet *net)
     krequest_spares_trim(&net->spares);
     kreceiver_fini(&net->receiver);
     kadmission_fini(&net->admission);
-    for (size_t i = 0; i < net->routes_n; i++) {
-        mem_free(net->metrics[i]);
-    }
-    mem_free(net->metrics);
+    krequest_metrics_fini(net);
     mem_free(net->at);
 }
 

@@ -29,6 +29,8 @@ struct knet {
     size_t routes_n;
     // One for each route, NULL before its first request.
     struct krequest_metrics **metrics;
+    bool has_reader; // somebody reads the metrics
+    struct kstages stages[KSTAGED_KINDS];
     struct kreceiver receiver;
     struct krequest_spares spares;
     struct ktimer memory_timer; // runs while memory is short

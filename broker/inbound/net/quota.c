@@ -11,6 +11,7 @@
 #include "broker/inbound/net/net.h"
 
 enum {
+    THROTTLED_PERIOD_MS = 30 * 1000,
     WINDOW_S = 10,                    // quota.window.num - 1 windows of quota.window.size.seconds
     MUTATIONS_BURST_MS = 11000,       // Kafka: TokenBucket, with controller.quota.window.num
     THROTTLE_MAX_MS = 60 * 60 * 1000, // also for a quota of 0
@@ -49,7 +50,10 @@ static void forget_accounts(struct kquotas *t, struct mono now, size_t keep)
 
 void kquotas_init(struct kquotas *t, uint64_t seed)
 {
-    *t = (struct kquotas){.changes = 1};
+    *t = (struct kquotas){.changes = 1, .throttled_n = KQUOTAS};
+    for (enum kquota kind = 0; kind < KQUOTAS; kind++) {
+        t->throttled[kind].kind = kind;
+    }
     knames_init(&t->accounts, seed);
 }
 
@@ -57,6 +61,9 @@ void kquotas_fini(struct kquotas *t)
 {
     forget_accounts(t, (struct mono){0}, 0);
     knames_fini(&t->accounts);
+    while (t->throttled_n) {
+        mem_free(t->throttled[--t->throttled_n].entity);
+    }
 }
 
 void kquotas_on_entity(struct knet *net, const struct kentity *e, bool is_added)
@@ -166,6 +173,55 @@ static struct kaccount *account_of(const struct krequest *r, enum kquota kind)
     return cached->accounts[kind];
 }
 
+// ---- who was throttled
+
+static int64_t period_of(struct mono now)
+{
+    return now.ns / ((int64_t)THROTTLED_PERIOD_MS * 1000000);
+}
+
+double kthrottled_mean_ms(const struct kthrottled *t, struct mono now)
+{
+    int64_t ms = 0, n = 0;
+    for (int64_t i = t->period; i > period_of(now) - 2; i--) {
+        ms += t->delays[i & 1].ms;
+        n += t->delays[i & 1].n;
+    }
+    return n ? (double)ms / (double)n : 0;
+}
+
+static struct kthrottled *find_throttled(struct kquotas *all, enum kquota kind, struct slice entity,
+                                         int64_t period)
+{
+    struct kthrottled *t = all->throttled + KQUOTAS, *unused = NULL;
+    for (; t < all->throttled + all->throttled_n; t++) {
+        if (t->kind == kind && slice_eq_str(entity, t->entity)) {
+            return t;
+        }
+        unused = t->period < period - 1 ? t : unused;
+    }
+    if (!unused && all->throttled_n == KQUOTAS + KTHROTTLED_MAX) {
+        return &all->throttled[kind];
+    }
+    t = unused ? unused : &all->throttled[all->throttled_n++];
+    mem_free(t->entity);
+    *t = (struct kthrottled){.kind = kind, .entity = mem_text(entity)};
+    return t;
+}
+
+static void note_delay(const struct krequest *r, enum kquota kind, int32_t ms)
+{
+    int64_t period = period_of(r->net->env->now);
+    struct slice entity = slice_skip(account_of(r, kind)->name.name, strlen(keys[kind]) + 1);
+    struct kthrottled *t = find_throttled(&r->net->quotas, kind, entity, period);
+    for (int64_t i = period; i > t->period && i > period - 2; i--) {
+        t->delays[i & 1].ms = t->delays[i & 1].n = 0;
+    }
+    t->period = period;
+    t->delays[period & 1].ms += ms;
+    t->delays[period & 1].n++;
+}
+
 // ---- charging
 
 static int32_t mutations_wait_ms(const struct krequest *r)
@@ -203,8 +259,16 @@ int32_t kquotas_on_response(struct krequest *r)
     int32_t work_ms = kaccount_wait_ms(account_of(r, KQUOTA_REQUESTS), now, WINDOW_S * 1000,
                                        WORK_THROTTLE_MAX_MS);
     int32_t mutations_ms = r->exceeds_mutations ? mutations_wait_ms(r) : 0;
-    ms = ms > work_ms ? ms : work_ms;
-    ms = ms > mutations_ms ? ms : mutations_ms;
+    const int32_t delays[KQUOTAS] = {[KQUOTA_PRODUCE] = r->head.key == KAPI_produce ? ms : 0,
+                                     [KQUOTA_FETCH] = r->head.key == KAPI_produce ? 0 : ms,
+                                     [KQUOTA_REQUESTS] = work_ms,
+                                     [KQUOTA_MUTATIONS] = mutations_ms};
+    for (enum kquota kind = 0; kind < KQUOTAS; kind++) {
+        if (delays[kind]) {
+            note_delay(r, kind, delays[kind]);
+        }
+        ms = ms > delays[kind] ? ms : delays[kind];
+    }
     ms = ms > r->throttle_ms ? ms : r->throttle_ms;
     ms = ms < THROTTLE_MAX_MS ? ms : THROTTLE_MAX_MS;
     if (ms && r->conn) {

@@ -13,7 +13,24 @@
 
 enum kquota { KQUOTA_PRODUCE, KQUOTA_FETCH, KQUOTA_REQUESTS, KQUOTA_MUTATIONS, KQUOTAS };
 
+enum { KTHROTTLED_MAX = 100 };
+
+// The delays that one account has caused lately.
+struct kthrottled {
+    enum kquota kind;
+    char *entity;   // as kentity_path() gives it; NULL: those for which there is no room
+    int64_t period; // the later of the two
+    struct {
+        int64_t ms, n;
+    } delays[2]; // indexed by the parity of the period
+};
+
+// The mean of the last 30 to 60 s, or 0 if there was no delay.
+double kthrottled_mean_ms(const struct kthrottled *t, struct mono now);
+
 struct kquotas {
+    struct kthrottled throttled[KQUOTAS + KTHROTTLED_MAX]; // the first ones have no entity
+    size_t throttled_n;
     struct knames accounts;
     size_t bytes;             // of the accounts
     size_t quotas_n[KQUOTAS]; // how many quotas of each kind the cluster has

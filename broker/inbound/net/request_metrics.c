@@ -39,12 +39,13 @@ static void add_latency(struct klatency *l, int64_t us)
     l->sum_us += us;
 }
 
-static void count_latency(struct klatency *l, const struct krequest *r, struct kconn *c)
+static void count_latency(struct klatency *l, struct krequest *r, struct kconn *c)
 {
     struct mono now = r->net->env->now;
     bool awaits_clients = r->head.key == KAPI_join_group || r->head.key == KAPI_sync_group;
     bool was_held = c->held_until.ns > r->received.ns && c->held_until.ns <= now.ns;
-    int64_t ns = now.ns - (was_held ? c->held_until : r->received).ns - r->waited_ns;
+    r->times.queued = was_held ? c->held_until : r->received;
+    int64_t ns = now.ns - r->times.queued.ns - r->waited_ns;
     if (!awaits_clients) {
         add_latency(l, ns > 0 ? ns / 1000 : 0);
     }
@@ -55,14 +56,89 @@ static void count_latency(struct klatency *l, const struct krequest *r, struct k
     }
 }
 
-void krequest_count_time(const struct krequest *r)
+void krequest_count_time(struct krequest *r)
 {
     struct krequest_metrics *m = metrics_of(r);
-    histogram_add(&m->times, (r->net->env->now.ns - r->received.ns) / 1000);
+    r->times.completed = r->net->env->now;
+    summary_add(&m->times.all, (r->times.completed.ns - r->received.ns) / 1000);
     if (r->conn) {
         count_latency(&m->latency, r, r->conn);
     }
 }
+
+// ---- the last minutes
+
+static int64_t period_of(struct mono now)
+{
+    return now.ns / ((int64_t)KRECENT_PERIOD_MS * 1000000);
+}
+
+static void add_recent(struct krecent *t, int64_t period, int64_t ns)
+{
+    if (!t->periods) {
+        t->periods = mem_zalloc(2 * sizeof(*t->periods));
+        t->period = period;
+    }
+    for (int64_t i = period; i > t->period && i > period - 2; i--) {
+        memset(&t->periods[i & 1], 0, sizeof(*t->periods));
+    }
+    t->period = period;
+    histogram_add(&t->periods[period & 1], ns > 0 ? ns / 1000 : 0);
+}
+
+void krecent_add_to(const struct krecent *t, struct mono now, struct histogram *sum)
+{
+    for (int64_t i = t->period; t->periods && i > period_of(now) - 2; i--) {
+        histogram_merge(sum, &t->periods[i & 1]);
+    }
+}
+
+// Kafka does not read a request before the one in front of it has its response. So what a request
+// has waited behind a fetch or for a quota does not count.
+void krequest_count_sent(const struct krequest *r)
+{
+    struct knet *net = r->net;
+    if (!net->has_reader) {
+        return;
+    }
+    int64_t now = net->env->now.ns, period = period_of(net->env->now);
+    int64_t queued = r->times.queued.ns, completed = r->times.completed.ns;
+    if (r->head.key != KAPI_produce && r->head.key != KAPI_fetch) {
+        add_recent(&metrics_of(r)->times.recent, period, now - queued);
+        return;
+    }
+    struct kstages *to = &net->stages[r->head.key == KAPI_produce               ? KSTAGED_PRODUCE
+                                      : r->msg && krequest_is_follower_fetch(r) ? KSTAGED_FOLLOWER
+                                                                                : KSTAGED_CONSUMER];
+    int64_t begun = r->times.begun.ns ? r->times.begun.ns : completed; // or it was denied
+    const int64_t ns[KSTAGES] = {[KSTAGE_QUEUE] = begun - queued,
+                                 [KSTAGE_LOCAL] = completed - begun - r->times.remote_ns,
+                                 [KSTAGE_REMOTE] = r->times.remote_ns,
+                                 [KSTAGE_RESPONSE_QUEUE] = now - completed,
+                                 [KSTAGE_TOTAL] = now - queued};
+    to->n++;
+    for (size_t i = 0; i < KSTAGES; i++) {
+        add_recent(&to->of[i], period, ns[i]);
+    }
+}
+
+void krequest_metrics_fini(struct knet *net)
+{
+    for (size_t i = 0; i < net->routes_n; i++) {
+        if (net->metrics[i]) {
+            mem_free(net->metrics[i]->times.recent.periods);
+            mem_free(net->metrics[i]);
+        }
+    }
+    mem_free(net->metrics);
+    for (size_t kind = 0; kind < KSTAGED_KINDS; kind++) {
+        for (size_t i = 0; i < KSTAGES; i++) {
+            mem_free(net->stages[kind].of[i].periods);
+        }
+    }
+}
+
+// ---- errors
 
 // Of an array of n structs.
 static void count_errors(struct krequest_metrics *m, const struct kmsg_struct *type,

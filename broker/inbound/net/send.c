@@ -131,6 +131,7 @@ static void put_response(struct kconn *c, struct krequest *r)
 
 void ksend_response(struct kconn *c, struct krequest *r)
 {
+    krequest_count_sent(r);
     r->senders = 1;
     r->conn = NULL;
     if (!c->closing) {

@@ -81,6 +81,9 @@ static void put_records(struct kfetch *f, const struct kslot *x,
     all->ranges[all->ranges_n++] = w->read.range;
     w->read.range.file = NULL;
     to->records = (struct slice){NULL, w->read.n};
+    if (f->task.converts) {
+        kreplica_count(x->replica, KTRAFFIC_CONVERTED_OUT, w->read.converted);
+    }
     if (f->session->replica_id < 0) {
         kreplica_count(x->replica, KTRAFFIC_BYTES_OUT, (int64_t)w->read.n);
     } else if (x->replica->throttles_leader) {
@@ -112,6 +115,10 @@ static bool put_partition(struct kfetch *f, struct kslot *x, struct fetch_respon
     }
     if (error == KERR_OFFSET_MOVED_TO_TIERED_STORAGE && !found->error) {
         error = KERR_NONE; // the segment has just left the disk, or too much is being checked
+    }
+    // Kafka: ReplicaManager.readFromLog, which expects all other errors.
+    if (x->replica && (error == KERR_CORRUPT_MESSAGE || error == KERR_UNKNOWN_SERVER_ERROR)) {
+        kreplica_count(x->replica, KTRAFFIC_FAILED_FETCHES, 1);
     }
     x->bucket_error = KERR_NONE;
     struct kfetch_offsets before = x->sent;

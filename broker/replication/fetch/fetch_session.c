@@ -18,9 +18,18 @@ enum {
 
 // ---- slots
 
+void kslot_count_fetches(struct kslot *x)
+{
+    if (x->replica) {
+        kreplica_count(x->replica, KTRAFFIC_FETCHES, x->session->fetches - x->counted);
+    }
+    x->counted = x->session->fetches;
+}
+
 void kslot_attach(struct kslot *x, struct kreplica *p)
 {
     kremote_wait_cancel(&x->wait);
+    kslot_count_fetches(x);
     if (x->replica) {
         TAILQ_REMOVE(&x->replica->slots, x, replica_link);
     }
@@ -109,6 +118,7 @@ static void free_slots(struct ksessions *all, struct kslots *list)
 void ksession_end(struct kreplicas *rm, struct ksession *s)
 {
     s->fetch = NULL;
+    s->fetches++;
     if (!s->cache) {
         free_slots(&rm->fetches->sessions, &s->dirty);
         free_slots(&rm->fetches->sessions, &s->clean);

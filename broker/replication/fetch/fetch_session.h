@@ -52,6 +52,7 @@ struct kslot {
     // The state of the partition when the slot last looked at it.
     int32_t epoch;
     int64_t limit, bytes;
+    int64_t counted; // the session's `fetches` that kslot_count_fetches() has seen
     bool is_dirty;
     int16_t bucket_error;     // since the last response
     struct kremote_wait wait; // for the bucket
@@ -72,6 +73,7 @@ struct ksession {
     struct knames table; // of the slots, while it is cached
     size_t bytes;        // of the slots
     struct mono used;
+    int64_t fetches; // that have ended
     TAILQ_ENTRY(ksession) link;
 };
 
@@ -99,5 +101,8 @@ static inline int32_t ksession_next_epoch(int32_t epoch)
 }
 
 void kslot_attach(struct kslot *x, struct kreplica *p); // NULL detaches the slot
+// Adds the session's fetches since the last call to the traffic of the slot's replica. A fetch does
+// not do that itself, because it must not visit its idle partitions. Detaching a slot does.
+void kslot_count_fetches(struct kslot *x);
 // Moves the slot to the end of the other list if its mark changes.
 void kslot_set_dirty(struct kslot *x, bool is_dirty);

@@ -62,11 +62,33 @@ static void on_part_logged(struct kstore_task *task, struct kwork *w)
     part->is_logged = true;
 }
 
+// Kafka: ReplicaManager.appendToLocalLog. These errors are no failures there.
+static bool is_expected(int16_t error)
+{
+    return error == KERR_NONE || error == KERR_UNKNOWN_TOPIC_OR_PARTITION ||
+           error == KERR_NOT_LEADER_OR_FOLLOWER || error == KERR_MESSAGE_TOO_LARGE ||
+           error == KERR_RECORD_LIST_TOO_LARGE || error == KERR_CORRUPT_MESSAGE ||
+           error == KERR_KAFKA_STORAGE_ERROR;
+}
+
+static void count(const struct kwork *w)
+{
+    const struct plog_appended *out = &w->append.out;
+    kreplica_count(kreplica_of(w), KTRAFFIC_PRODUCES, 1);
+    if (!is_expected(w->error)) {
+        kreplica_count(kreplica_of(w), KTRAFFIC_FAILED_PRODUCES, 1);
+    } else if (!w->error && out->is_remade) {
+        kreplica_count(kreplica_of(w), KTRAFFIC_CONVERTED_IN,
+                       out->last_offset - out->base_offset + 1);
+    }
+}
+
 static void on_part_written(struct kstore_task *task, struct kwork *w)
 {
     const struct kappend *a = (struct kappend *)task;
     struct kappend_part *part = w->item;
     on_part_logged(task, w);
+    count(w);
     if (w->error || a->skips_isr) {
         end_part(&part->wait, w->error);
     } else {

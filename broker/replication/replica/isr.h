@@ -8,9 +8,10 @@
 
 struct kisr {
     TAILQ_HEAD(kproposals, kreplica) in_flight, failed;
-    struct ktimer retry;         // retries the proposals that have failed
-    struct ktimer lag;           // looks for followers that have fallen behind
-    int64_t shrinks, expansions; // replicas that have left or joined an ISR
+    struct ktimer retry;                 // retries the proposals that have failed
+    struct ktimer lag;                   // looks for followers that have fallen behind
+    int64_t shrinks;                     // replicas that have left an ISR
+    int64_t own_shrinks, own_expansions; // changes that this broker has proposed
 };
 
 void kisr_init(struct kreplicas *rm);

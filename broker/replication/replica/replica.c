@@ -30,6 +30,13 @@ static void act(struct kreplica *p, const struct kpart_action *a)
     }
 }
 
+static void count_change(struct kisr *all, int32_t growth, bool is_own)
+{
+    all->shrinks += growth < 0 ? -growth : 0;
+    all->own_shrinks += is_own && growth < 0;
+    all->own_expansions += is_own && growth > 0;
+}
+
 // Returns the size of the ISR, or -1 if the replica does not lead or the event cannot change it.
 static int32_t count_isr(const struct kpart *core, enum kpart_event_type type)
 {
@@ -59,10 +66,12 @@ void kreplica_step(struct kreplica *p, struct kpart_event ev)
     int32_t epoch = core->epoch, version = core->version;
     ev.now = p->rm->env->now;
     int32_t isr_n = count_isr(core, ev.type);
+    bool has_proposed = core->proposes;
     kpart_step(&p->core, &ev, &p->rm->part_out);
-    int32_t growth = isr_n >= 0 ? count_isr(core, ev.type) - isr_n : 0;
-    p->rm->isr.shrinks += growth < 0 ? -growth : 0;
-    p->rm->isr.expansions += growth > 0 ? growth : 0;
+    if (isr_n >= 0 && core->role == KPART_LEADER) {
+        count_change(&p->rm->isr, count_isr(core, ev.type) - isr_n,
+                     has_proposed && core->epoch == epoch);
+    }
     if (epoch != core->epoch) {
         kisr_forget(p);
     }

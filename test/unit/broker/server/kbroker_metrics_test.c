@@ -11,7 +11,9 @@
 #include "base/rng.h"
 #include "broker/inbound/api/totals.h"
 #include "broker/limits.h"
+#include "broker/replication/replica/append.h"
 #include "broker/server/parts.h"
+#include "broker/wire/batch.h"
 #include "test/support/kbroker_rig.h"
 
 enum { PORT = 7071 };
@@ -148,6 +150,94 @@ static void test_a_large_page_is_written_in_parts(void **state)
     krig_free(&r);
 }
 
+static void test_the_work_for_a_part_is_bounded(void **state)
+{
+    (void)state;
+    enum { REPLICAS = 20000, TOPICS = 5000, LOOKS_MAX = 4096, SENT_MAX = 2 * 1024 * 1024 };
+    static const int32_t other = 8;
+    static struct kcluster_partition all[REPLICAS];
+    struct krig *r = krig_new(LISTENER);
+    const struct kmetrics_cursor *at = &r->b->metrics.cursor;
+    uint32_t prometheus = krig_connect_to(r, PORT);
+    for (int32_t i = 0; i < REPLICAS; i++) {
+        all[i] = (struct kcluster_partition){
+            .leader = other, .replicas = &other, .replicas_n = 1, .isr = &other, .isr_n = 1};
+    }
+    tell_partitions(r, all, REPLICAS);
+    for (int32_t i = 0; i < REPLICAS; i++) { // the rig has too few files to open them
+        assert_non_null(kreplica_require(&r->b->replicas, SLICE_LIT("t"), i));
+    }
+    for (int32_t i = 0; i < TOPICS; i++) {
+        struct slice name = slice_str(arena_fmt(&r->mem, "u%0*d", KTOPIC_NAME_MAX - 1, i));
+        krig_tell_topic(r, &(struct kcluster_topic){.name = name});
+    }
+    const struct buf *sent = ask(r, prometheus, "/metrics");
+    size_t pauses = 0;
+    while (r->b->metrics.monitor.readers_n) {
+        struct kmetrics_cursor was = *at;
+        size_t n = sent->n;
+        krig_pass_ms(r, 1);
+        assert_in_range(sent->n - n, 0, SENT_MAX);
+        if (slice_eq_str(buf_slice(&at->topic), "t")) {
+            bool goes_on = was.section == at->section && was.family == at->family;
+            assert_in_range(at->partition - (goes_on ? was.partition : 0), 0, LOOKS_MAX);
+            pauses++;
+        }
+    }
+    assert_true(pauses >= 10 * (REPLICAS / LOOKS_MAX));
+    assert_true(sent->n > 2 * SENT_MAX);
+    krig_free(&r);
+}
+
+static void test_series_of_partitions_can_be_turned_off(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(LISTENER);
+    uint32_t prometheus = krig_connect_to(r, PORT);
+    krig_topic(r, "t", 2);
+    assert_has(get(r, prometheus, "/metrics"), "partition=\"");
+    krig_tell_setting(r, "brokers/<default>", "metrics.per.partition.enable", "false");
+    const char *text = get(r, prometheus, "/metrics");
+    assert_null(strstr(text, "partition=\""));
+    assert_has(text, "_leadercount 2.0\n");
+    krig_free(&r);
+}
+
+static void test_slow_readers_keep_few_pages(void **state)
+{
+    (void)state;
+    enum { READERS = 5, PAGES_MAX = 3 };
+    struct krig *r = krig_new(LISTENER);
+    uint32_t conns[READERS];
+    for (size_t i = 0; i < READERS; i++) {
+        conns[i] = krig_connect_to(r, PORT);
+        r->f->net.conns[conns[i]].slow = true;
+        ask(r, conns[i], "/metrics");
+    }
+    for (size_t i = 0; i < READERS; i++) {
+        assert_int_equal(krig_is_closed(r, conns[i]), i < READERS - PAGES_MAX);
+    }
+    krig_drain(r, conns[READERS - 1]);
+    assert_int_equal(count_lines(buf_slice(&r->f->net.conns[conns[READERS - 1]].sent),
+                                 "reeve_broker_connections "),
+                     1);
+    krig_free(&r);
+}
+
+static void test_a_page_does_not_wait_for_a_disk_that_hangs(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(LISTENER);
+    uint32_t prometheus = krig_connect_to(r, PORT);
+    krig_bytes(r, prometheus, SLICE_LIT("GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n"));
+    krig_pass(r, 250);
+    krig_run_short_jobs(r);
+    assert_true(r->b->metrics.monitor.has_job);
+    assert_int_equal(
+        count_lines(buf_slice(&r->f->net.conns[prometheus].sent), "reeve_broker_ready 1.0"), 1);
+    krig_free(&r);
+}
+
 static void test_what_alarms_are_set_on(void **state)
 {
     (void)state;
@@ -169,14 +259,22 @@ static void test_what_alarms_are_set_on(void **state)
     assert_has(text, "\nkafka_server_replicamanager_underminisrpartitioncount 1.0\n");
     assert_has(text, "\nkafka_network_requestmetrics_errors_total{request=\"Produce\","
                      "error=\"UNKNOWN_TOPIC_OR_PARTITION\",} 1.0\n");
-    assert_has(text, "\nkafka_server_brokertopicmetrics_failedproducerequests_total 1.0\n");
+    assert_has(text, "\nkafka_server_brokertopicmetrics_failedproducerequests_total 0.0\n");
     assert_has(text, "\nkafka_server_brokertopicmetrics_failedfetchrequests_total 0.0\n");
     assert_has(text, "_uncleanleaderelections_total 0.0\n");
+    assert_has(text, "_preferredreplicaimbalancecount 1.0\n");
+    assert_has(text, "_underminisr{topic=\"t\",partition=\"0\",} 1.0\n");
+    assert_has(text, "_underreplicated{topic=\"t\",partition=\"0\",} 1.0\n");
+    assert_has(text, "_atminisr{topic=\"t\",partition=\"0\",} 0.0\n");
+    assert_has(text, "_replicascount{topic=\"t\",partition=\"0\",} 2.0\n");
+    assert_has(text, "\nkafka_server_kafkaserver_brokerstate 3.0\n");
     assert_has(text, "\nreeve_broker_coordination_connected 0.0\n");
     assert_has(text, "\nkafka_server_sessionexpirelistener_zookeeperdisconnects_total 1.0\n");
     assert_has(text, "\nkafka_server_sessionexpirelistener_zookeeperexpires_total 1.0\n");
     tell_number(r, KCLUSTER_SESSION, KCLUSTER_CONNECTED);
     assert_has(get(r, prometheus, "/metrics"), "\nreeve_broker_coordination_connected 1.0\n");
+    assert_int_equal(krig_produce(r, client, "t", "v")->error_code, KERR_NOT_ENOUGH_REPLICAS);
+    assert_has(get(r, prometheus, "/metrics"), "_failedproducerequests_total{topic=\"t\",} 1.0\n");
     krig_free(&r);
 }
 
@@ -270,6 +368,156 @@ static void test_a_slow_disk_is_latency(void **state)
     assert_int_equal(all.produce.sum_us, 200000);
     assert_int_equal(klatency_quantile_us(&all.produce, 500), 175000); // the middle of its bucket
     assert_int_equal(klatency_quantile_us(&all.fetch, 500), 0);
+    krig_free(&r);
+}
+
+// ---- Kafka's meanings
+
+// Of partitions 0 and 1 of "t". An epoch above 0 continues the session, and names no partition.
+static const struct fetch_response *fetch(struct krig *r, uint32_t conn, int16_t version,
+                                          int64_t offset, struct fetch_request q)
+{
+    struct fetch_request_partition p[2] = {
+        {.current_leader_epoch = -1, .fetch_offset = offset, .partition_max_bytes = 1000},
+        {.partition = 1, .current_leader_epoch = -1, .partition_max_bytes = 1000}};
+    struct fetch_request_topic t = {.topic = SLICE_LIT("t"), .partitions = p, .partitions_n = 2};
+    q.replica_id = -1;
+    q.min_bytes = 1;
+    q.max_bytes = 1000;
+    q.topics = &t;
+    q.topics_n = q.session_epoch <= 0;
+    krig_ask(r, conn, KAPI_fetch, version, 1, &q);
+    krig_pass_ms(r, q.max_wait_ms);
+    return krig_answer(r, conn, KAPI_fetch, version, 1);
+}
+
+static void test_quantiles_cover_the_last_minutes(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(LISTENER);
+    uint32_t client = krig_connect(r);
+    krig_topic(r, "t", 2);
+    for (int i = 0; i < 300; i++) {
+        fetch(r, client, 4, 0, (struct fetch_request){0});
+    }
+    for (int ms = 0; ms < 2 * KRECENT_PERIOD_MS; ms += 2000) {
+        fetch(r, client, 4, 0, (struct fetch_request){.max_wait_ms = 2000});
+    }
+    const char *text = get(r, krig_connect_to(r, PORT), "/metrics");
+    assert_has(text, "_totaltimems{request=\"Fetch\",quantile=\"0.50\",} 2000.0\n");
+    assert_has(text, "_totaltimems{request=\"FetchConsumer\",quantile=\"0.50\",} 2000.0\n");
+    assert_has(text, "_remotetimems{request=\"FetchConsumer\",quantile=\"0.50\",} 2000.0\n");
+    assert_has(text, "_localtimems{request=\"FetchConsumer\",quantile=\"0.999\",} 0.0\n");
+    assert_has(text, "_totaltimems{request=\"FetchFollower\",quantile=\"0.999\",} 0.0\n");
+    assert_has(text, "_requests_total{request=\"FetchConsumer\",} 420.0\n");
+    krig_pass_ms(r, 2 * (int64_t)KRECENT_PERIOD_MS);
+    assert_has(get(r, krig_connect_to(r, PORT), "/metrics"),
+               "_totaltimems{request=\"Fetch\",quantile=\"0.999\",} 0.0\n");
+    krig_free(&r);
+}
+
+static void test_requests_are_counted_for_each_partition(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(LISTENER "message.max.bytes=80\n");
+    uint32_t client = krig_connect(r), prometheus = krig_connect_to(r, PORT);
+    krig_topic(r, "t", 2);
+    int32_t id = fetch(r, client, 7, 0, (struct fetch_request){0})->session_id;
+    for (int32_t epoch = 1; epoch <= 3; epoch++) {
+        struct fetch_request q = {.session_id = id, .session_epoch = epoch};
+        assert_int_equal(fetch(r, client, 7, 0, q)->error_code, 0);
+    }
+    assert_has(get(r, prometheus, "/metrics"), "_totalfetchrequests_total{topic=\"t\",} 8.0\n");
+
+    assert_int_equal(krig_produce(r, client, "t", "v")->error_code, 0);
+    assert_int_equal(krig_produce(r, client, "t", "more than the topic allows")->error_code,
+                     KERR_MESSAGE_TOO_LARGE);
+    assert_int_equal(
+        fetch(r, client, 4, 9, (struct fetch_request){0})->responses->partitions->error_code,
+        KERR_OFFSET_OUT_OF_RANGE);
+    fetch(r, client, 3, 0, (struct fetch_request){0}); // of an old format
+    const char *text = get(r, prometheus, "/metrics");
+    assert_has(text, "_totalfetchrequests_total 12.0\n");
+    assert_has(text, "_totalproducerequests_total{topic=\"t\",} 2.0\n");
+    assert_has(text, "_failedproducerequests_total 0.0\n");
+    assert_has(text, "_failedfetchrequests_total 0.0\n");
+    assert_has(text, "_fetchmessageconversions_total 1.0\n");
+    assert_has(text, "_producemessageconversions_total 0.0\n");
+    krig_free(&r);
+}
+
+static void ignore(struct kappend *a)
+{
+    (void)a;
+}
+
+static void test_a_transaction_that_hangs(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(LISTENER "transaction.max.timeout.ms=1000\n");
+    krig_topic(r, "t", 1);
+    struct buf batch = {0};
+    struct kbatch_builder m;
+    kbatch_begin(&m, &batch, KBATCH_TRANSACTIONAL, r->f->env.wall.ms);
+    kbatch_put(&m, SLICE_NULL, SLICE_LIT("v"), r->f->env.wall.ms);
+    kbatch_set_producer(&m, 5, 0, 0);
+    kbatch_end(&m);
+    struct kappend a;
+    kappend_init(&r->b->replicas, &a, &r->mem, 1);
+    a.done = ignore;
+    a.skips_isr = true;
+    kappend_add_batch(&a, kreplica_get(&r->b->replicas, SLICE_LIT("t"), 0), buf_slice(&batch),
+                      false);
+    assert_true(kappend_begin(&a));
+    krig_turn(r);
+    assert_int_equal(a.parts->error, 0);
+    krig_pass_ms(r, 300000);
+    const char *text = get(r, krig_connect_to(r, PORT), "/metrics");
+    assert_has(text, "_produceridcount 1.0\n");
+    assert_has(text, "_laststableoffsetlag{topic=\"t\",partition=\"0\",} 1.0\n");
+    assert_has(text, "_partitionswithlatetransactionscount 0.0\n");
+    krig_pass_ms(r, 2000);
+    assert_has(get(r, krig_connect_to(r, PORT), "/metrics"),
+               "_partitionswithlatetransactionscount 1.0\n");
+    buf_fini(&batch);
+    krig_free(&r);
+}
+
+static void test_throttled_clients(void **state)
+{
+    (void)state;
+    static const char series[] = "\nkafka_server_quota_throttle_time{resource=\"Produce\","
+                                 "user=\"ANONYMOUS\",clientId=\"test\",} ";
+    struct krig *r = krig_new(LISTENER);
+    uint32_t client = krig_connect(r), prometheus = krig_connect_to(r, PORT);
+    krig_topic(r, "t", 1);
+    krig_tell_setting(r, "users/<default>/clients/<default>", "producer_byte_rate", "10");
+    krig_send_record(r, client, "t", "more than ten seconds allow");
+    krig_turn(r);
+    const struct produce_response *a = krig_answer(r, client, KAPI_produce, 8, 77);
+    assert_true(a->throttle_time_ms > 0);
+    assert_has(get(r, prometheus, "/metrics"),
+               arena_fmt(&r->mem, "%s%d.0\n", series, a->throttle_time_ms));
+    krig_pass_ms(r, 60000);
+    assert_has(get(r, krig_connect_to(r, PORT), "/metrics"), arena_fmt(&r->mem, "%s0.0\n", series));
+    krig_free(&r);
+}
+
+static void test_an_unclean_election_shows_as_a_rate_for_some_minutes(void **state)
+{
+    (void)state;
+    static const char none[] = "_uncleanleaderelectionspersec 0.0\n";
+    static _Atomic int64_t elections = 1;
+    struct krig *r = krig_new(LISTENER);
+    uint32_t prometheus = krig_connect_to(r, PORT);
+    assert_has(get(r, prometheus, "/metrics"), none);
+    r->b->admin.cluster.unclean_elections = &elections;
+    for (int half_minutes = 1; half_minutes <= 20; half_minutes++) {
+        krig_pass_ms(r, 30000);
+        const char *text = get(r, prometheus, "/metrics");
+        assert_has(text, "_uncleanleaderelections_total 1.0\n");
+        assert_int_equal(strstr(text, none) != NULL, half_minutes == 20);
+    }
     krig_free(&r);
 }
 
@@ -481,7 +729,16 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_metrics),
         cmocka_unit_test(test_a_large_page_is_written_in_parts),
+        cmocka_unit_test(test_the_work_for_a_part_is_bounded),
+        cmocka_unit_test(test_series_of_partitions_can_be_turned_off),
+        cmocka_unit_test(test_slow_readers_keep_few_pages),
+        cmocka_unit_test(test_a_page_does_not_wait_for_a_disk_that_hangs),
         cmocka_unit_test(test_a_full_disk),
+        cmocka_unit_test(test_quantiles_cover_the_last_minutes),
+        cmocka_unit_test(test_requests_are_counted_for_each_partition),
+        cmocka_unit_test(test_a_transaction_that_hangs),
+        cmocka_unit_test(test_throttled_clients),
+        cmocka_unit_test(test_an_unclean_election_shows_as_a_rate_for_some_minutes),
         cmocka_unit_test(test_waiting_on_purpose_is_no_latency),
         cmocka_unit_test(test_a_rebalance_is_no_latency),
         cmocka_unit_test(test_a_slow_disk_is_latency),

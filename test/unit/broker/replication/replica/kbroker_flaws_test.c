@@ -57,7 +57,8 @@ static void test_a_full_follower_rests_until_there_is_space(void **state)
     accept_proposal(1, 2);
     assert_int_equal(reported_flaw(2), KFLAW_NONE);
     assert_int_equal(w.r[1]->b->replicas.isr.shrinks, 1);
-    assert_int_equal(w.r[1]->b->replicas.isr.expansions, 1);
+    assert_int_equal(w.r[1]->b->replicas.isr.own_shrinks, 0); // the controller has decided it
+    assert_int_equal(w.r[1]->b->replicas.isr.own_expansions, 1);
 }
 
 // The last record reaches broker 2, whose disk is full before it hears of the commit.
