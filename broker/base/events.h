@@ -4,7 +4,7 @@
 // the event to the timeline.
 #pragma once
 
-#include "base/slice.h"
+#include "base/log.h"
 
 struct kloop;
 
@@ -27,6 +27,9 @@ enum kevent_kind {
 
 enum { KEVENT_TEXT_MAX = 800 };
 
+// Begins the text of a change whose result is not known.
+#define KEVENT_TIMED_OUT "timed out, but may have happened: "
+
 // A slice is null if the event has no such field. None may hold a secret.
 struct kevent {
     enum kevent_kind kind;
@@ -46,6 +49,17 @@ struct kevent_sink {
 // `fmt` gives e.text, which begins in lower case and has no final full stop. Only on the loop.
 void kevent_report(struct kloop *loop, struct kevent e, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+
+// The same for an event that a client can cause as often as it likes: at most LOG_MANY in a minute
+// have the same kind and `subject`. See base/log_rate.h.
+void kevent_report_some(struct kloop *loop, uint64_t subject, struct kevent e, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+
+// The two halves of a report, for an event that has its text. The first may run on any thread. It
+// writes a change whatever the logger's level is.
+void kevent_log(const struct logger *lg, const struct kevent *e);
+void kevent_record(struct kloop *loop, const struct kevent *e);
+bool kevent_is_recorded(enum kevent_kind kind); // in the timeline
 
 const char *kevent_kind_name(enum kevent_kind kind);
 enum kevent_category kevent_category_of(enum kevent_kind kind);

@@ -26,6 +26,7 @@
 #include "os/process.h"
 
 enum { NOTIFY_AFTER_MS = 10000 };
+enum { LOGGING_TEXT, LOGGING_JSON }; // logging.format
 
 struct program {
     const struct options *options;
@@ -78,15 +79,15 @@ static void print_banner(const struct kbroker *b, struct slice console, const ch
     struct kcluster_broker self;
     kbroker_endpoints(b, &mem, &self);
     const struct kcluster_endpoint *at = &self.endpoints[0];
-    printf("reeve-broker serves Kafka clients on %.*s:%d. Next: reeve kafka status -b %.*s:%d%s\n",
-           SLICE_ARG(at->host), at->port, SLICE_ARG(at->host), at->port,
-           slice_eq_str(at->protocol, "PLAINTEXT") ? "" : " -F CLIENT_PROPERTIES");
+    env_uv_print(arena_fmt(
+        &mem, "reeve-broker serves Kafka clients on %.*s:%d. Next: reeve kafka status -b %.*s:%d%s",
+        SLICE_ARG(at->host), at->port, SLICE_ARG(at->host), at->port,
+        slice_eq_str(at->protocol, "PLAINTEXT") ? "" : " -F CLIENT_PROPERTIES"));
     if (console.n && closed) {
-        printf("The console is closed: %s.\n", closed);
+        env_uv_print(arena_fmt(&mem, "The console is closed: %s.", closed));
     } else if (console.n) {
-        printf("The console is at %.*s\n", SLICE_ARG(console));
+        env_uv_print(arena_fmt(&mem, "The console is at %.*s", SLICE_ARG(console)));
     }
-    fflush(stdout);
     arena_fini(&mem);
 }
 
@@ -258,8 +259,8 @@ static void run_controller(struct program *p)
 {
     p->failed = start_mode(p) != ERR_OK;
     if (!p->failed) {
-        printf("reeve-broker runs as controller %d.\n", (int)p->options->settings.broker_id);
-        fflush(stdout);
+        env_uv_print(arena_fmt(&p->mem, "reeve-broker runs as controller %d.",
+                               (int)p->options->settings.broker_id));
         process_notify_ready();
         embedded_wait(p->run.embedded, EMBEDDED_SIGNALLED, -1);
     }
@@ -270,6 +271,9 @@ static int serve(const struct options *o, const struct buf *warnings)
     process_prepare();
     process_close_files_to_others();
     struct program p = {.options = o};
+    if (o->settings.logging_format == LOGGING_JSON) {
+        env_uv_log_as_json();
+    }
     if (env_uv_new(LOG_INFO, &p.env)) {
         return 1;
     }

@@ -10,12 +10,20 @@ enum log_level { LOG_ERROR, LOG_WARN, LOG_INFO, LOG_DEBUG };
 
 struct log_rate;
 
+// A part of a line that programs read. It may have any bytes.
+struct log_field {
+    const char *key;
+    struct slice value; // null: the line has no such field
+};
+
 struct logger {
     // `line` has no newline at its end
     void (*write)(void *ctx, enum log_level level, const char *line);
     void *ctx;
     enum log_level level;  // lines above it are not formatted
     struct log_rate *rate; // for log_some(); NULL: it writes every line
+    // Writes a line whose parts stay apart. NULL: the log is plain text.
+    void (*write_fields)(void *ctx, enum log_level level, const struct log_field *v, size_t n);
 };
 
 void log_fmt(const struct logger *lg, enum log_level level, const char *fmt, ...)

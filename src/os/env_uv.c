@@ -352,8 +352,7 @@ enum err env_uv_new(enum log_level level, struct env **env)
 {
     struct env_uv *e = mem_zalloc(sizeof(*e));
     e->env.ops = &ops;
-    e->env.log = (struct logger){.write = stderr_write_line, .level = level};
-    stderr_find_journal();
+    e->env.log = stderr_logger(level);
     signal(SIGPIPE, SIG_IGN);
     if (getrandom(&e->env.seed, sizeof(e->env.seed), 0) != sizeof(e->env.seed)) {
         e->env.seed = uv_hrtime();

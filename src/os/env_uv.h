@@ -14,6 +14,10 @@ must_check enum err env_uv_new(enum log_level level, struct env **env);
 // Writes the log, and everything else that goes to stderr, to a file from now on. SIGHUP opens it
 // again, so that it can be renamed. `path` must stay valid. Call it before env_uv_new().
 must_check enum err env_uv_log_to(const char *path);
+// Writes each line of the log as a JSON object. Call it before env_uv_new().
+void env_uv_log_as_json(void);
+// Prints a line on stdout. It is such an object, too, because containers join the two streams.
+void env_uv_print(const char *line);
 
 // Turns on the audit log. Its lines go to a file in the format of Apache's server, or to the log if
 // `path` is NULL. SIGHUP opens the file again. `path` must stay valid.

@@ -372,7 +372,7 @@ int64_t sysinfo_memory_left(struct env *env);
 
 // stderr.c
 void stderr_write_line(void *ctx, enum log_level level, const char *line);
-void stderr_find_journal(void); // before other threads run
+struct logger stderr_logger(enum log_level level); // before other threads run
 // Opens the log file again. False: there is none.
 bool stderr_reopen(const struct logger *log);
 

@@ -7,6 +7,8 @@
 //
 // The journal of systemd adds the time itself and wants `<6>message`, with syslog's number of the
 // level. A log file takes the place of stderr, so that it also gets what libraries print there.
+//
+// For log shippers each line can be a JSON object instead, whose time is in UTC.
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -17,17 +19,19 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/log_json.h"
 #include "os/os.h"
 
-enum { TEXT_MAX = 2200 }; // below PIPE_BUF: a pipe that is ready accepts all of it
+enum { TEXT_MAX = LOG_JSON_MAX, FIELDS_MAX = 16 };
 
 // guards `lost`, and is_ready() until the write
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static unsigned lost;
 static const char *file; // NULL: stderr is what the process was started with
 static bool journal;     // stderr is the journal
+static bool is_json;
 
-void stderr_find_journal(void)
+static void find_journal(void)
 {
     const char *stream = getenv("JOURNAL_STREAM"); // device and inode of the journal's socket
     unsigned long long device, inode;
@@ -73,8 +77,28 @@ static bool is_ready(void)
     return poll(&p, 1, 0) == 1 && (p.revents & POLLOUT);
 }
 
+static size_t format_json(char text[TEXT_MAX], enum log_level level, const struct log_field *v,
+                          size_t n)
+{
+    must(n + 2 <= FIELDS_MAX);
+    struct timespec t;
+    struct tm tm;
+    char time[48];
+    clock_gettime(CLOCK_REALTIME, &t);
+    gmtime_r(&t.tv_sec, &tm);
+    size_t at = strftime(time, sizeof(time), "%Y-%m-%dT%H:%M:%S", &tm);
+    snprintf(time + at, sizeof(time) - at, ".%03dZ", (int)(t.tv_nsec / 1000000));
+    struct log_field all[FIELDS_MAX] = {{"time", slice_str(time)},
+                                        {"level", slice_str(log_level_name(level))}};
+    memcpy(all + 2, v, n * sizeof(*v));
+    return log_json_fmt(text, all, n + 2);
+}
+
 static size_t format(char text[TEXT_MAX], enum log_level level, const char *line)
 {
+    if (is_json) {
+        return format_json(text, level, &(struct log_field){"message", slice_str(line)}, 1);
+    }
     static const int syslog_numbers[] = {3, 4, 6, 7}; // by enum log_level
     struct timespec t;
     size_t n = 0;
@@ -98,11 +122,8 @@ static size_t format(char text[TEXT_MAX], enum log_level level, const char *line
     return n + 1;
 }
 
-void stderr_write_line(void *ctx, enum log_level level, const char *line)
+static void write_text(const char *text, size_t n)
 {
-    (void)ctx;
-    char text[TEXT_MAX];
-    size_t n = format(text, level, line);
     pthread_mutex_lock(&mutex);
     if (lost && is_ready()) {
         char told[TEXT_MAX], what[64];
@@ -113,4 +134,41 @@ void stderr_write_line(void *ctx, enum log_level level, const char *line)
         lost++;
     }
     pthread_mutex_unlock(&mutex);
+}
+
+void stderr_write_line(void *ctx, enum log_level level, const char *line)
+{
+    (void)ctx;
+    char text[TEXT_MAX];
+    write_text(text, format(text, level, line));
+}
+
+static void write_fields(void *ctx, enum log_level level, const struct log_field *v, size_t n)
+{
+    (void)ctx;
+    char text[TEXT_MAX];
+    write_text(text, format_json(text, level, v, n));
+}
+
+struct logger stderr_logger(enum log_level level)
+{
+    find_journal();
+    return (struct logger){
+        .write = stderr_write_line, .level = level, .write_fields = is_json ? write_fields : NULL};
+}
+
+void env_uv_log_as_json(void)
+{
+    is_json = true;
+}
+
+void env_uv_print(const char *line)
+{
+    char text[TEXT_MAX];
+    if (is_json) {
+        fwrite(text, 1, format(text, LOG_INFO, line), stdout);
+    } else {
+        puts(line);
+    }
+    fflush(stdout);
 }
