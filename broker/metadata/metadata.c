@@ -10,10 +10,12 @@ void kmetadata_init(struct kmetadata *meta, struct kloop *loop, const struct kse
     ktopics_init(&meta->topics, meta->env->seed);
     knames_init(&meta->entities.table, meta->env->seed);
     kbroker_config_init(meta, file);
+    kchronicle_init(meta, loop);
 }
 
 void kmetadata_fini(struct kmetadata *meta)
 {
+    kchronicle_fini(&meta->chronicle);
     ktopics_fini(&meta->topics);
     kleaders_fini(&meta->leaders);
     kentities_fini(&meta->entities);
@@ -32,6 +34,7 @@ static bool is_watched(const struct kmetadata *meta)
 struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_update *n)
 {
     struct kmetadata_delta d = {.spent = n, .is_after_gap = n->is_after_gap};
+    kchronicle_on_update(meta, n);
     meta->version++;
     if (n->type == KCLUSTER_BROKERS) {
         d.spent = meta->brokers;

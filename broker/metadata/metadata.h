@@ -6,6 +6,7 @@
 
 #include "broker/base/loop.h"
 #include "broker/metadata/broker_config.h"
+#include "broker/metadata/chronicle.h"
 #include "broker/metadata/entities.h"
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/topics.h"
@@ -27,6 +28,7 @@ struct kmetadata {
     struct kleaders leaders;
     struct kentities entities;
     struct kfeatures features;
+    struct kchronicle chronicle;
     struct kcluster_update *brokers;              // the latest; NULL: none yet
     struct kcluster_update *versions;             // the same, of Kafka's controllers
     const struct kcluster_broker **brokers_by_id; // the live ones, in the memory of `brokers`

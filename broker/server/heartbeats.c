@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/heartbeats.h"
 
+#include <stdio.h>
+
 #include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/inbound/api/query.h"
@@ -411,11 +413,12 @@ static void log_verdict(struct kbroker *b, const struct kcluster_broker *of, boo
     const struct kcluster_health *health = &of->health;
     if (health->verdict && !*was_suspect) {
         b->heartbeats.suspicions[health->verdict]++;
-        log_warn(&b->env->log,
-                 "broker %d gives up its partitions: %s (reported by %d of %d brokers)", of->id,
+        char text[200];
+        snprintf(text, sizeof(text), "gives up its partitions: %s (reported by %d of %d brokers)",
                  kevidence_text(health->verdict), health->votes, health->witnesses);
+        kchronicle_verdict(&b->meta, of, text);
     } else if (!health->verdict && *was_suspect) {
-        log_info(&b->env->log, "broker %d is no longer suspected", of->id);
+        kchronicle_verdict(&b->meta, of, "is no longer suspected");
     }
     *was_suspect = health->verdict != KEVIDENCE_NONE;
 }

@@ -290,10 +290,14 @@ static void note_repair(struct kscrub_check *c)
 {
     const struct kreplica *p = c->replica;
     c->all->repairs++;
-    log_some(&c->all->env->log, LOG_WARN, LOG_MANY, 0,
-             "%.*s-%d is %srepaired in segment %lld (%s); other replicas gave %lld offsets",
-             SLICE_ARG(p->topic->image->name), p->index, c->is_whole ? "" : "partly ",
-             (long long)c->scrub.sieve.base, c->scrub.sieve.flaw, (long long)c->scrub.fetched);
+    kevent_report_some(
+        c->all->loop, 0,
+        (struct kevent){.kind = KEVENT_replica_repaired,
+                        .object_type = SLICE_LIT("topic"),
+                        .object = p->topic->image->name},
+        "%.*s-%d is %srepaired in segment %lld (%s); other replicas gave %lld offsets",
+        SLICE_ARG(p->topic->image->name), p->index, c->is_whole ? "" : "partly ",
+        (long long)c->scrub.sieve.base, c->scrub.sieve.flaw, (long long)c->scrub.fetched);
 }
 
 static void note_stuck(struct kscrub_check *c, struct plog_hole hole)

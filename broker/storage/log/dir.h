@@ -14,6 +14,7 @@
 
 #include "broker/storage/files/names.h"
 #include "broker/storage/log/losses.h"
+#include "broker/storage/log/notice.h"
 #include "broker/storage/log/plog.h"
 
 enum plog_checkpoint {
@@ -69,6 +70,7 @@ struct plog_dir {
     struct plog_future *futures; // only at startup
     size_t futures_n, futures_cap;
     struct plog_losses losses;
+    struct plog_notice_sink notices;
     _Atomic int64_t removal_lines; // for remove.c: since the last checkpoint
     pthread_mutex_t mutex;         // guards the fields below, and the entries
     bool unclean;                // a log was closed in such a way that the next start must check it

@@ -252,10 +252,13 @@ void plog_note_loss(struct plog *log, struct plog_loss loss)
     pthread_mutex_unlock(&all->mutex);
     if (!is_known) {
         bool is_sure = causes[loss.cause].is_sure;
-        log_fmt(&log->env->log, is_sure ? LOG_ERROR : LOG_WARN,
-                "%s: acknowledged records from offset %" PRId64
-                " on %s lost: %s; see `reeve kafka loss list`",
-                log->path, loss.from, is_sure ? "are" : "may be", causes[loss.cause].text);
+        enum plog_notice notice = loss.cause == PLOG_LOSS_UNCLEAN ? PLOG_NOTICE_UNCLEAN
+                                  : is_sure                       ? PLOG_NOTICE_LOST
+                                                                  : PLOG_NOTICE_DOUBTED;
+        plog_notify(log->dir, notice, is_sure ? LOG_ERROR : LOG_WARN, loss.topic,
+                    "%s: acknowledged records from offset %" PRId64
+                    " on %s lost: %s; see `reeve kafka loss list`",
+                    log->path, loss.from, is_sure ? "are" : "may be", causes[loss.cause].text);
     }
 }
 

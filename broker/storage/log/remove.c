@@ -91,9 +91,16 @@ static bool removes_nothing(const struct kremoval *r, const struct kremoval_fact
     return range.from >= range.to;
 }
 
+static bool is_retention(enum kremoval_reason reason)
+{
+    return reason == KREMOVAL_RETENTION_MS || reason == KREMOVAL_RETENTION_BYTES ||
+           reason == KREMOVAL_REMOTE_RETENTION;
+}
+
 // Jobs cannot use log_some(), whose counters belong to the loop.
-static void say(struct plog_dir *d, const char *path, const struct kremoval *r,
-                const struct kremoval_facts *f, enum kremoval_verdict verdict)
+static void say_of(struct plog_dir *d, const char *topic, const char *path,
+                   const struct kremoval *r, const struct kremoval_facts *f,
+                   enum kremoval_verdict verdict)
 {
     bool is_only_in_bucket = // and a truncation leaves the bucket as it is
         kremoval_part_of(r->reason) == KREMOVAL_TAIL && f->local_start >= f->end;
@@ -105,7 +112,21 @@ static void say(struct plog_dir *d, const char *path, const struct kremoval *r,
     if (verdict != KREMOVAL_SET_ASIDE && d->removal_lines++ >= LINES_MAX) {
         level = LOG_DEBUG;
     }
-    log_fmt(&d->env->log, level, "%s %s", path, describe(line, r, f, verdict));
+    describe(line, r, f, verdict);
+    if (!topic || level != LOG_INFO || !is_retention(r->reason)) {
+        log_fmt(&d->env->log, level, "%s %s", path, line);
+    } else if (r->reason == KREMOVAL_REMOTE_RETENTION) {
+        plog_notify(d, PLOG_NOTICE_RETENTION, level, topic, "%s %s", path, line);
+    } else { // The line ends with the key of the setting.
+        plog_notify(d, PLOG_NOTICE_RETENTION, level, topic, "%s %s=%" PRId64, path, line,
+                    r->reason == KREMOVAL_RETENTION_MS ? f->retention_ms : f->retention_bytes);
+    }
+}
+
+static void say(struct plog_dir *d, const char *path, const struct kremoval *r,
+                const struct kremoval_facts *f, enum kremoval_verdict verdict)
+{
+    say_of(d, NULL, path, r, f, verdict);
 }
 
 void plog_renew_removal_lines(struct plog_dir *d)
@@ -200,7 +221,7 @@ static enum err try_removal(struct plog *log, const struct kremoval *r)
     note_divergence(log, r, &f);
     enum err e = act(log, r, verdict);
     if (!e) {
-        say(log->dir, log->path, r, &f, verdict);
+        say_of(log->dir, log->entry->topic, log->path, r, &f, verdict);
     }
     if (!log->failed && log->entry->is_open) { // recovery checks the log when it is done
         plog_check(log);

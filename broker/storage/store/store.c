@@ -67,6 +67,7 @@ void kstore_init(struct kstore *s, struct kloop *loop, const struct ksettings *s
     kloop_after(loop, &s->producers.timer, set->producer_check_ms);
     kcleaner_init(s);
     kmoves_init(s);
+    knotices_init(s);
     plog_trash_init(&s->trash, dirs, dirs_n);
     kstore_configure(s);
 }
@@ -84,6 +85,7 @@ void kstore_fini(struct kstore *s)
     must(kstore_is_idle(s));
     must(s->logs_n == 0);
     kmoves_fini(s);
+    knotices_fini(s);
     plog_trash_fini(&s->trash);
     kreads_fini(&s->reads);
     ksyncs_fini(s);
@@ -140,6 +142,7 @@ void kstore_turn(struct kstore *s)
     ksyncs_turn(s);
     ktour_turn(s, &s->cleaner.tour);
     kmoves_turn(s);
+    knotices_turn(s);
     kqueues_turn(s); // so that the journals know of the appends that begin
     kjournals_turn(s);
     kqueues_turn(s);

@@ -20,6 +20,7 @@
 #include "broker/storage/folders/trash.h"
 #include "broker/storage/store/internal.h"
 #include "broker/storage/store/moves.h"
+#include "broker/storage/store/notices.h"
 
 struct kstore {
     struct env *env;
@@ -49,6 +50,7 @@ struct kstore {
     struct kspace space;
     struct kstamps stamps;
     struct kmoves moves;
+    struct knotices notices;
     struct plog_trash trash; // only for the log lane
     struct {
         struct ktimer timer;
